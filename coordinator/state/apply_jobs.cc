@@ -40,6 +40,7 @@ void TakeWorkersAway(absl::Time now, Job* job, ClusterState* state) {
   job->gone.clear();
   job->resting.clear();
   job->complaint.reset();
+  job->interruptions = 0;
   job->model_writer.clear();
   job->progress_due = false;
 }
@@ -133,8 +134,8 @@ void JobApplier::operator()(const event::JobPutBack& e) const {
     ++job->futile_restarts;
     job->put_back = 0;
   } else if (!e.worker_id.empty()) {
-    ++job->put_back;
-    if (e.unfit) job->unfit.insert(e.worker_id);
+    const bool newly_unfit = e.unfit && job->unfit.insert(e.worker_id).second;
+    if (!newly_unfit) ++job->put_back;
   }
   AddNote(state->options,
           {e.time, true, e.restarts ? "Restarted" : "PutBack", e.reason, e.worker_id}, job);
@@ -257,6 +258,7 @@ void JobApplier::operator()(const event::JobEnded& e) const {
   job->progress = e.progress;
   job->progress_due = false;
   job->complaint.reset();
+  job->interruptions = 0;
   job->pause.reset();
   job->notes.assign(e.notes.begin(), e.notes.end());
   job->revision = e.revision;

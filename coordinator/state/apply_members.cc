@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/state/apply_parts.h"
+#include "coordinator/state/sides.h"
 
 namespace gg {
 namespace {
@@ -47,6 +48,7 @@ JobMember TakeNewcomer(const WorkerInfo& info, absl::Time now, Job* job) {
 void ForgetView(JobMember* member) {
   member->sickness.clear();
   member->refused_by.clear();
+  member->misses.clear();
   member->sick_since = absl::InfiniteFuture();
   member->progress.pairing.reset();
 }
@@ -74,11 +76,11 @@ void MembersApplier::operator()(const event::JobRegrouped& e) const {
     JobMember& gone = job->gone.emplace_back();
     gone.worker = member->worker;
     SetEnd(departure.end, &gone);
+    const bool unreached = e.change == ViewChange::kEvicted &&
+                           (e.note == kPartitioned || member->joined != absl::InfiniteFuture());
     if (e.change == ViewChange::kLost || e.change == ViewChange::kEvicted ||
         gone.phase == MemberPhase::kFailed)
-      SendToRest(departure.worker_id,
-                 e.change != ViewChange::kEvicted || member->joined == absl::InfiniteFuture(),
-                 e.time, job);
+      SendToRest(departure.worker_id, !unreached, e.time, job);
     FreeWorker(job->id, departure.worker_id, state);
   }
   while (job->gone.size() > state->options.notes_max) job->gone.erase(job->gone.begin());

@@ -68,7 +68,11 @@ void ReportApplier::operator()(const event::MembersReached& e) const {
   Job* job = FindToChange(state, e.job_id);
   if (job == nullptr) return;
   job->progress_due = !e.progress.has_value();
-  if (e.progress.has_value()) job->progress = *e.progress;
+  if (e.progress.has_value()) {
+    // Not the step, which jumps with the number of members.
+    if (e.progress->epoch > job->progress.epoch) job->interruptions = 0;
+    job->progress = *e.progress;
+  }
   ++job->revision;
   for (size_t i = 0; i < std::min(e.members.size(), job->members.size()); ++i) {
     if (!job->members[i].finished.has_value()) job->members[i].progress = e.members[i];

@@ -50,9 +50,12 @@ void WorkerApplier::operator()(const event::WorkerAbsent& e) const {
       member->joined = absl::InfiniteFuture();
       member->heard_since_epoch = std::numeric_limits<double>::infinity();
     }
-    // It has trained on since.
-    Job* const job = FindToChange(state, e.job_id);
-    if (job != nullptr && job->pause.has_value()) job->pause->checkpoint.reset();
+    if (Job* const job = FindToChange(state, e.job_id)) {
+      // It has trained on since.
+      if (job->pause.has_value()) job->pause->checkpoint.reset();
+      // The store has every interruption, but not the progress between them.
+      job->interruptions = 0;
+    }
   }
   worker.info = e.info;
   worker.session = 0;
@@ -66,7 +69,10 @@ void WorkerApplier::operator()(const event::WorkerAbsent& e) const {
 
 void WorkerApplier::operator()(const event::WorkerMissed& e) const {
   const auto worker = state->workers.find(e.worker_id);
-  if (worker != state->workers.end()) worker->second.missed = e.time;
+  if (worker == state->workers.end()) return;
+  worker->second.missed = e.time;
+  if (JobMember* const by = FindMember(state, worker->second.job_id, e.by))
+    by->misses.insert(e.worker_id);
 }
 
 void WorkerApplier::operator()(const event::WorkerHeard& e) const {
@@ -79,6 +85,7 @@ void WorkerApplier::operator()(const event::WorkerHeard& e) const {
 void WorkerApplier::operator()(const event::LeasesExtended& e) const {
   const absl::Time until = e.time + state->options.lease;
   for (auto& [id, worker] : state->workers) {
+    if (!e.job_id.empty() && worker.job_id != e.job_id) continue;
     worker.last_heartbeat = e.time;
     worker.due = std::max(worker.due, until);
     worker.due_if_missed = std::max(worker.due_if_missed, until);

@@ -117,7 +117,8 @@ Decision OnIncident(const Job& job, Rank rank, const input::WorkerIncident& in, 
     decision.events.push_back(std::move(sign));
   }
   if (in.reason == "lost" && in.partner != in.from.worker_id && RankOf(job, in.partner) >= 0) {
-    decision.events.push_back(event::WorkerMissed{in.partner, now});
+    decision.events.push_back(
+        event::WorkerMissed{in.partner, now, in.about.view == job.view ? in.from.worker_id : ""});
   }
   return decision;
 }

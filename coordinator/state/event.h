@@ -195,6 +195,7 @@ struct WorkerAbsent {  // it has a job and no stream
 struct WorkerMissed {  // a partner could not reach it
   std::string worker_id;
   absl::Time time;
+  std::string by = "";  // the member that has named it in the present view; "" = none
   friend bool operator==(const WorkerMissed&, const WorkerMissed&) = default;
 };
 struct WorkerHeard {
@@ -205,6 +206,7 @@ struct WorkerHeard {
 };
 struct LeasesExtended {
   absl::Time time;
+  std::string job_id = "";  // of its workers alone; "" = of all
   friend bool operator==(const LeasesExtended&, const LeasesExtended&) = default;
 };
 struct MemberPrepared {

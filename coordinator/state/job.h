@@ -204,6 +204,7 @@ struct JobMember {
   std::set<std::string> refused_by;
   absl::Time sick_since = absl::InfiniteFuture();
   int renewals = 0;
+  std::set<std::string> misses;  // members that it has not reached in this view, by id
   // How far it was when its stream was new: what it tells of checkpoints before that may be old. Infinite until it has said so.
   double heard_since_epoch = 0;
   friend bool operator==(const JobMember&, const JobMember&) = default;
@@ -364,7 +365,7 @@ struct Job {
   std::set<std::string>
       unfit;              // workers that could not prepare it: only where there are too few others
   int put_back = 0;       // times that a loss ended a start: PENDING again
-  int interruptions = 0;  // times that its members met again though nobody was gone
+  int interruptions = 0;  // new views though nobody was gone, since the job last got further
   std::optional<Complaint> complaint;  // the first one, until it is explained or the job ends
   std::optional<PauseWish> pause;
   std::string model_writer;  // member that was asked to write the model, having finished; "" = none

@@ -59,6 +59,11 @@ bool AreAllSilent(const ClusterState& state, const Worker& worker, absl::Time no
   return SilenceOfAll(state, worker, now) > state.options.lease / 2;
 }
 
+// Whether heartbeats were missed. Half a lease may be no more than the time between two.
+bool MissesHeartbeats(const ClusterOptions& options, absl::Duration silence) {
+  return silence > std::max(options.lease / 2, 1.5 * options.heartbeat);
+}
+
 // Why the worker counts as lost by now; "" = it does not.
 std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time now) {
   const ClusterOptions& options = state.options;
@@ -76,7 +81,8 @@ std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time 
 }
 
 // Why the worker may not have the id, which `holder` has; OK where it may.
-absl::Status CheckHolder(const WorkerInfo& worker, const Worker& holder) {
+absl::Status CheckHolder(const ClusterOptions& options, const WorkerInfo& worker,
+                         const Worker& holder, absl::Time now) {
   const WorkerInfo& known = holder.info;
   // Who holds one worker's certificate cannot take the place of another.
   if (!known.identity.empty() && known.identity != worker.identity) {
@@ -86,8 +92,9 @@ absl::Status CheckHolder(const WorkerInfo& worker, const Worker& holder) {
         ": give this worker another --worker-id"));
   }
   // Whoever is here and heartbeating stays: a mistaken start must not cost a job. A process that is gone gives its id free when
-  // its stream ends, a frozen one when its lease does.
-  if (known.incarnation != worker.incarnation && holder.session != 0) {
+  // its stream ends, one that is frozen or without power when it has missed heartbeats.
+  if (known.incarnation != worker.incarnation && holder.session != 0 &&
+      !MissesHeartbeats(options, now - holder.last_heartbeat)) {
     return absl::AlreadyExistsError(
         absl::StrCat("worker ", worker.worker_id, " is already here: host ", known.host, ", pid ",
                      known.pid, "; end that process or give this one (host ", worker.host, ", pid ",
@@ -146,7 +153,8 @@ std::string WhyNotIn(const ClusterState& state, const std::string& job_id) {
 
 void HearAgain(const ClusterState& state, const Worker& worker, absl::Time now,
                Decision* decision) {
-  if (!AreAllSilent(state, worker, now)) return;
+  const absl::Duration silence = SilenceOfAll(state, worker, now);
+  if (!MissesHeartbeats(state.options, silence)) return;
   // Those without a stream are known to be away, and have their own time to come back.
   const Job& job = *FindJobById(state, worker.job_id);
   const std::vector<Rank> members = Remaining(job, -1);
@@ -155,8 +163,7 @@ void HearAgain(const ClusterState& state, const Worker& worker, absl::Time now,
     return member != state.workers.end() && member->second.session != 0;
   });
   if (!somebody_waits) return;
-  decision->events.push_back(event::LeasesExtended{now});
-  const absl::Duration silence = SilenceOfAll(state, worker, now);
+  decision->events.push_back(event::LeasesExtended{now, job.id});
   if (silence <= state.options.lease) return;
   Record(job,
          {now, true, "HeardAgain",
@@ -179,7 +186,8 @@ Decision Register(const ClusterState& state, const input::WorkerRegistered& in, 
   }
   const auto old = state.workers.find(info.worker_id);
   if (old != state.workers.end()) {
-    if (const absl::Status holder = CheckHolder(info, old->second); !holder.ok()) {
+    if (const absl::Status holder = CheckHolder(state.options, info, old->second, now);
+        !holder.ok()) {
       decision.commands.push_back({in.session, info.worker_id, command::HangUp{holder}});
       decision.log.push_back(absl::StrCat("refused: ", holder.message()));
       return decision;
@@ -189,6 +197,7 @@ Decision Register(const ClusterState& state, const input::WorkerRegistered& in, 
   if (old != state.workers.end() && old->second.info.incarnation != info.incarnation) {
     const std::string how = absl::StrCat("another process has its id now (pid ", info.pid, ")");
     decision = Remove(state, old->second, Way::kLost, how, now);
+    Tell(state, info.worker_id, command::HangUp{absl::AlreadyExistsError(how)}, &decision);
   } else if (old != state.workers.end()) {
     job = FindJobById(state, old->second.job_id);
     HearAgain(state, old->second, now, &decision);

@@ -2,7 +2,8 @@
 //
 // Who is there: registration, leases, departures. A worker that has a job is not lost with its stream: it trains on, and has until
 // its lease runs out to register again with job and view; then it is told what it has missed. It is lost at once when its partners do
-// not reach it either, or when another process comes with its id. After a restart of the coordinator it has longer.
+// not reach it either, or when another process comes with its id while it has no stream or has missed heartbeats.
+// After a restart of the coordinator it has longer.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_MEMBERSHIP_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_MEMBERSHIP_H_
@@ -20,7 +21,7 @@ Decision Leave(const ClusterState& state, const Worker& worker, const std::strin
 Decision Disconnect(const ClusterState& state, const Worker& worker, const std::string& how,
                     absl::Time now);
 
-// `worker` is heard. Where nothing had been heard of any member of its job, which was then waited for, all leases begin again.
+// `worker` is heard. Where nothing had been heard of any member of its job, which was then waited for, the leases of that job begin again.
 void HearAgain(const ClusterState& state, const Worker& worker, absl::Time now, Decision* decision);
 
 // Parts of Tick.

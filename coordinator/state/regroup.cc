@@ -5,15 +5,19 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "coordinator/state/ending.h"
 #include "coordinator/state/final_model.h"
 #include "coordinator/state/orders.h"
+#include "coordinator/state/sides.h"
 
 namespace gg {
 namespace {
 
 // A network that damages one message after the other is left to the workers' own patience.
 constexpr int kMostMeetings = 20;
+// Links that are broken in so many new views in a row stay broken.
+constexpr int kMeetingsBeforeParting = 2;
 
 const Leaver* FindLeaver(const Regrouping& how, Rank rank) {
   const auto leaver = std::find_if(how.leavers.begin(), how.leavers.end(),
@@ -36,6 +40,34 @@ std::vector<event::Departure> Departures(const Job& job, const Regrouping& how) 
     departure.end.reason = leaver != nullptr ? leaver->reason : member.reason;
   }
   return gone;
+}
+
+// No events: nobody misses anybody, or the job may not go on with that side alone.
+Decision GoOnWithLargestSide(const ClusterState& state, const Job& job, absl::Time now) {
+  const std::vector<Rank> side = LargestSide(job);
+  const auto stays = [&](Rank rank) { return std::binary_search(side.begin(), side.end(), rank); };
+  const std::vector<Rank> with_model = WithModel(job, -1);
+  if (job.spec.workers.lost != "continue" || side.size() < LeastLeft(job.spec) ||
+      std::none_of(with_model.begin(), with_model.end(), stays)) {
+    return {};
+  }
+  Regrouping how;
+  std::vector<std::string> ids;
+  for (const Rank rank : Remaining(job, -1)) {
+    if (stays(rank)) continue;
+    how.leavers.push_back({rank, MemberPhase::kStopped, "cut off from other members"});
+    ids.push_back(job.members[rank].worker.worker_id);
+  }
+  if (ids.empty()) return {};
+  how.change = ViewChange::kEvicted;
+  how.note = kPartitioned;
+  how.message =
+      absl::StrCat("the network between the members stays cut: ", absl::StrJoin(ids, ", "),
+                   " must leave; `ggctl doctor --server` says more");
+  if (ids.size() == 1) how.worker_id = ids.front();
+  Decision decision = Regroup(state, job, how, now);
+  for (const std::string& id : ids) Tell(state, id, command::Stop{job.id, how.message}, &decision);
+  return decision;
 }
 
 }  // namespace
@@ -92,9 +124,14 @@ Decision Evict(const ClusterState& state, const Job& job, Rank rank, const std::
 Decision MeetAgain(const ClusterState& state, const Job& job, Rank rank,
                    const input::WorkerIncident& in, absl::Time now) {
   if (in.reason != "interrupted" || in.about.view != job.view || !Trains(job.state) ||
-      job.interruptions >= kMostMeetings || Remaining(job, -1).size() < 2) {
+      Remaining(job, -1).size() < 2) {
     return {};
   }
+  if (job.interruptions >= kMeetingsBeforeParting) {
+    Decision parted = GoOnWithLargestSide(state, job, now);
+    if (!parted.events.empty()) return parted;
+  }
+  if (job.interruptions >= kMostMeetings) return {};
   Regrouping how;
   how.change = ViewChange::kRenewed;
   how.note = "Interrupted";

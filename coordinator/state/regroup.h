@@ -38,7 +38,8 @@ Decision Evict(const ClusterState& state, const Job& job, Rank rank, const std::
                absl::Time now);
 
 // What all members have to do together has been broken off although nobody is gone, for instance by a damaged message: they begin a new
-// view with what they have, a bounded number of times in a job. No events: there is no reason to.
+// view with what they have, a bounded number of times while the job gets no further. Where that has not helped twice and some do not reach
+// others, the largest side goes on (sides.h). No events: there is no reason to.
 Decision MeetAgain(const ClusterState& state, const Job& job, Rank rank,
                    const input::WorkerIncident& in, absl::Time now);
 

@@ -84,7 +84,10 @@ Decision BeginAgain(const ClusterState& state, const Job& job, const WorkerLoss&
 
 Decision GoOn(const ClusterState& state, const Job& job, const WorkerLoss& loss, absl::Time now) {
   if (job.state == JobState::kStarting) {
-    if (job.put_back < kPutBackMax) return PutBack(state, job, loss, now);
+    // That ends by itself: each time there is one worker less to try.
+    const bool newly_unfit =
+        loss.way == Way::kFailed && !job.unfit.contains(job.members[loss.rank].worker.worker_id);
+    if (newly_unfit || job.put_back < kPutBackMax) return PutBack(state, job, loss, now);
     return End(state, job, loss,
                absl::StrCat("that ended a start for the ", kPutBackMax + 1, "th time"), now);
   }

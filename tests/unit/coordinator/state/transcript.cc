@@ -217,6 +217,7 @@ std::string Transcript::Run(const std::string& line) {
   if (verb == "options") {
     ClusterOptions& options = state_.options;
     options.lease = absl::Seconds(words.Number("lease", 3));
+    options.heartbeat = absl::Seconds(words.Number("heartbeat", 0.5));
     options.settle = absl::Seconds(words.Number("settle", 2));
     options.comeback = absl::Seconds(words.Number("comeback", 30));
     options.finished_max = words.Count("finished_max", 200);

@@ -17,7 +17,7 @@
 //   origin ID [NAME epoch=X]  (without a name: the job begins anew)
 //   incident ID REASON PARTNER  leaving ID [REASON...]  disconnect ID
 //   at SECONDS (sets the time, does not tick)  tick [stalled=SECONDS]  restart  jobs  workers notes
-//   NAME options [lease=S] [comeback=S] [settle=S] [finished_max=N] [ttl=S] [live_max=N]   only as the first
+//   NAME options [lease=S] [heartbeat=S] [comeback=S] [settle=S] [finished_max=N] [ttl=S] [live_max=N]   only as the first
 //   command
 // "ID/SESSION" speaks as an earlier session of a worker, view=N of an earlier view of its job. Every other command is followed by ticks
 // until nothing happens.
