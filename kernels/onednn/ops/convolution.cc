@@ -16,14 +16,17 @@
 #include "kernels/onednn/ops/packed_weights.h"
 #include "kernels/onednn/ops/program.h"
 #include "kernels/onednn/ops/samples_convolution.h"
+#include "kernels/onednn/ops/winograd_passes.h"
 
 namespace gg::onednn {
 namespace {
 
 constexpr Algorithm kAlgorithms[] = {Algorithm::convolution_direct,
                                      Algorithm::convolution_winograd};
+// The way after those. oneDNN's Winograd is for 3x3 filters with AVX-512, and gone since version 3.
+constexpr size_t kOwnWinograd = std::size(kAlgorithms);
 
-// A convolution for oneDNN's direct and Winograd algorithms, in one layout.
+// A convolution in one layout, each pass in any of the ways.
 class Builder {
  public:
   // kOther: the layout that oneDNN prefers.
@@ -44,9 +47,14 @@ class Builder {
     }
     shape_.x = pd.src_desc();
     shape_.y = pd.dst_desc();
+    winograd_ = WinogradOf(env_.context, op, shape_.x, shape_.y);
   }
 
   PreparedKernel Build(const Ways& ways) {
+    if (winograd_ == nullptr && (ways.forward == kOwnWinograd || ways.data == kOwnWinograd ||
+                                 ways.parameters == kOwnWinograd)) {
+      return absl::UnavailableError("convolution: not one for Winograd's algorithm");
+    }
     auto kernel = std::make_unique<ProgramKernel>(env_.context, request_.kernel, request_.desc);
     KernelTraits& traits = kernel->edit_traits();
     traits.inputs = {TensorOf(shape_.x, x_shape_, type_)};
@@ -119,6 +127,10 @@ class Builder {
   Desc Canonical() const { return DenseDesc(w_dims_, DataType::kFloat32); }
 
   absl::Status AddForward(ProgramKernel& kernel, size_t way) {
+    if (way == kOwnWinograd) {
+      AddWinogradForward(kernel, env_.context, winograd_, fused_);
+      return Note(kernel, "forward", kWinogradName);
+    }
     const ConvShape shape = With(way);
     Fused after = Fused::kNone;
     const auto pd = [&] {
@@ -143,6 +155,10 @@ class Builder {
   }
 
   absl::Status AddBackwardData(ProgramKernel& kernel, size_t way, Place dy) {
+    if (way == kOwnWinograd) {
+      AddWinogradBackwardData(kernel.backward, winograd_, dy);
+      return Note(kernel, "backward data", kWinogradName);
+    }
     const ConvShape shape = With(way);
     const auto pd = ConvBackwardData(engine_, shape, ConvForward(engine_, shape));
     GG_RETURN_IF_ERROR(Note(kernel, "backward data", pd.impl_info_str()));
@@ -157,6 +173,10 @@ class Builder {
   }
 
   absl::Status AddBackwardParameters(ProgramKernel& kernel, size_t way, Place dy) {
+    if (way == kOwnWinograd) {
+      AddWinogradBackwardParameters(kernel.backward, winograd_, dy);
+      return Note(kernel, "backward weights", kWinogradName);
+    }
     const ConvShape forward = With(way);
     ConvShape shape = forward;
     // Sums of bf16 products are fp32.
@@ -187,6 +207,7 @@ class Builder {
   const bool bias_;
   Dims w_dims_;
   ConvShape shape_;
+  SharedWinograd winograd_;
 };
 
 PreparedKernel PrepareIn(Format format, const Environment& env, const Request& request,
@@ -197,7 +218,7 @@ PreparedKernel PrepareIn(Format format, const Environment& env, const Request& r
   named.inputs[0].layout = nullptr;
   const std::string key = absl::StrCat(KeyOf(named), " in format ", static_cast<int>(format));
   GG_ASSIGN_OR_RETURN(const Ways ways,
-                      FastestWays(env, key, request, std::size(kAlgorithms),
+                      FastestWays(env, key, request, kOwnWinograd + 1,
                                   [&](const Ways& some) { return builder.Build(some); }));
   return builder.Build(ways);
 }

@@ -92,6 +92,13 @@ void Program::Add(Loop loop, std::optional<Place> result) {
   steps_.push_back(std::move(step));
 }
 
+void Program::AddWithPad(size_t bytes, PadLoop loop, std::optional<Place> result) {
+  pad_bytes_ = std::max(pad_bytes_, RoundUp(bytes));
+  Step& step = steps_.emplace_back();
+  step.pad_loop = std::move(loop);
+  step.result = result;
+}
+
 void Program::Reorder(const Desc& from, Place source, const Desc& to, Place destination,
                       std::optional<Place> result) {
   const dnnl::reorder::primitive_desc pd(context_.engine, from, context_.engine, to,
@@ -109,8 +116,7 @@ Place Program::Wanted(const Desc& from, Place source, const Desc& to, std::optio
 
 absl::Status Program::Bind(const KernelMemory& memory, Step& step) {
   for (Bound& bound : step.bound) {
-    const Place place =
-        bound.pad ? pad_.value_or(Place{Place::kScratch, scratch_.bytes()}) : bound.place;
+    const Place place = bound.pad ? pad() : bound.place;
     void* const data = Find(memory, place);
     if (data == bound.last && data != nullptr) [[likely]]
       continue;
@@ -133,6 +139,10 @@ absl::Status Program::Run(const KernelMemory& memory) {
     if (step.result.has_value() && Find(memory, *step.result) == nullptr) continue;
     if (step.loop) {
       GG_RETURN_IF_ERROR(step.loop(memory));
+      continue;
+    }
+    if (step.pad_loop) {
+      step.pad_loop(memory, Find<float>(memory, pad()));
       continue;
     }
     GG_RETURN_IF_ERROR(Bind(memory, step));

@@ -66,6 +66,7 @@ struct Argument {
 class Program {
  public:
   using Loop = std::function<absl::Status(const KernelMemory&)>;
+  using PadLoop = std::function<void(const KernelMemory&, float* pad)>;
 
   Program(const Context& context, std::string name)
       : context_(context),
@@ -80,6 +81,8 @@ class Program {
   void Add(const dnnl::primitive& primitive, const Desc& scratchpad,
            std::vector<Argument> arguments, std::optional<Place> result = std::nullopt);
   void Add(Loop loop, std::optional<Place> result = std::nullopt);
+  // A loop with `bytes` of memory for as long as it runs: the same that primitives work in.
+  void AddWithPad(size_t bytes, PadLoop loop, std::optional<Place> result = std::nullopt);
 
   // Copies from one layout or type to another.
   void Reorder(const Desc& from, Place source, const Desc& to, Place destination,
@@ -106,9 +109,11 @@ class Program {
     std::vector<Bound> bound;
     std::vector<dnnl_exec_arg_t> arguments;
     Loop loop;
+    PadLoop pad_loop;
     std::optional<Place> result;
   };
 
+  Place pad() const { return pad_.value_or(Place{Place::kScratch, scratch_.bytes()}); }
   absl::Status Bind(const KernelMemory& memory, Step& step);
 
   const Context& context_;

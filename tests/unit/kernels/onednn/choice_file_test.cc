@@ -19,7 +19,9 @@
 #include "core/status.h"
 #include "gtest/gtest.h"
 #include "kernels/device.h"
+#include "kernels/onednn/base/winograd.h"
 #include "model/ops/convolution.h"
+#include "model/ops/elementwise.h"
 #include "model/ops/linear.h"
 #include "tests/conformance/kernel/compare.h"
 #include "tests/conformance/kernel/kernel_run.h"
@@ -140,14 +142,18 @@ class KeptChoices : public testing::Test {
   };
 
   Outcome Prepared(const DeviceOptions& options) {
-    const auto device = MakeDevice("onednn", options);
-    EXPECT_TRUE(device.ok()) << device.status();
     const kernel_test::Case c = {"convolution",
                                  "choices",
                                  std::make_shared<model::Convolution>(model::ConvolutionOptions{
                                      .out_channels = 32, .window = {3, 3}}),
                                  {{{4, 32, 8, 8}}}};
-    const auto run = kernel_test::KernelRun::Make(**device, c, {});
+    return Prepared(options, c, nullptr);
+  }
+  Outcome Prepared(const DeviceOptions& options, const kernel_test::Case& c,
+                   const model::Op* activation) {
+    const auto device = MakeDevice("onednn", options);
+    EXPECT_TRUE(device.ok()) << device.status();
+    const auto run = kernel_test::KernelRun::Make(**device, c, {.activation = activation});
     EXPECT_TRUE(run.ok()) << run.status();
     auto step = (*run)->Step(kernel_test::ValuesOf(c));
     EXPECT_TRUE(step.ok()) << step.status();
@@ -217,6 +223,37 @@ TEST_F(KeptChoices, ADeterministicDeviceNeitherReadsNorWrites) {
 
 TEST_F(KeptChoices, WithoutAPlaceForTheFileItWorksAllTheSame) {
   Prepared({.choices_file = absl::StrCat(testing::TempDir(), "/nowhere/kernels.tsv")});
+}
+
+// Timing picks it or not, so that no other test is sure to see it in a kernel.
+TEST_F(KeptChoices, OwnWinogradAgreesWithTheDirectWayInBothLayouts) {
+  if (FindWinogradLoops(ChannelBlock(), 3) == nullptr) GTEST_SKIP() << "no AVX2 on this processor";
+  const model::Unary relu({model::UnaryOptions::kRelu}), tanh({model::UnaryOptions::kTanh});
+  const std::pair<model::ConvolutionOptions, const model::Op*> ops[] = {
+      {{.out_channels = 32, .window = {.kernel = {3, 3}, .pad = {0, 1, 1, 0}}}, &relu},
+      {{.out_channels = 16, .window = model::Square(3, 1, 1)}, &tanh},
+      {{.out_channels = 16, .window = model::Square(5, 1, 2), .bias = false}, nullptr}};
+  for (const auto& op : ops) {
+    const kernel_test::Case c = {"convolution",
+                                 "winograd",
+                                 std::make_shared<model::Convolution>(op.first),
+                                 {{{2, 16, 7, 9}}}};
+    const DeviceOptions options{.threads = 2, .choices_file = Fresh("winograd")};
+    const Outcome direct = Prepared({.deterministic = true}, c, op.second);
+    Prepared(options, c, op.second);
+    for (const size_t layout : {0, 1}) {
+      Rewrite(options.choices_file, [&](absl::string_view key) {
+        return absl::StrContains(key, " in format ") ? 2 : layout;
+      });
+      const Outcome got = Prepared(options, c, op.second);
+      EXPECT_EQ(got.implementation,
+                "forward own winograd; backward weights own winograd; backward data own winograd");
+      for (const auto& error : kernel_test::CompareSteps(c, direct.step, got.step)) {
+        EXPECT_LE(error.error, 5e-5)
+            << error.tensor << " of " << c.op->Text() << ", " << got.output;
+      }
+    }
+  }
 }
 
 // A square matrix and its transpose have one layout: what one pass has copied is not what the other wants.

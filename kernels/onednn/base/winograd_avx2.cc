@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <algorithm>
+
+#include "kernels/onednn/base/winograd_matrices.h"
+
+#if defined(__x86_64__)
+
+namespace gg::onednn {
+namespace {
+
+#define GG_VECTORS __attribute__((target("avx2,fma")))
+constexpr int kWidth = 8;
+#include "kernels/onednn/base/winograd_loops.inc"
+
+}  // namespace
+
+const WinogradLoops kAvx2WinogradLoops[2] = {MakeWinogradLoops<3>(), MakeWinogradLoops<5>()};
+
+}  // namespace gg::onednn
+
+#endif

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The passes of base/winograd.h as steps of a convolution's kernel.
+// Thread-safety: pure functions; Program's rules for what is added to one.
+#ifndef GOSSIPGRAD_KERNELS_ONEDNN_OPS_WINOGRAD_PASSES_H_
+#define GOSSIPGRAD_KERNELS_ONEDNN_OPS_WINOGRAD_PASSES_H_
+
+#include <memory>
+
+#include "kernels/onednn/base/winograd.h"
+#include "kernels/onednn/ops/fused.h"
+#include "kernels/onednn/ops/program.h"
+#include "model/ops/convolution.h"
+
+namespace gg::onednn {
+
+inline constexpr char kWinogradName[] = "own winograd";
+
+using SharedWinograd = std::shared_ptr<const Winograd>;
+
+// Null where op, type, layouts or processor do not allow it.
+SharedWinograd WinogradOf(const Context& context, const model::Convolution& op, const Desc& x,
+                          const Desc& y);
+
+void AddWinogradForward(ProgramKernel& kernel, const Context& context,
+                        const SharedWinograd& winograd, Fused activation);
+void AddWinogradBackwardData(Program& program, const SharedWinograd& winograd, Place dy);
+void AddWinogradBackwardParameters(Program& program, const SharedWinograd& winograd, Place dy);
+
+}  // namespace gg::onednn
+
+#endif  // GOSSIPGRAD_KERNELS_ONEDNN_OPS_WINOGRAD_PASSES_H_
