@@ -35,6 +35,19 @@ bool IsRequest(const Input& input) {
          std::holds_alternative<input::DeleteJob>(input);
 }
 
+// The answer to a cancellation: OK unless the end of the job is among what the store has not taken, because of `store`.
+absl::Status CheckEndStored(const std::string& job_id, const std::vector<Event>& backlog,
+                            const absl::Status& store) {
+  const bool waits = std::any_of(backlog.begin(), backlog.end(), [&](const Event& event) {
+    return std::holds_alternative<event::JobEnded>(event) && JobIdOf(event) == job_id;
+  });
+  if (!waits) return absl::OkStatus();
+  return absl::Status(store.code(),
+                      absl::StrCat("the job is stopped, but ", store.message(),
+                                   "; if the coordinator is restarted before that is mended, the "
+                                   "job comes back: cancel it again then"));
+}
+
 ClusterState Empty(const ClusterOptions& options) {
   ClusterState state;
   state.options = options;
@@ -253,9 +266,10 @@ Decision CoordinatorLoop::Handle(const Input& input, absl::Time now) {
   for (const Event& event : decision.events) {
     if (IsDurable(event)) durable.push_back(event);
   }
+  const bool cancels = std::holds_alternative<input::CancelJob>(input);
   if (!durable.empty()) {
     // What fills the disk may be the very job that is to end.
-    const bool can_wait = !IsRequest(input) || std::holds_alternative<input::CancelJob>(input);
+    const bool can_wait = !IsRequest(input) || cancels;
     const absl::Status stored = Persist(durable, !can_wait);
     if (!stored.ok()) {
       Decision refused;
@@ -271,6 +285,7 @@ Decision CoordinatorLoop::Handle(const Input& input, absl::Time now) {
   for (const Command& command : decision.commands) Carry(command);
   gauges_.Count(decision);
   for (const std::string& line : decision.log) options_.log(false, line);
+  if (cancels) decision.status.Update(CheckEndStored(decision.job_id, backlog_, store_ok_));
   return decision;
 }
 

@@ -78,21 +78,30 @@ TEST_F(StoreFailureTest, SubmitsAreRefusedRunningJobsGoOnAndTheStoreCatchesUp) {
 }
 
 // It may be what fills the disk.
-TEST_F(StoreFailureTest, AJobCanBeCancelledAndStaysCancelled) {
+TEST_F(StoreFailureTest, AJobCanBeCancelledAndTheUserIsToldUntilThatIsStored) {
   const auto disk = std::make_shared<Disk>();
   Start(TestOptions(), std::make_unique<FailingStore>(disk));
   v1::Job job;
   ASSERT_TRUE(Submit(Spec("first", 5, 5), "1", &job).ok());
   disk->full = true;
-  grpc::ClientContext context;
-  SetDeadline(&context);
-  v1::CancelJobRequest cancel;
-  v1::CancelJobResponse cancelled;
-  cancel.set_name("first");
-  const grpc::Status status = jobs_->CancelJob(&context, cancel, &cancelled);
-  ASSERT_TRUE(status.ok()) << status.error_message();
+  const auto cancel = [&] {
+    grpc::ClientContext context;
+    SetDeadline(&context);
+    v1::CancelJobRequest request;
+    v1::CancelJobResponse response;
+    request.set_name("first");
+    return jobs_->CancelJob(&context, request, &response);
+  };
+  for (int attempt = 0; attempt < 2; ++attempt) {  // clients repeat calls
+    const grpc::Status status = cancel();
+    EXPECT_EQ(status.error_code(), grpc::StatusCode::RESOURCE_EXHAUSTED);
+    EXPECT_THAT(status.error_message(), HasSubstr("the job is stopped, but"));
+  }
+  ASSERT_TRUE(Get("first", &job).ok());
+  EXPECT_EQ(job.state(), v1::JOB_STATE_CANCELLED);
   disk->full = false;
   ASSERT_TRUE(Submit(Spec("second", 5, 5), "2", &job).ok());  // the store catches up
+  EXPECT_TRUE(cancel().ok());
   server_.reset();
   Start(TestOptions(), std::make_unique<FailingStore>(disk));
   ASSERT_TRUE(Get("first", &job).ok());
