@@ -4,7 +4,7 @@ import json
 import signal
 import unittest
 
-from gg_cluster import ClusterTest
+from gg_cluster import PATIENCE, ClusterTest
 from gg_daemons import Daemons, Page, wait_for
 
 
@@ -68,6 +68,11 @@ class WithoutACoordinator(ClusterTest):
         return sorted(int(folder.name.split("-")[1]) for folder in self.folder.glob("*/checkpoint-*")
                       if len(list(folder.glob("replica-????.json"))) == 2)
 
+    def slow_at_first(self):
+        """A cluster whose first hundred steps take ten seconds however fast the machine is: time to act before the job gets far."""
+        paced = ("--fail-points", f"step=100*sleep({round(100 * PATIENCE)})")
+        return Daemons(2, "--settle-seconds", "0.5", worker_flags=[paced, paced])
+
     def kill_coordinator(self, cluster):
         cluster.process_of["c"].send_signal(signal.SIGKILL)
         cluster.process_of["c"].wait()
@@ -83,7 +88,7 @@ class WithoutACoordinator(ClusterTest):
         return min(Page(worker).total("gossipgrad_steps_total") for worker in cluster.workers)
 
     def test_the_newest_checkpoints_are_known_afterwards_and_a_restart_goes_on_from_there(self):
-        with Daemons(2, "--settle-seconds", "0.5") as cluster:
+        with self.slow_at_first() as cluster:
             self.submit(cluster, self.job(samples=8000, epochs=9))
             wait_for(lambda: self.status(cluster, "small")["progress"]["step"] > 0, "a job that trains")
             self.kill_coordinator(cluster)
@@ -113,7 +118,7 @@ class WithoutACoordinator(ClusterTest):
             cluster.ggctl("cancel", "long")
 
     def test_a_pause_that_was_wished_before_loses_no_steps(self):
-        with Daemons(2, "--settle-seconds", "0.5") as cluster:
+        with self.slow_at_first() as cluster:
             self.submit(cluster, self.long_job(), "--set", "checkpoint.every_steps=3000")
             wait_for(lambda: self.status(cluster, "long")["progress"]["step"] > 0, "a job that trains")
             cluster.ggctl("pause", "long")
