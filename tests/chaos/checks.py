@@ -5,21 +5,35 @@ import pathlib
 import re
 import time
 
+import logs
+
 IDLE_PATIENCE = 15  # seconds
+FLAWS_OF_DISKS = ("full-disk", "bad-disk")
 
 
 def of_result(status, plan):
     expected = "Cancelled" if plan.moment == "cancel" else "Succeeded"
-    if _lost_its_model(status, plan):
-        return []
     if status["state"] != expected:
         return [f"{status['state']}, not {expected}: {status['reason']}"]
     return [] if plan.moment == "cancel" else _of_success(status, plan.epochs)
 
 
-def _lost_its_model(status, plan):
-    """All who had it were hurt at the very end."""
-    return "model.output" in plan.settings and status["state"] == "Failed" and "the trained model was not written" in status["reason"]
+def nobody_could_write(status, plan, daemons, records_of):
+    """Whether the job has rightly failed for want of its model: each who had finished was ended by us, has a bad disk, or was lost to the
+    coordinator since. `records_of`: name of a daemon -> its log."""
+    def could_not(worker):
+        name = worker["name"]
+        own = [daemon for daemon in daemons if daemon.name == name]
+        if any(daemon.process.pid == worker["pid"] and daemon.dismissed_at is not None for daemon in own):
+            return True
+        if plan.flaws.get(name) in FLAWS_OF_DISKS and own[0].process.pid == worker["pid"]:
+            return True
+        finished = max(logs.moment(record["time"]) for record in records_of[name] if record["message"] == "job finished")
+        return any(record["message"].startswith(f"worker {name} was lost") and logs.moment(record["time"]) >= finished
+                   for record in records_of["coordinator"])
+
+    return (status["state"] == "Failed" and "the trained model was not written" in status["reason"]
+            and all(could_not(worker) for worker in status["workers"] if worker.get("rank") is not None))
 
 
 def _of_success(status, epochs):

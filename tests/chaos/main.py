@@ -94,6 +94,8 @@ def run_jobs(args, folder, outcomes):
         if args.accuracy and not undisturbed:
             outcome.problems += report.accuracy_lost(outcome, outcomes)
         say(report.line(outcome))
+        for excused in outcome.excused:
+            say(f"    excused: {excused}")
         if outcome.problems:
             for problem in outcome.problems:
                 say(f"    {problem}")

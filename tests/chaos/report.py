@@ -40,8 +40,9 @@ def summary(outcomes):
         "accuracy": {name: {"jobs": len(each), "mean": round(statistics.fmean(each), 4), "least": round(min(each), 4)}
                      for name, each in accuracies.items() if each},
         "samples_per_second": {name: round(each) for name, each in pace.items()} if len(pace) == 2 else {},
-        "ready_after_kill": {"readings": len(recoveries), "median_seconds": _quantile(recoveries, 0.5),
-                             "p99_seconds": _quantile(recoveries, 0.99)}}
+        "excused": {"jobs": sum(bool(outcome.excused) for outcome in outcomes), "findings": sum(len(outcome.excused) for outcome in outcomes)},
+        "step_after_kill": {"readings": len(recoveries), "median_seconds": _quantile(recoveries, 0.5),
+                            "p99_seconds": _quantile(recoveries, 0.99)}}
 
 
 def _quantile(ordered, share):
@@ -62,8 +63,9 @@ def as_table(outcomes):
     if pace := total["samples_per_second"]:
         lost = 100 * (1 - pace["hurt"] / pace["left_alone"])
         lines.append(f"Faults have cost {lost:.0f} % of the throughput: {pace['hurt']} samples/s, {pace['left_alone']} where nobody disturbed")
-    ready = total["ready_after_kill"]
-    if ready["readings"]:
-        lines.append(f"From a kill until another worker is ready for its next step without the one that is gone: median "
-                     f"{ready['median_seconds']} s, p99 {ready['p99_seconds']} s ({ready['readings']} readings)")
+    lines.append(f"Excused, since the program does not promise otherwise: {total['excused']['findings']} findings in {total['excused']['jobs']} jobs")
+    step = total["step_after_kill"]
+    if step["readings"]:
+        lines.append(f"From a kill until another worker has completed a step in the view without the one that is gone: median "
+                     f"{step['median_seconds']} s, p99 {step['p99_seconds']} s ({step['readings']} readings)")
     return "\n".join(lines)

@@ -29,7 +29,7 @@ class Strike:
 
 @dataclasses.dataclass
 class Outcome:
-    """`recoveries`: seconds, see recovery.py. `problems`: none when all is well."""
+    """`recoveries`: seconds, see recovery.py. `problems`: none when all is well. `excused`: what is amiss, and was not promised."""
     seed: int
     method: str
     moment: str
@@ -39,6 +39,7 @@ class Outcome:
     samples_per_second: float | None = None  # of the whole job, from its first step to its end
     strikes: list = dataclasses.field(default_factory=list)
     recoveries: list = dataclasses.field(default_factory=list)
+    excused: list = dataclasses.field(default_factory=list)
     problems: list = dataclasses.field(default_factory=list)
 
 
@@ -131,16 +132,22 @@ class Trial:
     def _judge(self, status):
         outcome, cluster = self.outcome, self.cluster
         (self.folder / "status.json").write_text(json.dumps(status, indent=1))
-        outcome.problems += checks.of_result(status, self.plan)
+        records_of = {name: logs.records(cluster.log_of(name)) for name in ("coordinator", *cluster.workers)}
+        if checks.nobody_could_write(status, self.plan, cluster.daemons, records_of):
+            outcome.excused.append("the trained model was not written: all who had it were hurt")
+        else:
+            outcome.problems += checks.of_result(status, self.plan)
         outcome.problems += checks.of_model(status, self.plan, self.folder)
         if status["state"] == "Succeeded":
-            outcome.problems += ledger.check(cluster, status, self.plan)
+            problems, excused = ledger.check(records_of, self.plan)
+            outcome.problems += problems
+            outcome.excused += excused
         outcome.accuracy = (status.get("result") or {}).get("test_accuracy")
         outcome.samples_per_second = _pace(status, self.plan) if self.plan.alike else None
         cluster.thaw(everybody=True)
         outcome.problems += checks.of_workers_after(cluster)
         outcome.problems += checks.ended_by_themselves(cluster)
-        outcome.recoveries = recovery.seconds_after_kills(cluster, outcome.strikes, status["events"])
+        outcome.recoveries = recovery.seconds_after_kills(cluster.daemons, records_of, outcome.strikes, status["events"])
         cluster.end_in_order()
 
 

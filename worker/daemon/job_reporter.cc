@@ -51,6 +51,8 @@ void JobReporter::OnProgress(const TrainProgress& progress) {
   CountTransport();
   TellWays(progress.step);
   p_.enforce();
+  if (step_ == 0 && !progress.completing)
+    p_.log->Debug("first step done", {{"job", p_.job_id}, {"view", absl::StrCat(p_.view)}});
   step_ = progress.step;
   WorkerMessage message;
   auto& out = *message.mutable_progress();

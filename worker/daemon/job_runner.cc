@@ -42,7 +42,8 @@ bool JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
   parts_.log->Info("job assigned", {{"job", assign.job_id()},
                                     {"name", assign.spec().name()},
                                     {"rank", absl::StrCat(assign.rank())},
-                                    {"workers", absl::StrCat(assign.view().members_size())}});
+                                    {"workers", absl::StrCat(assign.view().members_size())},
+                                    {"view", absl::StrCat(assign.view().number())}});
   JobRun run(parts_, assign, datasets_, orders_, pairs_);
   absl::Status status;
   try {
