@@ -21,7 +21,7 @@ endif()
 if(GG_BUILD_TESTS AND TARGET gg_test_network AND TARGET gg_coordinator_service AND TARGET gg_worker_daemon)
   gg_test(sim_faults_test SRCS cluster/sim_coordinator.cc cluster/sim_daemon.cc cluster/sim_fabric.cc cluster/sim_faults_test.cc cluster/sim_job.cc
           DEPS core core/metrics core/spec kernels coordinator/service coordinator/state coordinator/store proto/codec worker/control worker/daemon worker/transport
-          ABSL strings time SUPPORT network LABELS sim TURNS TIMEOUT 600)
+          ABSL strings time SUPPORT network LABELS sim TURNS TIMEOUT 2400)
   # Coordinator and worker have names in common.
   set_target_properties(sim_faults_test PROPERTIES UNITY_BUILD OFF)
   # A thousand schedules of faults, in parts that run side by side; a few where each takes ten times as long.
@@ -30,7 +30,7 @@ if(GG_BUILD_TESTS AND TARGET gg_test_network AND TARGET gg_coordinator_service A
   else()
     foreach(first 251 501 751)
       add_test(NAME sim_faults_from_${first} COMMAND sim_faults_test --gtest_filter=*AJobComes*)
-      set_tests_properties(sim_faults_from_${first} PROPERTIES LABELS sim TIMEOUT 600 ENVIRONMENT "GG_SIM_SEEDS=${first}:250")
+      set_tests_properties(sim_faults_from_${first} PROPERTIES LABELS sim TIMEOUT 2400 ENVIRONMENT "GG_SIM_SEEDS=${first}:250")
     endforeach()
   endif()
 endif()

@@ -56,6 +56,8 @@ TEST_P(Straggler, CostsTheOthersAFewPercentAndStaysWithThem) {
   const EpochOutcome slow = EpochCluster(run).Run();
   // All go at its pace until it is known.
   for (size_t epoch = 1; epoch < kEpochs; ++epoch) {
+    RecordProperty(absl::StrCat("pace_in_epoch_", epoch),
+                   absl::StrCat(absl::FDivDuration(alike.Epoch(epoch), slow.Epoch(epoch))));
     EXPECT_LE(slow.Epoch(epoch), alike.Epoch(epoch) / Least()) << "epoch " << epoch;
   }
   for (Rank r = 0; r < run.size; ++r) {

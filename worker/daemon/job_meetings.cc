@@ -21,9 +21,6 @@ namespace {
 // The members of a new view come into it when each has finished its step, or what it evaluates: how long they are waited for at least.
 constexpr absl::Duration kMusterPatience = absl::Minutes(2);
 
-// At a checkpoint the slowest is waited for. Who is gone, or hangs, is none of the members soon.
-constexpr absl::Duration kCheckpointPatience = absl::Hours(1);
-
 // Of what members say about checkpoints; below the numbers of worker/exchange/averager.h.
 constexpr uint64_t kOffersPass = 4;
 
@@ -93,12 +90,11 @@ absl::StatusOr<std::optional<TrainingState>> JobRun::TakeUp() {
   return std::move(taken);
 }
 
-void JobRun::KeepState() {
-  if (!carried_.has_value() || !orders_.suspended() || !checkpoints_->writes()) return;
-  if (!trained_ || !carried_->standing.has_model.front()) return;
+void JobRun::KeepState(TrainingState reached) {
+  if (!checkpoints_->writes() || !trained_ || !reached.standing.has_model.front()) return;
   checkpoints_->Finish();
-  ++carried_->standing.checkpoints;
-  checkpoints_->Save(*carried_, place_, *model_, *device_);
+  ++reached.standing.checkpoints;
+  checkpoints_->Save(reached, place_, *model_, *device_);
   checkpoints_->Finish();
 }
 
@@ -135,7 +131,11 @@ absl::StatusOr<TrainingResult> JobRun::GoOn(const absl::Status& why) {
   if (meeting == Meeting::kNewView) {
     const absl::StatusOr<gossipgrad::v1::NewView> order = AwaitView(why);
     if (!order.ok()) {
-      if (!orders_.stop().ok()) carried_ = std::move(carried);
+      if (!orders_.stop().ok()) {
+        carried_ = std::move(carried);
+      } else if (orders_.Away()) {
+        KeepState(std::move(carried));
+      }
       return order.status();
     }
     GG_ASSIGN_OR_RETURN(view, FromProto(order->view()));

@@ -235,6 +235,12 @@ bool JobOrders::Away() const {
   return !there_ && clock_.Now() - away_since_ > lease_;
 }
 
+std::optional<absl::Time> JobOrders::away_since() const {
+  MutexLock lock(&monitor_.mu);
+  if (there_) return std::nullopt;
+  return away_since_;
+}
+
 void JobOrders::WaitForNews(absl::Duration patience) {
   MutexLock lock(&monitor_.mu);
   const uint64_t seen = changes_;

@@ -74,6 +74,8 @@ class JobOrders {
   absl::Duration LossPatience() const;
   // Whether there has been no coordinator for as long as it lets a worker be silent.
   bool Away() const;
+  // Since when there is no coordinator; nothing while there is one.
+  std::optional<absl::Time> away_since() const;
   // Until something has been ordered, or a coordinator is there; `patience` at most.
   void WaitForNews(absl::Duration patience);
   // Until the job is over, for which the coordinator may need the trained model of this worker: whether it does.

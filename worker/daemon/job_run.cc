@@ -69,7 +69,7 @@ absl::Status JobRun::Run() {
   while (!result.ok() && carried_.has_value() && orders_.stop().ok())
     result = GoOn(result.status());
   if (!result.ok()) {
-    KeepState();
+    if (carried_.has_value() && orders_.suspended()) KeepState(*std::move(carried_));
     // What is being written counts: who says that the job is over here has told of it before.
     if (checkpoints_.has_value()) checkpoints_->Finish();
     return result.status();
@@ -160,7 +160,8 @@ absl::StatusOr<std::unique_ptr<Trainer>> JobRun::MakeTrainer(std::vector<int64_t
                                        : nullptr,
                         .standing = std::move(standing),
                         .carried = std::move(carried),
-                        .save = [this](const TrainingState& state) { SaveInPassing(state); }});
+                        .save = [this](const TrainingState& state) { SaveInPassing(state); },
+                        .all_have_come = [this] { return roll_call_->AllHaveCome(); }});
 }
 
 void JobRun::SaveInPassing(const TrainingState& state) {
@@ -242,15 +243,33 @@ absl::StatusOr<TrainingResult> JobRun::Train(std::unique_ptr<Trainer> trainer) {
             .steps_per_epoch = trainer->plan().steps_per_epoch,
             .total_steps = trainer->plan().total_steps};
   trained_ = true;
-  JobInterrupt interrupt = {.stop = [&](absl::Status why) { trainer->Stop(std::move(why)); },
-                            .leave = [&] { trainer->LeaveView(); }};
+  if (here_->group != nullptr) {
+    roll_call_.emplace(*here_, orders_, *parts_.clock,
+                       absl::Seconds(spec_.exchange.deadline_seconds));
+  }
+  const auto end_roll_call = [this] {
+    if (roll_call_.has_value()) roll_call_->Abort(absl::AbortedError("the view is over"));
+  };
+  JobInterrupt interrupt;
+  interrupt.stop = [&](absl::Status why) {
+    trainer->Stop(std::move(why));
+    end_roll_call();
+  };
+  interrupt.leave = [&] {
+    trainer->LeaveView();
+    end_roll_call();
+  };
   if (checkpoints_->writes()) {
     orders_.KeepState();
-    interrupt.suspend = [&] { trainer->Suspend(); };
+    interrupt.suspend = [&] {
+      trainer->Suspend();
+      end_roll_call();
+    };
   }
   orders_.SetInterrupt(std::move(interrupt));
   absl::StatusOr<TrainingResult> result = trainer->Run();
   orders_.SetInterrupt({});
+  roll_call_.reset();
   if (!result.ok() && trainer->left_view()) {
     if (trainer->at_checkpoint()) meeting_ = Meeting::kCheckpoint;
     carried_ = trainer->TakeState();

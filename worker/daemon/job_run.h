@@ -27,6 +27,7 @@
 #include "worker/daemon/job_parts.h"
 #include "worker/daemon/job_view.h"
 #include "worker/daemon/pair_watch.h"
+#include "worker/daemon/roll_call.h"
 #include "worker/train/trainer.h"
 
 namespace gg {
@@ -58,8 +59,8 @@ class JobRun {
   TrainingState Untrained();
   // Where the members do not meet for a checkpoint.
   void SaveInPassing(const TrainingState& state);
-  // What has been reached, when this process ends.
-  void KeepState();
+  // What has been reached, when this process ends or gives the job up.
+  void KeepState(TrainingState reached);
   absl::StatusOr<TrainingResult> Train(std::unique_ptr<Trainer> trainer);
   absl::Status Finish(const TrainingResult& result);
   absl::Status WriteModel();
@@ -103,6 +104,7 @@ class JobRun {
   std::optional<JobModel> model_;
   gossipgrad::v1::Prepared prepared_;  // with the fingerprint of the weights that all began with
   std::optional<JobCheckpoints> checkpoints_;
+  std::optional<RollCall> roll_call_;  // while it trains with others
   // Of a view that was left, for the next one; empty: the job cannot go on.
   std::optional<TrainingState> carried_;
   enum class Meeting { kNewView, kCheckpoint, kResumed } meeting_ = Meeting::kNewView;  // the next

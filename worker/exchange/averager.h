@@ -84,7 +84,7 @@ class Averager {
 
 // Numbers of collectives: those of step t from (t + 1) kCollectivesPerStep on, first the lanes, then
 // what ReplicaAverage does after the step. Below kFirstReplicaAverage is what comes before the first step: kOpeningAverage, and
-// below that what worker/train has to say (batch_shares.cc, muster.cc, model_handover.cc).
+// below that what worker/train has to say (batch_shares.cc, muster.cc).
 inline constexpr uint64_t kCollectivesPerStep = 1 << 16;
 inline constexpr uint64_t kFirstReplicaAverage = kCollectivesPerStep - 256;
 inline constexpr uint64_t kOpeningAverage = 16;

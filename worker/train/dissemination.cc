@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/train/dissemination.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -48,17 +49,19 @@ absl::StatusOr<Dissemination::Message> Dissemination::Exchange(Rank to, Rank fro
     swap->monitor.changed.NotifyAll();
   });
   absl::Status aborted, received, sent;
-  bool receiving, sending;
-  {
+  bool receiving = true, sending = true;
+  for (bool over = false; !over;) {
+    const absl::Time until = give_up_at_ ? std::min(deadline, give_up_at_()) : deadline;
+    over = until == deadline || until <= clock_.Now();
     Swap& s = *swap;
     MutexLock lock(&s.monitor.mu);
-    clock_.Await(
+    over |= clock_.Await(
         s.monitor,
         [&s]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(s.monitor.mu) {
           return !s.aborted.ok() || !s.received.ok() || !s.sent.ok() ||
                  (!s.sending && !s.receiving);
         },
-        deadline);
+        until);
     aborted = s.aborted, received = s.received, sent = s.sent;
     receiving = s.receiving, sending = s.sending;
   }

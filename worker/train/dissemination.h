@@ -3,12 +3,13 @@
 // Puts together what each member of a view knows. In round k a member sends what it knows to rank + 2^k and hears from rank - 2^k, so
 // that ceil(log2 size) rounds are enough for any size, where adding a thing twice does no harm.
 //
-// Messages are on channel kCollective, with steps below those of any average (worker/exchange/averager.h).
+// Messages are on channel kCollective, with steps that no average has (worker/exchange/averager.h).
 // Thread-safety: GoRound by one thread; Abort from any.
 #ifndef GOSSIPGRAD_WORKER_TRAIN_DISSEMINATION_H_
 #define GOSSIPGRAD_WORKER_TRAIN_DISSEMINATION_H_
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -29,8 +30,10 @@ namespace gg {
 class Dissemination {
  public:
   // `what` is the beginning of its errors. Group and clock must outlive this and the group's operations.
-  Dissemination(PeerGroup& group, Clock& clock, std::string what)
-      : group_(group), clock_(clock), what_(std::move(what)) {}
+  // `give_up_at`, where there is one, is a second deadline, which may move on: it is asked again when the time that it gave has come.
+  Dissemination(PeerGroup& group, Clock& clock, std::string what,
+                std::function<absl::Time()> give_up_at = nullptr)
+      : group_(group), clock_(clock), what_(std::move(what)), give_up_at_(std::move(give_up_at)) {}
 
   // `pass` is the step of the messages' tags, each once in a view. `pack` gives what is known by now, equally many bytes on all
   // members, and `take` adds what another one knows. kDeadlineExceeded and kUnavailable name the worker that is missing; kDataLoss: it
@@ -54,6 +57,7 @@ class Dissemination {
   PeerGroup& group_;
   Clock& clock_;
   const std::string what_;
+  const std::function<absl::Time()> give_up_at_;
 
   Mutex mu_;
   absl::Status aborted_ ABSL_GUARDED_BY(mu_);

@@ -13,7 +13,9 @@
 namespace gg {
 namespace {
 
-constexpr uint64_t kHandover = 3;
+// Above the numbers of all averages (worker/exchange/averager.h): those of a member that trains on let what is below them expire.
+constexpr uint64_t kHandover = uint64_t{1} << 61;
+constexpr Tag kNeedsNoMore = {Channel::kCollective, kHandover + kHandoverAttempts, 0};
 constexpr size_t kPieceFloats = (1 << 20) / sizeof(float);
 
 size_t FloatsOf(ParamArena& arena) {
@@ -32,14 +34,50 @@ Bytes PieceOf(Buffer& values, size_t floats, size_t piece) {
   return Bytes(reinterpret_cast<uint8_t*>(part.data()), part.size() * sizeof(float));
 }
 
-Tag TagOf(size_t piece) {
-  return {Channel::kCollective, kHandover, static_cast<uint32_t>(piece)};
+// Of a piece, and in the other direction of the request for it.
+Tag TagOf(int attempt, size_t piece) {
+  return {Channel::kCollective, kHandover + static_cast<uint64_t>(attempt),
+          static_cast<uint32_t>(piece)};
 }
 
 }  // namespace
 
-absl::Status OfferModel(Device& device, Stream& stream, ParamArena& arena, PeerGroup& group,
-                        const std::vector<Rank>& to) {
+struct ModelOffer::Link {
+  explicit Link(PeerGroup& of) : group(&of) {}
+  Mutex mu;
+  PeerGroup* group ABSL_GUARDED_BY(mu);  // null: the offer is over
+};
+
+struct ModelOffer::Delivery {
+  void Send(Tag tag) const {
+    MutexLock lock(&link->mu);
+    if (link->group == nullptr) return;
+    // One that does not take it will be missed by others.
+    link->group->Send(to, tag, PieceOf(*copy, floats, tag.block),
+                      [lent = copy](const absl::Status&) {});
+  }
+  void End() const {
+    MutexLock lock(&link->mu);
+    if (link->group == nullptr) return;
+    for (const Tag tag : requests) link->group->CancelRecv(to, tag);
+  }
+
+  std::shared_ptr<Link> link;
+  std::shared_ptr<Buffer> copy;
+  size_t floats;
+  Rank to;
+  std::vector<Tag> requests;  // that may come
+};
+
+ModelOffer::ModelOffer(PeerGroup& group) : group_(group), link_(std::make_shared<Link>(group)) {}
+
+ModelOffer::~ModelOffer() {
+  MutexLock lock(&link_->mu);
+  link_->group = nullptr;
+}
+
+absl::Status ModelOffer::Begin(Device& device, Stream& stream, ParamArena& arena,
+                               const std::vector<Rank>& to) {
   if (to.empty()) return absl::OkStatus();
   const size_t floats = FloatsOf(arena);
   GG_ASSIGN_OR_RETURN(std::shared_ptr<Buffer> copy, device.AllocateShared(floats * sizeof(float)));
@@ -49,36 +87,83 @@ absl::Status OfferModel(Device& device, Stream& stream, ParamArena& arena, PeerG
     at += part.size();
   }
   GG_RETURN_IF_ERROR(stream.Synchronize());
-  for (size_t piece = 0; piece < PiecesOf(floats); ++piece) {
-    for (const Rank newcomer : to) {
-      // One that does not take it will be missed by others.
-      group.Send(newcomer, TagOf(piece), PieceOf(*copy, floats, piece),
-                 [copy](const absl::Status&) {});
+  std::vector<Tag> requests;
+  for (int attempt = 1; attempt < kHandoverAttempts; ++attempt) {
+    for (size_t piece = 0; piece < PiecesOf(floats); ++piece)
+      requests.push_back(TagOf(attempt, piece));
+  }
+  for (const Rank newcomer : to) {
+    const auto delivery =
+        std::make_shared<Delivery>(Delivery{link_, copy, floats, newcomer, requests});
+    for (size_t i = 0; i < requests.size(); ++i) {
+      group_.Recv(newcomer, requests[i], {}, [delivery, i](const absl::Status& asked) {
+        if (asked.ok() || absl::IsDataLoss(asked)) delivery->Send(delivery->requests[i]);
+      });
     }
+    group_.Recv(newcomer, kNeedsNoMore, {}, [delivery](const absl::Status&) { delivery->End(); });
+    for (size_t piece = 0; piece < PiecesOf(floats); ++piece) delivery->Send(TagOf(0, piece));
   }
   return absl::OkStatus();
 }
 
-absl::Status ModelFetch::Receive(Rank from, absl::Duration patience, size_t pieces) {
+void ModelFetch::Expect(Rank from, int attempt, size_t piece) {
+  {
+    MutexLock lock(&state_->monitor.mu);
+    ++state_->pending;
+  }
+  group_.Recv(from, TagOf(attempt, piece), PieceOf(*state_->values, FloatsOf(arena_), piece),
+              [state = state_, piece](const absl::Status& status) {
+                MutexLock lock(&state->monitor.mu);
+                --state->pending;
+                if (status.ok()) state->missing.erase(piece);
+                if (!absl::IsDataLoss(status) && !absl::IsCancelled(status))
+                  state->failed.Update(status);
+                state->monitor.changed.NotifyAll();
+              });
+  if (attempt > 0) group_.Send(from, TagOf(attempt, piece), {}, [](const absl::Status&) {});
+}
+
+absl::StatusOr<size_t> ModelFetch::AwaitPieces(absl::Duration patience) {
   State& s = *state_;
-  size_t missing = pieces;
-  for (;;) {
-    MutexLock lock(&s.monitor.mu);
-    const bool news = clock_.Await(
+  MutexLock lock(&s.monitor.mu);
+  for (bool news = true; news && s.pending > 0 && s.failed.ok();) {
+    const size_t before = s.pending;
+    news = clock_.Await(
         s.monitor,
         [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(s.monitor.mu) {
-          return !s.failed.ok() || s.missing < missing;
+          return !s.failed.ok() || s.pending < before;
         },
         clock_.Now() + patience);
-    GG_RETURN_IF_ERROR(s.failed);
-    if (s.missing == 0) return absl::OkStatus();
-    if (!news) {
-      return absl::DeadlineExceededError(
-          absl::StrCat("nothing has come for ", absl::FormatDuration(patience), ", and ", s.missing,
-                       " of ", pieces, " parts are missing"));
-    }
-    missing = s.missing;
   }
+  GG_RETURN_IF_ERROR(s.failed);
+  return s.pending;
+}
+
+std::set<size_t> ModelFetch::Missing() const {
+  MutexLock lock(&state_->monitor.mu);
+  return state_->missing;
+}
+
+absl::Status ModelFetch::Receive(Rank from, absl::Duration patience) {
+  for (int attempt = 0; attempt < kHandoverAttempts; ++attempt) {
+    const std::set<size_t> wanted = Missing();
+    for (const size_t piece : wanted) Expect(from, attempt, piece);
+    const absl::StatusOr<size_t> silent = AwaitPieces(patience);
+    for (const size_t piece : Missing()) group_.CancelRecv(from, TagOf(attempt, piece));
+    GG_RETURN_IF_ERROR(silent.status());
+    // Their memory is lent until they have ended.
+    GG_ASSIGN_OR_RETURN(const size_t lent, AwaitPieces(patience));
+    if (Missing().empty()) return absl::OkStatus();
+    if (*silent == wanted.size() || lent > 0) {
+      return absl::DeadlineExceededError(
+          absl::StrCat("nothing has come for ", absl::FormatDuration(patience), ", and ",
+                       Missing().size(), " of ", PiecesOf(FloatsOf(arena_)), " parts are missing"));
+    }
+  }
+  // No fault of this worker: a new view has new links.
+  return absl::UnavailableError(
+      absl::StrCat(Missing().size(), " of its parts were damaged or lost ", kHandoverAttempts,
+                   " times: check the network between the two workers"));
 }
 
 absl::Status ModelFetch::Run(Rank from, absl::Duration patience) {
@@ -88,21 +173,11 @@ absl::Status ModelFetch::Run(Rank from, absl::Duration patience) {
   {
     MutexLock lock(&state_->monitor.mu);
     GG_RETURN_IF_ERROR(state_->failed);
-    state_->missing = pieces;
+    for (size_t piece = 0; piece < pieces; ++piece) state_->missing.insert(piece);
   }
-  for (size_t piece = 0; piece < pieces; ++piece) {
-    group_.Recv(from, TagOf(piece), PieceOf(*state_->values, floats, piece),
-                [state = state_](absl::Status status) {
-                  MutexLock lock(&state->monitor.mu);
-                  --state->missing;
-                  state->failed.Update(status);
-                  state->monitor.changed.NotifyAll();
-                });
-  }
-  absl::Status status = Receive(from, patience, pieces);
-  if (!status.ok()) {
-    for (size_t piece = 0; piece < pieces; ++piece) group_.CancelRecv(from, TagOf(piece));
-  } else if (!AllFinite(ConstFlat(state_->values->floats().subspan(0, floats)))) {
+  absl::Status status = Receive(from, patience);
+  group_.Send(from, kNeedsNoMore, {}, [](const absl::Status&) {});
+  if (status.ok() && !AllFinite(ConstFlat(state_->values->floats().subspan(0, floats)))) {
     status = absl::DataLossError("it is not finite");
   }
   if (absl::IsInvalidArgument(status)) status = absl::DataLossError(status.message());

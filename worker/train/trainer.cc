@@ -332,6 +332,14 @@ absl::Status JobTrainer::Complete(ProgressMeter& meter) {
 absl::Status JobTrainer::Checkpoint(uint64_t finished) {
   if (!CheckpointDue(c_.spec.checkpoint, plan_, finished)) return absl::OkStatus();
   if (finished < plan_.total_steps && !needs_.asynchronous) {
+    if (c_.all_have_come && c_.size > 1 && !needs_.everybody) {
+      exchange_->StandAside();
+      GG_RETURN_IF_ERROR(Settle());
+      phases_.Stop();
+      const absl::StatusOr<bool> all = c_.all_have_come();
+      phases_.Start();
+      if (!all.value_or(false)) return all.status();
+    }
     MutexLock lock(&mu_);
     meeting_ = true;
     return absl::AbortedError("the members of the job meet for a checkpoint");

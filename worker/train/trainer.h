@@ -81,6 +81,9 @@ struct TrainerContext {
   TrainingState carried = {};  // from the view before; nothing where the run begins
   // Takes a checkpoint that is made in passing, from the training thread; the network holds the replica. Empty: nobody wants it.
   std::function<void(const TrainingState&)> save = nullptr;
+  // Asked before the view is left for a checkpoint, where the method can do without some members: whether all have come so far. If
+  // not, training goes on without that checkpoint. May wait; its error ends Run(). Empty: they have.
+  std::function<absl::StatusOr<bool>()> all_have_come = nullptr;
 };
 
 class Trainer {

@@ -25,6 +25,7 @@ ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing)
       average_first_(standing.broken_off || standing.PartedAt().has_value() ||
                      ViewNeedsOf(context_.spec).equal_replicas),
       average_(context_),
+      offer_(*context_.group),
       fetch_(*context_.device, *context_.stream, *context_.arena, *context_.group,
              *context_.clock) {
   context_.weight = WeightInView(standing, context_.rank);
@@ -59,7 +60,7 @@ absl::Status ViewEntry::Run() {
     if (newcomers_[i] == context_.rank) return fetch_.Run(source, patience);
     if (source == context_.rank) from_us.push_back(newcomers_[i]);
   }
-  return OfferModel(*context_.device, *context_.stream, *context_.arena, *context_.group, from_us);
+  return offer_.Begin(*context_.device, *context_.stream, *context_.arena, from_us);
 }
 
 void ViewEntry::Abort(const absl::Status& why) {

@@ -41,6 +41,7 @@ class ViewEntry {
   double merged_distance_ = -1;
   std::vector<Rank> members_, newcomers_;  // those that have the model, and those that have not
   ReplicaAverage average_;
+  ModelOffer offer_;
   ModelFetch fetch_;
 };
 

@@ -4,11 +4,13 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "core/checkpoint_left_out.h"
 #include "tests/support/test_files.h"
 #include "tests/unit/worker/daemon/job_worker.h"
 #include "worker/checkpoint/store.h"
@@ -18,6 +20,24 @@ namespace {
 
 using gossipgrad::v1::WorkerMessage;
 using ::testing::HasSubstr;
+
+// The real time, but that waits of more than five minutes can be made to pass at once.
+class LeapingClock final : public Clock {
+ public:
+  void LeapFromNowOn() { leaps_ = true; }
+  absl::Time Now() override { return RealClock().Now() + absl::Seconds(ahead_seconds_.load()); }
+  bool Await(Monitor& monitor, absl::FunctionRef<bool()> ready, absl::Time deadline) override
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor.mu) {
+    const absl::Duration wait = deadline - Now();
+    if (leaps_ && wait > absl::Minutes(5) && wait < absl::InfiniteDuration())
+      ahead_seconds_ += absl::ToInt64Seconds(wait) + 1;
+    return RealClock().Await(monitor, ready, deadline - absl::Seconds(ahead_seconds_.load()));
+  }
+
+ private:
+  std::atomic<bool> leaps_ = false;
+  std::atomic<int64_t> ahead_seconds_ = 0;
+};
 
 class ChangingJob : public ::testing::Test {
  protected:
@@ -35,13 +55,16 @@ class ChangingJob : public ::testing::Test {
     return view;
   }
 
-  void Begin() {
+  void Begin() { BeginWithLast(spec_); }
+  void BeginWithLast(const JobSpec& of_last) {
     const View view = ViewOfAll(1);
-    for (size_t rank = 0; rank < workers_.size(); ++rank)
-      workers_[rank]->orders().Assign(Assignment(spec_, view, static_cast<Rank>(rank)));
+    for (size_t rank = 0; rank < workers_.size(); ++rank) {
+      const JobSpec& spec = rank + 1 < workers_.size() ? spec_ : of_last;
+      workers_[rank]->orders().Assign(Assignment(spec, view, static_cast<Rank>(rank)));
+    }
     for (const auto& worker : workers_) ASSERT_TRUE(worker->Next().has_prepared());
     for (const auto& worker : workers_) worker->orders().Begin(BeginOf("job-1", 1));
-    for (const auto& worker : workers_) ASSERT_TRUE(worker->Next().has_epoch());
+    for (const auto& worker : workers_) ASSERT_TRUE(FirstOf(*worker, 1).has_epoch());
   }
 
   void GoOnAs(uint64_t number) {
@@ -82,6 +105,16 @@ class ChangingJob : public ::testing::Test {
     }
   }
 
+  // The first report of a checkpoint of that view, but for those that a slow disk has left out; what failed comes back as well.
+  static WorkerMessage CheckpointOf(TestWorker& worker, uint64_t view) {
+    return worker.NextBut([&](const WorkerMessage& m) {
+      return !m.has_failed() &&
+             (m.checkpointed().view() < view || m.checkpointed().error() == kCheckpointLeftOut);
+    });
+  }
+
+  const TestFolder checkpoints_;  // outlives the workers, which write into it when they end
+  LeapingClock clock_;
   JobSpec spec_ = SmallJob();
   const std::unique_ptr<InprocNetwork> wire_ = MakeInprocNetwork();
   std::vector<std::unique_ptr<TestWorker>> workers_;
@@ -122,19 +155,18 @@ INSTANTIATE_TEST_SUITE_P(Methods, JobViews, ::testing::Values("gossip-grad", "al
                          });
 
 TEST_F(ChangingJob, CheckpointsOfWhoHasJoinedAreOfTheSameData) {
-  const TestFolder folder;
-  spec_.checkpoint.folder = folder.path();
+  spec_.checkpoint.folder = checkpoints_.path();
   spec_.checkpoint.every_epochs = 100;
+  spec_.checkpoint.keep = 10000;  // all: the job trains on while they are read
   Begin();
   TakeInAs(2);
   std::vector<uint64_t> data;
   for (const Rank rank : {0, 3}) {
-    const WorkerMessage written =
-        workers_[static_cast<size_t>(rank)]->NextBut([](const WorkerMessage& m) {
-          return !m.has_checkpointed() || m.checkpointed().view() < 2;
-        });
+    const WorkerMessage written = CheckpointOf(*workers_[static_cast<size_t>(rank)], 2);
+    ASSERT_TRUE(written.has_checkpointed()) << written.ShortDebugString();
+    ASSERT_EQ(written.checkpointed().error(), "");
     const std::vector<StoredCheckpoint> found =
-        ListCheckpoints(folder.In("small-job-1/" + written.checkpointed().name()));
+        ListCheckpoints(checkpoints_.In("small-job-1/" + written.checkpointed().name()));
     ASSERT_EQ(found.size(), 1u) << written.ShortDebugString();
     const auto manifest = CheckReplica(found[0], rank);
     ASSERT_TRUE(manifest.ok()) << manifest.status();
@@ -157,6 +189,66 @@ TEST_F(ChangingJob, AJobThatIsUnknownToItsCoordinatorLeavesACheckpoint) {
     ASSERT_TRUE(last.has_checkpointed()) << last.ShortDebugString();
     EXPECT_EQ(last.checkpointed().error(), "");
   }
+}
+
+class JobWithoutCoordinator : public ChangingJob {
+ protected:
+  JobWithoutCoordinator() { spec_.checkpoint.folder = checkpoints_.path(); }
+
+  // The last of four members comes to no checkpoint.
+  void BeginWithOneMissing() {
+    workers_.push_back(std::make_unique<TestWorker>(*wire_, "d"));
+    for (const auto& worker : workers_) worker->orders().Registered(absl::Milliseconds(10));
+    spec_.checkpoint.every_epochs = 0;
+    const JobSpec of_last = spec_;
+    spec_.checkpoint.every_steps = 4;  // within the second epoch, and at the end of the fourth
+    BeginWithLast(of_last);
+    for (const auto& worker : workers_) worker->orders().Disconnected();
+  }
+  void ExpectThreeTrainOnAndAskForAView() {
+    for (size_t rank = 0; rank < 3; ++rank) {
+      bool asked = false;
+      const WorkerMessage report = workers_[rank]->NextBut([&](const WorkerMessage& m) {
+        asked |= m.incident().reason() == "interrupted";
+        return m.has_incident() || (m.has_epoch() && m.epoch().epoch() < 5);
+      });
+      ASSERT_TRUE(report.has_epoch()) << report.ShortDebugString();
+      EXPECT_TRUE(asked);
+    }
+  }
+};
+
+TEST_F(JobWithoutCoordinator, ASilentMemberStopsNobodyAtACheckpoint) {
+  BeginWithOneMissing();
+  ExpectThreeTrainOnAndAskForAView();
+}
+
+TEST_F(JobWithoutCoordinator, ADeadMemberCostsCheckpointsUntilTheNextViewOnly) {
+  BeginWithOneMissing();
+  workers_.pop_back();
+  ExpectThreeTrainOnAndAskForAView();
+  for (const auto& worker : workers_) worker->orders().Registered(absl::Seconds(10));
+  GoOnAs(2);
+  for (const auto& worker : workers_) {
+    const WorkerMessage written = CheckpointOf(*worker, 2);
+    ASSERT_TRUE(written.has_checkpointed()) << written.ShortDebugString();
+    EXPECT_EQ(written.checkpointed().error(), "");
+  }
+}
+
+TEST_F(JobWithoutCoordinator, WhoGivesUpWritesItsReplicaFirst) {
+  spec_.exchange.algorithm = "allreduce";
+  spec_.checkpoint.every_epochs = 0;
+  workers_.pop_back();
+  workers_[0] = std::make_unique<TestWorker>(wire_->MakeTransport({}), "a", Placement(), clock_);
+  Begin();
+  clock_.LeapFromNowOn();
+  workers_[0]->orders().Disconnected();
+  workers_.pop_back();
+  const WorkerMessage written = CheckpointOf(*workers_[0], 1);
+  ASSERT_TRUE(written.has_checkpointed()) << written.ShortDebugString();
+  EXPECT_EQ(written.checkpointed().error(), "");
+  EXPECT_THAT(workers_[0]->Next().failed().message(), HasSubstr("named no new members"));
 }
 
 TEST_F(ChangingJob, AMemberThatAllNeedIsReportedAsLost) {

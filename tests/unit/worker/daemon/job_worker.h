@@ -44,7 +44,8 @@ class TestWorker {
  public:
   TestWorker(InprocNetwork& wire, const std::string& id, Placement placement = {})
       : TestWorker(wire.MakeTransport({}), id, std::move(placement)) {}
-  TestWorker(std::unique_ptr<Transport> transport, const std::string& id, Placement placement = {})
+  TestWorker(std::unique_ptr<Transport> transport, const std::string& id, Placement placement = {},
+             Clock& clock = RealClock())
       : id_(id),
         transport_(std::move(transport)),
         metrics_(PrometheusSink::Make(MetricSide::kWorker, id)) {
@@ -66,7 +67,7 @@ class TestWorker {
     parts.transports = {transport_.get(), transport_.get()};
     parts.metrics = metrics_.get();
     parts.log = log_.get();
-    parts.clock = &RealClock();
+    parts.clock = &clock;
     parts.send = [this](gossipgrad::v1::WorkerMessage message) {
       MutexLock lock(&monitor_.mu);
       sent_.push_back(std::move(message));
@@ -103,10 +104,11 @@ class TestWorker {
     return message;
   }
 
+  // Empty, as from Next(), when nothing more comes.
   gossipgrad::v1::WorkerMessage NextBut(
       std::function<bool(const gossipgrad::v1::WorkerMessage&)> skipped) {
     gossipgrad::v1::WorkerMessage message = Next();
-    while (skipped(message)) message = Next();
+    while (message.ByteSizeLong() > 0 && skipped(message)) message = Next();
     return message;
   }
 

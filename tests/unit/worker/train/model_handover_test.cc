@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <limits>
+#include <map>
 #include <memory>
 #include <string>
 #include <thread>
@@ -12,6 +13,7 @@
 
 #include "kernels/reference/reference_device.h"
 #include "tests/support/inproc_peers.h"
+#include "tests/support/sim_network.h"
 
 namespace gg {
 namespace {
@@ -57,7 +59,7 @@ TEST(ModelHandover, NewcomersGetAllOfTheReplicaAsItWas) {
   const std::vector<float> expected = member.Values();
   InprocPeers peers(3);
   ASSERT_TRUE(
-      OfferModel(*member.device, *member.stream, *member.arena, peers.group(1), {0, 2}).ok());
+      ModelOffer(peers.group(1)).Begin(*member.device, *member.stream, *member.arena, {0, 2}).ok());
   for (float& weight : member.arena->weights()) weight = 0;  // it trains on
   EXPECT_TRUE(Fetch(first, peers.group(0), 1).ok());
   EXPECT_TRUE(Fetch(second, peers.group(2), 1).ok());
@@ -73,7 +75,7 @@ TEST(ModelHandover, AnotherModelOrOneThatIsNotFiniteChangesNothing) {
     const std::vector<float> before = newcomer.Values();
     InprocPeers peers(2);
     ASSERT_TRUE(
-        OfferModel(*member.device, *member.stream, *member.arena, peers.group(0), {1}).ok());
+        ModelOffer(peers.group(0)).Begin(*member.device, *member.stream, *member.arena, {1}).ok());
     const absl::Status status = Fetch(newcomer, peers.group(1), 0);
     EXPECT_EQ(status.code(), absl::StatusCode::kDataLoss) << status;
     EXPECT_THAT(std::string(status.message()), ::testing::HasSubstr("rank 0 (w0)"));
@@ -110,6 +112,56 @@ TEST(ModelHandover, EndsWithTheReasonOfAnAbortAndWhenNothingComes) {
   ModelFetch late(*newcomer.device, *newcomer.stream, *newcomer.arena, peers.group(1), RealClock());
   EXPECT_TRUE(absl::IsDeadlineExceeded(late.Run(0, absl::ZeroDuration())));
   peers.Close();
+}
+
+// A model of three pieces, in virtual time.
+class HurtHandover : public ::testing::Test {
+ protected:
+  // The second piece has `fate` the first `times` that it is sent; all that the newcomer says is damaged.
+  absl::Status HandOver(SimFate::Kind fate, int times) {
+    SimClock clock;
+    SimNetwork network(clock, 2, {});
+    network.fate = [&](Rank from, Rank, const Tag& tag) {
+      SimFate decided;
+      if (from == 1) decided.kind = SimFate::kIsCorrupt;
+      if (from == 0 && ++sent_[tag.block] <= times && tag.block == 1) decided.kind = fate;
+      return decided;
+    };
+    int ended = 0;
+    network.on_recv_end = [&](Rank to, Rank, const Tag&, const absl::Status&) { ended += to == 0; };
+    const std::unique_ptr<PeerGroup> giving = network.Join(0), taking = network.Join(1);
+    ModelOffer offer(*giving);
+    EXPECT_TRUE(offer.Begin(*member_.device, *member_.stream, *member_.arena, {1}).ok());
+    giving->Expire(Channel::kCollective, uint64_t{1} << 40);  // it trains on
+    ModelFetch fetch(*newcomer_.device, *newcomer_.stream, *newcomer_.arena, *taking, clock);
+    absl::Status status;
+    EXPECT_TRUE(clock.Run({[&] { status = fetch.Run(0, kFetchPatience); }}).ok());
+    EXPECT_EQ(ended, 3 * (kHandoverAttempts - 1) + 1) << "a Recv that is left holds the copy";
+    return status;
+  }
+
+  using Counts = std::map<uint32_t, int>;
+  Replica member_{200000, 1}, newcomer_{200000, -5};
+  Counts sent_;  // by piece
+};
+
+TEST_F(HurtHandover, ADamagedPieceAloneIsSentAgain) {
+  EXPECT_EQ(HandOver(SimFate::kIsCorrupt, 2), absl::OkStatus());
+  EXPECT_EQ(newcomer_.Values(), member_.Values());
+  EXPECT_EQ(sent_, (Counts{{0, 1}, {1, 3}, {2, 1}}));
+}
+
+TEST_F(HurtHandover, AMissingPieceAloneIsSentAgain) {
+  EXPECT_EQ(HandOver(SimFate::kVanishes, 1), absl::OkStatus());
+  EXPECT_EQ(newcomer_.Values(), member_.Values());
+  EXPECT_EQ(sent_, (Counts{{0, 1}, {1, 2}, {2, 1}}));
+}
+
+TEST_F(HurtHandover, LastingDamageIsNoFailureOfTheNewcomer) {
+  const std::vector<float> before = newcomer_.Values();
+  EXPECT_EQ(HandOver(SimFate::kIsCorrupt, 1000).code(), absl::StatusCode::kUnavailable);
+  EXPECT_EQ(newcomer_.Values(), before);
+  EXPECT_EQ(sent_[1], kHandoverAttempts);
 }
 
 }  // namespace

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Whether all members have come to a checkpoint, asked while each can still train on: who has left its section needs all of them, or a
+// coordinator, to begin another (docs/adr/0025). One for each section.
+// Thread-safety: for the job thread; Abort from any.
+#ifndef GOSSIPGRAD_WORKER_DAEMON_ROLL_CALL_H_
+#define GOSSIPGRAD_WORKER_DAEMON_ROLL_CALL_H_
+
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "core/clock.h"
+#include "worker/daemon/job_orders.h"
+#include "worker/daemon/job_view.h"
+#include "worker/train/dissemination.h"
+
+namespace gg {
+
+// At a checkpoint the slowest is waited for. Who is gone, or hangs, is none of the members soon.
+inline constexpr absl::Duration kCheckpointPatience = absl::Hours(1);
+
+class RollCall {
+ public:
+  // Borrows all; `here` has several members. `lag`: how long a step waits for its partner.
+  RollCall(JobView& here, const JobOrders& orders, Clock& clock, absl::Duration lag);
+
+  // At each checkpoint that is due, until it says true or fails. False: somebody was missing while there was no coordinator, now or at
+  // an earlier one; a new view is asked for, in which there are checkpoints again. kUnavailable, kDeadlineExceeded: somebody is missing,
+  // and there is a coordinator to name those who are left; or the status of Abort.
+  absl::StatusOr<bool> AllHaveCome();
+  void Abort(absl::Status why) { among_all_.Abort(std::move(why)); }
+
+ private:
+  absl::Status Call();
+  absl::Time GiveUpAt() const;
+
+  JobReporter& reporter_;
+  const JobOrders& orders_;
+  Clock& clock_;
+  const absl::Duration lag_;
+  Dissemination among_all_;
+  absl::Time begun_;
+  absl::Status missed_;  // not OK: why this section has no checkpoints
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_DAEMON_ROLL_CALL_H_
