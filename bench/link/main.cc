@@ -14,6 +14,7 @@
 #include <cstring>
 #include <ctime>
 #include <filesystem>
+#include <map>
 #include <string>
 
 #include "absl/strings/numbers.h"
@@ -67,9 +68,12 @@ std::string NewAuthority() {
   return folder;
 }
 
+using Polling = VerbsTransportOptions::Polling;
+
 struct Job {
   std::string transport;
   std::string device = "*";
+  Polling polling = Polling::kAdaptive;
   uint64_t bytes = 1 << 20;
   double seconds = 0.5;
   bool stream_only = false;
@@ -78,7 +82,7 @@ struct Job {
 
 std::unique_ptr<Side> MakeSide(const Job& job, bool near, const Handshake& handshake) {
   if (job.transport == "raw-tcp") return MakeTcpSide(near, handshake);
-  if (job.transport == "verbs") return MakeVerbsSide(near, job.device, handshake);
+  if (job.transport == "verbs") return MakeVerbsSide(near, job.device, job.polling, handshake);
   if (job.transport == "raw-verbs") return MakeRawVerbsSide(near, job.device, handshake);
   if (job.transport == "grpc-tls") return MakeSecuredGrpcSide(near, job.authority, handshake);
   return MakeGrpcSide(near, job.transport == "grpc-unix", handshake);
@@ -146,10 +150,16 @@ int Main(int argc, char** argv) {
       ->check(
           CLI::IsMember({"grpc-tcp", "grpc-unix", "grpc-tls", "raw-tcp", "verbs", "raw-verbs"}));
   app.add_option("--device", job.device, "RDMA device, or a pattern of them; for verbs");
+  const std::map<std::string, Polling> pollings = {
+      {"adaptive", Polling::kAdaptive}, {"busy", Polling::kBusy}, {"events", Polling::kEvents}};
+  std::string polling = "adaptive";
+  app.add_option("--polling", polling, "As gg-worker --rdma-polling; for verbs")
+      ->check(CLI::IsMember(pollings));
   app.add_option("--bytes", job.bytes, "Size of a message")->check(CLI::Range(1, 1 << 30));
   app.add_option("--seconds", job.seconds, "Time for each figure")->check(CLI::Range(0.01, 60.0));
   app.add_flag("--stream-only", job.stream_only, "No latency");
   CLI11_PARSE(app, argc, argv);
+  job.polling = pollings.at(polling);
   KeepFreedMemory();
   if (job.transport == "grpc-tls") job.authority = NewAuthority();
   const Pipe to_near, to_far;

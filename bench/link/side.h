@@ -12,6 +12,8 @@
 #include <memory>
 #include <string>
 
+#include "worker/transport/verbs/verbs_transport.h"
+
 namespace gg::bench {
 
 class Side {
@@ -38,6 +40,7 @@ std::unique_ptr<Side> MakeSecuredGrpcSide(bool near, const std::string& folder,
 std::unique_ptr<Side> MakeTcpSide(bool near, const Handshake& handshake);
 // Over verbs: the transport beside gRPC, and writes alone. `device`: as rdma::PortWish has it; the first that can be used.
 std::unique_ptr<Side> MakeVerbsSide(bool near, const std::string& device,
+                                    VerbsTransportOptions::Polling polling,
                                     const Handshake& handshake);
 std::unique_ptr<Side> MakeRawVerbsSide(bool near, const std::string& device,
                                        const Handshake& handshake);

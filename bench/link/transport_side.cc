@@ -178,10 +178,12 @@ std::unique_ptr<Side> MakeSecuredGrpcSide(bool near, const std::string& folder,
 }
 
 std::unique_ptr<Side> MakeVerbsSide(bool near, const std::string& device,
+                                    VerbsTransportOptions::Polling polling,
                                     const Handshake& handshake) {
   const BenchPort port = FindBenchPort(device);
   std::unique_ptr<Transport> base = MakeGrpc(false);
-  auto transport = Take(MakeVerbsTransport(*base, {.verbs = port.verbs, .ports = port.ports}));
+  auto transport = Take(
+      MakeVerbsTransport(*base, {.verbs = port.verbs, .ports = port.ports, .polling = polling}));
   return std::make_unique<TransportSide>(near, std::move(base), std::move(transport),
                                          RdmaAddress(port.ports.front()), handshake);
 }

@@ -106,6 +106,11 @@ uint64_t FakeFabric::sent_bytes(absl::string_view name) const {
   return state_->FindDevice(name)->sent_bytes;
 }
 
+size_t FakeFabric::longest_inline_bytes(absl::string_view name) const {
+  MutexLock lock(&state_->monitor.mu);
+  return state_->FindDevice(name)->longest_inline_bytes;
+}
+
 int FakeFabric::live_objects() const {
   MutexLock lock(&state_->monitor.mu);
   return state_->live_objects;

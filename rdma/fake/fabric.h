@@ -49,7 +49,8 @@ struct FakeFabricOptions {
   // as the host's memory and is this is refused.
   std::shared_ptr<FakeGpuMemory> gpu = nullptr;
   bool takes_dma_buf = true;
-  bool takes_peer_memory = false;  // nvidia_peermem is loaded
+  bool takes_peer_memory = false;    // nvidia_peermem is loaded
+  uint32_t most_inline_bytes = 400;  // a queue pair that asks for more is refused
 };
 
 class FakeFabric {
@@ -79,6 +80,8 @@ class FakeFabric {
   int live_objects() const;
   // That queue pairs of this device have sent and written.
   uint64_t sent_bytes(absl::string_view device) const;
+  // Of the requests that they have posted inline.
+  size_t longest_inline_bytes(absl::string_view device) const;
 
  private:
   const std::shared_ptr<FabricState> state_;

@@ -10,8 +10,6 @@
 namespace gg::rdma {
 namespace {
 
-constexpr uint32_t kMostInlineBytes = 400;
-
 bool HasGid(const PortDescription& port, const ibv_ah_attr& route) {
   return route.is_global == 0 ||
          std::any_of(port.gids.begin(), port.gids.end(),
@@ -25,7 +23,7 @@ ibv_qp* CreatePair(ibv_pd* domain, ibv_qp_init_attr* attributes) {
   const uint32_t depth = limits.queue_depth, segments = limits.segments;
   if (attributes->qp_type != IBV_QPT_RC || std::max(cap.max_send_wr, cap.max_recv_wr) > depth ||
       std::max(cap.max_send_sge, cap.max_recv_sge) > segments ||
-      cap.max_inline_data > kMostInlineBytes) {
+      cap.max_inline_data > FabricOf(domain->context).options.most_inline_bytes) {
     return Refuse<ibv_qp>(EINVAL);
   }
   FabricState& fabric = FabricOf(domain->context);
@@ -136,6 +134,8 @@ int PostSends(ibv_qp* qp, ibv_send_wr* work, ibv_send_wr** refused) {
         request.copy.insert(request.copy.end(), data, data + segment.length);
       }
       if (request.copy.size() > pair.cap.max_inline_data) return EINVAL;
+      size_t& longest = pair.owner()->owner->longest_inline_bytes;
+      longest = std::max(longest, request.copy.size());
     }
     request.remote_address = work->wr.rdma.remote_addr;
     request.remote_key = work->wr.rdma.rkey;

@@ -29,6 +29,7 @@ struct DeviceObject : ibv_device {
   DeviceDescription description;
   bool vanished = false;
   uint64_t sent_bytes = 0;
+  size_t longest_inline_bytes = 0;
   // Written with relaxed ordering, and not to be seen before the next completion.
   struct Write {
     uint8_t* to;

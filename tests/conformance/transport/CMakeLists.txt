@@ -19,6 +19,11 @@ if(TARGET gg_worker_transport_verbs AND GG_BUILD_TESTS)
     DEPS core worker/transport worker/transport/inproc worker/transport/verbs rdma SUPPORT rdma
     ABSL strings time
     LABELS verbs TIMEOUT 600)
+  gg_test(conformance_transport_verbs_device_faults_test
+    SRCS verbs_device_faults_test.cc verbs_faults.cc transport_suite.cc
+    DEPS core worker/transport worker/transport/inproc worker/transport/verbs rdma rdma/fake SUPPORT rdma
+    ABSL strings time
+    LABELS verbs TIMEOUT 300)
   gg_test(conformance_transport_verbs_faults_test
     SRCS verbs_breaks_test.cc verbs_memory_test.cc verbs_peers_test.cc verbs_rails_test.cc verbs_twins_test.cc verbs_faults.cc transport_suite.cc
     DEPS core worker/transport worker/transport/inproc worker/transport/verbs rdma rdma/fake SUPPORT rdma

@@ -69,6 +69,30 @@ TEST_F(VerbsFaults, APortThatGoesDownIsLeftAndUsedAgainLater) {
   }));
 }
 
+class EachPolling : public VerbsFaults,
+                    public ::testing::WithParamInterface<VerbsTransportOptions::Polling> {};
+
+// No completion tells of either.
+TEST_P(EachPolling, HearsOfAnIdlePortThatGoesDownAndComesBack) {
+  options_.polling = GetParam();
+  MakeFabric(2);
+  options_.retry_after = absl::Milliseconds(50);
+  AddEnd();
+  AddEnd();
+  JoinAll();
+  ExchangeMany(1);
+  fabric_->SetPortActive("fake1", 1, false);
+  ASSERT_TRUE(Eventually([&] { return LastWayTo(1) == Way::kBase; }));
+  fabric_->SetPortActive("fake1", 1, true);
+  uint64_t step = 2;
+  EXPECT_TRUE(Eventually([&] {
+    ExchangeMany(step++);
+    return LastWayTo(1) == Way::kVerbs;
+  }));
+}
+
+INSTANTIATE_TEST_SUITE_P(, EachPolling, ::testing::ValuesIn(kPollings), PollingName);
+
 TEST_F(VerbsFaults, ADeviceThatFailsIsLeftForGood) {
   MakeFabric(2);
   options_.retry_after = absl::Milliseconds(1);

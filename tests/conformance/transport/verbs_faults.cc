@@ -7,8 +7,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "rdma/port_choice.h"
+#include "tests/support/rdma_ends.h"
 
 namespace gg {
+
+std::string PollingName(const ::testing::TestParamInfo<VerbsTransportOptions::Polling>& info) {
+  constexpr const char* kNames[] = {"adaptive", "busy", "events"};
+  return kNames[static_cast<int>(info.param)];
+}
 
 void VerbsFaults::MakeFabric(int ends, absl::Duration longest_delay, int rails) {
   std::vector<rdma::DeviceDescription> described;
@@ -21,7 +27,11 @@ void VerbsFaults::MakeFabric(int ends, absl::Duration longest_delay, int rails) 
   }
   fabric_options_.longest_delay = longest_delay;
   fabric_ = std::make_unique<rdma::FakeFabric>(described, fabric_options_);
-  options_.verbs = fabric_->verbs();
+  UseVerbs(fabric_->verbs());
+}
+
+void VerbsFaults::UseVerbs(std::shared_ptr<const rdma::VerbsTable> verbs) {
+  options_.verbs = std::move(verbs);
   options_.ack_timeout = ack_timeout_;
   options_.retry_after = absl::Hours(1);
   options_.changed = [this](const PairChange& change) {
@@ -37,7 +47,9 @@ void VerbsFaults::MakeFabric(int ends, absl::Duration longest_delay, int rails) 
 std::unique_ptr<Transport> VerbsFaults::MakeVerbs(Transport& base, size_t end) {
   const auto devices = rdma::DescribeDevices(*options_.verbs);
   options_.ports =
-      rdma::ChoosePorts(devices.value(), {.port = absl::StrCat("fake", end, "*")}).value();
+      fabric_ == nullptr
+          ? std::vector{rdma::AnyPort(*options_.verbs)}
+          : rdma::ChoosePorts(devices.value(), {.port = absl::StrCat("fake", end, "*")}).value();
   for (rdma::ChosenPort& port : options_.ports) {
     if (change_port_ != nullptr) change_port_(port);
   }
@@ -141,6 +153,24 @@ void VerbsFaults::ExchangeMany(uint64_t step, const std::function<void()>& halfw
   EXPECT_TRUE(got == data);
   MutexLock lock(&mu);
   for (const auto& one : order) EXPECT_TRUE(std::is_sorted(one.begin(), one.end()));
+}
+
+void VerbsFaults::RestartWhileWrittenTo(uint64_t step) {
+  const std::vector<uint8_t> data = Pattern(1, 3'000'000);
+  ExchangeMany(step);
+  std::vector<uint8_t> old(data.size());
+  auto prepared = ends_[1].group->Prepare(absl::MakeSpan(old));
+  Op recv = Recv(1, 0, Exchange(step + 1), old), send = Send(0, 1, Exchange(step + 1), data);
+  // Its memory goes when nothing uses it any more, and before its transport does.
+  ends_[1].group->CancelRecv(0, Exchange(step + 1));
+  recv.Wait().IgnoreError();
+  prepared.reset();
+  std::ranges::fill(old, 0x5a);
+  Restart(1);
+  send.Wait().IgnoreError();
+  ExchangeMany(step + 2);
+  EXPECT_EQ(LastWayTo(1), Way::kVerbs);
+  EXPECT_EQ(std::ranges::count(old, 0x5a), static_cast<ptrdiff_t>(old.size()));
 }
 
 std::vector<PairChange> VerbsFaults::Changes() {

@@ -22,6 +22,11 @@
 
 namespace gg {
 
+inline constexpr VerbsTransportOptions::Polling kPollings[] = {
+    VerbsTransportOptions::Polling::kAdaptive, VerbsTransportOptions::Polling::kBusy,
+    VerbsTransportOptions::Polling::kEvents};
+std::string PollingName(const ::testing::TestParamInfo<VerbsTransportOptions::Polling>& info);
+
 class VerbsFaults : public ::testing::Test {
  protected:
   VerbsFaults() {
@@ -40,6 +45,8 @@ class VerbsFaults : public ::testing::Test {
 
   // A device "fake0" for each end, and with more `rails` "fake0-1" and so on.
   void MakeFabric(int ends, absl::Duration longest_delay = absl::ZeroDuration(), int rails = 1);
+  // In its place: the devices of `verbs`. Without a fabric all ends share the first port.
+  void UseVerbs(std::shared_ptr<const rdma::VerbsTable> verbs);
   void AddEnd(bool with_device = true);
   // All that there are, in view `number`.
   void JoinAll(uint64_t number = 1);
@@ -54,6 +61,8 @@ class VerbsFaults : public ::testing::Test {
   // Messages of many sizes both ways at once between ranks 0 and 1; `halfway` runs while they are under way.
   void ExchangeMany(
       uint64_t step, const std::function<void()>& halfway = [] {});
+  // Rank 1 is restarted in the middle of a message to it: nothing lands in its old memory, and verbs are used again. Takes three steps.
+  void RestartWhileWrittenTo(uint64_t step);
 
   std::vector<PairChange> Changes();
   // The way that `peer` is reached by from the other end of a pair of two.

@@ -155,5 +155,23 @@ TEST_F(VerbsFaults, ADeviceThatCannotBeUsedIsAnError) {
   EXPECT_EQ(fabric_->live_objects(), 0);
 }
 
+TEST_F(VerbsFaults, SmallMessagesGoInlineWhereTheDeviceTakesThem) {
+  for (const auto& [most, longest] : {std::pair(400u, 128u), std::pair(96u, 54u)}) {
+    ends_.clear();
+    fabric_options_.most_inline_bytes = most;
+    Start(2);
+    for (const size_t bytes : {74u, 75u}) {  // behind a record of 54
+      const std::vector<uint8_t> data = Pattern(1, bytes);
+      std::vector<uint8_t> got(bytes);
+      Op recv = Recv(1, 0, Exchange(bytes), got), send = Send(0, 1, Exchange(bytes), data);
+      EXPECT_EQ(send.Wait(), absl::OkStatus());
+      EXPECT_EQ(recv.Wait(), absl::OkStatus());
+      EXPECT_EQ(got, data);
+    }
+    ExchangeMany(100);
+    EXPECT_EQ(fabric_->longest_inline_bytes("fake0"), longest);
+  }
+}
+
 }  // namespace
 }  // namespace gg

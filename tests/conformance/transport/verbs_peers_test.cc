@@ -46,23 +46,7 @@ TEST_F(VerbsFaults, APeerThatBeginsAnewIsServedAgain) {
 // Nothing that was asked for before is written then: the memory may be somebody else's.
 TEST_F(VerbsFaults, APeerThatWasRestartedIsWrittenToWithItsNewKeysOnly) {
   Start(2);
-  const std::vector<uint8_t> data = Pattern(1, 3'000'000);
-  for (uint64_t step = 1; step < 30; step += 3) {
-    ExchangeMany(step);
-    std::vector<uint8_t> old(data.size());
-    auto prepared = ends_[1].group->Prepare(absl::MakeSpan(old));
-    Op recv = Recv(1, 0, Exchange(step + 1), old), send = Send(0, 1, Exchange(step + 1), data);
-    // Its memory goes when nothing uses it any more, and before its transport does.
-    ends_[1].group->CancelRecv(0, Exchange(step + 1));
-    recv.Wait().IgnoreError();
-    prepared.reset();
-    std::ranges::fill(old, 0x5a);
-    Restart(1);
-    send.Wait().IgnoreError();
-    ExchangeMany(step + 2);
-    EXPECT_EQ(LastWayTo(1), Way::kVerbs);
-    EXPECT_EQ(std::ranges::count(old, 0x5a), static_cast<ptrdiff_t>(old.size()));
-  }
+  for (uint64_t step = 1; step < 30; step += 3) RestartWhileWrittenTo(step);
 }
 
 TEST_F(VerbsFaults, FewConnectionsServeManyPeers) {

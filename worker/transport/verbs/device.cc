@@ -15,6 +15,8 @@ namespace gg::verbs {
 namespace {
 
 constexpr size_t kLargestSlot = 256 << 10;  // so that copying one and sending another overlap
+// A record and a small message. Each place of a queue of sends grows with it.
+constexpr uint32_t kWantedInlineBytes = 128;
 
 }  // namespace
 
@@ -91,13 +93,18 @@ absl::Status Device::CheckRoom(const ConnectionOwner& asking) {
 }
 
 absl::StatusOr<std::unique_ptr<rdma::QueuePair>> Device::MakeQueuePair() {
-  return rdma::QueuePair::Make(context_, port_, completions_, completions_,
-                               {.sends = depths_.sends,
-                                .receives = depths_.receives,
-                                .segments = 1,
-                                .inline_bytes = kRecordBytes,
-                                .first_packet = (last_serial_ * 0x9E3779u) & 0xffffff,
-                                .ack_timeout = options_.ack_timeout});
+  const auto make = [this](uint32_t inline_bytes) {
+    return rdma::QueuePair::Make(context_, port_, completions_, completions_,
+                                 {.sends = depths_.sends,
+                                  .receives = depths_.receives,
+                                  .segments = 1,
+                                  .inline_bytes = inline_bytes,
+                                  .first_packet = (last_serial_ * 0x9E3779u) & 0xffffff,
+                                  .ack_timeout = options_.ack_timeout});
+  };
+  // No attribute of a device says how much it takes inline: one has to try.
+  if (auto pair = make(kWantedInlineBytes); pair.ok()) return pair;
+  return make(kRecordBytes);
 }
 
 void Device::TellNotRegistered(const absl::Status& why) {

@@ -13,6 +13,8 @@ namespace {
 
 // About what it takes to be woken up: polling for longer than that costs more than it saves.
 constexpr absl::Duration kPollAfterCompletion = absl::Microseconds(20);
+// Who never sleeps is not woken by the events of a device, and looks for them so often.
+constexpr absl::Duration kPollBetweenEvents = absl::Milliseconds(1);
 
 }  // namespace
 
@@ -47,16 +49,20 @@ void VerbsLoop::Wait(absl::Time deadline) {
     if (TakeCompletions()) return;
     if (rung_.exchange(false)) return;
     std::this_thread::yield();  // a peer on the same processor
-  } while (Now() < (busy ? deadline : std::min(deadline, poll_until_)));
-  if (busy) return;
-  for (CompletionSource* const source : sources_) source->Arm();
-  if (TakeCompletions()) return;  // what came before Arm() is not told of
+  } while (Now() < std::min(deadline, poll_until_));
+  if (busy) {
+    poll_until_ = Now() + kPollBetweenEvents;
+  } else {
+    for (CompletionSource* const source : sources_) source->Arm();
+    if (TakeCompletions()) return;  // what came before Arm() is not told of
+  }
   news_[0] = {bell_, POLLIN, 0};
   for (size_t i = 0; i < sources_.size(); ++i) {
     const std::array<int, 2> fds = sources_[i]->fds();
     for (const size_t half : {0, 1}) news_[1 + 2 * i + half] = {fds[half], POLLIN, 0};
   }
-  const absl::Duration left = std::max(deadline - Now(), absl::ZeroDuration());
+  const absl::Duration left =
+      busy ? absl::ZeroDuration() : std::max(deadline - Now(), absl::ZeroDuration());
   const timespec timeout = absl::ToTimespec(std::min(left, absl::Hours(1)));
   if (ppoll(news_.data(), news_.size(), &timeout, nullptr) <= 0) return;
   SetAwake();
