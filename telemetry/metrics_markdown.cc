@@ -107,14 +107,24 @@ std::string MetricsMarkdown() {
       "## How many there are\n\n"
       "A worker that runs a job has at most ",
       kWorkerSeriesBudget,
-      " series: about 76 of its own, two dozen of histograms, the\n"
+      " series: about 78 of its own, two dozen of histograms, the\n"
       "`process_*` ones, and five where it computes on an NVIDIA GPU; a test counts them. With "
       "RDMA "
       "it has nine more. While the last values of another job are kept, those of that job come on "
       "top.\n"
-      "Nothing is labelled by pairs of workers. The coordinator has up to 150 series, 15 for each "
+      "Nothing is labelled by pairs of workers. The coordinator has up to 153 series, 15 for each "
       "job on record, and one\n"
       "for each worker of a running job.\n\n"
+      "## What is left out\n\n"
+      "There are no levels of detail: one set of series means that every panel and alert works on "
+      "every cluster, and\n"
+      "`metric_relabel_configs` of Prometheus drops what is not wanted. There are no exemplars, as "
+      "there are no traces\n"
+      "that they could lead to: `ggctl metrics` has a job's numbers by step, and `ggctl get "
+      "events` names slow workers.\n"
+      "The peak rate of a device is not known to a worker: for the share of it that is used, "
+      "divide the rate of\n"
+      "`gossipgrad_flops_total` by what its data sheet says for the job's precision.\n\n"
       "## Questions and queries\n\n");
   for (const Question& each : kQuestions) {
     absl::StrAppend(&out, each.question, ":\n\n```promql\n", each.query, "\n```\n\n");

@@ -134,6 +134,7 @@ int Serve(const Flags& flags) {
   http_options.metrics = [&](MetricsFormat format) {
     if (tls != nullptr) {
       metrics->Set(GaugeId::kCertificateTimeLeft, tls->SecondsLeft(), tls->name());
+      metrics->Set(GaugeId::kConfigReloaded, tls->FilesAreSound() ? 1 : 0, "tls");
     }
     return metrics->Text(format);
   };

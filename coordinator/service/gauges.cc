@@ -58,6 +58,8 @@ void Gauges::Count(const Decision& decision) {
       sink_->Add(CounterId::kJobsFinished, 1, LabelOf(ended->state));
     } else if (const auto* regrouped = std::get_if<event::JobRegrouped>(&event)) {
       sink_->Add(CounterId::kViewChanges, 1, Name(regrouped->change));
+    } else if (const auto* back = std::get_if<event::JobPutBack>(&event)) {
+      if (back->restarts) sink_->Add(CounterId::kJobRestarts, 1);
     } else if (const auto* paced = std::get_if<event::MemberPaced>(&event)) {
       if (!paced->cause.empty()) sink_->Add(CounterId::kStragglers, 1, paced->cause);
     }

@@ -23,6 +23,8 @@ namespace gg {
 #define GG_COUNTERS(X)                                                                                               \
   X(kSteps, "gossipgrad_steps_total", "", "job", "Training steps finished.")                                         \
   X(kSamples, "gossipgrad_samples_total", "", "job", "Training samples used.")                                       \
+  X(kFlops, "gossipgrad_flops_total", "", "job",                                                                     \
+    "Floating-point operations that the training samples stand for, whatever the kernels make of them: for each sample 2 per multiply-add of the forward pass, and twice that for the backward pass.") \
   X(kStepPhaseSeconds, "gossipgrad_step_phase_seconds_total", "phase=data|forward|backward|optimizer|comm_wait|mix|other", "job", \
     "Wall time of the training loop by phase; the phases add up to the loop's wall time. comm_wait is time that stood still for a partner or for a neighbour of the sample ring, the latter also in gossipgrad_ring_wait_seconds_total; evaluation is outside the loop.") \
   X(kRingWaitSeconds, "gossipgrad_ring_wait_seconds_total", "", "job",                                               \
@@ -62,6 +64,8 @@ namespace gg {
   X(kCheckpoints, "gossipgrad_checkpoints_total", "result=written|failed", "job",                                    \
     "Checkpoints that this worker had to write, by what became of them. failed: there was no room, or the folder or the device gave an error, or the one before was still being written; training goes on, and the job's events have the reasons.") \
   X(kJobsFinished, "gossipgrad_jobs_finished_total", "state=succeeded|failed|cancelled", "coordinator", "Jobs that ended, by state.") \
+  X(kJobRestarts, "gossipgrad_job_restarts_total", "", "coordinator",                                                \
+    "Times that a job began again from a checkpoint by itself. The job's events have the reasons.")                  \
   X(kLeasesExpired, "gossipgrad_leases_expired_total", "", "coordinator", "Workers given up because their lease ran out.") \
   X(kViewChanges, "gossipgrad_view_changes_total", "change=lost|joined|left|evicted|renewed", "coordinator",          \
     "Times that a running job went on with other workers. lost: without one that died, was silent for a lease or failed; joined: with a new one; left: without one that went down in order, was not wanted any more, or had finished already; evicted: without one that was slow for long; renewed: with the same ones, of whom some got the model of another because their own was of no use, or which began anew after what all do together had been broken off.") \
@@ -110,6 +114,8 @@ namespace gg {
   X(kCoordinatorConnected, "gossipgrad_coordinator_connected", "", "worker", "1 while the control stream stands, else 0.") \
   X(kCertificateTimeLeft, "gossipgrad_certificate_expiry_seconds", "certificate", "both",                            \
     "Time until the certificate that this daemon shows expires, by its common name: negative once it has. Only with --tls.") \
+  X(kConfigReloaded, "gossipgrad_config_last_reload_successful", "config", "both",                                   \
+    "1 if the files that the daemon reads again while it runs could be used the last time, else 0: those before stay in use, and the log says why. `config` is tls, for certificate, key and authority. Only with --tls.") \
   X(kWorkerInfo, "gossipgrad_worker_info", "version,device,transport,host", "worker",                                \
     "Always 1; its labels say what the worker is, to be joined with `group_left` on `worker`.")                      \
   X(kMembershipEpoch, "gossipgrad_membership_epoch", "", "both",                                                     \

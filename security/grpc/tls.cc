@@ -119,6 +119,10 @@ void Tls::KeepFresh(TlsIdentity used, Copies copies) {
       state = Take(*fresh, copies);
       if (state.ok()) used = *std::move(fresh);
     }
+    {
+      MutexLock lock(&monitor_.mu);
+      sound_ = state.ok();
+    }
     if (!state.ok() && state.message() != told && source_.on_unsound) {
       source_.on_unsound(Annotate(state, "what was read of --tls before stays in use"));
     }
@@ -137,6 +141,11 @@ absl::Status Tls::Take(const TlsIdentity& fresh, Copies& copies) {
 Certificate Tls::own() const {
   MutexLock lock(&monitor_.mu);
   return own_;
+}
+
+bool Tls::FilesAreSound() const {
+  MutexLock lock(&monitor_.mu);
+  return sound_;
 }
 
 double Tls::SecondsLeft() const {

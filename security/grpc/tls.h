@@ -50,6 +50,8 @@ class Tls {
   Certificate own() const;                           // the one in use
   // Until the certificate in use expires: negative once it has.
   double SecondsLeft() const;
+  // Whether the files could be used when they were read last.
+  bool FilesAreSound() const;
 
   // Takes connections from whoever has a certificate of the same authority, and calls as Gate lets through.
   std::shared_ptr<grpc::ServerCredentials> ForServer(const GateOptions& gate) const;
@@ -79,6 +81,7 @@ class Tls {
   const std::shared_ptr<grpc::experimental::FileWatcherCertificateProvider> provider_;
   mutable Monitor monitor_;
   Certificate own_ ABSL_GUARDED_BY(monitor_.mu);
+  bool sound_ ABSL_GUARDED_BY(monitor_.mu) = true;
   bool ending_ ABSL_GUARDED_BY(monitor_.mu) = false;
   std::thread refresher_;
 };

@@ -40,6 +40,12 @@ class Metrics(ClusterTest):
             return None
         return wait_for(next_step, "a step")
 
+    def test_operations_are_those_of_the_network_for_each_sample(self):
+        with Daemons(1) as daemons:
+            self.submit(daemons, self.job(samples=64), 1, "--wait")
+            multiply_adds = 12 * 12 * 32 + 32 * 10
+            self.assertEqual(Page(daemons.workers[0]).total("gossipgrad_flops_total"), 64 * 6 * multiply_adds)
+
     def test_step_phases_add_up_to_the_wall_time_of_the_loop(self):
         # No evaluation, which is outside the loop; steps far shorter than what is measured.
         job = self.job("long", samples=20000, epochs=100000)

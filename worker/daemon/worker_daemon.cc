@@ -223,6 +223,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     http.metrics = [this](MetricsFormat format) {
       if (tls_ != nullptr) {
         metrics_->Set(GaugeId::kCertificateTimeLeft, tls_->SecondsLeft(), tls_->name());
+        metrics_->Set(GaugeId::kConfigReloaded, tls_->FilesAreSound() ? 1 : 0, "tls");
       }
       gpu_->Update();
       return metrics_->Text(format);

@@ -55,6 +55,8 @@ class Network {
   // Where the passes are enqueued: what reads gradients or changes weights runs there, or waits for an event of it.
   virtual Stream& stream() = 0;
   virtual int64_t batch_size() const = 0;
+  // Of the forward pass of one sample, as the ops of its graph count them; 0 where it has no graph.
+  virtual int64_t MultiplyAdds() const { return 0; }
 
   // Training passes over exactly batch_size() samples. x (N,C,H,W) normalised. `step` seeds the dropout masks.
   // Errors of the hooks end the pass and are returned as they are.

@@ -115,7 +115,10 @@ absl::StatusOr<StepResult> StepLoop::Step(uint64_t step) {
   phases.DivideExchange(stats.waited, stats.mixed);
   CountPhases();
   metrics.Add(CounterId::kSteps, 1);
-  metrics.Add(CounterId::kSamples, static_cast<double>(batch.labels.size()));
+  const auto samples = static_cast<double>(batch.labels.size());
+  metrics.Add(CounterId::kSamples, samples);
+  // Two operations in each of three passes: forward, and back to the inputs and to the parameters.
+  metrics.Add(CounterId::kFlops, 6 * samples * static_cast<double>(network.MultiplyAdds()));
   metrics.Set(GaugeId::kLoss, loss);
   metrics.Observe(HistogramId::kStepDuration, absl::ToDoubleSeconds(parts_.clock->Now() - begin));
   return StepResult{loss, stats, batch.ids};

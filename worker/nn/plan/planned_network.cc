@@ -35,6 +35,18 @@ absl::Status Run(const std::vector<BoundAddition>& additions, Stream& stream) {
   return absl::OkStatus();
 }
 
+absl::StatusOr<int64_t> MultiplyAddsOfASample(const model::Graph& graph, int64_t batch) {
+  GG_ASSIGN_OR_RETURN(const auto shapes, model::InferShapes(graph, batch));
+  int64_t sum = 0;
+  for (const model::Node& node : graph.nodes) {
+    std::vector<model::Shape> inputs;
+    for (const model::ValueId v : node.inputs) inputs.push_back(shapes[v]);
+    GG_ASSIGN_OR_RETURN(const model::OpDesc desc, node.op->Describe(inputs));
+    sum = model::CappedSum(sum, desc.multiply_adds);
+  }
+  return sum / batch;
+}
+
 class PlannedNetwork : public Network {
  public:
   PlannedNetwork(Device& device, model::Graph graph, const NetworkOptions& options)
@@ -49,6 +61,7 @@ class PlannedNetwork : public Network {
     replay_.emplace(*stream_, device_.captures_steps());
     GG_RETURN_IF_ERROR(Plan(options, /*training=*/true, sharing, training_));
     GG_RETURN_IF_ERROR(Plan(options, /*training=*/false, sharing, inference_));
+    GG_ASSIGN_OR_RETURN(multiply_adds_, MultiplyAddsOfASample(graph_, batch_));
     GG_ASSIGN_OR_RETURN(parameters_, MakeParameters(device_, *stream_, graph_, options.seed));
     GG_ASSIGN_OR_RETURN(
         memory_, device_.Allocate(std::max(training_.memory.bytes, inference_.memory.bytes)));
@@ -67,6 +80,7 @@ class PlannedNetwork : public Network {
   ParamArena& arena() override { return *parameters_.arena; }
   Stream& stream() override { return *stream_; }
   int64_t batch_size() const override { return batch_; }
+  int64_t MultiplyAdds() const override { return multiply_adds_; }
 
   absl::StatusOr<LossResult> Forward(uint64_t step, ConstFlat x, absl::Span<const int32_t> labels,
                                      BlockNeeded needed) override {
@@ -286,6 +300,7 @@ class PlannedNetwork : public Network {
   uint64_t step_ = 0;                         // of the last Forward
   std::unique_ptr<Buffer> step_on_device_;    // a copy of it; null: nothing is captured
   std::optional<Replay> replay_;              // since there is a stream
+  int64_t multiply_adds_ = 0;
   bool ready_for_backward_ = false;
 };
 

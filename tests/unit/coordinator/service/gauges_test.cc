@@ -62,6 +62,18 @@ class GaugesTest : public testing::Test {
   absl::Time now_ = kStart;
 };
 
+TEST_F(GaugesTest, OnlyBeginningAgainFromACheckpointIsARestart) {
+  Decision decision;
+  for (const bool restarts : {true, false, true}) {
+    event::JobPutBack back;
+    back.restarts = restarts;
+    decision.events.emplace_back(back);
+  }
+  gauges_.Count(decision);
+  EXPECT_THAT(sink_.Of("gossipgrad_job_restarts_total"),
+              testing::ElementsAre(testing::Pair(testing::_, 2)));
+}
+
 TEST_F(GaugesTest, TheStateOfAJobIsOneOfAll) {
   Job job = MakeJob(1, "lenet", JobState::kPending);
   Show(job);
