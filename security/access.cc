@@ -23,9 +23,13 @@ constexpr MethodRule kRules[] = {
     {"/gossipgrad.v1.JobService/ResumeJob", Role::kSubmit, true},
     {"/gossipgrad.v1.JobService/DeleteJob", Role::kSubmit, true},
     {"/gossipgrad.v1.JobService/DrainWorker", Role::kAdmin, true},
+    {"/gossipgrad.v1.JobService/SnapshotStore", Role::kAdmin, false},
     {"/gossipgrad.v1.WorkerControl/Connect", Role::kWorker, false},
     {"/gossipgrad.v1.PeerService/Exchange", Role::kWorker, false},
 };
+
+// All methods of it. They tell who is connected from where; the tools that call them set no deadline.
+constexpr MethodRule kChannelz = {"/grpc.channelz.v1.Channelz/", Role::kAdmin, false};
 
 bool Covers(const Certificate& caller, Role least) {
   if (caller.Has(least)) return true;
@@ -39,7 +43,7 @@ const MethodRule* FindRule(absl::string_view method) {
   for (const MethodRule& rule : kRules) {
     if (rule.method == method) return &rule;
   }
-  return nullptr;
+  return absl::StartsWith(method, kChannelz.method) ? &kChannelz : nullptr;
 }
 
 absl::Status MayCall(const Certificate& caller, absl::string_view method) {

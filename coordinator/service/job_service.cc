@@ -50,7 +50,11 @@ std::vector<FieldError> Check(const v1::SubmitJobRequest& request, const JobSpec
 
 JobServiceImpl::JobServiceImpl(CoordinatorLoop* loop, ProbeDesk* probes, LogDesk* logs,
                                std::string software_version)
-    : loop_(loop), probes_(probes), logs_(logs), software_version_(std::move(software_version)) {}
+    : loop_(loop),
+      probes_(probes),
+      logs_(logs),
+      snapshots_(loop),
+      software_version_(std::move(software_version)) {}
 
 template <typename Response>
 void JobServiceImpl::Change(grpc::ServerUnaryReactor* reactor, Input input, Response* response) {
@@ -194,6 +198,11 @@ grpc::ServerUnaryReactor* JobServiceImpl::DeleteJob(grpc::CallbackServerContext*
 grpc::ServerWriteReactor<v1::ReadLogsResponse>* JobServiceImpl::ReadLogs(
     grpc::CallbackServerContext* context, const v1::ReadLogsRequest* request) {
   return logs_->Open(*request, CallerName(*context->auth_context()));
+}
+
+grpc::ServerWriteReactor<v1::SnapshotStoreResponse>* JobServiceImpl::SnapshotStore(
+    grpc::CallbackServerContext*, const v1::SnapshotStoreRequest*) {
+  return snapshots_.Open();
 }
 
 grpc::ServerUnaryReactor* JobServiceImpl::ScaleJob(grpc::CallbackServerContext* context,

@@ -10,6 +10,7 @@
 #include "coordinator/service/log_desk.h"
 #include "coordinator/service/loop.h"
 #include "coordinator/service/probe_desk.h"
+#include "coordinator/service/snapshot_desk.h"
 #include "gossipgrad/v1/job_service.grpc.pb.h"
 
 namespace gg {
@@ -65,6 +66,9 @@ class JobServiceImpl final : public gossipgrad::v1::JobService::CallbackService 
   grpc::ServerUnaryReactor* ProbeWorkers(grpc::CallbackServerContext* context,
                                          const gossipgrad::v1::ProbeWorkersRequest* request,
                                          gossipgrad::v1::ProbeWorkersResponse* response) override;
+  grpc::ServerWriteReactor<gossipgrad::v1::SnapshotStoreResponse>* SnapshotStore(
+      grpc::CallbackServerContext* context,
+      const gossipgrad::v1::SnapshotStoreRequest* request) override;
 
  private:
   // Of a request that changes a job: answers with the job as it is then.
@@ -76,6 +80,7 @@ class JobServiceImpl final : public gossipgrad::v1::JobService::CallbackService 
   CoordinatorLoop* const loop_;
   ProbeDesk* const probes_;
   LogDesk* const logs_;
+  SnapshotDesk snapshots_;
   const std::string software_version_;
 };
 

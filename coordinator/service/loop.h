@@ -15,6 +15,7 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -77,6 +78,9 @@ class CoordinatorLoop {
   // `submit.job_id` is made here.
   bool Submit(input::SubmitJob submit, Done done);
   bool Ask(Query query);
+  bool AskStore(absl::AnyInvocable<void(JobStore&)> query) {
+    return Enqueue([this, query = std::move(query)](absl::Time) mutable { query(*store_); });
+  }
   // The history of the job of this name or id. kNotFound: there is no such job.
   using GotHistory = absl::AnyInvocable<void(absl::StatusOr<gossipgrad::v1::JobHistory>)>;
   bool AskHistory(std::string name, GotHistory done);

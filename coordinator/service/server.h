@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The coordinator as one object: store, loop and gRPC server with JobService, WorkerControl, health
-// ("" and "ready") and reflection. Thread-safety: thread-safe.
+// ("" and "ready"), reflection and channelz. Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_COORDINATOR_SERVICE_SERVER_H_
 #define GOSSIPGRAD_COORDINATOR_SERVICE_SERVER_H_
 

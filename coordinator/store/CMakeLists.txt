@@ -22,7 +22,7 @@ if(GG_SANITIZE AND NOT GG_SANITIZE STREQUAL "thread")
 endif()
 
 gg_library(coordinator/store
-  SRCS event_codec.cc job_codec.cc memory_store.cc report_codec.cc sqlite_store.cc
+  SRCS event_codec.cc job_codec.cc memory_store.cc report_codec.cc sqlite_copy.cc sqlite_store.cc
   DEPS core core/spec coordinator/state proto proto/codec
   PRIVATE_EXT sqlite
   ABSL status statusor strings span function_ref)

@@ -7,6 +7,8 @@
 #define GOSSIPGRAD_COORDINATOR_STORE_JOB_STORE_H_
 
 #include <cstdint>
+#include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/functional/function_ref.h"
@@ -22,6 +24,16 @@ namespace gg {
 struct KeptHistory {
   std::string job_id;
   std::string bytes;
+};
+
+// A copy of a store's file that is made and read piece by piece, while the store goes on being written. It is the store as it was at one
+// moment between two calls of Next. Belongs to the store's thread, and ends before the store.
+class StoreCopy {
+ public:
+  virtual ~StoreCopy() = default;
+  // Does a bounded piece of the work. The next bytes of the file, "" while it is still being made, nothing after the last.
+  // Errors as of JobStore::Append; they end the copy.
+  virtual absl::StatusOr<std::optional<std::string>> Next() = 0;
 };
 
 class JobStore {
@@ -48,6 +60,13 @@ class JobStore {
   // Whether Append would work again, found out by writing something durable that leaves no trace.
   // Errors as Append. May take as long as an Append.
   virtual absl::Status Probe() = 0;
+
+  // kFailedPrecondition: the store has no file. Else errors as Append.
+  virtual absl::StatusOr<std::unique_ptr<StoreCopy>> BeginCopy() {
+    return absl::FailedPreconditionError(
+        "the coordinator keeps its jobs in memory, of which there is no snapshot: start it with "
+        "--store FILE");
+  }
 
   // Size on disk (or in memory), for the metric.
   virtual int64_t Bytes() const = 0;

@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/store/event_codec.h"
+#include "coordinator/store/sqlite_copy.h"
 #include "core/fail_points.h"
 #include "core/status.h"
 
@@ -151,6 +152,10 @@ class SqliteStore final : public JobStore {
       }
       GG_RETURN_IF_ERROR(visit(*event));
     }
+  }
+
+  absl::StatusOr<std::unique_ptr<StoreCopy>> BeginCopy() override {
+    return BeginSqliteCopy(db_.get(), path_);
   }
 
   int64_t Bytes() const override {

@@ -5,7 +5,7 @@ gg_test(coordinator_loop_test
   ABSL strings time
   LABELS unit)
 gg_test(coordinator_service_test
-  SRCS conditions_test.cc gauges_test.cc grpc_metrics_test.cc histories_test.cc log_test.cc probe_test.cc server_test.cc store_failure_test.cc validation_test.cc fake_worker.cc
+  SRCS conditions_test.cc gauges_test.cc grpc_metrics_test.cc histories_test.cc log_test.cc probe_test.cc server_test.cc snapshot_test.cc store_failure_test.cc validation_test.cc fake_worker.cc
   DEPS core core/metrics proto proto/codec coordinator/state coordinator/store coordinator/service
   ABSL strings time
   LABELS unit)

@@ -94,6 +94,31 @@ TEST_F(SecuredServer, NobodyGetsInWithoutACertificateOfTheCluster) {
   EXPECT_EQ(GetInfo(WithFiles(early, authority_.folder())).error_code(), StatusCode::UNAVAILABLE);
 }
 
+TEST_F(SecuredServer, ChannelzIsForAdministrators) {
+  const auto ask = [this](Role role, const std::string& name) {
+    grpc::ClientContext context;
+    SetDeadline(&context);
+    grpc::Slice nothing;
+    const grpc::ByteBuffer request(&nothing, 1);
+    grpc::ByteBuffer response;
+    grpc::GenericStub stub(As(role, name));
+    grpc::CompletionQueue queue;
+    const auto call =
+        stub.PrepareUnaryCall(&context, "/grpc.channelz.v1.Channelz/GetServers", request, &queue);
+    grpc::Status status;
+    call->StartCall();
+    call->Finish(&response, &status, &status);
+    void* tag = nullptr;
+    bool ok = false;
+    EXPECT_TRUE(queue.Next(&tag, &ok));
+    EXPECT_EQ(response.Length() > 0, status.ok());
+    return status.error_code();
+  };
+  EXPECT_EQ(ask(Role::kAdmin, "root"), StatusCode::OK);
+  EXPECT_EQ(ask(Role::kSubmit, "bob"), StatusCode::PERMISSION_DENIED);
+  EXPECT_EQ(ask(Role::kWorker, "w"), StatusCode::PERMISSION_DENIED);
+}
+
 TEST_F(SecuredServer, AClientDoesNotSpeakToWhoIsNoCoordinator) {
   ServerOptions options = TestOptions();
   // A worker that listens where the coordinator should.

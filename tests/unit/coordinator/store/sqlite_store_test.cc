@@ -10,6 +10,7 @@
 
 #include <atomic>
 #include <cstdio>
+#include <filesystem>
 #include <fstream>
 #include <string>
 
@@ -63,6 +64,47 @@ TEST(SqliteStoreTest, ASecondCoordinatorIsRefusedUntilTheFirstIsGone) {
   EXPECT_THAT(second.message(), HasSubstr(folder.file()));
   first->reset();
   EXPECT_TRUE(Open(folder.file()).ok());
+}
+
+TEST(SqliteStoreTest, ACopyIsOfOneMomentThoughTheStoreIsWrittenMeanwhile) {
+  const TempFolder folder;
+  const auto store = Open(folder.file()).value();
+  const std::string history(2 << 20, 'h');
+  ASSERT_TRUE(store->Append({Submitted("0")}).ok());
+  ASSERT_TRUE(store->KeepHistories({{"0", history}}).ok());
+  const auto copy = store->BeginCopy().value();
+  int written = 1, when_whole = 0;
+  std::ofstream file(folder.file("copy.db"), std::ios::binary);
+  while (const auto part = copy->Next().value()) {
+    if (part->empty()) when_whole = written;
+    file << *part;
+    ASSERT_TRUE(store->Append({Submitted(absl::StrCat(written++))}).ok());
+  }
+  file.close();
+  EXPECT_GT(when_whole, 4) << "it is made in pieces";
+
+  const auto restored = Open(folder.file("copy.db")).value();
+  int read = 0;
+  const absl::Status replayed = restored->Replay([&](const Event& event) {
+    EXPECT_EQ(JobIdOf(event), absl::StrCat(read++));
+    return absl::OkStatus();
+  });
+  EXPECT_TRUE(replayed.ok()) << replayed;
+  EXPECT_EQ(read, when_whole);
+  EXPECT_TRUE(restored->ReadHistory("0").value() == history);
+}
+
+TEST(SqliteStoreTest, HalfACopyLeavesNothingBehind) {
+  const TempFolder folder;
+  const auto store = Open(folder.file()).value();
+  ASSERT_TRUE(store->KeepHistories({{"0", std::string(1 << 20, 'h')}}).ok());
+  auto copy = store->BeginCopy().value();
+  ASSERT_TRUE(copy->Next().ok());
+  for (const auto& entry : std::filesystem::directory_iterator(folder.file(""))) {
+    EXPECT_THAT(entry.path().filename().string(), testing::AnyOf("store.db", "store.db-wal"));
+  }
+  copy.reset();
+  EXPECT_TRUE(store->Append({Submitted("a")}).ok());
 }
 
 TEST(SqliteStoreTest, ANewerSchemaIsRefusedAndLeftAlone) {
