@@ -16,7 +16,7 @@ gg_library(ggctl
        changed_job.cc log_view.cc verb_delete.cc verb_logs.cc verb_pause.cc
        cells.cc completion.cc contexts.cc full_screen.cc job_charts.cc job_checkpoints.cc job_condition.cc job_metrics.cc job_parts.cc job_report.cc json_columns.cc listing.cc man_page.cc new_job.cc partner_text.cc tensorboard.cc top_feed.cc top_screen.cc
        verb_checkpoint.cc verb_completion.cc verb_config.cc verb_debug_bundle.cc verb_init.cc verb_man.cc verb_metrics.cc verb_report.cc verb_top.cc verb_wait.cc worker_pace.cc file_lock.cc job_option.cc
-       follow_logs.cc json_path.cc kubectl.cc list_printer.cc submission.cc verb_diff.cc verb_port_forward.cc verb_restart.cc out_file.cc
+       follow_logs.cc json_path.cc kubectl.cc list_printer.cc submission.cc verb_diff.cc verb_port_forward.cc verb_restart.cc out_file.cc pager.cc verb_admin.cc
   DEPS core core/spec core/schedule model model/onnx model/safetensors model/zoo platform platform/flags proto proto/codec proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web worker/checkpoint worker/data worker/data/formats ggctl/jobfile ggctl/cluster ggctl/doctor ggctl/report ${gpu}
   EXT grpc json cli11
   ABSL status statusor strings str_format time span cord)

@@ -56,6 +56,7 @@ std::string GroupSummary(const std::string& word) {
   if (word == "certs") return "Make certificates for the connections of a cluster";
   if (word == "config") return "Name the clusters that you work with";
   if (word == "checkpoint") return "List, fetch and convert the checkpoints of a job";
+  if (word == "admin") return "Look after the coordinator";
   if (word == "debug") return "Collect what others need to help";
   return "Work on this machine alone";
 }

@@ -290,21 +290,35 @@ absl::StatusOr<v1::Job> JobClient::Delete(const std::string& name) {
   return CallForJob(&v1::JobService::Stub::DeleteJob, request);
 }
 
-absl::Status JobClient::ReadLogs(const v1::ReadLogsRequest& request,
-                                 absl::FunctionRef<bool(const v1::ReadLogsResponse&)> take) {
+template <typename Request, typename Response>
+absl::Status JobClient::ReadStream(std::unique_ptr<grpc::ClientReader<Response>> (
+                                       v1::JobService::Stub::*method)(grpc::ClientContext*,
+                                                                      const Request&),
+                                   const Request& request,
+                                   absl::FunctionRef<bool(const Response&)> take) {
   if (!tls_.ok()) return tls_.status();
   GG_RETURN_IF_ERROR(CheckText(request));
   const auto stub = v1::JobService::NewStub(Connect(Purpose::kStreams));
   grpc::ClientContext context;
   const RunningCall running(this, &context);
   if (!running.started()) return absl::CancelledError("the client was shut down");
-  const auto reader = stub->ReadLogs(&context, request);
-  v1::ReadLogsResponse response;
+  const auto reader = ((*stub).*method)(&context, request);
+  Response response;
   bool enough = false;
   while (!enough && reader->Read(&response)) enough = !take(response);
   if (enough) context.TryCancel();
   const grpc::Status end = reader->Finish();
   return enough ? absl::OkStatus() : FromGrpc(end, context, server_);
+}
+
+absl::Status JobClient::ReadLogs(const v1::ReadLogsRequest& request,
+                                 absl::FunctionRef<bool(const v1::ReadLogsResponse&)> take) {
+  return ReadStream(&v1::JobService::Stub::ReadLogs, request, take);
+}
+
+absl::Status JobClient::SnapshotStore(
+    absl::FunctionRef<bool(const v1::SnapshotStoreResponse&)> take) {
+  return ReadStream(&v1::JobService::Stub::SnapshotStore, v1::SnapshotStoreRequest(), take);
 }
 
 absl::StatusOr<v1::Job> JobClient::Scale(const std::string& name, std::optional<int64_t> min,

@@ -50,6 +50,9 @@ class JobClient {
   // bound how long a connection takes: whether somebody is there another call says sooner.
   absl::Status ReadLogs(const gossipgrad::v1::ReadLogsRequest& request,
                         absl::FunctionRef<bool(const gossipgrad::v1::ReadLogsResponse&)> take);
+  // The coordinator's store, part by part. Ends as ReadLogs does.
+  absl::Status SnapshotStore(
+      absl::FunctionRef<bool(const gossipgrad::v1::SnapshotStoreResponse&)> take);
   // Absent: as many as so far.
   absl::StatusOr<gossipgrad::v1::Job> Scale(const std::string& name, std::optional<int64_t> min,
                                             std::optional<int64_t> max);
@@ -109,6 +112,12 @@ class JobClient {
       grpc::Status (gossipgrad::v1::JobService::Stub::*method)(grpc::ClientContext*, const Request&,
                                                                Response*),
       const Request& request);
+
+  template <typename Request, typename Response>
+  absl::Status ReadStream(std::unique_ptr<grpc::ClientReader<Response>> (
+                              gossipgrad::v1::JobService::Stub::*method)(grpc::ClientContext*,
+                                                                         const Request&),
+                          const Request& request, absl::FunctionRef<bool(const Response&)> take);
 
   // Whether a connection stands before `deadline`, or before Shutdown().
   bool WaitForConnection(absl::Time deadline);

@@ -99,6 +99,9 @@ std::string ManPage(const CLI::App& ggctl, absl::string_view version) {
   absl::StrAppend(&out, ".SH EXIT STATUS\n");
   for (const CodeMeaning& one : kCodes)
     AppendItem(absl::StrCat(static_cast<int>(one.code)), one.meaning, &out);
+  absl::StrAppend(&out, ".SH ENVIRONMENT\n");
+  AppendItem("PAGER", "Shows descriptions and explanations that are longer than the terminal.",
+             &out);
   absl::StrAppend(&out, ".SH FILES\n");
   AppendItem("~/.config/gossipgrad/ggctl.yaml", "The clusters that `ggctl config` knows.", &out);
   absl::StrAppend(&out, ".SH EXAMPLES\n.nf\n");

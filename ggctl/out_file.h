@@ -10,8 +10,10 @@
 
 #include <string>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
+#include "model/file.h"
 
 namespace gg {
 
@@ -19,6 +21,10 @@ namespace gg {
 absl::Status CheckOutFile(const std::string& path);
 
 absl::Status WriteOutFile(const std::string& path, absl::string_view content);
+
+// One that only its owner may read, of what `fill` appends. The errors of `fill` are returned as they are.
+absl::Status FillPrivateOutFile(const std::string& path,
+                                absl::FunctionRef<absl::Status(model::AppendToFile)> fill);
 
 }  // namespace gg
 

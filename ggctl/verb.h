@@ -65,6 +65,7 @@ Action AddCheckpointLs(CLI::App& app);
 Action AddCheckpointPull(CLI::App& app);
 Action AddCheckpointExport(CLI::App& app);
 Action AddDebugBundle(CLI::App& app);
+Action AddAdminSnapshot(CLI::App& app);
 Action AddConfigGetContexts(CLI::App& app);
 Action AddConfigCurrentContext(CLI::App& app);
 Action AddConfigUseContext(CLI::App& app);

@@ -13,6 +13,7 @@
 #include "ggctl/jobfile/text.h"
 #include "ggctl/option_checks.h"
 #include "ggctl/output.h"
+#include "ggctl/pager.h"
 #include "ggctl/progress.h"
 #include "ggctl/tables.h"
 #include "ggctl/verb.h"
@@ -115,7 +116,7 @@ Action AddDescribe(CLI::App& app) {
     if (IsDocument(options->output)) {
       WriteDocument(session, JobToJson(*job), options->output);
     } else {
-      session.Print(Describe(*job, options->output == "wide"));
+      PrintPaged(session, Describe(*job, options->output == "wide"));
     }
     return ExitCode::kOk;
   };

@@ -17,6 +17,7 @@
 #include "ggctl/jobfile/job_file.h"
 #include "ggctl/jobfile/spec_writer.h"
 #include "ggctl/output.h"
+#include "ggctl/pager.h"
 #include "ggctl/verb.h"
 
 namespace gg {
@@ -232,7 +233,7 @@ Action AddExplain(CLI::App& app) {
                        near.empty() ? "; `ggctl explain --all` lists them"
                                     : absl::StrCat("; did you mean \"", near, "\"?")));
     }
-    *session.out << text << std::flush;
+    PrintPaged(session, text);
     return ExitCode::kOk;
   };
 }

@@ -11,6 +11,7 @@
 #include "ggctl/model_source.h"
 #include "ggctl/model_view.h"
 #include "ggctl/output.h"
+#include "ggctl/pager.h"
 #include "ggctl/verb.h"
 #include "ggctl/weights_view.h"
 #include "model/safetensors/safetensors.h"
@@ -75,7 +76,7 @@ void Show(Session& session, const Shown& shown, const std::string& output) {
   if (IsDocument(output)) {
     WriteDocument(session, shown.document, output);
   } else {
-    session.Print(shown.text);
+    PrintPaged(session, shown.text);
   }
 }
 

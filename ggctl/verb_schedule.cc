@@ -15,6 +15,7 @@
 #include "ggctl/advice.h"
 #include "ggctl/option_checks.h"
 #include "ggctl/output.h"
+#include "ggctl/pager.h"
 #include "ggctl/schedule_view.h"
 #include "ggctl/seed_option.h"
 #include "ggctl/verb.h"
@@ -126,7 +127,7 @@ Action AddScheduleExplain(CLI::App& app) {
     } else if (options->output == "svg") {
       *session.out << ScheduleToSvg(view) << std::flush;
     } else {
-      session.Print(ScheduleToText(view));
+      PrintPaged(session, ScheduleToText(view));
     }
     return ExitCode::kOk;
   };

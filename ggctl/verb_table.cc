@@ -48,6 +48,7 @@ absl::Span<const Verb> Verbs() {
        AddDoctor},
       {"debug bundle", "Collect what can be known of a cluster and its jobs in one file",
        AddDebugBundle},
+      {"admin snapshot", "Back up the jobs of a coordinator while it runs", AddAdminSnapshot},
       {"config get-contexts", "List the clusters that you have named", AddConfigGetContexts},
       {"config current-context", "Show which of them is in use", AddConfigCurrentContext},
       {"config use-context", "Use another one from now on", AddConfigUseContext},

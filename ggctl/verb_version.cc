@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "ggctl/format.h"
 #include "ggctl/output.h"
+#include "ggctl/release_skew.h"
 #include "ggctl/verb.h"
 #include "proto/codec/version.h"
 
@@ -47,6 +48,9 @@ Action AddVersion(CLI::App& app) {
           session.Warn(absl::StrCat("ggctl speaks protocol ", kProtocolVersion,
                                     ", the coordinator ", info->protocol_version(),
                                     ": use the same release of both"));
+        } else if (!ReleasesGoTogether(GG_VERSION, info->version())) {
+          session.Warn(absl::StrCat("ggctl is ", GG_VERSION, ", the coordinator ", info->version(),
+                                    ": use releases that are one minor version apart at most"));
         }
       } else {
         json["server"] = nullptr;

@@ -21,6 +21,8 @@
 namespace gg::model {
 namespace {
 
+constexpr unsigned int kUsualMode = 0666;
+
 bool IsFull(int error) {
   return error == ENOSPC || error == EDQUOT || error == EFBIG;
 }
@@ -70,16 +72,18 @@ bool IsInside(const std::filesystem::path& folder, const std::filesystem::path& 
 }
 
 absl::Status WriteAll(int file, const std::string& path,
-                      absl::Span<const absl::string_view> parts) {
+                      absl::FunctionRef<absl::Status(AppendToFile)> fill) {
   GG_RETURN_IF_ERROR(Annotate(FailAt(FailPoint::kFileWrite), path));
-  for (absl::string_view part : parts) {
+  const auto append = [&](absl::string_view part) {
     while (!part.empty()) {
       const ssize_t put = write(file, part.data(), part.size());
       if (put < 0 && errno == EINTR) continue;
       if (put < 0) return Failed(path, "cannot be written", errno);
       part.remove_prefix(static_cast<size_t>(put));
     }
-  }
+    return absl::OkStatus();
+  };
+  GG_RETURN_IF_ERROR(fill(append));
   if (fsync(file) != 0) return Failed(path, "cannot be written", errno);
   return Annotate(FailAt(FailPoint::kFileSync), path);
 }
@@ -90,14 +94,14 @@ struct Beside {
   int file;
 };
 
-absl::StatusOr<Beside> OpenBeside(const std::string& path) {
+absl::StatusOr<Beside> OpenBeside(const std::string& path, unsigned int mode) {
   struct stat about {};
   if (stat(path.c_str(), &about) == 0 && !S_ISREG(about.st_mode)) {
     return absl::InvalidArgumentError(
         absl::StrCat(path, ": is there and is not a regular file, choose another name"));
   }
   std::string beside = absl::StrCat(path, ".", getpid(), ".tmp");
-  const int file = open(beside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+  const int file = open(beside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
   if (file < 0) return Failed(path, "cannot be written", errno);
   return Beside{std::move(beside), file};
 }
@@ -165,8 +169,16 @@ absl::Status SyncFolder(const std::string& folder) {
 }
 
 absl::Status WriteFile(const std::string& path, absl::Span<const absl::string_view> parts) {
-  GG_ASSIGN_OR_RETURN(const Beside beside, OpenBeside(path));
-  absl::Status status = WriteAll(beside.file, path, parts);
+  return FillFile(path, kUsualMode, [parts](AppendToFile append) -> absl::Status {
+    for (const absl::string_view part : parts) GG_RETURN_IF_ERROR(append(part));
+    return absl::OkStatus();
+  });
+}
+
+absl::Status FillFile(const std::string& path, unsigned int mode,
+                      absl::FunctionRef<absl::Status(AppendToFile)> fill) {
+  GG_ASSIGN_OR_RETURN(const Beside beside, OpenBeside(path, mode));
+  absl::Status status = WriteAll(beside.file, path, fill);
   if (close(beside.file) != 0 && status.ok()) status = Failed(path, "cannot be written", errno);
   if (status.ok() && rename(beside.path.c_str(), path.c_str()) != 0) {
     status = Failed(path, "cannot be put in its place", errno);
@@ -179,7 +191,7 @@ absl::Status WriteFile(const std::string& path, absl::Span<const absl::string_vi
 }
 
 absl::Status CheckWritable(const std::string& path, int64_t bytes) {
-  GG_ASSIGN_OR_RETURN(const Beside beside, OpenBeside(path));
+  GG_ASSIGN_OR_RETURN(const Beside beside, OpenBeside(path, kUsualMode));
   // Other errors say that this file system does not know before it writes.
   const int error = fallocate(beside.file, 0, 0, bytes) == 0 ? 0 : errno;
   close(beside.file);

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <string>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -33,6 +34,11 @@ absl::Status WriteFile(const std::string& path, absl::Span<const absl::string_vi
 inline absl::Status WriteFile(const std::string& path, absl::string_view content) {
   return WriteFile(path, absl::MakeConstSpan(&content, 1));
 }
+
+// The same for content that comes bit by bit: `fill` appends it, and its error leaves the old content. `mode` as open(2) takes it.
+using AppendToFile = absl::FunctionRef<absl::Status(absl::string_view)>;
+absl::Status FillFile(const std::string& path, unsigned int mode,
+                      absl::FunctionRef<absl::Status(AppendToFile)> fill);
 
 // With those above it. Fine where it is there already.
 absl::Status MakeFolder(const std::string& path);

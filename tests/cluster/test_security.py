@@ -124,6 +124,25 @@ class Secured(ClusterTest):
         wait_for(lambda: self.running(cluster, admin, name), "the newcomer to train")
         self.assertEqual(Page(cluster.coordinator).total("gossipgrad_jobs", state="running"), 1)
 
+    def test_files_that_cannot_be_taken_over_show_in_a_metric(self):
+        cluster = self.daemons(1)
+        for page, folder in [(cluster.coordinator, self.coordinator), (cluster.workers[0], self.worker)]:
+            key = pathlib.Path(folder, "tls.key")
+            for text, sound in [("half a key", 0), (key.read_text(), 1)]:
+                key.write_text(text)
+                wait_for(lambda: Page(page).total("gossipgrad_config_last_reload_successful", config="tls") == sound, f"it to be {sound}")
+
+    def test_a_snapshot_is_for_administrators_and_a_refusal_leaves_the_last_one(self):
+        cluster = self.daemons(0)
+        out = self.folder / "snapshot.db"
+        cluster.ggctl("--tls", self.issue("admin", "root"), "admin", "snapshot", "--out", out)
+        last = out.read_bytes()
+        refused = cluster.ggctl("--tls", self.issue("submit", "bob"), "admin", "snapshot", "--out", out, check=False)
+        self.assertEqual(refused.returncode, 6, refused.stderr)
+        self.assertIn("gossipgrad:admin", refused.stderr)
+        self.assertEqual(out.read_bytes(), last)
+        self.assertEqual(list(self.folder.glob("snapshot*")), [out])
+
     def test_a_daemon_says_what_is_wrong_with_its_certificate(self):
         self.issue("worker", "old", "--valid", "1s")
         expired = time.monotonic() + 2

@@ -2,6 +2,7 @@
 """`ggctl local run` on a terminal: what its user sees, and how the terminal is left."""
 import os
 import re
+import subprocess
 import unittest
 import uuid
 
@@ -54,6 +55,19 @@ class OnATerminal(ClusterTest):
         self.assertIn("test accuracy", shown.split("Succeeded", 1)[1])
         # The summary stands below the block, on lines of its own.
         self.assertRegex(shown, r"(?m)^state +Succeeded$")
+
+    def test_text_that_is_longer_than_the_terminal_goes_through_the_pager(self):
+        command = [str(BIN / "ggctl"), "model", "inspect", "zoo:lenet"]
+        marking = "sed s/^/paged:/"
+        for pager, lines, paged in [(marking, 5, True), (marking, 500, False), ("", 5, False), ("/no/such/pager", 5, False)]:
+            with self.subTest(pager=pager, lines=lines):
+                terminal = TerminalProcess(command, dict(os.environ, TERM="xterm", PAGER=pager, LINES=str(lines)))
+                self.addCleanup(terminal.destroy)
+                self.assertEqual(terminal.finish(60 * PATIENCE), 0, terminal.raw)
+                self.assertEqual(terminal.raw.count("Multiply-adds:"), 1)
+                self.assertEqual("paged:" in terminal.raw, paged)
+        piped = subprocess.check_output(command, env=dict(os.environ, PAGER=marking, LINES="5"), text=True, timeout=60 * PATIENCE)
+        self.assertNotIn("paged:", piped)
 
     def test_forty_columns_wrap_nothing(self):
         terminal = self.run_on_terminal(self.long_job(), columns=40)

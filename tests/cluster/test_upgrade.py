@@ -62,6 +62,25 @@ class Upgrade(ClusterTest):
                 points = cluster.ggctl("metrics", "done", "--metric", "loss", "-o", "csv").stdout.splitlines()
                 self.assertGreater(len(points), 1)  # of the history, below the names
 
+    def test_a_coordinator_that_starts_from_a_snapshot_has_the_jobs_of_then(self):
+        snapshot = self.folder / "snapshot.db"
+        with Daemons(0) as cluster:
+            for name in ("cancelled", "waits"):
+                cluster.ggctl("submit", "-f", self.job(name))
+            cluster.ggctl("cancel", "cancelled")
+            cluster.ggctl("admin", "snapshot", "--out", snapshot)
+            self.assertEqual(snapshot.stat().st_mode & 0o777, 0o600)
+            cluster.ggctl("submit", "-f", self.job("later"))
+            cluster.process_of["c"].kill()
+            cluster.process_of["c"].wait()
+            self.assertEqual(cluster.ggctl("admin", "snapshot", "--out", snapshot, check=False).returncode, 7)
+            pathlib.Path(cluster.folder.name, "store.db-wal").unlink()
+            shutil.copy(snapshot, pathlib.Path(cluster.folder.name, "store.db"))
+            cluster.start_coordinator()
+            jobs = json.loads(cluster.ggctl("get", "jobs", "-o", "json").stdout)["items"]
+            self.assertEqual({job["metadata"]["name"]: job["status"]["state"] for job in jobs},
+                             {"cancelled": "Cancelled", "waits": "Pending"})
+
     def test_a_job_goes_on_from_the_checkpoint(self):
         file = self.folder / "job.yaml"
         file.write_text(JOB)
