@@ -17,7 +17,8 @@ import uuid
 BIN = pathlib.Path(os.environ.get("GG_BIN_DIR", "build/release/bin"))
 SOURCE = pathlib.Path(os.environ.get("GG_SOURCE_DIR", "."))
 SLOW = os.environ.get("GG_SLOW", "0") == "1"  # a sanitizer build: bounds on how long something takes are stretched
-PATIENCE = 6 if SLOW else 1
+STRETCH = 6 if SLOW else 1  # of a time that is promised to users
+PATIENCE = 12 if SLOW else 4  # of a wait, which only keeps a test from hanging: long, for busy machines
 
 SYNTHETIC = """\
 apiVersion: gossipgrad.dev/v1
@@ -95,7 +96,7 @@ class Run:
             text = self.stderr()
             self.destroy()
             raise AssertionError(f"ggctl still runs after {seconds * PATIENCE} s\n{text}") from None
-        deadline = time.monotonic() + 5
+        deadline = time.monotonic() + 5 * PATIENCE
         while processes_with(self.token) and time.monotonic() < deadline:
             time.sleep(0.05)
         left = processes_with(self.token)
@@ -143,7 +144,7 @@ def metrics_of(pid):
     """name -> sum over its series, scraped from a daemon."""
     import urllib.request
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    text = opener.open(f"http://{http_port_of(pid)}/metrics", timeout=5).read().decode()
+    text = opener.open(f"http://{http_port_of(pid)}/metrics", timeout=5 * PATIENCE).read().decode()
     totals = {}
     for line in text.splitlines():
         if line and not line.startswith("#"):

@@ -29,7 +29,7 @@ class Page:
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         request = urllib.request.Request(f"http://{address}/metrics", headers={"Accept": accept} if accept else {})
         self.began = time.monotonic()
-        with opener.open(request, timeout=10) as reply:
+        with opener.open(request, timeout=10 * PATIENCE) as reply:
             self.text = reply.read().decode()
             self.content_type = reply.headers["Content-Type"]
         self.ended = time.monotonic()
@@ -121,11 +121,11 @@ class Daemons:
                               check=check)
 
 
-def wait_for(condition, what, seconds=60):
+def wait_for(condition, what, seconds=60, every=0.02):
     deadline = time.monotonic() + seconds * PATIENCE
     while time.monotonic() < deadline:
         value = condition()
         if value:
             return value
-        time.sleep(0.02)
+        time.sleep(every)
     raise AssertionError(f"waited in vain for {what}")

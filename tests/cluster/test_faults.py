@@ -6,7 +6,7 @@ import signal
 import time
 import unittest
 
-from gg_cluster import BIN, PATIENCE, ClusterTest, metrics_of, processes_with
+from gg_cluster import BIN, STRETCH, ClusterTest, metrics_of, processes_with
 
 BOUND = 10  # seconds from the fault to the exit of ggctl
 NEEDS_ALL = ("--set", "workers.lost=fail")
@@ -25,7 +25,7 @@ class Kills(ClusterTest):
         os.kill(victim, signal.SIGKILL)
         killed = time.monotonic()
         self.assertEqual(run.finish(BOUND), 8, run.stderr())
-        self.assertLess(time.monotonic() - killed, BOUND * PATIENCE)
+        self.assertLess(time.monotonic() - killed, BOUND * STRETCH)
         self.assertIn(worker_id, run.stderr())
         self.assertIn(str(victim), run.stderr())
 
@@ -45,7 +45,9 @@ class Kills(ClusterTest):
     def test_frozen_worker_loses_its_lease(self):
         run, pids = self.run_long(4, *NEEDS_ALL)
         os.kill(pids[1], signal.SIGSTOP)
+        frozen = time.monotonic()
         self.assertEqual(run.finish(BOUND), 8, run.stderr())
+        self.assertLess(time.monotonic() - frozen, BOUND * STRETCH)
         self.assertIn("lease", run.stderr())
 
     def test_frozen_coordinator_is_reported(self):

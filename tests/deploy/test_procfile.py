@@ -2,7 +2,7 @@
 """deploy/procfile under honcho."""
 import signal
 
-from helpers import ROOT, DeployTest, free_ports, processes_with, wait_for
+from helpers import PATIENCE, ROOT, DeployTest, free_ports, processes_with, wait_for
 
 
 class UnderHoncho(DeployTest):
@@ -17,5 +17,5 @@ class UnderHoncho(DeployTest):
         workers = self.run_to_end("ggctl", "--server", server, "get", "workers", "-o", "name").stdout.split()
         self.assertEqual(workers, ["worker/worker.1", "worker/worker.2"])
         honcho.send_signal(signal.SIGTERM)
-        honcho.wait(30)
-        self.assertFalse(processes_with(self.token))
+        honcho.wait(30 * PATIENCE)
+        wait_for(lambda: not processes_with(self.token), "all to end")

@@ -29,8 +29,8 @@ JobAcctGatherType=jobacct_gather/none
 SelectType=select/cons_tres
 SelectTypeParameters=CR_Core
 SlurmdParameters=config_overrides
-SlurmdTimeout=5
-KillWait=5
+MessageTimeout=60
+KillWait=60
 ReturnToService=2
 MinJobAge=300
 {nodes}
@@ -48,12 +48,13 @@ class OnSlurm(DeployTest):
         (self.folder / "slurm.conf").write_text(CONFIGURATION.format(
             host=socket.gethostname(), port=controller, user=getpass.getuser(), folder=self.folder, nodes=nodes))
         self.environment["SLURM_CONF"] = str(self.folder / "slurm.conf")
+        self.environment["GOSSIPGRAD_FAIL_POINTS"] = "step=sleep(25)"  # no job is over before a test has done to it what it wants
         for name in ["state", *NODES]:
             (self.folder / name).mkdir()
         self.start_munge()
         self.start("slurmctld", "-D", "-i")
         self.slurmd = {node: self.start("slurmd", "-D", "-N", node) for node in NODES}
-        wait_for(lambda: self.run_to_end("sinfo", "-h", "-t", "idle", "-o", "%D", check=False).stdout.strip() == "3", "three idle nodes")
+        wait_for(lambda: self.run_to_end("sinfo", "-h", "-t", "idle", "-o", "%D", check=False).stdout.strip() == "3", "three idle nodes", every=0.5)
 
     def start_munge(self):
         key = self.folder / "munge.key"
@@ -78,7 +79,7 @@ class OnSlurm(DeployTest):
         return next(field.removeprefix("JobState=") for field in fields if field.startswith("JobState="))
 
     def wait_until_trained(self, job):
-        wait_for(lambda: self.state(job) not in ("PENDING", "RUNNING", "COMPLETING", "REQUEUED"), f"the end of job {job}", 180)
+        wait_for(lambda: self.state(job) not in ("PENDING", "RUNNING", "COMPLETING", "REQUEUED"), f"the end of job {job}", 180, every=0.5)
         self.assertEqual(self.state(job), "COMPLETED", self.log(job))
         self.assertIn("small: Succeeded", self.log(job))
 
@@ -92,7 +93,7 @@ class OnSlurm(DeployTest):
         wait_for(lambda: not self.programs("gg-worker") and not self.programs("gg-coordinator"), "all to end")
 
     def test_the_others_go_on_when_a_node_is_lost(self):
-        job = self.submit("train.epochs=1000", "train.max_steps=4000")
+        job = self.submit("train.epochs=1000", "train.max_steps=800")
         wait_for(lambda: "Running  epoch" in self.log(job), "training")
         # With everything on it, as when its power goes.
         lost = [pid for pid, command in processes_with(self.token).items()
@@ -100,14 +101,15 @@ class OnSlurm(DeployTest):
         self.assertGreaterEqual(len(lost), 2)
         for pid in lost:
             os.kill(pid, signal.SIGKILL)
+        self.run_to_end("scontrol", "update", "nodename=n3", "state=down", "reason=lost")  # as Slurm does after SlurmdTimeout
         wait_for(lambda: "on 2 workers" in self.log(job), "the others to go on")
         self.wait_until_trained(job)
 
     def test_what_slurm_begins_again_goes_on_from_its_checkpoint(self):
-        job = self.submit("train.epochs=60", f"checkpoint.folder={self.folder}/checkpoints")
+        job = self.submit("train.epochs=8", f"checkpoint.folder={self.folder}/checkpoints")
         wait_for(lambda: list(self.folder.glob("checkpoints/*/*")), "a checkpoint")
         self.run_to_end("scontrol", "requeue", job)
-        wait_for(lambda: self.state(job) == "PENDING", "the job to be put back")
+        wait_for(lambda: self.state(job) == "PENDING", "the job to be put back", every=0.5)
         self.run_to_end("scontrol", "update", f"jobid={job}", "StartTime=now")
         self.wait_until_trained(job)
         self.assertIn("the run goes on from", (self.folder / f"gossipgrad-{job}" / "worker-0.log").read_text())
@@ -116,6 +118,6 @@ class OnSlurm(DeployTest):
         job = self.submit("data.train_samples=500000", f"checkpoint.folder={self.folder}/checkpoints")  # far from the end of an epoch
         wait_for(lambda: "Running  epoch" in self.log(job), "training")
         self.run_to_end("scancel", job)
-        wait_for(lambda: self.state(job) == "CANCELLED", "the job to end")
+        wait_for(lambda: self.state(job) == "CANCELLED", "the job to end", every=0.5)
         wait_for(lambda: not self.programs("gg-worker") and not self.programs("gg-coordinator"), "all to end")
         self.assertTrue(list(self.folder.glob("checkpoints/*/*")), self.log(job))

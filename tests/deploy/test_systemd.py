@@ -24,6 +24,9 @@ class UnderSystemd(DeployTest):
         if pathlib.Path("/run/systemd/system").exists():
             self.skipTest("this machine runs systemd, whose control groups a second one would take for its own")
         super().setUp()
+        allowed = self.run_to_end("unshare", "--mount", "--pid", "--fork", "--ipc", "--uts", "--cgroup", "--mount-proc", "true", check=False)
+        if allowed.returncode != 0:
+            self.skipTest(f"a systemd of its own needs name spaces: {allowed.stderr.strip()}")
         self.addCleanup(self.remove_control_groups)  # the last of all
         self.folder.chmod(0o755)
         self.server = f"127.0.0.1:{free_ports(1)[0]}"

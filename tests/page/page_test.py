@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A browser in front of a server: what the tests of the page share."""
 import pathlib
+import re
 import shutil
 import unittest
 
@@ -9,7 +10,7 @@ from playwright.sync_api import expect, sync_playwright
 from page_server import PageServer, Recorded
 
 PICTURES = pathlib.Path(__file__).resolve().parent.parent.parent / "build/page-failures"
-PATIENCE_MS = 30000  # how long something that must happen may take on a busy machine
+PATIENCE_MS = 120000  # how long something that must happen may take on a busy machine
 PHONE = {"width": 390, "height": 800}
 JOB = "fashion-lenet"  # of recorded.json: it trains
 
@@ -58,6 +59,14 @@ class PageTest(unittest.TestCase):
 
     def tearDown(self):
         self.assertEqual(self.complaints, [])
+
+    def show(self, page, view):
+        """Loads it anew: after a change of the fragment alone, the view before would stand there for a moment."""
+        page.goto("about:blank")
+        page.goto(self.server.url + view)
+        expect(page.locator("main .card:visible").first).to_be_visible()
+        if view.endswith(JOB):
+            expect(page.locator(".chart .line").first).to_have_attribute("d", re.compile("L"))
 
     def open_job(self, name=JOB, **options):
         """The page of a job, with what the server knows about it."""

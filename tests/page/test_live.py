@@ -15,10 +15,15 @@ from page_test import PHONE, PageTest
 JOB = SYNTHETIC.format(name="small", samples=200000, epochs=1000).replace("min: 1, max: 1", "min: 2, max: 2")
 
 
+def paced():
+    """Two workers that leave the processor to the browser, and are not given up when it takes all of it."""
+    return Daemons(2, "--lease-seconds", "600", worker_flags=[["--fail-points", "step=sleep(10)"]] * 2)
+
+
 @unittest.skipUnless((BIN / "gg-coordinator").exists(), f"no programs in {BIN}")
 class LiveCluster(PageTest):
     def test_job_from_its_start_to_its_end(self):
-        daemons = self.enterContext(Daemons(2))
+        daemons = self.enterContext(paced())
         self.server.answer = Live(f"http://{daemons.coordinator}")
         page = self.open()
         expect(page.get_by_role("heading", name="No jobs yet")).to_be_visible()
@@ -32,7 +37,7 @@ class LiveCluster(PageTest):
         expect(page.locator(".title")).to_contain_text("Cancelled")
 
     def test_report_shows_its_charts_and_asks_for_nothing(self):
-        daemons = self.enterContext(Daemons(2))
+        daemons = self.enterContext(paced())
         file = pathlib.Path(daemons.folder.name, "job.yaml")
         file.write_text(JOB)
         daemons.ggctl("submit", "-f", file)

@@ -140,11 +140,13 @@ class Changes(PageTest):
         points = [{**history["points"][-1], "step": step, "time": f"2030-01-01T00:0{minute}:00.000Z"} for minute, step in enumerate((0, 10, 20, 5, 15, 25))]
         history.update(points=points, workers=[])
         page = self.open_job()
-        places = [float(x) for x in re.findall(r"[ML]([\d.]+) ", page.locator(".chart .line").first.get_attribute("d"))]
+        line = page.locator(".chart .line").first
+        expect(line).to_have_attribute("d", re.compile("L"))
+        places = [float(x) for x in re.findall(r"[ML]([\d.]+) ", line.get_attribute("d"))]
         self.assertEqual(len(places), 4)  # 0, 5, 15, 25
         self.assertEqual(places, sorted(places))
         page.get_by_text("time", exact=True).click()
-        expect(page.locator(".chart .line").first).to_have_attribute("d", re.compile("^M[^L]*(L[^L]*){5}$"))
+        expect(line).to_have_attribute("d", re.compile("^M[^L]*(L[^L]*){5}$"))
 
     def test_server_that_goes_away_and_comes_back(self):
         self.may_fail_to_load = True
@@ -191,11 +193,10 @@ class Readers(PageTest):
             page = self.open(**options)
             for view in views:
                 with self.subTest(view=view, **options):
-                    page.goto(self.server.url + view)
-                    expect(page.locator("main .card:visible").first).to_be_visible()
-                    for details in page.locator("details:not([open]) summary").all():
-                        if details.is_visible():
-                            details.click()
+                    self.show(page, view)
+                    closed = page.locator("details:not([open]) > summary:visible")
+                    while closed.count():
+                        closed.first.click()
                     found = Axe().run(page)
                     self.assertEqual(found.violations_count, 0, found.generate_report())
 
@@ -257,8 +258,7 @@ class Readers(PageTest):
         page = self.open(viewport=PHONE)
         for view in VIEWS:
             with self.subTest(view=view):
-                page.goto(self.server.url + view)
-                expect(page.locator("main .card:visible").first).to_be_visible()
+                self.show(page, view)
                 self.assertLessEqual(page.evaluate("document.documentElement.scrollWidth"), PHONE["width"])
 
     def test_reduced_motion_stands_still(self):
