@@ -17,7 +17,8 @@ set(GG_ALL_COMPONENTS
     worker/nn worker/optim worker/data worker/transport worker/wire worker/collective worker/exchange worker/trade
     worker/train worker/checkpoint worker/control worker/daemon
     web coordinator ggctl bench
-    tests/support tests/support/cuda_on_host tests/conformance tests/numeric tests/sim tests/cluster tests/fuzz tests/rdma)
+    tests/support tests/support/cuda_on_host tests/conformance tests/numeric tests/sim tests/cluster tests/fuzz tests/rdma
+    tests/monitoring)
 # Empty by default: a list kept in the cache would not know the folders that are added later.
 set(GG_COMPONENTS "" CACHE STRING
     "Folders to build, in order, empty = all; 'core;kernels' alone needs neither gRPC nor a network")

@@ -5,13 +5,13 @@ import signal
 import time
 import typing
 
-from gg_daemons import Page, wait_for
-from sites import HAS_GPU, PACE, OnGpu, Secured, paced, submit
+from sites import HAS_GPU, PACE, Odd, OnGpu, Secured, paced, submit, wait_for_steps
 
-
-def _trains(addresses):
-    for address in addresses:
-        wait_for(lambda at=address: Page(at).has("gossipgrad_steps_total") and Page(at).total("gossipgrad_steps_total") > 5, "training")
+SLOWLY = dict.fromkeys(range(2), "step=sleep(100)")  # so long that the speed of the machine is little of a step
+# With the hidden layer frozen no unit can die, and Adam's steps are as long as the rate whatever the gradient. So weights, gradients and the
+# distance of the replicas grow as the rate does, tenfold in each epoch of 40 steps, for some twenty epochs until floats overflow.
+GROWING_RATE = ("optimizer.rate_factors.fc1*=0", "model.loss=mean-squared-error", "optimizer.name=adam", "data.train_samples=1280",
+                "train.epochs=30", "learning_rate.base=1e-6", "learning_rate.policy=exponential", "learning_rate.gamma=10")
 
 
 def kill_coordinator(site):
@@ -33,7 +33,7 @@ def train_with_checkpoints(site):
 
 def hang(site):
     submit(site, "ill", 2)
-    _trains(site.workers)
+    wait_for_steps(site.workers, 5)
     site.process_of["w1"].send_signal(signal.SIGSTOP)
 
 
@@ -41,7 +41,7 @@ def die_one_after_the_other(site):
     """Another takes the place of each but the last."""
     submit(site, "ill", 2)
     for victim in range(1, 6):
-        _trains([site.workers[0], site.workers[victim]])
+        wait_for_steps([site.workers[0], site.workers[victim]], 5)
         site.process_of[f"w{victim}"].kill()
         if victim < 5:
             site.start_worker("--fail-points", PACE)
@@ -54,7 +54,10 @@ class Fault(typing.NamedTuple):
     lasts: bool = False  # `happen` is called again and again while the alerts are waited for
 
 
+# Those that take longest come first.
 FAULTS = {
+    "high-rate": Fault(lambda: paced(2, points=SLOWLY), train(*GROWING_RATE), {"LossDiverging", "GradNormExploding", "ConsensusDistanceGrowing"}),
+    "odd-workers": Fault(Odd, train(), {"VersionSkew", "TransportFellBack", "RdmaErrors"}),
     "no-coordinator": Fault(lambda: paced(1), kill_coordinator, {"CoordinatorDown", "WorkerDisconnected", "TargetMissing"}),
     "slow-store": Fault(lambda: paced(0, "--fail-points", "store.commit=sleep(700)"), submit_another, {"StoreSlow", "QueueWaitLong"},
                         lasts=True),
@@ -64,20 +67,17 @@ FAULTS = {
     # Nobody waits for anybody with ad-psgd, so that what the slow one sends is old.
     "slow-worker": Fault(lambda: paced(3, points={0: "step=sleep(300)"}), train("exchange.algorithm=ad-psgd", "data.exchange=none"),
                          {"Straggler", "StalenessHigh"}),
-    "damaged-messages": Fault(lambda: paced(2, points={0: PACE + ";message.check=40%return"}), train(), {"ExchangeFailures"}),
+    # A wait of the usual deadline would be as long as the window of the rule.
+    "damaged-messages": Fault(lambda: paced(2, points={0: PACE + ";message.check=40%return"}),
+                              train("exchange.deadline_seconds=0.2", "data.exchange=none"), {"ExchangeFailures"}),
     "infinite-loss": Fault(lambda: paced(1), train("model.loss=mean-squared-error", "learning_rate.base=100"), {"LossNonFinite", "JobFailed"}),
-    # It learns well at first, until the rate grows a thousandfold.
-    "high-rate": Fault(lambda: paced(2), train("learning_rate.policy=multi-step", "learning_rate.gamma=10", "learning_rate.milestones=[20,21,22]"),
-                       {"LossDiverging", "ConsensusDistanceGrowing"}),
     "full-disk": Fault(lambda: paced(1, points={0: PACE + ";file.write=4*off->return(resource_exhausted)"}), train_with_checkpoints,
                        {"CheckpointsFailing", "CheckpointTooOld"}),
     "slow-data": Fault(lambda: paced(1, points={0: PACE + ";batch=sleep(100)"}), train(), {"DataStarved"}),
-    "hanging-worker": Fault(lambda: paced(2, "--lease-seconds", "600"), hang, {"HeartbeatsLate", "JobStalled", "TargetMissing"}),
+    "hanging-worker": Fault(lambda: paced(2), hang, {"HeartbeatsLate", "JobStalled", "TargetMissing"}),
     "dying-workers": Fault(lambda: paced(2), die_one_after_the_other, {"WorkersFlapping", "WorkersBelowMinimum"}),
 }
-# These need an RDMA device, or two releases; and a network at too high a rate may die as well as explode. deploy/monitoring/tests has them, as it
-# has all others.
-NOT_LIVE = {"VersionSkew", "TransportFellBack", "RdmaErrors", "GradNormExploding"}
+NOT_LIVE = set()
 
 ON_GPU = {"idle-gpu": Fault(lambda: OnGpu(1, gpu="idle,full", worker_flags=[["--fail-points", PACE]]), train(), {"GpuIdleWhileRunning", "GpuMemoryNearFull"})}
 if HAS_GPU:

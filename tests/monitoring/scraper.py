@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import threading
 import time
 import urllib.error
 import urllib.parse
@@ -20,15 +21,19 @@ from gg_daemons import wait_for
 
 MONITORING = SOURCE / "deploy/monitoring"
 TOOLS = pathlib.Path(os.environ.get("GG_PROMETHEUS_DIR", "/usr/bin"))
+POLL = 0.5  # seconds between two questions; it has news once a second
 SECONDS = {"m": 1, "h": 30, "d": 720}
+# It counts events that take as long as the machine needs, and does not wait: its window stays as it is.
+IN_REAL_TIME = "GossipGradWorkersFlapping"
 LIMIT = re.compile(r"(?<=[<>] )[\d.]+$")
 
 
 def in_seconds(rules, limits):
     """Rules with shorter windows and less patience; `limits` takes the place of some alerts' own, for those that are times."""
-    text = re.sub(r"(?:(?<=\[)|(?<=offset )|(?<=for: ))(\d+)([mhd])\b", lambda m: f"{int(m.group(1)) * SECONDS[m.group(2)]}s", rules)
-    rules = yaml.safe_load(text)
-    for rule in (rule for group in rules["groups"] for rule in group["rules"]):
+    rules = yaml.safe_load(rules)
+    for rule in (rule for group in rules["groups"] for rule in group["rules"] if rule.get("alert") != IN_REAL_TIME):
+        for key in {"expr", "for"} & rule.keys():
+            rule[key] = re.sub(r"(?:^|(?<=\[)|(?<=offset ))(\d+)([mhd])\b", lambda m: f"{int(m[1]) * SECONDS[m[2]]}s", rule[key])
         if rule.get("alert") in limits:
             rule["expr"], found = LIMIT.subn(str(limits[rule["alert"]]), rule["expr"])
             assert found == 1, rule
@@ -41,7 +46,7 @@ class Prometheus:
     def __init__(self, limits):
         self.folder = tempfile.TemporaryDirectory(prefix="gg-prometheus-")
         self.home = pathlib.Path(self.folder.name)
-        self.sites = {}
+        self.sites, self.sites_lock = {}, threading.Lock()
         config = yaml.safe_load((MONITORING / "prometheus.yml").read_text())
         config["global"] = {"scrape_interval": "1s", "scrape_timeout": "1s", "evaluation_interval": "1s"}
         (self.home / "prometheus.yml").write_text(yaml.safe_dump(config))
@@ -82,10 +87,11 @@ class Prometheus:
 
     def watch(self, sites):
         """Scrapes clusters of gg_daemons.py from now on; their series have their names as `cluster`. Returns when each daemon was reached."""
-        self.sites |= sites
-        self._write_targets()
+        with self.sites_lock:
+            self.sites |= sites
+            self._write_targets()
         daemons = sum(1 + len(site.workers) for site in sites.values())
-        wait_for(lambda: len(self.ask(f'up{{cluster=~"{"|".join(sites)}"}} == 1')) == daemons, "Prometheus to reach all daemons")
+        wait_for(lambda: len(self.ask(f'up{{cluster=~"{"|".join(sites)}"}} == 1')) == daemons, "Prometheus to reach all daemons", every=POLL)
 
     def _write_targets(self):
         def write(file, addresses):

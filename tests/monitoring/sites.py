@@ -5,9 +5,12 @@ import subprocess
 import tempfile
 
 from gg_cluster import BIN, SYNTHETIC
-from gg_daemons import Daemons
+from gg_daemons import Daemons, Page, wait_for
+from scraper import POLL
 
 PACE = "step=sleep(20)"  # --fail-points of every worker
+LONG_LEASE = ("--lease-seconds", "600")  # a worker is lost when a test kills it, not when the machine is busy
+ODD_WORKER = BIN.resolve().parent / "tests/gg_worker_odd"  # odd_worker.cc
 
 # gg-worker whose device cuda computes on the processor, and what tells it of a GPU (tests/support/nvml_on_host.h).
 GPU_WORKER = BIN.resolve().parent / "tests/gg_worker_cuda_on_host"
@@ -25,9 +28,26 @@ def submit(site, name, workers, *settings, may_fail=False):
     return site.ggctl("submit", "-f", file, *(word for one in sets for word in ("--set", one)), check=not may_fail)
 
 
+def wait_for_steps(addresses, steps):
+    def done(page):
+        return page.has("gossipgrad_steps_total") and page.total("gossipgrad_steps_total") > steps
+    for address in addresses:
+        wait_for(lambda at=address: done(Page(at)), f"{steps} steps", every=POLL)
+
+
 def paced(workers, *coordinator_flags, points=None):
     """`points`: fail points of single workers, by number, in the place of PACE."""
-    return Daemons(workers, *coordinator_flags, worker_flags=[["--fail-points", (points or {}).get(i, PACE)] for i in range(workers)])
+    return Daemons(workers, *LONG_LEASE, *coordinator_flags, worker_flags=[["--fail-points", (points or {}).get(i, PACE)] for i in range(workers)])
+
+
+class Odd(Daemons):
+    """Two workers of another release than the coordinator's, with RDMA cards between which nothing passes."""
+
+    def __init__(self):
+        super().__init__(2, *LONG_LEASE, worker_flags=[["--fail-points", PACE, "--rdma", "rxe0", "--rdma-polling", "events"]] * 2)
+
+    def _start(self, program, name, *flags, cwd=None):
+        return super()._start(ODD_WORKER if program == "gg-worker" else program, name, *flags, cwd=cwd)
 
 
 class OnGpu(Daemons):
@@ -35,7 +55,7 @@ class OnGpu(Daemons):
 
     def __init__(self, *arguments, gpu="", **options):
         self.gpu = gpu
-        super().__init__(*arguments, **options)
+        super().__init__(*arguments, *LONG_LEASE, **options)
 
     def _start(self, program, name, *flags, cwd=None):
         if name == "w0" and HAS_GPU:

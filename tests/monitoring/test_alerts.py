@@ -1,17 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """Every alert fires when its fault is really there, and none where all is well."""
-import contextlib
+import concurrent.futures
 import time
 import unittest
 
-from faults import FAULTS, NOT_LIVE
-from gg_daemons import Page, wait_for
-from scraper import Prometheus
-from sites import paced, submit
+from faults import FAULTS, NOT_LIVE, SLOWLY
+from gg_daemons import wait_for
+from scraper import POLL, Prometheus
+from sites import paced, submit, wait_for_steps
 from test_rules import rules
 
 # Half an hour and two hours are long also where a minute lasts a second.
 LIMITS = {"GossipGradQueueWaitLong": 5, "GossipGradCheckpointTooOld": 10}
+AT_ONCE = 5  # clusters
 
 
 def full_names(alerts):
@@ -25,39 +26,39 @@ class Alerts(unittest.TestCase):
         self.assertEqual({rule["alert"] for rule in rules() if "alert" in rule},
                          full_names(NOT_LIVE).union(*(full_names(fault.alerts) for fault in FAULTS.values())))
 
-    def test_each_fires_for_its_fault_and_none_without(self):
-        prometheus = self.enterContext(Prometheus(LIMITS))
-        clusters = {name: self.enterContext(contextlib.ExitStack()) for name in FAULTS}
-        sites = {name: clusters[name].enter_context(fault.site()) for name, fault in FAULTS.items()}
-        well = self.enterContext(paced(2))
-        prometheus.watch(sites | {"well": well})
-        submit(well, "well", 2)
-        began = time.monotonic()
-        for name, fault in FAULTS.items():
-            fault.happen(sites[name])
-
-        def missing():
-            fired = prometheus.fired()
-            return {name: full_names(FAULTS[name].alerts) - fired.get(name, set()) for name in sites}
+    def inflict(self, prometheus, name):
+        fault = FAULTS[name]
+        missing = full_names(fault.alerts)
 
         def all_fired():
-            for name, alerts in missing().items():
-                if alerts and FAULTS[name].lasts:
-                    FAULTS[name].happen(sites[name])
-                elif not alerts:
-                    print(f"{name}: {', '.join(sorted(FAULTS[name].alerts))} after {time.monotonic() - began:.0f} s", flush=True)
-                    clusters[name].close()  # makes room for the others
-                    del sites[name]
-            return not sites
-        try:
-            wait_for(all_fired, "alerts", 150)
-        except AssertionError:
-            self.fail(f"did not fire: {missing()}")
-        self.assertGreater(Page(well.workers[0]).total("gossipgrad_steps_total"), 0)
-        self.assertNotIn("well", prometheus.fired())
-        for alert in prometheus.get("alerts")["alerts"]:
-            for text in alert["annotations"].values():
-                self.assertNotRegex(text, "<no value>|<error|%!", alert)
+            missing.difference_update(prometheus.fired().get(name, ()))
+            if missing and fault.lasts:
+                fault.happen(site)
+            return not missing
+        with fault.site() as site:
+            prometheus.watch({name: site})
+            began = time.monotonic()
+            fault.happen(site)
+            wait_for(all_fired, missing, every=POLL)
+            print(f"{name}: {', '.join(sorted(fault.alerts))} after {time.monotonic() - began:.0f} s", flush=True)
+            for alert in prometheus.get("alerts")["alerts"]:
+                for text in alert["annotations"].values():
+                    self.assertNotRegex(text, "<no value>|<error|%!", alert)
+
+    def test_each_fires_for_its_fault(self):
+        with Prometheus(LIMITS) as prometheus, concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
+            outcomes = {name: pool.submit(self.inflict, prometheus, name) for name in FAULTS}
+        for name, outcome in outcomes.items():
+            with self.subTest(name):
+                outcome.result()
+
+    def test_none_fires_where_all_is_well(self):
+        with Prometheus(LIMITS) as prometheus, paced(2, points=SLOWLY) as site:
+            submit(site, "well", 2)
+            wait_for_steps(site.workers, 0)  # the start takes real seconds, which would be minutes of waiting to Prometheus
+            prometheus.watch({"well": site})
+            wait_for_steps(site.workers, 520)  # longer than any alert looks back and waits
+            self.assertEqual(prometheus.fired(), {})
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ from test_rules import promtool
 sys.path.append(str(MONITORING))
 import catalogue  # noqa: E402
 
-UNITS = {"none", "short", "percentunit", "s", "bytes", "Bps", "ops", "reqps", "watt", "joule", "celsius"}
+UNITS = {"none", "short", "percentunit", "s", "bytes", "Bps", "ops", "flops", "reqps", "watt", "joule", "celsius"}
 SCHEMA = 36
 MANY = {"worker", "instance"}  # labels of which a large cluster has more values than fit into a panel
 

@@ -9,8 +9,8 @@ import unittest
 
 import panels
 from gg_daemons import OPENMETRICS, Page, wait_for
-from scraper import Prometheus, TOOLS
-from sites import HAS_GPU, Secured, submit
+from scraper import POLL, Prometheus, TOOLS
+from sites import HAS_GPU, Secured, submit, wait_for_steps
 from test_rules import catalogue
 
 WORKERS = 4
@@ -36,8 +36,7 @@ class Live(unittest.TestCase):
         cls.prometheus.watch({"live": cls.site})
         checkpoints = pathlib.Path(cls.site.folder.name, "checkpoints")
         submit(cls.site, "live", WORKERS + 1, f"checkpoint.folder={checkpoints}", "checkpoint.every_steps=50")
-        for address in cls.site.workers:
-            wait_for(lambda at=address: Page(at).has("gossipgrad_steps_total") and Page(at).total("gossipgrad_steps_total") > 100, "training")
+        wait_for_steps(cls.site.workers, 100)
         # One is lost, so that there is a change of members to show.
         cls.site.process_of[f"w{WORKERS}"].kill()
         cls.site.workers.pop()
@@ -70,7 +69,7 @@ class Live(unittest.TestCase):
             left.difference_update([query for query in left if answered(query)])
             return not left
         try:
-            wait_for(all_answered, "data", 90)
+            wait_for(all_answered, "data", 90, every=POLL)
         except AssertionError:
             self.fail("no data for\n" + "\n".join(f"{query.where}: {query.text}" for query in sorted(left)))
         for query, names in legends.items():

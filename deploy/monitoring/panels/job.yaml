@@ -113,7 +113,6 @@ rows:
           largest: max(gossipgrad_update_to_param_ratio)
 
   - title: Speed
-    width: 6
     panels:
       - title: Samples per second
         unit: short
@@ -121,6 +120,12 @@ rows:
         description: All workers of a job together.
         queries:
           "{{train_job}}": sum by (train_job) (rate(gossipgrad_samples_total[$__rate_interval]))
+      - title: Operations per second
+        unit: flops
+        min: 0
+        description: Floating-point operations that the samples of a job stand for. Over the peak of its devices this is the model FLOPs utilization (MFU).
+        queries:
+          "{{train_job}}": sum by (train_job) (rate(gossipgrad_flops_total[$__rate_interval]))
       - title: Scaling efficiency
         unit: percentunit
         min: 0
@@ -131,6 +136,7 @@ rows:
             sum by (train_job) (rate(gossipgrad_step_phase_seconds_total{phase!~"comm_wait|mix"}[$__rate_interval]))
             / sum by (train_job) (rate(gossipgrad_step_phase_seconds_total[$__rate_interval]))
       - title: Step time by phase
+        width: 12
         kind: stacked
         unit: s
         description: Where the time of a step goes, mean of all workers. comm_wait is time that stood still for others.
@@ -139,6 +145,7 @@ rows:
             sum by (phase) (rate(gossipgrad_step_phase_seconds_total[$__rate_interval]))
             / on () group_left sum(rate(gossipgrad_steps_total[$__rate_interval]))
       - title: Step time
+        width: 12
         unit: s
         scale: log
         description: Time that half of the steps, and 99 of 100, keep.

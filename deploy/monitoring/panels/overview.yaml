@@ -83,9 +83,10 @@ rows:
       - title: Changes of members
         kind: bars
         unit: short
-        description: Times that a running job went on with other workers, by reason (docs/elasticity.md).
+        description: Times that a running job went on with other workers, by reason, or began again from a checkpoint (docs/elasticity.md).
         queries:
           "{{change}}": sum by (change) (increase(gossipgrad_view_changes_total[$__rate_interval]))
+          job restarted: sum(increase(gossipgrad_job_restarts_total[$__rate_interval]))
       - title: Oldest heartbeat
         unit: s
         description: A worker whose heartbeats stay away for longer than its lease (3 s unless set) is lost.

@@ -1,5 +1,7 @@
 # Alerts. docs/runbooks.md says of each what it means and what to do.
 # To change one: the limit is the last number of its expression, `for` is how long it must hold. To drop one: delete it.
+# increase() misses what was counted before the first scrape of a series, and those of a job begin with the job. So rare events are counted as
+# `(X unless last_over_time(X[...] offset WINDOW)) or increase(X[WINDOW])`: all of a series that is younger than the window.
 groups:
   - name: gossipgrad.cluster
     rules:
@@ -173,13 +175,11 @@ groups:
           runbook_url: docs/runbooks.md#gossipgraddatastarved
   - name: gossipgrad.training
     rules:
-      # New ones of the last 10 minutes. increase() would miss those before the first scrape.
       - alert: GossipGradLossNonFinite
         expr: |-
-          sum by (cluster, namespace, train_job, worker) (gossipgrad_nonfinite_total{kind=~"loss|weights"})
-          - (
-            sum by (cluster, namespace, train_job, worker) (gossipgrad_nonfinite_total{kind=~"loss|weights"} offset 10m)
-            or 0 * sum by (cluster, namespace, train_job, worker) (gossipgrad_nonfinite_total{kind=~"loss|weights"})
+          sum by (cluster, namespace, train_job, worker) (
+            (gossipgrad_nonfinite_total{kind=~"loss|weights"} unless last_over_time(gossipgrad_nonfinite_total{kind=~"loss|weights"}[5m] offset 10m))
+            or increase(gossipgrad_nonfinite_total{kind=~"loss|weights"}[10m])
           )
           > 0
         labels:
@@ -216,8 +216,14 @@ groups:
 
       - alert: GossipGradCheckpointsFailing
         expr: |-
-          sum by (cluster, namespace, train_job, worker) (increase(gossipgrad_checkpoints_total{result="failed"}[1h]))
-          / sum by (cluster, namespace, train_job, worker) (increase(gossipgrad_checkpoints_total[1h]))
+          sum by (cluster, namespace, train_job, worker) (
+            (gossipgrad_checkpoints_total{result="failed"} unless last_over_time(gossipgrad_checkpoints_total{result="failed"}[5m] offset 1h))
+            or increase(gossipgrad_checkpoints_total{result="failed"}[1h])
+          )
+          / sum by (cluster, namespace, train_job, worker) (
+            (gossipgrad_checkpoints_total unless last_over_time(gossipgrad_checkpoints_total[5m] offset 1h))
+            or increase(gossipgrad_checkpoints_total[1h])
+          )
           > 0.5
         labels:
           severity: warning
@@ -271,7 +277,16 @@ groups:
           runbook_url: docs/runbooks.md#gossipgradstalenesshigh
 
       - alert: GossipGradTransportFellBack
-        expr: sum by (cluster, namespace, train_job, worker) (increase(gossipgrad_rdma_lost_total[15m]) + increase(gossipgrad_rdma_port_lost_total[15m])) > 0
+        expr: |-
+          sum by (cluster, namespace, train_job, worker) (
+            (gossipgrad_rdma_lost_total unless last_over_time(gossipgrad_rdma_lost_total[5m] offset 15m))
+            or increase(gossipgrad_rdma_lost_total[15m])
+          )
+          + sum by (cluster, namespace, train_job, worker) (
+            (gossipgrad_rdma_port_lost_total unless last_over_time(gossipgrad_rdma_port_lost_total[5m] offset 15m))
+            or increase(gossipgrad_rdma_port_lost_total[15m])
+          )
+          > 0
         labels:
           severity: warning
         annotations:
@@ -279,13 +294,11 @@ groups:
           description: 'Messages of job {{ $labels.train_job }} go over TCP, or over fewer ports than there are.'
           runbook_url: docs/runbooks.md#gossipgradtransportfellback
 
-      # A status has no series before its first error, so increase() would miss that.
       - alert: GossipGradRdmaErrors
         expr: |-
-          sum by (cluster, namespace, worker, status) (gossipgrad_rdma_completion_errors_total)
-          - (
-            sum by (cluster, namespace, worker, status) (gossipgrad_rdma_completion_errors_total offset 15m)
-            or 0 * sum by (cluster, namespace, worker, status) (gossipgrad_rdma_completion_errors_total)
+          sum by (cluster, namespace, worker, status) (
+            (gossipgrad_rdma_completion_errors_total unless last_over_time(gossipgrad_rdma_completion_errors_total[5m] offset 15m))
+            or increase(gossipgrad_rdma_completion_errors_total[15m])
           )
           > 0
         labels:

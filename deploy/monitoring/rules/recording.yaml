@@ -6,6 +6,8 @@ groups:
     rules:
       - record: train_job:gossipgrad_samples:rate5m
         expr: sum by (cluster, namespace, train_job) (rate(gossipgrad_samples_total[5m]))
+      - record: train_job:gossipgrad_flops:rate5m
+        expr: sum by (cluster, namespace, train_job) (rate(gossipgrad_flops_total[5m]))
 
       - record: train_job:gossipgrad_step_duration_seconds:p50_5m
         expr: >-

@@ -3,13 +3,13 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: gossipgrad-worker
   labels:
     app.kubernetes.io/component: worker
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
     app.kubernetes.io/version: 0.1.0
+  name: gossipgrad-worker
 spec:
   selector:
     matchLabels:
@@ -28,13 +28,13 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: gossipgrad-alerts
   labels:
     app.kubernetes.io/component: monitoring
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
     app.kubernetes.io/version: 0.1.0
+  name: gossipgrad-alerts
 spec:
   groups:
   - name: gossipgrad.cluster
@@ -200,10 +200,9 @@ spec:
         runbook_url: docs/runbooks.md#gossipgradlossnonfinite
         summary: The loss of job {{ $labels.train_job }} is no number any more.
       expr: |-
-        sum by (cluster, namespace, train_job, worker) (gossipgrad_nonfinite_total{kind=~"loss|weights"})
-        - (
-          sum by (cluster, namespace, train_job, worker) (gossipgrad_nonfinite_total{kind=~"loss|weights"} offset 10m)
-          or 0 * sum by (cluster, namespace, train_job, worker) (gossipgrad_nonfinite_total{kind=~"loss|weights"})
+        sum by (cluster, namespace, train_job, worker) (
+          (gossipgrad_nonfinite_total{kind=~"loss|weights"} unless last_over_time(gossipgrad_nonfinite_total{kind=~"loss|weights"}[5m] offset 10m))
+          or increase(gossipgrad_nonfinite_total{kind=~"loss|weights"}[10m])
         )
         > 0
       labels:
@@ -236,8 +235,14 @@ spec:
         runbook_url: docs/runbooks.md#gossipgradcheckpointsfailing
         summary: Worker {{ $labels.worker }} cannot write checkpoints.
       expr: |-
-        sum by (cluster, namespace, train_job, worker) (increase(gossipgrad_checkpoints_total{result="failed"}[1h]))
-        / sum by (cluster, namespace, train_job, worker) (increase(gossipgrad_checkpoints_total[1h]))
+        sum by (cluster, namespace, train_job, worker) (
+          (gossipgrad_checkpoints_total{result="failed"} unless last_over_time(gossipgrad_checkpoints_total{result="failed"}[5m] offset 1h))
+          or increase(gossipgrad_checkpoints_total{result="failed"}[1h])
+        )
+        / sum by (cluster, namespace, train_job, worker) (
+          (gossipgrad_checkpoints_total unless last_over_time(gossipgrad_checkpoints_total[5m] offset 1h))
+          or increase(gossipgrad_checkpoints_total[1h])
+        )
         > 0.5
       labels:
         severity: warning
@@ -286,7 +291,15 @@ spec:
         description: Messages of job {{ $labels.train_job }} go over TCP, or over fewer ports than there are.
         runbook_url: docs/runbooks.md#gossipgradtransportfellback
         summary: Worker {{ $labels.worker }} has lost RDMA to a peer.
-      expr: sum by (cluster, namespace, train_job, worker) (increase(gossipgrad_rdma_lost_total[15m]) + increase(gossipgrad_rdma_port_lost_total[15m]))
+      expr: |-
+        sum by (cluster, namespace, train_job, worker) (
+          (gossipgrad_rdma_lost_total unless last_over_time(gossipgrad_rdma_lost_total[5m] offset 15m))
+          or increase(gossipgrad_rdma_lost_total[15m])
+        )
+        + sum by (cluster, namespace, train_job, worker) (
+          (gossipgrad_rdma_port_lost_total unless last_over_time(gossipgrad_rdma_port_lost_total[5m] offset 15m))
+          or increase(gossipgrad_rdma_port_lost_total[15m])
+        )
         > 0
       labels:
         severity: warning
@@ -296,10 +309,9 @@ spec:
         runbook_url: docs/runbooks.md#gossipgradrdmaerrors
         summary: The RDMA device of worker {{ $labels.worker }} reports errors.
       expr: |-
-        sum by (cluster, namespace, worker, status) (gossipgrad_rdma_completion_errors_total)
-        - (
-          sum by (cluster, namespace, worker, status) (gossipgrad_rdma_completion_errors_total offset 15m)
-          or 0 * sum by (cluster, namespace, worker, status) (gossipgrad_rdma_completion_errors_total)
+        sum by (cluster, namespace, worker, status) (
+          (gossipgrad_rdma_completion_errors_total unless last_over_time(gossipgrad_rdma_completion_errors_total[5m] offset 15m))
+          or increase(gossipgrad_rdma_completion_errors_total[15m])
         )
         > 0
       labels:
@@ -337,19 +349,21 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: gossipgrad-recording
   labels:
     app.kubernetes.io/component: monitoring
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
     app.kubernetes.io/version: 0.1.0
+  name: gossipgrad-recording
 spec:
   groups:
   - name: gossipgrad.recording
     rules:
     - expr: sum by (cluster, namespace, train_job) (rate(gossipgrad_samples_total[5m]))
       record: train_job:gossipgrad_samples:rate5m
+    - expr: sum by (cluster, namespace, train_job) (rate(gossipgrad_flops_total[5m]))
+      record: train_job:gossipgrad_flops:rate5m
     - expr: histogram_quantile(0.5, sum by (cluster, namespace, train_job, le) (rate(gossipgrad_step_duration_seconds_bucket[5m])))
       record: train_job:gossipgrad_step_duration_seconds:p50_5m
     - expr: histogram_quantile(0.99, sum by (cluster, namespace, train_job, le) (rate(gossipgrad_step_duration_seconds_bucket[5m])))
@@ -390,13 +404,13 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: gossipgrad-coordinator
   labels:
     app.kubernetes.io/component: coordinator
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
     app.kubernetes.io/version: 0.1.0
+  name: gossipgrad-coordinator
 spec:
   selector:
     matchLabels:
