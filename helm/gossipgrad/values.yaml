@@ -85,7 +85,7 @@ tls:
     # -- Certificate of the workers
     # @schema {$ref: optionalName}
     worker: ""
-    # -- Certificate of a user, for `helm test`
+    # -- Certificate of a user, for `helm test`; of an admin, for `coordinator.backup`
     # @schema {$ref: optionalName}
     client: ""
 
@@ -98,7 +98,7 @@ coordinator:
     # @schema {$ref: port}
     http: 7071
   service:
-    # -- Who reaches it: LoadBalancer and NodePort open it to others than the cluster
+    # -- Who reaches it: LoadBalancer and NodePort open port `grpc`, and no other, to others than the cluster
     # @schema {enum: [ClusterIP, NodePort, LoadBalancer]}
     type: ClusterIP
     # -- Annotations of the service
@@ -123,6 +123,13 @@ coordinator:
     # -- Annotations of the claim
     # @schema {$ref: strings}
     annotations: {}
+  backup:
+    # -- Claim to which a CronJob writes copies of the store, a new file each time; empty = none are made
+    # @schema {$ref: optionalName}
+    existingClaim: ""
+    # -- When, as cron has it
+    # @schema {$ref: schedule}
+    schedule: "0 3 * * *"
   podDisruptionBudget:
     # -- Keep the coordinator's node from being drained, until the budget is deleted. Workers train on without it
     enabled: false
@@ -288,8 +295,8 @@ worker:
   gpu:
     # -- Workers compute on NVIDIA GPUs
     enabled: false
-    # -- GPUs of each worker; it uses one
-    # @schema {minimum: 1, maximum: 16}
+    # -- GPUs of each worker; it uses one. 0 = it comes by `resourceClaims`
+    # @schema {minimum: 0, maximum: 16}
     count: 1
     # -- Name of the resource; also of a part of one, nvidia.com/mig-1g.10gb
     # @schema {$ref: resourceName}
@@ -338,6 +345,9 @@ worker:
   resources:
     requests: {cpu: "1", memory: 2Gi}
     limits: {cpu: "1", memory: 2Gi}
+  # -- Devices by Dynamic Resource Allocation, to be named in `resources.claims` too: [{name: gpu, resourceClaimTemplateName: ...}]
+  # @schema {$ref: resourceClaims}
+  resourceClaims: []
   # -- More flags of gg-worker
   # @schema {$ref: flags}
   extraArgs: []
@@ -407,6 +417,9 @@ worker:
   # -- Scheduler, for example volcano
   # @schema {$ref: optionalName}
   schedulerName: ""
+  # -- Group that Kubernetes itself starts together, where the cluster has that feature: {podGroupName: ...}
+  # @schema {$ref: schedulingGroup}
+  schedulingGroup: {}
   # -- Runtime class, for example nvidia
   # @schema {$ref: optionalName}
   runtimeClassName: ""
@@ -448,6 +461,9 @@ monitoring:
   # -- Labels of monitors and rules; kube-prometheus-stack looks for {release: ITS-RELEASE}
   # @schema {$ref: labels}
   labels: {}
+  # -- Namespace of monitors and rules; empty = that of the release
+  # @schema {$ref: optionalName}
+  namespace: ""
   scrape:
     # -- Make a ServiceMonitor for the coordinator and a PodMonitor for the workers
     enabled: false
@@ -459,6 +475,9 @@ monitoring:
     scrapeTimeout: 10s
     # -- Keep labels of the metrics where they clash with those of the target
     honorLabels: false
+    # -- Scrape by HTTPS with these settings, where a service mesh stands before the daemons' plain HTTP
+    # @schema {$ref: tlsConfig}
+    tlsConfig: {}
     # -- Changes of the targets' labels
     # @schema {$ref: relabelings}
     relabelings: []
@@ -471,6 +490,12 @@ monitoring:
     # -- Alerts to leave out: {GossipGradQueueWaitLong: true}
     # @schema {$ref: switches}
     disabled: {}
+    # -- Other limits of alerts, the last number of their expressions: {GossipGradQueueWaitLong: 7200}
+    # @schema {$ref: limits}
+    limits: {}
+    # -- Where your people read docs/runbooks.md of the project; alerts link to its sections
+    # @schema {$ref: optionalUrl}
+    runbookUrl: ""
   dashboards:
     # -- Make a ConfigMap for each dashboard
     enabled: false

@@ -15,6 +15,8 @@ port: {type: integer, minimum: 1, maximum: 65535}
 quantity: {type: string, pattern: '^[1-9][0-9]{0,9}(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$'}
 hours: {type: string, pattern: '^[1-9][0-9]{0,5}h([0-9]{1,2}m)?$'}
 seconds: {type: string, pattern: '^[1-9][0-9]{0,5}(s|m|h)$'}
+schedule: {type: string, pattern: '^(@[a-z]+|[^ ]+( [^ ]+){4})$', examples: ["*/30 * * * *", "@weekly"]}
+optionalUrl: {type: string, pattern: '^(https?://[^ #]+)?$', examples: ["https://example.com/runbooks"]}
 countOrShare:
   anyOf: [{type: integer, minimum: 0}, {type: string, pattern: '^(100|[0-9]{1,2})%$'}]
   examples: [0, 3, 10%]
@@ -26,6 +28,10 @@ labels:
   additionalProperties: {type: string, pattern: '^([A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?)?$'}
   examples: [{team: vision, example.com/tier: "1"}, {app.kubernetes.io/version: "7", app.kubernetes.io/name: other}]
 switches: {type: object, additionalProperties: {type: boolean}, examples: [{GossipGradQueueWaitLong: true, GossipGradJobFailed: false}]}
+limits:  # as text too: --set knows no fractions
+  type: object
+  additionalProperties: {type: [number, string], minimum: 0, pattern: '^[0-9]+([.][0-9]+)?$'}
+  examples: [{GossipGradQueueWaitLong: 7200, GossipGradStraggler: "2.5"}]
 topology:
   type: object
   propertyNames: {pattern: '^[A-Za-z0-9][A-Za-z0-9_.-]*$', not: {const: host}}
@@ -56,6 +62,8 @@ resources:
     limits: *amounts
     claims: {type: array, items: {type: object, required: [name]}}
   examples: [{}, {limits: {cpu: 4, memory: 1.5Gi}}, {requests: {cpu: 0.5}, limits: {cpu: 1500m, ephemeral-storage: 1Gi}}]
+resourceClaims: {type: array, items: {type: object, required: [name]}, examples: [[{name: gpu, resourceClaimTemplateName: one-gpu}]]}
+schedulingGroup: {type: object, additionalProperties: false, properties: {podGroupName: {type: string}}, examples: [{podGroupName: workers}]}
 flags:
   type: array
   items: {type: string, pattern: '^--[a-z]'}
@@ -165,6 +173,7 @@ egress:
   type: array
   items: {type: object, additionalProperties: false, properties: {to: {type: array}, ports: {type: array}}}
   examples: [[{to: [{ipBlock: {cidr: 10.0.0.0/8}}], ports: [{port: 443}]}]]
+tlsConfig: {type: object, examples: [{serverName: mesh, ca: {secret: {name: mesh, key: ca.crt}}}]}
 relabelings:
   type: array
   items:

@@ -76,6 +76,8 @@ def pod_templates(objects):
         elif item["kind"] == "JobSet":
             for job in item["spec"]["replicatedJobs"]:
                 yield item, job["template"]["spec"]["template"]
+        elif item["kind"] == "CronJob":
+            yield item, item["spec"]["jobTemplate"]["spec"]["template"]
         elif "template" in item.get("spec", {}):
             yield item, item["spec"]["template"]
 

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Kubernetes without containers: its real API server, controllers and scheduler as processes on loopback, and one node whose kubelet is here.
 
-This kubelet starts the programs of each Pod as processes. A Pod's address 10.9.0.N, which Kubernetes sees, is 127.9.0.N on this machine.
+This kubelet starts the programs of each Pod as processes. A Pod's address 10.9.K.N, which Kubernetes sees, is 127.9.K.N on this machine;
+no two kubelets that run at one time have the same K.
 """
 import contextlib
+import http.client
 import json
 import os
 import shutil
 import signal
+import socket
 import ssl
 import subprocess
 import threading
@@ -25,6 +28,18 @@ MERGE = "application/merge-patch+json"
 
 def here(address):
     return address.replace("10.9.", "127.9.", 1)
+
+
+def claim_network():
+    """The first three numbers of addresses, and a socket: nobody else gets them while it is open."""
+    for number in range(1, 255):
+        with contextlib.suppress(OSError):
+            return f"10.9.{number}", socket.create_server((f"127.9.{number}.254", 7070))
+    raise AssertionError("port 7070 is taken in all of 127.9.0.0/16: does a coordinator listen on 0.0.0.0?")
+
+
+class ApiError(Exception):
+    """The API server has refused a call, or not answered."""
 
 
 class ControlPlane:
@@ -71,7 +86,7 @@ class ControlPlane:
             process.wait()
 
     def ready(self):
-        with contextlib.suppress(OSError, AssertionError):
+        with contextlib.suppress(ApiError):
             return self.call("GET", "/readyz") == "ok"
         return False
 
@@ -79,7 +94,7 @@ class ControlPlane:
         deadline = time.monotonic() + PATIENCE
         while not condition():
             assert time.monotonic() < deadline, f"waited in vain for {what}; logs are in {self.folder}"
-            time.sleep(0.1)
+            time.sleep(0.5)
 
     def call(self, method, path, body=None, kind="application/json"):
         """The answer, read where it is JSON; None: there is no such object."""
@@ -87,12 +102,14 @@ class ControlPlane:
                                          headers={"Authorization": f"Bearer {TOKEN}", "Content-Type": kind})
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=self.tls))
         try:
-            with opener.open(request, timeout=30) as answer:
+            with opener.open(request, timeout=PATIENCE) as answer:
                 text = answer.read().decode()
         except urllib.error.HTTPError as error:
             if error.code == 404:
                 return None
-            raise AssertionError(f"{method} {path}: {error.code} {error.read().decode()[:500]}") from error
+            raise ApiError(f"{method} {path}: {error.code} {error.read().decode()[:500]}") from error
+        except (OSError, http.client.HTTPException) as error:
+            raise ApiError(f"{method} {path}: {error!r}") from error
         return json.loads(text) if text.startswith("{") else text
 
     def list(self, path):
@@ -161,7 +178,7 @@ class RunningPod:
                  else {"running": {}} if runs else {"waiting": {"reason": "ContainerCreating"}})
         phase = "Pending" if not runs and not over else "Running" if runs else "Succeeded" if code == 0 else "Failed"
         condition = str(bool(ready))
-        return {"phase": phase, "podIP": self.address, "podIPs": [{"ip": self.address}], "hostIP": "10.9.1.1",
+        return {"phase": phase, "podIP": self.address, "podIPs": [{"ip": self.address}], "hostIP": "10.9.0.1",
                 "conditions": [{"type": kind, "status": condition} for kind in ("Ready", "ContainersReady")]
                               + [{"type": kind, "status": "True"} for kind in ("PodScheduled", "Initialized")],
                 "containerStatuses": [{"name": self.container["name"], "image": self.container["image"], "imageID": "", "ready": bool(ready),
@@ -177,10 +194,8 @@ class RunningPod:
                 except subprocess.TimeoutExpired:
                     self.process.kill()
                     self.process.wait()
-            self.plane.call("DELETE", f"/api/v1/namespaces/{self.namespace}/pods/{self.name}", {"gracePeriodSeconds": 0, "preconditions": {"uid": self.pod["metadata"]["uid"]}})
         self.ending = threading.Thread(target=end)
         self.ending.start()
-
 
     def forget(self):
         if self.process is not None:
@@ -208,6 +223,7 @@ class Kubelet:
         self.plane.call("PATCH", f"/api/v1/nodes/{NODE}", {"spec": {"taints": None}}, MERGE)
         room = {"cpu": "64", "memory": "256Gi", "pods": "100", "ephemeral-storage": "1Ti"}
         self.plane.call("PATCH", f"/api/v1/nodes/{NODE}/status", {"status": {"capacity": room, "allocatable": room, "conditions": [{"type": "Ready", "status": "True"}]}}, MERGE)
+        self.network, self.claim = claim_network()
         self.thread = threading.Thread(target=self.serve)
         self.thread.start()
         return self
@@ -217,14 +233,17 @@ class Kubelet:
         self.thread.join()
         for pod in self.pods.values():
             pod.forget()
+        self.claim.close()
         assert self.failure is None, self.failure
 
     def serve(self):
-        try:
-            while not self.over.wait(0.2):
+        while self.failure is None and not self.over.wait(0.2):
+            try:
                 self.look()
-        except Exception as error:  # told where the test waits
-            self.failure = repr(error)
+            except ApiError as error:
+                print(f"the kubelet tries again: {error}")
+            except Exception as error:  # told when the `with` ends
+                self.failure = repr(error)
 
     def look(self):
         there = {pod["metadata"]["uid"]: pod for pod in self.plane.list(f"/api/v1/pods?fieldSelector=spec.nodeName={NODE}")}
@@ -233,22 +252,25 @@ class Kubelet:
         for uid, pod in there.items():
             if uid not in self.pods:
                 name = pod["metadata"]["name"]
-                address = self.addresses.setdefault(name, f"10.9.0.{len(self.addresses) + 1}")
+                address = self.addresses.setdefault(name, f"{self.network}.{len(self.addresses) + 1}")
                 self.pods[uid] = RunningPod(self.plane, pod, address, self.folder)
             self.look_after(self.pods[uid], pod)
 
     @staticmethod
     def look_after(running, pod):
+        path = f"/api/v1/namespaces/{running.namespace}/pods/{running.name}"
         if "deletionTimestamp" in pod["metadata"]:
             if running.ending is None:
                 running.stop()
+            elif not running.ending.is_alive():
+                running.plane.call("DELETE", path, {"gracePeriodSeconds": 0, "preconditions": {"uid": pod["metadata"]["uid"]}})
             return
         if pod["status"]["phase"] in ("Succeeded", "Failed"):
             return
         if running.process is None:
             running.start()
         status, _ = running.status()
-        running.plane.call("PATCH", f"/api/v1/namespaces/{running.namespace}/pods/{running.name}/status", {"status": status}, MERGE)
+        running.plane.call("PATCH", f"{path}/status", {"status": status}, MERGE)
 
 
 @contextlib.contextmanager

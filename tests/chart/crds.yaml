@@ -6,6 +6,7 @@ definitions:
     additionalProperties: false
     required: [matchLabels]
     properties: {matchLabels: *strings}
+  namespaces: &namespaces {type: object, additionalProperties: false, properties: {matchNames: {type: array, items: {type: string}}}}
   endpoints: &endpoints
     type: array
     minItems: 1
@@ -17,6 +18,8 @@ definitions:
         port: {type: string}
         interval: {type: string, pattern: '^[0-9]+(ms|s|m|h)$'}
         scrapeTimeout: {type: string, pattern: '^[0-9]+(ms|s|m|h)$'}
+        scheme: {enum: [http, https]}
+        tlsConfig: {type: object}
         honorLabels: {type: boolean}
         relabelings: &relabelings {type: array, items: {type: object}}
         metricRelabelings: *relabelings
@@ -57,12 +60,12 @@ monitoring.coreos.com/v1/ServiceMonitor:
   type: object
   additionalProperties: false
   required: [selector, endpoints]
-  properties: {selector: *labelSelector, endpoints: *endpoints}
+  properties: {selector: *labelSelector, namespaceSelector: *namespaces, endpoints: *endpoints}
 monitoring.coreos.com/v1/PodMonitor:
   type: object
   additionalProperties: false
   required: [selector, podMetricsEndpoints]
-  properties: {selector: *labelSelector, podMetricsEndpoints: *endpoints}
+  properties: {selector: *labelSelector, namespaceSelector: *namespaces, podMetricsEndpoints: *endpoints}
 monitoring.coreos.com/v1/PrometheusRule:
   type: object
   additionalProperties: false

@@ -6,7 +6,7 @@ import socket
 import urllib.error
 import urllib.request
 
-PATIENCE = 120  # seconds; on a busy machine
+PATIENCE = 300  # seconds; on a busy machine
 
 
 def free_ports(count):

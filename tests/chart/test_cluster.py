@@ -53,9 +53,10 @@ def test_a_release_is_installed_upgraded_while_it_trains_and_removed(version, tm
     with cluster(tmp_path) as plane:
         plane.call("POST", "/api/v1/namespaces", {"metadata": {"name": "research", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
         release = Release(plane, version)
-        keeps = {"coordinator.persistence.enabled": "true"}
+        keeps = {"coordinator.persistence.enabled": "true", "coordinator.extraArgs[0]": "--lease-seconds=30",
+                 "worker.extraArgs[0]": "--fail-points=step=sleep(5)"}
         release.apply("install", **keeps, **{"worker.replicas": 2})
-        assert release.workers() == 2
+        plane.wait_for(lambda: release.workers() == 2, "two workers")
         release.helm("test")
 
         (tmp_path / "job.yaml").write_text(yaml.safe_dump(JOB))
@@ -65,7 +66,7 @@ def test_a_release_is_installed_upgraded_while_it_trains_and_removed(version, tm
         # Another log level starts the coordinator anew: its store is on a volume.
         release.apply("upgrade", **keeps, **{"worker.replicas": 3, "log.level": "debug"})
         plane.wait_for(lambda: release.workers() == 3, "the third worker")
-        assert release.trains()
+        plane.wait_for(release.trains, "the job to go on")
 
         release.helm("uninstall", "--wait")
         plane.wait_for(lambda: not release.pods(), "the end of all Pods")
@@ -87,6 +88,7 @@ def test_the_api_server_takes_every_object_of_every_profile(tmp_path):
     found = {}
     with cluster(tmp_path) as plane:
         plane.call("POST", "/api/v1/namespaces", {"metadata": {"name": "research", "labels": {"pod-security.kubernetes.io/warn": "restricted"}}})
+        plane.call("POST", "/api/v1/namespaces", {"metadata": {"name": "monitoring"}})
 
         def kubectl(*arguments, objects):
             return subprocess.run([TOOLS / "bin/kubectl", f"--kubeconfig={plane.kubeconfig}", *arguments, "-f", "-"], input=yaml.safe_dump_all(objects),
@@ -96,7 +98,7 @@ def test_the_api_server_takes_every_object_of_every_profile(tmp_path):
             done = kubectl(*step, objects=resources)
             assert done.returncode == 0, done.stderr
         for profile in PROFILES:
-            done = kubectl("apply", "--dry-run=server", "--validate=strict", "--namespace=research", objects=render(profile))
+            done = kubectl("apply", "--dry-run=server", "--validate=strict", objects=render(profile))
             warned = "would violate PodSecurity" in done.stderr
             if done.returncode != 0 or warned != (security_level(profile) != "restricted"):
                 found[profile] = done.stderr

@@ -10,8 +10,9 @@ import time
 
 import pytest
 
-from chart import BIN, daemon, render
+from chart import BIN, daemon, pod_templates, render
 from processes import PATIENCE, arguments, free_ports, says_yes
+
 
 class Node:
     """Runs containers of a rendering as processes, in folders of their own."""
@@ -24,7 +25,7 @@ class Node:
         """As the kubelet would hand them over."""
         places = {"/etc/gossipgrad/tls": f"{self.certificates}/{container['name']}",
                   "/var/lib/gossipgrad": f"{self.folder}/{name}", "/tmp/gossipgrad": f"{self.folder}/{name}/cache",
-                  "train-gossipgrad-coordinator": "127.0.0.1", "/jobs": f"{self.folder}", "0.0.0.0": "127.0.0.1"}
+                  "train-gossipgrad-coordinator": "127.0.0.1", "/jobs": f"{self.folder}", "/backups": f"{self.folder}", "0.0.0.0": "127.0.0.1"}
         variables = {"POD_NAME": name, "POD_IP": "127.0.0.1", "NODE_NAME": "node-1", "WORKER_INDEX": name.rsplit("-", 1)[-1]}
         return arguments(container, places, variables)
 
@@ -112,3 +113,12 @@ def test_a_worker_of_a_job_ends_with_0_when_it_has_trained(tmp_path):
         port = daemon(objects, "coordinator")["ports"][0]["containerPort"]
         subprocess.run([BIN / "ggctl", f"--server=127.0.0.1:{port}", "submit", "-f", tmp_path / "job.yaml", "--wait"], check=True, capture_output=True, timeout=PATIENCE)
         assert node.running["train-worker-0"].wait(PATIENCE) == 0
+
+
+def test_the_backup_writes_a_copy_of_the_store(tmp_path):
+    objects = on_free_ports("tls-secret", "--set=coordinator.backup.existingClaim=backups")
+    container, = next(pod["spec"]["containers"] for item, pod in pod_templates(objects) if item["kind"] == "CronJob")
+    with Node(objects, tmp_path, certificates(tmp_path)) as node:
+        node.start("coordinator", "train-coordinator-0")
+        subprocess.run([BIN / "ggctl", *node.arguments(container, "train-backup-1")], check=True, timeout=PATIENCE)
+    assert (tmp_path / "train-backup-1.db").read_bytes().startswith(b"SQLite format 3")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What Helm prints after an installation: true for the values, and of commands that there are."""
+import re
 import shlex
 import shutil
 import subprocess
@@ -86,3 +87,12 @@ def test_commands_of_the_documents_are_understood(document, monkeypatch):
             parses(command[1:], ROOT)
             tried += 1
     assert tried
+
+
+def test_every_variable_that_is_read_is_documented():
+    """Names reach getenv() by helpers and loops too: any word in capitals counts, in a file that reads the environment."""
+    folders = [path.parent for path in ROOT.glob("*/CMakeLists.txt") if path.parent.name not in ("bench", "tests")] + [ROOT / "worker"]
+    sources = (path.read_text() for folder in folders for path in folder.rglob("*.cc"))
+    words = {word for text in sources if re.search(r"\b(getenv|envname)\(", text) for word in re.findall(r'"([A-Z][A-Z_]{3,})"', text)}
+    placeholders = {"VALUE", "XXXXXX"}
+    assert words - placeholders == set(re.findall(r"`([A-Z_]+)`", (ROOT / "docs/environment.md").read_text()))

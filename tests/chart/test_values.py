@@ -8,7 +8,7 @@ import pytest
 import yaml
 from hypothesis import HealthCheck, Phase, event, given, settings, strategies as st
 
-from chart import CHART, HELMS, PROFILES, helm, objects_of, problems, profile_file, text_of
+from chart import CHART, HELMS, PROFILES, daemon, helm, objects_of, problems, profile_file, render, text_of
 
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
 VALUES = yaml.safe_load((CHART / "values.yaml").read_text())
@@ -151,21 +151,50 @@ def test_every_value_that_a_template_reads_exists():
     ("coordinator.persistence.sze=1Gi", "sze"),
     ("tls.enable=true", "enable"),
     ("worker.controller=deployment", "statefulset"),
-    ("worker.ports.http=0", "minimum"),
+    ("worker.ports.http=0", "minimum|greater than or equal to 1"),
     ("worker.gpu.enabled=maybe", "boolean"),
     ("tls.enabled=true", "set tls.certManager.enabled, or tls.secrets.coordinator and tls.secrets.worker"),
     ("worker.rdma.mode=shared", "worker.rdma.mode shared needs worker.rdma.resourceName"),
     ("worker.rdma.mode=sriov", "needs worker.rdma.networks"),
     ("worker.graceSeconds=60", "worker.terminationGracePeriodSeconds must be more than worker.graceSeconds"),
     ("worker.ports.http=7080", "worker.ports must differ"),
+    ("worker.gpu.enabled=true,worker.gpu.count=0", "needs a GPU by worker.resourceClaims"),
+    ("tls.enabled=true,coordinator.backup.existingClaim=backups", "coordinator.backup needs tls.secrets.client"),
+    ("monitoring.prometheusRule.enabled=true,monitoring.prometheusRule.limits.GossipGradJobFailed=2", "no alert with a limit has the name GossipGradJobFailed"),
 ])
 def test_a_mistake_is_named(version, flag, said):
     done = helm("template", CHART, f"--set={flag}", version=version, check=False)
     assert done.returncode != 0
-    assert said in done.stderr
+    assert re.search(said, done.stderr), done.stderr
 
 
 def test_all_mistakes_are_named_at_once():
     done = helm("template", CHART, "--set=tls.enabled=true,worker.controller=job,worker.persistence.enabled=true,worker.podDisruptionBudget.maxUnavailable=10%",
                 check=False)
     assert done.stderr.count("\n  - ") == 3, done.stderr
+
+
+@pytest.mark.parametrize("kind", ["ClusterIP", "NodePort", "LoadBalancer"])
+def test_plain_http_stays_in_the_cluster_and_an_unready_coordinator_is_reached(kind):
+    services = [item["spec"] for item in render(flags=(f"--set=coordinator.service.type={kind}",))
+                if item["kind"] == "Service" and "coordinator" in item["metadata"]["name"]]
+    assert [spec.get("type", "ClusterIP") for spec in services for port in spec["ports"] if port["name"] == "http"] == ["ClusterIP"]
+    assert all(spec["publishNotReadyAddresses"] for spec in services)
+
+
+@pytest.mark.parametrize("version", HELMS)
+def test_alerts_take_limits_and_the_address_of_their_runbooks(version):
+    flags = tuple(f"--set=monitoring.prometheusRule.{one}" for one in ("runbookUrl=https://example.com/help", "limits.GossipGradStraggler=2.5"))
+    alerts = {rule["alert"]: rule for item in render("monitoring", version=version, flags=flags) if item["kind"] == "PrometheusRule"
+              for group in item["spec"]["groups"] for rule in group["rules"] if "alert" in rule}
+    assert alerts["GossipGradStraggler"]["expr"].endswith(") > 2.5")
+    for name, alert in alerts.items():
+        assert alert["annotations"]["runbook_url"] == f"https://example.com/help#{name.lower()}"
+
+
+def test_a_gpu_that_is_claimed_is_not_asked_of_the_device_plugin():
+    worker = {"gpu": {"enabled": True, "count": 0}, "resources": {"claims": [{"name": "gpu"}]}, "schedulingGroup": {"podGroupName": "workers"},
+              "resourceClaims": [{"name": "gpu", "resourceClaimTemplateName": "one-gpu"}]}
+    objects = objects_of(render_with({"worker": worker}).stdout)
+    assert problems(objects) == []
+    assert "nvidia.com/gpu" not in daemon(objects, "worker")["resources"]["limits"]

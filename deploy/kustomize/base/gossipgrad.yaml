@@ -54,6 +54,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   clusterIP: None
+  publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/instance: gossipgrad
@@ -75,6 +76,7 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   type: ClusterIP
+  publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/instance: gossipgrad

@@ -12,6 +12,7 @@ coordinator:
   podDisruptionBudget: {enabled: true}
   service: {type: LoadBalancer}
   persistence: {storageClass: fast, annotations: {example.com/backup: daily}}
+  backup: {existingClaim: backups}
   extraArgs: [--lease-seconds=10]
 worker:
   replicas: null
@@ -26,6 +27,7 @@ worker:
 networkPolicy: {enabled: true}
 monitoring:
   labels: {release: monitoring}
+  namespace: monitoring
   scrape: {enabled: true}
   prometheusRule: {enabled: true}
   dashboards: {enabled: true}

@@ -54,6 +54,13 @@ annotations:
 {{- end }}
 {{- end }}
 
+{{/* Takes (list ROOT COMPONENT NAME): the metadata of an object for the Prometheus operator. */}}
+{{- define "gossipgrad.monitoring.metadata" -}}
+{{- $monitoring := (first .).Values.monitoring }}
+{{- $metadata := include "gossipgrad.metadata" (concat . (list $monitoring.labels (dict))) | fromYaml }}
+{{- set $metadata "namespace" ($monitoring.namespace | default $metadata.namespace) | toYaml }}
+{{- end }}
+
 {{/* Takes (list ROOT VARIANT); VARIANT is "" or "cuda". */}}
 {{- define "gossipgrad.image" -}}
 {{- $root := first . }}

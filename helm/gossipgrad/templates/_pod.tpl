@@ -35,7 +35,7 @@ spec:
   {{- with include (printf $part "pod") $root | trim }}
   {{- . | nindent 2 }}
   {{- end }}
-  {{- range $key := list "priorityClassName" "schedulerName" "runtimeClassName" "nodeSelector" "affinity" "topologySpreadConstraints" "hostAliases" "dnsConfig" "initContainers" }}
+  {{- range $key := list "priorityClassName" "schedulerName" "runtimeClassName" "nodeSelector" "affinity" "topologySpreadConstraints" "hostAliases" "dnsConfig" "initContainers" "resourceClaims" "schedulingGroup" }}
   {{- with index $values $key }}
   {{ $key }}:
     {{- toYaml . | nindent 4 }}

@@ -18,6 +18,12 @@ What a schema cannot say in a sentence: values that do not fit together. All mis
 {{- if and (eq $rdma.mode "hostNetwork") $rdma.networks }}
 {{- $wrong = append $wrong "worker.rdma.networks is for the modes shared and sriov: with hostNetwork Multus has nothing to do" }}
 {{- end }}
+{{- if and $worker.gpu.enabled (not (int $worker.gpu.count)) (not (and $worker.resourceClaims (get $worker.resources "claims"))) }}
+{{- $wrong = append $wrong "worker.gpu.count 0 needs a GPU by worker.resourceClaims and worker.resources.claims" }}
+{{- end }}
+{{- if and .Values.coordinator.backup.existingClaim $tls.enabled (not (include "gossipgrad.tlsSecret" (list . "client"))) }}
+{{- $wrong = append $wrong "coordinator.backup needs tls.secrets.client, a certificate with the role admin" }}
+{{- end }}
 {{- if le (int $worker.terminationGracePeriodSeconds) (int $worker.graceSeconds) }}
 {{- $wrong = append $wrong "worker.terminationGracePeriodSeconds must be more than worker.graceSeconds, or checkpoints are cut off" }}
 {{- end }}

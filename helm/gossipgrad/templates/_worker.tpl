@@ -74,7 +74,7 @@ capabilities: {drop: [ALL], add: [IPC_LOCK]}
 {{- define "gossipgrad.worker.resources" -}}
 {{- $worker := .Values.worker }}
 {{- $devices := dict }}
-{{- if $worker.gpu.enabled }}{{ $_ := set $devices $worker.gpu.resourceName (int $worker.gpu.count) }}{{ end }}
+{{- if and $worker.gpu.enabled (int $worker.gpu.count) }}{{ $_ := set $devices $worker.gpu.resourceName (int $worker.gpu.count) }}{{ end }}
 {{- if and (ne $worker.rdma.mode "none") $worker.rdma.resourceName }}{{ $_ := set $devices $worker.rdma.resourceName (int $worker.rdma.count) }}{{ end }}
 {{- $resources := deepCopy $worker.resources }}
 {{- if $devices }}{{ $resources = mergeOverwrite $resources (dict "limits" $devices "requests" (deepCopy $devices)) }}{{ end }}

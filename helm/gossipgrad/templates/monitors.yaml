@@ -5,8 +5,12 @@
 apiVersion: monitoring.coreos.com/v1
 kind: {{ $kind }}Monitor
 metadata:
-  {{- include "gossipgrad.metadata" (list $ $component (include (printf "gossipgrad.%s.name" $component) $) $.Values.monitoring.labels (dict)) | nindent 2 }}
+  {{- include "gossipgrad.monitoring.metadata" (list $ $component (include (printf "gossipgrad.%s.name" $component) $)) | nindent 2 }}
 spec:
+  {{- if $.Values.monitoring.namespace }}
+  namespaceSelector:
+    matchNames: [{{ $.Release.Namespace | quote }}]
+  {{- end }}
   selector:
     matchLabels:
       {{- include "gossipgrad.selectorLabels" (list $ $component) | nindent 6 }}
@@ -15,6 +19,11 @@ spec:
       interval: {{ $scrape.interval }}
       scrapeTimeout: {{ $scrape.scrapeTimeout }}
       honorLabels: {{ $scrape.honorLabels }}
+      {{- with $scrape.tlsConfig }}
+      scheme: https
+      tlsConfig:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
       relabelings:
         # The alerts find the targets by this name.
         - {targetLabel: job, replacement: gossipgrad-{{ $component }}}

@@ -12,7 +12,7 @@ spec:
   ingress:
     - ports: [{port: {{ .Values.coordinator.ports.grpc }}}]
       from:
-        {{- range list "worker" "test" }}
+        {{- range compact (list "worker" "test" (and .Values.coordinator.backup.existingClaim "backup")) }}
         - podSelector:
             matchLabels:
               {{- include "gossipgrad.selectorLabels" (list $ .) | nindent 14 }}

@@ -4,5 +4,5 @@ kind: Pod
 metadata:
   {{- include "gossipgrad.test.metadata" (list . "connection" 1) | nindent 2 }}
 spec:
-  {{- include "gossipgrad.test.spec" (list . "" "get" "workers" "--output=wide") | nindent 2 }}
+  {{- include "gossipgrad.ggctl.spec" (list . (dict) "get" "workers" "--output=wide") | nindent 2 }}
 {{- end }}

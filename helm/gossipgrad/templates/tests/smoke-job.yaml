@@ -22,6 +22,6 @@ kind: Pod
 metadata:
   {{- include "gossipgrad.test.metadata" (list . "smoke-job" 3) | nindent 2 }}
 spec:
-  {{- $jobs := printf "%s-test-smoke-job" (include "gossipgrad.fullname" .) }}
-  {{- include "gossipgrad.test.spec" (list . $jobs "submit" "--filename=/jobs/smoke.yaml" "--wait" (printf "--timeout=%s" .Values.tests.timeout)) | nindent 2 }}
+  {{- $jobs := dict "name" "jobs" "configMap" (dict "name" (printf "%s-test-smoke-job" (include "gossipgrad.fullname" .))) }}
+  {{- include "gossipgrad.ggctl.spec" (list . $jobs "submit" "--filename=/jobs/smoke.yaml" "--wait" (printf "--timeout=%s" .Values.tests.timeout)) | nindent 2 }}
 {{- end }}
