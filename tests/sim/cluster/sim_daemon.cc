@@ -87,17 +87,32 @@ void SimDaemon::Kill(bool told) {
   told ? fabric_.Kill(address_) : fabric_.Silence(address_);
   if (told && standing_) coordinator_.Closed(session_);
   standing_ = registered_ = false;
+  own_clock_.Thaw();
   runner_->Shutdown("killed", own_clock_.Now());
+}
+
+void SimDaemon::Terminate() {
+  Message last;
+  last.mutable_leaving()->set_reason("SIGTERM");
+  Say(std::move(last));
+  Later(kControlDelay, [this] { Kill(/*told=*/true); });
+}
+
+void SimDaemon::FreezeUntil(absl::Time thaw) {
+  own_clock_.FreezeUntil(thaw);
+  fabric_.FreezeUntil(address_, thaw);
 }
 
 void SimDaemon::Close() {
   *alive_ = false;
+  own_clock_.Thaw();
   runner_->Shutdown("the test is over", own_clock_.Now());
 }
 
 void SimDaemon::Later(absl::Duration delay, std::function<void()> what) {
-  clock_.After(delay, [alive = alive_, what = std::move(what)] {
-    if (*alive) what();
+  clock_.After(delay, [this, alive = alive_, what = std::move(what)] {
+    if (!*alive) return;
+    frozen() ? Later(own_clock_.thaw() - clock_.Now(), what) : what();
   });
 }
 

@@ -35,6 +35,11 @@ class SimDaemon {
 
   // kill -9: nothing that it would still say gets out. `told`: its peers notice at once.
   void Kill(bool told);
+  // SIGTERM, in a job without checkpoints: it tells the coordinator, if it has one, and ends.
+  void Terminate();
+  // SIGSTOP, and SIGCONT at `thaw`: its job and its control stream stand still, no connection breaks. Not while it is frozen.
+  void FreezeUntil(absl::Time thaw);
+  bool frozen() const { return own_clock_.frozen(); }
   void Close();  // the test is over
   // The control stream breaks; it is made again after a moment.
   void BreakStream();
@@ -51,7 +56,7 @@ class SimDaemon {
   class Port;
   using Message = gossipgrad::v1::WorkerMessage;
 
-  // Runs `what` after the time that a message takes, unless the process has died by then.
+  // Runs `what` after the time that a message takes and after a freeze, unless the process has died by then.
   void Later(absl::Duration delay, std::function<void()> what);
   void Connect();
   void Lost(uint64_t stream);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/sim/cluster/sim_fabric.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "core/status.h"
@@ -35,18 +36,25 @@ SimNetwork& SimFabric::NetworkOf(const std::string& job_id, const View& view) {
   if (found != networks_.end()) return *found->second;
   const auto made = networks_.emplace(key, std::make_unique<SimNetwork>(clock_, view, options_));
   SimNetwork& network = *made.first->second;
-  if (fate) {
-    network.fate = [this, view](Rank from, Rank to, const Tag& tag) {
-      return fate(view.members[static_cast<size_t>(from)].address,
+  network.fate = [this, view](Rank from, Rank to, const Tag& tag) {
+    return FateOf(view.members[static_cast<size_t>(from)].address,
                   view.members[static_cast<size_t>(to)].address, tag);
-    };
-  }
+  };
   if (mixes_views && made.first != networks_.begin()) {
     const auto older = std::prev(made.first);
     if (older->first.first == job_id) network.TakeAlsoFrom(*older->second);
   }
   ApplyFaults(network);
   return network;
+}
+
+SimFate SimFabric::FateOf(const std::string& from, const std::string& to, const Tag& tag) const {
+  SimFate decided = fate ? fate(from, to, tag) : SimFate();
+  for (const auto& [address, thaw] : thaws_) {
+    if (address == from || address == to)
+      decided.extra_delay = std::max(decided.extra_delay, thaw - clock_.Now());
+  }
+  return decided;
 }
 
 std::set<Rank> SimFabric::RanksOf(const SimNetwork& network,

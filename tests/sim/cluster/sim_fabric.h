@@ -30,6 +30,8 @@ class SimFabric {
   void Kill(const std::string& address);
   // Its host has lost power: nobody is told.
   void Silence(const std::string& address);
+  // What is sent to it or by it from now on sets out at `thaw`.
+  void FreezeUntil(const std::string& address, absl::Time thaw) { thaws_[address] = thaw; }
   // Messages between these and all others are held until Heal(); `one_way`: only those that these send.
   void Partition(std::set<std::string> one_side, bool one_way);
   void Heal();
@@ -45,6 +47,7 @@ class SimFabric {
   using JobView = std::pair<std::string, uint64_t>;  // job, number of the view
 
   SimNetwork& NetworkOf(const std::string& job_id, const View& view);
+  SimFate FateOf(const std::string& from, const std::string& to, const Tag& tag) const;
   void ApplyFaults(SimNetwork& network);
   static std::set<Rank> RanksOf(const SimNetwork& network, const std::set<std::string>& addresses);
 
@@ -52,6 +55,7 @@ class SimFabric {
   const SimNetworkOptions options_;
   std::map<JobView, std::unique_ptr<SimNetwork>> networks_;
   std::set<std::string> killed_, silent_, one_side_;
+  std::map<std::string, absl::Time> thaws_;  // by address
   bool one_way_ = false;
 };
 

@@ -39,7 +39,7 @@ FaultyRun RunOf(uint64_t seed, int workers) {
   run.seed = seed;
   run.workers = workers;
   run.faults = static_cast<int>(2 + seed % 9);
-  run.damaged_share = seed % 4 == 0 ? 0.0003 : 0;
+  run.damaged_share = seed / 8 % 4 == 0 ? 0.0003 : 0;  // with each of the eight methods below
   run.spec = SmallJobForAll(workers);
   run.spec.train.seed = seed;
   run.spec.data.exchange = seed % 3 == 0 ? "ring" : "none";
@@ -50,13 +50,12 @@ FaultyRun RunOf(uint64_t seed, int workers) {
 }
 
 // The first seed that finds something; "" = none does.
-std::string FirstFinding(Seeds seeds, int workers, bool mixes_views, int& views) {
+std::string FirstFinding(Seeds seeds, int workers, int& views) {
   for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; ++seed) {
     FaultyRun run = RunOf(seed, workers);
-    run.mixes_views = mixes_views;
     const std::filesystem::path model = std::filesystem::path(testing::TempDir()) /
                                         absl::StrCat("gg-sim-", getpid(), ".safetensors");
-    if (seed % 2 == 0) run.spec.model.output = model.string();
+    if (seed % 5 < 3) run.spec.model.output = model.string();
     const FaultyOutcome outcome = RunUnderFaults(run);
     std::filesystem::remove(model);
     views += outcome.views;
@@ -75,14 +74,24 @@ std::string FirstFinding(Seeds seeds, int workers, bool mixes_views, int& views)
 TEST(SimFaults, AJobComesToItsEndWhateverHappens) {
   const Seeds seeds = SeedsOr({1, 250});
   int views = 0;
-  EXPECT_EQ(FirstFinding(seeds, 32, /*mixes_views=*/false, views), "");
+  EXPECT_EQ(FirstFinding(seeds, 32, views), "");
   EXPECT_GT(views, 2 * static_cast<int>(seeds.count)) << "the faults must change something";
 }
 
-// What the test above is worth.
+// What the invariants are worth. Much damage breaks off many meetings and averages, which leave messages behind.
 TEST(SimFaults, MessagesOfAnOlderViewWouldBeNoticed) {
-  int views = 0;
-  EXPECT_NE(FirstFinding({1, 200}, 32, /*mixes_views=*/true, views), "");
+  int noticed = 0;
+  for (uint64_t seed = 1; seed <= 2000 && noticed < 3; ++seed) {
+    FaultyRun run = RunOf(seed, 8);
+    run.damaged_share = 0.005;
+    run.mixes_views = true;
+    const FaultyOutcome planted = RunUnderFaults(run);
+    run.mixes_views = false;
+    if (planted.violations.empty() || !RunUnderFaults(run).violations.empty()) continue;
+    std::cout << "seed " << seed << ": " << planted.violations.front() << std::endl;
+    ++noticed;
+  }
+  EXPECT_EQ(noticed, 3) << "schedules that end badly with the mistake, and well without it";
 }
 
 }  // namespace

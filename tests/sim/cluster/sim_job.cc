@@ -7,7 +7,6 @@
 #include <set>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
 #include "tests/sim/cluster/sim_coordinator.h"
@@ -52,6 +51,10 @@ class Seat {
   void Kill(bool told) {
     dead_ = true;
     daemon_->Kill(told);
+  }
+  void Terminate() {
+    dead_ = true;
+    daemon_->Terminate();
   }
   void StartAgain() {
     dead_ = false;
@@ -128,10 +131,7 @@ class Drama {
     for (const SimCoordinator::StoredJob& job : coordinator_.Stored()) {
       outcome_.views = static_cast<int>(job.view);
       const std::string& model = run_.spec.model.output;
-      // All who had it may have been lost at the very end.
-      const bool lost_model =
-          !model.empty() && absl::StrContains(job.reason, "the trained model was not written");
-      if (!job.succeeded && !lost_model) {
+      if (!job.succeeded) {
         Violated(absl::StrCat("the job is ", job.state, ": ", job.reason));
       }
       if (job.succeeded && !model.empty() && !std::filesystem::exists(model)) {
@@ -187,7 +187,7 @@ class Drama {
     if (over_) return;
     Seat& seat = *seats_[rng_.Below(seats_.size())];
     const absl::Duration away = absl::Seconds(0.2 + 4 * rng_.Uniform());
-    switch (rng_.Below(8)) {
+    switch (rng_.Below(10)) {
       case 0:
       case 1:
       case 2: {
@@ -212,6 +212,17 @@ class Drama {
         Note(absl::StrCat("control stream cut for ", absl::FormatDuration(away), ": ",
                           seat.daemon().address()));
         return seat.daemon().CutOffUntil(clock_.Now() + away);
+      case 7:
+        if (!seat.there() || seat.daemon().frozen()) return;
+        Note(
+            absl::StrCat("frozen for ", absl::FormatDuration(away), ": ", seat.daemon().address()));
+        return seat.daemon().FreezeUntil(clock_.Now() + away);
+      case 8:
+        if (!seat.there() || seat.daemon().frozen() || Left() <= kLeastLeft) return;
+        Note(absl::StrCat("told to end: ", seat.daemon().address()));
+        seat.Terminate();
+        if (rng_.Below(2) == 0) clock_.After(away, [&seat] { seat.StartAgain(); });
+        return;
       default: {
         std::set<std::string> side;
         for (const auto& other : seats_) {
