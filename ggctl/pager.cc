@@ -9,12 +9,13 @@
 #include <cstdlib>
 #include <iostream>
 
+#include "absl/strings/ascii.h"
 #include "ggctl/jobfile/text.h"
 
 namespace gg {
 namespace {
 
-// False: it could not be started.
+// False: it could not be started, or has failed.
 bool RunPager(const char* command, const std::string& text) {
   FILE* const pager = popen(command, "we");
   if (pager == nullptr) return false;
@@ -23,17 +24,16 @@ bool RunPager(const char* command, const std::string& text) {
   std::fflush(pager);
   const int status = pclose(pager);
   signal(SIGINT, before);
-  constexpr int kNotExecutable = 126, kNoSuchProgram = 127;  // says the shell
-  return !WIFEXITED(status) ||
-         (WEXITSTATUS(status) != kNotExecutable && WEXITSTATUS(status) != kNoSuchProgram);
+  constexpr int kInterrupted = 128 + SIGINT;  // says the shell
+  return !WIFEXITED(status) || WEXITSTATUS(status) == 0 || WEXITSTATUS(status) == kInterrupted;
 }
 
 }  // namespace
 
 void PrintPaged(Session& session, const std::string& text) {
   const char* const command = std::getenv("PAGER");
-  const bool wanted = command != nullptr && *command != '\0' && session.out == &std::cout &&
-                      session.out_terminal.is_terminal &&
+  const bool wanted = command != nullptr && !absl::StripAsciiWhitespace(command).empty() &&
+                      session.out == &std::cout && session.out_terminal.is_terminal &&
                       std::count(text.begin(), text.end(), '\n') >= session.out_terminal.Height();
   if (!wanted || !RunPager(command, PrintableLines(text))) session.Print(text);
 }

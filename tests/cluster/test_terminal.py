@@ -59,7 +59,7 @@ class OnATerminal(ClusterTest):
     def test_text_that_is_longer_than_the_terminal_goes_through_the_pager(self):
         command = [str(BIN / "ggctl"), "model", "inspect", "zoo:lenet"]
         marking = "sed s/^/paged:/"
-        for pager, lines, paged in [(marking, 5, True), (marking, 500, False), ("", 5, False), ("/no/such/pager", 5, False)]:
+        for pager, lines, paged in [(marking, 5, True), (marking, 500, False), ("", 5, False), (" ", 5, False), ("false", 5, False), ("/no/such/pager", 5, False)]:
             with self.subTest(pager=pager, lines=lines):
                 terminal = TerminalProcess(command, dict(os.environ, TERM="xterm", PAGER=pager, LINES=str(lines)))
                 self.addCleanup(terminal.destroy)
