@@ -124,14 +124,27 @@ class StreamAgent final : public Agent {
     return ending_ || left_;
   }
 
+  // Another process has this worker's place in its job: what this one would write, the trained model too, is stale.
+  void StopJobOfSuccessor(const absl::Status& why) {
+    CoordinatorMessage order;
+    {
+      MutexLock lock(&monitor_.mu);
+      if (!job_.busy()) return;
+      order.mutable_stop()->set_job_id(job_.job_id());
+      order.mutable_stop()->set_reason(std::string(why.message()));
+      job_.Ordered(order);
+    }
+    handler_.OnStop(order.stop());
+  }
+
   struct Patience {
     absl::Duration duration;
     std::string result_of = "";  // job that has finished here, and no coordinator knows
   };
-  // With a coordinator that is away. A job goes on without one; not when another process has this worker's place.
-  Patience PatienceNow(const absl::Status& why) const {
+  // With a coordinator that is away. A job goes on without one.
+  Patience PatienceNow() const {
     MutexLock lock(&monitor_.mu);
-    if (!job_.busy() || absl::IsAlreadyExists(why)) return {options_.timeout};
+    if (!job_.busy()) return {options_.timeout};
     if (!job_.owes_result()) return {absl::InfiniteDuration()};
     return {kResultTimeouts * options_.timeout, job_.job_id()};
   }
@@ -145,6 +158,7 @@ class StreamAgent final : public Agent {
       const absl::Status why =
           Annotate(OneStream(was_registered), absl::StrCat("coordinator ", options_.coordinator));
       if (ending()) return;
+      if (absl::IsAlreadyExists(why)) StopJobOfSuccessor(why);
       if (was_registered) {
         away_since = clock_.Now();
         backoff_.Reset();
@@ -154,7 +168,7 @@ class StreamAgent final : public Agent {
       if (IsRefusal(why)) return handler_.OnGivenUp(why);
       // No silence for as long as it is tried again. A coordinator that goes down may look the same, once.
       if (NeedsAPerson(why) && ++refusals == 2) handler_.OnDisconnected(why);
-      const Patience patience = PatienceNow(why);
+      const Patience patience = PatienceNow();
       if (patience.duration == absl::InfiniteDuration()) away_since = clock_.Now();
       if (patience.result_of != told_of_result) {
         told_of_result = patience.result_of;

@@ -261,6 +261,20 @@ TEST(Agent, TriesOnWhileANamesakeHoldsItsIdAndSaysSoOnce) {
   EXPECT_THAT(note, HasSubstr("w0 is on host h, pid 5"));
 }
 
+TEST(Agent, WhoseIdWasTakenOverStopsItsJob) {
+  FakeCoordinator coordinator;
+  RecordingHandler handler;
+  auto agent =
+      Agent::Start(OptionsFor(coordinator.address()), handler, RealClock(), NullMetricSink());
+  EXPECT_EQ(handler.Next(), "registered fake");
+  ASSERT_TRUE(coordinator.Order(AssignOf("j1", 1)));
+  EXPECT_EQ(handler.Next(), "assign j1");
+  coordinator.refuse_with = grpc::Status(grpc::StatusCode::ALREADY_EXISTS, "w0 is here");
+  coordinator.Cut();
+  EXPECT_EQ(handler.Next(), "disconnected");
+  EXPECT_EQ(handler.Next(), "stop j1");
+}
+
 // All are tried on: a certificate may be renewed, and a job goes on meanwhile.
 TEST(Agent, SaysAtOnceWhatCertificatesHaveToDoWithIt) {
   const TestAuthority here, elsewhere;
