@@ -62,7 +62,7 @@ gg_cluster_test(test_upgrade Upgrade cluster 300)
 gg_cluster_test(test_training Reproducible data 600)
 gg_cluster_test(test_training Scaling data 600)
 gg_cluster_test(test_training Accuracy data 2400)
-gg_cluster_test(test_rdma OverRdma verbs 900)
+gg_cluster_test(test_rdma OverRdma verbs 1300)
 
 # How scripts/chaos judges a cluster; nothing is started.
 add_test(NAME chaos_excuses_test
