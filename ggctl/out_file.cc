@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ggctl/out_file.h"
 
+#include <filesystem>
+#include <system_error>
+
+#include "absl/strings/str_cat.h"
+#include "core/status.h"
 #include "model/file.h"
 
 namespace gg {
@@ -10,18 +15,33 @@ absl::Status OfThisMachine(const absl::Status& status) {
   return absl::IsUnavailable(status) ? absl::UnknownError(status.message()) : status;
 }
 
+absl::Status CheckOutPath(const std::string& path) {
+  if (path == "-")
+    return absl::InvalidArgumentError("-: this cannot go to the standard output; name a file");
+  // A coordinator would write on into a file without a name, and the next one lay the old log over the new file.
+  std::error_code absent;
+  const std::string log = std::filesystem::canonical(path, absent).string() + "-wal";
+  if (absent || !std::filesystem::exists(log, absent)) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(path,
+                                                 " is a store that is in use, or was not closed (",
+                                                 log, " is there); name another file"));
+}
+
 }  // namespace
 
 absl::Status CheckOutFile(const std::string& path) {
+  GG_RETURN_IF_ERROR(CheckOutPath(path));
   return OfThisMachine(model::CheckWritable(path, 1));
 }
 
 absl::Status WriteOutFile(const std::string& path, absl::string_view content) {
+  GG_RETURN_IF_ERROR(CheckOutPath(path));
   return OfThisMachine(model::WriteFile(path, content));
 }
 
 absl::Status FillPrivateOutFile(const std::string& path,
                                 absl::FunctionRef<absl::Status(model::AppendToFile)> fill) {
+  GG_RETURN_IF_ERROR(CheckOutPath(path));
   absl::Status filled;
   const absl::Status written = model::FillFile(path, 0600, [&](model::AppendToFile append) {
     filled = fill([&](absl::string_view part) { return OfThisMachine(append(part)); });

@@ -3,7 +3,7 @@
 // Files that a verb makes. There is the old content or the new, never half of it or none, and a device, pipe
 // or folder in their place is left alone.
 // Thread-safety: pure functions; two writers of one path leave the content of one of them.
-// Errors: name the path. kInvalidArgument: no regular file. kNotFound: no such folder. kResourceExhausted: the disk is full. kUnknown: the
+// Errors: name the path. kInvalidArgument: no regular file, `-`, or an open store. kNotFound: no such folder. kResourceExhausted: the disk is full. kUnknown: the
 // system's message; kUnavailable is the coordinator's (exit_code.h).
 #ifndef GOSSIPGRAD_GGCTL_OUT_FILE_H_
 #define GOSSIPGRAD_GGCTL_OUT_FILE_H_

@@ -62,6 +62,18 @@ class Upgrade(ClusterTest):
                 points = cluster.ggctl("metrics", "done", "--metric", "loss", "-o", "csv").stdout.splitlines()
                 self.assertGreater(len(points), 1)  # of the history, below the names
 
+    def test_a_snapshot_replaces_no_open_store_and_makes_no_file_named_dash(self):
+        with Daemons(0) as cluster:
+            cluster.ggctl("submit", "-f", self.job("kept"))
+            store, link = pathlib.Path(cluster.folder.name, "store.db"), self.folder / "link.db"
+            link.symlink_to(store)
+            before = store.stat().st_ino
+            for out, why in ((store, "in use"), (link, "in use"), ("-", "name a file")):
+                refused = cluster.ggctl("admin", "snapshot", "--out", out, check=False)
+                self.assertNotEqual(refused.returncode, 0)
+                self.assertIn(why, refused.stderr)
+            self.assertEqual(store.stat().st_ino, before)
+
     def test_a_coordinator_that_starts_from_a_snapshot_has_the_jobs_of_then(self):
         snapshot = self.folder / "snapshot.db"
         with Daemons(0) as cluster:
