@@ -10,10 +10,16 @@
 
 namespace gg {
 
-// kInvalidArgument, naming `flag`: `address` is not host:port (port 0 .. 65535), or can be reached
-// from other machines although the daemon has no certificates and nobody has said --insecure.
+// Where the user has allowed a daemon without certificates to listen.
+struct Insecure {
+  bool loopback = false;  // --insecure
+  bool network = false;   // --insecure-network: any address
+};
+
+// kInvalidArgument, naming `flag`: `address` is not host:port (port 0 .. 65535), or the daemon has no
+// certificates and `insecure` does not allow that there.
 absl::Status CheckListenAddress(absl::string_view flag, absl::string_view address, bool secured,
-                                bool insecure);
+                                Insecure insecure);
 
 }  // namespace gg
 

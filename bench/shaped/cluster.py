@@ -30,11 +30,11 @@ class Cluster:
             server = f"{self.net.address(0)}:{PORT}"
             self.children.append(processes.start(
                 [*self.net.inside(0), str(self.bin / "gg-coordinator"), "--listen", server, "--http-listen", "127.0.0.1:0",
-                 "--store", ":memory:", "--insecure"], logs / "coordinator.log"))
+                 "--store", ":memory:", "--insecure-network"], logs / "coordinator.log"))
             for host in self.worker_hosts():
                 self.children.append(processes.start(
                     [*self.net.inside(host), str(self.bin / "gg-worker"), "--coordinator", server, "--worker-id", f"worker-{host - 1}",
-                     "--listen", f"{self.net.address(host)}:0", "--http-listen", f"127.0.0.1:{METRICS_PORT}", "--threads", "1", "--insecure"],
+                     "--listen", f"{self.net.address(host)}:0", "--http-listen", f"127.0.0.1:{METRICS_PORT}", "--threads", "1", "--insecure-network"],
                     logs / f"worker-{host - 1}.log"))
             self.wait_for_workers(server)
         except BaseException:

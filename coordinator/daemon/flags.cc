@@ -89,8 +89,10 @@ std::variant<Flags, Leave> ParseFlags(int argc, const char* const* argv) {
                  "folder with tls.crt, tls.key and ca.crt (`ggctl certs` makes them): all gRPC "
                  "connections are encrypted then, and only who has a certificate gets in")
       ->envname("GOSSIPGRAD_TLS");
-  app.add_flag("--insecure", flags.insecure,
-               "allow listening on other than loopback addresses, without encryption");
+  app.add_flag("--insecure", flags.insecure.loopback,
+               "do without --tls, on loopback addresses only: every user of this machine gets in");
+  app.add_flag("--insecure-network", flags.insecure.network,
+               "do without --tls on any address: whoever reaches it gets in");
   app.add_option("--fail-points", flags.fail_points,
                  "for tests: faults on purpose, such as store.commit=1%return")
       ->envname("GOSSIPGRAD_FAIL_POINTS");

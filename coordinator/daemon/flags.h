@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "platform/listen.h"
 #include "telemetry/logging.h"
 
 namespace gg {
@@ -38,7 +39,7 @@ struct Flags {
   LogFormat log_format = LogFormat::kText;
   LogLevel log_level = LogLevel::kInfo;
   std::string tls;  // folder with this process's certificate; "" = connections are not secured
-  bool insecure = false;
+  Insecure insecure;
   std::string fail_points;  // core/fail_points.h
 };
 

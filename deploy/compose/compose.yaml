@@ -6,7 +6,7 @@
 services:
   coordinator:
     image: ${GOSSIPGRAD_IMAGE:-gossipgrad/gossipgrad:0.1.0}
-    command: gg-coordinator --insecure --listen 0.0.0.0:7070 --http-listen 0.0.0.0:7071 --store /var/lib/gossipgrad/store.db
+    command: gg-coordinator --insecure-network --listen 0.0.0.0:7070 --http-listen 0.0.0.0:7071 --store /var/lib/gossipgrad/store.db
     ports: ["127.0.0.1:${GOSSIPGRAD_PORT:-7070}:7070"]
     volumes: ["store:/var/lib/gossipgrad"]
     read_only: true
@@ -18,7 +18,7 @@ services:
   worker:
     image: ${GOSSIPGRAD_IMAGE:-gossipgrad/gossipgrad:0.1.0}
     # The name of a container is known to the others.
-    command: ["bash", "-c", "exec gg-worker --insecure --coordinator coordinator:7070 --listen $$HOSTNAME:0 --http-listen 0.0.0.0:7071 --threads $$THREADS"]
+    command: ["bash", "-c", "exec gg-worker --insecure-network --coordinator coordinator:7070 --listen $$HOSTNAME:0 --http-listen 0.0.0.0:7071 --threads $$THREADS"]
     deploy: {replicas: "${GOSSIPGRAD_WORKERS:-4}"}
     environment: {THREADS: "${GOSSIPGRAD_THREADS:-1}"}
     volumes: ["${GOSSIPGRAD_DATA:-/usr/share/datasets}:/usr/share/datasets:ro"]

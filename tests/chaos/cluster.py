@@ -106,7 +106,7 @@ class Cluster:
 
     def _start(self, program, name, fail_points, *flags):
         command = [*self._inside(name), self.programs.daemon_dir / program, "--port-file", self.folder / f"{name}.json",
-                   "--log-format", "json", "--log-level", "debug", *(["--insecure"] if self.machines else []),
+                   "--log-format", "json", "--log-level", "debug", "--insecure-network" if self.machines else "--insecure",
                    *(["--fail-points", fail_points] if fail_points else []), *flags]
         with open(self.log_of(name), "ab") as log:
             daemon = Daemon(name, processes.start(list(map(str, command)), stdout=log, stderr=log,

@@ -88,10 +88,10 @@ class Daemons:
                                 "--store", str(pathlib.Path(self.folder.name, "store.db")), *self.coordinator_flags)
         self.grpc, self.coordinator = addresses["grpc"], addresses["http"]
 
-    def start_worker(self, *flags, cwd=None):
-        """One more; returns its name."""
+    def start_worker(self, *flags, cwd=None, worker_id=None):
+        """One more; returns its name, which is its id unless that is given."""
         name = f"w{len(self.workers)}"
-        self.workers.append(self._start("gg-worker", name, "--coordinator", self.grpc, "--worker-id", name, "--threads", "1",
+        self.workers.append(self._start("gg-worker", name, "--coordinator", self.grpc, "--worker-id", worker_id or name, "--threads", "1",
                                         *flags, cwd=cwd)["http"])
         return name
 
@@ -102,6 +102,8 @@ class Daemons:
     def _start(self, program, name, *flags, cwd=None):
         port_file = pathlib.Path(self.folder.name, name + ".json")
         port_file.unlink(missing_ok=True)
+        if "--tls" not in flags:
+            flags = ("--insecure", *flags)
         with open(self.log_of(name), "ab") as log:
             self.process_of[name] = subprocess.Popen(
                 [*self.place(name), str(BIN.resolve() / program), "--port-file", str(port_file), "--log-format", "json", *flags], cwd=cwd,

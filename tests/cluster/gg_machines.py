@@ -88,7 +88,7 @@ class Machines(Daemons):
     def __init__(self, network, worker_flags):
         self.network = network
         self.listen = f"{network.address['c']}:0"
-        super().__init__(len(worker_flags), "--insecure", worker_flags=worker_flags)
+        super().__init__(len(worker_flags), "--insecure-network", worker_flags=worker_flags)
 
     def place(self, name):
         return self.network.on(name)

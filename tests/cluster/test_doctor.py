@@ -59,7 +59,7 @@ class OnSeveralMachines(ClusterTest):
         names = ["w0", "w1", "w2", "w3"]
         with Network("c", *names) as network:
             def reachable(name):
-                return ("--insecure", "--listen", f"{network.address[name]}:0")
+                return ("--insecure-network", "--listen", f"{network.address[name]}:0")
             flags = [reachable("w0"), reachable("w1"), (), (*reachable("w3"), "--advertise-host", "w3")]
             with Machines(network, flags) as daemons:
                 _, healthy = examine(daemons, "10s")

@@ -185,7 +185,7 @@ class Metrics(ClusterTest):
 
     def test_what_grpc_has_to_say_is_a_line_of_the_log_too(self):
         with Daemons(0) as daemons:
-            second = subprocess.run([str(BIN / "gg-coordinator"), "--listen", daemons.grpc, "--http-listen", "127.0.0.1:0",
+            second = subprocess.run([str(BIN / "gg-coordinator"), "--insecure", "--listen", daemons.grpc, "--http-listen", "127.0.0.1:0",
                                      "--log-format", "json"], capture_output=True, text=True, timeout=60 * PATIENCE,
                                     stdin=subprocess.DEVNULL, check=False)
             self.assertEqual(second.returncode, 69, second.stderr)

@@ -99,7 +99,7 @@ class TwoMachines(Daemons):
 
     def __init__(self, here):
         self.listen = f"{here}:7070"
-        super().__init__(1, "--insecure", "--lease-seconds", "5", worker_flags=[("--insecure", "--listen", f"{here}:0")])
+        super().__init__(1, "--insecure-network", "--lease-seconds", "5", worker_flags=[("--insecure-network", "--listen", f"{here}:0")])
 
 
 @unittest.skipUnless("GG_VM_SHARE" in os.environ, "it takes two machines: tests/rdma/vm/test-pair")

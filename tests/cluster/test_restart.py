@@ -27,7 +27,7 @@ class ByHand(ClusterTest):
     def daemon(self, program, *arguments):
         name = f"{program}-{len(self.daemons)}"
         with open(self.folder / f"{name}.log", "w") as log:
-            process = subprocess.Popen([str(BIN / program), "--http-listen", "127.0.0.1:0", *map(str, arguments)],
+            process = subprocess.Popen([str(BIN / program), "--insecure", "--http-listen", "127.0.0.1:0", *map(str, arguments)],
                                        stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.daemons.append(process)
         return process

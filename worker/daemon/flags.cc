@@ -152,8 +152,10 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
          "folder with tls.crt, tls.key and ca.crt (`ggctl certs` makes them): connections to "
          "the coordinator and to other hosts are encrypted, and show who is who")
       ->envname("GOSSIPGRAD_TLS");
-  app.add_flag("--insecure", flags.insecure,
-               "allow listening beyond this machine without encryption and authentication");
+  app.add_flag("--insecure", flags.insecure.loopback,
+               "do without --tls, on loopback addresses only: every user of this machine gets in");
+  app.add_flag("--insecure-network", flags.insecure.network,
+               "do without --tls on any address: whoever reaches it gets in");
   app.add_option("--fail-points", flags.fail_points,
                  "for tests: faults on purpose, such as file.write=2*return(resource_exhausted)")
       ->envname("GOSSIPGRAD_FAIL_POINTS");

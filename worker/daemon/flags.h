@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "platform/listen.h"
 #include "platform/placement.h"
 #include "telemetry/logging.h"
 #include "worker/daemon/rdma_start.h"
@@ -37,7 +38,7 @@ struct WorkerFlags {
   LogFormat log_format = LogFormat::kText;
   LogLevel log_level = LogLevel::kInfo;
   std::string tls;  // folder with this process's certificate; "" = connections are not secured
-  bool insecure = false;
+  Insecure insecure;
   std::string fail_points;  // core/fail_points.h
 
   // Set instead of everything else: print this and exit with 0.

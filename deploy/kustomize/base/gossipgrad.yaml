@@ -163,7 +163,7 @@ spec:
         - --store=/var/lib/gossipgrad/store.db
         - --log-format=json
         - --log-level=info
-        - --insecure
+        - --insecure-network
         ports:
         - name: grpc
           containerPort: 7070
@@ -288,7 +288,7 @@ spec:
         - --grace-seconds=25
         - --log-format=json
         - --log-level=info
-        - --insecure
+        - --insecure-network
         env:
         - name: NODE_NAME
           valueFrom:

@@ -50,7 +50,7 @@ spec:
         {{- include (printf $part "args") $root | nindent 8 }}
         - --log-format={{ $root.Values.log.format }}
         - --log-level={{ $root.Values.log.level }}
-        - {{ ternary "--tls=/etc/gossipgrad/tls" "--insecure" $root.Values.tls.enabled }}
+        - {{ ternary "--tls=/etc/gossipgrad/tls" "--insecure-network" $root.Values.tls.enabled }}
         {{- with $values.extraArgs }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

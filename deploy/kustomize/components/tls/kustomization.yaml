@@ -6,9 +6,9 @@ patches:
   - path: volumes.yaml
   - target: {kind: StatefulSet, name: gossipgrad-coordinator}
     patch: |-
-      - {op: test, path: /spec/template/spec/containers/0/args/5, value: --insecure}
+      - {op: test, path: /spec/template/spec/containers/0/args/5, value: --insecure-network}
       - {op: replace, path: /spec/template/spec/containers/0/args/5, value: --tls=/etc/gossipgrad/tls}
   - target: {kind: StatefulSet, name: gossipgrad-worker}
     patch: |-
-      - {op: test, path: /spec/template/spec/containers/0/args/16, value: --insecure}
+      - {op: test, path: /spec/template/spec/containers/0/args/16, value: --insecure-network}
       - {op: replace, path: /spec/template/spec/containers/0/args/16, value: --tls=/etc/gossipgrad/tls}

@@ -46,7 +46,7 @@ CoordinatorProcess::CoordinatorProcess(const std::string& folder, std::vector<st
     if (std::find(args.begin(), args.end(), flag) == args.end())
       args.insert(args.end(), {flag, "127.0.0.1:0"});
   }
-  args.insert(args.begin(), binary);
+  args.insert(args.begin(), {binary, "--insecure"});
   args.insert(args.end(), {"--port-file", port_file_});
   std::vector<char*> argv;
   for (std::string& arg : args) argv.push_back(arg.data());

@@ -13,7 +13,7 @@ namespace {
 using ::testing::HasSubstr;
 
 std::variant<Flags, Leave> Parse(std::vector<const char*> args) {
-  args.insert(args.begin(), "gg-coordinator");
+  args.insert(args.begin(), {"gg-coordinator", "--insecure"});
   return ParseFlags(static_cast<int>(args.size()), args.data());
 }
 
@@ -40,7 +40,7 @@ TEST(FlagsTest, DefaultsListenOnLoopbackOnlyWhereGgctlLooks) {
 TEST(FlagsTest, EveryFlagArrives) {
   const auto parsed = Parse({"--listen",
                              "0.0.0.0:7000",
-                             "--insecure",
+                             "--insecure-network",
                              "--http-listen",
                              "127.0.0.1:7001",
                              "--store",
@@ -73,12 +73,21 @@ TEST(FlagsTest, EveryFlagArrives) {
 }
 
 TEST(FlagsTest, AnOpenAddressNeedsAnExplicitWord) {
-  EXPECT_THAT(Refused({"--listen", "0.0.0.0:0"}).text, HasSubstr("--insecure"));
-  EXPECT_THAT(Refused({"--listen", "[::]:7"}).text, HasSubstr("--insecure"));
+  EXPECT_THAT(Refused({"--listen", "0.0.0.0:0"}).text, HasSubstr("--insecure-network"));
+  EXPECT_THAT(Refused({"--listen", "[::]:7"}).text, HasSubstr("--insecure-network"));
   EXPECT_THAT(Refused({"--http-listen", "0.0.0.0:0"}).text, HasSubstr("--http-listen"));
-  EXPECT_TRUE(std::holds_alternative<Flags>(Parse({"--http-listen", "0.0.0.0:0", "--insecure"})));
+  EXPECT_TRUE(
+      std::holds_alternative<Flags>(Parse({"--http-listen", "0.0.0.0:0", "--insecure-network"})));
   EXPECT_TRUE(std::holds_alternative<Flags>(Parse({"--listen", "[::1]:0"})));
   EXPECT_TRUE(std::holds_alternative<Flags>(Parse({"--listen", "localhost:0"})));
+}
+
+TEST(FlagsTest, NoCertificatesOnLoopbackNeedAnExplicitWordToo) {
+  const char* const args[] = {"gg-coordinator", "--tls", "/certs"};
+  const Leave bare = std::get<Leave>(ParseFlags(1, args));
+  EXPECT_EQ(bare.code, kExitUsage);
+  EXPECT_THAT(bare.text, HasSubstr("or add --insecure"));
+  EXPECT_TRUE(std::holds_alternative<Flags>(ParseFlags(3, args)));
 }
 
 TEST(FlagsTest, MistakesAreNamed) {
@@ -107,7 +116,7 @@ TEST(FlagsTest, MistakesAreNamed) {
 TEST(FlagsTest, AnEmptyValueIsRefusedAndSwitchesNothingOff) {
   EXPECT_THAT(Refused({"--tls", ""}).text, HasSubstr("--tls is empty"));
   EXPECT_THAT(Refused({"--store", ""}).text, HasSubstr("--store is empty"));
-  EXPECT_THAT(Refused({"--tls=", "--insecure"}).text, HasSubstr("--tls= has no value"));
+  EXPECT_THAT(Refused({"--tls=", "--insecure-network"}).text, HasSubstr("--tls= has no value"));
   setenv("GOSSIPGRAD_TLS", "", 1);
   EXPECT_THAT(Refused({}).text, HasSubstr("GOSSIPGRAD_TLS is set, but empty"));
   unsetenv("GOSSIPGRAD_TLS");

@@ -17,7 +17,7 @@ namespace {
 using ::testing::HasSubstr;
 
 absl::StatusOr<WorkerFlags> Parse(std::vector<const char*> arguments) {
-  arguments.insert(arguments.begin(), "gg-worker");
+  arguments.insert(arguments.begin(), {"gg-worker", "--insecure"});
   return ParseWorkerFlags(static_cast<int>(arguments.size()), arguments.data());
 }
 
@@ -70,7 +70,7 @@ TEST(WorkerFlags, EveryFlagIsRead) {
                             "rack=3",
                             "--topology",
                             "row=b",
-                            "--insecure"});
+                            "--insecure-network"});
   ASSERT_TRUE(flags.ok()) << flags.status();
   EXPECT_EQ(flags->worker_id, "w7");
   EXPECT_EQ(flags->listen, "0.0.0.0:7000");
@@ -104,12 +104,19 @@ TEST(WorkerFlags, ListeningBeyondThisMachineNeedsAnExplicitWord) {
     for (const char* flag : {"--listen", "--http-listen"}) {
       const auto refused = Parse({"--coordinator", "h:1", flag, open});
       EXPECT_EQ(refused.status().code(), absl::StatusCode::kInvalidArgument) << flag << open;
-      EXPECT_THAT(std::string(refused.status().message()), HasSubstr("--insecure"));
+      EXPECT_THAT(std::string(refused.status().message()), HasSubstr("--insecure-network"));
     }
   }
   for (const char* closed : {"127.0.0.1:1", "127.0.0.2:0", "localhost:1", "[::1]:1"}) {
     EXPECT_TRUE(Parse({"--coordinator", "h:1", "--listen", closed}).ok()) << closed;
   }
+}
+
+TEST(WorkerFlags, NoCertificatesOnLoopbackNeedAnExplicitWordToo) {
+  const char* const arguments[] = {"gg-worker", "--coordinator", "h:1", "--tls", "/certs"};
+  EXPECT_THAT(std::string(ParseWorkerFlags(3, arguments).status().message()),
+              HasSubstr("or add --insecure"));
+  EXPECT_TRUE(ParseWorkerFlags(5, arguments).ok());
 }
 
 TEST(WorkerFlags, RdmaGoesByTheAddressThatOthersUse) {
@@ -150,7 +157,8 @@ TEST(WorkerFlags, AnEmptyValueIsRefusedAndSwitchesNothingOff) {
   };
   for (const std::string flag : {"--tls", "--job-files", "--worker-id", "--port-file", "--rdma"}) {
     EXPECT_THAT(message({flag.c_str(), ""}), HasSubstr(flag + " is empty"));
-    EXPECT_THAT(message({(flag + "=").c_str(), "--insecure"}), HasSubstr(flag + "= has no value"));
+    EXPECT_THAT(message({(flag + "=").c_str(), "--insecure-network"}),
+                HasSubstr(flag + "= has no value"));
   }
   setenv("GOSSIPGRAD_TLS", "", 1);
   EXPECT_THAT(message({}), HasSubstr("GOSSIPGRAD_TLS is set, but empty"));
