@@ -8,7 +8,7 @@
 
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
-#include "worker/exchange/averager.h"
+#include "worker/exchange/collective_numbers.h"
 
 namespace gg {
 namespace {

@@ -11,6 +11,7 @@
 #include "core/status.h"
 #include "proto/codec/view_codec.h"
 #include "worker/daemon/job_run.h"
+#include "worker/exchange/collective_numbers.h"
 #include "worker/train/batch_shares.h"
 #include "worker/train/dissemination.h"
 #include "worker/train/muster.h"
@@ -20,9 +21,6 @@ namespace {
 
 // The members of a new view come into it when each has finished its step, or what it evaluates: how long they are waited for at least.
 constexpr absl::Duration kMusterPatience = absl::Minutes(2);
-
-// Of what members say about checkpoints; below the numbers of worker/exchange/averager.h.
-constexpr uint64_t kOffersPass = 4;
 
 }  // namespace
 

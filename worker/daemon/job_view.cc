@@ -2,12 +2,12 @@
 #include "worker/daemon/job_view.h"
 
 #include <cstdint>
-#include <limits>
 #include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "worker/exchange/collective_numbers.h"
 
 namespace gg {
 namespace {
@@ -60,7 +60,7 @@ absl::StatusOr<std::unique_ptr<JobView>> EnterView(const JobParts& parts, const 
 
 std::vector<std::string> LostMembers(PeerGroup& group, Clock& clock) {
   // Nobody sends this message, so that waiting for it ends by itself only where the peer is lost.
-  constexpr Tag kNever{Channel::kCollective, std::numeric_limits<uint64_t>::max(), 0};
+  constexpr Tag kNever{Channel::kCollective, kNeverSent, 0};
   constexpr absl::Duration kAnswerWithin = absl::Milliseconds(100);
   struct Answers {
     Monitor monitor;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/rule.h"
 #include "worker/exchange/traffic.h"
 

@@ -82,13 +82,6 @@ class Averager {
   std::vector<std::weak_ptr<CollectiveRun>> under_way_ ABSL_GUARDED_BY(mu_);  // by lane
 };
 
-// Numbers of collectives: those of step t from (t + 1) kCollectivesPerStep on, first the lanes, then
-// what ReplicaAverage does after the step. Below kFirstReplicaAverage is what comes before the first step: kOpeningAverage, and
-// below that what worker/train has to say (batch_shares.cc, muster.cc).
-inline constexpr uint64_t kCollectivesPerStep = 1 << 16;
-inline constexpr uint64_t kFirstReplicaAverage = kCollectivesPerStep - 256;
-inline constexpr uint64_t kOpeningAverage = 16;
-
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_WORKER_EXCHANGE_AVERAGER_H_

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/spec/averages.h"
 #include "core/status.h"
+#include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/elastic_model.h"
 #include "worker/exchange/mean_distance.h"
 #include "worker/exchange/needs_all.h"

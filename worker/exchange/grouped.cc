@@ -14,6 +14,7 @@
 #include "core/schedule/hierarchical.h"
 #include "core/status.h"
 #include "worker/exchange/averager.h"
+#include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/partner_watch.h"
 #include "worker/exchange/replica_average.h"
 #include "worker/exchange/units.h"

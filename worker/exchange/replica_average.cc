@@ -6,17 +6,11 @@
 #include <vector>
 
 #include "core/status.h"
-#include "worker/exchange/averager.h"
+#include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/mean_check.h"
 #include "worker/exchange/traffic.h"
 
 namespace gg {
-namespace {
-
-// Above the numbers of all rounds.
-constexpr uint64_t kFirstClosing = uint64_t{1} << 61;
-
-}  // namespace
 
 std::vector<Flat> ReplicaParts(ParamArena& arena) {
   std::vector<Flat> parts = {arena.weights()};

@@ -10,6 +10,7 @@
 #include "core/status.h"
 #include "kernels/host_view.h"
 #include "worker/data/batch_source.h"
+#include "worker/exchange/collective_numbers.h"
 
 namespace gg {
 namespace {
@@ -17,9 +18,6 @@ namespace {
 constexpr int kWarmUpSteps = 2;  // touch memory, fill caches
 constexpr int kLeastSteps = 10;
 constexpr absl::Duration kLeastTime = absl::Seconds(1);
-
-// Collectives of a run begin at a number far above (worker/exchange/averager.h).
-constexpr uint64_t kCollective = 0;
 
 struct FirstBatch {
   std::vector<float> x;
@@ -98,7 +96,7 @@ absl::StatusOr<std::vector<float>> SpeedTable::Run(double own, absl::Time deadli
                       device_.AllocateShared(RingScratchFloats(state.count, size) * sizeof(float)));
   // The average of one value and zeros, times their number, is the value.
   state.values->floats()[static_cast<size_t>(group_.self())] = static_cast<float>(own);
-  const RingOutcome outcome = RingAverage(group_, clock_, kCollective, deadline, state_);
+  const RingOutcome outcome = RingAverage(group_, clock_, kSpeedsAverage, deadline, state_);
   GG_RETURN_IF_ERROR(Annotate(outcome.status, "telling each other the speeds of the workers"));
   std::vector<float> speeds;
   for (const float value : state.values->floats().subspan(0, state.count))

@@ -3,7 +3,7 @@
 // Puts together what each member of a view knows. In round k a member sends what it knows to rank + 2^k and hears from rank - 2^k, so
 // that ceil(log2 size) rounds are enough for any size, where adding a thing twice does no harm.
 //
-// Messages are on channel kCollective, with steps that no average has (worker/exchange/averager.h).
+// Messages are on channel kCollective, with steps that no average has (worker/exchange/collective_numbers.h).
 // Thread-safety: GoRound by one thread; Abort from any.
 #ifndef GOSSIPGRAD_WORKER_TRAIN_DISSEMINATION_H_
 #define GOSSIPGRAD_WORKER_TRAIN_DISSEMINATION_H_

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/finite.h"
 #include "worker/exchange/replica_average.h"
 #include "worker/transport/member_name.h"
@@ -13,9 +14,7 @@
 namespace gg {
 namespace {
 
-// Above the numbers of all averages (worker/exchange/averager.h): those of a member that trains on let what is below them expire.
-constexpr uint64_t kHandover = uint64_t{1} << 61;
-constexpr Tag kNeedsNoMore = {Channel::kCollective, kHandover + kHandoverAttempts, 0};
+constexpr Tag kNeedsNoMore = {Channel::kCollective, kFirstHandover + kHandoverAttempts, 0};
 constexpr size_t kPieceFloats = (1 << 20) / sizeof(float);
 
 size_t FloatsOf(ParamArena& arena) {
@@ -36,7 +35,7 @@ Bytes PieceOf(Buffer& values, size_t floats, size_t piece) {
 
 // Of a piece, and in the other direction of the request for it.
 Tag TagOf(int attempt, size_t piece) {
-  return {Channel::kCollective, kHandover + static_cast<uint64_t>(attempt),
+  return {Channel::kCollective, kFirstHandover + static_cast<uint64_t>(attempt),
           static_cast<uint32_t>(piece)};
 }
 

@@ -7,13 +7,10 @@
 #include "absl/strings/str_cat.h"
 #include "core/little_endian.h"
 #include "core/status.h"
+#include "worker/exchange/collective_numbers.h"
 
 namespace gg {
 namespace {
-
-// Steps of the two passes; a round is the tag's block.
-constexpr uint64_t kBoundsPass = 1;
-constexpr uint64_t kStandingPass = 2;
 
 // "gg-view3": other members speak another version, or are no workers at all.
 constexpr uint64_t kMagic = 0x33776569762d6767;

@@ -14,6 +14,7 @@
 #include "kernels/reference/reference_device.h"
 #include "tests/support/inproc_peers.h"
 #include "tests/support/sim_network.h"
+#include "worker/exchange/collective_numbers.h"
 
 namespace gg {
 namespace {
@@ -132,7 +133,7 @@ class HurtHandover : public ::testing::Test {
     const std::unique_ptr<PeerGroup> giving = network.Join(0), taking = network.Join(1);
     ModelOffer offer(*giving);
     EXPECT_TRUE(offer.Begin(*member_.device, *member_.stream, *member_.arena, {1}).ok());
-    giving->Expire(Channel::kCollective, uint64_t{1} << 40);  // it trains on
+    giving->Expire(Channel::kCollective, member_is_at_);
     ModelFetch fetch(*newcomer_.device, *newcomer_.stream, *newcomer_.arena, *taking, clock);
     absl::Status status;
     EXPECT_TRUE(clock.Run({[&] { status = fetch.Run(0, kFetchPatience); }}).ok());
@@ -142,13 +143,20 @@ class HurtHandover : public ::testing::Test {
 
   using Counts = std::map<uint32_t, int>;
   Replica member_{200000, 1}, newcomer_{200000, -5};
-  Counts sent_;  // by piece
+  Counts sent_;                                         // by piece
+  uint64_t member_is_at_ = 1000 * kCollectivesPerStep;  // it trains on
 };
 
 TEST_F(HurtHandover, ADamagedPieceAloneIsSentAgain) {
   EXPECT_EQ(HandOver(SimFate::kIsCorrupt, 2), absl::OkStatus());
   EXPECT_EQ(newcomer_.Values(), member_.Values());
   EXPECT_EQ(sent_, (Counts{{0, 1}, {1, 3}, {2, 1}}));
+}
+
+TEST_F(HurtHandover, AMemberInItsClosingAverageStillAnswers) {
+  member_is_at_ += kFirstClosing + kFirstReplicaAverage;
+  EXPECT_EQ(HandOver(SimFate::kIsCorrupt, 1), absl::OkStatus());
+  EXPECT_EQ(newcomer_.Values(), member_.Values());
 }
 
 TEST_F(HurtHandover, AMissingPieceAloneIsSentAgain) {
