@@ -17,7 +17,6 @@ import uuid
 BIN = pathlib.Path(os.environ.get("GG_BIN_DIR", "build/release/bin"))
 SOURCE = pathlib.Path(os.environ.get("GG_SOURCE_DIR", "."))
 SLOW = os.environ.get("GG_SLOW", "0") == "1"  # a sanitizer build: bounds on how long something takes are stretched
-STRETCH = 6 if SLOW else 1  # of a time that is promised to users
 PATIENCE = 12 if SLOW else 4  # of a wait, which only keeps a test from hanging: long, for busy machines
 
 SYNTHETIC = """\

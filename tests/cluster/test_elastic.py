@@ -2,6 +2,7 @@
 """Running jobs that change their members: workers that die, leave, freeze, come back or come late, and a coordinator that restarts."""
 import json
 import os
+import re
 import signal
 import time
 import unittest
@@ -102,6 +103,23 @@ class ByHand(ClusterTest):
             self.wait_for_members(cluster, ["w0", "w1", "w2"])
             self.wait_for_steps(cluster, ["w0", "w1", "w2"])
             self.assertIn("ModelMerged", [event["reason"] for event in self.status(cluster)["events"]])
+
+    def test_a_worker_whose_id_was_taken_over_overwrites_no_model(self):
+        model = self.folder / "model.safetensors"
+        # The first process would need ten minutes, so that it is in the middle of the job whenever it wakes up.
+        with Daemons(1, "--lease-seconds", "10", worker_flags=[("--fail-points", "step=sleep(1000)")]) as cluster:
+            self.submit(cluster, 1, "--set", f"model.output={model}", "--set", f"checkpoint.folder={self.folder}",
+                        job=self.job(samples=9600))
+            self.wait_for_steps(cluster, ["w0"], more=1)
+            cluster.process_of["w0"].send_signal(signal.SIGSTOP)
+            cluster.start_worker(worker_id="w0")
+            cluster.ggctl("watch", "small")
+            trained, files = model.read_bytes(), sorted(self.folder.rglob("*"))
+            cluster.process_of["w0"].send_signal(signal.SIGCONT)
+            stopped, = wait_for(lambda: re.findall(r"job stopped.*\n", cluster.log_of("w0").read_text()), "the end of its job")
+            self.assertRegex(stopped, "another process has its id now|w0 is already here")
+            self.assertEqual(model.read_bytes(), trained)
+            self.assertEqual(sorted(self.folder.rglob("*")), files)
 
     def test_a_minority_waits_where_the_job_says_so(self):
         with Daemons(3, *self.LEASE) as cluster:

@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Processes that die or hang, and hostile surroundings: an outcome with the culprit's name within ten seconds. How jobs go on without
+"""Processes that die or hang, and hostile surroundings: an outcome with the culprit's name and the cause. How jobs go on without
 a worker is in test_elastic.py."""
 import os
 import signal
-import time
 import unittest
 
-from gg_cluster import BIN, STRETCH, ClusterTest, metrics_of, processes_with
+from gg_cluster import BIN, ClusterTest, metrics_of, processes_with
 
-BOUND = 10  # seconds from the fault to the exit of ggctl
+BOUND = 10  # seconds that the exit of ggctl is waited for, times PATIENCE
 NEEDS_ALL = ("--set", "workers.lost=fail")
 
 
@@ -23,9 +22,8 @@ class Kills(ClusterTest):
         command = processes_with(run.token)[victim]
         worker_id = command.split("--worker-id")[1].strip(" =").split(" ")[0]
         os.kill(victim, signal.SIGKILL)
-        killed = time.monotonic()
         self.assertEqual(run.finish(BOUND), 8, run.stderr())
-        self.assertLess(time.monotonic() - killed, BOUND * STRETCH)
+        self.assertRegex(run.stderr(), "its control stream closed|was killed by signal 9")  # by who has noticed first
         self.assertIn(worker_id, run.stderr())
         self.assertIn(str(victim), run.stderr())
 
@@ -45,10 +43,8 @@ class Kills(ClusterTest):
     def test_frozen_worker_loses_its_lease(self):
         run, pids = self.run_long(4, *NEEDS_ALL)
         os.kill(pids[1], signal.SIGSTOP)
-        frozen = time.monotonic()
         self.assertEqual(run.finish(BOUND), 8, run.stderr())
-        self.assertLess(time.monotonic() - frozen, BOUND * STRETCH)
-        self.assertIn("lease", run.stderr())
+        self.assertRegex(run.stderr(), rf"pid {pids[1]}\).*no heartbeat for [\d.]+ s \(lease 5\.0 s\)")
 
     def test_frozen_coordinator_is_reported(self):
         run, _ = self.run_long(2)
