@@ -75,6 +75,13 @@ void WorkerApplier::operator()(const event::WorkerMissed& e) const {
     by->misses.insert(e.worker_id);
 }
 
+void WorkerApplier::operator()(const event::WorkerUnmet& e) const {
+  const auto worker = state->workers.find(e.worker_id);
+  if (worker == state->workers.end()) return;
+  worker->second.unmet_view = e.view;
+  worker->second.unmet_since = e.time;
+}
+
 void WorkerApplier::operator()(const event::WorkerHeard& e) const {
   const auto worker = state->workers.find(e.worker_id);
   if (worker == state->workers.end()) return;
@@ -87,6 +94,7 @@ void WorkerApplier::operator()(const event::LeasesExtended& e) const {
   for (auto& [id, worker] : state->workers) {
     if (!e.job_id.empty() && worker.job_id != e.job_id) continue;
     worker.last_heartbeat = e.time;
+    worker.unmet_since = e.time;  // a new lease is no sign of life
     worker.due = std::max(worker.due, until);
     worker.due_if_missed = std::max(worker.due_if_missed, until);
   }

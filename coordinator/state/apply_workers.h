@@ -17,6 +17,7 @@ struct WorkerApplier {
   void operator()(const event::WorkerDrained& e) const;
   void operator()(const event::WorkerAbsent& e) const;
   void operator()(const event::WorkerMissed& e) const;
+  void operator()(const event::WorkerUnmet& e) const;
   void operator()(const event::WorkerHeard& e) const;
   void operator()(const event::LeasesExtended& e) const;
 };

@@ -48,6 +48,9 @@ struct Worker {
   absl::Time due_if_missed = absl::InfiniteFuture();
   absl::Time missed = absl::InfinitePast();  // when a partner last said that it could not reach it
   std::string absence;                       // why it has no stream
+  // The view in which it trains on without checkpoints, and since when this coordinator listens for who is there (roll_calls.h).
+  uint64_t unmet_view = 0;
+  absl::Time unmet_since = absl::InfinitePast();
   friend bool operator==(const Worker&, const Worker&) = default;
 };
 

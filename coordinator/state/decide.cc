@@ -17,6 +17,7 @@
 #include "coordinator/state/placement.h"
 #include "coordinator/state/regroup.h"
 #include "coordinator/state/results.h"
+#include "coordinator/state/roll_calls.h"
 #include "coordinator/state/scaling.h"
 #include "coordinator/state/sickness.h"
 #include "coordinator/state/stragglers.h"
@@ -174,6 +175,7 @@ struct Decider {
   }
   Decision operator()(const input::WorkerIncident& in) const {
     return OfMember(in, [&](const Job& job, Rank rank) {
+      if (in.reason == "unmet") return OnUnmet(state, job, rank, in, now);
       Decision decision = MeetAgain(state, job, rank, in, now);
       return decision.events.empty() ? OnIncident(job, rank, in, now) : decision;
     });
@@ -225,6 +227,7 @@ struct Decider {
     if (decision.events.empty()) decision = ReleaseMembers(state, now);
     if (decision.events.empty()) decision = Place(state, now);
     if (decision.events.empty()) decision = Admit(state, now);
+    if (decision.events.empty()) decision = RegroupUnmet(state, now);
     if (decision.events.empty()) decision = Recruit(state, now);
     if (decision.events.empty()) decision = JudgePace(state, now);
     if (decision.events.empty()) decision = ShowProgress(state, now);

@@ -198,6 +198,12 @@ struct WorkerMissed {  // a partner could not reach it
   std::string by = "";  // the member that has named it in the present view; "" = none
   friend bool operator==(const WorkerMissed&, const WorkerMissed&) = default;
 };
+struct WorkerUnmet {  // not all have come to its checkpoint
+  std::string worker_id;
+  absl::Time time;
+  uint64_t view = 0;
+  friend bool operator==(const WorkerUnmet&, const WorkerUnmet&) = default;
+};
 struct WorkerHeard {
   std::string worker_id;
   absl::Time time;
@@ -296,9 +302,9 @@ using Event = std::variant<
     event::WorkerDrained, event::MemberFinished, event::MembersReached, event::JobOrigin,
     event::JobCheckpointed, event::JobEnded, event::JobForgotten, event::PendingExplained,
     event::WorkerJoined, event::WorkerLeft, event::WorkerAbsent, event::WorkerMissed,
-    event::WorkerHeard, event::LeasesExtended, event::MemberPrepared, event::MemberProgressed,
-    event::MemberPaced, event::MemberSickened, event::MemberEpochEnded, event::ModelAsked,
-    event::MemberComplained, event::NewcomerAssigned, event::MemberReturned,
+    event::WorkerUnmet, event::WorkerHeard, event::LeasesExtended, event::MemberPrepared,
+    event::MemberProgressed, event::MemberPaced, event::MemberSickened, event::MemberEpochEnded,
+    event::ModelAsked, event::MemberComplained, event::NewcomerAssigned, event::MemberReturned,
     event::NewcomerPrepared, event::NewcomerGone, event::JobNoted>;
 
 bool IsDurable(const Event& event);

@@ -4,19 +4,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "worker/control/outbox.h"
+
 namespace gg {
 
 using gossipgrad::v1::CoordinatorMessage;
 using gossipgrad::v1::WorkerMessage;
-
-namespace {
-
-// The worker has stopped training, and goes on in another view only.
-bool IsPlea(const gossipgrad::v1::Incident& incident) {
-  return incident.reason() == "interrupted" || incident.reason() == "sick";
-}
-
-}  // namespace
 
 void JobRecord::Ordered(const CoordinatorMessage& order) {
   switch (order.body_case()) {

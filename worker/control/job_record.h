@@ -36,7 +36,7 @@ class JobRecord {
   bool owes_result() const { return busy() && finished_; }
 
   // What was written of the job and still counts, in an order that a coordinator can take: of each epoch the last report, and of
-  // checkpoints those that are kept, also after its Stop. Of incidents the one after which this worker waits for a new view, until there is
+  // checkpoints those that are kept, also after its Stop. Of incidents the one after which this worker needs a new view, until there is
   // one. How far it is comes before the checkpoints, also where that was not written yet: the coordinator tells by it which of them are old.
   std::vector<gossipgrad::v1::WorkerMessage> Again() const;
 

@@ -8,6 +8,11 @@ namespace gg {
 
 using gossipgrad::v1::WorkerMessage;
 
+bool IsPlea(const gossipgrad::v1::Incident& incident) {
+  return incident.reason() == "interrupted" || incident.reason() == "sick" ||
+         incident.reason() == "unmet";
+}
+
 void Outbox::Put(WorkerMessage message) {
   MutexLock lock(&monitor_.mu);
   if (message.has_progress()) {
@@ -19,8 +24,9 @@ void Outbox::Put(WorkerMessage message) {
     }
   }
   if (messages_.size() >= bound_) {
-    const auto incident = std::find_if(messages_.begin(), messages_.end(),
-                                       [](const WorkerMessage& m) { return m.has_incident(); });
+    const auto incident = std::find_if(
+        messages_.begin(), messages_.end(),
+        [](const WorkerMessage& m) { return m.has_incident() && !IsPlea(m.incident()); });
     if (incident != messages_.end()) messages_.erase(incident);
   }
   messages_.push_back(std::move(message));

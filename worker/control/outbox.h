@@ -2,8 +2,8 @@
 //
 // Messages on their way to the coordinator. Putting one in never blocks, so the training thread may
 // do it. While the connection is slow or away, a newer progress report replaces the one that waits,
-// and beyond the bound incidents are given up first; nothing else is lost. Thread-safety:
-// thread-safe.
+// and beyond the bound incidents are given up first, but for pleas; nothing else is lost.
+// Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_WORKER_CONTROL_OUTBOX_H_
 #define GOSSIPGRAD_WORKER_CONTROL_OUTBOX_H_
 
@@ -15,6 +15,9 @@
 #include "gossipgrad/v1/worker_control.pb.h"
 
 namespace gg {
+
+// Whether the worker asks for a new view with it, which it does once.
+bool IsPlea(const gossipgrad::v1::Incident& incident);
 
 class Outbox {
  public:

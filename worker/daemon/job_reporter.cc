@@ -183,6 +183,14 @@ void JobReporter::OnInterruption(const absl::Status& why) {
                   {{"job", p_.job_id}, {"reason", std::string(why.message())}});
 }
 
+void JobReporter::OnUnmet(const std::vector<std::string>& lost, const absl::Status& why) {
+  const std::string detail(why.message());
+  for (const std::string& worker_id : lost) SendIncident(step_, worker_id, "lost", detail);
+  SendIncident(step_, "", "unmet", detail);
+  p_.log->Warning("training goes on without checkpoints until the coordinator names the members",
+                  {{"job", p_.job_id}, {"reason", detail}});
+}
+
 void JobReporter::OnModelTrouble(const absl::Status& why) {
   SendIncident(0, "", "model", std::string(why.message()));
   p_.log->Warning("this worker is now the one that writes the trained model, and cannot",

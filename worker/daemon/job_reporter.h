@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "core/metrics/sink.h"
 #include "gossipgrad/v1/worker_control.pb.h"
@@ -46,6 +47,8 @@ class JobReporter final : public Reporter {
   void OnSickness(const absl::Status& why);
   // What the members do together was broken off, and none of them is gone.
   void OnInterruption(const absl::Status& why);
+  // Not all have come to a checkpoint, and the links to `lost` are broken; training goes on.
+  void OnUnmet(const std::vector<std::string>& lost, const absl::Status& why);
   // The trained model could not be written as things are now; training goes on.
   void OnModelTrouble(const absl::Status& why);
   // A checkpoint that cannot be written or read; the job does without it.

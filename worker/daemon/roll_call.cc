@@ -5,17 +5,12 @@
 #include <cstdint>
 
 #include "core/status.h"
+#include "worker/exchange/collective_numbers.h"
 
 namespace gg {
-namespace {
-
-// Above the numbers of all averages (worker/exchange/averager.h), which let what is below them expire.
-constexpr uint64_t kRollCallPass = uint64_t{1} << 62;
-
-}  // namespace
 
 RollCall::RollCall(JobView& here, const JobOrders& orders, Clock& clock, absl::Duration lag)
-    : reporter_(*here.reporter),
+    : here_(here),
       orders_(orders),
       clock_(clock),
       lag_(lag),
@@ -29,7 +24,7 @@ absl::Time RollCall::GiveUpAt() const {
 absl::Status RollCall::Call() {
   begun_ = clock_.Now();
   // Twice: who comes after the others have given up finds all their messages of the first time.
-  for (const uint64_t pass : {kRollCallPass, kRollCallPass + 1}) {
+  for (const uint64_t pass : {kFirstRollCall, kFirstRollCall + 1}) {
     GG_RETURN_IF_ERROR(among_all_.GoRound(
         pass, begun_ + kCheckpointPatience, [] { return Dissemination::Message(); },
         [](const Dissemination::Message&) { return absl::OkStatus(); }));
@@ -38,16 +33,13 @@ absl::Status RollCall::Call() {
 }
 
 absl::StatusOr<bool> RollCall::AllHaveCome() {
-  if (missed_.ok()) {
-    const absl::Status called = Call();
-    if (called.ok()) return true;
-    const bool missing = absl::IsUnavailable(called) || absl::IsDeadlineExceeded(called);
-    if (!missing || !orders_.away_since().has_value()) return called;
-    missed_ = Annotate(
-        called, "training goes on without checkpoints until the coordinator names the members");
-  }
-  // Each time: incidents that wait long for a coordinator are dropped.
-  reporter_.OnInterruption(missed_);
+  if (missed_) return false;
+  const absl::Status called = Call();
+  if (called.ok()) return true;
+  if (!absl::IsUnavailable(called) && !absl::IsDeadlineExceeded(called)) return called;
+  // Also where there seems to be a coordinator: it may be frozen, or die before it answers.
+  missed_ = true;
+  here_.reporter->OnUnmet(LostMembers(*here_.group, clock_), called);
   return false;
 }
 

@@ -26,9 +26,8 @@ class RollCall {
   // Borrows all; `here` has several members. `lag`: how long a step waits for its partner.
   RollCall(JobView& here, const JobOrders& orders, Clock& clock, absl::Duration lag);
 
-  // At each checkpoint that is due, until it says true or fails. False: somebody was missing while there was no coordinator, now or at
-  // an earlier one; a new view is asked for, in which there are checkpoints again. kUnavailable, kDeadlineExceeded: somebody is missing,
-  // and there is a coordinator to name those who are left; or the status of Abort.
+  // At each checkpoint that is due, until it says true or fails. False: somebody was missing, now or at an earlier one; a new view
+  // has been asked for, in which there are checkpoints again. Errors: the status of Abort.
   absl::StatusOr<bool> AllHaveCome();
   void Abort(absl::Status why) { among_all_.Abort(std::move(why)); }
 
@@ -36,13 +35,13 @@ class RollCall {
   absl::Status Call();
   absl::Time GiveUpAt() const;
 
-  JobReporter& reporter_;
+  JobView& here_;
   const JobOrders& orders_;
   Clock& clock_;
   const absl::Duration lag_;
   Dissemination among_all_;
   absl::Time begun_;
-  absl::Status missed_;  // not OK: why this section has no checkpoints
+  bool missed_ = false;  // this section has no checkpoints
 };
 
 }  // namespace gg

@@ -70,6 +70,48 @@ TEST_F(SetbacksTest, InterruptionsInTheStoreDoNotCountAfterARestart) {
   EXPECT_THAT(FailToMeet(), HasSubstr("NewView"));
 }
 
+TEST_F(SetbacksTest, WhoTrainsOnGetsNoViewWithAMemberThatHasNotComeBack) {
+  Train(3);
+  Do("restart");
+  for (const char* id : {"w0", "w1"}) Do("register ", id, " job=j1 view=1");
+  EXPECT_THAT(Do("incident w0 unmet"), Not(HasSubstr("NewView")));
+  for (int second = 1; second <= 30; ++second) {
+    Do("at ", second);
+    ASSERT_EQ(Do("beat w0 w1"), "") << second;
+  }
+  Do("at 31");
+  EXPECT_THAT(Do("beat w0 w1"), HasSubstr("view 2 [w0 w1]"));
+  Do("at 32");
+  EXPECT_EQ(Do("beat w0 w1"), "");
+}
+
+TEST_F(SetbacksTest, WhoTrainsOnGetsNoViewWithAMemberWhoseLeaseWasOnlyExtended) {
+  Train(2);
+  Do("incident w0 unmet");
+  Do("at 10");
+  EXPECT_THAT(Do("tick stalled=10"), Not(HasSubstr("NewView")));
+  Do("at 10.1");
+  EXPECT_EQ(Do("beat w0 w1"), "");  // sent long ago
+  for (const int second : {11, 12, 13}) {
+    Do("at ", second);
+    EXPECT_EQ(Do("beat w0"), "");
+  }
+  Do("at 14");
+  EXPECT_THAT(Do("beat w0"), HasSubstr("view 2 [w0]"));
+}
+
+TEST_F(SetbacksTest, AMissedCheckpointIsNotedOnceAndBringsOneViewWhenAllAreHeard) {
+  Train(3);
+  EXPECT_THAT(Do("incident w0 unmet"), HasSubstr("trains on without checkpoints"));
+  EXPECT_EQ(Do("incident w1 unmet"), "");
+  Do("at 1");
+  EXPECT_EQ(Do("beat w0 w1"), "");
+  EXPECT_THAT(Do("beat w2"), HasSubstr("view 2 [w0 w1 w2]"));
+  EXPECT_EQ(Do("incident w2 unmet view=1"), "");
+  Do("at 2");
+  EXPECT_EQ(Do("beat w0 w1 w2"), "");
+}
+
 TEST_F(SetbacksTest, AfterALastingCutTheLargerSideGoesOnAndTheOtherRests) {
   Do("options lease=1000");
   Train(7);

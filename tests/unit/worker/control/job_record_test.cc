@@ -140,6 +140,18 @@ TEST(JobRecord, SaysAgainWhichCheckpointsThereAreAndBeforeThatHowFarItIs) {
               ElementsAre(written(2).ShortDebugString(), written(3).ShortDebugString()));
 }
 
+TEST(JobRecord, AsksEveryCoordinatorForAViewUntilThereIsOne) {
+  JobRecord record;
+  record.Ordered(AssignOrder("a", 1));
+  WorkerMessage plea;
+  plea.mutable_incident()->set_job_id("a");
+  plea.mutable_incident()->set_reason("unmet");
+  record.Written(plea);
+  EXPECT_THAT(Texts(record), ElementsAre(plea.ShortDebugString()));
+  record.Ordered(NewViewOrder("a", 2));
+  EXPECT_THAT(Texts(record), IsEmpty());
+}
+
 TEST(JobRecord, AJobIsAtHandUntilItsEndIsTold) {
   JobRecord record;
   record.Ordered(AssignOrder("a", 1));

@@ -46,6 +46,17 @@ TEST(Outbox, GivesUpIncidentsFirstAndNothingElse) {
   EXPECT_EQ(outbox.Take(absl::InfiniteFuture())->incident().step(), 7u);  // the newest three stay
 }
 
+TEST(Outbox, NeverGivesUpAPleaForANewView) {
+  for (const char* reason : {"interrupted", "sick", "unmet"}) {
+    Outbox outbox(RealClock(), 4);
+    WorkerMessage plea;
+    plea.mutable_incident()->set_reason(reason);
+    outbox.Put(plea);
+    for (uint64_t i = 0; i < 10; ++i) outbox.Put(IncidentAt(i));
+    EXPECT_EQ(outbox.Take(absl::InfiniteFuture())->incident().reason(), reason);
+  }
+}
+
 TEST(Outbox, WhatCouldNotBeSentComesFirstAgain) {
   Outbox outbox(RealClock());
   outbox.Put(IncidentAt(1));

@@ -203,28 +203,33 @@ class JobWithoutCoordinator : public ChangingJob {
     const JobSpec of_last = spec_;
     spec_.checkpoint.every_steps = 4;  // within the second epoch, and at the end of the fourth
     BeginWithLast(of_last);
+  }
+  void MissCoordinator() {
     for (const auto& worker : workers_) worker->orders().Disconnected();
   }
+  static void ExpectTrainsOnAndAsksOnceForAView(TestWorker& worker) {
+    int asked = 0;
+    const WorkerMessage report = worker.NextBut([&](const WorkerMessage& m) {
+      asked += m.incident().reason() == "unmet";
+      return m.has_incident() || (m.has_epoch() && m.epoch().epoch() < 5);
+    });
+    ASSERT_TRUE(report.has_epoch()) << report.ShortDebugString();
+    EXPECT_EQ(asked, 1);
+  }
   void ExpectThreeTrainOnAndAskForAView() {
-    for (size_t rank = 0; rank < 3; ++rank) {
-      bool asked = false;
-      const WorkerMessage report = workers_[rank]->NextBut([&](const WorkerMessage& m) {
-        asked |= m.incident().reason() == "interrupted";
-        return m.has_incident() || (m.has_epoch() && m.epoch().epoch() < 5);
-      });
-      ASSERT_TRUE(report.has_epoch()) << report.ShortDebugString();
-      EXPECT_TRUE(asked);
-    }
+    for (size_t rank = 0; rank < 3; ++rank) ExpectTrainsOnAndAsksOnceForAView(*workers_[rank]);
   }
 };
 
 TEST_F(JobWithoutCoordinator, ASilentMemberStopsNobodyAtACheckpoint) {
   BeginWithOneMissing();
+  MissCoordinator();
   ExpectThreeTrainOnAndAskForAView();
 }
 
 TEST_F(JobWithoutCoordinator, ADeadMemberCostsCheckpointsUntilTheNextViewOnly) {
   BeginWithOneMissing();
+  MissCoordinator();
   workers_.pop_back();
   ExpectThreeTrainOnAndAskForAView();
   for (const auto& worker : workers_) worker->orders().Registered(absl::Seconds(10));
@@ -234,6 +239,14 @@ TEST_F(JobWithoutCoordinator, ADeadMemberCostsCheckpointsUntilTheNextViewOnly) {
     ASSERT_TRUE(written.has_checkpointed()) << written.ShortDebugString();
     EXPECT_EQ(written.checkpointed().error(), "");
   }
+}
+
+TEST_F(JobWithoutCoordinator, ADeathBeforeTheCoordinatorIsMissedStopsNobody) {
+  BeginWithOneMissing();
+  workers_.pop_back();
+  ExpectTrainsOnAndAsksOnceForAView(*workers_[0]);  // which was to hear from the last one first
+  MissCoordinator();
+  for (const size_t rank : {1, 2}) ExpectTrainsOnAndAsksOnceForAView(*workers_[rank]);
 }
 
 TEST_F(JobWithoutCoordinator, WhoGivesUpWritesItsReplicaFirst) {
