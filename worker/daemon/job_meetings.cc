@@ -163,6 +163,7 @@ absl::StatusOr<TrainingResult> JobRun::GoOn(const absl::Status& why) {
     }
   }
   Standing own = carried.standing;
+  if (!trained_ && here_->samples != nullptr) here_->samples->OnRestored(own);
   if (meeting == Meeting::kCheckpoint) {
     ++own.checkpoints;
     own.writing = checkpoints_->writing();

@@ -8,6 +8,7 @@
 #include <functional>
 #include <string>
 
+#include "absl/functional/function_ref.h"
 #include "core/clock.h"
 #include "gossipgrad/v1/worker_control.pb.h"
 #include "telemetry/logging.h"
@@ -27,11 +28,14 @@ struct JobParts {
   PrometheusSink* metrics = nullptr;
   GpuWatch* gpu = nullptr;  // null: nobody asks for its metrics
   Logger* log = nullptr;
+  bool log_samples = false;  // sample_log.h
   Clock* clock = nullptr;
   std::function<void(gossipgrad::v1::WorkerMessage)> send;  // must not block
   // Called once, when so many jobs were trained to their end and the coordinator knows; 0 = never.
   int jobs = 0;
   std::function<void()> done = nullptr;  // must not block
+  // For a simulated clock, which knows the job thread alone: is called there with what writes a checkpoint. Null: a thread of its own does.
+  std::function<void(absl::FunctionRef<void()> write)> write_at_once = nullptr;
 };
 
 }  // namespace gg

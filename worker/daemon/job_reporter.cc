@@ -3,10 +3,8 @@
 
 #include <algorithm>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/types/span.h"
 
 namespace gg {
 
@@ -126,16 +124,6 @@ void JobReporter::OnEpoch(const EpochSummary& epoch) {
                                   {"train_loss", absl::StrCat(epoch.train_loss)},
                                   {"test_correct", absl::StrCat(epoch.test_correct)},
                                   {"test_samples", absl::StrCat(epoch.test_samples)}});
-}
-
-void JobReporter::OnSamplesRead(uint64_t epoch, const SampleSet& read) {
-  // For who wants to prove that nothing is left out (tests/chaos).
-  std::string bits(SampleSet::WireBytes(read.total()), '\0');
-  read.Write(absl::MakeSpan(reinterpret_cast<uint8_t*>(bits.data()), bits.size()));
-  p_.log->Debug("samples read", {{"job", p_.job_id},
-                                 {"epoch", absl::StrCat(epoch + 1)},
-                                 {"total", absl::StrCat(read.total())},
-                                 {"bits", absl::BytesToHexString(bits)}});
 }
 
 void JobReporter::SendIncident(uint64_t step, const std::string& partner, const std::string& reason,

@@ -38,7 +38,6 @@ class JobReporter final : public Reporter {
 
   void OnProgress(const TrainProgress& progress) override;
   void OnEpoch(const EpochSummary& epoch) override;
-  void OnSamplesRead(uint64_t epoch, const SampleSet& read) override;
   void OnIncident(const PartnerIncident& incident) override;
   void OnRingTrouble(uint64_t step, const absl::Status& why) override;
   // A member that the job cannot do without is not reached any more.

@@ -154,6 +154,7 @@ absl::StatusOr<std::unique_ptr<Trainer>> JobRun::MakeTrainer(std::vector<int64_t
                         .clock = parts_.clock,
                         .metrics = parts_.metrics,
                         .reporter = here_->reporter.get(),
+                        .witness = here_->samples.get(),
                         .on_thread_start = [this] { placed_->Leave(); },
                         .cut_off = spec_.workers.partition == "pause-minority"
                                        ? std::function<bool()>([this] { return CutOff(); })

@@ -53,6 +53,8 @@ absl::StatusOr<std::unique_ptr<JobView>> EnterView(const JobParts& parts, const 
                        .metrics = parts.metrics,
                        .log = parts.log,
                        .send = parts.send});
+  if (parts.log_samples)
+    entered->samples = std::make_unique<SampleLog>(*parts.log, job_id, view.section);
   entered->view = std::move(view);
   entered->rank = rank;
   return entered;

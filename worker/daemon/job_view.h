@@ -18,6 +18,7 @@
 #include "worker/daemon/job_parts.h"
 #include "worker/daemon/job_reporter.h"
 #include "worker/daemon/pair_watch.h"
+#include "worker/daemon/sample_log.h"
 #include "worker/transport/transport.h"
 
 namespace gg {
@@ -27,6 +28,7 @@ struct JobView {
   Rank rank = 0;
   std::unique_ptr<PeerGroup> group;  // null in a view of one
   std::unique_ptr<JobReporter> reporter;
+  std::unique_ptr<SampleLog> samples;  // null: nobody asks
 };
 
 // Opens the links, over what the job asks for. `enforce`: as in JobReporterParts. kInvalidArgument: the worker does not have this

@@ -124,6 +124,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.metrics = metrics_.get();
     parts.gpu = gpu_.get();
     parts.log = log_.get();
+    parts.log_samples = flags_.log_level == LogLevel::kDebug;
     parts.clock = &RealClock();
     parts.send = [this](gossipgrad::v1::WorkerMessage message) { Send(std::move(message)); };
     parts.jobs = flags_.jobs;

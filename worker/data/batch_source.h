@@ -38,6 +38,7 @@ class ShardStore {
   absl::Span<const uint8_t> pixels(int64_t slot) const;
   int32_t label(int64_t slot) const { return labels_[static_cast<size_t>(slot)]; }
   SampleId id(int64_t slot) const { return ids_[static_cast<size_t>(slot)]; }
+  absl::Span<const SampleId> ids() const { return ids_; }  // by slot
   void Replace(int64_t slot, absl::Span<const uint8_t> pixels, int32_t label, SampleId id);
 
  private:

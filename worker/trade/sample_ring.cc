@@ -221,7 +221,13 @@ class NeighbourRing final : public SampleRing {
 
   void CommitOldest() {
     Trade& trade = in_flight_.front();
+    std::vector<SampleId> given;
+    if (options_.on_traded) {
+      for (const int64_t slot : trade.slots) given.push_back(store_.id(slot));
+    }
     UnpackSamples(*link_->Take(trade.number), trade.slots, store_);
+    for (size_t i = 0; i < given.size(); ++i)
+      options_.on_traded(given[i], store_.id(trade.slots[i]));
     slots_.GiveBack(std::move(trade.slots));
     in_flight_.erase(in_flight_.begin());
     ++stats_.trades_committed;

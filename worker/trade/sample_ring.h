@@ -19,6 +19,7 @@
 #define GOSSIPGRAD_WORKER_TRADE_SAMPLE_RING_H_
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "absl/status/status.h"
@@ -37,6 +38,8 @@ struct SampleRingOptions {
   absl::Duration deadline = absl::Seconds(5);
   int max_in_flight = 4;  // trades begun and not committed; no new one begins beyond that
   bool adaptive = true;   // a neighbour that is late at every step is soon waited for no more
+  // Is told of each sample that takes the place of another, by the thread that owns the ring. May be empty.
+  std::function<void(SampleId given, SampleId taken)> on_traded = nullptr;
 };
 
 struct TradeStats {

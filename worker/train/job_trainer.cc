@@ -75,6 +75,12 @@ uint64_t JobTrainer::Turn() const {
   return resumed() ? 1 + c_.standing->SamplesRead(c_.train->size()) : 0;
 }
 
+TradeStats JobTrainer::Trades() const {
+  TradeStats trades = c_.carried.ring;
+  trades += feed_->trades();
+  return trades;
+}
+
 double JobTrainer::OthersMet() const {
   const ExchangeStats &now = state_.exchange, &before = c_.carried.exchange;
   const auto done = static_cast<double>(now.exchanges_done - before.exchanges_done);
@@ -121,6 +127,11 @@ absl::Status JobTrainer::BuildFeed() {
                   .deadline = absl::Seconds(spec.exchange.deadline_seconds),
                   .adaptive = spec.exchange.adaptive_deadline &&
                               IsUsed(spec.exchange, "spec.exchange.adaptive_deadline")};
+  options.witness = c_.witness;
+  if (c_.witness != nullptr)
+    options.ring.on_traded = [this](SampleId given, SampleId taken) {
+      c_.witness->OnTraded(given, taken);
+    };
   options.ring_group = rings_ ? c_.group : nullptr;
   options.clock = c_.clock;
   options.metrics = c_.metrics;

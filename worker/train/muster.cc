@@ -12,26 +12,28 @@
 namespace gg {
 namespace {
 
-// "gg-view3": other members speak another version, or are no workers at all.
-constexpr uint64_t kMagic = 0x33776569762d6767;
+// "gg-view4": other members speak another version, or are no workers at all.
+constexpr uint64_t kMagic = 0x34776569762d6767;
 
 // Of one message; more epochs than that are nonsense.
 constexpr size_t kMostBytes = size_t{1} << 30;
 
-// Which epochs a muster is about: the smallest `first` and the largest `end` of all.
+// Which epochs a muster is about: the smallest `first`, but none below the largest `closed`, and the largest `end` of all.
 struct Bounds {
   uint64_t magic = kMagic;
   uint64_t samples = 0;
   uint64_t first = Standing::kNoEpoch;
   uint64_t end = 0;
+  uint64_t closed = 0;
 };
 
-constexpr size_t kBoundsBytes = 4 * 8;
+constexpr size_t kBoundsBytes = 5 * 8;
 
 std::vector<uint8_t> Pack(const Bounds& bounds) {
   std::vector<uint8_t> bytes(kBoundsBytes);
   uint8_t* at = bytes.data();
-  for (const uint64_t value : {bounds.magic, bounds.samples, bounds.first, bounds.end}) {
+  for (const uint64_t value :
+       {bounds.magic, bounds.samples, bounds.first, bounds.end, bounds.closed}) {
     PutLittleEndian(at, value, 8);
   }
   return bytes;
@@ -40,11 +42,11 @@ std::vector<uint8_t> Pack(const Bounds& bounds) {
 Bounds Unpack(const std::vector<uint8_t>& bytes) {
   const uint8_t* at = bytes.data();
   const auto next = [&at] { return TakeLittleEndian(at, 8); };
-  return {next(), next(), next(), next()};
+  return {next(), next(), next(), next(), next()};
 }
 
 Bounds BoundsOf(const Standing& own, int64_t samples) {
-  Bounds bounds{.samples = static_cast<uint64_t>(samples)};
+  Bounds bounds{.samples = static_cast<uint64_t>(samples), .closed = own.closed};
   if (own.epoch == Standing::kNoEpoch) return bounds;
   bounds.first = bounds.end = own.epoch;
   if (!own.read.empty()) bounds.end = std::max(bounds.end, own.read.rbegin()->first + 1);
@@ -68,9 +70,12 @@ absl::StatusOr<Standing> Muster::Run(Standing own, absl::Time deadline) {
         }
         bounds.first = std::min(bounds.first, heard.first);
         bounds.end = std::max(bounds.end, heard.end);
+        bounds.closed = std::max(bounds.closed, heard.closed);
         return absl::OkStatus();
       }));
 
+  bounds.first = std::max(bounds.first, bounds.closed);
+  own.epoch = std::max(own.epoch, bounds.closed);
   StandingForm form{.samples = samples_, .size = size};
   if (bounds.first != Standing::kNoEpoch) {
     form.first_epoch = bounds.first;

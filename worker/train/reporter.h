@@ -10,7 +10,6 @@
 
 #include "absl/status/status.h"
 #include "core/schedule/schedule.h"
-#include "worker/data/sample_set.h"
 #include "worker/exchange/exchange.h"
 
 namespace gg {
@@ -66,8 +65,6 @@ class Reporter {
   virtual ~Reporter() = default;
   virtual void OnProgress(const TrainProgress& progress) = 0;  // at most about five a second
   virtual void OnEpoch(const EpochSummary& epoch) = 0;
-  // What this worker has read of an epoch, from 0, at its end: also in views before. May come again, with more.
-  virtual void OnSamplesRead(uint64_t /*epoch*/, const SampleSet& /*read*/) {}
   virtual void OnIncident(const PartnerIncident& incident) = 0;
   // The sample ring fell behind or is over; training goes on with the samples that this worker has.
   virtual void OnRingTrouble(uint64_t step, const absl::Status& why) = 0;

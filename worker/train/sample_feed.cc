@@ -47,18 +47,21 @@ absl::StatusOr<uint64_t> SampleFeed::Begin(uint64_t epoch) {
   const Dataset& data = *options_.data;
   now_ = nullptr;
   rest_ = nullptr;
+  SampleWitness* const witness = options_.witness;
   const auto read = options_.read.find(epoch);
   if (read == options_.read.end() || read->second.count() == 0) {
     if (whole_ == nullptr) GG_RETURN_IF_ERROR(MakeWhole(epoch));
     now_ = whole_.get();
+    if (witness != nullptr) witness->OnDealt(epoch, SampleSet(data.size()), now_->store.ids());
     return static_cast<uint64_t>(options_.source.steps_per_epoch);
   }
   std::vector<SampleId> unread = read->second.Missing();
   const int64_t steps = StepsFor(static_cast<int64_t>(unread.size()), options_.batches);
-  if (steps == 0) return 0;
   const Rank rank = options_.source.rank;
   const DealKey key = {options_.source.seed, options_.turn, epoch};
   std::vector<SampleId> part = Deal(std::move(unread), options_.batches, rank, key);
+  if (witness != nullptr) witness->OnDealt(epoch, read->second, part);
+  if (steps == 0) return 0;
   FillUp(part, data.size(), steps * options_.source.batch_size, rank, key);
   GG_ASSIGN_OR_RETURN(rest_, MakeShard(ShardStore::Of(data, std::move(part)), nullptr));
   now_ = rest_.get();

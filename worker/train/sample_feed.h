@@ -24,6 +24,7 @@
 #include "worker/data/batch_source.h"
 #include "worker/data/sample_set.h"
 #include "worker/trade/sample_ring.h"
+#include "worker/train/sample_witness.h"
 #include "worker/transport/transport.h"
 
 namespace gg {
@@ -37,6 +38,7 @@ struct SampleFeedOptions {
   PeerGroup* ring_group = nullptr;  // null: samples do not travel
   Clock* clock = nullptr;
   MetricSink* metrics = nullptr;
+  SampleWitness* witness = nullptr;  // is told what is dealt; may be null
   // Where the run goes on, what tells this view from those before, the same for all members; 0: it begins.
   uint64_t turn = 0;
   std::map<uint64_t, SampleSet> read = {};  // by epoch, what nobody need read again
@@ -52,6 +54,8 @@ class SampleFeed {
   absl::StatusOr<uint64_t> Begin(uint64_t epoch);
   BatchSource& source() { return *now_->source; }
   SampleRing& ring() { return *now_->ring; }
+  // Whether nothing had been read of that epoch; else the ring rests.
+  bool whole() const { return now_ != nullptr && rest_ == nullptr; }
 
   TradeStats trades() const;
   // As SampleRing::Drain, at the end of the run.

@@ -40,6 +40,7 @@ Standing Standing::OfNewcomer(int64_t batch_size) {
 Standing Standing::At(Rank rank, int size) const {
   assert(has_model.size() == 1 && batches.size() == 1);
   Standing placed = *this;
+  placed.closed = 0;
   placed.has_model.assign(static_cast<size_t>(size), false);
   placed.batches.assign(static_cast<size_t>(size), 0);
   placed.from.assign(static_cast<size_t>(size), 0);
@@ -81,7 +82,7 @@ void Standing::ForgetOldViews() {
 }
 
 void Standing::GoOnWith(const Standing& all) {
-  epoch = all.epoch;
+  epoch = closed = all.epoch;
   std::erase_if(read, [&](const auto& of_epoch) { return of_epoch.first < all.epoch; });
   has_model = {true};
   updates = all.updates;

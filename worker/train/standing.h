@@ -34,6 +34,9 @@ struct Standing {
   static constexpr uint64_t kNoEpoch = std::numeric_limits<uint64_t>::max();
 
   uint64_t epoch = 0;  // the oldest, from 0, that a member has not finished
+  // Of an own standing: the epoch that its last view began with. What was read before it is forgotten, so no muster goes back further,
+  // whoever returns from an older view. In no checkpoint.
+  uint64_t closed = 0;
   // By epoch, what has been read by those who are there. An epoch that is not in it: nothing. Those below `epoch` count no more.
   std::map<uint64_t, SampleSet> read = {};
   // By rank of the new view; in a worker's own standing, before the muster, one entry each: its own.

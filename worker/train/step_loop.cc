@@ -56,6 +56,7 @@ absl::Status StepLoop::EndEpoch(uint64_t step, absl::Duration evaluation) {
   if (ring_over_ || step == parts_.total_steps) return absl::OkStatus();
   const auto scope = PhaseTimer::Scope::Ring(*parts_.phases);
   const absl::Status drained = parts_.ring->Drain(parts_.ring_deadline + evaluation);
+  ring_late_ = absl::IsDeadlineExceeded(drained);
   if (drained.ok() && parts_.ring->stats().trades_begun > 0) parts_.exchange->AllMet();
   return Tolerate(drained, step);
 }
@@ -121,7 +122,7 @@ absl::StatusOr<StepResult> StepLoop::Step(uint64_t step) {
   metrics.Add(CounterId::kFlops, 6 * samples * static_cast<double>(network.MultiplyAdds()));
   metrics.Set(GaugeId::kLoss, loss);
   metrics.Observe(HistogramId::kStepDuration, absl::ToDoubleSeconds(parts_.clock->Now() - begin));
-  return StepResult{loss, stats, batch.ids};
+  return StepResult{loss, stats, batch.ids, batch.slots};
 }
 
 absl::Status StepLoop::Backward() {

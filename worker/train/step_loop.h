@@ -49,6 +49,7 @@ struct StepResult {
   double loss = 0;  // mean over the batch
   ExchangeStats exchange;
   absl::Span<const SampleId> samples;  // of the batch; valid until the next step
+  absl::Span<const int64_t> slots;     // where they lay; likewise
 };
 
 // A neighbour that is late or gone costs the ring and not the job: it is reported and OK. Any other
@@ -76,6 +77,8 @@ class StepLoop {
 
   // Whether a neighbour in the ring is gone.
   bool ring_over() const { return ring_over_; }
+  // Whether it has not come round in time, at the last end of an epoch that waited for it.
+  bool ring_late() const { return ring_late_; }
 
   // One step; within an epoch steps follow each other without a gap, and the exchange is told how many there have been in this loop,
   // which is another number where a view begins in the middle of a run. After an error the loop is over.
@@ -95,6 +98,7 @@ class StepLoop {
 
   uint64_t steps_ = 0;  // done
   bool ring_over_ = false;
+  bool ring_late_ = false;
   std::vector<BlockIndex> held_;  // blocks that wait for the whole gradient
   int32_t lost_steps_ = 0;        // by overflow, that the metrics hold already
   // What the metrics hold already.

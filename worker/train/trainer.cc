@@ -19,7 +19,7 @@ namespace {
 // how long a worker may be silent.
 constexpr absl::Duration kClosingDeadline = absl::Seconds(120);
 
-// With the sample ring an epoch is known to have been read when the ring has come round to its end. Without a neighbour, and where the
+// With the sample ring an epoch is known to have been read when the ring has come round to its end. Where a neighbour is gone or late, and where the
 // ring rests, it stays open, to be gone on with should somebody turn out to be gone: but not after so many more, whose rates are others.
 constexpr uint64_t kEpochsLeftOpen = 10;
 
@@ -128,6 +128,7 @@ absl::Status JobTrainer::Enter() {
     if (entry_->merged_distance() >= 0) TellMerged(entry_->merged_distance());
   }
   if (resumed()) own.GoOnWith(*c_.standing);
+  if (c_.witness != nullptr) c_.witness->OnEntered(own.epoch);
   return absl::OkStatus();
 }
 
@@ -168,16 +169,16 @@ absl::Status JobTrainer::Train(ProgressMeter& meter) {
     GG_ASSIGN_OR_RETURN(const uint64_t steps, feed_->Begin(epoch));
     const uint64_t whole = (epoch + 1) * plan_.steps_per_epoch;
     const uint64_t end = std::min(whole, plan_.total_steps);
+    absl::Status trained;
     if (whole - steps < end) {
       if (std::exchange(state_.epoch, epoch) != epoch) state_.epoch_loss = state_.epoch_steps = 0;
-      GG_RETURN_IF_ERROR(TrainEpoch(epoch, whole - steps, end, loop, meter));
+      trained = TrainEpoch(epoch, whole - steps, end, loop, meter);
     }
+    if (c_.witness != nullptr) c_.witness->OnEnded();
+    GG_RETURN_IF_ERROR(trained);
     // Else it had been read to its end, and told of, before the members changed.
     if (state_.epoch == epoch && state_.epoch_steps > 0) GG_RETURN_IF_ERROR(EndEpoch(end));
-    if (const auto read = state_.standing.read.find(epoch); read != state_.standing.read.end()) {
-      c_.reporter->OnSamplesRead(epoch, read->second);
-    }
-    const bool known_whole = !rings_ || (steps == plan_.steps_per_epoch && !loop.ring_over());
+    const bool known_whole = !rings_ || (feed_->whole() && !loop.ring_over() && !loop.ring_late());
     const uint64_t left_open = known_whole ? 0 : kEpochsLeftOpen;
     state_.standing.epoch =
         std::max(state_.standing.epoch, epoch + 1 - std::min(epoch + 1, left_open));
@@ -207,6 +208,7 @@ absl::Status JobTrainer::TrainEpoch(uint64_t epoch, uint64_t begin, uint64_t end
     standing.broken_off = false;
     numbers_.Done();
     for (const SampleId id : done->samples) read.Insert(id);
+    if (c_.witness != nullptr) c_.witness->OnRead(done->slots, done->samples);
     state_.samples += static_cast<uint64_t>(batch_);
     state_.exchange += done->exchange;
     GG_RETURN_IF_ERROR(updater_->AfterStep(step));
@@ -283,12 +285,6 @@ absl::Status JobTrainer::EndEpoch(uint64_t finished) {
   state_.epoch_loss = 0;
   state_.epoch_steps = 0;
   return absl::OkStatus();
-}
-
-TradeStats JobTrainer::Trades() const {
-  TradeStats trades = c_.carried.ring;
-  trades += feed_->trades();
-  return trades;
 }
 
 absl::Status JobTrainer::Complete(ProgressMeter& meter) {

@@ -31,6 +31,7 @@
 #include "worker/trade/sample_ring.h"
 #include "worker/train/phase_timer.h"
 #include "worker/train/reporter.h"
+#include "worker/train/sample_witness.h"
 #include "worker/train/standing.h"
 #include "worker/train/training_plan.h"
 #include "worker/train/training_result.h"
@@ -73,6 +74,7 @@ struct TrainerContext {
   Clock* clock = nullptr;
   MetricSink* metrics = nullptr;
   Reporter* reporter = nullptr;
+  SampleWitness* witness = nullptr;                 // may be null
   std::function<void()> on_thread_start = nullptr;  // as in BatchSourceOptions
   // Asked before each step: whether this worker is to wait. May take a moment itself, in which it waits. Null: never.
   std::function<bool()> cut_off = nullptr;

@@ -7,6 +7,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -24,26 +25,56 @@ class SilentReporter : public Reporter {
  public:
   void OnProgress(const TrainProgress&) override {}
   void OnEpoch(const EpochSummary&) override {}
-  void OnSamplesRead(uint64_t epoch, const SampleSet& read) override { told[epoch] = read; }
   void OnIncident(const PartnerIncident& incident) override { ADD_FAILURE() << incident.detail; }
   void OnRingTrouble(uint64_t, const absl::Status& why) override { ADD_FAILURE() << why; }
-  std::map<uint64_t, SampleSet> told;
 };
 
-// `read`: in order, as many in each epoch.
-void ExpectTold(const std::map<uint64_t, SampleSet>& told, const std::vector<int32_t>& read) {
-  const auto length = static_cast<ptrdiff_t>(read.size() / told.size());
-  for (const auto& [epoch, samples] : told) {
-    const auto begin = read.begin() + static_cast<ptrdiff_t>(epoch) * length;
-    const std::set<int32_t> own(begin, begin + length);
-    EXPECT_EQ(samples.count(), static_cast<int64_t>(own.size()));
-    for (const int32_t sample : own) EXPECT_TRUE(samples.Contains(static_cast<SampleId>(sample)));
+// Follows what a worker holds from trade to trade.
+class FollowingWitness : public SampleWitness {
+ public:
+  void OnEntered(uint64_t epoch) override { EXPECT_EQ(epoch, 0u); }
+  void OnDealt(uint64_t epoch, const SampleSet& known, absl::Span<const SampleId> part) override {
+    EXPECT_EQ(epoch, ended);
+    EXPECT_EQ(known.count(), 0);
+    const std::multiset<SampleId> dealt(part.begin(), part.end());
+    if (epoch == 0) held_ = dealt;
+    EXPECT_EQ(held_, dealt);
   }
+  void OnRead(absl::Span<const int64_t>, absl::Span<const SampleId> samples) override {
+    for (const SampleId id : samples) read.push_back(static_cast<int32_t>(id));
+  }
+  void OnTraded(SampleId given, SampleId taken) override {
+    EXPECT_FALSE(held_.extract(given).empty());
+    held_.insert(taken);
+  }
+  void OnEnded() override { ++ended; }
+
+  std::vector<int32_t> read;
+  uint64_t ended = 0;
+
+ private:
+  std::multiset<SampleId> held_;
+};
+
+TrainerContext ReadingContext(const JobSpec& spec, int64_t total, Device& device, Network& network,
+                              PeerGroup& group, Reporter& reporter) {
+  TrainerContext context;
+  context.spec = spec;
+  context.size = group.view().size();
+  context.rank = group.self();
+  context.device = &device;
+  context.network = &network;
+  context.group = &group;
+  context.train = NumberedDataset(total);
+  context.test = NumberedDataset(3);
+  context.clock = &RealClock();
+  context.metrics = &NullMetricSink();
+  context.reporter = &reporter;
+  return context;
 }
 
 // What each worker has read, in order.
 std::vector<std::vector<int32_t>> Train(const JobSpec& spec, int64_t total, int size) {
-  const auto train = NumberedDataset(total), test = NumberedDataset(3);
   std::vector<std::unique_ptr<Device>> devices;
   std::vector<std::unique_ptr<ReadingNetwork>> networks;
   for (Rank r = 0; r < size; ++r) {
@@ -53,24 +84,17 @@ std::vector<std::vector<int32_t>> Train(const JobSpec& spec, int64_t total, int 
   InprocPeers peers(size);
   peers.Run([&](Rank r) {
     SilentReporter reporter;
-    TrainerContext context;
-    context.spec = spec;
-    context.size = size;
-    context.rank = r;
-    context.device = devices[static_cast<size_t>(r)].get();
-    context.network = networks[static_cast<size_t>(r)].get();
-    context.group = &peers.group(r);
-    context.train = train;
-    context.test = test;
-    context.clock = &RealClock();
-    context.metrics = &NullMetricSink();
-    context.reporter = &reporter;
+    FollowingWitness witness;
+    ReadingNetwork& network = *networks[static_cast<size_t>(r)];
+    TrainerContext context = ReadingContext(spec, total, *devices[static_cast<size_t>(r)], network,
+                                            peers.group(r), reporter);
+    context.witness = &witness;
     auto trainer = Trainer::Make(context);
     ASSERT_TRUE(trainer.ok()) << trainer.status();
     const auto result = (*trainer)->Run();
     ASSERT_TRUE(result.ok()) << result.status();
-    ASSERT_EQ(reporter.told.size(), static_cast<size_t>(spec.train.epochs));
-    ExpectTold(reporter.told, networks[static_cast<size_t>(r)]->read);
+    EXPECT_EQ(witness.ended, static_cast<uint64_t>(spec.train.epochs));
+    EXPECT_EQ(witness.read, network.read);
   });
   peers.Close();
   std::vector<std::vector<int32_t>> read;
@@ -135,6 +159,54 @@ INSTANTIATE_TEST_SUITE_P(SizesAndExchanges, Epochs,
                            return absl::StrCat("p", std::get<0>(suite.param), "_",
                                                std::get<1>(suite.param));
                          });
+
+class LeavesAfterAnEpoch : public SilentReporter {
+ public:
+  void OnEpoch(const EpochSummary&) override { trainer->LeaveView(); }
+  void OnRingTrouble(uint64_t, const absl::Status&) override {}
+  Trainer* trainer = nullptr;
+};
+
+constexpr int64_t kSamplesOfTwo = 16;
+
+// One of two on a ring comes to the end of the first epoch, while the other does nothing.
+void ExpectFirstEpochOpen(const std::optional<Standing>& standing) {
+  JobSpec spec;
+  spec.data.mean = 0;
+  spec.data.stddev = 1;
+  spec.data.exchange = "ring";
+  spec.train.epochs = 3;
+  spec.train.batch_size = 4;
+  spec.exchange.algorithm = "none";
+  spec.exchange.deadline_seconds = 0.01;
+  const auto device = MakeReferenceDevice();
+  ReadingNetwork network(*device, spec.train.batch_size);
+  InprocPeers peers(2);
+  LeavesAfterAnEpoch reporter;
+  TrainerContext context =
+      ReadingContext(spec, kSamplesOfTwo, *device, network, peers.group(0), reporter);
+  context.standing = standing;
+  context.carried.standing.has_model = {true};
+  const auto trainer = Trainer::Make(context);
+  ASSERT_TRUE(trainer.ok()) << trainer.status();
+  reporter.trainer = trainer->get();
+  const absl::Status left = (*trainer)->Run().status();
+  ASSERT_TRUE((*trainer)->left_view()) << left;
+  EXPECT_EQ(network.read.size(), 8u);
+  EXPECT_EQ((*trainer)->TakeState().standing.epoch, 0u);
+}
+
+TEST(EpochStaysOpen, WhereANeighbourHangs) {
+  ExpectFirstEpochOpen(std::nullopt);
+}
+
+TEST(EpochStaysOpen, WhereItsRestTakesAsManyStepsAsAWholeOne) {
+  Standing all = Standing{.has_model = {true}, .batches = {4}}.At(0, 2);
+  all.has_model[1] = true;
+  all.batches[1] = 4;
+  all.read.emplace(0, kSamplesOfTwo).first->second.Insert(5);
+  ExpectFirstEpochOpen(all);
+}
 
 }  // namespace
 }  // namespace gg

@@ -132,6 +132,24 @@ Standing Beginner() {
   return {.has_model = {true}, .batches = {4}};
 }
 
+TEST(Muster, WhoReturnsDoesNotTakeTheOthersBackToEpochsThatTheyHaveClosed) {
+  std::vector<Standing> own(3, Beginner());
+  Standing without_the_first = Beginner();
+  without_the_first.epoch = 3;
+  own[0].read.emplace(0, kSamples).first->second.Insert(7);
+  own[1].GoOnWith(without_the_first);
+  own[1].read.emplace(3, kSamples).first->second.Insert(9);
+  own[2] = Standing::OfNewcomer(4);
+  InprocPeers peers(3);
+  peers.Run([&](Rank r) {
+    Muster muster(peers.group(r), RealClock(), kSamples);
+    const auto all = muster.Run(own[static_cast<size_t>(r)], RealClock().Now() + kPatience);
+    ASSERT_TRUE(all.ok()) << all.status();
+    EXPECT_EQ(all->epoch, 3u);
+    EXPECT_EQ(all->read, own[1].read);
+  });
+}
+
 TEST(Muster, NamesWhoIsMissing) {
   InprocPeers peers(2);
   Muster muster(peers.group(0), RealClock(), kSamples);
@@ -150,7 +168,7 @@ TEST(Muster, RefusesWorkersWithOtherDataAndBytesOfOthers) {
   for (const absl::Status& refused : status) {
     EXPECT_EQ(refused.code(), absl::StatusCode::kFailedPrecondition) << refused;
   }
-  for (const size_t length : {size_t{32}, size_t{5}}) {
+  for (const size_t length : {size_t{40}, size_t{5}}) {
     InprocPeers others(2);
     const std::vector<uint8_t> foreign(length, 0xAB);
     others.group(1).Send(0, {Channel::kCollective, 1, 0}, foreign, [](const absl::Status&) {});
