@@ -4,48 +4,14 @@ import unittest
 from types import SimpleNamespace
 
 import checks
-import ledger
 import logs
 import recovery
 
-BEGIN = [{"message": "job assigned", "view": "1", "rank": "0"}, {"message": "job running"}]
 VIEW_2 = {"message": "job goes on with other members", "view": "2"}
-
-
-def read(epoch, begin, end):
-    return {"message": "samples read", "epoch": str(epoch), "bits": f"{(1 << end) - (1 << begin):x}"}
 
 
 def at(second, **fields):
     return {"time": f"2026-01-01T00:00:{second:02}Z", **fields}
-
-
-class Ledger(unittest.TestCase):
-
-    def judge(self, epochs, exchange="ring", **records_of):
-        """(epochs with problems, excused ones)"""
-        plan = SimpleNamespace(epochs=epochs, samples=120, method={"algorithm": "gossip-grad"},
-                               settings={"train.batch_size": 1, "data.exchange": exchange})
-        found = ledger.check({name: BEGIN + records for name, records in records_of.items()}, plan)
-        return tuple([int(text.split(":")[0].split()[1]) for text in texts] for texts in found)
-
-    def test_an_epoch_that_ends_in_the_new_view_must_be_whole(self):
-        self.assertEqual(self.judge(1, a=[VIEW_2, read(1, 0, 120)], b=[]), ([], []))
-        self.assertEqual(self.judge(1, a=[VIEW_2, read(1, 0, 119)], b=[]), ([1], []))
-
-    def test_a_lost_worker_excuses_its_own_part_and_no_more(self):
-        self.assertEqual(self.judge(2, a=[read(1, 0, 60), VIEW_2, read(2, 0, 120)], b=[]), ([], [1]))
-        self.assertEqual(self.judge(2, a=[read(1, 0, 59), VIEW_2, read(2, 0, 120)], b=[]), ([1], []))
-
-    def test_later_epochs_are_gone_back_to_with_the_ring_only(self):
-        alone = [read(1, 0, 60), read(2, 0, 60), VIEW_2, read(3, 0, 120)]
-        self.assertEqual(self.judge(3, a=alone, b=[]), ([2], [1]))
-        self.assertEqual(self.judge(3, "none", a=alone, b=[]), ([], [1, 2]))
-
-    def test_a_change_excuses_few_duplicates_and_in_its_own_epoch_only(self):
-        a = [VIEW_2, read(1, 0, 61), read(2, 0, 61)]
-        self.assertEqual(self.judge(2, a=a, b=[VIEW_2, read(1, 60, 120), read(2, 60, 120)], c=[]), ([2], [1]))
-        self.assertEqual(self.judge(1, a=a, b=[VIEW_2, read(1, 30, 120)], c=[]), ([1], []))
 
 
 class Model(unittest.TestCase):

@@ -1,128 +1,214 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether each epoch has read every sample of the training set once, from what the workers say in their logs: a bit for each sample that
-they have read of an epoch, whenever they come to its end. An epoch is judged by the last view that came to its end. What the program does
-not promise (docs/elasticity.md, ADR 16 and 24) is excused for that epoch alone, and reported."""
+"""Whether each epoch has read every sample once. Each further reading, and each sample that was not read, must follow from what the workers'
+logs say of this very sample, and is booked under its cause; anything else is a problem. The rules stand in README.md."""
 import collections
 import dataclasses
-import functools
-import operator
 
-IN_LOCKSTEP = ("allreduce", "allreduce-layerwise", "reduce-scatter")
+import readings
+from bag import Bag, total
+
 EPOCHS_LEFT_OPEN = 10  # worker/train/trainer.cc
-TRADES_IN_FLIGHT = 4  # worker/trade/sample_ring.h
+
+ONCE = "read"
+FILLER = "again: to fill a last batch"
+GONE = "again: its reader was gone"
+APART = "again: its reader was apart"
+RESTART = "again: the job went back"
+RING_TWICE = "again: a trade was half done"
+RING_UNREAD = "unread: a trade was half done"
+LEFT = "unread: its owner was lost"
+UNTOLD = "unknown: its owner died reading"
+CAUSES = (ONCE, FILLER, GONE, APART, RESTART, RING_TWICE, RING_UNREAD, LEFT, UNTOLD)
 
 
 @dataclasses.dataclass
-class View:
-    """Workers are (name, number of its assignment to the job). `reads`: epoch -> worker -> bits. `begins`: the job, or a restart of it."""
-    members: set = dataclasses.field(default_factory=set)
-    finished: set = dataclasses.field(default_factory=set)
-    reads: dict = dataclasses.field(default_factory=dict)
-    begins: bool = False
-    trained: bool = False
+class Job:
+    """All workers have batches of one size, and none leaves steps out."""
+    samples: int
+    epochs: int
+    batch: int
+    ring: bool
 
 
-def check(records_of, plan):
-    """(problems, what is excused) as texts. `records_of`: name of a daemon -> its log."""
-    views = _views(records_of)
-    problems, excused = [], []
-    for number in range(1, plan.epochs + 1):
-        if not any(number in view.reads for view in views):
-            problems.append(f"epoch {number}: nobody came to its end")
-            continue
-        epoch = Epoch(number, views, plan)
-        for what, count, (most, why) in (("were read by nobody who told of it", epoch.unread(), epoch.may_be_unread()),
-                                         ("were read twice, beyond full batches", epoch.doubled(), epoch.may_be_doubled())):
-            text = f"epoch {number}: {count} of {plan.samples} samples {what}"
-            if count > most:
-                problems.append(f"{text}; {most} may be")
-            elif count > 0:
-                excused.append(f"{text}: {why}")
-    return problems[:3] + ([f"and {len(problems) - 3} more"] if len(problems) > 3 else []), excused
+class Ledger:
+    """`totals`: cause -> samples. `unread`: (epoch, cause, Bag) for what nobody has told to have read. `problems`: texts."""
 
+    def __init__(self, records_of, job):
+        self.job, self.everything = job, Bag.of_bits((1 << job.samples) - 1)
+        self.totals, self.unread, self.problems = collections.Counter(), [], []
+        self.sections = readings.sections(records_of)
+        for section in self.sections:
+            for stay in section.stays.values():
+                self._check_stay(section, stay)
+        for epoch in range(1, job.epochs + 1):
+            self._check_epoch(epoch)
+        self.totals = {cause: self.totals[cause] for cause in CAUSES if self.totals[cause]}
 
-class Epoch:
-    """`span`: the views in which it can have been read, up to `last`; `later`: those after that came to the end of any."""
+    def _require(self, true, place, epoch, otherwise):
+        """`place`: a section or a stay."""
+        if not true:
+            who = f", {place.worker.name}" if isinstance(place, readings.Stay) else ""
+            self.problems.append(f"epoch {epoch}, view {place.key[0]}.{place.key[1]}{who}: {otherwise}")
 
-    def __init__(self, number, views, plan):
-        self.number, self.views, self.plan = number, views, plan
-        self.batch, self.ring = plan.settings["train.batch_size"], plan.settings["data.exchange"] == "ring"
-        told = [index for index, view in enumerate(views) if number in view.reads]
-        first = next((index for index, view in enumerate(views[:told[0] + 1]) if number - 1 in view.reads), 0)
-        self.span, self.last = views[first:told[-1] + 1], views[told[-1]]
-        self.later = [view for view in views[told[-1] + 1:] if view.reads]
+    def _none(self, samples, place, epoch, what):
+        self._require(not samples, place, epoch, f"{len(samples)} samples {what}, such as {samples.indices()[:3]}")
 
-    def unread(self):
-        everybody = (bits for view in self.span for bits in view.reads.get(self.number, {}).values())
-        return self.plan.samples - functools.reduce(operator.or_, everybody).bit_count()
+    def _due(self, stay, reading):
+        """How many samples it reads, fillers included: all members take equally many steps, and no more than are needed."""
+        return -(-(self.job.samples - len(reading.known)) // (self.job.batch * stay.size)) * self.job.batch
 
-    def doubled(self):
-        """Of those who were there at its end: what a lost worker had read is read again on purpose."""
-        return sum(bits.bit_count() for bits in self.last.reads[self.number].values()) - self._part(self.last) * len(self.last.members)
+    def _complete(self, stay, reading):
+        return reading.told and len(reading.read) + len(reading.fillers) == self._due(stay, reading)
 
-    def may_be_unread(self):
-        """(samples, why): the parts of members that went without a word of this epoch, where the others could not go back to it."""
-        left = self.last.members - (self.later[0].members if self.later else self.last.finished)
-        gone = left - self.last.reads[self.number].keys()
-        if self._closed_without_them():
-            most, why = self._in_doubt(self.last) if gone or (left and self.later) else 0, "the others were past it when they heard of the loss of"
-        else:
-            gone = {worker for worker in gone if self._was_in_it(worker)}
-            most, why = 0, "its end was the last moment of"
-        most += sum(self._part(view) for worker in gone for view in self.span if worker in view.members)
-        return most, f"{why} {', '.join(sorted(name for name, _ in gone or left))}"
+    def _on_ring(self, stay, before):
+        """Its readings before that epoch in which samples travelled."""
+        if stay is None or not self.job.ring or stay.size == 1:
+            return []
+        return [reading for epoch, reading in stay.readings.items() if epoch < before and not reading.known]
 
-    def may_be_doubled(self):
-        """(samples, why)"""
-        everything = self.plan.samples * len(self.last.members)
-        if any(view.begins and view is not self.views[0] for view in self.span):
-            return everything, "the job began again, and a checkpoint has what all have read"
-        for worker in self.last.members:
-            there = [worker in view.members for view in self.span if view.trained or view.reads]
-            if there != sorted(there):
-                return everything, f"{worker[0]} has trained apart from the others"
-        filled_up = sum(self.batch * len(view.members) for view in self.span) if len(self.span) > 1 else 0
-        return filled_up + sum(map(self._in_doubt, self.span[:-1])), "it was dealt anew, with batches filled up and trades in doubt"
+    def _trade(self, size):
+        return min(self.job.batch, self.job.samples // size)
 
-    def _closed_without_them(self):
-        if self.plan.method["algorithm"] in IN_LOCKSTEP:
-            return False
-        return not self.ring or not self.later or self.number + EPOCHS_LEFT_OPEN <= max(self.last.reads)
+    def _settled(self, stay, before):
+        """Whether it has completed a trade for each step before that epoch."""
+        earlier = self._on_ring(stay, before)
+        steps = sum(self._due(stay, reading) for reading in earlier) // self.job.batch
+        return sum(len(reading.taken) for reading in earlier) == steps * self._trade(stay.size)
 
-    def _was_in_it(self, worker):
-        """It has told of the epoch before, or its view began with this one."""
-        return self.number == min(self.last.reads) or worker in self.last.reads.get(self.number - 1, {})
+    def _check_stay(self, section, stay):
+        epochs = list(stay.readings)
+        end = self.job.epochs + 1 if stay.finished else section.first + len(epochs)
+        self._require(epochs == list(range(section.first, end)), stay, section.first, f"it has read epochs {epochs}")
+        closed = max(earlier.first for earlier in stay.worker.stays if earlier.key <= stay.key)
+        self._require(stay.first == closed, stay, stay.first, f"it has gone back, from a view that began with epoch {closed}")
+        held = None
+        for epoch, reading in stay.readings.items():
+            self._check_reading(stay, epoch, reading)
+            if stay.finished or epoch != epochs[-1]:
+                self._require(self._complete(stay, reading), stay, epoch, "it went on, and had not taken the steps that were due")
+            if not reading.known:
+                if held is not None:
+                    self._none(reading.part ^ held, stay, epoch, "have come or gone without a trade")
+                held = reading.part + reading.taken - reading.given
 
-    def _part(self, view):
-        """What one member reads of a whole epoch: all take equally many steps."""
-        return -(-self.plan.samples // (self.batch * len(view.members))) * self.batch
+    def _check_reading(self, stay, epoch, reading):
+        share, rest = divmod(self.job.samples - len(reading.known), stay.size)
+        share += stay.rank < rest
+        self._require(len(reading.part) == share, stay, epoch, f"its part has {len(reading.part)} samples, not {share}")
+        room = self._due(stay, reading) - share
+        self._require(len(reading.fillers) <= room, stay, epoch, f"{len(reading.fillers)} fillers, where its batches have room for {room}")
+        self._require((len(reading.read) + len(reading.fillers)) % self.job.batch == 0, stay, epoch, "it has read no whole batches")
+        foreign, missed = reading.read - reading.part, reading.part - reading.read
+        if not reading.known and not self._settled(stay, epoch):
+            self._require(reading.troubled, stay, epoch, "it began before its trades were done, and did not say so")
+            foreign, missed = foreign - reading.taken, missed - reading.given
+        self._none(foreign, stay, epoch, "were read beyond its part")
+        if self._complete(stay, reading):
+            self._none(missed, stay, epoch, "of its part were not read")
 
-    def _in_doubt(self, view):
-        return TRADES_IN_FLIGHT * self.batch * len(view.members) if self.ring else 0
+    def _check_epoch(self, epoch):
+        dealt = [section for section in self.sections if section.readings(epoch)]
+        if not dealt:
+            self.problems.append(f"epoch {epoch}: nobody has begun it")
+            return
+        seen, earlier = Bag(), []
+        for section in dealt:
+            self._check_known(section, epoch, seen)
+            self._check_deal(section, epoch)
+            now = section.readings(epoch)
+            read, fillers = total(each.read for each in now.values()), total(each.fillers for each in now.values())
+            self._book_repeats(section, read.once() & seen, earlier)
+            self.totals[RING_TWICE] += len(read.repeats())  # the checks of deal and readings leave no other way
+            self.totals[FILLER] += len(fillers) - len(fillers.once() - read - seen)
+            seen = (seen + read + fillers).once()
+            earlier += [(section.run, section.stays[rank].worker, each.read + each.fillers) for rank, each in now.items()]
+        self.totals[ONCE] += len(seen)
+        self._book_unread(dealt[-1], epoch, seen)
 
+    def _brought(self, section, epoch):
+        """What its members have read themselves, or have from a checkpoint."""
+        brought = Bag()
+        for worker in section.members:
+            if views := [view for view in worker.restored if view <= section.key[0]]:
+                brought += worker.restored[max(views)].get(epoch, Bag())
+            own = [stay.readings[epoch] for stay in worker.stays if stay.key < section.key and epoch in stay.readings]
+            brought = (brought + total(reading.read + reading.fillers for reading in own)).once()
+        return brought
 
-def _views(records_of):
-    """Those that anybody has trained or met in, the oldest first."""
-    views, entered = collections.defaultdict(View), set()
-    for name, records in records_of.items():
-        assignments, number = 0, None
-        for record in records:
-            message = record["message"]
-            if message == "job assigned":
-                assignments, number = assignments + 1, int(record["view"])
-                if int(record["rank"]) >= 0:  # else it is to join a later one
-                    views[number].members.add((name, assignments))
-            elif message == "job running":
-                views[number].begins = True
-                entered.add(number)
-            elif message == "job goes on with other members":
-                number = int(record["view"])
-                views[number].members.add((name, assignments))
-                entered.add(number)
-            elif message == "first step done":
-                views[number].trained = True
-            elif message == "samples read":
-                views[number].reads.setdefault(int(record["epoch"]), {})[name, assignments] = int(record["bits"], 16)
-            elif message == "job finished":
-                views[number].finished.add((name, assignments))
-    return [views[number] for number in sorted(entered)]
+    def _check_known(self, section, epoch, seen):
+        brought = self._brought(section, epoch)
+        self._none(brought - seen, section, epoch, "that nobody has read are in a checkpoint")
+        for known in {reading.known for reading in section.readings(epoch).values()}:
+            self._none(brought - known, section, epoch, "that members had read were dealt again")
+            self._none(known - brought, section, epoch, "that no member had read were not dealt")
+
+    def _check_deal(self, section, epoch):
+        """The parts and what is known have nothing in common, and everything together, but for trades that are half done."""
+        now = section.readings(epoch)
+        known = now[min(now)].known
+        held = known + total(reading.part for reading in now.values())
+        twice = nowhere = Bag()
+        if not known and not all(self._settled(section.stays[rank], epoch) for rank in now):
+            twice, nowhere = self._half_traded(section, epoch)
+        self._none(held - self.everything - twice, section, epoch, "were dealt twice")
+        if len(now) == section.size:
+            self._none(self.everything - held - nowhere, section, epoch, "were dealt to nobody")
+
+    def _half_traded(self, section, epoch):
+        """When they began the epoch: (what one had taken and its neighbour not given up, what one had given up and its neighbour not taken)"""
+        twice = nowhere = Bag()
+        for rank in range(section.size):
+            taken = total(reading.taken for reading in self._on_ring(section.stays.get(rank), epoch))
+            given = total(reading.given for reading in self._on_ring(section.stays.get((rank + 1) % section.size), epoch))
+            ahead, behind = taken - given, given - taken
+            whole = all(len(samples) % self._trade(section.size) == 0 for samples in (ahead, behind))
+            self._require(whole, section, epoch, f"rank {rank} has taken other samples than its neighbour gave")
+            twice, nowhere = twice + ahead, nowhere + behind
+        return twice, nowhere
+
+    def _book_repeats(self, section, again, earlier):
+        """By who had read them last, who is no member: else they were known."""
+        for run, worker, read in reversed(earlier):
+            if theirs := again & read:
+                returns = any(worker in later.members for later in self.sections if later.key > section.key)
+                self.totals[RESTART if run != section.run else APART if returns else GONE] += len(theirs)
+                again -= theirs
+
+    def _book_unread(self, last, epoch, seen):
+        """`last`: the section that has dealt the epoch last."""
+        now = last.readings(epoch)
+        if self.everything - total(reading.known + reading.read + reading.fillers for reading in now.values()):
+            self._require(self._rightly_closed(last, epoch), last, epoch, "it was not read to its end, and not gone back to")
+        owned = {UNTOLD: total(reading.part for reading in now.values() if not reading.told),
+                 LEFT: total(reading.part for rank, reading in now.items() if not self._complete(last.stays[rank], reading))}
+        if len(now) < last.size:
+            owned[LEFT] += self.everything - total(reading.part for reading in now.values())
+        unread = self.everything - seen
+        if unread and not all(self._settled(last.stays[rank], epoch) for rank in now):
+            owned[RING_UNREAD] = self._half_traded(last, epoch)[1] + total(reading.part & reading.given for reading in now.values())
+        for cause, samples in owned.items():
+            if theirs := unread & samples:
+                self.unread.append((epoch, cause, theirs))
+                self.totals[cause] += len(theirs)
+                unread -= theirs
+        self._none(unread, last, epoch, "were read by nobody")
+
+    def _rightly_closed(self, last, epoch):
+        """All who went on behind the epoch were past it for good, or one came from a view that had closed it, or the job was finished without another view."""
+        after = next((section for section in self.sections if section.key > last.key and section.first > epoch), None)
+        stays = [stay for section in self.sections for stay in section.stays.values()]
+        if after is None:
+            return any(stay.finished for stay in stays)
+        if self._brought(after, epoch) == self.everything:  # a meeting for a checkpoint closes it without another deal
+            return True
+        before = [own[-1] for worker in after.members if (own := [stay for stay in worker.stays if stay.key < after.key])]
+        if not before:  # they begin with a checkpoint
+            return any(self._past(stay, epoch) for stay in stays if stay.key < after.key)
+        return any(stay.first > epoch for stay in before) or all(self._past(stay, epoch) for stay in before)
+
+    def _past(self, stay, epoch):
+        def closes(later, reading):
+            came_round = not reading.known and self._settled(stay, min(later + 1, self.job.epochs))  # the last does not wait for it
+            return not self.job.ring or stay.size == 1 or came_round or later >= epoch + EPOCHS_LEFT_OPEN
+
+        return any(later >= epoch and self._complete(stay, reading) and closes(later, reading) for later, reading in stay.readings.items())

@@ -2,8 +2,8 @@
 """Hurts real clusters at random moments: each job has a cluster of its own on loopback, whose workers and coordinator are killed, frozen,
 cut off and started again. The job must end well nevertheless. With --network they are on machines of their own, whose network is hurt too.
 
-Job by job the seed grows by one, and everything random comes from it. Progress goes to stderr, the report to stdout. What went wrong keeps
-its folder with all logs. Exit codes: 0 all is well, 1 something went wrong, 2 the command line is wrong, 130 interrupted.
+Job by job the seed grows by one, and everything random comes from it. Progress goes to stderr, the report to stdout. What went wrong, or was
+excused, keeps its folder with all logs. Exit codes: 0 all is well, 1 something went wrong, 2 the command line is wrong, 130 interrupted.
 """
 import argparse
 import pathlib
@@ -50,6 +50,7 @@ def parse():
     parser.add_argument("--tsan", action="store_true", help="daemons are built with ThreadSanitizer, and what it finds is a fault of theirs")
     parser.add_argument("--absences", type=int, metavar="N", help="instead of all that: kills the coordinator of one job N times for some "
                         "seconds, and says what that does to the duration of a step")
+    parser.add_argument("--keep", action="store_true", help="the logs of all jobs, also of those without a finding")
     parser.add_argument("--bin-dir", type=pathlib.Path, default=ROOT / "build/release/bin", help="programs to use; given, nothing is built")
     parser.add_argument("-o", dest="output", choices=["table", "json"], default="table")
     args = parser.parse_args()
@@ -103,6 +104,8 @@ def run_jobs(args, folder, outcomes):
             say(" ".join([f"    logs: {place}\n    again: scripts/chaos --seed {seed} --jobs 1",
                           *(["--method", args.method] if args.method else []), *(["--faults", ",".join(args.faults)] if args.faults else []),
                           *options]))
+        elif outcome.excused or args.keep:
+            say(f"    logs: {place}")
         else:
             shutil.rmtree(place)
         seed += 1
@@ -128,7 +131,7 @@ def main():
     except KeyboardInterrupt:
         interrupted = True
     bad = any(outcome.problems for outcome in outcomes)
-    if not bad:
+    if not (bad or args.keep or any(outcome.excused for outcome in outcomes)):
         shutil.rmtree(folder)
     print(report.as_json(outcomes) if args.output == "json" else report.as_table(outcomes))
     return 130 if interrupted else int(bad)

@@ -6,6 +6,7 @@ import json
 import math
 import statistics
 
+import ledger
 
 TOLERANCE = 0.005  # of accuracy, 0..1
 
@@ -40,6 +41,7 @@ def summary(outcomes):
         "accuracy": {name: {"jobs": len(each), "mean": round(statistics.fmean(each), 4), "least": round(min(each), 4)}
                      for name, each in accuracies.items() if each},
         "samples_per_second": {name: round(each) for name, each in pace.items()} if len(pace) == 2 else {},
+        "samples": {cause: sum(outcome.samples.get(cause, 0) for outcome in outcomes) for cause in ledger.CAUSES},
         "excused": {"jobs": sum(bool(outcome.excused) for outcome in outcomes), "findings": sum(len(outcome.excused) for outcome in outcomes)},
         "step_after_kill": {"readings": len(recoveries), "median_seconds": _quantile(recoveries, 0.5),
                             "p99_seconds": _quantile(recoveries, 0.99)}}
@@ -56,8 +58,8 @@ def as_json(outcomes):
 def as_table(outcomes):
     total = summary(outcomes)
     lines = []
-    for title in ("jobs", "faults"):
-        lines += [title.upper(), *(f"{name:<24}{count:>6}" for name, count in total[title].items())]
+    for title in ("jobs", "faults", "samples"):
+        lines += [title.upper(), *(f"{name:<32}{count:>10}" for name, count in total[title].items())]
     for name, each in total["accuracy"].items():
         lines.append(f"Accuracy of {each['jobs']} jobs that were {name.replace('_', ' ')}: mean {each['mean']}, least {each['least']}")
     if pace := total["samples_per_second"]:

@@ -4,6 +4,7 @@ import dataclasses
 import json
 import time
 
+import audit
 import checks
 import cluster as clusters
 import faults
@@ -29,7 +30,8 @@ class Strike:
 
 @dataclasses.dataclass
 class Outcome:
-    """`recoveries`: seconds, see recovery.py. `problems`: none when all is well. `excused`: what is amiss, and was not promised."""
+    """`recoveries`: seconds, see recovery.py. `problems`: none when all is well. `excused`: what is amiss, and was not promised.
+    `samples`: by cause, see ledger.py."""
     seed: int
     method: str
     moment: str
@@ -39,6 +41,7 @@ class Outcome:
     samples_per_second: float | None = None  # of the whole job, from its first step to its end
     strikes: list = dataclasses.field(default_factory=list)
     recoveries: list = dataclasses.field(default_factory=list)
+    samples: dict = dataclasses.field(default_factory=dict)
     excused: list = dataclasses.field(default_factory=list)
     problems: list = dataclasses.field(default_factory=list)
 
@@ -61,6 +64,8 @@ class Trial:
                 self.outcome.problems.append(str(problem))
             self.outcome.seconds = time.monotonic() - began
         self.outcome.problems += leftovers.check(self.cluster) + checks.of_sanitizers(self.cluster)
+        if self.outcome.state == "Succeeded":
+            self._judge_samples()
         self._log(f"problems: {self.outcome.problems}")
         return self.outcome
 
@@ -138,10 +143,6 @@ class Trial:
         else:
             outcome.problems += checks.of_result(status, self.plan)
         outcome.problems += checks.of_model(status, self.plan, self.folder)
-        if status["state"] == "Succeeded":
-            problems, excused = ledger.check(records_of, self.plan)
-            outcome.problems += problems
-            outcome.excused += excused
         outcome.accuracy = (status.get("result") or {}).get("test_accuracy")
         outcome.samples_per_second = _pace(status, self.plan) if self.plan.alike else None
         cluster.thaw(everybody=True)
@@ -149,6 +150,18 @@ class Trial:
         outcome.problems += checks.ended_by_themselves(cluster)
         outcome.recoveries = recovery.seconds_after_kills(cluster.daemons, records_of, outcome.strikes, status["events"])
         cluster.end_in_order()
+
+    def _judge_samples(self):
+        """When no log grows any more."""
+        plan, outcome = self.plan, self.outcome
+        job = ledger.Job(plan.samples, plan.epochs, plan.settings["train.batch_size"], plan.settings["data.exchange"] == "ring")
+        (self.folder / audit.JOB_FILE).write_text(json.dumps(dataclasses.asdict(job)))
+        found = audit.ledger_of(self.folder)
+        outcome.samples = found.totals
+        outcome.problems += found.problems[:3] + ([f"and {len(found.problems) - 3} more"] if len(found.problems) > 3 else [])
+        for cause, count in found.totals.items():
+            if epochs := [epoch for epoch, why, _ in found.unread if why == cause]:
+                outcome.excused.append(f"{count} samples of epochs {epochs} are {cause}")
 
 
 def _pace(status, plan):

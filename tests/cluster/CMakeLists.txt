@@ -66,6 +66,6 @@ gg_cluster_test(test_rdma OverRdma verbs 1300)
 
 # How scripts/chaos judges a cluster; nothing is started.
 add_test(NAME chaos_excuses_test
-         COMMAND ${Python3_EXECUTABLE} -B -m unittest -v excuses_test
+         COMMAND ${Python3_EXECUTABLE} -B -m unittest -v excuses_test ledger_test
          WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/tests/chaos)
 set_tests_properties(chaos_excuses_test PROPERTIES LABELS unit TIMEOUT 60)
