@@ -37,6 +37,7 @@ struct EpochRun {
   absl::Duration step = absl::Milliseconds(10), evaluation = absl::Milliseconds(300);
   // Times `step` that a worker's step takes; null: 1.
   std::function<double(Rank, uint64_t step)> factor = nullptr;
+  uint64_t seed = 1;  // of partners, delays and gradients
 
   absl::Duration deadline() const { return absl::Seconds(spec.deadline_seconds); }
 };
@@ -62,7 +63,8 @@ class EpochCluster {
       : run_(std::move(run)),
         set_(NumberedSamples(run_.size * static_cast<int64_t>(run_.steps) * kBatch)),
         stores_(ShardsOf(set_, run_.size)),
-        network_(clock_, run_.size, {.max_delay = absl::Milliseconds(2), .rendezvous = true}) {
+        network_(clock_, run_.size,
+                 {.seed = run_.seed, .max_delay = absl::Milliseconds(2), .rendezvous = true}) {
     network_.fate = [this, &stop = run_.stop](Rank from, Rank to, const Tag&) {
       SimFate fate;
       const absl::Duration now = clock_.elapsed();
@@ -77,8 +79,8 @@ class EpochCluster {
     outcome_.weights.resize(static_cast<size_t>(run_.size));
     for (Rank r = 0; r < run_.size; ++r) {
       groups_.push_back(network_.Join(r));
-      workers_.push_back(std::make_unique<SimWorker>(SimModel(), run_.spec, run_.size, r, clock_,
-                                                     groups_.back().get()));
+      workers_.push_back(std::make_unique<SimWorker>(SimModel{.seed = run_.seed}, run_.spec,
+                                                     run_.size, r, clock_, groups_.back().get()));
       rings_.push_back(MakeSampleRing({.samples_per_trade = kBatch,
                                        .deadline = run_.deadline(),
                                        .adaptive = run_.spec.adaptive_deadline},

@@ -3,9 +3,9 @@
 // it manages.
 #include <cmath>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
 #include "core/rng.h"
 #include "gtest/gtest.h"
@@ -43,22 +43,16 @@ double Norm(const std::vector<float>& a, const std::vector<float>& b) {
   return std::sqrt(sum);
 }
 
-class Straggler : public testing::TestWithParam<const char*> {
- protected:
-  // What is left of the pace of the others. With overlap `step` the slow one is in time now and then, and is waited for more often.
-  static double Least() { return absl::EndsWith(GetParam(), "step") ? 0.3 : 0.95; }
-};
-
-TEST_P(Straggler, CostsTheOthersAFewPercentAndStaysWithThem) {
-  EpochRun run = RunOf(GetParam(), 8);
+void ExpectAFewPercent(EpochRun run) {
   const EpochOutcome alike = EpochCluster(run).Run();
   run.factor = FiveTimes;
   const EpochOutcome slow = EpochCluster(run).Run();
   // All go at its pace until it is known.
   for (size_t epoch = 1; epoch < kEpochs; ++epoch) {
-    RecordProperty(absl::StrCat("pace_in_epoch_", epoch),
-                   absl::StrCat(absl::FDivDuration(alike.Epoch(epoch), slow.Epoch(epoch))));
-    EXPECT_LE(slow.Epoch(epoch), alike.Epoch(epoch) / Least()) << "epoch " << epoch;
+    testing::Test::RecordProperty(
+        absl::StrCat("pace_of_", run.size, "_seed_", run.seed, "_epoch_", epoch),
+        absl::StrCat(absl::FDivDuration(alike.Epoch(epoch), slow.Epoch(epoch))));
+    EXPECT_LE(slow.Epoch(epoch), alike.Epoch(epoch) / 0.95) << "epoch " << epoch;
   }
   for (Rank r = 0; r < run.size; ++r) {
     if (r != kSlow) {
@@ -73,6 +67,17 @@ TEST_P(Straggler, CostsTheOthersAFewPercentAndStaysWithThem) {
   const std::vector<float> origin(alike.weights[0].size());
   EXPECT_LE(Norm(slow.weights[0], alike.weights[0]), 0.5 * Norm(alike.weights[0], origin));
   EXPECT_LE(slow.distance, 1.5 * alike.distance + 0.15);
+}
+
+class Straggler : public testing::TestWithParam<const char*> {};
+
+TEST_P(Straggler, CostsTheOthersAFewPercentAndStaysWithThem) {
+  for (const auto& [size, seed] : {std::pair{8, 1}, {8, 4}, {5, 2}, {16, 3}}) {
+    SCOPED_TRACE(absl::StrCat(size, " workers, seed ", seed));
+    EpochRun run = RunOf(GetParam(), size);
+    run.seed = static_cast<uint64_t>(seed);
+    ExpectAFewPercent(run);
+  }
 }
 
 TEST_P(Straggler, JitterLeavesNobodyOut) {
@@ -95,8 +100,7 @@ TEST_P(Straggler, OneThatIsSlowNoMoreTakesPartAgain) {
   run.factor = [](Rank rank, uint64_t step) { return rank == kSlow && step < 120 ? 5 : 1; };
   const EpochOutcome outcome = EpochCluster(run).Run();
   EXPECT_GT(outcome.skipped[0] + outcome.skipped[1], 0u);
-  // Else there would be one in each round.
-  EXPECT_LE(outcome.skipped[kEpochs - 1], kSteps * 4 / 5);
+  EXPECT_EQ(outcome.skipped[kEpochs - 1], 0u);
   // All steps of the last two epochs.
   EXPECT_GT(outcome.steps[kSlow], 2 * kSteps + 120);
 }

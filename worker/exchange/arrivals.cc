@@ -32,7 +32,7 @@ bool Arrivals::Came(Rank peer, uint64_t round, absl::Duration waited) {
     return false;
   }
   // The meeting before is complete.
-  if (p.waited >= kLateBySteps * step_) {
+  if (p.waited >= Tolerance()) {
     ++p.late_meetings;
     p.in_vain += p.waited;
     p.in_time = 0;
@@ -57,12 +57,22 @@ void Arrivals::SaysLate(Rank peer, bool late) {
   p.round = round;
 }
 
+bool Arrivals::Slow(Rank peer) const {
+  const Peer& p = peers_[static_cast<size_t>(peer)];
+  return p.slow || p.says_late;
+}
+
 bool Arrivals::AnySlow() const {
-  return std::any_of(peers_.begin(), peers_.end(), [](const Peer& p) { return p.slow; });
+  return std::any_of(peers_.begin(), peers_.end(),
+                     [](const Peer& p) { return p.slow || p.says_late; });
+}
+
+absl::Duration Arrivals::Tolerance() const {
+  return kLateBySteps * step_;
 }
 
 absl::Duration Arrivals::Patience(uint64_t round) const {
-  return round % kProbeEvery == 0 ? kLateBySteps * step_ : step_ / kGlances;
+  return round % kProbeEvery == 0 ? Tolerance() : step_ / kGlances;
 }
 
 }  // namespace gg

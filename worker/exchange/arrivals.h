@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Which partners are slow by habit: what they sent came long after this worker was ready for it, at every one of the last meetings.
-// Only that shortens a wait. One message in time clears a partner's record, because who is held up by a slow one is late now and then, and
+// Only that shortens a wait, and the word of one whom others have found so. One message in time clears a partner's record, because who is held up by a slow one is late now and then, and
 // the slow one always; one that has been called slow has to be in time at some meetings in a row. A deadline that followed the usual lateness closely would leave out healthy partners on a busy machine, and
 // differ from run to run.
 //
@@ -34,11 +34,14 @@ class Arrivals {
   // Nothing has come from a slow peer within its time.
   void Missed(Rank peer) { peers_[static_cast<size_t>(peer)].in_time = 0; }
 
-  // What the peer says of itself. One that is not late by habit any more, or never was although we hardly wait for it, is only behind by a
+  // What the peer says of itself. One that is late by habit is slow for as long as it says so, whatever comes of it in time: where it
+  // sends when its step begins (overlap `step`), that is all it sends. One that is not late by habit any more, or never was although we hardly wait for it, is only behind by a
   // little: waiting for it brings it into step.
   void SaysLate(Rank peer, bool late);
 
-  bool Slow(Rank peer) const { return peers_[static_cast<size_t>(peer)].slow; }
+  bool Slow(Rank peer) const;
+  // Who is waited for so long is late. Infinite until the own pace is known.
+  absl::Duration Tolerance() const;
   // How long a slow peer is waited for in `round`: hardly, but in every kProbeEvery-th round long enough for one that is slow no more.
   absl::Duration Patience(uint64_t round) const;
 

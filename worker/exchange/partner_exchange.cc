@@ -166,6 +166,7 @@ absl::StatusOr<Flat> PartnerExchange::Collect(int unit, const UnitExchange& exch
     return Flat();
   }
   if (!arrived.ok() && said == Rounds::Said::kPassed) {
+    watch_.Came(partner, exchange.step, exchange.round, waited);
     watch_.MissedPassed(partner, exchange.step, unit, stats_);
     return Flat();
   }

@@ -85,11 +85,13 @@ PartnerWatch::PartnerWatch(ExchangeContext& context)
 
 void PartnerWatch::BeginStep() {
   ResetBudget();
+  in_step_ = true;
   step_begun_ = context_.clock->Now();
   waited_in_step_ = absl::ZeroDuration();
 }
 
 void PartnerWatch::EndStep() {
+  in_step_ = false;
   arrivals_.Stepped(context_.clock->Now() - step_begun_ - waited_in_step_);
 }
 
@@ -97,19 +99,25 @@ absl::Time PartnerWatch::WaitUntil(Rank partner, uint64_t round) const {
   const absl::Time now = context_.clock->Now();
   if (health_.Aside(partner, round, now)) return now;
   const absl::Duration most = std::min(budget_, health_.Patience(partner, now));
-  if (!Slow(partner) && !late_) return now + most;
+  if (!Slow(partner) && !late_) {
+    if (in_step_ || !AnySlow()) return now + most;
+    // Beside a slow one others pass rounds too. Our last round may then be one of the partner's next epoch, in which it waits for our samples.
+    return now + std::min(most, std::max(2 * arrivals_.Tolerance(), kWorthAWord * deadline_));
+  }
   const absl::Duration spent = deadline_ - budget_;  // in this step
   return now + std::clamp(arrivals_.Patience(round) - spent, absl::ZeroDuration(), most);
 }
 
 absl::Duration PartnerWatch::SettlePatience() const {
-  const bool anybody = late_ || (adaptive_ && arrivals_.AnySlow());
-  return anybody ? kWorthAWord * deadline_ : deadline_;
+  return late_ || AnySlow() ? kWorthAWord * deadline_ : deadline_;
 }
 
 absl::Time PartnerWatch::AskAt(Rank partner) const {
   const absl::Time now = context_.clock->Now();
-  return health_.missed(partner) || Slow(partner) || late_ ? now : now + kWorthALook * deadline_;
+  if (health_.missed(partner) || Slow(partner) || late_) return now;
+  const absl::Duration look = kWorthALook * deadline_;
+  // Who has passed rounds beside a slow one has steps left when its partners stand aside, and pays this at each of them.
+  return now + (AnySlow() ? std::min(look, arrivals_.Tolerance()) : look);
 }
 
 void PartnerWatch::StandsAside(Rank partner, uint64_t round) {

@@ -68,7 +68,7 @@ class PartnerWatch {
   absl::Time AskAt(Rank partner) const;
   // A wait that began at `start` is over. Returns how long it was.
   absl::Duration Waited(absl::Time start, ExchangeStats& stats);
-  // What was waited for so long, a unit of `round`, has come.
+  // What was waited for so long, a unit of `round`, has come; or the word that the partner has passed that round.
   void Came(Rank partner, uint64_t step, uint64_t round, absl::Duration waited);
 
   // One unit was mixed / went on without its partner because of `status`. Not `in_time`: it was
@@ -116,6 +116,7 @@ class PartnerWatch {
   // As Tell, and then not again before something of the partner's has come in time.
   void TellAway(Rank partner, uint64_t step, std::string detail);
   bool Slow(Rank partner) const { return adaptive_ && arrivals_.Slow(partner); }
+  bool AnySlow() const { return adaptive_ && arrivals_.AnySlow(); }
   std::string Name(Rank partner) const;
 
   ExchangeContext& context_;
@@ -126,6 +127,7 @@ class PartnerWatch {
   Arrivals arrivals_;
   absl::Time step_begun_;
   absl::Duration waited_in_step_;
+  bool in_step_ = false;
   bool late_ = false;
   std::set<std::pair<uint64_t, Rank>> told_;  // of the last few steps
   std::vector<bool> told_away_;               // by rank: that it takes no part

@@ -72,9 +72,14 @@ uint64_t RoundNotes::Latest() const {
   return latest;
 }
 
-void RoundNotes::SetLate(bool late) {
-  MutexLock lock(&mu_);
-  late_ = late;
+void RoundNotes::SetLate(bool late, RoundPlace done) {
+  {
+    MutexLock lock(&mu_);
+    if (std::exchange(late_, late) == late) return;
+  }
+  for (Rank to = 0; to < static_cast<Rank>(peers_.size()); ++to) {
+    if (to != group_.self()) Tell(to, done, RoundNote::kAnswer);
+  }
 }
 
 void RoundNotes::Listen() {

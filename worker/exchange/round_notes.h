@@ -69,8 +69,8 @@ class RoundNotes : public std::enable_shared_from_this<RoundNotes> {
   // Replaces an earlier note that still waits for the one under way. A question about round r carries
   // the round r - 1, so that who reads it can go on with r.
   void Tell(Rank to, RoundPlace place, RoundNote::Kind kind);
-  // From now on all notes say whether this worker is late by habit.
-  void SetLate(bool late);
+  // From now on all notes say whether this worker is late by habit. When that changes all peers are told, with `done`.
+  void SetLate(bool late, RoundPlace done);
   // In the order of ranks, and expects more.
   std::vector<RoundNote> Take();
   // The latest round that a peer has told of since the last Take; 0: none has.

@@ -22,9 +22,9 @@ void Rounds::Begin(uint64_t step) {
   left_out_ = std::max(left_out_, left_out_when_met_);
   now_ = step + left_out_;
   // Who missed us in a round is in the next one by now. One round is no more than the waiting of
-  // the others makes good.
+  // the others makes good. A late worker only repeats the round of whoever is furthest, and has not missed us.
   for (const RoundNote& note : notes) {
-    if (note.place.round > now_) now_ = note.place.round + 1;
+    if (!note.late && note.place.round > now_) now_ = note.place.round + 1;
   }
   left_out_ = now_ - step;
   first_passed_ = std::min(first_passed_, now_);
@@ -32,9 +32,11 @@ void Rounds::Begin(uint64_t step) {
     const uint64_t taken = now_ + 1 - first_passed_;
     // Nobody may have asked for it during a step: that alone says little.
     late_steps_ = taken > 1 ? std::min(late_steps_ + 1, 2 * kHabit) : std::max(late_steps_ - 2, 0);
+    // Some may still wait for it in the next step, and all would forget what they know if it took its word back then.
+    if (taken > 1 && late_steps_ == kHabit) late_steps_ = 2 * kHabit;
     pace_ = std::max(taken, pace_ - 1);
     watch_.SetLate(late_by_habit());
-    notes_->SetLate(late_by_habit());
+    notes_->SetLate(late_by_habit(), Done());
   }
   const std::vector<Rank> told_aside = notes_->StepIn(Done());
   for (const RoundNote& note : notes) {

@@ -50,6 +50,15 @@ TEST_F(ArrivalsTest, ASlowPeerHasToBeInTimeSomeTimesInARow) {
   EXPECT_FALSE(arrivals_.Slow(1));
 }
 
+TEST_F(ArrivalsTest, WhoSaysThatItIsLateIsSlowThoughItComesInTime) {
+  arrivals_.SaysLate(1, true);
+  Meet(1, 10, absl::ZeroDuration());
+  EXPECT_TRUE(arrivals_.Slow(1));
+  EXPECT_TRUE(arrivals_.AnySlow());
+  arrivals_.SaysLate(1, false);
+  EXPECT_FALSE(arrivals_.AnySlow());
+}
+
 TEST_F(ArrivalsTest, ALittleLatenessIsNeverSlow) {
   Meet(1, 1000, 1.9 * kStep);
   EXPECT_FALSE(arrivals_.Slow(1));
