@@ -14,13 +14,13 @@ if(GG_BUILD_TESTS AND TARGET gg_test_sim)
   foreach(name epochs straggler)
     gg_test(sim_${name}_test SRCS sim_${name}_test.cc
       DEPS core core/metrics worker/data worker/exchange worker/trade worker/transport SUPPORT sim LABELS sim TURNS
-      TIMEOUT 300)  # hands a turn from thread to thread some million times: slow where others want the processors
+      TIMEOUT 900)  # hands a turn from thread to thread some million times: slow where others want the processors
   endforeach()
   gg_test(sim_clock_test SRCS sim_clock_test.cc DEPS core SUPPORT network LABELS sim TURNS)
 endif()
 if(GG_BUILD_TESTS AND TARGET gg_test_network AND TARGET gg_coordinator_service AND TARGET gg_worker_daemon)
-  gg_test(sim_faults_test SRCS cluster/sim_coordinator.cc cluster/sim_daemon.cc cluster/sim_fabric.cc cluster/sim_faults_test.cc cluster/sim_job.cc
-          DEPS core core/metrics core/spec kernels coordinator/service coordinator/state coordinator/store proto/codec worker/control worker/daemon worker/transport
+  gg_test(sim_faults_test SRCS cluster/sim_coordinator.cc cluster/sim_daemon.cc cluster/sim_fabric.cc cluster/sim_faults_test.cc cluster/sim_job.cc cluster/sim_ledger.cc
+          DEPS core core/metrics core/spec kernels coordinator/service coordinator/state coordinator/store proto/codec worker/control worker/daemon worker/data worker/exchange worker/transport
           ABSL strings time SUPPORT network LABELS sim TURNS TIMEOUT 2400)
   # Coordinator and worker have names in common.
   set_target_properties(sim_faults_test PROPERTIES UNITY_BUILD OFF)

@@ -201,14 +201,16 @@ void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
   manifest.data_fingerprint = data_fingerprint_;
   manifest.samples = model.data().train->size();
   manifest.state = state;
-  writer_.Begin([this, id, place, manifest = std::move(manifest), copy = *std::move(copy)] {
+  auto write = [this, id, place, manifest = std::move(manifest), copy = *std::move(copy)] {
     const absl::Time begin = parts_.clock->Now();
     // The one before is whole on all workers: they would not have begun this one else.
     DeleteOldCheckpoints(RunFolder(), id, spec_.checkpoint.keep - 1);
     const absl::StatusOr<uint64_t> bytes = WriteReplica(RunFolder(), id, manifest, copy);
     Tell(id, manifest.state, place, bytes.value_or(0),
          absl::ToDoubleSeconds(parts_.clock->Now() - begin), bytes.status());
-  });
+  };
+  if (parts_.write_at_once) return parts_.write_at_once(write);
+  writer_.Begin(std::move(write));
 }
 
 void JobCheckpoints::LeaveOut(const TrainingState& state, const ReplicaPlace& place) {

@@ -60,6 +60,10 @@ SimDaemon::SimDaemon(SimClock& clock, SimFabric& fabric, ControlPlane& coordinat
   log.write = [this](absl::string_view line) {
     absl::StrAppend(&log_text_, absl::FormatDuration(clock_.elapsed()), " ", line, "\n");
   };
+  log.level = LogLevel::kDebug;
+  log.keep = [this](LogLevel, absl::string_view message, LogFields fields) {
+    if (*alive_ && on_log) on_log(address_, message, fields);
+  };
   log_ = MakeLogger(std::move(log));
   JobParts parts;
   parts.worker_id = worker_id_;
@@ -68,8 +72,13 @@ SimDaemon::SimDaemon(SimClock& clock, SimFabric& fabric, ControlPlane& coordinat
   parts.transports = {.plain = transport_.get()};
   parts.metrics = metrics_.get();
   parts.log = log_.get();
+  parts.log_samples = true;
   parts.clock = &own_clock_;
   parts.send = [this](Message report) { Say(std::move(report)); };
+  // The job of one that was killed ends in order here, but nothing of that may reach the disk.
+  parts.write_at_once = [this](absl::FunctionRef<void()> write) {
+    if (*alive_) write();
+  };
   runner_ = std::make_unique<JobRunner>(std::move(parts), JobRunner::Thread::kCallers);
 }
 
@@ -80,6 +89,7 @@ SimDaemon::~SimDaemon() {
 void SimDaemon::Serve() {
   Connect();
   runner_->Serve();
+  if (leaves_after_job_) Leave();
 }
 
 void SimDaemon::Kill(bool told) {
@@ -92,6 +102,12 @@ void SimDaemon::Kill(bool told) {
 }
 
 void SimDaemon::Terminate() {
+  if (!runner_->orders().keeps_state()) return Leave();
+  leaves_after_job_ = true;
+  runner_->Shutdown("SIGTERM", own_clock_.Now());
+}
+
+void SimDaemon::Leave() {
   Message last;
   last.mutable_leaving()->set_reason("SIGTERM");
   Say(std::move(last));

@@ -35,7 +35,7 @@ class SimDaemon {
 
   // kill -9: nothing that it would still say gets out. `told`: its peers notice at once.
   void Kill(bool told);
-  // SIGTERM, in a job without checkpoints: it tells the coordinator, if it has one, and ends.
+  // SIGTERM: it writes its replica where the job has checkpoints, tells the coordinator, if it has one, and ends.
   void Terminate();
   // SIGSTOP, and SIGCONT at `thaw`: its job and its control stream stand still, no connection breaks. Not while it is frozen.
   void FreezeUntil(absl::Time thaw);
@@ -51,6 +51,8 @@ class SimDaemon {
 
   // Told of each report that leaves the process.
   std::function<void(const gossipgrad::v1::WorkerMessage&)> on_report;
+  // Told of each line that it logs while it lives.
+  std::function<void(const std::string& address, absl::string_view message, LogFields)> on_log;
 
  private:
   class Port;
@@ -58,6 +60,7 @@ class SimDaemon {
 
   // Runs `what` after the time that a message takes and after a freeze, unless the process has died by then.
   void Later(absl::Duration delay, std::function<void()> what);
+  void Leave();
   void Connect();
   void Lost(uint64_t stream);
   void Take(uint64_t stream, const gossipgrad::v1::CoordinatorMessage& order);
@@ -82,6 +85,7 @@ class SimDaemon {
   std::deque<Message> waiting_;
   uint64_t stream_ = 0;  // number of the standing one, or of the last
   bool standing_ = false, registered_ = false;
+  bool leaves_after_job_ = false;
   ControlPlane::Stream session_;
   absl::Time cut_until_ = absl::InfinitePast();
 };

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/status.h"
+#include "worker/exchange/collective_numbers.h"
 #include "worker/transport/group.h"
 
 namespace gg {
@@ -31,7 +32,7 @@ std::unique_ptr<Transport> SimFabric::MakeTransport(const std::string& address) 
 }
 
 SimNetwork& SimFabric::NetworkOf(const std::string& job_id, const View& view) {
-  const JobView key = {job_id, view.number};
+  const JobView key = {job_id, view.number, view.section};
   const auto found = networks_.find(key);
   if (found != networks_.end()) return *found->second;
   const auto made = networks_.emplace(key, std::make_unique<SimNetwork>(clock_, view, options_));
@@ -42,7 +43,14 @@ SimNetwork& SimFabric::NetworkOf(const std::string& job_id, const View& view) {
   };
   if (mixes_views && made.first != networks_.begin()) {
     const auto older = std::prev(made.first);
-    if (older->first.first == job_id) network.TakeAlsoFrom(*older->second);
+    if (std::get<0>(older->first) == job_id) network.TakeAlsoFrom(*older->second);
+  }
+  if (claims_samples && view.number > 1) {
+    network.on_send = [](Rank, Rank, const Tag& tag, ConstBytes bytes) {
+      // A standing ends with the samples of the newest epoch.
+      if (tag.channel != Channel::kCollective || tag.step != kStandingPass) return;
+      const_cast<uint8_t&>(bytes.back()) = 0xff;
+    };
   }
   ApplyFaults(network);
   return network;

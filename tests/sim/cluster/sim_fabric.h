@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Transports of simulated worker processes: each view of a job is a SimNetwork of its own. Processes are known by their addresses, and
+// Transports of simulated worker processes: each section of a view is a SimNetwork of its own. Processes are known by their addresses, and
 // faults hit a process in all its views, also in those that it would come into later.
 //
 // Thread-safety: as SimClock.
@@ -12,7 +12,7 @@
 #include <memory>
 #include <set>
 #include <string>
-#include <utility>
+#include <tuple>
 
 #include "tests/support/sim_clock.h"
 #include "tests/support/sim_network.h"
@@ -41,10 +41,12 @@ class SimFabric {
 
   // A fault to be found: a receiver takes messages of the view before for those of its own.
   bool mixes_views = false;
+  // Another one: the members of a new view tell each other that the last eight samples have been read, whether they have or not.
+  bool claims_samples = false;
 
  private:
   class SimTransport;
-  using JobView = std::pair<std::string, uint64_t>;  // job, number of the view
+  using JobView = std::tuple<std::string, uint64_t, uint64_t>;  // job, number of the view, section
 
   SimNetwork& NetworkOf(const std::string& job_id, const View& view);
   SimFate FateOf(const std::string& from, const std::string& to, const Tag& tag) const;

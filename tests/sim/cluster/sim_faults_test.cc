@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -49,16 +50,40 @@ FaultyRun RunOf(uint64_t seed, int workers) {
   return run;
 }
 
+// Gives the job a folder for as long as it runs.
+FaultyOutcome RunWithFiles(FaultyRun run, bool model, bool checkpoints) {
+  // In memory where that can be had: each file of each replica is synced.
+  const std::filesystem::path base =
+      access("/dev/shm", W_OK) == 0 ? "/dev/shm" : testing::TempDir();
+  std::string folder = (base / "gg-sim-XXXXXX").string();
+  EXPECT_NE(mkdtemp(folder.data()), nullptr) << folder;
+  if (model) run.spec.model.output = folder + "/model.safetensors";
+  if (checkpoints) {
+    run.spec.checkpoint.folder = folder + "/checkpoints";
+    run.spec.workers.min = run.workers / 2;
+  }
+  FaultyOutcome outcome = RunUnderFaults(run);
+  std::filesystem::remove_all(folder);
+  return outcome;
+}
+
+// Seeds. Such a job takes several times as long. Has no factor in common with what else is chosen by them.
+constexpr uint64_t kCheckpointsEvery = 19;
+
+struct Sums {
+  uint64_t views = 0, resumed = 0, epochs = 0, short_epochs = 0;
+};
+
 // The first seed that finds something; "" = none does.
-std::string FirstFinding(Seeds seeds, int workers, int& views) {
+std::string FirstFinding(Seeds seeds, int workers, Sums& sums) {
   for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; ++seed) {
-    FaultyRun run = RunOf(seed, workers);
-    const std::filesystem::path model = std::filesystem::path(testing::TempDir()) /
-                                        absl::StrCat("gg-sim-", getpid(), ".safetensors");
-    if (seed % 5 < 3) run.spec.model.output = model.string();
-    const FaultyOutcome outcome = RunUnderFaults(run);
-    std::filesystem::remove(model);
-    views += outcome.views;
+    const FaultyRun run = RunOf(seed, workers);
+    const FaultyOutcome outcome =
+        RunWithFiles(run, /*model=*/seed % 5 < 3, /*checkpoints=*/seed % kCheckpointsEvery == 0);
+    sums.views += outcome.views;
+    sums.resumed += outcome.resumed ? 1 : 0;
+    sums.epochs += run.spec.train.epochs;
+    sums.short_epochs += outcome.short_epochs;
     const std::string told =
         absl::StrCat("seed ", seed, " (", run.spec.exchange.algorithm, "): ", outcome.finished,
                      " finished, ", absl::FormatDuration(outcome.lasted), "\n", outcome.story);
@@ -73,9 +98,36 @@ std::string FirstFinding(Seeds seeds, int workers, int& views) {
 
 TEST(SimFaults, AJobComesToItsEndWhateverHappens) {
   const Seeds seeds = SeedsOr({1, 250});
-  int views = 0;
-  EXPECT_EQ(FirstFinding(seeds, 32, views), "");
-  EXPECT_GT(views, 2 * static_cast<int>(seeds.count)) << "the faults must change something";
+  Sums sums;
+  ASSERT_EQ(FirstFinding(seeds, 32, sums), "");
+  std::cout << sums.resumed << " jobs went on from a checkpoint; " << sums.short_epochs << " of "
+            << sums.epochs << " epochs lack samples that they may lack" << std::endl;
+  EXPECT_GT(sums.views, 2 * seeds.count) << "the faults must change something";
+  EXPECT_GE(sums.resumed, seeds.count / kCheckpointsEvery / 2);
+}
+
+// Whether there is a schedule that violates `invariant` with the `mistake`, and ends well without it.
+bool Noticed(bool FaultyRun::*mistake, absl::string_view invariant, bool checkpoints) {
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
+    FaultyRun run = RunOf(seed, 8);
+    run.*mistake = true;
+    const FaultyOutcome planted = RunWithFiles(run, /*model=*/false, checkpoints);
+    if (planted.violations.empty() || !absl::StartsWith(planted.violations.front(), invariant))
+      continue;
+    run.*mistake = false;
+    if (!RunWithFiles(run, /*model=*/false, checkpoints).violations.empty()) continue;
+    std::cout << "seed " << seed << ": " << planted.violations.front() << std::endl;
+    return true;
+  }
+  return false;
+}
+
+TEST(SimFaults, SamplesThatNobodyReadsWouldBeNoticed) {
+  EXPECT_TRUE(Noticed(&FaultyRun::claims_samples, "ledger: ", /*checkpoints=*/false));
+}
+
+TEST(SimFaults, ACheckpointThatIsPassedOverWouldBeNoticed) {
+  EXPECT_TRUE(Noticed(&FaultyRun::loses_checkpoints, "checkpoint: view", /*checkpoints=*/true));
 }
 
 // What the invariants are worth. Much damage breaks off many meetings and averages, which leave messages behind.

@@ -8,10 +8,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "core/checkpoint_id.h"
 #include "core/rng.h"
 #include "tests/sim/cluster/sim_coordinator.h"
 #include "tests/sim/cluster/sim_daemon.h"
 #include "tests/sim/cluster/sim_fabric.h"
+#include "tests/sim/cluster/sim_ledger.h"
 
 namespace gg {
 namespace {
@@ -37,6 +39,7 @@ class Seat {
       daemon_ =
           std::make_unique<SimDaemon>(clock_, fabric_, coordinator_, id_, ++incarnation_, ahead_);
       daemon_->on_report = on_report;
+      daemon_->on_log = on_log;
       wanted_ = false;
       monitor_.mu.Unlock();
       daemon_->Serve();
@@ -57,8 +60,7 @@ class Seat {
     daemon_->Terminate();
   }
   void StartAgain() {
-    dead_ = false;
-    wanted_ = true;
+    if (std::exchange(dead_, false)) wanted_ = true;
   }
   void Close() {
     closed_ = true;
@@ -67,7 +69,8 @@ class Seat {
   SimDaemon& daemon() { return *daemon_; }
   std::string log() const { return daemon_ == nullptr ? log_ : log_ + daemon_->log(); }
 
-  std::function<void(const gossipgrad::v1::WorkerMessage&)> on_report;
+  decltype(SimDaemon::on_report) on_report;
+  decltype(SimDaemon::on_log) on_log;
 
  private:
   SimClock& clock_;
@@ -93,9 +96,11 @@ class Drama {
         fabric_(clock_, {.seed = run.seed,
                          .min_delay = absl::Milliseconds(20),
                          .max_delay = absl::Milliseconds(200)}),
-        coordinator_(clock_, run.seed) {
+        coordinator_(clock_, run.seed),
+        ledger_(run.spec) {
     Rng clocks(run.seed, "sim-clocks");
     fabric_.mixes_views = run.mixes_views;
+    fabric_.claims_samples = run.claims_samples;
     fabric_.fate = [this](const std::string&, const std::string&, const Tag&) {
       SimFate fate;
       if (damage_.Uniform() < run_.damaged_share) fate.kind = SimFate::kIsCorrupt;
@@ -104,7 +109,8 @@ class Drama {
     for (int i = 0; i < run.workers; ++i) {
       seats_.push_back(std::make_unique<Seat>(clock_, fabric_, coordinator_, absl::StrCat("w", i),
                                               SomeError(clocks)));
-      seats_.back()->on_report = [this](const auto& report) { Heard(report); };
+      seats_.back()->on_report = [this, i](const auto& report) { Heard(i, report); };
+      seats_.back()->on_log = [this](const auto&... line) { ledger_.Hear(line...); };
     }
     coordinator_.on_end = [this](const std::string& state, const std::string& reason) {
       Ended(state, reason);
@@ -137,6 +143,11 @@ class Drama {
       if (job.succeeded && !model.empty() && !std::filesystem::exists(model)) {
         Violated("the job has succeeded without its model");
       }
+      if (job.succeeded) {
+        const SimLedger::Balance balance = ledger_.Close();
+        for (const std::string& violation : balance.violations) Violated(violation);
+        outcome_.short_epochs = balance.short_epochs;
+      }
     }
     if (!outcome_.violations.empty()) {
       outcome_.story += coordinator_.log();
@@ -157,7 +168,9 @@ class Drama {
     }
   }
 
-  void Heard(const gossipgrad::v1::WorkerMessage& report) {
+  void Heard(int seat, const gossipgrad::v1::WorkerMessage& report) {
+    if (report.has_checkpointed()) Written(seat, report.checkpointed());
+    if (report.has_origin()) Begun(report.origin());
     if (!report.has_finished()) return;
     const auto& finished = report.finished();
     ++outcome_.finished;
@@ -166,6 +179,57 @@ class Drama {
     if (!is_first && first->second != finished.model_checksum()) {
       Violated(absl::StrCat("two models after the closing average of view ", finished.view()));
     }
+  }
+
+  void Written(int seat, const gossipgrad::v1::Checkpointed& replica) {
+    if (!replica.error().empty()) return Violated(absl::StrCat("checkpoint: ", replica.error()));
+    // Counted from the first replica: at times the others are still to be written.
+    if (writers_.empty()) {
+      const absl::Duration within = rng_.Below(4) == 0 ? absl::Milliseconds(200) : kFaultsWithin;
+      clock_.After(rng_.Uniform() * within, [this] { Blackout(); });
+    }
+    const CheckpointId id = ParseCheckpointName(replica.name()).value();
+    writers_[id].insert(seat);
+    if (writers_[id].size() == replica.workers()) whole_.insert(id);
+  }
+
+  // All members begin with the same checkpoint, and with none older than one that was whole.
+  void Begun(const gossipgrad::v1::Origin& origin) {
+    const CheckpointId id = ParseCheckpointName(origin.checkpoint()).value_or(CheckpointId());
+    const std::string what = absl::StrCat("checkpoint: view ", origin.view(), " begins with ",
+                                          id.number == 0 ? "none" : NameOf(id));
+    const auto [first, is_first] = origins_.emplace(origin.view(), id);
+    if (first->second != id) Violated(absl::StrCat(what, ", and with ", NameOf(first->second)));
+    if (!is_first) return;
+    Note(what);
+    outcome_.resumed |= id.number > 0;
+    for (const CheckpointId& whole : whole_) {
+      if (whole.view < origin.view() && whole > id) {
+        Violated(absl::StrCat(what, ", though ", NameOf(whole), " was whole"));
+      }
+    }
+  }
+
+  // All workers end in one moment, and all or most come back.
+  void Blackout() {
+    if (over_) return;
+    enum How { kTold, kKilled, kNoPower };
+    const auto how = static_cast<How>(rng_.Below(3));
+    const absl::Duration away = absl::Seconds(2 + 4 * rng_.Uniform());
+    const size_t back = seats_.size() - rng_.Below(2) * seats_.size() / 8;
+    Note(absl::StrCat("all ",
+                      how == kTold     ? "are told to end"
+                      : how == kKilled ? "are killed"
+                                       : "lose power",
+                      ", ", back, " come back after ", absl::FormatDuration(away)));
+    if (how == kNoPower) coordinator_.Crash(away);
+    for (size_t i = 0; i < seats_.size(); ++i) {
+      Seat& seat = *seats_[i];
+      if (i < back) clock_.After(away, [&seat] { seat.StartAgain(); });
+      if (!seat.there()) continue;
+      how == kTold && !seat.daemon().frozen() ? seat.Terminate() : seat.Kill(how != kNoPower);
+    }
+    if (run_.loses_checkpoints) std::filesystem::remove_all(run_.spec.checkpoint.folder);
   }
 
   void Ended(const std::string& state, const std::string& reason) {
@@ -242,8 +306,12 @@ class Drama {
   SimClock clock_;
   SimFabric fabric_;
   SimCoordinator coordinator_;
+  SimLedger ledger_;
   std::vector<std::unique_ptr<Seat>> seats_;
-  std::map<uint64_t, uint64_t> models_;  // by view
+  std::map<uint64_t, uint64_t> models_;            // by view
+  std::map<uint64_t, CheckpointId> origins_;       // by view
+  std::map<CheckpointId, std::set<int>> writers_;  // seats
+  std::set<CheckpointId> whole_;
   bool over_ = false;
   FaultyOutcome outcome_;
 };

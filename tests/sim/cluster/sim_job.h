@@ -21,8 +21,10 @@ struct FaultyRun {
   int workers = 32;
   int faults = 8;
   double damaged_share = 0;  // of the messages between workers
-  JobSpec spec;              // of a job for all of them
-  bool mixes_views = false;  // SimFabric::mixes_views
+  JobSpec spec;  // of a job for all of them; with checkpoints all workers end together once
+  bool mixes_views = false;        // SimFabric::mixes_views
+  bool claims_samples = false;     // SimFabric::claims_samples
+  bool loses_checkpoints = false;  // a fault to be found: they do not outlast the workers
 };
 
 struct FaultyOutcome {
@@ -30,6 +32,8 @@ struct FaultyOutcome {
   std::string story;                    // faults and views, a line each
   int finished = 0;                     // workers that came to the end
   int views = 0;
+  int short_epochs = 0;   // SimLedger::Balance
+  bool resumed = false;   // the job has gone on from a checkpoint
   absl::Duration lasted;  // virtual
 };
 
