@@ -38,3 +38,11 @@ class Recovery(unittest.TestCase):
                                              [SimpleNamespace(kind="kill", whom="b", began=killed)],
                                              [at(2, reason="WorkerLost", worker="b", message="1 worker goes on as view 2")])
         self.assertEqual(found, [4])
+
+    def test_a_reading_that_outlasts_the_next_fault_counts_and_a_newcomer_does_not(self):
+        killed = logs.moment(at(1)["time"])
+        step = at(8, message="first step done", view="3")
+        found = recovery.seconds_after_kills([SimpleNamespace(name="b", dismissed_at=killed)], {"a": [step], "c": [at(3, message="job assigned"), step]},
+                                             [SimpleNamespace(kind="kill", whom="b", began=killed), SimpleNamespace(kind="hang", began=killed + 1)],
+                                             [at(2, reason="WorkerLost", worker="b", message="1 worker goes on as view 2")])
+        self.assertEqual(found, [7])

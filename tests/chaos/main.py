@@ -44,6 +44,8 @@ def parse():
     parser.add_argument("--method", choices=plan.ALGORITHMS, help="this exchange algorithm only")
     parser.add_argument("--accuracy", action="store_true", help="eight workers learn Fashion-MNIST; every fourth job is left alone, and the "
                         f"others must be as accurate, within {report.TOLERANCE * 100} points")
+    parser.add_argument("--strikes", type=int, default=20, metavar="N", help="with --accuracy: faults for each job, one in a second or two; "
+                        "slow machines need more to be hurt to a job's end (default: %(default)s)")
     parser.add_argument("--faults", type=kinds, metavar="A,B", help=f"these kinds only: {', '.join(KINDS)}")
     parser.add_argument("--network", action="store_true", help="each daemon in a network namespace; packets between them are lost, late and "
                         "damaged, in one direction or both; needs root")
@@ -88,7 +90,7 @@ def run_jobs(args, folder, outcomes):
         place = folder / str(seed)
         place.mkdir()
         undisturbed = args.accuracy and seed % 4 == 0
-        what = (plan.TrainingPlan(seed, not undisturbed) if args.accuracy
+        what = (plan.TrainingPlan(seed, 0 if undisturbed else args.strikes) if args.accuracy
                 else plan.Plan(seed, args.method, args.network, args.faults, args.programs.slow))
         outcome = trial.Trial(what, place, args.programs, folder / "cache").run()
         outcomes.append(outcome)
@@ -101,6 +103,7 @@ def run_jobs(args, folder, outcomes):
             for problem in outcome.problems:
                 say(f"    {problem}")
             options = [f"--{name}" for name in ("accuracy", "network", "tsan") if getattr(args, name)]
+            options += ["--strikes", str(args.strikes)] if args.accuracy else []
             say(" ".join([f"    logs: {place}\n    again: scripts/chaos --seed {seed} --jobs 1",
                           *(["--method", args.method] if args.method else []), *(["--faults", ",".join(args.faults)] if args.faults else []),
                           *options]))

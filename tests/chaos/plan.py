@@ -115,17 +115,17 @@ class Plan:
 
 class TrainingPlan(Plan):
     """Eight workers learn Fashion-MNIST, to see what faults cost in accuracy. The network, the data and the order of faults differ from
-    seed to seed, nothing else; undisturbed, there are no faults."""
+    seed to seed, nothing else; `strikes`: how many faults are drawn."""
 
     first_workers, most_workers = 8, 10
     alike = True
 
-    def __init__(self, seed, disturbed):
+    def __init__(self, seed, strikes):
         chance = random.Random(f"training {seed}")
         self.only = None
         self.seed, self.method, self.moment = seed, {"algorithm": "gossip-grad"}, "any time"
         self.connected, self.job_first, self.workers, self.cancel_after = "links", False, 8, 0
         self.epochs, self.samples = FASHION["train.epochs"], 60000
         self.settings = {**FASHION, "train.seed": seed}
-        self.strikes = self._draw(chance, 1, 1.2, 20) if disturbed else []
+        self.strikes = self._draw(chance, 1, 1.2, strikes)
         self.flaws = {}

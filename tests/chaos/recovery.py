@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How soon after a kill each of the others has completed its first step in the view without the worker that is gone, from the workers' logs.
+"""How soon after a kill each of the others has completed its first step in a view without the worker that is gone, from the workers' logs.
 
-Methods with partners train on meanwhile. Kills with another fault before that moment do not count: they would measure that one.
+Methods with partners train on meanwhile. What other faults add to that time counts: leaving such readings out would leave out the long ones.
 """
 import re
 
@@ -10,15 +10,14 @@ import logs
 
 def seconds_after_kills(daemons, records_of, strikes, events):
     found = []
-    for index, strike in enumerate(strikes):
-        if strike.kind != "kill" or any(before.ended > strike.began for before in strikes[:index]):
+    for strike in strikes:
+        if strike.kind != "kill":
             continue
         killed = next(daemon.dismissed_at for daemon in daemons
                       if daemon.name == strike.whom and (daemon.dismissed_at or 0) >= strike.began)
-        until = strikes[index + 1].began if index + 1 < len(strikes) else float("inf")
         view = _view_without(strike.whom, killed, events)
-        stepped = [_first_step_in(view, records) for name, records in records_of.items() if view and name != strike.whom]
-        found += [moment - killed for moment in stepped if moment and moment < until]
+        stepped = [_first_step_from(int(view), killed, records) for name, records in records_of.items() if view and name != strike.whom]
+        found += [moment - killed for moment in stepped if moment]
     return found
 
 
@@ -31,5 +30,11 @@ def _view_without(worker, killed, events):
     return None
 
 
-def _first_step_in(view, records):
-    return next((logs.moment(record["time"]) for record in records if record["message"] == "first step done" and record["view"] == view), None)
+def _first_step_from(view, killed, records):
+    """None for a worker that got the job after the kill."""
+    for record in records:
+        if record["message"] == "job assigned" and logs.moment(record["time"]) > killed:
+            break
+        if record["message"] == "first step done" and int(record["view"]) >= view:
+            return logs.moment(record["time"])
+    return None
