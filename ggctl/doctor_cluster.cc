@@ -222,7 +222,8 @@ Check CheckVersions(const ClusterFacts& facts) {
 Check CheckWorkers(const v1::ProbeWorkersResponse& workers) {
   if (workers.workers().empty()) {
     return {"workers", Verdict::kWarning, "none is registered",
-            "start `gg-worker --coordinator HOST:PORT` on each machine; its log says what keeps it "
+            "start `gg-worker --coordinator HOST:PORT --tls DIR` on each machine; its log says "
+            "what keeps it "
             "away"};
   }
   Names absent, silent;

@@ -104,7 +104,7 @@ class ByHand(ClusterTest):
             self.wait_for_steps(cluster, ["w0", "w1", "w2"])
             self.assertIn("ModelMerged", [event["reason"] for event in self.status(cluster)["events"]])
 
-    def test_a_worker_whose_id_was_taken_over_overwrites_no_model(self):
+    def test_a_worker_whose_id_was_taken_over_stops_its_job_and_leaves_the_files(self):
         model = self.folder / "model.safetensors"
         # The first process would need ten minutes, so that it is in the middle of the job whenever it wakes up.
         with Daemons(1, "--lease-seconds", "10", worker_flags=[("--fail-points", "step=sleep(1000)")]) as cluster:

@@ -34,7 +34,7 @@ function subtitleOf(job) {
 /** Why it does not train, or did not come to its end: [kind, heading, reason, what to do], or null. */
 function noticeOf(job) {
   const {state, reason} = job.status;
-  if (state === 'Pending') return ['waits', 'It waits', reason, 'gg-worker --coordinator HOST:7070'];
+  if (state === 'Pending') return ['waits', 'It waits', reason, 'gg-worker --coordinator HOST:7070 --tls DIR'];
   if (state === 'Paused') return ['waits', 'It is paused', reason, `ggctl resume ${job.metadata.name}`];
   if (state === 'Failed') return ['failed', 'It failed', reason, `ggctl describe job ${job.metadata.name}`];
   if (state === 'Starting') return ['waits', 'It starts', reason || 'The workers load their data.', null];

@@ -64,7 +64,7 @@ export class JobsView {
       h('p', {}, 'Submit one, and it appears here:'),
       h('pre', {tabindex: 0}, 'ggctl submit -f examples/fashion-lenet.yaml'),
       h('p', {}, 'It needs four workers. Each is started with'),
-      h('pre', {tabindex: 0}, 'gg-worker --coordinator HOST:7070'));
+      h('pre', {tabindex: 0}, 'gg-worker --coordinator HOST:7070 --tls DIR'));
     this.element = h('div', {}, h('h1', {tabindex: -1}, 'Jobs'), this.count, this.table.element, this.empty);
     show(this.table.element, false);
   }

@@ -28,9 +28,9 @@ export class WorkersView {
     this.empty = h('section', {class: 'card empty', hidden: true},
       h('h2', {}, 'No workers yet'),
       h('p', {}, 'Start one on each machine that shall train, or several on one machine:'),
-      h('pre', {tabindex: 0}, 'gg-worker --coordinator HOST:7070'),
+      h('pre', {tabindex: 0}, 'gg-worker --coordinator HOST:7070 --tls DIR'),
       h('p', {}, 'If it does not appear here, this says why:'),
-      h('pre', {tabindex: 0}, 'ggctl doctor --server HOST:7070'));
+      h('pre', {tabindex: 0}, 'ggctl doctor --server HOST:7070 --tls DIR'));
     this.element = h('div', {}, h('h1', {tabindex: -1}, 'Workers'), this.count, this.table.element, this.empty);
     show(this.table.element, false);
   }

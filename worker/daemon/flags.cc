@@ -63,6 +63,12 @@ absl::Status Check(const WorkerFlags& flags) {
                                                    ": 0 is no port that anybody listens on"));
   }
   const bool secured = !flags.tls.empty();
+  if (!secured && !flags.insecure.network && !IsLoopback(flags.coordinator).value_or(false)) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--coordinator ", flags.coordinator,
+        " is no loopback address, and anybody on the way could send jobs: name certificates with "
+        "--tls (`ggctl certs` makes them), or add --insecure-network if the network is trusted"));
+  }
   GG_RETURN_IF_ERROR(CheckListenAddress("--listen", flags.listen, secured, flags.insecure));
   return CheckListenAddress("--http-listen", flags.http_listen, secured, flags.insecure);
 }

@@ -22,25 +22,25 @@ absl::StatusOr<WorkerFlags> Parse(std::vector<const char*> arguments) {
 }
 
 TEST(WorkerFlags, DefaultsAreSafeAndComplete) {
-  const auto flags = Parse({"--coordinator", "h:1"});
+  const auto flags = Parse({"--coordinator", "[::1]:1"});
   ASSERT_TRUE(flags.ok()) << flags.status();
-  EXPECT_EQ(flags->coordinator, "h:1");
+  EXPECT_EQ(flags->coordinator, "[::1]:1");
   EXPECT_EQ(flags->listen, "127.0.0.1:0");
   EXPECT_EQ(flags->http_listen, "127.0.0.1:0");
   EXPECT_GE(flags->threads, 1);
   EXPECT_EQ(flags->coordinator_timeout, absl::Seconds(30));
-  EXPECT_NE(flags->worker_id, Parse({"--coordinator", "h:1"})->worker_id);  // two on one host
+  EXPECT_NE(flags->worker_id, Parse({"--coordinator", "[::1]:1"})->worker_id);  // two on one host
 }
 
 TEST(WorkerFlags, AWorkerIdThatIsNoNameIsRefused) {
-  const auto flags = Parse({"--coordinator", "h:1", "--worker-id", "a b"});
+  const auto flags = Parse({"--coordinator", "[::1]:1", "--worker-id", "a b"});
   EXPECT_EQ(flags.status().code(), absl::StatusCode::kInvalidArgument);
   EXPECT_NE(flags.status().message().find("--worker-id"), absl::string_view::npos);
 }
 
 TEST(WorkerFlags, EveryFlagIsRead) {
   const auto flags = Parse({"--coordinator",
-                            "h:1",
+                            "[::1]:1",
                             "--worker-id",
                             "w7",
                             "--listen",
@@ -91,10 +91,10 @@ TEST(WorkerFlags, EveryFlagIsRead) {
 
 TEST(WorkerFlags, PinnedThreadsAreAsManyAsTheirCpus) {
   const std::string cpu = absl::StrCat(Affinity().front());
-  const auto flags = Parse({"--coordinator", "h:1", "--pin", cpu.c_str()});
+  const auto flags = Parse({"--coordinator", "[::1]:1", "--pin", cpu.c_str()});
   ASSERT_TRUE(flags.ok()) << flags.status();
   EXPECT_EQ(flags->threads, 1);
-  const auto crowded = Parse({"--coordinator", "h:1", "--pin", cpu.c_str(), "--threads", "2"});
+  const auto crowded = Parse({"--coordinator", "[::1]:1", "--pin", cpu.c_str(), "--threads", "2"});
   EXPECT_EQ(crowded.status().code(), absl::StatusCode::kInvalidArgument);
   EXPECT_THAT(std::string(crowded.status().message()), HasSubstr("2 compute threads"));
 }
@@ -102,30 +102,38 @@ TEST(WorkerFlags, PinnedThreadsAreAsManyAsTheirCpus) {
 TEST(WorkerFlags, ListeningBeyondThisMachineNeedsAnExplicitWord) {
   for (const char* open : {"0.0.0.0:1", "10.0.0.1:1", "[::]:1", "myhost:1"}) {
     for (const char* flag : {"--listen", "--http-listen"}) {
-      const auto refused = Parse({"--coordinator", "h:1", flag, open});
+      const auto refused = Parse({"--coordinator", "[::1]:1", flag, open});
       EXPECT_EQ(refused.status().code(), absl::StatusCode::kInvalidArgument) << flag << open;
       EXPECT_THAT(std::string(refused.status().message()), HasSubstr("--insecure-network"));
     }
   }
   for (const char* closed : {"127.0.0.1:1", "127.0.0.2:0", "localhost:1", "[::1]:1"}) {
-    EXPECT_TRUE(Parse({"--coordinator", "h:1", "--listen", closed}).ok()) << closed;
+    EXPECT_TRUE(Parse({"--coordinator", "[::1]:1", "--listen", closed}).ok()) << closed;
   }
 }
 
 TEST(WorkerFlags, NoCertificatesOnLoopbackNeedAnExplicitWordToo) {
-  const char* const arguments[] = {"gg-worker", "--coordinator", "h:1", "--tls", "/certs"};
+  const char* const arguments[] = {"gg-worker", "--coordinator", "[::1]:1", "--tls", "/certs"};
   EXPECT_THAT(std::string(ParseWorkerFlags(3, arguments).status().message()),
               HasSubstr("or add --insecure"));
   EXPECT_TRUE(ParseWorkerFlags(5, arguments).ok());
 }
 
+TEST(WorkerFlags, JobsFromAnotherMachineNeedCertificatesOrAnExplicitWord) {
+  EXPECT_THAT(std::string(Parse({"--coordinator", "h:1"}).status().message()),
+              HasSubstr("--insecure-network"));
+  EXPECT_TRUE(Parse({"--coordinator", "h:1", "--insecure-network"}).ok());
+  EXPECT_TRUE(Parse({"--coordinator", "h:1", "--tls", "/certs"}).ok());
+}
+
 TEST(WorkerFlags, RdmaGoesByTheAddressThatOthersUse) {
-  const auto flags = Parse({"--coordinator", "h:1", "--listen", "[::1]:0"});
+  const auto flags = Parse({"--coordinator", "[::1]:1", "--listen", "[::1]:0"});
   ASSERT_TRUE(flags.ok()) << flags.status();
   EXPECT_EQ(flags->rdma.port, "auto");
   EXPECT_EQ(flags->rdma.host, "::1");
   EXPECT_THAT(
-      std::string(Parse({"--coordinator", "h:1", "--rdma-polling", "often"}).status().message()),
+      std::string(
+          Parse({"--coordinator", "[::1]:1", "--rdma-polling", "often"}).status().message()),
       HasSubstr("adaptive, busy or events"));
 }
 
@@ -136,14 +144,14 @@ TEST(WorkerFlags, MistakesAreNamed) {
     return std::string(flags.status().message());
   };
   EXPECT_THAT(message({}), HasSubstr("--coordinator"));
-  EXPECT_THAT(message({"--coordinator", "h:1", "--treads", "3"}), HasSubstr("--treads"));
-  EXPECT_THAT(message({"--coordinator", "h:1", "--threads", "many"}), HasSubstr("--threads"));
-  EXPECT_THAT(message({"--coordinator", "h:1", "--threads", "-1"}), HasSubstr("--threads"));
-  EXPECT_THAT(message({"--coordinator", "h:1", "--log-level", "loud"}), HasSubstr("loud"));
-  EXPECT_THAT(message({"--coordinator", "h:1", "--log-format", "xml"}), HasSubstr("xml"));
+  EXPECT_THAT(message({"--coordinator", "[::1]:1", "--treads", "3"}), HasSubstr("--treads"));
+  EXPECT_THAT(message({"--coordinator", "[::1]:1", "--threads", "many"}), HasSubstr("--threads"));
+  EXPECT_THAT(message({"--coordinator", "[::1]:1", "--threads", "-1"}), HasSubstr("--threads"));
+  EXPECT_THAT(message({"--coordinator", "[::1]:1", "--log-level", "loud"}), HasSubstr("loud"));
+  EXPECT_THAT(message({"--coordinator", "[::1]:1", "--log-format", "xml"}), HasSubstr("xml"));
   EXPECT_THAT(message({"--coordinator"}), HasSubstr("--coordinator"));
-  EXPECT_THAT(message({"--coordinator", "h:1", "--pin", "yes"}), HasSubstr("--pin: 'yes'"));
-  EXPECT_THAT(message({"--coordinator", "h:1", "--pin", "60000"}), HasSubstr("may use"));
+  EXPECT_THAT(message({"--coordinator", "[::1]:1", "--pin", "yes"}), HasSubstr("--pin: 'yes'"));
+  EXPECT_THAT(message({"--coordinator", "[::1]:1", "--pin", "60000"}), HasSubstr("may use"));
   for (const char* address : {"localhost", "localhost:", ":1", "h:0", "h:99999", "h:x", "::1:7"}) {
     EXPECT_THAT(message({"--coordinator", address}), HasSubstr("--coordinator")) << address;
   }
@@ -152,7 +160,7 @@ TEST(WorkerFlags, MistakesAreNamed) {
 // Taken for no option, it would lift the protection that its user wanted to have.
 TEST(WorkerFlags, AnEmptyValueIsRefusedAndSwitchesNothingOff) {
   const auto message = [](std::vector<const char*> arguments) {
-    arguments.insert(arguments.begin(), {"--coordinator", "h:1"});
+    arguments.insert(arguments.begin(), {"--coordinator", "[::1]:1"});
     return std::string(Parse(std::move(arguments)).status().message());
   };
   for (const std::string flag : {"--tls", "--job-files", "--worker-id", "--port-file", "--rdma"}) {
