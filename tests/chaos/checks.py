@@ -46,7 +46,7 @@ def _of_success(status, epochs):
         problems.append(f"{len(finished)} workers have finished, and there are {len(accuracies)} accuracies")
     curve = [point["epoch"] for point in (status.get("progress") or {}).get("curve", [])]
     # Who joined later does not know the epochs before.
-    joined = {event["worker"] for event in status["events"] if event["reason"] == "WorkerJoined"}
+    joined = logs.joined(status["events"])
     first = curve[0] if curve and joined.issuperset(finished) else 1
     if curve != list(range(first, epochs + 1)):
         problems.append(f"the curve has {len(curve)} of {epochs} epochs: {curve[:3]} to {curve[-3:]}")

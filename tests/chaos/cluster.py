@@ -9,6 +9,7 @@ import subprocess
 import time
 
 import link
+import logs
 import machines
 import processes  # of bench/shaped: children that end with us, whatever ends us
 
@@ -157,7 +158,7 @@ class Cluster:
         """Names of those of well() that train the job, as far as the coordinator knows. By their process: a name may have a new one.
         `with_model`: without those that have joined and not made a step yet, who may still wait for the model of another."""
         status = self.job() or {}
-        joined = {event["worker"] for event in status.get("events") or [] if event["reason"] == "WorkerJoined"}
+        joined = logs.joined(status.get("events") or [])
         ranked = {worker["pid"] for worker in status.get("workers") or []
                   if worker.get("rank") is not None and not (with_model and worker["name"] in joined and worker["step"] == 0)}
         return [name for name in self.well() if self.workers[name].process.pid in ranked]

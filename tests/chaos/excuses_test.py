@@ -29,6 +29,13 @@ class Model(unittest.TestCase):
         self.assertTrue(self.excused(lost_at=6))
 
 
+class Newcomers(unittest.TestCase):
+
+    def test_several_that_join_in_one_view_are_all_known(self):
+        event = at(1, reason="WorkerJoined", worker="", message="worker a (host h, pid 1), worker b (host h, pid 2) join; 3 workers go on as view 9")
+        self.assertEqual(logs.joined([event]), {"a", "b"})
+
+
 class Recovery(unittest.TestCase):
 
     def test_the_time_ends_with_the_first_step_of_the_new_view(self):

@@ -2,6 +2,7 @@
 """The daemons' logs as records."""
 import datetime
 import json
+import re
 
 
 def records(log):
@@ -12,6 +13,11 @@ def records(log):
         except ValueError:
             continue  # the last line of one that was killed
     return found
+
+
+def joined(events):
+    """Names of the workers that joined a job. An event that is about several has them in its message only."""
+    return {name for event in events if event["reason"] == "WorkerJoined" for name in re.findall(r"worker (\S+) \(host", event["message"])}
 
 
 def moment(text):
