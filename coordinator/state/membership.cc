@@ -67,15 +67,21 @@ bool MissesHeartbeats(const ClusterOptions& options, absl::Duration silence) {
 // Why the worker counts as lost by now; "" = it does not.
 std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time now) {
   const ClusterOptions& options = state.options;
+  const absl::Duration silent = now - worker.last_heartbeat;
+  const auto all_may_come_back = [&] {
+    return silent <= options.comeback && AreAllSilent(state, worker, now);
+  };
   if (worker.session == 0) {
     if (worker.missed != absl::InfinitePast() && now >= worker.due_if_missed) {
       return absl::StrCat(worker.absence, ", and a partner does not reach it either");
     }
-    return now > worker.due ? absl::StrCat(worker.absence, ", and it has not come back") : "";
+    if (now <= worker.due) return "";
+    // A proxy that restarts closes all streams too. With checkpoints it costs little to take that for the death of all.
+    if (all_may_come_back() && FindJobById(state, worker.job_id)->spec.checkpoint.folder.empty())
+      return "";
+    return absl::StrCat(worker.absence, ", and it has not come back");
   }
-  const absl::Duration silent = now - worker.last_heartbeat;
-  if (silent <= options.lease) return "";
-  if (silent <= options.comeback && AreAllSilent(state, worker, now)) return "";
+  if (silent <= options.lease || all_may_come_back()) return "";
   return absl::StrFormat("no heartbeat for %.1f s (lease %.1f s)", absl::ToDoubleSeconds(silent),
                          absl::ToDoubleSeconds(options.lease));
 }
@@ -155,12 +161,13 @@ void HearAgain(const ClusterState& state, const Worker& worker, absl::Time now,
                Decision* decision) {
   const absl::Duration silence = SilenceOfAll(state, worker, now);
   if (!MissesHeartbeats(state.options, silence)) return;
-  // Those without a stream are known to be away, and have their own time to come back.
+  // Those without a stream are known to be away, and have their own time to come back, unless that is about over.
   const Job& job = *FindJobById(state, worker.job_id);
   const std::vector<Rank> members = Remaining(job, -1);
   const bool somebody_waits = std::any_of(members.begin(), members.end(), [&](Rank rank) {
     const auto member = state.workers.find(job.members[rank].worker.worker_id);
-    return member != state.workers.end() && member->second.session != 0;
+    return member != state.workers.end() &&
+           (member->second.session != 0 || member->second.due < now + state.options.lease / 2);
   });
   if (!somebody_waits) return;
   decision->events.push_back(event::LeasesExtended{now, job.id});

@@ -151,6 +151,7 @@ class StreamAgent final : public Agent {
 
   void Run() {
     absl::Time away_since = clock_.Now();
+    absl::Time lease_ends = absl::InfinitePast();
     int refusals = 0;
     std::string told_of_result;  // its job
     while (!ending()) {
@@ -161,6 +162,7 @@ class StreamAgent final : public Agent {
       if (absl::IsAlreadyExists(why)) StopJobOfSuccessor(why);
       if (was_registered) {
         away_since = clock_.Now();
+        lease_ends = away_since + sure_lease_;
         backoff_.Reset();
         refusals = 0;
         handler_.OnDisconnected(why);
@@ -181,7 +183,8 @@ class StreamAgent final : public Agent {
         }
       }
       const absl::Time give_up = away_since + patience.duration;
-      if (!Pause(std::min(clock_.Now() + backoff_.Next(), give_up))) return;
+      if (!Pause(std::min(clock_.Now() + backoff_.Next(lease_ends - clock_.Now()), give_up)))
+        return;
       if (clock_.Now() >= give_up) {
         return handler_.OnGivenUp(absl::UnavailableError(absl::StrCat(
             absl::IsAlreadyExists(why) ? "refused for " : "not reachable for ",
@@ -270,6 +273,7 @@ class StreamAgent final : public Agent {
           heartbeat_ = absl::Seconds(std::clamp(seconds, 0.05, 60.0));
           monitor_.changed.NotifyAll();
         }
+        sure_lease_ = absl::Seconds(message.registered().lease_seconds() - seconds);
         was_registered = true;
         metrics_.Set(GaugeId::kCoordinatorConnected, 1);
         return handler_.OnRegistered(message.registered());
@@ -358,7 +362,8 @@ class StreamAgent final : public Agent {
   Clock& clock_;
   MetricSink& metrics_;
   Outbox outbox_;
-  Backoff backoff_;  // owned by thread_
+  Backoff backoff_;            // owned by thread_
+  absl::Duration sure_lease_;  // what is left of it just before a heartbeat; of Run's thread
 
   mutable Monitor monitor_;
   bool ending_ ABSL_GUARDED_BY(monitor_.mu) = false;

@@ -25,9 +25,11 @@ class Backoff {
   Backoff(const BackoffOptions& options, uint64_t seed)
       : options_(options), next_(options.initial), rng_(seed, "backoff") {}
 
-  absl::Duration Next() {
-    const absl::Duration full = next_;
-    next_ = std::min(next_ * 2, options_.max);
+  // `left`: of a lease that ends unless an attempt succeeds. While there is some, a third of it is the longest delay.
+  absl::Duration Next(absl::Duration left = absl::ZeroDuration()) {
+    absl::Duration full = next_;
+    if (left > absl::ZeroDuration()) full = std::min(full, std::max(left / 3, options_.initial));
+    next_ = std::min(full * 2, options_.max);
     return full * (1.0 - options_.jitter * static_cast<double>(rng_.Uniform()));
   }
 

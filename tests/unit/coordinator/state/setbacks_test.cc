@@ -22,7 +22,9 @@ class SetbacksTest : public testing::Test {
 
   template <typename... Words>
   std::string Do(const Words&... words) {
-    return transcript_.Run(absl::StrCat(words...));
+    std::string said = transcript_.Run(absl::StrCat(words...));
+    EXPECT_THAT(said, Not(HasSubstr("UNKNOWN COMMAND")));
+    return said;
   }
   // A job that trains on w<first> and those after it.
   void Train(int workers, const std::string& fields = "", int first = 0) {
@@ -44,6 +46,14 @@ class SetbacksTest : public testing::Test {
     for (const char* id : {"w0", "w1"}) Do("progress ", id, " step=", step);
     Do("at ", second + 0.5);
     Do("tick");
+  }
+  std::string TickThrough(int first_second, int last_second) {
+    std::string said;
+    for (int second = first_second; second <= last_second; ++second) {
+      Do("at ", second);
+      said += Do("tick");
+    }
+    return said;
   }
 
   Transcript transcript_;
@@ -183,6 +193,17 @@ TEST_F(SetbacksTest, UnfitWorkersUseUpNoStarts) {
   for (int w = 4; w < 7; ++w) Do("leaving w", w);
   Do("failed w7 code=5 no data");
   EXPECT_THAT(Do("prepared w8"), HasSubstr("RUNNING"));
+}
+
+TEST_F(SetbacksTest, AllStreamsClosedForLongerThanALeaseCostNoJob) {
+  Train(2);
+  for (const char* id : {"w0", "w1"}) Do("disconnect ", id);
+  EXPECT_THAT(TickThrough(1, 10), Not(HasSubstr("lost")));
+  EXPECT_THAT(Do("register w0 job=j1 view=1"), Not(HasSubstr("lost")));
+  EXPECT_THAT(TickThrough(11, 12), Not(HasSubstr("lost")));
+  EXPECT_THAT(Do("register w1 job=j1 view=1"), HasSubstr("came back"));
+  for (const char* id : {"w0", "w1"}) Do("disconnect ", id);
+  EXPECT_THAT(TickThrough(13, 43), HasSubstr("FAILED"));
 }
 
 TEST_F(SetbacksTest, ANamesakeTakesOverOnceTheHolderHasMissedHeartbeats) {

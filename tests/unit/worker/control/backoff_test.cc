@@ -31,6 +31,16 @@ TEST(Backoff, DifferentWorkersDoNotComeBackInStep) {
   EXPECT_GT(first.size(), 15u);
 }
 
+TEST(Backoff, SleepsThroughNoLease) {
+  for (uint64_t seed = 0; seed < 20; ++seed) {
+    Backoff backoff({}, seed);
+    for (absl::Duration left = absl::Seconds(3); left > BackoffOptions().initial;) {
+      left -= backoff.Next(left);
+      ASSERT_GT(left, absl::ZeroDuration()) << seed;
+    }
+  }
+}
+
 TEST(Backoff, WithoutJitterTheDelaysAreExact) {
   BackoffOptions options;
   options.jitter = 0;
