@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_alone(http_server.cc)
+if(GG_SANITIZE STREQUAL "thread" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # GCC warns that the sanitizer does not see Asio's fences. That can add reports, and hides none.
+  set_property(SOURCE http_server.cc APPEND PROPERTY COMPILE_OPTIONS -Wno-tsan)
+endif()
 gg_library(telemetry
   SRCS build_version.cc http_server.cc logging.cc metrics_format.cc metrics_markdown.cc openmetrics.cc
        port_file.cc process_usage.cc prometheus_sink.cc
