@@ -20,12 +20,10 @@ START_PATIENCE = 4  # seconds, then a job without enough workers gets another on
 
 @dataclasses.dataclass
 class Strike:
-    """A fault that has hit somebody; times as of time.time(). `ended`: when nobody stands still any more; at once for a flaw that its
-    daemon has from the start."""
+    """A fault that has hit somebody; `began` as of time.time()."""
     kind: str
     whom: str
     began: float
-    ended: float
 
 
 @dataclasses.dataclass
@@ -78,7 +76,7 @@ class Trial:
         if name not in self.plan.flaws:
             return ""
         kind = self.plan.flaws[name]
-        self.outcome.strikes.append(Strike(kind, name, time.time(), time.time()))
+        self.outcome.strikes.append(Strike(kind, name, time.time()))
         self._log(f"{kind}: {name}")
         return {**faults.FLAWS_OF_WORKERS, **faults.FLAWS_OF_COORDINATORS}[kind] + f";seed={self.plan.seed}"
 
@@ -130,8 +128,7 @@ class Trial:
         began = time.time()
         whom = faults.FAULTS[kind].strike(self.cluster, chance)
         if whom:
-            thaws = [worker.thaw_at for worker in self.cluster.workers.values() if worker.thaw_at is not None]
-            self.outcome.strikes.append(Strike(kind, whom, began, max([time.time(), *thaws])))
+            self.outcome.strikes.append(Strike(kind, whom, began))
         self._log(f"{kind}: {whom or 'nobody to hit'}")
 
     def _judge(self, status):
