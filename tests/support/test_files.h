@@ -26,8 +26,9 @@ inline std::string ContentsOf(const std::string& path) {
 // A folder for one test, which goes with the object and everything in it.
 class TestFolder {
  public:
-  TestFolder() {
-    std::string pattern = (std::filesystem::path(::testing::TempDir()) / "gg-test-XXXXXX").string();
+  TestFolder() : TestFolder(::testing::TempDir()) {}
+  explicit TestFolder(const std::filesystem::path& parent) {
+    std::string pattern = (parent / "gg-test-XXXXXX").string();
     EXPECT_NE(mkdtemp(pattern.data()), nullptr) << pattern;
     path_ = pattern;
   }

@@ -6,7 +6,6 @@
 
 #include <cstdint>
 #include <cstdlib>
-#include <filesystem>
 #include <iostream>
 #include <string>
 #include <vector>
@@ -17,6 +16,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "tests/sim/cluster/sim_job.h"
+#include "tests/support/test_files.h"
 
 namespace gg {
 namespace {
@@ -53,18 +53,13 @@ FaultyRun RunOf(uint64_t seed, int workers) {
 // Gives the job a folder for as long as it runs.
 FaultyOutcome RunWithFiles(FaultyRun run, bool model, bool checkpoints) {
   // In memory where that can be had: each file of each replica is synced.
-  const std::filesystem::path base =
-      access("/dev/shm", W_OK) == 0 ? "/dev/shm" : testing::TempDir();
-  std::string folder = (base / "gg-sim-XXXXXX").string();
-  EXPECT_NE(mkdtemp(folder.data()), nullptr) << folder;
-  if (model) run.spec.model.output = folder + "/model.safetensors";
+  const TestFolder folder(access("/dev/shm", W_OK) == 0 ? "/dev/shm" : testing::TempDir());
+  if (model) run.spec.model.output = folder.In("model.safetensors");
   if (checkpoints) {
-    run.spec.checkpoint.folder = folder + "/checkpoints";
+    run.spec.checkpoint.folder = folder.In("checkpoints");
     run.spec.workers.min = run.workers / 2;
   }
-  FaultyOutcome outcome = RunUnderFaults(run);
-  std::filesystem::remove_all(folder);
-  return outcome;
+  return RunUnderFaults(run);
 }
 
 // Seeds. Such a job takes several times as long. Has no factor in common with what else is chosen by them.
