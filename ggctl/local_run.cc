@@ -14,6 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "core/clock.h"
 #include "core/status.h"
+#include "ggctl/cluster/child_process.h"
 #include "ggctl/cluster/local_cluster.h"
 #include "ggctl/cluster/signals.h"
 #include "ggctl/follow.h"
@@ -43,9 +44,11 @@ constexpr absl::Duration kVerdict = absl::Seconds(4);
 // The same while the job still waits for workers: then no worker of it is lost, and the wait would
 // be for nothing.
 constexpr absl::Duration kVerdictWhenPending = absl::Milliseconds(500);
-constexpr absl::Duration kCallTimeout = absl::Seconds(5);
-// A coordinator that answers nothing for this long is given up: frozen, not merely busy.
-constexpr absl::Duration kSilence = absl::Seconds(6);
+// A coordinator that answers nothing for this long is given up, and the training with it. A machine that swaps, or whose processors
+// the workers have taken, holds it up for many seconds.
+constexpr absl::Duration kSilence = absl::Seconds(60);
+// The same where the kernel says that it is stopped, not merely busy.
+constexpr absl::Duration kSilenceWhenStopped = absl::Seconds(6);
 // Processes have less time to end in order when the coordinator no longer takes part.
 constexpr absl::Duration kStopGraceAfterSilence = absl::Seconds(2);
 // A connection that breaks tells of a death before the kernel does.
@@ -147,8 +150,7 @@ class Run {
       return Failed(ExitCode::kUnavailable,
                     absl::StrCat("the coordinator did not start: ", started.message()));
     }
-    client_.emplace(cluster_->address(), kCallTimeout,
-                    Tls::Open(cluster_->user_tls(), {Role::kAdmin}));
+    client_.emplace(cluster_->address(), kSilence, Tls::Open(cluster_->user_tls(), {Role::kAdmin}));
     auto job = client_->Submit(spec_, NewRequestId(), /*validate_only=*/false);
     if (!job.ok()) {
       if (LostCoordinator(job.status())) return CoordinatorLost(job.status());
@@ -168,7 +170,7 @@ class Run {
   ExitCode Train() {
     JobFollower follower(&*client_, outcome_.job.id());
     absl::Time verdict_deadline = absl::InfiniteFuture();
-    const absl::Time registered_by = RealClock().Now() + kRegistration;
+    absl::Time registered_by = RealClock().Now() + kRegistration;
     while (true) {
       const int signal = signals_.Wait(absl::Milliseconds(500), follower.fd());
       const absl::Time now = RealClock().Now();
@@ -192,13 +194,19 @@ class Run {
           verdict_deadline = now + (pending ? kVerdictWhenPending : kVerdict);
         }
       }
-      if (update.silent >= kSilence || (update.ended && update.silent > absl::ZeroDuration()))
-        return CoordinatorSilent();
+      if (update.silent > absl::ZeroDuration()) {
+        if (update.ended || update.silent >= Patience()) return CoordinatorSilent();
+        registered_by = now + kRegistration;  // no worker is to blame for this time
+      }
       if (update.ended) return CoordinatorLost(update.status);
       if (now >= verdict_deadline) return Failed(ExitCode::kJobFailed, outcome_.culprit);
       const bool pending = outcome_.job.state() == v1::JOB_STATE_PENDING;
       if (pending && now >= registered_by) return NotStarted();
     }
+  }
+
+  absl::Duration Patience() const {
+    return IsStopped(cluster_->processes().front()->pid) ? kSilenceWhenStopped : kSilence;
   }
 
   // The job still waits for workers, though all of them were started long ago.

@@ -133,4 +133,10 @@ std::optional<ChildExit> TryReap(pid_t pid) {
   return ChildExit{false, WEXITSTATUS(status)};
 }
 
+bool IsStopped(pid_t pid) {
+  siginfo_t info = {};
+  return waitid(P_PID, static_cast<id_t>(pid), &info, WSTOPPED | WNOHANG | WNOWAIT) == 0 &&
+         info.si_pid == pid;
+}
+
 }  // namespace gg

@@ -37,6 +37,9 @@ struct ChildExit {
 // Without waiting; nothing while it runs.
 std::optional<ChildExit> TryReap(pid_t pid);
 
+// Whether a signal has stopped it, and none has continued it since.
+bool IsStopped(pid_t pid);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_GGCTL_CLUSTER_CHILD_PROCESS_H_

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include <chrono>
 #include <cstdlib>
 #include <fstream>
 #include <iostream>
@@ -75,7 +76,11 @@ int Coordinator(int argc, char** argv, const sigset_t& set) {
   service.after_watch = HoldUntilCancelled;
   if (scenario == "refuse") {
     service.submit_status = grpc::Status(grpc::StatusCode::INVALID_ARGUMENT, "not this one");
-  } else if (scenario == "succeed") {
+  } else if (scenario == "succeed" || scenario == "busy") {
+    if (scenario == "busy") {
+      const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(9);
+      service.before_sign_of_life = [until] { std::this_thread::sleep_until(until); };
+    }
     service.watch.push_back(FinishedJob("fashion-mlp"));
     service.before_send = [](size_t index) {
       // A job cannot be over before its workers are there.

@@ -76,6 +76,7 @@ grpc::Status FakeJobService::SubmitJob(grpc::ServerContext* context,
 
 grpc::Status FakeJobService::GetJob(grpc::ServerContext*, const v1::GetJobRequest* request,
                                     v1::GetJobResponse* response) {
+  before_sign_of_life();
   MutexLock lock(&mu_);
   const v1::Job* job = Find(request->name());
   if (job == nullptr) return grpc::Status(grpc::StatusCode::NOT_FOUND, "no job " + request->name());
@@ -195,6 +196,7 @@ grpc::Status FakeJobService::ListWorkers(grpc::ServerContext*, const v1::ListWor
 
 grpc::Status FakeJobService::GetServerInfo(grpc::ServerContext*, const v1::GetServerInfoRequest*,
                                            v1::GetServerInfoResponse* response) {
+  before_sign_of_life();
   response->set_version("9.8.7");
   response->set_protocol_version(kProtocolVersion + 1);
   response->set_coordinator_id("c-1");

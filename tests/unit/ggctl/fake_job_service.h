@@ -31,6 +31,8 @@ class FakeJobService final : public gossipgrad::v1::JobService::Service {
   std::function<void(size_t index)> before_send;
   // Runs after the last job of a watch was sent, before the stream ends.
   std::function<void(grpc::ServerContext*)> after_watch;
+  // Runs before GetJob and GetServerInfo answer, which is how a follower sees that the server lives.
+  std::function<void()> before_sign_of_life = [] {};
   // The answer to a submit when it is not OK.
   grpc::Status submit_status = grpc::Status::OK;
   gossipgrad::v1::FieldViolations violations;

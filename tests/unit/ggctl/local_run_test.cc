@@ -191,6 +191,11 @@ TEST_F(LocalRunTest, AFrozenCoordinatorIsReportedAndKilled) {
               HasSubstr("does not answer"));
 }
 
+TEST_F(LocalRunTest, ABusyCoordinatorIsNotTakenForAFrozenOne) {
+  setenv("GG_FAKE_SCENARIO", "busy", 1);
+  EXPECT_EQ(Ggctl(), 0) << result_.err;
+}
+
 TEST_F(LocalRunTest, ACoordinatorToldToEndIsTheCulprit) {
   setenv("GG_FAKE_SCENARIO", "terminated", 1);
   EXPECT_EQ(Ggctl(), 7);
