@@ -24,7 +24,8 @@ constexpr StatusText kStatusTexts[] = {
     {WorkStatus::kLocalLength, StatusCode::kInternal, "local length error",
      "a message is longer than the receiver's buffer or than the port can send"},
     {WorkStatus::kLocalOperation, StatusCode::kInternal, "local queue pair operation error",
-     "the device does not take this work request"},
+     "the device does not take this work request; Soft-RoCE says so too when its port is down or "
+     "has no route to the peer"},
     {WorkStatus::kLocalProtection, StatusCode::kInternal, "local protection error",
      "memory that is not registered, or no more"},
     {WorkStatus::kFlushed, StatusCode::kCancelled, "work request flushed",
