@@ -24,10 +24,12 @@ class Broken(Exception):
 
 @dataclasses.dataclass(frozen=True)
 class Programs:
-    """Where ggctl is, and where the daemons are. `slow`: how many times longer these may take than those of a release."""
+    """Where ggctl is, and where the daemons are. `slow`: how many times longer these may take than those of a release.
+    `tls`: they show each other certificates."""
     ggctl_dir: pathlib.Path
     daemon_dir: pathlib.Path
     slow: int = 1
+    tls: bool = False
 
 
 class Daemon:
@@ -81,6 +83,20 @@ class Cluster:
         self.address = ""  # of the coordinator
         self.coordinator, self.workers, self.links = None, {}, {}
         self.daemons = []  # all there ever were
+        self.security = self._security()
+
+    def _security(self):
+        """program -> its flags"""
+        if not self.programs.tls:
+            plain = ["--insecure-network" if self.machines else "--insecure"]
+            return {"gg-coordinator": plain, "gg-worker": plain, "ggctl": []}
+
+        def certs(verb, *flags):
+            command = [self.programs.ggctl_dir / "ggctl", "certs", verb, self.folder / "certs", *flags]
+            return subprocess.run(command, check=True, capture_output=True, text=True, timeout=60).stdout.strip()
+        certs("init")
+        return {program: ["--tls", certs("issue", "--role", role, "--name", role)]
+                for program, role in (("gg-coordinator", "coordinator"), ("gg-worker", "worker"), ("ggctl", "admin"))}
 
     def __enter__(self):
         if self.machines:
@@ -107,7 +123,7 @@ class Cluster:
 
     def _start(self, program, name, fail_points, *flags):
         command = [*self._inside(name), self.programs.daemon_dir / program, "--port-file", self.folder / f"{name}.json",
-                   "--log-format", "json", "--log-level", "debug", "--insecure-network" if self.machines else "--insecure",
+                   "--log-format", "json", "--log-level", "debug", *self.security[program],
                    *(["--fail-points", fail_points] if fail_points else []), *flags]
         with open(self.log_of(name), "ab") as log:
             daemon = Daemon(name, processes.start(list(map(str, command)), stdout=log, stderr=log,
@@ -171,7 +187,8 @@ class Cluster:
 
     def ggctl(self, *arguments):
         """(exit code, stdout, stderr)"""
-        command = [*self._inside("coordinator"), str(self.programs.ggctl_dir / "ggctl"), "--server", self.address, *map(str, arguments)]
+        command = [*self._inside("coordinator"), str(self.programs.ggctl_dir / "ggctl"), "--server", self.address, *self.security["ggctl"],
+                   *map(str, arguments)]
         return processes.output(command, 30 * self.programs.slow)
 
     def submit(self, settings):

@@ -50,6 +50,7 @@ def parse():
     parser.add_argument("--network", action="store_true", help="each daemon in a network namespace; packets between them are lost, late and "
                         "damaged, in one direction or both; needs root")
     parser.add_argument("--tsan", action="store_true", help="daemons are built with ThreadSanitizer, and what it finds is a fault of theirs")
+    parser.add_argument("--tls", action="store_true", help="every connection with mutual TLS, from an authority that is made for the job")
     parser.add_argument("--absences", type=int, metavar="N", help="instead of all that: kills the coordinator of one job N times for some "
                         "seconds, and says what that does to the duration of a step")
     parser.add_argument("--keep", action="store_true", help="the logs of all jobs, also of those without a finding")
@@ -57,7 +58,7 @@ def parse():
     parser.add_argument("-o", dest="output", choices=["table", "json"], default="table")
     args = parser.parse_args()
     daemon_dir = ROOT / "build/tsan-daemons/bin" if args.tsan else args.bin_dir
-    args.programs = cluster.Programs(args.bin_dir.resolve(), daemon_dir.resolve(), TSAN_SLOWS if args.tsan else 1)
+    args.programs = cluster.Programs(args.bin_dir.resolve(), daemon_dir.resolve(), TSAN_SLOWS if args.tsan else 1, args.tls)
     missing = [str(path) for path in (daemon_dir / "gg-coordinator", daemon_dir / "gg-worker", args.bin_dir / "ggctl") if not path.is_file()]
     if missing:
         parser.error(f"there is no {', '.join(missing)}")
@@ -102,7 +103,7 @@ def run_jobs(args, folder, outcomes):
         if outcome.problems:
             for problem in outcome.problems:
                 say(f"    {problem}")
-            options = [f"--{name}" for name in ("accuracy", "network", "tsan") if getattr(args, name)]
+            options = [f"--{name}" for name in ("accuracy", "network", "tsan", "tls") if getattr(args, name)]
             options += ["--strikes", str(args.strikes)] if args.accuracy else []
             say(" ".join([f"    logs: {place}\n    again: scripts/chaos --seed {seed} --jobs 1",
                           *(["--method", args.method] if args.method else []), *(["--faults", ",".join(args.faults)] if args.faults else []),
