@@ -15,7 +15,7 @@ void WorkerApplier::operator()(const event::WorkerJoined& e) const {
   Worker worker;
   worker.info = e.info;
   worker.session = e.session;
-  worker.last_heartbeat = e.time;
+  worker.last_heartbeat = worker.last_report = e.time;
   worker.job_id = e.job_id;
   worker.due = e.due;
   const bool is_new = place.order == 0;
@@ -86,14 +86,16 @@ void WorkerApplier::operator()(const event::WorkerHeard& e) const {
   const auto worker = state->workers.find(e.worker_id);
   if (worker == state->workers.end()) return;
   worker->second.last_heartbeat = e.time;
-  if (e.of_job) worker->second.due = absl::InfiniteFuture();
+  if (!e.of_job) return;
+  worker->second.last_report = e.time;
+  worker->second.due = absl::InfiniteFuture();
 }
 
 void WorkerApplier::operator()(const event::LeasesExtended& e) const {
   const absl::Time until = e.time + state->options.lease;
   for (auto& [id, worker] : state->workers) {
     if (!e.job_id.empty() && worker.job_id != e.job_id) continue;
-    worker.last_heartbeat = e.time;
+    worker.last_heartbeat = worker.last_report = e.time;
     worker.unmet_since = e.time;  // a new lease is no sign of life
     worker.due = std::max(worker.due, until);
     worker.due_if_missed = std::max(worker.due_if_missed, until);

@@ -41,7 +41,8 @@ struct Worker {
   uint64_t session = 0;  // of its control stream; 0 = absent, it has none
   uint64_t order = 0;    // of registration
   absl::Time last_heartbeat = absl::InfinitePast();
-  std::string job_id;  // "" = idle
+  absl::Time last_report = absl::InfinitePast();  // about its job; a heartbeat is none
+  std::string job_id;                             // "" = idle
   // It is lost to its job unless it has come back by then, or, on a new stream, has spoken of the job.
   absl::Time due = absl::InfiniteFuture();
   // The same for an absent worker that its partners do not reach either.

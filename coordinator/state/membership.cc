@@ -64,6 +64,28 @@ bool MissesHeartbeats(const ClusterOptions& options, absl::Duration silence) {
   return silence > std::max(options.lease / 2, 1.5 * options.heartbeat);
 }
 
+// Whether half of the members at least are here, could go on by themselves, and have only sent heartbeats for two leases. Those who wait
+// for an absent one in a muster or a roll call do not know who is missing, and what they had told of it may have died with a coordinator.
+bool HoldsOthersUp(const ClusterState& state, const Worker& absent, absl::Time now) {
+  const absl::Duration patience = 2 * state.options.lease;
+  const Job* job = FindJobById(state, absent.job_id);
+  if (job == nullptr || job->spec.workers.lost != "continue" ||
+      now - absent.last_heartbeat <= patience) {
+    return false;
+  }
+  const std::vector<Rank> members = Remaining(*job, -1);
+  if (std::ranges::count(members, RankOf(*job, absent.info.worker_id)) == 0) return false;
+  const std::vector<Rank> with_model = WithModel(*job, -1);
+  size_t waiting = 0;
+  for (const Rank rank : with_model) {
+    const auto member = state.workers.find(job->members[rank].worker.worker_id);
+    if (member == state.workers.end() || member->second.session == 0) continue;
+    if (member->second.last_heartbeat - member->second.last_report <= patience) return false;
+    ++waiting;
+  }
+  return waiting >= LeastLeft(job->spec) && 2 * waiting >= with_model.size();
+}
+
 // Why the worker counts as lost by now; "" = it does not.
 std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time now) {
   const ClusterOptions& options = state.options;
@@ -75,6 +97,8 @@ std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time 
     if (worker.missed != absl::InfinitePast() && now >= worker.due_if_missed) {
       return absl::StrCat(worker.absence, ", and a partner does not reach it either");
     }
+    if (HoldsOthersUp(state, worker, now))
+      return absl::StrCat(worker.absence, ", and the others stand still without it");
     if (now <= worker.due) return "";
     // A proxy that restarts closes all streams too. With checkpoints it costs little to take that for the death of all.
     if (all_may_come_back() && FindJobById(state, worker.job_id)->spec.checkpoint.folder.empty())

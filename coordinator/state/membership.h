@@ -3,7 +3,7 @@
 // Who is there: registration, leases, departures. A worker that has a job is not lost with its stream: it trains on, and has until
 // its lease runs out to register again with job and view; then it is told what it has missed. It is lost at once when its partners do
 // not reach it either, or when another process comes with its id while it has no stream or has missed heartbeats.
-// After a restart of the coordinator it has longer.
+// After a restart of the coordinator it has longer, as long as the others train on.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_MEMBERSHIP_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_MEMBERSHIP_H_

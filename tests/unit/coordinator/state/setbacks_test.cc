@@ -87,6 +87,7 @@ TEST_F(SetbacksTest, WhoTrainsOnGetsNoViewWithAMemberThatHasNotComeBack) {
   EXPECT_THAT(Do("incident w0 unmet"), Not(HasSubstr("NewView")));
   for (int second = 1; second <= 30; ++second) {
     Do("at ", second);
+    ASSERT_EQ(Do("progress w0 step=", second), "") << second;
     ASSERT_EQ(Do("beat w0 w1"), "") << second;
   }
   Do("at 31");
