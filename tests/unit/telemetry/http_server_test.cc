@@ -43,6 +43,11 @@ std::string ReadToEnd(int fd) {
   return reply;
 }
 
+// Whether or not the server has hung up.
+void SendText(int fd, const std::string& text) {
+  send(fd, text.data(), text.size(), MSG_NOSIGNAL);
+}
+
 std::string Ask(int port, const std::string& request) {
   const int fd = Connect(port);
   EXPECT_EQ(send(fd, request.data(), request.size(), MSG_NOSIGNAL),
@@ -186,7 +191,7 @@ TEST(HttpServer, ProbesComeThroughHoweverManyRequestsAreNeverFinished) {
   std::vector<int> unfinished;
   for (int i = 0; i < 300; ++i) {
     unfinished.push_back(Connect(server->port()));
-    if (i % 2 == 0) send(unfinished.back(), "GET /livez HTTP/1.1\r\nHost:", 26, MSG_NOSIGNAL);
+    if (i % 2 == 0) SendText(unfinished.back(), "GET /livez HTTP/1.1\r\nHost:");
   }
   for (const char* path : {"/livez", "/readyz", "/metrics"}) {
     EXPECT_THAT(Get(server->port(), path), StartsWith("HTTP/1.1 200 ")) << path;
@@ -203,7 +208,7 @@ TEST(HttpServer, ProbesComeThroughHoweverManyRequestsAreNeverFinished) {
 TEST(HttpServer, WhoDoesNotFinishARequestIsCutOff) {
   const auto server = Start([] { return absl::OkStatus(); }, absl::Milliseconds(10));
   const int fd = Connect(server->port());
-  send(fd, "GET /met", 8, MSG_NOSIGNAL);
+  SendText(fd, "GET /met");
   EXPECT_EQ(ReadToEnd(fd), "");
 }
 
@@ -219,7 +224,7 @@ TEST(HttpServer, ProbesDoNotWaitForPages) {
   std::vector<int> readers;
   for (int i = 0; i < 100; ++i) {
     readers.push_back(Connect((*server)->port()));
-    send(readers.back(), "GET /a HTTP/1.1\r\n\r\n", 21, MSG_NOSIGNAL);
+    SendText(readers.back(), "GET /a HTTP/1.1\r\n\r\n");
   }
   EXPECT_THAT(Get((*server)->port(), "/livez"), StartsWith("HTTP/1.1 200 "));
   probed.count_down();

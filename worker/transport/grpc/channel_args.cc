@@ -23,7 +23,8 @@ constexpr IntArgument kBothEnds[] = {
     {GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, 16 << 20},
     {GRPC_ARG_HTTP2_WRITE_BUFFER_SIZE, 16 << 20},
     {GRPC_ARG_HTTP2_BDP_PROBE, 0},  // no pings that a busy peer answers late
-    {GRPC_ARG_TCP_READ_CHUNK_SIZE, 1 << 20},
+    // To begin with; it grows with the traffic. gRPC 1.51 leaks the list of a TLS handshake's read buffer that has more than 8 slices of 64 KiB.
+    {GRPC_ARG_TCP_READ_CHUNK_SIZE, 256 << 10},
     {GRPC_ARG_TCP_MIN_READ_CHUNK_SIZE, 256 << 10},
     {GRPC_ARG_TCP_MAX_READ_CHUNK_SIZE, 4 << 20},
     {GRPC_ARG_ENABLE_HTTP_PROXY, 0},
