@@ -93,6 +93,8 @@ def run_jobs(args, folder, outcomes):
         undisturbed = args.accuracy and seed % 4 == 0
         what = (plan.TrainingPlan(seed, 0 if undisturbed else args.strikes) if args.accuracy
                 else plan.Plan(seed, args.method, args.network, args.faults, args.programs.slow))
+        if args.tls:  # such a daemon does not start, and says why: its certificate is not valid yet
+            what.flaws = {name: kind for name, kind in what.flaws.items() if not kind.endswith("clock-behind")}
         outcome = trial.Trial(what, place, args.programs, folder / "cache").run()
         outcomes.append(outcome)
         if args.accuracy and not undisturbed:
