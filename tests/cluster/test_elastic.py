@@ -104,6 +104,18 @@ class ByHand(ClusterTest):
             self.wait_for_steps(cluster, ["w0", "w1", "w2"])
             self.assertIn("ModelMerged", [event["reason"] for event in self.status(cluster)["events"]])
 
+    def test_who_is_gone_with_the_coordinator_does_not_hold_the_others_up(self):
+        with Daemons(3, *self.LEASE, "--comeback-seconds", "600") as cluster:
+            self.submit(cluster, 3, "--set", "exchange.algorithm=allreduce", "--set", "exchange.collective_seconds=600")
+            self.wait_for_steps(cluster, ["w0", "w1", "w2"])
+            cluster.process_of["c"].kill()
+            cluster.process_of["c"].wait()
+            cluster.process_of["w1"].send_signal(signal.SIGSTOP)  # as without power: no connection is closed
+            cluster.start_coordinator()
+            self.wait_for_steps(cluster, ["w0", "w2"])
+            self.assertIn("the others stand still without it", str(self.status(cluster)["events"]))
+            cluster.process_of["w1"].kill()
+
     def test_a_worker_whose_id_was_taken_over_stops_its_job_and_leaves_the_files(self):
         model = self.folder / "model.safetensors"
         # The first process would need ten minutes, so that it is in the middle of the job whenever it wakes up.
