@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Convolution with 3x3 or 5x5 filters, stride 1, in fp32, by Winograd's minimal filtering (winograd_matrices.h): a tile of 4x4 outputs takes
-// 36 multiplications for a pair of channels instead of 144, or 64 instead of 400. Tiles and filters are transformed to that many points,
-// and at each point they meet in a product of matrices. The gradients are the adjoints of these steps (docs/engine.md).
+// Convolution by Winograd's minimal filtering (winograd_matrices.h). For a pair of channels a tile of 4x4 outputs takes 36 multiplications
+// instead of 144 with 3x3 filters, 81 with those and stride 2, and 64 instead of 400 with 5x5. Tiles and filters are transformed to that many
+// points, and at each point they meet in a product of matrices. The gradients are the adjoints of these steps (docs/engine.md).
+// All arithmetic is fp32.
 // Thread-safety: immutable; passes run on the context's threads and allocate nothing. Context and loops must outlive it.
 #ifndef GOSSIPGRAD_KERNELS_ONEDNN_BASE_WINOGRAD_H_
 #define GOSSIPGRAD_KERNELS_ONEDNN_BASE_WINOGRAD_H_
@@ -16,8 +17,8 @@
 
 namespace gg::onednn {
 
-// Null where there are none for such filters, or the processor has no such vectors.
-const WinogradLoops* FindWinogradLoops(int64_t width, int64_t taps);
+// Null where the processor has no vectors of so many floats.
+const WinogradTable* WinogradTableOf(int64_t width);
 
 struct WinogradShape {
   struct Images {
@@ -27,56 +28,75 @@ struct WinogradShape {
   };
   int64_t batch;
   Images x, y;
-  int64_t top, left;  // padding; that at the other sides follows from y
+  int64_t taps, stride;   // in both directions
+  int64_t top, left;      // padding; that at the other sides follows from y
+  bool bfloat16 = false;  // images are; filters are fp32 always
 };
+
+// Null where no loops of the table are for this shape.
+const WinogradLoops* FindWinogradLoops(const WinogradTable& table, const WinogradShape& shape);
 
 class Winograd {
  public:
-  Winograd(const Context& context, const WinogradLoops& loops, const WinogradShape& shape);
+  // How threads divide the work. kImages: each has its own, and filters are transformed once for all. kChannels: each has some of
+  // the result, and transforms their filters when they are due, so that large ones never leave the cache.
+  enum class Division { kImages, kChannels };
+  // The faster one for such a shape.
+  static Division DivisionFor(const WinogradLoops& loops, const WinogradShape& shape, int threads);
+
+  // `loops`: FindWinogradLoops of the shape.
+  Winograd(const Context& context, const WinogradLoops& loops, const WinogradShape& shape,
+           Division division);
 
   // What each pass needs at `scratch`; it may hold anything.
   size_t scratch_bytes() const;
 
   // w and dw are dense (O, C, taps, taps); bias and db may be null. Results are overwritten. NaN spreads over its tiles.
-  void Forward(const float* x, const float* w, const float* bias, bool relu, float* scratch,
-               float* y) const;
-  void BackwardData(const float* dy, const float* w, float* scratch, float* dx) const;
+  void Forward(const void* x, const float* w, const float* bias, bool relu, float* scratch,
+               void* y) const;
+  void BackwardData(const void* dy, const float* w, float* scratch, void* dx) const;
   // Its last bits depend on the number of threads.
-  void BackwardParameters(const float* x, const float* dy, float* scratch, float* dw,
+  void BackwardParameters(const void* x, const void* dy, float* scratch, float* dw,
                           float* db) const;
 
  private:
   // Input or output.
   struct Side {
-    int64_t channels, vectors;
-    int64_t vector;  // floats from one to the next in an image
+    int64_t channels, strips;
+    int64_t strip_bytes;  // from one to the next in an image
     TileRun tiles;
+  };
+  struct Range {
+    int64_t begin, end;
+    int64_t size() const { return end - begin; }
   };
   struct Matrices;
   struct Share;
+  // Between some tiles of a strip of images, which begins at that byte and channel, and their points.
+  using Transform =
+      absl::FunctionRef<void(const Share&, const TileRun&, int64_t, int64_t, PointVectors)>;
+  using Panel = absl::FunctionRef<void(const Share&, Range tiles, Range strips)>;
 
-  Side SideOf(const WinogradShape::Images& images, const WinogradShape::Images& y, int64_t top,
-              int64_t left) const;
-  Matrices Tiles(const Side& side, float* data) const;
-  Matrices Filters(const Side& rows, const Side& columns, float* data) const;
-  FilterRun FiltersOf(const Side& columns, int64_t vector) const;
-  int64_t filter_floats() const;
-  int64_t share_floats() const;
-  Share ShareOf(int64_t index, float* scratch) const;
+  Side SideOf(const WinogradShape& shape, bool input) const;
+  Matrices Tiles(int64_t strips, float* data) const;
+  Matrices Filters(const Side& rows, int64_t strips, float* data) const;
+  FilterStrip StripOf(const Side& columns, int64_t strip) const;
+  Share ShareOf(int64_t thread, float* scratch) const;
 
-  void ForShares(float* scratch, absl::FunctionRef<void(Share&)> fn) const;
-  void WithinShare(int64_t n, absl::FunctionRef<void(int64_t)> fn) const;
-  Matrices TransformFilters(const Side& rows, const Side& columns, const float* w, float* to) const;
-  void TransformInput(const Share& share, const float* x) const;
-  void TransformGradient(const Share& share, const float* dy, bool sum) const;
-  void Multiply(int64_t tiles, const Matrices& a, const Matrices& b, const Matrices& c) const;
+  void Call(Transform transform, const Share& share, const Side& side, Range tiles, int64_t strip,
+            PointVectors points) const;
+  void ForPanels(const Side& from, const Side& to, float* scratch, Transform read, Panel fn) const;
+  void Map(const Side& from, const Side& to, const float* w, float* scratch, Transform read,
+           Transform write) const;
 
   const Context& context_;
   const WinogradLoops& loops_;
-  const int64_t batch_, points_;
+  const int64_t batch_;
+  const bool by_images_;
   const Side x_, y_;
-  int64_t shares_;  // of the batch: one for each thread, or one on which all work together
-  int64_t chunk_;   // tiles of a share that are transformed and multiplied at a time
+  int64_t chunk_;  // tiles that are transformed and multiplied at a time
+  // Of the parts of Share.
+  int64_t tiles_floats_, filters_floats_, panel_floats_, channels_floats_;
 };
 
 }  // namespace gg::onednn

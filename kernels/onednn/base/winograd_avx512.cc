@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <algorithm>
+#include <cstdint>
+#include <utility>
 
 #include "kernels/onednn/base/winograd_matrices.h"
 
@@ -14,7 +16,7 @@ constexpr int kWidth = 16;
 
 }  // namespace
 
-const WinogradLoops kAvx512WinogradLoops[2] = {MakeWinogradLoops<3>(), MakeWinogradLoops<5>()};
+const WinogradTable kAvx512WinogradLoops = MakeWinogradTable();
 
 }  // namespace gg::onednn
 

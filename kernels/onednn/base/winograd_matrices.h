@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The matrices of Winograd's minimal filtering F(4, taps), y = A' [(G w) . (B' x)], by the construction of Toom and Cook: Lavin and Gray,
-// "Fast Algorithms for Convolutional Neural Networks" (arXiv 1509.09308), section 4. A row belongs to a point: 0, pairs of a and -a, infinity.
-// The rows of a pair differ in the sign of their odd columns only. Thread-safety: constants.
+// The matrices of Winograd's minimal filtering, y = A' [(G w) . (B' x)], in one dimension; a row belongs to a point. The loops apply each
+// along lines and columns.
+// Thread-safety: constants.
 #ifndef GOSSIPGRAD_KERNELS_ONEDNN_BASE_WINOGRAD_MATRICES_H_
 #define GOSSIPGRAD_KERNELS_ONEDNN_BASE_WINOGRAD_MATRICES_H_
 
@@ -14,12 +14,27 @@ template <int Points, int Columns>
 struct PointMatrix {
   static constexpr int kPoints = Points, kColumns = Columns;
   float at[Points][Columns] = {};
+  // A row that differs from the one before in signs only: the two share their products.
+  bool mirrors[Points + 1] = {};
+
+  constexpr PointMatrix WithMirrors() const {
+    PointMatrix m = *this;
+    for (int p = 1; p < Points; ++p) {
+      m.mirrors[p] = !m.mirrors[p - 1];
+      for (int j = 0; j < Columns; ++j) {
+        m.mirrors[p] = m.mirrors[p] && (at[p][j] == at[p - 1][j] || at[p][j] == -at[p - 1][j]);
+      }
+    }
+    return m;
+  }
 };
 
+// F(4, taps) by the construction of Toom and Cook: Lavin and Gray, "Fast Algorithms for Convolutional
+// Neural Networks" (arXiv 1509.09308), section 4. The points: 0, pairs of a and -a, infinity.
 template <int Taps>
-class WinogradMatrices {
+class ToomCook {
  public:
-  static_assert(Taps == 3 || Taps == 5);
+  static_assert(Taps == 2 || Taps == 3 || Taps == 5);
   static constexpr int kPoints = kTileSide + Taps - 1;
 
   // B': the coefficients of the polynomial that is zero at all other points.
@@ -45,9 +60,10 @@ class WinogradMatrices {
 
   // Magnitudes that are about each other's reciprocals round least (Barabasz and others, arXiv 1803.10986); with these, A and B are exact.
   static constexpr double Point(int p) {
+    constexpr double kOfTwo[] = {0.5, -0.5, 1.5, -1.5};
     constexpr double kOfThree[] = {0, 0.625, -0.625, 1.5, -1.5};
     constexpr double kOfFive[] = {0, 1, -1, 0.5, -0.5, 2, -2};
-    return Taps == 3 ? kOfThree[p] : kOfFive[p];
+    return Taps == 2 ? kOfTwo[p] : Taps == 3 ? kOfThree[p] : kOfFive[p];
   }
 
   template <int Columns>
@@ -66,11 +82,33 @@ class WinogradMatrices {
 };
 
 template <int Taps>
-inline constexpr auto kInputMatrix = WinogradMatrices<Taps>::Input();
-template <int Taps>
-inline constexpr auto kOutputMatrix = WinogradMatrices<Taps>::Output();
-template <int Taps>
-inline constexpr auto kFilterMatrix = WinogradMatrices<Taps>::Filter();
+struct WinogradMatrices {
+  static constexpr int kStride = 1;
+  static constexpr auto kInput = ToomCook<Taps>::Input().WithMirrors();
+  static constexpr auto kOutput = ToomCook<Taps>::Output().WithMirrors();
+  static constexpr auto kFilter = ToomCook<Taps>::Filter().WithMirrors();
+};
+
+// The columns of `even` lie `step` apart; point i after its own has a 1 in column odd(i).
+template <int Columns, typename Matrix, typename Odd>
+constexpr auto WithOddPoints(const Matrix& even, int step, Odd odd) {
+  PointMatrix<Matrix::kPoints + kTileSide, Columns> m;
+  for (int p = 0; p < Matrix::kPoints; ++p) {
+    for (int j = 0; j < Matrix::kColumns; ++j) m.at[p][j * step] = even.at[p][j];
+  }
+  for (int i = 0; i < kTileSide; ++i) m.at[Matrix::kPoints + i][odd(i)] = 1;
+  return m.WithMirrors();
+}
+
+// Three taps with stride 2: the outer taps meet the even pixels only, as F(4, 2), and the middle one the odd pixels, one by one.
+struct StridedWinogradMatrices {
+  static constexpr int kStride = 2;
+  static constexpr auto kInput =
+      WithOddPoints<2 * kTileSide + 1>(ToomCook<2>::Input(), 2, [](int i) { return 2 * i + 1; });
+  static constexpr auto kOutput =
+      WithOddPoints<kTileSide>(ToomCook<2>::Output(), 1, [](int i) { return i; });
+  static constexpr auto kFilter = WithOddPoints<3>(ToomCook<2>::Filter(), 2, [](int) { return 1; });
+};
 
 }  // namespace gg::onednn
 

@@ -50,6 +50,11 @@ class Builder {
     winograd_ = WinogradOf(env_.context, op, shape_.x, shape_.y);
   }
 
+  bool has_winograd() const { return winograd_ != nullptr; }
+  bool SameLayouts(const Builder& other) const {
+    return SameLayout(shape_.x, other.shape_.x) && SameLayout(shape_.y, other.shape_.y);
+  }
+
   PreparedKernel Build(const Ways& ways) {
     if (winograd_ == nullptr && (ways.forward == kOwnWinograd || ways.data == kOwnWinograd ||
                                  ways.parameters == kOwnWinograd)) {
@@ -213,6 +218,11 @@ class Builder {
 PreparedKernel PrepareIn(Format format, const Environment& env, const Request& request,
                          const model::Convolution& op) {
   Builder builder(env, request, op, format);
+  // Blocks that oneDNN does not prefer are worth their timing for Winograd's algorithm only, which needs whole vectors of channels.
+  if (format == Format::kChannelBlocks &&
+      (!builder.has_winograd() || builder.SameLayouts(Builder(env, request, op, Format::kOther)))) {
+    return absl::UnavailableError("convolution: nothing new in blocks of channels");
+  }
   // The passes do not see the layout that the input comes in.
   KernelRequest named = request.kernel;
   named.inputs[0].layout = nullptr;
@@ -229,7 +239,7 @@ PreparedKernel PrepareExactly(const Environment& env, const Request& request,
   if (PrefersSamples(request, op)) {
     makers.push_back([&] { return PrepareSamplesConvolution(env, request, op); });
   }
-  for (const Format format : {Format::kOther, Format::kChannelsLast}) {
+  for (const Format format : {Format::kOther, Format::kChannelsLast, Format::kChannelBlocks}) {
     makers.push_back([&, format] { return PrepareIn(format, env, request, op); });
   }
   GG_ASSIGN_OR_RETURN(const size_t best, env.choices.Fastest(env.context, KeyOf(request.kernel),

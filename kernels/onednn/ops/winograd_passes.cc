@@ -13,8 +13,7 @@ std::optional<WinogradShape::Images> ImagesOf(const Desc& desc) {
   const Dims dims = DimsOf(desc);
   const Format format = FormatOf(desc);
   const bool last = format == Format::kChannelsLast;
-  const bool vectors = last ? dims[1] % ChannelBlock() == 0 : format == Format::kChannelBlocks;
-  if (!vectors || TypeOf(desc) != TypeOf(DataType::kFloat32)) return std::nullopt;
+  if (!last && format != Format::kChannelBlocks) return std::nullopt;
   return WinogradShape::Images{dims[1], dims[2], dims[3], last};
 }
 
@@ -23,16 +22,25 @@ std::optional<WinogradShape::Images> ImagesOf(const Desc& desc) {
 SharedWinograd WinogradOf(const Context& context, const model::Convolution& op, const Desc& x,
                           const Desc& y) {
   const model::Window& window = op.options.window;
-  constexpr std::array<int64_t, 2> kOne = {1, 1};
-  if (op.options.groups != 1 || window.kernel[0] != window.kernel[1] || window.stride != kOne ||
-      window.dilation != kOne) {
+  const WinogradTable* const table = WinogradTableOf(ChannelBlock());
+  const auto in = ImagesOf(x), out = ImagesOf(y);
+  if (op.options.groups != 1 || window.kernel[0] != window.kernel[1] ||
+      window.stride[0] != window.stride[1] || window.dilation != std::array<int64_t, 2>{1, 1} ||
+      table == nullptr || !in.has_value() || !out.has_value()) {
     return nullptr;
   }
-  const WinogradLoops* const loops = FindWinogradLoops(ChannelBlock(), window.kernel[0]);
-  const auto in = ImagesOf(x), out = ImagesOf(y);
-  if (loops == nullptr || !in.has_value() || !out.has_value()) return nullptr;
-  return std::make_shared<Winograd>(
-      context, *loops, WinogradShape{DimsOf(x)[0], *in, *out, window.pad[0], window.pad[1]});
+  const WinogradShape shape = {.batch = DimsOf(x)[0],
+                               .x = *in,
+                               .y = *out,
+                               .taps = window.kernel[0],
+                               .stride = window.stride[0],
+                               .top = window.pad[0],
+                               .left = window.pad[1],
+                               .bfloat16 = TypeOf(x) == TypeOf(DataType::kBfloat16)};
+  const WinogradLoops* const loops = FindWinogradLoops(*table, shape);
+  if (loops == nullptr) return nullptr;
+  return std::make_shared<Winograd>(context, *loops, shape,
+                                    Winograd::DivisionFor(*loops, shape, context.threads));
 }
 
 void AddWinogradForward(ProgramKernel& kernel, const Context& context,
@@ -40,8 +48,8 @@ void AddWinogradForward(ProgramKernel& kernel, const Context& context,
   const Place y{Place::kOutput, 0};
   const bool relu = activation == Fused::kRelu;
   kernel.forward.AddWithPad(winograd->scratch_bytes(), [=](const KernelMemory& m, float* pad) {
-    winograd->Forward(Find<float>(m, {Place::kInput, 0}), Find<float>(m, {Place::kParameter, 0}),
-                      Find<float>(m, {Place::kParameter, 1}), relu, pad, Find<float>(m, y));
+    winograd->Forward(Find(m, {Place::kInput, 0}), Find<float>(m, {Place::kParameter, 0}),
+                      Find<float>(m, {Place::kParameter, 1}), relu, pad, Find(m, y));
   });
   if (!relu) AddActivation(kernel.forward, context, activation, kernel.traits().outputs[0], y);
 }
@@ -51,8 +59,8 @@ void AddWinogradBackwardData(Program& program, const SharedWinograd& winograd, P
   program.AddWithPad(
       winograd->scratch_bytes(),
       [=](const KernelMemory& m, float* pad) {
-        winograd->BackwardData(Find<float>(m, dy), Find<float>(m, {Place::kParameter, 0}), pad,
-                               Find<float>(m, dx));
+        winograd->BackwardData(Find(m, dy), Find<float>(m, {Place::kParameter, 0}), pad,
+                               Find(m, dx));
       },
       dx);
 }
@@ -62,7 +70,7 @@ void AddWinogradBackwardParameters(Program& program, const SharedWinograd& winog
   program.AddWithPad(
       winograd->scratch_bytes(),
       [=](const KernelMemory& m, float* pad) {
-        winograd->BackwardParameters(Find<float>(m, {Place::kInput, 0}), Find<float>(m, dy), pad,
+        winograd->BackwardParameters(Find(m, {Place::kInput, 0}), Find(m, dy), pad,
                                      Find<float>(m, dw),
                                      Find<float>(m, {Place::kParameterGradient, 1}));
       },

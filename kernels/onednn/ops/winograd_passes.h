@@ -18,7 +18,7 @@ inline constexpr char kWinogradName[] = "own winograd";
 
 using SharedWinograd = std::shared_ptr<const Winograd>;
 
-// Null where op, type, layouts or processor do not allow it.
+// Null where op, layouts or processor do not allow it.
 SharedWinograd WinogradOf(const Context& context, const model::Convolution& op, const Desc& x,
                           const Desc& y);
 

@@ -227,11 +227,12 @@ TEST_F(KeptChoices, WithoutAPlaceForTheFileItWorksAllTheSame) {
 
 // Timing picks it or not, so that no other test is sure to see it in a kernel.
 TEST_F(KeptChoices, OwnWinogradAgreesWithTheDirectWayInBothLayouts) {
-  if (FindWinogradLoops(ChannelBlock(), 3) == nullptr) GTEST_SKIP() << "no AVX2 on this processor";
+  if (WinogradTableOf(ChannelBlock()) == nullptr) GTEST_SKIP() << "no AVX2 on this processor";
   const model::Unary relu({model::UnaryOptions::kRelu}), tanh({model::UnaryOptions::kTanh});
   const std::pair<model::ConvolutionOptions, const model::Op*> ops[] = {
       {{.out_channels = 32, .window = {.kernel = {3, 3}, .pad = {0, 1, 1, 0}}}, &relu},
       {{.out_channels = 16, .window = model::Square(3, 1, 1)}, &tanh},
+      {{.out_channels = 16, .window = model::Square(3, 2, 1)}, nullptr},
       {{.out_channels = 16, .window = model::Square(5, 1, 2), .bias = false}, nullptr}};
   for (const auto& op : ops) {
     const kernel_test::Case c = {"convolution",

@@ -6,14 +6,17 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstdint>
 #include <limits>
 #include <ostream>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
 #include "gtest/gtest.h"
 #include "kernels/onednn/base/winograd_matrices.h"
+#include "tests/unit/kernels/onednn/typed_values.h"
 
 namespace gg::onednn {
 namespace {
@@ -22,15 +25,15 @@ namespace {
 constexpr int kWidth = 16;
 #include "kernels/onednn/base/winograd_loops.inc"
 
-constexpr WinogradLoops kPlainLoops[] = {MakeWinogradLoops<3>(), MakeWinogradLoops<5>()};
+constexpr WinogradTable kPlainLoops = MakeWinogradTable();
 constexpr float kNan = std::numeric_limits<float>::quiet_NaN();
 
+using onednn_test::TypedValues;
 using Floats = std::vector<float>;
 using Doubles = std::vector<double>;
 
 struct Case {
   const char* name;
-  int64_t taps;
   WinogradShape shape;
 };
 
@@ -44,28 +47,28 @@ struct Tensors {
 };
 
 Tensors ZerosFor(const Case& c) {
-  const auto& [batch, x, y, top, left] = c.shape;
+  const auto& [batch, x, y, taps, stride, top, left, bfloat16] = c.shape;
   return {Doubles(batch * x.channels * x.height * x.width),
-          Doubles(y.channels * x.channels * c.taps * c.taps), Doubles(y.channels),
+          Doubles(y.channels * x.channels * taps * taps), Doubles(y.channels),
           Doubles(batch * y.channels * y.height * y.width)};
 }
 
 // Of x, w, b and the gradient of y: their gradients, and y.
 Tensors ByDefinition(const Case& c, const Tensors& given) {
-  const auto& [batch, x, y, top, left] = c.shape;
+  const auto& [batch, x, y, taps, stride, top, left, bfloat16] = c.shape;
   Tensors result = ZerosFor(c);
   for (int64_t out = 0; out < std::ssize(given.y); ++out) {
     const int64_t plane = out / (y.height * y.width), o = plane % y.channels;
     result.y[out] = given.b[o];
     result.b[o] += given.y[out];
-    for (int64_t tap = 0; tap < c.taps * c.taps; ++tap) {
-      const int64_t line = out / y.width % y.height + tap / c.taps - top;
-      const int64_t column = out % y.width + tap % c.taps - left;
+    for (int64_t tap = 0; tap < taps * taps; ++tap) {
+      const int64_t line = out / y.width % y.height * stride + tap / taps - top;
+      const int64_t column = out % y.width * stride + tap % taps - left;
       if (line < 0 || line >= x.height || column < 0 || column >= x.width) continue;
       for (int64_t i = 0; i < x.channels; ++i) {
         const int64_t in =
             ((plane / y.channels * x.channels + i) * x.height + line) * x.width + column;
-        const int64_t weight = (o * x.channels + i) * c.taps * c.taps + tap;
+        const int64_t weight = (o * x.channels + i) * taps * taps + tap;
         result.y[out] += given.x[in] * given.w[weight];
         result.x[in] += given.y[out] * given.w[weight];
         result.w[weight] += given.y[out] * given.x[in];
@@ -107,23 +110,27 @@ class WinogradTest : public testing::TestWithParam<Case> {
  protected:
   WinogradTest() {
     Rng rng(1, "winograd");
+    const int steps = shape_.bfloat16 ? 1 << 8 : 1 << 24;  // what the type has exactly
     for (Doubles* values : {&given_.x, &given_.w, &given_.b, &given_.y}) {
-      for (double& value : *values) value = static_cast<double>(rng.Below(1 << 24)) / (1 << 23) - 1;
+      for (double& value : *values) value = 2.0 * static_cast<double>(rng.Below(steps)) / steps - 1;
     }
   }
 
   // fn(winograd, width of its vectors, scratch).
   template <typename Fn>
   void ForAllLoops(int threads, Fn fn) {
-    const int64_t taps = GetParam().taps;
     const Context context{{}, threads};
-    for (const WinogradLoops* loops :
-         {&kPlainLoops[taps == 5], FindWinogradLoops(8, taps), FindWinogradLoops(16, taps)}) {
-      if (loops == nullptr) continue;
-      SCOPED_TRACE(absl::StrCat("vectors of ", loops->width, ", threads ", threads));
-      const Winograd winograd(context, *loops, shape_);
-      Floats scratch(winograd.scratch_bytes() / sizeof(float), kNan);
-      fn(winograd, loops->width, scratch);
+    for (const WinogradTable* table : {&kPlainLoops, WinogradTableOf(8), WinogradTableOf(16)}) {
+      if (table == nullptr) continue;
+      const WinogradLoops* const loops = FindWinogradLoops(*table, shape_);
+      ASSERT_NE(loops, nullptr);
+      for (const auto division : {Winograd::Division::kImages, Winograd::Division::kChannels}) {
+        SCOPED_TRACE(absl::StrCat("vectors of ", loops->width, ", threads ", threads, ", division ",
+                                  static_cast<int>(division)));
+        const Winograd winograd(context, *loops, shape_, division);
+        Floats scratch(winograd.scratch_bytes() / sizeof(float), kNan);
+        fn(winograd, loops->width, scratch);
+      }
     }
   }
 
@@ -133,19 +140,23 @@ class WinogradTest : public testing::TestWithParam<Case> {
 
 TEST_P(WinogradTest, AllPassesAreThoseOfTheDefinitionWhateverTheMemoryHeld) {
   const Tensors want = ByDefinition(GetParam(), given_);
-  const float bound = GetParam().taps == 3 ? 5e-6f : 2e-5f;
+  const float bound = shape_.taps == 5 ? 2e-5f : 5e-6f;
+  // Half of the last place of bf16; a pixel of dx is the sum of up to four tiles, and rounded after each.
+  const float rounding = shape_.bfloat16 ? 0x1p-8f : 0;
   for (const int threads : {1, 3}) {
     ForAllLoops(threads, [&](const Winograd& winograd, int64_t width, Floats& scratch) {
-      const Floats x = InLayout(given_.x, shape_.x, width),
-                   dy = InLayout(given_.y, shape_.y, width);
+      TypedValues x(shape_.bfloat16, InLayout(given_.x, shape_.x, width)),
+          dy(shape_.bfloat16, InLayout(given_.y, shape_.y, width));
       const Floats w = Rounded(given_.w), b = Rounded(given_.b);
-      Floats y(dy.size(), kNan), dx(x.size(), kNan), dw(w.size(), kNan), db(b.size(), kNan);
+      TypedValues y(shape_.bfloat16, Floats(dy.Values().size(), kNan)),
+          dx(shape_.bfloat16, Floats(x.Values().size(), kNan));
+      Floats dw(w.size(), kNan), db(b.size(), kNan);
       winograd.Forward(x.data(), w.data(), b.data(), /*relu=*/false, Floats(scratch).data(),
                        y.data());
       winograd.BackwardData(dy.data(), w.data(), Floats(scratch).data(), dx.data());
       winograd.BackwardParameters(x.data(), dy.data(), scratch.data(), dw.data(), db.data());
-      EXPECT_LE(ErrorOf(y, InLayout(want.y, shape_.y, width)), bound);
-      EXPECT_LE(ErrorOf(dx, InLayout(want.x, shape_.x, width)), bound);
+      EXPECT_LE(ErrorOf(y.Values(), InLayout(want.y, shape_.y, width)), bound + rounding);
+      EXPECT_LE(ErrorOf(dx.Values(), InLayout(want.x, shape_.x, width)), bound + 2 * rounding);
       EXPECT_LE(ErrorOf(dw, Rounded(want.w)), bound);
       EXPECT_LE(ErrorOf(db, Rounded(want.b)), bound);
     });
@@ -155,10 +166,14 @@ TEST_P(WinogradTest, AllPassesAreThoseOfTheDefinitionWhateverTheMemoryHeld) {
 TEST_P(WinogradTest, ReluCutsWhatIsNegativeAndLetsNanPass) {
   given_.x[0] = kNan;
   ForAllLoops(1, [&](const Winograd& winograd, int64_t width, Floats& scratch) {
-    const Floats x = InLayout(given_.x, shape_.x, width), w = Rounded(given_.w);
-    Floats plain = InLayout(given_.y, shape_.y, width), cut = plain;
-    winograd.Forward(x.data(), w.data(), nullptr, /*relu=*/false, scratch.data(), plain.data());
-    winograd.Forward(x.data(), w.data(), nullptr, /*relu=*/true, scratch.data(), cut.data());
+    TypedValues x(shape_.bfloat16, InLayout(given_.x, shape_.x, width));
+    const Floats w = Rounded(given_.w);
+    const auto forward = [&](bool relu) {
+      TypedValues y(shape_.bfloat16, InLayout(given_.y, shape_.y, width));
+      winograd.Forward(x.data(), w.data(), nullptr, relu, scratch.data(), y.data());
+      return y.Values();
+    };
+    const Floats plain = forward(false), cut = forward(true);
     EXPECT_TRUE(std::any_of(cut.begin(), cut.end(), [](float v) { return std::isnan(v); }));
     EXPECT_FALSE(std::isnan(cut.back()));
     for (size_t i = 0; i < cut.size(); ++i) {
@@ -168,19 +183,36 @@ TEST_P(WinogradTest, ReluCutsWhatIsNegativeAndLetsNanPass) {
   });
 }
 
+// Batch, x, y, taps, stride, padding, bf16.
 constexpr Case kCases[] = {
-    {"WholeTiles", 3, {3, {16, 8, 8, false}, {32, 8, 8, false}, 1, 1}},
-    {"ChunksEndInsideImages", 3, {5, {9, 19, 21, false}, {7, 19, 21, false}, 1, 1}},
-    {"ImageOfSeveralChunks", 3, {1, {3, 42, 39, false}, {17, 40, 37, false}, 0, 0}},
-    {"OnePixel", 3, {2, {1, 1, 1, false}, {1, 1, 1, false}, 1, 1}},
-    {"UnevenPadding", 3, {4, {8, 6, 9, false}, {8, 7, 13, false}, 0, 5}},
-    {"ChannelsLast", 3, {4, {32, 11, 13, true}, {16, 11, 13, true}, 1, 1}},
-    {"ThreadsShareLargeFilters", 3, {3, {150, 5, 3, false}, {161, 5, 3, false}, 1, 1}},
-    {"FiveTapsOfLeNet", 5, {4, {20, 12, 12, false}, {50, 8, 8, false}, 0, 0}},
-    {"FiveTapsPadded", 5, {7, {16, 13, 10, true}, {10, 13, 10, false}, 2, 2}},
+    {"WholeTiles", {3, {16, 8, 8, false}, {32, 8, 8, false}, 3, 1, 1, 1}},
+    {"ChunksEndInsideImages", {11, {9, 19, 21, false}, {7, 19, 21, false}, 3, 1, 1, 1}},
+    {"ImageOfSeveralChunks", {1, {3, 42, 39, false}, {17, 40, 37, false}, 3, 1, 0, 0}},
+    {"OnePixel", {2, {1, 1, 1, false}, {1, 1, 1, false}, 3, 1, 1, 1}},
+    {"UnevenPadding", {4, {8, 6, 9, false}, {8, 7, 13, false}, 3, 1, 0, 5}},
+    {"ChannelsLast", {4, {32, 11, 13, true}, {16, 11, 13, true}, 3, 1, 1, 1}},
+    {"SeveralPanels", {3, {70, 5, 3, false}, {161, 5, 3, false}, 3, 1, 1, 1}},
+    {"FiveTapsOfLeNet", {4, {20, 12, 12, false}, {50, 8, 8, false}, 5, 1, 0, 0}},
+    {"FiveTapsPadded", {7, {16, 13, 10, true}, {10, 13, 10, false}, 5, 1, 2, 2}},
+    {"Bf16", {3, {20, 11, 9, false}, {32, 11, 9, true}, 3, 1, 1, 1, true}},
+    {"Bf16FiveTaps", {3, {16, 9, 9, true}, {10, 9, 9, false}, 5, 1, 2, 2, true}},
+    {"StrideTwo", {3, {16, 16, 14, false}, {20, 8, 7, false}, 3, 2, 1, 1}},
+    {"StrideTwoLeavesALine", {2, {16, 12, 21, true}, {16, 5, 10, true}, 3, 2, 0, 0}},
 };
 INSTANTIATE_TEST_SUITE_P(Shapes, WinogradTest, testing::ValuesIn(kCases),
                          testing::PrintToStringParamName());
+
+TEST(FindWinogradLoops, RefusesWhatNoLoopsWouldComputeWhole) {
+  constexpr Case kRefused[] = {
+      {"seven taps", {1, {16, 8, 8, false}, {16, 2, 2, false}, 7, 1, 0, 0}},
+      {"five taps, stride 2", {1, {16, 9, 9, false}, {16, 3, 3, false}, 5, 2, 0, 0}},
+      {"a line beyond all tiles", {1, {16, 10, 9, false}, {16, 4, 4, false}, 3, 2, 0, 0}},
+      {"part of a vector", {1, {20, 8, 8, true}, {16, 8, 8, true}, 3, 1, 1, 1}},
+  };
+  for (const Case& c : kRefused) {
+    EXPECT_EQ(FindWinogradLoops(kPlainLoops, c.shape), nullptr) << c.name;
+  }
+}
 
 }  // namespace
 }  // namespace gg::onednn
