@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-set(vector_sources batch_avx512.cc batch_avx2.cc winograd_avx512.cc winograd_avx2.cc)
+set(vector_sources batch_avx512.cc batch_avx2.cc pool_loops.cc winograd_avx512.cc winograd_avx2.cc)
 gg_hot_sources(${vector_sources})
 gg_alone(${vector_sources})
 # They leave fused multiply-adds to the compiler.
 set_property(SOURCE winograd_avx512.cc winograd_avx2.cc APPEND PROPERTY COMPILE_OPTIONS -ffp-contract=fast)
 # GCC 12 takes its own _mm512_undefined_ps() for a mistake of ours.
 set_property(SOURCE batch_avx512.cc APPEND PROPERTY COMPILE_OPTIONS -Wno-uninitialized -Wno-maybe-uninitialized)
+# Its last vectors are wider than some processors', and leave no file.
+set_property(SOURCE pool_loops.cc APPEND PROPERTY COMPILE_OPTIONS -Wno-psabi)
 set(sources context.cc sgemm.cc batch_kernels.cc winograd.cc ${vector_sources})
 gg_one_thread_in_tsan(${sources})
 gg_library(kernels/onednn/base

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Pooling where 16 samples or channels lie together, in loops over vectors of them: oneDNN knows no samples innermost, and its
+// Pooling where 16 samples or channels lie together, in loops over vectors of them (base/pool_loops.h): oneDNN knows no samples innermost, and its
 // maximum loses NaN, so that a diverged run could look healthy.
 // Thread-safety: see kernels/kernel.h.
 #ifndef GOSSIPGRAD_KERNELS_ONEDNN_OPS_LANE_POOL_H_

@@ -245,16 +245,19 @@ TEST(OneDnnKernels, NanPassesThroughWhatIsFused) {
     if (c.activation == nullptr && c.op->kind() != "unary" && c.op->kind() != "pool") continue;
     for (const Format format : {Format::kDense, Format::kChannelsLast, Format::kChannelBlocks,
                                 Format::kSamplesInnermost}) {
-      Values values = ValuesOf(c);
-      std::fill(values.inputs[0].begin(), values.inputs[0].end(),
-                std::numeric_limits<float>::quiet_NaN());
-      const auto outcome = RunCase(*device, c, OptionsOf(c, format), values);
-      ASSERT_TRUE(outcome.ok()) << c.name << ": " << outcome.status();
-      const Tensor& y = outcome->step.output;
-      EXPECT_TRUE(std::all_of(y.begin(), y.end(), [](float v) { return std::isnan(v); }))
-          << c.name << " in format " << static_cast<int>(format) << ": " << outcome->implementation
-          << ": " << y[0];
-      EXPECT_TRUE(std::isnan(outcome->inferred[0])) << c.name << ": " << outcome->inferred[0];
+      for (const DataType type : {DataType::kFloat32, DataType::kBfloat16}) {
+        if (!device->Supports(type)) continue;
+        Values values = ValuesOf(c);
+        std::fill(values.inputs[0].begin(), values.inputs[0].end(),
+                  std::numeric_limits<float>::quiet_NaN());
+        const auto outcome = RunCase(*device, c, OptionsOf(c, format, type), values);
+        ASSERT_TRUE(outcome.ok()) << c.name << ": " << outcome.status();
+        const Tensor& y = outcome->step.output;
+        EXPECT_TRUE(std::all_of(y.begin(), y.end(), [](float v) { return std::isnan(v); }))
+            << c.name << " as " << outcome->output.Text() << ": " << outcome->implementation << ": "
+            << y[0];
+        EXPECT_TRUE(std::isnan(outcome->inferred[0])) << c.name << ": " << outcome->inferred[0];
+      }
     }
   }
 }
