@@ -4,7 +4,7 @@
 #include <type_traits>
 
 #include "kernels/clones.h"
-#include "kernels/reference/ops/half.h"
+#include "kernels/onednn/ops/words.h"
 
 namespace gg::onednn {
 namespace {
@@ -14,27 +14,75 @@ using ending::HardSwished;
 using ending::Rectified;
 using ending::Same;
 using reference::Bfloat16;
-using reference::FromFloat;
 using reference::Reads;
-using reference::ToFloat;
 
-// Lanes as the loops read them.
+// The loops count words. The lanes of their second elements lie behind those of all first ones.
+constexpr int64_t kSecond = kRowLanes / 2;
+
+// Lanes in the order in which the loops over such words read them. What they write there goes back at the end.
+template <typename T, typename SomeLanes>
+class Sorted {
+ public:
+  explicit Sorted(SomeLanes& lanes) : lanes_(lanes) {
+    for (size_t j = 0; kPairs && j < kSecond; ++j) {
+      sorted_[j] = lanes[2 * j];
+      sorted_[kSecond + j] = lanes[2 * j + 1];
+    }
+  }
+  ~Sorted() {
+    if constexpr (kPairs && !std::is_const_v<SomeLanes>) {
+      for (size_t j = 0; j < kSecond; ++j) {
+        lanes_[2 * j] = sorted_[j];
+        lanes_[2 * j + 1] = sorted_[kSecond + j];
+      }
+    }
+  }
+  auto* data() { return kPairs ? sorted_.data() : lanes_.data(); }
+
+ private:
+  static constexpr bool kPairs = kElementsOf<T> == 2;
+  SomeLanes& lanes_;
+  Lanes sorted_;
+};
+
+// For words like `x`; its data() last to the end of the statement.
+template <typename T, typename SomeLanes>
+Sorted<T, SomeLanes> For(const T* x, SomeLanes& lanes) {
+  return Sorted<T, SomeLanes>(lanes);
+}
+
 struct Table {
-  explicit Table(const Normal& normal)
-      : mean(normal.mean.data()), scale(normal.scale.data()), shift(normal.shift.data()) {}
   const float *mean, *scale, *shift;
 };
+
+template <typename T>
+[[gnu::always_inline]] inline void MomentRows(Rows rows, const T* x, const float* centre,
+                                              float* sums, float* squares) {
+  for (int64_t r = 0; r < rows.count; ++r) {
+    const int64_t at = r * rows.stride;
+    GG_INDEPENDENT for (int64_t j = 0; j < rows.width; ++j) {
+      for (int i = 0; i < kElementsOf<T>; ++i) {
+        const int64_t lane = j + i * kSecond;
+        const float d = ElementOf(x[at + j], i) - centre[lane];
+        sums[lane] += d;
+        squares[lane] += d * d;
+      }
+    }
+  }
+}
 
 template <bool kAdds, typename T, typename F>
 [[gnu::always_inline]] inline void ForwardRows(Rows rows, Table n, F f, const T* x, const T* addend,
                                                T* y) {
   for (int64_t r = 0; r < rows.count; ++r) {
     const int64_t at = r * rows.stride;
-#pragma omp simd
-    for (int64_t j = 0; j < rows.width; ++j) {
-      float z = (ToFloat(x[at + j]) - n.mean[j]) * n.scale[j] + n.shift[j];
-      if constexpr (kAdds) z += ToFloat(addend[at + j]);
-      FromFloat(f.Value(z), y[at + j]);
+    GG_INDEPENDENT for (int64_t j = 0; j < rows.width; ++j) {
+      SetElements(y[at + j], [=](int i) {
+        const int64_t lane = j + i * kSecond;
+        float z = (ElementOf(x[at + j], i) - n.mean[lane]) * n.scale[lane] + n.shift[lane];
+        if constexpr (kAdds) z += ElementOf(addend[at + j], i);
+        return f.Value(z);
+      });
     }
   }
 }
@@ -45,16 +93,19 @@ template <bool kAdds, typename T, typename F>
                                                 float* products) {
   for (int64_t r = 0; r < rows.count; ++r) {
     const int64_t at = r * rows.stride;
-#pragma omp simd
-    for (int64_t j = 0; j < rows.width; ++j) {
-      const float centred = ToFloat(x[at + j]) - n.mean[j];
-      float v = centred * n.scale[j] + n.shift[j];
-      if constexpr (kAdds && F::kReads == Reads::kOutput) v = ToFloat(known[at + j]);
-      if constexpr (kAdds && F::kReads == Reads::kInput) v += ToFloat(known[at + j]);
-      const float d = f.Back(ToFloat(dy[at + j]), v);
-      if constexpr (kAdds) FromFloat(d, dz[at + j]);
-      sums[j] += d;
-      products[j] += d * centred;
+    GG_INDEPENDENT for (int64_t j = 0; j < rows.width; ++j) {
+      T unwanted;
+      SetElements(kAdds ? dz[at + j] : unwanted, [=](int i) {
+        const int64_t lane = j + i * kSecond;
+        const float centred = ElementOf(x[at + j], i) - n.mean[lane];
+        float v = centred * n.scale[lane] + n.shift[lane];
+        if constexpr (kAdds && F::kReads == Reads::kOutput) v = ElementOf(known[at + j], i);
+        if constexpr (kAdds && F::kReads == Reads::kInput) v += ElementOf(known[at + j], i);
+        const float d = f.Back(ElementOf(dy[at + j], i), v);
+        sums[lane] += d;
+        products[lane] += d * centred;
+        return d;
+      });
     }
   }
 }
@@ -65,11 +116,13 @@ template <typename T, typename F>
                                                 const T* x, const T* dy, T* dx) {
   for (int64_t r = 0; r < rows.count; ++r) {
     const int64_t at = r * rows.stride;
-#pragma omp simd
-    for (int64_t j = 0; j < rows.width; ++j) {
-      const float centred = ToFloat(x[at + j]) - n.mean[j];
-      const float d = f.Back(ToFloat(dy[at + j]), centred * n.scale[j] + n.shift[j]);
-      FromFloat(of_dz[j] * d + of_x[j] * centred + constant[j], dx[at + j]);
+    GG_INDEPENDENT for (int64_t j = 0; j < rows.width; ++j) {
+      SetElements(dx[at + j], [=](int i) {
+        const int64_t lane = j + i * kSecond;
+        const float centred = ElementOf(x[at + j], i) - n.mean[lane];
+        const float d = f.Back(ElementOf(dy[at + j], i), centred * n.scale[lane] + n.shift[lane]);
+        return of_dz[lane] * d + of_x[lane] * centred + constant[lane];
+      });
     }
   }
 }
@@ -78,14 +131,7 @@ template <typename T, typename F>
 #define GG_MOMENTS(T)                                                                       \
   GG_VECTOR_CLONES                                                                          \
   void MomentsOf(Rows rows, const T* x, const float* centre, float* sums, float* squares) { \
-    for (int64_t r = 0; r < rows.count; ++r) {                                              \
-      const T* row = x + r * rows.stride;                                                   \
-      _Pragma("omp simd") for (int64_t j = 0; j < rows.width; ++j) {                        \
-        const float d = ToFloat(row[j]) - centre[j];                                        \
-        sums[j] += d;                                                                       \
-        squares[j] += d * d;                                                                \
-      }                                                                                     \
-    }                                                                                       \
+    MomentRows(rows, x, centre, sums, squares);                                             \
   }
 #define GG_NORMAL(T, F)                                                                     \
   GG_VECTOR_CLONES                                                                          \
@@ -119,71 +165,72 @@ template <typename T, typename F>
 
 GG_CHANNELS(float)
 GG_CHANNELS(Bfloat16)
+GG_CHANNELS(Bfloat16Pair)
 #undef GG_CHANNELS
 #undef GG_NORMAL
 #undef GG_MOMENTS
 
-// fn(tensors as T*...) with the T of `type`.
+// fn(rows of words, tensors as words...) with the largest words that fit.
 template <typename Fn, typename... Tensors>
-void Typed(DataType type, const Fn& fn, Tensors*... tensors) {
-  const auto as = [&]<typename T>(T) {
-    fn(static_cast<std::conditional_t<std::is_const_v<Tensors>, const T, T>*>(tensors)...);
-  };
+void InWords(DataType type, const Rows& rows, const Fn& fn, Tensors*... tensors) {
   if (type == DataType::kFloat32) {
-    as(float{});
+    fn(rows, AsWords<float>(tensors)...);
+  } else if (rows.width % 2 == 0 && rows.stride % 2 == 0) {
+    fn(Rows{rows.count, rows.width / 2, rows.stride / 2}, AsWords<Bfloat16Pair>(tensors)...);
   } else {
-    as(Bfloat16{});
+    fn(rows, AsWords<Bfloat16>(tensors)...);
   }
+}
+
+// fn(rows of words, table, function, x as words, other tensors as words...)
+template <typename Fn, typename... Tensors>
+void WithNormal(DataType type, const Rows& rows, const Ending& ending, const Normal& normal,
+                const Fn& fn, Tensors*... tensors) {
+  WithFunction(ending, [&](const auto& f) {
+    const auto call = [&](const Rows& words, const auto* x, auto*... others) {
+      fn(words,
+         Table{For(x, normal.mean).data(), For(x, normal.scale).data(),
+               For(x, normal.shift).data()},
+         f, x, others...);
+    };
+    InWords(type, rows, call, tensors...);
+  });
 }
 
 }  // namespace
 
 void AddMoments(DataType type, const Rows& rows, const void* x, const Lanes& centre, Lanes& sums,
                 Lanes& squares) {
-  Typed(
-      type,
-      [&](const auto* values) {
-        MomentsOf(rows, values, centre.data(), sums.data(), squares.data());
-      },
-      x);
+  const auto add = [&](const Rows& words, const auto* values) {
+    MomentsOf(words, values, For(values, centre).data(), For(values, sums).data(),
+              For(values, squares).data());
+  };
+  InWords(type, rows, add, x);
 }
 
 void Normalize(DataType type, const Rows& rows, const Ending& ending, const Normal& normal,
                const void* x, const void* addend, void* y) {
-  WithFunction(ending, [&](const auto& f) {
-    Typed(
-        type,
-        [&](const auto* from, const auto* added, auto* to) {
-          ForwardOf(rows, Table(normal), f, from, added, to);
-        },
-        x, addend, y);
-  });
+  WithNormal(
+      type, rows, ending, normal, [](auto... all) { ForwardOf(all...); }, x, addend, y);
 }
 
 void AddGradients(DataType type, const Rows& rows, const Ending& ending, const Normal& normal,
                   const void* x, const void* dy, const void* known, void* dz, Lanes& sums,
                   Lanes& products) {
-  WithFunction(ending, [&](const auto& f) {
-    Typed(
-        type,
-        [&](const auto* values, const auto* from, const auto* with, auto* to) {
-          GradientsOf(rows, Table(normal), f, values, from, with, to, sums.data(), products.data());
-        },
-        x, dy, known, dz);
-  });
+  const auto add = [&](const Rows& words, Table table, auto f, auto* values, auto*... others) {
+    GradientsOf(words, table, f, values, others..., For(values, sums).data(),
+                For(values, products).data());
+  };
+  WithNormal(type, rows, ending, normal, add, x, dy, known, dz);
 }
 
 void NormalizeBackward(DataType type, const Rows& rows, const Ending& ending, const Normal& normal,
                        const Slopes& slopes, const void* x, const void* dy, void* dx) {
-  WithFunction(ending, [&](const auto& f) {
-    Typed(
-        type,
-        [&](const auto* values, const auto* from, auto* to) {
-          BackwardOf(rows, Table(normal), f, slopes.of_dz.data(), slopes.of_x.data(),
-                     slopes.constant.data(), values, from, to);
-        },
-        x, dy, dx);
-  });
+  const auto write = [&](const Rows& words, Table table, auto f, auto* values, auto*... others) {
+    BackwardOf(words, table, f, For(values, slopes.of_dz).data(), For(values, slopes.of_x).data(),
+               For(values, slopes.constant).data(), values, others...);
+  };
+  WithNormal(type, rows, ending, normal, write, x, dy, dx);
 }
 
 }  // namespace gg::onednn

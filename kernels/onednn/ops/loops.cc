@@ -6,13 +6,12 @@
 #include <cstring>
 
 #include "kernels/clones.h"
-#include "kernels/reference/ops/half.h"
+#include "kernels/onednn/ops/words.h"
 
 namespace gg::onednn {
 namespace {
 
 using reference::Bfloat16;
-using reference::FromFloat;
 using reference::ToFloat;
 
 constexpr int kMostPower = 4;
@@ -28,62 +27,30 @@ constexpr int kMostPower = 4;
 }
 
 // Clones are made of plain functions only: one of each for each type.
-#define GG_ELEMENTWISE(T)                                                                     \
-  GG_VECTOR_CLONES                                                                            \
-  void AddRange(int64_t n, const T* a, const T* b, T* y) {                                    \
-    _Pragma("omp simd") for (int64_t i = 0; i < n; ++i) {                                     \
-      FromFloat(ToFloat(a[i]) + ToFloat(b[i]), y[i]);                                         \
-    }                                                                                         \
-  }                                                                                           \
-  GG_VECTOR_CLONES                                                                            \
-  void AddReluRange(int64_t n, const T* a, const T* b, T* y) {                                \
-    _Pragma("omp simd") for (int64_t i = 0; i < n; ++i) {                                     \
-      const float v = ToFloat(a[i]) + ToFloat(b[i]);                                          \
-      FromFloat(v < 0.0f ? 0.0f : v, y[i]);                                                   \
-    }                                                                                         \
-  }                                                                                           \
-  GG_VECTOR_CLONES                                                                            \
-  void MultiplyRange(int64_t n, const T* a, const T* b, T* y) {                               \
-    _Pragma("omp simd") for (int64_t i = 0; i < n; ++i) {                                     \
-      FromFloat(ToFloat(a[i]) * ToFloat(b[i]), y[i]);                                         \
-    }                                                                                         \
-  }                                                                                           \
-  GG_VECTOR_CLONES                                                                            \
-  void PowerRange(int64_t n, int quarters, const T* x, T* y) {                                \
-    _Pragma("omp simd") for (int64_t i = 0; i < n; ++i) {                                     \
-      FromFloat(QuarterPower(ToFloat(x[i]), quarters), y[i]);                                 \
-    }                                                                                         \
-  }                                                                                           \
-  GG_VECTOR_CLONES                                                                            \
-  void PowerBackwardRange(int64_t n, int quarters, const T* x, const T* dy, T* dx) {          \
-    const float factor = 0.25f * static_cast<float>(quarters);                                \
-    _Pragma("omp simd") for (int64_t i = 0; i < n; ++i) {                                     \
-      const float slope = factor * QuarterPower(ToFloat(x[i]), quarters - 4);                 \
-      FromFloat(ToFloat(dy[i]) * slope, dx[i]);                                               \
-    }                                                                                         \
-  }                                                                                           \
-  GG_VECTOR_CLONES                                                                            \
-  void ColumnSumsRange(int64_t rows, int64_t columns, int64_t begin, int64_t end, const T* x, \
-                       float* sums) {                                                         \
-    for (int64_t c = begin; c < end; ++c) sums[c] = 0.0f;                                     \
-    for (int64_t r = 0; r < rows; ++r) {                                                      \
-      const T* row = x + r * columns;                                                         \
-      _Pragma("omp simd") for (int64_t c = begin; c < end; ++c) sums[c] += ToFloat(row[c]);   \
-    }                                                                                         \
+#define GG_EACH(to, value) \
+  GG_INDEPENDENT for (int64_t w = 0; w < n; ++w) SetElements(to[w], [=](int i) { return value; })
+#define GG_ELEMENTWISE(T)                                                           \
+  GG_VECTOR_CLONES                                                                  \
+  void AddRange(int64_t n, const T* a, const T* b, T* y) {                          \
+    GG_EACH(y, ElementOf(a[w], i) + ElementOf(b[w], i));                            \
+  }                                                                                 \
+  GG_VECTOR_CLONES                                                                  \
+  void AddReluRange(int64_t n, const T* a, const T* b, T* y) {                      \
+    GG_EACH(y, ending::Rectified().Value(ElementOf(a[w], i) + ElementOf(b[w], i))); \
+  }                                                                                 \
+  GG_VECTOR_CLONES                                                                  \
+  void MultiplyRange(int64_t n, const T* a, const T* b, T* y) {                     \
+    GG_EACH(y, ElementOf(a[w], i) * ElementOf(b[w], i));                            \
   }
 
 #define GG_ENDING(T, F)                                                     \
   GG_VECTOR_CLONES                                                          \
   void ApplyRange(int64_t n, F f, const T* x, T* y) {                       \
-    _Pragma("omp simd") for (int64_t i = 0; i < n; ++i) {                   \
-      FromFloat(f.Value(ToFloat(x[i])), y[i]);                              \
-    }                                                                       \
+    GG_EACH(y, f.Value(ElementOf(x[w], i)));                                \
   }                                                                         \
   GG_VECTOR_CLONES                                                          \
   void ApplyBackwardRange(int64_t n, F f, const T* v, const T* dy, T* dx) { \
-    _Pragma("omp simd") for (int64_t i = 0; i < n; ++i) {                   \
-      FromFloat(f.Back(ToFloat(dy[i]), ToFloat(v[i])), dx[i]);              \
-    }                                                                       \
+    GG_EACH(dx, f.Back(ElementOf(dy[w], i), ElementOf(v[w], i)));           \
   }
 #define GG_LOOPS(T)               \
   GG_ELEMENTWISE(T)               \
@@ -94,9 +61,35 @@ constexpr int kMostPower = 4;
 
 GG_LOOPS(float)
 GG_LOOPS(Bfloat16)
+GG_LOOPS(Bfloat16Pair)
 #undef GG_LOOPS
 #undef GG_ENDING
 #undef GG_ELEMENTWISE
+
+// Those that are not for pairs: of the powers of a pair GCC makes no vectors.
+#define GG_SINGLE_LOOPS(T)                                                                        \
+  GG_VECTOR_CLONES                                                                                \
+  void PowerRange(int64_t n, int quarters, const T* x, T* y) {                                    \
+    GG_EACH(y, QuarterPower(ElementOf(x[w], i), quarters));                                       \
+  }                                                                                               \
+  GG_VECTOR_CLONES                                                                                \
+  void PowerBackwardRange(int64_t n, int quarters, const T* x, const T* dy, T* dx) {              \
+    const float factor = 0.25f * static_cast<float>(quarters);                                    \
+    GG_EACH(dx, ElementOf(dy[w], i) * (factor * QuarterPower(ElementOf(x[w], i), quarters - 4))); \
+  }                                                                                               \
+  GG_VECTOR_CLONES                                                                                \
+  void ColumnSumsRange(int64_t rows, int64_t columns, int64_t begin, int64_t end, const T* x,     \
+                       float* sums) {                                                             \
+    for (int64_t c = begin; c < end; ++c) sums[c] = 0.0f;                                         \
+    for (int64_t r = 0; r < rows; ++r) {                                                          \
+      const T* row = x + r * columns;                                                             \
+      _Pragma("omp simd") for (int64_t c = begin; c < end; ++c) sums[c] += ToFloat(row[c]);       \
+    }                                                                                             \
+  }
+GG_SINGLE_LOOPS(float)
+GG_SINGLE_LOOPS(Bfloat16)
+#undef GG_SINGLE_LOOPS
+#undef GG_EACH
 
 GG_VECTOR_CLONES
 void SoftmaxGradientRow(int64_t columns, const float* y, const float* dy, float* dx) {
@@ -107,24 +100,18 @@ void SoftmaxGradientRow(int64_t columns, const float* y, const float* dy, float*
   for (int64_t i = 0; i < columns; ++i) dx[i] = y[i] * (dy[i] - sum);
 }
 
-// Calls fn(begin, end, tensors as T*...) on ranges, with the T of `type`.
-template <typename Fn, typename... Tensors>
+// Calls fn(count of words, tensors as words...) on ranges.
+template <bool kPairs = true, typename Fn, typename... Tensors>
 void ForType(const Context& context, Elements n, const Fn& fn, Tensors*... tensors) {
-  const auto as = [&]<typename T>(T) {
-    context.ForRanges(n.count, [&](int64_t begin, int64_t end) {
-      const auto at = [&](auto* tensor) {
-        using Element = std::conditional_t<std::is_const_v<std::remove_pointer_t<decltype(tensor)>>,
-                                           const T, T>;
-        return static_cast<Element*>(tensor) + begin;
-      };
-      fn(end - begin, at(tensors)...);
-    });
-  };
-  if (n.type == DataType::kFloat32) {
-    as(float{});
-  } else {
-    as(Bfloat16{});
-  }
+  context.ForRanges(n.count, [&](int64_t begin, int64_t end) {
+    if (n.type == DataType::kFloat32) return fn(end - begin, (AsWords<float>(tensors) + begin)...);
+    if constexpr (kPairs) {
+      const int64_t pairs = (end - begin) / 2;
+      fn(pairs, (AsWords<Bfloat16Pair>(tensors) + begin / 2)...);
+      begin += 2 * pairs;
+    }
+    fn(end - begin, (AsWords<Bfloat16>(tensors) + begin)...);
+  });
 }
 
 }  // namespace
@@ -181,7 +168,7 @@ std::optional<int> QuartersOf(double exponent) {
 }
 
 void Power(const Context& context, Elements n, int quarters, const void* x, void* y) {
-  ForType(
+  ForType</*kPairs=*/false>(
       context, n,
       [quarters](int64_t count, auto* from, auto* to) { PowerRange(count, quarters, from, to); }, x,
       y);
@@ -189,7 +176,7 @@ void Power(const Context& context, Elements n, int quarters, const void* x, void
 
 void PowerBackward(const Context& context, Elements n, int quarters, const void* x, const void* dy,
                    void* dx) {
-  ForType(
+  ForType</*kPairs=*/false>(
       context, n,
       [quarters](int64_t count, auto* at, auto* from, auto* to) {
         PowerBackwardRange(count, quarters, at, from, to);

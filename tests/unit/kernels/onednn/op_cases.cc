@@ -118,6 +118,9 @@ std::vector<OpCase> Cases() {
        std::make_shared<model::Lrn>(model::LrnOptions{.size = 4, .alpha = 0.5}),
        {{16, 32, 6, 6}}},
       {"Add", add, {{16, 20, 5, 5}, {16, 20, 5, 5}}},
+      // Pairs of bf16 leave one over.
+      {"AddOdd", add, {{3, 3, 1, 3}, {3, 3, 1, 3}}},
+      {"BatchNormOdd", norm, {{3, 5, 3, 3}}, relu},
       {"AddRelu", add, {{16, 32, 5, 5}, {16, 32, 5, 5}}, relu},
       {"AddBroadcast", add, {{16, 32, 5, 5}, {1, 32, 1, 1}}},
       {"Gate", times, {{16, 20, 5, 5}, {16, 20, 1, 1}}},
