@@ -12,6 +12,7 @@ import time
 PEER = pathlib.Path(__file__).with_name("peer.py")
 # A compiled network of the first step may take minutes.
 READY_SECONDS, TURN_SECONDS = 1200, 300
+LONG_STEP_SECONDS = 0.5
 # The exit status of gg-bench-engine for it.
 SKIPPED = 77
 # Memory that is freed stays with the process, and lies on huge pages.
@@ -42,6 +43,7 @@ class Side:
         self.log = tempfile.TemporaryFile()
         self.process = subprocess.Popen(command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log)
         self.buffer = b""
+        self.long_steps = False
         try:
             if first_line is not None:
                 self._send(first_line)
@@ -82,9 +84,12 @@ class Side:
         return self._answer(TURN_SECONDS + seconds)
 
     def rates(self, seconds):
-        """Steps per second, and per CPU second of all threads; after a turn of a fifth that wakes threads and caches."""
-        self.run(seconds / 5)
+        """Steps per second, and per CPU second of all threads; after a turn of a fifth that wakes threads and caches, unless steps
+        have proved to be too long to notice."""
+        if not self.long_steps:
+            self.run(seconds / 5)
         turn = self.run(seconds)
+        self.long_steps = turn["seconds"] / turn["steps"] > LONG_STEP_SECONDS
         return turn["steps"] / turn["seconds"], turn["steps"] / turn["cpu_seconds"]
 
     def stop(self):
