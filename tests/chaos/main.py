@@ -22,6 +22,7 @@ import faults  # noqa: E402
 import net  # noqa: E402
 import plan  # noqa: E402
 import report  # noqa: E402
+import straggler  # noqa: E402
 import trial  # noqa: E402
 
 DEFAULT_MINUTES = 5
@@ -34,6 +35,11 @@ def kinds(text):
     if unknown := set(found) - set(KINDS):
         raise argparse.ArgumentTypeError(f"there is no {', '.join(sorted(unknown))}")
     return found
+
+
+def setting(text):
+    name, value = text.split("=", 1)
+    return name, value
 
 
 def parse():
@@ -53,6 +59,8 @@ def parse():
     parser.add_argument("--tls", action="store_true", help="every connection with mutual TLS, from an authority that is made for the job")
     parser.add_argument("--absences", type=int, metavar="N", help="instead of all that: kills the coordinator of one job N times for some "
                         "seconds, and says what that does to the duration of a step")
+    parser.add_argument("--straggler", type=setting, nargs="*", metavar="FIELD=VALUE", help="instead of all that: what one worker of eight "
+                        "that is five times slower costs the others, in a job with these fields; FOLDER in a value is a temporary one")
     parser.add_argument("--keep", action="store_true", help="the logs of all jobs, also of those without a finding")
     parser.add_argument("--bin-dir", type=pathlib.Path, default=ROOT / "build/release/bin", help="programs to use; given, nothing is built")
     parser.add_argument("-o", dest="output", choices=["table", "json"], default="table")
@@ -130,6 +138,8 @@ def main():
     folder = pathlib.Path(tempfile.mkdtemp(prefix="gg-chaos-"))
     if args.absences:
         return absences.run(args, folder)
+    if args.straggler is not None:
+        return straggler.run(args, folder)
     outcomes, interrupted = [], False
     say(f"seed {args.seed}")
     try:
