@@ -37,7 +37,8 @@ struct EpochRun {
   absl::Duration step = absl::Milliseconds(10), evaluation = absl::Milliseconds(300);
   // Times `step` that a worker's step takes; null: 1.
   std::function<double(Rank, uint64_t step)> factor = nullptr;
-  uint64_t seed = 1;  // of partners, delays and gradients
+  uint64_t seed = 1;     // of partners, delays and gradients
+  Rank known_late = -1;  // was late by habit in the view, or the section, before
 
   absl::Duration deadline() const { return absl::Seconds(spec.deadline_seconds); }
 };
@@ -124,6 +125,7 @@ class EpochCluster {
     SampleRing& ring = *rings_[static_cast<size_t>(r)];
     SimWorker& worker = *workers_[static_cast<size_t>(r)];
     ExchangeStrategy& exchange = worker.exchange();
+    if (r == run_.known_late) exchange.BeginLate();
     uint64_t step = 0;
     worker.after_block = [&](BlockIndex) {
       const double factor = run_.factor ? run_.factor(r, step) : 1;

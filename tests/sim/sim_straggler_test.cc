@@ -80,6 +80,17 @@ TEST_P(Straggler, CostsTheOthersAFewPercentAndStaysWithThem) {
   }
 }
 
+TEST_P(Straggler, OneThatIsKnownNeedNotBeFoundOutAgain) {
+  EpochRun run = RunOf(GetParam(), 8);
+  run.epochs = 1;
+  const absl::Duration alike = EpochCluster(run).Run().Epoch(0);
+  run.known_late = kSlow;
+  // It may have recovered meanwhile.
+  EXPECT_GT(EpochCluster(run).Run().steps[kSlow], kSteps * 9 / 10);
+  run.factor = FiveTimes;
+  EXPECT_LE(EpochCluster(run).Run().Epoch(0), alike / 0.95);
+}
+
 TEST_P(Straggler, JitterLeavesNobodyOut) {
   EpochRun run = RunOf(GetParam(), 8);
   run.factor = [](Rank rank, uint64_t step) {

@@ -72,7 +72,9 @@ absl::Duration Arrivals::Tolerance() const {
 }
 
 absl::Duration Arrivals::Patience(uint64_t round) const {
-  return round % kProbeEvery == 0 ? Tolerance() : step_ / kGlances;
+  // One that was slow before the members met says so before our own pace is known.
+  const absl::Duration step = stepped_ < kSteps ? steps_.front() : step_;
+  return round % kProbeEvery == 0 ? kLateBySteps * step : step / kGlances;
 }
 
 }  // namespace gg

@@ -162,7 +162,9 @@ class ExchangeStrategy {
 
   // Whether the others hardly wait for this worker, because it is late at every step. After EndStep.
   virtual bool late_by_habit() const { return false; }
-  // Then: how many steps it is to leave out now, so as to be where the others are; `at_most` are left of the epoch. `others_wait`: for
+  // Before the first step: it was so when the members met, and says so at once. Finding that out anew costs all its pace for a while.
+  virtual void BeginLate() {}
+  // Where it is late by habit: how many steps it is to leave out now, so as to be where the others are; `at_most` are left of the epoch. `others_wait`: for
   // its last step at the end of the epoch. The exchange takes them for done; its next step has the next number all the same.
   virtual uint64_t LeaveOutSteps(uint64_t /*at_most*/, bool /*others_wait*/) { return 0; }
 

@@ -55,6 +55,7 @@ class GossipGrad final : public ExchangeStrategy {
   uint64_t rounds_left_out() const override { return link_->rounds().left_out(); }
   void LeaveOutRounds(uint64_t at_least) override { link_->rounds().LeaveOut(at_least); }
   bool late_by_habit() const override { return link_->rounds().late_by_habit(); }
+  void BeginLate() override { link_->rounds().BeginLate(); }
   uint64_t LeaveOutSteps(uint64_t at_most, bool others_wait) override {
     return link_->rounds().LeaveOutSteps(at_most, others_wait);
   }

@@ -35,9 +35,9 @@ void Rounds::Begin(uint64_t step) {
     // Some may still wait for it in the next step, and all would forget what they know if it took its word back then.
     if (taken > 1 && late_steps_ == kHabit) late_steps_ = 2 * kHabit;
     pace_ = std::max(taken, pace_ - 1);
-    watch_.SetLate(late_by_habit());
-    notes_->SetLate(late_by_habit(), Done());
   }
+  watch_.SetLate(late_by_habit());
+  notes_->SetLate(late_by_habit(), Done());
   const std::vector<Rank> told_aside = notes_->StepIn(Done());
   for (const RoundNote& note : notes) {
     watch_.Alive(note.from);

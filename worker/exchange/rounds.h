@@ -45,8 +45,9 @@ class Rounds {
   // The first round that Begin has passed over; now() where it has not.
   uint64_t first_passed() const { return first_passed_; }
 
-  // As ExchangeStrategy::late_by_habit and LeaveOutSteps.
+  // As ExchangeStrategy::late_by_habit, BeginLate and LeaveOutSteps.
   bool late_by_habit() const { return watch_.adaptive() && late_steps_ >= kHabit; }
+  void BeginLate() { late_steps_ = 2 * kHabit; }
   uint64_t LeaveOutSteps(uint64_t at_most, bool others_wait);
   // How many rounds will have been done after the present one, when it comes to the average of every `every` rounds (0 = never): for a
   // worker that is late by habit, those before the next average, if that comes within its next step. The others then find it there.

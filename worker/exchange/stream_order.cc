@@ -50,6 +50,7 @@ class StreamOrder final : public ExchangeStrategy {
   uint64_t rounds_left_out() const override { return inner_->rounds_left_out(); }
   void LeaveOutRounds(uint64_t at_least) override { inner_->LeaveOutRounds(at_least); }
   bool late_by_habit() const override { return inner_->late_by_habit(); }
+  void BeginLate() override { inner_->BeginLate(); }
   uint64_t LeaveOutSteps(uint64_t at_most, bool others_wait) override {
     return inner_->LeaveOutSteps(at_most, others_wait);
   }

@@ -155,6 +155,7 @@ absl::Status JobTrainer::BuildExchange() {
     c_.reporter->OnIncident(incident);
   };
   GG_ASSIGN_OR_RETURN(exchange_, MakeExchange(std::move(exchange)));
+  if (state_.late_by_habit) exchange_->BeginLate();
   return absl::OkStatus();
 }
 

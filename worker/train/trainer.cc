@@ -99,6 +99,7 @@ void JobTrainer::CompleteState() {
   state_.phases = phases_.totals();
   state_.ring = Trades();
   state_.loss_scale = updater_->loss_scale();
+  state_.late_by_habit = exchange_->late_by_habit();
 }
 
 absl::Status JobTrainer::StopRequest() const {

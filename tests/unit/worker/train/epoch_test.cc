@@ -208,5 +208,26 @@ TEST(EpochStaysOpen, WhereItsRestTakesAsManyStepsAsAWholeOne) {
   ExpectFirstEpochOpen(all);
 }
 
+TEST(ASlowWorker, IsStillKnownAsOneAfterTheMembersHaveMet) {
+  for (const bool adaptive : {false, true}) {
+    JobSpec spec;
+    spec.train.batch_size = 4;
+    spec.exchange.adaptive_deadline = adaptive;
+    const auto device = MakeReferenceDevice();
+    ReadingNetwork network(*device, spec.train.batch_size);
+    InprocPeers peers(2);
+    SilentReporter reporter;
+    TrainerContext context =
+        ReadingContext(spec, kSamplesOfTwo, *device, network, peers.group(0), reporter);
+    context.carried.late_by_habit = true;
+    const auto trainer = Trainer::Make(context);
+    ASSERT_TRUE(trainer.ok()) << trainer.status();
+    (*trainer)->LeaveView();
+    ASSERT_FALSE((*trainer)->Run().ok());
+    // The exchange is asked: one that waits for everybody knows of no such habit.
+    EXPECT_EQ((*trainer)->TakeState().late_by_habit, adaptive);
+  }
+}
+
 }  // namespace
 }  // namespace gg
