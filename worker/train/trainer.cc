@@ -10,6 +10,7 @@
 #include "core/status.h"
 #include "worker/train/checkpoint_due.h"
 #include "worker/train/job_trainer.h"
+#include "worker/train/open_epochs.h"
 
 namespace gg {
 namespace {
@@ -18,10 +19,6 @@ namespace {
 // methods in which nobody waits the slowest may have most of its steps before it: they take this for
 // how long a worker may be silent.
 constexpr absl::Duration kClosingDeadline = absl::Seconds(120);
-
-// With the sample ring an epoch is known to have been read when the ring has come round to its end. Where a neighbour is gone or late, and where the
-// ring rests, it stays open, to be gone on with should somebody turn out to be gone: but not after so many more, whose rates are others.
-constexpr uint64_t kEpochsLeftOpen = 10;
 
 // The curve of a run that is gone on with has the newest epochs alone where there are more.
 constexpr size_t kMostEpochsKept = 1000;
@@ -164,6 +161,7 @@ absl::Status JobTrainer::Train(ProgressMeter& meter) {
   phases_.Start();
   GG_RETURN_IF_ERROR(MayGoOn());
   GG_RETURN_IF_ERROR(Enter());
+  OpenEpochs open;
   for (uint64_t epoch = state_.standing.epoch; epoch * plan_.steps_per_epoch < plan_.total_steps;
        ++epoch) {
     GG_RETURN_IF_ERROR(MayGoOn());
@@ -180,9 +178,8 @@ absl::Status JobTrainer::Train(ProgressMeter& meter) {
     // Else it had been read to its end, and told of, before the members changed.
     if (state_.epoch == epoch && state_.epoch_steps > 0) GG_RETURN_IF_ERROR(EndEpoch(end));
     const bool known_whole = !rings_ || (feed_->whole() && !loop.ring_over() && !loop.ring_late());
-    const uint64_t left_open = known_whole ? 0 : kEpochsLeftOpen;
-    state_.standing.epoch =
-        std::max(state_.standing.epoch, epoch + 1 - std::min(epoch + 1, left_open));
+    const uint64_t left_open = open.Ended(known_whole, c_.clock->Now());
+    state_.standing.epoch = epoch + 1 - left_open;
     if (whole - steps < end) GG_RETURN_IF_ERROR(Checkpoint(end));
   }
   GG_RETURN_IF_ERROR(Settle());

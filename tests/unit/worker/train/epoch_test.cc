@@ -16,6 +16,7 @@
 #include "kernels/reference/reference_device.h"
 #include "tests/support/inproc_peers.h"
 #include "tests/unit/worker/train/reading_network.h"
+#include "worker/train/open_epochs.h"
 #include "worker/train/trainer.h"
 
 namespace gg {
@@ -206,6 +207,15 @@ TEST(EpochStaysOpen, WhereItsRestTakesAsManyStepsAsAWholeOne) {
   all.batches[1] = 4;
   all.read.emplace(0, kSamplesOfTwo).first->second.Insert(5);
   ExpectFirstEpochOpen(all);
+}
+
+TEST(EpochStaysOpen, UntilALossCanBeKnownHoweverShortEpochsAre) {
+  OpenEpochs open;
+  absl::Time now = absl::UnixEpoch();
+  for (size_t ended = 1; ended <= 50; ++ended)
+    EXPECT_EQ(open.Ended(/*known_whole=*/false, now += absl::Seconds(1)), ended);
+  EXPECT_EQ(open.Ended(/*known_whole=*/false, now += absl::Hours(1)), 10u);
+  EXPECT_EQ(open.Ended(/*known_whole=*/true, now), 0u);
 }
 
 TEST(ASlowWorker, IsStillKnownAsOneAfterTheMembersHaveMet) {
