@@ -16,6 +16,7 @@
 #include "kernels/reference/reference_device.h"
 #include "tests/support/inproc_peers.h"
 #include "tests/unit/worker/train/reading_network.h"
+#include "worker/train/open_epochs.h"
 #include "worker/train/trainer.h"
 
 namespace gg {
@@ -206,6 +207,36 @@ TEST(EpochStaysOpen, WhereItsRestTakesAsManyStepsAsAWholeOne) {
   all.batches[1] = 4;
   all.read.emplace(0, kSamplesOfTwo).first->second.Insert(5);
   ExpectFirstEpochOpen(all);
+}
+
+TEST(EpochStaysOpen, UntilALossCanBeKnownHoweverShortEpochsAre) {
+  OpenEpochs open;
+  absl::Time now = absl::UnixEpoch();
+  for (size_t ended = 1; ended <= 50; ++ended)
+    EXPECT_EQ(open.Ended(/*known_whole=*/false, now += absl::Seconds(1)), ended);
+  EXPECT_EQ(open.Ended(/*known_whole=*/false, now += absl::Hours(1)), 10u);
+  EXPECT_EQ(open.Ended(/*known_whole=*/true, now), 0u);
+}
+
+TEST(ASlowWorker, IsStillKnownAsOneAfterTheMembersHaveMet) {
+  for (const bool adaptive : {false, true}) {
+    JobSpec spec;
+    spec.train.batch_size = 4;
+    spec.exchange.adaptive_deadline = adaptive;
+    const auto device = MakeReferenceDevice();
+    ReadingNetwork network(*device, spec.train.batch_size);
+    InprocPeers peers(2);
+    SilentReporter reporter;
+    TrainerContext context =
+        ReadingContext(spec, kSamplesOfTwo, *device, network, peers.group(0), reporter);
+    context.carried.late_by_habit = true;
+    const auto trainer = Trainer::Make(context);
+    ASSERT_TRUE(trainer.ok()) << trainer.status();
+    (*trainer)->LeaveView();
+    ASSERT_FALSE((*trainer)->Run().ok());
+    // The exchange is asked: one that waits for everybody knows of no such habit.
+    EXPECT_EQ((*trainer)->TakeState().late_by_habit, adaptive);
+  }
 }
 
 }  // namespace
