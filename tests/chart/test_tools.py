@@ -8,13 +8,13 @@ from chart import ROOT
 
 def test_what_was_missing_is_looked_for_again(tmp_path):
     requirements = "tests/chart/requirements.txt"
-    copies = {name: name for name in ("scripts/chart-tools", "scripts/lib.sh", "scripts/chart/layers.txt", requirements)}
+    copies = {name: name for name in ("scripts/chart-tools", "scripts/lib.sh", requirements)}
     for copy, name in (copies | {"build/chart-tools/venv/installed.txt": requirements}).items():
         (tmp_path / copy).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, tmp_path / copy)
     path = tmp_path / "path"
     path.mkdir()
-    for program in "bash cat cmp cut dirname flock ln mkdir nproc rm sed sha256sum uname".split():
+    for program in "bash cat cmp cut dirname flock ln mkdir nproc rm sed sha256sum".split():
         (path / program).symlink_to(shutil.which(program))
 
     def tools_with(program):
