@@ -77,11 +77,18 @@ def _bars(spec, targets):
     return _lines(spec, targets, drawStyle="bars", fillOpacity=80, stacking={"mode": "normal", "group": "A"})
 
 
+def _ask_for_now(targets, **more):
+    """Over the time shown a query also has the series that have ended: each state that a job was in, the time that it once had left."""
+    for target in targets:
+        target |= {"instant": True, "range": False, **more}
+
+
 def _reduced():
     return {"calcs": ["lastNotNull"], "fields": "", "values": False}
 
 
-def _stat(spec, _):
+def _stat(spec, targets):
+    _ask_for_now(targets)
     return {
         "type": "stat",
         "fieldConfig": {"defaults": _defaults(spec, "thresholds"), "overrides": []},
@@ -90,7 +97,8 @@ def _stat(spec, _):
     }
 
 
-def _gauge(spec, _):
+def _gauge(spec, targets):
+    _ask_for_now(targets)
     return {
         "type": "gauge",
         "fieldConfig": {"defaults": _defaults(spec, "thresholds"), "overrides": []},
@@ -116,8 +124,7 @@ def _table(spec, targets):
     overrides = [_override(legend, ("unit", spec["units"][legend])) for legend in columns.values() if legend in spec.get("units", {})]
     for column, url in spec.get("links", {}).items():
         overrides.append(_override(column, ("links", [{"title": "Open", "url": url, "targetBlank": False}])))
-    for target in targets:
-        target |= {"format": "table", "instant": True, "range": False}
+    _ask_for_now(targets, format="table")
     return {
         "type": "table",
         "fieldConfig": {"defaults": _defaults(spec, "thresholds", {"align": "auto", "filterable": True}), "overrides": overrides},

@@ -65,6 +65,11 @@ class Dashboards(unittest.TestCase):
             self.assertEqual(sources, {"${datasource}"}, where)
             self.assertEqual(len({target["legendFormat"] for target in panel["targets"]}), len(panel["targets"]), where)
 
+    def test_a_panel_without_an_axis_of_time_shows_nothing_that_is_over(self):
+        for where, panel in self.panels():
+            for target in panel["targets"]:
+                self.assertEqual(target.get("instant", False), panel["type"] in {"stat", "gauge", "table"}, where)
+
     def test_panels_fill_their_rows_and_do_not_overlap(self):
         for name, board in self.boards.items():
             taken = set()
