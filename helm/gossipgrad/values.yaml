@@ -24,7 +24,7 @@ global:
   imageRegistry: ""
 
 image:
-  # -- Where images come from
+  # -- Where images come from; empty = where the nodes look by themselves
   # @schema {$ref: registry}
   registry: docker.io
   # -- Image with gg-coordinator, gg-worker and ggctl
@@ -462,7 +462,7 @@ monitoring:
   # @schema {$ref: labels}
   labels: {}
   # -- Namespace of monitors and rules; empty = that of the release
-  # @schema {$ref: optionalName}
+  # @schema {$ref: optionalNamespace}
   namespace: ""
   scrape:
     # -- Make a ServiceMonitor for the coordinator and a PodMonitor for the workers

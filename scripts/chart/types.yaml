@@ -1,7 +1,8 @@
 # What a "# @schema {$ref: NAME}" in helm/gossipgrad/values.yaml stands for: JSON Schema, draft 7. `examples` are tried by the tests.
 
 shortName: {type: string, pattern: '^([a-z]([-a-z0-9]{0,38}[a-z0-9])?)?$'}
-optionalName: {type: string, pattern: '^([a-z0-9]([-a-z0-9]{0,50}[a-z0-9])?)?$'}
+optionalName: {type: string, maxLength: 253, pattern: '^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$'}
+optionalNamespace: {type: string, pattern: '^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)?$'}
 resourceName: {type: string, pattern: '^[a-z0-9]([a-z0-9.-]{0,40}[a-z0-9])?/[A-Za-z0-9]([A-Za-z0-9_.-]{0,40}[A-Za-z0-9])?$'}
 optionalResourceName: {type: string, pattern: '^([a-z0-9]([a-z0-9.-]{0,40}[a-z0-9])?/[A-Za-z0-9]([A-Za-z0-9_.-]{0,40}[A-Za-z0-9])?)?$'}
 registry: {type: string, pattern: '^([a-z0-9]([a-z0-9.-]*[a-z0-9])?(:[0-9]+)?(/[a-z0-9]+([._/-][a-z0-9]+)*)?)?$'}
@@ -12,7 +13,7 @@ secretNames:
   examples: [[{name: registry-login}]]
 
 port: {type: integer, minimum: 1, maximum: 65535}
-quantity: {type: string, pattern: '^[1-9][0-9]{0,9}(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$'}
+quantity: {type: string, pattern: '^[1-9][0-9]{0,9}([.][0-9]{1,3})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$'}
 hours: {type: string, pattern: '^[1-9][0-9]{0,5}h([0-9]{1,2}m)?$'}
 seconds: {type: string, pattern: '^[1-9][0-9]{0,5}(s|m|h)$'}
 schedule: {type: string, pattern: '^(@[a-z]+|[^ ]+( [^ ]+){4})$', examples: ["*/30 * * * *", "@weekly"]}
@@ -54,6 +55,9 @@ accessModes:
   minItems: 1
   uniqueItems: true
   items: {enum: [ReadWriteOnce, ReadWriteMany, ReadWriteOncePod]}
+  if: {contains: {const: ReadWriteOncePod}}
+  then: {maxItems: 1}
+  examples: [[ReadWriteOncePod], [ReadWriteOnce, ReadWriteMany]]
 resources:
   type: object
   additionalProperties: false

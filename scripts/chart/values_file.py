@@ -4,6 +4,7 @@ import json
 import pathlib
 import re
 
+import jsonschema
 import yaml
 
 TYPES = yaml.safe_load((pathlib.Path(__file__).parent / "types.yaml").read_text())
@@ -32,6 +33,10 @@ def type_of(value):
         if isinstance(value, python):
             return name
     raise ValueError(f"the type of {value!r} must be said by @schema")
+
+
+def may_be_empty(schema):
+    return any(map(jsonschema.Draft7Validator(schema).is_valid, (None, "", [], {})))
 
 
 class ValuesFile:
@@ -63,8 +68,10 @@ class ValuesFile:
         description, fragment = self.comments.get(path, (None, {}))
         said = {"description": description} if description else {}
         if self.is_group(value, path):
-            return {**said, "type": "object", "additionalProperties": False, **fragment,
-                    "properties": {key: self._schema_of(inner, (*path, key)) for key, inner in value.items()}}
+            properties = {key: self._schema_of(inner, (*path, key)) for key, inner in value.items()}
+            # Helm takes a key away that is set to null; templates read that as empty.
+            required = [key for key, inner in properties.items() if self.is_group(value[key], (*path, key)) or not may_be_empty(inner)]
+            return {**said, "type": "object", "additionalProperties": False, **fragment, "required": required, "properties": properties}
         if "$ref" in fragment:
             return {**said, **TYPES[fragment["$ref"]]}
         typed = {} if fragment.keys() & {"type", "enum"} else {"type": type_of(value)}

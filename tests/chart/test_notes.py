@@ -44,6 +44,7 @@ def test_the_commands_of_the_notes_are_understood(profile, tmp_path):
     ("tls-certmanager", [], []),
     ("cpu", ["--set=monitoring.scrape.enabled=true"], ["not secured", "set monitoring.labels.release"]),
     ("monitoring", [], ["not secured"]),
+    ("tls-certmanager", ["--set=worker.resources.limits.cpu=null"], ["uses all cores"]),
     ("rdma-sriov", [], ["not secured", "enforce=privileged", "LimitMEMLOCK"]),
 ])
 def test_warnings_are_those_that_the_values_call_for(profile, flags, warned):

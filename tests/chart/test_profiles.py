@@ -93,6 +93,6 @@ def test_rules_and_dashboards_arrive_as_they_are(path):
     """Both are full of the braces that Helm would take for its own."""
     objects = render("all")
     if path.suffix == ".json":
-        assert path.read_text().rstrip() in [item["data"].get(path.name, "").rstrip() for item in objects if item["kind"] == "ConfigMap"]
+        assert path.read_text().rstrip() in [item["data"].get(f"gossipgrad-{path.name}", "").rstrip() for item in objects if item["kind"] == "ConfigMap"]
     else:
         assert yaml.safe_load(path.read_text()) in [item["spec"] for item in objects if item["kind"] == "PrometheusRule"]

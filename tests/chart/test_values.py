@@ -8,7 +8,7 @@ import pytest
 import yaml
 from hypothesis import HealthCheck, Phase, event, given, settings, strategies as st
 
-from chart import CHART, HELMS, PROFILES, daemon, helm, objects_of, problems, profile_file, render, text_of
+from chart import CHART, HELMS, PROFILES, daemon, helm, name_of, objects_of, problems, profile_file, render, text_of
 
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
 VALUES = yaml.safe_load((CHART / "values.yaml").read_text())
@@ -29,8 +29,6 @@ def values_of(schema):
         return st.sampled_from(schema["examples"])
     if "enum" in schema:
         return st.sampled_from(schema["enum"])
-    if schema.get("type") == "array":
-        return st.lists(values_of(schema["items"]), min_size=schema.get("minItems", 0), max_size=3, unique=schema.get("uniqueItems", False))
     if schema.get("type") == "boolean":
         return st.booleans()
     if "pattern" in schema:
@@ -108,9 +106,7 @@ def values_to_try(path):
         return [not default, default]
     if isinstance(default, int):
         return [default + 1 if "ports" not in path else default + 100, max(default - 1, schema["minimum"])]
-    if isinstance(default, list):
-        return [["ReadWriteMany"]]
-    known = {"digest": "sha256:" + "0" * 64, "cudaDigest": "sha256:" + "1" * 64, "duration": "100h", "renewBefore": "10h", "timeout": "7s", "interval": "7s",
+    known = {"digest": "sha256:" + "0" * 64, "cudaDigest": "sha256:" + "1" * 64, "duration": "1000h", "renewBefore": "10h", "timeout": "7s", "interval": "1m",
              "scrapeTimeout": "7s", "size": "3Gi", "resourceName": "example.com/card", "pin": "0-3", "tag": "9.9"}
     return [known.get(path[-1], "other")]
 
@@ -118,8 +114,6 @@ def values_to_try(path):
 @pytest.mark.parametrize("path", sorted(LEAVES), ids=".".join)
 def test_every_value_does_something(path):
     """In one profile at least; those that are most likely to show it come first."""
-    if path[:2] in (("monitoring", "dashboards"), ("monitoring", "prometheusRule")) and not list(CHART.glob("files/*/*")):
-        pytest.skip("the chart has no rules and dashboards yet")
     likely = {"job": "job", "gpu": "gpu", "rdma": "rdma-shared", "secrets": "tls-secret", "tls": "tls-issuer", "networkPolicy": "networkpolicy",
               "monitoring": "monitoring", "cudaDigest": "gpu"}
     first = [profile for key, profile in likely.items() if key in path]
@@ -161,11 +155,52 @@ def test_every_value_that_a_template_reads_exists():
     ("worker.gpu.enabled=true,worker.gpu.count=0", "needs a GPU by worker.resourceClaims"),
     ("tls.enabled=true,coordinator.backup.existingClaim=backups", "coordinator.backup needs tls.secrets.client"),
     ("monitoring.prometheusRule.enabled=true,monitoring.prometheusRule.limits.GossipGradJobFailed=2", "no alert with a limit has the name GossipGradJobFailed"),
+    ("monitoring.prometheusRule.enabled=true,monitoring.prometheusRule.disabled.JobFailed=true", "no alert has the name JobFailed"),
+    ("monitoring.scrape.enabled=true,monitoring.scrape.scrapeTimeout=1m", "scrapeTimeout must not be longer than"),
+    ("tls.enabled=true,tls.certManager.enabled=true,tls.certManager.duration=720h", "duration must be longer than"),
+    (f"worker.gpu.enabled=true,image.digest=sha256:{'0' * 64}", "set image.cudaDigest too"),
+    ("worker.serviceAccount.name=one,coordinator.serviceAccount.name=one", "would both make their account"),
+    ("worker.persistence.accessModes={ReadWriteOnce,ReadWriteOncePod}", "maxItems|at most 1"),
+    ("log.level=null", "missing property 'level'|level is required"),
+    ("worker.ports=null", "missing property 'ports'|ports is required"),
 ])
 def test_a_mistake_is_named(version, flag, said):
     done = helm("template", CHART, f"--set={flag}", version=version, check=False)
     assert done.returncode != 0
     assert re.search(said, done.stderr), done.stderr
+
+
+@pytest.mark.parametrize("version", HELMS)
+def test_whatever_may_be_empty_may_be_null(version):
+    values = {}
+    for path, schema in LEAVES.items():
+        if any(map(jsonschema.Draft7Validator(schema).is_valid, ("", [], {}))):
+            values = merged(values, nested(path, None))
+    switches = [".".join(path) + "=true" for path in LEAVES if path[-1] == "enabled"]
+    done = render_with(values, "--set=" + ",".join(switches), version=version)
+    assert done.returncode == 0, done.stderr
+    objects = objects_of(done.stdout)
+    assert problems(objects) == []
+    assert not re.search("<nil>|<no value>", done.stdout)
+    assert re.fullmatch(r"gossipgrad/gossipgrad:[\d.]+", daemon(objects, "coordinator")["image"])
+
+
+def test_values_are_not_taken_for_what_they_look_like():
+    objects = objects_of(render_with({"nameOverride": "no", "worker": {"extraEnv": {"BYTES": 10**7}, "data": {"existingClaim": "data.v1"}}}).stdout)
+    assert problems(objects) == []
+    assert {"name": "BYTES", "value": "10000000"} in daemon(objects, "worker")["env"]
+
+
+def test_releases_with_long_names_share_no_object():
+    one, other = ({name_of(item) for item in objects_of(helm("template", "a" * 52 + end, CHART).stdout)} for end in "12")
+    assert not one & other
+    assert max(len(name.split("/")[1]) for name in one) <= 63
+
+
+@pytest.mark.parametrize("release", ["1st", "run.1"])
+def test_a_release_whose_name_no_service_may_have_is_refused(release):
+    assert "or set fullnameOverride" in helm("template", release, CHART, check=False).stderr
+    helm("template", release, CHART, "--set=fullnameOverride=first")
 
 
 def test_all_mistakes_are_named_at_once():

@@ -17,7 +17,7 @@
 {{- define "gossipgrad.coordinator.security" }}{{ end }}
 
 {{- define "gossipgrad.coordinator.resources" -}}
-{{ toYaml .Values.coordinator.resources }}
+{{ toYaml (default dict .Values.coordinator.resources) }}
 {{- end }}
 
 {{- define "gossipgrad.coordinator.pod" }}

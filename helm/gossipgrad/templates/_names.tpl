@@ -3,13 +3,15 @@ Names, labels and images. Names leave room for what Kubernetes puts behind them:
 */}}
 
 {{- define "gossipgrad.name" -}}
-{{- .Values.nameOverride | default .Chart.Name | trunc 40 | trimSuffix "-" }}
+{{- .Values.nameOverride | default .Chart.Name }}
 {{- end }}
 
 {{- define "gossipgrad.fullname" -}}
 {{- $name := include "gossipgrad.name" . }}
 {{- $full := ternary .Release.Name (printf "%s-%s" .Release.Name $name) (contains $name .Release.Name) }}
-{{- .Values.fullnameOverride | default $full | trunc 40 | trimSuffix "-" }}
+{{- /* Releases that differ only in their ends must not share objects. */}}
+{{- if gt (len $full) 40 }}{{ $full = printf "%s-%s" (trunc 33 $full | trimSuffix "-") (sha256sum $full | trunc 6) }}{{ end }}
+{{- .Values.fullnameOverride | default $full }}
 {{- end }}
 
 {{- define "gossipgrad.coordinator.name" -}}
@@ -23,7 +25,7 @@ Names, labels and images. Names leave room for what Kubernetes puts behind them:
 {{/* Takes (list ROOT COMPONENT). What selects Pods: never changes, because selectors cannot. */}}
 {{- define "gossipgrad.selectorLabels" -}}
 {{- $root := first . -}}
-app.kubernetes.io/name: {{ include "gossipgrad.name" $root }}
+app.kubernetes.io/name: {{ include "gossipgrad.name" $root | quote }}
 app.kubernetes.io/instance: {{ $root.Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
@@ -32,8 +34,8 @@ app.kubernetes.io/component: {{ last . }}
 {{- define "gossipgrad.labels" -}}
 {{- $root := first . }}
 {{- $labels := include "gossipgrad.selectorLabels" (list $root (index . 1)) | fromYaml }}
-{{- range slice . 2 }}{{ $labels = merge $labels . }}{{ end }}
-{{- $labels = merge $labels $root.Values.commonLabels (dict
+{{- range slice . 2 }}{{ $labels = merge $labels (default dict .) }}{{ end }}
+{{- $labels = merge $labels (default dict $root.Values.commonLabels) (dict
   "app.kubernetes.io/part-of" "gossipgrad"
   "app.kubernetes.io/version" $root.Chart.AppVersion
   "app.kubernetes.io/managed-by" $root.Release.Service
@@ -48,7 +50,7 @@ name: {{ index . 2 | quote }}
 namespace: {{ $root.Release.Namespace | quote }}
 labels:
   {{- include "gossipgrad.labels" (list $root (index . 1) (index . 3)) | nindent 2 }}
-{{- with merge (dict) (index . 4) $root.Values.commonAnnotations }}
+{{- with merge (dict) (index . 4 | default dict) (default dict $root.Values.commonAnnotations) }}
 annotations:
   {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -69,7 +71,7 @@ annotations:
 {{- $registry := $root.Values.global.imageRegistry | default $image.registry }}
 {{- $digest := ternary $image.cudaDigest $image.digest $cuda }}
 {{- $tag := printf "%s%s" ($image.tag | default $root.Chart.AppVersion) (ternary "-cuda" "" $cuda) }}
-{{- printf "%s/%s%s" $registry $image.repository (ternary (printf "@%s" $digest) (printf ":%s" $tag) (ne $digest "")) }}
+{{- with $registry }}{{ . }}/{{ end }}{{ $image.repository }}{{ with $digest }}@{{ . }}{{ else }}:{{ $tag }}{{ end }}
 {{- end }}
 
 {{/* Takes (list ROOT COMPONENT). */}}
@@ -84,6 +86,6 @@ annotations:
 {{- $root := first . }}
 {{- if $root.Values.tls.enabled }}
 {{- $made := printf "%s-%s-tls" (include "gossipgrad.fullname" $root) (last .) }}
-{{- ternary $made (index $root.Values.tls.secrets (last .)) $root.Values.tls.certManager.enabled }}
+{{- ternary $made (get $root.Values.tls.secrets (last .)) $root.Values.tls.certManager.enabled }}
 {{- end }}
 {{- end }}

@@ -1,6 +1,6 @@
 {{/*
 The Pod of a daemon: what coordinator and workers have in common. What they differ in comes from the templates
-gossipgrad.COMPONENT.{args,env,ports,resources,security,volumes,mounts,pod}.
+gossipgrad.COMPONENT.{image,args,env,annotations,resources,security,volumes,mounts,pod}.
 */}}
 
 {{/* Takes (list ROOT COMPONENT RESTART-POLICY). */}}
@@ -12,10 +12,10 @@ gossipgrad.COMPONENT.{args,env,ports,resources,security,volumes,mounts,pod}.
 metadata:
   labels:
     {{- $selected := include "gossipgrad.selectorLabels" (list $root $component) | fromYaml }}
-    {{- merge $selected $values.podLabels $root.Values.commonLabels | toYaml | nindent 4 }}
+    {{- merge $selected (default dict $values.podLabels) (default dict $root.Values.commonLabels) | toYaml | nindent 4 }}
   annotations:
     kubectl.kubernetes.io/default-container: {{ $component }}
-    {{- with merge (dict) $values.podAnnotations (include (printf $part "annotations") $root | fromYaml) }}
+    {{- with merge (dict) (default dict $values.podAnnotations) (include (printf $part "annotations") $root | fromYaml) }}
     {{- omit . "kubectl.kubernetes.io/default-container" | toYaml | nindent 4 }}
     {{- end }}
 spec:
@@ -27,7 +27,7 @@ spec:
   terminationGracePeriodSeconds: {{ int $values.terminationGracePeriodSeconds }}
   securityContext:
     {{- $user := include "gossipgrad.podSecurity" $root | fromYaml }}
-    {{- mergeOverwrite $user $values.podSecurityContext | toYaml | nindent 4 }}
+    {{- mergeOverwrite $user (default dict $values.podSecurityContext) | toYaml | nindent 4 }}
   {{- with $root.Values.imagePullSecrets }}
   imagePullSecrets:
     {{- toYaml . | nindent 4 }}
@@ -54,7 +54,7 @@ spec:
         {{- with $values.extraArgs }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- with include "gossipgrad.env" (merge (dict) $values.extraEnv (include (printf $part "env") $root | fromYaml)) }}
+      {{- with include "gossipgrad.env" (merge (dict) (default dict $values.extraEnv) (include (printf $part "env") $root | fromYaml)) }}
       env:
         {{- . | trim | nindent 8 }}
       {{- end }}
@@ -73,7 +73,7 @@ spec:
             "readinessProbe" (dict "path" "/readyz" "failureThreshold" 2 "periodSeconds" 5 "timeoutSeconds" 5) }}
       {{ $probe }}:
         httpGet: {path: {{ $default.path }}, port: http}
-        {{- mergeOverwrite (omit $default "path") (index $values $probe) | toYaml | nindent 8 }}
+        {{- mergeOverwrite (omit $default "path") (index $values $probe | default dict) | toYaml | nindent 8 }}
       {{- end }}
       {{- with $values.lifecycle }}
       lifecycle:
@@ -83,7 +83,7 @@ spec:
         {{- include (printf $part "resources") $root | nindent 8 }}
       securityContext:
         {{- $closed := include "gossipgrad.containerSecurity" $root | fromYaml }}
-        {{- $closed = mergeOverwrite $closed (include (printf $part "security") $root | fromYaml) $values.securityContext }}
+        {{- $closed = mergeOverwrite $closed (include (printf $part "security") $root | fromYaml) (default dict $values.securityContext) }}
         {{- toYaml $closed | nindent 8 }}
       volumeMounts:
         - {name: tmp, mountPath: /tmp}
@@ -135,12 +135,13 @@ capabilities: {drop: [ALL]}
   {{- if kindIs "map" $value }}
   {{- toYaml $value | nindent 2 }}
   {{- else }}
-  value: {{ $value | toString | toJson }}
+  {{- /* toString would write 10000000 as 1e+07. */}}
+  value: {{ kindIs "string" $value | ternary $value (toJson $value) | toJson }}
   {{- end }}
 {{- end }}
 {{- end }}
 
-{{/* Takes (dict "root" ROOT "persistence" VALUES): the spec of a claim. */}}
+{{/* Takes the values of a `persistence`: the spec of a claim. */}}
 {{- define "gossipgrad.claimSpec" -}}
 accessModes:
   {{- toYaml .accessModes | nindent 2 }}
@@ -149,5 +150,5 @@ storageClassName: {{ ternary "" . (eq . "-") | quote }}
 {{- end }}
 resources:
   requests:
-    storage: {{ .size }}
+    storage: {{ .size | quote }}
 {{- end }}

@@ -5,9 +5,26 @@ What a schema cannot say in a sentence: values that do not fit together. All mis
 {{- $worker := .Values.worker }}
 {{- $rdma := $worker.rdma }}
 {{- $tls := .Values.tls }}
+{{- $scrape := .Values.monitoring.scrape }}
 {{- $wrong := list }}
+{{- if not (include "gossipgrad.fullname" . | regexMatch "^[a-z][-a-z0-9]*$") }}
+{{- $wrong = append $wrong (printf "names of Services begin with a letter and have no dots: give release %s another name, or set fullnameOverride" .Release.Name) }}
+{{- end }}
 {{- if and $tls.enabled (not $tls.certManager.enabled) (not (and $tls.secrets.coordinator $tls.secrets.worker)) }}
 {{- $wrong = append $wrong "tls.enabled needs certificates: set tls.certManager.enabled, or tls.secrets.coordinator and tls.secrets.worker" }}
+{{- end }}
+{{- if and $tls.enabled $tls.certManager.enabled (not (include "gossipgrad.longer" (list $tls.certManager.duration $tls.certManager.renewBefore))) }}
+{{- $wrong = append $wrong "tls.certManager.duration must be longer than tls.certManager.renewBefore" }}
+{{- end }}
+{{- if and $scrape.enabled (include "gossipgrad.longer" (list $scrape.scrapeTimeout $scrape.interval)) }}
+{{- $wrong = append $wrong "monitoring.scrape.scrapeTimeout must not be longer than monitoring.scrape.interval, or Prometheus scrapes nothing" }}
+{{- end }}
+{{- if and $worker.gpu.enabled .Values.image.digest (not .Values.image.cudaDigest) }}
+{{- $wrong = append $wrong "image.digest does not hold for workers with GPUs: set image.cudaDigest too" }}
+{{- end }}
+{{- if and $worker.serviceAccount.create .Values.coordinator.serviceAccount.create
+      (eq (include "gossipgrad.serviceAccountName" (list . "worker")) (include "gossipgrad.serviceAccountName" (list . "coordinator"))) }}
+{{- $wrong = append $wrong "coordinator and workers would both make their account: set worker.serviceAccount.create to false" }}
 {{- end }}
 {{- if and (has $rdma.mode (list "shared" "sriov")) (not $rdma.resourceName) }}
 {{- $wrong = append $wrong (printf "worker.rdma.mode %s needs worker.rdma.resourceName, the resource of your device plugin (kubectl describe node shows it)" $rdma.mode) }}
@@ -18,7 +35,7 @@ What a schema cannot say in a sentence: values that do not fit together. All mis
 {{- if and (eq $rdma.mode "hostNetwork") $rdma.networks }}
 {{- $wrong = append $wrong "worker.rdma.networks is for the modes shared and sriov: with hostNetwork Multus has nothing to do" }}
 {{- end }}
-{{- if and $worker.gpu.enabled (not (int $worker.gpu.count)) (not (and $worker.resourceClaims (get $worker.resources "claims"))) }}
+{{- if and $worker.gpu.enabled (not (int $worker.gpu.count)) (not (and $worker.resourceClaims (dig "resources" "claims" list $worker))) }}
 {{- $wrong = append $wrong "worker.gpu.count 0 needs a GPU by worker.resourceClaims and worker.resources.claims" }}
 {{- end }}
 {{- if and .Values.coordinator.backup.existingClaim $tls.enabled (not (include "gossipgrad.tlsSecret" (list . "client"))) }}
@@ -47,4 +64,10 @@ What a schema cannot say in a sentence: values that do not fit together. All mis
 {{- if $wrong }}
 {{- fail (printf "\n\nvalues do not fit together:\n  - %s\n" (join "\n  - " $wrong)) }}
 {{- end }}
+{{- end }}
+
+{{/* Takes (list DURATION DURATION): not empty where the first is the longer one. Helm reckons with durations only by way of dates. */}}
+{{- define "gossipgrad.longer" -}}
+{{- $day := toDate "2006-01-02" "2000-01-01" }}
+{{- if (dateModify (first .) $day).After (dateModify (last .) $day) }}true{{ end }}
 {{- end }}

@@ -76,7 +76,7 @@ capabilities: {drop: [ALL], add: [IPC_LOCK]}
 {{- $devices := dict }}
 {{- if and $worker.gpu.enabled (int $worker.gpu.count) }}{{ $_ := set $devices $worker.gpu.resourceName (int $worker.gpu.count) }}{{ end }}
 {{- if and (ne $worker.rdma.mode "none") $worker.rdma.resourceName }}{{ $_ := set $devices $worker.rdma.resourceName (int $worker.rdma.count) }}{{ end }}
-{{- $resources := deepCopy $worker.resources }}
+{{- $resources := deepCopy (default dict $worker.resources) }}
 {{- if $devices }}{{ $resources = mergeOverwrite $resources (dict "limits" $devices "requests" (deepCopy $devices)) }}{{ end }}
 {{- toYaml $resources }}
 {{- end }}
@@ -92,7 +92,7 @@ dnsPolicy: ClusterFirstWithHostNet
 subdomain: {{ include "gossipgrad.worker.name" . }}
 {{- end }}
 {{- $gpu := ternary (list (dict "key" "nvidia.com/gpu" "operator" "Exists" "effect" "NoSchedule")) list $worker.gpu.enabled }}
-{{- with concat $gpu $worker.tolerations }}
+{{- with concat $gpu (default list $worker.tolerations) }}
 tolerations:
   {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -113,7 +113,7 @@ tolerations:
 {{- if not .persistence.enabled }}
 - name: work
   emptyDir:
-    sizeLimit: {{ .persistence.size }}
+    sizeLimit: {{ .persistence.size | quote }}
 {{- end }}
 {{- with .data.existingClaim }}
 - name: data

@@ -5,7 +5,7 @@ kind: CronJob
 metadata:
   {{- include "gossipgrad.metadata" (list . "backup" (printf "%s-backup" (include "gossipgrad.fullname" .)) (dict) (dict)) | nindent 2 }}
 spec:
-  schedule: {{ $backup.schedule | required "coordinator.backup.schedule is missing: set it, or upgrade with --reset-then-reuse-values" | quote }}
+  schedule: {{ $backup.schedule | quote }}
   # One that hangs does not keep all later ones away.
   concurrencyPolicy: Replace
   jobTemplate:

@@ -7,7 +7,8 @@ kind: ConfigMap
 metadata:
   {{- include "gossipgrad.metadata" (list $ "monitoring" (printf "%s-dashboard-%s" (include "gossipgrad.fullname" $) (base $path | trimSuffix ".json")) $dashboards.labels $dashboards.annotations) | nindent 2 }}
 data:
-  {{ base $path }}: |-
+  {{- /* Grafana's sidecar writes those of all ConfigMaps into one folder, under their keys. */}}
+  gossipgrad-{{ base $path }}: |-
     {{- $.Files.Get $path | nindent 4 }}
 {{- end }}
 {{- end }}

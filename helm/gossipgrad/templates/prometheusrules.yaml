@@ -1,7 +1,8 @@
 {{- $monitoring := .Values.monitoring }}
 {{- if $monitoring.prometheusRule.enabled }}
 {{- $limit := "([<>]) [0-9.]+$" }}
-{{- $unused := deepCopy $monitoring.prometheusRule.limits }}
+{{- $unused := deepCopy (default dict $monitoring.prometheusRule.limits) }}
+{{- $disabled := deepCopy (default dict $monitoring.prometheusRule.disabled) }}
 {{- range $path, $_ := .Files.Glob "files/rules/*.yaml" }}
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -20,7 +21,9 @@ spec:
     {{- $_ := set . "expr" (regexReplaceAll $limit .expr (printf "${1} %v" (get $unused .alert))) }}
     {{- $_ := unset $unused .alert }}
     {{- end }}
-    {{- if not (index $monitoring.prometheusRule.disabled (.alert | default "")) }}{{ $kept = append $kept . }}{{ end }}
+    {{- $alert := .alert | default "" }}
+    {{- if not (get $disabled $alert) }}{{ $kept = append $kept . }}{{ end }}
+    {{- $_ := unset $disabled $alert }}
     {{- end }}
     {{- if $kept }}
     - {{- set . "rules" $kept | toYaml | nindent 6 }}
@@ -29,5 +32,8 @@ spec:
 {{- end }}
 {{- with keys $unused | sortAlpha }}
 {{- fail (printf "monitoring.prometheusRule.limits: no alert with a limit has the name %s" (join ", " .)) }}
+{{- end }}
+{{- with keys $disabled | sortAlpha }}
+{{- fail (printf "monitoring.prometheusRule.disabled: no alert has the name %s" (join ", " .)) }}
 {{- end }}
 {{- end }}
