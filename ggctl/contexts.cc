@@ -18,7 +18,6 @@
 #include "ggctl/jobfile/text.h"
 #include "ggctl/jobfile/yaml_tree.h"
 #include "ggctl/out_file.h"
-#include "model/file.h"
 #include "platform/host.h"
 #include "platform/read_file.h"
 
@@ -190,7 +189,7 @@ absl::StatusOr<Contexts> ReadContexts(const std::string& path) {
   if (path.empty()) return Contexts();
   const absl::StatusOr<std::string> text = ReadSmallFile(path, kMostConfigBytes);
   if (absl::IsNotFound(text.status())) return Contexts();
-  if (!text.ok()) return text.status();
+  if (!text.ok()) return OfThisMachine(text.status());
   absl::StatusOr<Contexts> contexts = ParseContexts(*text, fs::path(path).parent_path().string());
   if (!contexts.ok()) return Annotate(contexts.status(), path);
   return contexts;
@@ -203,7 +202,7 @@ absl::Status ChangeContexts(const std::string& path,
         "there is no home folder to keep contexts in; name a file with --config or GGCTL_CONFIG");
   }
   const fs::path file = FollowLinks(path);
-  if (file.has_parent_path()) GG_RETURN_IF_ERROR(model::MakeFolder(file.parent_path().string()));
+  if (file.has_parent_path()) GG_RETURN_IF_ERROR(MakeOutFolder(file.parent_path().string()));
   GG_ASSIGN_OR_RETURN(const std::unique_ptr<FileLock> lock,
                       FileLock::Take(file.string(), kLockPatience));
   GG_ASSIGN_OR_RETURN(Contexts contexts, ReadContexts(path));

@@ -13,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "core/status.h"
 #include "ggctl/model_source.h"
+#include "ggctl/out_file.h"
 #include "model/file.h"
 #include "model/onnx/writer.h"
 #include "model/safetensors/weights.h"
@@ -53,7 +54,7 @@ absl::Status CopyFiles(const FoundCheckpoint& found, const FoundCheckpoint& copy
 
 // Manifests last, as they are written: without one a replica is none. What else is in `to` stays.
 absl::Status MoveFiles(const std::string& from, const std::string& to) {
-  GG_RETURN_IF_ERROR(model::MakeFolder(to));
+  GG_RETURN_IF_ERROR(MakeOutFolder(to));
   std::error_code error;
   std::vector<fs::path> files;
   for (fs::directory_iterator at(from, error), end; !error && at != end; at.increment(error))
@@ -100,7 +101,7 @@ absl::StatusOr<std::string> CopyCheckpoint(const FoundCheckpoint& found,
     return absl::InvalidArgumentError(
         absl::StrCat(place, " is the checkpoint itself: name another folder for the copy"));
   }
-  GG_RETURN_IF_ERROR(model::MakeFolder(folder));
+  GG_RETURN_IF_ERROR(MakeOutFolder(folder));
   FoundCheckpoint copy = found;
   copy.folder = absl::StrCat(place, ".", getpid(), ".tmp");
   absl::Status status = CopyFiles(found, copy);

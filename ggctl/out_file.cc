@@ -5,29 +5,38 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "core/status.h"
 #include "model/file.h"
 
 namespace gg {
 namespace {
 
-absl::Status OfThisMachine(const absl::Status& status) {
-  return absl::IsUnavailable(status) ? absl::UnknownError(status.message()) : status;
-}
-
 absl::Status CheckOutPath(const std::string& path) {
   if (path == "-")
     return absl::InvalidArgumentError("-: this cannot go to the standard output; name a file");
   // A coordinator would write on into a file without a name, and the next one lay the old log over the new file.
   std::error_code absent;
-  const std::string log = std::filesystem::canonical(path, absent).string() + "-wal";
-  if (absent || !std::filesystem::exists(log, absent)) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat(path,
-                                                 " is a store that is in use, or was not closed (",
-                                                 log, " is there); name another file"));
+  const std::string file = std::filesystem::canonical(path, absent).string();
+  if (absent) return absl::OkStatus();
+  const std::string store(absl::StripSuffix(file, "-wal"));
+  const std::string log = store + "-wal";
+  if (!std::filesystem::exists(store, absent) || !std::filesystem::exists(log, absent))
+    return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(
+      path, file == log ? " is the log of" : " is", " a store that is in use, or was not closed (",
+      file == log ? store : log, " is there); name another file"));
 }
 
 }  // namespace
+
+absl::Status OfThisMachine(const absl::Status& status) {
+  return absl::IsUnavailable(status) ? absl::UnknownError(status.message()) : status;
+}
+
+absl::Status MakeOutFolder(const std::string& path) {
+  return OfThisMachine(model::MakeFolder(path));
+}
 
 absl::Status CheckOutFile(const std::string& path) {
   GG_RETURN_IF_ERROR(CheckOutPath(path));

@@ -10,6 +10,7 @@
 #include "core/status.h"
 #include "ggctl/format.h"
 #include "ggctl/option_checks.h"
+#include "ggctl/out_file.h"
 #include "ggctl/verb.h"
 #include "security/authority.h"
 
@@ -38,7 +39,7 @@ ExitCode Issue(Session& session, IssueOptions options) {
   options.wish.valid = *valid;
   const absl::StatusOr<std::string> made =
       IssueCertificate(options.folder, options.wish, RealClock().Now());
-  if (!made.ok()) return session.Fail(made.status());
+  if (!made.ok()) return session.Fail(OfThisMachine(made.status()));
   session.Print(absl::StrCat(*made, "\n"));
   session.Hint(absl::StrCat("for ", UseOf(*role, *made)));
   return ExitCode::kOk;
@@ -53,7 +54,7 @@ Action AddCertsInit(CLI::App& app) {
       ->check(RefuseEmpty);
   return [folder](Session& session) {
     if (const absl::Status made = MakeAuthority(*folder, RealClock().Now()); !made.ok()) {
-      return session.Fail(made);
+      return session.Fail(OfThisMachine(made));
     }
     session.Hint(absl::StrCat("whoever can read ", *folder,
                               "/ca.key can let anybody into the cluster; `ggctl certs issue ",

@@ -83,7 +83,7 @@ ExitCode PullCheckpoint(Session& session, const CheckpointOptions& options) {
   const auto found = Locate(&client, options, &job);
   if (!found.ok()) return FailToLocate(session, &client, options, job, found.status());
   const auto copied = CopyCheckpoint(*found, options.out);
-  if (!copied.ok()) return session.Fail(copied.status());
+  if (!copied.ok()) return session.Fail(OfThisMachine(copied.status()));
   session.Print(absl::StrCat("Copied ", found->replicas.size(), " replicas to ", *copied, "\n"));
   return ExitCode::kOk;
 }
@@ -122,7 +122,7 @@ ExitCode ExportCheckpoint(Session& session, CheckpointOptions options) {
     network = *std::move(chosen);
   }
   const auto content = ExportReplica(*found, options.replica, std::move(network));
-  if (!content.ok()) return session.Fail(content.status());
+  if (!content.ok()) return session.Fail(OfThisMachine(content.status()));
   if (const absl::Status written = WriteOutFile(options.out, *content); !written.ok())
     return session.Fail(written);
   session.Print(absl::StrCat("Wrote ", options.out, ": ", found->name, ", ",

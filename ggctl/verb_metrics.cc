@@ -17,7 +17,6 @@
 #include "ggctl/shell_word.h"
 #include "ggctl/tensorboard.h"
 #include "ggctl/verb.h"
-#include "model/file.h"
 
 namespace gg {
 namespace {
@@ -32,7 +31,7 @@ absl::StatusOr<std::string> WriteEvents(const std::string& folder, const JobMetr
   // Whatever a coordinator calls its jobs, the file stays in the folder.
   const std::filesystem::path run =
       std::filesystem::path(folder) / absl::StrReplaceAll(metrics.job, {{"/", "_"}});
-  GG_RETURN_IF_ERROR(model::MakeFolder(run.string()));
+  GG_RETURN_IF_ERROR(MakeOutFolder(run.string()));
   const std::string path = (run / kEventFileName).string();
   GG_RETURN_IF_ERROR(WriteOutFile(path, MetricsToEvents(metrics)));
   return path;

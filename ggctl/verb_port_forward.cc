@@ -20,9 +20,9 @@
 #include "ggctl/format.h"
 #include "ggctl/kubectl.h"
 #include "ggctl/option_checks.h"
+#include "ggctl/out_file.h"
 #include "ggctl/shell_word.h"
 #include "ggctl/verb.h"
-#include "model/file.h"
 
 namespace gg {
 
@@ -92,7 +92,7 @@ absl::Status FetchCertificate(Kubectl& kubectl, Signals& signals, const std::str
                               const std::filesystem::path& folder) {
   GG_ASSIGN_OR_RETURN(const std::string said,
                       kubectl.Run({"get", "secret", secret, "-o", kSecretLine}, &signals));
-  GG_RETURN_IF_ERROR(model::MakeFolder(folder.string()));
+  GG_RETURN_IF_ERROR(MakeOutFolder(folder.string()));
   std::error_code error;
   std::filesystem::permissions(folder, std::filesystem::perms::owner_all, error);
   if (error) return absl::UnknownError(absl::StrCat(folder.string(), ": ", error.message()));
@@ -103,7 +103,7 @@ absl::Status FetchCertificate(Kubectl& kubectl, Signals& signals, const std::str
     const bool is_there = lines.size() == 1 && i < lines[0].size() && !lines[0][i].empty();
     if (!is_there || !absl::Base64Unescape(lines[0][i], &content))
       return absl::NotFoundError(absl::StrCat("secret/", secret, " has no ", files[i]));
-    GG_RETURN_IF_ERROR(model::WriteFile((folder / files[i]).string(), content));
+    GG_RETURN_IF_ERROR(WriteOutFile((folder / files[i]).string(), content));
   }
   return absl::OkStatus();
 }

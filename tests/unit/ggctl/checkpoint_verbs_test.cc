@@ -163,6 +163,35 @@ INSTANTIATE_TEST_SUITE_P(
                       std::vector<std::string>{"debug", "bundle", "--out"}),
     [](const auto& verb) { return verb.param[0]; });
 
+TEST_F(CheckpointVerbsTest, TheLogOfAStoreInUseIsNotReplaced) {
+  fs::create_directories(folder_);
+  const std::string store = folder_ + "/store.db", log = store + "-wal";
+  std::ofstream(store) << "pages";
+  std::ofstream(log) << "newer pages";
+  EXPECT_EQ(Ggctl({"report", "two", "--out", log}), 2);
+  EXPECT_THAT(err(), HasSubstr(log + " is the log of a store that is in use"));
+  EXPECT_EQ(ContentsOf(log), "newer pages");
+  fs::remove(store);
+  EXPECT_EQ(Ggctl({"report", "two", "--out", log}), 0) << err();
+}
+
+TEST_F(CheckpointVerbsTest, TroubleWithAFolderIsNotTheCoordinators) {
+  WriteCheckpoint(1);
+  const std::string loop = folder_ + "/loop", authority = folder_ + "/authority";
+  fs::create_symlink(loop, loop);
+  ASSERT_EQ(Ggctl({"certs", "init", authority}), 0);
+  std::ofstream(authority + "/taken") << "no folder";
+  const std::vector<std::vector<std::string>> commands = {
+      {"checkpoint", "pull", "two", "--out", loop},
+      {"metrics", "two", "--tensorboard", loop},
+      {"certs", "init", loop},
+      {"certs", "issue", authority, "--role", "worker", "--name", "taken"},
+      {"config", "view", "--config", loop},
+      {"config", "set-context", "lab", "--config", loop + "/ggctl.yaml"}};
+  for (const std::vector<std::string>& command : commands)
+    EXPECT_EQ(Ggctl(command), 1) << command[0] << " " << command[1] << ": " << err();
+}
+
 TEST_F(CheckpointVerbsTest, AreDeletedWithTheirJobOnRequest) {
   EXPECT_EQ(Ggctl({"delete", "job/two", "--cascade"}), 5);
   EXPECT_THAT(err(), HasSubstr("remove them on the machines of its workers"));
