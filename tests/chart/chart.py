@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 
 import jsonschema
@@ -123,6 +124,12 @@ def repeated(objects):
             keys = [entry[key] for entry in entries]
             found += [f"{name_of(item)}: {what} has {key} {k} twice" for k in sorted({k for k in keys if keys.count(k) > 1})]
     return found
+
+
+def commands_of(document):
+    """Indented lines of a page, with those that they go on in."""
+    text = (ROOT / document).read_text().replace("\\\n", " ")
+    return [shlex.split(line, comments=True) for line in text.splitlines() if line.startswith("    ") and not line.strip().startswith(("for ", "done"))]
 
 
 def flags_of(program):

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from chart import BIN, daemon, pod_templates, render
+from chart import BIN, ROOT, commands_of, daemon, pod_templates, render
 from processes import PATIENCE, arguments, free_ports, says_yes
 
 
@@ -113,6 +113,20 @@ def test_a_worker_of_a_job_ends_with_0_when_it_has_trained(tmp_path):
         port = daemon(objects, "coordinator")["ports"][0]["containerPort"]
         subprocess.run([BIN / "ggctl", f"--server=127.0.0.1:{port}", "submit", "-f", tmp_path / "job.yaml", "--wait"], check=True, capture_output=True, timeout=PATIENCE)
         assert node.running["train-worker-0"].wait(PATIENCE) == 0
+
+
+def test_the_first_job_of_the_documents_trains(tmp_path):
+    """Shorter, and on one worker, since all Pods have one address here."""
+    first, = {tuple(command[1:]) for document in ("docs/kubernetes.md", "docs/getting-started.md") for command in commands_of(document)
+              if command[:2] == ["ggctl", "submit"] and "data.format=synthetic" in command}
+    objects = on_free_ports("minimal")
+    with Node(objects, tmp_path) as node:
+        node.start("coordinator", "train-coordinator-0")
+        node.start("worker", "train-worker-0")
+        port = daemon(objects, "coordinator")["ports"][0]["containerPort"]
+        done = subprocess.run([BIN / "ggctl", f"--server=127.0.0.1:{port}", *first, "--set=workers.min=1", "--set=train.max_steps=2"], cwd=ROOT,
+                              check=False, text=True, capture_output=True, timeout=PATIENCE)
+    assert done.returncode == 0, done.stderr
 
 
 def test_the_backup_writes_a_copy_of_the_store(tmp_path):

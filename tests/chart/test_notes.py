@@ -2,12 +2,11 @@
 """What Helm prints after an installation: true for the values, and of commands that there are."""
 import re
 import shlex
-import shutil
 import subprocess
 
 import pytest
 
-from chart import BIN, CHART, HELMS, PROFILES, ROOT, helm, profile_file, render
+from chart import BIN, CHART, HELMS, PROFILES, ROOT, commands_of, helm, profile_file, render
 
 USAGE = 2  # exit code of ggctl: the command line is wrong
 
@@ -27,7 +26,6 @@ def parses(arguments, folder):
 
 @pytest.mark.parametrize("profile", ["minimal", "tls-certmanager", "rdma-shared"])
 def test_the_commands_of_the_notes_are_understood(profile, tmp_path):
-    shutil.copy(ROOT / "examples/fashion-lenet.yaml", tmp_path / "job.yaml")
     text = notes(profile)
     commands = [line.strip() for line in text.splitlines() if line.startswith("  ")]
     assert subprocess.run(["bash", "-n"], input="\n".join(commands), text=True, check=False).returncode == 0
@@ -65,12 +63,6 @@ def test_the_pods_of_helm_test_call_ggctl_as_it_is(profile, tmp_path):
         if item["kind"] == "Pod":
             arguments = [arg.replace("/jobs/", f"{tmp_path}/") for arg in item["spec"]["containers"][0]["args"] if not arg.startswith(("--server", "--tls"))]
             parses(arguments, tmp_path)
-
-
-def commands_of(document):
-    """Indented lines of a page, with those that they go on in."""
-    text = (ROOT / document).read_text().replace("\\\n", " ")
-    return [shlex.split(line, comments=True) for line in text.splitlines() if line.startswith("    ") and not line.strip().startswith(("for ", "done"))]
 
 
 @pytest.mark.parametrize("document", ["docs/kubernetes.md", "helm/gossipgrad/README.md"])

@@ -30,10 +30,11 @@ absl::Status CheckJobFiles(const JobSpec& spec, const std::string& folder) {
     return absl::PermissionDeniedError(absl::StrCat(
         "jobs may name files in ", folder, " only, which is not there: ", error.message()));
   }
+  // A job file that is tried on random images keeps the path of its data, which is not read then.
   const struct {
     const char* field;
-    const std::string& path;
-  } named[] = {{"spec.data.path", spec.data.path},
+    std::string path;
+  } named[] = {{"spec.data.path", spec.data.format == "synthetic" ? "" : spec.data.path},
                {"spec.model.file", spec.model.file},
                {"spec.model.output", spec.model.output},
                {"spec.exchange.graph_file", spec.exchange.graph_file},

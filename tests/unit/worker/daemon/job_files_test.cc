@@ -60,5 +60,12 @@ TEST_F(JobFilesTest, EveryFieldThatNamesAFileIsLookedAt) {
   }
 }
 
+TEST_F(JobFilesTest, ThePathOfDataThatAreMadeUpIsNoFile) {
+  JobSpec spec;
+  spec.data.format = "synthetic";
+  spec.data.path = "/etc";
+  EXPECT_EQ(CheckJobFiles(spec, In("jobs")), absl::OkStatus());
+}
+
 }  // namespace
 }  // namespace gg
