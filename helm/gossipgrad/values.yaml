@@ -210,10 +210,10 @@ coordinator:
   # -- Runtime class
   # @schema {$ref: optionalName}
   runtimeClassName: ""
-  # -- Labels that its node must have
+  # -- Labels that its node must have; also for the Pods of backups and tests
   # @schema {$ref: labels}
   nodeSelector: {}
-  # -- Taints that it tolerates
+  # -- Taints that it tolerates, and those Pods
   # @schema {$ref: tolerations}
   tolerations: []
   # -- Affinity

@@ -8,7 +8,7 @@ import pytest
 import yaml
 from hypothesis import HealthCheck, Phase, event, given, settings, strategies as st
 
-from chart import CHART, HELMS, PROFILES, daemon, helm, name_of, objects_of, problems, profile_file, render, text_of
+from chart import CHART, HELMS, PROFILES, daemon, helm, name_of, objects_of, pod_templates, problems, profile_file, render, text_of
 
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
 VALUES = yaml.safe_load((CHART / "values.yaml").read_text())
@@ -233,3 +233,19 @@ def test_a_gpu_that_is_claimed_is_not_asked_of_the_device_plugin():
     objects = objects_of(render_with({"worker": worker}).stdout)
     assert problems(objects) == []
     assert "nvidia.com/gpu" not in daemon(objects, "worker")["resources"]["limits"]
+
+
+def test_one_claim_for_data_and_checkpoints_is_one_volume():
+    objects = objects_of(render_with({"worker": {"data": {"existingClaim": "shared"}, "checkpoints": {"existingClaim": "shared"}}}).stdout)
+    volume, = (volume for _, pod in pod_templates(objects) for volume in pod["spec"].get("volumes", []) if "persistentVolumeClaim" in volume)
+    assert volume["persistentVolumeClaim"] == {"claimName": "shared"}
+    mounts = {mount["mountPath"]: mount.get("readOnly", False) for mount in daemon(objects, "worker")["volumeMounts"] if mount["name"] == volume["name"]}
+    assert mounts == {"/var/lib/gossipgrad/data": True, "/var/lib/gossipgrad/checkpoints": False}
+
+
+def test_backups_and_tests_run_where_the_coordinator_may():
+    place = {"nodeSelector": {"pool": "training"}, "tolerations": [{"key": "dedicated", "operator": "Exists"}]}
+    objects = objects_of(render_with({"coordinator": {**place, "backup": {"existingClaim": "backups"}}}).stdout)
+    pods = [(item["kind"], pod["spec"]) for item, pod in pod_templates(objects) if pod["spec"]["containers"][0]["name"] == "ggctl"]
+    assert {kind for kind, _ in pods} == {"CronJob", "Pod"}
+    assert all(place.items() <= spec.items() for _, spec in pods)

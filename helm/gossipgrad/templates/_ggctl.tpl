@@ -1,4 +1,4 @@
-{{/* A Pod that runs ggctl. Takes (list ROOT VOLUME ARGUMENTS...); VOLUME, which may be empty, is seen as /ITS-NAME. */}}
+{{/* A Pod that runs ggctl, on the kind of node that the coordinator has. Takes (list ROOT VOLUME ARGUMENTS...); VOLUME, which may be empty, is seen as /ITS-NAME. */}}
 {{- define "gossipgrad.ggctl.spec" -}}
 {{- $root := first . }}
 {{- $volume := index . 1 }}
@@ -11,6 +11,12 @@ securityContext:
 {{- with $root.Values.imagePullSecrets }}
 imagePullSecrets:
   {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- range $key := list "nodeSelector" "tolerations" }}
+{{- with index $root.Values.coordinator $key }}
+{{ $key }}:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
 {{- end }}
 containers:
   - name: ggctl

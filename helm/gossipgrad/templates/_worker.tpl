@@ -100,8 +100,8 @@ tolerations:
 
 {{- define "gossipgrad.worker.mounts" -}}
 - {name: work, mountPath: /var/lib/gossipgrad}
-{{- if .Values.worker.data.existingClaim }}
-- {name: data, mountPath: /var/lib/gossipgrad/data, readOnly: true}
+{{- with .Values.worker.data.existingClaim }}
+- {name: {{ eq . (toString $.Values.worker.checkpoints.existingClaim) | ternary "checkpoints" "data" }}, mountPath: /var/lib/gossipgrad/data, readOnly: true}
 {{- end }}
 {{- if .Values.worker.checkpoints.existingClaim }}
 - {name: checkpoints, mountPath: /var/lib/gossipgrad/checkpoints}
@@ -115,10 +115,11 @@ tolerations:
   emptyDir:
     sizeLimit: {{ .persistence.size | quote }}
 {{- end }}
-{{- with .data.existingClaim }}
+{{- /* One claim is one volume: a kubelet may wait for ever for a second one of it. */}}
+{{- if and .data.existingClaim (ne .data.existingClaim (toString .checkpoints.existingClaim)) }}
 - name: data
   persistentVolumeClaim:
-    claimName: {{ . | quote }}
+    claimName: {{ .data.existingClaim | quote }}
     readOnly: true
 {{- end }}
 {{- with .checkpoints.existingClaim }}
