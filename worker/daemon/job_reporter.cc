@@ -140,7 +140,7 @@ void JobReporter::SendIncident(uint64_t step, const std::string& partner, const 
 }
 
 void JobReporter::OnRingTrouble(uint64_t step, const absl::Status& why) {
-  const std::string detail = absl::StrCat("sample ring: ", why.message());
+  const std::string detail(why.message());  // which names the ring
   SendIncident(step, "",
                absl::IsUnavailable(why) ? "lost"
                : absl::IsDataLoss(why)  ? "corrupt"
