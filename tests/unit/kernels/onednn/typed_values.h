@@ -4,6 +4,7 @@
 #ifndef GOSSIPGRAD_TESTS_UNIT_KERNELS_ONEDNN_TYPED_VALUES_H_
 #define GOSSIPGRAD_TESTS_UNIT_KERNELS_ONEDNN_TYPED_VALUES_H_
 
+#include <cstddef>
 #include <utility>
 #include <vector>
 
