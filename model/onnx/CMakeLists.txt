@@ -17,7 +17,7 @@ if(GG_SANITIZE AND NOT GG_SANITIZE STREQUAL "thread")
 endif()
 
 gg_library(model/onnx
-  SRCS assembly.cc call.cc decode.cc emitter.cc exported_names.cc file_input.cc fold.cc fold_moves.cc import.cc map_elementwise.cc
+  SRCS assembly.cc call.cc decode.cc emitter.cc exported_names.cc external_data.cc file_input.cc fold.cc fold_moves.cc import.cc map_elementwise.cc
        map_layers.cc map_parts.cc map_reductions.cc map_shapes.cc map_windows.cc operators.cc simplify.cc tensor.cc write_unary.cc
        writer.cc
   DEPS core model model/ops

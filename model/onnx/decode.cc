@@ -242,43 +242,33 @@ absl::StatusOr<int64_t> Number(const pb::StringPair& entry) {
   return number;
 }
 
-absl::StatusOr<std::string> ExternalBytes(const pb::Tensor& tensor, int64_t bytes,
+absl::StatusOr<std::string> ExternalBytes(const pb::Tensor& tensor,
                                           const std::optional<std::string>& folder) {
-  std::string location;
-  int64_t offset = 0, length = bytes;
-  for (const pb::StringPair& entry : tensor.external_data()) {
-    if (entry.key() == "location") location = entry.value();
-    if (entry.key() == "offset") {
-      GG_ASSIGN_OR_RETURN(offset, Number(entry));
-    }
-    if (entry.key() == "length") {
-      GG_ASSIGN_OR_RETURN(length, Number(entry));
-    }
-  }
-  if (length != bytes) {
-    return Refuse("takes ", length, " bytes of ", location, ", its shape needs ", bytes);
-  }
+  GG_ASSIGN_OR_RETURN(const ExternalRange range, ExternalRangeOf(tensor));
   if (!folder.has_value()) {
-    return Refuse("its values are in the file ", location,
+    return Refuse("its values are in the file ", range.location,
                   ", which cannot be read from here: export again with external_data=False");
   }
-  return ReadRangeInFolder(*folder, location, offset, length, bytes);
+  return ReadRangeInFolder(*folder, range.location, range.offset, range.bytes, range.bytes);
+}
+
+absl::Status CheckType(int type) {
+  if (IsReal(type) || IsWhole(type)) return absl::OkStatus();
+  return Refuse("is of type ", DataTypeName(type),
+                ", which is not read: convert it to float or int64");
 }
 
 absl::StatusOr<Tensor> Values(const pb::Tensor& tensor, const std::optional<std::string>& folder) {
   const int type = tensor.data_type();
   const bool real = IsReal(type);
-  if (!real && !IsWhole(type)) {
-    return Refuse("is of type ", DataTypeName(type),
-                  ", which is not read: convert it to float or int64");
-  }
+  GG_RETURN_IF_ERROR(CheckType(type));
   GG_ASSIGN_OR_RETURN(Shape shape, ShapeOf(tensor));
   const int64_t elements = Elements(shape), bytes = elements * BytesOf(type);
-  const bool external = tensor.data_location() == 1;
+  const bool external = IsExternal(tensor);
   std::string from_file;
   absl::string_view raw = tensor.raw_data();
   if (external) {
-    GG_ASSIGN_OR_RETURN(from_file, ExternalBytes(tensor, bytes, folder));
+    GG_ASSIGN_OR_RETURN(from_file, ExternalBytes(tensor, folder));
     raw = from_file;
   }
   const bool is_raw = external || !raw.empty();
@@ -340,6 +330,27 @@ absl::StatusOr<Decoded> Decode(absl::string_view bytes) {
   GG_RETURN_IF_ERROR(CheckModel(decoded.model));
   GG_ASSIGN_OR_RETURN(decoded.opset, OperatorSet(decoded.model));
   return decoded;
+}
+
+absl::StatusOr<ExternalRange> ExternalRangeOf(const pb::Tensor& tensor) {
+  GG_RETURN_IF_ERROR(CheckType(tensor.data_type()));
+  GG_ASSIGN_OR_RETURN(const Shape shape, ShapeOf(tensor));
+  ExternalRange range = {.location = "", .bytes = Elements(shape) * BytesOf(tensor.data_type())};
+  int64_t length = range.bytes;
+  for (const pb::StringPair& entry : tensor.external_data()) {
+    if (entry.key() == "location") range.location = entry.value();
+    if (entry.key() == "offset") {
+      GG_ASSIGN_OR_RETURN(range.offset, Number(entry));
+    }
+    if (entry.key() == "length") {
+      GG_ASSIGN_OR_RETURN(length, Number(entry));
+    }
+  }
+  if (length != range.bytes) {
+    return Refuse("takes ", length, " bytes of ", range.location, ", its shape needs ",
+                  range.bytes);
+  }
+  return range;
 }
 
 absl::StatusOr<Tensor> DecodeTensor(const pb::Tensor& tensor,

@@ -54,6 +54,16 @@ struct Decoded {
 };
 absl::StatusOr<Decoded> Decode(absl::string_view bytes);
 
+// Where the values of a tensor are that has them in another file. `bytes` are those that its shape and type need.
+struct ExternalRange {
+  std::string location;
+  int64_t offset = 0, bytes = 0;
+};
+inline bool IsExternal(const pb::Tensor& tensor) {
+  return tensor.data_location() == 1;
+}
+absl::StatusOr<ExternalRange> ExternalRangeOf(const pb::Tensor& tensor);
+
 // `folder`: where files with external data must be; none: such tensors are refused.
 absl::StatusOr<Tensor> DecodeTensor(const pb::Tensor& tensor,
                                     const std::optional<std::string>& folder);

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <memory>
+#include <new>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -16,6 +17,7 @@
 #include "model/onnx/call.h"
 #include "model/onnx/decode.h"
 #include "model/onnx/exported_names.h"
+#include "model/onnx/external_data.h"
 #include "model/onnx/file_input.h"
 #include "model/onnx/fold.h"
 #include "model/onnx/operators.h"
@@ -29,8 +31,17 @@ namespace onnx {
 namespace {
 
 constexpr int kMostOutputs = 16;
-// Weights in other files; more cannot be trained either.
-constexpr int64_t kMostExternalFloats = int64_t{1} << 33;
+
+// No check beforehand knows what else the process holds.
+template <typename Read>
+auto WithinMemory(Read read) -> decltype(read()) {
+  try {
+    return read();
+  } catch (const std::bad_alloc&) {
+    return absl::ResourceExhaustedError(
+        "not enough memory to read the model: use a smaller one or more memory");
+  }
+}
 
 // OnnxModel::checksum.
 class FileChecksum {
@@ -61,6 +72,7 @@ class Import {
 
   absl::StatusOr<OnnxModel> Run() {
     GG_RETURN_IF_ERROR(FindInput());
+    GG_RETURN_IF_ERROR(CheckExternalData(decoded_.model.graph(), MemoryBytes()));
     GG_RETURN_IF_ERROR(Initializers());
     const pb::Graph& graph = decoded_.model.graph();
     for (int i = 0; i < graph.node_size(); ++i) {
@@ -108,17 +120,8 @@ class Import {
 
   // With its values, also where they are in another file: then they count for the checksum.
   absl::StatusOr<Tensor> ReadValues(const pb::Tensor& stored) {
-    const bool external = stored.data_location() == 1;
-    if (external) {
-      Shape shape(stored.dims().begin(), stored.dims().end());
-      for (int64_t& d : shape) d = std::max<int64_t>(d, 0);
-      external_ = CappedSum(external_, Elements(shape));
-      if (external_ > kMostExternalFloats) {
-        return Refuse("has more than ", kMostExternalFloats, " weights in other files");
-      }
-    }
     GG_ASSIGN_OR_RETURN(Tensor tensor, DecodeTensor(stored, options_.folder));
-    if (external) checksum_.Add(tensor);
+    if (IsExternal(stored)) checksum_.Add(tensor);
     return tensor;
   }
 
@@ -368,19 +371,22 @@ class Import {
   std::optional<Assembly> assembly_;
   std::vector<Head> heads_;
   FileChecksum checksum_;
-  int64_t external_ = 0, folded_ = 0;  // elements so far: in other files, computed
+  int64_t folded_ = 0;  // elements that were computed so far
 };
 
 }  // namespace
 }  // namespace onnx
 
 absl::StatusOr<OnnxModel> ReadOnnx(absl::string_view bytes, const OnnxOptions& options) {
-  GG_ASSIGN_OR_RETURN(onnx::Decoded decoded, onnx::Decode(bytes));
-  return onnx::Import(std::move(decoded), options, onnx::FileChecksum(bytes)).Run();
+  return onnx::WithinMemory([&]() -> absl::StatusOr<OnnxModel> {
+    GG_ASSIGN_OR_RETURN(onnx::Decoded decoded, onnx::Decode(bytes));
+    return onnx::Import(std::move(decoded), options, onnx::FileChecksum(bytes)).Run();
+  });
 }
 
 absl::StatusOr<OnnxModel> ReadOnnxFile(const std::string& path, OnnxOptions options) {
-  GG_ASSIGN_OR_RETURN(const std::string bytes, ReadFile(path, onnx::kMostFileBytes));
+  GG_ASSIGN_OR_RETURN(const std::string bytes,
+                      onnx::WithinMemory([&] { return ReadFile(path, onnx::kMostFileBytes); }));
   const std::filesystem::path where(path);
   if (options.name == OnnxOptions().name) options.name = where.stem().string();
   if (!options.folder.has_value()) options.folder = where.parent_path().string();
