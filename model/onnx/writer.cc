@@ -12,6 +12,7 @@
 #include "model/onnx/emitter.h"
 #include "model/onnx/simplify.h"
 #include "model/onnx/write_unary.h"
+#include "model/onnx/write_window.h"
 #include "model/ops/convolution.h"
 #include "model/ops/elementwise.h"
 #include "model/ops/linear.h"
@@ -130,13 +131,6 @@ class Writer {
   }
   size_t RankOf(ValueId value) const { return shapes_[value].size(); }
 
-  void WriteWindow(NodeWriter node, const Window& window, bool dilations) {
-    node.Ints("kernel_shape", window.kernel)
-        .Ints("strides", window.stride)
-        .Ints("pads", window.pad);
-    if (dilations) node.Ints("dilations", window.dilation);
-  }
-
   absl::Status Write(const Node& node, const Convolution& op) {
     std::vector<std::string> inputs = {In(node, 0), ParameterOf(node, 0)};
     if (op.options.bias) inputs.push_back(ParameterOf(node, 1));
@@ -172,14 +166,11 @@ class Writer {
       emit_.Node(maximum ? "GlobalMaxPool" : "GlobalAveragePool", {In(node, 0)}, Out(node));
       return absl::OkStatus();
     }
-    const Window& window = op.options.window;
-    if (!maximum && window.dilation != std::array<int64_t, 2>{1, 1}) {
+    if (!maximum && op.options.window.dilation != std::array<int64_t, 2>{1, 1}) {
       return CannotWrite("mean of windows with holes (dilation)");
     }
-    NodeWriter written = emit_.Node(maximum ? "MaxPool" : "AveragePool", {In(node, 0)}, Out(node));
-    written.Int("ceil_mode", window.ceil_mode ? 1 : 0);
-    if (!maximum) written.Int("count_include_pad", op.options.count_include_pad ? 1 : 0);
-    WriteWindow(written, window, maximum);
+    WritePool(op.options, shapes_[node.inputs[0]], shapes_[node.outputs[0]], In(node, 0), Out(node),
+              &emit_);
     return absl::OkStatus();
   }
 

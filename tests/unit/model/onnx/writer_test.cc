@@ -266,5 +266,22 @@ TEST(Writer, WeightsWithoutValuesAndWhatHasNoFormAreRefused) {
               HasSubstr("node \"pool\": operator set 17 has no mean of windows with holes"));
 }
 
+// Operator set 17 rounds up without asking where the last window begins.
+TEST(WrittenPools, HaveNoWindowThatBeginsBehindTheImage) {
+  const auto written = [](PoolOptions::Kind kind, Window window, const Shape& input) {
+    window.ceil_mode = true;
+    Builder net("net", input);
+    net.AddHead(
+        {.value = net.Add("pool", New<Pool>({.kind = kind, .window = window}), {net.input()})});
+    return Ops(WriteAndRead(std::move(net).Build().value()).graph);
+  };
+  for (const auto kind : {PoolOptions::kMax, PoolOptions::kAverage}) {
+    EXPECT_THAT(written(kind, Square(2, 2, 1), {1, 5, 6}),
+                ElementsAre(HasSubstr("pad top 1 left 1 bottom 0 right 1, over the edge 2x1x3x4")));
+    EXPECT_THAT(written(kind, Square(2, 4), {1, 7, 5}),
+                ElementsAre(HasSubstr("2x1x6x5"), HasSubstr("over the edge 2x1x2x2")));
+  }
+}
+
 }  // namespace
 }  // namespace gg::model
