@@ -23,7 +23,7 @@ using google::protobuf::Descriptor;
 using google::protobuf::FieldDescriptor;
 using google::protobuf::io::CodedInputStream;
 
-constexpr int kOldestOpset = 9, kNewestOpset = 26;
+constexpr int kOldestOpset = 9, kNewestOpset = 29;
 constexpr int64_t kOldestIr = 3;
 constexpr int kMostDepth = 100;  // as protobuf's parser
 

@@ -33,10 +33,13 @@ int64_t DivideWhole(int64_t a, int64_t b) {
   if (b == 0 || (b == -1 && a == std::numeric_limits<int64_t>::min())) return 0;
   return a / b;
 }
+// With the sign of a.
+int64_t RestWhole(int64_t a, int64_t b) {
+  return b == 0 || b == -1 ? 0 : a % b;
+}
 // With the sign of b.
 int64_t ModWhole(int64_t a, int64_t b) {
-  if (b == 0 || b == -1) return 0;
-  const int64_t rest = a % b;
+  const int64_t rest = RestWhole(a, b);
   return rest != 0 && (rest < 0) != (b < 0) ? rest + b : rest;
 }
 
@@ -158,7 +161,7 @@ std::vector<Out> Zip(const Pairs& pairs, const std::vector<In>& a, const std::ve
 
 Folded FoldBinary(Call& call, FoldInputs inputs) {
   if (inputs.size() != 2 || inputs[1] == nullptr) return Refuse("must have two inputs");
-  call.Ignore("fmod");  // of whole numbers it changes the sign of the rest only
+  GG_ASSIGN_OR_RETURN(const int64_t fmod, call.Int("fmod", 0));
   const Tensor &a = *inputs[0], &b = *inputs[1];
   GG_ASSIGN_OR_RETURN(Pairs pairs, PairUp(a, b));
   if (const Comparison* comparison = FindComparison(call.op_type())) {
@@ -173,7 +176,8 @@ Folded FoldBinary(Call& call, FoldInputs inputs) {
     return One(FloatTensor(std::move(pairs.shape), std::move(values)));
   }
   if (!a.is_float() && function.integers != nullptr) {
-    auto values = Zip<int64_t>(pairs, *a.integers, *b.integers, function.integers);
+    auto values =
+        Zip<int64_t>(pairs, *a.integers, *b.integers, fmod != 0 ? RestWhole : function.integers);
     return One(IntegerTensor(std::move(pairs.shape), std::move(values)));
   }
   return Refuse("of ", a.is_float() ? "real" : "whole", " numbers is not computed");
@@ -257,6 +261,7 @@ Folded FoldConstantOfShape(Call& call, FoldInputs inputs) {
 }
 
 Folded FoldRange(Call& call, FoldInputs inputs) {
+  call.Ignore("stash_type");  // of real numbers, which are refused
   std::vector<int64_t> numbers;
   for (size_t i = 0; i < 3; ++i) {
     GG_ASSIGN_OR_RETURN(const auto number, WholeNumbers(inputs, i));

@@ -8,12 +8,40 @@
 #include "model/onnx/decode.h"
 #include "model/onnx/reader.h"
 #include "model/onnx/writer.h"
+#include "model/ops/tensors.h"
 #include "model/safetensors/safetensors.h"
 #include "model/safetensors/weights.h"
 #include "tests/unit/model/onnx/model_maker.h"
 
 namespace gg::model::onnx {
 namespace {
+
+// The values of the constants of a file's graph, in their order.
+std::vector<std::vector<float>> ConstantsOf(const ModelMaker& m) {
+  const auto model = ReadOnnx(m.Bytes(), {});
+  EXPECT_TRUE(model.ok()) << model.status();
+  std::vector<std::vector<float>> all;
+  if (!model.ok()) return all;
+  for (const Node& node : model->graph.nodes) {
+    const auto* constant = dynamic_cast<const model::Constant*>(node.op.get());
+    if (constant != nullptr) all.push_back(constant->options.values);
+  }
+  return all;
+}
+
+TEST(OperatorValues, TheNewestOperatorSetHasBothKindsOfRest) {
+  for (const int64_t fmod : {0, 1}) {
+    ModelMaker m({2}, 29);
+    m.Integers("start", {-4});
+    m.Integers("end", {5});
+    m.Integers("step", {8});
+    m.Integers("three", {3});
+    m.Node("Range", {"start", "end", "step"}, {"range"}, {{"stash_type", int64_t{1}}});
+    m.Node("Mod", {"range", "three"}, {"rest"}, {{"fmod", fmod}});
+    m.Node("Mul", {"x", "rest"}, {"y"});
+    EXPECT_THAT(ConstantsOf(m), testing::ElementsAre(testing::ElementsAre(fmod ? -1 : 2, 1)));
+  }
+}
 
 TEST(OperatorValues, AMatrixThatColumnsAreOutputsOfIsTurned) {
   ModelMaker m({2});
