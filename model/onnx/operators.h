@@ -24,11 +24,13 @@ std::string AdviceFor(absl::string_view op_type);
 absl::Status MapGemm(Call& call);
 absl::Status MapMatMul(Call& call);
 absl::Status MapEinsum(Call& call);
+absl::Status MapDropout(Call& call);
+
+// map_normalizations.cc
 absl::Status MapBatchNormalization(Call& call);
 absl::Status MapLayerNormalization(Call& call);
 absl::Status MapInstanceNormalization(Call& call);
 absl::Status MapLrn(Call& call);
-absl::Status MapDropout(Call& call);
 
 // map_windows.cc
 absl::Status MapConv(Call& call);

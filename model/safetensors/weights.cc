@@ -8,6 +8,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "core/fixed_parameters.h"
 #include "core/status.h"
 #include "model/safetensors/safetensors.h"
 #include "model/stored.h"
@@ -43,7 +44,8 @@ std::string Differences(const SafetensorsHeader& header, const Graph& graph) {
   ForEach(graph, [&](const auto& wanted) {
     const auto found = stored.find(wanted.name);
     if (found == stored.end()) {
-      missing.push_back(wanted.name);
+      // No state_dict has those.
+      if (!IsFixedParameter(wanted.name)) missing.push_back(wanted.name);
       return;
     }
     if (const Shape shape = StoredShape(wanted); found->second->shape != shape) {
@@ -76,6 +78,7 @@ absl::Status AssignWeights(absl::string_view file, Graph* graph) {
   for (const StoredTensor& tensor : header.tensors) stored.emplace(tensor.name, &tensor);
   Graph assigned = *graph;
   const auto assign = [&](auto& tensor) -> absl::Status {
+    if (!stored.contains(tensor.name)) return absl::OkStatus();  // a fixed one
     GG_ASSIGN_OR_RETURN(auto values, ReadTensor(file, header, *stored.at(tensor.name)));
     TakeStored(std::move(values), &tensor);
     return absl::OkStatus();

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "core/fixed_parameters.h"
 #include "core/spec/param_patterns.h"
 #include "core/status.h"
 
@@ -44,7 +45,8 @@ absl::StatusOr<std::vector<ParamRange>> RangesOfParameters(const OptimizerSpec& 
       const size_t i = ranges.size();
       const bool last = &tensor == &block.tensors.back();
       const size_t end = last ? block.offset + block.count : tensor.offset + tensor.count;
-      ranges.push_back({tensor.offset, end - tensor.offset, decays[i], factors[i]});
+      const double factor = IsFixedParameter(tensor.name) ? 0 : factors[i];
+      ranges.push_back({tensor.offset, end - tensor.offset, decays[i], factor});
     }
   }
   return ranges;

@@ -22,8 +22,8 @@ struct ParamRange {
 };
 
 // One per parameter, in the order of the arena; the gap behind a block's last parameter belongs to
-// it, so that together they are the whole arena. kInvalidArgument: as of
-// ValuesByPattern (core/spec/param_patterns.h), with the field.
+// it, so that together they are the whole arena. Fixed ones (core/fixed_parameters.h) have a rate of 0.
+// kInvalidArgument: as of ValuesByPattern (core/spec/param_patterns.h), with the field.
 absl::StatusOr<std::vector<ParamRange>> RangesOfParameters(const OptimizerSpec& spec,
                                                            const ParamArena& arena);
 

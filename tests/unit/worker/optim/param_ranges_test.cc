@@ -26,6 +26,17 @@ TEST_F(ParamRangesTest, TogetherTheyAreTheArena) {
   EXPECT_EQ(Joined(ranges).size(), 1u) << "treated alike, updated at once";
 }
 
+TEST_F(ParamRangesTest, FixedParametersHaveNoRate) {
+  const auto arena =
+      ParamArena::Create(*device_, {{.name = "bn",
+                                     .tensors = {{.name = "bn.weight:fixed", .shape = {3}},
+                                                 {.name = "bn.bias", .shape = {3}}}}})
+          .value();
+  const auto ranges = RangesOfParameters({.rate_factors = {{"*", 3}}}, *arena).value();
+  EXPECT_EQ(ranges[0].rate_factor, 0);
+  EXPECT_EQ(ranges[1].rate_factor, 3);
+}
+
 TEST_F(ParamRangesTest, TheLongestPatternCounts) {
   const auto arena = MakeArena();
   const auto ranges = RangesOfParameters({.weight_decay = 0.5,
