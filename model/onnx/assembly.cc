@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "model/onnx/export_notes.h"
 #include "model/ops/shape_ops.h"
 #include "model/ops/tensors.h"
 
@@ -64,7 +65,8 @@ absl::Status Assembly::AddTensors(const std::string& node, const OpDesc& desc,
       return absl::InvalidArgumentError(absl::StrCat(
           "weight \"", weight.name, "\" is shared with node \"", user->second,
           "\": tied weights cannot be trained here, give each layer its own in the model; where it "
-          "has, the newer exporter has merged weights of equal values: export with dynamo=False"));
+          "has, the newer exporter has merged weights of equal values: export with ",
+          kReExport));
     }
     return absl::OkStatus();
   };

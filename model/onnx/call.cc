@@ -102,6 +102,12 @@ absl::StatusOr<double> Call::Number(size_t i, absl::string_view what) const {
   if (tensor->elements() != 1) {
     return Refuse(what, " (input ", i, ") is ", ToString(tensor->shape), ", must be one number");
   }
+  if (assembly_.IsTrained(*tensor)) {
+    assembly_.Note(absl::StrCat("\"", tensor->weight, "\" is not trained as ", what, " of ",
+                                op_type(),
+                                ", which is a constant here: if it is a parameter, write that "
+                                "layer with other operators."));
+  }
   return tensor->is_float() ? Decimal((*tensor->floats)[0])
                             : static_cast<double>((*tensor->integers)[0]);
 }

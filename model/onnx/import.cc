@@ -16,13 +16,14 @@
 #include "model/onnx/assembly.h"
 #include "model/onnx/call.h"
 #include "model/onnx/decode.h"
-#include "model/onnx/exported_names.h"
+#include "model/onnx/export_notes.h"
 #include "model/onnx/external_data.h"
 #include "model/onnx/file_input.h"
 #include "model/onnx/fold.h"
 #include "model/onnx/operators.h"
 #include "model/onnx/reader.h"
 #include "model/onnx/simplify.h"
+#include "model/onnx/source_model.h"
 #include "model/ops/elementwise.h"
 #include "model/ops/reductions.h"
 
@@ -68,7 +69,10 @@ class FileChecksum {
 class Import {
  public:
   Import(Decoded decoded, const OnnxOptions& options, FileChecksum checksum)
-      : decoded_(std::move(decoded)), options_(options), checksum_(std::move(checksum)) {}
+      : decoded_(std::move(decoded)),
+        source_(SourceOf(decoded_.model)),
+        options_(options),
+        checksum_(std::move(checksum)) {}
 
   absl::StatusOr<OnnxModel> Run() {
     GG_RETURN_IF_ERROR(FindInput());
@@ -132,9 +136,7 @@ class Import {
       const std::string name = stored.name();
       pb::Tensor().Swap(&stored);  // gives its memory back
       tensor.weight = name;
-      if (tensor.is_float() && !tensor.shape.empty() && !IsMadeUp(name)) {
-        assembly_->MarkTrained(name);
-      }
+      if (IsParameter(source_, tensor)) assembly_->MarkTrained(name);
       GG_RETURN_IF_ERROR(
           assembly_->Add(name, {.constant = Same(std::move(tensor)), .missing = ""}));
     }
@@ -175,6 +177,9 @@ class Import {
       // As it is a weight's matrix, it is not turned until somebody needs it.
       const bool turned = op == "Transpose" && matrix;
       if (!trained && !turned && CanFold(op)) return FoldNode(call, inputs);
+    }
+    if (op == "BatchNormalization" && source_.normalises_batches && !IsInTrainingForm(node)) {
+      return MapFrozenBatchNormalization(call);
     }
     const Mapping mapping = FindMapping(op);
     if (mapping == nullptr) {
@@ -359,14 +364,14 @@ class Import {
     GG_ASSIGN_OR_RETURN(model.graph, Simplify(Prune(made)));
     GG_RETURN_IF_ERROR(InferShapes(model.graph, kProbes[1]).status());
     if (model.graph.nodes.empty()) return Refuse("computes nothing");
-    if (auto note = NoteOfLostWeights(model.graph)) assembly_->Note(*std::move(note));
-    if (auto note = NoteOfDivergedWeights(model.graph)) assembly_->Note(*std::move(note));
+    for (std::string& note : NotesOfExport(model.graph, source_)) assembly_->Note(std::move(note));
     model.notes = assembly_->notes();
     model.checksum = checksum_.value();
     return model;
   }
 
   Decoded decoded_;
+  const SourceModel source_;
   const OnnxOptions& options_;
   std::optional<Assembly> assembly_;
   std::vector<Head> heads_;

@@ -59,25 +59,38 @@ absl::Status BindScaled(Call& call, ValueId value, const Shape& stored, const Sh
   return call.Bind(0, value);
 }
 
+struct BatchNormCall {
+  BatchNormOptions options;
+  ValueId input = -1;
+  Shape in;
+  Weight mean, variance;
+};
+
+absl::StatusOr<BatchNormCall> ReadBatchNorm(Call& call) {
+  GG_RETURN_IF_ERROR(call.CheckInputs(5, 5));
+  call.Ignore("training_mode");  // has chosen the mapping
+  BatchNormCall given;
+  GG_ASSIGN_OR_RETURN(given.options.epsilon, call.Float("epsilon", 1e-5));
+  GG_ASSIGN_OR_RETURN(const double momentum, call.Float("momentum", 0.9));
+  given.options.momentum = MomentumOf(momentum);
+  GG_ASSIGN_OR_RETURN(given.input, call.Activation(0));
+  given.in = call.assembly().ShapeOf(given.input);
+  if (given.in.size() < 2) return Refuse("its input is ", ToString(given.in), ", has no channels");
+  GG_ASSIGN_OR_RETURN(const TensorPtr named, IsAbsent(call, 1, 1) ? call.Known(3, "the mean")
+                                                                  : call.Known(1, "the scale"));
+  call.NameByWeight(named->weight);
+  GG_ASSIGN_OR_RETURN(given.mean, call.AsWeight(3, "running_mean", {given.in[1]}));
+  GG_ASSIGN_OR_RETURN(given.variance, call.AsWeight(4, "running_var", {given.in[1]}));
+  return given;
+}
+
 }  // namespace
 
 absl::Status MapBatchNormalization(Call& call) {
-  GG_RETURN_IF_ERROR(call.CheckInputs(5, 5));
-  call.Ignore("training_mode");  // whether it trains is for the step to say
-  GG_ASSIGN_OR_RETURN(const double epsilon, call.Float("epsilon", 1e-5));
-  GG_ASSIGN_OR_RETURN(const double momentum, call.Float("momentum", 0.9));
-  GG_ASSIGN_OR_RETURN(const ValueId input, call.Activation(0));
-  const Shape in = call.assembly().ShapeOf(input);
-  if (in.size() < 2) return Refuse("its input is ", ToString(in), ", has no channels");
-  const Shape channels = {in[1]};
-  GG_ASSIGN_OR_RETURN(const TensorPtr named,
-                      call.Known(IsAbsent(call, 1, 1) ? 3 : 1, "the scale or mean"));
-  call.NameByWeight(named->weight);
-  GG_ASSIGN_OR_RETURN(const Weight mean, call.AsWeight(3, "running_mean", channels));
-  GG_ASSIGN_OR_RETURN(const Weight variance, call.AsWeight(4, "running_var", channels));
+  GG_ASSIGN_OR_RETURN(const BatchNormCall given, ReadBatchNorm(call));
   std::vector<Weight> parameters;
   for (const auto& part : kScaleAndShift) {
-    GG_ASSIGN_OR_RETURN(Weight weight, call.AsWeight(part.input, part.name, channels));
+    GG_ASSIGN_OR_RETURN(Weight weight, call.AsWeight(part.input, part.name, {given.in[1]}));
     if (IsAbsent(call, part.input, part.nothing)) {
       weight.name = absl::StrCat(call.name(), ".", part.name, kFixedSuffix);
       call.assembly().Note(absl::StrCat(
@@ -89,9 +102,27 @@ absl::Status MapBatchNormalization(Call& call) {
     parameters.push_back(std::move(weight));
   }
   GG_ASSIGN_OR_RETURN(const ValueId output,
-                      call.Emit<BatchNorm>({.epsilon = epsilon, .momentum = MomentumOf(momentum)},
-                                           {input}, std::move(parameters), {mean, variance}));
+                      call.Emit<BatchNorm>(given.options, {given.input}, std::move(parameters),
+                                           {given.mean, given.variance}));
   return call.Bind(0, output);
+}
+
+absl::Status MapFrozenBatchNormalization(Call& call) {
+  GG_ASSIGN_OR_RETURN(const BatchNormCall given, ReadBatchNorm(call));
+  const Shape spread = ByChannel(given.in);
+  std::vector<float> deviation = *given.variance.values;
+  for (float& v : deviation) v = static_cast<float>(std::sqrt(v + given.options.epsilon));
+  GG_ASSIGN_OR_RETURN(
+      const ValueId mean,
+      call.assembly().Materialise(Same(FloatTensor(spread, *given.mean.values)), given.mean.name));
+  GG_ASSIGN_OR_RETURN(const ValueId divisor,
+                      call.assembly().Materialise(Same(FloatTensor(spread, std::move(deviation))),
+                                                  absl::StrCat(call.name(), ".deviation")));
+  GG_ASSIGN_OR_RETURN(const ValueId centred,
+                      call.Emit<Binary>({.kind = BinaryOptions::kSubtract}, {given.input, mean}));
+  GG_ASSIGN_OR_RETURN(const ValueId plain,
+                      call.Emit<Binary>({.kind = BinaryOptions::kDivide}, {centred, divisor}));
+  return BindScaled(call, plain, {given.in[1]}, spread);
 }
 
 absl::Status MapLayerNormalization(Call& call) {

@@ -28,6 +28,7 @@ absl::Status MapDropout(Call& call);
 
 // map_normalizations.cc
 absl::Status MapBatchNormalization(Call& call);
+absl::Status MapFrozenBatchNormalization(Call& call);  // by its running statistics, which stay
 absl::Status MapLayerNormalization(Call& call);
 absl::Status MapInstanceNormalization(Call& call);
 absl::Status MapLrn(Call& call);

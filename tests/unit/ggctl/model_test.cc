@@ -97,7 +97,8 @@ TEST(ModelInspect, AnExportedFileIsShownLikeANetworkOfTheZoo) {
   EXPECT_EQ(json["input"], (std::vector<int>{3, 8, 8}));
   EXPECT_EQ(json["layers"][0]["name"], "features.0");
   EXPECT_TRUE(json["notes"].empty());
-  EXPECT_EQ(Json({"inspect", GG_MODELS "/convnet-inference.onnx"})["notes"].size(), 1u);
+  EXPECT_EQ(Json({"inspect", GG_MODELS "/convnet-inference.onnx"})["notes"].size(), 2u)
+      << "what is folded, and that the rest is in the form for inference";
 }
 
 // A prediction may have further dimensions of one, as a convolution over the whole image leaves them.

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "gmock/gmock.h"
-#include "model/onnx/exported_names.h"
+#include "model/onnx/export_notes.h"
 #include "model/onnx/reader.h"
 #include "model/ops/convolution.h"
 #include "model/ops/linear.h"
@@ -113,7 +113,7 @@ TEST(ExportedFiles, OldOperatorsMeanTheSame) {
 TEST(ExportedFiles, AnExportForInferenceSaysWhatIsLost) {
   for (const char* file : {"convnet-inference.onnx", "convnet-new.onnx"}) {
     const OnnxModel model = Read(file);
-    EXPECT_THAT(model.notes, ElementsAre(HasSubstr("batch normalisation is folded"))) << file;
+    EXPECT_THAT(model.notes, Contains(HasSubstr("batch normalisation is folded"))) << file;
     EXPECT_THAT(model.notes, Contains(HasSubstr("training=torch.onnx.TrainingMode.TRAINING")));
     EXPECT_THAT(LinesOf(model.graph), testing::Not(Contains(HasSubstr("dropout"))));
     EXPECT_EQ(model.graph.buffers.size(), 2u);  // of the normalisation that no convolution precedes
@@ -129,12 +129,11 @@ TEST(ExportedFiles, NormalisationThatLeftNothingIsMissedAllTheSame) {
     if (normalised) value = maker.Add<model::BatchNorm>("bn1", {}, {value});
     value = maker.Add<model::Flatten>("flatten", {}, {value});
     maker.AddHead({.value = maker.Add<model::Linear>("fc", {.out_features = 5}, {value})});
-    return onnx::NoteOfLostWeights(maker.Build());
+    return onnx::NotesOfExport(maker.Build(), {.normalises_batches = true});
   };
-  ASSERT_TRUE(note(false, false).has_value());
-  EXPECT_THAT(*note(false, false), HasSubstr("dynamo=False"));
-  EXPECT_EQ(note(false, true), std::nullopt);
-  EXPECT_EQ(note(true, false), std::nullopt);
+  EXPECT_THAT(note(false, false), ElementsAre(HasSubstr("dynamo=False")));
+  EXPECT_THAT(note(false, true), IsEmpty());
+  EXPECT_THAT(note(true, false), IsEmpty());
 }
 
 TEST(ExportedFiles, WeightsMayBeInAFileBesideTheModel) {
@@ -201,7 +200,7 @@ TEST(ExportedFiles, TheOutputIsKeptWhereTheLossDoesNotTakeItsFunction) {
 
 TEST(ExportedFiles, ATransformersBlockKeepsItsParameters) {
   const OnnxModel model = Read("attention.onnx");
-  EXPECT_THAT(model.notes, IsEmpty());
+  EXPECT_THAT(model.notes, ElementsAre(HasSubstr("does not train: class_token, positions.")));
   EXPECT_THAT(Names(model.graph),
               testing::UnorderedElementsAre(
                   "class_token", "positions", "patches.weight", "patches.bias", "ln_1.weight",
@@ -237,7 +236,7 @@ TEST(ExportedFiles, LayersThatOldOperatorsTakeApartArePutTogether) {
 TEST(ExportedFiles, TheNewerExportersTransformerIsRead) {
   const OnnxModel model = Read("attention-new.onnx");
   EXPECT_EQ(ParameterCount(model.graph), ParameterCount(Read("attention.onnx").graph));
-  EXPECT_THAT(model.notes, ElementsAre(HasSubstr("names that the exporter made up")));
+  EXPECT_THAT(model.notes, Contains(HasSubstr("names that the exporter made up")));
 }
 
 TEST(ExportedFiles, WindowsOfAttentionComputeTheirMaskWhenRead) {

@@ -101,7 +101,7 @@ TEST(OperatorValues, WeightsOfADivergedModelAreNoted) {
   m.Node("Mul", {"x", "w"}, {"y"});
   const auto model = ReadOnnx(m.Bytes(), {});
   ASSERT_TRUE(model.ok()) << model.status();
-  EXPECT_THAT(model->notes, testing::ElementsAre(testing::HasSubstr("\"w\" has values that are")));
+  EXPECT_THAT(model->notes, testing::Contains(testing::HasSubstr("\"w\" has values that are")));
 }
 
 TEST(OperatorValues, SixteenBitsAndDoublesAreFloats) {
