@@ -38,6 +38,15 @@ void Assembly::Untie(const Tensor& tensor, const std::string& alias) {
   if (IsTrained(tensor)) trained_.insert(alias);
 }
 
+absl::Status Assembly::CountFolded(const Tensor& tensor) {
+  constexpr int64_t kMostFoldedInAll = int64_t{1} << 26;
+  folded_ += tensor.elements() + 1;
+  if (folded_ <= kMostFoldedInAll) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("the file's constants have more than ",
+                                                 kMostFoldedInAll,
+                                                 " elements together: store them as initializers"));
+}
+
 std::string Assembly::Unique(const std::string& name, absl::flat_hash_set<std::string>* names) {
   std::string unique = name.empty() ? "unnamed" : name;
   // Numbers go on from the size of the set: a file with many equal names costs no search for each.

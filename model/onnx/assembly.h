@@ -70,6 +70,9 @@ class Assembly {
   bool IsTrained(const Tensor& tensor) const { return trained_.contains(tensor.weight); }
   void Untie(const Tensor& tensor, const std::string& alias);
 
+  // A tensor was computed while the file is read. kInvalidArgument: all of them together are too large.
+  absl::Status CountFolded(const Tensor& tensor);
+
   // A node over values of the graph; returns its output. `name` becomes unique by a number. Weights and buffers are those of
   // Op::Describe, in its order.
   absl::StatusOr<ValueId> Emit(const std::string& name, std::shared_ptr<const Op> op,
@@ -106,6 +109,7 @@ class Assembly {
   absl::node_hash_map<const Tensor*, ValueId> materialised_;
   std::vector<TensorPtr> kept_;  // keys of materialised_
   std::vector<std::string> notes_;
+  int64_t folded_ = 0;  // elements
 };
 
 }  // namespace gg::model::onnx

@@ -14,7 +14,7 @@ namespace {
 
 // Numbers of ONNX's AttributeProto.AttributeType.
 enum AttributeType { kFloatAttribute = 1, kIntAttribute = 2, kTextAttribute = 3 };
-enum ListType { kTensorAttribute = 4, kIntsAttribute = 7 };
+enum ListType { kTensorAttribute = 4, kGraphAttribute = 5, kIntsAttribute = 7 };
 
 }  // namespace
 
@@ -175,6 +175,11 @@ absl::StatusOr<std::vector<int64_t>> Call::Ints(absl::string_view name,
 absl::StatusOr<const pb::Tensor*> Call::TensorAttribute(absl::string_view name) {
   GG_ASSIGN_OR_RETURN(const auto* attribute, Attribute(name, kTensorAttribute, "a tensor"));
   return attribute == nullptr ? nullptr : &attribute->t();
+}
+
+absl::StatusOr<const pb::Graph*> Call::GraphAttribute(absl::string_view name) {
+  GG_ASSIGN_OR_RETURN(const auto* attribute, Attribute(name, kGraphAttribute, "a graph"));
+  return attribute == nullptr ? nullptr : &attribute->g();
 }
 
 absl::Status Call::Require(absl::string_view name, int64_t otherwise, int64_t only,

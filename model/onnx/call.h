@@ -66,6 +66,7 @@ class Call {
   absl::StatusOr<size_t> Choice(absl::string_view name, absl::Span<const absl::string_view> words);
   absl::StatusOr<std::vector<int64_t>> Ints(absl::string_view name, std::vector<int64_t> otherwise);
   absl::StatusOr<const pb::Tensor*> TensorAttribute(absl::string_view name);
+  absl::StatusOr<const pb::Graph*> GraphAttribute(absl::string_view name);
   // An attribute whose values besides `only` mean something that is not computed.
   absl::Status Require(absl::string_view name, int64_t otherwise, int64_t only,
                        absl::string_view advice);

@@ -312,6 +312,28 @@ Folded FoldWhere(Call& call, FoldInputs inputs) {
   return One(IntegerTensor(std::move(shape), std::move(values)));
 }
 
+// The upper or lower triangle of matrices, from diagonal k on; zeros elsewhere.
+Folded FoldTriangle(Call& call, FoldInputs inputs) {
+  const Tensor& in = *inputs[0];
+  GG_RETURN_IF_ERROR(CheckFolded(in.shape));
+  GG_ASSIGN_OR_RETURN(const int64_t upper, call.Int("upper", 1));
+  std::vector<int64_t> k = {0};
+  if (inputs.size() > 1 && inputs[1] != nullptr) {
+    GG_ASSIGN_OR_RETURN(k, WholeNumbers(inputs, 1));
+  }
+  if (in.shape.size() < 2 || k.size() != 1) return Refuse("must have matrices and one diagonal");
+  const int64_t rows = in.shape[in.shape.size() - 2], columns = in.shape.back();
+  const auto keep = [&](auto values) {
+    for (int64_t i = 0; i < std::ssize(values); ++i) {
+      const int64_t diagonal = i % columns - i / columns % rows;
+      if (upper != 0 ? diagonal < k[0] : diagonal > k[0]) values[static_cast<size_t>(i)] = 0;
+    }
+    return values;
+  };
+  return One(in.is_float() ? FloatTensor(in.shape, keep(*RowMajor(in)))
+                           : IntegerTensor(in.shape, keep(*in.integers)));
+}
+
 // Of all elements of whole numbers, as exporters multiply dimensions.
 Folded FoldReduceProduct(Call& call, FoldInputs inputs) {
   const Tensor& in = *inputs[0];
@@ -347,6 +369,7 @@ Function FindFunction(absl::string_view op) {
       {"Split", FoldSplit},
       {"Squeeze", FoldSqueeze},
       {"Transpose", FoldTranspose},
+      {"Trilu", FoldTriangle},
       {"Unsqueeze", FoldUnsqueeze},
       {"Where", FoldWhere},
   };

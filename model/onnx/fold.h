@@ -19,8 +19,6 @@
 namespace gg::model::onnx {
 
 inline constexpr int64_t kMostFolded = int64_t{1} << 22;
-// Of all nodes of a file together.
-inline constexpr int64_t kMostFoldedInAll = int64_t{1} << 26;
 
 bool CanFold(absl::string_view op_type);
 

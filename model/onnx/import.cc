@@ -78,19 +78,7 @@ class Import {
     GG_RETURN_IF_ERROR(FindInput());
     GG_RETURN_IF_ERROR(CheckExternalData(decoded_.model.graph(), MemoryBytes()));
     GG_RETURN_IF_ERROR(Initializers());
-    const pb::Graph& graph = decoded_.model.graph();
-    for (int i = 0; i < graph.node_size(); ++i) {
-      const pb::Node& node = graph.node(i);
-      absl::Status status = OneNode(node);
-      if (!status.ok()) {
-        if (FindMapping(node.op_type()) != nullptr) status = WithBakedHint(status);
-        return Annotate(status,
-                        absl::StrCat("node ",
-                                     node.name().empty() ? absl::StrCat(i)
-                                                         : absl::StrCat("\"", node.name(), "\""),
-                                     " (", node.op_type(), ")"));
-      }
-    }
+    GG_RETURN_IF_ERROR(Nodes(decoded_.model.graph()));
     NameValues();
     GG_RETURN_IF_ERROR(Outputs());
     return Finish();
@@ -143,6 +131,22 @@ class Import {
     return absl::OkStatus();
   }
 
+  absl::Status Nodes(const pb::Graph& graph) {
+    for (int i = 0; i < graph.node_size(); ++i) {
+      const pb::Node& node = graph.node(i);
+      absl::Status status = OneNode(node);
+      if (!status.ok()) {
+        if (FindMapping(node.op_type()) != nullptr) status = WithBakedHint(status);
+        return Annotate(status,
+                        absl::StrCat("node ",
+                                     node.name().empty() ? absl::StrCat(i)
+                                                         : absl::StrCat("\"", node.name(), "\""),
+                                     " (", node.op_type(), ")"));
+      }
+    }
+    return absl::OkStatus();
+  }
+
   absl::Status OneNode(const pb::Node& node) {
     if (!node.domain().empty() && node.domain() != "ai.onnx") {
       return Refuse("is of operator set \"", node.domain(),
@@ -157,7 +161,8 @@ class Import {
   absl::Status Dispatch(const pb::Node& node, Call& call) {
     const std::string& op = node.op_type();
     if (op == "Constant") return ConstantNode(node, call);
-    if (op == "Shape" || op == "Size") return ShapeNode(call);
+    if (op == "If") return IfNode(call);
+    if (op == "Shape" || op == "Size") return MapShape(call);
     std::vector<const FileValue*> inputs;
     bool known = node.input_size() > 0, trained = false, matrix = false;
     for (size_t i = 0; i < call.inputs(); ++i) {
@@ -182,6 +187,11 @@ class Import {
       return MapFrozenBatchNormalization(call);
     }
     const Mapping mapping = FindMapping(op);
+    if (mapping == nullptr && CanFold(op)) {
+      return Refuse("is computed only of constants, when the file is read, and an input is ",
+                    known ? "a parameter" : "computed by the network",
+                    ": write the layer with other operators (docs/formats/onnx.md lists them)");
+    }
     if (mapping == nullptr) {
       const std::string advice = AdviceFor(op);
       return Refuse("this operator is not read", advice.empty() ? "" : absl::StrCat(": ", advice),
@@ -213,13 +223,8 @@ class Import {
         tensors.push_back(value == nullptr ? nullptr : value->constant[probe].get());
       }
       GG_ASSIGN_OR_RETURN(outputs[probe], Fold(call, tensors));
-      for (const Tensor& tensor : outputs[probe]) {
-        folded_ += tensor.elements() + 1;
-        if (folded_ > kMostFoldedInAll) {
-          return Refuse("the file's constants have more than ", kMostFoldedInAll,
-                        " elements together: store them as initializers");
-        }
-      }
+      for (const Tensor& tensor : outputs[probe])
+        GG_RETURN_IF_ERROR(assembly_->CountFolded(tensor));
     }
     for (size_t i = 0; i < outputs[0].size(); ++i) {
       const bool differs = !same && !(outputs[0][i] == outputs[1][i]);
@@ -259,27 +264,25 @@ class Import {
     return call.BindConstant(0, Same(std::move(tensor)));
   }
 
-  absl::Status ShapeNode(Call& call) {
-    GG_RETURN_IF_ERROR(call.CheckInputs(1, 1));
-    GG_ASSIGN_OR_RETURN(const FileValue* value, call.Input(0));
-    GG_ASSIGN_OR_RETURN(const int64_t start, call.Int("start", 0));
-    GG_ASSIGN_OR_RETURN(const int64_t end, call.Int("end", kMostRank));
-    Constant constant;
-    for (size_t probe = 0; probe < constant.size(); ++probe) {
-      const Shape shape = value->is_constant() ? value->constant[probe]->shape
-                                               : assembly_->ShapesOf(value->id)[probe];
-      if (call.op_type() == "Size") {
-        constant[probe] = std::make_shared<const Tensor>(IntegerTensor({}, {Elements(shape)}));
-        continue;
-      }
-      GG_ASSIGN_OR_RETURN(const Taken taken,
-                          TakenBySlice(start, end, 1, static_cast<int64_t>(shape.size())));
-      const auto first = shape.begin() + taken.begin;
-      constant[probe] = std::make_shared<const Tensor>(
-          IntegerTensor({taken.count}, Shape(first, first + taken.count)));
+  // The tracer asks whether a dimension is 1 before it squeezes: the answer is known, and one branch is all there is.
+  absl::Status IfNode(Call& call) {
+    if (!call.IsConstant(0)) return Refuse(AdviceFor("If"));
+    GG_ASSIGN_OR_RETURN(const double condition, call.Number(0, "the condition"));
+    call.Ignore(condition != 0 ? "else_branch" : "then_branch");
+    GG_ASSIGN_OR_RETURN(const pb::Graph* branch,
+                        call.GraphAttribute(condition != 0 ? "then_branch" : "else_branch"));
+    if (branch == nullptr || branch->initializer_size() > 0)
+      return Refuse("its branch must be there and have no weights of its own");
+    GG_RETURN_IF_ERROR(Nodes(*branch));
+    for (int i = 0; i < branch->output_size(); ++i) {
+      const FileValue* value = assembly_->Find(branch->output(i).name());
+      if (value == nullptr || !value->missing.empty())
+        return Refuse("no node makes output ", i, " of its branch");
+      const auto place = static_cast<size_t>(i);
+      GG_RETURN_IF_ERROR(value->is_constant() ? call.BindConstant(place, value->constant)
+                                              : call.Bind(place, value->id));
     }
-    if (*constant[0] == *constant[1]) constant[1] = constant[0];
-    return call.BindConstant(0, std::move(constant));
+    return absl::OkStatus();
   }
 
   // What the file calls a value is what messages and written files call it.
@@ -376,7 +379,6 @@ class Import {
   std::optional<Assembly> assembly_;
   std::vector<Head> heads_;
   FileChecksum checksum_;
-  int64_t folded_ = 0;  // elements that were computed so far
 };
 
 }  // namespace

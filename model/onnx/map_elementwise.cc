@@ -3,6 +3,7 @@
 #include <limits>
 
 #include "core/status.h"
+#include "model/onnx/fold.h"
 #include "model/onnx/operators.h"
 #include "model/ops/elementwise.h"
 
@@ -72,6 +73,24 @@ absl::StatusOr<Halves> SplitAtZero(Call& call, ValueId input) {
       halves.negative,
       call.Emit<Unary>({.kind = UnaryOptions::kClip, .a = -kInfinity, .b = 0}, {input}));
   return halves;
+}
+
+// Input `side` of a Where at the places that choose it, 0 at the others. What is known is chosen now, not multiplied: it may be -inf.
+absl::StatusOr<ValueId> Chosen(Call& call, const Tensor& condition, size_t side) {
+  GG_ASSIGN_OR_RETURN(const FileValue* value, call.Input(side));
+  const bool known = value->is_constant() && value->constant[0] == value->constant[1] &&
+                     !call.assembly().IsTrained(*value->constant[0]);
+  const Tensor zero = FloatTensor({}, {0}), one = FloatTensor({}, {1});
+  std::array<const Tensor*, 3> inputs = {&condition, &zero, &zero};
+  inputs[side] = known ? value->constant[0].get() : &one;
+  GG_ASSIGN_OR_RETURN(std::vector<Tensor> folded, Fold(call, inputs));
+  GG_RETURN_IF_ERROR(call.assembly().CountFolded(folded[0]));
+  GG_ASSIGN_OR_RETURN(
+      const ValueId mask,
+      call.assembly().Materialise(Same(std::move(folded[0])), absl::StrCat(call.name(), ".mask")));
+  if (known) return mask;
+  GG_ASSIGN_OR_RETURN(const ValueId input, call.Activation(side));
+  return call.Emit<Binary>({.kind = BinaryOptions::kMultiply}, {input, mask});
 }
 
 }  // namespace
@@ -212,6 +231,16 @@ absl::Status MapMinMax(Call& call) {
     return BindUnary(call, clip, input);
   }
   return Refuse("of two tensors is not computed, only with one number that is stored in the file");
+}
+
+// masked_fill, as attention hides what comes later.
+absl::Status MapWhere(Call& call) {
+  GG_RETURN_IF_ERROR(call.CheckInputs(3, 3));
+  GG_ASSIGN_OR_RETURN(const TensorPtr condition, call.Known(0, "the condition"));
+  GG_ASSIGN_OR_RETURN(const ValueId yes, Chosen(call, *condition, 1));
+  GG_ASSIGN_OR_RETURN(const ValueId no, Chosen(call, *condition, 2));
+  GG_ASSIGN_OR_RETURN(const ValueId output, call.Emit<Binary>({}, {yes, no}));
+  return call.Bind(0, output);
 }
 
 absl::Status MapIdentity(Call& call) {

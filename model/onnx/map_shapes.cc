@@ -254,4 +254,27 @@ absl::Status MapPad(Call& call) {
   return call.Bind(0, output);
 }
 
+absl::Status MapShape(Call& call) {
+  GG_RETURN_IF_ERROR(call.CheckInputs(1, 1));
+  GG_ASSIGN_OR_RETURN(const FileValue* value, call.Input(0));
+  GG_ASSIGN_OR_RETURN(const int64_t start, call.Int("start", 0));
+  GG_ASSIGN_OR_RETURN(const int64_t end, call.Int("end", kMostRank));
+  Constant constant;
+  for (size_t probe = 0; probe < constant.size(); ++probe) {
+    const Shape shape = value->is_constant() ? value->constant[probe]->shape
+                                             : call.assembly().ShapesOf(value->id)[probe];
+    if (call.op_type() == "Size") {
+      constant[probe] = std::make_shared<const Tensor>(IntegerTensor({}, {Elements(shape)}));
+      continue;
+    }
+    GG_ASSIGN_OR_RETURN(const Taken taken,
+                        TakenBySlice(start, end, 1, static_cast<int64_t>(shape.size())));
+    const auto first = shape.begin() + taken.begin;
+    constant[probe] = std::make_shared<const Tensor>(
+        IntegerTensor({taken.count}, Shape(first, first + taken.count)));
+  }
+  if (*constant[0] == *constant[1]) constant[1] = constant[0];
+  return call.BindConstant(0, std::move(constant));
+}
+
 }  // namespace gg::model::onnx

@@ -82,6 +82,37 @@ absl::Status MapPool(Call& call, PoolOptions options) {
   return call.Bind(0, output);
 }
 
+// PyTorch's LocalResponseNorm: a mean along the first of three dimensions is one along the height of an image whose rows are planes.
+absl::Status MapMeanOfPlanes(Call& call, ValueId input) {
+  std::array<int64_t, 3> kernel = {1, 1, 1}, strides = {1, 1, 1}, dilations = {1, 1, 1};
+  std::array<int64_t, 6> pads = {};
+  GG_RETURN_IF_ERROR(ReadInts(call, "kernel_shape", &kernel));
+  GG_RETURN_IF_ERROR(ReadInts(call, "strides", &strides));
+  GG_RETURN_IF_ERROR(ReadInts(call, "dilations", &dilations));
+  GG_RETURN_IF_ERROR(ReadInts(call, "pads", &pads));
+  GG_RETURN_IF_ERROR(call.Choice("auto_pad", {"NOTSET", "VALID"}).status());
+  constexpr std::array<int64_t, 3> kOnes = {1, 1, 1};
+  if (kernel[1] != 1 || kernel[2] != 1 || strides != kOnes || dilations != kOnes ||
+      pads != std::array<int64_t, 6>{}) {
+    return CheckImages(call, input);
+  }
+  // Without strides and padding they change nothing.
+  call.Ignore("ceil_mode");
+  call.Ignore("count_include_pad");
+  Shapes volumes = call.assembly().ShapesOf(input), images;
+  for (size_t probe = 0; probe < volumes.size(); ++probe) {
+    const Shape& in = volumes[probe];
+    images[probe] = {in[0], in[1], in[2], in[3] * in[4]};
+  }
+  GG_ASSIGN_OR_RETURN(ValueId value, ReshapeTo(call, input, images));
+  GG_ASSIGN_OR_RETURN(
+      value, call.Emit<Pool>({.kind = PoolOptions::kAverage, .window = {.kernel = {kernel[0], 1}}},
+                             {value}));
+  for (Shape& shape : volumes) shape[2] -= kernel[0] - 1;
+  GG_ASSIGN_OR_RETURN(value, ReshapeTo(call, value, volumes));
+  return call.Bind(0, value);
+}
+
 absl::Status MapGlobalPool(Call& call, PoolOptions::Kind kind) {
   GG_RETURN_IF_ERROR(call.CheckInputs(1, 1));
   GG_ASSIGN_OR_RETURN(const ValueId input, call.Activation(0));
@@ -133,6 +164,9 @@ absl::Status MapMaxPool(Call& call) {
 }
 
 absl::Status MapAveragePool(Call& call) {
+  GG_RETURN_IF_ERROR(call.CheckInputs(1, 1));
+  GG_ASSIGN_OR_RETURN(const ValueId input, call.Activation(0));
+  if (call.assembly().ShapeOf(input).size() == 5) return MapMeanOfPlanes(call, input);
   return MapPool(call, {.kind = PoolOptions::kAverage});
 }
 

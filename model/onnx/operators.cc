@@ -62,6 +62,7 @@ Mapping FindMapping(absl::string_view op_type) {
       {"Tanh", MapUnary},
       {"Transpose", MapTranspose},
       {"Unsqueeze", MapUnsqueeze},
+      {"Where", MapWhere},
   };
   const auto found = mappings.find(op_type);
   return found == mappings.end() ? nullptr : found->second;

@@ -50,10 +50,12 @@ absl::Status MapPow(Call& call);
 absl::Status MapBinary(Call& call);
 absl::Status MapSum(Call& call);
 absl::Status MapMinMax(Call& call);
+absl::Status MapWhere(Call& call);
 absl::Status MapIdentity(Call& call);
 absl::Status MapCast(Call& call);
 
 // map_shapes.cc
+absl::Status MapShape(Call& call);  // and Size
 absl::Status MapReshape(Call& call);
 absl::Status MapFlatten(Call& call);
 absl::Status MapSqueeze(Call& call);

@@ -14,6 +14,7 @@ INSTANTIATE_TEST_SUITE_P(
                 Just("GridSample"),
                 {"node \"y\" (GridSample): this operator is not read", "docs/formats/onnx.md"}},
         Mistake{"Random", Just("Bernoulli"), {"StochasticDepth set p to 0"}},
+        Mistake{"OfConstantsOnly", Just("Trilu"), {"only of constants", "computed by the network"}},
         Mistake{"ControlFlow", Just("If"), {"export by tracing"}},
         Mistake{"Quantized", Just("QuantizeLinear"), {"export the float model"}},
         Mistake{"OtherDomain",

@@ -43,6 +43,47 @@ TEST(OperatorValues, TheNewestOperatorSetHasBothKindsOfRest) {
   }
 }
 
+// scores.masked_fill(self.mask.tril() == 0, -inf), where the mask is a buffer: only compared, so no parameter.
+TEST(OperatorValues, ACausalMaskHidesWhatComesLater) {
+  constexpr float kNever = -std::numeric_limits<float>::infinity();
+  ModelMaker m({2, 2});
+  m.Floats("mask", {2, 2}, {1, 1, 1, 1});
+  m.Floats("zero", {}, {0});
+  m.Floats("never", {}, {kNever});
+  m.Node("Trilu", {"mask"}, {"lower"}, {{"upper", int64_t{0}}});
+  m.Node("Equal", {"lower", "zero"}, {"hidden"});
+  m.Node("Where", {"hidden", "never", "x"}, {"y"});
+  EXPECT_EQ(ConstantsOf(m), (std::vector<std::vector<float>>{{0, kNever, 0, 0}, {1, 0, 1, 1}}));
+}
+
+TEST(OperatorValues, TrianglesBeginAtTheirDiagonal) {
+  ModelMaker m({2, 2, 3});
+  m.Weight("val_1", {2, 2, 3}, 1);
+  m.Integers("k", {1});
+  m.Node("Trilu", {"val_1", "k"}, {"upper"});
+  m.Node("Add", {"x", "upper"}, {"y"});
+  EXPECT_EQ(ConstantsOf(m),
+            (std::vector<std::vector<float>>{{0, 2, 3, 0, 0, 6, 0, 8, 9, 0, 0, 12}}));
+}
+
+// The middle of LocalResponseNorm, as the tracer writes it.
+TEST(OperatorValues, AMeanOverChannelsAndAKnownBranchAreRead) {
+  ModelMaker m({1, 7, 2, 3}), branch({1});
+  m.Node("AveragePool", {"x"}, {"mean"}, {{"kernel_shape", std::vector<int64_t>{5, 1, 1}}});
+  m.Integers("axes", {1});
+  m.Integers("yes", {1});
+  branch.Node("Squeeze", {"mean", "axes"}, {"y"});
+  pb::Attribute& then = *m.Node("If", {"yes"}, {"squeezed"}).add_attribute();
+  then.set_name("then_branch");
+  then.set_type(5);
+  *then.mutable_g() = branch.graph();
+  m.graph().mutable_output(0)->set_name("squeezed");
+  const auto model = ReadOnnx(m.Bytes(), {});
+  ASSERT_TRUE(model.ok()) << model.status();
+  EXPECT_THAT(LinesOf(model->graph), testing::Contains(testing::HasSubstr("pool mean of 5x1")));
+  EXPECT_THAT(LinesOf(model->graph).back(), testing::EndsWith("2x3x2x3"));
+}
+
 TEST(OperatorValues, AMatrixThatColumnsAreOutputsOfIsTurned) {
   ModelMaker m({2});
   m.Floats("w", {2, 3}, {1, 2, 3, 4, 5, 6});
