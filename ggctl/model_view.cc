@@ -2,9 +2,11 @@
 #include "ggctl/model_view.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "core/status.h"
 #include "ggctl/format.h"
 #include "ggctl/jobfile/job_file.h"
@@ -44,6 +46,25 @@ void AddBlocks(const model::Graph& graph, ModelView* view) {
       layer.block = block_of[p];
     }
   }
+}
+
+// A multiplication and an addition are two, as in gossipgrad_flops_total.
+int64_t Flops(const ModelView& view) {
+  return model::CappedProduct(view.multiply_adds, 2);
+}
+
+std::string BlocksText(const ModelView& view) {
+  if (view.blocks.empty()) return "";
+  std::vector<std::vector<std::string>> rows = {
+      {"EXCHANGE BLOCK", "PARAMETERS", "IN FP32", "LAYERS"}};
+  std::map<absl::string_view, std::vector<absl::string_view>> layers;
+  for (const ModelView::Layer& layer : view.layers) layers[layer.block].push_back(layer.name);
+  for (const ModelView::Block& block : view.blocks) {
+    rows.push_back({block.name, Number(block.parameters),
+                    Bytes(static_cast<double>(block.parameters) * kFloatBytes),
+                    absl::StrJoin(layers[block.name], ", ")});
+  }
+  return absl::StrCat(Table(rows), "\n");
 }
 
 std::string HeadText(const ModelView& view, size_t i) {
@@ -101,7 +122,7 @@ std::string ModelToText(const ModelView& view) {
       view.classes == 1 ? " class" : " classes", ", batch ", view.batch,
       "\nSource:         ", view.source, "\n",
       view.checksum.empty() ? "" : absl::StrCat("Checksum:       ", view.checksum, "\n"), "\n",
-      Table(rows), "\n");
+      Table(rows), "\n", BlocksText(view));
   const auto largest =
       std::max_element(view.blocks.begin(), view.blocks.end(),
                        [](const auto& a, const auto& b) { return a.parameters < b.parameters; });
@@ -112,6 +133,8 @@ std::string ModelToText(const ModelView& view) {
   }
   absl::StrAppend(&text, "\nNot trained:    ", Number(view.buffers), " running statistics",
                   "\nMultiply-adds:  ", Number(view.multiply_adds), " per sample",
+                  "\nFLOPs:          ", Number(Flops(view)), " per sample forward, ",
+                  Number(model::CappedProduct(Flops(view), 3)), " in training",
                   "\nActivations:    ", Bytes(static_cast<double>(view.activation_bytes)),
                   " per sample in fp32",
                   "\nArenas:         ", Bytes(static_cast<double>(view.arena_bytes)),
@@ -157,6 +180,7 @@ Json ModelToJson(const ModelView& view) {
           {"parameters", view.parameters},
           {"buffers", view.buffers},
           {"multiply_adds", view.multiply_adds},
+          {"flops", Flops(view)},
           {"activation_bytes", view.activation_bytes},
           {"arena_bytes", view.arena_bytes},
           {"layers", std::move(layers)},

@@ -9,6 +9,7 @@ batch: 1
 parameters: 102407
 buffers: 0
 multiply_adds: 101888
+flops: 203776
 activation_bytes: 5660
 arena_bytes: 409664
 layers:
