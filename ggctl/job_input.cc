@@ -16,6 +16,9 @@ namespace gg {
 void AddSets(CLI::App& app, std::vector<std::string>* sets) {
   app.add_option("--set", *sets, "Set a field: train.epochs=3 (repeatable)")
       ->allow_extra_args(false);
+  app.add_flag_callback(
+      "--deterministic", [sets] { sets->push_back("train.deterministic=true"); },
+      "Fixed kernels instead of timed ones; short for --set train.deterministic=true");
 }
 
 void AddJobInput(CLI::App& app, JobInput* input) {

@@ -30,7 +30,7 @@ struct JobInput {
   std::vector<std::string> sets;
 };
 
-// --set; may be given several times.
+// --set, which may be given several times, and --deterministic, which is short for one.
 void AddSets(CLI::App& app, std::vector<std::string>* sets);
 // -f/--filename and --set.
 void AddJobInput(CLI::App& app, JobInput* input);

@@ -118,7 +118,8 @@ std::vector<Field> ClusterFields() {
            "Take fixed kernels. Otherwise the fastest are timed when the network is built, and "
            "kept in the worker's cache folder: two runs compute the same bits as long as they find "
            "the same choices there. With fixed kernels they do so too on another machine with the "
-           "same processor, or with no such folder."),
+           "same processor, or with no such folder. Either way the number of threads must be the "
+           "same."),
       Choice(
           "spec.train.precision", GG_REF(train.precision), {"fp32", "tf32", "bf16", "fp16"},
           "What layers compute in. bf16, fp16: activations, their gradients and what is multiplied "
