@@ -4,7 +4,8 @@ if(NOT GG_BUILD_TESTS)
 endif()
 # What the tests and the table share.
 add_library(kernel_cases STATIC
-  cases.cc cases_elements.cc cases_products.cc cases_rows.cc compare.cc kernel_run.cc ../../support/fill.cc ../../support/golden.cc)
+  cases.cc cases_elements.cc cases_products.cc cases_rows.cc compare.cc kernel_run.cc loss_run.cc
+  ../../support/fill.cc ../../support/golden.cc)
 gg_link(kernel_cases PUBLIC "core;model;model/ops;kernels" "" "memory;status;statusor;strings;span")
 target_compile_options(kernel_cases PRIVATE -O1)
 target_compile_definitions(kernel_cases PRIVATE GG_KERNEL_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/testdata")

@@ -14,9 +14,13 @@ class CasesTest : public KernelTest {};
 GG_FOR_ALL_CASES(CasesTest);
 
 TEST_P(CasesTest, IsRight) {
-  const auto errors = CompareCase(device(), precision(), test_case());
-  ASSERT_TRUE(errors.ok()) << errors.status();
-  ExpectSmall(*errors, tolerance());
+  // The first layer of a network gets fp32, the others what the one before them made.
+  for (const DataType input_type : std::set{DataType::kFloat32, precision()}) {
+    SCOPED_TRACE(ToString(input_type));
+    const auto errors = CompareCase(device(), precision(), input_type, test_case());
+    ASSERT_TRUE(errors.ok()) << errors.status();
+    ExpectSmall(*errors, tolerance());
+  }
 }
 
 // Whatever lay in the memory before.

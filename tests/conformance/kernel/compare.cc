@@ -5,7 +5,9 @@
 #include <limits>
 
 #include "absl/strings/str_cat.h"
+#include "core/rng.h"
 #include "core/status.h"
+#include "model/ops/elementwise.h"
 
 namespace gg::kernel_test {
 namespace {
@@ -113,13 +115,24 @@ std::vector<TensorError> CompareSteps(const Case& c, const StepResult& want,
   return errors;
 }
 
+std::vector<TensorDesc> InputsOfType(const Case& c, DataType type) {
+  std::vector<TensorDesc> inputs;
+  for (const CaseInput& input : c.inputs) {
+    inputs.push_back(
+        {.shape = input.shape, .type = input.whole_below > 0 ? DataType::kFloat32 : type});
+  }
+  return inputs;
+}
+
 absl::StatusOr<std::vector<TensorError>> CompareCase(Device& device, DataType precision,
-                                                     const Case& c) {
+                                                     DataType input_type, const Case& c) {
   Values values = ValuesOf(c);
   if (precision != DataType::kFloat32) {
     GG_ASSIGN_OR_RETURN(values, Rounded(device, values, precision));
   }
-  GG_ASSIGN_OR_RETURN(auto run, KernelRun::Make(device, c, {.precision = precision}));
+  GG_ASSIGN_OR_RETURN(
+      auto run,
+      KernelRun::Make(device, c, {.precision = precision, .inputs = InputsOfType(c, input_type)}));
   GG_ASSIGN_OR_RETURN(const StepResult got, run->Step(values));
   const bool infers = !got.buffers.empty();
   Tensor inference;
@@ -138,6 +151,38 @@ absl::StatusOr<std::vector<TensorError>> CompareCase(Device& device, DataType pr
     errors.push_back({"inference", ErrorAgainst(wanted, inference)});
   }
   return errors;
+}
+
+Case DropoutCase(double probability, model::Shape shape) {
+  return {"dropout",
+          "test",
+          std::make_shared<model::Dropout>(model::DropoutOptions{probability}),
+          {{std::move(shape)}}};
+}
+
+StepResult DroppedOut(double probability, const Values& values, const RunOptions& options,
+                      uint64_t step) {
+  StepResult want;
+  want.output = values.inputs[0];
+  want.input_gradients = {values.output_gradient};
+  Rng rng(options.seed, options.random_stream, step);
+  const float scale = static_cast<float>(1 / (1 - probability));
+  for (size_t i = 0; i < want.output.size(); ++i) {
+    const float factor = rng.Uniform() < static_cast<float>(probability) ? 0.0f : scale;
+    want.output[i] *= factor;
+    want.input_gradients[0][i] *= factor;
+  }
+  return want;
+}
+
+absl::StatusOr<std::vector<TensorError>> CompareDropout(Device& device, DataType precision,
+                                                        double probability) {
+  const Case c = DropoutCase(probability, {2, 5, 3, 7});
+  GG_ASSIGN_OR_RETURN(const Values values, Rounded(device, ValuesOf(c), precision));
+  const RunOptions options = {.precision = precision, .inputs = InputsOfType(c, precision)};
+  GG_ASSIGN_OR_RETURN(auto run, KernelRun::Make(device, c, options));
+  GG_ASSIGN_OR_RETURN(const StepResult got, run->Step(values));
+  return CompareSteps(c, DroppedOut(probability, values, options, 0), got);
 }
 
 }  // namespace gg::kernel_test

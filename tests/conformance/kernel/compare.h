@@ -34,9 +34,20 @@ double Tolerance(DataType precision);
 // Rounded to the precision and back, by the device's reorder.
 absl::StatusOr<Values> Rounded(Device& device, const Values& values, DataType precision);
 
+// Inputs as they lie inside a network of this precision. Many ops keep the type of their input, and compute fp32 of fp32.
+std::vector<TensorDesc> InputsOfType(const Case& c, DataType type);
+
 // A training step, and inference where it differs. kNotFound: no golden case of this name.
 absl::StatusOr<std::vector<TensorError>> CompareCase(Device& device, DataType precision,
-                                                     const Case& c);
+                                                     DataType input_type, const Case& c);
+
+// Dropout has no golden case: the truth is the random stream of `options` at this step.
+Case DropoutCase(double probability, model::Shape shape);
+StepResult DroppedOut(double probability, const Values& values, const RunOptions& options,
+                      uint64_t step);
+absl::StatusOr<std::vector<TensorError>> CompareDropout(Device& device, DataType precision,
+                                                        double probability);
+
 // Of all tensors of two steps; parts that one of them lacks count as infinitely wrong.
 std::vector<TensorError> CompareSteps(const Case& c, const StepResult& want, const StepResult& got);
 

@@ -6,6 +6,7 @@
 #include "tests/conformance/device/devices.h"
 #include "tests/conformance/kernel/compare.h"
 #include "tests/conformance/kernel/kernel_run.h"
+#include "tests/conformance/kernel/loss_run.h"
 #include "tests/support/fill.h"
 
 namespace gg::kernel_test {
@@ -13,81 +14,27 @@ namespace {
 
 using model::Loss;
 
-struct LossOf {
-  const char* name;
-  Loss loss;
-};
-const LossOf kLosses[] = {{"softmax", {Loss::kSoftmaxCrossEntropy}},
-                          {"smoothed", {Loss::kSoftmaxCrossEntropy, 0.1}},
-                          {"squared", {Loss::kMeanSquared}},
-                          {"binary", {Loss::kBinaryCrossEntropy}}};
-
-std::vector<int32_t> Labels(int64_t samples, int64_t classes) {
-  std::vector<int32_t> labels;
-  for (int64_t i = 0; i < samples; ++i) labels.push_back(static_cast<int32_t>(i * 3 % classes));
-  return labels;
-}
-
 class LossTest : public DeviceTest {
  protected:
-  struct Result {
-    LossResult loss;
-    Tensor gradient;
-  };
+  using Result = LossStep;
 
-  // Fails the test where anything fails. `logits` are dense; the device may want them otherwise.
+  // Fails the test where anything fails.
   Result Run(const LossRequest& request, const Tensor& logits, const std::vector<int32_t>& labels,
              float scale = 1) {
-    auto kernel = device().PrepareLoss(request);
-    EXPECT_TRUE(kernel.ok()) << kernel.status();
-    if (!kernel.ok()) return {};
-    const TensorDesc wanted = (*kernel)->logits();
-    const size_t floats = wanted.bytes() / sizeof(float) + 1;
-    const Tensor nans(floats, std::nanf(""));
-    Vector x = On(nans), dx = On(nans),
-           scratch = On(Tensor((*kernel)->scratch_bytes() / sizeof(float) + 1, std::nanf("")));
-    Move(request.logits, logits.data(), wanted, Flat(x).data());
-    void* const scratch_data = Flat(scratch).data();
-    const Vector factor = On({scale});
-    const float* const of_gradient = scale == 1 ? nullptr : ConstFlat(factor).data();
-    auto loss = (*kernel)->Run(stream(), Flat(x).data(), labels, of_gradient, Flat(dx).data(),
-                               scratch_data);
-    auto alone =
-        (*kernel)->Run(stream(), Flat(x).data(), labels, of_gradient, nullptr, scratch_data);
-    EXPECT_TRUE(loss.ok()) << loss.status();
-    EXPECT_TRUE(alone.ok()) << alone.status();
-    if (!loss.ok() || !alone.ok()) return {};
-    EXPECT_TRUE(std::isnan(loss->loss_sum) || loss->loss_sum == alone->loss_sum);
-    EXPECT_EQ(loss->correct, alone->correct);
-    Result result = {*loss, Tensor(logits.size())};
-    Move(wanted, Flat(dx).data(), request.logits, result.gradient.data());
-    return result;
-  }
-
-  void Move(const TensorDesc& from, const void* x, const TensorDesc& to, void* y) {
-    auto move = device().PrepareReorder(from, to);
-    ASSERT_TRUE(move.ok()) << move.status();
-    const absl::Status status = RunMove(device(), stream(), **move, from, x, to, y);
-    ASSERT_TRUE(status.ok()) << status;
+    auto result = RunLoss(device(), request, logits, labels, scale);
+    EXPECT_TRUE(result.ok()) << result.status();
+    return result.ok() ? *std::move(result) : Result();
   }
 };
 GG_FOR_ALL_DEVICES(LossTest);
 
 TEST_P(LossTest, IsPyTorchs) {
-  const std::pair<const char*, model::Shape> shapes[] = {
-      {"rows", {9, 7}}, {"one_sample", {1, 10}}, {"many_classes", {3, 40}}, {"one_class", {2, 1}}};
-  for (const LossOf& of : kLosses) {
-    for (const auto& [name, shape] : shapes) {
-      SCOPED_TRACE(std::string(of.name) + "_" + name);
-      const auto& family = GoldenFamily("loss");
-      const auto golden = family.find(std::string(of.name) + "_" + name);
-      ASSERT_NE(golden, family.end());
-      const auto logits = Filled("x0", static_cast<size_t>(model::Elements(shape)), 4);
-      const Result got = Run({.loss = of.loss, .logits = {.shape = shape}, .classes = shape[1]},
-                             logits, Labels(shape[0], shape[1]));
-      const float mean = static_cast<float>(got.loss.loss_sum / static_cast<double>(shape[0]));
-      EXPECT_LE(ErrorAgainst(golden->second.at("loss"), {&mean, 1}), 1e-6);
-      EXPECT_LE(ErrorAgainst(golden->second.at("dx0"), got.gradient), 1e-5);
+  for (const LossCase& c : LossCases()) {
+    SCOPED_TRACE(c.name);
+    const auto errors = CompareLoss(device(), DataType::kFloat32, c);
+    ASSERT_TRUE(errors.ok()) << errors.status();
+    for (const TensorError& each : *errors) {
+      EXPECT_LE(each.error, each.tensor == "loss" ? 1e-6 : 1e-5) << each.tensor;
     }
   }
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// gg_kernel_table: prints, as Markdown, the largest error of every op on every device in every precision that it has, over all
+// gg_kernel_table: prints, as Markdown, the largest error of every op and loss on every device in every precision that it has, over all
 // cases of this suite (docs/benchmarks/conformance.md). The NVIDIA device is that of tests/support/cuda_on_host, and no GPU is used.
 // Ends with 1 where a case cannot be run or is outside its tolerance.
+#include <functional>
 #include <iomanip>
 #include <iostream>
 #include <map>
@@ -12,8 +13,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "model/loss.h"
 #include "tests/conformance/device/devices.h"
 #include "tests/conformance/kernel/compare.h"
+#include "tests/conformance/kernel/loss_run.h"
 
 namespace gg::kernel_test {
 namespace {
@@ -31,13 +34,38 @@ std::string Short(double error) {
   return out.str();
 }
 
+struct Trial {
+  std::string family, name;
+  std::function<absl::StatusOr<std::vector<TensorError>>(Device&, DataType)> compare;
+};
+
+std::vector<Trial> AllTrials() {
+  std::vector<Trial> trials;
+  for (const Case& c : AllCases()) {
+    trials.push_back({c.family, c.name, [&c](Device& device, DataType type) {
+                        return CompareCase(device, type, type, c);
+                      }});
+  }
+  for (const double p : {0.1, 0.5, 0.9}) {
+    trials.push_back(
+        {"dropout", absl::StrCat("probability_", p),
+         [p](Device& device, DataType type) { return CompareDropout(device, type, p); }});
+  }
+  for (const LossCase& c : LossCases()) {
+    trials.push_back({absl::StrCat("loss ", model::LossName(c.loss.kind)), c.name,
+                      [c](Device& device, DataType type) { return CompareLoss(device, type, c); }});
+  }
+  return trials;
+}
+
 // False where a case failed, which has then been told.
 bool Measure(Device& device, DataType precision, Column& column) {
   bool good = true;
-  for (const Case& c : AllCases()) {
-    const auto errors = CompareCase(device, precision, c);
+  for (const Trial& c : AllTrials()) {
+    const std::string where = absl::StrCat(device.name(), " ", c.family, ".", c.name, ": ");
+    const auto errors = c.compare(device, precision);
     if (!errors.ok()) {
-      std::cerr << device.name() << " " << c.FullName() << ": " << errors.status() << "\n";
+      std::cerr << where << errors.status() << "\n";
       good = false;
       continue;
     }
@@ -45,8 +73,7 @@ bool Measure(Device& device, DataType precision, Column& column) {
     ++cell.cases;
     for (const TensorError& each : *errors) {
       if (each.error > Tolerance(precision)) {
-        std::cerr << device.name() << " " << c.FullName() << ": " << each.tensor << " is off by "
-                  << each.error << "\n";
+        std::cerr << where << each.tensor << " is off by " << each.error << "\n";
         good = false;
       }
       if (each.error >= cell.error)
@@ -87,7 +114,7 @@ int Main() {
   for (size_t i = 0; i < columns.size(); ++i) std::cout << " --- | --- |";
   std::cout << "\n";
   Column families;
-  for (const Case& c : AllCases()) ++families[c.family].cases;
+  for (const Trial& c : AllTrials()) ++families[c.family].cases;
   for (const auto& [family, all] : families) {
     std::cout << "| " << family << " | " << all.cases << " |";
     for (auto& column : columns) {

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tests/conformance/kernel/loss_run.h"
+
+#include <cmath>
+#include <cstring>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "core/status.h"
+#include "tests/support/fill.h"
+
+namespace gg::kernel_test {
+
+std::vector<int32_t> Labels(int64_t samples, int64_t classes) {
+  std::vector<int32_t> labels;
+  for (int64_t i = 0; i < samples; ++i) labels.push_back(static_cast<int32_t>(i * 3 % classes));
+  return labels;
+}
+
+absl::StatusOr<LossStep> RunLoss(Device& device, const LossRequest& request, const Tensor& logits,
+                                 const std::vector<int32_t>& labels, float scale) {
+  GG_ASSIGN_OR_RETURN(auto stream, device.MakeStream());
+  GG_ASSIGN_OR_RETURN(auto kernel, device.PrepareLoss(request));
+  const TensorDesc wanted = kernel->logits(), dense = Canonical(wanted);
+  GG_ASSIGN_OR_RETURN(auto x, device.AllocateShared(wanted.bytes()));
+  GG_ASSIGN_OR_RETURN(auto dx, device.AllocateShared(wanted.bytes()));
+  GG_ASSIGN_OR_RETURN(auto scratch, device.AllocateShared(kernel->scratch_bytes() + 1));
+  GG_ASSIGN_OR_RETURN(auto factor, device.AllocateShared(sizeof(scale)));
+  for (Buffer* buffer : {x.get(), dx.get(), scratch.get()})
+    std::memset(buffer->data(), kNanPoison, buffer->bytes());
+  std::memcpy(factor->data(), &scale, sizeof(scale));
+  const auto* of_gradient = scale == 1 ? nullptr : static_cast<const float*>(factor->data());
+  GG_ASSIGN_OR_RETURN(auto in, device.PrepareReorder(dense, wanted));
+  GG_RETURN_IF_ERROR(RunMove(device, *stream, *in, dense, logits.data(), wanted, x->data()));
+  GG_ASSIGN_OR_RETURN(const LossResult loss, kernel->Run(*stream, x->data(), labels, of_gradient,
+                                                         dx->data(), scratch->data()));
+  GG_ASSIGN_OR_RETURN(const LossResult alone, kernel->Run(*stream, x->data(), labels, of_gradient,
+                                                          nullptr, scratch->data()));
+  if (loss.correct != alone.correct ||
+      !(std::isnan(loss.loss_sum) || loss.loss_sum == alone.loss_sum)) {
+    return absl::InternalError("without a gradient the loss is another");
+  }
+  LossStep step = {loss, Tensor(logits.size())};
+  GG_ASSIGN_OR_RETURN(auto out, device.PrepareReorder(wanted, dense));
+  GG_RETURN_IF_ERROR(
+      RunMove(device, *stream, *out, wanted, dx->data(), dense, step.gradient.data()));
+  return step;
+}
+
+std::vector<LossCase> LossCases() {
+  const std::pair<const char*, model::Shape> shapes[] = {
+      {"rows", {9, 7}}, {"one_sample", {1, 10}}, {"many_classes", {3, 40}}, {"one_class", {2, 1}}};
+  std::vector<LossCase> cases;
+  for (const LossOf& of : kLosses) {
+    for (const auto& [name, shape] : shapes)
+      cases.push_back({absl::StrCat(of.name, "_", name), of.loss, shape});
+  }
+  return cases;
+}
+
+absl::StatusOr<std::vector<TensorError>> CompareLoss(Device& device, DataType precision,
+                                                     const LossCase& c) {
+  Values values;
+  values.inputs = {Filled("x0", static_cast<size_t>(model::Elements(c.shape)), 4)};
+  GG_ASSIGN_OR_RETURN(values, Rounded(device, values, precision));
+  const auto run = [&](Device& on, DataType type) {
+    return RunLoss(
+        on, {.loss = c.loss, .logits = {.shape = c.shape, .type = type}, .classes = c.shape[1]},
+        values.inputs[0], Labels(c.shape[0], c.shape[1]));
+  };
+  const auto mean = [&](const LossStep& step) {
+    return Tensor{static_cast<float>(step.loss.loss_sum / static_cast<double>(c.shape[0]))};
+  };
+  GG_ASSIGN_OR_RETURN(const LossStep got, run(device, precision));
+  const auto against = [&](const auto& loss, const auto& gradient) {
+    return std::vector<TensorError>{{"loss", ErrorAgainst(loss, mean(got))},
+                                    {"dx0", ErrorAgainst(gradient, got.gradient)}};
+  };
+  if (precision == DataType::kFloat32) {
+    const auto& family = GoldenFamily("loss");
+    const auto golden = family.find(c.name);
+    if (golden == family.end()) {
+      return absl::NotFoundError(
+          absl::StrCat("no golden case loss.", c.name, ": run scripts/goldens-pytorch"));
+    }
+    return against(golden->second.at("loss"), golden->second.at("dx0"));
+  }
+  GG_ASSIGN_OR_RETURN(auto reference, MakeDevice("reference", {}));
+  GG_ASSIGN_OR_RETURN(const LossStep want, run(*reference, DataType::kFloat32));
+  return against(mean(want), want.gradient);
+}
+
+}  // namespace gg::kernel_test
