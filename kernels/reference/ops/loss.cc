@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Losses of a head over the batch, in double row by row.
+// Losses of a head over the batch, row by row, with sums in double.
 #include <algorithm>
+#include <bit>
 #include <cmath>
+#include <limits>
+#include <numeric>
 #include <vector>
 
 #include "core/status.h"
+#include "kernels/clones.h"
 #include "kernels/kernel_checks.h"
 #include "kernels/reference/ops/ops.h"
 #include "model/graph.h"
@@ -19,23 +23,62 @@ using Options = model::Loss;
 using RowLoss = double (*)(int64_t n, const float* logits, int64_t label, const Options& loss,
                            double factor, float* gradient);
 
+// A fixed number of partial results: vectorises, and the order of additions is the same for every vector width.
+constexpr int64_t kLanes = 16;
+
+// NaN is passed over.
+GG_VECTOR_CLONES
+float Largest(int64_t n, const float* x) {
+  float top = -std::numeric_limits<float>::infinity();
+#pragma omp simd reduction(max : top)
+  for (int64_t i = 0; i < n; ++i) top = x[i] > top ? x[i] : top;
+  return top;
+}
+
+// e^x for x <= 0, and 0 below the normal numbers. std::exp is a call for each element, which shows in a
+// step with ten thousand classes. x = k ln 2 + r, where ln 2 is taken in two parts (Cody, Waite), and e^r by its series.
+[[gnu::always_inline]] inline float Exponential(float x) {
+  constexpr float kLeast = -87.0f, kRounder = 0x1.8p23f;
+  const float shifted = x * 1.44269504f + kRounder, k = shifted - kRounder;
+  const float r = (x - k * 0.693359375f) + k * 2.12194440e-4f;
+  const float tail = 1.0f / 24 + r * (1.0f / 120 + r * (1.0f / 720 + r * (1.0f / 5040)));
+  const float series = 1 + (r + r * r * (0.5f + r * (1.0f / 6 + r * tail)));
+  const float power = std::bit_cast<float>((std::bit_cast<uint32_t>(shifted) + 127) << 23);
+  return std::bit_cast<float>(std::bit_cast<uint32_t>(series * power) &
+                              -static_cast<uint32_t>(!(x < kLeast)));
+}
+
+// Of e^(x - top), which go to `each` unless it is null.
+GG_VECTOR_CLONES
+double SumOfExponentials(int64_t n, const float* x, float top, float* each) {
+  double sums[kLanes] = {};
+  float some[kLanes];
+  for (int64_t first = 0; first < n; first += kLanes) {
+    const int64_t count = std::min(kLanes, n - first);
+    float* const to = each == nullptr ? some : each + first;
+#pragma omp simd
+    for (int64_t i = 0; i < count; ++i) {
+      to[i] = Exponential(x[first + i] - top);
+      sums[i] += to[i];
+    }
+  }
+  return std::accumulate(sums, sums + kLanes, 0.0);
+}
+
 // - sum of target log softmax(logits), target = (1 - smoothing) one-hot + smoothing / n.
 double SoftmaxCrossEntropy(int64_t n, const float* logits, int64_t label, const Options& loss,
                            double factor, float* gradient) {
-  const double top = *std::max_element(logits, logits + n);
-  double exponentials = 0, mean = 0;
-  for (int64_t c = 0; c < n; ++c) {
-    const double exponential = std::exp(logits[c] - top);
-    exponentials += exponential;
-    mean += logits[c];
-    if (gradient != nullptr) gradient[c] = static_cast<float>(exponential);
-  }
-  mean /= static_cast<double>(n);
+  const float top = Largest(n, logits);
+  const double exponentials = SumOfExponentials(n, logits, top, gradient);
+  const double mean = loss.label_smoothing == 0
+                          ? 0
+                          : std::accumulate(logits, logits + n, 0.0) / static_cast<double>(n);
   const double log_sum = std::log(exponentials) + top;
   const double share = loss.label_smoothing;
   const double value = log_sum - (1 - share) * logits[label] - share * mean;
   if (gradient != nullptr) {
     const double even = share / static_cast<double>(n), part = 1 / exponentials;
+#pragma omp simd
     for (int64_t c = 0; c < n; ++c) {
       gradient[c] = static_cast<float>(factor * (gradient[c] * part - even));
     }
@@ -76,7 +119,8 @@ double BinaryCrossEntropy(int64_t n, const float* logits, int64_t label, const O
 
 // The first of equal maxima counts.
 bool IsPrediction(int64_t n, const float* logits, int64_t label) {
-  return std::max_element(logits, logits + n) == logits + label;
+  return logits[label] == Largest(n, logits) &&
+         std::find(logits, logits + label, logits[label]) == logits + label;
 }
 
 class DenseLoss final : public LossKernel {

@@ -100,6 +100,22 @@ TEST_P(LossTest, HoldsTheLargestLogits) {
   for (const float g : got.gradient) EXPECT_TRUE(std::isfinite(g));
 }
 
+TEST_P(LossTest, SmallProbabilitiesOfManyClassesKeepTheirDigits) {
+  constexpr int64_t kClasses = 1003;
+  Tensor logits(kClasses);
+  double sum = 0;
+  for (size_t c = 0; c < logits.size(); ++c) {
+    logits[c] = -0.0731f * static_cast<float>(c);
+    sum += std::exp(double{logits[c]});
+  }
+  const Result got =
+      Run({.loss = {}, .logits = {.shape = {1, kClasses}}, .classes = kClasses}, logits, {0});
+  EXPECT_NEAR(got.loss.loss_sum, std::log(sum), 1e-6);
+  for (size_t c = 1; c < logits.size(); ++c) {
+    ASSERT_NEAR(got.gradient[c] / (std::exp(double{logits[c]}) / sum), 1, 1e-5) << c;
+  }
+}
+
 // A run that has diverged must show.
 TEST_P(LossTest, LetsNanThrough) {
   for (const LossOf& of : kLosses) {
