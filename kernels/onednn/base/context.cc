@@ -4,9 +4,11 @@
 #include <omp.h>
 
 #include <algorithm>
+#include <memory>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "kernels/host_buffer.h"
 
 namespace gg::onednn {
 namespace {
@@ -41,6 +43,17 @@ void Context::ForRanges(int64_t n, absl::FunctionRef<void(int64_t, int64_t)> fn)
   ForEach(threads, [&](int64_t t) {
     fn(units * t / threads * kUnit, std::min(units * (t + 1) / threads * kUnit, n));
   });
+}
+
+void Context::TakeThreadMemory() const {
+  ForEach(threads, [](int64_t) { ThreadMemory(0, nullptr); });
+}
+
+float* ThreadMemory(int64_t floats, float* planned) {
+  constexpr size_t kBytes = size_t{4} << 20;
+  thread_local const absl::StatusOr<std::unique_ptr<Buffer>> own = AllocateHost(kBytes);
+  const bool fits = own.ok() && static_cast<size_t>(floats) * sizeof(float) <= kBytes;
+  return fits ? (*own)->floats().data() : planned;
 }
 
 bool IsReference(const char* implementation) {

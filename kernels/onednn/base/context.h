@@ -24,7 +24,13 @@ struct Context {
   // Calls fn on ranges that cover 0 .. n-1 once, each beginning at a multiple of 64, on the device's
   // threads where there is enough to do.
   void ForRanges(int64_t n, absl::FunctionRef<void(int64_t begin, int64_t end)> fn) const;
+  // So that no step is the first to call ThreadMemory.
+  void TakeThreadMemory() const;
 };
+
+// Memory for the calling thread to work in during one turn of ForEach: always the same, so that its cache lines are not taken from
+// another core, which is slow where the two share no cache. `planned` where so many floats do not fit. A thread takes 4 MiB with its first call.
+float* ThreadMemory(int64_t floats, float* planned);
 
 // oneDNN's reference code is slower than no oneDNN at all.
 bool IsReference(const char* implementation);

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <functional>
 
+#include "kernels/onednn/base/slivers.h"
+
 namespace gg::onednn {
 namespace {
 
@@ -12,13 +14,8 @@ constexpr int64_t kLineFloats = 16;  // of the cache
 constexpr int64_t kMostFilterFloats = int64_t{3} << 19;
 // Tiles of a chunk, at most. The first stay near the core; the second pay for transforming all filters once more.
 constexpr int64_t kChunkOfImages = 48, kChunkOfChannels = 256;
-
-int64_t Parts(int64_t n, int64_t unit) {
-  return (n + unit - 1) / unit;
-}
-int64_t RoundUp(int64_t n, int64_t unit) {
-  return Parts(n, unit) * unit;
-}
+// With fewer channels on one side, making slivers takes what they save.
+constexpr int64_t kSliversFrom = 64;
 
 // An odd number of cache lines: what lies a power of two apart competes for the same few places there.
 int64_t OddLines(int64_t floats) {
@@ -38,6 +35,29 @@ bool Fits(const WinogradLoops& loops, const WinogradShape& shape) {
   return loops.taps == shape.taps && loops.stride == shape.stride && whole_vectors(x) &&
          whole_vectors(y) && Reaches(shape, x.height, y.height, shape.top) &&
          Reaches(shape, x.width, y.width, shape.left);
+}
+
+struct RowsOf {
+  explicit RowsOf(int64_t stride) {
+    for (int64_t r = 0; r < kSliverLanes; ++r) at[r] = r * stride;
+  }
+  int64_t at[kSliverLanes];
+};
+
+// c = a b, or c += a b where the rows of c are side by side. A strip of a or b is a sliver, from its terms on.
+void MultiplyAll(int64_t rows, int64_t strips, int64_t terms, Strips a, Strips b, Strips c,
+                 bool add) {
+  const RowsOf rows_of_c(c.row);
+  Lookahead none;
+  for (int64_t r = 0; r < rows; r += kSliverLanes, a.data += a.strip) {
+    for (int64_t s = 0; s < strips; ++s) {
+      float* const block = c.data + s * c.strip + r * c.row;
+      MultiplySlivers(
+          Factors::kFloat32, terms, a.data - kSliverHead, b.data + s * b.strip - kSliverHead,
+          {.data = block, .bfloat16 = false, .row_at = rows_of_c.at, .sums = add ? block : nullptr},
+          none);
+    }
+  }
 }
 
 }  // namespace
@@ -83,25 +103,39 @@ Winograd::Division Winograd::DivisionFor(const WinogradLoops& loops, const Winog
                                                                : Division::kChannels;
 }
 
+Winograd::Products Winograd::ProductsFor(const WinogradLoops& loops, const WinogradShape& shape) {
+  const bool wide = std::min(shape.x.channels, shape.y.channels) >= kSliversFrom;
+  return loops.width == kSliverLanes && wide && AddsBesideProducts() ? Products::kSlivers
+                                                                     : Products::kLoops;
+}
+
 Winograd::Winograd(const Context& context, const WinogradLoops& loops, const WinogradShape& shape,
-                   Division division)
+                   Division division, Products products)
     : context_(context),
       loops_(loops),
       batch_(shape.batch),
       by_images_(division == Division::kImages),
+      slivers_(products == Products::kSlivers),
       x_(SideOf(shape, /*input=*/true)),
       y_(SideOf(shape, /*input=*/false)) {
   const int64_t images = by_images_ ? Parts(batch_, context.threads) : batch_;
   const int64_t tiles = images * y_.tiles.lines * y_.tiles.columns;
   const int64_t most = by_images_ ? kChunkOfImages : kChunkOfChannels;
-  chunk_ = RoundUp(Parts(tiles, Parts(tiles, most)), loops.width / 2);
+  chunk_ = RoundUp(Parts(tiles, Parts(tiles, most)), slivers_ ? kSliverLanes : loops.width / 2);
   const auto filters = [&](const Side& rows, const Side& columns) {
     return Filters(rows, by_images_ ? columns.strips : kPanelStrips, nullptr).floats;
   };
-  tiles_floats_ = Tiles(std::max(x_.strips, y_.strips), nullptr).floats;
+  const Side& wider = x_.channels > y_.channels ? x_ : y_;
+  tiles_floats_ = Tiles(wider.strips, nullptr).floats;
   filters_floats_ = std::max(filters(x_, y_), filters(y_, x_));
   panel_floats_ = Tiles(kPanelStrips, nullptr).floats;
+  if (slivers_) {
+    tiles_floats_ = std::max(tiles_floats_, RowSlivers(wider, nullptr).floats);
+    panel_floats_ = std::max({panel_floats_, Few(chunk_, kPanelStrips, nullptr).floats,
+                              Few(kSliverLanes, wider.strips, nullptr).floats});
+  }
   channels_floats_ = OddLines(y_.strips * loops.width);
+  context.TakeThreadMemory();
 }
 
 Winograd::Side Winograd::SideOf(const WinogradShape& shape, bool input) const {
@@ -123,22 +157,33 @@ Winograd::Side Winograd::SideOf(const WinogradShape& shape, bool input) const {
                     .columns = Parts(shape.y.width, kTileSide)}};
 }
 
-// (tile, channel). In a small chunk the points of a tile lie side by side: a transform waits for memory, a product has the time to ask
-// for it early. In a large one a product's rows would be too far apart.
-Winograd::Matrices Winograd::Tiles(int64_t strips, float* data) const {
-  if (!by_images_) {
-    const int64_t strip = OddLines(chunk_ * loops_.width), point = OddLines(strips * strip);
-    return {data, point, strip, loops_.width, loops_.points * point};
-  }
-  const int64_t row = OddLines(loops_.points * loops_.width), strip = OddLines(chunk_ * row);
+// The points of a row lie side by side: a transform waits for memory, a product has the time to ask for it early.
+Winograd::Matrices Winograd::Few(int64_t rows, int64_t strips, float* data) const {
+  const int64_t row = OddLines(loops_.points * loops_.width), strip = OddLines(rows * row);
   return {data, loops_.width, strip, row, strips * strip};
+}
+
+// The rows of a point do: so many would be too far apart for a product. Each strip can be made a sliver.
+Winograd::Matrices Winograd::Many(int64_t rows, int64_t strips, float* data) const {
+  const int64_t head = slivers_ ? kSliverHead : 0;
+  const int64_t strip = OddLines(head + rows * loops_.width), point = OddLines(strips * strip);
+  return {data == nullptr ? nullptr : data + head, point, strip, loops_.width,
+          loops_.points * point};
+}
+
+// (tile, channel)
+Winograd::Matrices Winograd::Tiles(int64_t strips, float* data) const {
+  return by_images_ && !slivers_ ? Few(chunk_, strips, data) : Many(chunk_, strips, data);
+}
+
+// (channel, tile)
+Winograd::Matrices Winograd::RowSlivers(const Side& side, float* data) const {
+  return Many(side.channels, chunk_ / kSliverLanes, data);
 }
 
 // (channel of `rows`, channel)
 Winograd::Matrices Winograd::Filters(const Side& rows, int64_t strips, float* data) const {
-  const int64_t strip = OddLines(rows.strips * loops_.width * loops_.width);
-  const int64_t point = OddLines(strips * strip);
-  return {data, point, strip, loops_.width, loops_.points * point};
+  return Many(rows.strips * loops_.width, strips, data);
 }
 
 FilterStrip Winograd::StripOf(const Side& columns, int64_t strip) const {
@@ -169,67 +214,105 @@ void Winograd::Call(Transform transform, const Share& share, const Side& side, R
   transform(share, run, strip * side.strip_bytes, strip * loops_.width, points);
 }
 
-// Chunk by chunk: transforms `from` into the share's tiles, and calls fn for each few strips of `to`.
-void Winograd::ForPanels(const Side& from, const Side& to, float* scratch, Transform read,
-                         Panel fn) const {
-  const auto transform = [&](const Share& share, Range tiles, int64_t strip) {
-    const PointVectors points = Tiles(from.strips, share.tiles).Strip(strip);
-    Call(read, share, from, tiles, strip, points);
-    // Nobody reads what comes of the rows that fill up, but subnormal numbers in them would be slow.
-    for (int64_t row = tiles.size(); row % (loops_.width / 2) != 0; ++row) {
-      for (int64_t p = 0; p < loops_.points; ++p) {
-        std::fill_n(points.data + p * points.point + row * points.row, loops_.width, 0.0f);
-      }
+// Makes a strip that has been transformed a factor.
+void Winograd::Finish(PointVectors points, int64_t rows) const {
+  for (int64_t p = 0; slivers_ && p < loops_.points; ++p) {
+    FinishSliver(rows, points.data + p * points.point - kSliverHead);
+  }
+}
+
+// Each 16 tiles of a chunk, by way of the share's panel.
+void Winograd::ReadSlivers(const Side& from, Transform read, const Share& share, Range tiles,
+                           Range slivers) const {
+  const Matrices some = Few(kSliverLanes, from.strips, share.panel),
+                 to = RowSlivers(from, share.tiles);
+  const RowsOf rows(some.row);
+  for (int64_t i = slivers.begin; i < slivers.end; ++i) {
+    const int64_t first = tiles.begin + i * kSliverLanes;
+    const Range own = {first, std::min(first + kSliverLanes, tiles.end)};
+    for (int64_t s = 0; s < from.strips; ++s) Call(read, share, from, own, s, some.Strip(s));
+    for (int64_t p = 0; p < loops_.points; ++p) {
+      PackRows(Factors::kFloat32,
+               {some.At(p).data, false, rows.at, some.strip, own.size(), from.channels},
+               to.At(p, i).data - kSliverHead);
     }
-  };
+  }
+}
+
+// Chunk by chunk: fills the share's tiles, and calls fn for each few strips of `to`.
+void Winograd::ForPanels(const Side& to, float* scratch, Fill fill, Panel fn) const {
   const auto panels = [&](const Share& share, Range tiles, Range strips) {
     // Of equal size: one strip alone has too few sums in flight.
     const int64_t count = Parts(strips.size(), kPanelStrips);
-    const auto begin = [&](int64_t i) { return strips.begin + strips.size() * i / count; };
-    for (int64_t i = 0; i < count; ++i) fn(share, tiles, {begin(i), begin(i + 1)});
+    for (int64_t i = 0; i < count; ++i) fn(share, tiles, strips.Part(i, count));
   };
   const int64_t threads = context_.threads, of_image = y_.tiles.lines * y_.tiles.columns;
+  const Range strips = {0, to.strips};
   if (by_images_) {
     return context_.ForEach(threads, [&](int64_t t) {
-      const Share share = ShareOf(t, scratch);
+      Share share = ShareOf(t, scratch);
+      if (float* const own = ThreadMemory(panel_floats_ + tiles_floats_, nullptr)) {
+        share.panel = own;
+        share.tiles = own + panel_floats_;
+      }
       const int64_t end = batch_ * (t + 1) / threads * of_image;
       for (int64_t first = batch_ * t / threads * of_image; first < end; first += chunk_) {
         const Range tiles = {first, std::min(first + chunk_, end)};
-        for (int64_t s = 0; s < from.strips; ++s) transform(share, tiles, s);
-        panels(share, tiles, {0, to.strips});
+        fill(share, tiles, 0, 1);
+        panels(share, tiles, strips);
       }
     });
   }
   for (int64_t first = 0, end = batch_ * of_image; first < end; first += chunk_) {
     const Range tiles = {first, std::min(first + chunk_, end)};
-    context_.ForEach(threads, [&](int64_t t) {
-      for (int64_t s = from.strips * t / threads; s < from.strips * (t + 1) / threads; ++s) {
-        transform(ShareOf(t, scratch), tiles, s);
-      }
-    });
-    context_.ForEach(threads, [&](int64_t t) {
-      panels(ShareOf(t, scratch), tiles, {to.strips * t / threads, to.strips * (t + 1) / threads});
-    });
+    context_.ForEach(threads, [&](int64_t t) { fill(ShareOf(t, scratch), tiles, t, threads); });
+    context_.ForEach(
+        threads, [&](int64_t t) { panels(ShareOf(t, scratch), tiles, strips.Part(t, threads)); });
   }
 }
 
 // Images of one side times the filters are those of the other.
 void Winograd::Map(const Side& from, const Side& to, const float* w, float* scratch, Transform read,
                    Transform write) const {
+  const auto read_filters = [&](int64_t strip, PointVectors points) {
+    loops_.from_filters(StripOf(to, strip), w, points);
+    Finish(points, from.channels);
+  };
   const Matrices all = Filters(from, to.strips, ShareOf(0, scratch).filters);
-  if (by_images_) {
-    context_.ForEach(to.strips,
-                     [&](int64_t s) { loops_.from_filters(StripOf(to, s), w, all.Strip(s)); });
-  }
-  ForPanels(from, to, scratch, read, [&](const Share& share, Range tiles, Range strips) {
-    const Matrices a = Tiles(from.strips, share.tiles), c = Tiles(kPanelStrips, share.panel);
-    const Matrices b = by_images_ ? all : Filters(from, kPanelStrips, share.filters);
-    for (int64_t s = 0; !by_images_ && s < strips.size(); ++s) {
-      loops_.from_filters(StripOf(to, strips.begin + s), w, b.Strip(s));
+  if (by_images_) context_.ForEach(to.strips, [&](int64_t s) { read_filters(s, all.Strip(s)); });
+  const auto fill = [&](const Share& share, Range tiles, int64_t part, int64_t parts) {
+    if (slivers_) {
+      return ReadSlivers(from, read, share, tiles,
+                         Range{0, Parts(tiles.size(), kSliverLanes)}.Part(part, parts));
     }
+    const Range strips = Range{0, from.strips}.Part(part, parts);
+    for (int64_t s = strips.begin; s < strips.end; ++s) {
+      const PointVectors points = Tiles(from.strips, share.tiles).Strip(s);
+      Call(read, share, from, tiles, s, points);
+      // Nobody reads what comes of the rows that fill up, but subnormal numbers in them would be slow.
+      for (int64_t row = tiles.size(); row % (loops_.width / 2) != 0; ++row) {
+        for (int64_t p = 0; p < loops_.points; ++p) {
+          std::fill_n(points.data + p * points.point + row * points.row, loops_.width, 0.0f);
+        }
+      }
+    }
+  };
+  ForPanels(to, scratch, fill, [&](const Share& share, Range tiles, Range strips) {
+    const Matrices a = slivers_ ? RowSlivers(from, share.tiles) : Tiles(from.strips, share.tiles);
+    const Matrices b = by_images_ ? all : Filters(from, kPanelStrips, share.filters);
+    const Matrices c =
+        by_images_ ? Few(chunk_, kPanelStrips, share.panel) : Tiles(kPanelStrips, share.panel);
+    for (int64_t s = 0; !by_images_ && s < strips.size(); ++s)
+      read_filters(strips.begin + s, b.Strip(s));
     for (int64_t p = 0; p < loops_.points; ++p) {
-      loops_.multiply(RoundUp(tiles.size(), loops_.width / 2), strips.size(), from.channels,
-                      a.At(p), b.At(p, by_images_ ? strips.begin : 0), c.At(p));
+      const Strips filters = b.At(p, by_images_ ? strips.begin : 0);
+      if (slivers_) {
+        MultiplyAll(tiles.size(), strips.size(), from.channels, a.At(p), filters, c.At(p),
+                    /*add=*/false);
+      } else {
+        loops_.multiply(RoundUp(tiles.size(), loops_.width / 2), strips.size(), from.channels,
+                        a.At(p), filters, c.At(p));
+      }
     }
     for (int64_t s = 0; s < strips.size(); ++s) {
       Call(write, share, to, tiles, strips.begin + s, c.Strip(s));
@@ -274,21 +357,30 @@ void Winograd::BackwardParameters(const void* x, const void* dy, float* scratch,
   const auto read_x = [&](const Share&, const TileRun& run, int64_t byte, int64_t,
                           PointVectors to) {
     loops_.from_input(run, static_cast<const char*>(x) + byte, to);
+    Finish(to, run.count);
   };
   const auto read_dy = [&](const Share& share, const TileRun& run, int64_t byte, int64_t channel,
                            PointVectors to) {
     loops_.from_output(run, static_cast<const char*>(dy) + byte, share.channels + channel, to);
+    Finish(to, run.count);
   };
   const int64_t rows = RoundUp(x_.channels, loops_.width / 2);
-  ForPanels(x_, y_, scratch, read_x, [&](const Share& share, Range tiles, Range strips) {
+  const auto fill = [&](const Share& share, Range tiles, int64_t part, int64_t parts) {
+    const Range strips = Range{0, x_.strips}.Part(part, parts);
+    for (int64_t s = strips.begin; s < strips.end; ++s) {
+      Call(read_x, share, x_, tiles, s, Tiles(x_.strips, share.tiles).Strip(s));
+    }
+  };
+  const auto multiply = slivers_ ? MultiplyAll : loops_.multiply_transposed;
+  ForPanels(y_, scratch, fill, [&](const Share& share, Range tiles, Range strips) {
     const Matrices a = Tiles(x_.strips, share.tiles), b = Tiles(kPanelStrips, share.panel);
     const Matrices c = Filters(x_, by_images_ ? y_.strips : kPanelStrips, share.filters);
     for (int64_t s = 0; s < strips.size(); ++s) {
       Call(read_dy, share, y_, tiles, strips.begin + s, b.Strip(s));
     }
     for (int64_t p = 0; p < loops_.points; ++p) {
-      loops_.multiply_transposed(rows, strips.size(), tiles.size(), a.At(p), b.At(p),
-                                 c.At(p, by_images_ ? strips.begin : 0), /*add=*/by_images_);
+      multiply(rows, strips.size(), tiles.size(), a.At(p), b.At(p),
+               c.At(p, by_images_ ? strips.begin : 0), /*add=*/by_images_);
     }
     for (int64_t s = 0; !by_images_ && s < strips.size(); ++s) {
       loops_.to_filters(StripOf(y_, strips.begin + s), c.Strip(s), /*add=*/tiles.begin > 0, dw);

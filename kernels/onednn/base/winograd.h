@@ -13,6 +13,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "kernels/onednn/base/context.h"
+#include "kernels/onednn/base/sizes.h"
 #include "kernels/onednn/base/winograd_loops.h"
 
 namespace gg::onednn {
@@ -44,9 +45,15 @@ class Winograd {
   // The faster one for such a shape.
   static Division DivisionFor(const WinogradLoops& loops, const WinogradShape& shape, int threads);
 
+  // Who multiplies. kLoops: those of the transforms, from where the transforms write. kSlivers: slivers.h, with a third fewer
+  // multiplications and one more pass over the factors; for vectors of 16.
+  enum class Products { kLoops, kSlivers };
+  // The faster one for such a shape on this processor.
+  static Products ProductsFor(const WinogradLoops& loops, const WinogradShape& shape);
+
   // `loops`: FindWinogradLoops of the shape.
   Winograd(const Context& context, const WinogradLoops& loops, const WinogradShape& shape,
-           Division division);
+           Division division, Products products);
 
   // What each pass needs at `scratch`; it may hold anything.
   size_t scratch_bytes() const;
@@ -66,33 +73,37 @@ class Winograd {
     int64_t strip_bytes;  // from one to the next in an image
     TileRun tiles;
   };
-  struct Range {
-    int64_t begin, end;
-    int64_t size() const { return end - begin; }
-  };
   struct Matrices;
   struct Share;
   // Between some tiles of a strip of images, which begins at that byte and channel, and their points.
   using Transform =
       absl::FunctionRef<void(const Share&, const TileRun&, int64_t, int64_t, PointVectors)>;
+  // Transforms one of so many parts of a chunk into the share's tiles.
+  using Fill = absl::FunctionRef<void(const Share&, Range tiles, int64_t part, int64_t parts)>;
   using Panel = absl::FunctionRef<void(const Share&, Range tiles, Range strips)>;
 
   Side SideOf(const WinogradShape& shape, bool input) const;
   Matrices Tiles(int64_t strips, float* data) const;
+  Matrices Few(int64_t rows, int64_t strips, float* data) const;
+  Matrices Many(int64_t rows, int64_t strips, float* data) const;
+  Matrices RowSlivers(const Side& side, float* data) const;
   Matrices Filters(const Side& rows, int64_t strips, float* data) const;
   FilterStrip StripOf(const Side& columns, int64_t strip) const;
   Share ShareOf(int64_t thread, float* scratch) const;
 
   void Call(Transform transform, const Share& share, const Side& side, Range tiles, int64_t strip,
             PointVectors points) const;
-  void ForPanels(const Side& from, const Side& to, float* scratch, Transform read, Panel fn) const;
+  void Finish(PointVectors points, int64_t rows) const;
+  void ReadSlivers(const Side& from, Transform read, const Share& share, Range tiles,
+                   Range slivers) const;
+  void ForPanels(const Side& to, float* scratch, Fill fill, Panel fn) const;
   void Map(const Side& from, const Side& to, const float* w, float* scratch, Transform read,
            Transform write) const;
 
   const Context& context_;
   const WinogradLoops& loops_;
   const int64_t batch_;
-  const bool by_images_;
+  const bool by_images_, slivers_;
   const Side x_, y_;
   int64_t chunk_;  // tiles that are transformed and multiplied at a time
   // Of the parts of Share.

@@ -65,6 +65,7 @@ class Choices {
 // Which of an op's ways computes each pass; none: the pass is left out of the kernel.
 struct Ways {
   std::optional<size_t> forward, data, parameters;
+  bool Has(size_t way) const { return forward == way || data == way || parameters == way; }
 };
 
 // The fastest of `count` ways for each pass that the request needs, timed in kernels of that pass alone.

@@ -14,6 +14,7 @@
 #include "kernels/onednn/ops/fused.h"
 #include "kernels/onednn/ops/layout.h"
 #include "kernels/onednn/ops/packed_weights.h"
+#include "kernels/onednn/ops/product_passes.h"
 #include "kernels/onednn/ops/program.h"
 #include "kernels/onednn/ops/samples_convolution.h"
 #include "kernels/onednn/ops/winograd_passes.h"
@@ -23,8 +24,8 @@ namespace {
 
 constexpr Algorithm kAlgorithms[] = {Algorithm::convolution_direct,
                                      Algorithm::convolution_winograd};
-// The way after those. oneDNN's Winograd is for 3x3 filters with AVX-512, and gone since version 3.
-constexpr size_t kOwnWinograd = std::size(kAlgorithms);
+// The ways after those. oneDNN's Winograd is for 3x3 filters with AVX-512, and gone since version 3.
+constexpr size_t kOwnWinograd = std::size(kAlgorithms), kOwnProduct = kOwnWinograd + 1;
 
 // A convolution in one layout, each pass in any of the ways.
 class Builder {
@@ -48,17 +49,18 @@ class Builder {
     shape_.x = pd.src_desc();
     shape_.y = pd.dst_desc();
     winograd_ = WinogradOf(env_.context, op, shape_.x, shape_.y);
+    product_ = ProductPasses::OfConvolution(env_.context, op, shape_.x, shape_.y);
   }
 
-  bool has_winograd() const { return winograd_ != nullptr; }
+  bool has_own_loops() const { return winograd_ != nullptr || product_.has_value(); }
   bool SameLayouts(const Builder& other) const {
     return SameLayout(shape_.x, other.shape_.x) && SameLayout(shape_.y, other.shape_.y);
   }
 
   PreparedKernel Build(const Ways& ways) {
-    if (winograd_ == nullptr && (ways.forward == kOwnWinograd || ways.data == kOwnWinograd ||
-                                 ways.parameters == kOwnWinograd)) {
-      return absl::UnavailableError("convolution: not one for Winograd's algorithm");
+    if ((winograd_ == nullptr && ways.Has(kOwnWinograd)) ||
+        (!product_.has_value() && ways.Has(kOwnProduct))) {
+      return absl::UnavailableError("convolution: not one for these loops");
     }
     auto kernel = std::make_unique<ProgramKernel>(env_.context, request_.kernel, request_.desc);
     KernelTraits& traits = kernel->edit_traits();
@@ -136,6 +138,10 @@ class Builder {
       AddWinogradForward(kernel, env_.context, winograd_, fused_);
       return Note(kernel, "forward", kWinogradName);
     }
+    if (way == kOwnProduct) {
+      product_->AddForward(kernel, fused_);
+      return Note(kernel, "forward", kProductName);
+    }
     const ConvShape shape = With(way);
     Fused after = Fused::kNone;
     const auto pd = [&] {
@@ -164,6 +170,10 @@ class Builder {
       AddWinogradBackwardData(kernel.backward, winograd_, dy);
       return Note(kernel, "backward data", kWinogradName);
     }
+    if (way == kOwnProduct) {
+      product_->AddBackwardData(kernel, dy);
+      return Note(kernel, "backward data", kProductName);
+    }
     const ConvShape shape = With(way);
     const auto pd = ConvBackwardData(engine_, shape, ConvForward(engine_, shape));
     GG_RETURN_IF_ERROR(Note(kernel, "backward data", pd.impl_info_str()));
@@ -181,6 +191,10 @@ class Builder {
     if (way == kOwnWinograd) {
       AddWinogradBackwardParameters(kernel.backward, winograd_, dy);
       return Note(kernel, "backward weights", kWinogradName);
+    }
+    if (way == kOwnProduct) {
+      GG_RETURN_IF_ERROR(product_->AddBackwardParameters(kernel, dy, bias_));
+      return Note(kernel, "backward weights", kProductName);
     }
     const ConvShape forward = With(way);
     ConvShape shape = forward;
@@ -213,14 +227,16 @@ class Builder {
   Dims w_dims_;
   ConvShape shape_;
   SharedWinograd winograd_;
+  std::optional<ProductPasses> product_;
 };
 
 PreparedKernel PrepareIn(Format format, const Environment& env, const Request& request,
                          const model::Convolution& op) {
   Builder builder(env, request, op, format);
-  // Blocks that oneDNN does not prefer are worth their timing for Winograd's algorithm only, which needs whole vectors of channels.
+  // Blocks that oneDNN does not prefer are worth their timing for own loops only, which need whole vectors of channels.
   if (format == Format::kChannelBlocks &&
-      (!builder.has_winograd() || builder.SameLayouts(Builder(env, request, op, Format::kOther)))) {
+      (!builder.has_own_loops() ||
+       builder.SameLayouts(Builder(env, request, op, Format::kOther)))) {
     return absl::UnavailableError("convolution: nothing new in blocks of channels");
   }
   // The passes do not see the layout that the input comes in.
@@ -228,7 +244,7 @@ PreparedKernel PrepareIn(Format format, const Environment& env, const Request& r
   named.inputs[0].layout = nullptr;
   const std::string key = absl::StrCat(KeyOf(named), " in format ", static_cast<int>(format));
   GG_ASSIGN_OR_RETURN(const Ways ways,
-                      FastestWays(env, key, request, kOwnWinograd + 1,
+                      FastestWays(env, key, request, kOwnProduct + 1,
                                   [&](const Ways& some) { return builder.Build(some); }));
   return builder.Build(ways);
 }

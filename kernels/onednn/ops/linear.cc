@@ -14,8 +14,8 @@
 #include "kernels/onednn/ops/choices.h"
 #include "kernels/onednn/ops/fused.h"
 #include "kernels/onednn/ops/layout.h"
-#include "kernels/onednn/ops/loops.h"
 #include "kernels/onednn/ops/packed_weights.h"
+#include "kernels/onednn/ops/product_passes.h"
 #include "kernels/onednn/ops/program.h"
 
 namespace gg::onednn {
@@ -26,9 +26,10 @@ constexpr Place kX{Place::kInput, 0}, kY{Place::kOutput, 0}, kDx{Place::kInputGr
 
 // kPlain: weights as they lie in the arena, where their type allows. kPacked: as the product prefers. kGemm: plain weights and oneDNN's
 // older code for products, which is faster where the result is much larger than the factors (gradients of wide layers). It takes
-// working memory with each call. kBlas: OpenBLAS, in fp32.
-enum class Way { kPlain, kPacked, kGemm, kInnerProduct, kBlas };
-constexpr Way kWays[] = {Way::kPlain, Way::kPacked, Way::kGemm, Way::kInnerProduct, Way::kBlas};
+// working memory with each call. kBlas: OpenBLAS, in fp32. kOwn: base/product.h.
+enum class Way { kPlain, kPacked, kGemm, kInnerProduct, kBlas, kOwn };
+constexpr Way kWays[] = {Way::kPlain,        Way::kPacked, Way::kGemm,
+                         Way::kInnerProduct, Way::kBlas,   Way::kOwn};
 
 absl::string_view ImplementationOf(Way way) {
   return way == Way::kGemm ? "gemm:" : "";
@@ -49,9 +50,13 @@ class Builder {
         x_(DenseDesc({rows_, in_}, type_)),
         y_(DenseDesc({rows_, out_}, type_)),
         b_(DenseDesc({out_}, DataType::kFloat32)),
-        dw_(DenseDesc({out_, in_}, DataType::kFloat32)) {}
+        dw_(DenseDesc({out_, in_}, DataType::kFloat32)),
+        own_(ProductPasses::OfLinear(env_.context, rows_, in_, out_, type_)) {}
 
   PreparedKernel Build(const Ways& ways) {
+    if (!own_.has_value() && ways.Has(static_cast<size_t>(Way::kOwn))) {
+      return absl::UnavailableError("linear: the own product needs AVX-512");
+    }
     auto kernel = std::make_unique<ProgramKernel>(env_.context, request_.kernel, request_.desc);
     KernelTraits& traits = kernel->edit_traits();
     traits.inputs = {{.shape = request_.x().shape, .type = type_}};
@@ -90,7 +95,7 @@ class Builder {
                    const char* implementation) {
     std::string& text = kernel.edit_traits().implementation;
     constexpr absl::string_view kNames[] = {"plain product", "packed product", "plain product",
-                                            "inner product", "plain product"};
+                                            "inner product", "plain product",  "plain product"};
     absl::StrAppend(&text, text.empty() ? "" : "; ", pass, " ", kNames[static_cast<int>(way)], " ",
                     implementation);
   }
@@ -107,6 +112,11 @@ class Builder {
   }
 
   absl::Status AddForward(ProgramKernel& kernel, Way way) {
+    if (way == Way::kOwn) {
+      Note(kernel, "forward", way, kProductName);
+      own_->AddForward(kernel, fused_);
+      return absl::OkStatus();
+    }
     if (way == Way::kBlas) {
       GG_RETURN_IF_ERROR(AddBlas(
           kernel, kernel.forward, "forward",
@@ -156,6 +166,11 @@ class Builder {
   }
 
   absl::Status AddData(ProgramKernel& kernel, Way way, Place dy) {
+    if (way == Way::kOwn) {
+      Note(kernel, "backward data", way, kProductName);
+      own_->AddBackwardData(kernel, dy);
+      return absl::OkStatus();
+    }
     if (way == Way::kBlas) {
       return AddBlas(
           kernel, kernel.backward, "backward data",
@@ -193,6 +208,10 @@ class Builder {
 
   // Sums of bf16 products are fp32.
   absl::Status AddParameters(ProgramKernel& kernel, Way way, Place dy) {
+    if (way == Way::kOwn) {
+      Note(kernel, "backward weights", way, kProductName);
+      return own_->AddBackwardParameters(kernel, dy, bias_);
+    }
     Program& program = kernel.backward;
     if (way == Way::kInnerProduct) {
       const auto hint =
@@ -232,12 +251,7 @@ class Builder {
                    {DNNL_ARG_WEIGHTS, x_, kX},
                    {DNNL_ARG_DST, dw_, kDw}});
     }
-    if (!bias_) return absl::OkStatus();
-    program.Add([&context = env_.context, type = type_, rows = rows_, out = out_,
-                 dy](const KernelMemory& m) {
-      ColumnSums(context, type, rows, out, Find(m, dy), Find<float>(m, kDb));
-      return absl::OkStatus();
-    });
+    if (bias_) AddBiasGradient(kernel, env_.context, rows_, out_, dy);
     return absl::OkStatus();
   }
 
@@ -249,6 +263,7 @@ class Builder {
   const int64_t out_, in_, rows_;
   const bool bias_;
   const Desc x_, y_, b_, dw_;
+  const std::optional<ProductPasses> own_;
 };
 
 PreparedKernel PrepareExactly(const Environment& env, const Request& request) {

@@ -40,7 +40,8 @@ SharedWinograd WinogradOf(const Context& context, const model::Convolution& op, 
   const WinogradLoops* const loops = FindWinogradLoops(*table, shape);
   if (loops == nullptr) return nullptr;
   return std::make_shared<Winograd>(context, *loops, shape,
-                                    Winograd::DivisionFor(*loops, shape, context.threads));
+                                    Winograd::DivisionFor(*loops, shape, context.threads),
+                                    Winograd::ProductsFor(*loops, shape));
 }
 
 void AddWinogradForward(ProgramKernel& kernel, const Context& context,

@@ -19,6 +19,7 @@
 #include "core/status.h"
 #include "gtest/gtest.h"
 #include "kernels/device.h"
+#include "kernels/onednn/base/slivers.h"
 #include "kernels/onednn/base/winograd.h"
 #include "model/ops/convolution.h"
 #include "model/ops/elementwise.h"
@@ -150,10 +151,11 @@ class KeptChoices : public testing::Test {
     return Prepared(options, c, nullptr);
   }
   Outcome Prepared(const DeviceOptions& options, const kernel_test::Case& c,
-                   const model::Op* activation) {
+                   const model::Op* activation, DataType precision = DataType::kFloat32) {
     const auto device = MakeDevice("onednn", options);
     EXPECT_TRUE(device.ok()) << device.status();
-    const auto run = kernel_test::KernelRun::Make(**device, c, {.activation = activation});
+    const auto run = kernel_test::KernelRun::Make(
+        **device, c, {.precision = precision, .activation = activation});
     EXPECT_TRUE(run.ok()) << run.status();
     auto step = (*run)->Step(kernel_test::ValuesOf(c));
     EXPECT_TRUE(step.ok()) << step.status();
@@ -252,6 +254,51 @@ TEST_F(KeptChoices, OwnWinogradAgreesWithTheDirectWayInBothLayouts) {
       for (const auto& error : kernel_test::CompareSteps(c, direct.step, got.step)) {
         EXPECT_LE(error.error, 5e-5)
             << error.tensor << " of " << c.op->Text() << ", " << got.output;
+      }
+    }
+  }
+}
+
+TEST_F(KeptChoices, OwnProductsAgreeWithOneDnnsInAllLayouts) {
+  if (!HasSlivers(Factors::kFloat32)) GTEST_SKIP() << "no AVX-512 on this processor";
+  const model::Unary relu({model::UnaryOptions::kRelu}), tanh({model::UnaryOptions::kTanh});
+  const auto pointwise = [](int64_t stride, bool bias) {
+    return std::make_shared<model::Convolution>(model::ConvolutionOptions{
+        .out_channels = 48, .window = model::Square(1, stride), .bias = bias});
+  };
+  const auto linear = std::make_shared<model::Linear>(model::LinearOptions{.out_features = 21});
+  constexpr size_t kChannelsLast = 1, kOfConvolution = 3, kOfLinear = 5;
+  const struct {
+    kernel_test::Case c;
+    const model::Op* activation;
+    size_t layout, way;
+  } cases[] = {
+      {{"convolution", "plain", pointwise(1, false), {{{3, 32, 7, 5}}}}, &relu, 0, kOfConvolution},
+      {{"convolution", "stride", pointwise(2, false), {{{3, 32, 7, 6}}}},
+       nullptr,
+       0,
+       kOfConvolution},
+      {{"convolution", "bias", pointwise(2, true), {{{3, 20, 7, 6}}}},
+       &tanh,
+       kChannelsLast,
+       kOfConvolution},
+      {{"linear", "tokens", linear, {{{3, 6, 35}}}}, &relu, kOfLinear, kOfLinear}};
+  for (const DataType type : {DataType::kFloat32, DataType::kBfloat16}) {
+    if (!MakeDevice("onednn", {}).value()->Supports(type)) continue;
+    for (const auto& each : cases) {
+      SCOPED_TRACE(absl::StrCat(each.c.name, " in ", ToString(type)));
+      const DeviceOptions options{.threads = 2, .choices_file = Fresh("product")};
+      const Outcome want = Prepared({.deterministic = true}, each.c, each.activation, type);
+      Prepared(options, each.c, each.activation, type);
+      Rewrite(options.choices_file, [&](absl::string_view key) {
+        return absl::StrContains(key, " in format ") ? each.way : each.layout;
+      });
+      const Outcome got = Prepared(options, each.c, each.activation, type);
+      const std::vector<std::string> parts = absl::StrSplit(got.implementation, "own loops");
+      EXPECT_EQ(parts.size(), 4u) << got.implementation;
+      for (const auto& error : kernel_test::CompareSteps(each.c, want.step, got.step)) {
+        EXPECT_LE(error.error, type == DataType::kFloat32 ? 5e-6 : 2e-2)
+            << error.tensor << ", " << got.output;
       }
     }
   }

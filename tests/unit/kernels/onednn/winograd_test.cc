@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
 #include "gtest/gtest.h"
+#include "kernels/onednn/base/slivers.h"
 #include "kernels/onednn/base/winograd_matrices.h"
 #include "tests/unit/kernels/onednn/typed_values.h"
 
@@ -125,11 +126,21 @@ class WinogradTest : public testing::TestWithParam<Case> {
       const WinogradLoops* const loops = FindWinogradLoops(*table, shape_);
       ASSERT_NE(loops, nullptr);
       for (const auto division : {Winograd::Division::kImages, Winograd::Division::kChannels}) {
-        SCOPED_TRACE(absl::StrCat("vectors of ", loops->width, ", threads ", threads, ", division ",
-                                  static_cast<int>(division)));
-        const Winograd winograd(context, *loops, shape_, division);
-        Floats scratch(winograd.scratch_bytes() / sizeof(float), kNan);
-        fn(winograd, loops->width, scratch);
+        for (const auto products : {Winograd::Products::kLoops, Winograd::Products::kSlivers}) {
+          if (products == Winograd::Products::kSlivers &&
+              (table != WinogradTableOf(kSliverLanes) || !HasSlivers(Factors::kFloat32)))
+            continue;
+          SCOPED_TRACE(absl::StrCat("vectors of ", loops->width, ", threads ", threads,
+                                    ", division ", static_cast<int>(division), ", products ",
+                                    static_cast<int>(products)));
+          const Winograd winograd(context, *loops, shape_, division, products);
+          Floats scratch(winograd.scratch_bytes() / sizeof(float), kNan);
+          context.ForEach(threads, [&](int64_t) {
+            const int64_t floats = std::min<int64_t>(std::ssize(scratch), 1 << 20);
+            std::fill_n(ThreadMemory(floats, nullptr), floats, kNan);
+          });
+          fn(winograd, loops->width, scratch);
+        }
       }
     }
   }
@@ -192,6 +203,7 @@ constexpr Case kCases[] = {
     {"UnevenPadding", {4, {8, 6, 9, false}, {8, 7, 13, false}, 3, 1, 0, 5}},
     {"ChannelsLast", {4, {32, 11, 13, true}, {16, 11, 13, true}, 3, 1, 1, 1}},
     {"SeveralPanels", {3, {70, 5, 3, false}, {161, 5, 3, false}, 3, 1, 1, 1}},
+    {"TooLargeForAThreadsOwnMemory", {1, {3, 28, 28, false}, {520, 28, 28, false}, 3, 1, 1, 1}},
     {"FiveTapsOfLeNet", {4, {20, 12, 12, false}, {50, 8, 8, false}, 5, 1, 0, 0}},
     {"FiveTapsPadded", {7, {16, 13, 10, true}, {10, 13, 10, false}, 5, 1, 2, 2}},
     {"Bf16", {3, {20, 11, 9, false}, {32, 11, 9, true}, 3, 1, 1, 1, true}},
