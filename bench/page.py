@@ -12,7 +12,7 @@ def put_table(text, benchmark, name, table):
     _, found_end, tail = rest.partition(end)
     if not found_begin or not found_end:
         raise ValueError(f"no place for the table '{name}': the page needs the lines\n{begin}{end}")
-    return f"{head}{begin}{table}\n{end}{tail}"
+    return f"{head}{begin}{table}\n{end}{tail}" if table else f"{head}{begin}{end}{tail}"
 
 
 def with_tables(path, benchmark, tables):

@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""With what, when and where a row was measured."""
-import collections
+"""The command, commit, date and hardware of a benchmark run. A result file lists these once per command, as "sources"."""
 import datetime
 import json
 import os
 import pathlib
 import re
+import shlex
 import subprocess
+import sys
+import textwrap
 
 BINARIES = ("ggctl", "gg-coordinator", "gg-worker")
+WIDTH = 120  # of generated text
 # Nothing of a run comes from these. Results are written into docs while measuring, which must not make another version.
 NOT_THE_PROGRAM = (":(exclude)docs", ":(exclude)tests", ":(exclude)bench", ":(exclude)scripts", ":(exclude)*.md")
 
@@ -34,7 +37,7 @@ def version(ggctl, root):
 
 
 def is_current(version, root, since=None):
-    """Whether rows of a version stay: the one given, and with `since` that commit's and all later ones."""
+    """A test for versions that count as current: the given one and, with `since`, that commit and all later ones."""
     if since is None:
         return lambda measured: measured == version
 
@@ -64,7 +67,7 @@ def machine():
 
 
 class Source:
-    """What rows of this call are measured with: programs in a folder, which has ggctl as well."""
+    """The programs that this run measures. `folder` must also contain ggctl."""
 
     def __init__(self, folder, root, binaries=BINARIES):
         self.version = version(folder / "ggctl", root)
@@ -76,27 +79,57 @@ class Source:
         return [(file.stat().st_mtime_ns, file.stat().st_size) for file in self._files]
 
     def rebuilt(self):
-        """Whether the binaries are others by now, so that a row would be one of no version."""
+        """Whether the binaries have changed since the start, which makes the version wrong."""
         try:
             return self._stamps() != self._built
         except FileNotFoundError:  # in the middle of a build
             return True
 
-    def of_row(self):
-        return {"version": self.version, "date": datetime.datetime.now(datetime.timezone.utc).date().isoformat(),
-                "machine": self._machine}
+    def entry(self, command):
+        """An element of "sources"."""
+        return {"command": command, "version": self.version, "machine": self._machine,
+                "date": datetime.datetime.now(datetime.timezone.utc).date().isoformat()}
 
 
-def in_words(rows, noun):
-    """Of all rows together, which the noun names; "unknown" for those from before it was recorded."""
-    if not rows:
-        return "Nothing measured yet."
-    counts = collections.Counter(row.get("version", "unknown") for row in rows)
-    dates = sorted({row["date"] for row in rows if "date" in row})
-    machines = sorted({row["machine"] for row in rows if "machine" in row})
-    when = f", {dates[0]}" + (f" to {dates[-1]}" if len(dates) > 1 else "") if dates else ""
-    where = f", {'; '.join(machines)}" if machines else ""
-    if len(counts) == 1:
-        return f"{len(rows)} {noun} of version {next(iter(counts))}{when}{where}."
-    versions = ", ".join(f"{count} of {version}" for version, count in counts.most_common())
-    return f"{noun.capitalize()} of several versions: {versions}{when}{where}."
+def command_line(benchmark, words=None):
+    """This process's command as a reader would type it, without the local paths of programs."""
+    shown = []
+    rest = iter(sys.argv[1:] if words is None else words)
+    for word in rest:
+        option, equals, value = word.partition("=")
+        if option not in ("--bin", "--peer-python"):
+            shown.append(word)
+            continue
+        value = value if equals else next(rest, "")
+        if option == "--peer-python":
+            shown += [option, "none" if value == "none" else "PY"]
+    return shlex.join(["scripts/bench", benchmark, *shown])
+
+
+def with_entry(sources, entry):
+    """`sources` with `entry` last. It replaces an earlier run of the same command and version."""
+    return [old for old in sources if any(old[key] != entry[key] for key in ("command", "version"))] + [entry]
+
+
+def paragraph(text):
+    return textwrap.fill(text, WIDTH, break_long_words=False, break_on_hyphens=False)
+
+
+def in_words(sources):
+    """Markdown: each commit and machine, followed by the commands that ran there."""
+    groups = {}
+    for entry in sources:
+        groups.setdefault((entry["version"], entry["machine"]), []).append(entry)
+    blocks = []
+    for (measured, hardware), entries in groups.items():
+        release, _, commit = measured.partition("-")
+        what = f"commit `{commit}`" if commit else f"version {release}"
+        blocks.append(paragraph(f"Measured at {what} on {hardware} ({entries[-1]['date']}):"))
+        blocks.append("\n".join(_code(entry["command"]) for entry in entries))
+        blocks += [paragraph(entry["note"]) for entry in entries if "note" in entry]
+    return "\n\n".join(blocks)
+
+
+def _code(command):
+    return " \\\n".join(textwrap.wrap(command, WIDTH - 2, initial_indent=" " * 4, subsequent_indent=" " * 6,
+                                     break_long_words=False, break_on_hyphens=False))

@@ -100,13 +100,14 @@ def measure(args, source):
     rows = []
     for seed in range(1, args.seeds + 1):
         for side, train in ((tables.OURS, train_ours), (tables.PEER, train_peer)):
-            row = {"side": side, "seed": seed, **train(args, seed), **source.of_row()}
+            row = {"side": side, "seed": seed, **train(args, seed)}
             say(f"{side}, seed {seed}: " + (row["reason"] or f"{tables.points(row['accuracy'])} % in {row['train_seconds']:.0f} s"))
             rows.append(row)
     steps = {row["steps"] for row in rows if row["accuracy"] is not None}
     if len(steps) > 1:
         raise ValueError(f"the sides made different numbers of steps: {sorted(steps)}")
-    return {"model": args.model, "epochs": args.epochs, "steps": max(steps, default=0), "rows": rows}
+    return {"sources": [source.entry(provenance.command_line("accuracy"))],
+            "model": args.model, "epochs": args.epochs, "steps": max(steps, default=0), "rows": rows}
 
 
 def write_table():

@@ -28,7 +28,7 @@ def table(report):
     rows = report["rows"]
     by_key = {(row["side"], row["seed"]): row for row in rows}
     lines = [f"{report['model']}, {report['epochs']} epochs, {report['steps']} steps:", "",
-             "| seed | ours, % | PyTorch, % | training loss of the last epoch: ours | PyTorch | remark |", "| --- | --- | --- | --- | --- | --- |"]
+             "| seed | GossipGraD, % | PyTorch, % | GossipGraD loss, last epoch | PyTorch loss | error |", "| --- | --- | --- | --- | --- | --- |"]
     for seed in sorted({row["seed"] for row in rows}):
         pair = [by_key.get((side, seed), {}) for side in (OURS, PEER)]
         cells = ["-" if row.get("accuracy") is None else points(row["accuracy"]) for row in pair]
@@ -37,7 +37,8 @@ def table(report):
     means = summary(rows)
     if means is not None:
         verdict = "within" if abs(means["above"]) <= MOST_APART else "more than"
-        lines += ["", f"Means: ours {means[OURS][0]:.2f} % (standard deviation {means[OURS][1]:.2f}), PyTorch {means[PEER][0]:.2f} % "
-                  f"({means[PEER][1]:.2f}). Ours is {means['above']:+.2f} points from PyTorch's: {verdict} the {MOST_APART} that are allowed."]
+        lines += ["", provenance.paragraph(
+            f"Mean (standard deviation): GossipGraD {means[OURS][0]:.2f}% ({means[OURS][1]:.2f}), PyTorch {means[PEER][0]:.2f}% "
+            f"({means[PEER][1]:.2f}). The difference of {means['above']:+.2f} points is {verdict} the allowed {MOST_APART}.")]
     peers = ", ".join(sorted({row["torch"] for row in rows if row.get("torch")}))
-    return "\n".join([*lines, "", provenance.in_words(rows, "runs") + (f" PyTorch {peers}." if peers else "")])
+    return "\n\n".join(filter(None, ("\n".join(lines), peers and f"The PyTorch version is {peers}.", provenance.in_words(report["sources"]))))

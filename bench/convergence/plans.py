@@ -12,7 +12,7 @@ import subprocess
 # each takes its own noisy steps at p times the base rate: what fails with that is measured with the root rule too.
 RULE = "learning_rate.scaling"
 ROOT_RATE = {RULE: "sqrt"}
-WITH_ROOT_RATE = ", root rate"
+WITH_ROOT_RATE = ", sqrt scaling"
 
 # method -> {name: settings}; the first is the method as its defaults have it.
 VARIANTS = {
@@ -20,25 +20,24 @@ VARIANTS = {
     "easgd": {"easgd": {}, "easgd synchronous": {"exchange.asynchronous": "false"}, "eamsgd": {"optimizer.nesterov": "true"}},
 }
 
-# One thing changed at a time, against the job as it is.
+# One change to the job at a time. --variants selects them by name.
 ABLATIONS = {
-    "as it is": {},
-    "hypercube": {"exchange.schedule": "hypercube"},
-    "ring schedule": {"exchange.schedule": "ring"},
-    "exponential schedule": {"exchange.schedule": "exponential"},
-    "random pairs": {"exchange.schedule": "random"},
-    "groups of two": {"exchange.schedule": "hierarchical", "group": 2},
-    "graph of a file": {"exchange.schedule": "graph", "exchange.graph_file": "examples/torus-8.graph"},
-    "rotation off": {"exchange.rotate": "false"},
-    "sample ring off": {"data.exchange": "none"},
-    "weights and momentum": {"exchange.payload": "weights-momentum"},
-    "gradients": {"exchange.payload": "gradients"},
-    "overlap by step": {"exchange.overlap": "step"},
-    "overlap off": {"exchange.overlap": "none"},
-    "bf16": {"exchange.encoding": "bf16"},
-    "int8": {"exchange.encoding": "int8"},
-    "gradients, topk 1 %, average every 8": {"exchange.payload": "gradients", "exchange.encoding": "topk",
-                                             "exchange.average_every": 8},
+    "baseline": {},
+    "schedule=hypercube": {"exchange.schedule": "hypercube"},
+    "schedule=ring": {"exchange.schedule": "ring"},
+    "schedule=exponential": {"exchange.schedule": "exponential"},
+    "schedule=random": {"exchange.schedule": "random"},
+    "groups-of-two": {"exchange.schedule": "hierarchical", "group": 2},
+    "schedule=graph": {"exchange.schedule": "graph", "exchange.graph_file": "examples/torus-8.graph"},
+    "rotate=false": {"exchange.rotate": "false"},
+    "data.exchange=none": {"data.exchange": "none"},
+    "payload=weights-momentum": {"exchange.payload": "weights-momentum"},
+    "payload=gradients": {"exchange.payload": "gradients"},
+    "overlap=step": {"exchange.overlap": "step"},
+    "overlap=none": {"exchange.overlap": "none"},
+    "encoding=bf16": {"exchange.encoding": "bf16"},
+    "encoding=int8": {"exchange.encoding": "int8"},
+    "topk-average-every-8": {"exchange.payload": "gradients", "exchange.encoding": "topk", "exchange.average_every": 8},
 }
 
 
@@ -129,8 +128,9 @@ def is_at_root_rate(settings):
     return settings.get("method", "").endswith(WITH_ROOT_RATE)
 
 
-def ablations(scope, _):
-    return named(scope, ABLATIONS)
+def ablations(scope, chosen):
+    """chosen: names of ablations, or None for all."""
+    return named(scope, {name: ABLATIONS[name] for name in chosen or ABLATIONS})
 
 
 def workers(scope, _):

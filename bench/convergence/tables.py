@@ -5,10 +5,9 @@ import statistics
 
 import plans
 import provenance
-import remarks
 
-ACCURACY = "final accuracy % (deviation)"
-WAITS = ("wait %", "of it ring %")
+ACCURACY = "accuracy % (std. dev.)"
+WAITS = ("wait %", "ring wait %")
 
 
 def mean(values):
@@ -21,10 +20,8 @@ def number(value, digits):
 
 
 def ring_share(group):
-    """Of the time, in %, that waited for traded samples; "-" where it was not told apart yet in one of the runs: a mean of some
-    of them is no part of the mean of all."""
-    shares = [row.get("ring_wait_ratio") for row in group]
-    return "-" if None in shares else number(100 * mean(shares), 1)
+    """Percentage of the time spent waiting for the sample ring."""
+    return number(100 * mean([row["ring_wait_ratio"] for row in group]), 1)
 
 
 def groups_of(rows, key):
@@ -57,8 +54,8 @@ def epochs_to(row, target):
 def by_payload(rows, _):
     groups = groups_of(rows, lambda s: (s.get("exchange.payload", "default"), s.get("exchange.overlap", "default"), s["workers"],
                                         s["train.epochs"]))
-    lines = ["| p | payload | overlap | epochs | seeds | accuracy % (min..max) | replicas % | consensus distance | samples/s | wait % "
-             "| of it ring % | messages, bytes per step | skipped |",
+    lines = ["| workers | payload | overlap | epochs | seeds | accuracy % (min..max) | replicas % | consensus distance | samples/s | wait % "
+             "| ring wait % | messages, bytes per step | skipped |",
              "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |"]
     for (payload, overlap, workers, epochs), group in sorted(groups.items()):
         good, count = failed(group)
@@ -78,7 +75,7 @@ def by_payload(rows, _):
 
 def by_workers(rows, _):
     alone = mean([100 * row["test_accuracy"] for row in rows if row["settings"]["workers"] == 1 and row["exit_code"] == 0])
-    lines = ["| p | epochs | seeds | accuracy % | replicas % | points below one worker | messages per step | bytes per step "
+    lines = ["| workers | epochs | seeds | accuracy % | replicas % | points below one worker | messages per step | bytes per step "
              "| consensus distance | skipped |",
              "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |"]
     groups = groups_of(rows, lambda s: (s["workers"], s["train.epochs"]))
@@ -105,16 +102,15 @@ def method_order(rows):
     return order
 
 
-def by_method(rows, target, without=()):
-    """without: columns that are left out."""
+def by_method(rows, target):
     order = method_order(rows)
     groups = groups_of(rows, lambda s: (s["workers"], order[s["method"]], s["method"], s["train.epochs"]))
-    heads = [head for head in ("p", "variant", "epochs", "seeds", ACCURACY, f"epochs to {100 * target:g} %", "bytes per step",
-                               "messages per step", "consensus distance", *WAITS) if head not in without]
+    heads = ("workers", "variant", "epochs", "seeds", ACCURACY, f"epochs to {100 * target:g}%", "bytes per step",
+             "messages per step", "consensus distance", *WAITS)
     lines = ["| " + " | ".join(heads) + " |", "|" + " --- |" * len(heads)]
     for (workers, _, method, epochs), group in sorted(groups.items()):
         good, count = failed(group)
-        cells = {"p": workers, "variant": method, "epochs": epochs, "seeds": count,
+        cells = {"workers": workers, "variant": method, "epochs": epochs, "seeds": count,
                  **(cells_of(good, target) if good else {ACCURACY: reason_of(group)})}
         lines.append("".join(f"| {cells[head]} " if head in cells else "| " for head in heads) + "|")
     return "\n".join(lines)
@@ -127,26 +123,33 @@ def cells_of(good, target):
     part = f" ({len(reached)} of {len(good)})" if reached and len(reached) < len(good) else ""
     distance = mean([r["consensus_distance"] for r in good])
     return {ACCURACY: f"{number(mean(accuracy), 2)}{deviation}",
-            f"epochs to {100 * target:g} %": f"{number(mean(reached), 1)}{part}",
+            f"epochs to {100 * target:g}%": f"{number(mean(reached), 1)}{part}",
             "bytes per step": f"{mean([r['sent_bytes_per_step'] for r in good]):,.0f}",
             "messages per step": f"{mean([r['messages_per_step'] for r in good]):.2f}",
             "consensus distance": "-" if distance != distance else f"{distance:.2g}",
             WAITS[0]: f"{100 * mean([r['comm_wait_ratio'] for r in good]):.1f}", WAITS[1]: ring_share(good)}
 
 
-def by_variant(rows, target):
-    """The form of a method's or schedule's sheet."""
-    return by_method(rows, target, without=("epochs", *WAITS))
+def accuracy_gaps(rows):
+    """A sentence that compares gossip-grad with allreduce, over the seeds that both have finished."""
+    accuracy = {tuple(row["settings"].get(key) for key in ("method", "workers", "train.epochs", "train.seed")):
+                100 * row["test_accuracy"] for row in rows if row["exit_code"] == 0}
+    gaps = {}
+    for (method, workers, epochs, seed), value in accuracy.items():
+        if method == "gossip-grad" and ("allreduce", workers, epochs, seed) in accuracy:
+            gaps.setdefault(workers, []).append(value - accuracy["allreduce", workers, epochs, seed])
+    each = ", ".join(f"{mean(gaps[workers]):+.2f} with {workers} workers" for workers in sorted(gaps))
+    return f"Accuracy of `gossip-grad` minus that of `allreduce`, in percentage points: {each}." if each else ""
 
 
 def left_out(rows):
-    """How many exchanges the runs that came to their end went without."""
+    """A sentence on the exchanges that finished runs skipped."""
     ended = [row for row in rows if row["exit_code"] == 0]
     some = [row for row in ended if row["skipped_exchanges"]]
     if not some:
-        return "No exchange was left out." if ended else ""
+        return "No run skipped an exchange." if ended else ""
     each = "; ".join(f"{name_of(row['settings'])} (seed {row['settings']['train.seed']}): {row['skipped_exchanges']:,}" for row in some)
-    return f"Exchanges were left out in {len(some)} of {len(ended)} runs: {each}."
+    return f"{len(some)} of {len(ended)} runs skipped exchanges: {each}."
 
 
 def name_of(settings):
@@ -155,23 +158,13 @@ def name_of(settings):
     return f"p = {settings['workers']}" + (f", `{variant}`" if variant else "")
 
 
-def not_measured(missing):
-    """What of a table the next call measures, by line; "" when the table is complete."""
-    seeds = {}
-    for settings in missing:
-        seeds.setdefault(name_of(settings), []).append(str(settings["train.seed"]))
-    each = "; ".join(f"{name} (seed{'s' if len(numbers) > 1 else ''} {', '.join(numbers)})" for name, numbers in seeds.items())
-    return f"Not measured yet: {each}." if each else ""
-
-
 TABLES = {"workers": by_workers, "workers-momentum": by_workers, "payloads": by_payload, "methods": by_method,
           "methods-bn": by_method, "ablations": by_method}
 
 
-def section(table, target, chosen=lambda settings: True, form=None):
-    """A table (rows.Rows) with what it rests on and what it lacks. chosen: whether settings are of a line to be shown; form:
-    another one than the page's."""
-    shown = [row for row in table.shown() if chosen(row["settings"])]
-    missing = not_measured([settings for settings in table.missing() if chosen(settings)])
-    below = [" ".join(filter(None, (provenance.in_words(shown, "runs"), left_out(shown)))), missing, remarks.of(table.name, shown)]
-    return "\n\n".join([(form or TABLES[table.name])(shown, target), *filter(None, below)])
+def section(name, rows, sources, target):
+    """A table and its provenance; empty without rows."""
+    if not rows:
+        return ""
+    notes = provenance.paragraph(" ".join(filter(None, (accuracy_gaps(rows), left_out(rows)))))
+    return "\n\n".join(filter(None, (TABLES[name](rows, target), notes, provenance.in_words(sources))))

@@ -169,7 +169,7 @@ def measured(row, network, threads, precision):
 
 def measure(args, source):
     """The report; kept after each row, so that a run can be taken up again."""
-    report = {"benchmark": "engine", "ceilings": [], "results": [], "skipped": [], "memory": []}
+    report = {"benchmark": "engine", "sources": [], "ceilings": [], "results": [], "skipped": [], "memory": []}
     if args.out and args.out.exists():
         report.update(json.loads(args.out.read_text()))
 
@@ -181,6 +181,8 @@ def measure(args, source):
         """In the place of the row with these names."""
         report[part] = [old for old in report[part] if any(old.get(name) != value for name, value in named.items())]
         report[part].append({**named, **row})
+        if part in ("results", "memory"):
+            report["sources"] = provenance.with_entry(report["sources"], source.entry(provenance.command_line("engine")))
         keep()
 
     for precision in args.precisions:
@@ -197,11 +199,11 @@ def measure(args, source):
                 if not args.again and any(measured(row, network, threads, precision) for row in report["results"]):
                     continue
                 row = compare(args, network, threads, precision, ceiling)
-                put("results", {**row, "rounds": args.rounds, "seconds": args.seconds, "load": os.getloadavg()[0], **source.of_row()},
+                put("results", {**row, "rounds": args.rounds, "seconds": args.seconds, "load": os.getloadavg()[0]},
                     network=network, threads=threads, precision=precision)
         if not args.quick and not any(row["precision"] == precision for row in report["skipped"]):
             if args.again or not any(row["precision"] == precision for row in report["memory"]):
-                put("memory", {**memory(args, precision), **source.of_row()}, precision=precision)
+                put("memory", memory(args, precision), precision=precision)
     return report
 
 

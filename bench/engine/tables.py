@@ -25,26 +25,27 @@ def geometric_mean(values):
 
 
 def steps(report):
-    lines = ["| network, batch | threads, type | ours, steps/s | PyTorch, steps/s | ratio | target met | over default | of the ceiling | fastest configuration |",
-             "| --- | --- | --- | --- | --- | --- | --- | --- | --- |"]
+    lines = ["| model | batch | threads | precision | steps/s | PyTorch steps/s | speedup | target met | speedup over default | % of peak |",
+             "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |"]
     order = {name: place for place, name in enumerate(settings.NETWORKS)}
     for row in sorted(report["results"], key=lambda r: (order[r["network"]], r["precision"] == "bf16", r["threads"])):
-        lines.append(f"| {row['network']} {row['batch']} | {row['threads']}, {row['precision']} | {rate(row['ours'])} | {rate(row['peer'])} "
-                     f"| {figure(row['ratio'])} | {verdict(row)} | {figure(row.get('over_default'))} | {100 * row['share_of_ceiling']:.0f} % "
-                     f"| {row.get('configuration', '-')} |")
-    return "\n".join([*lines, "", *means(report), *skipped(report), provenance.in_words(report["results"], "rows")])
+        lines.append(f"| {row['network']} | {row['batch']} | {row['threads']} | {row['precision']} | {rate(row['ours'])} | {rate(row['peer'])} "
+                     f"| {figure(row['ratio'])} | {verdict(row)} | {figure(row.get('over_default'))} | {100 * row['share_of_ceiling']:.0f} |")
+    return "\n".join([*lines, "", *skipped(report), provenance.in_words(report["sources"])])
 
 
 def means(report):
     """A line for each number of threads and precision."""
-    settings_of = sorted({(row["precision"], row["threads"]) for row in report["results"] if row["ratio"]}, reverse=True)
-    for precision, threads in settings_of:
-        rows = [row for row in report["results"] if row["ratio"] and (row["precision"], row["threads"]) == (precision, threads)]
+    lines = ["| threads | precision | speedup, geometric mean | over default PyTorch | lowest speedup | targets met |",
+             "| --- | --- | --- | --- | --- | --- |"]
+    compared = [row for row in report["results"] if row["ratio"]]
+    for precision, threads in sorted({(row["precision"], row["threads"]) for row in compared}, key=lambda pair: (pair[0] == "bf16", pair[1])):
+        rows = [row for row in compared if (row["precision"], row["threads"]) == (precision, threads)]
         ratios = [row["ratio"] for row in rows]
         defaults = [row["over_default"] for row in rows if row.get("over_default")]
-        yield (f"{threads} thread{'s' * (threads > 1)}, {precision}: geometric mean {geometric_mean(ratios):.2f} over the best of PyTorch, "
-               f"{figure(geometric_mean(defaults))} over its default; below 1: {sum(ratio < 1 for ratio in ratios)} of {len(ratios)}; "
-               f"targets met: {sum(row['ratio'] >= row['target'] for row in rows)}.\n")
+        lines.append(f"| {threads} | {precision} | {geometric_mean(ratios):.2f} | {figure(geometric_mean(defaults))} | {min(ratios):.2f} "
+                     f"| {sum(row['ratio'] >= row['target'] for row in rows)} of {len(rows)} |")
+    return "\n".join(lines)
 
 
 def skipped(report):
@@ -53,16 +54,16 @@ def skipped(report):
 
 
 def ceilings(report):
-    lines = ["| ceiling, GFLOP/s | product | convolution |", "| --- | --- | --- |"]
-    return "\n".join(lines + [f"| {c['threads']}, {c['precision']} | {c['product']:.0f} | {c['convolution']:.0f} |" for c in report["ceilings"]])
+    lines = ["| threads | precision | GEMM, GFLOP/s | convolution, GFLOP/s |", "| --- | --- | --- | --- |"]
+    return "\n".join(lines + [f"| {c['threads']} | {c['precision']} | {c['product']:.0f} | {c['convolution']:.0f} |" for c in report["ceilings"]])
 
 
 def memory(report):
-    lines = ["| memory of a step | type | ours, GB | PyTorch, GB | least of PyTorch |", "| --- | --- | --- | --- | --- |"]
-    return "\n".join(lines + [f"| {m['network']} {m['batch']} | {m['precision']} | {m['ours'] / 1e9:.2f} | {figure(m['peer'] and m['peer'] / 1e9)} "
+    lines = ["| model | batch | precision | peak memory, GB | PyTorch, GB | PyTorch configuration |", "| --- | --- | --- | --- | --- | --- |"]
+    return "\n".join(lines + [f"| {m['network']} | {m['batch']} | {m['precision']} | {m['ours'] / 1e9:.2f} | {figure(m['peer'] and m['peer'] / 1e9)} "
                               f"| {m.get('configuration', '-')} |" for m in report["memory"]])
 
 
 def sections(report):
     """{name of the table: Markdown}, in the order of the page."""
-    return {"steps": steps(report), "ceilings": ceilings(report), "memory": memory(report)}
+    return {"summary": means(report), "steps": steps(report), "ceilings": ceilings(report), "memory": memory(report)}

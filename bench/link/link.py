@@ -4,14 +4,21 @@
 import argparse
 import json
 import os
+import pathlib
 import platform
 import shutil
 import statistics
 import subprocess
 import sys
 
-import perftest
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(1, str(ROOT / "bench"))
+import page  # noqa: E402
+import perftest  # noqa: E402
+import provenance  # noqa: E402
 
+RECORD = ROOT / "docs/benchmarks/link.json"
+PAGE = RECORD.with_suffix(".md")
 OWN = ["grpc-tcp", "grpc-tls", "grpc-unix", "raw-tcp"]
 MPI = "openmpi-tcp"
 # Our transport, writes alone through the same code, and perftest: our messages up to 16 KiB go by SEND, larger ones by WRITE.
@@ -76,6 +83,29 @@ def find_transports(args):
     return [name for name in found if name in wanted]
 
 
+def section(record):
+    """The recorded run as Markdown; empty if there is none."""
+    if not record["results"]:
+        return ""
+    lines = ["| bytes | transport | GB/s | CPU s/GB | latency, us |", "| --- | --- | --- | --- | --- |"]
+    lines += [f"| {row['bytes']:,} | {row['transport']} | {row['gb_per_second']:.2f} | {row['cpu_seconds_per_gb']:.2f} "
+              f"| {row['latency_us']:.1f} |" for row in record["results"]]
+    return "\n".join([*lines, "", provenance.in_words(record["sources"])])
+
+
+def write_table():
+    page.update(PAGE, "link", {"loopback": section(json.loads(RECORD.read_text()))})
+
+
+def record(source, results):
+    """Keeps the results of the emulated RDMA device, which come from other commands."""
+    if source.rebuilt():
+        sys.exit("bench link: gg-bench-link changed during the run; nothing is recorded")
+    recorded = {**json.loads(RECORD.read_text()), "sources": [source.entry(provenance.command_line("link"))], "results": results}
+    page.replace_file(RECORD, json.dumps(recorded, indent=1) + "\n")
+    write_table()
+
+
 def main():
     parser = argparse.ArgumentParser(prog="scripts/bench link", description="Links between two processes: throughput, CPU time, latency.")
     parser.add_argument("--bin", required=True, help=argparse.SUPPRESS)
@@ -87,7 +117,15 @@ def main():
     parser.add_argument("--transports", help="some only: verbs,ib-write")
     parser.add_argument("--device", default=perftest.device(), help="RDMA device (the first with an active port)")
     parser.add_argument("-o", "--output", choices=["table", "json"], default="table")
+    parser.add_argument("--record", action="store_true", help="write docs/benchmarks/link.json and the table of link.md; needs ggctl")
+    parser.add_argument("--tables-only", action="store_true", help="write that table from the JSON file; measure nothing")
     args = parser.parse_args()
+    if args.tables_only:
+        write_table()
+        return
+    if args.record and not os.path.exists(os.path.join(args.bin, "ggctl")):
+        parser.error(f"--record needs ggctl in {args.bin}, for the version")
+    source = provenance.Source(pathlib.Path(args.bin), ROOT, ["gg-bench-link"]) if args.record else None
     rounds, seconds = (3, args.seconds or 0.3) if args.quick else (7, args.seconds or 0.5)
     rounds = args.rounds or rounds
     sizes = [1024, 1_000_000, 25_000_000] if args.quick else [1024, 64_000, 1_000_000, 25_000_000, 100_000_000]
@@ -105,6 +143,8 @@ def main():
             for figure in FIGURES:
                 row[figure] = round(statistics.median(run[figure] for run in runs[transport, size]), 4)
             results.append(row)
+    if args.record:
+        record(source, results)
     if args.output == "json":
         host = {"cpus": os.cpu_count(), "machine": platform.machine(), "kernel": platform.release(), "load": os.getloadavg()[0]}
         print(json.dumps({"benchmark": "link", "rounds": rounds, "seconds": seconds, "host": host, "results": results}, indent=1))

@@ -38,7 +38,6 @@ FLOOR = "none"
 PEER = tables.PEER
 RECORD = ROOT / "docs/benchmarks/shaped.json"
 PAGE = ROOT / "docs/benchmarks/shaped.md"
-SHEET = ROOT / "docs/algorithms/gossip-grad.md"
 METHODS = ["allreduce", "allreduce-layerwise", "reduce-scatter", "cocod", "gosgd", "gossip-grad"]
 EQUAL_LOAD_METHODS = ["gossip-grad", "allreduce", "allreduce-layerwise"]
 STEPS = 100
@@ -77,9 +76,9 @@ def parse(words=None):
     parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "build/release/bin", help="folder of the binaries")
     parser.add_argument("--quick", action="store_true", help="one rate, two workers, one round, few steps, no training")
     parser.add_argument("--record", action="store_true",
-                        help="put what was measured into docs/benchmarks/shaped.json, in the place of what is there of its kind, and write the tables")
+                        help="replace the results of the same kind in docs/benchmarks/shaped.json, and write the tables")
     parser.add_argument("--tables-only", action="store_true",
-                        help="write the tables of docs/benchmarks/shaped.md, and of the sheet of gossip-grad, from the JSON file beside it, and measure nothing")
+                        help="write the tables of docs/benchmarks/shaped.md from the JSON file beside it; measure nothing")
     parser.add_argument("-o", dest="output", choices=["json", "table"], default="table")
     args = parser.parse_args(words)
     args.room = max(args.workers)
@@ -227,36 +226,34 @@ def train_to_target(args, spec):
             "epoch_factor": epoch_factor}
 
 
-def documents():
-    """{path: {table: Markdown}} of the page and the sheet, of the recorded measurement."""
-    report = json.loads(RECORD.read_text())
-    return {PAGE: tables.sections(report), SHEET: {"parts": tables.parts(report["steps"], report["training"])}}
+def sections():
+    """{table: Markdown} of the recorded results; empty for a kind that has none."""
+    return {**dict.fromkeys(tables.NAMES, ""), **tables.sections(json.loads(RECORD.read_text()))}
 
 
 def write_tables():
-    for path, parts in documents().items():
-        page.update(path, "shaped", parts)
+    page.update(PAGE, "shaped", sections())
 
 
 def record(report):
     """What was not measured stays."""
     with page.locked(RECORD):
         recorded = json.loads(RECORD.read_text())
-        page.replace_file(RECORD, json.dumps({**recorded, **report}, indent=1) + "\n")
+        sources = {**recorded["sources"], **report["sources"]}
+        page.replace_file(RECORD, json.dumps({**recorded, **report, "sources": sources}, indent=1) + "\n")
     write_tables()
 
 
 def measure(args, source):
-    """{kind: what was measured}, with version, date and machine in each row."""
+    """{kind: results}, and the provenance of each kind under "sources"."""
     spec = spec_of(args)
     report = {}
     if args.rounds > 0:
         kind, rows = ("equal_load", measure_equal_load(args)) if args.equal_load else ("steps", measure_steps(args, spec))
-        report[kind] = [{**row, **source.of_row()} for row in rows]
+        report[kind] = rows
     if args.target_epochs > 0:
-        trained = train_to_target(args, spec)
-        report["training"] = {**trained, "rows": [{**row, **source.of_row()} for row in trained["rows"]]}
-    return report
+        report["training"] = train_to_target(args, spec)
+    return {"sources": dict.fromkeys(report, source.entry(provenance.command_line("shaped"))), **report}
 
 
 def stop(number, _):

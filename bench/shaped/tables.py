@@ -4,6 +4,7 @@ import provenance
 
 OURS = "gossip-grad"
 PEER = "pytorch-ddp"  # with a floor of its own
+NAMES = ("equal-load", "steps", "training")  # of the tables in the page
 
 
 def cell(value, factor, digits):
@@ -17,8 +18,8 @@ def steps(rows):
     by_key = {(row["mbit"], row["method"], row["workers"]): row for row in rows}
     parts = []
     for mbit in sorted({row["mbit"] for row in rows}):
-        lines = [f"{mbit} Mbit/s: step in ms (above the floor; exposed)", "",
-                 "| method | " + " | ".join(f"p = {size}" for size in sizes) + " | bytes per step | remark |",
+        lines = [f"{mbit} Mbit/s, step time in ms (ms above the compute-only baseline; share spent waiting):", "",
+                 "| method | " + " | ".join(f"{size} workers" for size in sizes) + " | bytes per step | error |",
                  "| --- |" + " --- |" * (len(sizes) + 2)]
         for method in methods:
             group = [by_key[mbit, method, size] for size in sizes if (mbit, method, size) in by_key]
@@ -31,7 +32,7 @@ def steps(rows):
 def step_cell(row):
     if row is None or row["step_seconds"] is None:
         return "-"
-    return f"{cell(row['step_seconds'], 1e3, 1)} ({cell(milliseconds_above_floor(row), 1, 1)}; {cell(row['exposed'], 100, 0)} %)"
+    return f"{cell(row['step_seconds'], 1e3, 1)} ({cell(milliseconds_above_floor(row), 1, 1)}; {cell(row['exposed'], 100, 0)}%)"
 
 
 def bytes_cell(group):
@@ -50,12 +51,12 @@ def equal_load(rows):
     jobs = {row["workers"]: row["jobs"] for row in sorted(rows, key=lambda row: row["workers"])}
     least, most = min(jobs), max(jobs)
     divided = ", ".join(f"{count} job{'s' if count > 1 else ''} of {size}" for size, count in jobs.items())
-    lines = [f"Step in ms (exposed) at equal load: {most * jobs[most]} workers compute at all times, as {divided}.", "",
-             "| Mbit/s | method | " + " | ".join(f"p = {size}" for size in jobs) + f" | p = {most} / p = {least} | remark |",
+    lines = [f"Step time in ms (share spent waiting). {most * jobs[most]} workers run at all times, as {divided}.", "",
+             "| Mbit/s | method | " + " | ".join(f"{size} workers" for size in jobs) + f" | ratio, {most} to {least} | error |",
              "| --- | --- |" + " --- |" * (len(jobs) + 2)]
     for mbit, method in dict.fromkeys((row["mbit"], row["method"]) for row in sorted(rows, key=lambda row: row["mbit"])):
         group = [by_key[mbit, method, size] for size in jobs]
-        cells = ["-" if row["step_seconds"] is None else f"{cell(row['step_seconds'], 1e3, 1)} ({cell(row['exposed'], 100, 0)} %)"
+        cells = ["-" if row["step_seconds"] is None else f"{cell(row['step_seconds'], 1e3, 1)} ({cell(row['exposed'], 100, 0)}%)"
                  for row in group]
         ends = [group[0]["step_seconds"], group[-1]["step_seconds"]]
         growth = None if None in ends else ends[1] / ends[0]
@@ -74,7 +75,7 @@ def beside_peer(rows):
         return ""
     sizes = sorted({row["workers"] for row in both})
     lines = [f"{OURS} and {PEER} with {', '.join(map(str, sizes))} workers, in ms:", "",
-             f"| Mbit/s | step of {OURS} | above its floor | step of {PEER} | above its floor |", "| --- | --- | --- | --- | --- |"]
+             f"| Mbit/s | {OURS} step | above its baseline | {PEER} step | above its baseline |", "| --- | --- | --- | --- | --- |"]
     for mbit in sorted({row["mbit"] for row in both}):
         cells = []
         for method in (OURS, PEER):
@@ -96,37 +97,35 @@ def parts(rows, training):
     epochs = {method: sum(row["epochs"] for row in training["rows"] if row["method"] == method) for method in (OURS, PEER)}
     factors = {"exchange": as_fast / step, "computing": peer_step / as_fast, "epochs": epochs[PEER] / epochs[OURS]}
     return "\n".join([
-        f"| part of the factor | | of steps with {training['workers']} workers at {training['mbit']} Mbit/s, in ms, and the epochs of all seeds |",
+        f"| cause | factor | from step times (ms) with {training['workers']} workers at {training['mbit']} Mbit/s, and the epochs of all seeds |",
         "| --- | --- | --- |",
-        f"| exchange | {factors['exchange']:.2f} | {as_fast:.2f} / {step:.2f}: a step of {PEER} with the floor of {OURS}, "
-        f"{peer_step:.2f} - {peer_floor:.2f} + {floor:.2f}, against one of {OURS} |",
-        f"| computing | {factors['computing']:.2f} | {peer_step:.2f} / {as_fast:.2f}: a step of {PEER} with its own floor against one with that of {OURS} |",
+        f"| exchange | {factors['exchange']:.2f} | {as_fast:.2f} / {step:.2f}: a {PEER} step with the compute time of {OURS} "
+        f"({peer_step:.2f} - {peer_floor:.2f} + {floor:.2f}), divided by a {OURS} step |",
+        f"| compute | {factors['computing']:.2f} | {peer_step:.2f} / {as_fast:.2f}: a {PEER} step, divided by the same step with the compute time of {OURS} |",
         f"| epochs | {factors['epochs']:.2f} | {epochs[PEER]} / {epochs[OURS]} |",
-        f"| product | {factors['exchange'] * factors['computing'] * factors['epochs']:.2f} "
-        f"| steps were timed apart from the training, whose factor is {training['factor']:.2f} |"])
-
-
-def with_age(rows, *blocks):
-    """The blocks that are there, and below them with what, when and where the rows were measured."""
-    return "\n\n".join(filter(None, (*blocks, provenance.in_words(rows, "rows"))))
+        f"| total | {factors['exchange'] * factors['computing'] * factors['epochs']:.2f} "
+        f"| steps were timed separately; the training runs gave {training['factor']:.2f} |"])
 
 
 def sections(report):
     """{name: Markdown} of what was measured."""
+    def section(kind, *blocks):
+        return "\n\n".join(filter(None, (*blocks, provenance.in_words([report["sources"][kind]]))))
+
     result = {}
     rows, trained, loaded = (report.get(kind) for kind in ("steps", "training", "equal_load"))
     if rows:
-        result["steps"] = with_age(rows, steps(rows), beside_peer(rows))
+        result["steps"] = section("steps", steps(rows), beside_peer(rows))
     if loaded:
-        result["equal-load"] = with_age(loaded, equal_load(loaded))
+        result["equal-load"] = section("equal_load", equal_load(loaded))
     if trained:
-        result["training"] = with_age(trained["rows"], target(trained), parts(rows or [], trained))
+        result["training"] = section("training", target(trained), parts(rows or [], trained))
     return result
 
 
 def target(result):
-    lines = [f"Time to {100 * result['target']:g} % on {result['workers']} workers at {result['mbit']} Mbit/s:", "",
-             "| seed | method | seconds | epochs | seconds per epoch | accuracy reached % | remark |",
+    lines = [f"Time to {100 * result['target']:g}% on {result['workers']} workers at {result['mbit']} Mbit/s:", "",
+             "| seed | method | seconds | epochs | seconds per epoch | accuracy reached % | error |",
              "| --- | --- | --- | --- | --- | --- | --- |"]
     for row in result["rows"]:
         each = row["seconds"] / row["epochs"] if row["seconds"] and row["epochs"] else None
@@ -135,5 +134,5 @@ def target(result):
     if result["factor"] is not None:
         methods = list(dict.fromkeys(row["method"] for row in result["rows"]))
         lines += ["", f"{methods[1]} takes {result['factor']:.2f} times as long as {methods[0]} (all seeds together), "
-                  f"{result['epoch_factor']:.2f} times as long for an epoch."]
+                  f"{result['epoch_factor']:.2f} times as long per epoch."]
     return "\n".join(lines)

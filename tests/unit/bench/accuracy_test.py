@@ -16,7 +16,7 @@ def rows(side, *accuracies):
 
 
 def report(*of_rows):
-    return {"model": "cifarnet", "epochs": 5, "steps": 4690, "rows": [row for some in of_rows for row in some]}
+    return {"sources": [], "model": "cifarnet", "epochs": 5, "steps": 4690, "rows": [row for some in of_rows for row in some]}
 
 
 class Summary(unittest.TestCase):
@@ -35,8 +35,8 @@ class Table(unittest.TestCase):
     def test_EachSeedHasALineAndTheVerdictFollows(self):
         text = tables.table(report(rows(tables.OURS, 0.91, 0.92), rows(tables.PEER, 0.912, 0.914)))
         self.assertIn("| 1 | 91.00 | 91.20 | 0.2500 | 0.2500 |  |", text)
-        self.assertIn("+0.20 points from PyTorch's: within", text)
-        self.assertIn("-0.80 points from PyTorch's: more than", tables.table(report(rows(tables.OURS, 0.904), rows(tables.PEER, 0.912))))
+        self.assertIn("+0.20 points is within", text)
+        self.assertIn("-0.80 points is more than", tables.table(report(rows(tables.OURS, 0.904), rows(tables.PEER, 0.912))))
 
     def test_ARunThatFailedSaysWhy(self):
         failed = [{"side": tables.PEER, "seed": 1, "accuracy": None, "reason": "no torch"}]

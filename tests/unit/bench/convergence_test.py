@@ -12,7 +12,7 @@ import time
 import unittest
 from unittest import mock
 
-from convergence_support import DIVERGED, ROOT, fails, is_version, measure_all, methods_table, row_of  # finds the modules below
+from convergence_support import DIVERGED, ROOT, fails, measure_all, methods_table, row_of, source  # finds the modules below
 import main
 import plans
 import provenance
@@ -25,7 +25,7 @@ class RootRate(unittest.TestCase):
         made = measure_all([methods_table()], fails("none", 8, {2}))
         root = [s for _, s in made if plans.is_at_root_rate(s)]
         self.assertEqual([(s["method"], s["workers"], s["train.seed"]) for s in root],
-                         [("none, root rate", 8, seed) for seed in (1, 2, 3)])
+                         [("none, sqrt scaling", 8, seed) for seed in (1, 2, 3)])
         self.assertTrue(all(s["learning_rate.scaling"] == "sqrt" and s["exchange.algorithm"] == "none" for s in root))
 
     def test_NothingFailedNothingAdded(self):
@@ -34,7 +34,7 @@ class RootRate(unittest.TestCase):
     def test_VariantsAreTakenOneByOne(self):
         made = measure_all([methods_table(("easgd",))], fails("eamsgd", 4, {3}))
         root = {(s["method"], s.get("optimizer.nesterov")) for _, s in made if plans.is_at_root_rate(s)}
-        self.assertEqual(root, {("eamsgd, root rate", "true")})
+        self.assertEqual(root, {("eamsgd, sqrt scaling", "true")})
 
     def test_AFailureAtTheRootRateIsAResult(self):
         made = measure_all([methods_table(("none",))], lambda s: 8)
@@ -51,7 +51,7 @@ class RootRate(unittest.TestCase):
 
     def test_RowsThatAreNotNeededAreKeptAndNotShown(self):
         table = methods_table(("none",))
-        table.put(row_of(plans.at_root_rate(table.plan()[0])))
+        table.put(row_of(plans.at_root_rate(table.plan()[0])), source())
         measure_all([table], lambda _: 0)
         self.assertEqual((len(table.rows), len(table.shown())), (7, 6))
 
@@ -82,7 +82,7 @@ class TwoAtOnce(unittest.TestCase):
             both = [methods_table(path=path), methods_table(path=path)]
             plan = both[0].plan()
             for i, settings in enumerate(plan):
-                both[i % 2].put(row_of(settings))
+                both[i % 2].put(row_of(settings), source())
             self.assertEqual([methods_table(path=path).row_of(settings)["settings"] for settings in plan], plan)
 
 
@@ -90,34 +90,31 @@ class Stale(unittest.TestCase):
     def filled(self, version):
         table = methods_table()
         for settings in table.plan():
-            table.put(row_of(settings, version=version))
+            table.put(row_of(settings), source(version))
         return table
 
-    def test_RowsOfAnotherVersionAreReplacedOneByOne(self):
+    def test_ATableNeverMixesVersions(self):
         table = self.filled("old")
-        for count in range(1, 13):
-            made = measure_all([table], lambda _: 0, version="new", most=1)
-            self.assertEqual(len(made), 1)
-            self.assertEqual(len(table.shown()), 12)
-            self.assertEqual(sum(row["version"] == "new" for row in table.rows), count)
-        self.assertEqual(rows.due([table], is_version("new")), [])
+        table.put(row_of(table.plan()[0]), source("new"))
+        self.assertEqual((len(table.rows), table.sources), (1, [source("new")]))
 
-    def test_RowsWithoutVersionAreStale(self):
-        table = self.filled("new")
-        del table.rows[5]["version"]
-        self.assertEqual([s for _, s in rows.due([table], is_version("new"))], [table.rows[5]["settings"]])
-        self.assertEqual(rows.due([table]), [])
+    def test_AStaleTableIsDueAsAWhole(self):
+        old, new = self.filled("old"), self.filled("new")
+        main.forget_stale(main.parse([]), [old, new], "new")
+        self.assertEqual(rows.due([old, new]), [])
+        main.forget_stale(main.parse(["--stale"]), [old, new], "new")
+        self.assertEqual((len(rows.due([old])), rows.due([new])), (12, []))
 
     def test_ChosenMethodsOnly(self):
-        table = self.filled("old")
+        table = methods_table()
         args = main.parse(["methods", "--algorithms", "gosgd", "--stale"])
         self.assertFalse(args.own)
-        self.assertEqual({s["method"] for _, s in rows.due([table], is_version("new"), main.chosen(args))}, {"gosgd"})
+        self.assertEqual({s["method"] for _, s in rows.due([table], main.chosen(args))}, {"gosgd"})
 
     def test_AFailureWithoutDivergenceIsMeasuredAgain(self):
         table = self.filled("new")
-        table.put(row_of(table.plan()[0], exit_code=4, reason="worker-1 was lost"))
-        table.put(row_of(table.plan()[1], exit_code=8))
+        table.put(row_of(table.plan()[0], exit_code=4, reason="worker-1 was lost"), source("new"))
+        table.put(row_of(table.plan()[1], exit_code=8), source("new"))
         self.assertEqual(rows.due([table])[0], (table, table.plan()[0]))
         self.assertEqual([s for _, s in rows.due([table]) if not plans.is_at_root_rate(s)], [table.plan()[0]])
 
@@ -126,18 +123,25 @@ class Own(unittest.TestCase):
     def test_ChangesLeaveTheRecordAlone(self):
         for words in (["--epochs", "1"], ["--set", "model.name=mlp"], ["--quick"], ["--algorithms", "easgd:period=8"],
                       ["--out", "x.json"], ["--workers", "4"], ["--seeds", "1"], ["--target", "0.9"]):
-            self.assertTrue(main.parse(["methods", *words]).own, words)
-        for words in ([], ["--stale"], ["--algorithms", "easgd"], ["--dry-run"]):
-            self.assertFalse(main.parse(["methods", *words]).own, words)
+            self.assertFalse(main.parse(["methods", *words]).record, words)
+        for words in ([], ["--stale"], ["--algorithms", "easgd"], ["--dry-run"], ["--seeds", "1", "--record"]):
+            self.assertTrue(main.parse(["methods", *words]).record, words)
 
     def test_WhatIsNotGivenIsAsRecorded(self):
         scope, = main.scopes_of(main.parse(["methods", "--workers", "2", "--set", "a.b=c", "--quick"]), "methods").values()
         self.assertEqual((scope.workers, scope.epochs, scope.seeds, scope.set[0]), ((2,), 1, 1, "a.b=c"))
 
-    def test_ATableOfOnesOwnIsOneOfThem(self):
-        with mock.patch("sys.stderr", new_callable=io.StringIO) as said, self.assertRaises(SystemExit):
-            main.parse(["--quick"])
-        self.assertIn("say which", said.getvalue())
+    def test_ImpossibleCombinationsAreRefused(self):
+        for words, why in ((["--quick"], "needs one of"), (["methods", "--quick", "--record"], "cannot be combined"),
+                           (["ablations", "--variants", "nothing"], "selects from"),
+                           (["methods", "--variants", "baseline"], "selects from")):
+            with mock.patch("sys.stderr", new_callable=io.StringIO) as said, self.assertRaises(SystemExit):
+                main.parse(words)
+            self.assertIn(why, said.getvalue())
+
+    def test_VariantsSelectAblations(self):
+        plan = plans.ablations(plans.Scope((8,), 5, 1), ["overlap=step"])
+        self.assertEqual([(s["method"], s["exchange.overlap"]) for s in plan], [("overlap=step", "step")])
 
 
 # Answers `compare` with what the file `answer` beside it holds, and an exit code.
@@ -191,21 +195,34 @@ class Calls(unittest.TestCase):
     def succeed(self):
         self.answer(0, **row_of({}))
 
-    def test_RowsSayVersionDateAndMachine(self):
+    def test_TheFileNamesCommandVersionDateAndMachine(self):
         self.succeed()
         done = self.call()
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertEqual(len(self.recorded()), 2)
-        for row in self.recorded():
-            self.assertTrue(row["version"].startswith("1.2.3"), row["version"])
-            self.assertRegex(row["date"], r"^\d{4}-\d\d-\d\d$")
-            self.assertIn("cores", row["machine"])
-        self.assertIn("2 runs of version 1.2.3", done.stdout)
+        entry, = json.loads(self.out.read_text())["sources"]
+        self.assertTrue(entry["command"].startswith("scripts/bench convergence methods --algorithms none --workers 4 --seeds 2 --out"))
+        self.assertTrue(entry["version"].startswith("1.2.3"), entry)
+        self.assertRegex(entry["date"], r"^\d{4}-\d\d-\d\d$")
+        self.assertIn("cores", entry["machine"])
+        self.assertIn("Measured at ", done.stdout)
+
+    def test_OnlyStaleReplacesResultsOfAnotherVersion(self):
+        self.succeed()
+        self.call()
+        before = self.out.read_text().replace('"1.2.3', '"0.0.0')
+        self.out.write_text(before)
+        done = self.call("--seeds", "3")
+        self.assertEqual((done.returncode, self.out.read_text()), (1, before))
+        self.assertIn("--stale replaces them", done.stderr)
+        self.assertEqual(self.call("--seeds", "3", "--stale").returncode, 0)
+        self.assertEqual(len(self.recorded()), 3)
+        self.assertNotIn('"0.0.0', self.out.read_text())
 
     def test_DivergenceIsAResultAndBringsTheRootRate(self):
         self.answer(8, reason=DIVERGED)
         self.assertEqual(self.call().returncode, 0)
-        self.assertEqual([row["settings"]["method"] for row in self.recorded()], ["none"] * 2 + ["none, root rate"] * 2)
+        self.assertEqual([row["settings"]["method"] for row in self.recorded()], ["none"] * 2 + ["none, sqrt scaling"] * 2)
 
     def test_AnotherFailureReplacesNoResultAndIsTriedOncePerCall(self):
         self.succeed()
@@ -294,7 +311,7 @@ class Version(unittest.TestCase):
 
             alone = provenance.is_current(second, folder)
             self.assertEqual([alone(v) for v in (first, second, None)], [False, True, False])
-            # The rows of a measurement that went on with later programs.
+            # --stale SINCE keeps that commit and later ones.
             commit("worker/b.cc")
             since = provenance.is_current(version(), folder, provenance.commit_of(folder, "HEAD~1"))
             self.assertEqual([since(v) for v in (first, second, second + "-dirty", version(), None, "1.2.3", "1.2.3-0123456789")],

@@ -36,7 +36,7 @@ class Parts(unittest.TestCase):
     def test_TheyAreThoseOfTheTrainingsRateAndWorkers(self):
         lines = tables.parts(self.ROWS, training(4.6)).splitlines()[2:]
         self.assertEqual([line.split(" | ")[:2] for line in lines],
-                         [["| exchange", "2.00"], ["| computing", "1.50"], ["| epochs", "1.50"], ["| product", "4.50"]])
+                         [["| exchange", "2.00"], ["| compute", "1.50"], ["| epochs", "1.50"], ["| total", "4.50"]])
         self.assertIn("60.00 - 30.00 + 10.00", lines[0])
         self.assertIn("4.60", lines[3])
 
@@ -145,8 +145,8 @@ class EqualLoad(unittest.TestCase):
         rows = [{"workers": workers, "jobs": 8 // workers, "mbit": mbit, "method": "m", "step_seconds": seconds, "exposed": 0.5, "reason": ""}
                 for workers, mbit, seconds in ((2, 500, 0.02), (8, 500, 0.03), (2, 100, 0.1), (8, 100, None))]
         lines = tables.equal_load(rows).splitlines()
-        self.assertIn("8 workers compute at all times, as 4 jobs of 2, 1 job of 8", lines[0])
-        self.assertEqual(lines[-2:], ["| 100 | m | 100.0 (50 %) | - | - |  |", "| 500 | m | 20.0 (50 %) | 30.0 (50 %) | 1.50 |  |"])
+        self.assertIn("8 workers run at all times, as 4 jobs of 2, 1 job of 8", lines[0])
+        self.assertEqual(lines[-2:], ["| 100 | m | 100.0 (50%) | - | - |  |", "| 500 | m | 20.0 (50%) | 30.0 (50%) | 1.50 |  |"])
 
 
 class CommandLine(unittest.TestCase):
@@ -179,18 +179,18 @@ class Documents(unittest.TestCase):
     def test_WhatWasNotMeasuredStaysInTheRecord(self):
         with tempfile.TemporaryDirectory() as folder, mock.patch.object(main, "RECORD", pathlib.Path(folder) / "shaped.json"), \
                 mock.patch.object(main, "write_tables"):
-            main.RECORD.write_text(json.dumps({"steps": [1], "training": {"rows": []}, "equal_load": [2]}))
-            main.record({"equal_load": [3]})
-            self.assertEqual(json.loads(main.RECORD.read_text()), {"steps": [1], "training": {"rows": []}, "equal_load": [3]})
+            main.RECORD.write_text(json.dumps({"sources": {"steps": "a", "equal_load": "b"}, "steps": [1], "training": {"rows": []}, "equal_load": [2]}))
+            main.record({"sources": {"equal_load": "c"}, "equal_load": [3]})
+            self.assertEqual(json.loads(main.RECORD.read_text()),
+                             {"sources": {"steps": "a", "equal_load": "c"}, "steps": [1], "training": {"rows": []}, "equal_load": [3]})
 
     def test_EveryTableIsWhatTheRecordSays(self):
-        for path, parts in main.documents().items():
-            with self.subTest(path.name):
-                self.assertEqual(path.read_text(), page.with_tables(path, "shaped", parts), "write them by: scripts/bench tables")
+        self.assertEqual(main.PAGE.read_text(), page.with_tables(main.PAGE, "shaped", main.sections()), "write them by: scripts/bench tables")
 
     def test_WhatWasLeftOutHasNoSection(self):
         self.assertEqual(tables.sections({"steps": [], "training": None}), {})
-        self.assertEqual(list(tables.sections({"steps": [step("none", 1, 1)]})), ["steps"])
+        source = {"command": "c", "version": "1.0-aaa", "date": "2026-01-02", "machine": "a CPU"}
+        self.assertEqual(list(tables.sections({"sources": {"steps": source}, "steps": [step("none", 1, 1)]})), ["steps"])
 
 
 if __name__ == "__main__":
