@@ -38,7 +38,8 @@ Methods OurMethods() {
     for (int s = 0; s < file->service_count(); ++s) {
       const google::protobuf::ServiceDescriptor& service = *file->service(s);
       for (int m = 0; m < service.method_count(); ++m) {
-        AddMethod(&methods, service.full_name(), service.method(m)->name());
+        AddMethod(&methods, std::string(service.full_name()),
+                  std::string(service.method(m)->name()));
       }
     }
   }

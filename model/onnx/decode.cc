@@ -3,7 +3,6 @@
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/io/coded_stream.h>
-#include <google/protobuf/stubs/logging.h>
 
 #include <cstring>
 #include <limits>
@@ -15,6 +14,7 @@
 #include "core/half.h"
 #include "core/status.h"
 #include "model/file.h"
+#include "model/onnx/protobuf_silencer.h"
 
 namespace gg::model::onnx {
 namespace {
@@ -323,7 +323,7 @@ absl::StatusOr<Decoded> Decode(absl::string_view bytes) {
   if (bytes.empty()) return NotOnnx("it is empty");
   GG_RETURN_IF_ERROR(PartCounter().Count(bytes));
   Decoded decoded;
-  const google::protobuf::LogSilencer errors_are_returned;
+  const ProtobufSilencer errors_are_returned;
   if (!decoded.model.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
     return NotOnnx("its bytes are no message");
   }

@@ -49,9 +49,28 @@ class ServerCheck final : public ExternalCertificateVerifier {
   const std::string name_;
 };
 
-void Watch(grpc::experimental::TlsCredentialsOptions* options) {
-  options->watch_root_certs();
-  options->watch_identity_key_cert_pairs();
+using Provider = std::shared_ptr<grpc::experimental::CertificateProviderInterface>;
+
+// Newer gRPC takes one provider for the CA and one for the identity, and deprecates the old calls.
+template <typename Options>
+void Watch(const Provider& provider, Options* options) {
+  if constexpr (requires { options->set_root_certificate_provider(provider); }) {
+    options->set_root_certificate_provider(provider);
+    options->set_identity_certificate_provider(provider);
+  } else {
+    options->set_certificate_provider(provider);
+    options->watch_root_certs();
+    options->watch_identity_key_cert_pairs();
+  }
+}
+
+template <typename Options = grpc::experimental::TlsServerCredentialsOptions>
+Options ServerTlsOptions(const Provider& provider) {
+  if constexpr (requires { Options::Create(provider); }) {
+    return *Options::Create(provider);  // fails only for a null provider
+  } else {
+    return Options(provider);
+  }
 }
 
 std::string CertificateAndKey(const TlsIdentity& identity) {
@@ -153,8 +172,8 @@ double Tls::SecondsLeft() const {
 }
 
 std::shared_ptr<grpc::ServerCredentials> Tls::ForServer(const GateOptions& gate) const {
-  grpc::experimental::TlsServerCredentialsOptions options(provider_);
-  Watch(&options);
+  auto options = ServerTlsOptions(provider_);
+  Watch(provider_, &options);
   options.set_cert_request_type(GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY);
   auto credentials = grpc::experimental::TlsServerCredentials(options);
   credentials->SetAuthMetadataProcessor(std::make_shared<Gate>(gate));
@@ -163,8 +182,7 @@ std::shared_ptr<grpc::ServerCredentials> Tls::ForServer(const GateOptions& gate)
 
 std::shared_ptr<grpc::ChannelCredentials> Tls::ForClient(Role role, const std::string& name) const {
   grpc::experimental::TlsChannelCredentialsOptions options;
-  options.set_certificate_provider(provider_);
-  Watch(&options);
+  Watch(provider_, &options);
   options.set_certificate_verifier(ExternalCertificateVerifier::Create<ServerCheck>(role, name));
   options.set_check_call_host(false);
   return grpc::experimental::TlsCredentials(options);

@@ -4,7 +4,6 @@
 // (0 .. 2: a worker; from 3 on a user with one of the calls that change something), two bytes of length, the lowest first, and a
 // WorkerMessage or the request of the call. Whatever comes, the decisions come to an end, the events have a form in the store, and the
 // state can be shown.
-#include <google/protobuf/stubs/logging.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -21,6 +20,7 @@
 #include "core/spec/validate.h"
 #include "gossipgrad/v1/job_service.pb.h"
 #include "gossipgrad/v1/worker_control.pb.h"
+#include "model/onnx/protobuf_silencer.h"
 #include "proto/codec/job_spec_codec.h"
 #include "tests/fuzz/fuzz_target.h"
 
@@ -143,7 +143,7 @@ class Cluster {
 }  // namespace
 
 int FuzzOne(const uint8_t* data, size_t size) {
-  static google::protobuf::LogSilencer silent;  // it has something to say of each damaged text
+  static ProtobufSilencer silent;  // it has something to say of each damaged text
   Cluster cluster;
   size_t at = 0;
   while (size - at > 3) {

@@ -3,7 +3,6 @@
 // What a worker is sent over its control stream, in any order and with any content. An input is a list of records: two bytes of length, the
 // lowest first, and a CoordinatorMessage. Whatever comes, the worker knows of one job at most and says again only what belongs to it, and
 // what is taken for a view or a job can be written and read again.
-#include <google/protobuf/stubs/logging.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -11,6 +10,7 @@
 
 #include "core/spec/validate.h"
 #include "gossipgrad/v1/worker_control.pb.h"
+#include "model/onnx/protobuf_silencer.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
 #include "tests/fuzz/fuzz_target.h"
@@ -59,7 +59,7 @@ const std::string& JobOf(const v1::WorkerMessage& report) {
 }  // namespace
 
 int FuzzOne(const uint8_t* data, size_t size) {
-  static google::protobuf::LogSilencer silent;  // it has something to say of each damaged text
+  static ProtobufSilencer silent;  // it has something to say of each damaged text
   JobRecord record;
   size_t at = 0;
   while (size - at > 2) {

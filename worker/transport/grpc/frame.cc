@@ -152,7 +152,7 @@ absl::Status FrameReader::ReadChunk(uint8_t* into) {
       into += size;
     }
     XXH3_64bits_update(hash.get(), piece, size);
-    in_.Skip(size);
+    if (!in_.Skip(size)) return Malformed("cut off");
     left -= size;
   }
   if (XXH3_64bits_digest(hash.get()) != header_.checksum ||

@@ -6,8 +6,8 @@
 #include "coordinator/store/events.pb.h"
 #include "core/rng.h"
 #include "gmock/gmock.h"
-#include "google/protobuf/stubs/logging.h"
 #include "gtest/gtest.h"
+#include "model/onnx/protobuf_silencer.h"
 
 namespace gg {
 namespace {
@@ -97,7 +97,7 @@ TEST(EventCodecTest, DamagedBytesAreDataLossOrAnEventButNeverACrash) {
   for (size_t size = 0; size < good.size(); ++size) {
     DecodeEvent(good.substr(0, size)).status().IgnoreError();
   }
-  google::protobuf::LogSilencer quiet;  // thousands of lines about bad UTF-8
+  ProtobufSilencer quiet;  // thousands of lines about bad UTF-8
   Rng rng(3, "damage");
   for (int round = 0; round < 20'000; ++round) {
     std::string bad = good;

@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+# Compiler and libraries from conda-forge, for any Linux and without root (docs/install.md):
+#   conda env create -f environment.yml && conda activate gossipgrad
+name: gossipgrad
+channels:
+  - conda-forge
+  - nodefaults
+dependencies:
+  - cxx-compiler
+  - cmake >=3.25
+  - ninja
+  - pkg-config
+  - ccache
+  - python >=3.9
+  - pip
+  - libgrpc
+  - libprotobuf
+  - libabseil
+  - openssl
+  - onednn >=3 *omp*
+  - spdlog
+  - prometheus-cpp
+  - libboost-headers
+  - libsqlite
+  - yaml-cpp
+  - cli11
+  - nlohmann_json
+  - xxhash
+  - zlib
+  - rdma-core
+  - gtest
+  - gmock
+  - benchmark
