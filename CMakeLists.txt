@@ -5,8 +5,15 @@ project(gossipgrad VERSION 0.1.0 LANGUAGES C CXX
 
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
 include(GgOptions)
+# Empty by default: a list kept in the cache would not know the folders that are added later.
+set(GG_COMPONENTS "" CACHE STRING
+    "Folders to build, in order, empty = all; 'core;kernels' alone needs neither gRPC nor a network")
+if(NOT GG_COMPONENTS)
+  include(GgPrerequisites)
+endif()
 include(GgDependencies)
 include(GgLayers)
+include(GgBuildTime)
 include(GgTargets)
 
 enable_testing()
@@ -19,9 +26,6 @@ set(GG_ALL_COMPONENTS
     web coordinator ggctl bench
     tests/support tests/support/cuda_on_host tests/conformance tests/numeric tests/sim tests/cluster tests/fuzz tests/rdma
     tests/monitoring)
-# Empty by default: a list kept in the cache would not know the folders that are added later.
-set(GG_COMPONENTS "" CACHE STRING
-    "Folders to build, in order, empty = all; 'core;kernels' alone needs neither gRPC nor a network")
 set(components ${GG_COMPONENTS})
 if(NOT components)
   set(components ${GG_ALL_COMPONENTS})
@@ -35,6 +39,11 @@ foreach(component IN LISTS components)
     add_subdirectory(tests/unit/${component})
   endif()
 endforeach()
+
+gg_shorten_build()
+if(NOT GG_COMPONENTS)
+  include(GgInstall)
+endif()
 
 include(FeatureSummary)
 feature_summary(WHAT ENABLED_FEATURES DISABLED_FEATURES)

@@ -7,7 +7,8 @@ set(GG_WITH_ONEDNN AUTO CACHE STRING "CPU device on oneDNN: AUTO, ON or OFF")
 set(GG_WITH_CUDA AUTO CACHE STRING "NVIDIA device: AUTO (where nvcc and cuDNN's headers are), ON or OFF")
 # Cubins for these, and PTX of the last for what comes after it. Each makes the build of the kernels that much longer.
 set(GG_CUDA_ARCHITECTURES "80-real;90" CACHE STRING "GPUs to compile for, as CMAKE_CUDA_ARCHITECTURES")
-option(GG_WERROR "Treat warnings as errors" ON)
+option(GG_WERROR "Treat warnings as errors; scripts/test and the developer presets turn it on" OFF)
+option(GG_PRECOMPILE "Precompile third-party headers for control code and tests" ${CMAKE_UNITY_BUILD})
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -15,20 +16,42 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set_property(GLOBAL PROPERTY USE_FOLDERS ON)
 
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
 endif()
 
+# Libraries come from where the compiler comes from: conda's and the system's do not link together.
+if(DEFINED ENV{CONDA_PREFIX})
+  set(conda "$ENV{CONDA_PREFIX}")
+  cmake_path(IS_PREFIX conda "${CMAKE_CXX_COMPILER}" GG_IN_CONDA)
+  if(GG_IN_CONDA)
+    list(PREPEND CMAKE_PREFIX_PATH "${conda}")
+    list(APPEND CMAKE_INSTALL_RPATH "${conda}/lib")
+  else()
+    list(APPEND CMAKE_IGNORE_PREFIX_PATH "${conda}")
+  endif()
+endif()
+
+# A compilation takes up to 2 GiB, and pip starts as many as there are CPUs.
+cmake_host_system_information(RESULT mebibytes QUERY TOTAL_PHYSICAL_MEMORY)
+math(EXPR compilations "1 + ${mebibytes} / 2560")
+set_property(GLOBAL APPEND PROPERTY JOB_POOLS compile=${compilations})
+set(CMAKE_JOB_POOL_COMPILE compile)
+
 find_program(GG_CCACHE ccache)
 if(GG_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  set(CMAKE_CXX_COMPILER_LAUNCHER "${GG_CCACHE}")
-  set(CMAKE_C_COMPILER_LAUNCHER "${GG_CCACHE}")
+  # With these settings, checkouts of the same sources share objects, precompiled headers included.
+  set(CMAKE_CXX_COMPILER_LAUNCHER env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1
+      CCACHE_SLOPPINESS=include_file_ctime,include_file_mtime,time_macros,pch_defines "${GG_CCACHE}")
+  set(CMAKE_CUDA_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
 endif()
-# mold links the gRPC binaries several times faster; sanitizers keep the default linker.
+# mold links the gRPC binaries several times faster. GCC knows it from version 12.1.
 find_program(GG_MOLD mold)
-if(GG_MOLD AND NOT GG_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+if(GG_MOLD AND NOT GG_IN_CONDA AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU"
+   AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12.1)
   add_link_options(-fuse-ld=mold)
 endif()
 

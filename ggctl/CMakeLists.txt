@@ -20,9 +20,9 @@ gg_library(ggctl
   DEPS core core/spec core/schedule model model/onnx model/safetensors model/zoo platform platform/flags proto proto/codec proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web worker/checkpoint worker/data worker/data/formats ggctl/jobfile ggctl/cluster ggctl/doctor ggctl/report ${gpu}
   EXT grpc json cli11
   ABSL status statusor strings str_format time span cord)
-target_compile_definitions(gg_ggctl PRIVATE $<$<BOOL:${GG_HAVE_CUDA}>:GG_HAVE_CUDA>)
+set_property(SOURCE gpu_probe.cc PROPERTY COMPILE_DEFINITIONS $<$<BOOL:${GG_HAVE_CUDA}>:GG_HAVE_CUDA>)
 gg_alone(job_checkpoints.cc)  # its header says why
-set_source_files_properties(verb_doctor.cc verb_man.cc verb_report.cc verb_version.cc PROPERTIES COMPILE_DEFINITIONS "GG_VERSION=\"${PROJECT_VERSION}\"")
+target_compile_definitions(gg_ggctl PRIVATE "GG_VERSION=\"${PROJECT_VERSION}\"")
 gg_binary(ggctl FOLDER ggctl SRCS main.cc)
 target_link_libraries(ggctl PRIVATE gg_ggctl)
 # As plugins of kubectl they are found by their names on PATH.

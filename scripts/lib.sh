@@ -1,29 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
 # Shared by the scripts of this folder; sourced, with the project's root as working directory.
 
-# Two checkouts of the same sources share what they have compiled.
-export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_SLOPPINESS=include_file_ctime,include_file_mtime,time_macros
-
 # say WORDS...: one line about what happens now, with the minutes that the script has run.
 say() { printf '\n== [%d:%02d] %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$*"; }
 
-# jobs: compile jobs that fit the processors and the memory (a gRPC source takes about 1 GB).
-jobs() {
-  local cpus memory
-  cpus=$(nproc)
-  memory=$(awk '/MemAvailable/ { print int($2 / 1048576) }' /proc/meminfo)
-  [ "$memory" -lt 1 ] && memory=1
-  echo $((cpus < memory ? cpus : memory))
+has_apt() { command -v apt-get >/dev/null && command -v dpkg-query >/dev/null; }
+
+# False in the conda environment of environment.yml, which brings its own compiler and libraries.
+uses_system_packages() { [ -z "${CONDA_PREFIX:-}" ] || [ ! -x "$CONDA_PREFIX/bin/grpc_cpp_plugin" ] || [ ! -x "$CONDA_PREFIX/bin/c++" ]; }
+
+# configure PRESET [OPTION...]: prints only if it fails. Options stay in the build directory's cache.
+configure() {
+  local preset=$1 log=build/configure-$1.log
+  shift
+  mkdir -p build
+  cmake --preset "$preset" "$@" >"$log" 2>&1 || { cat "$log"; return 1; }
 }
 
 # build PRESET [TARGET...]: configures where needed and builds.
 build() {
-  local preset=$1; shift
-  mkdir -p build
-  local log="build/configure-$preset.log"
+  local preset=$1
+  shift
   say "building preset '$preset' in build/$preset"
-  cmake --preset "$preset" >"$log" 2>&1 || { cat "$log"; return 1; }
-  cmake --build "build/$preset" --parallel "$(jobs)" ${1:+--target "$@"}
+  [ -f "build/$preset/build.ninja" ] || configure "$preset" || return
+  cmake --build "build/$preset" --parallel "$(nproc)" ${1:+--target "$@"}
 }
 
 # python_tools FOLDER REQUIREMENTS: an environment of Python with these packages, made anew when the list has changed.

@@ -12,14 +12,9 @@ foreach(name IN ITEMS events history)
     DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/${name}.proto" VERBATIM)
   list(APPEND sources "${out}.pb.cc")
 endforeach()
-add_library(gg_coordinator_store_events STATIC ${sources})
-set_target_properties(gg_coordinator_store_events PROPERTIES UNITY_BUILD OFF)  # generated files share local names
-target_include_directories(gg_coordinator_store_events SYSTEM PUBLIC "${gen}")
+gg_messages(gg_coordinator_store_events ${sources})
 target_link_libraries(gg_coordinator_store_events PUBLIC gg_proto)
-if(GG_SANITIZE AND NOT GG_SANITIZE STREQUAL "thread")
-  target_compile_options(gg_coordinator_store_events
-    PRIVATE -fsanitize=${GG_SANITIZE} -fno-omit-frame-pointer)
-endif()
+set_target_properties(gg_coordinator_store_events PROPERTIES GG_SEES_PROTOBUF TRUE)
 
 gg_library(coordinator/store
   SRCS event_codec.cc job_codec.cc memory_store.cc report_codec.cc sqlite_copy.cc sqlite_store.cc

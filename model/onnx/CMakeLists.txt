@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(decode.cc emitter.cc)
+gg_alone(decode.cc emitter.cc message.cc)
 # The file's messages: nobody but this folder, and its tests, reads them.
 gg_need(protobuf)
 find_program(GG_PROTOC protoc REQUIRED)
@@ -9,12 +9,8 @@ add_custom_command(
   COMMAND ${CMAKE_COMMAND} -E make_directory "${gen}"
   COMMAND "${GG_PROTOC}" -I "${PROJECT_SOURCE_DIR}" --cpp_out=${gen} "${CMAKE_CURRENT_SOURCE_DIR}/onnx.proto"
   DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/onnx.proto" VERBATIM)
-add_library(gg_model_onnx_messages STATIC "${gen}/model/onnx/onnx.pb.cc")
-target_include_directories(gg_model_onnx_messages SYSTEM PUBLIC "${gen}")
+gg_messages(gg_model_onnx_messages "${gen}/model/onnx/onnx.pb.cc")
 target_link_libraries(gg_model_onnx_messages PUBLIC gg_ext_protobuf)
-if(GG_SANITIZE AND NOT GG_SANITIZE STREQUAL "thread")
-  target_compile_options(gg_model_onnx_messages PRIVATE -fsanitize=${GG_SANITIZE} -fno-omit-frame-pointer)
-endif()
 
 gg_library(model/onnx
   SRCS assembly.cc call.cc decode.cc emitter.cc export_notes.cc external_data.cc file_input.cc fold.cc fold_moves.cc import.cc map_elementwise.cc
@@ -25,4 +21,6 @@ gg_library(model/onnx
   PRIVATE_EXT xxhash)
 target_link_libraries(gg_model_onnx PRIVATE gg_model_onnx_messages)
 # This folder alone sees protobuf's headers (cmake/GgTargets.cmake).
-set_target_properties(gg_model_onnx PROPERTIES GG_NOT_INSTRUMENTED TRUE)
+if(GG_SANITIZE STREQUAL "thread")
+  set_target_properties(gg_model_onnx PROPERTIES GG_NOT_INSTRUMENTED TRUE)
+endif()

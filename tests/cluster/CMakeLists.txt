@@ -61,7 +61,8 @@ gg_cluster_test(test_restart Defaults cluster 30)
 gg_cluster_test(test_upgrade Upgrade cluster 300)
 gg_cluster_test(test_training Reproducible data 600)
 gg_cluster_test(test_training Scaling data 600)
-gg_cluster_test(test_training Accuracy data 2400)
+gg_cluster_test(test_training MainJob train 600)
+gg_cluster_test(test_training Accuracy sweep 2400)
 gg_cluster_test(test_rdma OverRdma verbs 1300)
 
 # How scripts/chaos judges a cluster; nothing is started.

@@ -56,19 +56,23 @@ class Scaling(ClusterTest):
         self.assertEqual(len(costs), 1, costs)
 
 
-class Accuracy(ClusterTest):
-    """Ten epochs of the example job; what docs/benchmarks/convergence.md says of it."""
+class TenEpochs(ClusterTest):
+    """The example job as it is shipped."""
 
     def accuracy(self, workers):
         result = self.result("-f", EXAMPLE, "--workers", workers, seconds=600)
         self.assertLessEqual(result["epochs"], 10)
         return 100 * result["test_accuracy"], [100 * value for value in result["replica_accuracy"]]
 
+
+class MainJob(TenEpochs):
     def test_four_workers_reach_ninety_percent(self):
         average, replicas = self.accuracy(4)
         self.assertGreaterEqual(average, 90)
         self.assertLessEqual(max(replicas) - min(replicas), 0.3, replicas)
 
+
+class Accuracy(TenEpochs):
     def test_more_workers_come_close_to_one(self):
         alone, _ = self.accuracy(1)
         # One run each: seeds and processors move a single accuracy by up to 0.2 points either way.

@@ -24,13 +24,15 @@ if(GG_BUILD_TESTS AND TARGET gg_test_network AND TARGET gg_coordinator_service A
           ABSL strings time SUPPORT network LABELS sim TURNS TIMEOUT 2400)
   # Coordinator and worker have names in common.
   set_target_properties(sim_faults_test PROPERTIES UNITY_BUILD OFF)
-  # A thousand schedules of faults, in parts that run side by side; a few where each takes ten times as long.
+  # A thousand schedules of faults. The first 40 try every method, with and without corrupt messages; two use checkpoints.
+  set(seeds 40)
   if(GG_SANITIZE)
-    set_tests_properties(sim_faults_test PROPERTIES ENVIRONMENT "GG_SIM_SEEDS=1:12")
+    set(seeds 12)  # each takes ten times as long
   else()
-    foreach(first 251 501 751)
+    foreach(first 41 281 521 761)
       add_test(NAME sim_faults_from_${first} COMMAND sim_faults_test --gtest_filter=*AJobComes*)
-      set_tests_properties(sim_faults_from_${first} PROPERTIES LABELS sim TIMEOUT 2400 ENVIRONMENT "GG_SIM_SEEDS=${first}:250")
+      set_tests_properties(sim_faults_from_${first} PROPERTIES LABELS sweep TIMEOUT 2400 ENVIRONMENT "GG_SIM_SEEDS=${first}:240")
     endforeach()
   endif()
+  set_property(TEST sim_faults_test APPEND PROPERTY ENVIRONMENT "GG_SIM_SEEDS=1:${seeds}")
 endif()

@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_alone(products.cc)
 # The .cu sources are compiled once more, as C++, by tests/support/cuda_on_host.
+set(kernels
+    batch_norm.cu bias.cu binary.cu dropout.cu layer_norm.cu loss.cu loss_scale.cu lrn.cu moves.cu padding.cu pooling.cu reduce.cu
+    shape_ops.cu softmax.cu tensors.cu unary.cu vectors.cu)
+list(TRANSFORM kernels PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
+gg_batch(kernels kernels.cu ${kernels})
 gg_library(kernels/cuda/ops
   SRCS
-    batch_norm.cu bias.cu binary.cu dropout.cu layer_norm.cu loss.cu loss_scale.cu lrn.cu moves.cu padding.cu pooling.cu reduce.cu
-    shape_ops.cu softmax.cu tensors.cu unary.cu vectors.cu
+    ${kernels}
     convolution.cc convolution_ways.cc cuda_kernel.cc cudnn_activation.cc cudnn_batch_norm.cc cudnn_lrn.cc cudnn_ops.cc
     cudnn_pooling.cc descriptors.cc identity.cc linear.cc matmul.cc prepare.cc products.cc
   DEPS core model model/ops kernels kernels/reference/ops kernels/cuda/base

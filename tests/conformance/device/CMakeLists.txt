@@ -6,7 +6,7 @@ endif()
 gg_need(gtest)
 add_library(device_suite OBJECT devices.cc capture_test.cc loss_scale_test.cc vector_test.cc errors_test.cc)
 gg_link(device_suite PRIVATE "core;kernels" "gtest" "")
-target_compile_options(device_suite PRIVATE -O1)
+gg_test_code(device_suite)
 
 gg_test(conformance_device_test
   SRCS $<TARGET_OBJECTS:device_suite> cpu_devices.cc

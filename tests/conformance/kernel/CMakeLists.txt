@@ -16,7 +16,7 @@ add_library(kernel_suite OBJECT
   ../device/devices.cc kernel_test.cc cases_test.cc dropout_test.cc errors_test.cc fused_test.cc loss_test.cc moves_test.cc
   values_test.cc)
 gg_link(kernel_suite PRIVATE "core;model;model/ops;kernels" "gtest" "memory;status;statusor;strings;span")
-target_compile_options(kernel_suite PRIVATE -O1)
+gg_test_code(kernel_suite)
 
 gg_test(conformance_kernel_test
   SRCS $<TARGET_OBJECTS:kernel_suite> ../device/cpu_devices.cc reference_test.cc

@@ -6,7 +6,7 @@ endif()
 gg_need(gtest)
 add_library(rdma_suite OBJECT verbs_suite.cc transfer_test.cc failures_test.cc)
 gg_link(rdma_suite PRIVATE "core;rdma" "gtest" "")
-target_compile_options(rdma_suite PRIVATE -O1)
+gg_test_code(rdma_suite)
 
 gg_test(conformance_rdma_fake_test
   SRCS $<TARGET_OBJECTS:rdma_suite> fake_instance.cc

@@ -1,14 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-if(NOT TARGET gg_worker_transport_inproc)  # a build of other components alone
+if(NOT GG_BUILD_TESTS OR NOT TARGET gg_worker_transport_inproc)  # a build of other components alone
   return()
 endif()
-set(suite transport_suite.cc delivery_test.cc lifecycle_test.cc matching_test.cc)
+# The suite is compiled once and linked with the transport of each program.
+add_library(transport_suite OBJECT transport_suite.cc delivery_test.cc lifecycle_test.cc matching_test.cc)
+gg_link(transport_suite PRIVATE "core;worker/transport" "gtest" "strings;time")
+gg_test_code(transport_suite)
+set(suite $<TARGET_OBJECTS:transport_suite>)
 gg_test(conformance_transport_inproc_test
   SRCS inproc_instance.cc ${suite}
   DEPS core worker/transport worker/transport/inproc
   ABSL strings time
   LABELS conformance)
-if(TARGET gg_worker_transport_verbs AND GG_BUILD_TESTS)
+if(TARGET gg_worker_transport_verbs)
   gg_test(conformance_transport_verbs_test
     SRCS verbs_fake_instance.cc ${suite}
     DEPS core worker/transport worker/transport/inproc worker/transport/verbs rdma rdma/fake SUPPORT rdma
@@ -30,7 +34,7 @@ if(TARGET gg_worker_transport_verbs AND GG_BUILD_TESTS)
     ABSL strings time
     LABELS conformance TIMEOUT 300)
 endif()
-if(NOT TARGET gg_worker_transport_grpc OR NOT GG_BUILD_TESTS)
+if(NOT TARGET gg_worker_transport_grpc)
   return()
 endif()
 gg_test(conformance_transport_grpc_test

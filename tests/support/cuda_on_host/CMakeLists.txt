@@ -7,6 +7,7 @@ set(device "${PROJECT_SOURCE_DIR}/kernels/cuda")
 file(GLOB kernels CONFIGURE_DEPENDS "${device}/ops/*.cu")
 file(GLOB plain CONFIGURE_DEPENDS "${device}/ops/*.cc")
 gg_alone("${device}/ops/products.cc")
+gg_batch(kernels kernels.cu ${kernels})
 set_source_files_properties(${kernels} PROPERTIES LANGUAGE CXX COMPILE_OPTIONS "-xc++;-ffp-contract=off")
 gg_alone(registry.cc)
 add_library(cuda_on_host STATIC
@@ -14,10 +15,11 @@ add_library(cuda_on_host STATIC
   cudnn_pooling.cc gpu.cc gpu_memory.cc registry.cc runtime.cc)
 set(folders core model model/ops kernels kernels/reference kernels/reference/ops kernels/cuda/base)
 if(GG_HAVE_ONEDNN)
-  list(APPEND folders kernels/onednn)
+  set(onednn gg_kernels_onednn)
   set_source_files_properties(registry.cc PROPERTIES COMPILE_DEFINITIONS GG_HAVE_ONEDNN)
 endif()
 gg_link(cuda_on_host PUBLIC "${folders}" "cuda" "status;statusor;strings;span")
+target_link_libraries(cuda_on_host PRIVATE ${onednn})
 target_compile_options(cuda_on_host PRIVATE -O1)
 
 # gg-worker whose device cuda is this one, for tests of whole clusters. Its own registry.cc takes the place of the worker's registry.

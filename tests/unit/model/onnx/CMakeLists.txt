@@ -7,4 +7,3 @@ gg_test(model_onnx_test
   LABELS unit TURNS)
 target_link_libraries(model_onnx_test PRIVATE gg_model_onnx_messages)
 target_compile_definitions(model_onnx_test PRIVATE GG_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/testdata")
-set_target_properties(model_onnx_test PROPERTIES GG_NOT_INSTRUMENTED TRUE)

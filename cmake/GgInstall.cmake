@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+# What `cmake --install` puts under a prefix. The .deb (CPack) and the wheel (pyproject.toml) hold the same files.
+set(programs ggctl gg-coordinator gg-worker)
+set(bin bin)
+set(prefix .)
+if(SKBUILD)
+  # pip unpacks these two into the environment's bin/ and into its root, so the layout is the same.
+  set(bin "${SKBUILD_SCRIPTS_DIR}")
+  set(prefix "${SKBUILD_DATA_DIR}")
+endif()
+set(share "${prefix}/share")
+
+install(TARGETS ${programs} DESTINATION "${bin}")
+install(PROGRAMS ggctl/kubectl-gg ggctl/kubectl_complete-gg DESTINATION "${bin}")
+install(DIRECTORY examples DESTINATION "${share}/gossipgrad" USE_SOURCE_PERMISSIONS)
+install(FILES deploy/systemd/coordinator.env deploy/systemd/worker.env DESTINATION "${share}/gossipgrad/examples/systemd")
+install(FILES deploy/slurm/gossipgrad.sbatch DESTINATION "${share}/gossipgrad/examples/slurm")
+install(FILES deploy/systemd/gossipgrad-coordinator.service deploy/systemd/gossipgrad-worker.service
+        DESTINATION "${prefix}/lib/systemd/system")
+install(FILES deploy/systemd/gossipgrad.sysusers DESTINATION "${prefix}/lib/sysusers.d" RENAME gossipgrad.conf)
+install(FILES LICENSE DESTINATION "${share}/doc/gossipgrad" RENAME copyright)
+
+# The programs write their own man pages and completions, so these cannot go out of date.
+set(help "${PROJECT_BINARY_DIR}/help")
+install(CODE "set(programs_dir [[${CMAKE_RUNTIME_OUTPUT_DIRECTORY}]])
+              set(help_dir [[${help}]])
+              set(version ${PROJECT_VERSION})")
+install(SCRIPT cmake/write_help.cmake)
+install(DIRECTORY "${help}/" DESTINATION "${share}")
+
+if(SKBUILD)
+  # DT_RPATH, unlike DT_RUNPATH, also serves the libraries' own dependencies and wins over LD_LIBRARY_PATH.
+  foreach(program IN LISTS programs)
+    set_target_properties(${program} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/gossipgrad")
+    target_link_options(${program} PRIVATE LINKER:--disable-new-dtags)
+  endforeach()
+  install(CODE "set(libraries_dir [[${prefix}/lib/gossipgrad]])
+                set(licenses_dir [[${share}/doc/gossipgrad/licenses]])")
+  install(SCRIPT cmake/bundle_libraries.cmake)
+  return()
+endif()
+
+set(CPACK_GENERATOR DEB)
+set(CPACK_STRIP_FILES ON)
+set(CPACK_PACKAGE_CONTACT "The GossipGraD authors")
+set(CPACK_PACKAGE_DESCRIPTION "A coordinator, workers and the ggctl command line for data-parallel training in which
+each worker exchanges weights with one partner per step.")
+set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS
+    OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
+set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
+set(CPACK_DEBIAN_PACKAGE_SECTION science)
+set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+# Opened at run time where they are present.
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libopenblas0-openmp, libibverbs1, ibverbs-providers")
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS dataset-fashion-mnist)
+set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA "${PROJECT_SOURCE_DIR}/deploy/debian/postinst")
+set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
+include(CPack)
