@@ -14,23 +14,21 @@ RUN --mount=type=bind,source=deploy/images,target=/setup/images --mount=type=sec
 
 FROM libraries AS source
 WORKDIR /src
-COPY scripts/packages scripts/install-deps scripts/
-RUN scripts/install-deps build
+COPY scripts/packages scripts/install-deps scripts/lib.sh scripts/
+RUN scripts/install-deps build deb
 RUN --mount=type=bind,source=deploy/images,target=/setup/images --mount=type=secret,id=certificates \
     /setup/images/install-nvidia /usr/local/cuda nvidia-cuda-nvcc==13.0.88 nvidia-cuda-crt==13.0.88 nvidia-nvvm==13.0.88 \
     nvidia-cuda-runtime==13.0.96 nvidia-cuda-cccl==13.0.85
 ENV PATH=/usr/local/cuda/bin:${PATH}
 COPY . .
-RUN deploy/images/compile /programs -DGG_WITH_CUDA=ON
+RUN CMAKE_ARGS=-DGG_WITH_CUDA=ON scripts/package deb && mv dist /package
 
 FROM ${BUILD_IMAGE} AS prebuilt
 # hadolint ignore=DL3022
-COPY --from=built gg-coordinator gg-worker ggctl /programs/
+COPY --from=built *.deb /package/
 
 # hadolint ignore=DL3006
 FROM ${PROGRAMS} AS programs
-RUN --mount=type=bind,source=scripts,target=/setup/scripts \
-    /setup/scripts/install-deps setcap && setcap cap_ipc_lock+p /programs/gg-worker
 
 FROM ${BASE_IMAGE}
 ARG VERSION=0.1.0
@@ -38,9 +36,9 @@ USER 0
 # /usr/local/lib is where the loader searches; the licences have to come along.
 COPY --from=libraries /usr/local/cuda/lib/*.so.* /usr/local/lib/
 COPY --from=libraries /usr/local/cuda/dist-info /usr/share/doc/nvidia
-COPY --from=programs /programs/ /usr/local/bin/
-RUN --mount=type=bind,source=deploy/images,target=/setup/images \
-    ldconfig && /setup/images/furnish "${VERSION}"
+RUN --mount=type=bind,from=programs,source=/package,target=/setup/package \
+    --mount=type=bind,source=deploy/images,target=/setup/images \
+    ldconfig && /setup/images/furnish "${VERSION}" /setup/package/*.deb
 # What NVIDIA's container runtime looks at.
 ENV NVIDIA_VISIBLE_DEVICES=all NVIDIA_DRIVER_CAPABILITIES=compute,utility
 USER 65532:65532
