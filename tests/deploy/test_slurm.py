@@ -112,7 +112,7 @@ class OnSlurm(DeployTest):
         wait_for(lambda: self.state(job) == "PENDING", "the job to be put back", every=0.5)
         self.run_to_end("scontrol", "update", f"jobid={job}", "StartTime=now")
         self.wait_until_trained(job)
-        self.assertIn("the run goes on from", (self.folder / f"gossipgrad-{job}" / "worker-0.log").read_text())
+        self.assertIn("the run resumes from", (self.folder / f"gossipgrad-{job}" / "worker-0.log").read_text())
 
     def test_a_job_that_is_cancelled_leaves_a_checkpoint_and_no_process(self):
         job = self.submit("data.train_samples=500000", f"checkpoint.folder={self.folder}/checkpoints")  # far from the end of an epoch

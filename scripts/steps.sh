@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# Runs and counts the steps of scripts/test; sourced after lib.sh. A step is a command with a deadline:
+#   exit status 0    passed; its lines that begin with "skipped: " are counted as skipped cases
+#   exit status 77   skipped, because this machine lacks something; its last line says what
+#   anything else    failed, and so has a step that reaches its deadline
+# Logs are in GG_STEP_LOGS (build/steps).
+step_logs=${GG_STEP_LOGS:-build/steps}
+mkdir -p "$step_logs"
+passed=0 failed=() skipped=() skipped_cases=() times=()
+declare -A step_pids=() step_minutes=()
+
+# timeout gives a step a process group of its own and passes the signal on to all of it.
+trap '[ "${#step_pids[@]}" -eq 0 ] || kill "${step_pids[@]}" 2>/dev/null' EXIT
+trap 'exit 130' INT TERM HUP
+
+log_of() { echo "$step_logs/${1// /-}.log"; }
+
+skip() { skipped+=("$1: $2"); }
+
+start_step() {
+  local name=$1 log
+  step_minutes[$name]=$2
+  log=$(log_of "$name")
+  shift 2
+  : >"$log"
+  timeout --kill-after=30 "${step_minutes[$name]}m" "$@" </dev/null >>"$log" 2>&1 &
+  step_pids[$name]=$!
+}
+
+# Shows the step's output as it comes, and books its end.
+end_step() {
+  local name=$1 log status began=$SECONDS
+  log=$(log_of "$name")
+  say "$name"
+  tail -n +1 --sleep-interval=0.2 --pid="${step_pids[$name]}" -f "$log" &
+  wait "${step_pids[$name]}"
+  status=$?
+  wait $!
+  unset 'step_pids[$name]'
+  times+=("$name $((SECONDS - began)) s")
+  case $status in
+    0) passed=$((passed + 1)) ;;
+    77) skip "$name" "$(tail -n 1 "$log")" ;;
+    124 | 137) failed+=("$name: killed, or not finished after ${step_minutes[$name]} minutes ($log)") ;;
+    *) failed+=("$name: exit status $status ($log)") ;;
+  esac
+  mapfile -t -O "${#skipped_cases[@]}" skipped_cases < <(sed -n 's/^skipped: //p' "$log")
+  return "$status"
+}
+
+# step NAME MINUTES COMMAND...
+step() {
+  start_step "$@"
+  end_step "$1"
+}
+
+# background_step NAME MINUTES COMMAND...: runs at the lowest priority until wait_for_background_steps.
+background_step() { start_step "$1" "$2" nice -n 19 "${@:3}"; }
+
+wait_for_background_steps() {
+  local name
+  for name in "${!step_pids[@]}"; do end_step "$name"; done
+}
+
+# Prints the summary and exits.
+finish() {
+  wait_for_background_steps
+  say "summary"
+  printf 'waited for %s\n' "${times[@]}"
+  # By program and reason: a CPU without bf16 alone skips hundreds.
+  [ "${#skipped_cases[@]}" -eq 0 ] || printf '%s\n' "${skipped_cases[@]}" | sort | uniq -c | sed -E 's/^ *([0-9]+) /skipped cases: \1 of /'
+  [ "${#skipped[@]}" -eq 0 ] || printf 'SKIPPED %s\n' "${skipped[@]}"
+  [ "${#failed[@]}" -eq 0 ] || printf 'FAILED %s\n' "${failed[@]}"
+  echo "steps: $passed passed, ${#failed[@]} failed, ${#skipped[@]} skipped"
+  exit $((${#failed[@]} > 0))
+}
