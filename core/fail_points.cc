@@ -59,7 +59,7 @@ absl::StatusOr<absl::StatusCode> CodeOf(absl::string_view name) {
     const auto known = static_cast<absl::StatusCode>(code);
     if (absl::AsciiStrToLower(absl::StatusCodeToString(known)) == name) return known;
   }
-  return absl::InvalidArgumentError(absl::StrCat("\"", name, "\" is no status code"));
+  return absl::InvalidArgumentError(absl::StrCat("\"", name, "\" is not a status code"));
 }
 
 absl::StatusOr<Failure> ParseFailure(absl::string_view text) {

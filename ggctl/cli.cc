@@ -51,36 +51,35 @@ bool ReaderIsGone() {
 
 // Of the first word of verbs of two words.
 std::string GroupSummary(const std::string& word) {
-  if (word == "schedule") return "Look at partner schedules";
-  if (word == "model") return "Look at networks";
-  if (word == "certs") return "Make certificates for the connections of a cluster";
-  if (word == "config") return "Name the clusters that you work with";
-  if (word == "checkpoint") return "List, fetch and convert the checkpoints of a job";
-  if (word == "admin") return "Look after the coordinator";
-  if (word == "debug") return "Collect what others need to help";
-  return "Work on this machine alone";
+  if (word == "schedule") return "Inspect partner schedules";
+  if (word == "model") return "Inspect and export models";
+  if (word == "certs") return "Create TLS certificates for a cluster";
+  if (word == "config") return "Manage contexts (named clusters)";
+  if (word == "checkpoint") return "List, copy and export a job's checkpoints";
+  if (word == "admin") return "Administer the coordinator";
+  if (word == "debug") return "Collect diagnostics";
+  return "Run on this machine, without a cluster";
 }
 
 class CommandLine {
  public:
-  CommandLine() : app_("GossipGraD: trains neural networks on clusters by gossip.", "ggctl") {
+  CommandLine() : app_("GossipGraD: distributed training of neural networks by gossip.", "ggctl") {
     app_.fallthrough();   // options of ggctl itself also after the verb
     app_.allow_extras();  // so that what is unknown gets our message
-    server_ = app_.add_option("--server", globals_.server, "Coordinator, host:port")
+    server_ = app_.add_option("--server", globals_.server, "Coordinator address, host:port")
                   ->envname("GGCTL_SERVER")
                   ->capture_default_str();
     tls_ = app_.add_option("--tls", globals_.tls,
-                           "Folder with your certificate: tls.crt, tls.key and ca.crt")
+                           "Directory with your certificate: tls.crt, tls.key and ca.crt")
                ->envname("GGCTL_TLS");
     request_timeout_ = app_.add_option("--request-timeout", globals_.request_timeout,
-                                       "Longest wait for one answer of the coordinator")
+                                       "Timeout for each request to the coordinator")
                            ->capture_default_str();
     context_ = app_.add_option("--context", globals_.context,
-                               "Cluster by its name in your file (`ggctl config get-contexts`)")
+                               "Context to use (see `ggctl config get-contexts`)")
                    ->envname("GGCTL_CONTEXT");
     app_.add_option("--config", globals_.contexts_file,
-                    "File of contexts instead of gossipgrad/ggctl.yaml in $XDG_CONFIG_HOME or "
-                    "~/.config")
+                    "Config file; default: gossipgrad/ggctl.yaml in $XDG_CONFIG_HOME or ~/.config")
         ->envname("GGCTL_CONFIG");
     app_.add_option("--color", globals_.color, "Color on standard error: auto, always or never")
         ->check(CLI::IsMember({"auto", "always", "never"}))
@@ -172,8 +171,7 @@ class CommandLine {
   static int Written(Session& session, int code) {
     session.out->flush();
     if (!session.out->fail() || ReaderIsGone()) return code;
-    session.Fail(ExitCode::kGeneral,
-                 "standard output could not be written whole; is its disk full?");
+    session.Fail(ExitCode::kGeneral, "could not write all of standard output; is the disk full?");
     return code == 0 ? static_cast<int>(ExitCode::kGeneral) : code;
   }
 

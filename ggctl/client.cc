@@ -66,7 +66,7 @@ absl::Status CheckText(const google::protobuf::Message& message,
   const std::string valid = ValidUtf8(text);
   if (valid == text) return absl::OkStatus();
   return absl::InvalidArgumentError(
-      absl::StrCat(field.name(), " \"", valid, "\" is no text in UTF-8"));
+      absl::StrCat(field.name(), " \"", valid, "\" is not valid UTF-8"));
 }
 
 // A request with other text cannot be read, and the server would only say that it does not know the call.

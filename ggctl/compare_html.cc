@@ -128,24 +128,24 @@ std::string Facts(const Comparison& comparison) {
                       spec.workers.max == 1 ? " worker" : " workers", ", batches of ",
                       spec.train.batch_size, ", ", comparison.seeds,
                       comparison.seeds == 1 ? " seed" : " seeds", " from ", spec.train.seed,
-                      "; all methods with the same model, data, seeds and rates",
+                      "; all methods use the same model, data, seeds and learning rates",
                       DepartureTable(comparison).empty()
                           ? "."
-                          : ", but for what stands under \u201cNot the same for all\u201d.");
+                          : ", except as listed under \u201cPer-method settings\u201d.");
 }
 
 // A rate or optimizer of one item alone must not look like the doing of its method.
 void AddDepartures(const Comparison& comparison, Page& page) {
   Rows rows = DepartureTable(comparison);
   if (rows.empty()) return;
-  rows[0] = {"Method", "Field", "Its value", "That of the job"};
-  page.Heading("Not the same for all");
+  rows[0] = {"Method", "Field", "Method's value", "Job's value"};
+  page.Heading("Per-method settings");
   page.Table(rows, /*words=*/true);
 }
 
 constexpr absl::string_view kCourse =
-    "Test accuracy over the course is that of the replicas (easgd: the centre) on the workers' "
-    "slices of the test set, and the distance is estimated from those that the workers measure "
+    "Test accuracy during training is that of the replicas (easgd: the centre) on the workers' "
+    "slices of the test set. The distance is estimated from the distances that workers measure "
     "when they exchange.";
 
 void AddCourse(const Comparison& comparison, Page& page) {
@@ -184,12 +184,10 @@ std::string ComparisonToHtml(const Comparison& comparison) {
   page.Table(shown);
   page.Paragraph(
       "Mean \u00b1 standard deviation over the seeds that succeeded. Final accuracy and loss: the "
-      "averaged "
-      "model (easgd: the centre) on the whole test set. Messages and bytes: of the exchange, per "
-      "worker, those that carry parameters or gradients. Exposed: share of step time spent waiting "
-      "for partners, without that for the sample ring. Consensus distance: root of the mean "
-      "squared distance of the replicas from their mean (easgd: from the centre), before the final "
-      "average.");
+      "averaged model (easgd: the centre) on the whole test set. Messages and bytes: parameters or "
+      "gradients exchanged, per worker. Exposed: share of step time spent waiting for partners, "
+      "excluding the sample ring. Consensus distance: root mean square distance of the replicas "
+      "from their mean (easgd: from the centre), before the final average.");
   AddDepartures(comparison, page);
   if (Rows ring = RingTable(comparison); !ring.empty()) {
     page.Heading("Sample ring");
@@ -198,24 +196,24 @@ std::string ComparisonToHtml(const Comparison& comparison) {
     for (size_t i = 0; i < ring.size(); ++i) shown_ring[i][0] = ring[i][0];
     page.Table(shown_ring);
     page.Paragraph(
-        "Samples that workers hand on, per worker: beside the exchange, and not in its figures "
-        "above. Waited: share of step time spent waiting for neighbours.");
+        "Samples passed between workers, per worker; not included in the exchange figures above. "
+        "Waited: share of step time spent waiting for neighbours.");
   }
   if (Rows failures = FailureTable(comparison); !failures.empty()) {
     page.Heading("Runs that failed");
     failures[0] = {"Method", "Seed", "State", "Reason"};
     page.Table(failures, /*words=*/true);
   }
-  page.Heading("Course of the training");
+  page.Heading("Training curves");
   if (!comparison.any_succeeded()) {
-    page.Paragraph("No run succeeded, so there is no course to draw.");
+    page.Paragraph("No run succeeded, so there are no curves to draw.");
   } else {
     AddCourse(comparison, page);
   }
   page.Heading("Job");
   page.Paragraph(
-      "What the methods share; each of them sets exchange.algorithm and what stands "
-      "beside its name.");
+      "Settings shared by all methods; each method also sets exchange.algorithm and the settings "
+      "after its name.");
   page.Code(JsonToYaml(JobFileJson(comparison.spec)));
   return page.Html();
 }

@@ -96,7 +96,7 @@ absl::StatusOr<CompareItem> ParseItem(absl::string_view text) {
           absl::StrCat("--algorithms: \"", text,
                        "\" begins with its method and sets another one; "
                        "write ",
-                       part.substr(equals + 1), " in the place of ", item.algorithm));
+                       part.substr(equals + 1), " instead of ", item.algorithm));
     }
     std::string setting = absl::StrCat(field, part.substr(equals));
     // What is no field gets its message from the reader of the job.
@@ -108,7 +108,7 @@ absl::StatusOr<CompareItem> ParseItem(absl::string_view text) {
     if (std::any_of(item.settings.begin(), item.settings.end(),
                     [&](const auto& other) { return other.first == field; })) {
       return absl::InvalidArgumentError(
-          absl::StrCat("--algorithms: \"", text, "\" sets ", field, " twice; leave one out"));
+          absl::StrCat("--algorithms: \"", text, "\" sets ", field, " twice; remove one"));
     }
     item.settings.emplace_back(std::move(field), part.substr(equals + 1));
   }
@@ -126,7 +126,7 @@ absl::Status CheckDistinct(const std::vector<CompareItem>& items,
       if (read[k] != read[i]) continue;
       return absl::InvalidArgumentError(
           absl::StrCat("--algorithms: \"", items[k].label, "\" and \"", items[i].label,
-                       "\" are the same run; leave one out, --seeds repeats both alike"));
+                       "\" are the same run; remove one, and use --seeds for repeats"));
     }
   }
   return absl::OkStatus();
@@ -153,7 +153,7 @@ absl::StatusOr<std::vector<CompareItem>> ParseCompareItems(absl::string_view lis
     if (std::any_of(items.begin(), items.end(),
                     [&](const CompareItem& other) { return other.label == item.label; })) {
       return absl::InvalidArgumentError(
-          absl::StrCat("--algorithms: \"", item.label, "\" stands there twice"));
+          absl::StrCat("--algorithms: \"", item.label, "\" is listed twice"));
     }
     items.push_back(std::move(item));
   }

@@ -52,7 +52,7 @@ absl::Status UnknownKey(const YamlNode& key, const std::vector<std::string>& kno
 
 absl::Status TakeText(const YamlNode& value, std::string* text) {
   if (value.kind != YamlNode::Kind::kScalar || value.text.empty())
-    return MistakeAt(value, absl::StrCat("expected a text, got ", KindName(value.kind)));
+    return MistakeAt(value, absl::StrCat("expected a string, got ", KindName(value.kind)));
   *text = value.text;
   return absl::OkStatus();
 }
@@ -112,8 +112,9 @@ absl::Status Contexts::SetForwarded(const std::string& name, const std::string& 
                                     const std::string& tls) {
   Context& context = by_name[name];
   if (!context.server.empty() && !absl::StartsWith(context.server, "127.0.0.1:")) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "context ", name, " leads to ", context.server, " and stays; --name names another one"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("context ", name, " points to ", context.server,
+                     " and is left unchanged; choose another name with --name"));
   }
   context.server = address;
   if (!tls.empty()) context.tls = tls;
@@ -122,9 +123,10 @@ absl::Status Contexts::SetForwarded(const std::string& name, const std::string& 
 
 absl::StatusOr<Context> Contexts::Find(const std::string& name) const {
   if (const auto found = by_name.find(name); found != by_name.end()) return found->second;
-  return absl::InvalidArgumentError(absl::StrCat(
-      "no context \"", name, "\"; ",
-      AdviceFor(name, Names(), by_name.empty() ? "`ggctl config set-context` makes one" : "")));
+  return absl::InvalidArgumentError(
+      absl::StrCat("no context \"", name, "\"; ",
+                   AdviceFor(name, Names(),
+                             by_name.empty() ? "create one with `ggctl config set-context`" : "")));
 }
 
 absl::Status CheckContext(const Context& context) {
@@ -145,7 +147,7 @@ absl::Status CheckContext(const Context& context) {
 absl::StatusOr<Contexts> ParseContexts(absl::string_view text, const std::string& folder) {
   if (const size_t bad = FirstBadByte(text); bad != absl::string_view::npos)
     return absl::InvalidArgumentError(
-        absl::StrCat("line ", PositionOf(text, bad).line, ": is no text in UTF-8"));
+        absl::StrCat("line ", PositionOf(text, bad).line, ": is not valid UTF-8"));
   std::vector<Problem> problems;
   const YamlNode root = ParseYaml(text, &problems);
   if (!problems.empty()) {
@@ -199,7 +201,8 @@ absl::Status ChangeContexts(const std::string& path,
                             absl::FunctionRef<absl::Status(Contexts*)> change) {
   if (path.empty()) {
     return absl::InvalidArgumentError(
-        "there is no home folder to keep contexts in; name a file with --config or GGCTL_CONFIG");
+        "there is no home directory to store contexts in; name a file with --config or "
+        "GGCTL_CONFIG");
   }
   const fs::path file = FollowLinks(path);
   if (file.has_parent_path()) GG_RETURN_IF_ERROR(MakeOutFolder(file.parent_path().string()));

@@ -49,44 +49,43 @@ Check Unreached(v1::ReachOutcome outcome, const std::string& detail, const std::
   std::string why, remedy;
   switch (outcome) {
     case v1::REACH_OUTCOME_MISDIRECTED:
-      why = "for them that is their own machine";
-      remedy = absl::StrCat(start,
-                            "`gg-worker --listen ADDRESS:0`, an address of its machine that "
-                            "the others know (`ggctl doctor` there names it), or with "
-                            "--advertise-host");
+      why = "that address points to their own machine";
+      remedy =
+          absl::StrCat(start,
+                       "`gg-worker --listen ADDRESS:0`, using an address that the others can reach "
+                       "(`ggctl doctor` on that machine shows it), or with --advertise-host");
       break;
     case v1::REACH_OUTCOME_REFUSED:
-      why = "nobody listens there";
+      why = "nothing listens there";
       remedy =
-          absl::StrCat("another machine may have this address, or a port is not passed on: ", start,
-                       "`gg-worker --listen ADDRESS:PORT`, and --advertise-host where "
-                       "others know it by another one");
+          absl::StrCat("another machine may have this address, or a port is not forwarded: ", start,
+                       "`gg-worker --listen ADDRESS:PORT`, plus --advertise-host if others reach "
+                       "it at a different address");
       break;
     case v1::REACH_OUTCOME_TIMED_OUT:
       why = "no answer";
-      remedy =
-          absl::StrCat("a firewall between them drops the packets, or ", peer.host(),
-                       " is gone: let TCP port ", at.substr(at.rfind(':') + 1), " of ", peer.host(),
-                       " in; `gg-worker --listen ADDRESS:PORT` keeps it the same");
+      remedy = absl::StrCat("a firewall between them drops the packets, or ", peer.host(),
+                            " is down: open TCP port ", at.substr(at.rfind(':') + 1), " on ",
+                            peer.host(), "; `gg-worker --listen ADDRESS:PORT` pins the port");
       break;
     case v1::REACH_OUTCOME_NO_ROUTE:
       why = detail;
-      remedy = absl::StrCat("add a route (`ip route get ", at.substr(0, at.rfind(':')),
-                            "` shows what there is), or ", start,
-                            "`gg-worker --listen` and an address of a network that all share");
+      remedy =
+          absl::StrCat("add a route (`ip route get ", at.substr(0, at.rfind(':')),
+                       "` shows the current one), or ", start,
+                       "`gg-worker --listen` and an address on a network that all workers share");
       break;
     case v1::REACH_OUTCOME_UNKNOWN_NAME:
       why = detail;
       remedy = absl::StrCat(start,
-                            "`gg-worker --advertise-host` and its IP address, or make the "
-                            "name known to the others");
+                            "`gg-worker --advertise-host` and its IP address, or make the name "
+                            "resolve on the other machines");
       break;
     case v1::REACH_OUTCOME_NOT_TRUSTED:
       why = "one of the two does not accept the other's certificate";
       remedy =
-          "neither may have expired (`tls` above), and ca.crt in the folders of --tls must have "
-          "the "
-          "authority of both";
+          "check that neither has expired (`tls` above) and that ca.crt in each --tls directory "
+          "holds the CA of both";
       break;
     default:
       why = detail;
@@ -151,8 +150,8 @@ Check CheckCoordinator(const ClusterFacts& facts) {
             absl::IsDeadlineExceeded(why)
                 ? absl::StrCat("no answer from ", facts.server, " in time")
                 : std::string(why.message()),
-            "start `gg-coordinator --listen` with an address of its machine that others reach, and "
-            "let its TCP port in"};
+            "start `gg-coordinator --listen` with an address that other machines can reach, and "
+            "open its TCP port"};
   }
   return Fine("coordinator",
               absl::StrCat(facts.server, ", up ", ShortDuration(facts.info->uptime_seconds()),
@@ -161,10 +160,10 @@ Check CheckCoordinator(const ClusterFacts& facts) {
 }
 
 Check CheckStore(const v1::GetServerInfoResponse& info) {
-  if (info.not_ready().empty()) return Fine("store", "jobs are taken");
+  if (info.not_ready().empty()) return Fine("store", "accepts jobs");
   return {"store", Verdict::kFailed, info.not_ready(),
-          "make room on the coordinator's disk, or start it with a --store that it may write to; "
-          "what runs goes on"};
+          "free space on the coordinator's disk, or start it with a writable --store; running jobs "
+          "continue"};
 }
 
 Check CheckClocks(const ClusterFacts& facts) {
@@ -174,7 +173,7 @@ Check CheckClocks(const ClusterFacts& facts) {
   Names wrong;
   double most = std::abs(facts.clock_ahead_seconds);
   const auto say = [&](const std::string& who, double ahead, const char* than) {
-    wrong.push_back(absl::StrFormat("that of %s is %.1f s %s that of %s", who, std::abs(ahead),
+    wrong.push_back(absl::StrFormat("the clock of %s is %.1f s %s that of %s", who, std::abs(ahead),
                                     ahead > 0 ? "ahead of" : "behind", than));
   };
   if (apart(facts.clock_ahead_seconds, facts.round_trip_seconds / 2)) {
@@ -191,10 +190,11 @@ Check CheckClocks(const ClusterFacts& facts) {
   }
   if (wrong.empty()) {
     return Fine("clocks", absl::StrCat("no more than ", InMilliseconds(most),
-                                       " apart, as far as the way allows to tell"));
+                                       " apart, within measurement error"));
   }
-  return {"clocks", Verdict::kWarning, Listed(wrong),
-          "start chrony or systemd-timesyncd there: logs and certificates need the same time"};
+  return {
+      "clocks", Verdict::kWarning, Listed(wrong),
+      "start chrony or systemd-timesyncd there: logs and certificates need synchronized clocks"};
 }
 
 Check CheckVersions(const ClusterFacts& facts) {
@@ -222,9 +222,8 @@ Check CheckVersions(const ClusterFacts& facts) {
 Check CheckWorkers(const v1::ProbeWorkersResponse& workers) {
   if (workers.workers().empty()) {
     return {"workers", Verdict::kWarning, "none is registered",
-            "start `gg-worker --coordinator HOST:PORT --tls DIR` on each machine; its log says "
-            "what keeps it "
-            "away"};
+            "start `gg-worker --coordinator HOST:PORT --tls DIR` on each machine; its log says why "
+            "it cannot register"};
   }
   Names absent, silent;
   std::map<std::string, int> states;
@@ -244,7 +243,7 @@ Check CheckWorkers(const v1::ProbeWorkersResponse& workers) {
   return {"workers", Verdict::kFailed,
           absl::StrCat(found, absent.empty() ? "" : "; no connection to ", Listed(absent),
                        silent.empty() ? "" : "; no answer from ", Listed(silent)),
-          "look at the log there: the process may be gone, frozen, or of an older release"};
+          "check the log there: the process may be dead, frozen or from an older release"};
 }
 
 std::vector<Check> CheckReach(const v1::ProbeWorkersResponse& workers) {
@@ -277,13 +276,14 @@ std::vector<Check> CheckReach(const v1::ProbeWorkersResponse& workers) {
                       "`-o json` has every pair"});
   }
   if (!checks.empty()) return checks;
-  if (connected == 0) return {Fine("reach", "no two workers to try it with")};
+  if (connected == 0) return {Fine("reach", "fewer than two workers to test")};
   const bool all = static_cast<int>(workers.peers_each()) + 1 >= workers.workers_size();
-  return {Fine("reach",
-               absl::StrCat(all ? "every worker reaches every other"
-                                : absl::StrCat("every worker reaches the ", workers.peers_each(),
-                                               " others that it tried (another call tries others)"),
-                            ", the slowest connection took ", InMilliseconds(slowest)))};
+  return {
+      Fine("reach",
+           absl::StrCat(all ? "every worker reaches every other"
+                            : absl::StrCat("every worker reaches the ", workers.peers_each(),
+                                           " others that it tried (each run picks different ones)"),
+                        ", the slowest connection took ", InMilliseconds(slowest)))};
 }
 
 Check CheckPathMtu(const v1::ProbeWorkersResponse& workers) {
@@ -304,8 +304,8 @@ Check CheckPathMtu(const v1::ProbeWorkersResponse& workers) {
                         [](std::string* out, const auto& way) {
                           absl::StrAppend(out, way.first, " bytes from ", way.second);
                         }),
-          "give all interfaces of the cluster's network the same MTU (`ip link set DEVICE mtu "
-          "BYTES`): where they differ, large packets may get lost without a word"};
+          "give all interfaces on the cluster's network the same MTU (`ip link set DEVICE mtu "
+          "BYTES`): otherwise large packets may be dropped silently"};
 }
 
 std::vector<Check> CheckCluster(const ClusterFacts& facts) {
@@ -315,7 +315,7 @@ std::vector<Check> CheckCluster(const ClusterFacts& facts) {
                                CheckVersions(facts)});
   if (!facts.workers.ok()) {
     checks.push_back({"workers", Verdict::kFailed, std::string(facts.workers.status().message()),
-                      "`ggctl get workers` lists them all the same"});
+                      "`ggctl get workers` still lists them"});
     return checks;
   }
   checks.push_back(CheckWorkers(*facts.workers));

@@ -74,13 +74,13 @@ Check CheckConnection(const ClusterFacts& facts) {
     if (EndsSoon(lifetime, facts.asked)) ending.push_back(EndOf(lifetime, facts.asked));
   }
   if (ending.empty()) {
-    return Fine("tls",
-                absl::StrCat(found, "; ", EndOf(*first, facts.asked), ", no other one earlier"));
+    return Fine("tls", absl::StrCat(found, "; ", EndOf(*first, facts.asked),
+                                    ", and no other expires earlier"));
   }
   return {"tls", first->until <= facts.asked ? Verdict::kFailed : Verdict::kWarning,
           absl::StrCat(found, "; ", Listed(ending)),
-          "put new files in the place of the old ones, which are read again by themselves: whoever "
-          "has an expired certificate can make no new connection"};
+          "replace the files, which are reloaded automatically: an expired certificate cannot open "
+          "new connections"};
 }
 
 }  // namespace gg

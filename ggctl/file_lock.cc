@@ -39,9 +39,9 @@ absl::StatusOr<std::unique_ptr<FileLock>> FileLock::Take(const std::string& file
     if (is_free && IsAt(path, fd)) return std::unique_ptr<FileLock>(new FileLock(path, fd));
     close(fd);
     if (clock.Now() >= until) {
-      return absl::AbortedError(absl::StrCat("another process changes ", file, " since ",
+      return absl::AbortedError(absl::StrCat("another process has been changing ", file, " for ",
                                              absl::FormatDuration(patience),
-                                             "; end it, or try again"));
+                                             "; stop it, or try again"));
     }
     Monitor nobody;  // tells of a lock that is free
     MutexLock lock(&nobody.mu);

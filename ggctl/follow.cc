@@ -33,12 +33,12 @@ constexpr absl::Duration kLastQuestion = absl::Seconds(2);
 std::string Farewell(const v1::Job& job) {
   const std::string& name = job.spec().name();
   if (job.state() == v1::JOB_STATE_PAUSED)
-    return absl::StrCat("job/", name, " stays paused.\n  let it go on:     ggctl resume ", name);
+    return absl::StrCat("job/", name, " stays paused.\n  resume it:        ggctl resume ", name);
   if (IsPausing(job)) {
     return absl::StrCat("job/", name,
-                        " pauses at its next checkpoint.\n  let it go on:     ggctl resume ", name);
+                        " pauses at its next checkpoint.\n  resume it:        ggctl resume ", name);
   }
-  return absl::StrCat("job/", name, " goes on.\n  follow it again:  ggctl watch ", name,
+  return absl::StrCat("job/", name, " continues.\n  follow it again:  ggctl watch ", name,
                       "\n  stop it:          ggctl cancel ", name);
 }
 
@@ -64,8 +64,8 @@ ExitCode TimedOut(Session& session, const JobClient& client, const std::string& 
 CLI::Option* AddTimeout(CLI::App& app, std::string* timeout) {
   return app
       .add_option("--timeout", *timeout,
-                  "Longest wait: seconds, or a time such as 10m; 0 = for ever. Then the exit code "
-                  "is 124")
+                  "How long to wait: seconds, or a duration such as 10m; 0 = no limit. Exits with "
+                  "code 124 on timeout")
       ->capture_default_str();
 }
 
@@ -110,7 +110,7 @@ ExitCode FollowJob(Session& session, Signals* signals, JobClient* client, std::s
     } else if (told_silent && update.silent == absl::ZeroDuration()) {
       told_silent = false;
       view->Finish();
-      session.Hint("the coordinator answers again");
+      session.Hint("the coordinator is reachable again");
     }
     if (update.ended) {
       view->Finish();

@@ -101,7 +101,7 @@ const std::vector<CourseChart>& Charts() {
        false,
        {{"mean", "test_accuracy"}}},
       {"Throughput", "samples per second", Plain, true, {{"all workers", "samples_per_second"}}},
-      {"Distance between partners before they mix",
+      {"Distance between partners before mixing",
        "distance",
        Plain,
        true,
@@ -114,15 +114,19 @@ const std::vector<CourseChart>& Charts() {
        true,
        {{"for partners", "comm_wait_ratio", "ring_wait_ratio"},
         {"on the sample ring", "ring_wait_ratio"}}},
-      {"Staleness: age of what is mixed", "steps", Plain, true, {{"mean", "staleness_steps"}}},
-      {"Exchanges without the partner",
+      {"Staleness: age of the partner's model when mixed",
+       "steps",
+       Plain,
+       true,
+       {{"mean", "staleness_steps"}}},
+      {"Skipped exchanges",
        "exchanges so far",
        Plain,
        true,
        {{"all workers", "skipped_exchanges"}}},
       {"Workers", "workers", Plain, true, {{"in the job", "workers"}}},
       {"Learning rate", "rate", Plain, true, {{"furthest worker", "learning_rate"}}},
-      {"Consensus distance: of the replicas from their mean",
+      {"Consensus distance: replicas from their mean",
        "distance",
        Plain,
        true,
@@ -183,12 +187,12 @@ std::string StepTimeFigure(const Course& course, const v1::JobHistory& history) 
     const char* name;
     double StepParts::*seconds;
   };
-  LineChart chart = Framed(course, "Time of a step, mean over the workers", "milliseconds", Plain);
+  LineChart chart = Framed(course, "Step time, mean over the workers", "milliseconds", Plain);
   chart.from_zero = true;
   const std::vector<StepParts> parts = StepPartsOf(history);
   bool any = false;
   for (const Part& part :
-       {Part{"computing", &StepParts::compute}, Part{"getting its samples", &StepParts::data},
+       {Part{"computing", &StepParts::compute}, Part{"loading data", &StepParts::data},
         Part{"waiting for others", &StepParts::wait}}) {
     Series& series = chart.series.emplace_back();
     series.name = part.name;
@@ -230,7 +234,7 @@ std::string StragglerFigure(const v1::Job& job, const v1::JobHistory& history,
   const Course course(job, ToTime(history.points(0).time()),
                       ToTime(history.points().rbegin()->time()), events);
   HeatMap map;
-  map.title = "Own time for a step, beside the median of all workers at that moment";
+  map.title = "Step time without waits, relative to the median of all workers";
   map.x_name = course.name();
   map.x_text = Plain;
   map.marks = course.marks();
@@ -253,7 +257,7 @@ std::string PhaseFigure(const v1::JobResult& result) {
   for (const auto& [phase, seconds] : result.phase_seconds()) sum += seconds;
   if (!(sum > 0)) return "";
   BarChart chart;
-  chart.title = "Where the time of the training went, mean over the workers";
+  chart.title = "Training time by phase, mean over the workers";
   chart.text = PercentText;
   // The map of protobuf has no order.
   const std::map<std::string, double> phases(result.phase_seconds().begin(),

@@ -99,7 +99,7 @@ absl::StatusOr<std::string> CopyCheckpoint(const FoundCheckpoint& found,
   std::error_code ignored;
   if (fs::equivalent(found.folder, place, ignored)) {
     return absl::InvalidArgumentError(
-        absl::StrCat(place, " is the checkpoint itself: name another folder for the copy"));
+        absl::StrCat(place, " is the checkpoint itself: name another directory for the copy"));
   }
   GG_RETURN_IF_ERROR(MakeOutFolder(folder));
   FoundCheckpoint copy = found;

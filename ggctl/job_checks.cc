@@ -39,10 +39,10 @@ void WarnOfTheMean(const JobSpec& spec, const ScheduleGraph& graph, Findings& fo
       {kGraphFile,
        absl::StrCat(graph.source, ":", graph.lines[one_way->step], ": worker ", one_way->worker,
                     one_way->sends ? " sends and receives nothing" : " receives and sends nothing",
-                    " in this stage: the mean of the models is not kept and moves towards those "
-                    "who only send"),
-       "let whoever sends also receive (A-B, or a cycle A>B B>C C>A), or use algorithm sgp, which "
-       "weighs the models"});
+                    " in this stage: the mean of the models is not preserved and drifts towards "
+                    "the workers that only send"),
+       "make every sender also receive (A-B, or a cycle A>B B>C C>A), or use algorithm sgp, which "
+       "weights the models"});
 }
 
 void CheckSize(const JobSpec& spec, const JobPlace& place, const ScheduleGraph& graph,
@@ -68,8 +68,8 @@ void CheckGraph(const JobSpec& spec, const JobPlace& place, Findings& found) {
     if (place.here || !absl::IsNotFound(text.status())) {
       found.errors.push_back(std::move(problem));
     } else {
-      problem.message += "; what is in it was not looked at";
-      problem.suggestion = "every worker needs the file under this path";
+      problem.message += "; its contents were not checked";
+      problem.suggestion = "every worker needs the file at this path";
       found.warnings.push_back(std::move(problem));
     }
     return;
@@ -77,7 +77,7 @@ void CheckGraph(const JobSpec& spec, const JobPlace& place, Findings& found) {
   const absl::StatusOr<ScheduleGraph> graph = ParseScheduleGraph(*text, path);
   if (!graph.ok()) {
     found.errors.push_back({kGraphFile, std::string(graph.status().message()),
-                            "docs/formats/graph.md says what a graph file holds"});
+                            "docs/formats/graph.md describes the graph file format"});
     return;
   }
   CheckSize(spec, place, *graph, found);
@@ -90,7 +90,7 @@ void CheckNumber(const JobSpec& spec, Findings& found) {
   found.errors.push_back(
       {"spec.workers.max",
        absl::StrCat("must be at most ", kMostWorkersHere,
-                    " where all workers run on this machine, got ", spec.workers.max),
+                    " when all workers run on this machine, got ", spec.workers.max),
        "submit the job to a cluster for more"});
 }
 
@@ -112,11 +112,11 @@ void CheckGroups(const JobSpec& spec, const JobPlace& place, Findings& found) {
   } else if (label == "host") {
     places.assign(static_cast<size_t>(size), "this host");
   } else {
-    found.errors.push_back({kTopology,
-                            absl::StrCat("schedule hierarchical groups the workers by the label ",
-                                         label, ", which none of them has"),
-                            absl::StrCat("say where each of the ", size,
-                                         " workers stands: --topology ", label, "=0,0,1,1")});
+    found.errors.push_back(
+        {kTopology,
+         absl::StrCat("schedule hierarchical groups the workers by the label ", label,
+                      ", which none of them has"),
+         absl::StrCat("label each of the ", size, " workers: --topology ", label, "=0,0,1,1")});
     return;
   }
   const absl::StatusOr<Grouping> grouping = GroupByPlace(places);
@@ -135,10 +135,10 @@ void CheckGroups(const JobSpec& spec, const JobPlace& place, Findings& found) {
 // Other machines may have one: a worker there refuses by itself.
 void CheckDevice(const JobSpec& spec, const JobPlace& place, Findings& found) {
   if (spec.workers.device != "cuda" || !place.here || HasNvidiaDriver()) return;
-  found.errors.push_back({"spec.workers.device",
-                          "device cuda needs an NVIDIA GPU, and this machine has no driver of one "
-                          "(libcuda.so.1)",
-                          "use auto"});
+  found.errors.push_back(
+      {"spec.workers.device",
+       "device cuda needs an NVIDIA GPU, and this machine has no NVIDIA driver (libcuda.so.1)",
+       "use auto"});
 }
 
 // Of other machines the processor is not known: a worker there refuses by itself.
@@ -160,10 +160,8 @@ void CheckPrecision(const JobSpec& spec, const JobPlace& place, Findings& found)
   std::vector<FieldError>& findings = place.here ? found.errors : found.warnings;
   findings.push_back(
       {"spec.train.precision",
-       absl::StrCat("device onednn",
-                    spec.workers.device == "auto" ? ", which auto stands for," : "",
-                    " does not compute in bf16 on this machine's processor, which has no AVX-512 "
-                    "BF16"),
+       absl::StrCat("device onednn", spec.workers.device == "auto" ? ", which auto selects," : "",
+                    " does not compute in bf16 on this CPU, which lacks AVX-512 BF16"),
        "use fp32"});
 }
 

@@ -88,7 +88,7 @@ void JobFollower::Run() {
                            : absl::IsUnavailable(status) || (got_any && absl::IsCancelled(status));
     if (!again || absl::Now() >= give_up) {
       if (status.ok())
-        status = absl::UnavailableError("the coordinator ended the watch before the job was over");
+        status = absl::UnavailableError("the coordinator ended the watch before the job finished");
       return Publish(std::nullopt, true, status);
     }
   }

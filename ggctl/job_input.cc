@@ -18,7 +18,7 @@ void AddSets(CLI::App& app, std::vector<std::string>* sets) {
       ->allow_extra_args(false);
   app.add_flag_callback(
       "--deterministic", [sets] { sets->push_back("train.deterministic=true"); },
-      "Fixed kernels instead of timed ones; short for --set train.deterministic=true");
+      "Use fixed kernels instead of autotuning; short for --set train.deterministic=true");
 }
 
 void AddJobInput(CLI::App& app, JobInput* input) {
@@ -78,14 +78,13 @@ std::optional<JobSpec> LoadJob(Session& session, const JobInput& input,
 
 void AddBinDirOption(CLI::App& app, std::string* folder) {
   app.add_option("--bin-dir", *folder,
-                 "Folder of gg-coordinator and gg-worker; default: that of ggctl")
+                 "Directory of gg-coordinator and gg-worker; default: the directory of ggctl")
       ->check(RefuseEmpty);
 }
 
 void AddWorkersOption(CLI::App& app, std::optional<int64_t>* workers) {
-  app.add_option(
-         "--workers", *workers,
-         "Number of workers; sets workers.min and workers.max, which --set must not name then")
+  app.add_option("--workers", *workers,
+                 "Number of workers; sets workers.min and workers.max, so do not also --set them")
       // The library takes "" for none.
       ->check(RefuseEmpty);
 }
@@ -104,9 +103,9 @@ bool AddWorkers(Session& session, const JobInput& input, std::optional<int64_t> 
                 std::vector<Override>* overrides, ExitCode* code) {
   if (!workers.has_value()) return true;
   if (const std::string set = SetOf(input, {"workers.min", "workers.max"}); !set.empty()) {
-    *code = session.Fail(ExitCode::kUsage,
-                         absl::StrCat("--workers ", *workers, " and --set ", set,
-                                      " both set the number of workers; leave one out"));
+    *code =
+        session.Fail(ExitCode::kUsage, absl::StrCat("--workers ", *workers, " and --set ", set,
+                                                    " both set the number of workers; remove one"));
     return false;
   }
   const std::string option = absl::StrCat("--workers ", *workers);

@@ -8,9 +8,7 @@
 namespace gg {
 
 void AddJobOption(CLI::App& app, std::string* job) {
-  app.add_option("job", *job, "Name or id of the job, or job/NAME")
-      ->required()
-      ->check(RefuseNoName);
+  app.add_option("job", *job, "Job name or id, or job/NAME")->required()->check(RefuseNoName);
 }
 
 }  // namespace gg

@@ -116,19 +116,19 @@ std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
 
 void AddCourse(const JobReport& report, const std::vector<CourseEvent>& events, Page& page) {
   const std::vector<std::string> figures = CourseFigures(report.job, report.history, events);
-  page.Heading("Course of the training");
+  page.Heading("Training curves");
   if (figures.empty()) {
-    page.Paragraph(IsFinal(report.job.state())
-                       ? "Nothing is known of it: the job ended before its first step, or its "
-                         "coordinator kept no history."
-                       : "The job has done no step yet.");
+    page.Paragraph(
+        IsFinal(report.job.state())
+            ? "No data: the job ended before its first step, or its coordinator kept no history."
+            : "The job has not finished a step yet.");
     return;
   }
   std::string text = "Shaded: the range over the workers.";
   if (report.history.points_size() == 0)
-    text = "One point for each epoch, for the coordinator kept no history of this job.";
+    text = "One point per epoch, because the coordinator kept no history of this job.";
   if (!events.empty())
-    absl::StrAppend(&text, " Dotted lines: what happened, by the numbers below.");
+    absl::StrAppend(&text, " Dotted lines: events, numbered as in the list below.");
   page.Paragraph(text);
   page.Figures(figures);
 }
@@ -139,11 +139,11 @@ void AddStragglers(const JobReport& report, const std::vector<CourseEvent>& even
   page.Heading("Stragglers");
   std::vector<std::string> slow;
   for (const SlowWorker& worker : SlowWorkers(report.history, report.history.points_size())) {
-    slow.push_back(absl::StrFormat("%s (%.1f times the median, at %s)", worker.worker_id,
+    slow.push_back(absl::StrFormat("%s (%.1f times the median, while %s)", worker.worker_id,
                                    worker.factor, worker.reason));
   }
-  std::string text = slow.empty() ? "Nobody was slow for most of the time."
-                                  : absl::StrCat("Slow for most of the time: ", Listed(slow), ".");
+  std::string text = slow.empty() ? "No persistent stragglers."
+                                  : absl::StrCat("Persistent stragglers: ", Listed(slow), ".");
   if (const uint32_t left = report.history.workers_left_out(); left > 0)
     absl::StrAppend(&text, " ", left, " faster workers are not shown.");
   page.Paragraph(text);
@@ -203,7 +203,7 @@ void AddNumbers(const JobReport& report, Page& page) {
   for (size_t i = (metrics.points.size() - 1) % every; i < metrics.points.size(); i += every)
     some.push_back(metrics.points[i]);
   metrics.points = std::move(some);
-  page.FoldedTable("The curves as numbers", MetricsTable(metrics));
+  page.FoldedTable("Chart data", MetricsTable(metrics));
 }
 
 void AddOutcome(const v1::Job& job, Page& page) {

@@ -327,7 +327,7 @@ absl::StatusOr<std::vector<JsonTemplate::Part>> ReadParts(PathText& in, bool in_
     }
     in.SkipSpace();
     if (in.AtWord("end")) {
-      if (!in_range) return in.Mistake("there is no range that could end here");
+      if (!in_range) return in.Mistake("{end} without a range");
       in.Take("end");
       in.SkipSpace();
       if (!in.Take("}")) return in.Mistake("expected }");

@@ -72,7 +72,7 @@ absl::StatusOr<std::string> Kubectl::Run(const std::vector<std::string>& argumen
   }
   if (!end_->signalled && end_->code == 0) return Said();
   if (end_->code == kNoSuchProgram)
-    return absl::NotFoundError("kubectl is not there: install it, or add its folder to PATH");
+    return absl::NotFoundError("kubectl not found: install it, or add its directory to PATH");
   // What it has tried comes first, what is wrong last.
   const std::string text = Said();
   const absl::string_view said = absl::StripAsciiWhitespace(text);

@@ -32,7 +32,7 @@ class ListMemory {
     }
     for (const auto& [id, before] : known_) {
       if (!before.state.empty() && !now.contains(id))
-        session.Hint(absl::StrCat(before.name, " is in the list no more"));
+        session.Hint(absl::StrCat(before.name, " is no longer in the list"));
     }
     known_ = std::move(now);
     return changes;
@@ -75,14 +75,14 @@ ExitCode WatchList(Session& session, ListPrinter& printer, const LookAtList& loo
 
 void AddListForm(CLI::App& app, ListForm* form) {
   app.add_option("--sort-by", form->sort_by,
-                 "Order by this value of -o json, for example .status.progress.loss");
-  app.add_flag("--no-headers", form->no_headers, "Tables without their first line");
+                 "Sort by this path in the -o json output, for example .status.progress.loss");
+  app.add_flag("--no-headers", form->no_headers, "Omit table headers");
   app.add_flag("-w,--watch", form->watch,
-               "Go on with a line for each change, until Ctrl-C; with -o json a document a line");
+               "Keep printing a line per change until Ctrl-C; with -o json, one document per line");
   AddOutput(app, &form->output,
             {{"wide", "more columns"},
-             {"name", "job/NAME or worker/NAME, one a line"},
-             {"json", "one JSON document of kind JobList or such"},
+             {"name", "job/NAME or worker/NAME, one per line"},
+             {"json", "one JSON document, for example of kind JobList"},
              kYamlForm,
              kJsonPathForm,
              kColumnsForm});

@@ -85,7 +85,7 @@ void TellHowToGoOn(Session& session, const JobSpec& spec, const std::string& job
   std::error_code error;
   for (fs::directory_iterator at(run, error), end; !error && at != end; at.increment(error)) {
     if (!absl::StartsWith(at->path().filename().string(), "checkpoint-")) continue;
-    session.Hint(absl::StrCat("to go on from its checkpoints, add to the same command: --set ",
+    session.Hint(absl::StrCat("to resume from its checkpoints, add to the same command: --set ",
                               ShellWord(absl::StrCat("checkpoint.resume_from=", run.string()))));
     return;
   }
@@ -263,7 +263,7 @@ class Run {
       if (Signals::IsStop(signals_.Wait(absl::Milliseconds(50)))) return Interrupted();
     }
     return Failed(ExitCode::kUnavailable,
-                  absl::StrCat("lost sight of the job: ", status.message()));
+                  absl::StrCat("lost track of the job: ", status.message()));
   }
 
   ExitCode CoordinatorSilent() {
@@ -316,7 +316,7 @@ class Run {
     if (dead_.empty()) return;
     view_->Finish();
     for (const std::string& process : dead_)
-      session_.Warn(absl::StrCat(process, ": the others go on"));
+      session_.Warn(absl::StrCat(process, ": the others continue"));
     dead_.clear();
     outcome_.culprit.clear();
   }

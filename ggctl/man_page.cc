@@ -21,16 +21,16 @@ constexpr CodeMeaning kCodes[] = {
     {ExitCode::kOk, "done"},
     {ExitCode::kGeneral, "any other error"},
     {ExitCode::kUsage,
-     "command line, job file or data files of this machine are wrong: do not try again unchanged"},
+     "invalid command line, job file or local data files: do not retry unchanged"},
     {ExitCode::kUnchanged, "nothing to do, with --error-unchanged"},
     {ExitCode::kNotFound, "not found"},
-    {ExitCode::kConflict, "exists already, or not possible in this state"},
+    {ExitCode::kConflict, "already exists, or not possible in this state"},
     {ExitCode::kDenied, "not permitted, or the certificate has expired"},
     {ExitCode::kUnavailable, "the coordinator cannot be reached, or died"},
     {ExitCode::kJobFailed, "the job failed"},
     {ExitCode::kJobCancelled, "the job was cancelled"},
     {ExitCode::kNoDevice, "this machine has no such device"},
-    {ExitCode::kTimedOut, "--timeout passed; nothing was done to the job"},
+    {ExitCode::kTimedOut, "--timeout expired; the job is unaffected"},
     {ExitCode::kInterrupted, "interrupted"},
 };
 
@@ -86,13 +86,17 @@ void AppendVerbs(const CLI::App& app, const std::string& name, std::string* out)
 std::string ManPage(const CLI::App& ggctl, absl::string_view version) {
   std::string out =
       absl::StrCat(".TH GGCTL 1 \"\" \"GossipGraD ", version, "\" \"User Commands\"\n",
-                   ".SH NAME\nggctl \\- train neural networks on clusters by gossip\n"
-                   ".SH SYNOPSIS\n.B ggctl\n[\\fIoptions\\fR] \\fIcommand\\fR [\\fIarguments\\fR]\n"
+                   ".SH NAME\n"
+                   "ggctl \\- train neural networks on clusters by gossip\n"
+                   ".SH SYNOPSIS\n"
+                   ".B ggctl\n"
+                   "[\\fIoptions\\fR] \\fIcommand\\fR [\\fIarguments\\fR]\n"
                    ".SH DESCRIPTION\n"
-                   "Writes and checks job files, trains on this machine, and hands jobs to a "
-                   "cluster and follows "
-                   "them there.\nData goes to standard output, everything else to standard error.\n"
-                   ".SH OPTIONS\nOf every command, before or after it.\n");
+                   "Writes and validates job files, trains on this machine, and submits and "
+                   "monitors jobs on a cluster.\n"
+                   "Data goes to standard output, everything else to standard error.\n"
+                   ".SH OPTIONS\n"
+                   "These apply to every command and may come before or after it.\n");
   AppendOptions(ggctl, &out);
   absl::StrAppend(&out, ".SH COMMANDS\n");
   AppendVerbs(ggctl, ggctl.get_name(), &out);
@@ -100,10 +104,10 @@ std::string ManPage(const CLI::App& ggctl, absl::string_view version) {
   for (const CodeMeaning& one : kCodes)
     AppendItem(absl::StrCat(static_cast<int>(one.code)), one.meaning, &out);
   absl::StrAppend(&out, ".SH ENVIRONMENT\n");
-  AppendItem("PAGER", "Shows descriptions and explanations that are longer than the terminal.",
+  AppendItem("PAGER", "Pager for descriptions and explanations that are longer than the terminal.",
              &out);
   absl::StrAppend(&out, ".SH FILES\n");
-  AppendItem("~/.config/gossipgrad/ggctl.yaml", "The clusters that `ggctl config` knows.", &out);
+  AppendItem("~/.config/gossipgrad/ggctl.yaml", "The contexts managed by `ggctl config`.", &out);
   absl::StrAppend(&out, ".SH EXAMPLES\n.nf\n");
   for (const char* line :
        {"ggctl init --out job.yaml", "ggctl local run -f job.yaml",

@@ -73,19 +73,19 @@ void CheckPatterns(const model::Graph& graph, const OptimizerSpec& spec, Finding
 void AddUnreadable(const absl::Status& status, bool must_be_here, Findings& found) {
   FieldError problem = {kFile, std::string(status.message()), ""};
   if (absl::IsNotFound(status)) {
-    problem.suggestion = "every worker needs the file under this path";
+    problem.suggestion = "every worker needs the file at this path";
     if (must_be_here) {
       found.errors.push_back(std::move(problem));
       return;
     }
   } else if (!absl::IsFailedPrecondition(status)) {
-    problem.suggestion = "docs/formats/onnx.md says what is read, and how to export it";
+    problem.suggestion = "docs/formats/onnx.md lists what is supported and how to export it";
     found.errors.push_back(std::move(problem));
     return;
   } else {
-    problem.suggestion = "the workers fill it in from the data and look at the rest";
+    problem.suggestion = "the workers fill it in from the data and check the rest";
   }
-  absl::StrAppend(&problem.message, "; what is in it was not looked at");
+  absl::StrAppend(&problem.message, "; its contents were not checked");
   found.warnings.push_back(std::move(problem));
 }
 
@@ -119,18 +119,18 @@ void CheckModelFile(bool must_be_here, JobSpec& spec, Findings& found) {
   if (spec.model.checksum != checksum) {
     found.errors.push_back({"spec.model.checksum",
                             absl::StrCat("is ", spec.model.checksum, ", ", spec.model.file, " has ",
-                                         checksum, ": it is another file"),
-                            "remove the line to take the file as it is"});
+                                         checksum, ": the file is different"),
+                            "remove the line to accept the file as it is"});
   }
   if (const absl::Status fits = CheckAgainstData(read->graph, spec.data); !fits.ok()) {
     found.errors.push_back({kFile, absl::StrCat(spec.model.file, ": ", fits.message()),
-                            "`ggctl model inspect` shows what it takes and gives"});
+                            "`ggctl model inspect` shows its inputs and outputs"});
   }
   CheckBatch(read->graph, spec, found);
   CheckPatterns(read->graph, spec.optimizer, found);
   for (const std::string& note : read->notes) {
     found.warnings.push_back(
-        {kFile, note, "docs/formats/onnx.md says how to export what will be trained"});
+        {kFile, note, "docs/formats/onnx.md explains how to export a model for training"});
   }
 }
 

@@ -70,15 +70,15 @@ absl::StatusOr<ModelSource> LoadFromZoo(const ModelRequest& request, model::Shap
 
 absl::StatusOr<ModelSource> LoadOnnx(const ModelRequest& request, model::Shape input) {
   if (request.classes.has_value()) {
-    return absl::InvalidArgumentError(absl::StrCat("--classes is for the networks of the zoo: ",
-                                                   request.model, " has the outputs that it has"));
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--classes applies only to zoo models: ", request.model, " has a fixed number of outputs"));
   }
   model::OnnxOptions options;
   options.input = std::move(input);
   GG_ASSIGN_OR_RETURN(model::OnnxModel read, model::ReadOnnxFile(request.model, options));
   ModelSource source;
-  source.source = absl::StrCat("ONNX, operators of version ", read.opset,
-                               read.producer.empty() ? "" : ", by ", read.producer);
+  source.source =
+      absl::StrCat("ONNX, opset ", read.opset, read.producer.empty() ? "" : ", by ", read.producer);
   source.notes = std::move(read.notes);
   source.checksum = ChecksumText(read.checksum);
   GG_ASSIGN_OR_RETURN(const auto shapes, model::InferShapes(read.graph, 1));
@@ -98,7 +98,7 @@ void AddModelSizes(CLI::App& app, ModelRequest* request) {
   app.add_option("--input", request->input,
                  "Shape of one sample, such as 3x224x224; default: the model's own");
   app.add_option("--classes", request->classes,
-                 "Classes of a network of the zoo; default: the usual number")
+                 "Number of classes of a zoo model; default: the model's usual number")
       ->check(CLI::Range(int64_t{1}, kMostClasses));
 }
 

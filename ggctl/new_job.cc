@@ -119,16 +119,16 @@ bool IsSynthetic(const JobSpec& spec) {
   return spec.data.format == kSynthetic;
 }
 const Line kLines[] = {
-    {"spec.model.name", "a network of the zoo: `ggctl model list` shows all",
+    {"spec.model.name", "a zoo model: `ggctl model list` shows them all",
      [](const JobSpec& s) { return s.model.file.empty(); }},
     {"spec.model.file", "an ONNX file, the same on every worker",
      [](const JobSpec& s) { return !s.model.file.empty(); }},
-    {"spec.data.format", "idx (as MNIST), cifar10, cifar100, or synthetic: made up, no files"},
-    {"spec.data.path", "a folder, the same on every worker",
+    {"spec.data.format", "idx (like MNIST), cifar10, cifar100, or synthetic (no files)"},
+    {"spec.data.path", "a directory, the same on every worker",
      [](const JobSpec& s) { return !IsSynthetic(s); }},
-    {"spec.data.classes", "labels are 0 to one less",
+    {"spec.data.classes", "labels are 0 to classes - 1",
      [](const JobSpec& s) { return !absl::StartsWith(s.data.format, "cifar"); }},
-    {"spec.data.mean", "of the training pixels in 0..1 ...",
+    {"spec.data.mean", "mean of the training pixels in 0..1 ...",
      [](const JobSpec& s) { return !IsSynthetic(s); }},
     {"spec.data.stddev", "... and their standard deviation",
      [](const JobSpec& s) { return !IsSynthetic(s); }},
@@ -137,18 +137,18 @@ const Line kLines[] = {
     {"spec.optimizer.name", "others: docs/optimizers.md"},
     {"spec.optimizer.momentum", ""},
     {"spec.optimizer.weight_decay", ""},
-    {"spec.learning_rate.base", "for one worker; the first thing to try other values of"},
+    {"spec.learning_rate.base", "for one worker; tune this first"},
     {"spec.learning_rate.scaling", "times the number of workers ..."},
     {"spec.learning_rate.max_scaled", "... but never above this"},
-    {"spec.learning_rate.warmup_epochs", "grows to its full value first"},
-    {"spec.learning_rate.policy", "then falls, to 0 at the last step"},
-    {"spec.exchange.algorithm", "each step, each worker exchanges with one partner"},
-    {"spec.exchange.schedule", "who that is: `ggctl schedule explain`"},
+    {"spec.learning_rate.warmup_epochs", "linear warm-up"},
+    {"spec.learning_rate.policy", "then decays to 0 at the last step"},
+    {"spec.exchange.algorithm", "each worker exchanges with one partner per step"},
+    {"spec.exchange.schedule", "picks the partner: `ggctl schedule explain`"},
     {"spec.train.epochs", "passes over the training set"},
     {"spec.train.batch_size", "per worker"},
-    {"spec.train.seed", "the same seed, the same run"},
-    {"spec.workers.min", "the job waits for so many ..."},
-    {"spec.workers.max", "... and takes up to so many, also while it runs"},
+    {"spec.train.seed", "the same seed gives the same run"},
+    {"spec.workers.min", "the job waits for this many ..."},
+    {"spec.workers.max", "... and takes up to this many, even while it runs"},
 };
 constexpr int kCommentColumn = 36;
 
@@ -186,8 +186,8 @@ absl::StatusOr<JobSpec> MakeNewJob(const NewJobWish& wish, const std::string& us
 std::string NewJobFile(const JobSpec& spec) {
   std::string out = absl::StrCat(
       "# Try it on this machine:  ggctl local run -f FILE\n"
-      "# Hand it to a cluster:    ggctl submit -f FILE --watch\n"
-      "# Every field:             ggctl explain\n"
+      "# Submit it to a cluster:  ggctl submit -f FILE --watch\n"
+      "# List every field:        ggctl explain\n"
       "apiVersion: ",
       kApiVersion, "\nkind: ", kJobKind, "\nmetadata:\n  ", JsonToYaml({{"name", spec.name}}),
       "spec:\n");
@@ -210,7 +210,7 @@ std::string NewJobFile(const JobSpec& spec) {
   }
   return out +
          "\n"
-         "  # With checkpoints the job goes on after anything (docs/checkpoints.md):\n"
+         "  # With checkpoints the job can resume after a failure (docs/checkpoints.md):\n"
          "  # checkpoint:\n"
          "  #   folder: checkpoints\n";
 }

@@ -14,7 +14,7 @@ namespace {
 
 absl::Status CheckOutPath(const std::string& path) {
   if (path == "-")
-    return absl::InvalidArgumentError("-: this cannot go to the standard output; name a file");
+    return absl::InvalidArgumentError("-: cannot write this to standard output; name a file");
   // A coordinator would write on into a file without a name, and the next one lay the old log over the new file.
   std::error_code absent;
   const std::string file = std::filesystem::canonical(path, absent).string();

@@ -28,9 +28,9 @@ inline constexpr OutputForm kJsonForm = {"json", "one JSON document"};
 inline constexpr OutputForm kYamlForm = {"yaml", "the same as YAML"};
 // Of every verb that lists things.
 inline constexpr OutputForm kJsonPathForm = {
-    "jsonpath=", "values of -o json, as in kubectl: {.items[*].metadata.name}"};
-inline constexpr OutputForm kColumnsForm = {"custom-columns=",
-                                            "TITLE:PATH,... of -o json: NAME:.metadata.name"};
+    "jsonpath=", "values from the -o json output, as in kubectl: {.items[*].metadata.name}"};
+inline constexpr OutputForm kColumnsForm = {
+    "custom-columns=", "TITLE:PATH,... with paths into the -o json output: NAME:.metadata.name"};
 
 // Declares -o/--output; `*output` stays "" without it. A form that is not in the list is an error of
 // the command line that names those that are.

@@ -52,7 +52,7 @@ std::string PartnersNow(const gossipgrad::v1::Job& job, bool utf8) {
   if (!partners.ok()) return std::string(partners.status().message());
   const auto names = (*partners)["workers"].get<std::vector<std::string>>();
   if (names.size() < 2) return "one worker has no partners";
-  if ((*partners)["schedule"].is_null()) return "none: with this method all exchange with all";
+  if ((*partners)["schedule"].is_null()) return "none: this method exchanges among all workers";
   if (!(*partners)["note"].is_null()) return (*partners)["note"].get<std::string>();
   std::vector<std::pair<int, int>> pairs;
   const auto& step = (*partners)["steps"][0];

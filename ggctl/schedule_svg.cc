@@ -147,7 +147,7 @@ std::string ScheduleToSvg(const ScheduleView& view) {
     absl::StrAppend(&out, Panel(view, layout, panel).Draw());
   }
   if (steps > panels) {
-    absl::StrAppendFormat(&out, "  <text x=\"%.1f\" y=\"%.1f\">left out: steps %d to %d</text>\n",
+    absl::StrAppendFormat(&out, "  <text x=\"%.1f\" y=\"%.1f\">not shown: steps %d to %d</text>\n",
                           width / 2, panels_end + kTitle / 2, panels, steps - 1);
   }
   absl::StrAppend(&out, "</svg>\n");

@@ -56,7 +56,7 @@ std::string MeanText(const std::optional<OneWayStep>& one_way) {
   return absl::StrCat(
       "not kept, worker ", one_way->worker,
       one_way->sends ? " sends and receives nothing" : " receives and sends nothing", " in step ",
-      one_way->step, "; only sgp makes up for it");
+      one_way->step, "; only sgp corrects for this");
 }
 
 std::string Members(const std::vector<Rank>& group) {
@@ -105,7 +105,7 @@ std::string ScheduleToText(const ScheduleView& view) {
   std::string text = absl::StrCat("Schedule:     ", view.name, ", ", Workers(view.size), ", seed ",
                                   view.seed, view.rotate ? "" : ", without rotation", "\n");
   if (view.size == 1) {
-    return absl::StrCat(text, "A single worker meets nobody: it trains as without an exchange.\n");
+    return absl::StrCat(text, "A single worker has no partners: it trains without an exchange.\n");
   }
   absl::StrAppend(&text, "Round:        ", view.round_length,
                   view.round_length == 1 ? " step\n" : " steps\n");
@@ -117,8 +117,9 @@ std::string ScheduleToText(const ScheduleView& view) {
                                   }),
                     ", averaged in every step\n");
   }
-  absl::StrAppend(&text, "Influenced:   ", After("everybody by everybody", view.spread.influenced),
-                  "\nMet directly: ", After("every two", view.spread.met),
+  absl::StrAppend(&text,
+                  "Influenced:   ", After("every worker by every other", view.spread.influenced),
+                  "\nMet directly: ", After("every pair", view.spread.met),
                   "\nMean:         ", MeanText(view.one_way), "\n\n");
   absl::StrAppend(&text, "A>B: A sends to B; A-B: both swap\n\n", Table(rows));
   return text;

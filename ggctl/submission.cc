@@ -35,26 +35,26 @@ std::vector<Override> SubmissionOptions::Overrides() const {
 }
 
 void AddSubmissionOptions(CLI::App& app, SubmissionOptions* options) {
-  auto* watch = app.add_flag("--watch", options->watch, "Show the progress until the job is over");
-  auto* wait = app.add_flag("--wait", options->wait, "Wait until the job is over, without progress")
-                   ->excludes(watch);
-  app.add_flag("--logs", options->logs, "Show what the workers log until the job is over")
+  auto* watch = app.add_flag("--watch", options->watch, "Show progress until the job finishes");
+  auto* wait =
+      app.add_flag("--wait", options->wait, "Wait until the job finishes, without showing progress")
+          ->excludes(watch);
+  app.add_flag("--logs", options->logs, "Stream the workers' logs until the job finishes")
       ->excludes(watch)
       ->excludes(wait);
   app.add_option("--timeout", options->timeout,
-                 "How long --watch, --wait and --logs wait at most: seconds, or a time such as "
-                 "1h30m; 0 = for ever")
+                 "Timeout for --watch, --wait and --logs: seconds, or a duration such as 1h30m; 0 "
+                 "= no limit")
       ->check(RefuseOtherThanTimeout)
       ->capture_default_str();
-  app.add_option("--name", options->name, "Name of the job instead of the one that it has")
-      ->check(RefuseEmpty);
+  app.add_option("--name", options->name, "Override the job's name")->check(RefuseEmpty);
   app.add_option("--dry-run", options->dry_run,
-                 "client: check the job and send nothing; server: the coordinator checks it too "
-                 "and keeps nothing")
+                 "client: validate the job locally; server: also validate it on the coordinator, "
+                 "without storing it")
       ->check(CLI::IsMember({"client", "server"}));
   AddOutput(app, &options->output,
             {{"name", "job/NAME"},
-             {"json", "the job, with --watch and --wait as last seen, as one JSON document"},
+             {"json", "the job as one JSON document; with --watch or --wait, as last seen"},
              kYamlForm});
 }
 
@@ -99,17 +99,18 @@ ExitCode Submission::Submit(const JobSpec& spec, const std::string& done) {
   const std::string& output = options_.output;
   const bool document = IsDocument(output);
   if (options_.logs && document) {
-    return session_.Fail(ExitCode::kUsage,
-                         absl::StrCat("--logs and -o ", output,
-                                      " both write to standard output: "
-                                      "take --wait, and `ggctl logs -f` beside it"));
+    return session_.Fail(
+        ExitCode::kUsage,
+        absl::StrCat(
+            "--logs and -o ", output,
+            " both write to standard output: use --wait, and run `ggctl logs -f` separately"));
   }
   if (!options_.dry_run.empty()) return DryRun(spec);
   auto job = client_.Submit(spec, NewRequestId(), /*validate_only=*/false);
   if (!job.ok()) {
     const ExitCode code = session_.Fail(job.status());
     if (absl::IsDeadlineExceeded(job.status()))
-      session_.Hint("the job may have been submitted all the same; `ggctl get jobs` tells");
+      session_.Hint("the job may still have been submitted; check `ggctl get jobs`");
     return code;
   }
   if (!document)
@@ -119,7 +120,7 @@ ExitCode Submission::Submit(const JobSpec& spec, const std::string& done) {
     code = StayWith(&*job);
   } else if (output.empty()) {
     session_.Hint(absl::StrCat("  follow it:  ggctl watch ", spec.name,
-                               "\n  look at it: ggctl describe job ", spec.name));
+                               "\n  inspect it: ggctl describe job ", spec.name));
   }
   if (document) WriteDocument(session_, JobToJson(*job), output);
   if (stays() && output.empty() && IsFinal(job->state())) session_.Print(Summary(*job));

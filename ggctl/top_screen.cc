@@ -142,7 +142,7 @@ std::string SlowText(const v1::JobHistory& history) {
   const int recent = std::max(kLeastRecentPoints, history.points_size() / 10);
   std::vector<std::string> slow;
   for (const SlowWorker& worker : SlowWorkers(history, recent)) {
-    slow.push_back(absl::StrFormat("%s (%.1f times the median, at %s)", worker.worker_id,
+    slow.push_back(absl::StrFormat("%s (%.1f times the median, while %s)", worker.worker_id,
                                    worker.factor, worker.reason));
   }
   return slow.empty() ? "nobody" : Listed(slow);
@@ -225,7 +225,7 @@ std::vector<v1::Job> TopScreen::ShownJobs() const {
 }
 
 std::string TopScreen::KeysText() const {
-  return job_.empty() ? absl::StrCat("q quit  up/down choose  Enter look at it  s order: ",
+  return job_.empty() ? absl::StrCat("q quit  up/down choose  Enter open  s order: ",
                                      kJobOrders[job_order_].name)
                       : absl::StrCat("q quit  up/down scroll  Esc all jobs  s order: ",
                                      kWorkerOrders[worker_order_].name);
@@ -255,8 +255,8 @@ std::vector<std::string> TopScreen::Draw(const TopStyle& style) const {
 std::vector<std::string> TopScreen::DrawJobs(const TopStyle& style) const {
   const std::vector<v1::Job> jobs = ShownJobs();
   if (jobs.empty())
-    return {
-        Fit("No job runs or waits. `ggctl get jobs` lists those that are over.", style.width - 1)};
+    return {Fit("No jobs are running or waiting. `ggctl get jobs` lists finished jobs.",
+                style.width - 1)};
   const std::vector<std::string> table = FittingTable(
       JobTable(jobs, /*wide=*/true),
       {"NAME", "STATE", "WORKERS", "EPOCH", "LOSS", "ACCURACY", "SAMPLES/S", "ETA", "EXPOSED"},

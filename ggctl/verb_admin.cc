@@ -72,7 +72,7 @@ ExitCode TakeSnapshot(Session& session, const std::string& out) {
 
 Action AddAdminSnapshot(CLI::App& app) {
   auto out = std::make_shared<std::string>();
-  app.add_option("--out", *out, "File to write; a coordinator takes it as its --store")
+  app.add_option("--out", *out, "File to write; usable as a coordinator's --store")
       ->required()
       ->check(RefuseEmpty);
   return [out](Session& session) { return TakeSnapshot(session, *out); };

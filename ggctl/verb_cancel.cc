@@ -25,9 +25,10 @@ struct CancelOptions {
 Action AddCancel(CLI::App& app) {
   auto options = std::make_shared<CancelOptions>();
   AddJobOption(app, &options->name);
-  app.add_option("--reason", options->reason, "Kept with the job")->capture_default_str();
+  app.add_option("--reason", options->reason, "Reason to record with the job")
+      ->capture_default_str();
   app.add_flag("--error-unchanged", options->error_unchanged,
-               "End with code 3 when the job is over already");
+               "Exit with code 3 if the job has already finished");
   AddOutput(app, &options->output, {{"name", "job/NAME"}, kJsonForm, kYamlForm});
   return [options](Session& session) {
     const std::string name = BareName(options->name);
@@ -36,7 +37,7 @@ Action AddCancel(CLI::App& app) {
     if (!before.ok()) return session.FailForJob(&client, name, before.status());
     if (IsFinal(before->state())) {
       session.Hint(absl::StrCat("job/", before->spec().name(),
-                                " is over already: ", StateName(before->state())));
+                                " has already finished: ", StateName(before->state())));
       ShowChanged(session, *before, "", options->output);
       return options->error_unchanged ? ExitCode::kUnchanged : ExitCode::kOk;
     }

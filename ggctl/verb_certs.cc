@@ -49,33 +49,34 @@ ExitCode Issue(Session& session, IssueOptions options) {
 
 Action AddCertsInit(CLI::App& app) {
   auto folder = std::make_shared<std::string>();
-  app.add_option("folder", *folder, "Where its key and certificate are kept")
+  app.add_option("folder", *folder, "Directory for the CA's key and certificate")
       ->required()
       ->check(RefuseEmpty);
   return [folder](Session& session) {
     if (const absl::Status made = MakeAuthority(*folder, RealClock().Now()); !made.ok()) {
       return session.Fail(OfThisMachine(made));
     }
-    session.Hint(absl::StrCat("whoever can read ", *folder,
-                              "/ca.key can let anybody into the cluster; `ggctl certs issue ",
-                              *folder, " --role ... --name ...` makes certificates"));
+    session.Hint(absl::StrCat("anyone who can read ", *folder,
+                              "/ca.key can grant access to the cluster; `ggctl certs issue ",
+                              *folder, " --role ... --name ...` issues certificates"));
     return ExitCode::kOk;
   };
 }
 
 Action AddCertsIssue(CLI::App& app) {
   auto options = std::make_shared<IssueOptions>();
-  app.add_option("folder", options->folder, "That of `ggctl certs init`")
+  app.add_option("folder", options->folder, "CA directory created by `ggctl certs init`")
       ->required()
       ->check(RefuseEmpty);
   app.add_option("--role", options->role, "coordinator, worker, observe, submit or admin")
       ->required();
-  app.add_option("--name", options->wish.name, "Who it is for; also the name of its folder")
+  app.add_option("--name", options->wish.name,
+                 "Name of the certificate's holder; also names the output directory")
       ->required();
   app.add_option("--host", options->wish.hosts,
-                 "Name or address of its host, for clients that look at it (repeatable)")
+                 "Host name or address, for clients that verify it (repeatable)")
       ->allow_extra_args(false);
-  app.add_option("--valid", options->valid, "For how long")->capture_default_str();
+  app.add_option("--valid", options->valid, "Validity period")->capture_default_str();
   return [options](Session& session) { return Issue(session, *options); };
 }
 

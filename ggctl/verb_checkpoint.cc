@@ -54,7 +54,7 @@ std::string WhereElse(const v1::Job& job, const std::string& folder) {
   }
   if (hosts.empty()) return "; they are on the machines of its workers";
   return absl::StrCat("; they are on ", absl::StrJoin(hosts, ", "), ": `scp -r ", *hosts.begin(),
-                      ":", ShellWord(folder), " .`, then name the folder");
+                      ":", ShellWord(folder), " .`, then pass the directory");
 }
 
 // The checkpoint that the options name. `*job` stays empty where a folder is named.
@@ -96,7 +96,7 @@ absl::StatusOr<model::Graph> ChosenNetwork(const CheckpointOptions& options, con
   }
   if (IsFolder(options.job)) {
     return absl::InvalidArgumentError(
-        "a folder does not say which network it is of: name it with --model");
+        "a checkpoint directory does not identify its model: name it with --model");
   }
   return NetworkOf(FromProto(job.spec()), options.network.input);
 }
@@ -130,11 +130,10 @@ ExitCode ExportCheckpoint(Session& session, CheckpointOptions options) {
 }
 
 void AddCheckpoint(CLI::App& app, CheckpointOptions* options) {
-  app.add_option("job", options->job,
-                 "Name or id of the job, or a folder of checkpoints on this machine")
+  app.add_option("job", options->job, "Job name or id, or a local checkpoint directory")
       ->required()
       ->check([](const std::string& given) { return RefuseEmpty(BareName(given)); });
-  app.add_option("--checkpoint", options->checkpoint, "Its name; default: the newest")
+  app.add_option("--checkpoint", options->checkpoint, "Checkpoint name; default: the newest")
       ->check(RefuseEmpty);
 }
 
@@ -171,7 +170,7 @@ Action AddCheckpointPull(CLI::App& app) {
   auto options = std::make_shared<CheckpointOptions>();
   AddCheckpoint(app, options.get());
   options->out = ".";
-  app.add_option("--out", options->out, "Folder to copy it into")
+  app.add_option("--out", options->out, "Destination directory")
       ->check(RefuseEmpty)
       ->capture_default_str();
   return [options](Session& session) { return PullCheckpoint(session, *options); };
@@ -181,16 +180,16 @@ Action AddCheckpointExport(CLI::App& app) {
   auto options = std::make_shared<CheckpointOptions>();
   AddCheckpoint(app, options.get());
   app.add_option("--out", options->out,
-                 "FILE.safetensors: the weights, as PyTorch loads them; FILE.onnx: the network for "
+                 "FILE.safetensors: weights that PyTorch can load; FILE.onnx: the model for "
                  "inference; default: model.safetensors")
       ->check(RefuseEmpty);
   app.add_option("--format", options->format,
-                 "Of the file that is written without --out; the ending of --out says it too")
+                 "Output format; with --out, the file extension implies it")
       ->check(CLI::IsMember({"safetensors", "onnx"}));
-  app.add_option("--replica", options->replica, "Rank whose weights they are; default: the first")
+  app.add_option("--replica", options->replica, "Rank whose weights to export; default: the first")
       ->check(AtLeast(0));
   app.add_option("--model", options->network.model,
-                 "For onnx: zoo:NAME or FILE.onnx; default: that of the job")
+                 "Model for ONNX export: zoo:NAME or FILE.onnx; default: the job's model")
       ->check(RefuseEmpty);
   AddModelSizes(app, &options->network);
   return [options](Session& session) { return ExportCheckpoint(session, *options); };

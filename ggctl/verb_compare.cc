@@ -82,7 +82,7 @@ class Compare {
     if (const std::string set = SetOf(options_.input, {"exchange.algorithm"}); !set.empty()) {
       return session_.Fail(ExitCode::kUsage,
                            absl::StrCat("--algorithms ", options_.algorithms, " and --set ", set,
-                                        " both set the method; leave one out"));
+                                        " both set the method; remove one"));
     }
     const JobPlace place = {.here = true, .topology = options_.topology};
     const std::optional<JobFileInput> text = ReadJob(session_, options_.input, place, &code);
@@ -101,7 +101,7 @@ class Compare {
     for (JobSpec& spec : comparison_.specs) spec.workers.min = spec.workers.max;
     if (!comparison_.spec.model.output.empty()) {
       session_.Warn(
-          "spec.model.output is not used: each run would overwrite the model of the one before");
+          "spec.model.output is ignored: each run would overwrite the previous run's model");
     }
     for (JobSpec& spec : comparison_.specs) spec.model.output.clear();
     return CheckTogether();
@@ -116,10 +116,9 @@ class Compare {
     const uint64_t seed = comparison_.spec.train.seed;
     const uint64_t more = static_cast<uint64_t>(options_.seeds - 1);
     if (seed > std::numeric_limits<uint64_t>::max() - more) {
-      return session_.Fail(
-          ExitCode::kUsage,
-          absl::StrCat("--seeds ", options_.seeds, ": no seeds follow spec.train.seed ", seed,
-                       " that far; begin with a lower one"));
+      return session_.Fail(ExitCode::kUsage, absl::StrCat("--seeds ", options_.seeds,
+                                                          ": too many seeds after spec.train.seed ",
+                                                          seed, "; start with a lower one"));
     }
     absl::StatusOr<WorkerPlaces> places =
         ParseWorkerPlaces(options_.topology, comparison_.spec.workers.max);
@@ -219,25 +218,26 @@ Action AddCompare(CLI::App& app) {
   auto options = std::make_shared<Options>();
   AddJobInput(app, &options->input);
   app.add_option("--algorithms", options->algorithms,
-                 "Methods to compare, separated by commas, each with settings of its own after "
-                 "colons: gossip-grad,gossip-grad:schedule=ring:payload=weights-momentum,"
-                 "easgd:optimizer.nesterov=true. A field without a dot is one of spec.exchange")
+                 "Comma-separated methods to compare, each with optional settings after colons: "
+                 "gossip-grad,gossip-grad:schedule=ring:payload=weights-momentum,easgd:optimizer."
+                 "nesterov=true. A field without a dot belongs to spec.exchange")
       ->required();
   AddWorkersOption(app, &options->workers);
   AddPlacesOption(app, &options->topology);
   app.add_option("--seeds", options->seeds,
-                 "Runs of each method, with spec.train.seed and those that follow it")
+                 "Runs per method, with consecutive seeds starting at spec.train.seed")
       ->check(CLI::Range(int64_t{1}, kMostSeeds))
       ->capture_default_str();
-  app.add_option("--target", options->target,
-                 "Test accuracy, 0..1, that epochs and seconds are counted to")
+  app.add_option(
+         "--target", options->target,
+         "Target test accuracy, 0..1; the result shows the epochs and seconds needed to reach it")
       ->check(CLI::Range(0.0, 1.0))
       ->check(NoNan)
       ->capture_default_str();
   AddOutput(app, &options->output,
-            {{"table", "mean and deviation over the seeds (default)"},
+            {{"table", "mean and standard deviation over the seeds (default)"},
              {"json", "every run with its curve, one JSON document"},
-             {"html", "charts and tables, one HTML file that needs nothing else"}});
+             {"html", "charts and tables in one self-contained HTML file"}});
   app.add_option("--out", options->out_file, "Write the result to this file")->check(RefuseEmpty);
   AddBinDirOption(app, &options->run.bin_folder);
   return [options](Session& session) { return Compare(session, *options).Execute(); };

@@ -10,7 +10,8 @@ namespace gg {
 
 Action AddCompletion(CLI::App& app) {
   auto shell = std::make_shared<std::string>();
-  app.add_option("shell", *shell, "Whose script is printed; its first lines say how to load it")
+  app.add_option("shell", *shell,
+                 "Shell to print the script for; its first lines explain how to load it")
       ->required()
       ->check(CLI::IsMember({"bash", "zsh", "fish"}));
   return [shell](Session& session) {

@@ -40,7 +40,7 @@ std::vector<std::vector<std::string>> ContextTable(const Contexts& contexts) {
 absl::Status SetContext(const std::string& name, Context given, Contexts* contexts) {
   if (given == Context()) {
     return absl::InvalidArgumentError(
-        "say what to set: --server, --tls or --request-timeout, after `set-context`");
+        "nothing to set: give --server, --tls or --request-timeout after `set-context`");
   }
   if (const absl::Status good = CheckContext(given); !good.ok())
     return absl::InvalidArgumentError(absl::StrCat("--", good.message()));
@@ -55,14 +55,14 @@ absl::Status SetContext(const std::string& name, Context given, Contexts* contex
 }
 
 CLI::Option* AddContextName(CLI::App& app, std::string* name) {
-  return app.add_option("context", *name, "Its name")->required()->check(RefuseEmpty);
+  return app.add_option("context", *name, "Context name")->required()->check(RefuseEmpty);
 }
 
 }  // namespace
 
 Action AddConfigGetContexts(CLI::App& app) {
   auto output = std::make_shared<std::string>();
-  AddOutput(app, output.get(), {{"name", "the names, one a line"}, kJsonForm, kYamlForm});
+  AddOutput(app, output.get(), {{"name", "context names, one per line"}, kJsonForm, kYamlForm});
   return [output](Session& session) {
     const absl::StatusOr<Contexts> contexts = ReadContexts(session.contexts_file);
     if (!contexts.ok()) return session.Fail(contexts.status());
@@ -71,7 +71,8 @@ Action AddConfigGetContexts(CLI::App& app) {
     } else if (*output == "name") {
       for (const std::string& name : contexts->Names()) session.Print(name + "\n");
     } else if (contexts->by_name.empty()) {
-      session.Hint("no contexts; `ggctl config set-context NAME --server HOST:PORT` makes one");
+      session.Hint(
+          "no contexts; create one with `ggctl config set-context NAME --server HOST:PORT`");
     } else {
       session.Print(Table(ContextTable(*contexts)));
     }
@@ -108,12 +109,13 @@ Action AddConfigSetContext(CLI::App& app) {
   };
   auto wish = std::make_shared<Wish>();
   AddContextName(app, &wish->name);
-  app.add_option("--server", wish->given.server, "Its coordinator, host:port")->check(RefuseEmpty);
+  app.add_option("--server", wish->given.server, "Coordinator address, host:port")
+      ->check(RefuseEmpty);
   app.add_option("--tls", wish->given.tls,
-                 "Folder with your certificate for it: tls.crt, tls.key and ca.crt")
+                 "Directory with your certificate for this cluster: tls.crt, tls.key and ca.crt")
       ->check(RefuseEmpty);
   app.add_option("--request-timeout", wish->given.request_timeout,
-                 "Longest wait for one answer of it")
+                 "Timeout for each request to this coordinator")
       ->check(RefuseEmpty);
   return [wish](Session& session) {
     return ChangeAndSay(session, wish->name, "set", [&](Contexts* contexts) {
@@ -137,7 +139,7 @@ Action AddConfigDeleteContext(CLI::App& app) {
 
 Action AddConfigView(CLI::App& app) {
   auto output = std::make_shared<std::string>("yaml");
-  AddOutput(app, output.get(), {kJsonForm, {"yaml", "the same as YAML, which is the default"}});
+  AddOutput(app, output.get(), {kJsonForm, {"yaml", "the same as YAML (default)"}});
   return [output](Session& session) {
     const absl::StatusOr<Contexts> contexts = ReadContexts(session.contexts_file);
     if (!contexts.ok()) return session.Fail(contexts.status());

@@ -185,12 +185,12 @@ absl::Status Bundle(Session& session, Signals* signals, const std::vector<Bundle
   GG_ASSIGN_OR_RETURN(const std::string temporary, TempFolder::Parent());
   GG_ASSIGN_OR_RETURN(const std::unique_ptr<TempFolder> folder, TempFolder::Make(temporary));
   const std::filesystem::path root = std::filesystem::path(folder->path()) / name;
-  std::string index = "What each file is the output of:\n";
+  std::string index = "The command that produced each file:\n";
   for (const BundleFile& file : files) {
     const std::string command = absl::StrCat("ggctl ", absl::StrJoin(file.command, " "));
     const bool left_out = file.asks && !answers;
     absl::StrAppend(&index, "  ", file.name, ": ", command,
-                    left_out ? " (left out: the coordinator does not answer)" : "", "\n");
+                    left_out ? " (skipped: the coordinator does not answer)" : "", "\n");
     if (left_out) continue;
     session.Hint(absl::StrCat("  ", command));
     const std::optional<Output> output = Await<Output>(
@@ -243,8 +243,8 @@ ExitCode MakeBundle(Session& session, const BundleOptions& options) {
   if (!written.ok()) return session.Fail(written);
   session.Print(absl::StrCat("Wrote ", out, "\n"));
   session.Hint(
-      "it names machines, addresses, jobs and files, and holds no keys, weights or data; look "
-      "through it before you give it away");
+      "it contains names of machines, addresses, jobs and files, but no keys, weights or data; "
+      "review it before you share it");
   return ExitCode::kOk;
 }
 

@@ -68,7 +68,7 @@ absl::Status DeleteCheckpointsOf(JobClient& client, const std::string& id) {
     const std::string& from = other.spec().checkpoint().resume_from();
     if (IsFinal(other.state()) || from.empty() || !LiesIn(from, folder)) continue;
     return absl::FailedPreconditionError(absl::StrCat("job/", other.spec().name(), " (", other.id(),
-                                                      ") goes on from its checkpoints"));
+                                                      ") resumes from its checkpoints"));
   }
   const absl::Status removed = RemoveCheckpoints(job);
   // The coordinator may not know of all that there are.
@@ -93,17 +93,19 @@ absl::StatusOr<v1::Job> DeleteOne(JobClient& client, const DeleteOptions& option
 Action AddDelete(CLI::App& app) {
   auto options = std::make_shared<DeleteOptions>();
   app.add_option("kind", options->kind, "job")->required()->check(RefuseNoName);
-  auto* names = app.add_option("names", options->names, "Names or ids of jobs that are over")
-                    ->check(RefuseNoName);
-  app.add_option("--older-than", options->older_than, "All that ended so long ago: 24h")
+  auto* names =
+      app.add_option("names", options->names, "Names or ids of finished jobs")->check(RefuseNoName);
+  app.add_option("--older-than", options->older_than,
+                 "Select jobs that finished at least this long ago, for example 24h")
       ->excludes(names);
   app.add_option("-l,--selector", options->selector,
-                 "All that are over and have these labels: team=vision,!keep")
+                 "Select finished jobs with these labels: team=vision,!keep")
       ->excludes(names);
   app.add_flag("--cascade", options->cascade,
-               "Remove their checkpoints too, from folders that this machine reaches");
-  app.add_flag("--dry-run", options->dry_run, "Only say which these are")->excludes(names);
-  AddOutput(app, &options->output, {{"name", "job/NAME, one a line"}});
+               "Also delete their checkpoints, from directories that this machine can access");
+  app.add_flag("--dry-run", options->dry_run, "Only list the jobs that would be deleted")
+      ->excludes(names);
+  AddOutput(app, &options->output, {{"name", "job/NAME, one per line"}});
   return [options](Session& session) {
     SplitKind(&options->kind, &options->names);
     if (options->kind != "job" && options->kind != "jobs") {
@@ -131,7 +133,7 @@ Action AddDelete(CLI::App& app) {
     } else if (!chooses) {
       return session.Fail(
           ExitCode::kUsage,
-          "which? Name jobs, or choose those that are over with --older-than or -l");
+          "name the jobs to delete, or select finished jobs with --older-than or -l");
     } else {
       const auto jobs = Select(client, *options);
       if (!jobs.ok()) return session.Fail(jobs.status());

@@ -92,12 +92,12 @@ Action AddDescribe(CLI::App& app) {
     std::string kind, name, output;
   };
   auto options = std::make_shared<Options>();
-  app.add_option("kind", options->kind, "job, or job/NAME in one word")
+  app.add_option("kind", options->kind, "job, or job/NAME as a single argument")
       ->required()
       ->check(RefuseNoName);
-  app.add_option("name", options->name, "Name or id of the job")->check(RefuseNoName);
+  app.add_option("name", options->name, "Job name or id")->check(RefuseNoName);
   AddOutput(app, &options->output,
-            {{"wide", "more of each worker, and the time by phase"}, kJsonForm, kYamlForm});
+            {{"wide", "more detail per worker, and time by phase"}, kJsonForm, kYamlForm});
   return [options](Session& session) {
     std::string kind = options->kind, name = options->name;
     if (const size_t slash = kind.find('/'); slash != std::string::npos && name.empty()) {

@@ -136,7 +136,7 @@ Action AddDiff(CLI::App& app) {
       if (again) {
         return session.Fail(ExitCode::kUsage,
                             absl::StrCat("job/", job->spec().name(), " (", job->id(),
-                                         ") is named twice: name two that may differ"));
+                                         ") is named twice: name two different jobs"));
       }
       jobs.push_back(*std::move(job));
     }

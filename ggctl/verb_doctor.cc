@@ -53,7 +53,7 @@ ExitCode Examine(Session& session, const Options& options) {
     session.Print(
         DoctorToText(report, session.out_terminal.is_terminal ? session.out_terminal.Width() : 0));
   }
-  if (!session.server_named) session.Hint("with --server HOST:PORT its cluster is looked at too");
+  if (!session.server_named) session.Hint("add --server HOST:PORT to check the cluster too");
   return ExitCodeOf(report);
 }
 
@@ -62,12 +62,11 @@ ExitCode Examine(Session& session, const Options& options) {
 Action AddDoctor(CLI::App& app) {
   auto options = std::make_shared<Options>();
   app.add_option("--folder", options->folders,
-                 "One more folder whose space is looked at: of data, checkpoints, a store "
-                 "(repeatable)")
+                 "Also check free space in this data, checkpoint or store directory (repeatable)")
       ->allow_extra_args(false)
       ->check(RefuseEmpty);
   app.add_option("--wait", options->wait,
-                 "Longest wait for each answer, and for each connection between two workers")
+                 "Timeout for each check and for each connection between two workers")
       ->capture_default_str();
   AddOutput(app, &options->output, {kJsonForm, kYamlForm});
   return [options](Session& session) { return Examine(session, *options); };

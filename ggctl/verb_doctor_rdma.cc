@@ -86,24 +86,23 @@ ExitCode Examine(Session& session, const DoctorOptions& options) {
 
 Action AddDoctorRdma(CLI::App& app) {
   auto options = std::make_shared<DoctorOptions>();
-  app.add_option(
-         "--port", options->port,
-         "DEVICE, DEVICE:PORT or a pattern, as gg-worker --rdma; default: any, or with --host "
-         "the one that a worker would choose")
+  app.add_option("--port", options->port,
+                 "DEVICE, DEVICE:PORT or a pattern, as for gg-worker --rdma; default: any port, or "
+                 "with --host the one a worker would choose")
       ->check(RefuseEmpty);
   app.add_option("--host", options->host,
-                 "Name or address of this machine by which other workers reach it")
+                 "Host name or address that other workers use to reach this machine")
       ->check(RefuseEmpty);
   app.add_option("--memory", options->memory_mib, "MiB that a worker will register")
       ->capture_default_str()
       ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 30));
   auto* const listen = app.add_option("--listen", options->listen,
-                                      "HOST:PORT to wait on for another machine's --connect");
+                                      "HOST:PORT to listen on for another machine's --connect");
   app.add_option("--connect", options->connect,
-                 "HOST:PORT of a machine that runs the same with --listen: tests the link to it")
+                 "Test the link to the machine at HOST:PORT, which runs this command with --listen")
       ->check(RefuseEmpty)
       ->excludes(listen->check(RefuseEmpty));
-  app.add_option("--wait", options->wait, "Longest wait for the other machine")
+  app.add_option("--wait", options->wait, "How long to wait for the other machine")
       ->capture_default_str();
   AddOutput(app, &options->output, {kJsonForm, kYamlForm});
   return [options](Session& session) { return Examine(session, *options); };

@@ -24,9 +24,10 @@ struct DrainOptions {
 
 Action AddDrain(CLI::App& app) {
   auto options = std::make_shared<DrainOptions>();
-  app.add_option("worker", options->worker, "Name of the worker")->required()->check(RefuseNoName);
-  auto* reason = app.add_option("--reason", options->reason, "Shown with the job that it leaves");
-  app.add_flag("--undo", options->undo, "It may have jobs again")->excludes(reason);
+  app.add_option("worker", options->worker, "Worker name")->required()->check(RefuseNoName);
+  auto* reason = app.add_option("--reason", options->reason,
+                                "Reason to record with the job that the worker leaves");
+  app.add_flag("--undo", options->undo, "Let the worker take jobs again")->excludes(reason);
   AddOutput(app, &options->output, {{"name", "worker/NAME"}, kJsonForm, kYamlForm});
   return [options](Session& session) {
     JobClient client = session.Client();
@@ -39,12 +40,13 @@ Action AddDrain(CLI::App& app) {
     } else if (options->output == "name") {
       session.Print(absl::StrCat(shown, "\n"));
     } else if (options->undo) {
-      session.Print(absl::StrCat(shown, " may have jobs again\n"));
+      session.Print(absl::StrCat(shown, " can take jobs again\n"));
     } else {
       session.Print(absl::StrCat(shown, " drained\n"));
       if (!worker->job().empty()) {
-        session.Hint(absl::StrCat("It leaves job/", worker->job(),
-                                  " as soon as that can do without it: `ggctl get workers`."));
+        session.Hint(
+            absl::StrCat("It leaves job/", worker->job(),
+                         " as soon as the job can continue without it; see `ggctl get workers`."));
       }
     }
     return ExitCode::kOk;

@@ -182,16 +182,16 @@ LookAtList LookAt(const GetOptions& options) {
 Action AddGet(CLI::App& app) {
   auto options = std::make_shared<GetOptions>();
   app.add_option("kind", options->kind,
-                 "jobs, in the order of their submission, workers, by name, or the events or "
-                 "checkpoints of jobs; or job/NAME or worker/NAME")
+                 "jobs (in submission order), workers (by name), events or checkpoints; or "
+                 "job/NAME or worker/NAME")
       ->required()
       ->check(RefuseNoName);
   app.add_option("names", options->names, "Only these jobs or workers, in this order")
       ->check(RefuseNoName);
   app.add_option("--state", options->state, "Only those in this state, for example running");
-  app.add_option("-l,--selector", options->selector,
-                 "Only jobs with these labels: team=vision,tier!=test,owner,!old; only workers of "
-                 "this topology: rack=3");
+  app.add_option(
+      "-l,--selector", options->selector,
+      "Select jobs by label (team=vision,tier!=test,owner,!old) or workers by topology (rack=3)");
   AddListForm(app, &options->form);
   return [options](Session& session) {
     SplitKind(&options->kind, &options->names);

@@ -29,7 +29,9 @@ ExitCode Init(Session& session, const InitOptions& options) {
   if (to_file && !options.force && std::filesystem::exists(options.out, ignored)) {
     return session.Fail(
         ExitCode::kConflict,
-        absl::StrCat(options.out, " exists already; --force replaces it, --out names another"));
+        absl::StrCat(
+            options.out,
+            " already exists; overwrite it with --force, or choose another name with --out"));
   }
   const absl::StatusOr<JobSpec> spec = MakeNewJob(options.wish);
   if (!spec.ok()) return session.Fail(ExitCode::kUsage, std::string(spec.status().message()));
@@ -60,22 +62,21 @@ ExitCode Init(Session& session, const InitOptions& options) {
 
 Action AddInit(CLI::App& app) {
   auto options = std::make_shared<InitOptions>();
-  app.add_option("--model", options->wish.model,
-                 "Network of the zoo (`ggctl model list`), or FILE.onnx; default: one that suits "
-                 "the data")
+  app.add_option(
+         "--model", options->wish.model,
+         "Model from the zoo (`ggctl model list`), or FILE.onnx; default: one that suits the data")
       ->check(RefuseEmpty);
   app.add_option(
          "--data", options->wish.data,
-         "Folder of a data set, or synthetic; default: Fashion-MNIST where it is installed, "
-         "else synthetic")
+         "Dataset directory, or synthetic; default: Fashion-MNIST if installed, else synthetic")
       ->check(RefuseEmpty);
-  app.add_option("--workers", options->wish.workers, "Exactly so many; default: 1 to 4")
+  app.add_option("--workers", options->wish.workers, "Exact number of workers; default: 1 to 4")
       ->check(AtLeast(1));
-  app.add_option("--name", options->wish.name, "Name of the job")->check(RefuseEmpty);
+  app.add_option("--name", options->wish.name, "Job name")->check(RefuseEmpty);
   app.add_option("--out", options->out, "File to write; - is standard output")
       ->check(RefuseEmpty)
       ->capture_default_str();
-  app.add_flag("--force", options->force, "Replace a file that is there");
+  app.add_flag("--force", options->force, "Overwrite an existing file");
   return [options](Session& session) { return Init(session, *options); };
 }
 

@@ -30,10 +30,10 @@ Action AddLocalRun(CLI::App& app) {
   AddOutput(app, &options->run.output, {{"json", "the outcome as one JSON object"}, kYamlForm});
   AddBinDirOption(app, &options->run.bin_folder);
   app.add_option("--log-dir", options->run.log_folder,
-                 "Keep the logs of all processes in this folder")
+                 "Keep the logs of all processes in this directory")
       ->check(RefuseEmpty);
   app.add_flag("--keep-logs", options->run.keep_logs,
-               "Keep the private folder with logs and store, and say where it is");
+               "Keep the temporary directory with the logs and the store, and print its path");
   return [options](Session& session) {
     ExitCode code = ExitCode::kOk;
     std::vector<Override> overrides;

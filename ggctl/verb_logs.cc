@@ -40,7 +40,7 @@ struct LogsOptions {
 absl::StatusOr<v1::ReadLogsRequest> RequestOf(const LogsOptions& options) {
   if (options.job.empty() && options.workers.empty() && !options.all) {
     return absl::InvalidArgumentError(
-        "of what? Name a job, workers with --worker, or --all of the cluster");
+        "name a job, select workers with --worker, or use --all for the whole cluster");
   }
   v1::ReadLogsRequest request;
   request.set_job(BareName(options.job));
@@ -157,27 +157,27 @@ ExitCode FollowLogs(Session& session, JobClient& client, const v1::Job& job) {
 
 Action AddLogs(CLI::App& app) {
   auto options = std::make_shared<LogsOptions>();
-  auto* job = app.add_option("job", options->job, "Name or id of the job")->check(RefuseNoName);
-  app.add_option("--worker", options->workers, "Only this worker; may be given several times")
+  auto* job = app.add_option("job", options->job, "Job name or id")->check(RefuseNoName);
+  app.add_option("--worker", options->workers, "Only this worker (repeatable)")
       ->check(RefuseNoName)
       ->allow_extra_args(false);
-  app.add_flag("--all", options->all, "All workers of the cluster, whatever they do")
+  app.add_flag("--all", options->all, "All workers in the cluster, regardless of job")
       ->excludes(job);
   auto* follow =
-      app.add_flag("-f,--follow", options->follow, "Go on with what comes, until the job is over");
-  app.add_option("--since", options->since, "Only lines that are not older: 10m");
-  app.add_option("--tail", options->tail, "Only the last so many of each worker");
-  app.add_flag("--timestamps", options->times, "With the time of each line");
+      app.add_flag("-f,--follow", options->follow, "Stream new lines until the job finishes");
+  app.add_option("--since", options->since, "Only lines newer than this, for example 10m");
+  app.add_option("--tail", options->tail, "Only the last N lines of each worker");
+  app.add_flag("--timestamps", options->times, "Show the time of each line");
   app.add_flag("--prefix", options->prefix,
-               "With the worker's name, as it is anyway where there are several");
-  app.add_flag("--events", options->events, "With what the coordinator has noted of the job")
+               "Prefix each line with the worker's name (always on for several workers)");
+  app.add_flag("--events", options->events, "Include the job's events")
       ->needs(job)
       ->excludes(follow);
   app.add_flag("--previous", options->previous,
-               "Of the job of this name before this one, as `ggctl restart` leaves it")
+               "Show the previous job with this name, for example after `ggctl restart`")
       ->needs(job)
       ->excludes(follow);
-  AddOutput(app, &options->output, {{"json", "one JSON object a line"}});
+  AddOutput(app, &options->output, {{"json", "one JSON object per line"}});
   return [options](Session& session) {
     auto request = RequestOf(*options);
     if (!request.ok()) return session.Fail(request.status());

@@ -47,13 +47,12 @@ ExitCode ShowMetrics(Session& session, const MetricsOptions& options) {
     if (!kept.ok()) return session.Fail(Annotate(kept, "--metric"));
   }
   if (metrics->points.empty())
-    session.Hint(absl::StrCat("job/", metrics->job, " has no numbers yet"));
+    session.Hint(absl::StrCat("job/", metrics->job, " has no metrics yet"));
   if (!options.tensorboard.empty()) {
     const absl::StatusOr<std::string> written = WriteEvents(options.tensorboard, *metrics);
     if (!written.ok()) return session.Fail(written.status());
     session.Print(absl::StrCat("Wrote ", *written, "\n"));
-    session.Hint(
-        absl::StrCat("  look at it: tensorboard --logdir ", ShellWord(options.tensorboard)));
+    session.Hint(absl::StrCat("  view it: tensorboard --logdir ", ShellWord(options.tensorboard)));
   } else if (IsDocument(options.output)) {
     WriteDocument(session, MetricsToJson(*metrics), options.output);
   } else if (options.output == "csv") {
@@ -69,16 +68,15 @@ ExitCode ShowMetrics(Session& session, const MetricsOptions& options) {
 Action AddMetrics(CLI::App& app) {
   auto options = std::make_shared<MetricsOptions>();
   AddJobOption(app, &options->job);
-  app.add_option("--metric", options->names, "Only this one, for example loss (repeatable)")
+  app.add_option("--metric", options->names, "Only this metric, for example loss (repeatable)")
       ->allow_extra_args(false)
       ->delimiter(',');
-  auto* const tensorboard =
-      app.add_option("--tensorboard", options->tensorboard,
-                     "Write them to FOLDER/JOB as an event file, which TensorBoard reads")
-          ->check(RefuseEmpty);
+  auto* const tensorboard = app.add_option("--tensorboard", options->tensorboard,
+                                           "Write a TensorBoard event file to FOLDER/JOB")
+                                ->check(RefuseEmpty);
   AddOutput(app, &options->output,
-            {{"table", "the usual ones, which is the default"},
-             {"csv", "all, for spreadsheets and pandas"},
+            {{"table", "the main metrics (default)"},
+             {"csv", "all metrics, for spreadsheets and pandas"},
              kJsonForm,
              kYamlForm});
   app.get_option("--output")->excludes(tensorboard);

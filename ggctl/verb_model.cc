@@ -64,7 +64,7 @@ absl::StatusOr<Shown> Inspect(const Options& options) {
   if (IsSafetensors(request.model)) {
     if (!request.input.empty() || request.classes.has_value() || options.batch != 1) {
       return absl::InvalidArgumentError(absl::StrCat(
-          "--input, --batch and --classes are for networks: ", request.model, " holds weights"));
+          "--input, --batch and --classes apply to models: ", request.model, " holds weights"));
     }
     return InspectWeights(request.model);
   }
@@ -86,10 +86,10 @@ Action AddModelInspect(CLI::App& app) {
   auto options = std::make_shared<Options>();
   AddModelRequest(app, &options->request,
                   "zoo:NAME (`ggctl model list` shows the names), FILE.onnx or FILE.safetensors");
-  app.add_option("--batch", options->batch, "Samples in the shapes that are shown")
+  app.add_option("--batch", options->batch, "Batch size for the shapes shown")
       ->check(CLI::Range(int64_t{1}, kMostBatch))
       ->capture_default_str();
-  AddOutput(app, &options->output, {{"table", "for people, the default"}, kJsonForm, kYamlForm});
+  AddOutput(app, &options->output, {{"table", "human-readable (default)"}, kJsonForm, kYamlForm});
   return [options](Session& session) {
     const auto shown = Inspect(*options);
     if (!shown.ok()) {
@@ -102,7 +102,7 @@ Action AddModelInspect(CLI::App& app) {
 
 Action AddModelList(CLI::App& app) {
   auto output = std::make_shared<std::string>();
-  AddOutput(app, output.get(), {{"table", "for people, the default"}, kJsonForm, kYamlForm});
+  AddOutput(app, output.get(), {{"table", "human-readable (default)"}, kJsonForm, kYamlForm});
   return [output](Session& session) {
     const auto views = List();
     if (!views.ok()) {

@@ -53,7 +53,7 @@ absl::StatusOr<std::string> Export(const Options& options, Session& session) {
   return absl::StrCat(
       "Wrote ", options.out, ": ", source.graph.name, ", ",
       Thousands(static_cast<double>(model::ParameterCount(source.graph))), " parameters",
-      drawn ? absl::StrCat(" as seed ", options.seed, " draws them") : "", ", ", size, "\n");
+      drawn ? absl::StrCat(" from seed ", options.seed, " (untrained)") : "", ", ", size, "\n");
 }
 
 }  // namespace
@@ -63,12 +63,13 @@ Action AddModelExport(CLI::App& app) {
   AddModelRequest(app, &options->request,
                   "zoo:NAME (`ggctl model list` shows the names) or FILE.onnx");
   app.add_option("-o,--out", options->out,
-                 "FILE.onnx: the network for inference; FILE.safetensors: its weights")
+                 "FILE.onnx: the model for inference; FILE.safetensors: its weights")
       ->required();
   app.add_option("--weights", options->weights,
-                 "FILE.safetensors with the weights; default: the file's own, or drawn by the seed")
+                 "FILE.safetensors with the weights; default: those in the ONNX file, or "
+                 "initialized from the seed")
       ->check(RefuseEmpty);
-  AddSeedOption(app, &options->seed, "Seed of initial weights, as spec.train.seed");
+  AddSeedOption(app, &options->seed, "Seed for the initial weights, like spec.train.seed");
   return [options](Session& session) {
     const auto said = Export(*options, session);
     if (!said.ok()) {

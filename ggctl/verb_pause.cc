@@ -89,7 +89,7 @@ ExitCode PauseJob(Session& session, const PauseOptions& options) {
   }
   ShowChanged(session, *job, Told(*job), options.output);
   if (options.output.empty())
-    session.Hint(absl::StrCat("  let it go on:  ggctl resume ", job->spec().name()));
+    session.Hint(absl::StrCat("  resume it:  ggctl resume ", job->spec().name()));
   return ExitCode::kOk;
 }
 
@@ -98,9 +98,9 @@ ExitCode PauseJob(Session& session, const PauseOptions& options) {
 Action AddPause(CLI::App& app) {
   auto options = std::make_shared<PauseOptions>();
   AddJobOption(app, &options->name);
-  app.add_option("--reason", options->reason, "Kept with the job");
-  auto* const wait =
-      app.add_flag("--wait", options->wait, "Until it is paused and its workers are free");
+  app.add_option("--reason", options->reason, "Reason to record with the job");
+  auto* const wait = app.add_flag("--wait", options->wait,
+                                  "Wait until the job is paused and its workers are released");
   AddTimeout(app, &options->timeout)->needs(wait);
   AddOutput(app, &options->output, {{"name", "job/NAME"}, kJsonForm, kYamlForm});
   return [options](Session& session) { return PauseJob(session, *options); };

@@ -80,11 +80,13 @@ absl::StatusOr<CoordinatorService> FindService(Kubectl& kubectl, Signals& signal
                                 ? "in the namespace that kubectl is set to"
                                 : absl::StrCat("in namespace ", options.name_space);
   if (!names.empty()) {
-    return absl::InvalidArgumentError(absl::StrCat("which coordinator? Name one of the services ",
-                                                   where, ": ", absl::StrJoin(names, ", ")));
+    return absl::InvalidArgumentError(
+        absl::StrCat("several coordinators found; name one of the services ", where, ": ",
+                     absl::StrJoin(names, ", ")));
   }
-  return absl::NotFoundError(absl::StrCat(
-      "no coordinator ", where, ": -n names another one, --kube-context another cluster"));
+  return absl::NotFoundError(
+      absl::StrCat("no coordinator ", where,
+                   ": use -n for another namespace, or --kube-context for another cluster"));
 }
 
 // tls.crt, tls.key and ca.crt of the secret as files that nobody else can read.
@@ -171,7 +173,7 @@ absl::Status Forward(Session& session, const ForwardOptions& options) {
   if (!options.secret.empty()) {
     if (session.contexts_file.empty())
       return absl::InvalidArgumentError(
-          "--secret: where to? Name a file of contexts with --config");
+          "--secret: nowhere to save the certificate; name a config file with --config");
     const std::filesystem::path folder =
         std::filesystem::path(session.contexts_file).parent_path() / "certs" / context;
     GG_RETURN_IF_ERROR(FetchCertificate(*kubectl, signals, options.secret, folder));
@@ -180,8 +182,8 @@ absl::Status Forward(Session& session, const ForwardOptions& options) {
   GG_ASSIGN_OR_RETURN(const int port, Connect(*kubectl, signals, service, options.port));
   const std::string address = absl::StrCat("127.0.0.1:", port);
   session.Print(address + "\n");
-  session.Hint(absl::StrCat("leads to service/", service.name, " in namespace ", service.name_space,
-                            " until Ctrl-C"));
+  session.Hint(absl::StrCat("forwarding to service/", service.name, " in namespace ",
+                            service.name_space, " until Ctrl-C"));
   SetContextOfForward(session, context, address, tls);
   KeepConnected(session, *kubectl, signals, service, port);
   return absl::OkStatus();
@@ -191,24 +193,24 @@ absl::Status Forward(Session& session, const ForwardOptions& options) {
 
 Action AddPortForward(CLI::App& app) {
   auto options = std::make_shared<ForwardOptions>();
-  app.add_option("service", options->service,
-                 "Service of the coordinator, where the namespace has several")
+  app.add_option("service", options->service, "Coordinator service, if the namespace has several")
       ->check(RefuseEmpty);
-  app.add_option("-n,--namespace", options->name_space, "Its namespace; default: that of kubectl")
+  app.add_option("-n,--namespace", options->name_space,
+                 "Namespace of the service; default: kubectl's namespace")
       ->check(RefuseEmpty);
   app.add_option("--kube-context", options->kube_context,
-                 "Context of kubectl; default: the one in use")
+                 "kubectl context; default: the current one")
       ->check(RefuseEmpty);
-  app.add_option("--port", options->port, "Port on this machine; default: any")
+  app.add_option("--port", options->port, "Local port; default: any free port")
       ->check(CLI::Range(1, 65535));
   app.add_option("--secret", options->secret,
-                 "Secret with your certificate, which is fetched into the folder of your contexts")
+                 "Secret that holds your certificate; it is saved next to your config file")
       ->check(RefuseEmpty);
   app.add_option("--name", options->context,
-                 "Context of ggctl to set; default: the name of the Helm release")
+                 "ggctl context to set; default: the name of the Helm release")
       ->check(RefuseEmpty)
       ->check([](const std::string& name) {
-        return name.find('/') == std::string::npos ? "" : "a name has no slash";
+        return name.find('/') == std::string::npos ? "" : "a name must not contain a slash";
       });
   return [options](Session& session) {
     const absl::Status status = Forward(session, *options);

@@ -62,7 +62,7 @@ Action AddReport(CLI::App& app) {
   auto options = std::make_shared<ReportOptions>();
   AddJobOption(app, &options->job);
   app.add_option("-o,--out", options->out,
-                 "HTML file to write; default: JOB.html, and - is standard output")
+                 "HTML file to write, or - for standard output; default: JOB.html")
       ->check(RefuseEmpty);
   return [options](Session& session) { return WriteReport(session, *options); };
 }

@@ -63,16 +63,16 @@ absl::StatusOr<Beginning> FromLatest(const v1::Job& job, const RestartOptions& o
     // It ended before its first one: where it has begun is as far as it came.
     if (const std::string& from = job.spec().checkpoint().resume_from(); !from.empty())
       return Beginning{from, absl::StrCat("from ", from, ", as before")};
-    if (options.from.empty()) return Beginning{"", "anew, for it has written no checkpoint"};
+    if (options.from.empty()) return Beginning{"", "from scratch, because it has no checkpoint"};
     return absl::FailedPreconditionError(
         absl::StrCat("job/", job.spec().name(),
-                     " has written no checkpoint; without --from-checkpoint it begins anew"));
+                     " has written no checkpoint; omit --from-checkpoint to start from scratch"));
   }
   if (job.state() == v1::JOB_STATE_SUCCEEDED && options.sets.empty()) {
-    return absl::FailedPreconditionError(absl::StrFormat(
-        "job/%s has been trained to its end, %.4g epochs: --set train.epochs=N trains on, "
-        "--from-checkpoint none begins anew",
-        job.spec().name(), job.progress().epoch()));
+    return absl::FailedPreconditionError(
+        absl::StrFormat("job/%s has finished all its %.4g epochs: use --set train.epochs=N to "
+                        "train further, or --from-checkpoint none to start from scratch",
+                        job.spec().name(), job.progress().epoch()));
   }
   if (found.has_value()) return *std::move(found);
   // One that was cut short may have no worker's whole replica.
@@ -107,11 +107,10 @@ absl::StatusOr<Beginning> BeginningOf(const v1::Job& job, const RestartOptions& 
 absl::Status CheckOver(const v1::Job& job) {
   if (IsFinal(job.state())) return absl::OkStatus();
   const std::string& name = job.spec().name();
-  return absl::FailedPreconditionError(
-      absl::StrCat("job/", name, " is ", StateName(job.state()),
-                   job.state() == v1::JOB_STATE_PAUSED
-                       ? absl::StrCat(": `ggctl resume ", name, "` lets it go on")
-                       : ": cancel it first"));
+  return absl::FailedPreconditionError(absl::StrCat(
+      "job/", name, " is ", StateName(job.state()),
+      job.state() == v1::JOB_STATE_PAUSED ? absl::StrCat(": `ggctl resume ", name, "` resumes it")
+                                          : ": cancel it first"));
 }
 
 // The job as it was, with what the options change, checked like a job file.
@@ -150,12 +149,12 @@ ExitCode Restart(Session& session, const RestartOptions& options) {
 
 Action AddRestart(CLI::App& app) {
   auto options = std::make_shared<RestartOptions>();
-  app.add_option("job", options->job, "Name or id of a job that is over")
+  app.add_option("job", options->job, "Name or id of a finished job")
       ->required()
       ->check(RefuseNoName);
   app.add_option("--from-checkpoint", options->from,
-                 "Name of one of its checkpoints, latest, or none to begin anew; default: the "
-                 "latest where there is one")
+                 "Checkpoint name, latest, or none to start from scratch; default: the latest, if "
+                 "there is one")
       ->check(RefuseEmpty);
   AddSets(app, &options->sets);
   AddSubmissionOptions(app, &options->submission);

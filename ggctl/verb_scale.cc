@@ -25,16 +25,20 @@ struct ScaleOptions {
 Action AddScale(CLI::App& app) {
   auto options = std::make_shared<ScaleOptions>();
   AddJobOption(app, &options->name);
-  auto* min = app.add_option("--min", options->min, "The job waits until it can have so many");
-  auto* max = app.add_option("--max", options->max, "It takes up to so many if they are free");
-  app.add_option("--workers", options->workers, "Both: exactly so many")
+  auto* min = app.add_option("--min", options->min,
+                             "Minimum number of workers; the job waits until they are available");
+  auto* max =
+      app.add_option("--max", options->max,
+                     "Maximum number of workers; the job takes idle workers up to this number");
+  app.add_option("--workers", options->workers,
+                 "Exact number of workers; sets both --min and --max")
       ->excludes(min)
       ->excludes(max);
   AddOutput(app, &options->output, {{"name", "job/NAME"}, kJsonForm, kYamlForm});
   return [options](Session& session) {
     if (!options->workers && !options->min && !options->max) {
       return session.Fail(ExitCode::kUsage,
-                          "to how many? Give --workers N, or --min N and --max N");
+                          "give the number of workers: --workers N, or --min N and --max N");
     }
     const std::string name = BareName(options->name);
     JobClient client = session.Client();

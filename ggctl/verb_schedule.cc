@@ -69,7 +69,7 @@ absl::StatusOr<std::unique_ptr<PartnerSchedule>> Make(const Options& options) {
   }
   if (hierarchical) {
     if (made.size % *options.groups != 0) {
-      return wrong(Workers(made.size), " cannot stand in ", *options.groups, " groups of one size");
+      return wrong(Workers(made.size), " cannot be split into ", *options.groups, " equal groups");
     }
     const int each = made.size / *options.groups;
     for (Rank r = 0; r < made.size; ++r) made.places.push_back(absl::StrCat(r / each));
@@ -92,23 +92,24 @@ Action AddScheduleExplain(CLI::App& app) {
   app.add_option("--schedule", options->schedule,
                  absl::StrCat("One of ", absl::StrJoin(ScheduleNames(), ", ")))
       ->required();
-  app.add_option("--workers", options->workers, "Number of workers; of graph the file says it")
+  app.add_option("--workers", options->workers,
+                 "Number of workers; schedule graph reads it from the graph file")
       ->check(CLI::Range(1, kMostWorkers));
   app.add_option("--steps", options->steps, "Steps to show; default: one round")
       ->check(CLI::Range(uint64_t{1}, kMostSteps));
-  AddSeedOption(app, &options->seed, "Seed of the job (train.seed)");
-  app.add_flag("--no-rotate", options->no_rotate, "Keep the ranks where they are in every round");
-  app.add_option("--graph-file", options->graph_file, "The file of schedule graph")
+  AddSeedOption(app, &options->seed, "Job seed (train.seed)");
+  app.add_flag("--no-rotate", options->no_rotate, "Do not permute the ranks between rounds");
+  app.add_option("--graph-file", options->graph_file, "Graph file for schedule graph")
       ->check(RefuseEmpty);
   app.add_option("--groups", options->groups,
-                 "Equal groups of schedule hierarchical, of workers that follow each other")
+                 "Number of equal groups of consecutive workers, for schedule hierarchical")
       ->check(CLI::Range(1, kMostWorkers));
   AddOutput(app, &options->output,
-            {{"table", "for people, the default"},
+            {{"table", "human-readable (default)"},
              kJsonForm,
              kYamlForm,
              {"dot", "a directed graph for Graphviz, edges labelled with steps"},
-             {"svg", "a picture: the workers on a circle, a panel per step, at most 32"}});
+             {"svg", "a picture of the workers on a circle, one panel per step, at most 32"}});
   return [options](Session& session) {
     if (const std::string mistake = NameMistake(options->schedule); !mistake.empty()) {
       return session.Fail(ExitCode::kUsage, mistake);

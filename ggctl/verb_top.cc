@@ -90,9 +90,10 @@ ExitCode ShowTop(Session& session, const TopOptions& options) {
 
 Action AddTop(CLI::App& app) {
   auto options = std::make_shared<TopOptions>();
-  app.add_option("job", options->job, "Name or id of the job; default: all that are not over")
+  app.add_option("job", options->job, "Job name or id; default: all unfinished jobs")
       ->check(RefuseNoName);
-  app.add_flag("--once", options->once, "Print what there is now and end, as without a terminal");
+  app.add_flag("--once", options->once,
+               "Print one snapshot and exit (the default without a terminal)");
   return [options](Session& session) { return ShowTop(session, *options); };
 }
 

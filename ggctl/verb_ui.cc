@@ -70,7 +70,7 @@ absl::StatusOr<std::unique_ptr<HttpServer>> Listen(const std::string& listen,
 }
 
 void WaitForStop(Session& session, Signals* signals, pid_t browser) {
-  constexpr char kOpenYourself[] = "no browser could be opened: open the address yourself";
+  constexpr char kOpenYourself[] = "could not open a browser: open the address yourself";
   if (browser == 0) session.Warn(kOpenYourself);
   while (true) {
     const int signal = signals->Wait(absl::Minutes(1));
@@ -92,9 +92,9 @@ Action AddUi(CLI::App& app) {
   };
   auto options = std::make_shared<Options>();
   app.add_option("--listen", options->listen,
-                 absl::StrCat("host:port of this machine alone; port 0 = any; without it ",
-                              kDefaultListen, ", or any port when that one is taken"));
-  app.add_flag("--open", options->open, "Open it in the browser");
+                 absl::StrCat("Loopback host:port to listen on; port 0 = any; default: ",
+                              kDefaultListen, ", or any free port if that is taken"));
+  app.add_flag("--open", options->open, "Open the page in a browser");
   return [options](Session& session) {
     if (!options->listen.empty()) {
       const absl::StatusOr<bool> loopback = IsLoopback(options->listen);
@@ -103,8 +103,8 @@ Action AddUi(CLI::App& app) {
                             absl::StrCat("--listen: ", loopback.status().message()));
       if (!*loopback) {
         return session.Fail(ExitCode::kUsage,
-                            "--listen: only an address that no other machine reaches, such as "
-                            "127.0.0.1:0: whoever connects sees the cluster with your rights");
+                            "--listen: must be a loopback address such as 127.0.0.1:0, because "
+                            "anyone who connects sees the cluster with your permissions");
       }
     }
     Signals signals;
@@ -120,7 +120,7 @@ Action AddUi(CLI::App& app) {
       return session.Fail(ExitCode::kGeneral, std::string(server.status().message()));
     const std::string address = absl::StrCat("http://", (*server)->address(), "/");
     session.Print(address + "\n");
-    session.Hint("Ctrl-C ends it");
+    session.Hint("press Ctrl-C to stop");
     WaitForStop(session, &signals, options->open ? OpenInBrowser(address) : -1);
     client.Shutdown();  // calls that the page waits for
     return ExitCode::kOk;

@@ -18,9 +18,9 @@ Action AddVersion(CLI::App& app) {
     std::string output;
   };
   auto options = std::make_shared<Options>();
-  app.add_flag("--client", options->client_only, "Do not ask the coordinator");
+  app.add_flag("--client", options->client_only, "Do not contact the coordinator");
   AddOutput(app, &options->output,
-            {{"wide", "protocol versions and the coordinator's address and id too"},
+            {{"wide", "also protocol versions and the coordinator's address and id"},
              kJsonForm,
              kYamlForm});
   return [options](Session& session) {
@@ -50,7 +50,7 @@ Action AddVersion(CLI::App& app) {
                                     ": use the same release of both"));
         } else if (!ReleasesGoTogether(GG_VERSION, info->version())) {
           session.Warn(absl::StrCat("ggctl is ", GG_VERSION, ", the coordinator ", info->version(),
-                                    ": use releases that are one minor version apart at most"));
+                                    ": use releases that are at most one minor version apart"));
         }
       } else {
         json["server"] = nullptr;

@@ -43,16 +43,16 @@ ExitCode Wait(Session& session, const WaitOptions& options) {
   } else if (IsFinal(job.state())) {
     // A job that went well but not so far is no failure of the job.
     code = session.Fail(code == ExitCode::kOk ? ExitCode::kConflict : code,
-                        absl::StrCat("job/", job.spec().name(), " is over (",
+                        absl::StrCat("job/", job.spec().name(), " has finished (",
                                      StateName(job.state()), job.reason().empty() ? "" : ": ",
-                                     job.reason(), ") and has not come to ", options.condition));
+                                     job.reason(), ") without reaching ", options.condition));
   }
   if (IsDocument(options.output)) {
     if (!job.id().empty()) WriteDocument(session, JobToJson(job), options.output);
   } else if (met) {
     session.Print(absl::StrCat(
         "job/", job.spec().name(),
-        options.output == "name" ? "" : absl::StrCat(" has come to ", options.condition), "\n"));
+        options.output == "name" ? "" : absl::StrCat(" has reached ", options.condition), "\n"));
   }
   return code;
 }
@@ -63,8 +63,8 @@ Action AddWait(CLI::App& app) {
   auto options = std::make_shared<WaitOptions>();
   AddJobOption(app, &options->job);
   app.add_option("--for", options->condition,
-                 "complete, over (in whatever way), a state such as running, or a number: "
-                 "'loss<0.1', 'accuracy>=0.9', 'epoch>=3', 'step>1000' (in quotes, for the shell)")
+                 "complete, over (any outcome), a state such as running, or a comparison: "
+                 "'loss<0.1', 'accuracy>=0.9', 'epoch>=3', 'step>1000' (quote it for the shell)")
       ->capture_default_str();
   AddTimeout(app, &options->timeout);
   AddOutput(app, &options->output, {{"name", "job/NAME"}, kJsonForm, kYamlForm});

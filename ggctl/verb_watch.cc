@@ -19,7 +19,7 @@ Action AddWatch(CLI::App& app) {
   auto options = std::make_shared<Options>();
   AddJobOption(app, &options->name);
   AddOutput(app, &options->output,
-            {{"name", "job/NAME when it is over"},
+            {{"name", "job/NAME, once the job has finished"},
              {"json", "the job as last seen, as one JSON document"},
              kYamlForm});
   return [options](Session& session) {

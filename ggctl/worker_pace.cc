@@ -81,8 +81,7 @@ std::vector<SlowWorker> SlowWorkers(const v1::JobHistory& history, int points) {
       own += step;
       data += samples;
     }
-    slow.push_back(
-        {worker.worker_id(), factor, 2 * data >= own ? "getting its samples" : "computing"});
+    slow.push_back({worker.worker_id(), factor, 2 * data >= own ? "loading data" : "computing"});
   }
   std::sort(slow.begin(), slow.end(),
             [](const SlowWorker& a, const SlowWorker& b) { return a.factor > b.factor; });

@@ -25,7 +25,7 @@ absl::Status AddPlaces(const std::string& text, int64_t workers, WorkerPlaces& a
   }
   if (static_cast<int64_t>(places.size()) != workers) {
     return absl::InvalidArgumentError(
-        absl::StrCat("--topology ", text, ": expected NAME= and the places of ", workers,
+        absl::StrCat("--topology ", text, ": expected NAME= and a value for each of ", workers,
                      " workers, separated by commas, such as rack=0,0,1,1; got ", places.size()));
   }
   if (!all.emplace(name, std::move(places)).second) {
@@ -37,9 +37,9 @@ absl::Status AddPlaces(const std::string& text, int64_t workers, WorkerPlaces& a
 }  // namespace
 
 void AddPlacesOption(CLI::App& app, std::vector<std::string>* texts) {
-  app.add_option("--topology", *texts,
-                 "Where the workers stand, in their order: rack=0,0,1,1 (repeatable); for schedule "
-                 "hierarchical")
+  app.add_option(
+         "--topology", *texts,
+         "Topology labels in worker order, for schedule hierarchical: rack=0,0,1,1 (repeatable)")
       ->allow_extra_args(false);
 }
 
@@ -58,9 +58,10 @@ void WarnOfUnreadPlaces(Session& session, const WorkerPlaces& places,
       return spec.exchange.topology == label && IsUsed(spec.exchange, "spec.exchange.topology");
     });
     if (read) continue;
-    session.Warn(absl::StrCat("--topology ", label,
-                              "=... has no effect: only schedule hierarchical goes by labels, by ",
-                              "the one that spec.exchange.topology names"));
+    session.Warn(
+        absl::StrCat("--topology ", label,
+                     "=... has no effect: only schedule hierarchical uses labels, and only ",
+                     "the one that spec.exchange.topology names"));
   }
 }
 

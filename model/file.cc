@@ -37,7 +37,7 @@ absl::Status Failed(absl::string_view path, absl::string_view what, int error) {
 absl::StatusOr<std::string> ReadOpen(int file, const std::string& path, int64_t offset,
                                      int64_t length, int64_t most_bytes) {
   struct stat about {};
-  if (fstat(file, &about) != 0) return Failed(path, "cannot be looked at", errno);
+  if (fstat(file, &about) != 0) return Failed(path, "cannot be examined", errno);
   if (!S_ISREG(about.st_mode)) {
     return absl::InvalidArgumentError(absl::StrCat(path, ": is not a regular file"));
   }
@@ -98,7 +98,7 @@ absl::StatusOr<Beside> OpenBeside(const std::string& path, unsigned int mode) {
   struct stat about {};
   if (stat(path.c_str(), &about) == 0 && !S_ISREG(about.st_mode)) {
     return absl::InvalidArgumentError(
-        absl::StrCat(path, ": is there and is not a regular file, choose another name"));
+        absl::StrCat(path, ": exists and is not a regular file, choose another name"));
   }
   std::string beside = absl::StrCat(path, ".", getpid(), ".tmp");
   const int file = open(beside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
@@ -135,7 +135,7 @@ absl::StatusOr<std::string> ReadRangeInFolder(const std::string& folder, const s
   for (const fs::path& part : given) leaves = leaves || part == "..";
   std::error_code error;
   const fs::path root = fs::canonical(folder.empty() ? "." : folder, error);
-  if (error) return Failed(folder, "cannot be looked at", error.value());
+  if (error) return Failed(folder, "cannot be examined", error.value());
   fs::path real;
   if (!leaves) {
     real = fs::canonical(root / given, error);
@@ -146,7 +146,7 @@ absl::StatusOr<std::string> ReadRangeInFolder(const std::string& folder, const s
   }
   if (leaves) {
     return absl::InvalidArgumentError(
-        absl::StrCat("\"", path, "\" is not below the folder of the model: put it there"));
+        absl::StrCat("\"", path, "\" is outside the model's directory: move it there"));
   }
   return ReadRange(real.string(), offset, length, most_bytes);
 }
@@ -154,7 +154,7 @@ absl::StatusOr<std::string> ReadRangeInFolder(const std::string& folder, const s
 absl::Status MakeFolder(const std::string& path) {
   std::error_code error;
   std::filesystem::create_directories(path, error);
-  return error ? Failed(path, "cannot be made", error.value()) : absl::OkStatus();
+  return error ? Failed(path, "cannot be created", error.value()) : absl::OkStatus();
 }
 
 absl::Status SyncFolder(const std::string& folder) {
@@ -181,7 +181,7 @@ absl::Status FillFile(const std::string& path, unsigned int mode,
   absl::Status status = WriteAll(beside.file, path, fill);
   if (close(beside.file) != 0 && status.ok()) status = Failed(path, "cannot be written", errno);
   if (status.ok() && rename(beside.path.c_str(), path.c_str()) != 0) {
-    status = Failed(path, "cannot be put in its place", errno);
+    status = Failed(path, "cannot be moved into place", errno);
   }
   if (!status.ok()) {
     unlink(beside.path.c_str());

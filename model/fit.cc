@@ -14,9 +14,9 @@ absl::Status CheckSample(const Graph& graph, const Shape& sample) {
       (wanted.size() != sample.size() && Elements(wanted) == Elements(sample))) {
     return absl::OkStatus();
   }
-  return absl::InvalidArgumentError(absl::StrCat("the network takes samples of ", ToString(wanted),
+  return absl::InvalidArgumentError(absl::StrCat("the model takes samples of ", ToString(wanted),
                                                  ", the data are ", ToString(sample),
-                                                 ": use data or a network of the same size"));
+                                                 ": use data or a model of the same size"));
 }
 
 absl::Status CheckClasses(const Shape& shape, int64_t batch, int64_t classes) {

@@ -31,7 +31,7 @@ absl::StatusOr<std::vector<int>> ParseCpuList(absl::string_view text) {
     int first = 0, last = 0;
     if (!ParseNumber(ends.front(), first) || !ParseNumber(ends.back(), last) || last < first) {
       return absl::InvalidArgumentError(
-          absl::StrCat("'", text, "' is no list of CPUs, as in 0-3,8"));
+          absl::StrCat("'", text, "' is not a list of CPUs such as 0-3,8"));
     }
     for (int cpu = first; cpu <= last; ++cpu) cpus.insert(cpu);
   }

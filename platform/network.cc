@@ -94,7 +94,7 @@ absl::StatusOr<Route> RouteTo(const std::string& address) {
   int error = 0;
   const AddressList target = LookUp(address, AI_NUMERICHOST, &error);
   if (target == nullptr) {
-    return absl::InvalidArgumentError(absl::StrCat("'", address, "' is no IP address"));
+    return absl::InvalidArgumentError(absl::StrCat("'", address, "' is not an IP address"));
   }
   const int fd = socket(target->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   const absl::Cleanup clean = [fd] {
@@ -122,7 +122,7 @@ absl::StatusOr<std::vector<std::string>> AddressesOf(const std::string& host) {
   const AddressList found = LookUp(host, 0, &error);
   if (found == nullptr) {
     return absl::NotFoundError(
-        absl::StrCat("'", host, "' stands for no address: ", gai_strerror(error)));
+        absl::StrCat("'", host, "' does not resolve: ", gai_strerror(error)));
   }
   std::vector<std::string> out;
   for (const addrinfo* i = found.get(); i != nullptr; i = i->ai_next) {

@@ -50,7 +50,7 @@ class Nvml {
       const char* const reason = dlerror();
       return absl::UnavailableError(
           absl::StrCat("cannot open ", name, ": ", reason == nullptr ? "no reason given" : reason,
-                       "; it comes with NVIDIA's driver, and into a container with "
+                       "; it comes with NVIDIA's driver; a container gets it with "
                        "NVIDIA_DRIVER_CAPABILITIES=compute,utility"));
     }
     auto nvml = std::make_shared<Nvml>();
@@ -111,7 +111,7 @@ class Nvml {
     if (whole == nullptr && answered(nvmlDeviceGetTotalEnergyConsumption, device, &millijoules)) {
       readings.joules = static_cast<double>(millijoules) / 1000;
     }
-    if (answers == 0) return StatusOf(error, "the GPU tells nothing");
+    if (answers == 0) return StatusOf(error, "the GPU reports nothing");
     return readings;
   }
 
@@ -156,7 +156,7 @@ absl::StatusOr<GpuList> ListGpus(const std::string& library) {
   std::array<char, kLongestText> text = {};
   GpuList list;
   GG_RETURN_IF_ERROR(nvml->StatusOf(nvml->nvmlSystemGetDriverVersion(text.data(), kLongestText),
-                                    "the NVIDIA driver does not tell its version"));
+                                    "the NVIDIA driver does not report its version"));
   list.driver = text.data();
   unsigned count = 0;
   GG_RETURN_IF_ERROR(nvml->StatusOf(nvml->nvmlDeviceGetCount_v2(&count),

@@ -167,7 +167,7 @@ absl::StatusOr<PinWish> ParsePinWish(absl::string_view text) {
   absl::StatusOr<std::vector<int>> cpus = ParseCpuList(text);
   if (cpus.ok() && !cpus->empty()) return PinWish{PinWish::kList, *std::move(cpus)};
   return absl::InvalidArgumentError(
-      absl::StrCat("'", text, "' is none of auto, off, all and a list of CPUs such as 0-3,8"));
+      absl::StrCat("'", text, "' is not auto, off, all or a list of CPUs such as 0-3,8"));
 }
 
 absl::StatusOr<std::vector<int>> WishedCpus(const PinWish& wish, const std::vector<int>& usable) {
@@ -187,7 +187,7 @@ absl::StatusOr<Placement> PlaceWorker(const Topology& topology, const PinWish& w
     if (teams.empty() && wish.mode != PinWish::kAuto) {
       return absl::InvalidArgumentError(absl::StrCat(threads, " compute threads do not fit on ",
                                                      topology.cpus.size(),
-                                                     " CPUs: take fewer --threads, or --pin off"));
+                                                     " CPUs: use fewer --threads, or --pin off"));
     }
     if (!teams.empty()) placement.cpus = std::move(teams.front());
   }

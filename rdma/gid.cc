@@ -66,7 +66,7 @@ absl::StatusOr<Gid> ParseAddress(absl::string_view text) {
   if (inet_pton(AF_INET, copy.c_str(), &ipv4) == 1) return MapIpv4(ipv4);
   Gid gid;
   if (inet_pton(AF_INET6, copy.c_str(), gid.data()) == 1) return gid;
-  return absl::InvalidArgumentError(absl::StrCat("'", text, "' is no IPv4 or IPv6 address"));
+  return absl::InvalidArgumentError(absl::StrCat("'", text, "' is not an IPv4 or IPv6 address"));
 }
 
 bool IsZero(const Gid& gid) {

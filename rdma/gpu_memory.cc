@@ -27,7 +27,7 @@ std::string WhyNoPeerMemory(const absl::Status& status, const std::string& modul
 std::string TextOf(const GpuReach& reach) {
   const char* const way = reach.way == Way::kDmaBuf       ? "dma-buf"
                           : reach.way == Way::kPeerMemory ? "peer memory"
-                                                          : "pinned memory of the host";
+                                                          : "pinned host memory";
   return reach.why.empty() ? way : absl::StrCat(way, ", because ", reach.why);
 }
 

@@ -55,7 +55,7 @@ Judgement JudgeEthernet(const PortDescription& port, const PortWish& wish) {
   } else if (!any_routable) {
     best.why_not = "it has link-local addresses only: give its interface an IP address";
   } else if (!wish.data_address.has_value()) {
-    best.why_not = "no data address to go by: name the port to use it";
+    best.why_not = "no data address to match it against: name the port to use it";
   } else {
     best.why_not = absl::StrCat("none of its addresses is in the subnet of ",
                                 GidText(wish.data_address->address), ": name the port to use it");
@@ -68,9 +68,9 @@ Judgement Judge(const DeviceDescription& device, const PortDescription& port,
   if (!wish.port.empty() && !IsNamed(wish.port, device.name, port.number)) {
     return {.why_not = absl::StrCat("'", wish.port, "' is wanted")};
   }
-  if (!port.active) return {.why_not = "the port is down: see its cable, and ip link"};
+  if (!port.active) return {.why_not = "the port is down: check its cable and ip link"};
   if (port.link == Link::kEthernet) return JudgeEthernet(port, wish);
-  if (port.lid == 0) return {.why_not = "it has no LID: the subnet manager does not run"};
+  if (port.lid == 0) return {.why_not = "it has no LID: the subnet manager is not running"};
   return {Fit::kInfiniBand};
 }
 

@@ -70,11 +70,11 @@ absl::string_view ConnectAdvice(int error) {
     case ETIMEDOUT:
     case EHOSTUNREACH:
     case ENETUNREACH:
-      return ": no way to its address: see ip route, and whether it answers ping";
+      return ": no route to its address: check ip route, and whether it answers ping";
     case EINVAL:
     case ENODATA:
-      return ": this port may have lost its own address (GID) since the program began: see ip "
-             "address, and start the program anew";
+      return ": this port may have lost its address (GID) since the program started: check ip "
+             "address, and restart the program";
     default:
       return "";
   }

@@ -37,7 +37,7 @@ absl::Status SystemError(absl::string_view what, const std::string& path) {
 
 absl::Status MakeFolder(const std::string& path) {
   if (mkdir(path.c_str(), 0700) == 0 || errno == EEXIST) return absl::OkStatus();
-  return SystemError("make the folder", path);
+  return SystemError("create the directory", path);
 }
 
 // Readers see the old text or the new one.
@@ -126,7 +126,7 @@ absl::StatusOr<std::string> AlternativeNames(const std::vector<std::string>& hos
     const bool is_address = IsIpAddress(host);
     if (!is_address && !IsName(host, ".-*")) {
       return absl::InvalidArgumentError(
-          absl::StrCat("'", host, "' is neither an address nor the name of a host"));
+          absl::StrCat("'", host, "' is neither an address nor a host name"));
     }
     absl::StrAppend(&text, is_address ? ",IP:" : ",DNS:", host);
   }
@@ -136,13 +136,13 @@ absl::StatusOr<std::string> AlternativeNames(const std::vector<std::string>& hos
 absl::Status CheckWish(const CertificateWish& wish) {
   if (!IsName(wish.name, "._-@")) {
     return absl::InvalidArgumentError(
-        absl::StrCat("'", wish.name, "' is no name for a certificate: 1 to ", kMostNameBytes,
+        absl::StrCat("'", wish.name, "' is not a valid certificate name: 1 to ", kMostNameBytes,
                      " letters, digits and . _ - @, not . at the start"));
   }
   if (wish.valid < absl::Seconds(1) || wish.valid > kAuthorityValid) {
     return absl::InvalidArgumentError(
         absl::StrCat("a certificate cannot be valid for ", absl::FormatDuration(wish.valid),
-                     ": from a second to ten years, as long as its authority, are possible"));
+                     ": the range is one second to ten years, the lifetime of its CA"));
   }
   return absl::OkStatus();
 }
@@ -154,8 +154,8 @@ absl::Status CheckReplaced(const TlsFiles& files, const CertificateWish& wish) {
   if (!before.ok() || before->Has(wish.role)) return absl::OkStatus();
   return absl::AlreadyExistsError(
       absl::StrCat(files.certificate, " is the certificate of ", before->Describe(),
-                   ", and would be lost to one ", "with role ", Name(wish.role),
-                   ": take another name, or remove the folder if nobody needs it"));
+                   ", and would be overwritten by one ", "with role ", Name(wish.role),
+                   ": choose another name, or remove the directory if it is not needed"));
 }
 
 absl::Status NotSigned() {
@@ -171,14 +171,14 @@ absl::StatusOr<Pair> ReadAuthority(const std::string& folder, std::string* pem) 
   for (const absl::Status& status : {text.status(), key_text.status()}) {
     if (status.ok()) continue;
     return absl::Status(status.code(), absl::StrCat(status.message(), "; `ggctl certs init ",
-                                                    folder, "` makes an authority there"));
+                                                    folder, "` creates a CA there"));
   }
   Pair authority{openssl::ReadKey(*key_text),
                  openssl::ReadCertificate(openssl::OpenText(*text).get())};
   if (authority.key == nullptr || authority.certificate == nullptr) {
     return absl::InvalidArgumentError(
         absl::StrCat(authority.key == nullptr ? key : certificate,
-                     " is damaged, or has a password: ", openssl::TakeError()));
+                     " is corrupt or password-protected: ", openssl::TakeError()));
   }
   *pem = *std::move(text);
   return authority;
@@ -191,10 +191,10 @@ absl::Status MakeAuthority(const std::string& folder, absl::Time now) {
   const std::string certificate = absl::StrCat(folder, "/ca.crt"),
                     key = absl::StrCat(folder, "/ca.key");
   if (access(certificate.c_str(), F_OK) == 0 || access(key.c_str(), F_OK) == 0) {
-    return absl::AlreadyExistsError(absl::StrCat(
-        folder,
-        " has an authority already, and its certificates would be worth nothing with a new "
-        "one: use it, or name another folder"));
+    return absl::AlreadyExistsError(
+        absl::StrCat(folder,
+                     " already holds a CA, and a new one would invalidate its certificates: use "
+                     "it, or name another directory"));
   }
   const Pair made = Draft("gossipgrad authority", "gossipgrad", now, kAuthorityValid);
   if (made.key == nullptr) return NotSigned();

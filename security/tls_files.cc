@@ -25,8 +25,8 @@ absl::StatusOr<std::string> Read(const std::string& path) {
   if (text.ok()) return text;
   return absl::Status(text.status().code(),
                       absl::StrCat(text.status().message(),
-                                   "; a folder for --tls holds tls.crt, tls.key and ca.crt, as "
-                                   "`ggctl certs issue` writes them"));
+                                   "; a --tls directory holds tls.crt, tls.key and ca.crt, as "
+                                   "written by `ggctl certs issue`"));
 }
 
 std::vector<openssl::X509Ptr> ReadAll(absl::string_view pem) {
@@ -64,8 +64,7 @@ std::string At(absl::Time time) {
 absl::Status CheckTimes(const Certificate& certificate, const std::string& path, absl::Time now) {
   if (now > certificate.not_after) {
     return absl::FailedPreconditionError(absl::StrCat("the certificate in ", path, " expired at ",
-                                                      At(certificate.not_after),
-                                                      ": put a new one in its place"));
+                                                      At(certificate.not_after), ": replace it"));
   }
   if (now < certificate.not_before) {
     return absl::FailedPreconditionError(
@@ -99,7 +98,7 @@ absl::StatusOr<TlsIdentity> ReadTlsFiles(const TlsFiles& files, absl::Span<const
     openssl::TakeError();
     return absl::InvalidArgumentError(
         absl::StrCat("the key in ", files.key, " does not belong to the certificate in ",
-                     files.certificate, ": take both from one issue"));
+                     files.certificate, ": use a key and certificate that were issued together"));
   }
   const std::vector<openssl::X509Ptr> authorities = ReadAll(authority_text);
   if (authorities.empty()) {
@@ -108,8 +107,8 @@ absl::StatusOr<TlsIdentity> ReadTlsFiles(const TlsFiles& files, absl::Span<const
   }
   if (const absl::Status is_signed = CheckSigned(chain, authorities); !is_signed.ok()) {
     return absl::InvalidArgumentError(absl::StrCat(
-        "the certificate in ", files.certificate, " is not one of the authority in ",
-        files.authority, " (", is_signed.message(), "): take both from the same cluster"));
+        "the certificate in ", files.certificate, " was not issued by the CA in ", files.authority,
+        " (", is_signed.message(), "): take both from the same cluster"));
   }
   GG_RETURN_IF_ERROR(CheckTimes(*certificate, files.certificate, now));
   if (std::none_of(any_of.begin(), any_of.end(), [&](Role r) { return certificate->Has(r); })) {

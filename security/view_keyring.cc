@@ -26,7 +26,7 @@ absl::StatusOr<ViewSecrets> ViewKeyring::Find(absl::string_view job_id, uint64_t
     if (entry.job_id == job_id && entry.view == view) return entry.secrets;
   }
   return absl::FailedPreconditionError(
-      absl::StrCat("no keys have come for view ", view, " of job ", job_id,
+      absl::StrCat("no keys have arrived for view ", view, " of job ", job_id,
                    ": does the coordinator have certificates too?"));
 }
 

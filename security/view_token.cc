@@ -33,8 +33,8 @@ absl::Status CheckToken(absl::string_view keys, const Greeting& greeting, absl::
   const std::string due = MakeToken(keys, greeting.from_rank, greeting);
   if (!due.empty() && SameMac(due, token)) return absl::OkStatus();
   return absl::PermissionDeniedError(absl::StrCat(
-      token.empty() ? "no token" : "a token of somebody else", " for rank ", greeting.from_rank,
-      " (", greeting.worker_id, ") in view ", greeting.view, " of job ", greeting.job_id));
+      token.empty() ? "no token" : "another worker's token", " for rank ", greeting.from_rank, " (",
+      greeting.worker_id, ") in view ", greeting.view, " of job ", greeting.job_id));
 }
 
 }  // namespace gg

@@ -91,7 +91,7 @@ absl::StatusOr<LogLevel> ParseLogLevel(absl::string_view name) {
     if (name == LogLevelName(level)) return level;
   }
   return absl::InvalidArgumentError(
-      absl::StrCat("log level '", name, "' is none of debug, info, warning, error"));
+      absl::StrCat("log level '", name, "' is not one of debug, info, warning, error"));
 }
 
 absl::StatusOr<LogFormat> ParseLogFormat(absl::string_view name) {

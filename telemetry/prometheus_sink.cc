@@ -261,7 +261,7 @@ class Sink final : public PrometheusSink {
   void MakeProcessFamilies() {
     prometheus::BuildGauge()
         .Name("gossipgrad_build_info")
-        .Help("Always 1; its labels say what is running.")
+        .Help("Always 1; the labels describe the build.")
         .Register(registry_)
         .Add({{"version", std::string(SoftwareVersion())},
               {"compiler", std::string(CompilerVersion())}})

@@ -150,7 +150,7 @@ absl::StatusOr<Json> OfJob(ClusterView& view, absl::string_view path, const std:
     return history.ok() ? absl::StatusOr<Json>(HistoryToJson(*history)) : history.status();
   }
   if (parts.size() == 2 && parts[1] == "partners") return PartnersDocument(view, name, query);
-  return absl::NotFoundError("of a job there are history and partners");
+  return absl::NotFoundError("a job has only history and partners");
 }
 
 HttpReply AnswerApi(absl::string_view path, const std::string& query, ClusterView& view) {
@@ -165,7 +165,7 @@ HttpReply AnswerApi(absl::string_view path, const std::string& query, ClusterVie
 HttpReply AnswerFile(const HttpRequest& request) {
   const StaticFile* const file =
       FindStaticFile(request.path == "/" ? "index.html" : request.path.substr(1));
-  if (file == nullptr) return Problem(404, "there is no such page; the page begins at /");
+  if (file == nullptr) return Problem(404, "no such page; start at /");
   const bool known = absl::StrContains(request.if_none_match, file->etag);
   HttpReply reply = Reply(known ? 304 : 200, file->content_type,
                           known ? "" : std::string(file->body), "no-cache");
@@ -178,9 +178,9 @@ HttpReply AnswerFile(const HttpRequest& request) {
 HttpReply Answer(const HttpRequest& request, const std::vector<std::string>& names,
                  ClusterView* view) {
   if (!IsOwnName(request.host, names)) {
-    return Problem(421, absl::StrCat("the page is not shown under the name ", request.host,
-                                     ", which may be another site's: ask for it by the machine's "
-                                     "address, or give gg-coordinator --page-host"));
+    return Problem(421, absl::StrCat("the page is not served under the name ", request.host,
+                                     ", which may belong to another site: use the machine's "
+                                     "address, or start gg-coordinator with --page-host"));
   }
   // No job has such a name, and messages to the coordinator carry no other text.
   if (ValidUtf8(request.path) != request.path) return Problem(400, "the path is not valid UTF-8");
@@ -192,15 +192,18 @@ HttpReply Answer(const HttpRequest& request, const std::vector<std::string>& nam
 
 HttpReply AnswerSecured(const HttpRequest& request) {
   constexpr char kHowTo[] =
-      "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
+      "<!doctype html>\n"
+      "<html lang=\"en\">\n"
+      "<meta charset=\"utf-8\">\n"
       "<meta name=\"viewport\" content=\"width=device-width\">\n"
-      "<title>GossipGraD</title>\n<h1>GossipGraD</h1>\n"
-      "<p>The connections of this cluster are secured, those of this port are not: it shows "
-      "nothing of the jobs.</p>\n"
-      "<p>On your own machine, where your certificate is:</p>\n"
-      "<pre>ggctl ui --server HOST:PORT --tls FOLDER</pre>\n</html>\n";
+      "<title>GossipGraD</title>\n"
+      "<h1>GossipGraD</h1>\n"
+      "<p>This cluster uses TLS but this port does not, so it shows no job data.</p>\n"
+      "<p>Run this on the machine that has your certificate:</p>\n"
+      "<pre>ggctl ui --server HOST:PORT --tls FOLDER</pre>\n"
+      "</html>\n";
   if (request.path == "/") return Reply(200, "text/html; charset=utf-8", kHowTo, "no-store");
-  return Problem(404, "connections are secured here: `ggctl ui` shows the page and its documents");
+  return Problem(404, "this cluster uses TLS: use `ggctl ui` for the page and its API");
 }
 
 }  // namespace gg

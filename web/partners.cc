@@ -111,19 +111,18 @@ absl::StatusOr<Json> PartnersToJson(const gossipgrad::v1::Job& job, std::optiona
       note = std::string(schedule.status().message());
     } else if (view.size() > 1 && (*schedule)->GroupOf(0).size() == view.members.size()) {
       note =
-          "all workers are in one group: each step is the mean of them all, and nobody has a "
-          "partner";
+          "all workers are in one group: each step averages all of them, so there are no partners";
     } else if (!job.progress().has_pairing()) {
-      if (view.size() > 1) note = "no worker has told yet whom it has met";
+      if (view.size() > 1) note = "no worker has reported its partners yet";
     } else {
       for (const uint64_t step : KnownSteps(pairing, from, steps)) {
         const uint64_t round = pairing.round() + (step - pairing.first_step());
         all.push_back({{"step", step}, {"pairs", PairsToJson((*schedule)->Table(round))}});
       }
       if (all.empty() && steps > 0) {
-        note = absl::StrCat("known are the partners of steps ", pairing.first_step(), " to ",
+        note = absl::StrCat("partners are known for steps ", pairing.first_step(), " to ",
                             pairing.last_step(),
-                            ": they are drawn anew at each checkpoint and change of members");
+                            ": they are redrawn at each checkpoint and membership change");
       }
     }
   }

@@ -53,48 +53,48 @@ std::variant<Flags, Leave> ParseFlags(int argc, const char* const* argv) {
   std::string format = "text";
   std::string level = "info";
   CLI::App app(
-      "Coordinator of a GossipGraD cluster: accepts jobs, forms groups of workers, watches over "
-      "them.",
+      "Coordinator of a GossipGraD cluster: accepts jobs, assigns workers to them and monitors the "
+      "workers.",
       "gg-coordinator");
   app.add_option("--listen", flags.listen, "host:port of the gRPC services; port 0 = any")
       ->capture_default_str();
   app.add_option("--http-listen", flags.http_listen,
-                 "host:port of the page, /metrics, /livez and /readyz; port 0 = any")
+                 "host:port of the web page, /metrics, /livez and /readyz; port 0 = any")
       ->capture_default_str();
   app.add_option("--page-host", flags.page_hosts,
-                 "a name of this machine or of a proxy by which browsers may ask for the page; "
-                 "addresses and names without a "
-                 "dot always may; may be repeated")
+                 "host name (of this machine or a proxy) that browsers may use for the page; IP "
+                 "addresses and names without a dot are always allowed (repeatable)")
       ->take_all();
   app.add_option("--store", flags.store,
-                 "file that keeps the jobs over restarts; :memory: = forget them at exit");
+                 "file that stores jobs across restarts; :memory: = lose them on exit");
   app.add_option("--port-file", flags.port_file,
-                 "file to write the addresses to, as JSON, when serving");
+                 "file to write the listening addresses to, as JSON, once serving");
   app.add_option("--lease-seconds", flags.lease_seconds,
-                 "a worker without a heartbeat for longer is lost")
+                 "a worker counts as lost after this long without a heartbeat")
       ->capture_default_str();
-  app.add_option("--heartbeat-seconds", flags.heartbeat_seconds, "interval asked of workers")
+  app.add_option("--heartbeat-seconds", flags.heartbeat_seconds, "heartbeat interval for workers")
       ->capture_default_str();
   app.add_option("--settle-seconds", flags.settle_seconds,
-                 "a job with enough, but not all, of its workers waits for more until none has "
-                 "come for so long")
+                 "a job that has its minimum but not its maximum of workers starts once no new "
+                 "worker has arrived for this long")
       ->capture_default_str();
   app.add_option("--comeback-seconds", flags.comeback_seconds,
-                 "after a restart with the same --store, the workers of running jobs have so long "
-                 "to come back; who does not is lost")
+                 "how long the workers of running jobs have to reconnect after a restart with the "
+                 "same --store; after that they count as lost")
       ->capture_default_str();
   app.add_option("--log-format", format, "text | json")->capture_default_str();
   app.add_option("--log-level", level, "debug | info | warning | error")->capture_default_str();
   app.add_option("--tls", flags.tls,
-                 "folder with tls.crt, tls.key and ca.crt (`ggctl certs` makes them): all gRPC "
-                 "connections are encrypted then, and only who has a certificate gets in")
+                 "directory with tls.crt, tls.key and ca.crt (see `ggctl certs`); encrypts all "
+                 "gRPC connections and requires client certificates")
       ->envname("GOSSIPGRAD_TLS");
-  app.add_flag("--insecure", flags.insecure.loopback,
-               "do without --tls, on loopback addresses only: every user of this machine gets in");
+  app.add_flag(
+      "--insecure", flags.insecure.loopback,
+      "run without --tls, on loopback addresses only; every user of this machine has access");
   app.add_flag("--insecure-network", flags.insecure.network,
-               "do without --tls on any address: whoever reaches it gets in");
+               "run without --tls on any address; anyone who can reach it has access");
   app.add_option("--fail-points", flags.fail_points,
-                 "for tests: faults on purpose, such as store.commit=1%return")
+                 "for tests: inject faults, such as store.commit=1%return")
       ->envname("GOSSIPGRAD_FAIL_POINTS");
   app.set_version_flag("--version",
                        absl::StrCat("gg-coordinator ", std::string(SoftwareVersion())));

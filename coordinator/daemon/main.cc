@@ -45,7 +45,7 @@ absl::StatusOr<std::unique_ptr<JobStore>> OpenStore(const std::string& path, Log
     return OpenSqliteStore(options);
   }
   if (path.empty()) {
-    log.Warning("no --store: jobs are kept in memory and forgotten when this process ends");
+    log.Warning("no --store: jobs are kept in memory and lost when this process exits");
   }
   return MakeMemoryStore();
 }
@@ -109,7 +109,7 @@ int Serve(const Flags& flags) {
   const std::unique_ptr<Logger> log = MakeLogger(std::move(log_options));
   const std::unique_ptr<GrpcLog> grpc_log = GrpcLog::RouteTo(*log);
   if (!flags.fail_points.empty()) {
-    log->Warning("this process fails on purpose", {{"fail_points", flags.fail_points}});
+    log->Warning("fault injection is enabled", {{"fail_points", flags.fail_points}});
   }
 
   absl::StatusOr<std::unique_ptr<JobStore>> store = OpenStore(flags.store, *log);
@@ -163,7 +163,7 @@ int Serve(const Flags& flags) {
   }
   int signal_number = 0;
   sigwait(&signals, &signal_number);
-  log->Info("going down", {{"signal", SignalName(signal_number)}});
+  log->Info("shutting down", {{"signal", SignalName(signal_number)}});
   (*server)->Shutdown(kGrace);
   return kExitOk;
 }

@@ -49,7 +49,7 @@ HistoryKeeper Histories::Open(const std::string& job_id) const {
       bytes.ok() ? HistoryKeeper::Read(*bytes) : absl::StatusOr<HistoryKeeper>(bytes.status());
   if (keeper.ok()) return *std::move(keeper);
   warn_(absl::StrCat("the history of job ", job_id,
-                     " begins anew, it cannot be read: ", keeper.status().message()));
+                     " cannot be read and starts again: ", keeper.status().message()));
   return HistoryKeeper(job_id);
 }
 
@@ -67,8 +67,8 @@ void Histories::KeepAll() {
   const absl::Status kept = changed.empty() ? absl::OkStatus() : store_->KeepHistories(changed);
   if (!kept.ok()) {
     if (!failing_) {
-      warn_(absl::StrCat("histories of jobs cannot be written, and are kept in memory: ",
-                         kept.message()));
+      warn_(
+          absl::StrCat("job histories cannot be written and are kept in memory: ", kept.message()));
     }
     failing_ = true;
     return;

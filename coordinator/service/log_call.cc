@@ -67,8 +67,8 @@ v1::ReadLogsResponse Problem(const std::string& worker_id, std::string what) {
 
 std::string WhereItsLogIs(const WorkerInfo& info) {
   if (info.host.empty()) return "no worker of that name is known";
-  return absl::StrCat("it is gone, and what it has logged is on its machine: host ", info.host,
-                      ", pid ", info.pid);
+  return absl::StrCat("it is gone; its log is on its machine: host ", info.host, ", pid ",
+                      info.pid);
 }
 
 // In place of the lines that are missing before `next`.
@@ -76,7 +76,8 @@ v1::LogLine Gap(uint64_t lost, const google::protobuf::Timestamp& next) {
   v1::LogLine line;
   *line.mutable_time() = next;
   line.set_level("warning");
-  line.set_message(absl::StrCat(lost, " lines are left out here: they came faster than they went"));
+  line.set_message(
+      absl::StrCat(lost, " lines dropped here: they were logged faster than they could be sent"));
   return line;
 }
 

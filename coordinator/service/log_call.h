@@ -39,7 +39,7 @@ class LogCall final : public grpc::ServerWriteReactor<gossipgrad::v1::ReadLogsRe
   void End(const absl::Status& status);
 
   void OnWriteDone(bool ok) override { out_.WriteDone(ok); }
-  void OnCancel() override { End(absl::CancelledError("the client has left")); }
+  void OnCancel() override { End(absl::CancelledError("the client disconnected")); }
   void OnDone() override;
 
  private:

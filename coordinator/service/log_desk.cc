@@ -13,8 +13,8 @@ namespace v1 = gossipgrad::v1;
 
 absl::Status LogDesk::MayOpen(const std::string& caller) const {
   if (calls_.size() >= kMostCalls) {
-    return absl::ResourceExhaustedError(
-        absl::StrCat(calls_.size(), " others read logs, which is the limit: try again later"));
+    return absl::ResourceExhaustedError(absl::StrCat(
+        calls_.size(), " other clients are reading logs, which is the limit: try again later"));
   }
   const auto own = std::count_if(calls_.begin(), calls_.end(),
                                  [&](const auto& entry) { return entry.second.caller == caller; });

@@ -44,8 +44,8 @@ absl::Status CheckEndStored(const std::string& job_id, const std::vector<Event>&
   if (!waits) return absl::OkStatus();
   return absl::Status(store.code(),
                       absl::StrCat("the job is stopped, but ", store.message(),
-                                   "; if the coordinator is restarted before that is mended, the "
-                                   "job comes back: cancel it again then"));
+                                   "; if the coordinator restarts before that is fixed, the job "
+                                   "comes back and must be cancelled again"));
 }
 
 ClusterState Empty(const ClusterOptions& options) {
@@ -204,7 +204,7 @@ absl::Status CoordinatorLoop::Live() const {
       clock_->Now() - absl::FromUnixMillis(last_round_ms_.load(std::memory_order_relaxed));
   if (silent < absl::Seconds(10)) return absl::OkStatus();
   return absl::UnavailableError(
-      absl::StrCat("the loop has not gone round for ", absl::FormatDuration(silent)));
+      absl::StrCat("the event loop has been stuck for ", absl::FormatDuration(silent)));
 }
 
 absl::Status CoordinatorLoop::Ready() const {
@@ -340,8 +340,8 @@ void CoordinatorLoop::NoteStore(const absl::Status& status) {
     options_.log(false, absl::StrCat("the coordinator's store ", store_->name(), " works again"));
   } else {
     options_.log(true, absl::StrCat(now.message(),
-                                    "; requests are refused, what happens to running jobs is kept "
-                                    "in memory until it works again"));
+                                    "; requests are refused, and changes to running jobs are kept "
+                                    "in memory until it recovers"));
   }
 }
 
@@ -402,7 +402,7 @@ void CoordinatorLoop::ShowWatchers(absl::Time now) {
     const Job* job = FindJobById(state_, watcher.job_id);
     if (job == nullptr) {
       watcher.port->End(
-          absl::NotFoundError(absl::StrCat("job ", watcher.job_id, " is not kept any longer")));
+          absl::NotFoundError(absl::StrCat("job ", watcher.job_id, " is no longer stored")));
       return true;
     }
     const bool final = IsFinal(job->state);

@@ -120,7 +120,7 @@ class ProbeCall final : public grpc::ServerUnaryReactor,
     Finish(ToGrpc(status));
   }
 
-  void OnCancel() override { End(absl::CancelledError("the client has left")); }
+  void OnCancel() override { End(absl::CancelledError("the client disconnected")); }
   void OnDone() override { desk_->Closed(); }
 
  private:
@@ -159,7 +159,7 @@ grpc::ServerUnaryReactor* ProbeDesk::Open(grpc::CallbackServerContext* context,
   if (call == nullptr) {
     grpc::ServerUnaryReactor* const refusal = context->DefaultReactor();
     refusal->Finish(ToGrpc(absl::ResourceExhaustedError(
-        "the workers try each other for somebody else just now: ask again in a few seconds")));
+        "another connectivity check is running: try again in a few seconds")));
     return refusal;
   }
   if (!loop_->Ask([call, loop = loop_](const ClusterState& state) { call->Ask(state, loop); })) {

@@ -98,9 +98,9 @@ class Server final : public CoordinatorServer {
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0);
     server_ = builder.BuildAndStart();
     if (server_ == nullptr || port == 0) {
-      return absl::UnavailableError(absl::StrCat(
-          "cannot listen on ", listen_,
-          ": the address must be of this machine and the port free (another coordinator?)"));
+      return absl::UnavailableError(absl::StrCat("cannot listen on ", listen_,
+                                                 ": the address must belong to this machine and "
+                                                 "the port must be free (another coordinator?)"));
     }
     address_ = absl::StrCat(listen_.substr(0, listen_.rfind(':')), ":", port);
     health_.Attach(server_->GetHealthCheckService());

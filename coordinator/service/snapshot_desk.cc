@@ -42,13 +42,13 @@ class SnapshotDesk::Call final : public grpc::ServerWriteReactor<v1::SnapshotSto
   }
 
   absl::StatusOr<std::optional<std::string>> NextPart(JobStore& store) {
-    if (client_gone_) return absl::CancelledError("the client has gone");
+    if (client_gone_) return absl::CancelledError("the client disconnected");
     if (number_ == 0) {
       number_ = ++desk_->latest_;
       GG_ASSIGN_OR_RETURN(desk_->copy_, store.BeginCopy());
     }
     if (number_ == desk_->latest_) return desk_->copy_->Next();
-    return absl::AbortedError("another snapshot was begun meanwhile: take one at a time");
+    return absl::AbortedError("another snapshot was started meanwhile: take one at a time");
   }
 
   SnapshotDesk* const desk_;

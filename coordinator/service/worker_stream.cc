@@ -127,7 +127,7 @@ class WorkerStream final
       lost_ = true;
       from = speaker_;
     }
-    loop_->Post(input::WorkerDisconnected{from, "its control stream closed without a word"});
+    loop_->Post(input::WorkerDisconnected{from, "its control stream closed unexpectedly"});
   }
 
   input::Speaker speaker() {

@@ -16,7 +16,7 @@
 namespace gg {
 namespace {
 
-constexpr char kWaits[] = "waits for workers";
+constexpr char kWaits[] = "waiting for workers";
 
 void FreeWorkers(const Job& job, ClusterState* state) {
   for (const JobMember& member : job.members) {
@@ -151,7 +151,7 @@ void JobApplier::operator()(const event::JobAdvanced& e) const {
     for (JobMember& member : job->members) member.phase = MemberPhase::kRunning;
     AddNote(state->options, {e.time, false, "Running", "all workers are prepared", ""}, job);
   } else {
-    job->reason = "training is done; final average and scoring";
+    job->reason = "training is done; final average and evaluation";
     AddNote(state->options, {e.time, false, "Completing", job->reason, ""}, job);
   }
 }
@@ -166,13 +166,14 @@ void JobApplier::operator()(const event::JobOrigin& e) const {
     return std::find(e.passed_over.begin(), e.passed_over.end(), checkpoint.name) !=
            e.passed_over.end();
   });
-  AddNote(state->options,
-          {e.time, true, "CheckpointsPassedOver",
-           absl::StrCat(
-               e.epoch > 0 ? "the job goes on from an earlier checkpoint" : "the job begins anew",
-               ", for its workers have found no sound ", absl::StrJoin(e.passed_over, ", ")),
-           ""},
-          job);
+  AddNote(
+      state->options,
+      {e.time, true, "CheckpointsPassedOver",
+       absl::StrCat(e.epoch > 0 ? "the job resumes from an earlier checkpoint"
+                                : "the job starts from scratch",
+                    ", because its workers found no valid ", absl::StrJoin(e.passed_over, ", ")),
+       ""},
+      job);
 }
 
 void JobApplier::operator()(const event::JobCheckpointed& e) const {
@@ -216,9 +217,9 @@ void JobApplier::operator()(const event::JobPaused& e) const {
   job->waits_since = absl::InfiniteFuture();
   job->changed.paused = e.time;
   job->progress = e.progress;
-  const std::string where = e.progress.epoch > 0
-                                ? absl::StrFormat("; it goes on after epoch %.4g", e.progress.epoch)
-                                : "";
+  const std::string where =
+      e.progress.epoch > 0 ? absl::StrFormat("; it will resume after epoch %.4g", e.progress.epoch)
+                           : "";
   AddNote(state->options, {e.time, false, "Paused", absl::StrCat(job->reason, where), ""}, job);
 }
 

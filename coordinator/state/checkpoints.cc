@@ -97,11 +97,11 @@ Decision Restart(const ClusterState& state, const Job& job, const std::string& r
   back.job_id = job.id;
   back.time = now;
   back.restarts = true;
-  back.reason = absl::StrCat(reason, "; the job begins again from ",
+  back.reason = absl::StrCat(reason, "; the job restarts from ",
                              job.checkpoints.empty() ? "the start" : "its newest checkpoint",
                              " when there are ", CountWorkers(LeastToStart(job.spec)), " (",
                              job.futile_restarts + 1, " of ", job.spec.checkpoint.restarts,
-                             " times without a new one)");
+                             " restarts without a new checkpoint)");
   StopAll(state, job, back.reason, but_not, &decision);
   decision.log.push_back(absl::StrCat(Describe(job), " PENDING: ", back.reason));
   decision.events.push_back(std::move(back));

@@ -184,7 +184,7 @@ struct Decider {
     return OfJob(
         in, [&](const Job& job, Rank rank) { return OnFinished(state, job, rank, in, now); },
         [&](const Job& job) {
-          return DismissAndTell(state, job, in.from.worker_id, "it came to its end by itself", now);
+          return DismissAndTell(state, job, in.from.worker_id, "it finished on its own", now);
         });
   }
   Decision operator()(const input::WorkerCheckpointed& in) const {

@@ -40,7 +40,7 @@ Decision Ask(const ClusterState& state, const Job& job, Rank rank, absl::Time no
   Record(job,
          {now, false, "ModelWriter",
           absl::StrCat(Describe(job, rank),
-                       " writes the trained model: the worker that was to do so is gone"),
+                       " writes the trained model: the worker assigned to write it is gone"),
           id},
          &decision);
   Tell(state, id, command::WriteModel{job.id}, &decision);
@@ -58,8 +58,9 @@ std::string LastRefusal(const Job& job) {
 std::string NewestCheckpoint(const ClusterState& state, const Job& job) {
   const std::vector<JobCheckpoint> known = KnownCheckpoints(state, job);
   if (known.empty()) return "";
-  return absl::StrFormat("; `ggctl checkpoint export` gets its weights after epoch %.4g from %s",
-                         known.back().epoch, known.back().name);
+  return absl::StrFormat(
+      "; `ggctl checkpoint export` can export its weights after epoch %.4g from %s",
+      known.back().epoch, known.back().name);
 }
 
 // The job has not done what it was to do, however well it has trained.
@@ -68,7 +69,7 @@ Decision FailWithoutModel(const ClusterState& state, const Job& job, absl::Time 
   ending.failure = absl::StatusCode::kUnavailable;
   ending.note = kNotWritten;
   ending.reason = absl::StrCat("the trained model was not written to ", job.spec.model.output,
-                               ": no worker is left that could", LastRefusal(job),
+                               ": no remaining worker can write it", LastRefusal(job),
                                NewestCheckpoint(state, job));
   return EndJob(state, job, ending, now);
 }

@@ -72,7 +72,7 @@ Decision Submit(const ClusterState& state, const input::SubmitJob& in, absl::Tim
   }
   if (state.job_number.contains(in.job_id) || state.job_number.contains(in.spec.name)) {
     return Refusal(absl::AlreadyExistsError(
-        absl::StrCat("a job with the id ", in.job_id, " or ", in.spec.name, " is there already")));
+        absl::StrCat("a job with the id ", in.job_id, " or ", in.spec.name, " already exists")));
   }
   decision.job_id = in.job_id;
   decision.events.push_back(event::JobSubmitted{in.job_id, now, in.request_id, in.spec, in.owner});
@@ -157,9 +157,9 @@ Decision Succeed(const ClusterState& state, const Job& job, absl::Time now) {
   ended.time = now;
   ended.state = JobState::kSucceeded;
   ended.note = "Succeeded";
-  ended.reason =
-      absl::StrCat("finished on ", CountWorkers(job.members.size()),
-                   job.gone.empty() ? "" : absl::StrCat("; ", job.gone.size(), " had gone before"));
+  ended.reason = absl::StrCat(
+      "finished on ", CountWorkers(job.members.size()),
+      job.gone.empty() ? "" : absl::StrCat("; ", job.gone.size(), " had left earlier"));
   ended.result = Aggregate(job);
   Seal(job, {}, &ended);
   decision.events.push_back(std::move(ended));
@@ -254,7 +254,7 @@ Decision Recover(const ClusterState& state, absl::Time now) {
                               now + 2 * state.options.lease, std::string(kWhy)});
     }
     if (decision.events.empty()) continue;
-    decision.log.push_back(absl::StrCat(name, " goes on: ", CountWorkers(decision.events.size()),
+    decision.log.push_back(absl::StrCat(name, " continues: ", CountWorkers(decision.events.size()),
                                         " may come back within ",
                                         absl::FormatDuration(state.options.comeback)));
     return decision;

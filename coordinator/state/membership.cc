@@ -95,10 +95,10 @@ std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time 
   };
   if (worker.session == 0) {
     if (worker.missed != absl::InfinitePast() && now >= worker.due_if_missed) {
-      return absl::StrCat(worker.absence, ", and a partner does not reach it either");
+      return absl::StrCat(worker.absence, ", and a partner cannot reach it either");
     }
     if (HoldsOthersUp(state, worker, now))
-      return absl::StrCat(worker.absence, ", and the others stand still without it");
+      return absl::StrCat(worker.absence, ", and the others are blocked on it");
     if (now <= worker.due) return "";
     // A proxy that restarts closes all streams too. With checkpoints it costs little to take that for the death of all.
     if (all_may_come_back() && FindJobById(state, worker.job_id)->spec.checkpoint.folder.empty())
@@ -118,7 +118,7 @@ absl::Status CheckHolder(const ClusterOptions& options, const WorkerInfo& worker
   if (!known.identity.empty() && known.identity != worker.identity) {
     return absl::PermissionDeniedError(absl::StrCat(
         "worker id ", worker.worker_id, " belongs to the certificate of ", known.identity,
-        ", this one is that of ", worker.identity.empty() ? "nobody" : worker.identity,
+        ", but this certificate belongs to ", worker.identity.empty() ? "nobody" : worker.identity,
         ": give this worker another --worker-id"));
   }
   // Whoever is here and heartbeating stays: a mistaken start must not cost a job. A process that is gone gives its id free when
@@ -126,9 +126,9 @@ absl::Status CheckHolder(const ClusterOptions& options, const WorkerInfo& worker
   if (known.incarnation != worker.incarnation && holder.session != 0 &&
       !MissesHeartbeats(options, now - holder.last_heartbeat)) {
     return absl::AlreadyExistsError(
-        absl::StrCat("worker ", worker.worker_id, " is already here: host ", known.host, ", pid ",
-                     known.pid, "; end that process or give this one (host ", worker.host, ", pid ",
-                     worker.pid, ") another --worker-id"));
+        absl::StrCat("worker ", worker.worker_id, " is already registered: host ", known.host,
+                     ", pid ", known.pid, "; stop that process or give this one (host ",
+                     worker.host, ", pid ", worker.pid, ") another --worker-id"));
   }
   return absl::OkStatus();
 }
@@ -165,7 +165,7 @@ Decision NameAnew(const ClusterState& state, const Job& job, const std::string& 
   Regrouping how;
   how.change = ViewChange::kRenewed;
   how.note = "Regrouped";
-  how.message = "the last change of members had not been stored when the coordinator ended";
+  how.message = "the last membership change had not been stored when the coordinator stopped";
   how.worker_id = worker_id;
   return Regroup(state, job, how, now);
 }
@@ -175,8 +175,8 @@ std::string WhyNotIn(const ClusterState& state, const std::string& job_id) {
   if (job == nullptr) return "this coordinator does not know the job";
   if (IsFinal(job->state)) return job->reason;
   if (job->state == JobState::kPaused) return "the job is paused";
-  return job->state == JobState::kPending ? "the job waits for workers again"
-                                          : "the job goes on without this worker";
+  return job->state == JobState::kPending ? "the job is waiting for workers again"
+                                          : "the job continues without this worker";
 }
 
 }  // namespace
@@ -198,7 +198,7 @@ void HearAgain(const ClusterState& state, const Worker& worker, absl::Time now,
   if (silence <= state.options.lease) return;
   Record(job,
          {now, true, "HeardAgain",
-          absl::StrFormat("nothing had been heard of any of its workers for %.1f s",
+          absl::StrFormat("none of its workers had sent a heartbeat for %.1f s",
                           absl::ToDoubleSeconds(silence)),
           ""},
          decision);
@@ -268,8 +268,8 @@ Decision Register(const ClusterState& state, const input::WorkerRegistered& in, 
 
 Decision Leave(const ClusterState& state, const Worker& worker, const std::string& reason,
                absl::Time now) {
-  return Remove(state, worker, Way::kLeft,
-                reason.empty() ? "it said that it was going down" : reason, now);
+  return Remove(state, worker, Way::kLeft, reason.empty() ? "it announced its shutdown" : reason,
+                now);
 }
 
 Decision Disconnect(const ClusterState& state, const Worker& worker, const std::string& how,
@@ -303,8 +303,8 @@ Decision ExtendLeases(const ClusterState& state, absl::Duration stalled, absl::T
   Decision decision;
   if (state.workers.empty() || stalled <= state.options.lease / 2) return decision;
   decision.events.push_back(event::LeasesExtended{now});
-  decision.log.push_back(absl::StrCat("the coordinator itself stood still for ",
-                                      absl::FormatDuration(stalled), ": all leases start again"));
+  decision.log.push_back(absl::StrCat("the coordinator itself stalled for ",
+                                      absl::FormatDuration(stalled), ": all leases are renewed"));
   return decision;
 }
 

@@ -84,12 +84,11 @@ Decision Dismiss(const ClusterState& state, const Job& job, const std::string& w
   Decision decision;
   decision.job_id = job.id;
   decision.events.push_back(event::NewcomerGone{job.id, worker_id, now});
-  Record(
-      job,
-      {now, true, "NotJoined",
-       absl::StrCat(Introduce(job.newcomers.at(worker_id).member.worker), " does not join: ", why),
-       worker_id},
-      &decision);
+  Record(job,
+         {now, true, "NotJoined",
+          absl::StrCat(Introduce(job.newcomers.at(worker_id).member.worker), " cannot join: ", why),
+          worker_id},
+         &decision);
   return decision;
 }
 
@@ -141,7 +140,7 @@ Decision EvictUnreachable(const ClusterState& state, absl::Time now) {
       const std::string& address = member.worker.address;
       return Evict(
           state, job, rank,
-          absl::StrCat(Introduce(member.worker), " has to leave: the others do not reach it at ",
+          absl::StrCat(Introduce(member.worker), " has to leave: the others cannot reach it at ",
                        address.substr(0, address.find(';')), "; `ggctl doctor --server` says more"),
           now);
     }
@@ -173,8 +172,9 @@ Decision Admit(const ClusterState& state, absl::Time now) {
           newcomer.returns ? "" : Difference(*prepared, *newcomer.member.prepared);
       if (!difference.empty()) return DismissAndTell(state, job, id, difference, now);
       how.newcomers.push_back(newcomer.member.worker);
-      names.push_back(absl::StrCat(Introduce(newcomer.member.worker),
-                                   newcomer.returns ? ", with what it has learnt by itself," : ""));
+      names.push_back(
+          absl::StrCat(Introduce(newcomer.member.worker),
+                       newcomer.returns ? ", with the progress it made on its own," : ""));
       first = std::min(first, newcomer.since);
     }
     if (names.empty() || (more && now - first < state.options.settle)) continue;

@@ -26,14 +26,14 @@ Decision Impossible(const Job& job, absl::string_view why) {
 // Why the training of this job cannot be interrupted and go on later; "" = it can.
 std::string WhyNot(const Job& job) {
   const CheckpointSpec& spec = job.spec.checkpoint;
-  if (job.state == JobState::kCompleting) return "has done its training and ends by itself";
+  if (job.state == JobState::kCompleting) return "has finished training and is about to complete";
   if (spec.folder.empty()) {
-    return "writes no checkpoints (spec.checkpoint.folder), from which it could go on: it can only "
-           "be cancelled";
+    return "writes no checkpoints (spec.checkpoint.folder) to resume from: it can only be "
+           "cancelled";
   }
   if (spec.every_epochs == 0 && spec.every_steps == 0) {
-    return "writes checkpoints only when its workers are told to end "
-           "(spec.checkpoint.every_epochs and every_steps are 0): it can only be cancelled";
+    return "writes checkpoints only when its workers shut down (spec.checkpoint.every_epochs and "
+           "every_steps are 0): it can only be cancelled";
   }
   return "";
 }
@@ -73,7 +73,8 @@ bool IsLast(const Job& job, const JobCheckpoint& checkpoint) {
 Decision Pause(const ClusterState& state, const input::PauseJob& in, absl::Time now) {
   const Job* const job = FindJob(state, in.name);
   if (job == nullptr) return Refusal(NoSuchJob(in.name));
-  if (IsFinal(job->state)) return Impossible(*job, absl::StrCat("is over: ", Name(job->state)));
+  if (IsFinal(job->state))
+    return Impossible(*job, absl::StrCat("has finished: ", Name(job->state)));
   if (job->state == JobState::kPaused || job->pause.has_value()) return Unchanged(*job);
   if (job->state == JobState::kPending || job->state == JobState::kStarting)
     return Halt(state, *job, in.reason, now);
@@ -87,8 +88,9 @@ Decision Pause(const ClusterState& state, const input::PauseJob& in, absl::Time 
 Decision Resume(const ClusterState& state, const input::ResumeJob& in, absl::Time now) {
   const Job* const job = FindJob(state, in.name);
   if (job == nullptr) return Refusal(NoSuchJob(in.name));
-  if (IsFinal(job->state)) return Impossible(*job, absl::StrCat("is over: ", Name(job->state)));
-  if (job->pause.has_value()) return GoOnInstead(*job, "it was told to go on", now);
+  if (IsFinal(job->state))
+    return Impossible(*job, absl::StrCat("has finished: ", Name(job->state)));
+  if (job->pause.has_value()) return GoOnInstead(*job, "it was resumed", now);
   if (job->state != JobState::kPaused)
     return Impossible(*job, absl::StrCat("is not paused: ", Name(job->state)));
   Decision decision = Unchanged(*job);
@@ -101,7 +103,7 @@ Decision PauseNext(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
     if (!job.pause.has_value()) continue;
     if (job.state == JobState::kCompleting)
-      return GoOnInstead(job, "its training was done before the next checkpoint", now);
+      return GoOnInstead(job, "it finished training before the next checkpoint", now);
     const std::optional<JobCheckpoint>& reached = job.pause->checkpoint;
     const bool lost_all = job.state == JobState::kPending || job.state == JobState::kStarting;
     if (lost_all || (reached.has_value() && !IsLast(job, *reached)))

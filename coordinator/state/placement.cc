@@ -149,10 +149,10 @@ std::string Explain(const ClusterState& state, const Job& job, const std::string
       "transport ", transport.empty() || DemandsRdma(job.spec) ? want.transport : transport);
   if (idle >= LeastToStart(job.spec)) {
     return absl::StrCat(idle, " of at most ", want.max, " workers are idle (", over,
-                        "): starts when nobody new has come for ",
+                        "): starts once no new worker has arrived for ",
                         absl::FormatDuration(state.options.settle));
   }
-  return absl::StrCat("waits for workers: ", idle, " idle, ", want.min, " needed (", over, "), ",
+  return absl::StrCat("waiting for workers: ", idle, " idle, ", want.min, " needed (", over, "), ",
                       busy, " busy with other jobs");
 }
 
@@ -203,7 +203,7 @@ Decision Place(const ClusterState& state, absl::Time now) {
     if (full || (enough && claims.settled)) return Start(state, job, best->second, now);
     std::string reason =
         !best.has_value() && behind != nullptr
-            ? absl::StrCat("waits behind job ", behind->spec.name, " (", behind->id, ")")
+            ? absl::StrCat("queued behind job ", behind->spec.name, " (", behind->id, ")")
             : Explain(state, job, best.has_value() ? best->first : "", count);
     if (claims.settled) absl::StrAppend(&reason, TooFew(claims.registered, job));
     if (reason != job.reason) explained.events.push_back(event::PendingExplained{job.id, reason});

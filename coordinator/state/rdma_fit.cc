@@ -24,7 +24,7 @@ std::string NameOf(const WorkerInfo& worker) {
 // Of a worker that has none: "this machine has no RDMA device".
 absl::string_view ReasonOf(const WorkerInfo& worker) {
   const absl::string_view why = absl::StripPrefix(worker.rdma, "none: ");
-  return why.empty() ? "it was started without" : why;
+  return why.empty() ? "it was started without RDMA" : why;
 }
 
 }  // namespace

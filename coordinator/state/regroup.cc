@@ -61,9 +61,8 @@ Decision GoOnWithLargestSide(const ClusterState& state, const Job& job, absl::Ti
   if (ids.empty()) return {};
   how.change = ViewChange::kEvicted;
   how.note = kPartitioned;
-  how.message =
-      absl::StrCat("the network between the members stays cut: ", absl::StrJoin(ids, ", "),
-                   " must leave; `ggctl doctor --server` says more");
+  how.message = absl::StrCat("the network is still partitioned: ", absl::StrJoin(ids, ", "),
+                             " must leave; `ggctl doctor --server` says more");
   if (ids.size() == 1) how.worker_id = ids.front();
   Decision decision = Regroup(state, job, how, now);
   for (const std::string& id : ids) Tell(state, id, command::Stop{job.id, how.message}, &decision);
@@ -91,8 +90,8 @@ Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& ho
   regrouped.view = size == 0 ? job.view : state.last_view + 1;
   regrouped.message =
       size == 0 ? absl::StrCat(how.message, "; all others have finished")
-                : absl::StrCat(how.message, "; ", CountWorkers(size), size == 1 ? " goes" : " go",
-                               " on as view ", regrouped.view);
+                : absl::StrCat(how.message, "; ", CountWorkers(size),
+                               size == 1 ? " continues" : " continue", " as view ", regrouped.view);
   Decision decision;
   decision.job_id = job.id;
   decision.log.push_back(absl::StrCat(Describe(job), ": ", regrouped.message));
@@ -135,7 +134,7 @@ Decision MeetAgain(const ClusterState& state, const Job& job, Rank rank,
   Regrouping how;
   how.change = ViewChange::kRenewed;
   how.note = "Interrupted";
-  how.message = absl::StrCat(Describe(job, rank), ": ", in.detail, "; nobody is gone");
+  how.message = absl::StrCat(Describe(job, rank), ": ", in.detail, "; no worker was lost");
   how.worker_id = in.from.worker_id;
   return Regroup(state, job, how, now);
 }

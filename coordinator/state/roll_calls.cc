@@ -42,7 +42,7 @@ Decision OnUnmet(const ClusterState& state, const Job& job, Rank rank,
   if (UnmetSince(state, job) != absl::InfiniteFuture()) return decision;
   Record(job,
          {now, true, "CheckpointsSuspended",
-          absl::StrCat(Describe(job, rank), " trains on without checkpoints: ", in.detail),
+          absl::StrCat(Describe(job, rank), " keeps training without checkpoints: ", in.detail),
           in.from.worker_id},
          &decision);
   return decision;
@@ -56,7 +56,7 @@ Decision RegroupUnmet(const ClusterState& state, absl::Time now) {
     Regrouping how;
     how.change = ViewChange::kRenewed;
     how.note = "Regrouped";
-    how.message = "not all had come to a checkpoint, but nobody is gone";
+    how.message = "not all workers reached a checkpoint, but none was lost";
     return Regroup(state, job, how, now);
   }
   return {};

@@ -30,7 +30,7 @@ std::vector<std::pair<Rank, std::string>> NotWanted(const ClusterState& state, c
   }
   while (members.size() > static_cast<size_t>(job.spec.workers.max) && may_leave()) {
     leavers.emplace_back(members.back(),
-                         absl::StrCat("the job has at most ", job.spec.workers.max, " now"));
+                         absl::StrCat("the job allows at most ", job.spec.workers.max, " now"));
     members.pop_back();
   }
   return leavers;
@@ -43,7 +43,7 @@ Decision Scale(const ClusterState& state, const input::ScaleJob& in, absl::Time 
   if (job == nullptr) return Refusal(NoSuchJob(in.name));
   if (IsFinal(job->state)) {
     return Refusal(absl::FailedPreconditionError(
-        absl::StrCat("job ", job->spec.name, " is over: ", Name(job->state))));
+        absl::StrCat("job ", job->spec.name, " has finished: ", Name(job->state))));
   }
   JobSpec spec = job->spec;
   spec.workers.min = in.min.value_or(spec.workers.min);
@@ -68,7 +68,7 @@ Decision Drain(const ClusterState& state, const input::DrainWorker& in, absl::Ti
   const std::string why = absl::StrCat("drained", in.reason.empty() ? "" : ": ", in.reason);
   decision.events.push_back(event::WorkerDrained{in.worker_id, now, in.take_back ? "" : why});
   decision.log.push_back(absl::StrCat("worker ", in.worker_id,
-                                      in.take_back ? " may have jobs again" : " is ",
+                                      in.take_back ? " can take jobs again" : " is ",
                                       in.take_back ? "" : why));
   return decision;
 }

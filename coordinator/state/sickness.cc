@@ -33,7 +33,7 @@ bool IsSick(const Job& job, Rank rank) {
 std::string Tale(const Job& job, Rank rank) {
   const JobMember& member = job.members[rank];
   return absl::StrCat(Describe(job, rank), ": ",
-                      member.sickness.empty() ? absl::StrCat("what it sends is refused by ",
+                      member.sickness.empty() ? absl::StrCat("its updates are rejected by ",
                                                              absl::StrJoin(member.refused_by, ", "))
                                               : member.sickness);
 }
@@ -71,7 +71,7 @@ Decision RenewModels(const ClusterState& state, absl::Time now) {
       Decision decision =
           FailJob(state, job,
                   {rank, WorkerLoss::Way::kFailed,
-                   said.empty() ? "the other workers refuse its model again and again" : said,
+                   said.empty() ? "the other workers keep rejecting its model" : said,
                    absl::StatusCode::kInternal},
                   now);
       // Unlike one that has failed it waits for what becomes of it.
@@ -89,7 +89,7 @@ Decision RenewModels(const ClusterState& state, absl::Time now) {
     how.note = "ModelRenewed";
     how.message =
         absl::StrCat(absl::StrJoin(tales, "; "), sick.size() == 1 ? "; it gets" : "; they get",
-                     " the model of another");
+                     " another worker's model");
     if (sick.size() == 1) how.worker_id = how.renewed.front();
     return Regroup(state, job, how, now);
   }

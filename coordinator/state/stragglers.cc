@@ -43,9 +43,10 @@ double Whole(const ProgressReport& report) {
 
 std::string Tale(const Job& job, Rank rank, const Slowness& slow) {
   return absl::StrFormat(
-      "%s is slow: %s takes %.1f times as long as for the others (%.3f s in a step, %.3f s)",
+      "%s is slow: %s takes %.1f times as long as on the other workers (%.3f s per step, against "
+      "%.3f s)",
       Describe(job, rank),
-      slow.cause == "data"      ? "getting its samples"
+      slow.cause == "data"      ? "loading data"
       : slow.cause == "compute" ? "computing"
                                 : "exchanging",
       slow.factor, slow.seconds, slow.others);

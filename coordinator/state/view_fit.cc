@@ -41,7 +41,7 @@ absl::Status CheckNewMembers(const JobSpec& spec, const std::vector<WorkerInfo>&
   if (!HasSchedule(spec, members.size()) || schedule == "hierarchical") return absl::OkStatus();
   if (schedule == "graph") {
     return absl::FailedPreconditionError(
-        "spec.exchange.schedule: a graph is for one number of workers");
+        "spec.exchange.schedule: a graph needs a fixed number of workers");
   }
   return Annotate(MakeSchedule(schedule, {.size = static_cast<int>(members.size())}).status(),
                   "spec.exchange.schedule");

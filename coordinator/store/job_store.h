@@ -64,7 +64,7 @@ class JobStore {
   // kFailedPrecondition: the store has no file. Else errors as Append.
   virtual absl::StatusOr<std::unique_ptr<StoreCopy>> BeginCopy() {
     return absl::FailedPreconditionError(
-        "the coordinator keeps its jobs in memory, of which there is no snapshot: start it with "
+        "the coordinator keeps its jobs in memory, so there is nothing to snapshot: start it with "
         "--store FILE");
   }
 

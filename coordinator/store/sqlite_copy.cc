@@ -70,7 +70,7 @@ class SqliteCopy final : public StoreCopy {
     return absl::Status(
         full ? absl::StatusCode::kResourceExhausted : absl::StatusCode::kUnavailable,
         absl::StrCat("store ", path_, ": making a snapshot: ", why,
-                     ": its folder must be writable, and have room for a second copy"));
+                     ": its directory must be writable and have room for a second copy"));
   }
   absl::Status SystemFailed(int error) const {
     return Failed(error == ENOSPC || error == EDQUOT, std::strerror(error));

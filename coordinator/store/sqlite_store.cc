@@ -50,7 +50,7 @@ absl::Status Error(sqlite3* db, int code, absl::string_view path, absl::string_v
   const int system = db != nullptr && has_system ? sqlite3_system_errno(db) : 0;
   if (system != 0) absl::StrAppend(&text, " (", std::strerror(system), ")");
   if (primary == SQLITE_FULL || system == ENOSPC || system == EDQUOT) {
-    return absl::ResourceExhaustedError(absl::StrCat(text, ": make room on the disk"));
+    return absl::ResourceExhaustedError(absl::StrCat(text, ": free some disk space"));
   }
   switch (primary) {
     case SQLITE_BUSY:
@@ -60,15 +60,15 @@ absl::Status Error(sqlite3* db, int code, absl::string_view path, absl::string_v
     case SQLITE_NOTADB:
     case SQLITE_CORRUPT:
       return absl::DataLossError(absl::StrCat(
-          text, ": not a coordinator's store, or damaged; move it away or restore a copy"));
+          text, ": not a coordinator's store, or corrupt; move it away or restore a backup"));
     case SQLITE_CANTOPEN:
       return absl::NotFoundError(
-          absl::StrCat(text, ": the folder must exist and be writable for this user"));
+          absl::StrCat(text, ": the directory must exist and be writable by this user"));
     case SQLITE_READONLY:
     case SQLITE_PERM:
     case SQLITE_AUTH:
       return absl::PermissionDeniedError(absl::StrCat(
-          text, ": read-only: the file and its folder must be writable for this user"));
+          text, ": read-only: the file and its directory must be writable by this user"));
     default:
       return absl::UnavailableError(text);
   }
@@ -194,8 +194,8 @@ class SqliteStore final : public JobStore {
     if (moved == 0) return absl::OkStatus();
     return absl::UnavailableError(
         absl::StrCat("store ", path_,
-                     ": the file was deleted, replaced or moved away: put it back at its "
-                     "place, or end this coordinator when no job runs and start it anew"));
+                     ": the file was deleted, replaced or moved: put it back, or restart this "
+                     "coordinator when no job is running"));
   }
 
   absl::Status InTransaction(absl::FunctionRef<absl::Status()> body) {
@@ -221,7 +221,7 @@ class SqliteStore final : public JobStore {
       BindText(job_id, drop.get());
       sqlite3_bind_int(drop.get(), 2, static_cast<int>(kind));
       if (const int code = sqlite3_step(drop.get()); code != SQLITE_DONE) {
-        return Error(db_.get(), code, path_, "dropping what an event takes the place of");
+        return Error(db_.get(), code, path_, "dropping superseded events");
       }
     }
     if (kind == EventKind::kForgotten) GG_RETURN_IF_ERROR(DropHistory(job_id));
@@ -290,7 +290,7 @@ absl::StatusOr<std::unique_ptr<JobStore>> OpenSqliteStore(const SqliteStoreOptio
   struct stat found {};
   if (stat(options.path.c_str(), &found) == 0 && !S_ISREG(found.st_mode)) {
     return absl::InvalidArgumentError(absl::StrCat(
-        "store ", options.path, ": is not a regular file; name one, or one that is to be made"));
+        "store ", options.path, ": is not a regular file; name an existing file or a new one"));
   }
   sqlite3* raw = nullptr;
   const int code = sqlite3_open_v2(options.path.c_str(), &raw,
@@ -301,7 +301,7 @@ absl::StatusOr<std::unique_ptr<JobStore>> OpenSqliteStore(const SqliteStoreOptio
   if (sqlite3_db_readonly(raw, "main") == 1) {
     return absl::PermissionDeniedError(
         absl::StrCat("store ", options.path,
-                     ": is read-only: the file and its folder must be writable for this user"));
+                     ": is read-only: the file and its directory must be writable by this user"));
   }
   sqlite3_busy_timeout(raw, static_cast<int>(absl::ToInt64Milliseconds(options.busy_timeout)));
   auto store = std::make_unique<SqliteStore>(options.path, std::move(db));

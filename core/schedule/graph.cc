@@ -66,7 +66,7 @@ class Parser {
 
   absl::Status ParseStage(absl::string_view line) {
     if (graph_.send_to.size() == kMostStages) {
-      return At(absl::StrCat("more than ", kMostStages, " stages; leave out those from here on"));
+      return At(absl::StrCat("more than ", kMostStages, " stages; remove the stages from here on"));
     }
     graph_.lines.push_back(line_);
     std::vector<int>& send_to = graph_.send_to.emplace_back(graph_.size, -1);
@@ -100,8 +100,7 @@ class Parser {
                          "; number the workers from 0, or set N of \"workers N\" to their number"));
       }
       if (from == to)
-        return At(
-            absl::StrCat("worker ", from, " is its own partner; leave it out to let it rest"));
+        return At(absl::StrCat("worker ", from, " is its own partner; omit it to leave it idle"));
       GG_RETURN_IF_ERROR(add(from, to));
       if (word[sign] == '-') GG_RETURN_IF_ERROR(add(to, from));
     }

@@ -11,7 +11,7 @@ namespace gg {
 
 absl::StatusOr<Grouping> GroupByPlace(const std::vector<std::string>& places) {
   if (places.empty()) {
-    return absl::InvalidArgumentError("schedule hierarchical needs to know where the workers are");
+    return absl::InvalidArgumentError("schedule hierarchical needs the workers' topology labels");
   }
   Grouping grouping;
   std::map<std::string, int> number;
@@ -34,7 +34,7 @@ absl::StatusOr<Grouping> GroupByPlace(const std::vector<std::string>& places) {
       sizes.push_back(absl::StrCat(names[g], " has ", grouping.groups[g].size()));
     }
     return absl::InvalidArgumentError(
-        absl::StrCat("schedule hierarchical needs groups of one size, but of the workers ",
+        absl::StrCat("schedule hierarchical needs groups of equal size, but of the workers ",
                      absl::StrJoin(sizes, ", "),
                      ": start as many workers in each, or use the schedule dissemination"));
   }

@@ -13,7 +13,7 @@ absl::Status PowerOfTwo(int size) {
   return absl::InvalidArgumentError(
       absl::StrCat("schedule hypercube needs a power of two of workers, not ", size, ": use ",
                    std::bit_floor(n), " or ", std::bit_ceil(n),
-                   " workers, or the schedule dissemination, which serves any number"));
+                   " workers, or the schedule dissemination, which works for any number"));
 }
 
 int Across(int position, int k, int /*size*/) {

@@ -26,8 +26,8 @@ FieldError NeverComes(const char* path, int64_t every, bool own, int64_t steps,
                       std::string result) {
   return {path,
           absl::StrCat("of ", every, every == 1 ? " step" : " steps",
-                       own ? ", the method's own number," : "", " is longer than the training, of ",
-                       steps, ": ", result),
+                       own ? ", the algorithm's default," : "",
+                       " is longer than the whole training run of ", steps, ": ", result),
           absl::StrCat("use at most ", steps)};
 }
 
@@ -47,16 +47,16 @@ std::vector<FieldError> AveragesThatNeverCome(const ExchangeSpec& exchange, int6
       exchange.algorithm == "local-sgd" && exchange.local_from_epoch > 0;
   const int64_t period = PeriodOf(exchange, workers);
   if (period > steps && !from_the_first_step) {
-    out.push_back(
-        NeverComes("spec.exchange.period", period, exchange.period <= 0, steps,
-                   exchange.algorithm == "easgd"
-                       ? "easgd would end in the model that it began with"
-                       : absl::StrCat(exchange.algorithm, " would average at the end at most")));
+    out.push_back(NeverComes(
+        "spec.exchange.period", period, exchange.period <= 0, steps,
+        exchange.algorithm == "easgd"
+            ? "easgd would end with its initial model"
+            : absl::StrCat(exchange.algorithm, " would average only at the end, if at all")));
   }
   const int64_t every = exchange.average_every;
   if (every > steps && IsUsed(exchange, "spec.exchange.average_every")) {
     out.push_back(NeverComes("spec.exchange.average_every", every, /*own=*/false, steps,
-                             "no average would be made on the way"));
+                             "no average would be taken during training"));
   }
   return out;
 }

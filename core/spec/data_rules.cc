@@ -89,7 +89,7 @@ std::vector<FieldError> DataErrors(const JobSpec& spec) {
   } else if (data.path.empty()) {
     errors.push_back(
         {"spec.data.path", absl::StrCat("is required for format ", data.format),
-         "name the folder that holds the files, or set spec.data.format to synthetic"});
+         "name the directory that holds the files, or set spec.data.format to synthetic"});
   }
   return errors;
 }

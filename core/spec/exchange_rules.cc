@@ -91,7 +91,7 @@ void CheckSchedule(const JobSpec& spec, std::vector<FieldError>& out) {
   }
   if (exchange.schedule == "graph" && exchange.graph_file.empty()) {
     out.push_back({"spec.exchange.graph_file", "is required for schedule graph",
-                   "name the file that says who meets whom, or choose another schedule"});
+                   "name the file that lists the partners, or choose another schedule"});
   }
   if (exchange.schedule != "hypercube") return;
   if (const std::optional<int64_t> size = NoPowerOfTwo(spec.workers)) {
@@ -109,11 +109,11 @@ void CheckProportionalBatches(const JobSpec& spec, std::vector<FieldError>& out)
   if (spec.exchange.algorithm != "cocod") {
     out.push_back(
         {kPath,
-         absl::StrCat("only cocod weighs workers by their batches, not ", spec.exchange.algorithm),
+         absl::StrCat("only cocod weights workers by batch size, not ", spec.exchange.algorithm),
          "set spec.exchange.algorithm to cocod"});
   }
   if (spec.data.exchange != "none") {
-    out.push_back({kPath, "workers of unequal batches cannot pass their samples on",
+    out.push_back({kPath, "workers with unequal batches cannot use the sample ring",
                    "set spec.data.exchange to none"});
   }
 }
@@ -125,12 +125,12 @@ void CheckReduceScatter(const JobSpec& spec, std::vector<FieldError>& out) {
     out.push_back({"spec.exchange.collective", std::move(why), "use auto or ring"});
   };
   if (spec.exchange.collective == "recursive-doubling")
-    refuse("recursive-doubling cannot serve reduce-scatter");
+    refuse("recursive-doubling does not support reduce-scatter");
   if (spec.exchange.collective != "halving-doubling") return;
   if (const std::optional<int64_t> size = NoPowerOfTwo(spec.workers)) {
     refuse(
-        absl::StrCat("halving-doubling serves reduce-scatter for powers of two of workers only, "
-                     "but the job may start with ",
+        absl::StrCat("halving-doubling supports reduce-scatter only if the number of workers is a "
+                     "power of two, but the job may start with ",
                      *size));
   }
 }
@@ -139,7 +139,7 @@ void CheckReduceScatter(const JobSpec& spec, std::vector<FieldError>& out) {
 FieldError NoAverage(const ExchangeSpec& exchange, FieldError warning) {
   if (IsUsed(exchange, "spec.exchange.period")) {
     warning.message += ", which has averages of its own";
-    if (exchange.average_every > 0) warning.suggestion = "set spec.exchange.period in its place";
+    if (exchange.average_every > 0) warning.suggestion = "set spec.exchange.period instead";
   } else {
     warning.message += ", whose models have the same weights after every step";
   }
@@ -175,7 +175,7 @@ void WarnOfPayload(const JobSpec& spec, std::vector<FieldError>& out) {
   if (exchange.payload == "weights-momentum" && spec.optimizer.momentum == 0 &&
       !HasSecondMoment(spec.optimizer)) {
     out.push_back({"spec.exchange.payload", "with momentum 0 there is no momentum to send",
-                   "use weights, which says what is sent"});
+                   "use weights, which sends the same data"});
   }
 }
 
@@ -189,7 +189,7 @@ void WarnOfGroups(const JobSpec& spec, std::vector<FieldError>& out) {
        absl::StrCat(workers.max,
                     " workers can only be one group, in which every step is an all-reduce, or ",
                     workers.max, " groups of one, which meet as in dissemination"),
-       "use a number of workers that can be divided, or another schedule"});
+       "use a number of workers that is not prime, or another schedule"});
 }
 
 }  // namespace
@@ -211,11 +211,10 @@ bool SendsDuringBackward(const ExchangeSpec& exchange) {
 
 std::optional<FieldError> ScheduleMismatch(const ExchangeSpec& exchange) {
   if (exchange.algorithm != "sgp" || exchange.schedule != "hierarchical") return std::nullopt;
-  return FieldError{
-      "spec.exchange.schedule",
-      "hierarchical makes the models of a group equal by plain averages, which lose the "
-      "push-sum weights that sgp keeps the mean by",
-      "use schedule exponential, or algorithm gossip-grad for groups"};
+  return FieldError{"spec.exchange.schedule",
+                    "hierarchical averages the models within a group, which loses the push-sum "
+                    "weights that sgp needs to preserve the mean",
+                    "use schedule exponential, or algorithm gossip-grad for groups"};
 }
 
 std::vector<FieldError> ExchangeWarnings(const JobSpec& spec, const FieldPaths& written) {
@@ -226,16 +225,17 @@ std::vector<FieldError> ExchangeWarnings(const JobSpec& spec, const FieldPaths& 
   WarnOfGroups(spec, out);
   if (exchange.algorithm == "sgp" && exchange.staleness_bound > kFarApartSteps &&
       IsUsed(exchange, "spec.exchange.staleness_bound")) {
-    out.push_back({"spec.exchange.staleness_bound",
-                   absl::StrCat("workers that go on until a message is ", exchange.staleness_bound,
-                                " steps late may have replicas that are far apart"),
-                   absl::StrCat("use at most ", kFarApartSteps)});
+    out.push_back(
+        {"spec.exchange.staleness_bound",
+         absl::StrCat("workers that continue until a message is ", exchange.staleness_bound,
+                      " steps late may have replicas that are far apart"),
+         absl::StrCat("use at most ", kFarApartSteps)});
   }
   if (exchange.norm_limit > 0 && exchange.norm_limit < 1 &&
       IsUsed(exchange, "spec.exchange.norm_limit")) {
     out.push_back(
         {"spec.exchange.norm_limit",
-         "below 1 refuses models that are as long as the receiver's own, so nothing is exchanged",
+         "below 1 rejects models with the same norm as the receiver's, so nothing is exchanged",
          "use 3 or more, or 0 for no limit"});
   }
   if (spec.workers.max > 1 && !exchange.final_average && exchange.algorithm == "none") {

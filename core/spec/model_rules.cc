@@ -95,7 +95,7 @@ void CheckLoss(const ModelSpec& model, std::vector<FieldError>& errors) {
   errors.push_back({"spec.model.label_smoothing",
                     absl::StrCat("is for loss ", smoothed, ", got ",
                                  ValueToText(model.label_smoothing), " with ", model.loss),
-                    absl::StrCat("leave it out, or use loss ", smoothed)});
+                    absl::StrCat("remove it, or use loss ", smoothed)});
 }
 
 }  // namespace
@@ -120,19 +120,20 @@ std::vector<FieldError> ModelWarnings(const JobSpec& spec) {
   if (!model.file.empty()) {
     if (model.name != ModelSpec().name) {
       warnings.push_back({"spec.model.name",
-                          absl::StrCat("is not used: the network is that of ", model.file),
+                          absl::StrCat("is not used: the model comes from ", model.file),
                           "remove one of the two"});
     }
     return warnings;
   }
   if (model.initial != ModelSpec().initial) {
-    warnings.push_back({"spec.model.initial",
-                        absl::StrCat("is not used: ", model.name, " always begins at random"),
-                        "remove it, or name the file of the network"});
+    warnings.push_back(
+        {"spec.model.initial",
+         absl::StrCat("is not used: ", model.name, " always starts from random weights"),
+         "remove it, or name a model file"});
   }
   if (!model.checksum.empty()) {
     warnings.push_back({"spec.model.checksum", "is not used: there is no spec.model.file",
-                        "remove it, or name the file of the network"});
+                        "remove it, or name a model file"});
   }
   return warnings;
 }

@@ -23,7 +23,7 @@ void CheckMilestones(const LearningRateSpec& rate, std::vector<FieldError>& out)
     out.push_back({kPath, "is required for policy multi-step", "for example [10, 15]"});
   } else if (std::adjacent_find(epochs.begin(), epochs.end(), std::greater_equal<>()) !=
              epochs.end()) {
-    out.push_back({kPath, "must rise from one epoch to the next", "for example [10, 15]"});
+    out.push_back({kPath, "must be in increasing order", "for example [10, 15]"});
   }
 }
 
@@ -41,19 +41,18 @@ std::vector<FieldError> OptimizerErrors(const JobSpec& spec) {
   std::vector<FieldError> out;
   const ExchangeSpec& exchange = spec.exchange;
   if (NeedsWholeLayers(spec.optimizer) && exchange.algorithm == "reduce-scatter") {
-    out.push_back(
-        {"spec.optimizer.name",
-         absl::StrCat(spec.optimizer.name,
-                      " needs the norms of whole layers, and with reduce-scatter a worker "
-                      "has the gradient of a strip alone"),
-         "use exchange algorithm allreduce-layerwise, or another optimizer"});
+    out.push_back({"spec.optimizer.name",
+                   absl::StrCat(spec.optimizer.name,
+                                " needs the norms of whole layers, but with reduce-scatter a "
+                                "worker has only a slice of the gradient"),
+                   "use exchange algorithm allreduce-layerwise, or another optimizer"});
   }
   if (HasSecondMoment(spec.optimizer) && exchange.algorithm == "periodic-average" &&
       exchange.encoding != "fp32") {
     out.push_back(
         {"spec.exchange.encoding",
          absl::StrCat("periodic-average also averages the second moments of ", spec.optimizer.name,
-                      ", which do not bear being rounded to ", exchange.encoding),
+                      ", which lose too much precision in ", exchange.encoding),
          "use encoding fp32, or algorithm local-sgd, which leaves them local"});
   }
   CheckMilestones(spec.learning_rate, out);
@@ -65,16 +64,15 @@ std::vector<FieldError> OptimizerWarnings(const JobSpec& spec) {
   const OptimizerSpec& optimizer = spec.optimizer;
   if (optimizer.nesterov && !IsPlainSgd(optimizer)) {
     out.push_back({"spec.optimizer.nesterov", absl::StrCat("is not used by ", optimizer.name),
-                   "use optimizer sgd or sgd-pytorch, or leave nesterov out"});
+                   "use optimizer sgd or sgd-pytorch, or remove nesterov"});
   } else if (optimizer.nesterov && optimizer.momentum == 0) {
-    out.push_back({"spec.optimizer.nesterov",
-                   "with momentum 0 there is nothing to look ahead along",
-                   "set spec.optimizer.momentum (for example 0.9), or leave nesterov out"});
+    out.push_back({"spec.optimizer.nesterov", "has no effect with momentum 0",
+                   "set spec.optimizer.momentum (for example 0.9), or remove nesterov"});
   }
   if (optimizer.clip_norm > 0 && spec.workers.max > 1 && SendsDuringBackward(spec.exchange)) {
     out.push_back({"spec.optimizer.clip_norm",
-                   "no layer is sent before the norm of the whole gradient is known, so that "
-                   "nothing of the exchange hides behind back-propagation",
+                   "no layer is sent until the norm of the whole gradient is known, so the "
+                   "exchange cannot overlap back-propagation",
                    "use clip_value, or accept longer steps"});
   }
   return out;

@@ -54,14 +54,15 @@ absl::StatusOr<std::vector<double>> ValuesByPattern(const std::map<std::string, 
       if (pattern.size() == by[i].size() && value != values[i]) {
         return absl::InvalidArgumentError(
             absl::StrCat("\"", by[i], "\" and \"", pattern, "\" are of equal length and give ",
-                         names[i], " two values; make the one that counts longer"));
+                         names[i], " two values; make the one that should win longer"));
       }
       by[i] = pattern;
       values[i] = value;
     }
     if (matches) continue;
-    return absl::InvalidArgumentError(absl::StrCat(
-        "\"", pattern, "\" matches no parameter; they are ", FirstNames(names, kParametersNamed)));
+    return absl::InvalidArgumentError(absl::StrCat("\"", pattern,
+                                                   "\" matches no parameter; the parameters are ",
+                                                   FirstNames(names, kParametersNamed)));
   }
   return values;
 }

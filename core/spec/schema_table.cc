@@ -19,16 +19,18 @@ const std::vector<Field>& FieldTable() {
 
 const std::vector<Section>& SectionTable() {
   static const auto& table = *new std::vector<Section>{
-      {"metadata", "Who the job is."},
-      {"spec", "What to train, on what, and how the workers exchange."},
-      {"spec.model", "The network."},
-      {"spec.data", "The training and test sets, and whether samples travel between workers."},
+      {"metadata", "The job's name and labels."},
+      {"spec", "The model, the data, and how the workers train and communicate."},
+      {"spec.model", "The model to train."},
+      {"spec.data", "The training and test sets, and whether samples move between workers."},
       {"spec.optimizer", "The update rule."},
-      {"spec.learning_rate", "The learning rate over time and over the number of workers."},
-      {"spec.exchange", "How the replicas of the workers stay together."},
-      {"spec.train", "How long, in which batches, from which seed."},
-      {"spec.workers", "How many workers, and what they compute and talk with."},
-      {"spec.checkpoint", "What is kept while training, and what the job begins with."},
+      {"spec.learning_rate",
+       "The learning rate schedule, and how the rate scales with the number of workers."},
+      {"spec.exchange", "How the workers keep their replicas in sync."},
+      {"spec.train", "Training length, batch size, seed and precision."},
+      {"spec.workers",
+       "The number of workers, their device and transport, and how failures are handled."},
+      {"spec.checkpoint", "When to write checkpoints, and which one to resume from."},
   };
   return table;
 }

@@ -48,7 +48,7 @@ void WarnOfCheckpoints(const JobSpec& spec, const FieldPaths& written,
                            "spec.checkpoint.keep", "spec.checkpoint.restarts"}) {
     const Field& field = *FindField(path);
     if (GetField(field, spec) == DefaultValue(field) && !written.contains(path)) continue;
-    out.push_back({path, "has no effect: without a folder no checkpoints are written",
+    out.push_back({path, "has no effect: without a directory no checkpoints are written",
                    "name one in spec.checkpoint.folder, or remove it"});
   }
 }
@@ -79,12 +79,12 @@ std::vector<FieldError> Warnings(const JobSpec& spec, const FieldPaths& written)
   if (spec.train.loss_scale > 0 && spec.train.precision != "fp16") {
     out.push_back({"spec.train.loss_scale",
                    absl::StrCat("is not used by precision ", spec.train.precision),
-                   "leave it out, or use precision fp16"});
+                   "remove it, or use precision fp16"});
   }
   if (spec.train.cuda_graphs && spec.workers.device != "cuda") {
     out.push_back({"spec.train.cuda_graphs",
                    absl::StrCat("is not used by device ", spec.workers.device),
-                   "leave it out, or use device cuda"});
+                   "remove it, or use device cuda"});
   }
   WarnOfCheckpoints(spec, written, out);
   for (FieldError& warning : ModelWarnings(spec)) out.push_back(std::move(warning));

@@ -52,8 +52,8 @@ std::string BinFolder(const LocalClusterOptions& options) {
 absl::Status CheckPrograms(const std::string& folder) {
   for (const char* program : {"gg-coordinator", "gg-worker"}) {
     if (access(absl::StrCat(folder, "/", program).c_str(), X_OK) == 0) continue;
-    return absl::InvalidArgumentError(
-        absl::StrCat("cannot find ", program, " in ", folder, "; name its folder with --bin-dir"));
+    return absl::InvalidArgumentError(absl::StrCat("cannot find ", program, " in ", folder,
+                                                   "; name its directory with --bin-dir"));
   }
   return absl::OkStatus();
 }
@@ -88,8 +88,8 @@ absl::StatusOr<std::unique_ptr<LocalCluster>> LocalCluster::Prepare(
   cluster->log_folder_ = options.log_folder.empty() ? cluster->folder_->path() : options.log_folder;
   std::filesystem::create_directories(cluster->log_folder_, error);
   if (error) {
-    return absl::UnavailableError(
-        absl::StrCat("cannot make the log folder ", cluster->log_folder_, ": ", error.message()));
+    return absl::UnavailableError(absl::StrCat("cannot create the log directory ",
+                                               cluster->log_folder_, ": ", error.message()));
   }
   GG_RETURN_IF_ERROR(cluster->MakeCertificates());
   cluster->ShareCpus();

@@ -69,15 +69,15 @@ absl::StatusOr<std::string> TempFolder::Parent() {
   if (std::filesystem::is_directory(given, error)) return given;
   return absl::InvalidArgumentError(
       absl::StrCat(kVariable, " names ", given, ", which is ",
-                   error ? absl::StrCat("no folder: ", error.message()) : "no folder",
-                   "; make it, or set ", kVariable, " to another one"));
+                   error ? absl::StrCat("not a directory: ", error.message()) : "not a directory",
+                   "; create it, or set ", kVariable, " to another one"));
 }
 
 absl::StatusOr<std::unique_ptr<TempFolder>> TempFolder::Make(const std::string& parent) {
   const auto refuse = [](absl::string_view what, const std::string& where, int error) {
     return absl::InvalidArgumentError(absl::StrCat("cannot make a ", what, " in ", where, ": ",
                                                    std::strerror(error), "; set ", kVariable,
-                                                   " to a folder for temporary files"));
+                                                   " to a directory for temporary files"));
   };
   std::string path = absl::StrCat(parent, "/", kPrefix, kPlaces);
   if (mkdtemp(path.data()) == nullptr) return refuse("folder", parent, errno);

@@ -58,7 +58,7 @@ std::string TextOf(const GpuList& list) {
 Check CheckShown(const GpuList& list, bool cuda) {
   const std::string found = TextOf(list);
   if (!cuda) {
-    return {"gpu", Verdict::kWarning, absl::StrCat(found, ", of which libcuda.so.1 is missing"),
+    return {"gpu", Verdict::kWarning, absl::StrCat(found, ", but libcuda.so.1 is missing"),
             "install the whole driver; a container gets it with "
             "NVIDIA_DRIVER_CAPABILITIES=compute,utility"};
   }
@@ -66,11 +66,11 @@ Check CheckShown(const GpuList& list, bool cuda) {
     if (!gpu.working.ok()) {
       return {"gpu", Verdict::kFailed,
               absl::StrCat(found, "; ", gpu.name, ": ", gpu.working.message()),
-              "`dmesg | grep Xid` may say why; mostly the machine must be started again"};
+              "`dmesg | grep Xid` may say why; the machine usually needs a reboot"};
     }
     if (gpu.now.free_bytes.value_or(kLittleGpuMemory) < kLittleGpuMemory) {
-      return {"gpu", Verdict::kWarning, absl::StrCat(found, "; the memory of one is taken"),
-              "`nvidia-smi` names who has it; CUDA_VISIBLE_DEVICES gives a worker another GPU"};
+      return {"gpu", Verdict::kWarning, absl::StrCat(found, "; one GPU is almost out of memory"),
+              "`nvidia-smi` shows what uses it; CUDA_VISIBLE_DEVICES gives a worker another GPU"};
     }
   }
   return Fine("gpu", found);
@@ -91,14 +91,14 @@ GpuFacts ReadGpus() {
 
 Check CheckGpus(const GpuFacts& facts) {
   if (facts.shown.ok() && !facts.shown->gpus.empty()) return CheckShown(*facts.shown, facts.cuda);
-  if (facts.on_bus == 0) return Fine("gpu", "none of NVIDIA: workers compute on the processor");
-  const std::string found = absl::StrCat(facts.on_bus, " of NVIDIA, ");
+  if (facts.on_bus == 0) return Fine("gpu", "no NVIDIA GPU: workers compute on the CPU");
+  const std::string found = absl::StrCat(facts.on_bus, " NVIDIA GPU(s), ");
   if (!facts.cuda) {
     return {"gpu", Verdict::kWarning, absl::StrCat(found, "but no driver"),
             "install the driver (libcuda.so.1); for a container start it with `--gpus all`"};
   }
-  return {"gpu", Verdict::kWarning, absl::StrCat(found, "of which the driver shows none"),
-          facts.shown.ok() ? "this user or container may not use them: look at /dev/nvidia*"
+  return {"gpu", Verdict::kWarning, absl::StrCat(found, "but the driver shows none"),
+          facts.shown.ok() ? "this user or container lacks permission: check /dev/nvidia*"
                            : std::string(facts.shown.status().message())};
 }
 

@@ -35,10 +35,8 @@ constexpr char kNoNames[] = "the name service does not answer in time";
 
 // What `who` keeps waiting.
 Check Silent(std::string name, const std::string& who) {
-  return {
-      std::move(name), Verdict::kFailed, absl::StrCat("no answer in time from ", who),
-      "what hangs here hangs workers too: `dmesg` and the logs of the system may say why, --wait "
-      "gives it longer"};
+  return {std::move(name), Verdict::kFailed, absl::StrCat("no answer in time from ", who),
+          "workers would hang here too: check `dmesg` and the system logs, or raise --wait"};
 }
 
 std::string Size(double bytes) {
@@ -97,8 +95,8 @@ Check CheckCpus(const CpuFacts& facts) {
       facts.quota > 0 && facts.quota < facts.usable && facts.quota != std::floor(facts.quota);
   if (!broken) return Fine("cpu", found);
   return {"cpu", Verdict::kWarning, found,
-          absl::StrCat("the system pauses all threads when the quota is used up: make it a whole "
-                       "number, or start `gg-worker --threads ",
+          absl::StrCat("the kernel throttles all threads when the quota is used up: make it a "
+                       "whole number, or start `gg-worker --threads ",
                        std::max(1, static_cast<int>(facts.quota)), "`")};
 }
 
@@ -112,20 +110,20 @@ Check CheckMemory(const MemoryFacts& facts) {
   return {"memory", Verdict::kWarning, found,
           limited && facts.limit < kLittleMemory
               ? "raise the limit of the container or service (`docker run --memory`, MemoryMax)"
-              : "end other programs, or take another machine; `ggctl model inspect` says what a "
-                "network needs"};
+              : "stop other programs, or use another machine; `ggctl model inspect` shows what a "
+                "model needs"};
 }
 
 Check CheckDisk(const DiskFacts& facts) {
   if (!facts.writable.ok()) {
     return {"disk", Verdict::kFailed, absl::StrCat(facts.folder, " ", facts.writable.message()),
-            "create it, or give the user who runs the programs the right to write there"};
+            "create it, or give write permission to the user who runs the programs"};
   }
   const std::string found = absl::StrCat(Size(facts.free_bytes), " free in ", facts.folder);
   if (facts.free_bytes >= kLittleDisk) return Fine("disk", found);
   return {"disk", facts.free_bytes < kNoDisk ? Verdict::kFailed : Verdict::kWarning, found,
-          absl::StrCat("make room there (`du -xh ", facts.folder,
-                       " | sort -h | tail`), or use another folder")};
+          absl::StrCat("free some space (`du -xh ", facts.folder,
+                       " | sort -h | tail`), or use another directory")};
 }
 
 std::vector<Check> CheckRdma(const rdma::Survey& survey) {
@@ -135,7 +133,7 @@ std::vector<Check> CheckRdma(const rdma::Survey& survey) {
   std::vector<Check> checks;
   if (survey.port.ok()) {
     checks.push_back(Fine("rdma", absl::StrCat(survey.port->device, ":", survey.port->port.number,
-                                               "; `ggctl doctor rdma` tries it")));
+                                               "; `ggctl doctor rdma` tests it")));
   } else {
     checks.push_back({"rdma", Verdict::kWarning,
                       absl::StrCat("none of ", survey.devices.size(),
@@ -154,11 +152,10 @@ std::vector<Check> CheckRdma(const rdma::Survey& survey) {
 }
 
 Check CheckClock(ClockState state) {
-  if (state == ClockState::kSynchronized) return Fine("clock", "kept in time by a time service");
-  if (state == ClockState::kUnknown) return Fine("clock", "the system does not tell who keeps it");
-  return {"clock", Verdict::kWarning, "nobody keeps it in time",
-          "start chrony or systemd-timesyncd: logs of several machines, and certificates, need "
-          "the same time"};
+  if (state == ClockState::kSynchronized) return Fine("clock", "synchronized by a time service");
+  if (state == ClockState::kUnknown) return Fine("clock", "synchronization status unknown");
+  return {"clock", Verdict::kWarning, "not synchronized",
+          "start chrony or systemd-timesyncd: logs and certificates need synchronized clocks"};
 }
 
 std::vector<MachineCheck> MachineChecks(const std::string& coordinator,
@@ -170,8 +167,7 @@ std::vector<MachineCheck> MachineChecks(const std::string& coordinator,
          return std::vector<Check>{CheckAddress(facts), CheckMtu(facts)};
        }},
       {{"names", Verdict::kWarning, kNoNames,
-        "name workers and coordinator by address, which needs no name service, or correct "
-        "/etc/resolv.conf"},
+        "use IP addresses for the workers and the coordinator, or fix /etc/resolv.conf"},
        [] {
          const NetworkFacts network = ReadNetwork("");
          const InterfaceAddress* const own = AddressForOthers(network);

@@ -72,29 +72,29 @@ const InterfaceAddress* AddressForOthers(const NetworkFacts& facts) {
 Check CheckAddress(const NetworkFacts& facts) {
   const InterfaceAddress* const own = AddressForOthers(facts);
   if (own == nullptr) {
-    return {"address", Verdict::kWarning, "no network interface with an address for other machines",
-            "workers of this machine alone need none; for others connect a network (`ip address` "
-            "shows what there is)"};
+    return {"address", Verdict::kWarning,
+            "no network interface has an address that other machines can reach",
+            "a single-machine cluster needs none; otherwise connect a network (`ip address` lists "
+            "the interfaces)"};
   }
   const bool routed = facts.route.ok() && facts.route->source == own->address;
   const std::string found =
       absl::StrCat(own->address, " (", own->interface, ")",
-                   routed ? absl::StrCat(", by which packets reach ", facts.towards)
-                          : ", the first that other machines may know");
+                   routed ? absl::StrCat(", used to reach ", facts.towards)
+                          : ", the first address that other machines may reach");
   if (absl::StartsWith(own->address, kDockerNetwork)) {
-    return {
-        "address", Verdict::kWarning, absl::StrCat(found, ": of Docker's own network"),
-        "other machines cannot reach it: run the container with `--network host`, or pass a port "
-        "on (`-p 7100:7100`) and start `gg-worker --listen 0.0.0.0:7100 --advertise-host` with "
-        "the machine's address"};
+    return {"address", Verdict::kWarning, absl::StrCat(found, ": on Docker's internal network"),
+            "other machines cannot reach it: run the container with `--network host`, or publish a "
+            "port (`-p 7100:7100`) and start `gg-worker --listen 0.0.0.0:7100 --advertise-host` "
+            "with the machine's address"};
   }
   if (own->link_local) {
-    return {"address", Verdict::kWarning, absl::StrCat(found, ": of one cable only"),
-            "give the interface an address of the cluster's network"};
+    return {"address", Verdict::kWarning, absl::StrCat(found, ": link-local only"),
+            "give the interface an address on the cluster's network"};
   }
-  return Fine("address", absl::StrCat(found, "; `gg-worker --listen ", Bracketed(own->address),
-                                      ":0` publishes it, without that only this machine reaches "
-                                      "the worker"));
+  return Fine("address",
+              absl::StrCat(found, "; `gg-worker --listen ", Bracketed(own->address),
+                           ":0` publishes it; otherwise only this machine can reach the worker"));
 }
 
 Check CheckMtu(const NetworkFacts& facts) {
@@ -105,9 +105,10 @@ Check CheckMtu(const NetworkFacts& facts) {
       absl::StrCat("packets of ", own->mtu_bytes, " bytes on ", own->interface);
   if (way > 0 && way < own->mtu_bytes) {
     return {"mtu", Verdict::kWarning,
-            absl::StrCat(interface, ", but of ", way, " to ", facts.towards),
-            absl::StrCat("something on the way takes smaller ones (a tunnel?): `ip link set ",
-                         own->interface, " mtu ", way, "` spares the detour, or raise it there")};
+            absl::StrCat(interface, ", but only ", way, " to ", facts.towards),
+            absl::StrCat("a hop on the path has a smaller MTU (a tunnel?): `ip link set ",
+                         own->interface, " mtu ", way,
+                         "` avoids fragmentation, or raise that hop's MTU")};
   }
   return Fine("mtu", interface);
 }
@@ -124,34 +125,34 @@ NameFacts ReadNames(const std::string& own) {
 
 Check CheckNames(const NameFacts& facts) {
   const std::string by_address =
-      facts.own.empty() ? "name workers by address"
-                        : absl::StrCat("name its workers by address (`gg-worker --listen ",
+      facts.own.empty() ? "use IP addresses for workers"
+                        : absl::StrCat("use IP addresses for its workers (`gg-worker --listen ",
                                        Bracketed(facts.own), ":0`)");
   const std::string in_hosts =
-      absl::StrCat("or let /etc/hosts or the name service say ", facts.own, " ", facts.host);
+      absl::StrCat("or add this to /etc/hosts or DNS: ", facts.own, " ", facts.host);
   if (!facts.addresses.ok()) {
     return {"names", Verdict::kWarning, std::string(facts.addresses.status().message()),
             facts.own.empty() ? by_address : absl::StrCat(by_address, ", ", in_hosts)};
   }
   const std::string called =
-      absl::StrCat(facts.host, " stands for ", absl::StrJoin(*facts.addresses, ", "));
+      absl::StrCat(facts.host, " resolves to ", absl::StrJoin(*facts.addresses, ", "));
   if (facts.own.empty()) return Fine("names", called);
   if (std::all_of(facts.addresses->begin(), facts.addresses->end(), IsLoopbackText)) {
     return {"names", Verdict::kWarning,
-            absl::StrCat(called, " here: a worker that is told to listen on ", facts.host,
-                         " is reached by this machine only"),
+            absl::StrCat(called, " here: a worker that listens on ", facts.host,
+                         " is reachable only from this machine"),
             absl::StrCat(by_address, ", ", in_hosts)};
   }
   if (!Holds(*facts.addresses, facts.own)) {
-    return {"names", Verdict::kWarning, absl::StrCat(called, ", not for ", facts.own),
+    return {"names", Verdict::kWarning, absl::StrCat(called, ", not to ", facts.own),
             absl::StrCat(by_address, ", ", in_hosts)};
   }
   if (!facts.name_of_own.empty() && !Holds(facts.of_that_name, facts.own)) {
     return {"names", Verdict::kWarning,
-            absl::StrCat(facts.own, " is called ", facts.name_of_own, ", which stands for ",
+            absl::StrCat(facts.own, " is called ", facts.name_of_own, ", which resolves to ",
                          facts.of_that_name.empty() ? "no address"
                                                     : absl::StrJoin(facts.of_that_name, ", ")),
-            absl::StrCat(by_address, ", or correct the name service")};
+            absl::StrCat(by_address, ", or fix the DNS entry")};
   }
   return Fine("names", called);
 }

@@ -45,7 +45,7 @@ absl::StatusOr<JobFileInput> ReadJobFile(const std::string& path) {
   input.name = path;
   const std::filesystem::path file(path);
   if (std::filesystem::is_directory(file, ignored)) {
-    return absl::InvalidArgumentError(absl::StrCat(path, ": is a folder, expected a job file"));
+    return absl::InvalidArgumentError(absl::StrCat(path, ": is a directory, expected a job file"));
   }
   const std::unique_ptr<FILE, int (*)(FILE*)> in(fopen(path.c_str(), "rbe"), fclose);
   if (in == nullptr) {

@@ -100,7 +100,7 @@ class TreeBuilder : public YAML::EventHandler {
     CheckTag(mark, tag);
     if (open_.size() == kMaxDepth && too_deep_++ == 0) {
       Complain(Where(mark), absl::StrCat("nested deeper than ", kMaxDepth, " levels"),
-               "a job file has four; close the brackets before this place");
+               "a job file has four; close the brackets before this point");
     } else if (too_deep_ > 0) {
       ++too_deep_;
     }
@@ -137,7 +137,7 @@ std::string SyntaxHint(absl::string_view line) {
   if (absl::StrContains(line, ": ") && line.find(": ") != line.rfind(": ")) {
     return "put quotes around a value that holds \": \"";
   }
-  return "check the indentation and the brackets and quotes before this place";
+  return "check the indentation, brackets and quotes before this point";
 }
 
 }  // namespace

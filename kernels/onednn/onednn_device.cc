@@ -31,7 +31,7 @@ class OneDnnDevice : public CpuDevice {
     if (!Supports(request.precision)) {
       return absl::UnimplementedError(absl::StrCat(
           "device onednn does not compute in ", ToString(request.precision),
-          request.precision == DataType::kBfloat16 ? " on this processor" : "", ": use fp32"));
+          request.precision == DataType::kBfloat16 ? " on this CPU" : "", ": use fp32"));
     }
     auto kernel = onednn::PrepareOp({context_, choices_}, request);
     if (!absl::IsUnavailable(kernel.status())) return kernel;

@@ -29,7 +29,7 @@ const FileValue* Assembly::Find(absl::string_view name) const {
 absl::Status Assembly::Add(const std::string& name, FileValue value) {
   if (!values_.emplace(name, std::move(value)).second) {
     return absl::InvalidArgumentError(
-        absl::StrCat("value \"", name, "\" is made twice: the file is damaged"));
+        absl::StrCat("value \"", name, "\" is produced twice: the file is corrupt"));
   }
   return absl::OkStatus();
 }
@@ -73,8 +73,8 @@ absl::Status Assembly::AddTensors(const std::string& node, const OpDesc& desc,
     if (!first) {
       return absl::InvalidArgumentError(absl::StrCat(
           "weight \"", weight.name, "\" is shared with node \"", user->second,
-          "\": tied weights cannot be trained here, give each layer its own in the model; where it "
-          "has, the newer exporter has merged weights of equal values: export with ",
+          "\": tied weights are not supported, give each layer its own; if the model already does, "
+          "the newer exporter has merged weights with equal values: export with ",
           kReExport));
     }
     return absl::OkStatus();

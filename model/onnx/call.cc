@@ -61,7 +61,7 @@ absl::StatusOr<TensorPtr> Call::Known(size_t i, absl::string_view what) const {
   GG_ASSIGN_OR_RETURN(const FileValue* value, Input(i));
   if (!value->is_constant()) {
     return Refuse(what, " (input ", i,
-                  ") is computed by the network, must be stored in the file or follow from shapes");
+                  ") is computed by the model, must be stored in the file or follow from shapes");
   }
   if (value->constant[0] != value->constant[1]) {
     return Refuse(what, " (input ", i, ") depends on the number of samples");
@@ -74,7 +74,7 @@ absl::StatusOr<std::array<std::vector<int64_t>, 2>> Call::WholeByProbe(
   GG_ASSIGN_OR_RETURN(const FileValue* value, Input(i));
   if (!value->is_constant()) {
     return Refuse(what, " (input ", i,
-                  ") is computed by the network, must be stored in the file or follow from shapes");
+                  ") is computed by the model, must be stored in the file or follow from shapes");
   }
   std::array<std::vector<int64_t>, 2> numbers;
   for (size_t probe = 0; probe < numbers.size(); ++probe) {
@@ -162,7 +162,7 @@ absl::StatusOr<size_t> Call::Choice(absl::string_view name,
     if (attribute->s() == words[i]) return i;
   }
   return Refuse("attribute ", name, " is ", attribute->s(), ", only ", absl::StrJoin(words, ", "),
-                words.size() > 1 ? " are" : " is", " computed");
+                words.size() > 1 ? " are" : " is", " supported");
 }
 
 absl::StatusOr<std::vector<int64_t>> Call::Ints(absl::string_view name,
@@ -186,7 +186,7 @@ absl::Status Call::Require(absl::string_view name, int64_t otherwise, int64_t on
                            absl::string_view advice) {
   GG_ASSIGN_OR_RETURN(const int64_t value, Int(name, otherwise));
   if (value == only) return absl::OkStatus();
-  return Refuse("attribute ", name, " is ", value, ", only ", only, " is computed: ", advice);
+  return Refuse("attribute ", name, " is ", value, ", only ", only, " is supported: ", advice);
 }
 
 absl::Status Call::CheckAllRead() const {
@@ -228,7 +228,7 @@ absl::Status Call::BindRest() {
     const std::string& name = node_.output(static_cast<int>(i));
     if (bound_.contains(i) || name.empty()) continue;
     GG_RETURN_IF_ERROR(assembly_.Add(name, {.missing = absl::StrCat("output ", i, " of ", op_type(),
-                                                                    ", which is not computed")}));
+                                                                    ", which is not supported")}));
   }
   return absl::OkStatus();
 }

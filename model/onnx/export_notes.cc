@@ -124,8 +124,8 @@ std::optional<std::string> NoteOfDivergedWeights(const Graph& graph) {
     const auto finite = [](float v) { return std::isfinite(v); };
     if (p.values == nullptr || std::all_of(p.values->begin(), p.values->end(), finite)) continue;
     return absl::StrCat("Weight \"", p.name,
-                        "\" has values that are infinite or not a number: the model had diverged, "
-                        "and can only begin at random.");
+                        "\" has infinite or NaN values: the model had diverged and can only start "
+                        "from random weights.");
   }
   return std::nullopt;
 }

@@ -22,7 +22,7 @@ std::string DimensionText(const pb::Dimension& dimension) {
 absl::Status Open(absl::string_view text, size_t dimension, const Shape& sample) {
   return absl::FailedPreconditionError(absl::StrCat(
       text, ": dimension ", dimension, " is open, ",
-      sample.empty() ? "say the shape of a sample (--input 3x224x224)"
+      sample.empty() ? "give the shape of a sample (--input 3x224x224)"
                      : absl::StrCat("and samples of ", ToString(sample), " do not say it")));
 }
 
@@ -76,7 +76,7 @@ absl::StatusOr<FileInput> ReadFileInput(const pb::Graph& graph, const Shape& giv
                   inputs.size() > 1
                       ? absl::StrCat(", \"", inputs[0]->name(), "\", \"", inputs[1]->name(), "\"")
                       : "",
-                  ": networks of one input are read");
+                  ": only models with one input are supported");
   }
   return ReadOne(*inputs[0], given, sample);
 }

@@ -226,7 +226,7 @@ Folded FoldSlice(Call& call, FoldInputs inputs) {
   GG_ASSIGN_OR_RETURN(const auto steps, AttributeOrInput(call, "steps", inputs, 4, ones));
   if (ends.size() != starts.size() || given.size() != starts.size() ||
       steps.size() != starts.size()) {
-    return Refuse("its starts, ends, axes and steps are not equally many");
+    return Refuse("its starts, ends, axes and steps differ in length");
   }
   Tensor out = *inputs[0];
   GG_ASSIGN_OR_RETURN(const auto axes, Axes(given, out.shape.size()));

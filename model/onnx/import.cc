@@ -151,7 +151,7 @@ class Import {
   absl::Status OneNode(const pb::Node& node) {
     if (!node.domain().empty() && node.domain() != "ai.onnx") {
       return Refuse("is of operator set \"", node.domain(),
-                    "\", only the standard one is read: export without operators of its own");
+                    "\", only the standard one is supported: export without custom operators");
     }
     Call call(node, decoded_.opset, &*assembly_);
     GG_RETURN_IF_ERROR(Dispatch(node, call));
@@ -189,13 +189,14 @@ class Import {
     }
     const Mapping mapping = FindMapping(op);
     if (mapping == nullptr && CanFold(op)) {
-      return Refuse("is computed only of constants, when the file is read, and an input is ",
-                    known ? "a parameter" : "computed by the network",
+      return Refuse("is supported only on constants, which are folded at import, and an input is ",
+                    known ? "a parameter" : "computed by the model",
                     ": write the layer with other operators (docs/formats/onnx.md lists them)");
     }
     if (mapping == nullptr) {
       const std::string advice = AdviceFor(op);
-      return Refuse("this operator is not read", advice.empty() ? "" : absl::StrCat(": ", advice),
+      return Refuse("this operator is not supported",
+                    advice.empty() ? "" : absl::StrCat(": ", advice),
                     " (docs/formats/onnx.md lists those that are)");
     }
     return mapping(call);
@@ -320,7 +321,7 @@ class Import {
     if (loss == Loss::kSoftmaxCrossEntropy ? over_rows : sigmoid) {
       assembly_->Note(absl::StrCat("Output \"", output,
                                    "\" ends with the function that the loss begins with: it is "
-                                   "left out, the network gives logits."));
+                                   "removed, so the model outputs logits."));
       return last->inputs[0];
     }
     assembly_->Note(absl::StrCat("Output \"", output, "\" ends with a ",
@@ -349,7 +350,7 @@ class Import {
         head.weight = options_.auxiliary_weight;
         head.training_only = true;
         assembly_->Note(absl::StrCat("Output \"", info.name(), "\" is trained with weight ",
-                                     head.weight, " and left out at inference."));
+                                     head.weight, " and omitted at inference."));
       }
       heads_.push_back(head);
     }

@@ -230,7 +230,7 @@ absl::Status MapMinMax(Call& call) {
     (call.op_type() == "Max" ? clip.a : clip.b) = *number;
     return BindUnary(call, clip, input);
   }
-  return Refuse("of two tensors is not computed, only with one number that is stored in the file");
+  return Refuse("of two tensors is not supported, only with one number that is stored in the file");
 }
 
 // masked_fill, as attention hides what comes later.
@@ -258,11 +258,11 @@ absl::Status MapCast(Call& call) {
   const bool index = input == call.assembly().graph().input && call.assembly().whole_input();
   if (!IsReal(type) && !(index && IsWhole(type))) {
     return Refuse("attribute to is ", DataTypeName(type),
-                  ": what the network computes stays real numbers");
+                  ": values that the model computes must stay floating point");
   }
   if (type == kFloat16 || type == kBfloat16) {
     call.assembly().Note(
-        "The file computes some layers in 16 bits; here the job's precision says what is.");
+        "The file computes some layers in 16 bits; here the job's precision decides that.");
   }
   return call.Bind(0, input);
 }

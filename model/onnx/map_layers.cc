@@ -55,7 +55,7 @@ absl::Status MapGemm(Call& call) {
     const bool unused = absl::string_view(name) == "beta" && !call.Has(2);
     if (factor != 1 && !unused) {
       return Refuse("attribute ", name, " is ", factor,
-                    ", only 1 is computed: multiply the weight");
+                    ", only 1 is supported: multiply the weight");
     }
   }
   GG_RETURN_IF_ERROR(call.Require("transA", 0, 0, "transpose the input by a Transpose node"));
@@ -101,7 +101,7 @@ absl::Status MapEinsum(Call& call) {
   equation.erase(std::remove(equation.begin(), equation.end(), ' '), equation.end());
   const absl::Status refused =
       Refuse("attribute equation is \"", equation,
-             "\", only products of matrices such as bik,bkj->bij are computed: write it as matmul");
+             "\", only matrix products such as bik,bkj->bij are supported: write it as matmul");
   const std::vector<std::string> sides = absl::StrSplit(equation, "->");
   if (sides.size() != 2) return refused;
   const std::vector<std::string> words = absl::StrSplit(sides[0], ',');

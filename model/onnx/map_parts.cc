@@ -55,7 +55,7 @@ absl::StatusOr<SliceNumbers> ReadSlice(Call& call) {
   }
   if (numbers.ends[0].size() != count || numbers.axes.size() != count ||
       numbers.steps.size() != count) {
-    return Refuse("its starts, ends, axes and steps are not equally many");
+    return Refuse("its starts, ends, axes and steps differ in length");
   }
   return numbers;
 }
@@ -114,7 +114,7 @@ absl::Status MapSlice(Call& call) {
                                        numbers.steps[i], in[probe][axes[i]]));
     }
     if (taken[0].step < 1) {
-      return Refuse("step is ", taken[0].step, ", only steps of at least 1 are computed");
+      return Refuse("step is ", taken[0].step, ", only steps of at least 1 are supported");
     }
     const bool all = taken[0].count == in[0][axes[i]] && taken[1].count == in[1][axes[i]];
     if (!all && (taken[0].begin != taken[1].begin || taken[0].count != taken[1].count)) {
@@ -172,12 +172,11 @@ absl::Status MapGather(Call& call) {
       return GatherRows(call, *data->constant[0], indices);
     }
     return Refuse(
-        "its indices are computed by the network: only rows of a table by the input, and "
-        "indices that are stored in the file, are read");
+        "its indices are computed by the model: only embedding lookups by the input, and indices "
+        "stored in the file, are supported");
   }
   GG_ASSIGN_OR_RETURN(const TensorPtr indices, call.Known(1, "the indices"));
-  if (indices->is_float() || indices->elements() < 1)
-    return Refuse("its indices are no whole numbers");
+  if (indices->is_float() || indices->elements() < 1) return Refuse("its indices are not integers");
   if (table && !indices->shape.empty() && indices->elements() > 1) {
     GG_ASSIGN_OR_RETURN(auto rows, IndicesBelow(data->constant[0]->shape[0], *indices));
     GG_ASSIGN_OR_RETURN(const ValueId value,

@@ -72,7 +72,7 @@ absl::Status MapReduce(Call& call) {
     }
     return call.Bind(0, output);
   }
-  if (maximum) return Refuse("is computed of height and width of images only");
+  if (maximum) return Refuse("is supported only over the height and width of images");
   GG_ASSIGN_OR_RETURN(const ValueId output, call.Emit<Reduce>({.kind = call.op_type() == "ReduceSum"
                                                                            ? ReduceOptions::kSum
                                                                            : ReduceOptions::kMean,

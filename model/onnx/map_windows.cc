@@ -13,8 +13,8 @@ absl::Status CheckImages(Call& call, ValueId value) {
   const Shape& shape = call.assembly().ShapeOf(value);
   if (shape.size() == 4) return absl::OkStatus();
   return Refuse("its input is ", ToString(shape),
-                ", only images (batch, channels, height, width) "
-                "are computed: put the missing dimensions in by a reshape");
+                ", only images (batch, channels, height, width) are supported: add the missing "
+                "dimensions with a reshape");
 }
 
 template <size_t N>

@@ -71,11 +71,11 @@ Mapping FindMapping(absl::string_view op_type) {
 std::string AdviceFor(absl::string_view op_type) {
   if (op_type == "Bernoulli" || op_type == "RandomUniformLike" || op_type == "RandomUniform" ||
       op_type == "RandomNormalLike" || op_type == "RandomNormal") {
-    return "random numbers besides Dropout cannot be drawn; of torchvision's StochasticDepth set p "
-           "to 0 before exporting";
+    return "random operators other than Dropout are not supported; set p of torchvision's "
+           "StochasticDepth to 0 before exporting";
   }
   if (op_type == "If" || op_type == "Loop" || op_type == "Scan") {
-    return "control flow is not computed; export by tracing, with a constant condition";
+    return "control flow is not supported; export by tracing, with a constant condition";
   }
   if (op_type == "QuantizeLinear" || op_type == "DequantizeLinear" || op_type == "QLinearConv") {
     return "quantized models cannot be trained; export the float model";

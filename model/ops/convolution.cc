@@ -13,9 +13,8 @@ absl::StatusOr<OpDesc> Convolution::Describe(absl::Span<const Shape> inputs) con
   GG_RETURN_IF_ERROR(CheckCount(options.groups, "the number of groups"));
   const Shape& in = inputs[0];
   if (in[1] % options.groups != 0 || options.out_channels % options.groups != 0) {
-    return Refused(options.groups, " groups divide neither more nor less than all of ", in[1],
-                   " input channels and ", options.out_channels,
-                   " filters: use a common divisor of both");
+    return Refused(options.groups, " groups must divide both ", in[1], " input channels and ",
+                   options.out_channels, " filters: use a common divisor of both");
   }
   if (options.window.ceil_mode) {
     return Refused("a convolution has no windows over the edge (ceil_mode): pad instead");

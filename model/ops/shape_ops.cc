@@ -156,7 +156,7 @@ absl::StatusOr<OpDesc> Pad::Describe(absl::Span<const Shape> inputs) const {
   GG_RETURN_IF_ERROR(CheckInputs(inputs, 1));
   GG_RETURN_IF_ERROR(CheckForEach(inputs[0], options.before.size(), "paddings before"));
   GG_RETURN_IF_ERROR(CheckForEach(inputs[0], options.after.size(), "paddings after"));
-  if (std::isnan(options.value)) return Refused("pads with a value that is no number");
+  if (std::isnan(options.value)) return Refused("pads with a value that is not a number");
   Shape out = inputs[0];
   for (size_t d = 0; d < out.size(); ++d) {
     for (const int64_t pad : {options.before[d], options.after[d]}) {

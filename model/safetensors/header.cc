@@ -108,7 +108,7 @@ class Reader : public nlohmann::json_sax<Json> {
   bool binary(binary_t&) override { return Wrong("is binary"); }
 
   bool parse_error(size_t position, const std::string&, const Json::exception&) override {
-    error_ = absl::StrCat("its header is no JSON at byte ", position);
+    error_ = absl::StrCat("its header is not valid JSON at byte ", position);
     return false;
   }
 

@@ -61,13 +61,13 @@ absl::Status CheckTensor(const StoredTensor& tensor) {
 // Of a file of `bytes` bytes that begins with `first`.
 absl::StatusOr<int64_t> HeaderLength(absl::string_view first, int64_t bytes) {
   if (first.size() < kLengthBytes) {
-    return Refuse("is no safetensors file: it has ", bytes, " bytes");
+    return Refuse("is not a safetensors file: it has ", bytes, " bytes");
   }
   uint64_t length = 0;
   std::memcpy(&length, first.data(), sizeof(length));
   if (length > static_cast<uint64_t>(kMostSafetensorsHeader) ||
       length > static_cast<uint64_t>(bytes) - kLengthBytes) {
-    return Refuse("is no safetensors file, or is cut off: its header of ", length,
+    return Refuse("is not a safetensors file, or is truncated: its header of ", length,
                   " bytes does not fit into its ", bytes);
   }
   return static_cast<int64_t>(length);
@@ -76,7 +76,7 @@ absl::StatusOr<int64_t> HeaderLength(absl::string_view first, int64_t bytes) {
 // The header whose text is `json`, of a file of `bytes` bytes.
 absl::StatusOr<SafetensorsHeader> CheckedHeader(absl::string_view json, int64_t bytes) {
   if (json.empty() || json[0] != '{') {
-    return Refuse("is no safetensors file: its header must begin with {");
+    return Refuse("is not a safetensors file: its header must begin with {");
   }
   GG_ASSIGN_OR_RETURN(SafetensorsHeader header, safetensors::ParseHeader(json));
   header.data_at = static_cast<int64_t>(kLengthBytes + json.size());
@@ -100,7 +100,7 @@ absl::StatusOr<SafetensorsHeader> CheckedHeader(absl::string_view json, int64_t 
   const int64_t data = bytes - header.data_at;
   if (at != data) {
     return Refuse("its tensors take ", at, " bytes of data, the file has ", data,
-                  at > data ? ": it is cut off" : "");
+                  at > data ? ": it is truncated" : "");
   }
   return header;
 }

@@ -58,7 +58,7 @@ std::string Differences(const SafetensorsHeader& header, const Graph& graph) {
   std::string text;
   AddList("missing:", missing, &text);
   AddList("unexpected:", unexpected, &text);
-  AddList("of another shape:", misshaped, &text);
+  AddList("with a different shape:", misshaped, &text);
   return text;
 }
 

@@ -16,8 +16,7 @@ absl::Status Check(const CLI::Option& option) {
   const std::string name = option.get_name();
   const std::vector<std::string>& given = option.results();
   if (std::find(given.begin(), given.end(), "") != given.end()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat(name, " is empty: give it a value, or leave it out"));
+    return absl::InvalidArgumentError(absl::StrCat(name, " is empty: give it a value, or omit it"));
   }
   const std::string variable = option.get_envname();
   if (!given.empty() || variable.empty()) return absl::OkStatus();

@@ -58,7 +58,7 @@ absl::StatusOr<uint64_t> LinkEnd::Meet(SideLine& line, uint64_t note) {
   absl::string_view rest = text;
   if (!absl::ConsumePrefix(&rest, kGreeting)) {
     return absl::FailedPreconditionError(
-        "the other end is no `ggctl doctor rdma` of a version that this one knows");
+        "the other end is not a compatible version of `ggctl doctor rdma`");
   }
   GG_ASSIGN_OR_RETURN(
       const Endpoint remote,
@@ -73,7 +73,7 @@ absl::StatusOr<uint64_t> LinkEnd::Meet(SideLine& line, uint64_t note) {
   GG_RETURN_IF_ERROR(connected);
   GG_ASSIGN_OR_RETURN(const std::string ready, line.Read(1, deadline));
   if (ready == "+") return other_note;
-  return absl::FailedPreconditionError("the other end cannot connect to this one, and says why");
+  return absl::FailedPreconditionError("the other end cannot connect to this one; see its output");
 }
 
 absl::StatusOr<Completion> LinkEnd::Next(CompletionQueue& queue, absl::string_view what) {

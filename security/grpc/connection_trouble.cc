@@ -12,18 +12,18 @@ struct Sign {
   bool certain = true;
 };
 constexpr char kClosed[] =
-    "who answers there hangs up at once: it is going down just now, or it accepts nobody without a "
-    "certificate of its cluster: name yours with --tls; one that is named may have expired, or be "
-    "of another cluster";
+    "the server closed the connection at once: it is shutting down, or it requires a certificate "
+    "of its cluster: name yours with --tls; if you did, it may have expired or belong to another "
+    "cluster";
 constexpr Sign kSigns[] = {
     {"wrong version number",
-     "who answers there has no certificate: start it with --tls as well, or, where nothing is to "
-     "be secured, leave --tls out here"},
+     "the server does not use TLS: start it with --tls as well, or omit --tls here if the cluster "
+     "is not secured"},
     {"certificate verify failed",
-     "the certificate of who answers there has expired, or is of another cluster than ca.crt in "
-     "the folder of --tls here"},
+     "the server's certificate has expired, or was not issued by ca.crt in the --tls directory "
+     "here"},
     {"verification check failed",
-     "who answers there is somebody else: does the address belong to the cluster of --tls?"},
+     "the server has an unexpected identity: does the address belong to the cluster of --tls?"},
     {"Socket closed", kClosed, false},
     {"Connection reset by peer", kClosed, false},
 };

@@ -68,9 +68,9 @@ absl::Status Gate::Admit(const Certificate& caller, absl::string_view method,
                                                    " away"));
   }
   if (Spend(caller.name, now)) return absl::OkStatus();
-  return absl::ResourceExhaustedError(absl::StrCat(
-      caller.name, " makes more than ", options_.requests_per_second,
-      " requests per second: wait a moment, and watch a job instead of asking for it"));
+  return absl::ResourceExhaustedError(
+      absl::StrCat(caller.name, " makes more than ", options_.requests_per_second,
+                   " requests per second: wait a moment, and watch a job instead of polling it"));
 }
 
 size_t Gate::counted_callers() {

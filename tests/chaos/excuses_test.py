@@ -7,7 +7,7 @@ import checks
 import logs
 import recovery
 
-VIEW_2 = {"message": "job goes on with other members", "view": "2"}
+VIEW_2 = {"message": "job continues with other members", "view": "2"}
 
 
 def at(second, **fields):
@@ -32,7 +32,7 @@ class Model(unittest.TestCase):
 class Newcomers(unittest.TestCase):
 
     def test_several_that_join_in_one_view_are_all_known(self):
-        event = at(1, reason="WorkerJoined", worker="", message="worker a (host h, pid 1), worker b (host h, pid 2) join; 3 workers go on as view 9")
+        event = at(1, reason="WorkerJoined", worker="", message="worker a (host h, pid 1), worker b (host h, pid 2) join; 3 workers continue as view 9")
         self.assertEqual(logs.joined([event]), {"a", "b"})
 
 
@@ -43,7 +43,7 @@ class Recovery(unittest.TestCase):
         log = [at(0, message="first step done", view="1"), at(2, **VIEW_2), at(3, message="job prepared"), at(5, message="first step done", view="2")]
         found = recovery.seconds_after_kills([SimpleNamespace(name="b", dismissed_at=killed)], {"a": log},
                                              [SimpleNamespace(kind="kill", whom="b", began=killed)],
-                                             [at(2, reason="WorkerLost", worker="b", message="1 worker goes on as view 2")])
+                                             [at(2, reason="WorkerLost", worker="b", message="1 worker continues as view 2")])
         self.assertEqual(found, [4])
 
     def test_a_reading_that_outlasts_the_next_fault_counts_and_a_newcomer_does_not(self):
@@ -51,5 +51,5 @@ class Recovery(unittest.TestCase):
         step = at(8, message="first step done", view="3")
         found = recovery.seconds_after_kills([SimpleNamespace(name="b", dismissed_at=killed)], {"a": [step], "c": [at(3, message="job assigned"), step]},
                                              [SimpleNamespace(kind="kill", whom="b", began=killed), SimpleNamespace(kind="hang", began=killed + 1)],
-                                             [at(2, reason="WorkerLost", worker="b", message="1 worker goes on as view 2")])
+                                             [at(2, reason="WorkerLost", worker="b", message="1 worker continues as view 2")])
         self.assertEqual(found, [7])

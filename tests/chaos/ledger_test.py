@@ -10,7 +10,7 @@ from bag import Bag
 SAMPLES, BATCH = 8, 2
 ALL = "01234567"  # a digit is a sample
 FINISHED = [{"message": "job finished"}]
-TROUBLE = [{"message": "sample ring in trouble, training goes on"}]
+TROUBLE = [{"message": "sample ring problem, training continues"}]
 SETS = ("known", "part", "read", "fillers", "given", "taken")
 
 
@@ -19,7 +19,7 @@ def text(samples):
     return ",".join([f"{sum(1 << int(sample) for sample in set(samples)):02x}", *again.elements()])
 
 
-def view(number, rank, size, epoch=1, message="job goes on with other members"):
+def view(number, rank, size, epoch=1, message="job continues with other members"):
     return [{"message": message, "view": number, "rank": rank, "workers": size}, {"message": "samples open", "section": 0, "epoch": epoch}]
 
 

@@ -63,7 +63,7 @@ def sections(records_of):
             message = record["message"]
             if message == "job assigned":
                 worker = Worker(name)
-            if message in ("job assigned", "job goes on with other members"):
+            if message in ("job assigned", "job continues with other members"):
                 view, rank, size = (int(record[field]) for field in ("view", "rank", "workers"))
                 if rank >= 0:  # else it is to join a later one
                     members[view].append(worker)
@@ -82,7 +82,7 @@ def sections(records_of):
                 reading.told = True
                 for field in ("read", "fillers", "given", "taken"):
                     setattr(reading, field, getattr(reading, field) + Bag.parse(record[field]))
-            elif message.startswith("sample ring in trouble"):
+            elif message.startswith("sample ring problem"):
                 stay.troubled = True
             elif message == "job finished":
                 stay.finished = True

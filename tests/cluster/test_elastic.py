@@ -27,14 +27,14 @@ class Losses(ClusterTest):
         self.assertEqual(result["state"], "Succeeded")
         self.assertEqual(len(result["replica_accuracy"]), finished, result)
         self.assertEqual(len(result["lost_workers"]), lost, result)
-        self.assertEqual(run.stderr().count("the others go on"), lost, run.stderr())
+        self.assertEqual(run.stderr().count("the others continue"), lost, run.stderr())
         self.assertLess(result["train_loss"][-1], 0.7 * result["train_loss"][0])
         return result
 
     def test_two_workers_killed_one_after_the_other(self):
         run, pids = self.run_job(4)
         os.kill(pids[3], signal.SIGKILL)
-        run.wait_for(lambda: "the others go on" in run.stderr(), "the first warning")
+        run.wait_for(lambda: "the others continue" in run.stderr(), "the first warning")
         os.kill(pids[1], signal.SIGKILL)
         self.outcome(run, finished=2, lost=2)
 
@@ -113,7 +113,7 @@ class ByHand(ClusterTest):
             cluster.process_of["w1"].send_signal(signal.SIGSTOP)  # as without power: no connection is closed
             cluster.start_coordinator()
             self.wait_for_steps(cluster, ["w0", "w2"])
-            self.assertIn("the others stand still without it", str(self.status(cluster)["events"]))
+            self.assertIn("the others are blocked on it", str(self.status(cluster)["events"]))
             cluster.process_of["w1"].kill()
 
     def test_a_worker_whose_id_was_taken_over_stops_its_job_and_leaves_the_files(self):
@@ -129,7 +129,7 @@ class ByHand(ClusterTest):
             trained, files = model.read_bytes(), sorted(self.folder.rglob("*"))
             cluster.process_of["w0"].send_signal(signal.SIGCONT)
             stopped, = wait_for(lambda: re.findall(r"job stopped.*\n", cluster.log_of("w0").read_text()), "the end of its job")
-            self.assertRegex(stopped, "another process has its id now|w0 is already here")
+            self.assertRegex(stopped, "another process has its id now|w0 is already registered")
             self.assertEqual(model.read_bytes(), trained)
             self.assertEqual(sorted(self.folder.rglob("*")), files)
 

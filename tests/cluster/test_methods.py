@@ -43,7 +43,7 @@ class Methods(ClusterTest):
                 victim = run.wait_until_training(3)[1]
                 os.kill(victim, signal.SIGKILL)
                 self.assertEqual(run.finish(300), 0, run.stderr())
-                self.assertIn(f"(pid {victim}) was killed by signal 9 (Killed): the others go on", run.stderr())
+                self.assertIn(f"(pid {victim}) was killed by signal 9 (Killed): the others continue", run.stderr())
                 result = run.json()
                 self.assertEqual(len(result["replica_accuracy"]), 2, result)
                 self.assertLess(result["train_loss"][-1], 0.8 * result["train_loss"][0])

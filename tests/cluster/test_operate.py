@@ -131,7 +131,7 @@ class Operate(ClusterTest):
             self.assertTrue(shown.startswith(f"job/again restarted from {name}, after "), shown)
             self.assertIn("job finished", shown)
             resumed = self.ggctl("get", "job/again", "-o", 'jsonpath={.status.events[?(@.reason=="Resumed")].message}')
-            self.assertIn(f"the run goes on from {name}", resumed)
+            self.assertIn(f"the run resumes from {name}", resumed)
             self.assertEqual(self.ggctl("get", "jobs", "-o", "jsonpath={.items[*].status.state}"), "Cancelled Succeeded\n")
             self.assertIn("job assigned", self.ggctl("logs", "again", "--previous"))
 

@@ -73,7 +73,7 @@ class OnFashionMnist(OwnModelTest):
         if "avx512_bf16" not in pathlib.Path("/proc/cpuinfo").read_text():
             run = self.start("local", "run", "-f", job, "--set", "train.precision=bf16")
             self.assertEqual(run.finish(30), 2, run.stderr())
-            self.assertIn("no AVX-512 BF16", run.stderr())
+            self.assertIn("lacks AVX-512 BF16", run.stderr())
             return
         accuracy = [self.result("-f", job, "--set", f"train.precision={precision}")["test_accuracy"]
                     for precision in ("fp32", "bf16")]
@@ -121,7 +121,7 @@ class Refusals(OwnModelTest):
             self.assertRegex(reason, r"has checksum [0-9a-f]{16}, the job was submitted for one with checksum [0-9a-f]{16}")
             # Where it does not, the workers' are compared.
             code, reason, stderr = self.outcome(daemons, empty)
-            self.assertIn("every worker needs the file under this path", stderr)
+            self.assertIn("every worker needs the file at this path", stderr)
             self.assertNotEqual(code, 0)
             self.assertRegex(reason, r"the model file's checksum of worker w1 .* is [0-9a-f]{16}, but 1 of 2 workers have [0-9a-f]{16}")
 
@@ -132,7 +132,7 @@ class Refusals(OwnModelTest):
             code, reason, _ = self.outcome(daemons, self.folder)
             self.assertEqual(code, 8, reason)
             self.assertRegex(reason, r"w1\b")
-            self.assertIn("every worker needs the file of spec.model.file under this path", reason)
+            self.assertIn("every worker needs the file of spec.model.file at this path", reason)
 
     def test_a_model_that_nobody_can_write_is_a_failure(self):
         output = self.folder / "trained.safetensors"

@@ -95,7 +95,7 @@ class Pausing(ClusterTest):
             wait_for(lambda: any(c["reason"] == "Pausing" for c in self.status(cluster, "long")["conditions"]), "a job that pauses")
             waiting.process.send_signal(signal.SIGINT)
             self.assertEqual(waiting.finish(20), 130, waiting.stderr())
-            self.assertIn("job/long pauses at its next checkpoint.\n  let it go on:     ggctl resume long", waiting.stderr())
+            self.assertIn("job/long pauses at its next checkpoint.\n  resume it:        ggctl resume long", waiting.stderr())
             cluster.ggctl("cancel", "long")
 
     def test_a_job_whose_checkpoints_were_deleted_begins_anew_and_says_so(self):

@@ -85,7 +85,7 @@ class ByHand(ClusterTest):
         coordinator.send_signal(signal.SIGSTOP)
         self.wait_for_text(run, "does not answer; still trying", 20)
         coordinator.send_signal(signal.SIGCONT)
-        self.wait_for_text(run, "the coordinator answers again", 20)
+        self.wait_for_text(run, "the coordinator is reachable again", 20)
         self.assertEqual(self.ggctl("cancel", "waits").returncode, 0)
         self.assertEqual(run.finish(20), 9, run.stderr())
 

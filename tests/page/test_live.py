@@ -46,7 +46,7 @@ class LiveCluster(PageTest):
         page.goto("about:blank")
         page.set_content(daemons.ggctl("report", "small", "-o", "-").stdout)
         expect(page.get_by_role("heading", name="small", exact=True)).to_be_visible()
-        for chart in ("Training loss", "Throughput", "Time of a step, mean over the workers"):
+        for chart in ("Training loss", "Throughput", "Step time, mean over the workers"):
             expect(page.get_by_role("img", name=chart, exact=True)).to_be_visible()
         self.assertEqual(page.locator("script").count(), 0)
         self.assertLessEqual(page.evaluate("document.documentElement.scrollWidth"), PHONE["width"])

@@ -23,7 +23,7 @@ export async function get(path, signal) {
   } catch (error) {
     signal.throwIfAborted();
     if (error.name === 'TimeoutError') throw new ApiError(`no answer within ${DEADLINE_MS / 1000} s`);
-    throw new ApiError(reply ? `an answer that is no JSON (HTTP ${reply.status})` : 'no connection');
+    throw new ApiError(reply ? `the response is not JSON (HTTP ${reply.status})` : 'no connection');
   }
   if (!reply.ok) throw new ApiError(body.error ?? `HTTP ${reply.status}`, reply.status);
   return body;

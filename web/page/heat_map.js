@@ -42,8 +42,8 @@ export class HeatMap {
     this.picture = svg('svg', {role: 'img', 'aria-labelledby': title}, this.labels, ...this.cells);
     this.summary = h('p', {class: 'note'});
     this.element = h('figure', {class: 'card chart wide', hidden: true},
-      h('figcaption', {}, h('h3', {id: title, title: 'Time of a step without waiting for others, over the median of all workers'}, 'Stragglers'), this.readout),
-      h('p', {class: 'legend'}, 'Own time for a step, beside the median: ', ...LEVELS.map(([, text], level) => h('span', {class: `key heat-${level}`}, text))),
+      h('figcaption', {}, h('h3', {id: title, title: 'Step time without waits, divided by the median of all workers'}, 'Stragglers'), this.readout),
+      h('p', {class: 'legend'}, 'Step time relative to the median: ', ...LEVELS.map(([, text], level) => h('span', {class: `key heat-${level}`}, text))),
       this.picture, this.summary);
     this.picture.addEventListener('pointermove', (event) => this.tell(...placeIn(this.picture, event)));
     this.picture.addEventListener('pointerleave', () => setText(this.readout, ''));
@@ -58,8 +58,8 @@ export class HeatMap {
     Object.assign(this, {points, axis, ratios: slowness(this.workers, points.length)});
     const slow = slowestOf(this.workers, this.ratios);
     const left = history.workers_left_out;
-    setText(this.summary, (slow.length === 0 ? 'Nobody has been slow lately.' :
-      `Slow lately: ${slow.slice(0, 4).map(({name, ratio}) => `${name} (${ratio.toFixed(1)}×)`).join(', ')}${slow.length > 4 ? ` and ${slow.length - 4} more` : ''}.`) +
+    setText(this.summary, (slow.length === 0 ? 'No recent stragglers.' :
+      `Recent stragglers: ${slow.slice(0, 4).map(({name, ratio}) => `${name} (${ratio.toFixed(1)}×)`).join(', ')}${slow.length > 4 ? ` and ${slow.length - 4} more` : ''}.`) +
       (left > 0 ? ` ${count(left, 'worker')} that ${left === 1 ? 'is' : 'are'} faster than these not shown.` : ''));
     this.draw();
   }

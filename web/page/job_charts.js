@@ -17,19 +17,19 @@ const share = (value) => percent(value, 0);
 
 // `optional`: some methods of exchange have no such thing.
 const CHARTS = [
-  {title: 'Loss', explain: 'Of training: mean over the workers, and the range from the lowest to the highest', format: fixed,
+  {title: 'Loss', explain: 'Training loss: mean and range over the workers', format: fixed,
     lines: [{name: 'mean', value: (point) => point.loss}], band: {low: (point) => point.loss_min, high: (point) => point.loss_max}},
-  {title: 'Test accuracy', explain: 'Of the replicas, at the last evaluation', format: percent, tick: share,
+  {title: 'Test accuracy', explain: 'Accuracy of the replicas at the last evaluation', format: percent, tick: share,
     lines: [{name: 'replicas', value: (point) => point.test_accuracy, flat: true}]},
-  {title: 'Samples per second', explain: 'All workers together', format: thousands, zero: true,
+  {title: 'Samples per second', explain: 'Total over all workers', format: thousands, zero: true,
     lines: [{name: 'all workers', value: (point) => point.samples_per_second}]},
-  {title: 'Partner distance', explain: 'Between the models of two partners before they mix: median, and the range from the closest to the farthest', format: short, zero: true, optional: true,
+  {title: 'Partner distance', explain: 'Distance between the models of partners before mixing: median and range', format: short, zero: true, optional: true,
     lines: [{name: 'median', value: (point) => point.distance_median}], band: {low: (point) => point.distance_min, high: (point) => point.distance_max}},
-  {title: 'Waiting', explain: 'Share of step time spent waiting for partners, and for samples of a neighbour', format: percent, tick: share, zero: true,
+  {title: 'Waiting', explain: 'Share of step time spent waiting for partners, and for samples from a neighbour', format: percent, tick: share, zero: true,
     lines: [{name: 'for partners', value: exposed}, {name: 'on the sample ring', value: (point) => point.ring_wait_ratio}]},
   {title: 'Staleness', explain: "Age of the partner's model when it is mixed, in steps", format: (value) => `${fixed(value, 2)} steps`, zero: true, optional: true,
     lines: [{name: 'mean', value: (point) => point.staleness_steps}]},
-  {title: 'Learning rate', explain: "Of the furthest worker's last step", format: rate, tick: rate, zero: true,
+  {title: 'Learning rate', explain: "Learning rate at the latest step of any worker", format: rate, tick: rate, zero: true,
     lines: [{name: 'rate', value: (point) => point.learning_rate}]},
 ];
 
@@ -64,8 +64,8 @@ export class JobCharts {
     this.heat = new HeatMap();
     this.note = h('p', {class: 'note', hidden: true});
     this.choice = this.axisChoice();
-    this.table = new Table({caption: 'The curves as numbers', key: (point) => point.time, columns: COLUMNS});
-    this.details = h('details', {ontoggle: () => this.fillTable()}, h('summary', {}, 'The curves as numbers'), this.table.element);
+    this.table = new Table({caption: 'Chart data', key: (point) => point.time, columns: COLUMNS});
+    this.details = h('details', {ontoggle: () => this.fillTable()}, h('summary', {}, 'Chart data'), this.table.element);
     const [first, second, ...others] = this.charts.map((chart) => chart.element);
     this.element = h('section', {'aria-label': 'Curves'},
       h('div', {class: 'section-head'}, h('h2', {}, 'Curves'), this.where, this.choice), this.note,
@@ -110,7 +110,7 @@ export class JobCharts {
   fillTable() {
     if (!this.details.open || !this.history) return;
     const {points} = this.history;
-    setText(this.details.firstChild, `The curves as numbers (${count(points.length, 'point')})`);
+    setText(this.details.firstChild, `Chart data (${count(points.length, 'point')})`);
     this.table.update(some(points));
   }
 }

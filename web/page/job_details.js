@@ -13,13 +13,13 @@ export class Outcome {
   constructor() {
     this.facts = new Facts('tiles');
     this.phases = new Table({
-      caption: 'Where the time went', key: ({phase}) => phase,
+      caption: 'Time by phase', key: ({phase}) => phase,
       columns: [
         {title: 'Phase', value: ({phase}) => phase, head: true},
         {title: 'Seconds', value: ({seconds}) => seconds, text: ({seconds}) => fixed(seconds, 3), number: true},
         {title: 'Share', value: ({share}) => share, draw: drawShare, number: true}]});
     this.element = h('section', {class: 'card', hidden: true, 'aria-label': 'Outcome'}, h('h2', {}, 'Outcome'), this.facts.element,
-      h('h3', {}, 'Where the time went'), this.phases.element);
+      h('h3', {}, 'Time by phase'), this.phases.element);
   }
 
   update(result) {
@@ -29,11 +29,11 @@ export class Outcome {
     this.facts.update([
       ['Averaged model', percent(result.test_accuracy, 2), 'Accuracy on the whole test set'],
       ['Test loss', fixed(result.test_loss)],
-      ['Replicas', replicas.length > 0 ? `${percent(Math.min(...replicas))} to ${percent(Math.max(...replicas))}` : '–', 'Accuracy of each before the average'],
-      ['Training time', duration(result.train_seconds), 'The slowest worker, without evaluation'],
-      ['Sent per step', bytes(result.sent_bytes_per_step), 'Exchange, of each worker'],
-      ['Messages per step', fixed(result.messages_per_step, 1), 'Exchange, of each worker'],
-      ['Skipped exchanges', thousands(result.skipped_exchanges), 'Done without the partner, all workers'],
+      ['Replicas', replicas.length > 0 ? `${percent(Math.min(...replicas))} to ${percent(Math.max(...replicas))}` : '–', 'Accuracy of each replica before the final average'],
+      ['Training time', duration(result.train_seconds), 'Time of the slowest worker, excluding evaluation'],
+      ['Sent per step', bytes(result.sent_bytes_per_step), 'Exchange traffic per worker'],
+      ['Messages per step', fixed(result.messages_per_step, 1), 'Exchange traffic per worker'],
+      ['Skipped exchanges', thousands(result.skipped_exchanges), 'Total over all workers'],
       ['Parameters', thousands(result.parameter_count)]]);
     const phases = Object.entries(result.phase_seconds);
     const sum = phases.reduce((total, [, seconds]) => total + seconds, 0);

@@ -15,7 +15,7 @@ export function percentDone(job) {
   return job.status.state === 'Succeeded' ? 100 : job.status.progress?.percent ?? null;
 }
 
-/** Of the averaged model once there is one, else the last evaluation. */
+/** Accuracy of the averaged model once there is one, else the last evaluation. */
 export function accuracyOf(job) {
   return job.status.result?.test_accuracy ?? job.status.progress?.test_accuracy ?? null;
 }

@@ -34,10 +34,10 @@ function subtitleOf(job) {
 /** Why it does not train, or did not come to its end: [kind, heading, reason, what to do], or null. */
 function noticeOf(job) {
   const {state, reason} = job.status;
-  if (state === 'Pending') return ['waits', 'It waits', reason, 'gg-worker --coordinator HOST:7070 --tls DIR'];
-  if (state === 'Paused') return ['waits', 'It is paused', reason, `ggctl resume ${job.metadata.name}`];
-  if (state === 'Failed') return ['failed', 'It failed', reason, `ggctl describe job ${job.metadata.name}`];
-  if (state === 'Starting') return ['waits', 'It starts', reason || 'The workers load their data.', null];
+  if (state === 'Pending') return ['waits', 'The job is waiting', reason, 'gg-worker --coordinator HOST:7070 --tls DIR'];
+  if (state === 'Paused') return ['waits', 'The job is paused', reason, `ggctl resume ${job.metadata.name}`];
+  if (state === 'Failed') return ['failed', 'The job failed', reason, `ggctl describe job ${job.metadata.name}`];
+  if (state === 'Starting') return ['waits', 'The job is starting', reason || 'The workers are loading their data.', null];
   return reason && !trains(job) && state !== 'Succeeded' ? ['waits', state, reason, null] : null;
 }
 
@@ -47,18 +47,18 @@ function progressFacts(job) {
   return [
     ['Epoch', epochs(progress)],
     ['Step', steps(progress), 'Steps done by the slowest worker'],
-    ...(trains(job) ? [['ETA', percentDone(job) < STABLE_PERCENT ? `~${eta}` : eta, 'Estimated time until it ends']] : []),
+    ...(trains(job) ? [['ETA', percentDone(job) < STABLE_PERCENT ? `~${eta}` : eta, 'Estimated time remaining']] : []),
   ];
 }
 
 function newestNumbers(job) {
   const {progress, result} = job.status;
   return [
-    ['Loss', fixed(progress.loss), 'Of training, mean over the workers'],
-    ['Test accuracy', percent(accuracyOf(job)), result ? 'Of the averaged model' : 'Last evaluation'],
-    ['Samples/s', thousands(result?.samples_per_second ?? progress.samples_per_second), 'All workers together'],
+    ['Loss', fixed(progress.loss), 'Training loss, mean over the workers'],
+    ['Test accuracy', percent(accuracyOf(job)), result ? 'Accuracy of the averaged model' : 'Last evaluation'],
+    ['Samples/s', thousands(result?.samples_per_second ?? progress.samples_per_second), 'Total over all workers'],
     ['Exposed communication', percent(exposed(result ?? progress)), 'Share of step time spent waiting for partners'],
-    ['Sample ring wait', percent((result ?? progress).ring_wait_ratio), 'Share of step time spent waiting for samples of a neighbour'],
+    ['Sample ring wait', percent((result ?? progress).ring_wait_ratio), 'Share of step time spent waiting for samples from a neighbour'],
     ['Workers', `${members(job).length}/${job.spec.workers.max}`],
   ];
 }
@@ -116,6 +116,6 @@ export class JobSummary {
     if (step !== this.advanced.step) this.advanced = {step, at: now};
     const stalled = trains(job) && !isOver(job) && now - this.advanced.at >= STALLED_AFTER_MS;
     show(this.stalled, stalled);
-    if (stalled) setText(this.stalled, `No step for ${duration((now - this.advanced.at) / 1000)}. ${count(members(job).length, 'worker')}: the table below says which is behind.`);
+    if (stalled) setText(this.stalled, `No step for ${duration((now - this.advanced.at) / 1000)}. ${count(members(job).length, 'worker')}: the table below shows which is behind.`);
   }
 }

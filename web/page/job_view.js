@@ -37,7 +37,7 @@ export class JobView {
       h('p', {}, h('a', {href: '#/jobs'}, 'All jobs')));
     this.body = h('div', {hidden: true}, this.charts.element, this.members,
       h('div', {class: 'columns'}, this.outcome.element, this.events.element, this.checkpoints.element), this.settings.element);
-    this.element = h('div', {}, h('nav', {class: 'crumbs', 'aria-label': 'Where you are'}, h('a', {href: '#/jobs'}, 'Jobs')),
+    this.element = h('div', {}, h('nav', {class: 'crumbs', 'aria-label': 'Breadcrumb'}, h('a', {href: '#/jobs'}, 'Jobs')),
       this.summary.element, this.missing, this.body);
     this.historyDue = 0;
     this.finalHistoryOf = null;
@@ -75,7 +75,7 @@ export class JobView {
     // Of a job that is over it does not change any more.
     if (over ? this.finalHistoryOf === job.metadata.id : began < this.historyDue) return;
     const [history, refusal] = await ask(`${path}/history`, signal);
-    this.charts.update(history ?? {points: [], workers: []}, refusal ?? (over ? 'No curves were kept of this job.' : 'The first points come when the workers have done some steps.'));
+    this.charts.update(history ?? {points: [], workers: []}, refusal ?? (over ? 'No history was kept for this job.' : 'Curves appear after the first few steps.'));
     this.historyDue = began + Math.max(HISTORY_MS, (performance.now() - began) / HISTORY_SHARE);
     if (over) this.finalHistoryOf = job.metadata.id;
   }

@@ -42,7 +42,7 @@ const COLUMNS = [
   {title: 'Name', value: ({job}) => job.metadata.name, draw: drawName, head: true},
   {title: 'State', value: ({job}) => job.status.state, draw: (cell, {job}) => drawState(cell, job.status.state)},
   {title: 'Progress', value: ({job}) => percentDone(job), draw: drawProgress, number: true},
-  {title: 'ETA', explain: 'Estimated time until it ends', value: (row) => (trains(row.job) ? progressOf(row)?.eta_seconds : null),
+  {title: 'ETA', explain: 'Estimated time remaining', value: (row) => (trains(row.job) ? progressOf(row)?.eta_seconds : null),
     text: (row) => (trains(row.job) ? duration(progressOf(row)?.eta_seconds) : ''), number: true},
   {title: 'Accuracy', explain: 'On the test set', value: ({job}) => accuracyOf(job), text: ({job}) => percent(accuracyOf(job)), number: true},
   {title: 'Loss', value: (row) => (begun(row.job) ? progressOf(row).loss : null),
@@ -63,7 +63,7 @@ export class JobsView {
       h('h2', {}, 'No jobs yet'),
       h('p', {}, 'Submit one, and it appears here:'),
       h('pre', {tabindex: 0}, 'ggctl submit -f examples/fashion-lenet.yaml'),
-      h('p', {}, 'It needs four workers. Each is started with'),
+      h('p', {}, 'This job needs four workers. Start each with'),
       h('pre', {tabindex: 0}, 'gg-worker --coordinator HOST:7070 --tls DIR'));
     this.element = h('div', {}, h('h1', {tabindex: -1}, 'Jobs'), this.count, this.table.element, this.empty);
     show(this.table.element, false);

@@ -51,8 +51,8 @@ function tellState(error) {
   }
   awaySince ??= new Date().toLocaleTimeString();
   serverDue = 0;  // it may be another one that comes back
-  setText($('away-text'), error.away ? `The server has not answered since ${awaySince} (${error.message}). What you see is from then; the page goes on by itself when it is back.` :
-    `The server cannot say how things are: ${error.message}`);
+  setText($('away-text'), error.away ? `The server has not answered since ${awaySince} (${error.message}). The data shown is from that time; the page updates when the server is back.` :
+    `The server returned an error: ${error.message}`);
 }
 
 function route(event) {

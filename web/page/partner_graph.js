@@ -93,7 +93,7 @@ export class PartnerGraph {
     show(this.button, drawn);
     show(this.details, answer.steps.length > 0);
     if (size > MOST_DRAWN) this.details.open = true;
-    setText(this.note, answer.note ?? (answer.steps.length > 0 ? '' : size < 2 ? 'One worker meets nobody.' : 'With this method workers have no partners.'));
+    setText(this.note, answer.note ?? (answer.steps.length > 0 ? '' : size < 2 ? 'A single worker has no partners.' : 'With this method workers have no partners.'));
     if (drawn && !same) this.drawWorkers();
     this.showStep(drawn ? 0 : answer.steps.length - 1);
     this.animate();

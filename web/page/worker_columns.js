@@ -35,12 +35,12 @@ const COLUMNS = {
   ring: number('Ring wait', (worker) => (active(worker) ? worker.ring_wait_ratio : null), percent,
     {explain: 'Share of step time spent waiting on the sample ring', minor: true}),
   skipped: number('Skipped', (worker) => (active(worker) ? worker.skipped_exchanges : null), thousands,
-    {explain: 'Exchanges done without the partner', minor: true}),
+    {explain: 'Exchanges that were skipped', minor: true}),
   host: {title: 'Host', value: (worker) => worker.host, minor: true},
   topology: {title: 'Labels', value: labels, minor: true, optional: true},
   transport: {title: 'Transport', value: (worker) => worker.transport, minor: true},
   device: {title: 'Device', value: (worker) => worker.device, minor: true},
-  heartbeat: number('Heartbeat', (worker) => secondsSince(worker.last_heartbeat), duration, {explain: 'How long ago it was heard of last', minor: true, optional: true}),
+  heartbeat: number('Heartbeat', (worker) => secondsSince(worker.last_heartbeat), duration, {explain: 'Time since the last heartbeat', minor: true, optional: true}),
   reason: {title: 'Reason', value: (worker) => worker.reason, minor: true, words: true, optional: true},
 };
 

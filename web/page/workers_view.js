@@ -27,9 +27,9 @@ export class WorkersView {
     this.table.element.classList.add('card');
     this.empty = h('section', {class: 'card empty', hidden: true},
       h('h2', {}, 'No workers yet'),
-      h('p', {}, 'Start one on each machine that shall train, or several on one machine:'),
+      h('p', {}, 'Start one on each training machine, or several on one machine:'),
       h('pre', {tabindex: 0}, 'gg-worker --coordinator HOST:7070 --tls DIR'),
-      h('p', {}, 'If it does not appear here, this says why:'),
+      h('p', {}, 'If a worker does not appear here, find out why with:'),
       h('pre', {tabindex: 0}, 'ggctl doctor --server HOST:7070 --tls DIR'));
     this.element = h('div', {}, h('h1', {tabindex: -1}, 'Workers'), this.count, this.table.element, this.empty);
     show(this.table.element, false);

@@ -38,7 +38,7 @@ class Problem {
   }
   absl::Status status() const {
     if (field_.empty()) return absl::OkStatus();
-    return absl::DataLossError(absl::StrCat("\"", field_, "\" is missing or no such value"));
+    return absl::DataLossError(absl::StrCat("\"", field_, "\" is missing or invalid"));
   }
 
  private:
@@ -281,12 +281,12 @@ absl::StatusOr<CheckpointManifest> ReadManifest(absl::string_view text) {
   const auto found = sealed.find("manifest");
   if (!sealed.is_object() || found == sealed.end() || !found->is_object() ||
       !ReadHex(sealed, "xxh3", checksum)) {
-    return absl::DataLossError("is no manifest of a checkpoint, or is cut off");
+    return absl::DataLossError("is not a checkpoint manifest, or is truncated");
   }
   const Json& json = *found;
   const std::string content = json.dump();
   if (XXH3_64bits(content.data(), content.size()) != checksum) {
-    return absl::DataLossError("is damaged: its checksum is another");
+    return absl::DataLossError("is corrupt: checksum mismatch");
   }
   Problem problem;
   uint64_t version = 0;

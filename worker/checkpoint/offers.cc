@@ -73,11 +73,11 @@ absl::Status CheckpointOffers::MergeWritten(const std::vector<uint8_t>& bytes) {
   constexpr size_t kWords = kMostWorkers / 64;
   std::vector<uint64_t> words(kHeadNumbers + kMost * (3 + kWords));
   if (bytes.size() != words.size() * sizeof(uint64_t)) {
-    return absl::DataLossError("a message about checkpoints of another length");
+    return absl::DataLossError("a checkpoint message has the wrong length");
   }
   std::memcpy(words.data(), bytes.data(), bytes.size());
   if (words[0] != kMagic || words[1] > 1 || words[2] > kMost) {
-    return absl::DataLossError("this is no message about checkpoints");
+    return absl::DataLossError("not a checkpoint message");
   }
   CheckpointOffers theirs;
   theirs.trained_ = words[1] == 1;

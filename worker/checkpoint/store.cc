@@ -99,7 +99,7 @@ absl::Status CheckFile(const std::string& folder, const CheckpointFile& file) {
     checksum.Add(piece);
   }
   if (checksum.value() == file.checksum) return absl::OkStatus();
-  return absl::DataLossError(absl::StrCat(path, ": is damaged, its checksum is another"));
+  return absl::DataLossError(absl::StrCat(path, ": is corrupt: checksum mismatch"));
 }
 
 // Also lists the files in the manifest, as far as it gets.
@@ -226,7 +226,7 @@ absl::StatusOr<ReplicaCopy> ReadReplica(const StoredCheckpoint& checkpoint,
     size_t vector = 0;
     if (!absl::SimpleAtoi(name.first, &vector) || vector > copy.optimizer.size()) {
       return absl::DataLossError(absl::StrCat(PathOf(checkpoint.folder, state), ": \"", tensor.name,
-                                              "\" is none of an optimizer's state"));
+                                              "\" is not part of an optimizer's state"));
     }
     if (vector == copy.optimizer.size()) copy.optimizer.emplace_back();
     GG_ASSIGN_OR_RETURN(std::vector<float> values, model::ReadTensor(file, header, tensor));

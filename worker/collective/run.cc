@@ -267,7 +267,7 @@ absl::Status CollectiveRun::Missing() {
       absl::StrAppend(&text, ", which may itself be waiting");
     }
     if (missing_ != piece.peer) {
-      absl::StrAppend(&text, "; going by what has come, ", Name(missing_),
+      absl::StrAppend(&text, "; judging by what has arrived, ", Name(missing_),
                       " is missing, unless a message was lost on the way");
     }
     return absl::DeadlineExceededError(text);

@@ -178,18 +178,19 @@ class StreamAgent final : public Agent {
           away_since = clock_.Now();  // for the result
           handler_.OnDisconnected(absl::UnavailableError(
               absl::StrCat(why.message(), "; job ", told_of_result,
-                           " has finished here and nobody knows: waiting ",
-                           absl::FormatDuration(patience.duration), " to tell its result")));
+                           " has finished but is not reported yet: waiting ",
+                           absl::FormatDuration(patience.duration), " to report its result")));
         }
       }
       const absl::Time give_up = away_since + patience.duration;
       if (!Pause(std::min(clock_.Now() + backoff_.Next(lease_ends - clock_.Now()), give_up)))
         return;
       if (clock_.Now() >= give_up) {
-        return handler_.OnGivenUp(absl::UnavailableError(absl::StrCat(
-            absl::IsAlreadyExists(why) ? "refused for " : "not reachable for ",
-            absl::FormatDuration(patience.duration), ": ", why.message(),
-            told_of_result.empty() ? "" : "; nobody was told the result of job ", told_of_result)));
+        return handler_.OnGivenUp(absl::UnavailableError(
+            absl::StrCat(absl::IsAlreadyExists(why) ? "refused for " : "not reachable for ",
+                         absl::FormatDuration(patience.duration), ": ", why.message(),
+                         told_of_result.empty() ? "" : "; could not report the result of job ",
+                         told_of_result)));
       }
     }
   }

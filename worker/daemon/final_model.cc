@@ -49,12 +49,13 @@ absl::Status CheckOutput(const model::Graph& untrained, const std::string& path)
   fs::path folder = fs::path(path).parent_path();
   if (folder.empty()) folder = ".";
   if (!fs::is_directory(folder, error)) {
-    return absl::InvalidArgumentError(absl::StrCat(kField, ": there is no folder ", folder.string(),
-                                                   " on the worker of rank 0: make it"));
+    return absl::InvalidArgumentError(absl::StrCat(kField, ": there is no directory ",
+                                                   folder.string(),
+                                                   " on the worker of rank 0: create it"));
   }
   if (fs::exists(path, error) && !fs::is_regular_file(path, error)) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        kField, ": ", path, " is there and is not a regular file: choose another name"));
+    return absl::InvalidArgumentError(
+        absl::StrCat(kField, ": ", path, " exists and is not a regular file: choose another name"));
   }
   if (access(folder.c_str(), W_OK | X_OK) != 0) {
     return absl::PermissionDeniedError(

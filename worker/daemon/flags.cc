@@ -59,15 +59,16 @@ absl::Status Check(const WorkerFlags& flags) {
   const absl::StatusOr<HostPort> coordinator = ParseHostPort(flags.coordinator);
   if (!coordinator.ok()) return Annotate(coordinator.status(), "--coordinator");
   if (coordinator->port == 0) {
-    return absl::InvalidArgumentError(absl::StrCat("--coordinator ", flags.coordinator,
-                                                   ": 0 is no port that anybody listens on"));
+    return absl::InvalidArgumentError(
+        absl::StrCat("--coordinator ", flags.coordinator, ": cannot connect to port 0"));
   }
   const bool secured = !flags.tls.empty();
   if (!secured && !flags.insecure.network && !IsLoopback(flags.coordinator).value_or(false)) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "--coordinator ", flags.coordinator,
-        " is no loopback address, and anybody on the way could send jobs: name certificates with "
-        "--tls (`ggctl certs` makes them), or add --insecure-network if the network is trusted"));
+    return absl::InvalidArgumentError(
+        absl::StrCat("--coordinator ", flags.coordinator,
+                     " is not a loopback address, and anyone on the network path could send jobs: "
+                     "name certificates with --tls (`ggctl certs` makes them), or add "
+                     "--insecure-network if the network is trusted"));
   }
   GG_RETURN_IF_ERROR(CheckListenAddress("--listen", flags.listen, secured, flags.insecure));
   return CheckListenAddress("--http-listen", flags.http_listen, secured, flags.insecure);
@@ -84,90 +85,89 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
   bool version = false, metrics_markdown = false;
   std::vector<std::string> topology;
   CLI::App app(
-      "Trains one replica of a job: registers with the coordinator, waits for work, exchanges with "
-      "its partners.",
+      "Trains one replica of a job: registers with the coordinator, waits for a job and exchanges "
+      "updates with its partners.",
       "gg-worker");
   app.add_option("--coordinator", flags.coordinator, "HOST:PORT of gg-coordinator");
   app.add_option("--worker-id", flags.worker_id,
-                 "name that stays the same over restarts (default: host name and a random suffix)");
-  app.add_option("--listen", flags.listen, "HOST:PORT for other workers; port 0 = any free one")
+                 "worker name, stable across restarts (default: host name and a random suffix)");
+  app.add_option("--listen", flags.listen,
+                 "HOST:PORT to listen on for other workers; port 0 = any free port")
       ->capture_default_str();
   app.add_option("--advertise-host", flags.advertise_host,
-                 "host that other workers are told to use (default: that of --listen)");
+                 "host that other workers connect to (default: the host of --listen)");
   app.add_option("--http-listen", flags.http_listen, "HOST:PORT of /metrics, /livez and /readyz")
       ->capture_default_str();
   app.add_option("--threads", flags.threads,
-                 "compute threads; 0 = one for each core that affinity and CPU quota allow")
+                 "compute threads; 0 = one per core allowed by affinity and CPU quota")
       ->capture_default_str()
       ->check(CLI::Range(0, 4096));
-  app.add_option("--pin", pin,
-                 "CPUs for the compute threads alone: a list such as 0-15; all = those that "
-                 "affinity allows, on a machine without other workers; auto = all, if affinity "
-                 "gives this worker CPUs of its own; off = where the kernel puts them. "
-                 "OMP_PROC_BIND and its like come first")
+  app.add_option(
+         "--pin", pin,
+         "CPUs to pin the compute threads to: a list such as 0-15; all = every CPU that affinity "
+         "allows, for a machine with no other workers; auto = all, if affinity gives this worker "
+         "dedicated CPUs; off = no pinning. OMP_PROC_BIND and similar variables take precedence")
       ->capture_default_str();
   app.add_option("--device", flags.device,
-                 "auto, reference, onednn or cuda; a job's own wish comes first")
+                 "auto, reference, onednn or cuda; a device set in the job takes precedence")
       ->capture_default_str();
-  app.add_option(
-         "--rdma", flags.rdma.port,
-         "RDMA port for the exchange: DEVICE, DEVICE:PORT or a pattern such as mlx5_*, whose "
-         "ports are used together; auto = one on the network by which other workers reach this "
-         "one; off = none")
+  app.add_option("--rdma", flags.rdma.port,
+                 "RDMA port for the exchange: DEVICE, DEVICE:PORT or a pattern such as mlx5_* (all "
+                 "matching ports are used together); auto = a port on the network that other "
+                 "workers use to reach this one; off = no RDMA")
       ->capture_default_str();
-  app.add_option(
-         "--rdma-polling", polling,
-         "how completions are waited for: adaptive = polled for a moment, then slept for; busy "
-         "= always polled, which takes a CPU; events = slept for")
+  app.add_option("--rdma-polling", polling,
+                 "how to wait for completions: adaptive = spin briefly, then block; busy = always "
+                 "spin, which occupies a CPU; events = always block")
       ->capture_default_str();
-  app.add_flag("--rdma-relaxed-ordering", flags.rdma.relaxed_ordering,
-               "let the RDMA device write to memory in any order, which some machines do faster");
-  app.add_option(
-         "--cache-dir", flags.cache_folder,
-         "folder for what can be found out again: which kernels are the fastest here; empty = "
-         "keep nothing")
+  app.add_flag(
+      "--rdma-relaxed-ordering", flags.rdma.relaxed_ordering,
+      "let the RDMA device write to memory in any order, which is faster on some machines");
+  app.add_option("--cache-dir", flags.cache_folder,
+                 "directory that caches kernel autotuning results; empty = no cache")
       ->capture_default_str()
       ->envname("GOSSIPGRAD_CACHE_DIR");
   app.add_option("--job-files", flags.job_files,
-                 "folder in which all files that a job names must lie (default: wherever this "
-                 "process may read and write)");
-  app.add_option("--port-file", flags.port_file, "file to write the addresses to, as JSON");
+                 "directory that must contain every file a job names (default: any path this "
+                 "process can access)");
+  app.add_option("--port-file", flags.port_file,
+                 "file to write the listening addresses to, as JSON");
   app.add_option("--topology", topology,
-                 "NAME=VALUE that says where this worker stands, for schedule hierarchical: rack=3 "
-                 "(repeatable; host is the host's name unless given)")
+                 "NAME=VALUE topology label for schedule hierarchical, such as rack=3 (repeatable; "
+                 "host defaults to the host name)")
       ->allow_extra_args(false);
   app.add_option("--coordinator-timeout-seconds", timeout_seconds,
-                 "how long the coordinator may be away before a worker without a job gives up; one "
-                 "that trains goes on, and tells the coordinator when that is back")
+                 "how long an idle worker waits for an unreachable coordinator before it exits; a "
+                 "worker that is training continues and reports when the coordinator returns")
       ->capture_default_str()
       ->check(CLI::Range(0.1, 1e6));
-  app.add_option("--jobs", flags.jobs,
-                 "end with code 0 after so many jobs that were trained to their end; 0 = serve "
-                 "until told to end")
+  app.add_option(
+         "--jobs", flags.jobs,
+         "exit with code 0 after training this many jobs to completion; 0 = run until stopped")
       ->capture_default_str()
       ->check(CLI::Range(0, 1000000));
   app.add_option("--grace-seconds", grace_seconds,
-                 "how long it may take to write a checkpoint when the worker is told to end; what "
-                 "ends it should wait a little longer before it kills")
+                 "time allowed for writing a checkpoint on shutdown; the supervisor should wait a "
+                 "little longer before it kills the worker")
       ->capture_default_str()
       ->check(CLI::Range(1.0, 1e6));
   app.add_option("--log-format", log_format, "text or json")->capture_default_str();
   app.add_option("--log-level", log_level, "debug, info, warning or error")->capture_default_str();
-  app.add_option(
-         "--tls", flags.tls,
-         "folder with tls.crt, tls.key and ca.crt (`ggctl certs` makes them): connections to "
-         "the coordinator and to other hosts are encrypted, and show who is who")
+  app.add_option("--tls", flags.tls,
+                 "directory with tls.crt, tls.key and ca.crt (see `ggctl certs`); encrypts and "
+                 "authenticates connections to the coordinator and to other hosts")
       ->envname("GOSSIPGRAD_TLS");
-  app.add_flag("--insecure", flags.insecure.loopback,
-               "do without --tls, on loopback addresses only: every user of this machine gets in");
+  app.add_flag(
+      "--insecure", flags.insecure.loopback,
+      "run without --tls, on loopback addresses only; every user of this machine has access");
   app.add_flag("--insecure-network", flags.insecure.network,
-               "do without --tls on any address: whoever reaches it gets in");
+               "run without --tls on any address; anyone who can reach it has access");
   app.add_option("--fail-points", flags.fail_points,
-                 "for tests: faults on purpose, such as file.write=2*return(resource_exhausted)")
+                 "for tests: inject faults, such as file.write=2*return(resource_exhausted)")
       ->envname("GOSSIPGRAD_FAIL_POINTS");
   app.add_flag("--version", version, "print the version");
   app.add_flag("--print-metrics-markdown", metrics_markdown,
-               "print the table of metrics as Markdown");
+               "print the metrics reference as Markdown");
   GG_RETURN_IF_ERROR(RefuseBareEquals({argv + 1, argv + argc}));
   try {
     app.parse(argc, argv);

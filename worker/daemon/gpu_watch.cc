@@ -40,7 +40,7 @@ void GpuWatch::Update() {
 
 void GpuWatch::Tell(const absl::Status& news) {
   if (news.ok()) return;
-  log_.Warning("no metrics of the GPU", {{"reason", std::string(news.message())}});
+  log_.Warning("no GPU metrics", {{"reason", std::string(news.message())}});
 }
 
 absl::Status GpuWatch::Ask() {

@@ -37,9 +37,9 @@ std::vector<StoredCheckpoint> Begun(const std::string& folder) {
 // Why the data of the job may be others than those of an earlier run.
 absl::string_view LikelyCause(const DataSpec& data) {
   return data.format == "synthetic"
-             ? "synthetic data follow from spec.train.seed and the sizes in spec.data, those of "
-               "the test set too: give the same"
-             : "give the same files and the same limits in spec.data, for the test set too";
+             ? "synthetic data depend on spec.train.seed and the sizes in spec.data, including the "
+               "test set's: use the same values"
+             : "use the same files and the same limits in spec.data, including the test set's";
 }
 
 // Folders of runs in `folder`, for who has named the one above.
@@ -97,7 +97,7 @@ absl::Status JobCheckpoints::Check(JobModel& model, JobReporter& reporter) {
     const absl::Status writable = Annotate(CheckFolder(), "spec.checkpoint.folder");
     if (absl::IsResourceExhausted(writable)) {
       reporter.OnCheckpointTrouble(
-          Annotate(writable, "until there is room, no checkpoints are written"));
+          Annotate(writable, "no checkpoints are written until there is free space"));
     } else {
       GG_RETURN_IF_ERROR(writable);
     }
@@ -115,8 +115,7 @@ absl::Status JobCheckpoints::Check(JobModel& model, JobReporter& reporter) {
     if (IsOfOtherData(*manifest)) {
       return absl::FailedPreconditionError(absl::StrCat(
           kResumeFrom, ": ", checkpoint.folder, " is of job ", manifest->job,
-          ", which trained on other data, so that samples that it has read could not be told from "
-          "others; ",
+          ", which trained on different data, so its record of the samples read does not apply; ",
           LikelyCause(spec_.data)));
     }
     GG_ASSIGN_OR_RETURN(const model::Graph ours, model.network().Snapshot());
@@ -137,7 +136,7 @@ CheckpointOffers JobCheckpoints::Offers(Rank rank, int size, JobReporter& report
       absl::StatusOr<CheckpointManifest> manifest = CheckReplica(checkpoint, replica);
       if (!manifest.ok()) {
         reporter.OnCheckpointTrouble(
-            Annotate(manifest.status(), absl::StrCat(NameOf(checkpoint.id), " is not whole")));
+            Annotate(manifest.status(), absl::StrCat(NameOf(checkpoint.id), " is incomplete")));
         continue;
       }
       if (IsOfOtherData(*manifest)) continue;

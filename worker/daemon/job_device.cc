@@ -19,7 +19,7 @@ absl::Status CheckPrecision(const TrainSpec& spec, const Device& device) {
   if (rounds && device.Supports(PrecisionOf(spec))) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat("spec.train.precision: device ", std::string(device.name()),
-                   " does not compute in ", spec.precision, " on this processor: use fp32"));
+                   " does not compute in ", spec.precision, " on this CPU: use fp32"));
 }
 
 DeviceOptions DeviceOptionsOf(const TrainSpec& spec) {

@@ -28,7 +28,7 @@ absl::Status CheckJobFiles(const JobSpec& spec, const std::string& folder) {
   const fs::path allowed = fs::canonical(folder, error);
   if (error) {
     return absl::PermissionDeniedError(absl::StrCat(
-        "jobs may name files in ", folder, " only, which is not there: ", error.message()));
+        "jobs may name files in ", folder, " only, which does not exist: ", error.message()));
   }
   // A job file that is tried on random images keeps the path of its data, which is not read then.
   const struct {
@@ -42,11 +42,10 @@ absl::Status CheckJobFiles(const JobSpec& spec, const std::string& folder) {
                {"spec.checkpoint.resume_from", spec.checkpoint.resume_from}};
   for (const auto& [field, path] : named) {
     if (path.empty() || LiesIn(path, allowed)) continue;
-    return absl::PermissionDeniedError(
-        absl::StrCat(field, ": ", path,
-                     " is not in the folder that jobs may use on this "
-                     "worker (gg-worker --job-files ",
-                     folder, ")"));
+    return absl::PermissionDeniedError(absl::StrCat(
+        field, ": ", path,
+        " is outside the directory that jobs may use on this worker (gg-worker --job-files ",
+        folder, ")"));
   }
   return absl::OkStatus();
 }

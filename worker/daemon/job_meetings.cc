@@ -74,7 +74,7 @@ absl::StatusOr<std::optional<TrainingState>> JobRun::TakeUp() {
       return std::nullopt;
     }
     return absl::NotFoundError(
-        absl::StrCat("spec.checkpoint.resume_from: no worker has a sound checkpoint in ",
+        absl::StrCat("spec.checkpoint.resume_from: no worker has a valid checkpoint in ",
                      spec_.checkpoint.resume_from));
   }
   // Who has a replica has told of its steps before the job began.
@@ -122,7 +122,7 @@ absl::StatusOr<TrainingResult> JobRun::GoOn(const absl::Status& why) {
   // With what was reached the job can go on in yet another view, or when this process is started again.
   const auto keep = [&](const absl::Status& status) {
     if (WaitsForAnotherView(status) || !orders_.stop().ok()) carried_ = std::move(carried);
-    return Annotate(status, "meeting the other members");
+    return Annotate(status, "rendezvous with the other members");
   };
   View view;
   Rank rank;
@@ -150,7 +150,7 @@ absl::StatusOr<TrainingResult> JobRun::GoOn(const absl::Status& why) {
   }
   GG_ASSIGN_OR_RETURN(here_, Enter(std::move(view), rank));
   if (meeting == Meeting::kNewView) {
-    parts_.log->Info("job goes on with other members",
+    parts_.log->Info("job continues with other members",
                      {{"job", job_id_},
                       {"view", absl::StrCat(here_->view.number)},
                       {"rank", absl::StrCat(here_->rank)},

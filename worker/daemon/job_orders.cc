@@ -24,7 +24,7 @@ void JobOrders::Assign(const gossipgrad::v1::Assign& assign) {
   next_ = assign;
   if (job_.has_value()) {
     job_->released = true;
-    StopLocked(absl::AbortedError(absl::StrCat("job ", assign.job_id(), " takes its place")));
+    StopLocked(absl::AbortedError(absl::StrCat("job ", assign.job_id(), " replaces it")));
   }
   NotifyLocked();
 }

@@ -20,7 +20,7 @@ struct WayWords {
 WayWords WordsOf(PairWays::Kind kind) {
   switch (kind) {
     case PairWays::Kind::kLost:
-      return {"rdma-lost", "messages go without RDMA"};
+      return {"rdma-lost", "messages fall back from RDMA"};
     case PairWays::Kind::kBack:
       return {"rdma-back", "messages go over RDMA again", false};
     case PairWays::Kind::kPortLost:
@@ -146,13 +146,13 @@ void JobReporter::OnRingTrouble(uint64_t step, const absl::Status& why) {
                : absl::IsDataLoss(why)  ? "corrupt"
                                         : "late",
                detail);
-  p_.log->Warning("sample ring in trouble, training goes on",
+  p_.log->Warning("sample ring problem, training continues",
                   {{"job", p_.job_id}, {"step", absl::StrCat(step)}, {"detail", detail}});
 }
 
 void JobReporter::OnLoss(const std::string& worker_id, const absl::Status& why) {
   SendIncident(step_, worker_id, "lost", std::string(why.message()));
-  p_.log->Warning("a member of the job is lost, waiting for what becomes of it",
+  p_.log->Warning("a member of the job is lost, waiting for the coordinator's decision",
                   {{"job", p_.job_id},
                    {"step", absl::StrCat(step_)},
                    {"partner", worker_id},
@@ -161,13 +161,13 @@ void JobReporter::OnLoss(const std::string& worker_id, const absl::Status& why) 
 
 void JobReporter::OnSickness(const absl::Status& why) {
   SendIncident(step_, "", "sick", std::string(why.message()));
-  p_.log->Warning("the model of this worker is of no use any more, waiting for that of another",
+  p_.log->Warning("this worker's model has diverged, waiting for another worker's model",
                   {{"job", p_.job_id}, {"reason", std::string(why.message())}});
 }
 
 void JobReporter::OnInterruption(const absl::Status& why) {
   SendIncident(step_, "", "interrupted", std::string(why.message()));
-  p_.log->Warning("what all members do together was broken off, waiting for a new beginning",
+  p_.log->Warning("a collective operation was aborted, waiting for a new view",
                   {{"job", p_.job_id}, {"reason", std::string(why.message())}});
 }
 
@@ -175,19 +175,19 @@ void JobReporter::OnUnmet(const std::vector<std::string>& lost, const absl::Stat
   const std::string detail(why.message());
   for (const std::string& worker_id : lost) SendIncident(step_, worker_id, "lost", detail);
   SendIncident(step_, "", "unmet", detail);
-  p_.log->Warning("training goes on without checkpoints until the coordinator names the members",
+  p_.log->Warning("training continues without checkpoints until the coordinator names the members",
                   {{"job", p_.job_id}, {"reason", detail}});
 }
 
 void JobReporter::OnModelTrouble(const absl::Status& why) {
   SendIncident(0, "", "model", std::string(why.message()));
-  p_.log->Warning("this worker is now the one that writes the trained model, and cannot",
+  p_.log->Warning("this worker must now write the trained model, but cannot",
                   {{"job", p_.job_id}, {"reason", std::string(why.message())}});
 }
 
 void JobReporter::OnCheckpointTrouble(const absl::Status& why) {
   SendIncident(0, "", "checkpoint", std::string(why.message()));
-  p_.log->Warning("the job does without a checkpoint",
+  p_.log->Warning("the job skips a checkpoint",
                   {{"job", p_.job_id}, {"reason", std::string(why.message())}});
 }
 
@@ -205,20 +205,20 @@ void JobReporter::OnResumed(uint64_t step, const std::string& checkpoint, int be
   const bool first = p_.group == nullptr || p_.group->self() == 0;
   const std::string detail =
       before == now
-          ? absl::StrCat("the run goes on from ", checkpoint)
-          : absl::StrCat("the run goes on from ", checkpoint, " of ", before, " workers with ", now,
-                         ": steps and batches are others than they would have been");
+          ? absl::StrCat("the run resumes from ", checkpoint)
+          : absl::StrCat("the run resumes from ", checkpoint, " of ", before, " workers with ", now,
+                         ": steps and batches differ from those of an uninterrupted run");
   if (first) SendIncident(step, "", before == now ? "resumed" : "resized", detail);
   p_.log->Log(before == now ? LogLevel::kInfo : LogLevel::kWarning, detail, {{"job", p_.job_id}});
 }
 
 void JobReporter::OnIncident(const PartnerIncident& incident) {
   SendIncident(incident.step, incident.worker_id, incident.reason, incident.detail);
-  p_.log->Warning("exchange without its partner", {{"job", p_.job_id},
-                                                   {"step", absl::StrCat(incident.step)},
-                                                   {"partner", incident.worker_id},
-                                                   {"reason", incident.reason},
-                                                   {"detail", incident.detail}});
+  p_.log->Warning("exchange skipped", {{"job", p_.job_id},
+                                       {"step", absl::StrCat(incident.step)},
+                                       {"partner", incident.worker_id},
+                                       {"reason", incident.reason},
+                                       {"detail", incident.detail}});
 }
 
 void JobReporter::TellWays(uint64_t step) {

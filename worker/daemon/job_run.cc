@@ -206,7 +206,7 @@ absl::StatusOr<TrainingResult> JobRun::Begin() {
     if (taken->has_value()) {
       carried_ = std::move(*taken);
       meeting_ = Meeting::kResumed;
-      return absl::AbortedError("the job begins with a checkpoint");
+      return absl::AbortedError("the job starts from a checkpoint");
     }
   }
   return Train(std::move(trainer));

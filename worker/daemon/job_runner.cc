@@ -17,7 +17,7 @@ JobRunner::JobRunner(JobParts parts, Thread thread)
 
 JobRunner::~JobRunner() {
   if (!thread_.joinable()) return;
-  Shutdown("the worker ends", absl::InfiniteFuture());
+  Shutdown("the worker is shutting down", absl::InfiniteFuture());
   thread_.join();
 }
 
@@ -49,7 +49,7 @@ bool JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
   try {
     status = run.Run();
   } catch (const std::bad_alloc&) {
-    status = absl::ResourceExhaustedError("not enough memory for this job's data and network");
+    status = absl::ResourceExhaustedError("not enough memory for this job's data and model");
   }
   if (status.ok()) return true;
   if (absl::Status stopped = orders_.stop(); !stopped.ok()) {

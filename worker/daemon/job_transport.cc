@@ -21,7 +21,7 @@ absl::StatusOr<Transport*> ChooseTransport(const JobTransports& transports, cons
       return absl::FailedPreconditionError(absl::StrCat(
           "spec.workers.transport: no RDMA with worker ", other.worker_id, ": ",
           fits.ok() ? "this worker has none" : fits.message(),
-          "; `ggctl doctor rdma` on both hosts says more, transport auto goes without"));
+          "; `ggctl doctor rdma` on both hosts says more; transport auto falls back to gRPC"));
     }
   }
   const bool plain = spec.workers.transport == "grpc" || transports.rdma == nullptr;

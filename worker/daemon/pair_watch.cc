@@ -41,9 +41,9 @@ absl::Status PairWatch::Check(absl::Time now) const {
   if (!demanded_) return absl::OkStatus();
   const std::string without = ways_->WithoutSince(now - kRdmaBackWithin);
   if (without.empty()) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      absl::StrCat("spec.workers.transport: no RDMA with worker ", without,
-                   "; `ggctl doctor rdma` on both hosts says more, transport auto goes without"));
+  return absl::FailedPreconditionError(absl::StrCat(
+      "spec.workers.transport: no RDMA with worker ", without,
+      "; `ggctl doctor rdma` on both hosts says more; transport auto falls back to gRPC"));
 }
 
 }  // namespace gg

@@ -14,7 +14,7 @@ RollCall::RollCall(JobView& here, const JobOrders& orders, Clock& clock, absl::D
       orders_(orders),
       clock_(clock),
       lag_(lag),
-      among_all_(*here.group, clock, "roll call for a checkpoint", [this] { return GiveUpAt(); }) {}
+      among_all_(*here.group, clock, "checkpoint barrier", [this] { return GiveUpAt(); }) {}
 
 absl::Time RollCall::GiveUpAt() const {
   const absl::Time away_since = orders_.away_since().value_or(clock_.Now());

@@ -161,7 +161,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
                                  {"http", http_->address()},
                                  {"coordinator", flags_.coordinator}});
     if (!flags_.fail_points.empty()) {
-      log_->Warning("this process fails on purpose", {{"fail_points", flags_.fail_points}});
+      log_->Warning("fault injection is enabled", {{"fail_points", flags_.fail_points}});
     }
     StartAgent(device_name);
     return absl::OkStatus();
@@ -187,7 +187,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
         runner_->Shutdown(reason, begin + (keeps ? flags_.grace : kGoodBye + kJobEnd));
     if (keeps) agent_->Leave(reason, RealClock().Now() + kGoodBye);
     if (!ended) {
-      log_->Warning("the job did not end in time: leaving without it");
+      log_->Warning("the job did not stop in time: exiting anyway");
       std::_Exit(code);
     }
     return code;
@@ -205,7 +205,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     if (flags_.cache_folder.empty()) return "";
     const absl::Status made = MakeCacheFolder(flags_.cache_folder);
     if (made.ok()) return absl::StrCat(flags_.cache_folder, "/kernels.tsv");
-    log_->Warning("which kernels are fastest is not kept from run to run",
+    log_->Warning("kernel autotuning results are not cached between runs",
                   {{"reason", std::string(made.message())}, {"flag", "--cache-dir"}});
     return "";
   }
@@ -243,7 +243,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     VerbsTransportOptions options;
     options.changed = [this](const PairChange& change) { runner_->PairChanged(change); };
     options.not_registered = [this](const absl::Status& why) {
-      log_->Warning("messages over RDMA are copied once more, which costs time",
+      log_->Warning("RDMA messages need an extra copy, which costs time",
                     {{"reason", std::string(why.message())}});
     };
     options.gpu_reached = [this](const std::string& card, const rdma::GpuReach& reach) {

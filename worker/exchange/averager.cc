@@ -31,8 +31,8 @@ absl::StatusOr<std::unique_ptr<Averager>> Averager::Create(const ExchangeContext
                                                            const std::vector<AverageLane>& lanes) {
   if (lanes.size() > kFirstReplicaAverage) {
     return absl::InvalidArgumentError(
-        absl::StrCat("exchange: ", lanes.size(), " units, at most ", kFirstReplicaAverage,
-                     " can be averaged apart: raise spec.exchange.bucket_bytes"));
+        absl::StrCat("exchange: ", lanes.size(), " buckets, at most ", kFirstReplicaAverage,
+                     " can be averaged separately: raise spec.exchange.bucket_bytes"));
   }
   GG_ASSIGN_OR_RETURN(const WireFormat encoded, ParseEncoding(context.spec, context.seed));
   const bool all_exact =
@@ -69,7 +69,7 @@ absl::Status Averager::Start(int index, uint64_t step, absl::Span<const ConstFla
   Lane& lane = lanes_[index];
   if (!lane.memory) {
     return absl::FailedPreconditionError(
-        absl::StrCat("average ", index, " of step ", step, ": the one before has failed"));
+        absl::StrCat("average ", index, " of step ", step, ": the previous one failed"));
   }
   const absl::Time start = context_.clock->Now();
   const float scale = lane.program->op == CollectiveOp::kAllGather

@@ -52,7 +52,7 @@ absl::Status GoSgd::OnArrival(const Mailbox::Arrival& arrival) {
   absl::Status status = arrival.status;
   if (status.ok() && (arrival.note.kind != kModel || arrival.body.size() != live.size() ||
                       !(theirs > 0 && theirs <= 1))) {
-    status = absl::InvalidArgumentError("a push that is no model of this job");
+    status = absl::InvalidArgumentError("a push that does not match this job's model");
   }
   if (!status.ok()) {
     watch_.Missed(arrival.from, step_, 0, status, stats_);

@@ -143,8 +143,8 @@ void PartnerWatch::Came(Rank partner, uint64_t step, uint64_t round, absl::Durat
   if (!arrivals_.Came(partner, round, waited) || !adaptive_) return;
   Tell(partner, step, SkipReasonName(SkipReason::kLate),
        absl::StrCat(Name(partner),
-                    " was several steps late at each of the last meetings: it is hardly waited for "
-                    "until it comes in time again"));
+                    " was several steps late in each recent exchange: steps barely wait for it "
+                    "until it is on time again"));
 }
 
 void PartnerWatch::Done(Rank partner, absl::Time begun, ExchangeStats& stats, bool in_time) {
@@ -165,7 +165,7 @@ void PartnerWatch::Missed(Rank partner, uint64_t step, int unit, const absl::Sta
   if (reason == SkipReason::kLate && (Slow(partner) || late_)) return arrivals_.Missed(partner);
   Tell(partner, step, SkipReasonName(reason),
        absl::StrCat(
-           "step ", step, " went on without unit ", unit, " of ", Name(partner), ": ",
+           "step ", step, " continued without bucket ", unit, " of ", Name(partner), ": ",
            status.message(),
            reason == SkipReason::kLate
                ? absl::StrCat(" within ", absl::FormatDuration(health_.Patience(partner, now)))
@@ -178,9 +178,9 @@ void PartnerWatch::Missed(Rank partner, uint64_t step, int unit, const absl::Sta
 void PartnerWatch::MissedAside(Rank partner, uint64_t step, int unit, ExchangeStats& stats) {
   Skip(SkipReason::kLate, stats);
   TellAway(partner, step,
-           absl::StrCat("step ", step, " went on without unit ", unit, " of ", Name(partner),
-                        ", which exchanges nothing for now: it has come to the end of an epoch, or "
-                        "of its steps"));
+           absl::StrCat("step ", step, " continued without bucket ", unit, " of ", Name(partner),
+                        ", which is not exchanging for now: it has reached the end of an epoch or "
+                        "its last step"));
 }
 
 void PartnerWatch::MissedPassed(Rank partner, uint64_t step, int unit, ExchangeStats& stats) {
@@ -188,8 +188,8 @@ void PartnerWatch::MissedPassed(Rank partner, uint64_t step, int unit, ExchangeS
   // Of a slow one, or one that does not wait for us, that is the rule.
   if (Slow(partner) || late_) return;
   Tell(partner, step, SkipReasonName(SkipReason::kLate),
-       absl::StrCat("step ", step, " went on without unit ", unit, " of ", Name(partner),
-                    ", which has gone on to a later one: its message was lost, or left out"));
+       absl::StrCat("step ", step, " continued without bucket ", unit, " of ", Name(partner),
+                    ", which has moved on to a later one: its message was lost or skipped"));
 }
 
 void PartnerWatch::Refused(Rank partner, uint64_t step, int unit, Verdict verdict,
@@ -204,7 +204,7 @@ void PartnerWatch::Refused(Rank partner, uint64_t step, int unit, Verdict verdic
   }
   if (guard.begun()) told_.erase({step, partner});
   Tell(partner, step, SkipReasonName(guard.begun() ? SkipReason::kQuarantine : reason),
-       absl::StrCat("step ", step, " refused unit ", unit, " of ", Name(partner), ": ",
+       absl::StrCat("step ", step, " rejected bucket ", unit, " of ", Name(partner), ": ",
                     guard.why()));
 }
 
@@ -213,8 +213,8 @@ void PartnerWatch::SendHeldBack(Rank partner, uint64_t step, uint64_t round, int
   // Nor does one that is slow take what belongs to the rounds that it passes.
   if (Aside(partner, round) || Slow(partner)) return;
   Tell(partner, step, "late",
-       absl::StrCat("step ", step, " did not send unit ", unit, " to ", Name(partner),
-                    ", which has not taken the last messages of that unit"));
+       absl::StrCat("step ", step, " did not send bucket ", unit, " to ", Name(partner),
+                    ", which has not received the previous messages for that bucket"));
   // Several steps: not a hiccup.
   health_.Missed(partner, step, true, context_.clock->Now());
 }

@@ -30,8 +30,8 @@ absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakePeriodicAverage(ExchangeCo
   parts.push_back(arena.buffers());
   if (arena.state_count() > 1 && context.spec.encoding != "fp32") {
     return absl::InvalidArgumentError(absl::StrCat(
-        "exchange.algorithm periodic-average also averages second moments, which do not bear being "
-        "rounded to ",
+        "exchange.algorithm periodic-average also averages second moments, which lose too much "
+        "precision in ",
         context.spec.encoding, ": use exchange.encoding fp32, or algorithm local-sgd"));
   }
   auto strategy =

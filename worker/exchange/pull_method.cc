@@ -22,7 +22,8 @@ bool PullMethod::AnythingOpen() {
   const absl::Time now = context_.clock->Now();
   const absl::Duration deadline = absl::Seconds(context_.spec.deadline_seconds);
   for (const OpenRequests::Request& late : requests_.GiveUp(now - deadline)) {
-    watch_.Missed(late.to, late.step, 0, absl::DeadlineExceededError("no answer had come"), stats_);
+    watch_.Missed(late.to, late.step, 0, absl::DeadlineExceededError("no answer had arrived"),
+                  stats_);
     mailbox().LookFurther(late.to);
   }
   return requests_.any();
@@ -66,7 +67,7 @@ absl::Status PullMethod::OnArrival(const Mailbox::Arrival& arrival) {
       status.Update(absl::InvalidArgumentError("a message that this method does not know"));
   }
   if (status.ok() && arrival.body.size() != floats) {
-    status = absl::InvalidArgumentError("a message of another size than this job's models");
+    status = absl::InvalidArgumentError("a message whose size does not match this job's model");
   }
   if (!status.ok()) {
     if (arrival.note.kind == kAnswer) requests_.Close(arrival.note.number, arrival.from);
@@ -117,7 +118,7 @@ absl::Status PullMethod::TakeAnswer(const Mailbox::Arrival& answer) {
   const std::optional<OpenRequests::Request> request =
       requests_.Close(answer.note.number, answer.from);
   if (!request) {
-    watch_.Missed(answer.from, step_, 0, absl::InvalidArgumentError("an answer to no question"),
+    watch_.Missed(answer.from, step_, 0, absl::InvalidArgumentError("an unrequested answer"),
                   stats_);
     return absl::OkStatus();
   }

@@ -228,7 +228,7 @@ absl::Status PushMethod::Ended(Rank rank, absl::Duration patience) {
   }
   if (now >= peer.heard + patience) {
     return absl::DeadlineExceededError(
-        absl::StrCat(who, " has given no sign of life for ", absl::FormatDuration(patience)));
+        absl::StrCat(who, " has sent no heartbeat for ", absl::FormatDuration(patience)));
   }
   return absl::UnavailableError(who);
 }
@@ -250,7 +250,7 @@ absl::Status PushMethod::Quiesce(absl::Duration patience) {
       if (!open) TellDone(r);
       const absl::Status ended = Ended(r, patience);
       if (absl::IsDeadlineExceeded(ended)) {
-        return Annotate(ended, "waiting for all to end their steps");
+        return Annotate(ended, "waiting for all workers to finish their steps");
       }
       over &= ended.ok();
       if (!ask || ended.ok()) continue;

@@ -101,12 +101,12 @@ void ReceiptGuard::Refused(Peer& peer) {
   if (limit == 0) return;
   // Who comes from a quarantine gets one chance.
   if (peer.quarantines == 0 && peer.refused_in_a_row < limit) return;
-  absl::StrAppend(&why_, "; ", peer.refused_in_a_row, " in a row were refused");
+  absl::StrAppend(&why_, "; ", peer.refused_in_a_row, " in a row were rejected");
   peer.pause = kFirstPause << std::min(peer.quarantines, kDoublings);
   ++peer.quarantines;
   peer.refused_in_a_row = 0;
   begun_ = true;
-  absl::StrAppend(&why_, ", and what it sends is left out for ", peer.pause, " exchanges");
+  absl::StrAppend(&why_, ", and its messages are ignored for ", peer.pause, " exchanges");
   ShowQuarantined();
 }
 

@@ -84,7 +84,7 @@ class ReduceScatter final : public NeedsAll {
     // Before the first step all have all of it.
     if (steps_done_ == 0 || whole_after_ == steps_done_) return 0;
     const absl::Status gathered = GatherTheRest(deadline);
-    if (!gathered.ok()) return Annotate(gathered, "gathering the strips of the optimizer's state");
+    if (!gathered.ok()) return Annotate(gathered, "gathering the slices of the optimizer's state");
     whole_after_ = steps_done_;
     return 0;
   }
@@ -106,9 +106,9 @@ class ReduceScatter final : public NeedsAll {
     }
     const Flat part = result->subspan(range.begin, range.size());
     if (!AllFinite(part)) {
-      return absl::DataLossError(absl::StrCat("reduce-scatter of step ", open_step_,
-                                              ": what the workers computed is not finite, because "
-                                              "the part of at least one of them is not"));
+      return absl::DataLossError(
+          absl::StrCat("reduce-scatter of step ", open_step_,
+                       ": the result is not finite, because at least one worker's part is not"));
     }
     return part;
   }

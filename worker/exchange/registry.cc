@@ -249,10 +249,10 @@ std::vector<std::string> ExchangeWarnings(const ExchangeSpec& spec, int size, ui
         "exchange.payload weights");
   }
   if (spec.algorithm == "none") {
-    warnings.push_back(absl::StrCat(
-        "exchange.algorithm none trains ", size,
-        " replicas that never meet, and their average at the end is of little use: set "
-        "exchange.average_every, or use exchange.algorithm gossip-grad"));
+    warnings.push_back(
+        absl::StrCat("exchange.algorithm none trains ", size,
+                     " replicas that never exchange, so their final average is of little use: set "
+                     "exchange.average_every, or use exchange.algorithm gossip-grad"));
   }
   return warnings;
 }

@@ -50,15 +50,14 @@ ExchangeInView ExchangeOf(const ExchangeSpec& spec, uint64_t seed, int size, con
                           : absl::OkStatus();
   if (absl::IsInvalidArgument(served)) {
     in_view.spec.schedule = "dissemination";
-    in_view.note = absl::StrCat("goes on with schedule dissemination: ", served.message());
+    in_view.note = absl::StrCat("continues with schedule dissemination: ", served.message());
   }
   const bool halves = spec.collective == "halving-doubling" && spec.algorithm == "reduce-scatter";
   if (halves && !std::has_single_bit(static_cast<unsigned>(size))) {
     in_view.spec.collective = "auto";
-    in_view.note = absl::StrCat(
-        "goes on with collective auto: halving-doubling has no "
-        "reduce-scatter for ",
-        size, " workers");
+    in_view.note =
+        absl::StrCat("continues with collective auto: halving-doubling has no reduce-scatter for ",
+                     size, " workers");
   }
   return in_view;
 }

@@ -190,7 +190,7 @@ class Sgp final : public PushMethod {
       news = absl::OkStatus();
       while (heard.ok() && heard_[from] <= round && news.ok() && !enough()) {
         if (mailbox().TakeDamage(from)) {
-          news = absl::DataLossError("its push came damaged");
+          news = absl::DataLossError("its push arrived corrupt");
           break;
         }
         news = mailbox().Reachable(from) ? mailbox().Await(until)
@@ -228,13 +228,13 @@ class Sgp final : public PushMethod {
     if (sane && !came_[arrival.from].Came(note.step, note.weight, sum, rounds_.now())) {
       // Our own model stands for it already.
       watch_.Missed(arrival.from, note.step, 0,
-                    absl::DeadlineExceededError("a later push had come long before it"), stats_);
+                    absl::DeadlineExceededError("a later push had arrived long before it"), stats_);
       return false;
     }
     absl::Status status = arrival.status;
     if (status.ok() &&
         (note.kind != kShare || !sane || arrival.body.size() != context_.arena->size())) {
-      status = absl::InvalidArgumentError("a push that is no share of this job");
+      status = absl::InvalidArgumentError("a push that does not belong to this job");
     }
     // The model of a worker with little weight may be far away, for its updates are those of a whole
     // one; it counts as little. However old: a share that was turned away would only be replaced by

@@ -55,12 +55,12 @@ absl::Status LossScaler::EndStep() {
 absl::Status LossScaler::Look() {
   seen_ = *static_cast<const LossScale*>(report_->data());
   if (seen_.lost_in_a_row < kMostLostInARow) return absl::OkStatus();
-  return absl::InternalError(absl::StrCat(
-      "gradients were infinite or not a number in ", seen_.lost_in_a_row,
-      " steps in a row, at a loss scale of ", seen_.scale,
-      " too: training has diverged, or the network needs larger numbers than fp16 has; lower "
-      "spec.learning_rate.base, leave spec.train.loss_scale at 0, or use spec.train.precision bf16 "
-      "or fp32"));
+  return absl::InternalError(
+      absl::StrCat("gradients were infinite or not a number in ", seen_.lost_in_a_row,
+                   " steps in a row, at a loss scale of ", seen_.scale,
+                   " too: training has diverged, or the model exceeds the range of fp16; lower "
+                   "spec.learning_rate.base, leave spec.train.loss_scale at 0, or use "
+                   "spec.train.precision bf16 or fp32"));
 }
 
 }  // namespace gg

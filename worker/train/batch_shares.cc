@@ -79,7 +79,8 @@ absl::StatusOr<std::vector<int64_t>> ShareBatches(absl::Span<const float> speeds
   std::vector<int64_t> weights;
   for (size_t rank = 0; rank < speeds.size(); ++rank) {
     if (std::isnan(speeds[rank])) {
-      return absl::InvalidArgumentError(absl::StrCat("the speed of rank ", rank, " is no number"));
+      return absl::InvalidArgumentError(
+          absl::StrCat("the speed of rank ", rank, " is not a number"));
     }
     const double samples = std::clamp(static_cast<double>(speeds[rank]), 1e-3, 1e9);
     weights.push_back(std::llround(samples * 1000));

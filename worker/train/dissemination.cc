@@ -73,7 +73,7 @@ absl::StatusOr<Dissemination::Message> Dissemination::Exchange(Rank to, Rank fro
   GG_RETURN_IF_ERROR(aborted);
   if (absl::IsInvalidArgument(received)) {
     return absl::DataLossError(
-        absl::StrCat(Name(from), " sent a message of another length: ", received.message()));
+        absl::StrCat(Name(from), " sent a message of the wrong length: ", received.message()));
   }
   if (!received.ok()) return BrokenOff(received, absl::StrCat("hearing from ", Name(from)));
   if (!sent.ok()) return BrokenOff(sent, absl::StrCat("telling ", Name(to)));

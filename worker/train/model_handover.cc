@@ -155,13 +155,13 @@ absl::Status ModelFetch::Receive(Rank from, absl::Duration patience) {
     if (Missing().empty()) return absl::OkStatus();
     if (*silent == wanted.size() || lent > 0) {
       return absl::DeadlineExceededError(
-          absl::StrCat("nothing has come for ", absl::FormatDuration(patience), ", and ",
+          absl::StrCat("nothing has arrived for ", absl::FormatDuration(patience), ", and ",
                        Missing().size(), " of ", PiecesOf(FloatsOf(arena_)), " parts are missing"));
     }
   }
   // No fault of this worker: a new view has new links.
   return absl::UnavailableError(
-      absl::StrCat(Missing().size(), " of its parts were damaged or lost ", kHandoverAttempts,
+      absl::StrCat(Missing().size(), " of its parts were corrupt or lost ", kHandoverAttempts,
                    " times: check the network between the two workers"));
 }
 

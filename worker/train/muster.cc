@@ -62,7 +62,7 @@ absl::StatusOr<Standing> Muster::Run(Standing own, absl::Time deadline) {
       kBoundsPass, deadline, [&] { return Pack(bounds); },
       [&](const std::vector<uint8_t>& bytes) -> absl::Status {
         const Bounds heard = Unpack(bytes);
-        if (heard.magic != kMagic) return absl::DataLossError("this is no muster's message");
+        if (heard.magic != kMagic) return absl::DataLossError("not a rendezvous message");
         if (heard.samples != bounds.samples) {
           return absl::FailedPreconditionError(absl::StrCat("it trains on ", heard.samples,
                                                             " samples, this worker on ", samples_,
@@ -82,7 +82,7 @@ absl::StatusOr<Standing> Muster::Run(Standing own, absl::Time deadline) {
     form.epochs = bounds.end - bounds.first;
   }
   if (form.epochs > kMostBytes / (SampleSet::WireBytes(samples_) + 1)) {
-    return absl::DataLossError(absl::StrCat("muster: the members say that they are between epochs ",
+    return absl::DataLossError(absl::StrCat("rendezvous: the members report epochs between ",
                                             bounds.first, " and ", bounds.end));
   }
   Standing all = own.At(group_.self(), size);

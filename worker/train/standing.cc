@@ -170,11 +170,10 @@ absl::Status Standing::CheckFor(int size) const {
   const auto members = static_cast<size_t>(size);
   if (batches.size() != members || has_model.size() != members) {
     return absl::InvalidArgumentError(
-        absl::StrCat("the standing of ", batches.size(), " workers in a view of ", size));
+        absl::StrCat("the progress of ", batches.size(), " workers in a view of ", size));
   }
   if (std::find(has_model.begin(), has_model.end(), true) == has_model.end()) {
-    return absl::FailedPreconditionError(
-        "none of the workers that are left has the model: run the job again");
+    return absl::FailedPreconditionError("no remaining worker has the model: run the job again");
   }
   return absl::OkStatus();
 }
@@ -213,9 +212,9 @@ void WriteStanding(const Standing& standing, const StandingForm& form, absl::Spa
 
 absl::StatusOr<Standing> ReadStanding(const StandingForm& form, absl::Span<const uint8_t> from) {
   const auto wrong = [](absl::string_view what) {
-    return absl::InvalidArgumentError(absl::StrCat("a standing of a worker: ", what));
+    return absl::InvalidArgumentError(absl::StrCat("a worker's progress report: ", what));
   };
-  if (from.size() != form.bytes()) return wrong("its length is not that of this muster");
+  if (from.size() != form.bytes()) return wrong("its length does not match this rendezvous");
   const uint8_t* at = from.data();
   Standing standing;
   const auto next = [&at] { return TakeLittleEndian(at, kNumberBytes); };
@@ -223,7 +222,7 @@ absl::StatusOr<Standing> ReadStanding(const StandingForm& form, absl::Span<const
   const uint64_t end = form.first_epoch + form.epochs;
   if (standing.epoch != Standing::kNoEpoch &&
       (standing.epoch < form.first_epoch || standing.epoch > end)) {
-    return wrong("its epoch is none of this muster");
+    return wrong("its epoch does not match this rendezvous");
   }
   standing.updates = next();
   standing.checkpoints = next();

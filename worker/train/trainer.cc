@@ -24,7 +24,7 @@ constexpr absl::Duration kClosingDeadline = absl::Seconds(120);
 constexpr size_t kMostEpochsKept = 1000;
 
 absl::Status LeftView() {
-  return absl::AbortedError("the job goes on in another view, with other members");
+  return absl::AbortedError("the job continues in a new view with different members");
 }
 
 }  // namespace
@@ -142,8 +142,9 @@ void JobTrainer::TellMerged(double distance) {
        .partner = c_.rank,
        .worker_id = "",
        .reason = "merged",
-       .detail = absl::StrCat("some had trained apart from the others: this replica was ", distance,
-                              " away from the average of all, by what each has learnt since")});
+       .detail = absl::StrCat(
+           "some workers had trained as a separate group: this replica was ", distance,
+           " away from the average, weighted by each worker's progress since the split")});
 }
 
 absl::Status JobTrainer::Train(ProgressMeter& meter) {
@@ -302,8 +303,7 @@ absl::Status JobTrainer::Complete(ProgressMeter& meter) {
     // Not what draining has left of it: a slow neighbour in the ring is alive all the same.
     const absl::StatusOr<double> averaged =
         exchange_->AverageReplicas(c_.clock->Now() + kClosingDeadline);
-    if (!averaged.ok())
-      return Annotate(Judge(averaged.status()), "closing average of the replicas");
+    if (!averaged.ok()) return Annotate(Judge(averaged.status()), "final average of the replicas");
     r.squared_distance = *averaged * *averaged;
     GG_ASSIGN_OR_RETURN(final_score, scorer_.ScoreSlice());
   } else if (c_.size > 1) {
@@ -336,7 +336,7 @@ absl::Status JobTrainer::Checkpoint(uint64_t finished) {
     }
     MutexLock lock(&mu_);
     meeting_ = true;
-    return absl::AbortedError("the members of the job meet for a checkpoint");
+    return absl::AbortedError("the members of the job rendezvous for a checkpoint");
   }
   if (!c_.save) return absl::OkStatus();
   GG_RETURN_IF_ERROR(MakeWhole());

@@ -55,7 +55,8 @@ Decision PutBack(const ClusterState& state, const Job& job, const WorkerLoss& lo
                  absl::Time now) {
   Decision decision;
   decision.job_id = job.id;
-  const std::string reason = absl::StrCat(Tale(job, loss), "; the job waits for workers again");
+  const std::string reason =
+      absl::StrCat(Tale(job, loss), "; the job is waiting for workers again");
   decision.events.push_back(
       event::JobPutBack{job.id, now, reason, job.members[loss.rank].worker.worker_id,
                         /*restarts=*/false, /*unfit=*/loss.way == Way::kFailed});
@@ -75,10 +76,10 @@ Decision BeginAgain(const ClusterState& state, const Job& job, const WorkerLoss&
     return Restart(state, job, absl::StrCat(Tale(job, loss), why.empty() ? "" : "; ", why),
                    loss.rank, now);
   }
-  absl::StrAppend(&why, why.empty() ? "" : "; ", "spec.checkpoint.restarts allows ",
-                  job.spec.checkpoint.restarts,
-                  " new beginnings without a new checkpoint: go on in a new job with "
-                  "spec.checkpoint.resume_from");
+  absl::StrAppend(
+      &why, why.empty() ? "" : "; ", "spec.checkpoint.restarts allows ",
+      job.spec.checkpoint.restarts,
+      " restarts without a new checkpoint: continue in a new job with spec.checkpoint.resume_from");
   return End(state, job, loss, why, now);
 }
 
@@ -89,14 +90,14 @@ Decision GoOn(const ClusterState& state, const Job& job, const WorkerLoss& loss,
         loss.way == Way::kFailed && !job.unfit.contains(job.members[loss.rank].worker.worker_id);
     if (newly_unfit || job.put_back < kPutBackMax) return PutBack(state, job, loss, now);
     return End(state, job, loss,
-               absl::StrCat("that ended a start for the ", kPutBackMax + 1, "th time"), now);
+               absl::StrCat("the job failed to start for the ", kPutBackMax + 1, "th time"), now);
   }
   const size_t finished = static_cast<size_t>(
       std::count_if(job.members.begin(), job.members.end(),
                     [](const JobMember& member) { return member.finished.has_value(); }));
   const size_t left = Remaining(job, loss.rank).size() + finished;
   if (left > 0 && finished == 0 && WithModel(job, loss.rank).empty()) {
-    return BeginAgain(state, job, loss, "nobody who is left has the model", now);
+    return BeginAgain(state, job, loss, "no remaining worker has the model", now);
   }
   const size_t least = LeastLeft(job.spec);
   if (left < least) {

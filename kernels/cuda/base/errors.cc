@@ -24,7 +24,7 @@ absl::Status StatusOf(cudaError_t error, const char* what) {
     case cudaErrorHardwareStackError:
     case cudaErrorECCUncorrectable:
       return absl::InternalError(
-          absl::StrCat(text, ": this process cannot use the GPU any more, start it again"));
+          absl::StrCat(text, ": this process can no longer use the GPU, restart it"));
     default:
       return absl::InternalError(text);
   }
@@ -44,17 +44,16 @@ absl::Status StatusOf(cublasStatus_t error, const char* what) {
       return absl::UnavailableError(
           absl::StrCat(what, ": cuBLAS status ", static_cast<int>(error), " (not on this GPU)"));
     default:
-      return absl::InternalError(
-          absl::StrCat(what, ": cuBLAS status ", static_cast<int>(error),
-                       "; the table cublasStatus_t of its manual says what that is"));
+      return absl::InternalError(absl::StrCat(what, ": cuBLAS status ", static_cast<int>(error),
+                                              "; see cublasStatus_t in the cuBLAS manual"));
   }
 }
 
 // A code of cuDNN 9 belongs to the thousand that is its kind.
 absl::Status StatusOf(cudnnStatus_t error, const char* what) {
   const int code = static_cast<int>(error);
-  const std::string text = absl::StrCat(
-      what, ": cuDNN status ", code, "; the table cudnnStatus_t of its manual says what that is");
+  const std::string text =
+      absl::StrCat(what, ": cuDNN status ", code, "; see cudnnStatus_t in the cuDNN manual");
   if (error == CUDNN_STATUS_SUCCESS) return absl::OkStatus();
   if (error == CUDNN_STATUS_ALLOC_FAILED ||
       error == CUDNN_STATUS_INTERNAL_ERROR_HOST_ALLOCATION_FAILED ||

@@ -75,12 +75,12 @@ absl::Status OpenDriver(const std::string& name, DriverTable& table, Opened& ope
 
 absl::Status OpenCublas(const std::string& name, CublasTable& table, Opened& opened) {
   return Annotate(OpenTable(name, table, opened),
-                  "device cuda needs cuBLAS; it must lie where the loader searches");
+                  "device cuda needs cuBLAS on the library search path");
 }
 
 absl::Status OpenCudnn(const std::string& name, CudnnTable& table, Opened& opened) {
   return Annotate(OpenTable(name, table, opened),
-                  "device cuda needs cuDNN; it must lie where the loader searches");
+                  "device cuda needs cuDNN on the library search path");
 }
 
 absl::Status CheckGpu(const DriverTable& driver) {

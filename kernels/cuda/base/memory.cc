@@ -41,7 +41,7 @@ absl::Status TooMuch(size_t bytes, absl::string_view of, absl::string_view why) 
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Buffer>> AllocateOnGpu(const RuntimeTable& runtime, size_t bytes) {
-  if (bytes > kMostBytes) return TooMuch(bytes, "GPU memory", "no GPU has so much");
+  if (bytes > kMostBytes) return TooMuch(bytes, "GPU memory", "no GPU has that much");
   void* data = nullptr;
   const size_t reserved = std::max<size_t>(bytes, 1);
   if (const cudaError_t error = runtime.cudaMalloc(&data, reserved); error != cudaSuccess) {
@@ -59,14 +59,14 @@ absl::StatusOr<std::unique_ptr<Buffer>> AllocateOnGpu(const RuntimeTable& runtim
 }
 
 absl::StatusOr<std::unique_ptr<Buffer>> AllocatePinned(const RuntimeTable& runtime, size_t bytes) {
-  if (bytes > kMostBytes) return TooMuch(bytes, "pinned memory", "no machine has so much");
+  if (bytes > kMostBytes) return TooMuch(bytes, "pinned memory", "no machine has that much");
   void* data = nullptr;
   const size_t reserved = std::max<size_t>(bytes, 1);
   const cudaError_t error =
       runtime.cudaHostAlloc(&data, reserved, cudaHostAllocPortable | cudaHostAllocMapped);
   if (const absl::Status status = StatusOf(error, "cudaHostAlloc"); !status.ok()) {
     if (!absl::IsResourceExhausted(status)) return status;
-    return TooMuch(bytes, "pinned memory", "the system pins no more");
+    return TooMuch(bytes, "pinned memory", "the system cannot pin more");
   }
   std::memset(data, 0, reserved);
   return std::make_unique<CudaBuffer>(data, bytes, runtime.cudaFreeHost);

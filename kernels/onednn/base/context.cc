@@ -68,9 +68,9 @@ bool IsReference(const char* implementation) {
 
 absl::Status RefuseReference(absl::string_view what, const char* implementation) {
   if (!IsReference(implementation)) return absl::OkStatus();
-  return absl::UnavailableError(absl::StrCat(
-      what, ": oneDNN has no optimised code for this shape on this processor (it offers '",
-      implementation, "'): use device reference"));
+  return absl::UnavailableError(
+      absl::StrCat(what, ": oneDNN has no optimised code for this shape on this CPU (it offers '",
+                   implementation, "'): use device reference"));
 }
 
 absl::Status FromException(absl::string_view what, const dnnl::error& error) {

@@ -55,7 +55,7 @@ class Builder {
 
   PreparedKernel Build(const Ways& ways) {
     if (!own_.has_value() && ways.Has(static_cast<size_t>(Way::kOwn))) {
-      return absl::UnavailableError("linear: the own product needs AVX-512");
+      return absl::UnavailableError("linear: the custom GEMM needs AVX-512");
     }
     auto kernel = std::make_unique<ProgramKernel>(env_.context, request_.kernel, request_.desc);
     KernelTraits& traits = kernel->edit_traits();

@@ -43,7 +43,7 @@ MadeMove MakeFrom(DataType to, size_t elements, const ForItems& for_items) {
     case DataType::kFloat16:
       return std::make_unique<DenseMove<From, Float16, kAdd>>(elements, for_items);
   }
-  return absl::UnimplementedError("a move to a type that nobody knows");
+  return absl::UnimplementedError("a move to an unknown type");
 }
 
 template <bool kAdd>
@@ -58,7 +58,7 @@ MadeMove Make(const TensorDesc& from, const TensorDesc& to, const ForItems& for_
     case DataType::kFloat16:
       return MakeFrom<Float16, kAdd>(to.type, elements, for_items);
   }
-  return absl::UnimplementedError("a move from a type that nobody knows");
+  return absl::UnimplementedError("a move from an unknown type");
 }
 
 }  // namespace

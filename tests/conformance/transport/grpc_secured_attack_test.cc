@@ -127,7 +127,7 @@ TEST_F(SecuredPeers, ATokenOfAnotherJobOrViewIsRefused) {
   for (gossipgrad::v1::Hello hello : {Recorded(2, "other-job"), Recorded(2, "job", 6)}) {
     hello.set_job_id("job");
     hello.set_view(7);
-    ExpectDenied(Say(tls->ForClient(Role::kWorker, "host-1"), hello), "a token of somebody else");
+    ExpectDenied(Say(tls->ForClient(Role::kWorker, "host-1"), hello), "another worker's token");
   }
 }
 
@@ -139,7 +139,7 @@ TEST_F(SecuredPeers, AMemberCannotTakeTheRankOfAnother) {
   ExpectDenied(Say(tls->ForClient(Role::kWorker, "host-1"), forged), "certificate of host-0");
   // Not even when both workers have one certificate, as the pods of a cluster may.
   const auto same = As(Role::kWorker, "host-0");
-  ExpectDenied(Say(same->ForClient(Role::kWorker, "host-1"), forged), "a token of somebody else");
+  ExpectDenied(Say(same->ForClient(Role::kWorker, "host-1"), forged), "another worker's token");
   forged.clear_token();
   ExpectDenied(Say(same->ForClient(Role::kWorker, "host-1"), forged), "no token");
 }

@@ -135,7 +135,7 @@ TEST_F(VerbsFaults, AnAddressThatThePortHasLostIsToldOf) {
   };
   Start(2);
   ExchangeMany(1);
-  ExpectLeft("may have lost its own address (GID)");
+  ExpectLeft("may have lost its address (GID)");
 }
 
 }  // namespace

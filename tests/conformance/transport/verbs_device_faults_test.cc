@@ -70,7 +70,7 @@ TEST_F(DeviceFaults, AnAddressThatThePortDoesNotHaveIsToldOf) {
     if (change.way == Way::kVerbs) continue;
     // The second where a router takes the packets.
     EXPECT_THAT(change.reason,
-                ::testing::ContainsRegex("no way to its address|retry counter exceeded"));
+                ::testing::ContainsRegex("no route to its address|retry counter exceeded"));
   }
 }
 
@@ -79,7 +79,7 @@ TEST_F(DeviceFaults, AnAddressThatThePortHasLostIsToldOf) {
   if (options_.ports.front().port.link != rdma::Link::kEthernet)
     GTEST_SKIP() << "InfiniBand needs no GID";
   ExchangeMany(1);
-  ExpectLeft("may have lost its own address (GID)");
+  ExpectLeft("may have lost its address (GID)");
 }
 
 TEST_F(DeviceFaults, RegistrationsThatAreRefusedAfterSomeAreToldOf) {

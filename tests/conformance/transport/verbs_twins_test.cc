@@ -190,7 +190,7 @@ TEST_F(VerbsTwins, WithoutAWayToTheGpuMessagesLieInTheHostsMemory) {
   EXPECT_EQ(LastWayTo(1), Way::kVerbs);
   EXPECT_FALSE(MakePlace(0, 1'000'000)->has_twin());
   EXPECT_THAT(ends_[0].group->DescribeTwins(),
-              HasSubstr("GPU memory by pinned memory of the host, because there is no dma-buf: "));
+              HasSubstr("GPU memory by pinned host memory, because there is no dma-buf: "));
   EXPECT_EQ(memory_->written(), 0);
   MutexLock lock(&mu_);
   EXPECT_EQ(reached_.size(), 2);  // once for each card

@@ -39,7 +39,7 @@ void SimLedger::Hear(const std::string& process, absl::string_view message, LogF
   if (assigned) worker_of_[process] = &workers_.emplace_back();
   if (!worker_of_.contains(process)) return;
   Worker*& present = worker_of_[process];
-  const bool goes_on = message == "job goes on with other members";
+  const bool goes_on = message == "job continues with other members";
   if (goes_on) {
     const auto missed = met_.upper_bound(present->section.first);
     if (missed != met_.end() && *missed < std::stoll(field("view"))) {
@@ -63,7 +63,7 @@ void SimLedger::Hear(const std::string& process, absl::string_view message, LogF
     own.Merge(Parse(field("read")));
     own.Merge(Parse(field("fillers")));
     Of(read_, worker.epoch).Merge(own);
-  } else if (absl::StartsWith(message, "sample ring in trouble")) {
+  } else if (absl::StartsWith(message, "sample ring problem")) {
     worker.complained = true;
   } else if (message == "job finished") {
     worker.epoch = spec_.train.epochs + 1;

@@ -86,7 +86,7 @@ TEST_F(FailPoints, WhatIsUnclearChangesNothing) {
            {"step=x%return", "must be [P%][N*]ACTION"},
            {"step=2*sleep(long)", "must be [P%][N*]ACTION"},
            {"step=return(full", "must be [P%][N*]ACTION"},
-           {"step=return(full)", "\"full\" is no status code"}}) {
+           {"step=return(full)", "\"full\" is not a status code"}}) {
     const absl::Status refused = ArmFailPoints(text);
     EXPECT_EQ(refused.code(), absl::StatusCode::kInvalidArgument) << text;
     EXPECT_THAT(std::string(refused.message()), HasSubstr(why));

@@ -93,7 +93,7 @@ TEST_F(CheckpointVerbsTest, ADamagedOneIsNeitherExportedNorPulled) {
   WriteCheckpoint(1);
   DamageCheckpoint();
   EXPECT_EQ(Ggctl({"checkpoint", "export", "two", "--out", folder_ + "/w.safetensors"}), 1);
-  EXPECT_THAT(err(), HasSubstr("is damaged"));
+  EXPECT_THAT(err(), HasSubstr("is corrupt"));
   EXPECT_FALSE(fs::exists(folder_ + "/w.safetensors"));
   EXPECT_EQ(Ggctl({"checkpoint", "pull", "two", "--out", folder_ + "/here"}), 1);
 }
@@ -143,7 +143,7 @@ TEST_P(OutFileTest, WhatCannotBeWrittenLeavesWhatWasThere) {
   const std::string device = folder_ + "/device.safetensors", file = folder_ + "/file.safetensors";
   fs::create_symlink("/dev/full", device);
   EXPECT_EQ(Write(device), 2);
-  EXPECT_THAT(err(), HasSubstr(device + ": is there and is not a regular file"));
+  EXPECT_THAT(err(), HasSubstr(device + ": exists and is not a regular file"));
   EXPECT_TRUE(fs::is_character_file(device));
   std::ofstream(file) << "of last time";
   ASSERT_TRUE(ArmFailPoints("file.write=return").ok());
@@ -201,7 +201,7 @@ TEST_F(CheckpointVerbsTest, AreDeletedWithTheirJobOnRequest) {
       absl::StrCat("/", folder_, "//.", RunFolder().substr(folder_.size())));
   fake_.AddJob(next);
   EXPECT_EQ(Ggctl({"delete", "job/two", "--cascade"}), 5);
-  EXPECT_THAT(err(), HasSubstr("job/next (j-next) goes on from its checkpoints"));
+  EXPECT_THAT(err(), HasSubstr("job/next (j-next) resumes from its checkpoints"));
   EXPECT_EQ(Ggctl({"cancel", "next"}), 0);
   EXPECT_EQ(Ggctl({"delete", "job/two", "--cascade"}), 0) << err();
   EXPECT_EQ(out(), "job/two deleted\n");
@@ -269,7 +269,7 @@ TEST_F(BundleTest, ACoordinatorThatDoesNotAnswerIsAskedOnce) {
                                  "--request-timeout", "0.2s", "--out", bundle});
   ASSERT_EQ(made.code, 0) << made.err;
   const std::string all = Unpacked(bundle);
-  EXPECT_THAT(all, HasSubstr("jobs.txt: ggctl get jobs -o wide (left out: "));
+  EXPECT_THAT(all, HasSubstr("jobs.txt: ggctl get jobs -o wide (skipped: "));
   EXPECT_THAT(all, HasSubstr("no answer from " + frozen.address()));  // in doctor.txt
   EXPECT_THAT(all, Not(HasSubstr("/jobs.txt\n")));
 }

@@ -67,7 +67,7 @@ TEST(JobClient, SaysWhatCertificatesHaveToDoWithIt) {
   expect(ask(plain, open(here, Role::kSubmit)), absl::StatusCode::kUnauthenticated,
          "start it with --tls as well");
   expect(ask(secured, open(elsewhere, Role::kSubmit)), absl::StatusCode::kUnauthenticated,
-         "another cluster than ca.crt");
+         "not issued by ca.crt");
 }
 
 }  // namespace

@@ -54,7 +54,7 @@ TEST(CompareHtmlTest, NothingSucceededIsAPageToo) {
   for (ComparedRun& run : comparison.runs) run.outcome.exit_code = 8;
   const std::string html = ComparisonToHtml(comparison);
   EXPECT_EQ(XmlProblem(html), "");
-  EXPECT_THAT(html, HasSubstr("No run succeeded, so there is no course to draw."));
+  EXPECT_THAT(html, HasSubstr("No run succeeded, so there are no curves to draw."));
   EXPECT_THAT(html, Not(HasSubstr("<svg")));
   EXPECT_THAT(html, Not(HasSubstr("nan")));
 }

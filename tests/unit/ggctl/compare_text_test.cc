@@ -140,8 +140,8 @@ TEST(ComparisonTest, WhatAnItemHasForItselfIsShown) {
   Comparison comparison = TwoMethods();
   EXPECT_TRUE(DepartureTable(comparison).empty());
   EXPECT_THAT(ComparisonToHtml(comparison),
-              AllOf(HasSubstr("all methods with the same model, data, seeds and rates."),
-                    Not(HasSubstr("Not the same for all"))));
+              AllOf(HasSubstr("all methods use the same model, data, seeds and learning rates."),
+                    Not(HasSubstr("Per-method settings"))));
   EXPECT_TRUE(ComparisonToJson(comparison)["summary"][1]["departures"].empty());
 
   comparison.specs[0].exchange.algorithm = "sgp";  // what it is shown for
@@ -159,8 +159,8 @@ TEST(ComparisonTest, WhatAnItemHasForItselfIsShown) {
                 {"field", "spec.optimizer.nesterov"}, {"value", "true"}, {"job", "false"}}));
   const std::string html = ComparisonToHtml(comparison);
   EXPECT_EQ(XmlProblem(html), "");
-  EXPECT_THAT(html, AllOf(HasSubstr("rates, but for what stands under"),
-                          HasSubstr("<h2>Not the same for all</h2>"),
+  EXPECT_THAT(html, AllOf(HasSubstr("rates, except as listed under"),
+                          HasSubstr("<h2>Per-method settings</h2>"),
                           HasSubstr("spec.learning_rate.scaling")));
 }
 

@@ -40,15 +40,15 @@ TEST(CompareVerbTest, ArgumentsAreCheckedBeforeAnythingRuns) {
   EXPECT_THAT(MistakesOf("none:schedul=ring"), HasSubstr("did you mean"));
   EXPECT_THAT(MistakesOf("none:optimiser.nesterov=true"), HasSubstr("did you mean"));
   EXPECT_THAT(MistakesOf("gossip-grad:algorithm=allreduce"),
-              HasSubstr("write allreduce in the place of gossip-grad"));
+              HasSubstr("write allreduce instead of gossip-grad"));
   EXPECT_THAT(MistakesOf("none:foo=1"),
               AllOf(HasSubstr("unknown field \"exchange.foo\""), Not(HasSubstr("did you mean"))));
   EXPECT_THAT(MistakesOf("none:optimizer=adam"), HasSubstr("\"optimizer\" is a section"));
   EXPECT_THAT(MistakesOf("none", {"--topology", "rack=0,0,1"}),
-              HasSubstr("--topology rack=0,0,1: expected NAME= and the places of 2 workers"));
+              HasSubstr("--topology rack=0,0,1: expected NAME= and a value for each of 2 workers"));
   EXPECT_THAT(MistakesOf("none", {"-o", "yaml"}), HasSubstr("--output"));
   EXPECT_THAT(MistakesOf("none", {"--workers", "2", "--set", "workers.max=3"}),
-              HasSubstr("leave one out"));
+              HasSubstr("remove one"));
   EXPECT_THAT(MistakesOf("none,sgp,none:rotate=true"),
               HasSubstr("\"none\" and \"none:rotate=true\" are the same run"));
 }
@@ -61,7 +61,7 @@ TEST(CompareVerbTest, NumbersHaveBounds) {
   for (const char* workers : {"0", "-1", "257", "4097", "99999999999999999999", "1.5", "x", ""})
     EXPECT_THAT(MistakesOf("none", {"--workers", workers}), HasSubstr("--workers")) << workers;
   EXPECT_THAT(MistakesOf("none", {"--workers", "257"}),
-              HasSubstr("--workers 257: error: spec.workers.max: must be at most 256 where all "
+              HasSubstr("--workers 257: error: spec.workers.max: must be at most 256 when all "
                         "workers run on this machine, got 257"));
   WarningsOf("none", {"--workers", "256"});
 }
@@ -69,9 +69,9 @@ TEST(CompareVerbTest, NumbersHaveBounds) {
 // The seeds began again at 0.
 TEST(CompareVerbTest, SeedsEndWhereNumbersEnd) {
   const std::vector<std::string> last = {"--set", "train.seed=18446744073709551615"};
-  EXPECT_THAT(
-      MistakesOf("none", Joined(last, {"--seeds", "2"})),
-      HasSubstr("--seeds 2: no seeds follow spec.train.seed 18446744073709551615 that far"));
+  EXPECT_THAT(MistakesOf("none", Joined(last, {"--seeds", "2"})),
+              HasSubstr("--seeds 2: too many seeds after spec.train.seed 18446744073709551615; "
+                        "start with a lower one"));
   WarningsOf("none", last);
 }
 
@@ -79,7 +79,7 @@ TEST(CompareVerbTest, SeedsEndWhereNumbersEnd) {
 TEST(CompareVerbTest, MissingDataAreSaidOnceBeforeAnythingRuns) {
   const std::string err = MistakesOf("gossip-grad,allreduce,none",
                                      {"--set", "data.format=idx", "--set", "data.path=/nowhere"});
-  const std::string said = "/nowhere: no such folder";
+  const std::string said = "/nowhere: no such directory";
   EXPECT_THAT(err, HasSubstr("--set data.path=/nowhere: error: spec.data.path: " + said));
   EXPECT_EQ(err.find(said), err.rfind(said));
   EXPECT_THAT(err, HasSubstr(": 1 problem"));
@@ -89,9 +89,9 @@ TEST(CompareVerbTest, MissingDataAreSaidOnceBeforeAnythingRuns) {
 
 TEST(CompareVerbTest, AMethodThatIsSetBesideTheListIsRefused) {
   for (const std::string set : {"exchange.algorithm=sgp", "spec.exchange.algorithm=none"}) {
-    EXPECT_THAT(MistakesOf("none,easgd", {"--set", set}),
-                HasSubstr("--algorithms none,easgd and --set " + set +
-                          " both set the method; leave one out"));
+    EXPECT_THAT(
+        MistakesOf("none,easgd", {"--set", set}),
+        HasSubstr("--algorithms none,easgd and --set " + set + " both set the method; remove one"));
   }
 }
 
@@ -132,8 +132,8 @@ TEST(CompareVerbTest, PlacesThatNobodyReadsAreWarnedOf) {
 
 TEST(CompareVerbTest, APeriodThatNoRunReachesIsWarnedOf) {
   EXPECT_THAT(WarningsOf("local-sgd,none", {"--set", "train.max_steps=6"}),
-              HasSubstr("spec.exchange.period: of 8 steps, the method's own number, is longer than "
-                        "the training, of 6"));
+              HasSubstr("spec.exchange.period: of 8 steps, the algorithm's default, is longer than "
+                        "the whole training run of 6"));
 }
 
 }  // namespace

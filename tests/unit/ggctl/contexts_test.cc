@@ -185,7 +185,7 @@ TEST(ContextsTest, AForwardedPortTakesNoOthersPlace) {
   Contexts contexts;
   contexts.by_name["own"] = {"10.0.0.1:7070", "", ""};
   EXPECT_THAT(contexts.SetForwarded("own", "127.0.0.1:1", "").ToString(),
-              HasSubstr("leads to 10.0.0.1:7070 and stays"));
+              HasSubstr("points to 10.0.0.1:7070 and is left unchanged"));
   EXPECT_EQ(contexts.by_name["own"].server, "10.0.0.1:7070");
   for (const char* address : {"127.0.0.1:1", "127.0.0.1:2"}) {
     EXPECT_TRUE(contexts.SetForwarded("lab", address, "/certs").ok());

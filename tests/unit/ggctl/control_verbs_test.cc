@@ -227,7 +227,7 @@ TEST_F(ControlVerbsTest, WhatIsNoTextIsRefusedBeforeItIsSent) {
                                              {"describe", "job", "\xff"},
                                              {"logs", "--worker", "\xff"}}) {
     EXPECT_EQ(Ggctl(verb), 2) << verb[0];
-    EXPECT_THAT(err(), HasSubstr("\"?\" is no text in UTF-8")) << verb[0];
+    EXPECT_THAT(err(), HasSubstr("\"?\" is not valid UTF-8")) << verb[0];
   }
   EXPECT_THAT(fake_.cancels(), SizeIs(0));
 }

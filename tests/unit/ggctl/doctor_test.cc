@@ -61,12 +61,12 @@ NetworkFacts Machine(const std::string& source, int way_mtu = 1500) {
 }
 
 TEST(DoctorNetwork, TheAddressIsThatOfTheWayToTheCoordinator) {
-  ExpectFine(CheckAddress(Machine("10.1.0.5")), "10.1.0.5 (ens5), by which packets reach the coor");
+  ExpectFine(CheckAddress(Machine("10.1.0.5")), "10.1.0.5 (ens5), used to reach the coor");
   ExpectFine(CheckAddress(Machine("10.0.0.5")), "`gg-worker --listen 10.0.0.5:0` publishes it");
 }
 
 TEST(DoctorNetwork, WithoutARouteNeitherContainersNorCablesCount) {
-  ExpectFine(CheckAddress(Machine("")), "10.0.0.5 (eth0), the first that");
+  ExpectFine(CheckAddress(Machine("")), "10.0.0.5 (eth0), the first address that");
   NetworkFacts alone = Machine("127.0.0.1");
   alone.interfaces.resize(3);
   ExpectTrouble(CheckAddress(alone), Verdict::kWarning, "no network interface", "connect");
@@ -80,31 +80,31 @@ TEST(DoctorNetwork, AContainersOwnNetworkIsWarnedOf) {
 
 TEST(DoctorNetwork, ATunnelOnTheWayShowsInTheMtu) {
   ExpectFine(CheckMtu(Machine("10.0.0.5")), "1500 bytes on eth0");
-  ExpectTrouble(CheckMtu(Machine("10.1.0.5", 1400)), Verdict::kWarning, "of 1400 to the coor",
+  ExpectTrouble(CheckMtu(Machine("10.1.0.5", 1400)), Verdict::kWarning, "only 1400 to the coor",
                 "ip link set ens5 mtu 1400");
 }
 
 TEST(DoctorNetwork, ANameThatStandsForLoopbackIsWarnedOf) {
   NameFacts facts{.host = "vm", .own = "10.0.0.5", .name_of_own = ""};
   facts.addresses = std::vector<std::string>{"127.0.1.1"};
-  ExpectTrouble(CheckNames(facts), Verdict::kWarning, "vm stands for 127.0.1.1 here",
+  ExpectTrouble(CheckNames(facts), Verdict::kWarning, "vm resolves to 127.0.1.1 here",
                 "--listen 10.0.0.5:0");
   facts.addresses = std::vector<std::string>{"127.0.1.1", "10.0.0.5"};
-  ExpectFine(CheckNames(facts), "vm stands for 127.0.1.1, 10.0.0.5");
+  ExpectFine(CheckNames(facts), "vm resolves to 127.0.1.1, 10.0.0.5");
   facts.addresses = std::vector<std::string>{"10.9.9.9"};
-  ExpectTrouble(CheckNames(facts), Verdict::kWarning, "not for 10.0.0.5", "/etc/hosts");
-  facts.addresses = absl::NotFoundError("'vm' stands for no address");
-  ExpectTrouble(CheckNames(facts), Verdict::kWarning, "no address", "10.0.0.5 vm");
+  ExpectTrouble(CheckNames(facts), Verdict::kWarning, "not to 10.0.0.5", "/etc/hosts");
+  facts.addresses = absl::NotFoundError("'vm' does not resolve");
+  ExpectTrouble(CheckNames(facts), Verdict::kWarning, "does not resolve", "10.0.0.5 vm");
 }
 
 TEST(DoctorNetwork, TheNameOfTheAddressMustLeadBack) {
   NameFacts facts{.host = "vm", .own = "10.0.0.5", .name_of_own = "old.example"};
   facts.addresses = std::vector<std::string>{"10.0.0.5"};
   facts.of_that_name = {"10.0.0.6"};
-  ExpectTrouble(CheckNames(facts), Verdict::kWarning, "old.example, which stands for 10.0.0.6",
-                "name service");
+  ExpectTrouble(CheckNames(facts), Verdict::kWarning, "old.example, which resolves to 10.0.0.6",
+                "DNS entry");
   facts.of_that_name = {"10.0.0.5"};
-  ExpectFine(CheckNames(facts), "vm stands for 10.0.0.5");
+  ExpectFine(CheckNames(facts), "vm resolves to 10.0.0.5");
 }
 
 TEST(DoctorMachine, AQuotaThatIsNoWholeNumberStopsThreads) {
@@ -121,22 +121,23 @@ TEST(DoctorMachine, LittleMemory) {
   ExpectTrouble(CheckMemory({.total = 8 * kGiB, .available = 4 * kGiB, .limit = kGiB / 4}),
                 Verdict::kWarning, "a limit of 256 MiB", "MemoryMax");
   ExpectTrouble(CheckMemory({.total = 8 * kGiB, .available = kGiB / 4, .limit = 0}),
-                Verdict::kWarning, "256 MiB of", "end other programs");
+                Verdict::kWarning, "256 MiB of", "stop other programs");
 }
 
 TEST(DoctorMachine, DisksThatAreFullOrClosed) {
   ExpectFine(CheckDisk({"/data", absl::OkStatus(), 20 * kGiB}), "20.0 GiB free in /data");
   ExpectTrouble(CheckDisk({"/data", absl::OkStatus(), kGiB / 2}), Verdict::kWarning, "512 MiB",
                 "du -xh /data");
-  ExpectTrouble(CheckDisk({"/data", absl::OkStatus(), 0}), Verdict::kFailed, "0 MiB", "make room");
+  ExpectTrouble(CheckDisk({"/data", absl::OkStatus(), 0}), Verdict::kFailed, "0 MiB",
+                "free some space");
   ExpectTrouble(CheckDisk({"/data", absl::PermissionDeniedError("cannot be written to"), 0}),
-                Verdict::kFailed, "/data cannot be written to", "right to write");
+                Verdict::kFailed, "/data cannot be written to", "write permission");
 }
 
 TEST(DoctorGpu, WithoutADriverThatWorks) {
   const absl::Status missing = absl::UnavailableError("Driver/library version mismatch");
-  ExpectFine(CheckGpus({0, false, missing}), "none of NVIDIA");
-  ExpectTrouble(CheckGpus({2, false, missing}), Verdict::kWarning, "2 of NVIDIA, but no driver",
+  ExpectFine(CheckGpus({0, false, missing}), "no NVIDIA GPU");
+  ExpectTrouble(CheckGpus({2, false, missing}), Verdict::kWarning, "2 NVIDIA GPU(s), but no driver",
                 "--gpus all");
   ExpectTrouble(CheckGpus({2, true, missing}), Verdict::kWarning, "the driver shows none",
                 "version mismatch");
@@ -151,7 +152,8 @@ TEST(DoctorGpu, NamesWhatTheDriverShowsAndWhatIsWrongWithIt) {
   ExpectFine(CheckGpus(facts), "3 x NVIDIA H200 with 140 GiB, driver 580.65");
   GpuModel& last = facts.shown->gpus.back();
   last.now = {.used_bytes = 140 * kGiB, .free_bytes = 0};
-  ExpectTrouble(CheckGpus(facts), Verdict::kWarning, "the memory of one is taken", "nvidia-smi");
+  ExpectTrouble(CheckGpus(facts), Verdict::kWarning, "one GPU is almost out of memory",
+                "nvidia-smi");
   last.now = {};
   last.working = absl::UnavailableError("GPU is lost");
   ExpectTrouble(
@@ -230,9 +232,9 @@ TEST(DoctorCluster, EachWorkerThatIsNotReachedHasItsReasonAndRemedy) {
   const std::vector<Check> reach = CheckReach(*Cluster().workers);
   ASSERT_THAT(reach, SizeIs(2));
   ExpectTrouble(reach[0], Verdict::kFailed, "a cannot reach b at 10.0.0.3:4002: no answer",
-                "TCP port 4002 of host-b");
+                "TCP port 4002 on host-b");
   ExpectTrouble(reach[1], Verdict::kFailed,
-                "a, b cannot reach c at 127.0.0.1:4003: for them that is their own machine",
+                "a, b cannot reach c at 127.0.0.1:4003: that address points to their own machine",
                 "start c on host-c with `gg-worker --listen");
 }
 
@@ -279,7 +281,7 @@ TEST(DoctorCluster, ClocksVersionsPacketsAndSilence) {
   b->set_clock_error_seconds(0.1);
   b->set_software_version("0.9");
   b->mutable_peers(0)->mutable_reach()->set_mtu_bytes(9000);
-  ExpectTrouble(CheckClocks(facts), Verdict::kWarning, "that of b is 40.0 s behind", "chrony");
+  ExpectTrouble(CheckClocks(facts), Verdict::kWarning, "the clock of b is 40.0 s behind", "chrony");
   ExpectTrouble(CheckVersions(facts), Verdict::kWarning, "0.9: b; 1.0: ggctl, coordinator, a, c",
                 "same release");
   ExpectTrouble(CheckPathMtu(*facts.workers), Verdict::kWarning, "9000 bytes from b to a", "MTU");
@@ -303,24 +305,24 @@ TEST(DoctorCluster, WhoIsWhoAndWhoseCertificateEnds) {
   facts.coordinator = ends_in("c", Role::kCoordinator, absl::Hours(24 * 40));
   ExpectFine(CheckConnection(facts),
              "encrypted; you are ann (submit), the coordinator is c (coordinator); the "
-             "coordinator's certificate expires in 40d0h, no other one earlier");
+             "coordinator's certificate expires in 40d0h, and no other expires earlier");
   // Some live for a day, and have a few hours left when they are renewed.
   facts.coordinator = ends_in("c", Role::kCoordinator, absl::Hours(9));
   ExpectFine(CheckConnection(facts), "the coordinator's certificate expires in 9h00m");
   v1::Identity* const worker = facts.workers->mutable_workers(1)->mutable_identity();
   worker->mutable_valid_until()->set_seconds(1e9 + 3600);
   ExpectTrouble(CheckConnection(facts), Verdict::kWarning, "the certificate of b expires in 1h00m",
-                "new files");
+                "replace the files");
   worker->mutable_valid_until()->set_seconds(1e9 - 60);
   ExpectTrouble(CheckConnection(facts), Verdict::kFailed, "the certificate of b expired 1m00s ago",
-                "no new connection");
+                "cannot open new connections");
 }
 
 TEST(DoctorCluster, AStoreThatCannotBeWritten) {
   v1::GetServerInfoResponse info;
-  ExpectFine(CheckStore(info), "jobs are taken");
+  ExpectFine(CheckStore(info), "accepts jobs");
   info.set_not_ready("disk is full");
-  ExpectTrouble(CheckStore(info), Verdict::kFailed, "disk is full", "make room");
+  ExpectTrouble(CheckStore(info), Verdict::kFailed, "disk is full", "free space");
 }
 
 TEST(DoctorView, TextAndDocumentAreStable) {

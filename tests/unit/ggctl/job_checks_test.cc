@@ -65,7 +65,7 @@ class JobChecksTest : public ::testing::Test {
 TEST_F(JobChecksTest, DataAreLookedForWhereTheWorkersRunHere) {
   spec_.data = {.format = "idx", .path = (folder_ / "nothing").string()};
   EXPECT_THAT(Only(Here().errors),
-              StartsWith("spec.data.path: " + spec_.data.path + ": no such folder"));
+              StartsWith("spec.data.path: " + spec_.data.path + ": no such directory"));
   EXPECT_THAT(Elsewhere().errors, IsEmpty());
   spec_.data.path = folder_.string();
   EXPECT_THAT(Only(Here().errors), HasSubstr("found none of train-images-idx3-ubyte"));
@@ -75,7 +75,7 @@ TEST_F(JobChecksTest, AMachineHoldsFewerWorkersThanACluster) {
   spec_.workers.min = spec_.workers.max = kMostWorkersHere;
   EXPECT_THAT(Here().errors, IsEmpty());
   spec_.workers.max = kMostWorkersHere + 1;
-  EXPECT_THAT(Only(Here().errors), StartsWith("spec.workers.max: must be at most 256 where all"));
+  EXPECT_THAT(Only(Here().errors), StartsWith("spec.workers.max: must be at most 256 when all"));
   EXPECT_THAT(Elsewhere().errors, IsEmpty());
 }
 
@@ -111,7 +111,7 @@ TEST_F(JobChecksTest, AGraphThatIsElsewhereIsNotLookedAt) {
   spec_.exchange.graph_file = (folder_ / "none").string();
   EXPECT_THAT(Only(Here().errors), HasSubstr("none: No such file"));
   EXPECT_THAT(Elsewhere().errors, IsEmpty());
-  EXPECT_THAT(Only(Elsewhere().warnings), HasSubstr("was not looked at"));
+  EXPECT_THAT(Only(Elsewhere().warnings), HasSubstr("were not checked"));
   spec_.exchange.graph_file = folder_.string();
   EXPECT_THAT(Only(Elsewhere().errors), HasSubstr("is not a regular file"));
 }
@@ -173,7 +173,7 @@ TEST_F(JobChecksTest, ValidateShowsThemAtTheField) {
   const Result warned = Ggctl({"validate", "-f", (folder_ / "job.yaml").string()});
   EXPECT_EQ(warned.code, 0);
   EXPECT_THAT(warned.err, HasSubstr("warning: spec.exchange.graph_file: "));
-  EXPECT_THAT(warned.err, HasSubstr("the mean of the models is not kept"));
+  EXPECT_THAT(warned.err, HasSubstr("the mean of the models is not preserved"));
 }
 
 TEST_F(JobChecksTest, AJobThatIsWrongByItselfIsNotLookedAtFurther) {
@@ -203,7 +203,7 @@ TEST_F(JobChecksTest, LocalRunAndCompareStartNothing) {
              "--set", "exchange.topology=rack", "--topology", "rack=0,0,0,1"});
   EXPECT_EQ(groups.code, 2);
   EXPECT_THAT(groups.err, HasSubstr("spec.exchange.topology: schedule hierarchical needs groups of "
-                                    "one size, but of the workers 0 has 3, 1 has 1"));
+                                    "equal size, but of the workers 0 has 3, 1 has 1"));
 }
 
 }  // namespace

@@ -52,9 +52,9 @@ TEST(JobReportTest, HasTheNumbersOfTheJob) {
   for (const char* text :
        {"<h1>two</h1>", "<dd>Succeeded</dd>", "<dd>90.34%</dd>", "<dd>5000</dd>", "<dd>1m38s</dd>",
         ">Training loss<", ">Test accuracy of the replicas<", ">Throughput<",
-        ">Distance between partners before they mix<", ">Waiting for others<",
-        ">Staleness: age of what is mixed<", ">Time of a step, mean over the workers<",
-        "backward, 1m00s", ">66.7%<", "worker-1 (3.0 times the median, at computing)",
+        ">Distance between partners before mixing<", ">Waiting for others<",
+        ">Staleness: age of the partner's model when mixed<", ">Step time, mean over the workers<",
+        "backward, 1m00s", ">66.7%<", "worker-1 (3.0 times the median, while computing)",
         "algorithm: gossip-grad", "made for a test", "<span class=\"part\">300</span>",
         "<td>5006</td>"}) {
     EXPECT_THAT(html, HasSubstr(text));
@@ -107,8 +107,8 @@ TEST(JobReportTest, WithoutHistoryTheEpochsAreDrawn) {
     point.set_consensus_distance(0.25);
   }
   const std::string html = Html(job, {});
-  EXPECT_THAT(html, AllOf(HasSubstr("One point for each epoch"), HasSubstr(">Training loss<"),
-                          HasSubstr(">Consensus distance: of the replicas from their mean<"),
+  EXPECT_THAT(html, AllOf(HasSubstr("One point per epoch"), HasSubstr(">Training loss<"),
+                          HasSubstr(">Consensus distance: replicas from their mean<"),
                           Not(HasSubstr("<h2>Stragglers</h2>"))));
 }
 
@@ -133,7 +133,7 @@ TEST(WorkerPaceTest, SaysWhoIsSlowAndAtWhat) {
   EXPECT_EQ(SlowWorkers(history, 5)[0].worker_id, "worker-3");
   EXPECT_EQ(SlowWorkers(history, 5)[0].reason, "computing");
   for (int i = 0; i < 10; ++i) history.mutable_workers(3)->set_data_seconds(i, 0.02f);
-  EXPECT_EQ(SlowWorkers(history, 5)[0].reason, "getting its samples");
+  EXPECT_EQ(SlowWorkers(history, 5)[0].reason, "loading data");
   // It was slow once; lately it is not there.
   for (int i = 5; i < 10; ++i) history.mutable_workers(3)->set_step_seconds(i, -1);
   EXPECT_THAT(SlowWorkers(history, 5), SizeIs(0));

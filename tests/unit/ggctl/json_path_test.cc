@@ -98,10 +98,7 @@ INSTANTIATE_TEST_SUITE_P(
                               "expected {end} of the range\n"
                               "  {range .items[*]}{.name}\n"
                               "                          ^"},
-                      Misread{"{.a}{end}",
-                              "there is no range that could end here\n"
-                              "  {.a}{end}\n"
-                              "       ^"},
+                      Misread{"{.a}{end}", "{end} without a range\n  {.a}{end}\n       ^"},
                       Misread{"{\"\u00e4}",
                               "this quote is not closed\n"
                               "  {\"\u00e4}\n"

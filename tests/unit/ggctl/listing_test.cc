@@ -87,7 +87,7 @@ TEST_F(ListingTest, WatchingShowsALineForEachChange) {
             "a       Running  2/2      1.2/10  421/938  0.3241  88.1%     <unknown>\n"
             "longer  Pending  2/2      0.0/10  421/938  0.3241  88.1%     <unknown>\n"
             "a       Succeeded  2/2      10.0/10  421/938  0.3241  88.1%     <unknown>\n");
-  EXPECT_EQ(err(), "job/longer is in the list no more\n");
+  EXPECT_EQ(err(), "job/longer is no longer in the list\n");
 }
 
 TEST_F(ListingTest, WatchingHasAFormForPrograms) {

@@ -141,9 +141,8 @@ TEST_F(LocalRunTest, AKilledWorkerIsToldOfAndTheOthersFinish) {
   setenv("GG_FAKE_SCENARIO", "outlive", 1);
   setenv("GG_FAKE_WORKER", "killed", 1);
   ASSERT_EQ(Ggctl({"-o", "json"}), 0) << result_.err;
-  EXPECT_THAT(result_.err,
-              ContainsRegex("warning: worker-1 \\(pid [0-9]+\\) was killed by signal 9 "
-                            "\\(Killed\\): the others go on"));
+  EXPECT_THAT(result_.err, ContainsRegex("warning: worker-1 \\(pid [0-9]+\\) was killed by signal "
+                                         "9 \\(Killed\\): the others continue"));
   const auto json = nlohmann::json::parse(result_.out);
   EXPECT_EQ(json["state"], "Succeeded");
   EXPECT_EQ(json["culprit"], "");
@@ -290,7 +289,7 @@ TEST_F(LocalRunTest, ATemporaryFolderThatIsNoneIsAnErrorThatNamesTheVariable) {
   for (const char* name : {"missing", "file"}) {
     const std::string path = (folder_ / name).string();
     setenv("TMPDIR", path.c_str(), 1);
-    const std::string said = "error: TMPDIR names " + path + ", which is no folder";
+    const std::string said = "error: TMPDIR names " + path + ", which is not a directory";
     EXPECT_EQ(Ggctl({"-o", "json"}), 2);
     EXPECT_THAT(result_.err, HasSubstr(said));
     EXPECT_EQ(result_.out, "");

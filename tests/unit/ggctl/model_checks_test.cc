@@ -85,10 +85,10 @@ TEST_F(ModelChecksTest, AFileThatIsNotHereMayBeElsewhere) {
   spec_.model.file = (folder_ / "none.onnx").string();
   EXPECT_THAT(Only(Check().errors),
               AllOf(HasSubstr("spec.model.file: "), HasSubstr("none.onnx: cannot be opened"),
-                    HasSubstr("every worker needs the file under this path")));
+                    HasSubstr("every worker needs the file at this path")));
   const Findings elsewhere = Check(false);
   EXPECT_THAT(elsewhere.errors, IsEmpty());
-  EXPECT_THAT(Only(elsewhere.warnings), HasSubstr("was not looked at"));
+  EXPECT_THAT(Only(elsewhere.warnings), HasSubstr("were not checked"));
   EXPECT_EQ(spec_.model.checksum, "");
 }
 
@@ -109,7 +109,7 @@ TEST_F(ModelChecksTest, WhatCannotBeTrainedIsAnErrorEverywhere) {
 TEST_F(ModelChecksTest, TheDataMustHaveItsShapeAndClasses) {
   spec_.data.shape = {3, 28, 28};
   EXPECT_THAT(Only(Check().errors),
-              HasSubstr("the network takes samples of 1x28x28, the data are 3x28x28"));
+              HasSubstr("the model takes samples of 1x28x28, the data are 3x28x28"));
   spec_.data.shape = {1, 28, 28};
   spec_.data.classes = 7;
   EXPECT_THAT(Only(Check().errors),
@@ -186,7 +186,7 @@ TEST_F(ModelChecksTest, AMissingFileEndsWhatRunsHere) {
   EXPECT_THAT(here.err, HasSubstr("job.yaml:6:11: error: spec.model.file: "));
   const Result elsewhere = Ggctl({"submit", "-f", job, "--dry-run", "client"});
   EXPECT_EQ(elsewhere.code, 0);
-  EXPECT_THAT(elsewhere.err, HasSubstr("every worker needs the file under this path"));
+  EXPECT_THAT(elsewhere.err, HasSubstr("every worker needs the file at this path"));
 }
 
 TEST_F(ModelChecksTest, ThePrecisionIsOneOfThisProcessor) {
@@ -216,7 +216,7 @@ TEST_F(ModelChecksTest, PatternsAreOfParametersThatTheNetworkHas) {
   ASSERT_THAT(found.errors, SizeIs(1));
   EXPECT_EQ(found.errors[0].path, "spec.optimizer.rate_factors");
   EXPECT_THAT(found.errors[0].message,
-              HasSubstr("\"fc4.*\" matches no parameter; they are fc1.weight"));
+              HasSubstr("\"fc4.*\" matches no parameter; the parameters are fc1.weight"));
 }
 
 TEST_F(ModelChecksTest, NoProcessorComputesInFp16OrTf32) {

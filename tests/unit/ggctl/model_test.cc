@@ -88,7 +88,7 @@ TEST(ModelInspect, AnExportedFileIsShownLikeANetworkOfTheZoo) {
   EXPECT_THAT(Golden({"inspect", GG_MODELS "/convnet-inference.onnx", "--batch", "4"}),
               ::testing::AllOf(
                   HasSubstr("Model:          convnet-inference, input 3x8x8, 5 classes"),
-                  HasSubstr("ONNX, operators of version 17, by pytorch"), HasSubstr("features.4"),
+                  HasSubstr("ONNX, opset 17, by pytorch"), HasSubstr("features.4"),
                   HasSubstr("4x8x2x2"), HasSubstr("Note: The file was exported for inference")));
   const auto json = Json({"inspect", GG_MODELS "/convnet.onnx"});
   EXPECT_EQ(json["kind"], "Model");
@@ -127,7 +127,7 @@ class ModelExport : public ::testing::Test {
 TEST_F(ModelExport, TheWeightsAreThoseThatTheSeedDraws) {
   const std::string a = Path("a.safetensors"), b = Path("b.safetensors");
   EXPECT_THAT(Golden({"export", "zoo:lenet-bn", "-o", a, "--seed", "7"}),
-              HasSubstr("lenet-bn, 431,650 parameters as seed 7 draws them"));
+              HasSubstr("lenet-bn, 431,650 parameters from seed 7 (untrained)"));
   Golden({"export", "zoo:lenet-bn", "-o", b, "--seed", "7"});
   EXPECT_EQ(Bytes(a), Bytes(b));
   Golden({"export", "zoo:lenet-bn", "-o", b, "--seed", "8"});
@@ -146,7 +146,7 @@ TEST_F(ModelExport, OnnxAndWeightsGoThroughEachOther) {
   Golden({"export", "zoo:lenet-bn", "-o", onnx});
   Golden({"export", onnx, "-o", weights});
   EXPECT_THAT(Golden({"export", "zoo:lenet-bn", "--weights", weights, "-o", again}),
-              ::testing::Not(HasSubstr("draws")));
+              ::testing::Not(HasSubstr("from seed")));
   const auto one = Json({"inspect", weights}), two = Json({"inspect", again});
   EXPECT_EQ(one["tensors"], two["tensors"]);
   EXPECT_EQ(one["elements"], 431650 + 2 * 570);
@@ -193,10 +193,11 @@ INSTANTIATE_TEST_SUITE_P(
         Mistake{{"inspect", "./net.pt"}, "a model is zoo:NAME or FILE.onnx, got \"./net.pt\""},
         Mistake{{"inspect", "./none.onnx"}, "./none.onnx: cannot be opened"},
         Mistake{{"inspect", "./none.safetensors"}, "./none.safetensors: cannot be opened"},
-        Mistake{{"inspect", GG_MODELS "/convnet.onnx", "--classes", "3"}, "--classes is for"},
-        Mistake{{"inspect", "w.safetensors", "--classes", "3"}, "are for networks: w.safetensors"},
-        Mistake{{"inspect", "w.safetensors", "--input", "3x8x8"}, "are for networks"},
-        Mistake{{"inspect", "w.safetensors", "--batch", "2"}, "are for networks"},
+        Mistake{{"inspect", GG_MODELS "/convnet.onnx", "--classes", "3"},
+                "--classes applies only to"},
+        Mistake{{"inspect", "w.safetensors", "--classes", "3"}, "apply to models: w.safetensors"},
+        Mistake{{"inspect", "w.safetensors", "--input", "3x8x8"}, "apply to models"},
+        Mistake{{"inspect", "w.safetensors", "--batch", "2"}, "apply to models"},
         Mistake{{"inspect", GG_MODELS "/convnet.onnx", "--input", "1x8x8"}, "given as 1x8x8"},
         Mistake{{"export", "zoo:lenet"}, "--out is required"},
         Mistake{{"export", "zoo:lenet", "-o", "lenet.pt"}, "ends in .onnx or .safetensors"},

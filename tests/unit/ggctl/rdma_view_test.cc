@@ -54,8 +54,8 @@ TEST(RdmaView, TheWayToTheGpuIsSaidWithItsReason) {
   EXPECT_TRUE(RdmaToJson(view)["gpu"].is_null());
   EXPECT_THAT(RdmaToText(view), Not(HasSubstr("GPU:")));
   view.gpu = rdma::GpuReach{rdma::GpuReach::Way::kPinned, "nvidia_peermem is not loaded"};
-  EXPECT_THAT(RdmaToText(view), HasSubstr("GPU:      its messages travel by pinned memory of the "
-                                          "host, because nvidia_peermem is not loaded\n"));
+  EXPECT_THAT(RdmaToText(view), HasSubstr("GPU:      its messages travel by pinned host memory, "
+                                          "because nvidia_peermem is not loaded\n"));
   EXPECT_EQ(RdmaToJson(view)["gpu"]["way"], "pinned");
   // A machine without a GPU can use RDMA all the same.
   view.gpu = absl::UnavailableError("no NVIDIA GPU: the driver knows none");

@@ -61,7 +61,7 @@ TEST_F(RestartTest, BeginsWhereItIsToldTo) {
   EXPECT_EQ(out(), "job/two\n");
   EXPECT_EQ(Submitted().checkpoint().resume_from(), "/c/one-j-one/checkpoint-000004-view-1");
   EXPECT_EQ(Ggctl({"restart", "one", "--from-checkpoint", "none"}), 0) << err();
-  EXPECT_EQ(out(), "job/one restarted anew\n");
+  EXPECT_EQ(out(), "job/one restarted from scratch\n");
   EXPECT_EQ(Submitted().checkpoint().resume_from(), "");
   EXPECT_EQ(Ggctl({"restart", "one", "--from-checkpoint", "checkpoint-7"}), 4);
   EXPECT_EQ(err(),
@@ -78,7 +78,7 @@ TEST_F(RestartTest, WithoutACheckpointItBeginsWhereItHadBegun) {
   job.mutable_spec()->mutable_checkpoint()->set_resume_from("/c/two-j-0");
   fake_.AddJob(job);
   EXPECT_EQ(Ggctl({"restart", "one"}), 0) << err();
-  EXPECT_EQ(out(), "job/one restarted anew, for it has written no checkpoint\n");
+  EXPECT_EQ(out(), "job/one restarted from scratch, because it has no checkpoint\n");
   EXPECT_EQ(Ggctl({"restart", "one", "--from-checkpoint", "latest", "--name", "x"}), 5);
   EXPECT_EQ(Ggctl({"restart", "two"}), 0) << err();
   EXPECT_EQ(out(), "job/two restarted from /c/two-j-0, as before\n");
@@ -139,9 +139,9 @@ TEST_F(RestartTest, OnlyWhatIsOverAndHasMoreToDoIsRestarted) {
   EXPECT_EQ(Ggctl({"restart", "runs"}), 5);
   EXPECT_EQ(err(), "error: job/runs is Running: cancel it first\n");
   EXPECT_EQ(Ggctl({"restart", "paused"}), 5);
-  EXPECT_THAT(err(), HasSubstr("`ggctl resume paused` lets it go on"));
+  EXPECT_THAT(err(), HasSubstr("`ggctl resume paused` resumes it"));
   EXPECT_EQ(Ggctl({"restart", "done"}), 5);
-  EXPECT_THAT(err(), HasSubstr("--set train.epochs=N trains on"));
+  EXPECT_THAT(err(), HasSubstr("--set train.epochs=N to train further"));
   EXPECT_EQ(Ggctl({"restart", "dnoe"}), 4);
   EXPECT_THAT(err(), HasSubstr("did you mean \"done\"?"));
   EXPECT_EQ(Ggctl({"restart", "done", "--set", "train.epochs=x"}), 2);
@@ -177,7 +177,7 @@ TEST_F(LogsOfAJobTest, WhoStopsWaitingLeavesTheJobAlone) {
     while (!context->IsCancelled()) std::this_thread::yield();
   };
   EXPECT_EQ(Ggctl({"submit", "-f", job_file_, "--logs", "--timeout", "0.1"}), 124);
-  EXPECT_THAT(err(), HasSubstr("goes on"));
+  EXPECT_THAT(err(), HasSubstr("continues"));
   EXPECT_THAT(fake_.cancels(), IsEmpty());
 }
 

@@ -59,7 +59,7 @@ TEST_F(ResultsTest, WaitEndsWhenTheJobHasComeSoFar) {
   fake_.AddJob(RunningJob("two"));
   fake_.watch = {RunningJob("two"), FinishedJob("two")};
   EXPECT_EQ(Ggctl({"wait", "job/two"}), 0) << err();
-  EXPECT_EQ(out(), "job/two has come to complete\n");
+  EXPECT_EQ(out(), "job/two has reached complete\n");
   EXPECT_EQ(Ggctl({"wait", "two", "--for", "loss<0.4", "-o", "json"}), 0) << err();
   EXPECT_EQ(nlohmann::json::parse(out())["metadata"]["name"], "two");
 }
@@ -68,7 +68,7 @@ TEST_F(ResultsTest, WaitKnowsWhenItIsInVain) {
   fake_.AddJob(FinishedJob("two"));
   fake_.watch = {FinishedJob("two")};
   EXPECT_EQ(Ggctl({"wait", "two", "--for", "loss<0.01"}), 5);
-  EXPECT_THAT(err(), HasSubstr("job/two is over (Succeeded) and has not come to loss<0.01"));
+  EXPECT_THAT(err(), HasSubstr("job/two has finished (Succeeded) without reaching loss<0.01"));
   fake_.watch[0].set_state(v1::JOB_STATE_FAILED);
   EXPECT_EQ(Ggctl({"wait", "two"}), 8);
   EXPECT_EQ(Ggctl({"wait", "two", "--for", "over"}), 0) << err();
@@ -80,7 +80,7 @@ TEST_F(ResultsTest, WaitHasAnEnd) {
   HoldWatches();
   EXPECT_EQ(Ggctl({"wait", "two", "--timeout", "0.1"}), 124);
   EXPECT_THAT(err(), HasSubstr("job/two is not complete yet"));
-  EXPECT_THAT(err(), HasSubstr("job/two goes on"));
+  EXPECT_THAT(err(), HasSubstr("job/two continues"));
 }
 
 TEST_F(ResultsTest, WhoWaitsInVainIsToldWhatBecomesOfTheJob) {
@@ -141,7 +141,7 @@ TEST_F(ResultsTest, MetricsOfAJobThatIsOver) {
 TEST_F(ResultsTest, MetricsAreThoseOfTheHistoryWhereThereIsOne) {
   fake_.AddJob(RunningJob("two"));
   EXPECT_EQ(Ggctl({"metrics", "two"}), 0);
-  EXPECT_EQ(err(), "job/two has no numbers yet\n");
+  EXPECT_EQ(err(), "job/two has no metrics yet\n");
   v1::HistoryPoint& point = *fake_.history.add_points();
   point.set_step(7);
   point.set_loss(std::numeric_limits<double>::quiet_NaN());

@@ -58,7 +58,7 @@ TEST(ScheduleExplain, ASvgStandsAlone) {
   EXPECT_THAT(svg, HasSubstr("prefers-color-scheme: dark"));
   EXPECT_THAT(svg, HasSubstr(">step 19<"));
   EXPECT_THAT(svg, Not(HasSubstr(">step 20<")));
-  EXPECT_THAT(svg, Not(HasSubstr("left out")));
+  EXPECT_THAT(svg, Not(HasSubstr("not shown")));
   EXPECT_THAT(svg, Not(HasSubstr("href")));
   EXPECT_EQ(svg.find("http"), svg.find("http://www.w3.org/2000/svg"));
 }
@@ -68,7 +68,7 @@ TEST(ScheduleExplain, ASvgSaysWhatItLeavesOut) {
       Golden({"--schedule", "ring", "--workers", "4", "--steps", "100", "-o", "svg"});
   EXPECT_THAT(svg, HasSubstr(">step 31<"));
   EXPECT_THAT(svg, Not(HasSubstr(">step 32<")));
-  EXPECT_THAT(svg, HasSubstr(">left out: steps 32 to 99<"));
+  EXPECT_THAT(svg, HasSubstr(">not shown: steps 32 to 99<"));
 }
 
 // Three digits fit into a dot, and dots do not touch.
@@ -93,7 +93,7 @@ TEST(ScheduleExplain, ASingleWorkerMeetsNobody) {
   for (const char* name : {"ring", "random", "dissemination"}) {
     EXPECT_EQ(Golden({"--schedule", name, "--workers", "1"}),
               std::string("Schedule:     ") + name +
-                  ", 1 worker, seed 1\nA single worker meets nobody: it trains as without an "
+                  ", 1 worker, seed 1\nA single worker has no partners: it trains without an "
                   "exchange.\n");
   }
 }
@@ -103,9 +103,8 @@ TEST(ScheduleExplain, AMeanThatIsNotKeptIsSaid) {
   const std::vector<std::string> graph = {"--schedule", "graph", "--graph-file", path,
                                           "--no-rotate"};
   std::ofstream(path) << "workers 3\n0-1\n2>0\n0>2\n1-2\n";
-  EXPECT_THAT(Golden(graph),
-              HasSubstr("Mean:         not kept, worker 0 receives and sends nothing in step 1; "
-                        "only sgp makes up for it\n"));
+  EXPECT_THAT(Golden(graph), HasSubstr("Mean:         not kept, worker 0 receives and sends "
+                                       "nothing in step 1; only sgp corrects for this\n"));
   EXPECT_EQ(nlohmann::json::parse(Golden(As(graph, "json")))["doubly_stochastic"], false);
   std::ofstream(path) << "workers 3\n0-1\n0>2 2>1 1>0\n";
   EXPECT_THAT(Golden(graph), HasSubstr("Mean:         kept, every mixing matrix is doubly"));
@@ -127,8 +126,8 @@ TEST(ScheduleExplain, DefaultsToOneRoundAndKnowsEverySchedule) {
 
 TEST(ScheduleExplain, WhatNeverMeetsIsSaid) {
   const std::string text = Golden({"--schedule", "ring", "--workers", "5", "--no-rotate"});
-  EXPECT_THAT(text, HasSubstr("Influenced:   everybody by everybody after 4 steps\n"));
-  EXPECT_THAT(text, HasSubstr("Met directly: not every two within 20000 steps\n"));
+  EXPECT_THAT(text, HasSubstr("Influenced:   every worker by every other after 4 steps\n"));
+  EXPECT_THAT(text, HasSubstr("Met directly: not every pair within 20000 steps\n"));
 }
 
 TEST(ScheduleExplain, ATableCanBecomeAGraphFile) {
@@ -160,7 +159,7 @@ INSTANTIATE_TEST_SUITE_P(
         Mistake{{"--schedule", "hypercube", "--workers", "6"}, "use 4 or 8 workers"},
         Mistake{{"--schedule", "hierarchical", "--workers", "6"}, "needs --groups"},
         Mistake{{"--schedule", "hierarchical", "--workers", "6", "--groups", "4"},
-                "cannot stand in 4 groups"},
+                "cannot be split into 4 equal groups"},
         Mistake{{"--schedule", "ring", "--workers", "6", "--groups", "2"}, "hierarchical only"},
         Mistake{{"--schedule", "ring", "--workers", "6", "--graph-file", "x"}, "graph only"},
         Mistake{{"--schedule", "graph"}, "needs --graph-file"},

@@ -61,7 +61,7 @@ TEST(PartnerText, SaysWhyThereAreNone) {
   v1::Job job = RunningJob("one");
   EXPECT_EQ(PartnersNow(job, false), "step 421: worker-0 <> worker-1");
   job.mutable_spec()->mutable_exchange()->set_algorithm("allreduce");
-  EXPECT_THAT(PartnersNow(job, false), HasSubstr("all exchange with all"));
+  EXPECT_THAT(PartnersNow(job, false), HasSubstr("exchanges among all workers"));
   job.mutable_workers(1)->set_rank(-1);
   EXPECT_EQ(PartnersNow(job, false), "one worker has no partners");
 }
@@ -128,7 +128,7 @@ TEST(TopScreenTest, AJobShowsItsCurvesStepStragglersAndPartners) {
   EXPECT_THAT(lines, Contains("loss        #-..____ 0.3241"));
   EXPECT_THAT(lines, Contains("samples/s   _.:-=+*# 5,120"));
   EXPECT_THAT(lines, Contains(AllOf(StartsWith("computing   [####"), HasSubstr("14.0 ms  82%"))));
-  EXPECT_THAT(lines, Contains("slow        worker-3 (3.0 times the median, at computing)"));
+  EXPECT_THAT(lines, Contains("slow        worker-3 (3.0 times the median, while computing)"));
   EXPECT_THAT(lines, Contains("partners    step 421: worker-0 <> worker-1"));
   EXPECT_THAT(lines, Contains(StartsWith("0     worker-0  running  421")));
 }
@@ -191,7 +191,7 @@ class TopVerbTest : public VerbsTest {};
 TEST_F(TopVerbTest, WithoutATerminalItPrintsOnce) {
   fake_.AddJob(FinishedJob("two"));
   EXPECT_EQ(Ggctl({"top"}), 0) << err();
-  EXPECT_THAT(out(), StartsWith("No job runs or waits."));
+  EXPECT_THAT(out(), StartsWith("No jobs are running or waiting."));
   fake_.AddJob(RunningJob("one"));
   EXPECT_EQ(Ggctl({"top", "--once"}), 0) << err();
   EXPECT_EQ(out(),

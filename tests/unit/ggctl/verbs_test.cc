@@ -254,7 +254,7 @@ TEST_F(VerbsTest, LostOutputIsAFailure) {
     std::ostream out(&full);
     std::ostringstream err;
     EXPECT_EQ(RunGgctl({"get", "jobs", "-o", form, "--server", server_}, out, err), 1);
-    EXPECT_THAT(err.str(), HasSubstr("standard output could not be written"));
+    EXPECT_THAT(err.str(), HasSubstr("could not write all of standard output"));
   }
 }
 
@@ -342,7 +342,7 @@ TEST_F(VerbsTest, CtrlCDetachesAndSaysHowToCancel) {
   std::ostringstream out;
   std::ostream err(&heard);
   EXPECT_EQ(RunGgctl({"watch", "two", "--server", server_, "--color", "never"}, out, err), 130);
-  EXPECT_THAT(heard.text(), HasSubstr("job/two goes on"));
+  EXPECT_THAT(heard.text(), HasSubstr("job/two continues"));
   EXPECT_THAT(heard.text(), HasSubstr("ggctl cancel two"));
   EXPECT_THAT(fake_.cancels(), IsEmpty());
 }
@@ -354,7 +354,7 @@ TEST_F(VerbsTest, CancelStopsARunningJobOnly) {
   ASSERT_THAT(fake_.cancels(), SizeIs(1));
   EXPECT_EQ(fake_.cancels()[0].reason(), "enough");
   EXPECT_EQ(Ggctl({"cancel", "one"}), 0);
-  EXPECT_THAT(err(), HasSubstr("is over already"));
+  EXPECT_THAT(err(), HasSubstr("has already finished"));
   EXPECT_THAT(fake_.cancels(), SizeIs(1));
   EXPECT_EQ(Ggctl({"cancel", "job/one", "--error-unchanged", "-o", "json"}), 3);
   EXPECT_EQ(nlohmann::json::parse(out())["metadata"]["name"], "one");

@@ -91,7 +91,7 @@ TEST(ModelFile, AFolderIsMadeWithThoseAboveIt) {
   std::filesystem::remove_all(top);
   for (int i = 0; i < 2; ++i) EXPECT_TRUE(MakeFolder(top + "/a/b").ok());
   ASSERT_TRUE(WriteFile(top + "/a/b/file", "x").ok());
-  EXPECT_THAT(MakeFolder(top + "/a/b/file/c").message(), HasSubstr("b/file/c: cannot be made"));
+  EXPECT_THAT(MakeFolder(top + "/a/b/file/c").message(), HasSubstr("b/file/c: cannot be created"));
 }
 
 }  // namespace

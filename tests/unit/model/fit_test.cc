@@ -21,8 +21,7 @@ TEST(Fit, SamplesHaveTheNetworksSizeOrAsManyValuesInAnotherForm) {
   EXPECT_TRUE(CheckSample(graph, {60}).ok());
   const absl::Status turned = CheckSample(graph, {3, 5, 4});
   EXPECT_EQ(turned.code(), absl::StatusCode::kInvalidArgument);
-  EXPECT_THAT(turned.message(),
-              HasSubstr("the network takes samples of 3x4x5, the data are 3x5x4"));
+  EXPECT_THAT(turned.message(), HasSubstr("the model takes samples of 3x4x5, the data are 3x5x4"));
   EXPECT_FALSE(CheckSample(graph, {61}).ok());
 }
 

@@ -45,8 +45,8 @@ TEST(Network, NamesStandForAddresses) {
   EXPECT_FALSE(addresses->empty());
   const auto none = AddressesOf("no such name");
   EXPECT_EQ(none.status().code(), absl::StatusCode::kNotFound);
-  EXPECT_THAT(none.status().message(), HasSubstr("'no such name' stands for no address"));
-  EXPECT_EQ(NameOf("no address"), "");
+  EXPECT_THAT(none.status().message(), HasSubstr("'no such name' does not resolve"));
+  EXPECT_EQ(NameOf("does not resolve"), "");
 }
 
 TEST(Aside, IsNotWaitedForBeyondTheDeadline) {

@@ -64,7 +64,7 @@ TEST_F(GpuMemoryTest, TheBestWayThatWorksIsTakenWithTheReasons) {
                                        "65536 bytes with mlx5_0: Operation not supported"));
   const GpuReach pinned = Find(false, false);
   EXPECT_EQ(pinned.way, Way::kPinned);
-  EXPECT_THAT(TextOf(pinned), StartsWith("pinned memory of the host, because there is no dma-buf"));
+  EXPECT_THAT(TextOf(pinned), StartsWith("pinned host memory, because there is no dma-buf"));
   EXPECT_THAT(pinned.why, HasSubstr("nvidia_peermem is not loaded (modprobe nvidia-peermem)"));
 }
 

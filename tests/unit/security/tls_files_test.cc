@@ -45,7 +45,7 @@ TEST_F(TlsFilesTest, EachMistakeHasItsSentence) {
 
   const std::string stranger = other_.Issue(Role::kWorker, "w");
   Write(stranger + "/ca.crt", ContentsOf(good + "/ca.crt"));
-  Expect(Check(stranger), StatusCode::kInvalidArgument, "not one of the authority");
+  Expect(Check(stranger), StatusCode::kInvalidArgument, "not issued by the CA");
 
   const std::string mixed = authority_.Issue(Role::kWorker, "mixed");
   Write(mixed + "/tls.key", ContentsOf(good + "/tls.key"));

@@ -21,7 +21,7 @@ namespace {
 constexpr size_t kChunk = 256 << 10;
 // Deflate's best: a 258-byte match in 2 bits, rounded up.
 constexpr uint64_t kMostInflation = 1032;
-constexpr absl::string_view kRemedy = "replace the file by an intact copy";
+constexpr absl::string_view kRemedy = "replace the file with an intact copy";
 
 class FileBytes final : public StoredBytes {
  public:
@@ -134,7 +134,7 @@ class GzipStream final : public ByteStream {
       } else if (result != Z_OK && result != Z_BUF_ERROR) {
         const uint64_t stored_at = read_ - z_.avail_in;
         return Damage(offset(), absl::StrCat("gzip data near stored byte ", stored_at),
-                      after_first_member_ ? "the end of the file or sound data" : "sound data",
+                      after_first_member_ ? "the end of the file or valid data" : "valid data",
                       absl::StrCat("an error (zlib: ", z_.msg != nullptr ? z_.msg : "?", ")"));
       }
     }
@@ -266,7 +266,7 @@ absl::StatusOr<std::unique_ptr<ByteStream>> ByteStream::OpenFile(const std::stri
   auto stored = std::make_unique<FileBytes>(fd, static_cast<uint64_t>(info.st_size));
   if (!S_ISREG(info.st_mode)) {
     return absl::InvalidArgumentError(
-        absl::StrCat(path, ": is ", S_ISDIR(info.st_mode) ? "a folder" : "not a regular file",
+        absl::StrCat(path, ": is ", S_ISDIR(info.st_mode) ? "a directory" : "not a regular file",
                      ", where a data file is needed; put the file there"));
   }
   return Over(path, std::move(stored));

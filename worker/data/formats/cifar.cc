@@ -94,8 +94,8 @@ absl::StatusOr<int64_t> ParseCifar(ByteStream& file, const CifarLayout& layout, 
 DataFiles Cifar10Files(Split split) {
   DataFiles files{.names = {"test_batch.bin"},
                   .remedy =
-                      "unpack cifar-10-binary.tar.gz (the binary version) and set data.path "
-                      "to its folder cifar-10-batches-bin"};
+                      "unpack cifar-10-binary.tar.gz (the binary version) and set data.path to its "
+                      "directory cifar-10-batches-bin"};
   if (split == Split::kTrain) {
     files.names.clear();
     for (int i = 1; i <= 5; ++i) files.names.push_back(absl::StrCat("data_batch_", i, ".bin"));
@@ -107,7 +107,7 @@ DataFiles Cifar100Files(Split split) {
   return {.names = {split == Split::kTrain ? "train.bin" : "test.bin"},
           .remedy =
               "unpack cifar-100-binary.tar.gz (the binary version) and set data.path to its "
-              "folder cifar-100-binary"};
+              "directory cifar-100-binary"};
 }
 
 absl::StatusOr<Dataset> LoadCifar10(const DataSpec& spec, Split split, uint64_t /*seed*/) {

@@ -40,20 +40,21 @@ absl::StatusOr<std::string> FindDataFile(const std::string& folder,
                                          absl::string_view remedy) {
   if (folder.empty()) {
     return absl::InvalidArgumentError(absl::StrCat(
-        "data.path is empty; set it to the folder that holds ", names.front(), "; ", remedy));
+        "data.path is empty; set it to the directory that holds ", names.front(), "; ", remedy));
   }
   std::error_code error;
   const fs::file_status status = fs::status(folder, error);
   if (status.type() == fs::file_type::not_found) {
-    return absl::NotFoundError(absl::StrCat(folder, ": no such folder (data.path); ", remedy));
+    return absl::NotFoundError(absl::StrCat(folder, ": no such directory (data.path); ", remedy));
   }
   if (error) {
     return absl::ErrnoToStatus(error.value(),
-                               absl::StrCat(folder, ": cannot examine the folder (data.path)"));
+                               absl::StrCat(folder, ": cannot examine the directory (data.path)"));
   }
   if (status.type() != fs::file_type::directory) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        folder, ": is not a folder; data.path must name the folder that holds ", names.front()));
+    return absl::InvalidArgumentError(
+        absl::StrCat(folder, ": is not a directory; data.path must name the directory that holds ",
+                     names.front()));
   }
   for (const std::string& name : names) {
     const fs::path path = fs::path(folder) / name;
@@ -61,7 +62,8 @@ absl::StatusOr<std::string> FindDataFile(const std::string& folder,
     if (fs::symlink_status(path, error).type() > fs::file_type::not_found) return path.string();
   }
   return absl::NotFoundError(absl::StrCat(folder, ": found none of ", absl::StrJoin(names, ", "),
-                                          "; the folder ", DescribeContent(folder), "; ", remedy));
+                                          "; the directory ", DescribeContent(folder), "; ",
+                                          remedy));
 }
 
 }  // namespace

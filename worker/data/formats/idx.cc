@@ -27,11 +27,11 @@ absl::StatusOr<uint32_t> ReadBigEndian(ByteStream& in, absl::string_view what) {
 }
 
 absl::string_view Explain(uint32_t magic) {
-  if (magic == kImageMagic) return " (images: are the two files interchanged?)";
-  if (magic == kLabelMagic) return " (labels: are the two files interchanged?)";
-  if (magic >> 16 != 0) return " (this is no IDX file)";
+  if (magic == kImageMagic) return " (images: are the two files swapped?)";
+  if (magic == kLabelMagic) return " (labels: are the two files swapped?)";
+  if (magic >> 16 != 0) return " (not an IDX file)";
   if ((magic >> 8 & 0xff) != 0x08) return " (elements are not unsigned bytes)";
-  return " (another number of dimensions)";
+  return " (wrong number of dimensions)";
 }
 
 absl::Status ExpectMagic(ByteStream& in, uint32_t expected) {

@@ -18,16 +18,15 @@ absl::StatusOr<ModelFile> LoadModelFile(const ModelSpec& spec, const InputShape&
   auto read = model::ReadOnnxFile(
       spec.file, {.sample = {input.channels, input.height, input.width}, .loss = loss});
   if (absl::IsNotFound(read.status())) {
-    return absl::NotFoundError(absl::StrCat(read.status().message(),
-                                            ": every worker needs the file of spec.model.file "
-                                            "under this path"));
+    return absl::NotFoundError(absl::StrCat(
+        read.status().message(), ": every worker needs the file of spec.model.file at this path"));
   }
   if (!read.ok()) return read.status();
   if (const std::string found = ChecksumText(read->checksum);
       !spec.checksum.empty() && found != spec.checksum) {
     return absl::InvalidArgumentError(absl::StrCat(
         spec.file, " has checksum ", found, ", the job was submitted for one with checksum ",
-        spec.checksum, ": every worker needs the same file under this path"));
+        spec.checksum, ": every worker needs the same file at this path"));
   }
   ModelFile file;
   file.checksum = read->checksum;

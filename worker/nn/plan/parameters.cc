@@ -31,7 +31,7 @@ absl::StatusOr<Parameters> MakeParameters(Device& device, Stream& stream, const 
                                           uint64_t seed) {
   const std::vector<model::Block> blocks = model::Blocks(graph);
   if (blocks.empty()) {
-    return absl::InvalidArgumentError("the network has no node with parameters");
+    return absl::InvalidArgumentError("the model has no node with parameters");
   }
   Parameters made;
   std::vector<BlockIndex> block_of(graph.parameters.size());

@@ -107,7 +107,7 @@ std::string GrpcWire::Describe(Rank peer) const {
 void GrpcWire::Bind(InStream* stream, Rank peer) {
   if (InStream* old = std::exchange(streams_[peer], stream); old != nullptr) {
     const absl::Status why =
-        absl::UnavailableError(absl::StrCat(group_->PeerName(peer), " began its stream anew"));
+        absl::UnavailableError(absl::StrCat(group_->PeerName(peer), " restarted its stream"));
     old->AbortArrival(why);
     old->Close(absl::StatusCode::kAborted, "a newer stream of the same peer has replaced this one");
     links_[peer]->Reset(why);

@@ -114,7 +114,7 @@ void ControlLine::OnGreeting(uint32_t /*session*/, const absl::StatusOr<LineReco
     // The lower rank may see the end of an old loss only after it has begun: nothing was lost by that.
     const bool heard = received_ > 0;
     EndSession();
-    heard ? owner_->OnLost(absl::UnavailableError("the peer has begun anew")) : owner_->OnUnheard();
+    heard ? owner_->OnLost(absl::UnavailableError("the peer has restarted")) : owner_->OnUnheard();
   }
   Begin(session);
   Send({{.kind = Record::Kind::kJoined}});

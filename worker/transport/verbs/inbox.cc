@@ -25,7 +25,7 @@ absl::Status BadMessage(absl::string_view what, uint64_t number) {
 absl::Status Inbox::OnMessage(const Record& record, Way way, ConstBytes payload, int buffer) {
   const uint64_t number = record.number;
   const bool whole = record.kind == Record::Kind::kWhole;
-  if (whole && payload.size() != record.bytes) return BadMessage("its size is another", number);
+  if (whole && payload.size() != record.bytes) return BadMessage("its size differs", number);
   if (number >= first_ && number - first_ > kMostAhead) return BadMessage("too far ahead", number);
   if (number >= first_ + entries_.size()) entries_.resize(number - first_ + 1);
   Entry* const entry = Find(number);

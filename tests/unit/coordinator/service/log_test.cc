@@ -96,7 +96,7 @@ TEST_F(LogTest, LinesOfAllWorkersComeAndThenTheEnd) {
   ASSERT_TRUE(first.has_value());
   EXPECT_EQ(first->worker_id(), "a");
   ASSERT_EQ(first->lines_size(), 2);
-  EXPECT_THAT(first->lines(0).message(), HasSubstr("3 lines are left out here"));
+  EXPECT_THAT(first->lines(0).message(), HasSubstr("3 lines dropped here"));
   EXPECT_EQ(first->lines(1).message(), "from a");
   Answer(b, question_b->read_log().number(), "from b", true);
   EXPECT_EQ(reading->Next()->lines(0).message(), "from b");

@@ -38,7 +38,7 @@ class SetbacksTest : public testing::Test {
   }
   // What comes of the third failure.
   std::string StayCut(const Links& broken) {
-    for (int i = 0; i < 2; ++i) EXPECT_THAT(FailToMeet(broken), HasSubstr("nobody is gone"));
+    for (int i = 0; i < 2; ++i) EXPECT_THAT(FailToMeet(broken), HasSubstr("no worker was lost"));
     return FailToMeet(broken);
   }
   void Reach(int step, int second) {
@@ -113,7 +113,7 @@ TEST_F(SetbacksTest, WhoTrainsOnGetsNoViewWithAMemberWhoseLeaseWasOnlyExtended) 
 
 TEST_F(SetbacksTest, AMissedCheckpointIsNotedOnceAndBringsOneViewWhenAllAreHeard) {
   Train(3);
-  EXPECT_THAT(Do("incident w0 unmet"), HasSubstr("trains on without checkpoints"));
+  EXPECT_THAT(Do("incident w0 unmet"), HasSubstr("keeps training without checkpoints"));
   EXPECT_EQ(Do("incident w1 unmet"), "");
   Do("at 1");
   EXPECT_EQ(Do("beat w0 w1"), "");

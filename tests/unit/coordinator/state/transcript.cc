@@ -363,7 +363,7 @@ std::string Transcript::Run(const std::string& line) {
   } else if (verb == "leaving") {
     out = Step(input::WorkerLeaving{from, words.Rest(2)});
   } else if (verb == "disconnect") {
-    out = Step(input::WorkerDisconnected{from, "its control stream closed without a word"});
+    out = Step(input::WorkerDisconnected{from, "its control stream closed unexpectedly"});
   } else {
     return absl::StrCat("UNKNOWN COMMAND ", line, "\n");
   }

@@ -158,7 +158,7 @@ TEST(SqliteStoreTest, AMissingFolderIsNamed) {
   const absl::Status status = Open(folder.file("missing/store.db")).status();
   EXPECT_EQ(status.code(), absl::StatusCode::kNotFound);
   EXPECT_THAT(status.message(), HasSubstr("missing/store.db"));
-  EXPECT_THAT(status.message(), HasSubstr("folder must exist"));
+  EXPECT_THAT(status.message(), HasSubstr("directory must exist"));
 }
 
 TEST(SqliteStoreTest, AnEmptyPathIsRefused) {
@@ -242,7 +242,7 @@ TEST(SqliteStoreTest, AStoreThatIsTakenAwayTakesNothingUntilItIsBack) {
   ASSERT_EQ(std::rename(folder.file().c_str(), away.c_str()), 0);
   const absl::Status refused = (*store)->Append({Submitted("b")});
   EXPECT_EQ(refused.code(), absl::StatusCode::kUnavailable);
-  EXPECT_THAT(refused.message(), HasSubstr("moved away"));
+  EXPECT_THAT(refused.message(), HasSubstr("replaced or moved"));
   EXPECT_FALSE((*store)->Probe().ok());
   ASSERT_EQ(std::rename(away.c_str(), folder.file().c_str()), 0);
   EXPECT_TRUE((*store)->Append({Submitted("b")}).ok());

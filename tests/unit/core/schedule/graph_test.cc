@@ -104,7 +104,7 @@ TEST(ScheduleGraph, MistakesAreNamedByLine) {
             "g.txt:2: worker -1 is not in 0 .. 2; number the workers from 0, or set N of \"workers "
             "N\" to their number");
   EXPECT_EQ(Error("workers 3\n1>1\n"),
-            "g.txt:2: worker 1 is its own partner; leave it out to let it rest");
+            "g.txt:2: worker 1 is its own partner; omit it to leave it idle");
   EXPECT_EQ(Error("workers 3\n0>1 0>2\n"),
             "g.txt:2: worker 0 sends to 1 and to 2 in one stage; write two lines");
   EXPECT_EQ(Error("workers 3\n0>2 1>2\n"),

@@ -20,8 +20,8 @@ TEST(Grouping, RefusesGroupsOfDifferentSizesByName) {
   const auto grouping = GroupByPlace({"b", "a", "a"});
   EXPECT_EQ(grouping.status().code(), absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(grouping.status().message(),
-            "schedule hierarchical needs groups of one size, but of the workers b has 1, a has 2: "
-            "start as many workers in each, or use the schedule dissemination");
+            "schedule hierarchical needs groups of equal size, but of the workers b has 1, a has "
+            "2: start as many workers in each, or use the schedule dissemination");
 }
 
 TEST(Grouping, TakesTheLabelOfTheViewsMembers) {

@@ -134,7 +134,7 @@ TEST(Hypercube, HypercubeRefusesSix) {
   EXPECT_EQ(six.status().code(), absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(six.status().message(),
             "schedule hypercube needs a power of two of workers, not 6: use 4 or 8 workers, or the "
-            "schedule dissemination, which serves any number");
+            "schedule dissemination, which works for any number");
   for (const int size : {3, 5, 7, 10, 12, 24, 63}) {
     EXPECT_FALSE(MakeSchedule("hypercube", {.size = size}).ok()) << size;
   }

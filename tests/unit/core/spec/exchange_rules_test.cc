@@ -28,42 +28,41 @@ TEST_P(ExchangeRulesFind, ExactlyThatMistake) {
 
 INSTANTIATE_TEST_SUITE_P(
     , ExchangeRulesFind,
-    ::testing::Values(Mistake{"spec.exchange.encoding", "do not bear being rounded to bf16",
-                              [](JobSpec& s) {
-                                s.optimizer.name = "adamw";
-                                s.exchange.algorithm = "periodic-average";
-                                s.exchange.encoding = "bf16";
-                              }},
-                      Mistake{"spec.exchange.graph_file", "is required for schedule graph",
-                              [](JobSpec& s) { s.exchange.schedule = "graph"; }},
-                      Mistake{"spec.exchange.topology", "use letters, digits",
-                              [](JobSpec& s) { s.exchange.topology = "a rack"; }},
-                      Mistake{"spec.exchange.schedule", "may start with 3 (min 2, max 4)",
-                              [](JobSpec& s) {
-                                s.exchange.schedule = "hypercube";
-                                s.workers.min = 2;
-                                s.workers.max = 4;
-                              }},
-                      Mistake{"spec.exchange.encoding",
-                              "use algorithm gossip-grad with payload gradients",
-                              [](JobSpec& s) { s.exchange.encoding = "topk"; }},
-                      Mistake{"spec.exchange.encoding", "not for allreduce with payload gradients",
-                              [](JobSpec& s) {
-                                s.exchange.encoding = "topk";
-                                s.exchange.algorithm = "allreduce";
-                                s.exchange.payload = "gradients";
-                              }},
-                      Mistake{"spec.exchange.proportional_batches", "only cocod weighs workers",
-                              [](JobSpec& s) {
-                                s.exchange.proportional_batches = true;
-                                s.data.exchange = "none";
-                              }},
-                      Mistake{"spec.exchange.proportional_batches", "cannot pass their samples on",
-                              [](JobSpec& s) {
-                                s.exchange.proportional_batches = true;
-                                s.exchange.algorithm = "cocod";
-                                s.data.exchange = "ring";
-                              }}));
+    ::testing::Values(
+        Mistake{"spec.exchange.encoding", "lose too much precision in bf16",
+                [](JobSpec& s) {
+                  s.optimizer.name = "adamw";
+                  s.exchange.algorithm = "periodic-average";
+                  s.exchange.encoding = "bf16";
+                }},
+        Mistake{"spec.exchange.graph_file", "is required for schedule graph",
+                [](JobSpec& s) { s.exchange.schedule = "graph"; }},
+        Mistake{"spec.exchange.topology", "use letters, digits",
+                [](JobSpec& s) { s.exchange.topology = "a rack"; }},
+        Mistake{"spec.exchange.schedule", "may start with 3 (min 2, max 4)",
+                [](JobSpec& s) {
+                  s.exchange.schedule = "hypercube";
+                  s.workers.min = 2;
+                  s.workers.max = 4;
+                }},
+        Mistake{"spec.exchange.encoding", "use algorithm gossip-grad with payload gradients",
+                [](JobSpec& s) { s.exchange.encoding = "topk"; }},
+        Mistake{"spec.exchange.encoding", "not for allreduce with payload gradients",
+                [](JobSpec& s) {
+                  s.exchange.encoding = "topk";
+                  s.exchange.algorithm = "allreduce";
+                  s.exchange.payload = "gradients";
+                }},
+        Mistake{"spec.exchange.proportional_batches", "only cocod weights workers",
+                [](JobSpec& s) {
+                  s.exchange.proportional_batches = true;
+                  s.data.exchange = "none";
+                }},
+        Mistake{"spec.exchange.proportional_batches", "cannot use the sample ring", [](JobSpec& s) {
+                  s.exchange.proportional_batches = true;
+                  s.exchange.algorithm = "cocod";
+                  s.data.exchange = "ring";
+                }}));
 
 TEST(ExchangeRules, TwoMistakesOfOneFieldAreBothFound) {
   JobSpec spec = GoodSpec();
@@ -72,7 +71,7 @@ TEST(ExchangeRules, TwoMistakesOfOneFieldAreBothFound) {
   auto errors = Validate(spec);
   ASSERT_THAT(errors, SizeIs(2)) << ToStatus(errors);
   EXPECT_THAT(errors[0].message, HasSubstr("only cocod"));
-  EXPECT_THAT(errors[1].message, HasSubstr("cannot pass their samples on"));
+  EXPECT_THAT(errors[1].message, HasSubstr("cannot use the sample ring"));
 
   spec = GoodSpec();
   spec.optimizer.name = "adam";

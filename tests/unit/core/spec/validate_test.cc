@@ -84,7 +84,7 @@ INSTANTIATE_TEST_SUITE_P(
         Mistake{"spec.model.label_smoothing", "0 <= value < 1, got 1",
                 [](JobSpec& s) { s.model.label_smoothing = 1; }},
         Mistake{"spec.model.label_smoothing",
-                "is for loss softmax-cross-entropy, got 0.1 with mean-squared-error; leave it out",
+                "is for loss softmax-cross-entropy, got 0.1 with mean-squared-error; remove it",
                 [](JobSpec& s) {
                   s.model.loss = "mean-squared-error";
                   s.model.label_smoothing = 0.1;
@@ -159,7 +159,7 @@ INSTANTIATE_TEST_SUITE_P(
                 [](JobSpec& s) { s.optimizer.rate_factors[""] = 1; }},
         Mistake{"spec.learning_rate.milestones", "is required for policy multi-step",
                 [](JobSpec& s) { s.learning_rate.policy = "multi-step"; }},
-        Mistake{"spec.learning_rate.milestones", "must rise",
+        Mistake{"spec.learning_rate.milestones", "must be in increasing order",
                 [](JobSpec& s) {
                   s.learning_rate.policy = "multi-step";
                   s.learning_rate.milestones = {5, 5};

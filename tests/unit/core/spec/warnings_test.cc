@@ -28,7 +28,7 @@ TEST(Warnings, TellOfSettingsOfANetworkThatIsNotUsed) {
   spec.model.name = "resnet18";
   ASSERT_THAT(Warnings(spec), SizeIs(1));
   EXPECT_THAT(ToString(Warnings(spec)[0]),
-              HasSubstr("spec.model.name: is not used: the network is that of net.onnx"));
+              HasSubstr("spec.model.name: is not used: the model comes from net.onnx"));
   EXPECT_THAT(Validate(spec), IsEmpty());
 }
 
@@ -110,9 +110,9 @@ TEST(Warnings, TellOfEveryPeriodLongerThanTheTraining) {
     spec.exchange.period = 1000000;
     ASSERT_THAT(Warnings(spec), SizeIs(1));
     EXPECT_EQ(ToString(Warnings(spec)[0]),
-              std::string("spec.exchange.period: of 1000000 steps is longer than the training, of "
-                          "12: ") +
-                  algorithm + " would average at the end at most; use at most 12");
+              std::string("spec.exchange.period: of 1000000 steps is longer than the whole "
+                          "training run of 12: ") +
+                  algorithm + " would average only at the end, if at all; use at most 12");
     EXPECT_THAT(Validate(spec), IsEmpty());
   }
   JobSpec spec = TwelveSteps();
@@ -137,7 +137,7 @@ TEST(Warnings, TellOfAPeriodThatNobodyWrote) {
     --spec.train.max_steps;
     ASSERT_THAT(Warnings(spec), SizeIs(1));
     EXPECT_EQ(Warnings(spec)[0].path, "spec.exchange.period");
-    EXPECT_THAT(Warnings(spec)[0].message, HasSubstr(", the method's own number,"));
+    EXPECT_THAT(Warnings(spec)[0].message, HasSubstr(", the algorithm's default,"));
   }
 }
 
@@ -152,8 +152,8 @@ TEST(Warnings, TellOfAnAverageAfterTheEnd) {
     spec.exchange.average_every = 13;
     ASSERT_THAT(Warnings(spec), SizeIs(1));
     EXPECT_EQ(ToString(Warnings(spec)[0]),
-              "spec.exchange.average_every: of 13 steps is longer than the training, of 12: no "
-              "average would be made on the way; use at most 12");
+              "spec.exchange.average_every: of 13 steps is longer than the whole training run of "
+              "12: no average would be taken during training; use at most 12");
     spec.workers.min = spec.workers.max = 1;
     EXPECT_THAT(Warnings(spec), IsEmpty()) << "a worker alone has nothing to average";
   }
@@ -227,7 +227,7 @@ TEST(Warnings, TellOfWhatAnOptimizerDoesNotUse) {
   ASSERT_THAT(Warnings(spec), SizeIs(1));
   EXPECT_EQ(ToString(Warnings(spec)[0]),
             "spec.optimizer.nesterov: is not used by adam; use optimizer sgd or sgd-pytorch, or "
-            "leave nesterov out");
+            "remove nesterov");
 }
 
 TEST(Warnings, TellOfAnOverlapThatClippingTakesAway) {
@@ -247,9 +247,9 @@ TEST(Warnings, TellOfALossScaleThatNothingNeeds) {
   JobSpec spec = GoodSpec();
   spec.train.loss_scale = 1024;
   ASSERT_THAT(Warnings(spec), SizeIs(1));
-  EXPECT_EQ(ToString(Warnings(spec)[0]),
-            "spec.train.loss_scale: is not used by precision fp32; leave it out, or use precision "
-            "fp16");
+  EXPECT_EQ(
+      ToString(Warnings(spec)[0]),
+      "spec.train.loss_scale: is not used by precision fp32; remove it, or use precision fp16");
   spec.train.precision = "fp16";
   EXPECT_THAT(Warnings(spec), IsEmpty());
 }

@@ -7,11 +7,11 @@ metadata:
   name: synthetic-lenet
 spec:
   model:
-    name: lenet                      # a network of the zoo: `ggctl model list` shows all
+    name: lenet                      # a zoo model: `ggctl model list` shows them all
 
   data:
-    format: synthetic                # idx (as MNIST), cifar10, cifar100, or synthetic: made up, no files
-    classes: 10                      # labels are 0 to one less
+    format: synthetic                # idx (like MNIST), cifar10, cifar100, or synthetic (no files)
+    classes: 10                      # labels are 0 to classes - 1
     shape: [1, 28, 28]               # channels, height, width
     train_samples: 4096
 
@@ -21,24 +21,24 @@ spec:
     weight_decay: 0.0005
 
   learning_rate:
-    base: 0.01                       # for one worker; the first thing to try other values of
+    base: 0.01                       # for one worker; tune this first
     scaling: linear                  # times the number of workers ...
     max_scaled: 0.02                 # ... but never above this
-    warmup_epochs: 1                 # grows to its full value first
-    policy: cosine                   # then falls, to 0 at the last step
+    warmup_epochs: 1                 # linear warm-up
+    policy: cosine                   # then decays to 0 at the last step
 
   exchange:
-    algorithm: gossip-grad           # each step, each worker exchanges with one partner
-    schedule: dissemination          # who that is: `ggctl schedule explain`
+    algorithm: gossip-grad           # each worker exchanges with one partner per step
+    schedule: dissemination          # picks the partner: `ggctl schedule explain`
 
   train:
     epochs: 5                        # passes over the training set
     batch_size: 64                   # per worker
-    seed: 1                          # the same seed, the same run
+    seed: 1                          # the same seed gives the same run
 
   workers:
-    min: 1                           # the job waits for so many ...
-    max: 4                           # ... and takes up to so many, also while it runs
+    min: 1                           # the job waits for this many ...
+    max: 4                           # ... and takes up to this many, even while it runs
 
   # With checkpoints the job goes on after anything (docs/checkpoints.md):
   # checkpoint:

@@ -131,8 +131,7 @@ TEST(CudaLibraries, ErrorsHaveTheirCodes) {
     EXPECT_EQ(status.code(), code) << status;
     EXPECT_TRUE(absl::StartsWith(status.message(), "x: ")) << status;
   }
-  EXPECT_TRUE(
-      absl::StrContains(StatusOf(cudaErrorIllegalAddress, "x").message(), "start it again"));
+  EXPECT_TRUE(absl::StrContains(StatusOf(cudaErrorIllegalAddress, "x").message(), "restart it"));
 }
 
 // One binary starts on every machine: where no GPU is, the device says so, and nothing else changes.

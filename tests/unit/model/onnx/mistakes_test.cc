@@ -39,9 +39,10 @@ TEST(OnnxFiles, AnOpenDimensionNeedsToBeSaid) {
   maker.Node("Relu", {"x"}, {"y"});
   const auto status = ReadOnnx(maker.Bytes(), {}).status();
   EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition) << status;
-  EXPECT_THAT(status.message(), AllOf(HasSubstr("batchx3xheightx8"),
-                                      HasSubstr("dimension 2 is open, say the shape of a sample "
-                                                "(--input 3x224x224)")));
+  EXPECT_THAT(
+      status.message(),
+      AllOf(HasSubstr("batchx3xheightx8"),
+            HasSubstr("dimension 2 is open, give the shape of a sample (--input 3x224x224)")));
   EXPECT_THAT(ReadOnnx(maker.Bytes(), {.sample = {192}}).status().message(),
               HasSubstr("dimension 2 is open, and samples of 192 do not say it"));
 }
@@ -68,7 +69,7 @@ INSTANTIATE_TEST_SUITE_P(
                 {"sparse weights"}},
         Mistake{"TwoInputs",
                 [](ModelMaker& m) { *m.graph().add_input() = m.graph().input(0); },
-                {"has 2 inputs", "networks of one input"}},
+                {"has 2 inputs", "models with one input"}},
         Mistake{"NoInput", [](ModelMaker& m) { m.graph().clear_input(); }, {"has 0 inputs"}},
         Mistake{"NegativeHeight",
                 [](ModelMaker& m) {
@@ -95,7 +96,7 @@ INSTANTIATE_TEST_SUITE_P(
                 [](ModelMaker& m) {
                   m.Node("Dropout", {"x"}, {"kept", "y"});
                 },
-                {"output \"y\"", "output 1 of Dropout, which is not computed"}},
+                {"output \"y\"", "output 1 of Dropout, which is not supported"}},
         Mistake{"OutputWithoutRows",
                 [](ModelMaker& m) {
                   m.Integers("s", {1, -1});
@@ -142,7 +143,7 @@ INSTANTIATE_TEST_SUITE_P(
                               m.Weight("w", {1});
                               m.Weight("w", {1});
                             },
-                            {"value \"w\" is made twice"}},
+                            {"value \"w\" is produced twice"}},
                     Mistake{"ExternalWithoutFolder",
                             [](ModelMaker& m) {
                               pb::Tensor& w = m.Floats("w", {2}, {});
@@ -266,7 +267,7 @@ TEST(OnnxFiles, ExternalFilesStayInTheFolderOfTheModel) {
     const auto status = read(location.c_str(), "0").status();
     EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument) << location;
     EXPECT_THAT(status.message(), AllOf(HasSubstr("m.onnx: tensor \"w\": \"" + location),
-                                        HasSubstr("not below the folder of the model")));
+                                        HasSubstr("outside the model's directory")));
   }
   EXPECT_EQ(read("below/inside.bin", "8").status().code(), absl::StatusCode::kDataLoss);
   EXPECT_EQ(read("none.bin", "0").status().code(), absl::StatusCode::kNotFound);

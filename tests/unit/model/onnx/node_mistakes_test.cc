@@ -12,9 +12,9 @@ INSTANTIATE_TEST_SUITE_P(
     testing::Values(
         Mistake{"UnknownOperator",
                 Just("GridSample"),
-                {"node \"y\" (GridSample): this operator is not read", "docs/formats/onnx.md"}},
-        Mistake{"Random", Just("Bernoulli"), {"StochasticDepth set p to 0"}},
-        Mistake{"OfConstantsOnly", Just("Trilu"), {"only of constants", "computed by the network"}},
+                {"node \"y\" (GridSample): this operator is not supported", "docs/formats/onnx.md"}},
+        Mistake{"Random", Just("Bernoulli"), {"set p of torchvision's StochasticDepth to 0"}},
+        Mistake{"OfConstantsOnly", Just("Trilu"), {"only on constants", "computed by the model"}},
         Mistake{"ControlFlow", Just("If"), {"export by tracing"}},
         Mistake{"Quantized", Just("QuantizeLinear"), {"export the float model"}},
         Mistake{"OtherDomain",
@@ -51,7 +51,7 @@ INSTANTIATE_TEST_SUITE_P(
                 {"(Conv): its input is 2x192, only images"}},
         Mistake{"ComputedWeight",
                 [](ModelMaker& m) { m.Node("Conv", {"x", "x"}, {"y"}); },
-                {"the weight (input 1) is computed by the network"}},
+                {"the weight (input 1) is computed by the model"}},
         Mistake{"ConvolutionInThreeDimensions",
                 [](ModelMaker& m) {
                   m.Weight("w", {4, 3, 3, 3, 3});
@@ -126,7 +126,7 @@ INSTANTIATE_TEST_SUITE_P(
                 {"makes 2x7 of 2x3x8x8, which has 384 elements"}},
         Mistake{"ReshapeByTheNetwork",
                 [](ModelMaker& m) { m.Node("Reshape", {"x", "x"}, {"y"}); },
-                {"the shape (input 1) is computed by the network"}},
+                {"the shape (input 1) is computed by the model"}},
         Mistake{"ComputesWithTheBatch",
                 [](ModelMaker& m) {
                   m.Node("Shape", {"x"}, {"s"});
@@ -138,7 +138,7 @@ INSTANTIATE_TEST_SUITE_P(
                 {"(Div)", "computes with the number of samples"}},
         Mistake{"CastToWhole",
                 Just("Cast", {{"to", int64_t{kInt64}}}),
-                {"attribute to is int64", "stays real numbers"}},
+                {"attribute to is int64", "must stay floating point"}},
         Mistake{"HugeConstant",
                 [](ModelMaker& m) {
                   m.Integers("s", {int64_t{1} << 20, int64_t{1} << 19});

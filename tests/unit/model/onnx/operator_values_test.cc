@@ -142,7 +142,8 @@ TEST(OperatorValues, WeightsOfADivergedModelAreNoted) {
   m.Node("Mul", {"x", "w"}, {"y"});
   const auto model = ReadOnnx(m.Bytes(), {});
   ASSERT_TRUE(model.ok()) << model.status();
-  EXPECT_THAT(model->notes, testing::Contains(testing::HasSubstr("\"w\" has values that are")));
+  EXPECT_THAT(model->notes,
+              testing::Contains(testing::HasSubstr("\"w\" has infinite or NaN values")));
 }
 
 TEST(OperatorValues, SixteenBitsAndDoublesAreFloats) {

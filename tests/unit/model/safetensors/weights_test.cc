@@ -63,11 +63,10 @@ TEST(Weights, DifferencesAreListedAndNothingIsAssigned) {
   Graph graph = Net(2);
   const auto status = AssignWeights(file, &graph);
   EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument);
-  EXPECT_EQ(
-      status.message(),
-      "its tensors are not those of net: missing: bn.weight, bn.bias, bn.running_mean, "
-      "bn.running_var; unexpected: fc.scale; of another shape: fc.weight is 3x2, the model has "
-      "2x3, fc.bias is 1, the model has 2");
+  EXPECT_EQ(status.message(),
+            "its tensors are not those of net: missing: bn.weight, bn.bias, bn.running_mean, "
+            "bn.running_var; unexpected: fc.scale; with a different shape: fc.weight is 3x2, the "
+            "model has 2x3, fc.bias is 1, the model has 2");
   for (const Parameter& p : graph.parameters) EXPECT_EQ(p.values, nullptr) << p.name;
 }
 

@@ -232,7 +232,7 @@ TEST(Agent, AResultThatNobodyTakesIsNotKeptForEver) {
   clock.PutForward(absl::Hours(1));
   const std::string note = handler.Next();
   EXPECT_THAT(note, HasSubstr("given up UNAVAILABLE: not reachable for 50m"));
-  EXPECT_THAT(note, HasSubstr("nobody was told the result of job j1"));
+  EXPECT_THAT(note, HasSubstr("could not report the result of job j1"));
 }
 
 TEST(Agent, GivesUpAtOnceWhenItIsRefused) {
@@ -287,10 +287,9 @@ TEST(Agent, SaysAtOnceWhatCertificatesHaveToDoWithIt) {
     std::shared_ptr<const Tls> tls;
     const char* advice;
   };
-  for (const Case& c :
-       {Case{secured, nullptr, "name yours with --tls"},
-        Case{plain, open(here, Role::kWorker), "start it with --tls as well"},
-        Case{secured, open(elsewhere, Role::kWorker), "another cluster than ca.crt"}}) {
+  for (const Case& c : {Case{secured, nullptr, "name yours with --tls"},
+                        Case{plain, open(here, Role::kWorker), "start it with --tls as well"},
+                        Case{secured, open(elsewhere, Role::kWorker), "not issued by ca.crt"}}) {
     AgentOptions options = OptionsFor(c.coordinator.address());
     options.tls = c.tls;
     RecordingHandler handler;

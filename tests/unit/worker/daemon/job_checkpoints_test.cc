@@ -236,7 +236,7 @@ TEST_F(Checkpoints, WorkersThatAreToldToEndLeaveWhatOthersGoOnFrom) {
     ASSERT_TRUE(told[0].end.has_finished()) << told[0].end.ShortDebugString();
     ASSERT_FALSE(told[0].incidents.empty());
     EXPECT_THAT(told[0].incidents[0].detail(),
-                AllOf(HasSubstr("goes on from checkpoint-"), HasSubstr("-view-1")));
+                AllOf(HasSubstr("resumes from checkpoint-"), HasSubstr("-view-1")));
     EXPECT_GT(told[0].incidents[0].step(), 0u);
   }
 }
@@ -274,15 +274,15 @@ TEST_F(Checkpoints, OfOtherDataOrAnotherModelAreRefused) {
     by_seed ? other.train.seed = 99 : other.data.test_samples = 31;
     told = Run(other, 1, "other-data").front();
     ASSERT_TRUE(told.end.has_failed()) << told.end.ShortDebugString();
-    EXPECT_THAT(told.end.failed().message(),
-                AllOf(HasSubstr("trained on other data"), HasSubstr("follow from spec.train.seed"),
-                      HasSubstr("those of the test set too")));
+    EXPECT_THAT(told.end.failed().message(), AllOf(HasSubstr("trained on different data"),
+                                                   HasSubstr("depend on spec.train.seed"),
+                                                   HasSubstr("including the test set's")));
   }
   other = spec_;
   other.model.hidden = {9};
   told = Run(other, 1, "other-model").front();
   ASSERT_TRUE(told.end.has_failed()) << told.end.ShortDebugString();
-  EXPECT_THAT(told.end.failed().message(), HasSubstr("of another shape"));
+  EXPECT_THAT(told.end.failed().message(), HasSubstr("with a different shape"));
 }
 
 TEST_F(Checkpoints, MoreTrainingThanTheJobAsksForIsRefused) {
@@ -304,7 +304,7 @@ TEST_F(Checkpoints, NothingToBeginWithIsAnError) {
   spec_.checkpoint.resume_from = (folder_ / "nowhere").string();
   Told told = Run(spec_, 2, "a").front();
   ASSERT_TRUE(told.end.has_failed()) << told.end.ShortDebugString();
-  EXPECT_THAT(told.end.failed().message(), HasSubstr("no worker has a sound checkpoint"));
+  EXPECT_THAT(told.end.failed().message(), HasSubstr("no worker has a valid checkpoint"));
   spec_.checkpoint.resume_from = "";
   Run(spec_, 1, "b");
   spec_.checkpoint.resume_from = folder_.string();  // a level too high

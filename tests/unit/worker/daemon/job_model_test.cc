@@ -143,7 +143,7 @@ TEST_F(JobRunnerModel, AnotherFileIsRefusedWithBothChecksums) {
   EXPECT_EQ(failed.code(), static_cast<int>(absl::StatusCode::kInvalidArgument));
   EXPECT_THAT(failed.message(), HasSubstr(spec.model.file + " has checksum "));
   EXPECT_THAT(failed.message(), HasSubstr("the job was submitted for one with checksum " + own +
-                                          ": every worker needs the same file under this path"));
+                                          ": every worker needs the same file at this path"));
 }
 
 TEST_F(JobRunnerModel, AFileThatIsNotThereOrDoesNotFitIsRefused) {
@@ -189,7 +189,7 @@ TEST_F(JobRunnerModel, APlaceWhereNothingCanBeWrittenEndsTheJobBeforeItTrains) {
   spec.model.output = In("none/trained.safetensors");
   auto failed = Refused(spec);
   EXPECT_EQ(failed.code(), static_cast<int>(absl::StatusCode::kInvalidArgument));
-  EXPECT_THAT(failed.message(), HasSubstr("spec.model.output: there is no folder "));
+  EXPECT_THAT(failed.message(), HasSubstr("spec.model.output: there is no directory "));
   std::filesystem::create_directory(In("folder.onnx"));
   spec.model.output = In("folder.onnx");
   EXPECT_THAT(Refused(spec).message(), HasSubstr("is not a regular file"));
@@ -222,7 +222,7 @@ TEST_F(JobRunnerModel, InBf16TheWeightsStayFp32) {
   const auto device = MakeDevice("onednn", {});
   if (!device.ok()) GTEST_SKIP() << device.status();
   if (!(*device)->Supports(DataType::kBfloat16)) {
-    GTEST_SKIP() << "device onednn does not compute in bf16 on this processor";
+    GTEST_SKIP() << "device onednn does not compute in bf16 on this CPU";
   }
   uint64_t sent[2] = {};
   for (const bool half : {false, true}) {

@@ -54,7 +54,7 @@ TEST_F(JobRdma, ALinkThatBreaksAndComesBackIsToldOf) {
   EXPECT_EQ(lost.incident().detail(), "the port is down");
   Tell(PairChange::Way::kVerbs, "over rxe0");
   EXPECT_EQ(Next().incident().reason(), "rdma-back");
-  EXPECT_THAT(a_.Logged(), HasSubstr("messages go without RDMA"));
+  EXPECT_THAT(a_.Logged(), HasSubstr("messages fall back from RDMA"));
   EXPECT_THAT(a_.Metrics(), HasSubstr("gossipgrad_rdma_lost_total{train_job=\"small\","
                                       "worker=\"a\"} 1"));
   for (TestWorker* worker : {&a_, &b_}) worker->orders().Stop(StopOf("job-1"));

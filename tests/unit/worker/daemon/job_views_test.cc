@@ -290,7 +290,7 @@ TEST_F(ChangingJob, TheFirstOfThoseWhoAreLeftWritesTheModel) {
            (m.has_incident() && m.incident().reason() != "model");
   });
   ASSERT_TRUE(trouble.has_incident()) << trouble.ShortDebugString();
-  EXPECT_THAT(trouble.incident().detail(), HasSubstr("spec.model.output: there is no folder"));
+  EXPECT_THAT(trouble.incident().detail(), HasSubstr("spec.model.output: there is no directory"));
   ExpectAllTrainIn(2);  // there is time to make it
 }
 
@@ -302,7 +302,7 @@ TEST_F(ChangingJob, AScheduleThatDoesNotServeThoseWhoAreLeftGivesWayWithAWord) {
   GoOnAs(2);
   ExpectAllTrainIn(2);
   for (const auto& worker : workers_)
-    EXPECT_THAT(worker->Logged(), HasSubstr("goes on with schedule dissemination"));
+    EXPECT_THAT(worker->Logged(), HasSubstr("continues with schedule dissemination"));
 }
 
 class FinishedJob : public ChangingJob {

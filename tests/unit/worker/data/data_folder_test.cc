@@ -88,7 +88,7 @@ TEST_F(DataFolder, DamageNamesTheFileByItsPathAndTheSplit) {
 
 TEST_F(DataFolder, EmptyFolderSaysWhatWasLookedFor) {
   ExpectRefused(Spec(folder_.path()), Split::kTrain, absl::StatusCode::kNotFound,
-                "train-images-idx3-ubyte, train-images-idx3-ubyte.gz", "the folder is empty");
+                "train-images-idx3-ubyte, train-images-idx3-ubyte.gz", "the directory is empty");
   ExpectRefused(Spec(folder_.path(), "cifar10"), Split::kTrain, absl::StatusCode::kNotFound,
                 "data_batch_1.bin", "cifar-10-binary.tar.gz");
 }
@@ -108,7 +108,7 @@ TEST_F(DataFolder, MissingLabelFileIsNamed) {
 
 TEST_F(DataFolder, MissingFolder) {
   ExpectRefused(Spec(folder_.In("nowhere")), Split::kTrain, absl::StatusCode::kNotFound,
-                folder_.In("nowhere"), "no such folder");
+                folder_.In("nowhere"), "no such directory");
 }
 
 TEST_F(DataFolder, NoPathGiven) {
@@ -119,7 +119,7 @@ TEST_F(DataFolder, NoPathGiven) {
 TEST_F(DataFolder, PathOfAFile) {
   Write("file", {1, 2, 3});
   ExpectRefused(Spec(folder_.In("file")), Split::kTrain, absl::StatusCode::kInvalidArgument,
-                folder_.In("file"), "is not a folder");
+                folder_.In("file"), "is not a directory");
 }
 
 TEST_F(DataFolder, FolderWhereAFileIsDue) {
@@ -127,7 +127,7 @@ TEST_F(DataFolder, FolderWhereAFileIsDue) {
   unlink(folder_.In("train-images-idx3-ubyte").c_str());
   mkdir(folder_.In("train-images-idx3-ubyte").c_str(), 0700);
   ExpectRefused(Spec(folder_.path()), Split::kTrain, absl::StatusCode::kInvalidArgument,
-                "train-images-idx3-ubyte", "is a folder");
+                "train-images-idx3-ubyte", "is a directory");
 }
 
 TEST_F(DataFolder, PipeWhereAFileIsDueDoesNotHang) {
@@ -174,7 +174,7 @@ TEST_F(DataFolder, UnreadableFolder) {
   {
     const AsNobody nobody;
     ExpectRefused(Spec(folder_.In("inner")), Split::kTrain, absl::StatusCode::kPermissionDenied,
-                  folder_.In("inner"), "cannot examine the folder");
+                  folder_.In("inner"), "cannot examine the directory");
   }
   chmod(folder_.path().c_str(), 0700);
 }

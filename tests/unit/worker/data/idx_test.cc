@@ -29,7 +29,7 @@ void ExpectDamage(const absl::StatusOr<Dataset>& set, const std::string& file,
   EXPECT_EQ(set.status().code(), absl::StatusCode::kDataLoss) << set.status();
   EXPECT_THAT(std::string(set.status().message()),
               AllOf(HasSubstr(file), HasSubstr(where), HasSubstr(what),
-                    HasSubstr("replace the file by an intact copy")));
+                    HasSubstr("replace the file with an intact copy")));
 }
 
 bool Same(const Dataset& a, const Dataset& b) {
@@ -85,7 +85,7 @@ TEST(Idx, LimitKeepsTheFirstSamplesAndStillChecksTheRest) {
 TEST(Idx, WrongMagicNumberIsNamedWithWhatItIs) {
   FileBytes images = IdxImages(3);
   images[0] = 'P';
-  ExpectDamage(Parse(images, IdxLabels(3)), "the-images", "byte 0", "this is no IDX file");
+  ExpectDamage(Parse(images, IdxLabels(3)), "the-images", "byte 0", "not an IDX file");
   images = IdxImages(3);
   images[2] = 0x0d;
   ExpectDamage(Parse(images, IdxLabels(3)), "the-images", "byte 0",
@@ -95,12 +95,12 @@ TEST(Idx, WrongMagicNumberIsNamedWithWhatItIs) {
 TEST(Idx, WrongNumberOfDimensions) {
   FileBytes images = IdxImages(3);
   images[3] = 4;
-  ExpectDamage(Parse(images, IdxLabels(3)), "the-images", "byte 0", "another number of dimensions");
+  ExpectDamage(Parse(images, IdxLabels(3)), "the-images", "byte 0", "wrong number of dimensions");
 }
 
 TEST(Idx, InterchangedFilesAreRecognised) {
-  ExpectDamage(Parse(IdxLabels(3), IdxImages(3)), "the-images", "magic number", "interchanged");
-  ExpectDamage(Parse(IdxImages(3), IdxImages(3)), "the-labels", "magic number", "interchanged");
+  ExpectDamage(Parse(IdxLabels(3), IdxImages(3)), "the-images", "magic number", "swapped");
+  ExpectDamage(Parse(IdxImages(3), IdxImages(3)), "the-labels", "magic number", "swapped");
 }
 
 TEST(Idx, DifferentNumbersOfImagesAndLabelsNameBothFiles) {

@@ -51,8 +51,9 @@ TEST(Faults, ALatePartnerCostsOneDeadlineAndIsNamedOnce) {
   EXPECT_EQ(incident.partner, 1);
   EXPECT_EQ(incident.worker_id, "worker-1");
   EXPECT_EQ(incident.reason, "late");
-  EXPECT_EQ(incident.detail,
-            "step 2 went on without unit 2 of rank 1 (worker-1): nothing had arrived within 1s");
+  EXPECT_EQ(
+      incident.detail,
+      "step 2 continued without bucket 2 of rank 1 (worker-1): nothing had arrived within 1s");
   EXPECT_EQ(cluster.stats(0).exchanges_skipped, uint64_t{kUnits});
   EXPECT_EQ(cluster.stats(0).waited, absl::Seconds(1));
   EXPECT_EQ(cluster.worker(0).metrics().counter(CounterId::kGossipSkipped, "late"), kUnits);

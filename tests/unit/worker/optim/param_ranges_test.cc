@@ -59,14 +59,15 @@ TEST_F(ParamRangesTest, APatternWithoutAMatchNamesTheParameters) {
   const absl::Status status = Refusal({.weight_decays = {{"*.biass", 0}}});
   EXPECT_TRUE(absl::IsInvalidArgument(status));
   EXPECT_EQ(status.message(),
-            "spec.optimizer.weight_decays: \"*.biass\" matches no parameter; they are fc2.weight, "
-            "fc2.bias, bn1.gamma, fc1.weight, fc1.bias");
+            "spec.optimizer.weight_decays: \"*.biass\" matches no parameter; the parameters are "
+            "fc2.weight, fc2.bias, bn1.gamma, fc1.weight, fc1.bias");
 }
 
 TEST(ValuesByPattern, OfHundredsOfParametersTheFirstAreNamed) {
   const std::vector<absl::string_view> names(200, "w");
   EXPECT_EQ(ValuesByPattern({{"b", 0}}, 1, names).status().message(),
-            "\"b\" matches no parameter; they are w, w, w, w, w, w, w, w, w, w, w, w and 188 more");
+            "\"b\" matches no parameter; the parameters are w, w, w, w, w, w, w, w, w, w, w, w and "
+            "188 more");
 }
 
 TEST_F(ParamRangesTest, ARivalOfEqualLengthIsRefusedUnlessItSaysTheSame) {
