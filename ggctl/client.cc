@@ -95,7 +95,9 @@ std::shared_ptr<grpc::Channel> JobClient::Connect(Purpose purpose) const {
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetMaxReceiveMessageSize(kMaxMessageBytes);
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kFirstReconnectMs);
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kConnectMs);  // its name says something else
+  // Despite its name, this limits one attempt to connect. If it is too small, a busy or distant
+  // coordinator fails with "tcp handshaker shutdown".
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kConnectMs);
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
   if (purpose == Purpose::kStreams) {
     arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kQuietMs);

@@ -120,6 +120,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
         [self = shared_from_this()](ErrorCode error, size_t) { self->OnHeader(error); });
   }
 
+  // Do not set SO_LINGER to 0: closing would discard what a slow client has not read yet.
   void CutOff() {
     cut_off_ = true;
     stream_.close();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The page and the documents that it reads (docs/api.md): from a path to an answer. Nothing here changes anything in the cluster.
+// The page and the documents that it reads (docs/page.md#json-api): from a path to an answer.
+// Nothing here changes anything in the cluster.
 // Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_WEB_ANSWER_H_
 #define GOSSIPGRAD_WEB_ANSWER_H_

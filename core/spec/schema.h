@@ -2,8 +2,8 @@
 //
 // The one table of everything a job can say: path, type, unit, default, range and help text of each
 // field of JobSpec. The job file reader, `--set`, `ggctl explain`, docs/job-file.md and the
-// validation all go by it (docs/adr/0007-one-field-table.md). To add a field: a member in
-// job_spec.h and one line in schema_table.cc. Paths are written as in the job file:
+// validation all go by it (docs/design.md#the-job-file). To add a field: a member in job_spec.h and
+// one entry in schema_training.cc or schema_cluster.cc. Paths are written as in the job file:
 // "metadata.name", "spec.exchange.schedule". Thread-safety: pure functions over immutable data.
 #ifndef GOSSIPGRAD_CORE_SPEC_SCHEMA_H_
 #define GOSSIPGRAD_CORE_SPEC_SCHEMA_H_

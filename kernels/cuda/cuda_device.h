@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The device of one NVIDIA GPU: the first that the driver shows (CUDA_VISIBLE_DEVICES chooses). docs/engine.md says how memory,
+// The device of one NVIDIA GPU: the first that the driver shows (CUDA_VISIBLE_DEVICES chooses). docs/cuda.md says how memory,
 // streams and precision are handled.
 // Thread-safety: see kernels/device.h.
 #ifndef GOSSIPGRAD_KERNELS_CUDA_CUDA_DEVICE_H_

@@ -224,6 +224,7 @@ class StreamAgent final : public Agent {
     arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
     // Each attempt really connects, instead of sharing another channel's back-off.
     arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+    // Without keepalive pings, gRPC notices neither a frozen coordinator nor a cut network.
     arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
     arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveTimeoutMs);
     arguments.SetInt(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);

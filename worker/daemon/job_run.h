@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // One job on one worker, from its assignment to its end: prepares, and trains through all views that the job goes through
-// (docs/adr/0024), and through the sections of each between checkpoints (docs/adr/0025). Leaving one, it keeps the old links until
+// (docs/protocols.md#membership-changes), and through the sections of each between checkpoints
+// (docs/protocols.md#checkpoints). Leaving one, it keeps the old links until
 // everybody has come into the new one, since somebody may still be in a step of the old.
 // Thread-safety: for the job thread.
 #ifndef GOSSIPGRAD_WORKER_DAEMON_JOB_RUN_H_

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // AD-PSGD: after a step, when no request of its own is open, a worker asks another one, drawn at
-// random, to average their models, and trains on; docs/algorithms/ad-psgd.md, pull_method.h with a
+// random, to average their models, and trains on; docs/algorithms/peer-to-peer.md#ad-psgd,
+// pull_method.h with a
 // share of 1/2. Nobody waits, so nobody can wait for each other: any number of workers, any pairs.
 // Of two that ask each other at the same time the lower rank is answered and the higher is not:
 // both would exchange their models instead of averaging them.

@@ -106,7 +106,7 @@ struct ExchangeContext {
   absl::AnyInvocable<void(const PartnerIncident&)> on_incident;
 };
 
-// What a change of its members means to a method (docs/adr/0024).
+// What a change of its members means to a method (docs/protocols.md#membership-changes).
 struct ViewNeeds {
   // A step waits for all workers, or for some that it cannot do without: it is broken off.
   bool everybody = false;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // GoSGD: after a step, with a small probability, a worker pushes a copy of its model and half of its
-// weight to another one, drawn at random; docs/algorithms/gosgd.md. Every message is the whole model
+// weight to another one, drawn at random; docs/algorithms/peer-to-peer.md#gosgd. Every message is
+// the whole model
 // and carries its own weight. Nobody waits. Momentum stays local.
 //
 //   a push (x_s, a_s) that has come:  x <- (a x + a_s x_s) / (a + a_s),  a <- a + a_s

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // GossipGraD: each step, one partner to send to and one to receive from (core/schedule). See
-// docs/algorithms/gossip-grad.md for the rules and docs/adr/0010 .. 0014 for the choices.
+// docs/algorithms/gossip-grad.md for the rules and docs/design.md#the-exchange for the choices.
 //
 // payload    overlap    shared at         partner's part mixed at      block updated at
 // weights*   none       EndStep           EndStep                      GradientReady

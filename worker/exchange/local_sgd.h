@@ -2,7 +2,7 @@
 //
 // Trains alone and, after every spec.period-th step (0 = 8), puts the mean over all workers in the place of
 // what spec.payload names, and of the buffers; the step waits for it. Before the epoch
-// spec.local_from_epoch after every step (post-local SGD). docs/algorithms/local-sgd.md.
+// spec.local_from_epoch after every step (post-local SGD). docs/algorithms/collective.md#local-sgd.
 //
 // Thread-safety: as ExchangeStrategy.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_LOCAL_SGD_H_

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Trains alone and, after every spec.period-th step (0 = ceil(log2 p)), puts the mean over all workers in the
-// place of weights, optimizer state and buffers; the step waits for it. docs/algorithms/periodic-average.md.
+// place of weights, optimizer state and buffers; the step waits for it.
+// docs/algorithms/collective.md#periodic-average.
 //
 // Thread-safety: as ExchangeStrategy.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_PERIODIC_AVERAGE_H_

@@ -2,7 +2,11 @@
 //
 // Convolution by Winograd's minimal filtering (winograd_matrices.h). For a pair of channels a tile of 4x4 outputs takes 36 multiplications
 // instead of 144 with 3x3 filters, 81 with those and stride 2, and 64 instead of 400 with 5x5; one of 7x7 takes 81 instead of 441 with 3x3.
-// Tiles and filters are transformed to that many points, and at each point they meet in a product of matrices. The gradients are the adjoints of these steps (docs/engine.md).
+// Tiles and filters are transformed to that many points, and at each point they meet in a product of matrices. The gradients are the adjoints of these steps.
+// With X a tile's input and W a filter:
+//   forward          V = B' X B, U = G W G';  M = V U, summed over input channels;  Y = A' M A
+//   input gradient   dM = A dY A';  dV = dM U', over output channels;  dX += B dV B'
+//   filter gradient  dU = V' dM, over tiles;  dW = G' dU G
 // All arithmetic is fp32.
 // Thread-safety: immutable; passes run on the context's threads and allocate nothing. Context and loops must outlive it.
 #ifndef GOSSIPGRAD_KERNELS_ONEDNN_BASE_WINOGRAD_H_

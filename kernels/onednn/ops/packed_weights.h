@@ -15,6 +15,8 @@ namespace gg::onednn {
 // Where `pass`, a program of `kernel`, finds parameter 0 in layout `want`; `view`: how the parameter is read for it. At inference Load
 // copies it, once for all passes of an evaluation. In training each pass does, into its scratch: a copy that keeps from the forward
 // to the backward pass takes memory when there is least. `result`: as for Program::Add.
+// Passes must not share a copy because their layouts compare equal: oneDNN describes a square
+// matrix and its transpose alike.
 inline Place WeightsIn(const Desc& want, const Desc& view, ProgramKernel& kernel, Program& pass,
                        std::optional<Place> result = std::nullopt) {
   const Place outside{Place::kParameter, 0};
