@@ -1,6 +1,6 @@
 # LeNet on Fashion-MNIST: four workers that gossip. About 90 % test accuracy in a few minutes on two cores.
 #   ggctl local run -f examples/fashion-lenet.yaml
-# Every field: ggctl explain, docs/job-file.md. Any of them on the command line: --set train.epochs=3
+# For all fields see ggctl explain or docs/job-file.md. To override one: --set train.epochs=3
 apiVersion: gossipgrad.dev/v1
 kind: TrainingJob
 metadata:
@@ -12,11 +12,11 @@ spec:
     name: lenet               # two convolutions, two fully connected layers; 431,080 parameters
 
   data:
-    format: idx               # 60,000 training and 10,000 test images of 28 x 28, gzip files are read as they are
+    format: idx               # 60,000 training and 10,000 test images of 28 x 28; gzip files are read directly
     path: /usr/share/datasets/fashion-mnist   # Debian: apt install dataset-fashion-mnist
-    mean: 0.2860              # of the training pixels in 0..1 ...
-    stddev: 0.3530            # ... and their standard deviation
-    exchange: ring            # used samples travel on, so that every worker sees all the data
+    mean: 0.2860              # mean of the training pixels, scaled to 0..1
+    stddev: 0.3530            # their standard deviation
+    exchange: ring            # used samples move to the next worker, so every worker sees all the data
 
   optimizer:
     name: sgd
@@ -25,17 +25,17 @@ spec:
 
   learning_rate:
     base: 0.01                # good for one worker with batches of 64
-    scaling: linear           # times the number of workers, for they all step at once ...
-    max_scaled: 0.1           # ... but never above this
-    warmup_epochs: 1          # the scaled rate is too hot for fresh weights
+    scaling: linear           # multiply by the number of workers, as the global batch grows with it
+    max_scaled: 0.1           # upper limit of the scaled learning rate
+    warmup_epochs: 1          # the scaled learning rate is too high at the start
     policy: cosine            # down to 0 at the last step
 
   exchange:
     algorithm: gossip-grad    # each step, each worker exchanges with one partner: the cost does not grow with workers
-    schedule: dissemination   # for any number of workers; everybody's news is everywhere after ceil(log2 p) steps
-    rotate: true              # other partners in every round
+    schedule: dissemination   # for any number of workers; an update reaches all workers in ceil(log2 p) steps
+    rotate: true              # change partners every round
     payload: weights          # half the bytes of weights-momentum at the same accuracy; gradients alone would drift apart
-    overlap: layerwise        # a layer travels while the next ones are still computed
+    overlap: layerwise        # send each layer while the next ones are being computed
 
   train:
     epochs: 10

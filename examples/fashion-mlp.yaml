@@ -10,7 +10,7 @@ spec:
   model:
     name: mlp
     hidden: [256, 128]        # widths of the hidden layers
-    dropout: 0.1              # against learning by heart
+    dropout: 0.1              # reduces overfitting
 
   data:
     format: idx

@@ -1,4 +1,4 @@
-# LeNet on grey images of your own, packed by scripts/images-to-idx: docs/own-data.md goes through it.
+# LeNet on grey images of your own, packed by scripts/images-to-idx: see docs/own-data.md.
 #   ggctl compare -f examples/own-images.yaml --set data.path=FOLDER --algorithms gossip-grad,allreduce -o html --out page.html
 apiVersion: gossipgrad.dev/v1
 kind: TrainingJob
@@ -6,17 +6,17 @@ metadata:
   name: own-images
 spec:
   model:
-    name: lenet               # images of at least 16 x 16; mlp takes any
+    name: lenet               # images of at least 16 x 16; mlp takes any size
 
-  data:                       # what scripts/images-to-idx prints goes here
+  data:                       # paste the output of scripts/images-to-idx here
     format: idx
-    path: own-images          # a relative path counts from the folder of this file
+    path: own-images          # relative to this file's directory
     classes: 3
-    mean: 0.2838              # of the training pixels in 0..1 ...
-    stddev: 0.2608            # ... and their standard deviation
+    mean: 0.2838              # mean of the training pixels, scaled to 0..1
+    stddev: 0.2608            # their standard deviation
 
   learning_rate:
-    base: 0.01                # for few images; with many, scaling: linear is worth a try
+    base: 0.01                # for a small dataset; for a large one, try scaling: linear
     warmup_epochs: 2
 
   train:

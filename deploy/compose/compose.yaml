@@ -2,7 +2,7 @@
 # A cluster on one machine, each worker in a container of its own:
 #   GOSSIPGRAD_WORKERS=4 docker compose -f deploy/compose/compose.yaml up --detach
 #   ggctl submit -f examples/fashion-lenet.yaml --watch
-# Its network is this machine's own, and the coordinator can be reached from this machine only: so no certificates.
+# No certificates are used: the network is private to this machine, and the coordinator is published on loopback only.
 services:
   coordinator:
     image: ${GOSSIPGRAD_IMAGE:-gossipgrad/gossipgrad:0.1.0}
@@ -17,7 +17,7 @@ services:
 
   worker:
     image: ${GOSSIPGRAD_IMAGE:-gossipgrad/gossipgrad:0.1.0}
-    # The name of a container is known to the others.
+    # Containers reach each other by hostname.
     command: ["bash", "-c", "exec gg-worker --insecure-network --coordinator coordinator:7070 --listen $$HOSTNAME:0 --http-listen 0.0.0.0:7071 --threads $$THREADS"]
     deploy: {replicas: "${GOSSIPGRAD_WORKERS:-4}"}
     environment: {THREADS: "${GOSSIPGRAD_THREADS:-1}"}

@@ -7,11 +7,11 @@
 #SBATCH --open-mode=append
 #SBATCH --no-kill
 #
-# Trains one job on the nodes of an allocation: a coordinator on the first, a worker for each task. gg-coordinator, gg-worker and ggctl
-# must be in PATH on all nodes. From a folder that all nodes share, with the arguments of `ggctl submit`:
+# Trains one job in an allocation, with a coordinator on the first node and one worker per task. gg-coordinator, gg-worker
+# and ggctl must be on PATH on all nodes. Submit from a directory that all nodes share, with `ggctl submit` arguments:
 #   sbatch --nodes 8 deploy/slurm/gossipgrad.sbatch -f job.yaml --set train.epochs=5
-# A node that is lost takes its worker with it, and the others go on. Where the first is lost Slurm begins again, which the job survives
-# if it has checkpoints. Store, certificates and the workers' logs are in gossipgrad-JOBID.
+# If a node fails, the other workers continue. If the first node fails, Slurm restarts this script; the job survives that
+# if it has checkpoints. The store, certificates and worker logs are in gossipgrad-JOBID.
 set -euo pipefail
 [ $# -gt 0 ] || { echo "usage: sbatch [OPTION...] gossipgrad.sbatch -f JOB.yaml [--set path=value]..." >&2; exit 2; }
 umask 077

@@ -1,10 +1,10 @@
-# Values of the chart. A line "# --" says what the key below it is for, "# @schema" what it may be beside its type.
-# values.schema.json and the table in README.md are made of this file: scripts/sync-chart.
+# Chart values. A "# --" line describes the key below it; a "# @schema" line adds constraints to its type.
+# scripts/sync-chart generates values.schema.json and the table in README.md from this file.
 
-# -- Takes the place of the chart's name in the names of all objects
+# -- Replaces the chart name in object names
 # @schema {$ref: shortName}
 nameOverride: ""
-# -- Takes the place of release and chart in the names of all objects
+# -- Replaces the release and chart name in object names
 # @schema {$ref: shortName}
 fullnameOverride: ""
 # -- Labels of all objects and Pods
@@ -13,79 +13,79 @@ commonLabels: {}
 # -- Annotations of all objects
 # @schema {$ref: strings}
 commonAnnotations: {}
-# -- More objects, as maps or as text; templates in them are carried out
+# -- Extra objects, as maps or strings; rendered as templates
 # @schema {$ref: objects}
 extraObjects: []
-# -- Values that a chart around this one shares with it
+# -- Values shared with a parent chart
 # @schema {additionalProperties: true}
 global:
-  # -- Takes the place of `image.registry`, for mirrors
+  # -- Overrides `image.registry`, for mirrors
   # @schema {$ref: registry}
   imageRegistry: ""
 
 image:
-  # -- Where images come from; empty = where the nodes look by themselves
+  # -- Image registry; empty = the nodes' default
   # @schema {$ref: registry}
   registry: docker.io
   # -- Image with gg-coordinator, gg-worker and ggctl
   # @schema {pattern: '^[a-z0-9]+([._/-][a-z0-9]+)*$'}
   repository: gossipgrad/gossipgrad
-  # -- Release; empty = that of the chart. Workers with GPUs take the tag with "-cuda" behind it
+  # -- Image tag; empty = the chart's appVersion. GPU workers append "-cuda"
   # @schema {pattern: '^([A-Za-z0-9_][A-Za-z0-9_.-]{0,120})?$'}
   tag: ""
-  # -- Exact image, sha256:...; comes before the tag
+  # -- Image digest, sha256:...; overrides the tag
   # @schema {$ref: digest}
   digest: ""
-  # -- Exact image of workers with GPUs
+  # -- Image digest for GPU workers
   # @schema {$ref: digest}
   cudaDigest: ""
-  # -- When it is pulled
+  # -- Image pull policy
   # @schema {enum: [Always, IfNotPresent, Never]}
   pullPolicy: IfNotPresent
-# -- Secrets for the registry: [{name: ...}]
+# -- Image pull Secrets: [{name: ...}]
 # @schema {$ref: secretNames}
 imagePullSecrets: []
 
 log:
-  # -- Form of the logs
+  # -- Log format
   # @schema {enum: [json, text]}
   format: json
-  # -- Least important lines that are logged
+  # -- Minimum log level
   # @schema {enum: [debug, info, warning, error]}
   level: info
 
-# Connections are encrypted, and both ends show a certificate, when this is on (docs/security.md of the project).
+# Mutual TLS: connections are encrypted and both ends present a certificate (see docs/security.md).
 tls:
   # -- Secure all connections; needs certManager or secrets
   enabled: false
   certManager:
-    # -- Let cert-manager make the certificates
+    # -- Let cert-manager issue the certificates
     enabled: false
     issuerRef:
-      # -- Issuer of an authority that serves this cluster alone; empty = the chart makes one
+      # -- Issuer of a CA dedicated to this cluster; empty = the chart creates one
       # @schema {$ref: optionalName}
       name: ""
-      # -- Its kind
+      # -- Issuer kind
       # @schema {enum: [Issuer, ClusterIssuer]}
       kind: Issuer
-      # -- Its API group
+      # -- Issuer API group
       # @schema {pattern: '^[a-z0-9.-]+$'}
       group: cert-manager.io
-    # -- How long a certificate is good
+    # -- Certificate lifetime
     # @schema {$ref: hours}
     duration: 2160h
-    # -- How long before its end it is renewed
+    # -- How long before expiry to renew
     # @schema {$ref: hours}
     renewBefore: 720h
-  # Secrets with tls.crt, tls.key and ca.crt, as `ggctl certs issue` writes them; not read with certManager.
+  # Secrets with tls.crt, tls.key and ca.crt, as `ggctl certs issue` writes them; ignored with certManager.
   secrets:
-    # -- Certificate of the coordinator
+    # -- Coordinator certificate
     # @schema {$ref: optionalName}
     coordinator: ""
-    # -- Certificate of the workers
+    # -- Worker certificate
     # @schema {$ref: optionalName}
     worker: ""
-    # -- Certificate of a user, for `helm test`; of an admin, for `coordinator.backup`
+    # -- User certificate for `helm test`; `coordinator.backup` needs an admin's
     # @schema {$ref: optionalName}
     client: ""
 
@@ -98,65 +98,65 @@ coordinator:
     # @schema {$ref: port}
     http: 7071
   service:
-    # -- Who reaches it: LoadBalancer and NodePort open port `grpc`, and no other, to others than the cluster
+    # -- Service type; LoadBalancer and NodePort expose only port `grpc` outside the cluster
     # @schema {enum: [ClusterIP, NodePort, LoadBalancer]}
     type: ClusterIP
     # -- Annotations of the service
     # @schema {$ref: strings}
     annotations: {}
-  # The store with all jobs.
+  # The job store.
   persistence:
-    # -- Keep the jobs over restarts
+    # -- Keep jobs across restarts
     enabled: true
-    # -- Size of the volume; a job takes some kilobytes
+    # -- Volume size; a job takes a few kilobytes
     # @schema {$ref: quantity}
     size: 1Gi
-    # -- Storage class; empty = that of the cluster, "-" = none
+    # -- Storage class; empty = cluster default, "-" = none
     # @schema {pattern: '^(-|[a-z0-9]([-a-z0-9.]*[a-z0-9])?)?$'}
     storageClass: ""
     # -- Access modes
     # @schema {$ref: accessModes}
     accessModes: [ReadWriteOnce]
-    # -- A claim of yours instead of a new one
+    # -- Existing claim to use instead
     # @schema {$ref: optionalName}
     existingClaim: ""
     # -- Annotations of the claim
     # @schema {$ref: strings}
     annotations: {}
   backup:
-    # -- Claim to which a CronJob writes copies of the store, a new file each time; empty = none are made
+    # -- Claim for a CronJob's backups of the store, one new file per run; empty = no backups
     # @schema {$ref: optionalName}
     existingClaim: ""
-    # -- When, as cron has it
+    # -- Cron schedule
     # @schema {$ref: schedule}
     schedule: "0 3 * * *"
   podDisruptionBudget:
-    # -- Keep the coordinator's node from being drained, until the budget is deleted. Workers train on without it
+    # -- Block draining of the coordinator's node until the budget is deleted. Training survives its loss
     enabled: false
-  # -- Processor time and memory
+  # -- CPU and memory
   # @schema {$ref: resources}
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 512Mi}
-  # -- More flags of gg-coordinator
+  # -- Extra gg-coordinator flags
   # @schema {$ref: flags}
   extraArgs: []
-  # -- Environment: NAME to a text or to {valueFrom: ...}
+  # -- Environment: NAME to a string or {valueFrom: ...}
   # @schema {$ref: env}
   extraEnv: {}
   # -- Environment from ConfigMaps and Secrets
   # @schema {$ref: envFrom}
   extraEnvFrom: []
-  # -- More volumes of the Pod
+  # -- Extra Pod volumes
   # @schema {$ref: volumes}
   extraVolumes: []
-  # -- Where the container sees them
+  # -- Extra volume mounts
   # @schema {$ref: mounts}
   extraVolumeMounts: []
-  # -- Containers that run before
+  # -- Init containers
   # @schema {$ref: containers}
   initContainers: []
-  # -- Containers that run beside it
+  # -- Sidecar containers
   # @schema {$ref: containers}
   sidecars: []
   # -- Labels of the Pod
@@ -172,30 +172,30 @@ coordinator:
   # @schema {$ref: strings}
   annotations: {}
   serviceAccount:
-    # -- Make an account; the daemons ask the cluster nothing, and get no token
+    # -- Create a service account; the daemons need no API access and get no token
     create: true
-    # -- Its name
+    # -- Service account name
     # @schema {$ref: optionalName}
     name: ""
-    # -- Its annotations
+    # -- Service account annotations
     # @schema {$ref: strings}
     annotations: {}
-  # -- Laid over the Pod's security context
+  # -- Merged into the Pod's security context
   # @schema {$ref: podSecurity}
   podSecurityContext: {}
-  # -- Laid over the container's security context
+  # -- Merged into the container's security context
   # @schema {$ref: security}
   securityContext: {}
-  # -- Laid over the start-up probe
+  # -- Merged into the startup probe
   # @schema {$ref: probe}
   startupProbe: {}
-  # -- Laid over the liveness probe
+  # -- Merged into the liveness probe
   # @schema {$ref: probe}
   livenessProbe: {}
-  # -- Laid over the readiness probe
+  # -- Merged into the readiness probe
   # @schema {$ref: probe}
   readinessProbe: {}
-  # -- Hooks of the container
+  # -- Container lifecycle hooks
   # @schema {$ref: lifecycle}
   lifecycle: {}
   # -- Seconds from SIGTERM to SIGKILL
@@ -210,30 +210,30 @@ coordinator:
   # -- Runtime class
   # @schema {$ref: optionalName}
   runtimeClassName: ""
-  # -- Labels that its node must have; also for the Pods of backups and tests
+  # -- Node selector; also for backup and test Pods
   # @schema {$ref: labels}
   nodeSelector: {}
-  # -- Taints that it tolerates, and those Pods
+  # -- Tolerations; also for backup and test Pods
   # @schema {$ref: tolerations}
   tolerations: []
   # -- Affinity
   # @schema {$ref: affinity}
   affinity: {}
-  # -- How it is spread
+  # -- Topology spread constraints
   # @schema {$ref: spread}
   topologySpreadConstraints: []
-  # -- Lines of /etc/hosts
+  # -- Extra /etc/hosts entries
   # @schema {$ref: hostAliases}
   hostAliases: []
-  # -- Name resolution
+  # -- DNS settings
   # @schema {$ref: dnsConfig}
   dnsConfig: {}
 
 worker:
-  # -- What keeps the workers: statefulset serves one training after the other; job and jobset end after `job.jobs` of them
+  # -- Workload kind: statefulset serves jobs indefinitely; job and jobset exit after `job.jobs` training jobs
   # @schema {enum: [statefulset, job, jobset]}
   controller: statefulset
-  # -- Number of workers; null = somebody else scales them (statefulset only)
+  # -- Number of workers; null = scaled externally (statefulset only)
   # @schema {type: [integer, "null"], minimum: 0, maximum: 100000}
   replicas: 2
   ports:
@@ -243,47 +243,47 @@ worker:
     # -- Port of /metrics, /livez and /readyz
     # @schema {$ref: port}
     http: 7081
-  # -- Where it computes; auto: on a GPU with `gpu.enabled`, which must be there then
+  # -- Compute device; with `gpu.enabled`, auto requires a GPU
   # @schema {enum: [auto, reference, onednn, cuda]}
   device: auto
   # -- Compute threads; 0 = as many as `resources.limits.cpu` allows
   # @schema {minimum: 0, maximum: 4096}
   threads: 0
-  # -- CPUs of its own: all, where one worker has a node for itself; a list such as 0-15; auto; off
+  # -- CPU pinning: all (for one worker per node), a list such as 0-15, auto or off
   # @schema {pattern: '^(auto|all|off|[0-9]+(-[0-9]+)?(,[0-9]+(-[0-9]+)?)*)$'}
   pin: auto
-  # -- Where a worker stands, for schedule hierarchical: {rack: a7}. `host` is the node's name
+  # -- Worker location for the hierarchical schedule: {rack: a7}. `host` is the node name
   # @schema {$ref: topology}
   topology: {}
-  # -- The same from labels of the Pod, which must be there: {zone: topology.kubernetes.io/zone} (Kubernetes 1.35 copies that one from the node)
+  # -- Location from Pod labels, which must exist: {zone: topology.kubernetes.io/zone} (Kubernetes 1.35 copies this one from the node)
   # @schema {$ref: topologyLabels}
   topologyFromPodLabels: {}
-  # -- Seconds that an idle worker waits for the coordinator before it is started anew
+  # -- Seconds an idle worker waits for the coordinator before it restarts
   # @schema {minimum: 1, maximum: 1000000}
   coordinatorTimeoutSeconds: 600
   # -- Seconds for a checkpoint after SIGTERM; less than `terminationGracePeriodSeconds`
   # @schema {minimum: 1, maximum: 1000000}
   graceSeconds: 25
-  # -- How an upgrade replaces workers: OnDelete leaves those that train alone (statefulset only)
+  # -- Update strategy; OnDelete does not interrupt training (statefulset only)
   # @schema {enum: [RollingUpdate, OnDelete]}
   updateStrategy: RollingUpdate
-  # Jobs may name files below /var/lib/gossipgrad only: `data`, `checkpoints`, and what is beside them.
+  # Jobs may only use paths under /var/lib/gossipgrad, such as `data` and `checkpoints`.
   data:
-    # -- Claim with data sets, for all workers; they see it as /var/lib/gossipgrad/data
+    # -- Dataset claim, mounted on all workers at /var/lib/gossipgrad/data
     # @schema {$ref: optionalName}
     existingClaim: ""
   checkpoints:
-    # -- Claim for checkpoints and trained models, for all workers (ReadWriteMany), as /var/lib/gossipgrad/checkpoints
+    # -- ReadWriteMany claim for checkpoints and trained models, mounted at /var/lib/gossipgrad/checkpoints
     # @schema {$ref: optionalName}
     existingClaim: ""
   # /var/lib/gossipgrad itself.
   persistence:
-    # -- A volume for each worker, which it keeps (statefulset only); else it has an empty folder until its Pod is gone
+    # -- Give each worker a persistent volume (statefulset only) instead of an emptyDir
     enabled: false
-    # -- Its size, or that of the folder
+    # -- Size of the volume or emptyDir
     # @schema {$ref: quantity}
     size: 10Gi
-    # -- Storage class; empty = that of the cluster, "-" = none
+    # -- Storage class; empty = cluster default, "-" = none
     # @schema {pattern: '^(-|[a-z0-9]([-a-z0-9.]*[a-z0-9])?)?$'}
     storageClass: ""
     # -- Access modes
@@ -295,10 +295,10 @@ worker:
   gpu:
     # -- Workers compute on NVIDIA GPUs
     enabled: false
-    # -- GPUs of each worker; it uses one. 0 = it comes by `resourceClaims`
+    # -- GPUs per worker; it uses one. 0 = allocated by `resourceClaims`
     # @schema {minimum: 0, maximum: 16}
     count: 1
-    # -- Name of the resource; also of a part of one, nvidia.com/mig-1g.10gb
+    # -- GPU resource, or a MIG slice such as nvidia.com/mig-1g.10gb
     # @schema {$ref: resourceName}
     resourceName: nvidia.com/gpu
   rdma:
@@ -308,10 +308,10 @@ worker:
     # -- Resource of the device plugin: rdma/rdma_shared_device_a, nvidia.com/rail
     # @schema {$ref: optionalResourceName}
     resourceName: ""
-    # -- How many of it
+    # -- Units of that resource per worker
     # @schema {minimum: 1, maximum: 64}
     count: 1
-    # -- Networks of Multus, one for each rail
+    # -- Multus networks, one per rail
     # @schema {$ref: networks}
     networks: []
     # -- gg-worker --rdma: a device, device:port, a pattern, or auto
@@ -319,54 +319,54 @@ worker:
     device: "mlx5_*"
   # For the controllers job and jobset.
   job:
-    # -- Trainings after which the workers end
+    # -- Training jobs to run before the workers exit
     # @schema {minimum: 1, maximum: 1000000}
     jobs: 1
-    # -- How often each worker is started again
+    # -- Restart limit per worker
     # @schema {minimum: 0, maximum: 1000}
     backoffLimitPerIndex: 10
-    # -- Longest life in seconds; 0 = any
+    # -- Time limit in seconds; 0 = none
     # @schema {minimum: 0}
     activeDeadlineSeconds: 0
-    # -- Seconds until it is removed after its end; -1 = never
+    # -- Seconds from completion to deletion; -1 = never
     # @schema {minimum: -1}
     ttlSecondsAfterFinished: -1
-    # -- How often a JobSet begins anew as a whole
+    # -- Restart limit for the whole JobSet
     # @schema {minimum: 0, maximum: 1000}
     maxRestarts: 3
   podDisruptionBudget:
-    # -- Bound how many workers are taken away at a time
+    # -- Limit how many workers are evicted at once
     enabled: true
-    # -- A number or, with statefulset, a share
+    # -- A number or, with statefulset, a percentage
     # @schema {$ref: countOrShare}
     maxUnavailable: 1
-  # -- Processor time and memory; without a limit of cpu a worker uses all cores of its node
+  # -- CPU and memory; without a cpu limit a worker uses all cores of its node
   # @schema {$ref: resources}
   resources:
     requests: {cpu: "1", memory: 2Gi}
     limits: {cpu: "1", memory: 2Gi}
-  # -- Devices by Dynamic Resource Allocation, to be named in `resources.claims` too: [{name: gpu, resourceClaimTemplateName: ...}]
+  # -- Dynamic Resource Allocation claims; also list them in `resources.claims`: [{name: gpu, resourceClaimTemplateName: ...}]
   # @schema {$ref: resourceClaims}
   resourceClaims: []
-  # -- More flags of gg-worker
+  # -- Extra gg-worker flags
   # @schema {$ref: flags}
   extraArgs: []
-  # -- Environment: NAME to a text or to {valueFrom: ...}
+  # -- Environment: NAME to a string or {valueFrom: ...}
   # @schema {$ref: env}
   extraEnv: {}
   # -- Environment from ConfigMaps and Secrets
   # @schema {$ref: envFrom}
   extraEnvFrom: []
-  # -- More volumes of the Pod
+  # -- Extra Pod volumes
   # @schema {$ref: volumes}
   extraVolumes: []
-  # -- Where the container sees them
+  # -- Extra volume mounts
   # @schema {$ref: mounts}
   extraVolumeMounts: []
-  # -- Containers that run before
+  # -- Init containers
   # @schema {$ref: containers}
   initContainers: []
-  # -- Containers that run beside it
+  # -- Sidecar containers
   # @schema {$ref: containers}
   sidecars: []
   # -- Labels of the Pods
@@ -382,30 +382,30 @@ worker:
   # @schema {$ref: strings}
   annotations: {}
   serviceAccount:
-    # -- Make an account; the daemons ask the cluster nothing, and get no token
+    # -- Create a service account; the daemons need no API access and get no token
     create: true
-    # -- Its name
+    # -- Service account name
     # @schema {$ref: optionalName}
     name: ""
-    # -- Its annotations
+    # -- Service account annotations
     # @schema {$ref: strings}
     annotations: {}
-  # -- Laid over the Pod's security context
+  # -- Merged into the Pod's security context
   # @schema {$ref: podSecurity}
   podSecurityContext: {}
-  # -- Laid over the container's security context
+  # -- Merged into the container's security context
   # @schema {$ref: security}
   securityContext: {}
-  # -- Laid over the start-up probe
+  # -- Merged into the startup probe
   # @schema {$ref: probe}
   startupProbe: {}
-  # -- Laid over the liveness probe
+  # -- Merged into the liveness probe
   # @schema {$ref: probe}
   livenessProbe: {}
-  # -- Laid over the readiness probe
+  # -- Merged into the readiness probe
   # @schema {$ref: probe}
   readinessProbe: {}
-  # -- Hooks of the container
+  # -- Container lifecycle hooks
   # @schema {$ref: lifecycle}
   lifecycle: {}
   # -- Seconds from SIGTERM to SIGKILL
@@ -417,87 +417,87 @@ worker:
   # -- Scheduler, for example volcano
   # @schema {$ref: optionalName}
   schedulerName: ""
-  # -- Group that Kubernetes itself starts together, where the cluster has that feature: {podGroupName: ...}
+  # -- Native gang scheduling group, if the cluster supports it: {podGroupName: ...}
   # @schema {$ref: schedulingGroup}
   schedulingGroup: {}
   # -- Runtime class, for example nvidia
   # @schema {$ref: optionalName}
   runtimeClassName: ""
-  # -- Labels that their nodes must have
+  # -- Node selector
   # @schema {$ref: labels}
   nodeSelector: {}
-  # -- Taints that they tolerate, beside that of nodes with GPUs
+  # -- Tolerations, in addition to the GPU node taint
   # @schema {$ref: tolerations}
   tolerations: []
   # -- Affinity
   # @schema {$ref: affinity}
   affinity: {}
-  # -- How they are spread
+  # -- Topology spread constraints
   # @schema {$ref: spread}
   topologySpreadConstraints: []
-  # -- Lines of /etc/hosts
+  # -- Extra /etc/hosts entries
   # @schema {$ref: hostAliases}
   hostAliases: []
-  # -- Name resolution
+  # -- DNS settings
   # @schema {$ref: dnsConfig}
   dnsConfig: {}
 
 networkPolicy:
-  # -- Close everything that is not needed. Does not hold for RDMA, nor for hostNetwork
+  # -- Deny all unneeded traffic. Does not apply to RDMA or hostNetwork
   enabled: false
-  # -- Who may use ggctl, beside the Pods of `helm test`: NetworkPolicy peers
+  # -- NetworkPolicy peers that may use ggctl, besides `helm test` Pods
   # @schema {$ref: peers}
   clients: []
-  # -- Who may read /metrics
+  # -- Peers that may read /metrics
   # @schema {$ref: peers}
   monitoring:
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
-  # -- More that workers may reach: NetworkPolicy egress rules
+  # -- Extra NetworkPolicy egress rules for workers
   # @schema {$ref: egress}
   workerEgress: []
 
-# Objects of the Prometheus operator, and dashboards for Grafana's sidecar.
+# Prometheus Operator objects, and dashboards for Grafana's sidecar.
 monitoring:
   # -- Labels of monitors and rules; kube-prometheus-stack looks for {release: ITS-RELEASE}
   # @schema {$ref: labels}
   labels: {}
-  # -- Namespace of monitors and rules; empty = that of the release
+  # -- Namespace of monitors and rules; empty = the release's
   # @schema {$ref: optionalNamespace}
   namespace: ""
   scrape:
-    # -- Make a ServiceMonitor for the coordinator and a PodMonitor for the workers
+    # -- Create a ServiceMonitor for the coordinator and a PodMonitor for the workers
     enabled: false
-    # -- How often
+    # -- Scrape interval
     # @schema {$ref: seconds}
     interval: 15s
-    # -- Longest wait
+    # -- Scrape timeout
     # @schema {$ref: seconds}
     scrapeTimeout: 10s
-    # -- Keep labels of the metrics where they clash with those of the target
+    # -- Keep metric labels that clash with target labels
     honorLabels: false
-    # -- Scrape by HTTPS with these settings, where a service mesh stands before the daemons' plain HTTP
+    # -- TLS settings for HTTPS scrapes, if a service mesh fronts the daemons' plain HTTP
     # @schema {$ref: tlsConfig}
     tlsConfig: {}
-    # -- Changes of the targets' labels
+    # -- Target relabeling rules
     # @schema {$ref: relabelings}
     relabelings: []
-    # -- Changes of the metrics' labels
+    # -- Metric relabeling rules
     # @schema {$ref: relabelings}
     metricRelabelings: []
   prometheusRule:
-    # -- Make the recording rules and alerts
+    # -- Create the recording rules and alerts
     enabled: false
-    # -- Alerts to leave out: {GossipGradQueueWaitLong: true}
+    # -- Alerts to disable: {GossipGradQueueWaitLong: true}
     # @schema {$ref: switches}
     disabled: {}
-    # -- Other limits of alerts, the last number of their expressions: {GossipGradQueueWaitLong: 7200}
+    # -- Alert thresholds (the last number in each expression): {GossipGradQueueWaitLong: 7200}
     # @schema {$ref: limits}
     limits: {}
-    # -- Where your people read docs/runbooks.md of the project; alerts link to its sections
+    # -- URL of your copy of docs/runbooks.md; alerts link to its sections
     # @schema {$ref: optionalUrl}
     runbookUrl: ""
   dashboards:
-    # -- Make a ConfigMap for each dashboard
+    # -- Create a ConfigMap for each dashboard
     enabled: false
     # -- Label by which Grafana's sidecar finds them
     # @schema {$ref: labels}
@@ -507,8 +507,8 @@ monitoring:
     annotations: {grafana_folder: GossipGraD}
 
 tests:
-  # -- `helm test` trains a small job too; waits until there are idle workers
+  # -- `helm test` also trains a small job, which waits for idle workers
   smokeJob: true
-  # -- Longest wait for it
+  # -- Timeout for that job
   # @schema {$ref: seconds}
   timeout: 300s

@@ -86,7 +86,7 @@ def test_random_values_render_what_kubernetes_takes_or_are_refused_with_a_senten
     def check(values):
         done = render_with(values, f"--values={profile_file(profile)}")
         if done.returncode != 0:
-            assert "values do not fit together:\n  - " in done.stderr, done.stderr
+            assert "invalid combination of values:\n  - " in done.stderr, done.stderr
             event("refused")
             return
         rendered.append(values)
@@ -123,7 +123,7 @@ def test_every_value_does_something(path):
             done = helm("template", "train", CHART, "--namespace=research", f"--values={profile_file(profile)}", "--kube-version=1.37.0", "--values=-",
                         check=False, input=json.dumps(nested(path, value)))
             if done.returncode != 0:
-                assert "values do not fit together" in done.stderr, done.stderr
+                assert "invalid combination of values" in done.stderr, done.stderr
             elif done.stdout != text_of(profile):
                 return
     pytest.fail(f"{'.'.join(path)} changes nothing in any profile")
@@ -152,14 +152,14 @@ def test_every_value_that_a_template_reads_exists():
     ("worker.rdma.mode=sriov", "needs worker.rdma.networks"),
     ("worker.graceSeconds=60", "worker.terminationGracePeriodSeconds must be more than worker.graceSeconds"),
     ("worker.ports.http=7080", "worker.ports must differ"),
-    ("worker.gpu.enabled=true,worker.gpu.count=0", "needs a GPU by worker.resourceClaims"),
+    ("worker.gpu.enabled=true,worker.gpu.count=0", "needs a GPU from worker.resourceClaims"),
     ("tls.enabled=true,coordinator.backup.existingClaim=backups", "coordinator.backup needs tls.secrets.client"),
-    ("monitoring.prometheusRule.enabled=true,monitoring.prometheusRule.limits.GossipGradJobFailed=2", "no alert with a limit has the name GossipGradJobFailed"),
-    ("monitoring.prometheusRule.enabled=true,monitoring.prometheusRule.disabled.JobFailed=true", "no alert has the name JobFailed"),
+    ("monitoring.prometheusRule.enabled=true,monitoring.prometheusRule.limits.GossipGradJobFailed=2", "no alert with a threshold is named GossipGradJobFailed"),
+    ("monitoring.prometheusRule.enabled=true,monitoring.prometheusRule.disabled.JobFailed=true", "no alert is named JobFailed"),
     ("monitoring.scrape.enabled=true,monitoring.scrape.scrapeTimeout=1m", "scrapeTimeout must not be longer than"),
     ("tls.enabled=true,tls.certManager.enabled=true,tls.certManager.duration=720h", "duration must be longer than"),
     (f"worker.gpu.enabled=true,image.digest=sha256:{'0' * 64}", "set image.cudaDigest too"),
-    ("worker.serviceAccount.name=one,coordinator.serviceAccount.name=one", "would both make their account"),
+    ("worker.serviceAccount.name=one,coordinator.serviceAccount.name=one", "would both create the same service account"),
     ("worker.persistence.accessModes={ReadWriteOnce,ReadWriteOncePod}", "maxItems|at most 1"),
     ("log.level=null", "missing property 'level'|level is required"),
     ("worker.ports=null", "missing property 'ports'|ports is required"),

@@ -1,6 +1,6 @@
 uid: gossipgrad-gossip
 title: GossipGraD / Gossip and network
-description: What the workers of a job exchange, how well the replicas stay together, and what it costs the network.
+description: Exchanges between a job's workers, agreement between replicas, and network cost.
 variables: [job, train_job, worker]
 rows:
   - title: Replicas
@@ -8,18 +8,18 @@ rows:
       - title: Distance from the mean
         unit: none
         scale: log
-        description: Root mean square distance of the replicas' weights from their mean, an estimate while the job runs.
+        description: Root mean square distance of the replicas' weights from their mean, estimated while the job runs.
         queries:
           "{{train_job}}": max by (train_job) (gossipgrad_consensus_distance)
       - title: Distance to the partner
         unit: none
         scale: log
-        description: Norm of own minus partner's weights, measured in every tenth exchange; the twenty largest.
+        description: Norm of the difference between a worker's weights and its partner's, measured every tenth exchange. Top 20.
         queries:
           "{{worker}}": topk(20, max by (worker) (gossipgrad_gossip_partner_distance))
       - title: Rounds
         unit: short
-        description: Rounds of the partner schedule that are begun. After a round everybody has influenced everybody.
+        description: Rounds of the partner schedule started. After one round, every worker has influenced every other.
         queries:
           slowest worker: min(gossipgrad_gossip_round)
           fastest worker: max(gossipgrad_gossip_round)
@@ -30,46 +30,46 @@ rows:
       - title: Exchanges
         kind: stacked
         unit: ops
-        description: Units due from a partner, by what became of them.
+        description: Buckets expected from a partner, by outcome.
         queries:
           "{{result}}": sum by (result) (rate(gossipgrad_gossip_exchanges_total[$__rate_interval]))
-      - title: Left out, by reason
+      - title: Skipped, by reason
         kind: bars
         unit: short
-        description: Parts of the exchange that were left out. docs/metrics.md explains the reasons.
+        description: Parts of the exchange that were skipped. docs/metrics.md explains the reasons.
         queries:
           "{{reason}}": sum by (reason) (increase(gossipgrad_gossip_skipped_total[$__rate_interval]))
-      - title: Who misses exchanges
+      - title: Missed exchanges by worker
         unit: percentunit
-        description: Share of its exchanges that a worker went on without, the twenty highest.
+        description: Fraction of exchanges that each worker missed. Top 20.
         queries:
           "{{worker}}": >-
             topk(20, sum by (worker) (rate(gossipgrad_gossip_exchanges_total{result!="ok"}[$__rate_interval]))
             / sum by (worker) (rate(gossipgrad_gossip_exchanges_total[$__rate_interval])))
-      - title: Time of an exchange
+      - title: Exchange duration
         unit: s
         scale: log
-        description: From sending a unit to having the partner's mixed. Most of it passes while the worker computes.
+        description: Time from sending a bucket to mixing in the partner's. Most of it overlaps with computation.
         queries:
           half: histogram_quantile(0.5, sum by (le) (rate(gossipgrad_gossip_exchange_duration_seconds_bucket[$__rate_interval])))
           99 of 100: histogram_quantile(0.99, sum by (le) (rate(gossipgrad_gossip_exchange_duration_seconds_bucket[$__rate_interval])))
 
   - title: Waiting
     panels:
-      - title: Who waits for partners
+      - title: Waiting for partners
         kind: history
         width: 16
         unit: percentunit
         min: 0
         max: 1
-        description: A row for each worker, the fifty that wait most. The colour is the share of its time that it stands still for others. Who waits least is often the one that the others wait for.
+        description: Fraction of time blocked on other workers, for the 50 that wait most. The worker that waits least is often the one holding up the rest.
         queries:
           "{{worker}}": >-
             topk(50, sum by (worker) (rate(gossipgrad_step_phase_seconds_total{phase="comm_wait"}[$__rate_interval]))
             / sum by (worker) (rate(gossipgrad_step_phase_seconds_total[$__rate_interval])))
       - title: Peers in quarantine
         unit: short
-        description: Workers whose messages others drop unread for a while, because they had to refuse several in a row.
+        description: Peers whose messages are temporarily dropped unread, because several in a row were rejected.
         queries:
           peers: sum(gossipgrad_gossip_quarantined_peers)
 
@@ -78,26 +78,26 @@ rows:
     panels:
       - title: Bytes
         unit: Bps
-        description: All messages between workers - exchange, averages and sample ring - by direction and transport.
+        description: All traffic between workers (exchange, averaging and sample ring), by direction and transport.
         queries:
           "{{direction}} over {{transport}}": sum by (direction, transport) (rate(gossipgrad_transport_bytes_total[$__rate_interval]))
       - title: Messages
         unit: ops
-        description: All messages between workers, also those of no or a few bytes.
+        description: All messages between workers, including empty and very small ones.
         queries:
           "{{direction}} over {{transport}}": sum by (direction, transport) (rate(gossipgrad_transport_messages_total[$__rate_interval]))
       - title: Bytes per step
         unit: bytes
         min: 0
-        description: What a worker sends for the exchange in one step. It does not grow with the number of workers.
+        description: Exchange bytes that a worker sends per step. This does not grow with the number of workers.
         queries:
           "{{train_job}}": >-
             sum by (train_job) (rate(gossipgrad_gossip_bytes_total{direction="sent"}[$__rate_interval]))
             / sum by (train_job) (rate(gossipgrad_steps_total[$__rate_interval]))
-      - title: Trouble
+      - title: Transport errors
         kind: bars
         unit: short
-        description: Messages dropped on receipt (stale, or damaged on the way), and times that a peer fell back from RDMA or lost one of its ports.
+        description: Messages dropped on receipt (stale or corrupt), fallbacks from RDMA, and lost RDMA ports.
         queries:
           "{{reason}}": sum by (reason) (increase(gossipgrad_transport_dropped_total[$__rate_interval]))
           RDMA lost: sum(increase(gossipgrad_rdma_lost_total[$__rate_interval]))
@@ -105,20 +105,20 @@ rows:
 
   - title: Sample ring
     panels:
-      - title: Samples handed on
+      - title: Samples shuffled
         unit: short
-        description: Samples that travel between neighbours of the ring each second.
+        description: Samples per second passed between ring neighbours.
         queries:
           "{{direction}}": sum by (direction) (rate(gossipgrad_traded_samples_total[$__rate_interval]))
-      - title: Trades that were late
+      - title: Late sample shuffles
         kind: bars
         unit: short
-        description: Samples that had not arrived when they were due. The worker uses others meanwhile.
+        description: Samples that did not arrive in time. The worker uses other samples meanwhile.
         queries:
           late: sum(increase(gossipgrad_trades_late_total[$__rate_interval]))
       - title: Waiting for the ring
         unit: percentunit
-        description: Share of the time that workers stand still for samples of a neighbour.
+        description: Fraction of time that workers are blocked on samples from a neighbour.
         queries:
           "{{train_job}}": >-
             sum by (train_job) (rate(gossipgrad_ring_wait_seconds_total[$__rate_interval]))

@@ -1,10 +1,10 @@
 uid: gossipgrad-job
 title: GossipGraD / Training job
-description: One job, or a few side by side - how far it is, what it learns, where its time goes.
+description: Progress, learning and time breakdown of one job, or of several side by side.
 variables: [job, train_job]
 annotations:
-  - title: Members changed
-    text: "A running job went on with other workers: {{change}}"
+  - title: Membership changed
+    text: "The workers of a running job changed: {{change}}"
     colour: orange
     query: sum by (change) (increase(gossipgrad_view_changes_total[2m])) > 0
   - title: Checkpoint
@@ -29,20 +29,20 @@ rows:
         unit: percentunit
         min: 0
         max: 1
-        description: Share of the steps that the slowest worker has done.
+        description: Fraction of steps completed by the slowest worker.
         queries:
           "{{train_job}}": max by (train_job) (gossipgrad_job_progress_ratio)
       - title: Time left
         kind: stat
         unit: s
         decimals: 0
-        description: By the mean pace so far. Only while the job runs.
+        description: Estimated from the average speed so far. Shown only while the job runs.
         queries:
           "{{train_job}}": max by (train_job) (gossipgrad_job_estimated_completion_timestamp_seconds) - time()
       - title: Workers
         kind: stat
         unit: short
-        description: Workers that the job has now.
+        description: Current number of workers in the job.
         queries:
           "{{train_job}}": max by (train_job) (gossipgrad_job_workers)
       - title: Samples per second
@@ -55,7 +55,7 @@ rows:
         kind: stat
         unit: percentunit
         decimals: 1
-        description: Share of the time that workers stand still for a partner. What is hidden behind computing is not in it.
+        description: Fraction of time that workers are blocked on a partner. Excludes communication that overlaps with computation.
         limits: {0.1: orange, 0.3: red}
         queries:
           "{{train_job}}": >-
@@ -66,14 +66,14 @@ rows:
         kind: stat
         unit: percentunit
         decimals: 1
-        description: Mean of the workers, each on its slice of the test set, at the last evaluation.
+        description: Mean over workers at the last evaluation. Each evaluates its own slice of the test set.
         queries:
           "{{train_job}}": avg by (train_job) (gossipgrad_test_accuracy_ratio)
       - title: Last checkpoint
         kind: stat
         unit: s
         decimals: 0
-        description: How long ago all workers had written one. Nothing to see where the job writes none (docs/checkpoints.md).
+        description: Time since all workers last wrote a checkpoint. Empty if the job writes none (docs/checkpoints.md).
         queries:
           "{{train_job}}": time() - min by (train_job) (gossipgrad_checkpoint_last_success_timestamp_seconds)
 
@@ -83,7 +83,7 @@ rows:
       - title: Loss
         unit: none
         scale: log
-        description: Training loss of the last step of each worker - the mean, between the lowest and the highest. A scrape sees single steps; the whole curve is in `ggctl describe job`.
+        description: Mean, lowest and highest training loss across workers. Each scrape samples one step; `ggctl describe job` shows the whole curve.
         band: [lowest, highest]
         queries:
           mean: avg(gossipgrad_loss)
@@ -91,7 +91,7 @@ rows:
           highest: max(gossipgrad_loss)
       - title: Test accuracy
         unit: percentunit
-        description: Share of test samples classified right at the last evaluation, between the worst and the best replica.
+        description: Test accuracy at the last evaluation, with the range from the worst to the best replica.
         band: [worst, best]
         queries:
           mean: avg(gossipgrad_test_accuracy_ratio)
@@ -100,15 +100,15 @@ rows:
       - title: Gradient norm and learning rate
         unit: none
         scale: log
-        description: The largest norm of a gradient among the workers, and the rate (right axis).
+        description: Largest gradient norm across workers, and the learning rate (right axis).
         right: {learning rate: none}
         queries:
           gradient norm: max(gossipgrad_grad_norm)
           learning rate: max(gossipgrad_learning_rate)
-      - title: Update over weights
+      - title: Update-to-weight ratio
         unit: none
         scale: log
-        description: Norm of the last update over the norm of the weights. About 0.001 is usual; much more is a rate that is too high.
+        description: Norm of the last update divided by the norm of the weights. About 0.001 is typical; much more means the learning rate is too high.
         queries:
           largest: max(gossipgrad_update_to_param_ratio)
 
@@ -123,14 +123,14 @@ rows:
       - title: Operations per second
         unit: flops
         min: 0
-        description: Floating-point operations that the samples of a job stand for. Over the peak of its devices this is the model FLOPs utilization (MFU).
+        description: FLOP/s implied by the job's sample throughput. Divide by the devices' peak FLOP/s to get model FLOPs utilization (MFU).
         queries:
           "{{train_job}}": sum by (train_job) (rate(gossipgrad_flops_total[$__rate_interval]))
       - title: Scaling efficiency
         unit: percentunit
         min: 0
         max: 1
-        description: What the workers do over what they would do if none ever waited for another or mixed.
+        description: Throughput relative to that of workers that never wait for each other or mix.
         queries:
           "{{train_job}}": >-
             sum by (train_job) (rate(gossipgrad_step_phase_seconds_total{phase!~"comm_wait|mix"}[$__rate_interval]))
@@ -139,7 +139,7 @@ rows:
         width: 12
         kind: stacked
         unit: s
-        description: Where the time of a step goes, mean of all workers. comm_wait is time that stood still for others.
+        description: Step time by phase, averaged over all workers. comm_wait is time blocked on other workers.
         queries:
           "{{phase}}": >-
             sum by (phase) (rate(gossipgrad_step_phase_seconds_total[$__rate_interval]))
@@ -148,7 +148,7 @@ rows:
         width: 12
         unit: s
         scale: log
-        description: Time that half of the steps, and 99 of 100, keep.
+        description: Median and 99th percentile of step time.
         queries:
           half: histogram_quantile(0.5, sum by (le) (rate(gossipgrad_step_duration_seconds_bucket[$__rate_interval])))
           99 of 100: histogram_quantile(0.99, sum by (le) (rate(gossipgrad_step_duration_seconds_bucket[$__rate_interval])))
@@ -161,13 +161,13 @@ rows:
         unit: none
         min: 0.5
         max: 2
-        description: A row for each worker, the fifty slowest. The colour is the time of its own work over the median of the job - 1 is ordinary, 2 half as fast. Waiting for others is not in it.
+        description: Each worker's time divided by the job's median, excluding waits for others. 1 is typical, 2 is half as fast. Shows the 50 slowest.
         queries:
           "{{worker}}": topk(50, max by (worker) (gossipgrad_straggler_score))
       - title: Workers of the job
         unit: short
         min: 0
-        description: Workers that the job has, and those that it asked for at least.
+        description: Current number of workers, and the minimum that the job requested.
         queries:
           has: sum(gossipgrad_job_workers)
           asked for: sum(gossipgrad_job_workers_min)
@@ -179,7 +179,7 @@ rows:
         unit: percentunit
         min: 0
         max: 1
-        description: Share of the time in which anything runs on the GPUs. Here and beside it - only of workers that compute on an NVIDIA GPU.
+        description: Fraction of time that the GPUs are busy. This row covers only workers on NVIDIA GPUs.
         queries:
           mean: avg(gossipgrad_gpu_utilization_ratio)
           lowest: min(gossipgrad_gpu_utilization_ratio)
@@ -187,20 +187,20 @@ rows:
         unit: percentunit
         min: 0
         max: 1
-        description: Share of the GPUs' memory that is taken, by whomever.
+        description: Fraction of GPU memory in use by any process.
         queries:
           mean: sum(gossipgrad_gpu_memory_bytes{state="used"}) / sum(gossipgrad_gpu_memory_bytes)
           highest: max(gossipgrad_gpu_memory_bytes{state="used"} / ignoring (state) sum without (state) (gossipgrad_gpu_memory_bytes))
       - title: GPU power
         unit: watt
         min: 0
-        description: What the GPUs of a job take together. One that several workers share counts once.
+        description: Total power draw of a job's GPUs. A GPU shared by several workers counts once.
         queries:
           "{{train_job}}": sum by (train_job) (max by (train_job, gpu) (rate(gossipgrad_gpu_energy_joules_total[$__rate_interval])))
       - title: GPU energy per sample
         unit: joule
         min: 0
-        description: What the GPUs take for each training sample of the job.
+        description: GPU energy used per training sample.
         queries:
           "{{train_job}}": >-
             sum by (train_job) (max by (train_job, gpu) (rate(gossipgrad_gpu_energy_joules_total[$__rate_interval])))
@@ -212,15 +212,15 @@ rows:
       - title: Distance between partners
         unit: none
         scale: log
-        description: Norm of own minus partner's weights before they mix. It falls with the learning rate; one that grows is a job that drifts apart.
+        description: Norm of the difference between partners' weights before mixing. It falls with the learning rate; growth means the replicas are drifting apart.
         band: [lowest, highest]
         queries:
           median: quantile(0.5, gossipgrad_gossip_partner_distance)
           lowest: min(gossipgrad_gossip_partner_distance)
           highest: max(gossipgrad_gossip_partner_distance)
-      - title: Age of what is mixed
+      - title: Message staleness
         unit: short
-        description: Own steps since the partner's message was made, mean and 99 of 100.
+        description: Age of the partner's message in local steps (mean and 99th percentile).
         queries:
           mean: >-
             sum(rate(gossipgrad_gossip_message_age_steps_sum[$__rate_interval]))
@@ -229,12 +229,12 @@ rows:
       - title: Bytes sent
         kind: stacked
         unit: Bps
-        description: Of the exchange, by transport, all workers together.
+        description: Exchange bytes sent by all workers, by transport.
         queries:
           "{{transport}}": sum by (transport) (rate(gossipgrad_gossip_bytes_total{direction="sent"}[$__rate_interval]))
-      - title: Exchanges that did not take place
+      - title: Missed exchanges
         unit: percentunit
-        description: late - not there at the deadline. lost - the partner could not be reached, or what it sent was refused.
+        description: Late exchanges missed the deadline. Lost ones had an unreachable partner or a rejected message.
         queries:
           "{{result}}": >-
             sum by (result) (rate(gossipgrad_gossip_exchanges_total{result!="ok"}[$__rate_interval]))
@@ -245,25 +245,25 @@ rows:
     panels:
       - title: Waiting for data
         unit: percentunit
-        description: Share of the time that workers wait for their next batch.
+        description: Fraction of time that workers wait for their next batch.
         queries:
           "{{train_job}}": >-
             sum by (train_job) (rate(gossipgrad_data_stall_seconds_total[$__rate_interval]))
             / sum by (train_job) (rate(gossipgrad_step_phase_seconds_total[$__rate_interval]))
       - title: Epochs
         unit: short
-        description: Passes over the data that are done, by the slowest and the fastest worker.
+        description: Epochs completed by the slowest and the fastest worker.
         queries:
           slowest: min(gossipgrad_epoch)
           fastest: max(gossipgrad_epoch)
       - title: Checkpoints
         kind: bars
         unit: short
-        description: Parts of checkpoints that workers wrote or failed to write. Training goes on either way.
+        description: Checkpoint parts that workers wrote or failed to write. Training continues either way.
         queries:
           "{{result}}": sum by (result) (increase(gossipgrad_checkpoints_total[$__rate_interval]))
       - title: Time to write a checkpoint
         unit: s
-        description: The slowest worker. It trains on meanwhile.
+        description: Write time of the slowest worker. Training continues during the write.
         queries:
           "{{train_job}}": max by (train_job) (gossipgrad_checkpoint_duration_seconds)

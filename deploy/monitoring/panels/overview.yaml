@@ -1,6 +1,6 @@
 uid: gossipgrad-overview
 title: GossipGraD / Cluster overview
-description: What runs, what waits, and whether the coordinator and its workers are well.
+description: Running and pending jobs, and the health of the coordinator and workers.
 variables: [job, instance]
 rows:
   - title: Now
@@ -10,13 +10,13 @@ rows:
       - title: Jobs running
         kind: stat
         unit: short
-        description: Jobs that have their workers and train now.
+        description: Jobs that are currently training.
         queries:
           running: sum(gossipgrad_jobs{state="running"})
       - title: Jobs waiting
         kind: stat
         unit: short
-        description: Jobs that have not got their workers yet. `ggctl describe job` says what they wait for.
+        description: Jobs waiting for workers. `ggctl describe job` shows why.
         limits: {1: orange}
         queries:
           waiting: sum(gossipgrad_jobs{state="pending"})
@@ -31,19 +31,19 @@ rows:
       - title: Workers
         kind: stat
         unit: short
-        description: Workers that are registered with the coordinator, with a job or without.
+        description: Workers registered with the coordinator, busy or idle.
         queries:
           workers: sum(gossipgrad_workers)
       - title: Samples per second
         kind: stat
         unit: short
-        description: What all jobs together train on.
+        description: Combined throughput of all jobs.
         queries:
           samples: sum(rate(gossipgrad_samples_total[$__rate_interval])) or vector(0)
       - title: Alerts
         kind: stat
         unit: short
-        description: Alerts of GossipGraD that fire now. docs/runbooks.md says what to do about each.
+        description: GossipGraD alerts that are firing. docs/runbooks.md says what to do about each.
         limits: {1: red}
         queries:
           alerts: count(ALERTS{alertname=~"GossipGrad.+", alertstate="firing"}) or vector(0)
@@ -55,7 +55,7 @@ rows:
         kind: table
         width: 16
         unit: short
-        description: Every job on record. Its name leads to its page.
+        description: Every job on record. Click a name to open its dashboard.
         queries:
           "{{state}}": max by (train_job, state) (gossipgrad_job_state) == 1
           "{{algorithm}}": max by (train_job, model, algorithm) (gossipgrad_job_info)
@@ -80,16 +80,16 @@ rows:
         description: Idle workers can take a job; absent ones belong to a job and are not connected.
         queries:
           "{{state}}": sum by (state) (gossipgrad_workers)
-      - title: Changes of members
+      - title: Membership changes
         kind: bars
         unit: short
-        description: Times that a running job went on with other workers, by reason, or began again from a checkpoint (docs/elasticity.md).
+        description: Changes to the workers of running jobs, by reason, and restarts from a checkpoint (docs/elasticity.md).
         queries:
           "{{change}}": sum by (change) (increase(gossipgrad_view_changes_total[$__rate_interval]))
           job restarted: sum(increase(gossipgrad_job_restarts_total[$__rate_interval]))
       - title: Oldest heartbeat
         unit: s
-        description: A worker whose heartbeats stay away for longer than its lease (3 s unless set) is lost.
+        description: A worker is lost if it sends no heartbeat for longer than its lease (3 s by default).
         queries:
           oldest: max(gossipgrad_heartbeat_age_seconds)
 
@@ -98,25 +98,25 @@ rows:
     panels:
       - title: Calls
         unit: reqps
-        description: Finished calls of clients and workers by method, the ten most frequent ones. A stream counts when it ends.
+        description: Completed client and worker calls for the ten most frequent methods. A stream counts when it ends.
         queries:
           "{{grpc_method}}": topk(10, sum by (grpc_method) (rate(grpc_server_handled_total[$__rate_interval])))
-      - title: Refused calls
+      - title: Failed calls
         unit: reqps
-        description: Calls that did not end well, by gRPC's code.
+        description: Failed calls, by gRPC status code.
         queries:
           "{{grpc_code}}": sum by (grpc_code) (rate(grpc_server_handled_total{grpc_code!="OK"}[$__rate_interval])) or vector(0)
       - title: Writes to the store
         unit: s
         scale: log
-        description: Time of one durable write. The coordinator decides nothing while it writes.
+        description: Duration of one durable write. The coordinator makes no decisions during a write.
         queries:
           half: histogram_quantile(0.5, sum by (le) (rate(gossipgrad_store_commit_duration_seconds_bucket[$__range])))
           99 of 100: histogram_quantile(0.99, sum by (le) (rate(gossipgrad_store_commit_duration_seconds_bucket[$__range])))
       - title: Size of the store
         unit: bytes
         min: 0
-        description: The file that keeps jobs over restarts.
+        description: Size of the file that keeps jobs across restarts.
         queries:
           size: sum(gossipgrad_store_bytes)
 
@@ -125,23 +125,23 @@ rows:
     panels:
       - title: CPU
         unit: short
-        description: Processors that a daemon keeps busy, the twenty busiest.
+        description: CPU cores used per daemon. Top 20.
         queries:
           "{{instance}}": topk(20, rate(process_cpu_seconds_total[$__rate_interval]) and on (job, instance) gossipgrad_build_info)
       - title: Memory
         unit: bytes
         min: 0
-        description: Resident memory, the twenty largest daemons.
+        description: Resident memory per daemon. Top 20.
         queries:
           "{{instance}}": topk(20, process_resident_memory_bytes and on (job, instance) gossipgrad_build_info)
       - title: Warnings and errors
         kind: bars
         unit: short
-        description: Lines of these levels in the logs of all daemons.
+        description: Warnings and errors logged by all daemons.
         queries:
           "{{level}}": sum by (level) (increase(gossipgrad_log_messages_total{level=~"warning|error"}[$__rate_interval]))
       - title: Certificates
         unit: s
-        description: Time until they expire, the five that do so first. Only where connections are secured (docs/security.md).
+        description: Time left on the five certificates that expire first. Shown only with TLS (docs/security.md).
         queries:
           "{{certificate}}": bottomk(5, min by (certificate) (gossipgrad_certificate_expiry_seconds))

@@ -1,23 +1,23 @@
 uid: gossipgrad-worker
 title: GossipGraD / Worker
-description: A worker, or some beside each other - what it is, where its time goes, what it takes of its machine.
+description: Configuration, time breakdown and resource use of one worker, or of several side by side.
 variables: [job, train_job, worker]
 rows:
-  - title: Who
+  - title: Overview
     height: 6
     panels:
       - title: Workers
         kind: table
         width: 16
         unit: short
-        description: What the chosen workers are, the fifty first.
+        description: Details of the first 50 selected workers.
         queries:
           "{{host}}": topk(50, max by (worker, host, device, transport, version) (gossipgrad_worker_info))
           Connected: max by (worker) (gossipgrad_coordinator_connected)
         rename: {worker: Worker, host: Host, device: Device, transport: Transport, version: Version}
-      - title: Own time over the median
+      - title: Straggler score
         unit: none
-        description: 1 is ordinary, 2 half as fast as the others of the job. Waiting for them is not in it. The twenty slowest.
+        description: Each worker's time divided by the job's median, excluding waits for others. 1 is typical, 2 is half as fast. Shows the 20 slowest.
         queries:
           "{{worker}}": topk(20, max by (worker) (gossipgrad_straggler_score))
 
@@ -27,7 +27,7 @@ rows:
       - title: Step time by phase
         kind: stacked
         unit: s
-        description: Where the time of a step goes, mean of the chosen workers.
+        description: Step time by phase, averaged over the selected workers.
         queries:
           "{{phase}}": >-
             sum by (phase) (rate(gossipgrad_step_phase_seconds_total[$__rate_interval]))
@@ -35,18 +35,18 @@ rows:
       - title: Samples per second
         unit: short
         min: 0
-        description: Of each worker, the twenty fastest.
+        description: Throughput per worker. Top 20.
         queries:
           "{{worker}}": topk(20, sum by (worker) (rate(gossipgrad_samples_total[$__rate_interval])))
       - title: Loss
         unit: none
         scale: log
-        description: Training loss of the last step, the twenty highest.
+        description: Training loss of the last step. Top 20.
         queries:
           "{{worker}}": topk(20, max by (worker) (gossipgrad_loss))
       - title: Waiting for data
         unit: percentunit
-        description: Share of its time that a worker waits for its next batch, the twenty highest.
+        description: Fraction of time that each worker waits for its next batch. Top 20.
         queries:
           "{{worker}}": >-
             topk(20, sum by (worker) (rate(gossipgrad_data_stall_seconds_total[$__rate_interval]))
@@ -58,7 +58,7 @@ rows:
       - title: CPU
         unit: short
         min: 0
-        description: Processors that a worker keeps busy, the twenty busiest.
+        description: CPU cores used per worker. Top 20.
         queries:
           "{{worker}}": >-
             topk(20, max by (worker) (rate(process_cpu_seconds_total[$__rate_interval])
@@ -66,20 +66,20 @@ rows:
       - title: Memory
         unit: bytes
         min: 0
-        description: Resident memory, the twenty largest.
+        description: Resident memory per worker. Top 20.
         queries:
           "{{worker}}": topk(20, max by (worker) (process_resident_memory_bytes * on (job, instance) group_left (worker) gossipgrad_worker_info))
       - title: Open files
         unit: percentunit
         min: 0
-        description: Open files and connections over what the process may have, the twenty highest.
+        description: Open files and connections as a fraction of the process limit. Top 20.
         queries:
           "{{worker}}": >-
             topk(20, max by (worker) (process_open_fds / process_max_fds * on (job, instance) group_left (worker) gossipgrad_worker_info))
-      - title: Lines in the log
+      - title: Log messages
         kind: bars
         unit: short
-        description: By level. `ggctl describe job` has what matters of them as events.
+        description: Log messages by level. `ggctl describe job` lists the important ones as events.
         queries:
           "{{level}}": sum by (level) (increase(gossipgrad_log_messages_total[$__rate_interval]))
 
@@ -90,14 +90,14 @@ rows:
         unit: percentunit
         min: 0
         max: 1
-        description: Share of the time in which anything runs on the GPU, the twenty lowest. Here and beside it - only of workers that compute on an NVIDIA GPU.
+        description: Fraction of time that the GPU is busy, for the 20 least busy. This row covers only workers on NVIDIA GPUs.
         queries:
           "{{worker}}": bottomk(20, min by (worker) (gossipgrad_gpu_utilization_ratio))
       - title: GPU memory
         unit: percentunit
         min: 0
         max: 1
-        description: Share of the GPU's memory that is taken, by whomever, the twenty highest.
+        description: Fraction of GPU memory in use by any process. Top 20.
         queries:
           "{{worker}}": >-
             topk(20, max by (worker) (gossipgrad_gpu_memory_bytes{state="used"}
@@ -105,32 +105,32 @@ rows:
       - title: GPU power
         unit: watt
         min: 0
-        description: What the GPU takes, the twenty highest.
+        description: GPU power draw. Top 20.
         queries:
           "{{worker}}": topk(20, max by (worker) (rate(gossipgrad_gpu_energy_joules_total[$__rate_interval])))
       - title: GPU temperature
         unit: celsius
-        description: The twenty hottest. A GPU that gets too hot slows down.
+        description: The 20 hottest GPUs. An overheating GPU throttles.
         queries:
           "{{worker}}": topk(20, max by (worker) (gossipgrad_gpu_temperature_celsius))
 
   - title: Health
     panels:
-      - title: Values that are no numbers
+      - title: Non-finite values
         kind: bars
         unit: short
-        description: NaN or infinite values. Of gradients in fp16 some are usual - the step is left out and the scale of the loss falls.
+        description: NaN or infinite values. A few are normal in fp16 gradients, where the step is skipped and the loss scale is reduced.
         queries:
           "{{kind}}": sum by (kind) (increase(gossipgrad_nonfinite_total[$__rate_interval]))
-      - title: Size of its checkpoints
+      - title: Checkpoint size
         unit: bytes
         min: 0
-        description: Its part of the last checkpoint, the twenty largest. Only of jobs that write any.
+        description: Each worker's part of the last checkpoint, for jobs that write checkpoints. Top 20.
         queries:
           "{{worker}}": topk(20, max by (worker) (gossipgrad_checkpoint_bytes))
       - title: Memory registered for RDMA
         unit: bytes
         min: 0
-        description: Memory of the exchange that the RDMA device may read and write, the twenty largest. 0 where there is no RDMA.
+        description: Exchange memory that the RDMA device may read and write; 0 without RDMA. Top 20.
         queries:
           "{{worker}}": topk(20, max by (worker) (gossipgrad_rdma_registered_bytes or 0 * gossipgrad_worker_info))

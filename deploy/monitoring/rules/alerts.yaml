@@ -1,11 +1,11 @@
-# Alerts. docs/runbooks.md says of each what it means and what to do.
-# To change one: the limit is the last number of its expression, `for` is how long it must hold. To drop one: delete it.
-# increase() misses what was counted before the first scrape of a series, and those of a job begin with the job. So rare events are counted as
-# `(X unless last_over_time(X[...] offset WINDOW)) or increase(X[WINDOW])`: all of a series that is younger than the window.
+# Alerts. docs/runbooks.md explains each one and what to do about it.
+# An alert's threshold is the last number in its expression; `for` is how long it must hold. Delete an alert to disable it.
+# increase() misses counts from before a series' first scrape, and a job's series start with the job. Rare events therefore use
+# `(X unless last_over_time(X[...] offset WINDOW)) or increase(X[WINDOW])`, which counts a series younger than the window in full.
 groups:
   - name: gossipgrad.cluster
     rules:
-      # Was there within a day, and is not now: also right for several installations, which absent() is not.
+      # Seen in the last day but missing now. Unlike absent(), this works with several installations.
       - alert: GossipGradCoordinatorDown
         expr: |-
           group by (cluster, namespace) (last_over_time(gossipgrad_store_bytes[1d]))
@@ -14,11 +14,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'The coordinator is gone.'
-          description: 'No /metrics of a gg-coordinator for 2 minutes. Running jobs train on; nothing new is accepted, and lost workers are not replaced.'
+          summary: 'The coordinator is down.'
+          description: 'No gg-coordinator has served /metrics for 2 minutes. Running jobs keep training, but new jobs are not accepted and lost workers are not replaced.'
           runbook_url: docs/runbooks.md#gossipgradcoordinatordown
 
-      # By the name of the scrape job, which must have gossipgrad in it.
+      # The name of the scrape job must contain gossipgrad.
       - alert: GossipGradTargetMissing
         expr: up{job=~".*gossipgrad.*"} == 0
         for: 5m
@@ -26,7 +26,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} does not answer.'
-          description: 'Prometheus cannot read /metrics of {{ $labels.instance }} ({{ $labels.job }}): the daemon has ended or hangs, or its machine cannot be reached.'
+          description: 'Prometheus cannot scrape {{ $labels.instance }} ({{ $labels.job }}): the daemon has exited or hung, or its machine is unreachable.'
           runbook_url: docs/runbooks.md#gossipgradtargetmissing
 
       - alert: GossipGradWorkerDisconnected
@@ -36,7 +36,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Worker {{ $labels.worker }} has no connection to the coordinator.'
-          description: 'It trains on, and is given up by the coordinator when its lease is over.'
+          description: 'The worker keeps training, but the coordinator drops it when its lease expires.'
           runbook_url: docs/runbooks.md#gossipgradworkerdisconnected
 
       - alert: GossipGradWorkersFlapping
@@ -44,19 +44,19 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Workers are lost again and again.'
-          description: 'Running jobs went on {{ $value | printf "%.0f" }} times without a worker in the last 30 minutes.'
+          summary: 'Workers are being lost repeatedly.'
+          description: 'Running jobs lost a worker {{ $value | printf "%.0f" }} times in the last 30 minutes.'
           runbook_url: docs/runbooks.md#gossipgradworkersflapping
 
-      # Half of what --lease-seconds is without being set.
+      # Half the default --lease-seconds.
       - alert: GossipGradHeartbeatsLate
         expr: max by (cluster, namespace) (avg_over_time(gossipgrad_heartbeat_age_seconds[5m])) > 1.5
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: 'Heartbeats of workers come late.'
-          description: 'The oldest heartbeat was {{ $value | humanizeDuration }} old on the average of 5 minutes. A worker whose lease runs out is lost to its job.'
+          summary: 'Worker heartbeats are late.'
+          description: 'The highest heartbeat age averaged {{ $value | humanizeDuration }} over 5 minutes. A worker whose lease expires is removed from its job.'
           runbook_url: docs/runbooks.md#gossipgradheartbeatslate
 
       - alert: GossipGradVersionSkew
@@ -65,8 +65,8 @@ groups:
         labels:
           severity: info
         annotations:
-          summary: 'Daemons of {{ $value }} versions run together.'
-          description: 'An upgrade has not come to its end.'
+          summary: 'Daemons are running {{ $value }} different versions.'
+          description: 'An upgrade has not finished.'
           runbook_url: docs/runbooks.md#gossipgradversionskew
 
       # Seven days.
@@ -76,7 +76,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The certificate {{ $labels.certificate }} expires in {{ $value | humanizeDuration }}.'
-          description: 'Afterwards the daemons that show it are refused by all others. Files that are renewed are taken without a restart.'
+          description: 'Once it expires, daemons that present it are rejected. Renewed files are reloaded without a restart.'
           runbook_url: docs/runbooks.md#gossipgradcertificateexpiringsoon
 
       - alert: GossipGradStoreFailing
@@ -86,7 +86,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The coordinator cannot write to its store.'
-          description: 'Submits and other requests are refused, running jobs go on. What happens to them is kept in memory only. Often the disk is full.'
+          description: 'Submissions and other requests are rejected. Running jobs continue, but their state is kept only in memory. A full disk is a common cause.'
           runbook_url: docs/runbooks.md#gossipgradstorefailing
 
       - alert: GossipGradStoreSlow
@@ -98,11 +98,11 @@ groups:
           severity: warning
         annotations:
           summary: 'Writes to the coordinator''s store take {{ $value | humanizeDuration }}.'
-          description: '99 of 100 are done in that time. The coordinator decides nothing while it writes.'
+          description: 'This is the 99th percentile. The coordinator makes no decisions during a write.'
           runbook_url: docs/runbooks.md#gossipgradstoreslow
   - name: gossipgrad.jobs
     rules:
-      # For an hour. A job that failed, was submitted again and failed again counts anew.
+      # Fires for an hour. A resubmitted job that fails again fires again.
       - alert: GossipGradJobFailed
         expr: |-
           max by (cluster, namespace, train_job) (gossipgrad_job_state{state="failed"}) == 1
@@ -125,7 +125,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Job {{ $labels.train_job }} stands still.'
+          summary: 'Job {{ $labels.train_job }} is stalled.'
           description: 'It is running, and its slowest worker has not finished a step for 10 minutes.'
           runbook_url: docs/runbooks.md#gossipgradjobstalled
 
@@ -138,7 +138,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Job {{ $labels.train_job }} has {{ $value }} workers, fewer than it asked for.'
-          description: 'It has lost some and goes on with the others. No worker that could take their place is idle.'
+          description: 'The job lost workers and continues with the rest. No suitable replacement is idle.'
           runbook_url: docs/runbooks.md#gossipgradworkersbelowminimum
 
       # Half an hour.
@@ -151,7 +151,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Job {{ $labels.train_job }} has waited for workers for {{ $value | humanizeDuration }}.'
-          description: 'Fewer workers are idle than it needs, or they are not what it needs.'
+          description: 'Too few idle workers meet the requirements of the job.'
           runbook_url: docs/runbooks.md#gossipgradqueuewaitlong
 
       - alert: GossipGradStraggler
@@ -161,7 +161,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Worker {{ $labels.worker }} is slow.'
-          description: 'Its own work takes {{ $value | printf "%.1f" }} times as long as that of the median worker of job {{ $labels.train_job }}; waiting for others is not in it.'
+          description: 'It takes {{ $value | printf "%.1f" }} times as long as the median worker of job {{ $labels.train_job }}, excluding time spent waiting for others.'
           runbook_url: docs/runbooks.md#gossipgradstraggler
 
       - alert: GossipGradDataStarved
@@ -170,7 +170,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Job {{ $labels.train_job }} waits for its data.'
+          summary: 'Job {{ $labels.train_job }} is waiting for data.'
           description: 'Its workers spend {{ $value | humanizePercentage }} of their time waiting for the next batch.'
           runbook_url: docs/runbooks.md#gossipgraddatastarved
   - name: gossipgrad.training
@@ -185,11 +185,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'The loss of job {{ $labels.train_job }} is no number any more.'
-          description: 'Worker {{ $labels.worker }} has met NaN or infinite values in its loss or weights.'
+          summary: 'The loss of job {{ $labels.train_job }} is not finite.'
+          description: 'Worker {{ $labels.worker }} found NaN or infinite values in its loss or weights.'
           runbook_url: docs/runbooks.md#gossipgradlossnonfinite
 
-      # 0.1 on both sides: a loss near 0 doubles by chance.
+      # Adding 0.1 to both terms keeps noise in a loss near 0 from firing the alert.
       - alert: GossipGradLossDiverging
         expr: |-
           (train_job:gossipgrad_loss:avg15m + 0.1) / (min_over_time(train_job:gossipgrad_loss:avg15m[1h]) + 0.1)
@@ -198,11 +198,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The loss of job {{ $labels.train_job }} rises.'
-          description: 'It is {{ $value | printf "%.1f" }} times as high as the lowest of the last hour.'
+          summary: 'The loss of job {{ $labels.train_job }} is rising.'
+          description: 'The loss is {{ $value | printf "%.1f" }} times its minimum of the last hour.'
           runbook_url: docs/runbooks.md#gossipgradlossdiverging
 
-      # Medians: single steps may well have ten times the usual.
+      # Uses medians, because a single step can have ten times the usual norm.
       - alert: GossipGradGradNormExploding
         expr: |-
           quantile_over_time(0.5, train_job:gossipgrad_grad_norm:max[5m]) / quantile_over_time(0.5, train_job:gossipgrad_grad_norm:max[1h])
@@ -210,8 +210,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The gradients of job {{ $labels.train_job }} explode.'
-          description: 'The median of their norm over 5 minutes is {{ $value | printf "%.0f" }} times that of the last hour.'
+          summary: 'The gradients of job {{ $labels.train_job }} are exploding.'
+          description: 'The median gradient norm over 5 minutes is {{ $value | printf "%.0f" }} times that of the last hour.'
           runbook_url: docs/runbooks.md#gossipgradgradnormexploding
 
       - alert: GossipGradCheckpointsFailing
@@ -229,7 +229,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Worker {{ $labels.worker }} cannot write checkpoints.'
-          description: '{{ $value | humanizePercentage }} of those of the last hour failed. Job {{ $labels.train_job }} trains on, and would lose what it has learnt since the last whole one.'
+          description: '{{ $value | humanizePercentage }} of its checkpoint writes failed in the last hour. Job {{ $labels.train_job }} keeps training, but risks losing all progress since the last complete checkpoint.'
           runbook_url: docs/runbooks.md#gossipgradcheckpointsfailing
 
       # Two hours.
@@ -239,7 +239,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The last checkpoint of job {{ $labels.train_job }} is {{ $value | humanizeDuration }} old.'
-          description: 'So much work is lost when all of its workers are.'
+          description: 'If all its workers fail, the job loses the progress made since then.'
           runbook_url: docs/runbooks.md#gossipgradcheckpointtooold
   - name: gossipgrad.exchange
     rules:
@@ -249,8 +249,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Workers of job {{ $labels.train_job }} miss exchanges.'
-          description: '{{ $value | humanizePercentage }} of the exchanges that were due did not take place. The replicas learn less from each other.'
+          summary: 'Workers of job {{ $labels.train_job }} are missing exchanges.'
+          description: '{{ $value | humanizePercentage }} of scheduled exchanges did not happen, so the replicas learn less from each other.'
           runbook_url: docs/runbooks.md#gossipgradexchangefailures
 
       - alert: GossipGradConsensusDistanceGrowing
@@ -262,7 +262,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The replicas of job {{ $labels.train_job }} drift apart.'
+          summary: 'The replicas of job {{ $labels.train_job }} are drifting apart.'
           description: 'Their distance from their mean is {{ $value | printf "%.1f" }} times what it was an hour ago.'
           runbook_url: docs/runbooks.md#gossipgradconsensusdistancegrowing
 
@@ -272,8 +272,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Models that workers of job {{ $labels.train_job }} mix are old.'
-          description: 'They were sent {{ $value | printf "%.1f" }} steps before on the average.'
+          summary: 'Workers of job {{ $labels.train_job }} are mixing stale models.'
+          description: 'Received models are {{ $value | printf "%.1f" }} steps old on average.'
           runbook_url: docs/runbooks.md#gossipgradstalenesshigh
 
       - alert: GossipGradTransportFellBack
@@ -291,7 +291,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Worker {{ $labels.worker }} has lost RDMA to a peer.'
-          description: 'Messages of job {{ $labels.train_job }} go over TCP, or over fewer ports than there are.'
+          description: 'Job {{ $labels.train_job }} has fallen back to TCP or to fewer RDMA ports.'
           runbook_url: docs/runbooks.md#gossipgradtransportfellback
 
       - alert: GossipGradRdmaErrors
@@ -305,11 +305,11 @@ groups:
           severity: warning
         annotations:
           summary: 'The RDMA device of worker {{ $labels.worker }} reports errors.'
-          description: '{{ $value | printf "%.0f" }} work requests of the last 15 minutes ended with: {{ $labels.status }}.'
+          description: '{{ $value | printf "%.0f" }} work requests failed in the last 15 minutes: {{ $labels.status }}.'
           runbook_url: docs/runbooks.md#gossipgradrdmaerrors
   - name: gossipgrad.gpu
     rules:
-      # Of a part of a GPU (MIG) it is not known.
+      # Utilization is not available for MIG slices.
       - alert: GossipGradGpuIdleWhileRunning
         expr: |-
           (max by (cluster, namespace, train_job, worker) (avg_over_time(gossipgrad_gpu_utilization_ratio[5m]))
@@ -319,8 +319,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The GPU of worker {{ $labels.worker }} has little to do.'
-          description: 'Job {{ $labels.train_job }} runs, and the GPU computes for {{ $value | humanizePercentage }} of the time. Mostly it waits for data, or for other workers.'
+          summary: 'The GPU of worker {{ $labels.worker }} is mostly idle.'
+          description: 'Job {{ $labels.train_job }} is running, but GPU utilization is {{ $value | humanizePercentage }}. The usual cause is waiting for data or for other workers.'
           runbook_url: docs/runbooks.md#gossipgradgpuidlewhilerunning
 
       - alert: GossipGradGpuMemoryNearFull
@@ -333,6 +333,6 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The memory of the GPU of worker {{ $labels.worker }} is nearly full.'
-          description: '{{ $value | humanizePercentage }} of it are taken, by job {{ $labels.train_job }} and whoever else uses it. The next who asks for more may get nothing.'
+          summary: 'GPU memory on worker {{ $labels.worker }} is nearly full.'
+          description: 'Job {{ $labels.train_job }} and any other processes use {{ $value | humanizePercentage }} of it. The next allocation may fail.'
           runbook_url: docs/runbooks.md#gossipgradgpumemorynearfull

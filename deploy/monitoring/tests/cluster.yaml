@@ -90,8 +90,8 @@ tests:
         exp_alerts:
           - exp_labels: {namespace: ill, severity: info}
             exp_annotations:
-              summary: Daemons of 2 versions run together.
-              description: An upgrade has not come to its end.
+              summary: Daemons are running 2 different versions.
+              description: An upgrade has not finished.
               runbook_url: docs/runbooks.md#gossipgradversionskew
     promql_expr_test:
       - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})

@@ -67,12 +67,12 @@ tests:
           - exp_labels: {train_job: j, worker: ill, severity: warning}
             exp_annotations:
               summary: Worker ill has lost RDMA to a peer.
-              description: Messages of job j go over TCP, or over fewer ports than there are.
+              description: Job j has fallen back to TCP or to fewer RDMA ports.
               runbook_url: docs/runbooks.md#gossipgradtransportfellback
           - exp_labels: {train_job: j, worker: port, severity: warning}
             exp_annotations:
               summary: Worker port has lost RDMA to a peer.
-              description: Messages of job j go over TCP, or over fewer ports than there are.
+              description: Job j has fallen back to TCP or to fewer RDMA ports.
               runbook_url: docs/runbooks.md#gossipgradtransportfellback
     promql_expr_test:
       - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
@@ -99,7 +99,7 @@ tests:
           - exp_labels: {worker: ill, status: transport retry counter exceeded, severity: warning}
             exp_annotations:
               summary: The RDMA device of worker ill reports errors.
-              description: "1 work requests of the last 15 minutes ended with: transport retry counter exceeded."
+              description: "1 work requests failed in the last 15 minutes: transport retry counter exceeded."
               runbook_url: docs/runbooks.md#gossipgradrdmaerrors
     promql_expr_test:
       - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})

@@ -8,7 +8,7 @@ What a schema cannot say in a sentence: values that do not fit together. All mis
 {{- $scrape := .Values.monitoring.scrape }}
 {{- $wrong := list }}
 {{- if not (include "gossipgrad.fullname" . | regexMatch "^[a-z][-a-z0-9]*$") }}
-{{- $wrong = append $wrong (printf "names of Services begin with a letter and have no dots: give release %s another name, or set fullnameOverride" .Release.Name) }}
+{{- $wrong = append $wrong (printf "Service names must begin with a letter and contain no dots: rename release %s, or set fullnameOverride" .Release.Name) }}
 {{- end }}
 {{- if and $tls.enabled (not $tls.certManager.enabled) (not (and $tls.secrets.coordinator $tls.secrets.worker)) }}
 {{- $wrong = append $wrong "tls.enabled needs certificates: set tls.certManager.enabled, or tls.secrets.coordinator and tls.secrets.worker" }}
@@ -20,11 +20,11 @@ What a schema cannot say in a sentence: values that do not fit together. All mis
 {{- $wrong = append $wrong "monitoring.scrape.scrapeTimeout must not be longer than monitoring.scrape.interval, or Prometheus scrapes nothing" }}
 {{- end }}
 {{- if and $worker.gpu.enabled .Values.image.digest (not .Values.image.cudaDigest) }}
-{{- $wrong = append $wrong "image.digest does not hold for workers with GPUs: set image.cudaDigest too" }}
+{{- $wrong = append $wrong "image.digest does not apply to GPU workers: set image.cudaDigest too" }}
 {{- end }}
 {{- if and $worker.serviceAccount.create .Values.coordinator.serviceAccount.create
       (eq (include "gossipgrad.serviceAccountName" (list . "worker")) (include "gossipgrad.serviceAccountName" (list . "coordinator"))) }}
-{{- $wrong = append $wrong "coordinator and workers would both make their account: set worker.serviceAccount.create to false" }}
+{{- $wrong = append $wrong "coordinator and workers would both create the same service account: set worker.serviceAccount.create to false" }}
 {{- end }}
 {{- if and (has $rdma.mode (list "shared" "sriov")) (not $rdma.resourceName) }}
 {{- $wrong = append $wrong (printf "worker.rdma.mode %s needs worker.rdma.resourceName, the resource of your device plugin (kubectl describe node shows it)" $rdma.mode) }}
@@ -33,10 +33,10 @@ What a schema cannot say in a sentence: values that do not fit together. All mis
 {{- $wrong = append $wrong "worker.rdma.mode sriov needs worker.rdma.networks, the NetworkAttachmentDefinitions of your rails" }}
 {{- end }}
 {{- if and (eq $rdma.mode "hostNetwork") $rdma.networks }}
-{{- $wrong = append $wrong "worker.rdma.networks is for the modes shared and sriov: with hostNetwork Multus has nothing to do" }}
+{{- $wrong = append $wrong "worker.rdma.networks is for the modes shared and sriov: hostNetwork does not use Multus" }}
 {{- end }}
 {{- if and $worker.gpu.enabled (not (int $worker.gpu.count)) (not (and $worker.resourceClaims (dig "resources" "claims" list $worker))) }}
-{{- $wrong = append $wrong "worker.gpu.count 0 needs a GPU by worker.resourceClaims and worker.resources.claims" }}
+{{- $wrong = append $wrong "worker.gpu.count 0 needs a GPU from worker.resourceClaims and worker.resources.claims" }}
 {{- end }}
 {{- if and .Values.coordinator.backup.existingClaim $tls.enabled (not (include "gossipgrad.tlsSecret" (list . "client"))) }}
 {{- $wrong = append $wrong "coordinator.backup needs tls.secrets.client, a certificate with the role admin" }}
@@ -52,7 +52,7 @@ What a schema cannot say in a sentence: values that do not fit together. All mis
 {{- $wrong = append $wrong (printf "worker.controller %s needs worker.replicas" $worker.controller) }}
 {{- end }}
 {{- if and $worker.podDisruptionBudget.enabled (kindIs "string" $worker.podDisruptionBudget.maxUnavailable) }}
-{{- $wrong = append $wrong (printf "worker.podDisruptionBudget.maxUnavailable must be a number with worker.controller %s: Kubernetes knows no shares of a Job" $worker.controller) }}
+{{- $wrong = append $wrong (printf "worker.podDisruptionBudget.maxUnavailable must be a number with worker.controller %s: Kubernetes does not support percentages for a Job" $worker.controller) }}
 {{- end }}
 {{- end }}
 {{- range $component := list "coordinator" "worker" }}
@@ -62,7 +62,7 @@ What a schema cannot say in a sentence: values that do not fit together. All mis
 {{- end }}
 {{- end }}
 {{- if $wrong }}
-{{- fail (printf "\n\nvalues do not fit together:\n  - %s\n" (join "\n  - " $wrong)) }}
+{{- fail (printf "\n\ninvalid combination of values:\n  - %s\n" (join "\n  - " $wrong)) }}
 {{- end }}
 {{- end }}
 

@@ -31,9 +31,9 @@ spec:
     {{- end }}
 {{- end }}
 {{- with keys $unused | sortAlpha }}
-{{- fail (printf "monitoring.prometheusRule.limits: no alert with a limit has the name %s" (join ", " .)) }}
+{{- fail (printf "monitoring.prometheusRule.limits: no alert with a threshold is named %s" (join ", " .)) }}
 {{- end }}
 {{- with keys $disabled | sortAlpha }}
-{{- fail (printf "monitoring.prometheusRule.disabled: no alert has the name %s" (join ", " .)) }}
+{{- fail (printf "monitoring.prometheusRule.disabled: no alert is named %s" (join ", " .)) }}
 {{- end }}
 {{- end }}

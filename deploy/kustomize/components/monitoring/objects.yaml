@@ -41,9 +41,10 @@ spec:
     rules:
     - alert: GossipGradCoordinatorDown
       annotations:
-        description: No /metrics of a gg-coordinator for 2 minutes. Running jobs train on; nothing new is accepted, and lost workers are not replaced.
+        description: No gg-coordinator has served /metrics for 2 minutes. Running jobs keep training, but new jobs are not accepted and lost workers
+          are not replaced.
         runbook_url: docs/runbooks.md#gossipgradcoordinatordown
-        summary: The coordinator is gone.
+        summary: The coordinator is down.
       expr: |-
         group by (cluster, namespace) (last_over_time(gossipgrad_store_bytes[1d]))
         unless group by (cluster, namespace) (gossipgrad_store_bytes)
@@ -52,8 +53,7 @@ spec:
         severity: critical
     - alert: GossipGradTargetMissing
       annotations:
-        description: 'Prometheus cannot read /metrics of {{ $labels.instance }} ({{ $labels.job }}): the daemon has ended or hangs, or its machine
-          cannot be reached.'
+        description: 'Prometheus cannot scrape {{ $labels.instance }} ({{ $labels.job }}): the daemon has exited or hung, or its machine is unreachable.'
         runbook_url: docs/runbooks.md#gossipgradtargetmissing
         summary: '{{ $labels.instance }} does not answer.'
       expr: up{job=~".*gossipgrad.*"} == 0
@@ -62,7 +62,7 @@ spec:
         severity: warning
     - alert: GossipGradWorkerDisconnected
       annotations:
-        description: It trains on, and is given up by the coordinator when its lease is over.
+        description: The worker keeps training, but the coordinator drops it when its lease expires.
         runbook_url: docs/runbooks.md#gossipgradworkerdisconnected
         summary: Worker {{ $labels.worker }} has no connection to the coordinator.
       expr: gossipgrad_coordinator_connected == 0
@@ -71,34 +71,34 @@ spec:
         severity: warning
     - alert: GossipGradWorkersFlapping
       annotations:
-        description: Running jobs went on {{ $value | printf "%.0f" }} times without a worker in the last 30 minutes.
+        description: Running jobs lost a worker {{ $value | printf "%.0f" }} times in the last 30 minutes.
         runbook_url: docs/runbooks.md#gossipgradworkersflapping
-        summary: Workers are lost again and again.
+        summary: Workers are being lost repeatedly.
       expr: sum by (cluster, namespace) (increase(gossipgrad_view_changes_total{change="lost"}[30m])) > 3
       labels:
         severity: warning
     - alert: GossipGradHeartbeatsLate
       annotations:
-        description: The oldest heartbeat was {{ $value | humanizeDuration }} old on the average of 5 minutes. A worker whose lease runs out is
-          lost to its job.
+        description: The highest heartbeat age averaged {{ $value | humanizeDuration }} over 5 minutes. A worker whose lease expires is removed
+          from its job.
         runbook_url: docs/runbooks.md#gossipgradheartbeatslate
-        summary: Heartbeats of workers come late.
+        summary: Worker heartbeats are late.
       expr: max by (cluster, namespace) (avg_over_time(gossipgrad_heartbeat_age_seconds[5m])) > 1.5
       for: 5m
       labels:
         severity: warning
     - alert: GossipGradVersionSkew
       annotations:
-        description: An upgrade has not come to its end.
+        description: An upgrade has not finished.
         runbook_url: docs/runbooks.md#gossipgradversionskew
-        summary: Daemons of {{ $value }} versions run together.
+        summary: Daemons are running {{ $value }} different versions.
       expr: count by (cluster, namespace) (count by (cluster, namespace, version) (gossipgrad_build_info)) > 1
       for: 1h
       labels:
         severity: info
     - alert: GossipGradCertificateExpiringSoon
       annotations:
-        description: Afterwards the daemons that show it are refused by all others. Files that are renewed are taken without a restart.
+        description: Once it expires, daemons that present it are rejected. Renewed files are reloaded without a restart.
         runbook_url: docs/runbooks.md#gossipgradcertificateexpiringsoon
         summary: The certificate {{ $labels.certificate }} expires in {{ $value | humanizeDuration }}.
       expr: min by (cluster, namespace, certificate) (gossipgrad_certificate_expiry_seconds) < 604800
@@ -106,8 +106,8 @@ spec:
         severity: warning
     - alert: GossipGradStoreFailing
       annotations:
-        description: Submits and other requests are refused, running jobs go on. What happens to them is kept in memory only. Often the disk is
-          full.
+        description: Submissions and other requests are rejected. Running jobs continue, but their state is kept only in memory. A full disk is
+          a common cause.
         runbook_url: docs/runbooks.md#gossipgradstorefailing
         summary: The coordinator cannot write to its store.
       expr: min by (cluster, namespace) (gossipgrad_store_writable) == 0
@@ -116,7 +116,7 @@ spec:
         severity: critical
     - alert: GossipGradStoreSlow
       annotations:
-        description: 99 of 100 are done in that time. The coordinator decides nothing while it writes.
+        description: This is the 99th percentile. The coordinator makes no decisions during a write.
         runbook_url: docs/runbooks.md#gossipgradstoreslow
         summary: Writes to the coordinator's store take {{ $value | humanizeDuration }}.
       expr: |-
@@ -144,7 +144,7 @@ spec:
       annotations:
         description: It is running, and its slowest worker has not finished a step for 10 minutes.
         runbook_url: docs/runbooks.md#gossipgradjobstalled
-        summary: Job {{ $labels.train_job }} stands still.
+        summary: Job {{ $labels.train_job }} is stalled.
       expr: |-
         max by (cluster, namespace, train_job) (gossipgrad_job_state{state="running"}) == 1
         and sum by (cluster, namespace, train_job) (changes(gossipgrad_job_progress_ratio[10m])) == 0
@@ -153,7 +153,7 @@ spec:
         severity: critical
     - alert: GossipGradWorkersBelowMinimum
       annotations:
-        description: It has lost some and goes on with the others. No worker that could take their place is idle.
+        description: The job lost workers and continues with the rest. No suitable replacement is idle.
         runbook_url: docs/runbooks.md#gossipgradworkersbelowminimum
         summary: Job {{ $labels.train_job }} has {{ $value }} workers, fewer than it asked for.
       expr: |-
@@ -164,7 +164,7 @@ spec:
         severity: warning
     - alert: GossipGradQueueWaitLong
       annotations:
-        description: Fewer workers are idle than it needs, or they are not what it needs.
+        description: Too few idle workers meet the requirements of the job.
         runbook_url: docs/runbooks.md#gossipgradqueuewaitlong
         summary: Job {{ $labels.train_job }} has waited for workers for {{ $value | humanizeDuration }}.
       expr: |-
@@ -175,8 +175,8 @@ spec:
         severity: warning
     - alert: GossipGradStraggler
       annotations:
-        description: Its own work takes {{ $value | printf "%.1f" }} times as long as that of the median worker of job {{ $labels.train_job }};
-          waiting for others is not in it.
+        description: It takes {{ $value | printf "%.1f" }} times as long as the median worker of job {{ $labels.train_job }}, excluding time spent
+          waiting for others.
         runbook_url: docs/runbooks.md#gossipgradstraggler
         summary: Worker {{ $labels.worker }} is slow.
       expr: max by (cluster, namespace, train_job, worker) (gossipgrad_straggler_score) > 1.5
@@ -187,7 +187,7 @@ spec:
       annotations:
         description: Its workers spend {{ $value | humanizePercentage }} of their time waiting for the next batch.
         runbook_url: docs/runbooks.md#gossipgraddatastarved
-        summary: Job {{ $labels.train_job }} waits for its data.
+        summary: Job {{ $labels.train_job }} is waiting for data.
       expr: train_job:gossipgrad_data_stall:ratio_rate5m > 0.2
       for: 10m
       labels:
@@ -196,9 +196,9 @@ spec:
     rules:
     - alert: GossipGradLossNonFinite
       annotations:
-        description: Worker {{ $labels.worker }} has met NaN or infinite values in its loss or weights.
+        description: Worker {{ $labels.worker }} found NaN or infinite values in its loss or weights.
         runbook_url: docs/runbooks.md#gossipgradlossnonfinite
-        summary: The loss of job {{ $labels.train_job }} is no number any more.
+        summary: The loss of job {{ $labels.train_job }} is not finite.
       expr: |-
         sum by (cluster, namespace, train_job, worker) (
           (gossipgrad_nonfinite_total{kind=~"loss|weights"} unless last_over_time(gossipgrad_nonfinite_total{kind=~"loss|weights"}[5m] offset 10m))
@@ -209,9 +209,9 @@ spec:
         severity: critical
     - alert: GossipGradLossDiverging
       annotations:
-        description: It is {{ $value | printf "%.1f" }} times as high as the lowest of the last hour.
+        description: The loss is {{ $value | printf "%.1f" }} times its minimum of the last hour.
         runbook_url: docs/runbooks.md#gossipgradlossdiverging
-        summary: The loss of job {{ $labels.train_job }} rises.
+        summary: The loss of job {{ $labels.train_job }} is rising.
       expr: |-
         (train_job:gossipgrad_loss:avg15m + 0.1) / (min_over_time(train_job:gossipgrad_loss:avg15m[1h]) + 0.1)
         > 2
@@ -220,9 +220,9 @@ spec:
         severity: warning
     - alert: GossipGradGradNormExploding
       annotations:
-        description: The median of their norm over 5 minutes is {{ $value | printf "%.0f" }} times that of the last hour.
+        description: The median gradient norm over 5 minutes is {{ $value | printf "%.0f" }} times that of the last hour.
         runbook_url: docs/runbooks.md#gossipgradgradnormexploding
-        summary: The gradients of job {{ $labels.train_job }} explode.
+        summary: The gradients of job {{ $labels.train_job }} are exploding.
       expr: |-
         quantile_over_time(0.5, train_job:gossipgrad_grad_norm:max[5m]) / quantile_over_time(0.5, train_job:gossipgrad_grad_norm:max[1h])
         > 10
@@ -230,8 +230,8 @@ spec:
         severity: warning
     - alert: GossipGradCheckpointsFailing
       annotations:
-        description: '{{ $value | humanizePercentage }} of those of the last hour failed. Job {{ $labels.train_job }} trains on, and would lose
-          what it has learnt since the last whole one.'
+        description: '{{ $value | humanizePercentage }} of its checkpoint writes failed in the last hour. Job {{ $labels.train_job }} keeps training,
+          but risks losing all progress since the last complete checkpoint.'
         runbook_url: docs/runbooks.md#gossipgradcheckpointsfailing
         summary: Worker {{ $labels.worker }} cannot write checkpoints.
       expr: |-
@@ -248,7 +248,7 @@ spec:
         severity: warning
     - alert: GossipGradCheckpointTooOld
       annotations:
-        description: So much work is lost when all of its workers are.
+        description: If all its workers fail, the job loses the progress made since then.
         runbook_url: docs/runbooks.md#gossipgradcheckpointtooold
         summary: The last checkpoint of job {{ $labels.train_job }} is {{ $value | humanizeDuration }} old.
       expr: time() - min by (cluster, namespace, train_job) (gossipgrad_checkpoint_last_success_timestamp_seconds) > 7200
@@ -258,9 +258,9 @@ spec:
     rules:
     - alert: GossipGradExchangeFailures
       annotations:
-        description: '{{ $value | humanizePercentage }} of the exchanges that were due did not take place. The replicas learn less from each other.'
+        description: '{{ $value | humanizePercentage }} of scheduled exchanges did not happen, so the replicas learn less from each other.'
         runbook_url: docs/runbooks.md#gossipgradexchangefailures
-        summary: Workers of job {{ $labels.train_job }} miss exchanges.
+        summary: Workers of job {{ $labels.train_job }} are missing exchanges.
       expr: train_job:gossipgrad_exchanges_missed:ratio_rate5m > 0.05
       for: 10m
       labels:
@@ -269,7 +269,7 @@ spec:
       annotations:
         description: Their distance from their mean is {{ $value | printf "%.1f" }} times what it was an hour ago.
         runbook_url: docs/runbooks.md#gossipgradconsensusdistancegrowing
-        summary: The replicas of job {{ $labels.train_job }} drift apart.
+        summary: The replicas of job {{ $labels.train_job }} are drifting apart.
       expr: |-
         avg_over_time(train_job:gossipgrad_consensus_distance:max[15m])
         / avg_over_time(train_job:gossipgrad_consensus_distance:max[15m] offset 1h)
@@ -279,16 +279,16 @@ spec:
         severity: warning
     - alert: GossipGradStalenessHigh
       annotations:
-        description: They were sent {{ $value | printf "%.1f" }} steps before on the average.
+        description: Received models are {{ $value | printf "%.1f" }} steps old on average.
         runbook_url: docs/runbooks.md#gossipgradstalenesshigh
-        summary: Models that workers of job {{ $labels.train_job }} mix are old.
+        summary: Workers of job {{ $labels.train_job }} are mixing stale models.
       expr: train_job:gossipgrad_gossip_message_age_steps:mean5m > 4
       for: 10m
       labels:
         severity: warning
     - alert: GossipGradTransportFellBack
       annotations:
-        description: Messages of job {{ $labels.train_job }} go over TCP, or over fewer ports than there are.
+        description: Job {{ $labels.train_job }} has fallen back to TCP or to fewer RDMA ports.
         runbook_url: docs/runbooks.md#gossipgradtransportfellback
         summary: Worker {{ $labels.worker }} has lost RDMA to a peer.
       expr: |-
@@ -305,7 +305,7 @@ spec:
         severity: warning
     - alert: GossipGradRdmaErrors
       annotations:
-        description: '{{ $value | printf "%.0f" }} work requests of the last 15 minutes ended with: {{ $labels.status }}.'
+        description: '{{ $value | printf "%.0f" }} work requests failed in the last 15 minutes: {{ $labels.status }}.'
         runbook_url: docs/runbooks.md#gossipgradrdmaerrors
         summary: The RDMA device of worker {{ $labels.worker }} reports errors.
       expr: |-
@@ -320,10 +320,10 @@ spec:
     rules:
     - alert: GossipGradGpuIdleWhileRunning
       annotations:
-        description: Job {{ $labels.train_job }} runs, and the GPU computes for {{ $value | humanizePercentage }} of the time. Mostly it waits
-          for data, or for other workers.
+        description: Job {{ $labels.train_job }} is running, but GPU utilization is {{ $value | humanizePercentage }}. The usual cause is waiting
+          for data or for other workers.
         runbook_url: docs/runbooks.md#gossipgradgpuidlewhilerunning
-        summary: The GPU of worker {{ $labels.worker }} has little to do.
+        summary: The GPU of worker {{ $labels.worker }} is mostly idle.
       expr: |-
         (max by (cluster, namespace, train_job, worker) (avg_over_time(gossipgrad_gpu_utilization_ratio[5m]))
         and on (cluster, namespace, train_job) max by (cluster, namespace, train_job) (gossipgrad_job_state{state="running"}) == 1)
@@ -333,10 +333,10 @@ spec:
         severity: warning
     - alert: GossipGradGpuMemoryNearFull
       annotations:
-        description: '{{ $value | humanizePercentage }} of it are taken, by job {{ $labels.train_job }} and whoever else uses it. The next who
-          asks for more may get nothing.'
+        description: Job {{ $labels.train_job }} and any other processes use {{ $value | humanizePercentage }} of it. The next allocation may
+          fail.
         runbook_url: docs/runbooks.md#gossipgradgpumemorynearfull
-        summary: The memory of the GPU of worker {{ $labels.worker }} is nearly full.
+        summary: GPU memory on worker {{ $labels.worker }} is nearly full.
       expr: |-
         max by (cluster, namespace, train_job, worker) (
           gossipgrad_gpu_memory_bytes{state="used"} / ignoring (state) sum without (state) (gossipgrad_gpu_memory_bytes)
