@@ -40,6 +40,10 @@ foreach(component IN LISTS components)
   endif()
 endforeach()
 
+if(GG_BUILD_TESTS)
+  add_subdirectory(tests/unit/scripts)
+endif()
+
 gg_shorten_build()
 if(NOT GG_COMPONENTS)
   include(GgInstall)

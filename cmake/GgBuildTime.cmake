@@ -41,7 +41,7 @@ function(gg_precompile target kind level)
   endif()
   get_target_property(sees_grpc ${target} GG_SEES_PROTOBUF)
   set(headers base)
-  if(sees_grpc)
+  if(sees_grpc AND NOT kind STREQUAL "step")  # too few to pay for one more header
     set(headers grpc)
   elseif(target MATCHES "kernels_onednn")
     set(headers onednn)

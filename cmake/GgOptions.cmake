@@ -65,7 +65,8 @@ set(warnings
   $<$<CXX_COMPILER_ID:Clang>:-Wthread-safety>
   # GCC 12 reports std::string::insert(0, "x") as overlapping (GCC bug 105651).
   $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
-target_compile_options(gg_compile_settings INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:${warnings}>")
+# Some libraries bring -pthread along, and a precompiled header fits only if all or none have it.
+target_compile_options(gg_compile_settings INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:-pthread;${warnings}>")
 # The condition is here because a target's own -fno-sanitize=thread would come before these options, and lose.
 if(GG_SANITIZE)
   # nvcc's objects are not instrumented; the same sources are, where tests compile them as C++.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(verb_compare.cc verb_model.cc verb_schedule.cc)
+gg_alone(compare_plan.cc verb_compare.cc verb_model.cc verb_model_export.cc verb_schedule.cc)
 add_subdirectory(jobfile)
 add_subdirectory(cluster)
 add_subdirectory(report)

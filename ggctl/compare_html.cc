@@ -105,7 +105,7 @@ std::vector<std::string> Figures(const Comparison& comparison) {
   exposed.title = "Exposed communication: share of step time spent waiting for partners";
   exposed.text = OneDecimal;
   for (size_t i = 0; i < comparison.items.size(); ++i) {
-    const Spread share = Summarize(comparison, i).exposed;
+    const SeedSpread share = Summarize(comparison, i).exposed;
     exposed.bars.push_back(
         {comparison.items[i].label, share.count > 0 ? share.mean : kUnknown, share.deviation});
   }

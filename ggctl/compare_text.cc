@@ -19,7 +19,7 @@ Json Known(double value, bool known = true) {
   return known && std::isfinite(value) ? Json(value) : Json(nullptr);
 }
 
-Json SpreadToJson(const Spread& spread) {
+Json SpreadToJson(const SeedSpread& spread) {
   return {{"count", spread.count},
           {"mean", Known(spread.mean, spread.count > 0)},
           {"deviation", Known(spread.deviation, spread.count > 1)}};
@@ -56,7 +56,7 @@ Json SummaryToJson(const Comparison& comparison, size_t item) {
           {"consensus_distance", SpreadToJson(s.distance)}};
 }
 
-std::string SpreadText(const Spread& spread, int digits, double factor = 1,
+std::string SpreadText(const SeedSpread& spread, int digits, double factor = 1,
                        absl::string_view unit = "") {
   if (spread.count == 0) return "";
   std::string text = absl::StrFormat("%.*f", digits, spread.mean * factor);
@@ -65,7 +65,7 @@ std::string SpreadText(const Spread& spread, int digits, double factor = 1,
 }
 
 // With how many of the runs reached it, unless all did.
-std::string TargetText(const Spread& spread, int digits, const ItemSummary& summary) {
+std::string TargetText(const SeedSpread& spread, int digits, const ItemSummary& summary) {
   std::string text = SpreadText(spread, digits);
   if (spread.count < summary.succeeded && spread.count > 0)
     absl::StrAppend(&text, "(", spread.count, "/", summary.succeeded, ")");
@@ -73,7 +73,7 @@ std::string TargetText(const Spread& spread, int digits, const ItemSummary& summ
 }
 
 // Distances are compared by their size, not their digits.
-std::string DistanceText(const Spread& spread) {
+std::string DistanceText(const SeedSpread& spread) {
   if (spread.count == 0) return "";
   std::string text = absl::StrFormat("%.2g", spread.mean);
   if (spread.count > 1) absl::StrAppendFormat(&text, "+-%.1g", spread.deviation);
@@ -82,7 +82,7 @@ std::string DistanceText(const Spread& spread) {
 
 }  // namespace
 
-std::string SpreadPercent(const Spread& spread, int digits) {
+std::string SpreadPercent(const SeedSpread& spread, int digits) {
   return SpreadText(spread, digits, 100, "%");
 }
 

@@ -35,7 +35,7 @@ Rows FailureTable(const Comparison& comparison);
 std::string InterruptedText(const Comparison& comparison);
 
 // "88.12+-0.20%"; one value has no deviation, none is "".
-std::string SpreadPercent(const Spread& spread, int digits);
+std::string SpreadPercent(const SeedSpread& spread, int digits);
 
 }  // namespace gg
 

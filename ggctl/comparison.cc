@@ -37,8 +37,8 @@ std::vector<Departure> DeparturesOf(const Comparison& comparison, size_t item) {
   return departures;
 }
 
-Spread SpreadOf(const std::vector<double>& values) {
-  Spread spread;
+SeedSpread SpreadOf(const std::vector<double>& values) {
+  SeedSpread spread;
   for (const double value : values) {
     ++spread.count;
     spread.mean += (value - spread.mean) / spread.count;

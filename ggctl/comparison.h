@@ -39,12 +39,12 @@ struct Comparison {
 };
 
 // Mean and sample standard deviation of the values there are.
-struct Spread {
+struct SeedSpread {
   int count = 0;
   double mean = 0;       // of no value: 0
   double deviation = 0;  // of fewer than two: 0
 };
-Spread SpreadOf(const std::vector<double>& values);
+SeedSpread SpreadOf(const std::vector<double>& values);
 
 // A rate or a part of the optimizer that an item has for itself: then it is not the method alone that makes the difference.
 struct Departure {
@@ -56,16 +56,16 @@ std::vector<Departure> DeparturesOf(const Comparison& comparison, size_t item);
 
 struct ItemSummary {
   int runs = 0, succeeded = 0;
-  Spread accuracy, loss;                 // of the averaged model on the test set
-  Spread target_epochs, target_seconds;  // count = runs that reached the target
-  Spread samples_per_second;
-  Spread messages_per_step, bytes_per_step;  // per worker
-  Spread exposed;                            // share of step time spent waiting for partners
-  Spread comm_wait;                          // the same with the sample ring
-  Spread exchange_seconds;                   // spent waiting for partners, mean over the workers
-  Spread ring_messages, ring_bytes;          // of the sample ring, per worker and step
-  Spread ring_wait, ring_seconds;            // share of step time, seconds spent waiting for it
-  Spread distance;                           // consensus distance before the final average
+  SeedSpread accuracy, loss;                 // of the averaged model on the test set
+  SeedSpread target_epochs, target_seconds;  // count = runs that reached the target
+  SeedSpread samples_per_second;
+  SeedSpread messages_per_step, bytes_per_step;  // per worker
+  SeedSpread exposed;                            // share of step time spent waiting for partners
+  SeedSpread comm_wait;                          // the same with the sample ring
+  SeedSpread exchange_seconds;           // spent waiting for partners, mean over the workers
+  SeedSpread ring_messages, ring_bytes;  // of the sample ring, per worker and step
+  SeedSpread ring_wait, ring_seconds;    // share of step time, seconds spent waiting for it
+  SeedSpread distance;                   // consensus distance before the final average
 };
 ItemSummary Summarize(const Comparison& comparison, size_t item);
 

@@ -243,7 +243,7 @@ std::vector<std::string> ExchangeWarnings(const ExchangeSpec& spec, int size, ui
   }
   if (spec.average_every > 0) return warnings;
   if (spec.algorithm == "gossip-grad" && spec.payload == "gradients") {
-    warnings.push_back(
+    warnings.emplace_back(
         "exchange.payload gradients alone lets the replicas drift apart, and with many workers the "
         "training diverges: set exchange.average_every (for example 100), or use "
         "exchange.payload weights");

@@ -6,7 +6,7 @@ add_library(gg_ggctl_test_support STATIC fake_job_service.cc)
 gg_link(gg_ggctl_test_support PUBLIC "core;core/spec;proto;proto/codec" "grpc" "strings")
 
 # It sees worker/checkpoint, which has other meanings for some names of ggctl.
-gg_alone(checkpoint_verbs_test.cc)
+gg_alone(checkpoint_verbs_test.cc schedule_test.cc)
 gg_test(ggctl_test
         SRCS cli_test.cc compare_html_test.cc compare_output_test.cc compare_plan_test.cc compare_text_test.cc compare_verb_test.cc comparison_test.cc
              job_checks_test.cc model_checks_test.cc model_test.cc progress_test.cc rdma_view_test.cc report_test.cc schedule_test.cc verbs_test.cc wire_test.cc client_test.cc control_verbs_test.cc

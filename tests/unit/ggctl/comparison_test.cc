@@ -17,7 +17,7 @@ TEST(SpreadTest, MeanAndSampleDeviation) {
   EXPECT_EQ(SpreadOf({}).count, 0);
   EXPECT_DOUBLE_EQ(SpreadOf({3}).mean, 3);
   EXPECT_DOUBLE_EQ(SpreadOf({3}).deviation, 0);
-  const Spread spread = SpreadOf({2, 4, 9});
+  const SeedSpread spread = SpreadOf({2, 4, 9});
   EXPECT_DOUBLE_EQ(spread.mean, 5);
   EXPECT_DOUBLE_EQ(spread.deviation, std::sqrt(13.0));
   EXPECT_EQ(SpreadPercent({2, 0.8812, 0.002}, 2), "88.12+-0.20%");

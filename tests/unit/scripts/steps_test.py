@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""scripts/steps.sh, which decides whether a test run has passed."""
+
+import os
+import pathlib
+import subprocess
+import tempfile
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+
+
+class Steps(unittest.TestCase):
+    def run_steps(self, steps):
+        with tempfile.TemporaryDirectory() as logs:
+            script = f"set -uo pipefail; . scripts/lib.sh; . scripts/steps.sh; {steps}; finish"
+            done = subprocess.run(["bash", "-c", script], cwd=ROOT, env=os.environ | {"GG_STEP_LOGS": logs},
+                                  capture_output=True, text=True, timeout=60)
+        return done.returncode, done.stdout
+
+    def test_a_step_that_runs_out_of_time_fails(self):
+        for kind in ("step", "background_step"):
+            with self.subTest(kind):
+                status, output = self.run_steps(f"{kind} slow 0.005 sleep 600; step next 1 true")
+                self.assertEqual(status, 1)
+                self.assertIn("FAILED slow: killed, or not finished after 0.005 minutes", output)
+                self.assertTrue(output.endswith("steps: 1 passed, 1 failed, 0 skipped\n"), output)
+
+    def test_the_children_of_such_a_step_end_with_it(self):
+        _, output = self.run_steps("step slow 0.02 sh -c 'sleep 600 & echo child $!; wait'")
+        child = next(line.split()[1] for line in output.splitlines() if line.startswith("child "))
+        state = subprocess.run(["ps", "-o", "state=", "-p", child], capture_output=True, text=True).stdout.strip()
+        self.assertIn(state, ("", "Z"))
+
+    def test_a_failure_in_the_background_fails_the_run(self):
+        status, output = self.run_steps("background_step 'two words' 1 sh -c 'echo why; exit 3'; step next 1 true")
+        self.assertEqual(status, 1)
+        self.assertIn("why\n", output)
+        self.assertIn("FAILED two words: exit status 3", output)
+
+    def test_skips_are_counted_with_their_reasons(self):
+        status, output = self.run_steps("step gpu 1 sh -c 'echo no driver; exit 77';"
+                                        "step unit 1 printf 'skipped: a: no bf16\\nskipped: a: no bf16\\n'")
+        self.assertEqual(status, 0)
+        self.assertIn("SKIPPED gpu: no driver\n", output)
+        self.assertIn("skipped cases: 2 of a: no bf16\n", output)
+        self.assertTrue(output.endswith("steps: 1 passed, 0 failed, 1 skipped\n"), output)
