@@ -40,7 +40,7 @@ struct RestartOptions {
 // Where the new run begins.
 struct Beginning {
   std::string folder;  // spec.checkpoint.resume_from; "" = anew
-  std::string told;    // for people: "anew"
+  std::string told;    // for people: "from scratch"
 };
 
 std::string WhereFrom(const v1::Checkpoint& checkpoint) {
@@ -88,7 +88,7 @@ absl::StatusOr<Beginning> FromLatest(const v1::Job& job, const RestartOptions& o
 
 // kFailedPrecondition: there is nothing to go on from. kNotFound: no checkpoint of that name.
 absl::StatusOr<Beginning> BeginningOf(const v1::Job& job, const RestartOptions& options) {
-  if (options.from == kNone) return Beginning{"", "anew"};
+  if (options.from == kNone) return Beginning{"", "from scratch"};
   if (options.from.empty() || options.from == kLatest) return FromLatest(job, options);
   std::vector<std::string> names;
   for (const v1::Checkpoint& checkpoint : job.checkpoints()) {

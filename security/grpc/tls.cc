@@ -123,9 +123,9 @@ absl::StatusOr<TlsIdentity> Tls::ReadAgain() const {
   GG_ASSIGN_OR_RETURN(TlsIdentity fresh,
                       ReadTlsFiles(source_.files, source_.any_of, RealClock().Now()));
   if (fresh.own.name == name_) return fresh;
-  return absl::FailedPreconditionError(absl::StrCat(
-      "the certificate in ", source_.files.certificate, " is that of ", fresh.own.name,
-      ", and others know this process as ", name_, ": start it anew if that is to change"));
+  return absl::FailedPreconditionError(
+      absl::StrCat("the certificate in ", source_.files.certificate, " is that of ", fresh.own.name,
+                   ", and others know this process as ", name_, ": restart it to change the name"));
 }
 
 // gRPC ends the process at an empty key, and a file that is being written is empty for a moment.

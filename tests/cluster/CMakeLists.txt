@@ -15,27 +15,31 @@ if(GG_SANITIZE)
   set(slow 1)  # bounds on how long something takes are stretched
 endif()
 
-# gg_cluster_test(NAME MODULE CLASS LABELS TIMEOUT): one unittest class is one ctest entry.
+# gg_cluster_test(MODULE CLASS LABEL TIMEOUT [WAITS]): one unittest class is one ctest entry. Its processes fill the machine, so it
+# runs alone, unless it WAITS: then it spends most of its time on leases, renewals and other timers, beside another test.
 function(gg_cluster_test module class label timeout)
   string(REPLACE "test_" "" short ${module})
   set(name cluster_${short}_${class})
   add_test(NAME ${name}
            COMMAND ${Python3_EXECUTABLE} -B -m unittest -v ${module}.${class}
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  # The processes of one such test fill the machine by themselves.
+  set(alone ON)
+  if("WAITS" IN_LIST ARGN AND NOT GG_SANITIZE)
+    set(alone OFF)
+  endif()
   set_tests_properties(${name} PROPERTIES
-    LABELS ${label} TIMEOUT ${timeout} RUN_SERIAL ON
+    LABELS ${label} TIMEOUT ${timeout} RUN_SERIAL ${alone}
     ENVIRONMENT "GG_BIN_DIR=${PROJECT_BINARY_DIR}/bin;GG_SOURCE_DIR=${PROJECT_SOURCE_DIR};GG_SLOW=${slow};GOSSIPGRAD_CACHE_DIR=${PROJECT_BINARY_DIR}/cache")
 endfunction()
 
 gg_cluster_test(test_runs Runs cluster 400)
-gg_cluster_test(test_jobs Jobs cluster 300)
+gg_cluster_test(test_jobs Jobs cluster 300 WAITS)
 gg_cluster_test(test_methods Methods cluster 1500)
 gg_cluster_test(test_metrics Metrics cluster 400)
 gg_cluster_test(test_faults Kills cluster 400)
 gg_cluster_test(test_faults Frozen cluster 300)
-gg_cluster_test(test_faults KillsByState cluster 300)
-gg_cluster_test(test_faults Environment cluster 300)
+gg_cluster_test(test_faults KillsByState cluster 300 WAITS)
+gg_cluster_test(test_faults Environment cluster 300 WAITS)
 gg_cluster_test(test_checkpoints Restarts cluster 600)
 gg_cluster_test(test_checkpoints Interrupted cluster 400)
 gg_cluster_test(test_checkpoints WithoutACoordinator cluster 600)
@@ -54,9 +58,9 @@ gg_cluster_test(test_completion Shells cluster 300)
 gg_cluster_test(test_operate Operate cluster 300)
 gg_cluster_test(test_doctor OnOneMachine cluster 300)
 gg_cluster_test(test_doctor OnSeveralMachines cluster 300)
-gg_cluster_test(test_security Secured cluster 600)
+gg_cluster_test(test_security Secured cluster 600 WAITS)
 gg_cluster_test(test_page Served cluster 300)
-gg_cluster_test(test_restart ByHand cluster 400)
+gg_cluster_test(test_restart ByHand cluster 400 WAITS)
 gg_cluster_test(test_restart Defaults cluster 30)
 gg_cluster_test(test_upgrade Upgrade cluster 300)
 gg_cluster_test(test_training Reproducible data 600)

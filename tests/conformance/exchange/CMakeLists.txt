@@ -2,7 +2,7 @@
 if(TARGET gg_test_threads)
   set(deps core core/schedule core/metrics kernels/reference worker/nn worker/optim worker/exchange worker/transport/inproc)
   set(sizes)
-  if(GG_SANITIZE STREQUAL "thread")  # less than half the time: 1, 2, 3, 5 and 8 workers
+  if(GG_SANITIZE)  # less than half the time: 1, 2, 3, 5 and 8 workers
     set(sizes ENV "GTEST_FILTER=-*_p4:*_p6:*_p7:*_p9")
   endif()
   gg_test(exchange_conformance_test SRCS exchange_conformance_test.cc DEPS ${deps} SUPPORT threads LABELS conformance ${sizes})

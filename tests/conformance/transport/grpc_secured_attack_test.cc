@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Who poses as a member of a view, or as somebody with a right to speak to one: the workers' rows of the table in docs/security.md.
+// Who poses as a member of a view, or as somebody with a right to speak to one: the workers' part of docs/security.md#threat-model.
 // Ranks 0 and 1 are honest; the attacker has a certificate of the cluster, and has even listened to everything.
 #include <gmock/gmock.h>
 #include <grpcpp/create_channel.h>

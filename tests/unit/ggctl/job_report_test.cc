@@ -53,10 +53,10 @@ TEST(JobReportTest, HasTheNumbersOfTheJob) {
        {"<h1>two</h1>", "<dd>Succeeded</dd>", "<dd>90.34%</dd>", "<dd>5000</dd>", "<dd>1m38s</dd>",
         ">Training loss<", ">Test accuracy of the replicas<", ">Throughput<",
         ">Distance between partners before mixing<", ">Waiting for others<",
-        ">Staleness: age of the partner's model when mixed<", ">Step time, mean over the workers<",
-        "backward, 1m00s", ">66.7%<", "worker-1 (3.0 times the median, while computing)",
-        "algorithm: gossip-grad", "made for a test", "<span class=\"part\">300</span>",
-        "<td>5006</td>"}) {
+        ">Staleness: age of the partner&#39;s model when mixed<",
+        ">Step time, mean over the workers<", "backward, 1m00s", ">66.7%<",
+        "worker-1 (3.0 times the median, while computing)", "algorithm: gossip-grad",
+        "made for a test", "<span class=\"part\">300</span>", "<td>5006</td>"}) {
     EXPECT_THAT(html, HasSubstr(text));
   }
   EXPECT_THAT(html, HasSubstr("class=\"band "));

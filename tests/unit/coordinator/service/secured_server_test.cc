@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Who gets in, and what for, when connections are secured: the coordinator's rows of the table in docs/security.md.
+// Who gets in, and what for, when connections are secured: the coordinator's part of docs/security.md#threat-model.
 #include <gmock/gmock.h>
 #include <grpcpp/generic/generic_stub.h>
 

@@ -1,6 +1,6 @@
 # Try it on this machine:  ggctl local run -f FILE
-# Hand it to a cluster:    ggctl submit -f FILE --watch
-# Every field:             ggctl explain
+# Submit it to a cluster:  ggctl submit -f FILE --watch
+# List every field:        ggctl explain
 apiVersion: gossipgrad.dev/v1
 kind: TrainingJob
 metadata:
@@ -40,6 +40,6 @@ spec:
     min: 1                           # the job waits for this many ...
     max: 4                           # ... and takes up to this many, even while it runs
 
-  # With checkpoints the job goes on after anything (docs/checkpoints.md):
+  # With checkpoints the job can resume after a failure (docs/checkpoints.md):
   # checkpoint:
   #   folder: checkpoints
