@@ -40,7 +40,7 @@ macro(gg_find_openssl)
 endmacro()
 macro(gg_find_sqlite)
   find_package(SQLite3 REQUIRED)
-  gg_ext(sqlite SQLite::SQLite3)
+  gg_ext(sqlite $<IF:$<TARGET_EXISTS:SQLite3::SQLite3>,SQLite3::SQLite3,SQLite::SQLite3>)  # CMake 4 renamed it
 endmacro()
 macro(gg_find_yaml)
   find_package(yaml-cpp REQUIRED)

@@ -2,13 +2,13 @@
 # What `cmake --install` puts under a prefix. The .deb (CPack) and the wheel (pyproject.toml) hold the same files.
 set(programs ggctl gg-coordinator gg-worker)
 set(bin bin)
-set(prefix .)
+set(prefix "")
 if(SKBUILD)
   # pip unpacks these two into the environment's bin/ and into its root, so the layout is the same.
   set(bin "${SKBUILD_SCRIPTS_DIR}")
-  set(prefix "${SKBUILD_DATA_DIR}")
+  set(prefix "${SKBUILD_DATA_DIR}/")
 endif()
-set(share "${prefix}/share")
+set(share "${prefix}share")
 
 install(TARGETS ${programs} DESTINATION "${bin}")
 install(PROGRAMS ggctl/kubectl-gg ggctl/kubectl_complete-gg DESTINATION "${bin}")
@@ -16,8 +16,8 @@ install(DIRECTORY examples DESTINATION "${share}/gossipgrad" USE_SOURCE_PERMISSI
 install(FILES deploy/systemd/coordinator.env deploy/systemd/worker.env DESTINATION "${share}/gossipgrad/examples/systemd")
 install(FILES deploy/slurm/gossipgrad.sbatch DESTINATION "${share}/gossipgrad/examples/slurm")
 install(FILES deploy/systemd/gossipgrad-coordinator.service deploy/systemd/gossipgrad-worker.service
-        DESTINATION "${prefix}/lib/systemd/system")
-install(FILES deploy/systemd/gossipgrad.sysusers DESTINATION "${prefix}/lib/sysusers.d" RENAME gossipgrad.conf)
+        DESTINATION "${prefix}lib/systemd/system")
+install(FILES deploy/systemd/gossipgrad.sysusers DESTINATION "${prefix}lib/sysusers.d" RENAME gossipgrad.conf)
 install(FILES LICENSE DESTINATION "${share}/doc/gossipgrad" RENAME copyright)
 
 # The programs write their own man pages and completions, so these cannot go out of date.
@@ -34,7 +34,7 @@ if(SKBUILD)
     set_target_properties(${program} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/gossipgrad")
     target_link_options(${program} PRIVATE LINKER:--disable-new-dtags)
   endforeach()
-  install(CODE "set(libraries_dir [[${prefix}/lib/gossipgrad]])
+  install(CODE "set(libraries_dir [[${prefix}lib/gossipgrad]])
                 set(licenses_dir [[${share}/doc/gossipgrad/licenses]])")
   install(SCRIPT cmake/bundle_libraries.cmake)
   return()

@@ -13,9 +13,9 @@
 
 namespace gg {
 
-using Json = nlohmann::ordered_json;
-
 namespace {
+
+using Json = nlohmann::ordered_json;
 
 // Without a space, so that awk can read the table.
 std::string SizeText(const Json& bytes) {

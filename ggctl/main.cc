@@ -14,14 +14,19 @@
 #if GRPC_CPP_VERSION_MAJOR == 1 && GRPC_CPP_VERSION_MINOR < 65
 #include <grpc/support/log.h>
 #define GG_GRPC_LOGS_BY_ITSELF 1
+#else
+#include "absl/log/globals.h"
 #endif
 
 namespace {
 
 // What it would write to standard error, again and again while it tries, is in the error of the call as well.
 void SilenceGrpc() {
+  if (std::getenv("GRPC_VERBOSITY") != nullptr) return;
 #ifdef GG_GRPC_LOGS_BY_ITSELF
-  if (std::getenv("GRPC_VERBOSITY") == nullptr) gpr_set_log_function([](gpr_log_func_args*) {});
+  gpr_set_log_function([](gpr_log_func_args*) {});
+#else
+  absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal);
 #endif
 }
 

@@ -33,7 +33,7 @@ end_step() {
   local name=$1 log status began=$SECONDS
   log=$(log_of "$name")
   say "$name"
-  tail -n +1 --sleep-interval=0.2 --pid="${step_pids[$name]}" -f "$log" &
+  tail -n +1 --sleep-interval=0.2 --pid="${step_pids[$name]}" -f "$log" | sed -u '/^skipped: /d' &
   wait "${step_pids[$name]}"
   status=$?
   wait $!

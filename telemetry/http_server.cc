@@ -23,11 +23,11 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "core/hex.h"
 
 namespace gg {
 namespace {
@@ -66,7 +66,7 @@ std::string Decoded(absl::string_view text) {
   while (!text.empty()) {
     if (text.size() >= 3 && text[0] == '%' && absl::ascii_isxdigit(text[1]) &&
         absl::ascii_isxdigit(text[2])) {
-      out += absl::HexStringToBytes(text.substr(1, 2));
+      out += BytesFromHex(text.substr(1, 2));
       text.remove_prefix(3);
     } else {
       out += text[0];

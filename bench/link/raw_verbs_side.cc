@@ -12,6 +12,7 @@
 #include "bench/fail.h"
 #include "bench/link/bench_port.h"
 #include "bench/link/side.h"
+#include "core/hex.h"
 #include "rdma/queue_pair.h"
 
 namespace gg::bench {
@@ -41,7 +42,7 @@ class RawVerbsSide final : public Side {
                                 reinterpret_cast<uint64_t>(memory_.data()), " ",
                                 region_->remote_key()));
     const std::vector<std::string> other = absl::StrSplit(handshake.hear(), ' ');
-    const std::string endpoint = absl::HexStringToBytes(other.at(0));
+    const std::string endpoint = BytesFromHex(other.at(0));
     if (!absl::SimpleAtoi(other.at(1), &address_) || !absl::SimpleAtoi(other.at(2), &key_)) {
       Fail("bad address of the other process");
     }

@@ -82,10 +82,16 @@ double Slowness(const v1::WorkerTrack& track) {
   return count == 0 ? 0 : sum / count;
 }
 
+// RepeatedField::Resize has another name in newer Protobuf.
+void SetLength(int points, Series* series) {
+  series->Truncate(std::min(points, series->size()));
+  while (series->size() < points) series->Add(kAbsent);
+}
+
 // The worker's pace belongs to the last of `points` points, which stands for `weight` samples without it.
 void AddPace(const StepPace& pace, int points, double weight, v1::WorkerTrack* track) {
   const auto add = [&](float value, Series* series) {
-    series->Resize(points, kAbsent);
+    SetLength(points, series);
     float& last = *series->Mutable(points - 1);
     last = static_cast<float>(MeanOf(last, weight, value, 1));
   };
@@ -187,7 +193,7 @@ void HistoryKeeper::AddTracks(const HistorySample& sample) {
     if (worker != sample.workers.end()) {
       AddPace(worker->second, points, samples_.back(), &track);
     } else {
-      ForEachSeries(&track, [&](Series* series) { series->Resize(points, kAbsent); });
+      ForEachSeries(&track, [&](Series* series) { SetLength(points, series); });
     }
   }
 }

@@ -13,6 +13,7 @@
 #if GRPC_CPP_VERSION_MAJOR > 1 || GRPC_CPP_VERSION_MINOR >= 65
 #include <absl/base/log_severity.h>
 #include <absl/log/globals.h>
+#include <absl/log/initialize.h>
 #include <absl/log/log_entry.h>
 #include <absl/log/log_sink.h>
 #include <absl/log/log_sink_registry.h>
@@ -51,6 +52,8 @@ void Write(Logger& log, LogLevel level, absl::string_view file, int line,
 class AbseilRoute final : public GrpcLog, private absl::LogSink {
  public:
   explicit AbseilRoute(Logger& log) : log_(log), stderr_was_(absl::StderrThreshold()) {
+    // Until then Abseil writes every line to stderr as well. A second call would abort.
+    [[maybe_unused]] static const bool initialized = (absl::InitializeLog(), true);
     absl::AddLogSink(this);
     absl::SetStderrThreshold(absl::LogSeverityAtLeast::kInfinity);  // said once is enough
   }

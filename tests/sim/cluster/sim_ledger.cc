@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/sim/cluster/sim_ledger.h"
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "core/hex.h"
 
 namespace gg {
 namespace {
@@ -17,7 +17,7 @@ int64_t Beyond(SampleSet samples, const SampleSet& others) {
 }  // namespace
 
 SampleSet SimLedger::Parse(absl::string_view text) const {
-  const std::string bits = absl::HexStringToBytes(text.substr(0, text.find(',')));
+  const std::string bits = BytesFromHex(text.substr(0, text.find(',')));
   std::vector<uint8_t> bytes(bits.begin(), bits.end());
   bytes.resize(SampleSet::WireBytes(spec_.data.train_samples));
   return SampleSet::Read(spec_.data.train_samples, bytes).value();

@@ -2,10 +2,10 @@
 #include "worker/transport/grpc/cq_loop.h"
 
 #include <grpc/slice.h>
-#include <grpc/support/log.h>
 #include <grpc/support/time.h>
 
 #include <algorithm>
+#include <cstdlib>
 
 namespace gg {
 
@@ -53,8 +53,7 @@ void CqLoop::Wake() {
   MutexLock lock(&mu_);
   if (std::exchange(ringing_, true)) return;
   // Cannot fail: the call is well formed, and neither is ever shut down before the loop.
-  const grpc_call_error error = grpc_call_start_batch(bell_call_, nullptr, 0, &bell_, nullptr);
-  GPR_ASSERT(error == GRPC_CALL_OK);
+  if (grpc_call_start_batch(bell_call_, nullptr, 0, &bell_, nullptr) != GRPC_CALL_OK) std::abort();
 }
 
 }  // namespace gg
