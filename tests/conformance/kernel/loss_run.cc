@@ -77,7 +77,8 @@ absl::StatusOr<std::vector<TensorError>> CompareLoss(Device& device, DataType pr
                                     {"dx0", ErrorAgainst(gradient, got.gradient)}};
   };
   if (precision == DataType::kFloat32) {
-    const auto& family = GoldenFamily("loss");
+    const std::string name = "loss";  // for GCC 13, which suspects a reference into a temporary
+    const auto& family = GoldenFamily(name);
     const auto golden = family.find(c.name);
     if (golden == family.end()) {
       return absl::NotFoundError(

@@ -296,7 +296,7 @@ TEST_F(ServerTest, ShutdownTellsWorkersAndWatchers) {
   Start();
   FakeWorker worker(channel_, {.id = "w"});
   ASSERT_TRUE(worker.NextOf(kRegistered).has_value());
-  v1::Job job, last;
+  v1::Job job;
   ASSERT_TRUE(Submit(Spec("wide", 2, 2), "r", &job).ok());
   v1::WatchJobRequest request;
   request.set_name("wide");
@@ -356,7 +356,7 @@ TEST_F(ServerTest, AWatcherGetsFewMessagesHoweverFastTheWorkersReport) {
   ServerOptions options = TestOptions();
   options.loop.watch_interval = absl::Hours(1);  // so only the first and the last
   Start(std::move(options), MakeMemoryStore());
-  v1::Job job, last;
+  v1::Job job;
   ASSERT_TRUE(Submit(Spec("lenet"), "r", &job).ok());
   v1::WatchJobRequest request;
   request.set_name("lenet");

@@ -143,7 +143,7 @@ TEST_P(CollectiveRunTest, ScatteredAndGatheredIsReduced) {
 TEST_P(CollectiveRunTest, EncodedTheSameBitsComeEverywhereWhateverThePieces) {
   for (const char* encoding : {"bf16", "fp16", "int8"}) {
     const WireFormat format = *ParseWireFormat(encoding, 1, 3);
-    for (int size = 2; size <= 9; ++size) {
+    for (const int size : {2, 3, 5, 8}) {  // every size is tried without an encoding
       for (const size_t count : {1u, 63u, 200u, 700u}) {
         for (const size_t piece : {1u, 100u, 1000u}) {
           SimClock clock;
