@@ -64,6 +64,9 @@ std::string GroupSummary(const std::string& word) {
 class CommandLine {
  public:
   CommandLine() : app_("GossipGraD: distributed training of neural networks by gossip.", "ggctl") {
+    // No option comes from a config file. Newer CLI11 otherwise refuses an argument named as an
+    // option.
+    app_.option_defaults()->configurable(false);
     app_.fallthrough();   // options of ggctl itself also after the verb
     app_.allow_extras();  // so that what is unknown gets our message
     server_ = app_.add_option("--server", globals_.server, "Coordinator address, host:port")

@@ -176,6 +176,7 @@ absl::StatusOr<JobSpec> MakeNewJob(const NewJobWish& wish, const std::string& us
   spec.learning_rate.scaling = "linear";
   spec.learning_rate.max_scaled = 0.02;
   spec.learning_rate.warmup_epochs = 1;
+  spec.train.epochs = 10;  // at this cautious learning rate, five leave LeNet short of 90 %
   // Who says nothing of workers gets a job that any cluster can begin.
   spec.workers.min = wish.workers.value_or(1);
   spec.workers.max = wish.workers.value_or(kUsualWorkers);

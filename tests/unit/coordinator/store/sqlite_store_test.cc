@@ -28,6 +28,10 @@ extern "C" int fdatasync(int fd) {
   ++syncs;
   return static_cast<int>(syscall(SYS_fdatasync, fd));
 }
+extern "C" int fsync(int fd) {  // which of the two it calls depends on how it was built
+  ++syncs;
+  return static_cast<int>(syscall(SYS_fsync, fd));
+}
 
 namespace gg {
 namespace {

@@ -32,7 +32,7 @@ spec:
     schedule: dissemination          # picks the partner: `ggctl schedule explain`
 
   train:
-    epochs: 5                        # passes over the training set
+    epochs: 10                       # passes over the training set
     batch_size: 64                   # per worker
     seed: 1                          # the same seed gives the same run
 

@@ -22,9 +22,9 @@
 namespace gg {
 namespace {
 
-// oneDNN wraps the arguments of each call in a small map: less than a kilobyte, and some eighty calls in
-// a step of resnet20.
-constexpr size_t kOneDnnBytesPerPass = 96 << 10;
+// oneDNN wraps the arguments of each call in a small map: about a kilobyte (1.4 in oneDNN 3.13),
+// and some eighty calls in a step of resnet20.
+constexpr size_t kOneDnnBytesPerPass = 128 << 10;
 
 struct Way {
   std::string device;
