@@ -81,9 +81,11 @@ class CommandLine {
     context_ = app_.add_option("--context", globals_.context,
                                "Context to use (see `ggctl config get-contexts`)")
                    ->envname("GGCTL_CONTEXT");
-    app_.add_option("--config", globals_.contexts_file,
-                    "Config file; default: gossipgrad/ggctl.yaml in $XDG_CONFIG_HOME or ~/.config")
-        ->envname("GGCTL_CONFIG");
+    config_ =
+        app_.add_option(
+                "--config", globals_.contexts_file,
+                "Config file; default: gossipgrad/ggctl.yaml in $XDG_CONFIG_HOME or ~/.config")
+            ->envname("GGCTL_CONFIG");
     app_.add_option("--color", globals_.color, "Color on standard error: auto, always or never")
         ->check(CLI::IsMember({"auto", "always", "never"}))
         ->capture_default_str();
@@ -162,6 +164,10 @@ class CommandLine {
         reversed.erase(reversed.begin());
       app_.parse(reversed);
     } catch (const CLI::Error&) {
+      // Newer CLI11 stops at a missing argument before it has stored any value.
+      for (CLI::Option* option : {server_, tls_, context_, config_}) {
+        if (option->count() == 1 && !option->get_callback_run()) option->run_callback();
+      }
     }
     if (const absl::Status chosen = Connect(words, &session); !chosen.ok())
       session.connection = chosen;
@@ -257,8 +263,8 @@ class CommandLine {
 
   CLI::App app_;
   Globals globals_;
-  const CLI::Option *server_ = nullptr, *tls_ = nullptr, *request_timeout_ = nullptr,
-                    *context_ = nullptr;
+  CLI::Option *server_ = nullptr, *tls_ = nullptr, *request_timeout_ = nullptr, *context_ = nullptr,
+              *config_ = nullptr;
   std::map<std::string, CLI::App*> groups_;  // first words of verbs of two words
   std::vector<std::pair<CLI::App*, Action>> actions_;
 };

@@ -4,6 +4,7 @@
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
 #include <grpcpp/grpcpp.h>
+#include <grpcpp/version_info.h>
 
 #include <algorithm>
 #include <limits>
@@ -37,9 +38,10 @@ constexpr int kConnectMs = 10'000;
 constexpr int kMaxMessageBytes = 64 << 20;  // a list of many jobs
 constexpr int kQuietMs = 1000;  // of a stream, before its server is asked for a sign of life
 
-// Whether the server ended the call, rather than the connection to it. Nothing else that the client
-// sees tells the two apart.
-bool SentByServer(const grpc::ClientContext& context) {
+// Whether the server ended the call, rather than the connection to it. Older gRPC says so in the
+// error's text. Newer versions do not, which leaves the connection's state after the call.
+bool SentByServer(const grpc::ClientContext& context, bool still_connected) {
+  if (GRPC_CPP_VERSION_MINOR >= 65 && still_connected) return true;
   return absl::StrContains(context.debug_error_string(), "received from peer");
 }
 
@@ -132,7 +134,7 @@ void JobClient::Shutdown() {
 }
 
 absl::Status FromGrpc(const grpc::Status& status, const grpc::ClientContext& context,
-                      const std::string& server) {
+                      const std::string& server, bool still_connected) {
   if (status.ok()) return absl::OkStatus();
   std::string message = status.error_message();
   if (const ConnectionTrouble trouble = TroubleWithCertificates(message); !trouble.advice.empty()) {
@@ -141,7 +143,8 @@ absl::Status FromGrpc(const grpc::Status& status, const grpc::ClientContext& con
         absl::StrCat("cannot reach the coordinator at ", server, ": ", trouble.advice, " (",
                      message, ")"));
   }
-  if (status.error_code() == grpc::StatusCode::UNAVAILABLE && !SentByServer(context)) {
+  if (status.error_code() == grpc::StatusCode::UNAVAILABLE &&
+      !SentByServer(context, still_connected)) {
     message = absl::StrCat("cannot reach the coordinator at ", server, " (", message,
                            "); is it running? Name another with --server or GGCTL_SERVER");
   } else if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
@@ -189,7 +192,8 @@ absl::Status JobClient::CallOnce(
   GG_RETURN_IF_ERROR(CheckText(request));
   const RunningCall running(this, context);
   if (!running.started()) return absl::CancelledError("the client was shut down");
-  return FromGrpc(((*stub_).*method)(context, request, response), *context, server_);
+  const grpc::Status status = ((*stub_).*method)(context, request, response);
+  return FromGrpc(status, *context, server_, channel_->GetState(false) == GRPC_CHANNEL_READY);
 }
 
 // All calls are safe to repeat: reads, a submit with its request id, and what changes nothing the

@@ -135,7 +135,7 @@ class JobClient {
 // Message and code of a finished call. A connection error says which server and what to try; what
 // the server itself said stays as it is; the bare name of a code becomes a sentence.
 absl::Status FromGrpc(const grpc::Status& status, const grpc::ClientContext& context,
-                      const std::string& server);
+                      const std::string& server, bool still_connected = false);
 
 // What the server found wrong, by field; empty when the error is of another kind.
 std::vector<FieldError> ViolationsOf(const absl::Status& status);

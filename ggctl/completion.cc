@@ -14,6 +14,7 @@
 #include "ggctl/format.h"
 #include "ggctl/job_metrics.h"
 #include "ggctl/jobfile/text.h"
+#include "ggctl/own_options.h"
 #include "model/zoo/zoo.h"
 #include "security/certificate.h"
 
@@ -209,7 +210,7 @@ void AddValues(const Asked& asked, const CLI::Option& option, Completions* out) 
 
 void AddOptions(const Asked& asked, Completions* out) {
   for (const CLI::App* app = asked.app; app != nullptr; app = app->get_parent()) {
-    for (const CLI::Option* option : app->get_options()) {
+    for (const CLI::Option* option : OwnOptions(*app)) {
       for (const std::string& name : option->get_lnames())
         out->words.push_back({absl::StrCat("--", name), option->get_description()});
     }

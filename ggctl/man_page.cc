@@ -9,6 +9,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "ggctl/exit_code.h"
+#include "ggctl/own_options.h"
 
 namespace gg {
 namespace {
@@ -55,7 +56,7 @@ std::string TermOf(const CLI::Option& option) {
 }
 
 void AppendOptions(const CLI::App& app, std::string* out) {
-  for (const CLI::Option* option : app.get_options()) {
+  for (const CLI::Option* option : OwnOptions(app)) {
     if (option->check_lname("help")) continue;  // every verb has it
     std::string text = option->get_description();
     if (!option->get_default_str().empty())
@@ -73,7 +74,7 @@ void AppendVerbs(const CLI::App& app, const std::string& name, std::string* out)
   for (const CLI::App* verb : Below(app)) {
     const std::string full = absl::StrCat(name, " ", verb->get_name());
     // A group that does nothing by itself has its verbs alone.
-    if (Below(*verb).empty() || verb->get_options().size() > 1) {
+    if (Below(*verb).empty() || OwnOptions(*verb).size() > 1) {
       absl::StrAppend(out, ".SS ", Roff(full), "\n", Roff(verb->get_description()), ".\n");
       AppendOptions(*verb, out);
     }

@@ -33,8 +33,9 @@ TEST_P(UsageTest, EndsWithTwoAndSaysWhy) {
 INSTANTIATE_TEST_SUITE_P(
     , UsageTest,
     ::testing::Values(
-        Mistake{{}, "Usage: ggctl"}, Mistake{{"vlaidate", "-f", "x"}, "did you mean \"validate\"?"},
-        Mistake{{"local"}, "Usage: ggctl local"},
+        Mistake{{}, "ggctl [OPTIONS]"},
+        Mistake{{"vlaidate", "-f", "x"}, "did you mean \"validate\"?"},
+        Mistake{{"local"}, "ggctl local [OPTIONS]"},
         Mistake{{"local", "rnu"}, "did you mean \"run\"?"},
         Mistake{{"frobnicate"}, "known: local, compare, init, validate"},
         Mistake{{"submit"}, "--filename is required"},
@@ -135,7 +136,7 @@ TEST(Cli, HelpGoesToStandardOutputWithSuccess) {
   EXPECT_EQ(Ggctl({"--help"}).code, 0);
   const Result result = Ggctl({"local", "run", "--help"});
   EXPECT_EQ(result.code, 0);
-  EXPECT_THAT(result.out, HasSubstr("Usage: ggctl local run [OPTIONS]"));
+  EXPECT_THAT(result.out, HasSubstr("ggctl local run [OPTIONS]"));
   EXPECT_EQ(result.err, "");
 }
 
