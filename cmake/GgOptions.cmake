@@ -43,7 +43,7 @@ set(CMAKE_JOB_POOL_COMPILE compile)
 
 find_program(GG_CCACHE ccache)
 if(GG_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  # With these settings, checkouts of the same sources share objects, precompiled headers included.
+  # With these settings it caches what uses a precompiled header too, though only per build directory.
   set(CMAKE_CXX_COMPILER_LAUNCHER env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1
       CCACHE_SLOPPINESS=include_file_ctime,include_file_mtime,time_macros,pch_defines "${GG_CCACHE}")
   set(CMAKE_CUDA_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
