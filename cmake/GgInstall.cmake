@@ -13,6 +13,7 @@ set(share "${prefix}share")
 install(TARGETS ${programs} DESTINATION "${bin}")
 install(PROGRAMS ggctl/kubectl-gg ggctl/kubectl_complete-gg DESTINATION "${bin}")
 install(DIRECTORY examples DESTINATION "${share}/gossipgrad" USE_SOURCE_PERMISSIONS)
+install(PROGRAMS scripts/images-to-idx DESTINATION "${share}/gossipgrad/scripts")
 install(FILES deploy/systemd/coordinator.env deploy/systemd/worker.env DESTINATION "${share}/gossipgrad/examples/systemd")
 install(FILES deploy/slurm/gossipgrad.sbatch DESTINATION "${share}/gossipgrad/examples/slurm")
 install(FILES deploy/systemd/gossipgrad-coordinator.service deploy/systemd/gossipgrad-worker.service

@@ -29,9 +29,11 @@ class Install(unittest.TestCase):
         for program, option in (("ggctl", "--server"), ("gg-coordinator", "--store"), ("gg-worker", "--coordinator")):
             page = self.folder / f"share/man/man1/{program}.1"
             self.assertIn(option, page.read_text().replace("\\-", "-"))
-            self.assertNotIn(os.environ["GG_BUILD_DIR"], page.read_text().replace("\\-", "-"))
+            for builders_path in (os.environ["GG_BUILD_DIR"], f"{pathlib.Path.home()}/.cache"):
+                self.assertNotIn(builders_path, page.read_text().replace("\\-", "-"))
         for name in ("share/bash-completion/completions/ggctl", "share/zsh/site-functions/_ggctl",
-                     "share/fish/vendor_completions.d/ggctl.fish", "lib/systemd/system/gossipgrad-worker.service"):
+                     "share/fish/vendor_completions.d/ggctl.fish", "lib/systemd/system/gossipgrad-worker.service",
+                     "share/gossipgrad/scripts/images-to-idx"):
             self.assertGreater((self.folder / name).stat().st_size, 0)
 
     def test_quickstart_without_apt_names_the_conda_environment(self):
