@@ -10,7 +10,9 @@
 
 namespace gg {
 
+namespace {
 using Json = nlohmann::ordered_json;
+}  // namespace
 
 absl::StatusOr<std::vector<JsonColumn>> ParseColumns(absl::string_view text) {
   std::vector<JsonColumn> columns;

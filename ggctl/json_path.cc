@@ -16,9 +16,9 @@
 
 namespace gg {
 
-using Json = nlohmann::ordered_json;
-
 namespace {
+
+using Json = nlohmann::ordered_json;
 
 using Values = JsonPath::Values;
 using Step = JsonPath::Step;
