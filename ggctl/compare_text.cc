@@ -11,9 +11,10 @@
 namespace gg {
 
 namespace v1 = gossipgrad::v1;
-using Json = nlohmann::ordered_json;
 
 namespace {
+
+using Json = nlohmann::ordered_json;
 
 Json Known(double value, bool known = true) {
   return known && std::isfinite(value) ? Json(value) : Json(nullptr);

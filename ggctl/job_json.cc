@@ -16,9 +16,10 @@
 namespace gg {
 
 namespace v1 = gossipgrad::v1;
-using Json = nlohmann::ordered_json;
 
 namespace {
+
+using Json = nlohmann::ordered_json;
 
 // A setting of the exchange; null where the method does not read it.
 Json IfRead(const JobSpec& spec, absl::string_view path) {

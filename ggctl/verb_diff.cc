@@ -25,9 +25,10 @@
 namespace gg {
 
 namespace v1 = gossipgrad::v1;
-using Json = nlohmann::ordered_json;
 
 namespace {
+
+using Json = nlohmann::ordered_json;
 
 // Of each job, whether they differ or not: places in its document.
 constexpr const char* kOutcomes[] = {
