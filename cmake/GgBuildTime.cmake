@@ -95,6 +95,7 @@ function(gg_shorten_build)
   while(folders)
     list(POP_FRONT folders folder)
     get_directory_property(below DIRECTORY "${folder}" SUBDIRECTORIES)
+    list(REMOVE_ITEM below "${PROJECT_SOURCE_DIR}")  # `cmake -S kernels` has the root below kernels/
     list(APPEND folders ${below})
     get_directory_property(targets DIRECTORY "${folder}" BUILDSYSTEM_TARGETS)
     foreach(target IN LISTS targets)
