@@ -61,6 +61,10 @@ namespace gg {
     "Payload bytes of the messages in gossipgrad_ring_messages_total.")                                              \
   X(kTradesLate, "gossipgrad_trades_late_total", "", "job", "Sample ring transfers that had not arrived when they were due.") \
   X(kDataStallSeconds, "gossipgrad_data_stall_seconds_total", "", "job", "Time the training loop waited for its next batch.") \
+  X(kBadRecords, "gossipgrad_data_bad_records_total", "", "job",                                                     \
+    "Records skipped because they could not be read or decoded, with data.bad_records `skip`. The job's events give files and reasons.") \
+  X(kDataSourceBytes, "gossipgrad_data_source_bytes_total", "", "job",                                               \
+    "Bytes of training records read from the source, rather than from memory or the sample ring.")                   \
   X(kCheckpoints, "gossipgrad_checkpoints_total", "result=written|failed", "job",                                    \
     "Checkpoints this worker was due to write, by result. failed: the disk was full, the directory or device returned an error, or the previous checkpoint was still being written. Training continues, and the job's events give the reasons.") \
   X(kJobsFinished, "gossipgrad_jobs_finished_total", "state=succeeded|failed|cancelled", "coordinator", "Jobs that ended, by state.") \
@@ -106,6 +110,7 @@ namespace gg {
     "Peers whose messages this worker temporarily drops unread after rejecting several in a row.")          \
   X(kDataQueueDepth, "gossipgrad_data_queue_depth", "", "job",                                                       \
     "Batches ready when the last step asked for one: 0 if the step had to wait, 1 if not.")               \
+  X(kDataMemoryBytes, "gossipgrad_data_memory_bytes", "", "job", "Memory that holds the records of this worker's shard.") \
   X(kTestAccuracy, "gossipgrad_test_accuracy_ratio", "", "job", "Fraction of test samples classified correctly at the last evaluation.") \
   X(kCheckpointTime, "gossipgrad_checkpoint_last_success_timestamp_seconds", "", "job",                              \
     "When this worker finished writing its last checkpoint; absent before the first.")                                 \

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "core/spec/data_paths.h"
 #include "core/spec/limits.h"
 #include "core/spec/schema.h"
 
@@ -68,20 +69,48 @@ void CheckEnoughSamples(const char* path, int64_t samples, int64_t workers, Erro
                     ""});
 }
 
+void CheckDataPath(const char* field, const std::string& path, const std::string& format,
+                   Errors& errors) {
+  if (!limits::IsPath(path)) {
+    errors.push_back(
+        {field, absl::StrCat("must be a path of at most ", limits::kMostPathBytes, " bytes"), ""});
+  } else if (format == "synthetic") {
+    return;
+  } else if (HasScheme(path) && !IsUrl(path)) {
+    errors.push_back({field, "only http:// and https:// URLs can be read",
+                      "use the store's HTTPS address, or mount it and give the directory"});
+  } else if (format == "webdataset" || format == "auto") {
+    if (const absl::Status braces = CheckBraces(path); !braces.ok()) {
+      errors.push_back({field, std::string(braces.message()), "use fewer, larger shards"});
+    }
+  } else if (IsUrl(path)) {
+    errors.push_back({field, absl::StrCat("format ", format, " cannot be read from a URL"),
+                      "download the data and give its directory, or use format webdataset"});
+  }
+}
+
+void CheckTestPath(const DataSpec& data, Errors& errors) {
+  if (data.test_path.empty()) return;
+  if (data.format == "auto" || data.format == "image-folder" || data.format == "webdataset") {
+    CheckDataPath("spec.data.test_path", data.test_path, data.format, errors);
+    return;
+  }
+  errors.push_back({"spec.data.test_path",
+                    absl::StrCat("is for formats image-folder and webdataset, not ", data.format),
+                    "remove it"});
+}
+
 }  // namespace
 
 std::vector<FieldError> DataErrors(const JobSpec& spec) {
   Errors errors;
   const DataSpec& data = spec.data;
-  if (!limits::IsPath(data.path)) {
-    errors.push_back({"spec.data.path",
-                      absl::StrCat("must be a path of at most ", limits::kMostPathBytes, " bytes"),
-                      ""});
-  }
   const std::vector<absl::string_view>& formats = FindField("spec.data.format")->choices;
   if (std::find(formats.begin(), formats.end(), data.format) == formats.end()) {
     return errors;  // what else is needed depends on it
   }
+  CheckDataPath("spec.data.path", data.path, data.format, errors);
+  CheckTestPath(data, errors);
   CheckEnoughSamples("spec.data.limit_train", data.limit_train, spec.workers.max, errors);
   if (data.format == "synthetic") {
     CheckShape(data, errors);
@@ -92,6 +121,30 @@ std::vector<FieldError> DataErrors(const JobSpec& spec) {
          "name the directory that holds the files, or set spec.data.format to synthetic"});
   }
   return errors;
+}
+
+std::vector<FieldError> DataWarnings(const JobSpec& spec) {
+  std::vector<FieldError> warnings;
+  const DataSpec& data = spec.data;
+  const DataSpec defaults;
+  if (data.format == "synthetic" && !data.path.empty()) {
+    warnings.push_back({"spec.data.path", "is not used by format synthetic",
+                        "remove it, or choose the format of the files"});
+  }
+  if (data.holdout != defaults.holdout && (!data.test_path.empty() || data.format == "synthetic")) {
+    warnings.push_back(
+        {"spec.data.holdout", "has no effect: the data has a test set", "remove it"});
+  }
+  if (data.subset != defaults.subset && data.limit_train == 0 && data.limit_test == 0) {
+    warnings.push_back({"spec.data.subset", "has no effect without limit_train or limit_test",
+                        "set a limit, or remove it"});
+  }
+  if (data.max_bad_records != defaults.max_bad_records && data.bad_records == "fail") {
+    warnings.push_back({"spec.data.max_bad_records",
+                        "has no effect: the first bad record fails the job",
+                        "set spec.data.bad_records to skip, or remove it"});
+  }
+  return warnings;
 }
 
 }  // namespace gg

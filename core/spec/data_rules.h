@@ -14,6 +14,8 @@ namespace gg {
 
 // The job cannot work.
 std::vector<FieldError> DataErrors(const JobSpec& spec);
+// Fields that have no effect.
+std::vector<FieldError> DataWarnings(const JobSpec& spec);
 
 }  // namespace gg
 

@@ -30,15 +30,41 @@ struct ModelSpec {
   friend bool operator==(const ModelSpec&, const ModelSpec&) = default;
 };
 
+// Sizes are in pixels: one value, or height and width. An empty list leaves the choice to `preset`.
+struct TransformSpec {
+  std::string preset = "none";                    // none | imagenet | cifar
+  std::vector<int64_t> resize = {};               // one value: the shorter side
+  std::vector<int64_t> center_crop = {};          // test set; training set without a random crop
+  std::vector<int64_t> random_resized_crop = {};  // training set, instead of `resize`
+  std::vector<double> crop_scale = {0.08, 1.0};   // its share of the area: least, most
+  std::vector<double> crop_ratio = {3.0 / 4, 4.0 / 3};  // its width over height: least, most
+  std::vector<int64_t> random_crop = {};                // training set, after `padding`
+  std::vector<int64_t> padding = {};                    // one value: black pixels on every side
+  std::string flip = "auto";  // auto (as the preset) | none | horizontal | vertical | both
+  std::vector<double> color_jitter = {};  // brightness, contrast, saturation and optionally hue
+  bool grayscale = false;                 // one channel instead of three
+  friend bool operator==(const TransformSpec&, const TransformSpec&) = default;
+};
+
 struct DataSpec {
-  std::string format = "idx";     // idx | cifar10 | cifar100 | synthetic
-  std::string path;               // folder that holds the files (not for synthetic)
-  double mean = 0.0;              // subtracted from pixels scaled to [0, 1]
-  double stddev = 1.0;            // divides afterwards; > 0
-  std::string exchange = "ring";  // ring | none: whether used samples travel to the next worker
-  int64_t limit_train = 0;        // use the first N training samples; 0 = all
-  int64_t limit_test = 0;         // use the first N test samples; 0 = all
-  int64_t classes = 10;  // labels are 0 .. classes-1 (idx, synthetic; the CIFAR formats fix it)
+  // auto | image-folder | webdataset | npy | idx | cifar10 | cifar100 | synthetic
+  std::string format = "idx";
+  std::string path;       // directory, file or URL, with brace ranges (not for synthetic)
+  std::string test_path;  // image-folder, webdataset: the test split, if it is not under `path`
+  double holdout = 0.1;   // share of the samples that is the test split where the data has none
+  std::vector<double> mean = {0.0};    // subtracted from inputs; one value, or one per channel
+  std::vector<double> stddev = {1.0};  // divides afterwards; > 0; likewise
+  std::string exchange = "ring";  // ring | epoch | none: when samples travel to the next worker
+  int64_t limit_train = 0;        // use only N training samples; 0 = all
+  int64_t limit_test = 0;         // use only N test samples; 0 = all
+  std::string subset = "auto";    // auto | first | stratified: which samples a limit keeps
+  int64_t classes = 10;    // labels are 0 .. classes-1 (idx, synthetic; other formats know it)
+  int64_t memory_mib = 0;  // for the records of a worker's shard; 0 = by the worker's memory
+  int64_t cache_mib = 10240;         // disk space for shards that were fetched over HTTP
+  int64_t threads = 0;               // that decode a worker's samples; 0 = by the device
+  std::string bad_records = "fail";  // fail | skip
+  int64_t max_bad_records = 100;     // skip only: a worker that meets more fails the job
+  TransformSpec transform = {};
   // synthetic only
   std::vector<int64_t> shape = {1, 28, 28};  // channels, height, width
   int64_t train_samples = 4096;

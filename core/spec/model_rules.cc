@@ -10,11 +10,37 @@
 #include "core/spec/limits.h"
 #include "core/spec/model_needs.h"
 #include "core/spec/schema.h"
+#include "core/spec/transform_rules.h"
+#include "core/spec/transforms.h"
 
 namespace gg {
 namespace {
 
 constexpr size_t kChecksumDigits = 16;
+
+// The network's input; the smallest possible where only the files can tell.
+std::vector<int64_t> SmallestInput(const DataSpec& data) {
+  std::vector<int64_t> shape = {1, 1, 1};
+  if (data.format == "synthetic" && data.shape.size() == 3) {
+    shape = data.shape;
+    for (int64_t& side : shape) side = std::clamp<int64_t>(side, 1, kMaxTransformSide);
+  } else if (data.format == "cifar10" || data.format == "cifar100") {
+    shape = {3, 32, 32};
+  }
+  return SizesAreValid(data.transform) ? TransformedShape(data, shape) : shape;
+}
+
+// The field that decides the input's height and width; null if the files do, or if it is invalid.
+const char* InputSizeField(const DataSpec& data) {
+  const TransformSpec& t = data.transform;
+  if (!SizesAreValid(t)) return nullptr;
+  if (!t.random_resized_crop.empty()) return "spec.data.transform.random_resized_crop";
+  if (!t.random_crop.empty()) return "spec.data.transform.random_crop";
+  if (!t.center_crop.empty()) return "spec.data.transform.center_crop";
+  if (t.preset != "none") return "spec.data.transform.preset";
+  if (!t.resize.empty()) return "spec.data.transform.resize";
+  return data.format == "synthetic" && data.shape.size() == 3 ? "spec.data.shape" : nullptr;
+}
 
 void CheckHidden(const JobSpec& spec, std::vector<FieldError>& errors) {
   if (spec.model.hidden.empty()) {
@@ -23,12 +49,8 @@ void CheckHidden(const JobSpec& spec, std::vector<FieldError>& errors) {
     return;
   }
   const DataSpec& data = spec.data;
-  double inputs = 1;  // of files that only the workers see
-  if (data.format == "synthetic") {
-    for (const int64_t side : data.shape) inputs *= static_cast<double>(std::max<int64_t>(side, 1));
-  } else if (data.format == "cifar10" || data.format == "cifar100") {
-    inputs = 3 * 32 * 32;
-  }
+  double inputs = 1;
+  for (const int64_t side : SmallestInput(data)) inputs *= static_cast<double>(side);
   double weights = 0;
   for (const int64_t width : spec.model.hidden) {
     weights += inputs * static_cast<double>(width);
@@ -54,10 +76,11 @@ void CheckNamed(const JobSpec& spec, std::vector<FieldError>& errors) {
                                    " normalises over the batch, and one sample has no variance"),
                       absl::StrCat("use a batch of at least ", needs.least_batch)});
   }
-  const std::vector<int64_t>& shape = spec.data.shape;
-  if (spec.data.format != "synthetic" || shape.size() != 3) return;
+  const char* const field = InputSizeField(spec.data);
+  if (field == nullptr) return;
+  const std::vector<int64_t> shape = SmallestInput(spec.data);
   if (const int64_t least = needs.least_side; shape[1] < least || shape[2] < least) {
-    errors.push_back({"spec.data.shape",
+    errors.push_back({field,
                       absl::StrCat(spec.model.name, " needs images of at least ", least, "x", least,
                                    ", got ", shape[1], "x", shape[2]),
                       "use larger images or another model"});

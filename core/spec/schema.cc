@@ -82,6 +82,35 @@ absl::StatusOr<bool> ParseBool(absl::string_view text) {
                                                       : ""));
 }
 
+template <typename T, typename Parse>
+absl::StatusOr<std::vector<T>> ParseList(absl::string_view text, Parse parse) {
+  text = absl::StripAsciiWhitespace(text);
+  if (absl::ConsumePrefix(&text, "[") && !absl::ConsumeSuffix(&text, "]")) {
+    return absl::InvalidArgumentError("list opened with '[' is not closed with ']'");
+  }
+  std::vector<T> values;
+  if (absl::StripAsciiWhitespace(text).empty()) return values;
+  for (const absl::string_view part : absl::StrSplit(text, ',')) {
+    GG_ASSIGN_OR_RETURN(const T v, parse(part));
+    values.push_back(v);
+  }
+  return values;
+}
+
+// Spellings that users bring from torchvision and Hugging Face.
+absl::string_view CanonicalChoice(const Field& field, absl::string_view text) {
+  constexpr struct {
+    absl::string_view path, alias, choice;
+  } kAliases[] = {{"spec.data.format", "imagefolder", "image-folder"},
+                  {"spec.data.format", "image_folder", "image-folder"},
+                  {"spec.data.transform.flip", "true", "horizontal"},
+                  {"spec.data.transform.flip", "false", "none"}};
+  for (const auto& [path, alias, choice] : kAliases) {
+    if (field.path == path && absl::EqualsIgnoreCase(text, alias)) return choice;
+  }
+  return text;
+}
+
 // The nearest path: its last name and what stands before it are each near enough to be slips. Of the
 // whole path a third would be enough to make another field of a short name.
 std::string NearestPath(absl::string_view path) {
@@ -141,11 +170,14 @@ absl::string_view FieldTypeName(FieldType type) {
     case FieldType::kUint:
       return "uint";
     case FieldType::kFloat:
+    case FieldType::kFloatOrList:
       return "float";
     case FieldType::kBool:
       return "bool";
     case FieldType::kIntList:
       return "list of int";
+    case FieldType::kFloatList:
+      return "list of float";
     case FieldType::kStringMap:
       return "map of string";
     case FieldType::kFloatMap:
@@ -205,6 +237,19 @@ const Section* FindSection(absl::string_view path) {
   return nullptr;
 }
 
+std::string CanonicalPath(absl::string_view path) {
+  constexpr std::pair<absl::string_view, absl::string_view> kAliases[] = {
+      {"data.std", "data.stddev"}, {"data.transforms", "data.transform"}};
+  const absl::string_view spec = absl::StartsWith(path, "spec.") ? "spec." : "";
+  for (const auto& [alias, name] : kAliases) {
+    absl::string_view rest = path.substr(spec.size());
+    if (absl::ConsumePrefix(&rest, alias) && (rest.empty() || rest[0] == '.')) {
+      return absl::StrCat(spec, name, rest);
+    }
+  }
+  return std::string(path);
+}
+
 std::vector<std::string> MemberNames(absl::string_view section_path) {
   const std::string prefix = section_path.empty() ? "" : absl::StrCat(section_path, ".");
   std::vector<std::string> names;
@@ -220,8 +265,12 @@ std::vector<std::string> MemberNames(absl::string_view section_path) {
 
 FieldValue GetField(const Field& field, const JobSpec& spec) {
   // The accessor serves reading and writing; nothing is written through it here.
-  return std::visit([](auto* member) -> FieldValue { return *member; },
-                    field.ref(const_cast<JobSpec&>(spec)));
+  const FieldRef ref = field.ref(const_cast<JobSpec&>(spec));
+  if (field.type == FieldType::kFloatOrList) {
+    const std::vector<double>& list = *std::get<std::vector<double>*>(ref);
+    if (list.size() == 1) return list[0];
+  }
+  return std::visit([](auto* member) -> FieldValue { return *member; }, ref);
 }
 
 FieldValue DefaultValue(const Field& field) {
@@ -237,6 +286,10 @@ std::string ValueToText(const FieldValue& value) {
     std::string operator()(bool v) const { return v ? "true" : "false"; }
     std::string operator()(const std::vector<int64_t>& v) const {
       return absl::StrCat("[", absl::StrJoin(v, ", "), "]");
+    }
+    std::string operator()(const std::vector<double>& v) const {
+      const auto append = [](std::string* out, double number) { out->append(NumberText(number)); };
+      return absl::StrCat("[", absl::StrJoin(v, ", ", append), "]");
     }
     std::string operator()(const std::map<std::string, std::string>& v) const {
       return absl::StrCat("{", absl::StrJoin(v, ", ", absl::PairFormatter(": ")), "}");
@@ -257,7 +310,7 @@ std::string ValueToText(const FieldValue& value) {
 absl::StatusOr<FieldValue> ParseScalar(const Field& field, absl::string_view text) {
   switch (field.type) {
     case FieldType::kString:
-      return FieldValue(std::string(text));
+      return FieldValue(std::string(CanonicalChoice(field, text)));
     case FieldType::kInt: {
       GG_ASSIGN_OR_RETURN(const int64_t v, ParseInteger<int64_t>(text, "a whole number"));
       return FieldValue(v);
@@ -279,6 +332,18 @@ absl::StatusOr<FieldValue> ParseScalar(const Field& field, absl::string_view tex
       GG_ASSIGN_OR_RETURN(std::vector<int64_t> v, ParseIntList(text));
       return FieldValue(std::move(v));
     }
+    case FieldType::kFloatOrList:
+      // "0,5" is a decimal comma rather than two channels.
+      if (!absl::StrContains(text, "[") &&
+          !(absl::StrContains(text, ",") && absl::StrContains(text, "."))) {
+        GG_ASSIGN_OR_RETURN(const double v, ParseFloat(text));
+        return FieldValue(v);
+      }
+      [[fallthrough]];
+    case FieldType::kFloatList: {
+      GG_ASSIGN_OR_RETURN(std::vector<double> v, ParseList<double>(text, ParseFloat));
+      return FieldValue(std::move(v));
+    }
     case FieldType::kStringMap:
     case FieldType::kFloatMap:
       return absl::InvalidArgumentError("expected key: value pairs, got a single value");
@@ -297,20 +362,15 @@ absl::StatusOr<double> ParseFloat(absl::string_view text) {
 }
 
 absl::StatusOr<std::vector<int64_t>> ParseIntList(absl::string_view text) {
-  text = absl::StripAsciiWhitespace(text);
-  if (absl::ConsumePrefix(&text, "[") && !absl::ConsumeSuffix(&text, "]")) {
-    return absl::InvalidArgumentError("list opened with '[' is not closed with ']'");
-  }
-  std::vector<int64_t> values;
-  if (absl::StripAsciiWhitespace(text).empty()) return values;
-  for (const absl::string_view part : absl::StrSplit(text, ',')) {
-    GG_ASSIGN_OR_RETURN(const int64_t v, ParseInteger<int64_t>(part, "a list of whole numbers"));
-    values.push_back(v);
-  }
-  return values;
+  return ParseList<int64_t>(text, [](absl::string_view part) {
+    return ParseInteger<int64_t>(part, "a list of whole numbers");
+  });
 }
 
 absl::Status SetField(const Field& field, FieldValue value, JobSpec* spec) {
+  if (field.type == FieldType::kFloatOrList && std::holds_alternative<double>(value)) {
+    value = std::vector<double>{std::get<double>(value)};
+  }
   return std::visit(
       [&](auto* member) -> absl::Status {
         using T = std::remove_pointer_t<decltype(member)>;
@@ -366,7 +426,7 @@ absl::Status ApplyOverride(absl::string_view assignment, JobSpec* spec, std::str
     return absl::InvalidArgumentError(absl::StrCat("expected path=value, got ", Quoted(assignment),
                                                    ", for example train.epochs=3"));
   }
-  const absl::string_view path = absl::StripAsciiWhitespace(assignment.substr(0, equals));
+  const std::string path = CanonicalPath(absl::StripAsciiWhitespace(assignment.substr(0, equals)));
   const absl::string_view text = assignment.substr(equals + 1);
 
   absl::string_view key;

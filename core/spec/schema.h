@@ -3,7 +3,7 @@
 // The one table of everything a job can say: path, type, unit, default, range and help text of each
 // field of JobSpec. The job file reader, `--set`, `ggctl explain`, docs/job-file.md and the
 // validation all go by it (docs/design.md#the-job-file). To add a field: a member in job_spec.h and
-// one entry in schema_training.cc or schema_cluster.cc. Paths are written as in the job file:
+// one entry in schema_{data,training,cluster}.cc. Paths are written as in the job file:
 // "metadata.name", "spec.exchange.schedule". Thread-safety: pure functions over immutable data.
 #ifndef GOSSIPGRAD_CORE_SPEC_SCHEMA_H_
 #define GOSSIPGRAD_CORE_SPEC_SCHEMA_H_
@@ -23,17 +23,30 @@
 
 namespace gg {
 
-enum class FieldType { kString, kInt, kUint, kFloat, kBool, kIntList, kStringMap, kFloatMap };
+enum class FieldType {
+  kString,
+  kInt,
+  kUint,
+  kFloat,
+  kBool,
+  kIntList,
+  kStringMap,
+  kFloatMap,
+  kFloatList,
+  kFloatOrList,  // its member is a list; its value is a plain number if that has one element
+};
 
-// "string", "int", "uint", "float", "bool", "list of int", "map of string", "map of float".
+// "string", "int", "uint", "float" (kFloatOrList too), "bool", "list of int", "list of float",
+// "map of string", "map of float".
 absl::string_view FieldTypeName(FieldType type);
 
 // The alternatives are in the order of FieldType.
 using FieldValue = std::variant<std::string, int64_t, uint64_t, double, bool, std::vector<int64_t>,
-                                std::map<std::string, std::string>, std::map<std::string, double>>;
-using FieldRef =
-    std::variant<std::string*, int64_t*, uint64_t*, double*, bool*, std::vector<int64_t>*,
-                 std::map<std::string, std::string>*, std::map<std::string, double>*>;
+                                std::map<std::string, std::string>, std::map<std::string, double>,
+                                std::vector<double>>;
+using FieldRef = std::variant<std::string*, int64_t*, uint64_t*, double*, bool*,
+                              std::vector<int64_t>*, std::map<std::string, std::string>*,
+                              std::map<std::string, double>*, std::vector<double>*>;
 
 // Which numbers a field takes; for a list or map, each of its values. Open ends exclude the bound
 // itself.
@@ -75,6 +88,10 @@ absl::Span<const Section> Sections();
 const Field* FindField(absl::string_view path);
 const Section* FindSection(absl::string_view path);
 
+// The table's spelling of a path that has another: "spec.data.std" is "spec.data.stddev". Works with
+// and without "spec."; other paths are returned as they are.
+std::string CanonicalPath(absl::string_view path);
+
 // Names of the direct members of a section, in the order of the table; "" names the top level.
 std::vector<std::string> MemberNames(absl::string_view section_path);
 
@@ -86,8 +103,9 @@ FieldValue DefaultValue(const Field& field);
 // maps "{a: b}".
 std::string ValueToText(const FieldValue& value);
 
-// Reads one scalar as the field's type (of a list field: as an element, see ParseIntList) and
-// checks nothing else. kInvalidArgument with a message that completes "spec.x: ".
+// Reads one scalar as the field's type (a list in the forms of ParseIntList, a choice in the
+// table's spelling) and checks nothing else.
+// kInvalidArgument with a message that completes "spec.x: ".
 absl::StatusOr<FieldValue> ParseScalar(const Field& field, absl::string_view text);
 // A finite number; one value of a map of float.
 absl::StatusOr<double> ParseFloat(absl::string_view text);

@@ -59,6 +59,12 @@ inline Field Ints(Str path, Ref ref, Str unit, Range range, Str help) {
 inline Field Float(Str path, Ref ref, Str unit, Range range, Str help) {
   return {path, FieldType::kFloat, unit, range, {}, help, ref};
 }
+inline Field Floats(Str path, Ref ref, Range range, Str help) {
+  return {path, FieldType::kFloatList, "", range, {}, help, ref};
+}
+inline Field FloatOrList(Str path, Ref ref, Range range, Str help) {
+  return {path, FieldType::kFloatOrList, "", range, {}, help, ref};
+}
 
 #define GG_REF(member) [](JobSpec& s) -> FieldRef { return &s.member; }
 

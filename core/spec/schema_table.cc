@@ -2,16 +2,16 @@
 // The table, put together. Behaviour is in schema.cc.
 #include "core/spec/schema_table.h"
 
-#include <iterator>
+#include <utility>
 
 namespace gg::internal {
 
 const std::vector<Field>& FieldTable() {
   static const auto& table = *new std::vector<Field>([] {
-    std::vector<Field> all = TrainingFields();
-    std::vector<Field> rest = ClusterFields();
-    all.insert(all.end(), std::make_move_iterator(rest.begin()),
-               std::make_move_iterator(rest.end()));
+    std::vector<Field> all;
+    for (const auto part : {ModelFields, DataFields, TrainingFields, ClusterFields}) {
+      for (Field& field : part()) all.push_back(std::move(field));
+    }
     return all;
   }());
   return table;
@@ -23,6 +23,13 @@ const std::vector<Section>& SectionTable() {
       {"spec", "The model, the data, and how the workers train and communicate."},
       {"spec.model", "The model to train."},
       {"spec.data", "The training and test sets, and whether samples move between workers."},
+      {"spec.data.transform",
+       "Image transforms, with the meaning they have in torchvision. Training: "
+       "`random_resized_crop`, or else `resize` and then either `padding` and `random_crop`, or "
+       "`center_crop`; after that `flip`, `color_jitter`, `grayscale` and normalisation. Testing: "
+       "`resize`, a centre crop to the same size, `grayscale` and normalisation. An image that "
+       "ends up with another size is scaled to cover the output and cropped at the centre. May "
+       "also be written `transforms`."},
       {"spec.optimizer", "The update rule."},
       {"spec.learning_rate",
        "The learning rate schedule, and how the rate scales with the number of workers."},

@@ -13,6 +13,8 @@ namespace gg::internal {
 
 const std::vector<Field>& FieldTable();
 // Its parts, in this order.
+std::vector<Field> ModelFields();
+std::vector<Field> DataFields();
 std::vector<Field> TrainingFields();
 std::vector<Field> ClusterFields();
 const std::vector<Section>& SectionTable();

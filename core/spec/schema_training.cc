@@ -7,7 +7,7 @@
 
 namespace gg::internal {
 
-std::vector<Field> TrainingFields() {
+std::vector<Field> ModelFields() {
   return {
       Text("metadata.name", GG_REF(name),
            "Job name, unique among the coordinator's unfinished jobs. Must be a DNS label: at most "
@@ -53,35 +53,11 @@ std::vector<Field> TrainingFields() {
            "Where to write the trained model: FILE.safetensors for the weights by name, or "
            "FILE.onnx for an inference model. Rank 0 writes it on its own machine and overwrites "
            "an existing file. A relative path is resolved against the job file's directory."),
+  };
+}
 
-      Choice("spec.data.format", GG_REF(data.format), {"idx", "cifar10", "cifar100", "synthetic"},
-             "Dataset format. idx: MNIST-like files, plain or gzip. cifar10, cifar100: the binary "
-             "versions. synthetic: seeded random images, no files."),
-      Text("spec.data.path", GG_REF(data.path),
-           "Dataset directory. A relative path is resolved against the job file's directory. Every "
-           "worker needs the same files at this path. Not used by synthetic."),
-      Float("spec.data.mean", GG_REF(data.mean), "", From(-1e6, 1e6),
-            "Subtracted from each pixel after scaling to 0..1."),
-      Float("spec.data.stddev", GG_REF(data.stddev), "", Above(0, 1e6),
-            "Each pixel is divided by this after `mean` is subtracted."),
-      Choice("spec.data.exchange", GG_REF(data.exchange), {"ring", "none"},
-             "Whether samples move between workers. ring: each worker passes the batch it just "
-             "used to the previous worker and receives one from the next, so that every worker "
-             "sees all the data. none: each worker keeps its shard."),
-      Int("spec.data.limit_train", GG_REF(data.limit_train), "samples", From(0, kMaxCount),
-          "Use only the first N training samples. 0 = all."),
-      Int("spec.data.limit_test", GG_REF(data.limit_test), "samples", From(0, kMaxCount),
-          "Use only the first N test samples. 0 = all."),
-      Ints("spec.data.shape", GG_REF(data.shape), "channels, height, width", From(1, 16384),
-           "Shape of one sample. Used by synthetic only."),
-      Int("spec.data.classes", GG_REF(data.classes), "classes", From(2, 1000000),
-          "Number of classes: labels are 0 .. classes-1. Not used by the CIFAR formats, which fix "
-          "it."),
-      Int("spec.data.train_samples", GG_REF(data.train_samples), "samples", From(1, 1e9),
-          "Size of the training set. Used by synthetic only."),
-      Int("spec.data.test_samples", GG_REF(data.test_samples), "samples", From(1, 1e9),
-          "Size of the test set. Used by synthetic only."),
-
+std::vector<Field> TrainingFields() {
+  return {
       Choice("spec.optimizer.name", GG_REF(optimizer.name),
              {"sgd", "sgd-pytorch", "adam", "adamw", "lars", "lamb"},
              "Update rule (docs/optimizers.md). sgd: SGD with the learning rate inside the "

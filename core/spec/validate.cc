@@ -18,6 +18,7 @@
 #include "core/spec/optimizer_rules.h"
 #include "core/spec/schema.h"
 #include "core/spec/suggest.h"
+#include "core/spec/transform_rules.h"
 
 namespace gg {
 namespace {
@@ -25,6 +26,7 @@ namespace {
 constexpr size_t kMaxName = 63;
 constexpr size_t kMaxLabels = 64;
 constexpr size_t kMaxListLength = 64;
+constexpr size_t kMaxChannels = 16384;
 
 class Checker {
  public:
@@ -34,7 +36,8 @@ class Checker {
     for (const Field& field : Fields()) CheckField(field);
     // Of what is not in the table no rule speaks; rules do not know of each other, and all are heard.
     std::vector<FieldError> rules;
-    for (const auto errors_of : {ModelErrors, DataErrors, OptimizerErrors, ExchangeErrors}) {
+    for (const auto errors_of :
+         {ModelErrors, DataErrors, TransformErrors, OptimizerErrors, ExchangeErrors}) {
       for (FieldError& error : errors_of(spec_)) rules.push_back(std::move(error));
     }
     std::erase_if(rules, [&](const FieldError& error) { return Has(error.path); });
@@ -91,7 +94,17 @@ class Checker {
         CheckNumber(field, std::get<double>(value), "");
         break;
       case FieldType::kIntList:
-        CheckList(field, std::get<std::vector<int64_t>>(value));
+        CheckList(field, std::get<std::vector<int64_t>>(value), kMaxListLength);
+        break;
+      case FieldType::kFloatList:
+        CheckList(field, std::get<std::vector<double>>(value), kMaxListLength);
+        break;
+      case FieldType::kFloatOrList:
+        if (const double* number = std::get_if<double>(&value)) {
+          CheckNumber(field, *number, "");
+        } else {
+          CheckList(field, std::get<std::vector<double>>(value), kMaxChannels);
+        }
         break;
       case FieldType::kFloatMap:
         CheckMap(field, std::get<std::map<std::string, double>>(value));
@@ -103,9 +116,10 @@ class Checker {
     }
   }
 
-  void CheckList(const Field& field, const std::vector<int64_t>& list) {
-    if (list.size() > kMaxListLength) {
-      Add(field.path, absl::StrCat("at most ", kMaxListLength, " values, got ", list.size()));
+  template <typename T>
+  void CheckList(const Field& field, const std::vector<T>& list, size_t max_length) {
+    if (list.size() > max_length) {
+      Add(field.path, absl::StrCat("at most ", max_length, " values, got ", list.size()));
       return;
     }
     for (size_t i = 0; i < list.size(); ++i) {

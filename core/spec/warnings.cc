@@ -7,10 +7,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/spec/averages.h"
+#include "core/spec/data_rules.h"
 #include "core/spec/exchange_rules.h"
 #include "core/spec/model_rules.h"
 #include "core/spec/optimizer_rules.h"
 #include "core/spec/schema.h"
+#include "core/spec/transform_rules.h"
 #include "core/spec/validate.h"
 
 namespace gg {
@@ -56,11 +58,8 @@ void WarnOfCheckpoints(const JobSpec& spec, const FieldPaths& written,
 }  // namespace
 
 std::vector<FieldError> Warnings(const JobSpec& spec, const FieldPaths& written) {
-  std::vector<FieldError> out;
-  if (spec.data.format == "synthetic" && !spec.data.path.empty()) {
-    out.push_back({"spec.data.path", "is not used by format synthetic",
-                   "remove it, or choose the format of the files"});
-  }
+  std::vector<FieldError> out = DataWarnings(spec);
+  for (FieldError& warning : TransformWarnings(spec, written)) out.push_back(std::move(warning));
   const int64_t most = MostSamplesOfAWorker(spec);
   if (most > 0 && spec.train.batch_size > most) {
     out.push_back({"spec.train.batch_size",

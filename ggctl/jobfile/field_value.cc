@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "absl/types/span.h"
 
 namespace gg {
 namespace {
@@ -23,14 +24,19 @@ class Reader {
   explicit Reader(const Field& field) : field_(field) {}
 
   ReadValue Run(const YamlNode& node) && {
-    const bool is_list = field_.type == FieldType::kIntList;
+    const bool is_list = node.kind == YamlNode::Kind::kList;
+    // A single value stands for a list of one.
+    const bool fits_list = is_list || (node.kind == YamlNode::Kind::kScalar && !node.quoted);
     if (field_.type == FieldType::kStringMap) {
       Map<std::string>(node);
     } else if (field_.type == FieldType::kFloatMap) {
       Map<double>(node);
-    } else if (is_list && node.kind == YamlNode::Kind::kList) {
-      IntList(node);
-    } else if (node.kind != YamlNode::Kind::kScalar || is_list) {
+    } else if (field_.type == FieldType::kIntList && fits_list) {
+      List<int64_t>(node);
+    } else if ((field_.type == FieldType::kFloatList && fits_list) ||
+               (field_.type == FieldType::kFloatOrList && is_list)) {
+      List<double>(node);
+    } else if (node.kind != YamlNode::Kind::kScalar) {
       Add(node, absl::StrCat("expected ", TypePhrase(field_.type), ", got ", KindName(node.kind)));
     } else if (node.quoted && field_.type != FieldType::kString) {
       Add(node, absl::StrCat("expected ", TypePhrase(field_.type), ", got text in quotes"),
@@ -48,22 +54,34 @@ class Reader {
     read_.problems.push_back({node.position, std::move(message), std::move(suggestion)});
   }
 
-  void IntList(const YamlNode& node) {
-    std::vector<int64_t> list;
-    for (const YamlNode& item : node.items) {
-      if (item.kind != YamlNode::Kind::kScalar || item.quoted) {
-        Add(item, absl::StrCat("expected a whole number in the list, got ",
-                               item.quoted ? "text in quotes" : KindName(item.kind)));
-        continue;
-      }
-      const auto one = ParseIntList(item.text);
-      if (!one.ok() || one->size() != 1) {
-        Add(item, absl::StrCat("expected a whole number in the list, got \"", item.text, "\""));
-        continue;
-      }
-      list.push_back(one->front());
+  template <typename Number>
+  static std::optional<Number> OfItem(absl::string_view text) {
+    if constexpr (std::is_same_v<Number, double>) {
+      if (const auto number = ParseFloat(text); number.ok()) return *number;
+    } else {
+      if (const auto one = ParseIntList(text); one.ok() && one->size() == 1) return one->front();
     }
-    read_.value = std::move(list);
+    return std::nullopt;
+  }
+
+  template <typename Number>
+  void List(const YamlNode& node) {
+    const bool is_list = node.kind == YamlNode::Kind::kList;
+    const std::string expected =
+        absl::StrCat("expected ", std::is_same_v<Number, double> ? "a number" : "a whole number",
+                     is_list ? " in the list" : " or a list in brackets", ", got ");
+    std::vector<Number> list;
+    for (const YamlNode& item :
+         is_list ? absl::MakeConstSpan(node.items) : absl::MakeConstSpan(&node, 1)) {
+      if (item.kind != YamlNode::Kind::kScalar || item.quoted) {
+        Add(item, absl::StrCat(expected, item.quoted ? "text in quotes" : KindName(item.kind)));
+      } else if (const std::optional<Number> number = OfItem<Number>(item.text)) {
+        list.push_back(*number);
+      } else {
+        Add(item, absl::StrCat(expected, "\"", item.text, "\""));
+      }
+    }
+    if (is_list || !list.empty()) read_.value = std::move(list);
   }
 
   template <typename Value>

@@ -11,6 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "core/spec/data_paths.h"
 #include "core/spec/schema.h"
 #include "core/spec/suggest.h"
 #include "core/spec/validate.h"
@@ -34,15 +35,29 @@ std::string Absolute(const std::string& path, const std::string& folder) {
   return (std::filesystem::path(folder) / given).lexically_normal().string();
 }
 
+// A URL stays as it is. So does everything from the first brace on: "{../../a,b}" has no normal form.
+std::string AbsoluteDataPath(const std::string& path, const std::string& folder) {
+  if (HasScheme(path)) return path;
+  const size_t brace = path.find('{');
+  if (brace == std::string::npos) return Absolute(path, folder);
+  const size_t slash = path.rfind('/', brace);
+  const size_t kept = slash == std::string::npos ? 0 : slash + 1;
+  return Absolute(path.substr(0, kept), folder) + path.substr(kept);
+}
+
 // The fields that name files.
 struct PathField {
   absl::string_view path;
   std::string& (*of)(JobSpec& spec);
+  std::string (*absolute)(const std::string& path, const std::string& folder) = Absolute;
 };
 constexpr PathField kPathFields[] = {
     {"spec.model.file", [](JobSpec& spec) -> std::string& { return spec.model.file; }},
     {"spec.model.output", [](JobSpec& spec) -> std::string& { return spec.model.output; }},
-    {"spec.data.path", [](JobSpec& spec) -> std::string& { return spec.data.path; }},
+    {"spec.data.path", [](JobSpec& spec) -> std::string& { return spec.data.path; },
+     AbsoluteDataPath},
+    {"spec.data.test_path", [](JobSpec& spec) -> std::string& { return spec.data.test_path; },
+     AbsoluteDataPath},
     {"spec.exchange.graph_file",
      [](JobSpec& spec) -> std::string& { return spec.exchange.graph_file; }},
     {"spec.checkpoint.folder",
@@ -59,7 +74,7 @@ class Reader {
     if (!CheckText() || !ReadRoot()) return Finish();
     for (const PathField& field : kPathFields) {
       std::string& path = field.of(file_.spec);
-      if (!path.empty()) path = Absolute(path, input_.folder);
+      if (!path.empty()) path = field.absolute(path, input_.folder);
     }
     for (const Override& override_ : input_.overrides) Apply(override_);
     CheckMeaning();
@@ -127,8 +142,8 @@ class Reader {
             "write name: value");
         continue;
       }
-      const std::string path = Join(section, key.text);
-      const auto [first, is_new] = seen.emplace(key.text, key.position);
+      const std::string path = CanonicalPath(Join(section, key.text));
+      const auto [first, is_new] = seen.emplace(path, key.position);
       if (!is_new) {
         Add(key.position, path, absl::StrCat("given twice, first in line ", first->second.line),
             "remove one of them");
@@ -233,7 +248,7 @@ class Reader {
       for (const PathField& field : kPathFields) {
         if (path != field.path) continue;
         std::string& value = field.of(file_.spec);
-        if (!value.empty()) value = Absolute(value, input_.current_folder);
+        if (!value.empty()) value = field.absolute(value, input_.current_folder);
       }
       return;
     }
@@ -264,12 +279,14 @@ class Reader {
   }
 
   // The fields that somebody chose to write. Those of a file are there for its own method, not for one that an option puts in
-  // its place, and a file with every field, as `validate -o yaml` prints it, chooses none.
+  // its place, and a file with every field, as `validate -o yaml` prints it, chooses none. Earlier releases
+  // printed fewer fields of spec.data.
   FieldPaths Written() const {
     FieldPaths written;
     for (const auto& [path, option] : overridden_) written.insert(path);
     const bool complete = std::all_of(Fields().begin(), Fields().end(), [&](const Field& field) {
-      return places_.find(std::string(field.path)) != places_.end();
+      return absl::StartsWith(field.path, "spec.data.") ||
+             places_.contains(std::string(field.path));
     });
     if (complete || overridden_.find("spec.exchange.algorithm") != overridden_.end())
       return written;

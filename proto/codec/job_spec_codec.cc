@@ -17,9 +17,33 @@ namespace v1 = gossipgrad::v1;
 #define GG_DATA_FIELDS(X, L) \
   X(format)                  \
   X(path)                    \
-  X(mean)                    \
-  X(stddev)                  \
-  X(exchange) X(limit_train) X(limit_test) L(shape) X(classes) X(train_samples) X(test_samples)
+  X(test_path)               \
+  X(holdout)                 \
+  X(exchange)                \
+  X(limit_train)             \
+  X(limit_test)              \
+  X(subset)                  \
+  L(shape)                   \
+  X(classes)                 \
+  X(train_samples)           \
+  X(test_samples)            \
+  X(memory_mib)              \
+  X(cache_mib)               \
+  X(threads)                 \
+  X(bad_records)             \
+  X(max_bad_records)
+#define GG_TRANSFORM_FIELDS(X, L) \
+  X(preset)                       \
+  L(resize)                       \
+  L(center_crop)                  \
+  L(random_resized_crop)          \
+  L(crop_scale)                   \
+  L(crop_ratio)                   \
+  L(random_crop)                  \
+  L(padding)                      \
+  X(flip)                         \
+  L(color_jitter)                 \
+  X(grayscale)
 #define GG_OPTIMIZER_FIELDS(X, L) \
   X(name)                         \
   X(momentum)                     \
@@ -84,12 +108,39 @@ namespace v1 = gossipgrad::v1;
 
 GG_SECTION(ModelSpec, GG_MODEL_FIELDS)
 GG_SECTION(DataSpec, GG_DATA_FIELDS)
+GG_SECTION(TransformSpec, GG_TRANSFORM_FIELDS)
 GG_SECTION(OptimizerSpec, GG_OPTIMIZER_FIELDS)
 GG_SECTION(LearningRateSpec, GG_LEARNING_RATE_FIELDS)
 GG_SECTION(ExchangeSpec, GG_EXCHANGE_FIELDS)
 GG_SECTION(TrainSpec, GG_TRAIN_FIELDS)
 GG_SECTION(WorkersSpec, GG_WORKERS_FIELDS)
 GG_SECTION(CheckpointSpec, GG_CHECKPOINT_FIELDS)
+
+// A single value travels in the plain field, which every release reads.
+void WriteStatistics(const DataSpec& from, v1::DataSpec* to) {
+  if (from.mean.size() == 1) {
+    to->set_mean(from.mean[0]);
+  } else {
+    to->mutable_channel_mean()->Assign(from.mean.begin(), from.mean.end());
+  }
+  if (from.stddev.size() == 1) {
+    to->set_stddev(from.stddev[0]);
+  } else {
+    to->mutable_channel_stddev()->Assign(from.stddev.begin(), from.stddev.end());
+  }
+}
+void ReadStatistics(const v1::DataSpec& from, DataSpec* to) {
+  if (from.channel_mean_size() > 0) {
+    to->mean.assign(from.channel_mean().begin(), from.channel_mean().end());
+  } else if (from.has_mean()) {
+    to->mean = {from.mean()};
+  }
+  if (from.channel_stddev_size() > 0) {
+    to->stddev.assign(from.channel_stddev().begin(), from.channel_stddev().end());
+  } else if (from.has_stddev()) {
+    to->stddev = {from.stddev()};
+  }
+}
 
 template <typename Value>
 void WriteMap(const std::map<std::string, Value>& from,
@@ -109,6 +160,8 @@ v1::JobSpec ToProto(const JobSpec& spec) {
   WriteMap(spec.labels, proto.mutable_labels());
   Write(spec.model, proto.mutable_model());
   Write(spec.data, proto.mutable_data());
+  WriteStatistics(spec.data, proto.mutable_data());
+  Write(spec.data.transform, proto.mutable_data()->mutable_transform());
   Write(spec.optimizer, proto.mutable_optimizer());
   WriteMap(spec.optimizer.weight_decays, proto.mutable_optimizer()->mutable_weight_decays());
   WriteMap(spec.optimizer.rate_factors, proto.mutable_optimizer()->mutable_rate_factors());
@@ -126,6 +179,8 @@ JobSpec FromProto(const v1::JobSpec& proto) {
   spec.labels = ReadMap(proto.labels());
   Read(proto.model(), &spec.model);
   Read(proto.data(), &spec.data);
+  ReadStatistics(proto.data(), &spec.data);
+  Read(proto.data().transform(), &spec.data.transform);
   Read(proto.optimizer(), &spec.optimizer);
   spec.optimizer.weight_decays = ReadMap(proto.optimizer().weight_decays());
   spec.optimizer.rate_factors = ReadMap(proto.optimizer().rate_factors());

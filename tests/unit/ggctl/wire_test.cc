@@ -19,6 +19,9 @@ FieldValue Other(const FieldValue& value) {
     FieldValue operator()(const std::vector<int64_t>& v) const {
       return std::vector<int64_t>(v.size() + 1, 7);
     }
+    FieldValue operator()(const std::vector<double>& v) const {
+      return std::vector<double>(v.size() + 1, 0.5);
+    }
     FieldValue operator()(const std::map<std::string, std::string>&) const {
       return std::map<std::string, std::string>{{"k", "v"}};
     }

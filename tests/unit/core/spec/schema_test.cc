@@ -35,13 +35,15 @@ TEST(Schema, EveryFieldReachesAMemberOfItsOwn) {
   for (const Field& field : Fields()) {
     const void* member = std::visit([](auto* m) -> const void* { return m; }, field.ref(spec));
     EXPECT_TRUE(members.insert(member).second) << field.path;
-    EXPECT_EQ(field.ref(spec).index(), static_cast<size_t>(field.type)) << field.path;
+    const FieldType stored =
+        field.type == FieldType::kFloatOrList ? FieldType::kFloatList : field.type;
+    EXPECT_EQ(field.ref(spec).index(), static_cast<size_t>(stored)) << field.path;
   }
 }
 
 TEST(Schema, CoversEveryMemberOfTheSpec) {
   // Grows with job_spec.h: a member without a line in the table is one that nobody can set.
-  EXPECT_EQ(Fields().size(), 2u + 9 + 11 + 12 + 10 + 25 + 9 + 11 + 6);
+  EXPECT_EQ(Fields().size(), 2u + 9 + 19 + 11 + 12 + 10 + 25 + 9 + 11 + 6);
 }
 
 TEST(Schema, DefaultsAreInRangeAndAmongTheChoices) {

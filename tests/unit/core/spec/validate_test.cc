@@ -96,8 +96,8 @@ INSTANTIATE_TEST_SUITE_P(
         Mistake{"spec.data.path", "is required for format idx",
                 [](JobSpec& s) { s.data.format = "idx"; }},
         Mistake{"spec.data.format", "must be one of", [](JobSpec& s) { s.data.format = "png"; }},
-        Mistake{"spec.data.stddev", "0 < value", [](JobSpec& s) { s.data.stddev = 0; }},
-        Mistake{"spec.data.mean", "got nan", [](JobSpec& s) { s.data.mean = kNan; }},
+        Mistake{"spec.data.stddev", "0 < value", [](JobSpec& s) { s.data.stddev = {0}; }},
+        Mistake{"spec.data.mean", "got nan", [](JobSpec& s) { s.data.mean = {kNan}; }},
         Mistake{"spec.data.shape", "three values",
                 [](JobSpec& s) {
                   s.data.shape = {28, 28};
@@ -249,7 +249,8 @@ TEST(Validate, ANetworkOfAFileHasNoneOfTheNeedsOfItsName) {
 }
 
 FieldValue NumberFor(const Field& field, double number) {
-  if (field.type == FieldType::kFloat) return number;
+  if (field.type == FieldType::kFloat || field.type == FieldType::kFloatOrList) return number;
+  if (field.type == FieldType::kFloatList) return std::vector<double>{number, number};
   const int64_t whole = static_cast<int64_t>(number);
   if (field.type == FieldType::kIntList) return std::vector<int64_t>{whole};
   if (field.type == FieldType::kFloatMap) return std::map<std::string, double>{{"x", number}};

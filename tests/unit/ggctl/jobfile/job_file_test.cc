@@ -72,6 +72,61 @@ TEST(JobFile, ReadsEachTypeOfField) {
   EXPECT_EQ(file.spec.train.epochs, 7);
 }
 
+TEST(JobFile, ReadsTransformsInTheirOtherSpellings) {
+  const JobFile file = ParseSpec(
+      "spec:\n"
+      "  data:\n"
+      "    format: ImageFolder\n"
+      "    path: photos\n"
+      "    mean: 0.5\n"
+      "    std: [0.25, 0.5, 1]\n"
+      "    transforms: {resize: 256, center_crop: [224, 200], flip: true}\n");
+  EXPECT_EQ(Shown(file), "");
+  const DataSpec& data = file.spec.data;
+  EXPECT_EQ(data.format, "image-folder");
+  EXPECT_EQ(data.transform,
+            (TransformSpec{.resize = {256}, .center_crop = {224, 200}, .flip = "horizontal"}));
+  EXPECT_THAT(JsonToYaml(JobFileJson(file.spec)),
+              HasSubstr("    mean: 0.5\n    stddev: [0.25, 0.5, 1.0]\n"));
+}
+
+TEST(JobFile, RefusesBadDataValues) {
+  const std::pair<const char*, const char*> cases[] = {
+      {"std: 1\n    stddev: 2", "spec.data.stddev: given twice"},
+      {"transform: {}\n    transforms: {}", "spec.data.transform: given twice"},
+      {"mean: 0,5", "expected a number, got \"0,5\""},
+      {"mean: [0.5, x]", "expected a number in the list, got \"x\""},
+      {"std: [1, 0]", "spec.data.stddev: must satisfy 0 < value"},
+      {"transform: {resize: 224x224}", "expected a whole number or a list in brackets"},
+      {"transform: {resize: \"224\"}", "remove the quotes"},
+      {"center_crop: 224", "that field belongs to spec.data.transform"}};
+  for (const auto& [lines, message] : cases) {
+    const JobFile file =
+        ParseSpec(absl::StrCat("spec:\n  data:\n    format: synthetic\n    ", lines, "\n"));
+    EXPECT_THAT(file.errors, SizeIs(1)) << Shown(file);
+    EXPECT_THAT(Shown(file), HasSubstr(message));
+  }
+}
+
+TEST(JobFile, ResolvesDataPathsButKeepsUrlsAndBraces) {
+  const std::pair<const char*, const char*> cases[] = {
+      {"../val", "/val"},
+      {"v-{00..15}.tar", "/jobs/v-{00..15}.tar"},
+      {"../d/{../../a,b}/v.tar", "/d/{../../a,b}/v.tar"},
+      {"/{a,b}.tar", "/{a,b}.tar"},
+      {"HTTPS://host//a/../v-{0..3}.tar", "HTTPS://host//a/../v-{0..3}.tar"}};
+  for (const auto& [given, resolved] : cases) {
+    const JobFile file = ParseSpec(absl::StrCat(
+        "spec:\n  data:\n    format: auto\n    path: ", given, "\n    test_path: ", given, "\n"));
+    EXPECT_EQ(Shown(file), "");
+    EXPECT_EQ(file.spec.data.path, resolved);
+    EXPECT_EQ(file.spec.data.test_path, resolved);
+  }
+  const JobFile file = Parse(absl::StrCat(kHead, "spec: {data: {format: auto, path: d}}"),
+                             {{"data.test_path=v-{0..3}.tar", "--set"}});
+  EXPECT_EQ(file.spec.data.test_path, "/here/v-{0..3}.tar");
+}
+
 TEST(JobFile, ReadsMapsOfNumbersAndSetsTheirKeys) {
   const JobFile file = Parse(absl::StrCat(kHead,
                                           "spec:\n"
@@ -172,8 +227,8 @@ INSTANTIATE_TEST_SUITE_P(
                 "spec.train.epochs", "got \"many\""},
         BadFile{"a value for a section", With("  train: 3\n"), 6, 10, "spec.train",
                 "expected a mapping of fields"},
-        BadFile{"a value for a list", With("  model: {hidden: 3}\n"), 6, 19, "spec.model.hidden",
-                "got a value"},
+        BadFile{"a word for a list", With("  model: {hidden: wide}\n"), 6, 19, "spec.model.hidden",
+                "expected a whole number or a list in brackets"},
         BadFile{"a bad element", With("  model: {hidden: [3, x]}\n"), 6, 23, "spec.model.hidden",
                 "got \"x\""},
         BadFile{"text in a map of numbers", With("  optimizer: {weight_decays: {x: \"0\"}}\n"), 6,

@@ -22,7 +22,7 @@ JobSpec Unusual() {
     if (auto* v = std::get_if<bool>(&value)) *v = !*v;
     if (auto* v = std::get_if<std::vector<int64_t>>(&value)) {
       if (v->empty()) v->push_back(0);
-      v->back() = 5;
+      v->back() = 25;
     }
     if (auto* v = std::get_if<std::map<std::string, double>>(&value)) {
       *v = {{"*.bias", 0}, {"fc?.weight", 0.1}};
@@ -35,8 +35,15 @@ JobSpec Unusual() {
   spec.name = "true";  // a name that YAML would take for something else
   spec.labels = {{"on", "1"}, {"team", "a/b.c"}};
   spec.data.path = "/data/with space: and #hash";
+  spec.data.test_path = "https://example.org/test-{0..3}.tar?a=b";
+  spec.data.stddev = {0.25, 0.5, 1};
+  spec.data.transform.grayscale = false;         // which allows one stddev only
+  spec.data.transform.random_resized_crop = {};  // which excludes random_crop
+  spec.data.transform.crop_scale = {0.1, 1};
+  spec.data.transform.color_jitter = {0.4, 0.4, 0, 1e-5};
   spec.workers.min = spec.workers.max = 2;
   spec.data.limit_train = 100;
+  spec.data.exchange = "none";                // which proportional batches need
   spec.model.loss = "softmax-cross-entropy";  // which alone smooths labels
   spec.exchange.algorithm = "cocod";          // which alone has proportional batches
   spec.optimizer.momentum = 0.1;

@@ -42,7 +42,12 @@ void FillAll(Rng& rng, pb::Message* message) {
         reflection->SetUInt64(message, field, rng.NextU64() | 1);
         break;
       case pb::FieldDescriptor::CPPTYPE_DOUBLE:
-        reflection->SetDouble(message, field, static_cast<double>(number) / 7);
+        if (!field->is_repeated()) {
+          reflection->SetDouble(message, field, static_cast<double>(number) / 7);
+          break;
+        }
+        for (int64_t n = 0; n < 2 + number % 3; ++n)
+          reflection->AddDouble(message, field, rng.Uniform());
         break;
       case pb::FieldDescriptor::CPPTYPE_BOOL:
         reflection->SetBool(message, field, number % 2 == 0);
@@ -58,6 +63,10 @@ TEST(JobSpecCodecTest, EveryFieldOfTheMessageSurvivesTheRoundTrip) {
     Rng rng(7, "codec", round);
     v1::JobSpec proto;
     FillAll(rng, &proto);
+    // A statistic is either one number or a list.
+    v1::DataSpec& data = *proto.mutable_data();
+    round % 2 == 0 ? data.clear_mean() : data.clear_channel_mean();
+    round % 3 == 0 ? data.clear_stddev() : data.clear_channel_stddev();
     for (uint64_t n = 0; n < round % 4; ++n) {
       (*proto.mutable_labels())[absl::StrCat("key", n)] = absl::StrCat(rng.NextU32());
       for (auto* map : {proto.mutable_optimizer()->mutable_weight_decays(),

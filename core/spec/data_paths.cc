@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "core/spec/data_paths.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <cstdlib>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "core/spec/limits.h"
+#include "core/status.h"
+
+namespace gg {
+namespace {
+
+// {first..last} or {first..last..step}.
+struct BraceRange {
+  int64_t first = 0, step = 1;
+  size_t count = 0;
+  size_t width = 0;  // digits, padded with zeros
+};
+
+// The leftmost pair of braces that expands, and the text around it.
+struct BraceGroup {
+  absl::string_view before, after;
+  std::vector<absl::string_view> alternatives;  // empty for a range
+  BraceRange range;
+};
+
+std::optional<BraceRange> ParseBraceRange(absl::string_view text) {
+  constexpr size_t kMaxDigits = 18;
+  if (text.find_first_not_of("0123456789.") != absl::string_view::npos) return std::nullopt;
+  const std::vector<absl::string_view> parts = absl::StrSplit(text, "..");
+  if (parts.size() < 2 || parts.size() > 3) return std::nullopt;
+  int64_t numbers[] = {0, 0, 1};
+  for (size_t i = 0; i < parts.size(); ++i) {
+    if (parts[i].size() > kMaxDigits || !absl::SimpleAtoi(parts[i], &numbers[i])) {
+      return std::nullopt;
+    }
+  }
+  const int64_t span = numbers[1] - numbers[0];
+  const int64_t step = std::max<int64_t>(numbers[2], 1);
+  const auto padded = [](absl::string_view digits) {
+    return digits.size() > 1 && digits[0] == '0';
+  };
+  return BraceRange{.first = numbers[0],
+                    .step = span < 0 ? -step : step,
+                    .count = static_cast<size_t>(std::abs(span) / step) + 1,
+                    .width = padded(parts[0]) || padded(parts[1])
+                                 ? std::max(parts[0].size(), parts[1].size())
+                                 : 0};
+}
+
+std::optional<BraceGroup> GroupAt(absl::string_view text, size_t open) {
+  BraceGroup group;
+  size_t start = open + 1;
+  int depth = 0;
+  for (size_t i = start; i < text.size(); ++i) {
+    if (text[i] == '{') {
+      ++depth;
+    } else if (text[i] == ',' && depth == 0) {
+      group.alternatives.push_back(text.substr(start, i - start));
+      start = i + 1;
+    } else if (text[i] == '}' && depth-- == 0) {
+      group.before = text.substr(0, open);
+      group.after = text.substr(i + 1);
+      const absl::string_view last = text.substr(start, i - start);
+      if (!group.alternatives.empty()) {
+        group.alternatives.push_back(last);
+        return group;
+      }
+      const std::optional<BraceRange> range = ParseBraceRange(last);
+      if (!range.has_value()) return std::nullopt;
+      group.range = *range;
+      return group;
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<BraceGroup> FirstGroup(absl::string_view text) {
+  for (size_t i = text.find('{'); i != absl::string_view::npos; i = text.find('{', i + 1)) {
+    if (std::optional<BraceGroup> group = GroupAt(text, i)) return group;
+  }
+  return std::nullopt;
+}
+
+// Saturates just above the limit.
+size_t CountPaths(absl::string_view text) {
+  constexpr size_t kTooMany = kMaxExpandedPaths + 1;
+  size_t total = 1;
+  while (const std::optional<BraceGroup> group = FirstGroup(text)) {
+    size_t count = group->range.count;
+    for (const absl::string_view alternative : group->alternatives) {
+      count += CountPaths(alternative);
+    }
+    total = std::min(total * std::min(count, kTooMany), kTooMany);
+    text = group->after;
+  }
+  return total;
+}
+
+std::vector<std::string> ExpandPaths(absl::string_view text) {
+  std::vector<std::string> paths = {""};
+  while (const std::optional<BraceGroup> group = FirstGroup(text)) {
+    std::vector<std::string> middles;
+    for (const absl::string_view alternative : group->alternatives) {
+      for (std::string& middle : ExpandPaths(alternative)) middles.push_back(std::move(middle));
+    }
+    const BraceRange& range = group->range;
+    for (size_t i = 0; i < range.count; ++i) {
+      std::string digits = absl::StrCat(range.first + static_cast<int64_t>(i) * range.step);
+      digits.insert(0, range.width - std::min(range.width, digits.size()), '0');
+      middles.push_back(std::move(digits));
+    }
+    std::vector<std::string> longer;
+    longer.reserve(paths.size() * middles.size());
+    for (const std::string& path : paths) {
+      for (const std::string& middle : middles) {
+        longer.push_back(absl::StrCat(path, group->before, middle));
+      }
+    }
+    paths = std::move(longer);
+    text = group->after;
+  }
+  for (std::string& path : paths) absl::StrAppend(&path, text);
+  return paths;
+}
+
+}  // namespace
+
+bool IsUrl(absl::string_view path) {
+  return absl::StartsWithIgnoreCase(path, "http://") ||
+         absl::StartsWithIgnoreCase(path, "https://");
+}
+
+bool HasScheme(absl::string_view path) {
+  const size_t end = path.find("://");
+  return end != absl::string_view::npos && end > 0 &&
+         std::all_of(path.begin(), path.begin() + end,
+                     [](unsigned char c) { return absl::ascii_isalnum(c) || c == '+'; });
+}
+
+std::string DisplayPath(absl::string_view path) {
+  if (!HasScheme(path)) return std::string(path);
+  const size_t host = path.find("://") + 3;
+  absl::string_view rest = path.substr(host);
+  // The user name goes too: it is often a token.
+  const size_t at = rest.substr(0, rest.find_first_of("/?")).rfind('@');
+  if (at != absl::string_view::npos) rest.remove_prefix(at + 1);
+  return absl::StrCat(path.substr(0, host), rest.substr(0, rest.find_first_of("?#")));
+}
+
+absl::Status CheckBraces(absl::string_view pattern) {
+  // Also bounds the recursion.
+  if (pattern.size() > limits::kMostPathBytes) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("must be a path of at most ", limits::kMostPathBytes, " bytes"));
+  }
+  if (CountPaths(pattern) <= kMaxExpandedPaths) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("the braces expand to more than ", kMaxExpandedPaths, " paths"));
+}
+
+absl::StatusOr<std::vector<std::string>> ExpandBraces(absl::string_view pattern) {
+  GG_RETURN_IF_ERROR(CheckBraces(pattern));
+  return ExpandPaths(pattern);
+}
+
+}  // namespace gg

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The forms that spec.data.path and spec.data.test_path can take.
+// Thread-safety: pure functions.
+#ifndef GOSSIPGRAD_CORE_SPEC_DATA_PATHS_H_
+#define GOSSIPGRAD_CORE_SPEC_DATA_PATHS_H_
+
+#include <cstddef>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+
+namespace gg {
+
+inline constexpr size_t kMaxExpandedPaths = 100000;
+
+// Whether it begins with http:// or https://, in any letter case.
+bool IsUrl(absl::string_view path);
+
+// Whether it begins with any scheme, also one that cannot be read, such as s3://.
+bool HasScheme(absl::string_view path);
+
+// For messages: a URL without its user, password and query, which may hold a secret; else the path.
+std::string DisplayPath(absl::string_view path);
+
+// As a shell expands "train-{000..015}.tar" and "{a,b}.tar", nested too. Other braces are text.
+// Ranges are of numbers from 0. kInvalidArgument: more than kMaxExpandedPaths, or too long a pattern.
+absl::StatusOr<std::vector<std::string>> ExpandBraces(absl::string_view pattern);
+
+// The status of ExpandBraces, without the memory for the paths.
+absl::Status CheckBraces(absl::string_view pattern);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_CORE_SPEC_DATA_PATHS_H_
