@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/functional/function_ref.h"
@@ -88,10 +89,27 @@ class Stream {
       absl::FunctionRef<absl::Status()> work);
 };
 
-// Of a batch (LossKernel).
+// What the outputs for a batch are compared with (LossKernel). Views of host memory, owned by the
+// caller.
+struct Targets {
+  Targets() = default;
+  // NOLINTBEGIN(google-explicit-constructor): class labels alone are targets.
+  Targets(absl::Span<const int32_t> class_labels) : labels(class_labels) {}
+  Targets(const std::vector<int32_t>& class_labels) : labels(class_labels) {}
+  // NOLINTEND(google-explicit-constructor)
+  Targets(absl::Span<const int32_t> class_labels, absl::Span<const float> float_targets)
+      : labels(class_labels), values(float_targets) {}
+
+  absl::Span<const int32_t> labels;  // one for each sample, also where `values` replaces them
+  absl::Span<const float> values;    // empty, or `classes` float targets for each sample
+};
+
+// Of a batch (LossKernel). With float targets, and for a sample whose loss is NaN, nothing counts
+// as correct.
 struct LossResult {
   double loss_sum = 0;  // sum over the samples
   int64_t correct = 0;  // argmax equals label; the first of equal maxima counts
+  int64_t top5 = 0;     // the label is among the five largest outputs; of equal ones the first wins
 };
 
 struct SgdParams {

@@ -123,7 +123,7 @@ struct LossRequest {
   model::Loss loss;
   double weight = 1;  // of the head
   TensorDesc logits;  // samples x ...; computed in fp32 whatever its type
-  // Class numbers 0 .. classes-1 are the data's; targets other than classes are one-hot (model::Loss).
+  // Class numbers 0 .. classes-1 are the data's (model::Loss); with float targets, their number for each sample.
   int64_t classes = 0;
 };
 
@@ -133,13 +133,13 @@ class LossKernel {
   virtual ~LossKernel() = default;
   const TensorDesc& logits() const { return logits_; }  // wanted, as dlogits
   size_t scratch_bytes() const { return scratch_bytes_; }
-  // Over the first labels.size() samples, 1 to the batch of the request. loss_sum is the sum over them of weight * loss;
+  // Over the first targets.labels.size() samples, 1 to the batch of the request. loss_sum is the sum over them of weight * loss;
   // dlogits (unless null) is overwritten with *scale * weight * d(mean loss of these samples)/d(logits), zeros for the others.
   // Of losses other than softmax cross-entropy, a sample's loss is the mean over its elements. kInvalidArgument names a label
-  // outside 0 .. classes-1 and its place. `scale` is in memory of the device; null stands for 1. Waits for the result.
-  virtual absl::StatusOr<LossResult> Run(Stream&, const void* logits,
-                                         absl::Span<const int32_t> labels, const float* scale,
-                                         void* dlogits, void* scratch) = 0;
+  // outside 0 .. classes-1 and its place, or refuses float targets: of another number than `classes` for each sample, or with
+  // softmax cross-entropy. `scale` is in memory of the device; null stands for 1. Waits for the result.
+  virtual absl::StatusOr<LossResult> Run(Stream&, const void* logits, Targets targets,
+                                         const float* scale, void* dlogits, void* scratch) = 0;
 
  protected:
   TensorDesc logits_;

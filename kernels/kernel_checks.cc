@@ -144,10 +144,24 @@ absl::Status CheckLossRequest(const LossRequest& request) {
   return absl::OkStatus();
 }
 
-absl::Status CheckLabels(absl::Span<const int32_t> labels, int64_t samples, int64_t classes) {
+absl::Status CheckTargets(const LossRequest& request, Targets targets) {
+  const absl::Span<const int32_t> labels = targets.labels;
+  const int64_t samples = request.logits.shape[0], classes = request.classes;
   if (labels.empty() || static_cast<int64_t>(labels.size()) > samples) {
     return absl::InvalidArgumentError(absl::StrCat(
         "loss: ", labels.size(), " labels, must be 1 to ", samples, ", one for each sample"));
+  }
+  if (!targets.values.empty()) {
+    if (request.loss.kind == model::Loss::kSoftmaxCrossEntropy) {
+      return absl::InvalidArgumentError(
+          "loss: softmax-cross-entropy needs class labels, but the data has float targets: set "
+          "spec.model.loss to mean-squared-error or binary-cross-entropy");
+    }
+    if (targets.values.size() == labels.size() * static_cast<size_t>(classes))
+      return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        absl::StrCat("loss: ", targets.values.size(), " float targets for ", labels.size(),
+                     " samples, must be ", classes, " for each sample"));
   }
   for (size_t i = 0; i < labels.size(); ++i) {
     if (labels[i] >= 0 && labels[i] < classes) continue;

@@ -38,7 +38,7 @@ absl::Status CheckMemory(const KernelTraits& traits, const model::OpDesc& desc, 
 
 // As PrepareLoss and LossKernel::Run promise.
 absl::Status CheckLossRequest(const LossRequest& request);
-absl::Status CheckLabels(absl::Span<const int32_t> labels, int64_t samples, int64_t classes);
+absl::Status CheckTargets(const LossRequest& request, Targets targets);
 
 // Of dense tensors of one shape; `what` is "reorder" or "accumulate".
 absl::Status CheckMove(absl::string_view what, const TensorDesc& from, const TensorDesc& to);

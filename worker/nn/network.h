@@ -60,16 +60,15 @@ class Network {
 
   // Training passes over exactly batch_size() samples. x (N,C,H,W) normalised. `step` seeds the dropout masks.
   // Errors of the hooks end the pass and are returned as they are.
-  virtual absl::StatusOr<LossResult> Forward(uint64_t step, ConstFlat x,
-                                             absl::Span<const int32_t> labels,
+  virtual absl::StatusOr<LossResult> Forward(uint64_t step, ConstFlat x, Targets targets,
                                              BlockNeeded needed) = 0;
   // Gradients of the mean loss of the last Forward, into arena().gradients().
   virtual absl::Status Backward(GradientReady ready) = 0;
   // From the next Forward on, gradients are multiplied by *scale, in memory of the device; null: by 1.
   virtual void ScaleLoss(const float* scale) = 0;
 
-  // Inference on labels.size() samples, any number; no dropout, no hooks, gradients untouched.
-  virtual absl::StatusOr<LossResult> Evaluate(ConstFlat x, absl::Span<const int32_t> labels) = 0;
+  // Inference on targets.labels.size() samples, any number; no dropout, no hooks, gradients untouched.
+  virtual absl::StatusOr<LossResult> Evaluate(ConstFlat x, Targets targets) = 0;
 
   // How it is computed, for people: node by node the kernel and the layout, and how much memory the plan takes.
   virtual std::string PlanText() const = 0;

@@ -17,30 +17,42 @@ namespace gg::cuda {
 
 using LossKind = model::Loss::Kind;
 
-// `classes` logits of each sample, its label, and what the gradient is multiplied by: factor, times the scale where there is one.
+// `classes` logits of each sample, its target, and what the gradient is multiplied by: factor, times the scale where there is one.
 template <typename T>
 struct Samples {
   int64_t classes;
   const T* logits;
   const int32_t* labels;
+  const float* values;  // float targets; null: the labels are the targets
   double factor;
   const float* scale;
   T* gradient;    // null: not wanted
-  Pair* results;  // loss, and 1 where the label is the prediction
+  Pair* results;  // loss, and how many classes come before the label (ResultOf)
 
   GG_KERNEL double Factor() const { return scale == nullptr ? factor : *scale * factor; }
+  // `label` is the sample's, which the caller reads once: it lies in host memory.
+  GG_KERNEL double Target(int64_t sample, int64_t label, int64_t c) const {
+    if (values != nullptr) return values[sample * classes + c];
+    return c == label ? 1 : 0;
+  }
 };
 
-// The first of equal maxima counts. A loss that is NaN has no prediction.
+struct LossTotals {
+  double loss, correct, top5;
+};
+
+// Of equal logits the first wins. Float targets, and a loss that is NaN, have no prediction.
 template <typename T>
 GG_KERNEL Pair ResultOf(const Team& team, const Samples<T>& s, int64_t sample, double loss) {
   const T* x = s.logits + sample * s.classes;
-  const double top = team.Max(s.classes, [&](int64_t c) -> double { return ToFloat(x[c]); });
-  const double first = -team.Max(s.classes, [&](int64_t c) -> double {
-    return ToFloat(x[c]) == top ? -static_cast<double>(c) : -HUGE_VAL;
+  if (s.values != nullptr) return {loss, HUGE_VAL};
+  const int64_t label = s.labels[sample];
+  const float own = ToFloat(x[label]);
+  const double ahead = team.Sum(s.classes, [&](int64_t c) -> double {
+    const float other = ToFloat(x[c]);
+    return other > own || (other == own && c < label) ? 1 : 0;
   });
-  const bool correct = first == static_cast<double>(s.labels[sample]) && loss == loss;
-  return {loss, correct ? 1.0 : 0.0};
+  return {loss, loss == loss ? ahead : HUGE_VAL};
 }
 
 // - sum of target log softmax(logits), target = (1 - smoothing) one-hot + smoothing / classes.
@@ -78,7 +90,7 @@ absl::Status MeanSquared(cudaStream_t stream, const Samples<T>& samples, int64_t
     const int64_t label = s.labels[sample];
     const double n = static_cast<double>(s.classes);
     const auto difference = [&](int64_t c) -> double {
-      return ToFloat(x[c]) - (c == label ? 1.0 : 0.0);
+      return ToFloat(x[c]) - s.Target(sample, label, c);
     };
     const double sum =
         team.Sum(s.classes, [&](int64_t c) -> double { return difference(c) * difference(c); });
@@ -105,7 +117,7 @@ absl::Status BinaryCrossEntropy(cudaStream_t stream, const Samples<T>& samples, 
       const float x = ToFloat(logits[c]);
       const float above = x < 0 ? 0 : x;  // NaN passes
       return static_cast<double>(above) + std::log1p(std::exp(-std::abs(x))) -
-             (c == label ? static_cast<double>(x) : 0.0);
+             s.Target(sample, label, c) * x;
     });
     const Pair result = ResultOf(team, s, sample, sum / n);
     team.Each(1, [&](int64_t) { s.results[sample] = result; });
@@ -113,17 +125,20 @@ absl::Status BinaryCrossEntropy(cudaStream_t stream, const Samples<T>& samples, 
     const double factor = s.Factor();
     team.Each(s.classes, [&](int64_t c) {
       const float sigmoid = 1 / (1 + std::exp(-ToFloat(logits[c])));
-      const double slope = sigmoid - (c == label ? 1.0 : 0.0);
+      const double slope = sigmoid - s.Target(sample, label, c);
       FromFloat(static_cast<float>(factor * slope / n), s.gradient[sample * s.classes + c]);
     });
   });
 }
 
 inline absl::Status SumResults(cudaStream_t stream, int64_t count, const Pair* results,
-                               Pair* total) {
+                               LossTotals* total) {
   return ForTeams(stream, 1, count, [=] GG_KERNEL(const Team& team, int64_t) {
-    const Pair sum = team.SumTwo(count, [&](int64_t i) -> Pair { return results[i]; });
-    team.Each(1, [&](int64_t) { *total = sum; });
+    const double loss = team.Sum(count, [&](int64_t i) -> double { return results[i].first; });
+    const Pair hits = team.SumTwo(count, [&](int64_t i) -> Pair {
+      return {results[i].second == 0 ? 1.0 : 0.0, results[i].second < 5 ? 1.0 : 0.0};
+    });
+    team.Each(1, [&](int64_t) { *total = {loss, hits.first, hits.second}; });
   });
 }
 
@@ -141,21 +156,27 @@ class CudaLoss final : public LossKernel {
     scratch_bytes_ = static_cast<size_t>(samples_) * sizeof(Pair);
   }
 
-  // The labels are read from pinned memory, where the result is written: nothing is copied.
-  absl::StatusOr<LossResult> Run(Stream& any, const void* logits, absl::Span<const int32_t> labels,
+  // The targets are read from pinned memory, where the result is written: nothing is copied.
+  absl::StatusOr<LossResult> Run(Stream& any, const void* logits, Targets targets,
                                  const float* scale, void* dlogits, void* scratch) override {
-    GG_RETURN_IF_ERROR(CheckLabels(labels, samples_, request_.classes));
+    GG_RETURN_IF_ERROR(CheckTargets(request_, targets));
+    const absl::Span<const int32_t> labels = targets.labels;
+    const absl::Span<const float> values = targets.values;
     CudaStream& stream = Of(any);
     GG_ASSIGN_OR_RETURN(void* const pinned,
-                        stream.staging(sizeof(Pair) + labels.size() * sizeof(int32_t)));
-    Pair* const total = static_cast<Pair*>(pinned);
+                        stream.staging(sizeof(LossTotals) + labels.size() * sizeof(int32_t) +
+                                       values.size() * sizeof(float)));
+    LossTotals* const total = static_cast<LossTotals*>(pinned);
     int32_t* const pinned_labels = reinterpret_cast<int32_t*>(total + 1);
     std::copy(labels.begin(), labels.end(), pinned_labels);
+    float* const pinned_values = reinterpret_cast<float*>(pinned_labels + labels.size());
+    std::copy(values.begin(), values.end(), pinned_values);
     const int64_t count = static_cast<int64_t>(labels.size());
     T* const gradient = static_cast<T*>(dlogits);
     const Samples<T> samples = {.classes = request_.classes,
                                 .logits = static_cast<const T*>(logits),
                                 .labels = pinned_labels,
+                                .values = values.empty() ? nullptr : pinned_values,
                                 .factor = request_.weight / static_cast<double>(count),
                                 .scale = scale,
                                 .gradient = gradient,
@@ -167,8 +188,9 @@ class CudaLoss final : public LossKernel {
                                   gradient + count * request_.classes));
     }
     GG_RETURN_IF_ERROR(stream.Synchronize());
-    return LossResult{.loss_sum = request_.weight * total->first,
-                      .correct = static_cast<int64_t>(total->second)};
+    return LossResult{.loss_sum = request_.weight * total->loss,
+                      .correct = static_cast<int64_t>(total->correct),
+                      .top5 = static_cast<int64_t>(total->top5)};
   }
 
  private:

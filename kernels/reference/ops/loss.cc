@@ -19,8 +19,19 @@ namespace {
 
 using Options = model::Loss;
 
-// One sample: `n` logits against a class number. Writes factor * d(loss)/d(logits) unless `gradient` is null.
-using RowLoss = double (*)(int64_t n, const float* logits, int64_t label, const Options& loss,
+// Of one sample: float targets or, where `values` is null, a class number.
+struct RowTarget {
+  int64_t label;
+  const float* values;
+
+  double At(int64_t c) const {
+    if (values != nullptr) return values[c];
+    return c == label ? 1 : 0;
+  }
+};
+
+// One sample: `n` logits against its target. Writes factor * d(loss)/d(logits) unless `gradient` is null.
+using RowLoss = double (*)(int64_t n, const float* logits, RowTarget target, const Options& loss,
                            double factor, float* gradient);
 
 // A fixed number of partial results: vectorises, and the order of additions is the same for every vector width.
@@ -66,8 +77,9 @@ double SumOfExponentials(int64_t n, const float* x, float top, float* each) {
 }
 
 // - sum of target log softmax(logits), target = (1 - smoothing) one-hot + smoothing / n.
-double SoftmaxCrossEntropy(int64_t n, const float* logits, int64_t label, const Options& loss,
+double SoftmaxCrossEntropy(int64_t n, const float* logits, RowTarget target, const Options& loss,
                            double factor, float* gradient) {
+  const int64_t label = target.label;
   const float top = Largest(n, logits);
   const double exponentials = SumOfExponentials(n, logits, top, gradient);
   const double mean = loss.label_smoothing == 0
@@ -89,11 +101,11 @@ double SoftmaxCrossEntropy(int64_t n, const float* logits, int64_t label, const 
   return value;
 }
 
-double MeanSquared(int64_t n, const float* logits, int64_t label, const Options&, double factor,
+double MeanSquared(int64_t n, const float* logits, RowTarget target, const Options&, double factor,
                    float* gradient) {
   double sum = 0;
   for (int64_t c = 0; c < n; ++c) {
-    const double difference = logits[c] - (c == label ? 1.0 : 0.0);
+    const double difference = logits[c] - target.At(c);
     sum += difference * difference;
     if (gradient != nullptr) {
       gradient[c] = static_cast<float>(factor * 2 * difference / static_cast<double>(n));
@@ -103,24 +115,30 @@ double MeanSquared(int64_t n, const float* logits, int64_t label, const Options&
 }
 
 // log(1 + e^x) - target x, without overflow.
-double BinaryCrossEntropy(int64_t n, const float* logits, int64_t label, const Options&,
+double BinaryCrossEntropy(int64_t n, const float* logits, RowTarget target, const Options&,
                           double factor, float* gradient) {
   double sum = 0;
   for (int64_t c = 0; c < n; ++c) {
-    const double x = logits[c], target = c == label ? 1 : 0;
-    sum += std::max(x, 0.0) + std::log1p(std::exp(-std::abs(x))) - target * x;
+    const double x = logits[c], wanted = target.At(c);
+    sum += std::max(x, 0.0) + std::log1p(std::exp(-std::abs(x))) - wanted * x;
     if (gradient != nullptr) {
       const double sigmoid = 1 / (1 + std::exp(-x));
-      gradient[c] = static_cast<float>(factor * (sigmoid - target) / static_cast<double>(n));
+      gradient[c] = static_cast<float>(factor * (sigmoid - wanted) / static_cast<double>(n));
     }
   }
   return sum / static_cast<double>(n);
 }
 
-// The first of equal maxima counts.
-bool IsPrediction(int64_t n, const float* logits, int64_t label) {
-  return logits[label] == Largest(n, logits) &&
-         std::find(logits, logits + label, logits[label]) == logits + label;
+// How many classes come before the label in the order of the logits. Of equal ones the first wins.
+GG_VECTOR_CLONES
+int64_t ClassesAhead(int64_t n, const float* logits, int64_t label) {
+  const float own = logits[label];
+  int64_t ahead = 0;
+#pragma omp simd reduction(+ : ahead)
+  for (int64_t c = 0; c < label; ++c) ahead += logits[c] >= own ? 1 : 0;
+#pragma omp simd reduction(+ : ahead)
+  for (int64_t c = label + 1; c < n; ++c) ahead += logits[c] > own ? 1 : 0;
+  return ahead;
 }
 
 class DenseLoss final : public LossKernel {
@@ -131,13 +149,15 @@ class DenseLoss final : public LossKernel {
         row_(row),
         for_items_(for_items),
         losses_(static_cast<size_t>(samples)),
-        correct_(static_cast<size_t>(samples)) {
+        ahead_(static_cast<size_t>(samples)) {
     logits_ = Canonical(request.logits);
   }
 
-  absl::StatusOr<LossResult> Run(Stream&, const void* logits, absl::Span<const int32_t> labels,
-                                 const float* scale, void* dlogits, void*) override {
-    GG_RETURN_IF_ERROR(CheckLabels(labels, samples_, request_.classes));
+  absl::StatusOr<LossResult> Run(Stream&, const void* logits, Targets targets, const float* scale,
+                                 void* dlogits, void*) override {
+    GG_RETURN_IF_ERROR(CheckTargets(request_, targets));
+    const absl::Span<const int32_t> labels = targets.labels;
+    const bool classifies = targets.values.empty();
     const int64_t n = request_.classes, samples = static_cast<int64_t>(labels.size());
     const float* from = static_cast<const float*>(logits);
     float* to = static_cast<float*>(dlogits);
@@ -146,15 +166,18 @@ class DenseLoss final : public LossKernel {
     for_items_(labels.size(), static_cast<size_t>(n), [&](size_t begin, size_t end) {
       for (size_t i = begin; i < end; ++i) {
         const int64_t at = static_cast<int64_t>(i) * n;
-        correct_[i] = IsPrediction(n, from + at, labels[i]);
+        if (classifies) ahead_[i] = ClassesAhead(n, from + at, labels[i]);
+        const RowTarget target = {labels[i], classifies ? nullptr : targets.values.data() + at};
         losses_[i] =
-            row_(n, from + at, labels[i], request_.loss, factor, to == nullptr ? nullptr : to + at);
+            row_(n, from + at, target, request_.loss, factor, to == nullptr ? nullptr : to + at);
       }
     });
     LossResult result;  // added in one order, whatever the number of threads
     for (size_t i = 0; i < labels.size(); ++i) {
       result.loss_sum += request_.weight * losses_[i];
-      result.correct += correct_[i] != 0 && !std::isnan(losses_[i]) ? 1 : 0;
+      if (!classifies || std::isnan(losses_[i])) continue;
+      result.correct += ahead_[i] == 0 ? 1 : 0;
+      result.top5 += ahead_[i] < 5 ? 1 : 0;
     }
     if (to != nullptr) std::fill(to + samples * n, to + samples_ * n, 0.0f);
     return result;
@@ -166,7 +189,7 @@ class DenseLoss final : public LossKernel {
   const RowLoss row_;
   const ForItems for_items_;
   std::vector<double> losses_;  // of each sample of a run
-  std::vector<char> correct_;
+  std::vector<int64_t> ahead_;
 };
 
 RowLoss FunctionOf(Options::Kind kind) {

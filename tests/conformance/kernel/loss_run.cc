@@ -18,7 +18,9 @@ std::vector<int32_t> Labels(int64_t samples, int64_t classes) {
 }
 
 absl::StatusOr<LossStep> RunLoss(Device& device, const LossRequest& request, const Tensor& logits,
-                                 const std::vector<int32_t>& labels, float scale) {
+                                 const std::vector<int32_t>& labels, float scale,
+                                 const Tensor& float_targets) {
+  const Targets targets(labels, float_targets);
   GG_ASSIGN_OR_RETURN(auto stream, device.MakeStream());
   GG_ASSIGN_OR_RETURN(auto kernel, device.PrepareLoss(request));
   const TensorDesc wanted = kernel->logits(), dense = Canonical(wanted);
@@ -32,11 +34,11 @@ absl::StatusOr<LossStep> RunLoss(Device& device, const LossRequest& request, con
   const auto* of_gradient = scale == 1 ? nullptr : static_cast<const float*>(factor->data());
   GG_ASSIGN_OR_RETURN(auto in, device.PrepareReorder(dense, wanted));
   GG_RETURN_IF_ERROR(RunMove(device, *stream, *in, dense, logits.data(), wanted, x->data()));
-  GG_ASSIGN_OR_RETURN(const LossResult loss, kernel->Run(*stream, x->data(), labels, of_gradient,
+  GG_ASSIGN_OR_RETURN(const LossResult loss, kernel->Run(*stream, x->data(), targets, of_gradient,
                                                          dx->data(), scratch->data()));
-  GG_ASSIGN_OR_RETURN(const LossResult alone, kernel->Run(*stream, x->data(), labels, of_gradient,
+  GG_ASSIGN_OR_RETURN(const LossResult alone, kernel->Run(*stream, x->data(), targets, of_gradient,
                                                           nullptr, scratch->data()));
-  if (loss.correct != alone.correct ||
+  if (loss.correct != alone.correct || loss.top5 != alone.top5 ||
       !(std::isnan(loss.loss_sum) || loss.loss_sum == alone.loss_sum)) {
     return absl::InternalError("without a gradient the loss is another");
   }

@@ -33,7 +33,8 @@ struct LossStep {
 };
 // `logits` and the gradient are dense fp32, whatever the device wants. kInternal: without a gradient the loss is another.
 absl::StatusOr<LossStep> RunLoss(Device& device, const LossRequest& request, const Tensor& logits,
-                                 const std::vector<int32_t>& labels, float scale = 1);
+                                 const std::vector<int32_t>& labels, float scale = 1,
+                                 const Tensor& float_targets = {});
 
 // Those of testdata/loss.golden.
 struct LossCase {

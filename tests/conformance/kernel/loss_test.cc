@@ -20,8 +20,8 @@ class LossTest : public DeviceTest {
 
   // Fails the test where anything fails.
   Result Run(const LossRequest& request, const Tensor& logits, const std::vector<int32_t>& labels,
-             float scale = 1) {
-    auto result = RunLoss(device(), request, logits, labels, scale);
+             float scale = 1, const Tensor& float_targets = {}) {
+    auto result = RunLoss(device(), request, logits, labels, scale, float_targets);
     EXPECT_TRUE(result.ok()) << result.status();
     return result.ok() ? *std::move(result) : Result();
   }
@@ -126,6 +126,7 @@ TEST_P(LossTest, LetsNanThrough) {
     const Result got = Run(request, logits, {0, 2});
     EXPECT_TRUE(std::isnan(got.loss.loss_sum));
     EXPECT_EQ(got.loss.correct, 1);
+    EXPECT_EQ(got.loss.top5, 1);
     EXPECT_TRUE(std::isnan(got.gradient[1]));
   }
 }
@@ -193,6 +194,63 @@ TEST_P(LossTest, RefusesImpossibleRequests) {
   bad = good;
   bad.weight = std::numeric_limits<double>::infinity();
   expect_refused(bad, "weight");
+}
+
+TEST_P(LossTest, CountsTheFiveLargestWithTheFirstOfEqualOnes) {
+  const Tensor logits = {1, 9, 1, 8, 0, 1, 7, 1};
+  const bool among_five[] = {true, true, true, true, false, false, true, false};
+  for (const LossOf& of : kLosses) {
+    const LossRequest request = {.loss = of.loss, .logits = {.shape = {1, 8}}, .classes = 8};
+    for (int32_t label = 0; label < 8; ++label) {
+      const LossResult got = Run(request, logits, {label}).loss;
+      EXPECT_EQ(got.top5, among_five[label] ? 1 : 0) << of.name << " " << label;
+      EXPECT_EQ(got.correct, label == 1 ? 1 : 0) << of.name << " " << label;
+    }
+  }
+}
+
+// Expected: torch's MSELoss and BCEWithLogitsLoss. The third sample is not part of the batch.
+TEST_P(LossTest, TakesFloatTargetsInPlaceOfLabels) {
+  const Tensor logits = {1, -2, 0.5f, 3, 7, 7}, targets = {0.25f, 1, 0, 0.5f};
+  const struct {
+    Loss::Kind kind;
+    double mean;
+    Tensor gradient;
+  } cases[] = {{Loss::kMeanSquared, 4.015625, {0.375f, -1.5f, 0.25f, 1.25f, 0, 0}},
+               {Loss::kBinaryCrossEntropy,
+                1.4282135,
+                {0.1202646f, -0.2201993f, 0.1556148f, 0.1131435f, 0, 0}}};
+  for (const auto& c : cases) {
+    const Result got = Run({.loss = {c.kind}, .logits = {.shape = {3, 2}}, .classes = 2}, logits,
+                           {0, -1}, 1, targets);
+    EXPECT_NEAR(got.loss.loss_sum / 2, c.mean, 1e-6);
+    EXPECT_EQ(got.loss.correct, 0);
+    EXPECT_EQ(got.loss.top5, 0);
+    ASSERT_EQ(got.gradient.size(), c.gradient.size());
+    for (size_t i = 0; i < c.gradient.size(); ++i)
+      EXPECT_NEAR(got.gradient[i], c.gradient[i], 1e-6) << i;
+  }
+}
+
+TEST_P(LossTest, TakesOneOutputWithOrWithoutItsDimension) {
+  for (const model::Shape& shape : {model::Shape{2}, model::Shape{2, 1}}) {
+    const Result got = Run({.loss = {Loss::kMeanSquared}, .logits = {.shape = shape}, .classes = 1},
+                           {1, 2}, {0, 0}, 1, {-2, 2.5f});
+    EXPECT_EQ(got.loss.loss_sum, 9.25);
+    EXPECT_EQ(got.gradient, (Tensor{3, -0.5f}));
+  }
+}
+
+TEST_P(LossTest, RefusesFloatTargetsOfAnotherNumberOrWithSoftmax) {
+  const auto expect_refused = [&](Loss::Kind kind, size_t targets, const char* part) {
+    const LossRequest request = {.loss = {kind}, .logits = {.shape = {2, 2}}, .classes = 2};
+    const absl::Status status =
+        RunLoss(device(), request, Tensor(4), {0, 0}, 1, Tensor(targets)).status();
+    EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument) << part;
+    EXPECT_NE(status.message().find(part), absl::string_view::npos) << status;
+  };
+  expect_refused(Loss::kSoftmaxCrossEntropy, 4, "mean-squared-error");
+  expect_refused(Loss::kMeanSquared, 3, "3 float targets for 2 samples");
 }
 
 }  // namespace

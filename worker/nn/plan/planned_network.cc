@@ -53,6 +53,7 @@ class PlannedNetwork : public Network {
       : device_(device),
         graph_(std::move(graph)),
         batch_(options.batch_size),
+        classes_(static_cast<size_t>(options.classes)),
         precision_(options.precision),
         input_floats_(static_cast<size_t>(model::Elements(graph_.input_shape))) {}
 
@@ -83,9 +84,10 @@ class PlannedNetwork : public Network {
   int64_t batch_size() const override { return batch_; }
   int64_t MultiplyAdds() const override { return multiply_adds_; }
 
-  absl::StatusOr<LossResult> Forward(uint64_t step, ConstFlat x, absl::Span<const int32_t> labels,
+  absl::StatusOr<LossResult> Forward(uint64_t step, ConstFlat x, Targets targets,
                                      BlockNeeded needed) override {
     ready_for_backward_ = false;
+    const absl::Span<const int32_t> labels = targets.labels;
     if (static_cast<int64_t>(labels.size()) != batch_) {
       return absl::InvalidArgumentError(absl::StrCat("a training step takes ", batch_,
                                                      " samples, got ", labels.size(), " labels"));
@@ -108,7 +110,7 @@ class PlannedNetwork : public Network {
       GG_RETURN_IF_ERROR(replay_->Run([&] { return RunForward(calls.subspan(at, end - at)); }));
     }
     for (; block >= 0; --block) GG_RETURN_IF_ERROR(needed(block));
-    GG_ASSIGN_OR_RETURN(const LossResult result, Losses(training_.bound.losses, labels));
+    GG_ASSIGN_OR_RETURN(const LossResult result, Losses(training_.bound.losses, targets));
     ready_for_backward_ = true;
     return result;
   }
@@ -137,9 +139,16 @@ class PlannedNetwork : public Network {
 
   void ScaleLoss(const float* scale) override { loss_scale_ = scale; }
 
-  absl::StatusOr<LossResult> Evaluate(ConstFlat x, absl::Span<const int32_t> labels) override {
+  absl::StatusOr<LossResult> Evaluate(ConstFlat x, Targets targets) override {
     ready_for_backward_ = false;
+    const absl::Span<const int32_t> labels = targets.labels;
     if (x.size() != labels.size() * input_floats_) return InputError(x.size(), labels.size());
+    const size_t width = targets.values.empty() ? 0 : classes_;
+    if (targets.values.size() != labels.size() * width) {
+      return absl::InvalidArgumentError(absl::StrCat(targets.values.size(), " float targets for ",
+                                                     labels.size(), " samples, must be ", classes_,
+                                                     " for each sample"));
+    }
     for (BoundCall& call : inference_.bound.forward) {
       GG_RETURN_IF_ERROR(Annotate(call.kernel->Load(*stream_, call.memory), call.name));
     }
@@ -152,10 +161,12 @@ class PlannedNetwork : public Network {
       for (BoundCall& call : inference_.bound.forward) {
         GG_RETURN_IF_ERROR(Annotate(call.kernel->Infer(*stream_, call.memory), call.name));
       }
-      GG_ASSIGN_OR_RETURN(const LossResult part,
-                          Losses(inference_.bound.losses, labels.subspan(at, count)));
+      const Targets slice(labels.subspan(at, count),
+                          targets.values.subspan(at * width, count * width));
+      GG_ASSIGN_OR_RETURN(const LossResult part, Losses(inference_.bound.losses, slice));
       total.loss_sum += part.loss_sum;
       total.correct += part.correct;
+      total.top5 += part.top5;
     }
     return total;
   }
@@ -256,17 +267,18 @@ class PlannedNetwork : public Network {
   }
 
   // The sum over the heads; the first is the prediction.
-  absl::StatusOr<LossResult> Losses(const std::vector<BoundLoss>& losses,
-                                    absl::Span<const int32_t> labels) {
+  absl::StatusOr<LossResult> Losses(const std::vector<BoundLoss>& losses, Targets targets) {
     LossResult total;
     for (size_t l = 0; l < losses.size(); ++l) {
       const BoundLoss& loss = losses[l];
       auto result =
-          loss.kernel->Run(*stream_, loss.logits, labels, loss_scale_, loss.dlogits, loss.scratch);
+          loss.kernel->Run(*stream_, loss.logits, targets, loss_scale_, loss.dlogits, loss.scratch);
       if (!result.ok()) return Annotate(result.status(), loss.name);
       GG_RETURN_IF_ERROR(Annotate(Run(loss.additions, *stream_), loss.name));
       total.loss_sum += result->loss_sum;
-      if (l == 0) total.correct = result->correct;
+      if (l > 0) continue;
+      total.correct = result->correct;
+      total.top5 = result->top5;
     }
     return total;
   }
@@ -293,6 +305,7 @@ class PlannedNetwork : public Network {
   Device& device_;
   model::Graph graph_;  // without values; the kernels refer to its ops
   const int64_t batch_;
+  const size_t classes_;
   const DataType precision_;
   const size_t input_floats_;  // of one sample
   std::unique_ptr<Stream> stream_;

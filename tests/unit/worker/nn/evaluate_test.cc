@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include <algorithm>
 #include <limits>
 
 #include "tests/unit/worker/nn/fixture.h"
@@ -24,9 +25,12 @@ TEST_F(EvaluateTest, AnyNumberOfSamplesGivesTheSumOverAllOfThem) {
       ASSERT_TRUE(one.ok()) << one.status();
       one_by_one.loss_sum += one->loss_sum;
       one_by_one.correct += one->correct;
+      one_by_one.top5 += one->top5;
     }
     EXPECT_NEAR(all->loss_sum, one_by_one.loss_sum, 1e-9) << samples;
     EXPECT_EQ(all->correct, one_by_one.correct) << samples;
+    EXPECT_EQ(all->top5, one_by_one.top5) << samples;
+    EXPECT_EQ(all->top5, static_cast<int64_t>(samples));  // of three classes
   }
 }
 
@@ -76,6 +80,31 @@ TEST_F(EvaluateTest, NothingToEvaluateIsZeroAndWrongSizesAreRefused) {
             absl::StatusCode::kInvalidArgument);
   labels_[0] = 3;
   EXPECT_EQ(net->Evaluate(x_, labels_).status().code(), absl::StatusCode::kInvalidArgument);
+}
+
+TEST_F(EvaluateTest, OneOutputTakesFloatTargetsInSlices) {
+  NetworkOptions options = SmallMlp();
+  options.classes = 1;
+  options.model.loss = "mean-squared-error";
+  auto net = Make(options);
+  std::fill(net->arena().weights().begin(), net->arena().weights().end(), 0.0f);  // outputs 0
+  constexpr size_t kSamples = 17;
+  const auto x = RandomImages(kSamples * static_cast<size_t>(options.input.floats()));
+  const std::vector<int32_t> labels(kSamples);
+  std::vector<float> values(kSamples);
+  for (size_t i = 0; i < kSamples; ++i) values[i] = static_cast<float>(i);
+  const auto all = net->Evaluate(x, {labels, values});
+  ASSERT_TRUE(all.ok()) << all.status();
+  EXPECT_EQ(all->loss_sum, 1496);  // the squares of 0 .. 16
+  EXPECT_EQ(all->correct, 0);
+  EXPECT_EQ(net->Evaluate(x, {labels, ConstFlat(values).subspan(1)}).status().code(),
+            absl::StatusCode::kInvalidArgument);
+
+  const std::vector<float> twos(labels_.size(), 2);
+  ASSERT_TRUE(net->Forward(0, x_, {labels_, twos}, NoHook).ok());
+  ASSERT_TRUE(net->Backward(NoHook).ok());
+  const auto gradients = Copy(net->arena().gradients());
+  EXPECT_NEAR(*std::min_element(gradients.begin(), gradients.end()), -4, 1e-5);  // the last bias
 }
 
 }  // namespace

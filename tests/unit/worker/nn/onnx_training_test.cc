@@ -48,5 +48,45 @@ TEST(Training, ZerosThatAreNormalisedHaveAGradientOfZero) {
   }
 }
 
+// bf16 holds no odd number above 256, so ids must reach the table as fp32.
+TEST(Training, TokenIdsChooseTheirRowInEveryPrecisionOrAreRefused) {
+  ModelMaker m({1});
+  m.graph().mutable_input(0)->mutable_type()->mutable_tensor_type()->set_elem_type(kInt64);
+  std::vector<float> table(50257);
+  table[50001] = 3;
+  m.Floats("embedding.weight", {50257, 1}, table);
+  m.Node("Gather", {"embedding.weight", "x"}, {"rows"});
+  m.Integers("flat", {-1});
+  m.Node("Reshape", {"rows", "flat"}, {"y"});
+  const auto model = ReadOnnx(m.Bytes(), {.loss = {Loss::kMeanSquared}});
+  ASSERT_TRUE(model.ok()) << model.status();
+
+  const auto device = MakeDevice("auto", {}).value();
+  const auto none = [](BlockIndex) { return absl::OkStatus(); };
+  const std::vector<int32_t> labels = {0, 0};
+  const std::vector<float> wanted = {1, 0.5f};
+  for (const gg::DataType precision : {gg::DataType::kFloat32, gg::DataType::kBfloat16}) {
+    if (!device->Supports(precision)) continue;
+    NetworkOptions options;
+    options.input = {1, 1, 1};
+    options.classes = 1;
+    options.batch_size = 2;
+    options.precision = precision;
+    auto network = MakePlannedNetwork(*device, model->graph, options);
+    ASSERT_TRUE(network.ok()) << network.status();
+    const std::vector<float> ids = {50001, 50000};
+    const auto loss = (*network)->Forward(0, ids, {labels, wanted}, none);
+    ASSERT_TRUE(loss.ok()) << loss.status();
+    EXPECT_EQ(loss->loss_sum, 4.25);
+    ASSERT_TRUE((*network)->Backward(none).ok());
+    EXPECT_EQ((*network)->arena().gradients()[50001], 2);
+    for (const float outside : {50257.0f, -1.0f}) {
+      const std::vector<float> wrong = {0, outside};
+      EXPECT_EQ((*network)->Forward(0, wrong, {labels, wanted}, none).status().code(),
+                absl::StatusCode::kInvalidArgument);
+    }
+  }
+}
+
 }  // namespace
 }  // namespace gg::model::onnx

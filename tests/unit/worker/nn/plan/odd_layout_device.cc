@@ -182,13 +182,12 @@ class OddLoss : public LossKernel {
     logits_ = In(Order::kRotated, dense_->logits());
     scratch_bytes_ = dense_->scratch_bytes() + 2 * Desk::Bytes({logits_});
   }
-  absl::StatusOr<LossResult> Run(Stream& stream, const void* logits,
-                                 absl::Span<const int32_t> labels, const float* scale,
-                                 void* dlogits, void* scratch) override {
+  absl::StatusOr<LossResult> Run(Stream& stream, const void* logits, Targets targets,
+                                 const float* scale, void* dlogits, void* scratch) override {
     Desk desk(scratch);
     const void* dense = desk.Dense(logits_, logits);
     float* gradient = dlogits == nullptr ? nullptr : desk.Empty(logits_);
-    auto result = dense_->Run(stream, dense, labels, scale, gradient, desk.rest());
+    auto result = dense_->Run(stream, dense, targets, scale, gradient, desk.rest());
     if (result.ok() && dlogits != nullptr) {
       Move(Canonical(logits_), gradient, logits_, static_cast<float*>(dlogits), false);
     }

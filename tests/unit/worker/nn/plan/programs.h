@@ -30,8 +30,8 @@ class FakeLoss : public LossKernel {
     logits_ = std::move(logits);
     scratch_bytes_ = scratch_bytes;
   }
-  absl::StatusOr<LossResult> Run(Stream&, const void*, absl::Span<const int32_t>, const float*,
-                                 void*, void*) override {
+  absl::StatusOr<LossResult> Run(Stream&, const void*, Targets, const float*, void*,
+                                 void*) override {
     return LossResult();
   }
 };
