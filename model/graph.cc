@@ -160,7 +160,7 @@ class Inference {
         return Wrong("head ", i, " is value ", head.value, ", which is unknown");
       const std::string& name = graph_.values[head.value];
       const Shape& shape = shapes_[head.value];
-      if (shape.size() < 2 || shape[0] != batch_) {
+      if (shape.empty() || shape[0] != batch_) {
         return Wrong("head ", name, ": its value is ", ToString(shape), " for a batch of ", batch_,
                      ", must have a row for each sample");
       }

@@ -79,6 +79,8 @@ struct Graph {
   std::vector<Parameter> parameters;
   std::vector<Buffer> buffers;
   std::vector<Head> heads;  // the first is the prediction
+  // By class number; empty: not known. Only the writers of model files read them.
+  std::vector<std::string> class_names = {};
 };
 
 // By ValueId, for `batch` samples. kInvalidArgument: the graph is not sound (unknown or late value, a name twice, a value

@@ -311,6 +311,12 @@ class Import {
     const Loss::Kind loss = options_.loss.kind;
     const Node* last = MakerOf(value);
     if (last == nullptr || loss == Loss::kMeanSquared) return value;
+    // One output that is squeezed to (N) after its sigmoid.
+    if (last->op->kind() == "reshape" && assembly_->ShapeOf(value).size() == 1 &&
+        assembly_->ShapeOf(last->inputs[0]) == Shape{kProbes[0], 1}) {
+      const ValueId logits = WithoutLastFunction(last->inputs[0], output);
+      return logits == last->inputs[0] ? value : logits;
+    }
     const auto* softmax = dynamic_cast<const Softmax*>(last->op.get());
     const auto* unary = dynamic_cast<const Unary*>(last->op.get());
     const bool sigmoid = unary != nullptr && unary->options.kind == UnaryOptions::kSigmoid;

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "model/class_names.h"
 #include "model/onnx/decode.h"
 #include "model/onnx/emitter.h"
 #include "model/onnx/simplify.h"
@@ -98,6 +99,11 @@ class Writer {
     model_.set_ir_version(kIrVersion);
     model_.set_producer_name("gossipgrad");
     model_.add_opset_import()->set_version(kOpset);
+    if (!graph_.class_names.empty()) {
+      pb::StringPair& names = *model_.add_metadata_props();
+      names.set_key(kClassNamesKey);
+      names.set_value(ClassNamesJson(graph_.class_names));
+    }
     model_.mutable_graph()->set_name(graph_.name);
     Describe(model_.mutable_graph()->add_input(), names_[graph_.input], InputType(),
              shapes_[graph_.input]);

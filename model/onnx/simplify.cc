@@ -255,6 +255,7 @@ Graph Prune(const Graph& graph) {
   }
   Graph pruned;
   pruned.name = graph.name;
+  pruned.class_names = graph.class_names;
   pruned.input_shape = graph.input_shape;
   std::vector<ValueId> value_of(graph.values.size(), -1);
   const auto keep_value = [&](ValueId old) {

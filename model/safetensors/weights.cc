@@ -10,6 +10,7 @@
 #include "core/first_names.h"
 #include "core/fixed_parameters.h"
 #include "core/status.h"
+#include "model/class_names.h"
 #include "model/safetensors/safetensors.h"
 #include "model/stored.h"
 
@@ -105,7 +106,9 @@ absl::StatusOr<WeightsToStore> WeightsOf(const Graph& graph) {
 absl::StatusOr<std::string> StoreWeights(const Graph& graph,
                                          const std::map<std::string, std::string>& metadata) {
   GG_ASSIGN_OR_RETURN(const WeightsToStore weights, WeightsOf(graph));
-  return WriteSafetensors(weights.tensors, metadata);
+  std::map<std::string, std::string> all = metadata;
+  if (!graph.class_names.empty()) all[kClassNamesKey] = ClassNamesJson(graph.class_names);
+  return WriteSafetensors(weights.tensors, all);
 }
 
 }  // namespace gg::model

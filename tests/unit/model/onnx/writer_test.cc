@@ -312,5 +312,35 @@ TEST(WrittenPools, HaveNoWindowThatBeginsBehindTheImage) {
   }
 }
 
+TEST(Writer, StoresClassNamesAsJson) {
+  Graph graph = Valued(MakeZooModel("mlp", {.input = {4}, .classes = 2, .hidden = {3}}).value());
+  onnx::pb::Model written;
+  ASSERT_TRUE(written.ParseFromString(WriteOnnx(graph).value()));
+  EXPECT_EQ(written.metadata_props_size(), 0);
+  graph.class_names = {"cat", "d\xffg"};
+  ASSERT_TRUE(written.ParseFromString(WriteOnnx(graph).value()));
+  ASSERT_EQ(written.metadata_props_size(), 1);
+  EXPECT_EQ(written.metadata_props(0).key(), "class_names");
+  EXPECT_EQ(written.metadata_props(0).value(), R"(["cat","d?g"])");
+  EXPECT_EQ(WriteAndRead(graph).graph.nodes.size(), graph.nodes.size());
+}
+
+TEST(Writer, KeepsOneOutputWithoutItsDimension) {
+  onnx::ModelMaker m({4});
+  m.Weight("fc.weight", {1, 4});
+  m.Integers("axes", {1});
+  m.Node("Gemm", {"x", "fc.weight"}, {"logit"}, {{"transB", int64_t{1}}});
+  m.Node("Sigmoid", {"logit"}, {"share"});
+  m.Node("Squeeze", {"share", "axes"}, {"y"});
+  const auto read = ReadOnnx(m.Bytes(), {.loss = {Loss::kMeanSquared}});
+  ASSERT_TRUE(read.ok()) << read.status();
+  const Graph again = WriteAndRead(read->graph).graph;
+  EXPECT_THAT(InferShapes(again, 5).value()[again.heads[0].value], ElementsAre(5));
+  // This loss begins with the sigmoid.
+  const auto logits = ReadOnnx(m.Bytes(), {.loss = {Loss::kBinaryCrossEntropy}});
+  ASSERT_TRUE(logits.ok()) << logits.status();
+  EXPECT_THAT(LinesOf(logits->graph), ElementsAre(HasSubstr("linear")));
+}
+
 }  // namespace
 }  // namespace gg::model

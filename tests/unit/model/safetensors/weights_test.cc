@@ -94,5 +94,18 @@ TEST(Weights, WithoutValuesAreNotStored) {
   EXPECT_THAT(status.message(), HasSubstr("fc.weight has no values"));
 }
 
+TEST(Weights, CarryClassNamesAsJson) {
+  Graph graph = Net(2);
+  ASSERT_TRUE(GiveInitialValues(1, &graph).ok());
+  EXPECT_TRUE(ReadSafetensorsHeader(Stored(2)).value().metadata.empty());
+  graph.class_names = {"\"a\\\n", "\xc3\xa9\xff"};
+  const std::string file = StoreWeights(graph, {{"model", "net"}}).value();
+  EXPECT_THAT(
+      ReadSafetensorsHeader(file).value().metadata,
+      ElementsAre(testing::Pair("class_names", "[\"\\u0022a\\u005c\\u000a\",\"\xc3\xa9?\"]"),
+                  testing::Pair("model", "net")));
+  EXPECT_TRUE(AssignWeights(file, &graph).ok());
+}
+
 }  // namespace
 }  // namespace gg::model
