@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ggctl/compare_html.h"
 
+#include <algorithm>
 #include <limits>
 #include <utility>
 #include <vector>
@@ -93,9 +94,13 @@ std::vector<std::string> Figures(const Comparison& comparison) {
                           {"wall time", "seconds of training", Seconds, SecondsText},
                           {"bytes", "bytes sent by each worker", SentBytes, BytesText}};
   std::vector<std::string> figures;
+  const bool regression =
+      std::any_of(comparison.runs.begin(), comparison.runs.end(),
+                  [](const ComparedRun& run) { return run.outcome.job.progress().regression(); });
   for (const Along& along : alongs) {
     figures.push_back(
         Draw(MakeChart(comparison, "Training loss", along, "loss", Loss, Plain, Scale::kLog)));
+    if (regression) continue;
     figures.push_back(Draw(MakeChart(comparison, "Test accuracy", along, "accuracy", Accuracy,
                                      PercentText, Scale::kLinear)));
   }

@@ -73,6 +73,8 @@ ItemSummary Summarize(const Comparison& comparison, size_t item) {
     if (result.test_accuracy() >= 0) {
       accuracy.push_back(result.test_accuracy());
       loss.push_back(result.test_loss());
+    } else if (result.regression() && !(result.test_loss() < 0)) {
+      loss.push_back(result.test_loss());
     }
     if (result.consensus_distance() >= 0) distance.push_back(result.consensus_distance());
     rate.push_back(result.samples_per_second());

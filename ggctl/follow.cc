@@ -11,7 +11,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
+#include "core/first_names.h"
 #include "core/status.h"
+#include "ggctl/cells.h"
 #include "ggctl/format.h"
 #include "ggctl/job_follower.h"
 #include "ggctl/job_workers.h"
@@ -57,6 +59,34 @@ ExitCode TimedOut(Session& session, const JobClient& client, const std::string& 
                absl::StrCat("job/", last->spec().name(), " is not ", options.awaited, " yet"));
   session.Hint(Farewell(*last));
   return ExitCode::kTimedOut;
+}
+
+// How the final model does on the test set. A regression is judged by its loss.
+void AddEvaluation(const v1::Job& job, OutcomeRows* rows) {
+  const v1::JobResult& r = job.result();
+  const char* const name = r.regression() ? "test loss" : "test accuracy";
+  const double value = r.regression() ? r.test_loss() : r.test_accuracy();
+  if (value < 0) {
+    rows->emplace_back(name, "unknown (exchange.final_average is off)");
+    return;
+  }
+  rows->emplace_back(
+      name, absl::StrCat(r.regression() ? absl::StrFormat("%.6g", value) : Percent(value, 2),
+                         job.spec().exchange().algorithm() == "easgd" ? " (the centre)"
+                                                                      : " (averaged model)"));
+  if (r.has_test_top5_accuracy() && r.classes() > 5) {
+    rows->emplace_back("top-5 accuracy", Percent(r.test_top5_accuracy(), 2));
+  }
+}
+
+// "10: airplane, automobile, bird, cat, deer and 5 more".
+std::string ClassesText(const v1::JobResult& result) {
+  constexpr size_t kMaxNames = 5;
+  constexpr int kMaxNameColumns = 24;
+  std::vector<std::string> names(result.class_names().begin(), result.class_names().end());
+  for (size_t i = 0; i < std::min(names.size(), kMaxNames); ++i)
+    names[i] = Fit(names[i], kMaxNameColumns);
+  return absl::StrCat(names.size(), ": ", FirstNames(names, kMaxNames));
 }
 
 }  // namespace
@@ -147,13 +177,7 @@ OutcomeRows SummaryRows(const v1::Job& job) {
     rows.emplace_back("trained", absl::StrCat(Thousands(static_cast<double>(r.steps())), " steps, ",
                                               absl::StrFormat("%.4g", r.epochs()), " epochs in ",
                                               absl::StrFormat("%.1f", r.train_seconds()), " s"));
-    rows.emplace_back(
-        "test accuracy",
-        r.test_accuracy() < 0
-            ? std::string("unknown (exchange.final_average is off)")
-            : absl::StrCat(Percent(r.test_accuracy(), 2), " (",
-                           job.spec().exchange().algorithm() == "easgd" ? "the centre)"
-                                                                        : "averaged model)"));
+    AddEvaluation(job, &rows);
     if (!std::isfinite(r.test_loss())) {
       rows.emplace_back("warning",
                         "the test loss is not finite: training has diverged in its last steps; "
@@ -164,6 +188,7 @@ OutcomeRows SummaryRows(const v1::Job& job) {
           std::minmax_element(r.replica_accuracy().begin(), r.replica_accuracy().end());
       rows.emplace_back("replicas", absl::StrCat(Percent(*low, 2), " to ", Percent(*high, 2)));
     }
+    if (r.class_names_size() > 0) rows.emplace_back("classes", ClassesText(r));
     if (r.train_loss_size() > 0) {
       rows.emplace_back("train loss",
                         absl::StrFormat("%.4f in the last epoch", *r.train_loss().rbegin()));

@@ -98,7 +98,10 @@ std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
   const double accuracy = done && r.test_accuracy() >= 0 ? r.test_accuracy() : p.test_accuracy();
   std::vector<std::pair<std::string, std::string>> facts = {
       {"State", StateName(job.state())},
-      {"Test accuracy", OrUnknown(begun && accuracy >= 0, Percent(accuracy, 2))},
+      {p.regression() ? "Test loss" : "Test accuracy",
+       p.regression()
+           ? OrUnknown(done && r.test_loss() >= 0, absl::StrFormat("%.6g", r.test_loss()))
+           : OrUnknown(begun && accuracy >= 0, Percent(accuracy, 2))},
       {"Training loss", OrUnknown(begun, absl::StrFormat("%.4f", p.loss()))},
       {"Samples per second",
        OrUnknown(begun, Grouped(absl::StrFormat(

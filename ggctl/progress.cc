@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -13,6 +14,7 @@
 #include "ggctl/exit_code.h"
 #include "ggctl/format.h"
 #include "ggctl/job_workers.h"
+#include "ggctl/jobfile/text.h"
 
 namespace gg {
 
@@ -37,7 +39,7 @@ std::string Eta(const v1::JobProgress& p) {
   return absl::StrCat(Share(p) < kStableShare ? "~" : "", ShortDuration(p.eta_seconds()));
 }
 
-std::string Accuracy(const v1::JobProgress& p) {
+std::string TestAccuracyText(const v1::JobProgress& p) {
   return p.test_accuracy() < 0 ? "-" : Percent(p.test_accuracy());
 }
 
@@ -51,10 +53,10 @@ std::string StepText(const v1::JobProgress& p) {
 }
 
 std::vector<std::string> Facts(const v1::JobProgress& p) {
-  std::vector<std::string> facts = {
-      absl::StrFormat("loss %.4f", p.loss()), absl::StrCat("test accuracy ", Accuracy(p)),
-      absl::StrCat(Thousands(p.samples_per_second()), " samples/s"),
-      absl::StrCat("exposed communication ", Percent(ExposedRatio(p)))};
+  std::vector<std::string> facts = {absl::StrFormat("loss %.4f", p.loss())};
+  if (!p.regression()) facts.push_back(absl::StrCat("test accuracy ", TestAccuracyText(p)));
+  facts.push_back(absl::StrCat(Thousands(p.samples_per_second()), " samples/s"));
+  facts.push_back(absl::StrCat("exposed communication ", Percent(ExposedRatio(p))));
   if (p.ring_wait_ratio() > 0)
     facts.push_back(absl::StrCat("sample ring wait ", Percent(p.ring_wait_ratio())));
   facts.push_back(absl::StrCat("ETA ", Eta(p)));
@@ -98,11 +100,38 @@ bool Trains(v1::JobState state) {
   return state == v1::JOB_STATE_RUNNING || state == v1::JOB_STATE_COMPLETING;
 }
 
+// The events about a job's data, each once. They change what the result means, so they must not
+// wait for `ggctl describe`.
+class DataWarnings {
+ public:
+  // Whole lines; "" if nothing is new.
+  std::string Take(const v1::Job& job) {
+    std::string lines;
+    std::set<std::string> present;
+    for (const v1::JobEvent& event : job.events()) {
+      if (event.reason() != "BadRecord" && event.reason() != "DataWarning") continue;
+      const std::string line =
+          absl::StrCat("warning: ", event.reason(), ": ", Printable(event.message()), "\n");
+      if (present.insert(line).second && !shown_.contains(line)) lines += line;
+    }
+    shown_ = std::move(present);
+    return lines;
+  }
+
+ private:
+  std::set<std::string> shown_;  // bounded, as the job's events are
+};
+
 class PlainView : public ProgressView {
  public:
   explicit PlainView(std::ostream* err) : err_(err) {}
 
   void Update(const v1::Job& job, absl::Time now) override {
+    *err_ << warnings_.Take(job) << std::flush;
+    Print(job, now);
+  }
+  // The line of progress alone, if one is due.
+  void Print(const v1::Job& job, absl::Time now) {
     const bool new_state =
         job.state() != state_ || (job.state() == v1::JOB_STATE_PENDING && job.reason() != reason_);
     const int64_t epoch = static_cast<int64_t>(job.progress().epoch());
@@ -121,6 +150,7 @@ class PlainView : public ProgressView {
 
  private:
   std::ostream* const err_;
+  DataWarnings warnings_;
   v1::JobState state_ = v1::JOB_STATE_UNSPECIFIED;
   std::string reason_;
   int64_t epoch_ = 0;
@@ -138,8 +168,16 @@ class TerminalView : public ProgressView {
     const bool new_state = job.state() != job_.state();
     job_ = job;
     seen_ = true;
-    if (Narrow()) return plain_.Update(job, now);
-    if (new_state || now - drawn_ >= kFrameInterval) Draw(now);
+    const bool narrow = Narrow();
+    const std::string warnings = warnings_.Take(job);
+    if (!warnings.empty()) {
+      // They take the place of the block, which is drawn again below them.
+      if (lines_ > 0) *err_ << "\x1b[" << lines_ << "A\r\x1b[J";
+      *err_ << warnings << std::flush;
+      lines_ = 0;
+    }
+    if (narrow) return plain_.Print(job, now);
+    if (new_state || !warnings.empty() || now - drawn_ >= kFrameInterval) Draw(now);
   }
   void Tick(absl::Time now) override {
     if (seen_ && !Narrow() && now - drawn_ >= kFrameInterval) Draw(now);
@@ -180,6 +218,7 @@ class TerminalView : public ProgressView {
   const Terminal terminal_;
   std::ostream* const err_;
   PlainView plain_;
+  DataWarnings warnings_;
   v1::Job job_;
   bool seen_ = false;
   int lines_ = 0;  // of the frame on the screen

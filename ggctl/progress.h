@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The progress of a running job on standard error: a block that is drawn over itself on a terminal
-// of 20 columns or more, a plain line per epoch or every few seconds elsewhere. Thread-safety: thread-compatible.
+// of 20 columns or more, a plain line per epoch or every few seconds elsewhere. Warnings about the job's
+// data are printed once each, and stay. Thread-safety: thread-compatible.
 #ifndef GOSSIPGRAD_GGCTL_PROGRESS_H_
 #define GOSSIPGRAD_GGCTL_PROGRESS_H_
 

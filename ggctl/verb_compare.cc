@@ -200,9 +200,14 @@ class Compare {
   }
 
   void Report(const RunOutcome& outcome) {
-    const double accuracy = outcome.job.result().test_accuracy();
-    session_.Hint(absl::StrCat("  ", accuracy >= 0 ? Percent(accuracy, 2) : "no final average",
-                               " after ", ShortDuration(outcome.wall_seconds)));
+    const auto& result = outcome.job.result();
+    std::string text = "no final average";
+    if (result.test_accuracy() >= 0) {
+      text = Percent(result.test_accuracy(), 2);
+    } else if (result.regression() && !(result.test_loss() < 0)) {
+      text = absl::StrCat("test loss ", result.test_loss());
+    }
+    session_.Hint(absl::StrCat("  ", text, " after ", ShortDuration(outcome.wall_seconds)));
   }
 
   Session& session_;

@@ -137,6 +137,8 @@ v1::Job JobToWire(const ClusterState& state, const Job& job, History history) {
   if (history == History::kWith) {
     AddCurve(job.progress, out.mutable_progress());
     for (const JobNote& note : job.notes) *out.add_events() = ToProto(note);
+  } else if (out.has_result()) {
+    out.mutable_result()->clear_class_names();  // up to 1 MiB for each job of a list
   }
   for (const JobCheckpoint& checkpoint : KnownCheckpoints(state, job)) {
     *out.add_checkpoints() = ToProto(checkpoint);

@@ -147,6 +147,7 @@ void JobApplier::operator()(const event::JobAdvanced& e) const {
   job->state = e.state;
   if (e.state == JobState::kRunning) {
     job->training = job->changed.running = e.time;
+    job->contiguous_shards = e.contiguous_shards;
     job->reason = absl::StrCat("training on ", CountWorkers(job->members.size()));
     for (JobMember& member : job->members) member.phase = MemberPhase::kRunning;
     AddNote(state->options, {e.time, false, "Running", "all workers are prepared", ""}, job);

@@ -92,6 +92,8 @@ constexpr IncidentKind kIncidentKinds[] = {
     {"resized", "Resized"},
     {"checkpoint", "CheckpointTrouble"},
     {"model", "ModelTrouble"},
+    {"bad-record", "BadRecord"},
+    {"data", "DataWarning"},
     {"rdma-lost", "RdmaLost"},
     {"rdma-back", "RdmaBack", false},
     {"rdma-port-lost", "RdmaPortLost"},

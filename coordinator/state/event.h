@@ -72,6 +72,7 @@ struct JobAdvanced {  // -> RUNNING, -> COMPLETING
   std::string job_id;
   absl::Time time;
   JobState state = JobState::kRunning;
+  bool contiguous_shards = false;  // -> RUNNING: as in command::Begin
   friend bool operator==(const JobAdvanced&, const JobAdvanced&) = default;
 };
 // One who is no member any more.

@@ -21,10 +21,12 @@ bool BlamesAnother(const Job& job, absl::StatusCode code) {
 }
 
 // What is wrong with the job or its data, and so would be on any other worker. INTERNAL: the training diverged.
+// DATA_LOSS: a corrupt record, which the next owner of the shard would read too.
 bool IsTheUsersToMend(absl::StatusCode code) {
   return code == absl::StatusCode::kInvalidArgument ||
          code == absl::StatusCode::kFailedPrecondition || code == absl::StatusCode::kNotFound ||
-         code == absl::StatusCode::kUnimplemented || code == absl::StatusCode::kInternal;
+         code == absl::StatusCode::kUnimplemented || code == absl::StatusCode::kInternal ||
+         code == absl::StatusCode::kDataLoss;
 }
 
 // What one machine may lack and others have: a folder that is not mounted there, room, rights.

@@ -80,6 +80,7 @@ struct PreparedReport {
   uint64_t total_steps = 0;
   std::string transport;
   uint64_t model_file_checksum = 0;  // 0 = a network of the zoo
+  bool shuffles_first_shards = false;
   friend bool operator==(const PreparedReport&, const PreparedReport&) = default;
 };
 
@@ -126,6 +127,7 @@ struct EpochReport {
   double partner_distance = -1;
   double ring_wait_seconds = 0;
   uint64_t ring_bytes = 0;
+  bool regression = false;  // test_correct means nothing
   friend bool operator==(const EpochReport&, const EpochReport&) = default;
 };
 
@@ -153,6 +155,10 @@ struct FinishedReport {
   uint64_t ring_messages = 0;
   bool model_written = false;  // to spec.model.output
   bool keeps_model = false;    // until the job is over, to write it if nobody else has
+  std::optional<uint64_t> average_top5_correct = std::nullopt;  // older workers send none
+  std::vector<std::string> class_names = {};
+  bool regression = false;  // accuracies and counts of correct samples mean nothing
+  uint64_t classes = 0;     // 0 = not known
   friend bool operator==(const FinishedReport&, const FinishedReport&) = default;
 };
 
@@ -268,6 +274,7 @@ struct JobProgress {
   std::vector<EpochPoint> curve;  // once the job is over
   double ring_wait_ratio = 0;
   std::optional<PairingReport> pairing = std::nullopt;
+  bool regression = false;  // the job has no accuracy; known from its first epoch report
   friend bool operator==(const JobProgress&, const JobProgress&) = default;
 };
 
@@ -297,6 +304,10 @@ struct JobResult {
   double ring_wait_ratio = 0;
   double ring_sent_bytes_per_step = 0;
   double ring_messages_per_step = 0;
+  double test_top5_accuracy = -1;  // negative: not known
+  std::vector<std::string> class_names = {};
+  uint64_t classes = 0;     // 0 = not known
+  bool regression = false;  // accuracies are negative or empty
   friend bool operator==(const JobResult&, const JobResult&) = default;
 };
 
@@ -366,6 +377,7 @@ struct Job {
       unfit;              // workers that could not prepare it: only where there are too few others
   int put_back = 0;       // times that a loss ended a start: PENDING again
   int interruptions = 0;  // new views though nobody was gone, since the job last got further
+  bool contiguous_shards = false;      // what Begin says in its present start
   std::optional<Complaint> complaint;  // the first one, until it is explained or the job ends
   std::optional<PauseWish> pause;
   std::string model_writer;  // member that was asked to write the model, having finished; "" = none

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "coordinator/state/job_life.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -140,9 +141,12 @@ Decision OnPrepared(const ClusterState& state, const Job& job, Rank rank,
     ending.culprit_reason = odd.message;
     return Then(decision, EndJob(state, prepared, ending, now));
   }
-  decision.events.push_back(event::JobAdvanced{job.id, now, JobState::kRunning});
+  const bool contiguous =
+      std::any_of(prepared.members.begin(), prepared.members.end(),
+                  [](const JobMember& member) { return !member.prepared->shuffles_first_shards; });
+  decision.events.push_back(event::JobAdvanced{job.id, now, JobState::kRunning, contiguous});
   for (const JobMember& member : job.members) {
-    Tell(state, member.worker.worker_id, command::Begin{job.id, job.view}, &decision);
+    Tell(state, member.worker.worker_id, command::Begin{job.id, job.view, contiguous}, &decision);
   }
   decision.log.push_back(
       absl::StrCat(Describe(job), " RUNNING on ", CountWorkers(job.members.size())));

@@ -154,7 +154,7 @@ void ComeBack(const ClusterState& state, const Job& job, const input::WorkerRegi
   } else if (rank >= 0 && in.view < job.view) {
     tell(command::NewView{job.id, ViewOf(job), rank});
   } else if (rank >= 0 && in.view == job.view && job.members[rank].progress.step == 0) {
-    tell(command::Begin{job.id, job.view});
+    tell(command::Begin{job.id, job.view, job.contiguous_shards});
   }
 }
 

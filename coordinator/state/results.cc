@@ -33,7 +33,7 @@ void AddEpochs(const Job& job, JobResult* result) {
       Sum& sum = epochs[epoch];
       sum.loss += report.train_loss;
       ++sum.reports;
-      if (!report.evaluated) continue;
+      if (!report.evaluated || report.regression) continue;
       sum.evaluated = true;
       sum.correct += report.test_correct;
       sum.samples += report.test_samples;
@@ -101,7 +101,7 @@ std::optional<EpochPoint> PointOf(const Job& job, uint32_t epoch) {
     point.comm_wait_ratio += Ratio(report.wait_seconds, report.train_seconds) / size;
     point.ring_wait_ratio += Ratio(report.ring_wait_seconds, report.train_seconds) / size;
     point.ring_sent_bytes += static_cast<double>(report.ring_bytes) / size;
-    evaluated = evaluated && report.evaluated;
+    evaluated = evaluated && report.evaluated && !report.regression;
     correct += report.test_correct;
     samples += report.test_samples;
     distances.push_back(report.partner_distance);
@@ -168,6 +168,7 @@ void KeepGround(const Job& job, bool reported, JobProgress* progress) {
     progress->learning_rate = shown.learning_rate;
   }
   if (progress->test_accuracy < 0) progress->test_accuracy = shown.test_accuracy;
+  progress->regression = progress->regression || shown.regression;
   if (progress->total_steps == 0) progress->total_steps = shown.total_steps;
   const auto at = std::tie(progress->epoch, progress->step);
   const auto shown_at = std::tie(shown.epoch, shown.step);
@@ -176,6 +177,18 @@ void KeepGround(const Job& job, bool reported, JobProgress* progress) {
   progress->epoch = shown.epoch;
   progress->eta_seconds = shown.eta_seconds;  // the time since says nothing of the pace
   if (shown.total_steps > 0) progress->total_steps = shown.total_steps;
+}
+
+// Of the averaged model; negative unless every member has counted it.
+double Top5Accuracy(const Job& job) {
+  uint64_t top5 = 0, samples = 0;
+  for (const JobMember& member : job.members) {
+    const FinishedReport& report = *member.finished;
+    if (!report.average_top5_correct.has_value()) return -1;
+    top5 += *report.average_top5_correct;
+    samples += report.average_samples;
+  }
+  return samples == 0 ? -1 : static_cast<double>(top5) / static_cast<double>(samples);
 }
 
 }  // namespace
@@ -199,6 +212,10 @@ JobResult Aggregate(const Job& job) {
     squared_distance += report.squared_distance;
     averaged = averaged && report.squared_distance >= 0;
     result.replica_accuracy.push_back(report.replica_accuracy);
+    result.regression = result.regression || report.regression;
+    result.classes = std::max(result.classes, report.classes);
+    // Who sent them as rank 0 may have another place by now.
+    if (result.class_names.empty()) result.class_names = report.class_names;
     result.train_seconds = std::max(result.train_seconds, report.train_seconds);
     result.sent_bytes_per_step += Ratio(static_cast<double>(report.sent_bytes), steps) / size;
     result.messages_per_step += Ratio(static_cast<double>(report.sent_messages), steps) / size;
@@ -225,6 +242,11 @@ JobResult Aggregate(const Job& job) {
   result.samples_per_second = Ratio(static_cast<double>(samples), result.train_seconds);
   result.consensus_distance = averaged ? std::sqrt(squared_distance / size) : -1;
   if (average_samples == 0) result.test_accuracy = result.test_loss = -1;
+  result.test_top5_accuracy = Top5Accuracy(job);
+  if (result.regression) {
+    result.test_accuracy = result.test_top5_accuracy = -1;
+    result.replica_accuracy.clear();
+  }
   return result;
 }
 
@@ -242,6 +264,8 @@ JobProgress Summarise(const Job& job, absl::Time now) {
   uint64_t furthest = 0;
   for (const JobMember& member : job.members) {
     const ProgressReport& report = member.progress;
+    if (!member.epochs.empty() && member.epochs.begin()->second.regression)
+      progress.regression = true;
     if (member.midway && report.step == 0) continue;
     progress.step = std::min(progress.step, report.step);
     progress.epoch = std::min(progress.epoch, report.epoch);

@@ -132,6 +132,7 @@ struct Encoder {
   void operator()(const event::JobAdvanced& e) const {
     pb::Advanced* to = out->mutable_advanced();
     to->set_job_id(e.job_id);
+    to->set_contiguous_shards(e.contiguous_shards);
     *to->mutable_time() = ToProto(e.time);
     to->set_state(static_cast<v1::JobState>(e.state));
   }
@@ -228,7 +229,7 @@ Event ReadAssigned(const pb::Assigned& from) {
 
 absl::StatusOr<Event> ReadAdvanced(const pb::Advanced& from) {
   GG_ASSIGN_OR_RETURN(const JobState state, ReadState(from.state()));
-  return event::JobAdvanced{from.job_id(), FromProto(from.time()), state};
+  return event::JobAdvanced{from.job_id(), FromProto(from.time()), state, from.contiguous_shards()};
 }
 
 absl::StatusOr<Event> ReadRegrouped(const pb::Regrouped& from) {

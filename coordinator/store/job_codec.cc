@@ -17,16 +17,16 @@ namespace v1 = gossipgrad::v1;
   X(messages_per_step) X(comm_wait_ratio) X(consensus_distance) X(skipped_exchanges) X(steps) \
   X(epochs) X(parameter_norm) X(parameter_count) X(model_checksum) X(trades_late) \
   X(exchange_wait_seconds) X(ring_wait_seconds) X(ring_wait_ratio) X(ring_sent_bytes_per_step) \
-  X(ring_messages_per_step)
+  X(ring_messages_per_step) X(classes) X(regression)
 #define GG_JOB_PROGRESS_FIELDS(X) \
   X(step) X(total_steps) X(epoch) X(total_epochs) X(loss) X(learning_rate) X(samples_per_second) \
-  X(comm_wait_ratio) X(test_accuracy) X(eta_seconds) X(ring_wait_ratio)
+  X(comm_wait_ratio) X(test_accuracy) X(eta_seconds) X(ring_wait_ratio) X(regression)
 #define GG_POINT_FIELDS(X) \
   X(epoch) X(step) X(train_seconds) X(sent_bytes) X(train_loss) X(test_accuracy) \
   X(consensus_distance) X(comm_wait_ratio) X(ring_wait_ratio) X(ring_sent_bytes)
 #define GG_PAIRING_FIELDS(X) X(seed) X(workers) X(first_step) X(last_step) X(round)
 // clang-format on
-#define GG_RESULT_LISTS(X) X(replica_accuracy) X(train_loss) X(epoch_test_accuracy)
+#define GG_RESULT_LISTS(X) X(replica_accuracy) X(train_loss) X(epoch_test_accuracy) X(class_names)
 
 v1::EpochPoint ToProto(const EpochPoint& from) {
   v1::EpochPoint to;
@@ -78,6 +78,7 @@ v1::JobResult ToProto(const JobResult& from) {
   v1::JobResult to;
   GG_RESULT_FIELDS(GG_TO_MESSAGE)
   GG_RESULT_LISTS(GG_LIST_TO_MESSAGE)
+  if (from.test_top5_accuracy >= 0) to.set_test_top5_accuracy(from.test_top5_accuracy);
   to.mutable_phase_seconds()->insert(from.phase_seconds.begin(), from.phase_seconds.end());
   return to;
 }
@@ -86,6 +87,7 @@ JobResult FromProto(const v1::JobResult& from) {
   JobResult to;
   GG_RESULT_FIELDS(GG_FROM_MESSAGE)
   GG_RESULT_LISTS(GG_LIST_FROM_MESSAGE)
+  if (from.has_test_top5_accuracy()) to.test_top5_accuracy = from.test_top5_accuracy();
   to.phase_seconds.insert(from.phase_seconds().begin(), from.phase_seconds().end());
   return to;
 }

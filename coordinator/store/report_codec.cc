@@ -11,13 +11,14 @@ namespace v1 = gossipgrad::v1;
 // clang-format off
 #define GG_EPOCH_FIELDS(X)                                                                         \
   X(epoch) X(train_loss) X(evaluated) X(test_correct) X(test_samples) X(step) X(train_seconds)     \
-  X(wait_seconds) X(sent_bytes) X(partner_distance) X(ring_wait_seconds) X(ring_bytes)
+  X(wait_seconds) X(sent_bytes) X(partner_distance) X(ring_wait_seconds) X(ring_bytes)          \
+  X(regression)
 #define GG_FINISHED_FIELDS(X)                                                        \
   X(steps) X(epochs) X(train_seconds) X(samples) X(sent_bytes) X(sent_messages)      \
   X(wait_seconds) X(skipped_exchanges) X(squared_distance) X(squared_parameter_norm) \
   X(replica_accuracy) X(average_correct) X(average_samples) X(average_loss_sum)      \
   X(model_checksum) X(trades_late) X(parameter_count) X(ring_wait_seconds)           \
-  X(ring_bytes) X(ring_messages) X(model_written) X(keeps_model)
+  X(ring_bytes) X(ring_messages) X(model_written) X(keeps_model) X(regression) X(classes)
 // clang-format on
 
 }  // namespace
@@ -37,6 +38,9 @@ EpochReport FromProto(const v1::EpochReport& from) {
 v1::Finished ToProto(const FinishedReport& from) {
   v1::Finished to;
   GG_FINISHED_FIELDS(GG_TO_MESSAGE)
+  GG_LIST_TO_MESSAGE(class_names)
+  if (from.average_top5_correct.has_value())
+    to.set_average_top5_correct(*from.average_top5_correct);
   to.mutable_phase_seconds()->insert(from.phase_seconds.begin(), from.phase_seconds.end());
   return to;
 }
@@ -44,6 +48,8 @@ v1::Finished ToProto(const FinishedReport& from) {
 FinishedReport FromProto(const v1::Finished& from) {
   FinishedReport to;
   GG_FINISHED_FIELDS(GG_FROM_MESSAGE)
+  GG_LIST_FROM_MESSAGE(class_names)
+  if (from.has_average_top5_correct()) to.average_top5_correct = from.average_top5_correct();
   to.phase_seconds.insert(from.phase_seconds().begin(), from.phase_seconds().end());
   return to;
 }

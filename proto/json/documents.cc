@@ -6,6 +6,7 @@
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "core/spec/model_rules.h"
 #include "proto/codec/job_spec_codec.h"
@@ -71,36 +72,42 @@ Json ProgressToJson(const v1::JobProgress& p) {
           {"test_accuracy", KnownToJson(p.test_accuracy())},
           {"eta_seconds", KnownToJson(p.eta_seconds())},
           {"last_updated", TimeToJson(p.has_last_updated(), p.last_updated())},
+          {"regression", p.regression()},
           {"curve", CurveToJson(p)}};
 }
 
 }  // namespace
 
 Json ResultToJson(const v1::JobResult& r) {
-  return {{"test_accuracy", KnownToJson(r.test_accuracy())},
-          {"test_loss", KnownToJson(r.test_loss())},
-          {"replica_accuracy", Numbers(r.replica_accuracy())},
-          {"train_loss", Numbers(r.train_loss())},
-          {"test_accuracy_by_epoch", Numbers(r.epoch_test_accuracy())},
-          {"steps", r.steps()},
-          {"epochs", NumberToJson(r.epochs())},
-          {"samples_per_second", NumberToJson(r.samples_per_second())},
-          {"train_seconds", NumberToJson(r.train_seconds())},
-          {"sent_bytes_per_step", NumberToJson(r.sent_bytes_per_step())},
-          {"messages_per_step", NumberToJson(r.messages_per_step())},
-          {"comm_wait_ratio", NumberToJson(r.comm_wait_ratio())},
-          {"exchange_wait_seconds", NumberToJson(r.exchange_wait_seconds())},
-          {"ring_wait_seconds", NumberToJson(r.ring_wait_seconds())},
-          {"ring_wait_ratio", NumberToJson(r.ring_wait_ratio())},
-          {"ring_sent_bytes_per_step", NumberToJson(r.ring_sent_bytes_per_step())},
-          {"ring_messages_per_step", NumberToJson(r.ring_messages_per_step())},
-          {"consensus_distance", KnownToJson(r.consensus_distance())},
-          {"skipped_exchanges", r.skipped_exchanges()},
-          {"trades_late", r.trades_late()},
-          {"parameter_count", r.parameter_count()},
-          {"parameter_norm", NumberToJson(r.parameter_norm())},
-          {"model_checksum", ChecksumText(r.model_checksum())},
-          {"phase_seconds", PhasesToJson(r)}};
+  return {
+      {"test_accuracy", KnownToJson(r.test_accuracy())},
+      {"test_top5_accuracy", KnownToJson(r.has_test_top5_accuracy() ? r.test_top5_accuracy() : -1)},
+      {"test_loss", KnownToJson(r.test_loss())},
+      {"replica_accuracy", Numbers(r.replica_accuracy())},
+      {"train_loss", Numbers(r.train_loss())},
+      {"test_accuracy_by_epoch", Numbers(r.epoch_test_accuracy())},
+      {"steps", r.steps()},
+      {"epochs", NumberToJson(r.epochs())},
+      {"samples_per_second", NumberToJson(r.samples_per_second())},
+      {"train_seconds", NumberToJson(r.train_seconds())},
+      {"sent_bytes_per_step", NumberToJson(r.sent_bytes_per_step())},
+      {"messages_per_step", NumberToJson(r.messages_per_step())},
+      {"comm_wait_ratio", NumberToJson(r.comm_wait_ratio())},
+      {"exchange_wait_seconds", NumberToJson(r.exchange_wait_seconds())},
+      {"ring_wait_seconds", NumberToJson(r.ring_wait_seconds())},
+      {"ring_wait_ratio", NumberToJson(r.ring_wait_ratio())},
+      {"ring_sent_bytes_per_step", NumberToJson(r.ring_sent_bytes_per_step())},
+      {"ring_messages_per_step", NumberToJson(r.ring_messages_per_step())},
+      {"consensus_distance", KnownToJson(r.consensus_distance())},
+      {"skipped_exchanges", r.skipped_exchanges()},
+      {"trades_late", r.trades_late()},
+      {"parameter_count", r.parameter_count()},
+      {"parameter_norm", NumberToJson(r.parameter_norm())},
+      {"model_checksum", ChecksumText(r.model_checksum())},
+      {"phase_seconds", PhasesToJson(r)},
+      {"regression", r.regression()},
+      {"classes", r.classes() == 0 ? Json(nullptr) : Json(r.classes())},
+      {"class_names", std::vector<std::string>(r.class_names().begin(), r.class_names().end())}};
 }
 
 Json CurveToJson(const v1::JobProgress& progress) {

@@ -55,6 +55,22 @@ class Views(PageTest):
         expect(outcome).to_contain_text(f"{result['test_accuracy'] * 100:.2f}%")
         expect(outcome.get_by_role("rowheader", name="comm_wait")).to_be_visible()
 
+    def test_outcome_shows_top5_and_class_names_as_text(self):
+        result = self.cluster.job("first-try")["status"]["result"]
+        result.update(test_top5_accuracy=0.9876, classes=6, class_names=["<b>a</b>", "b", "c", "d", "e", "f"])
+        outcome = self.open_job("first-try").get_by_role("region", name="Outcome")
+        expect(outcome).to_contain_text("98.76%")
+        expect(outcome).to_contain_text("Classes (6): <b>a</b>, b, c, d, e and 1 more")
+
+    def test_regression_has_a_test_loss_and_no_accuracy(self):
+        status = self.cluster.job("first-try")["status"]
+        status["progress"].update(regression=True, test_accuracy=None)
+        status["result"].update(regression=True, test_accuracy=None, replica_accuracy=[], test_loss=0.4321)
+        page = self.open_job("first-try")
+        expect(page.get_by_role("region", name="Outcome")).to_contain_text("0.4321")
+        expect(page.locator(".chart .line").first).to_be_visible()
+        expect(page.locator("main")).not_to_contain_text("accuracy", ignore_case=True, use_inner_text=True)
+
     def test_workers(self):
         page = self.open("#/workers")
         for worker in self.cluster.answers["/api/v1/workers"]["items"]:

@@ -15,11 +15,11 @@ const short = (value) => (value >= 100 ? thousands(value) : fixed(value, value >
 const rate = (value) => (value == null ? NONE : String(Number(value.toPrecision(3))));
 const share = (value) => percent(value, 0);
 
-// `optional`: some methods of exchange have no such thing.
+// `optional`: some methods of exchange have no such thing. `accuracy`: a regression has none.
 const CHARTS = [
   {title: 'Loss', explain: 'Training loss: mean and range over the workers', format: fixed,
     lines: [{name: 'mean', value: (point) => point.loss}], band: {low: (point) => point.loss_min, high: (point) => point.loss_max}},
-  {title: 'Test accuracy', explain: 'Accuracy of the replicas at the last evaluation', format: percent, tick: share,
+  {title: 'Test accuracy', explain: 'Accuracy of the replicas at the last evaluation', format: percent, tick: share, accuracy: true,
     lines: [{name: 'replicas', value: (point) => point.test_accuracy, flat: true}]},
   {title: 'Samples per second', explain: 'Total over all workers', format: thousands, zero: true,
     lines: [{name: 'all workers', value: (point) => point.samples_per_second}]},
@@ -37,7 +37,7 @@ const COLUMNS = [
   {title: 'Step', value: (point) => point.step, text: (point) => thousands(point.step), number: true, head: true},
   {title: 'Epoch', value: (point) => point.epoch, text: (point) => fixed(point.epoch, 1), number: true},
   {title: 'Loss', value: (point) => point.loss, text: (point) => fixed(point.loss), number: true},
-  {title: 'Test accuracy', value: (point) => point.test_accuracy, text: (point) => percent(point.test_accuracy), number: true},
+  {title: 'Test accuracy', value: (point) => point.test_accuracy, text: (point) => percent(point.test_accuracy), number: true, optional: true},
   {title: 'Samples/s', value: (point) => point.samples_per_second, text: (point) => thousands(point.samples_per_second), number: true},
   {title: 'Distance', value: (point) => point.distance_median, text: (point) => fixed(point.distance_median, 2), number: true},
   {title: 'Exposed', value: exposed, text: (point) => percent(exposed(point)), number: true},
@@ -84,18 +84,18 @@ export class JobCharts {
 
   against(axis) {
     this.axis = axis;
-    if (this.history) this.update(this.history, this.otherwise);
+    if (this.history) this.update(this.history, this.otherwise, this.regression);
   }
 
   /** `otherwise`: what to say when there are no points. */
-  update(history, otherwise) {
-    Object.assign(this, {history, otherwise});
+  update(history, otherwise, regression) {
+    Object.assign(this, {history, otherwise, regression});
     this.shown = forwards(history, this.axis);
     const {points} = this.shown;
     const drawn = points.length > 0;
     // The partners beside them have something to show all the same.
     this.charts.forEach((chart) => {
-      const shown = drawn && (!chart.options.optional || chart.hasValues(points));
+      const shown = drawn && !(regression && chart.options.accuracy) && (!chart.options.optional || chart.hasValues(points));
       show(chart.element, shown);
       if (shown) chart.update(points, this.axis);
     });

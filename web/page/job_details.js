@@ -8,17 +8,26 @@ import {Facts} from './job_summary.js';
 import {Table} from './table.js';
 
 const FIRST_EVENTS = 12;
+const FIRST_CLASSES = 5;
+const MAX_NAME_LENGTH = 24;
+
+function classesText(names) {
+  const first = names.slice(0, FIRST_CLASSES).map((name) => [...name].slice(0, MAX_NAME_LENGTH).join('')).join(', ');
+  const more = names.length - FIRST_CLASSES;
+  return `Classes (${thousands(names.length)}): ${first}${more > 0 ? ` and ${thousands(more)} more` : ''}`;
+}
 
 export class Outcome {
   constructor() {
     this.facts = new Facts('tiles');
+    this.classes = h('p', {class: 'subtitle', hidden: true});
     this.phases = new Table({
       caption: 'Time by phase', key: ({phase}) => phase,
       columns: [
         {title: 'Phase', value: ({phase}) => phase, head: true},
         {title: 'Seconds', value: ({seconds}) => seconds, text: ({seconds}) => fixed(seconds, 3), number: true},
         {title: 'Share', value: ({share}) => share, draw: drawShare, number: true}]});
-    this.element = h('section', {class: 'card', hidden: true, 'aria-label': 'Outcome'}, h('h2', {}, 'Outcome'), this.facts.element,
+    this.element = h('section', {class: 'card', hidden: true, 'aria-label': 'Outcome'}, h('h2', {}, 'Outcome'), this.facts.element, this.classes,
       h('h3', {}, 'Time by phase'), this.phases.element);
   }
 
@@ -26,10 +35,18 @@ export class Outcome {
     show(this.element, result !== null);
     if (result === null) return;
     const replicas = result.replica_accuracy;
-    this.facts.update([
+    const loss = ['Test loss', fixed(result.test_loss)];
+    const evaluation = result.regression ? [loss] : [
       ['Averaged model', percent(result.test_accuracy, 2), 'Accuracy on the whole test set'],
-      ['Test loss', fixed(result.test_loss)],
-      ['Replicas', replicas.length > 0 ? `${percent(Math.min(...replicas))} to ${percent(Math.max(...replicas))}` : '–', 'Accuracy of each replica before the final average'],
+      ...(result.classes > 5 && result.test_top5_accuracy !== null ?
+        [['Top-5 accuracy', percent(result.test_top5_accuracy, 2), 'The label is among the five largest outputs']] : []),
+      loss,
+      ['Replicas', replicas.length > 0 ? `${percent(Math.min(...replicas))} to ${percent(Math.max(...replicas))}` : '–', 'Accuracy of each replica before the final average']];
+    const names = result.class_names ?? [];
+    show(this.classes, names.length > 0);
+    setText(this.classes, classesText(names));
+    this.facts.update([
+      ...evaluation,
       ['Training time', duration(result.train_seconds), 'Time of the slowest worker, excluding evaluation'],
       ['Sent per step', bytes(result.sent_bytes_per_step), 'Exchange traffic per worker'],
       ['Messages per step', fixed(result.messages_per_step, 1), 'Exchange traffic per worker'],

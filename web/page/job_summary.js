@@ -55,7 +55,8 @@ function newestNumbers(job) {
   const {progress, result} = job.status;
   return [
     ['Loss', fixed(progress.loss), 'Training loss, mean over the workers'],
-    ['Test accuracy', percent(accuracyOf(job)), result ? 'Accuracy of the averaged model' : 'Last evaluation'],
+    progress.regression ? ['Test loss', fixed(result?.test_loss ?? null), 'Loss of the averaged model'] :
+      ['Test accuracy', percent(accuracyOf(job)), result ? 'Accuracy of the averaged model' : 'Last evaluation'],
     ['Samples/s', thousands(result?.samples_per_second ?? progress.samples_per_second), 'Total over all workers'],
     ['Exposed communication', percent(exposed(result ?? progress)), 'Share of step time spent waiting for partners'],
     ['Sample ring wait', percent((result ?? progress).ring_wait_ratio), 'Share of step time spent waiting for samples from a neighbour'],

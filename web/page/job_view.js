@@ -75,7 +75,8 @@ export class JobView {
     // Of a job that is over it does not change any more.
     if (over ? this.finalHistoryOf === job.metadata.id : began < this.historyDue) return;
     const [history, refusal] = await ask(`${path}/history`, signal);
-    this.charts.update(history ?? {points: [], workers: []}, refusal ?? (over ? 'No history was kept for this job.' : 'Curves appear after the first few steps.'));
+    this.charts.update(history ?? {points: [], workers: []}, refusal ?? (over ? 'No history was kept for this job.' : 'Curves appear after the first few steps.'),
+      job.status.progress?.regression);
     this.historyDue = began + Math.max(HISTORY_MS, (performance.now() - began) / HISTORY_SHARE);
     if (over) this.finalHistoryOf = job.metadata.id;
   }

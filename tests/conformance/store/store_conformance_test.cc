@@ -88,6 +88,10 @@ event::JobEnded Succeeded(const std::string& id) {
   result.ring_wait_ratio = 0.0625;
   result.ring_sent_bytes_per_step = 50000;
   result.ring_messages_per_step = 1.125;
+  result.test_top5_accuracy = 0.99;
+  result.class_names = {"cat", "dog"};
+  result.classes = 2;
+  result.regression = true;
   e.result = result;
   return e;
 }
@@ -110,7 +114,7 @@ std::vector<Event> LifeOf(const std::string& id, uint64_t view) {
        {{"rack", "3"}},
        "ethernet 10.0.0.1"},
       {"w2", 6, "0.1.0", "nid8", 4712, "10.0.0.2:7", "grpc", "onednn", 8, {}, "none: no device"}};
-  event::JobAdvanced running{id, absl::FromUnixSeconds(1'700'000'020), JobState::kRunning};
+  event::JobAdvanced running{id, absl::FromUnixSeconds(1'700'000'020), JobState::kRunning, true};
   return {Submitted(id), assigned, running, Succeeded(id)};
 }
 
@@ -170,6 +174,10 @@ std::vector<Event> Changes(const std::string& id) {
   finished.report = {100, 2,  4.5,  6400, 1000, 300, 1,  2,
                      9,   16, 0.91, 45,   50,   25,  11, {{"forward", 2}},
                      1,   7,  0.5,  200,  100};
+  finished.report.average_top5_correct = 0;
+  finished.report.class_names = {"cat", "dog"};
+  finished.report.classes = 2;
+  finished.report.regression = true;
   finished.epochs = {{1, {1, 0.5, true, 40, 50, 50, 2.25, 0.5, 500, 0.25, 0.125, 100}},
                      {2, {2, 0.25, false, 0, 0, 100, 4.5, 1, 1000, -1, 0.5, 200}}};
   finished.progress = {100, 2, 0.25, 0.01, 640, 0.125, 3, 0.5, true, 0.25};

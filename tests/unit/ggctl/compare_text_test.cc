@@ -174,5 +174,28 @@ TEST(SummaryRows, SayThatAJobWhichSucceededHasNoFiniteTestLoss) {
   EXPECT_THAT(SummaryRows(job), warns);
 }
 
+TEST(SummaryRows, ShowTop5BeyondFiveClassesAndTheFirstNames) {
+  gossipgrad::v1::Job job;
+  auto& result = *job.mutable_result();
+  result.set_test_top5_accuracy(0.5);
+  result.set_classes(5);
+  const auto top5 = testing::Contains(testing::Pair("top-5 accuracy", "50.00%"));
+  EXPECT_THAT(SummaryRows(job), testing::Not(top5));
+  result.set_classes(6);
+  for (const char* name : {"a\nb", "c", "d", "e", "f", "g"}) result.add_class_names(name);
+  EXPECT_THAT(SummaryRows(job), top5);
+  EXPECT_THAT(SummaryRows(job),
+              testing::Contains(testing::Pair("classes", "6: a b, c, d, e, f and 1 more")));
+}
+
+TEST(SummaryRows, JudgeARegressionByItsLoss) {
+  gossipgrad::v1::Job job;
+  job.mutable_result()->set_regression(true);
+  job.mutable_result()->set_test_accuracy(-1);
+  job.mutable_result()->set_test_loss(0.125);
+  EXPECT_THAT(Summary(job), testing::HasSubstr("test loss      0.125 (averaged model)\n"));
+  EXPECT_THAT(Summary(job), testing::Not(testing::HasSubstr("accuracy")));
+}
+
 }  // namespace
 }  // namespace gg

@@ -141,5 +141,33 @@ TEST(TerminalProgress, DrawsEachFrameOverTheLastInOneWrite) {
   EXPECT_THAT(err.str(), HasSubstr("stalled 20s"));
 }
 
+TEST(RenderLine, ARegressionHasNoAccuracy) {
+  v1::Job job = RunningJob("one");
+  job.mutable_progress()->set_regression(true);
+  EXPECT_THAT(RenderLine(job), HasSubstr("loss 0.3241  5,120 samples/s"));
+}
+
+TEST(ProgressView, PrintsEachDataWarningOnce) {
+  for (const bool is_terminal : {false, true}) {
+    std::ostringstream err;
+    Terminal terminal;
+    terminal.is_terminal = is_terminal;
+    const auto view = MakeProgressView(terminal, &err);
+    v1::Job job = RunningJob("one");
+    view->Update(job, absl::UnixEpoch());
+    for (const std::string reason : {"BadRecord", "DataWarning"}) {
+      v1::JobEvent& event = *job.add_events();
+      event.set_reason(reason);
+      event.set_message("a\nb.jpg");
+      err.str("");
+      view->Update(job, absl::UnixEpoch());
+      EXPECT_THAT(err.str(), HasSubstr("warning: " + reason + ": a b.jpg\n"));
+      err.str("");
+      view->Update(job, absl::UnixEpoch());
+      EXPECT_EQ(err.str(), "");
+    }
+  }
+}
+
 }  // namespace
 }  // namespace gg

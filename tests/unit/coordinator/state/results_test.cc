@@ -435,5 +435,40 @@ TEST(CurveTest, GroupsOfAHierarchyCountAsOneReplicaEach) {
   EXPECT_NEAR(ConsensusOfPartners(job, scatter.pairs), scatter.from_mean, 1e-12);
 }
 
+TEST(Aggregate, HasTop5OnlyIfEveryMemberCountedIt) {
+  Job job = TwoFinished();
+  job.members[0].finished->average_top5_correct = 49;
+  job.members[0].finished->average_samples = job.members[1].finished->average_samples = 50;
+  EXPECT_LT(Aggregate(job).test_top5_accuracy, 0);
+  job.members[1].finished->average_top5_correct = 47;
+  job.members[1].finished->class_names = {"cat", "dog"};
+  job.members[1].finished->classes = 2;
+  const JobResult result = Aggregate(job);
+  EXPECT_DOUBLE_EQ(result.test_top5_accuracy, 0.96);
+  EXPECT_THAT(result.class_names, ElementsAre("cat", "dog"));
+  EXPECT_EQ(result.classes, 2u);
+}
+
+TEST(Aggregate, ARegressionHasALossAndNoAccuracy) {
+  Job job = TwoFinished();
+  const double loss = Aggregate(job).test_loss;
+  for (JobMember& member : job.members) {
+    member.finished->regression = true;
+    member.finished->average_top5_correct = 0;
+    member.epochs = {{1, {.epoch = 1, .evaluated = true, .test_samples = 50, .regression = true}}};
+  }
+  const JobResult result = Aggregate(job);
+  EXPECT_TRUE(result.regression);
+  EXPECT_EQ(result.test_loss, loss);
+  EXPECT_LT(result.test_accuracy, 0);
+  EXPECT_LT(result.test_top5_accuracy, 0);
+  EXPECT_THAT(result.replica_accuracy, ElementsAre());
+  EXPECT_THAT(result.epoch_test_accuracy, ElementsAre());
+  const JobProgress progress = Summarise(job, absl::UnixEpoch());
+  EXPECT_TRUE(progress.regression);
+  EXPECT_LT(progress.test_accuracy, 0);
+  EXPECT_LT(Curve(job).at(0).test_accuracy, 0);
+}
+
 }  // namespace
 }  // namespace gg

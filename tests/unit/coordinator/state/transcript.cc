@@ -70,7 +70,8 @@ std::string Show(const Command& command) {
                         next->renew_model ? " with another's model" : "", "\n");
   }
   if (const auto* begin = std::get_if<command::Begin>(&command.body)) {
-    return absl::StrCat(to, "Begin ", begin->job_id, " view ", begin->view, "\n");
+    return absl::StrCat(to, "Begin ", begin->job_id, " view ", begin->view,
+                        begin->contiguous_shards ? " with contiguous shards" : "", "\n");
   }
   if (const auto* stop = std::get_if<command::Stop>(&command.body)) {
     return absl::StrCat(to, "Stop ", stop->job_id, ": ", stop->reason, "\n");
@@ -306,6 +307,7 @@ std::string Transcript::Run(const std::string& line) {
     report.model_fingerprint = words.Count("model", 3);
     report.model_file_checksum = words.Count("file", 0);
     report.parameter_count = 1000;
+    report.shuffles_first_shards = !words.Has("old");
     report.total_steps = words.Count("steps", 100);
     report.steps_per_epoch = report.total_steps / 2;
     out = Step(input::WorkerPrepared{from, about, report});

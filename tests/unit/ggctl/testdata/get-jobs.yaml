@@ -132,9 +132,11 @@ items:
         test_accuracy: 0.881
         eta_seconds: 72.0
         last_updated: null
+        regression: false
         curve: []
       result:
         test_accuracy: 0.9034
+        test_top5_accuracy: null
         test_loss: 0.28
         replica_accuracy: [0.9012, 0.9021]
         train_loss: [0.6, 0.2125]
@@ -160,6 +162,9 @@ items:
         phase_seconds:
           backward: 60.0
           forward: 30.0
+        regression: false
+        classes: null
+        class_names: []
       restarts: 1
       checkpoints:
         - name: checkpoint-000004-view-1
