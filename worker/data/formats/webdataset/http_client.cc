@@ -1,0 +1,300 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/data/formats/webdataset/http_client.h"
+
+#include <curl/curl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <optional>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
+#include "core/clock.h"
+#include "core/spec/data_paths.h"
+#include "core/status.h"
+
+namespace gg {
+namespace {
+
+constexpr absl::Duration kFirstBackoff = absl::Milliseconds(100), kMaxBackoff = absl::Seconds(4);
+// An attempt that delivers this much restarts the time for retries.
+constexpr uint64_t kProgressBytes = 64 << 10;
+constexpr uint64_t kMaxRemoteBytes = uint64_t{1} << 50;
+
+// A libcurl that comes with the wheel knows only the path of the machine that built it.
+std::string FindCaBundle() {
+  for (const char* variable : {"SSL_CERT_FILE", "CURL_CA_BUNDLE"}) {
+    const char* path = std::getenv(variable);
+    if (path != nullptr && *path != '\0') return path;
+  }
+  for (const char* path : {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+                           "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"}) {
+    if (access(path, R_OK) == 0) return path;
+  }
+  return "";
+}
+
+std::optional<uint64_t> ByteCount(absl::string_view text) {
+  uint64_t count = 0;
+  if (!absl::SimpleAtoi(text, &count) || count > kMaxRemoteBytes) return std::nullopt;
+  return count;
+}
+
+// Nothing for a code that is worth a retry.
+std::optional<absl::Status> RefusalOfHttpCode(int code) {
+  const std::string text = absl::StrCat("HTTP ", code);
+  if (code == 408 || code == 429 || code >= 500) return std::nullopt;
+  if (code == 404 || code == 410) {
+    return absl::NotFoundError(text + ": the server has no such file; check the URL and its range");
+  }
+  if (code == 401 || code == 403) {
+    return absl::PermissionDeniedError(
+        text + ": access is denied; check the URL, and that its credentials have not expired");
+  }
+  if (code == 400) return absl::InvalidArgumentError(text + ": bad request; check the URL");
+  return absl::FailedPreconditionError(text + ": expected the file; check the URL and the server");
+}
+
+std::optional<absl::Status> RefusalOfCurlCode(CURLcode code) {
+  const std::string text = curl_easy_strerror(code);
+  switch (code) {
+    case CURLE_URL_MALFORMAT:
+      return absl::InvalidArgumentError("the URL is malformed; correct it");
+    case CURLE_UNSUPPORTED_PROTOCOL:
+      return absl::FailedPreconditionError(
+          "the server does not speak HTTP, or redirects to another protocol or from HTTPS to HTTP, "
+          "which is refused; check the URL");
+    case CURLE_TOO_MANY_REDIRECTS:
+      return absl::FailedPreconditionError("too many redirects; check the URL");
+    case CURLE_PEER_FAILED_VERIFICATION:
+    case CURLE_SSL_CACERT_BADFILE:
+      return absl::FailedPreconditionError(
+          text + "; check the host name, or set SSL_CERT_FILE to the certificate of the CA");
+    default:
+      return std::nullopt;
+  }
+}
+
+}  // namespace
+
+struct HttpResponse {
+  int code = 0;
+  std::optional<uint64_t> length, range_first, range_total;
+  std::string etag, modified;
+  absl::Duration retry_after;
+  std::optional<uint64_t> position;  // in the file, of the next byte; set when the body begins
+
+  void TakeHeader(absl::string_view line) {
+    if (absl::StartsWith(line, "HTTP/")) {  // also after a redirect
+      *this = {};
+      if (!absl::SimpleAtoi(line.substr(line.find(' ') + 1, 3), &code)) code = 0;
+      return;
+    }
+    const std::string key = absl::AsciiStrToLower(line.substr(0, line.find(':')));
+    const absl::string_view value = absl::StripAsciiWhitespace(line.substr(line.find(':') + 1));
+    if (key == "content-length") length = ByteCount(value);
+    if (key == "etag") etag = std::string(absl::StripPrefix(value, "W/"));
+    if (key == "last-modified") modified = std::string(value);
+    if (key == "retry-after") retry_after = absl::Seconds(ByteCount(value).value_or(0));
+    if (key == "content-range") {  // bytes 0-0/1234
+      const std::vector<absl::string_view> parts = absl::StrSplit(value, absl::ByAnyChar(" -/"));
+      if (parts.size() != 4) return;
+      range_first = ByteCount(parts[1]);
+      range_total = ByteCount(parts[3]);
+    }
+  }
+};
+
+// One Stat or Fetch, across its attempts.
+struct HttpClient::Transfer {
+  RemoteFile file;
+  uint64_t next, end;  // the bytes that are still to come
+  MayContinue may_continue;
+  std::optional<Sink> sink;  // none: Stat, which fills in `file`
+
+  HttpResponse response = {};
+  std::optional<absl::Status> outcome = {};  // once set, there is no further attempt
+  absl::Status interruption = {};            // of may_continue or the sink, returned unchanged
+  std::string failure = {};                  // of the last attempt
+
+  // Whether the body is wanted.
+  bool BeginBody() {
+    const bool partial = response.code == 206;
+    if (response.code == 416) {  // the range lies behind the end
+      outcome = sink.has_value() ? Changed() : absl::OkStatus();
+      return false;
+    }
+    if (response.code != 200 && !partial) {
+      failure = absl::StrCat("HTTP ", response.code);
+      outcome = RefusalOfHttpCode(response.code);
+      return false;
+    }
+    const std::optional<uint64_t> size = partial ? response.range_total : response.length;
+    const std::string& validator = response.etag.empty() ? response.modified : response.etag;
+    response.position = partial ? response.range_first : 0;
+    if (!response.position.has_value() || *response.position > next) {
+      outcome = absl::FailedPreconditionError("the server sent a wrong range; use another server");
+    } else if (sink.has_value()) {
+      if (size.value_or(file.size) != file.size || validator != file.validator) outcome = Changed();
+    } else if (size.has_value()) {
+      file = {file.url, *size, validator, partial};
+      end = std::min(end, *size);
+    } else {
+      outcome = absl::FailedPreconditionError(
+          "the server does not tell the length of the file; use one that sends Content-Length");
+    }
+    return !outcome.has_value();
+  }
+
+  // Whether more is wanted. A body is read to its end where possible, to keep the connection.
+  bool TakeBody(absl::Span<const uint8_t> bytes) {
+    if (!response.position.has_value() && !BeginBody()) return false;
+    const uint64_t first = *response.position;
+    *response.position += bytes.size();
+    if (next < end && next < *response.position) {
+      const auto fresh = bytes.subspan(next - first, end - next);
+      if (sink.has_value()) interruption = (*sink)(next, fresh);
+      next += fresh.size();
+    }
+    return interruption.ok() && *response.position <= end;
+  }
+
+  static absl::Status Changed() {
+    return absl::FailedPreconditionError(
+        "the file changed on the server while it was in use; restore it, or start the job again");
+  }
+  static size_t OnHeader(char* data, size_t, size_t size, void* self) {
+    static_cast<Transfer*>(self)->response.TakeHeader({data, size});
+    return size;
+  }
+  static size_t OnBody(char* data, size_t, size_t size, void* self) {
+    return static_cast<Transfer*>(self)->TakeBody({reinterpret_cast<uint8_t*>(data), size}) ? size
+                                                                                            : 0;
+  }
+  static int OnProgress(void* self, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
+    Transfer& transfer = *static_cast<Transfer*>(self);
+    if (transfer.interruption.ok()) transfer.interruption = transfer.may_continue();
+    return transfer.interruption.ok() ? 0 : 1;
+  }
+};
+
+HttpClient::HttpClient(HttpTimeouts timeouts) : timeouts_(timeouts), ca_bundle_(FindCaBundle()) {
+  // Once, and never undone: before libcurl 7.84 neither is thread-safe.
+  [[maybe_unused]] static const CURLcode kInitialized = curl_global_init(CURL_GLOBAL_DEFAULT);
+}
+
+HttpClient::~HttpClient() {
+  for (void* handle : idle_handles_) curl_easy_cleanup(handle);
+}
+
+void HttpClient::Attempt(Transfer& transfer) {
+  CURL* curl = nullptr;
+  {
+    MutexLock lock(&mu_);
+    if (!idle_handles_.empty()) {
+      curl = idle_handles_.back();
+      idle_handles_.pop_back();
+    }
+  }
+  if (curl == nullptr) curl = curl_easy_init();
+  if (curl == nullptr) {
+    transfer.outcome = absl::FailedPreconditionError("libcurl cannot start; free some memory");
+    return;
+  }
+  const std::string url = absl::StrReplaceAll(transfer.file.url, {{" ", "%20"}});
+  const std::string range = absl::StrCat(transfer.next, "-", transfer.end - 1);
+  const bool secure = absl::StartsWithIgnoreCase(url, "https:");
+  const long stall_seconds = std::max<long>(1, absl::ToInt64Seconds(timeouts_.stall));
+  curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
+  curl_easy_setopt(curl, CURLOPT_RANGE, range.c_str());
+  // This also binds redirects.
+#if LIBCURL_VERSION_NUM >= 0x075500
+  curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, secure ? "https" : "http,https");
+#else
+  curl_easy_setopt(curl, CURLOPT_PROTOCOLS, long{CURLPROTO_HTTPS | (secure ? 0 : CURLPROTO_HTTP)});
+#endif
+  curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, 1L);
+  curl_easy_setopt(curl, CURLOPT_MAXREDIRS, 10L);
+  if (!ca_bundle_.empty()) curl_easy_setopt(curl, CURLOPT_CAINFO, ca_bundle_.c_str());
+  curl_easy_setopt(curl, CURLOPT_USERAGENT, "gossipgrad");
+  curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+  curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, stall_seconds);
+  curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 1024L);
+  curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, stall_seconds);
+  curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, 256L << 10);
+  curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, &Transfer::OnHeader);
+  curl_easy_setopt(curl, CURLOPT_HEADERDATA, &transfer);
+  curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, &Transfer::OnBody);
+  curl_easy_setopt(curl, CURLOPT_WRITEDATA, &transfer);
+  curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, &Transfer::OnProgress);
+  curl_easy_setopt(curl, CURLOPT_XFERINFODATA, &transfer);
+  curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
+
+  transfer.response = {};
+  transfer.failure.clear();
+  const CURLcode code = curl_easy_perform(curl);
+  curl_easy_reset(curl);  // keeps the connection, and forgets `transfer`
+  {
+    MutexLock lock(&mu_);
+    idle_handles_.push_back(curl);
+  }
+
+  if (transfer.response.code != 0) answered_ = true;
+  if (code == CURLE_OK && !transfer.response.position.has_value()) transfer.BeginBody();
+  if (transfer.outcome.has_value() || !transfer.failure.empty()) return;
+  if (transfer.next == transfer.end) {
+    transfer.outcome = absl::OkStatus();
+    return;
+  }
+  // libcurl's detailed message is not used, because it may quote a URL with its query.
+  transfer.failure = code == CURLE_OK ? "the response ended early" : curl_easy_strerror(code);
+  transfer.outcome = RefusalOfCurlCode(code);
+}
+
+absl::Status HttpClient::Run(Transfer& transfer) {
+  absl::Time since = RealClock().Now();
+  absl::Duration backoff = kFirstBackoff;
+  for (int attempts = 1;; ++attempts) {
+    const uint64_t before = transfer.next;
+    Attempt(transfer);
+    GG_RETURN_IF_ERROR(transfer.interruption);
+    if (transfer.outcome.has_value()) {
+      return Annotate(*transfer.outcome, DisplayPath(transfer.file.url));
+    }
+    const absl::Time now = RealClock().Now();
+    if (transfer.next - before >= kProgressBytes) {
+      since = now;
+      backoff = kFirstBackoff;
+    }
+    const absl::Duration left = since + (answered_ ? timeouts_.retry : timeouts_.first_retry) - now;
+    if (left <= absl::ZeroDuration()) {
+      return absl::FailedPreconditionError(
+          absl::StrCat(DisplayPath(transfer.file.url), ": ", transfer.failure,
+                       " (attempts: ", attempts, "); check the URL, the server and the network"));
+    }
+    GG_RETURN_IF_ERROR(PauseFor(std::min(left, std::max(backoff, transfer.response.retry_after)),
+                                transfer.may_continue));
+    backoff = std::min(2 * backoff, kMaxBackoff);
+  }
+}
+
+absl::StatusOr<RemoteFile> HttpClient::Stat(const std::string& url, MayContinue may_continue) {
+  Transfer transfer{{url, 0, "", false}, 0, 1, may_continue, std::nullopt};
+  GG_RETURN_IF_ERROR(Run(transfer));
+  return transfer.file;
+}
+
+absl::Status HttpClient::Fetch(const RemoteFile& file, uint64_t offset, uint64_t length,
+                               MayContinue may_continue, Sink sink) {
+  if (length == 0) return absl::OkStatus();
+  Transfer transfer{file, offset, offset + length, may_continue, sink};
+  return Run(transfer);
+}
+
+}  // namespace gg
