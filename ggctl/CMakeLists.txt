@@ -4,6 +4,7 @@ add_subdirectory(jobfile)
 add_subdirectory(cluster)
 add_subdirectory(report)
 add_subdirectory(doctor)
+add_subdirectory(data)
 set(gpu)
 if(GG_HAVE_CUDA)
   set(gpu kernels kernels/cuda/base)
@@ -17,7 +18,8 @@ gg_library(ggctl
        cells.cc completion.cc contexts.cc full_screen.cc job_charts.cc job_checkpoints.cc job_condition.cc job_metrics.cc job_parts.cc job_report.cc json_columns.cc listing.cc man_page.cc new_job.cc partner_text.cc tensorboard.cc top_feed.cc top_screen.cc
        verb_checkpoint.cc verb_completion.cc verb_config.cc verb_debug_bundle.cc verb_init.cc verb_man.cc verb_metrics.cc verb_report.cc verb_top.cc verb_wait.cc worker_pace.cc file_lock.cc job_option.cc
        follow_logs.cc json_path.cc kubectl.cc list_printer.cc submission.cc verb_diff.cc verb_port_forward.cc verb_restart.cc out_file.cc pager.cc verb_admin.cc
-  DEPS core core/spec core/schedule model model/onnx model/safetensors model/zoo platform platform/flags proto proto/codec proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web worker/checkpoint worker/data worker/data/formats ggctl/jobfile ggctl/cluster ggctl/doctor ggctl/report ${gpu}
+       verb_data_convert.cc verb_data_inspect.cc
+  DEPS core core/spec core/schedule model model/onnx model/safetensors model/zoo platform platform/flags proto proto/codec proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web worker/checkpoint worker/data worker/data/image worker/data/formats ggctl/data ggctl/jobfile ggctl/cluster ggctl/doctor ggctl/report ${gpu}
   EXT grpc json cli11
   ABSL status statusor strings str_format time span cord)
 set_property(SOURCE gpu_probe.cc PROPERTY COMPILE_DEFINITIONS $<$<BOOL:${GG_HAVE_CUDA}>:GG_HAVE_CUDA>)

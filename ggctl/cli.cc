@@ -52,6 +52,7 @@ bool ReaderIsGone() {
 // Of the first word of verbs of two words.
 std::string GroupSummary(const std::string& word) {
   if (word == "schedule") return "Inspect partner schedules";
+  if (word == "data") return "Inspect and convert data sets";
   if (word == "model") return "Inspect and export models";
   if (word == "certs") return "Create TLS certificates for a cluster";
   if (word == "config") return "Manage contexts (named clusters)";

@@ -9,16 +9,22 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "core/spec/transforms.h"
 #include "core/status.h"
+#include "ggctl/data/access.h"
 #include "ggctl/model_source.h"
 #include "ggctl/out_file.h"
 #include "model/file.h"
+#include "model/onnx/reader.h"
 #include "model/onnx/writer.h"
+#include "model/safetensors/safetensors.h"
 #include "model/safetensors/weights.h"
 #include "model/zoo/zoo.h"
 #include "worker/checkpoint/store.h"
+#include "worker/data/sample_decoder.h"
 
 namespace gg {
 namespace {
@@ -65,6 +71,56 @@ absl::Status MoveFiles(const std::string& from, const std::string& to) {
     fs::rename(files[i], fs::path(to) / files[i].filename(), error);
   return error ? absl::UnknownError(absl::StrCat("cannot write into ", to, ": ", error.message()))
                : absl::OkStatus();
+}
+
+// Empty where the job's data cannot be opened on this machine.
+struct ReachedData {
+  model::Shape sample;
+  std::vector<std::string> class_names;
+};
+
+ReachedData ReachData(const JobSpec& spec) {
+  if (spec.data.format == "synthetic") return {TransformedShape(spec.data, spec.data.shape), {}};
+  if (!AbsentDataPath(spec.data).empty()) return {};
+  const absl::StatusOr<OpenedData> data = OpenDataOfJob(spec);
+  if (!data.ok()) return {};
+  const auto decoder = SampleDecoder::Make(spec.data, *data->train, Split::kTest, spec.train.seed);
+  if (!decoder.ok()) return {};
+  const SampleShape shape = (*decoder)->shape();
+  return {{shape.channels, shape.height, shape.width}, data->train->class_names};
+}
+
+// Empty if there is no such tensor.
+model::Shape StoredShape(const model::SafetensorsHeader& header, const std::string& name) {
+  const auto found = std::ranges::find(header.tensors, name, &model::StoredTensor::name);
+  return found == header.tensors.end() ? model::Shape() : found->shape;
+}
+
+// In the zoo, the first weight is (outputs, channels or features, ...), and the last parameter has
+// a row for each class.
+absl::StatusOr<model::Graph> ZooNetworkOf(const JobSpec& spec, const std::string& input,
+                                          const model::Shape& sample, absl::string_view weights) {
+  GG_ASSIGN_OR_RETURN(const ModelSource usual,
+                      LoadModel({.model = absl::StrCat("zoo:", spec.model.name), .input = input}));
+  GG_ASSIGN_OR_RETURN(const model::SafetensorsHeader header, model::ReadSafetensorsHeader(weights));
+  model::ZooOptions options = {.input = usual.graph.input_shape, .hidden = spec.model.hidden};
+  GG_ASSIGN_OR_RETURN(const model::Graph named, model::MakeZooModel(spec.model.name, options));
+  const model::Shape first = StoredShape(header, named.parameters.front().name);
+  const model::Shape last = StoredShape(header, named.parameters.back().name);
+  if (first.size() < 2 || last.empty()) return named;  // AssignWeights says what is missing
+  options.classes = last[0];
+  if (input.empty() && !sample.empty()) {
+    options.input = sample;
+  } else if (input.empty()) {
+    if (absl::StartsWith(spec.data.format, "cifar")) options.input = {3, 32, 32};
+    if (options.input.size() == 3) options.input = TransformedShape(spec.data, options.input);
+    if (first.size() == 4) {
+      options.input[0] = first[1];
+    } else if (model::Elements(options.input) != first[1]) {
+      options.input = {first[1]};
+    }
+  }
+  return model::MakeZooModel(spec.model.name, options);
 }
 
 }  // namespace
@@ -120,25 +176,29 @@ absl::Status RemoveCheckpoints(const gossipgrad::v1::Job& job) {
                : absl::OkStatus();
 }
 
-absl::StatusOr<model::Graph> NetworkOf(const JobSpec& spec, const std::string& input) {
-  ModelRequest request{.model = spec.model.file, .input = input};
+absl::StatusOr<model::Graph> NetworkOf(const JobSpec& spec, const std::string& input,
+                                       absl::string_view weights) {
+  const ReachedData data = ReachData(spec);
+  model::Graph graph;
   if (spec.model.file.empty()) {
-    request.model = absl::StrCat("zoo:", spec.model.name);
-    request.classes = spec.data.classes;
-    if (input.empty() && spec.data.format == "synthetic")
-      request.input = absl::StrJoin(spec.data.shape, "x");
+    GG_ASSIGN_OR_RETURN(graph, ZooNetworkOf(spec, input, data.sample, weights));
+  } else if (input.empty()) {
+    GG_ASSIGN_OR_RETURN(model::OnnxModel read,
+                        model::ReadOnnxFile(spec.model.file, {.sample = data.sample}));
+    graph = std::move(read.graph);
+  } else {
+    GG_ASSIGN_OR_RETURN(ModelSource source, LoadModel({.model = spec.model.file, .input = input}));
+    graph = std::move(source.graph);
   }
-  GG_ASSIGN_OR_RETURN(ModelSource source, LoadModel(request));
-  if (spec.model.name != "mlp" || !spec.model.file.empty()) return std::move(source.graph);
-  // The one whose layers the job says.
-  return model::MakeZooModel(spec.model.name, {.input = source.graph.input_shape,
-                                               .classes = spec.data.classes,
-                                               .hidden = spec.model.hidden});
+  GG_ASSIGN_OR_RETURN(const auto shapes, model::InferShapes(graph, 1));
+  if (std::ssize(data.class_names) == model::Elements(shapes[graph.heads[0].value]))
+    graph.class_names = data.class_names;
+  return graph;
 }
 
 absl::StatusOr<model::ModelFiles> ExportReplica(const FoundCheckpoint& checkpoint,
                                                 std::optional<int> replica,
-                                                std::optional<model::Graph> network,
+                                                const NetworkForWeights& network,
                                                 const std::string& path) {
   const std::vector<int>& there = checkpoint.replicas;
   const int chosen = replica.value_or(there.front());
@@ -147,9 +207,10 @@ absl::StatusOr<model::ModelFiles> ExportReplica(const FoundCheckpoint& checkpoin
                                             "; there are: ", absl::StrJoin(there, ", ")));
   }
   GG_ASSIGN_OR_RETURN(std::string weights, WeightsOfReplica(checkpoint, chosen));
-  if (!network.has_value()) return model::OneFile(path, std::move(weights));
-  GG_RETURN_IF_ERROR(Annotate(model::AssignWeights(weights, &*network), checkpoint.folder));
-  return model::OnnxFiles(*network, path);
+  if (network == nullptr) return model::OneFile(path, std::move(weights));
+  GG_ASSIGN_OR_RETURN(model::Graph graph, network(weights));
+  GG_RETURN_IF_ERROR(Annotate(model::AssignWeights(weights, &graph), checkpoint.folder));
+  return model::OnnxFiles(graph, path);
 }
 
 }  // namespace gg

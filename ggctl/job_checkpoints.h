@@ -7,12 +7,14 @@
 #ifndef GOSSIPGRAD_GGCTL_JOB_CHECKPOINTS_H_
 #define GOSSIPGRAD_GGCTL_JOB_CHECKPOINTS_H_
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
 #include "core/spec/job_spec.h"
 #include "gossipgrad/v1/job.pb.h"
 #include "model/graph.h"
@@ -40,14 +42,18 @@ absl::StatusOr<std::string> CopyCheckpoint(const FoundCheckpoint& checkpoint,
 // Removes all checkpoints of a job that is over.
 absl::Status RemoveCheckpoints(const gossipgrad::v1::Job& job);
 
-// The network that a job of the zoo or of a file trains. `input`: shape of one sample, "" = the usual one.
-absl::StatusOr<model::Graph> NetworkOf(const JobSpec& spec, const std::string& input);
+// The network that a job of the zoo or of a file trains, whose `weights` are a safetensors file. `input`: shape of one sample; "" = that of
+// the job's data if it is on this machine, else what the job and the weights tell.
+absl::StatusOr<model::Graph> NetworkOf(const JobSpec& spec, const std::string& input,
+                                       absl::string_view weights);
+
+using NetworkForWeights = std::function<absl::StatusOr<model::Graph>(absl::string_view weights)>;
 
 // The weights of one replica (none named: the first that is there), after every byte of it was checked, as safetensors or, with a network to
 // put them into, as ONNX: what is to be written for `path`.
 absl::StatusOr<model::ModelFiles> ExportReplica(const FoundCheckpoint& checkpoint,
                                                 std::optional<int> replica,
-                                                std::optional<model::Graph> network,
+                                                const NetworkForWeights& network,
                                                 const std::string& path);
 
 }  // namespace gg

@@ -17,7 +17,6 @@
 #include "platform/cpu_features.h"
 #include "platform/nvidia.h"
 #include "platform/read_file.h"
-#include "worker/data/dataset.h"
 
 namespace gg {
 namespace {
@@ -94,12 +93,6 @@ void CheckNumber(const JobSpec& spec, Findings& found) {
        "submit the job to a cluster for more"});
 }
 
-// Workers elsewhere may have other files, those here have the ones of this machine.
-void CheckData(const JobSpec& spec, Findings& found) {
-  const absl::Status status = FindDataset(spec.data);
-  if (!status.ok()) found.errors.push_back({"spec.data.path", std::string(status.message()), ""});
-}
-
 // Of workers that all run here.
 void CheckGroups(const JobSpec& spec, const JobPlace& place, Findings& found) {
   const int64_t size = spec.workers.max;
@@ -167,16 +160,15 @@ void CheckPrecision(const JobSpec& spec, const JobPlace& place, Findings& found)
 
 }  // namespace
 
-Findings CheckOnThisMachine(const JobPlace& place, JobSpec& spec) {
-  Findings found;
-  if (place.here) {
-    CheckNumber(spec, found);
-    CheckData(spec, found);
-  }
+Findings CheckOnThisMachine(const JobPlace& place, JobSpec& spec, DataChecker& checker) {
+  const DataCheck elsewhere = place.validating ? DataCheck::kValidate : DataCheck::kSubmit;
+  const DataFindings& data = checker.Check(spec, place.here ? DataCheck::kRun : elsewhere);
+  Findings found = {.errors = data.errors, .warnings = data.warnings};
+  if (place.here) CheckNumber(spec, found);
   if (spec.model.file.empty()) {
-    CheckZooModel(spec, found);
+    CheckZooModel(spec, found, data.facts);
   } else {
-    CheckModelFile(place.here, spec, found);
+    CheckModelFile(place.here, spec, found, data.facts);
   }
   CheckDevice(spec, place, found);
   CheckPrecision(spec, place, found);

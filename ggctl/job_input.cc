@@ -3,6 +3,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -46,7 +47,9 @@ std::optional<JobFileInput> ReadJob(Session& session, const JobInput& input, con
   }
   for (const std::string& set : input.sets)
     text->overrides.push_back({set, absl::StrCat("--set ", set)});
-  text->more_checks = [place](JobSpec& spec) { return CheckOnThisMachine(place, spec); };
+  text->more_checks = [place, checker = std::make_shared<DataChecker>()](JobSpec& spec) {
+    return CheckOnThisMachine(place, spec, *checker);
+  };
   return *std::move(text);
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ggctl/model_checks.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -9,8 +10,10 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "core/spec/model_needs.h"
 #include "core/spec/model_rules.h"
 #include "core/spec/param_patterns.h"
+#include "core/spec/transforms.h"
 #include "core/status.h"
 #include "model/fit.h"
 #include "model/loss.h"
@@ -22,30 +25,49 @@ namespace {
 
 constexpr const char* kFile = "spec.model.file";
 
-// Of one sample; empty: only the files tell.
-model::Shape SampleOf(const DataSpec& data) {
-  if (data.format == "synthetic") return data.shape;
-  if (data.format == "cifar10" || data.format == "cifar100") return {3, 32, 32};
-  return {};
+// What a model must fit. An empty sample and 0 outputs are unknown.
+struct DataDemands {
+  model::Shape sample;
+  int64_t outputs = 0;
+};
+
+DataDemands DemandsOf(const DataFacts& facts) {
+  return {{facts.input.channels, facts.input.height, facts.input.width}, facts.outputs};
 }
 
-int64_t ClassesOf(const DataSpec& data) {
-  if (data.format == "cifar10") return 10;
-  if (data.format == "cifar100") return 100;
-  return data.classes;
+// As far as the job alone tells.
+DataDemands DemandsOf(const DataSpec& data) {
+  if (data.format == "synthetic") return {TransformedShape(data, data.shape), data.classes};
+  if (data.format == "cifar10") return {TransformedShape(data, {3, 32, 32}), 10};
+  if (data.format == "cifar100") return {TransformedShape(data, {3, 32, 32}), 100};
+  return {{}, data.format == "idx" ? data.classes : 0};
 }
 
-absl::Status CheckAgainstData(const model::Graph& graph, const DataSpec& data) {
-  if (const model::Shape sample = SampleOf(data); !sample.empty()) {
-    GG_RETURN_IF_ERROR(model::CheckSample(graph, sample));
+// False: it has added to `problems`.
+bool CheckAgainstData(const model::Graph& graph, const std::string& file, const DataDemands& data,
+                      std::vector<FieldError>& problems) {
+  const auto fail = [&](const absl::Status& status, absl::string_view remedy) {
+    problems.push_back(
+        {kFile, absl::StrCat(file, ": ", status.message()),
+         absl::StrCat(remedy, "`ggctl model inspect` shows its inputs and outputs")});
+    return false;
+  };
+  if (!data.sample.empty()) {
+    if (const absl::Status fits = model::CheckSample(graph, data.sample); !fits.ok())
+      return fail(fits, "spec.data.transform sets the size and channels of images; ");
   }
   constexpr int64_t kBatch = 2;  // any
-  GG_ASSIGN_OR_RETURN(const auto shapes, model::InferShapes(graph, kBatch));
+  const auto shapes = model::InferShapes(graph, kBatch);
+  if (!shapes.ok()) return fail(shapes.status(), "");
+  if (data.outputs == 0) return true;
   for (const model::Head& head : graph.heads) {
-    GG_RETURN_IF_ERROR(Annotate(model::CheckClasses(shapes[head.value], kBatch, ClassesOf(data)),
-                                absl::StrCat("output \"", graph.values[head.value], "\"")));
+    const absl::Status fits = model::CheckClasses((*shapes)[head.value], kBatch, data.outputs);
+    if (fits.ok()) continue;
+    return fail(Annotate(fits, absl::StrCat("output \"", graph.values[head.value], "\"")),
+                absl::StrCat("replace its last layer with one of ", data.outputs,
+                             " outputs and export it again, as examples/export-resnet18 does; "));
   }
-  return absl::OkStatus();
+  return true;
 }
 
 void CheckBatch(const model::Graph& graph, const JobSpec& spec, Findings& found) {
@@ -91,7 +113,16 @@ void AddUnreadable(const absl::Status& status, bool must_be_here, Findings& foun
 
 }  // namespace
 
-void CheckZooModel(const JobSpec& spec, Findings& found) {
+void CheckZooModel(const JobSpec& spec, Findings& found, const std::optional<DataFacts>& facts) {
+  const int64_t least = NeedsOf(spec.model).least_side;
+  if (facts.has_value() && std::min(facts->input.height, facts->input.width) < least) {
+    (facts->binding ? found.errors : found.warnings)
+        .push_back(
+            {"spec.model.name",
+             absl::StrCat(spec.model.name, " needs images of at least ", least, " x ", least,
+                          ", got ", facts->input.height, " x ", facts->input.width),
+             "enlarge images with spec.data.transform.resize, or use mlp, which takes any size"});
+  }
   for (const model::ZooEntry& entry : model::Zoo()) {
     if (entry.name != spec.model.name) continue;
     // The names of the parameters are the same for any input and number of classes.
@@ -102,14 +133,16 @@ void CheckZooModel(const JobSpec& spec, Findings& found) {
   }
 }
 
-void CheckModelFile(bool must_be_here, JobSpec& spec, Findings& found) {
+void CheckModelFile(bool must_be_here, JobSpec& spec, Findings& found,
+                    const std::optional<DataFacts>& facts) {
   const auto loss = model::LossNamed(spec.model.loss, spec.model.label_smoothing);
   if (!loss.ok()) {
     found.errors.push_back({"spec.model.loss", std::string(loss.status().message()), ""});
     return;
   }
-  const auto read =
-      model::ReadOnnxFile(spec.model.file, {.sample = SampleOf(spec.data), .loss = *loss});
+  const bool binding = facts.has_value() && facts->binding;
+  const DataDemands demands = binding ? DemandsOf(*facts) : DemandsOf(spec.data);
+  const auto read = model::ReadOnnxFile(spec.model.file, {.sample = demands.sample, .loss = *loss});
   if (!read.ok()) {
     AddUnreadable(read.status(), must_be_here, found);
     return;
@@ -122,9 +155,9 @@ void CheckModelFile(bool must_be_here, JobSpec& spec, Findings& found) {
                                          checksum, ": the file is different"),
                             "remove the line to accept the file as it is"});
   }
-  if (const absl::Status fits = CheckAgainstData(read->graph, spec.data); !fits.ok()) {
-    found.errors.push_back({kFile, absl::StrCat(spec.model.file, ": ", fits.message()),
-                            "`ggctl model inspect` shows its inputs and outputs"});
+  if (CheckAgainstData(read->graph, spec.model.file, demands, found.errors) && facts.has_value() &&
+      !binding) {
+    CheckAgainstData(read->graph, spec.model.file, DemandsOf(*facts), found.warnings);
   }
   CheckBatch(read->graph, spec, found);
   CheckPatterns(read->graph, spec.optimizer, found);

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "core/spec/job_spec.h"
@@ -21,14 +22,18 @@ inline constexpr char kFashionMnist[] = "/usr/share/datasets/fashion-mnist";
 struct NewJobWish {
   std::string name;
   std::string model;  // of the zoo, or FILE.onnx
-  std::string data;   // a folder, or "synthetic"
+  std::string data;   // a path, a URL, or "synthetic"
   std::optional<int64_t> workers;
 };
 
-// Without `data` that of `usual_folder` where it is there, else synthetic data. A folder is read whole: its format, classes, mean and
-// deviation stand in the job. kNotFound, kDataLoss: of the data.
-absl::StatusOr<JobSpec> MakeNewJob(const NewJobWish& wish,
-                                   const std::string& usual_folder = kFashionMnist);
+struct NewJob {
+  JobSpec spec;
+  std::vector<std::string> warnings, notes;  // about the data and the model file, one line each
+};
+
+// Without `data` that of `usual_folder` where it is there, else synthetic data. Errors: those of ProposeRecipe (ggctl/data/recipe.h).
+absl::StatusOr<NewJob> MakeNewJob(const NewJobWish& wish,
+                                  const std::string& usual_folder = kFashionMnist);
 
 // The job file, with comments; reads back as `spec` where that has defaults in all fields that MakeNewJob leaves alone.
 std::string NewJobFile(const JobSpec& spec);

@@ -43,6 +43,8 @@ Action AddDrain(CLI::App& app);
 Action AddValidate(CLI::App& app);
 Action AddExplain(CLI::App& app);
 Action AddScheduleExplain(CLI::App& app);
+Action AddDataInspect(CLI::App& app);
+Action AddDataConvert(CLI::App& app);
 Action AddModelInspect(CLI::App& app);
 Action AddModelList(CLI::App& app);
 Action AddModelExport(CLI::App& app);

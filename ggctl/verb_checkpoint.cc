@@ -89,7 +89,8 @@ ExitCode PullCheckpoint(Session& session, const CheckpointOptions& options) {
 }
 
 // What the command line names, else that of the job.
-absl::StatusOr<model::Graph> ChosenNetwork(const CheckpointOptions& options, const v1::Job& job) {
+absl::StatusOr<model::Graph> ChosenNetwork(const CheckpointOptions& options, const v1::Job& job,
+                                           absl::string_view weights) {
   if (!options.network.model.empty()) {
     GG_ASSIGN_OR_RETURN(ModelSource source, LoadModel(options.network));
     return std::move(source.graph);
@@ -98,7 +99,7 @@ absl::StatusOr<model::Graph> ChosenNetwork(const CheckpointOptions& options, con
     return absl::InvalidArgumentError(
         "a checkpoint directory does not identify its model: name it with --model");
   }
-  return NetworkOf(FromProto(job.spec()), options.network.input);
+  return NetworkOf(FromProto(job.spec()), options.network.input, weights);
 }
 
 ExitCode ExportCheckpoint(Session& session, CheckpointOptions options) {
@@ -115,13 +116,10 @@ ExitCode ExportCheckpoint(Session& session, CheckpointOptions options) {
   v1::Job job;
   const auto found = Locate(&client, options, &job);
   if (!found.ok()) return FailToLocate(session, &client, options, job, found.status());
-  std::optional<model::Graph> network;
-  if (onnx) {
-    auto chosen = ChosenNetwork(options, job);
-    if (!chosen.ok()) return session.Fail(chosen.status());
-    network = *std::move(chosen);
-  }
-  const auto content = ExportReplica(*found, options.replica, std::move(network), options.out);
+  NetworkForWeights network;
+  if (onnx)
+    network = [&](absl::string_view weights) { return ChosenNetwork(options, job, weights); };
+  const auto content = ExportReplica(*found, options.replica, network, options.out);
   if (!content.ok()) return session.Fail(OfThisMachine(content.status()));
   const auto size = WriteModelFiles(*content);
   if (!size.ok()) return session.Fail(size.status());

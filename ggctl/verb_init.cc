@@ -6,8 +6,10 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "core/spec/data_paths.h"
 #include "ggctl/job_input.h"
 #include "ggctl/jobfile/job_file.h"
+#include "ggctl/jobfile/text.h"
 #include "ggctl/new_job.h"
 #include "ggctl/option_checks.h"
 #include "ggctl/out_file.h"
@@ -33,9 +35,12 @@ ExitCode Init(Session& session, const InitOptions& options) {
             options.out,
             " already exists; overwrite it with --force, or choose another name with --out"));
   }
-  const absl::StatusOr<JobSpec> spec = MakeNewJob(options.wish);
-  if (!spec.ok()) return session.Fail(ExitCode::kUsage, std::string(spec.status().message()));
-  const std::string text = NewJobFile(*spec);
+  const absl::StatusOr<NewJob> job = MakeNewJob(options.wish);
+  if (!job.ok()) return session.Fail(ExitCode::kUsage, Printable(job.status().message()));
+  for (const std::string& warning : job->warnings) session.Warn(Printable(warning));
+  for (const std::string& note : job->notes) session.Hint(note);
+  const JobSpec& spec = job->spec;
+  const std::string text = NewJobFile(spec);
   // What was asked for may not go together: that is told as `validate` tells it.
   JobFileInput input;
   input.name = options.out;
@@ -48,9 +53,9 @@ ExitCode Init(Session& session, const InitOptions& options) {
   }
   if (const absl::Status written = WriteOutFile(options.out, text); !written.ok())
     return session.Fail(written);
-  const std::string& data = spec->data.path.empty() ? "synthetic data" : spec->data.path;
+  const std::string data = spec.data.path.empty() ? "synthetic data" : DisplayPath(spec.data.path);
   session.Print(absl::StrCat("Wrote ", options.out, ": ",
-                             spec->model.file.empty() ? spec->model.name : spec->model.file, " on ",
+                             spec.model.file.empty() ? spec.model.name : spec.model.file, " on ",
                              data, "\n"));
   const std::string file = ShellWord(options.out);
   session.Hint(absl::StrCat("  train here:       ggctl local run -f ", file,
@@ -66,9 +71,9 @@ Action AddInit(CLI::App& app) {
          "--model", options->wish.model,
          "Model from the zoo (`ggctl model list`), or FILE.onnx; default: one that suits the data")
       ->check(RefuseEmpty);
-  app.add_option(
-         "--data", options->wish.data,
-         "Dataset directory, or synthetic; default: Fashion-MNIST if installed, else synthetic")
+  app.add_option("--data", options->wish.data,
+                 "Data directory, file or URL, or synthetic; default: Fashion-MNIST if installed, "
+                 "else synthetic")
       ->check(RefuseEmpty);
   app.add_option("--workers", options->wish.workers, "Exact number of workers; default: 1 to 4")
       ->check(AtLeast(1));

@@ -24,7 +24,7 @@ Action AddValidate(CLI::App& app) {
   return [options](Session& session) {
     ExitCode code = ExitCode::kOk;
     std::vector<Problem> problems;
-    const auto spec = LoadJob(session, options->input, {}, JobPlace(), &code, &problems);
+    const auto spec = LoadJob(session, options->input, {}, {.validating = true}, &code, &problems);
     if (!spec.has_value()) {
       if (IsDocument(options->output))
         WriteDocument(session, ProblemsToJson(problems), options->output);

@@ -13,8 +13,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/fail_points.h"
+#include "ggctl/job_checkpoints.h"
 #include "ggctl/shell_word.h"
 #include "model/initial.h"
+#include "model/safetensors/weights.h"
 #include "model/zoo/zoo.h"
 #include "security/grpc/tls.h"
 #include "tests/support/test_authority.h"
@@ -70,6 +72,23 @@ class CheckpointVerbsTest : public VerbsTest {
   std::string folder_;
   v1::Job job_;
 };
+
+TEST_F(CheckpointVerbsTest, WithoutTheDataTheWeightsGiveClassesAndChannels) {
+  auto graph = model::MakeZooModel("resnet20", {.input = {1, 20, 20}, .classes = 7});
+  ASSERT_TRUE(graph.ok()) << graph.status();
+  ASSERT_TRUE(model::GiveInitialValues(1, &*graph).ok());
+  const auto weights = model::StoreWeights(*graph, {});
+  ASSERT_TRUE(weights.ok()) << weights.status();
+  JobSpec spec;
+  spec.model.name = "resnet20";
+  spec.data.format = "image-folder";
+  spec.data.path = "/nonexistent";
+  spec.data.transform.resize = {20, 20};
+  auto network = NetworkOf(spec, "", *weights);
+  ASSERT_TRUE(network.ok()) << network.status();
+  EXPECT_EQ(network->input_shape, (model::Shape{1, 20, 20}));
+  EXPECT_TRUE(model::AssignWeights(*weights, &*network).ok());
+}
 
 TEST_F(CheckpointVerbsTest, TheNewestIsExportedInBothForms) {
   WriteCheckpoint(1);

@@ -68,7 +68,7 @@ TEST_F(JobChecksTest, DataAreLookedForWhereTheWorkersRunHere) {
               StartsWith("spec.data.path: " + spec_.data.path + ": no such directory"));
   EXPECT_THAT(Elsewhere().errors, IsEmpty());
   spec_.data.path = folder_.string();
-  EXPECT_THAT(Only(Here().errors), HasSubstr("found none of train-images-idx3-ubyte"));
+  EXPECT_THAT(Only(Here().errors), HasSubstr("train-images-idx3-ubyte"));
 }
 
 TEST_F(JobChecksTest, AMachineHoldsFewerWorkersThanACluster) {

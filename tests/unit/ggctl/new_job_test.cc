@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <vector>
 
 #include "ggctl/jobfile/job_file.h"
 #include "tests/support/ggctl_result.h"
@@ -48,12 +49,13 @@ JobFile Parsed(const std::string& text) {
 
 TEST(NewJob, DescribesTheDataInAFolder) {
   const IdxFolder data;
-  const auto spec = MakeNewJob({.name = "", .model = "", .data = data.path(), .workers = 3});
-  ASSERT_TRUE(spec.ok()) << spec.status();
+  const auto job = MakeNewJob({.name = "", .model = "", .data = data.path(), .workers = 3});
+  ASSERT_TRUE(job.ok()) << job.status();
+  const JobSpec* const spec = &job->spec;
   EXPECT_EQ(spec->data.format, "idx");
   EXPECT_EQ(spec->data.classes, 3);
-  EXPECT_EQ(spec->data.mean, 0.5);
-  EXPECT_EQ(spec->data.stddev, 0.5);
+  EXPECT_EQ(spec->data.mean, std::vector{0.5});
+  EXPECT_EQ(spec->data.stddev, std::vector{0.5});
   EXPECT_EQ(spec->model.name, "lenet");
   EXPECT_EQ(spec->workers.min, 3);
   EXPECT_EQ(spec->workers.max, 3);
@@ -66,9 +68,10 @@ TEST(NewJob, DescribesTheDataInAFolder) {
 
 TEST(NewJob, TakesTheUsualDataWhereItIsThere) {
   const IdxFolder data;
-  EXPECT_EQ(MakeNewJob({}, data.path())->data.path, data.path());
-  const auto spec = MakeNewJob({}, "/nonexistent");
-  ASSERT_TRUE(spec.ok()) << spec.status();
+  EXPECT_EQ(MakeNewJob({}, data.path())->spec.data.path, data.path());
+  const auto job = MakeNewJob({}, "/nonexistent");
+  ASSERT_TRUE(job.ok()) << job.status();
+  const JobSpec* const spec = &job->spec;
   EXPECT_EQ(spec->data.format, "synthetic");
   EXPECT_EQ(Parsed(NewJobFile(*spec)).spec, *spec);
   EXPECT_THAT(MakeNewJob({.name = "", .model = "", .data = "/nonexistent", .workers = {}})

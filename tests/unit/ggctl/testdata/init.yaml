@@ -10,7 +10,7 @@ spec:
     name: lenet                      # a zoo model: `ggctl model list` shows them all
 
   data:
-    format: synthetic                # idx (like MNIST), cifar10, cifar100, or synthetic (no files)
+    format: synthetic                # others: `ggctl explain data.format`
     classes: 10                      # labels are 0 to classes - 1
     shape: [1, 28, 28]               # channels, height, width
     train_samples: 4096

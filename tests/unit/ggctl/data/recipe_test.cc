@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "ggctl/data/recipe.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "tests/unit/ggctl/data/sample_files.h"
+
+namespace gg {
+namespace {
+
+using ::testing::Contains;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+// Every recipe is a valid job for its data.
+DataRecipe Proposed(const RecipeRequest& request) {
+  absl::StatusOr<DataRecipe> recipe = ProposeRecipe(request);
+  EXPECT_TRUE(recipe.ok()) << recipe.status();
+  if (!recipe.ok()) return {};
+  recipe->job.name = "job";
+  EXPECT_TRUE(Validate(recipe->job).empty()) << ToStatus(Validate(recipe->job));
+  const DataFindings found = DataChecker().Check(recipe->job, DataCheck::kRun);
+  EXPECT_TRUE(found.errors.empty()) << ToStatus(found.errors);
+  return *recipe;
+}
+
+TEST(Recipe, SmallColourImagesGetResNet20AndCrops) {
+  const TestFolder folder;
+  const JobSpec job = Proposed({.data = WritePets(folder, {.side = 32})}).job;
+  EXPECT_EQ(job.data.format, "image-folder");
+  EXPECT_EQ(job.model.name, "resnet20");
+  EXPECT_EQ(job.data.transform,
+            (TransformSpec{.random_crop = {32, 32}, .padding = {4}, .flip = "horizontal"}));
+  EXPECT_THAT(job.data.mean, ElementsAre(0.5, 0, 0.5));
+  EXPECT_THAT(job.data.stddev, ElementsAre(0.5, 1, 0.5));
+  EXPECT_EQ(job.workers.max, 1);
+  EXPECT_EQ(job.train.batch_size, 6);
+}
+
+TEST(Recipe, SmallImagesOfSeveralSizesAreResizedWithoutAWarning) {
+  const TestFolder folder;
+  const std::string pets = WritePets(folder);
+  folder.Write("pets/train/cat/large.png", PlainPng(20, 24, {9, 8, 7}));
+  const DataRecipe recipe = Proposed({.data = pets});
+  EXPECT_THAT(recipe.job.data.transform.resize, ElementsAre(16, 16));
+  EXPECT_THAT(recipe.warnings, ElementsAre());
+}
+
+TEST(Recipe, TheImagesChooseTheModel) {
+  const auto proposed = [](const PetOptions& pets, const std::string& model = "") {
+    const TestFolder folder;
+    return Proposed({.data = WritePets(folder, pets), .zoo_model = model});
+  };
+  const DataRecipe grey = proposed({.grey = true});
+  EXPECT_EQ(grey.job.model.name, "lenet");
+  EXPECT_EQ(grey.facts.input, (SampleShape{1, 16, 16}));
+  EXPECT_EQ(proposed({.side = 12, .grey = true}).job.model.name, "mlp");
+  EXPECT_EQ(proposed({.side = 4}).job.model.name, "mlp");
+  const DataRecipe photographs = proposed({.side = 80});
+  EXPECT_EQ(photographs.job.model.name, "resnet18");
+  EXPECT_EQ(photographs.job.data.transform.preset, "imagenet");
+  EXPECT_EQ(proposed({}, "googlenet").facts.input, (SampleShape{3, 47, 47}));
+}
+
+TEST(Recipe, AModelFileDecidesSizeAndChannels) {
+  const TestFolder folder;
+  RecipeRequest request = {
+      .data = WritePets(folder), .model_file = "/net.onnx", .file_input = {3, 40, 56}};
+  const DataRecipe colour = Proposed(request);
+  EXPECT_EQ(colour.facts.input, (SampleShape{3, 40, 56}));
+  EXPECT_EQ(colour.job.data.transform.preset, "imagenet");
+  EXPECT_EQ(colour.job.data.mean, DataSpec().mean);
+  EXPECT_LT(colour.job.learning_rate.base, LearningRateSpec().base);
+  request.file_input = {1, 28, 28};
+  EXPECT_EQ(Proposed(request).facts.input, (SampleShape{1, 28, 28}));
+}
+
+TEST(Recipe, FeaturesGetAnMlpAndTokensNoNormalisation) {
+  const TestFolder folder;
+  const std::string table = WriteRegressionTable(folder);
+  const JobSpec job = Proposed({.data = table}).job;
+  EXPECT_EQ(job.model.name, "mlp");
+  EXPECT_EQ(job.model.loss, "mean-squared-error");
+  EXPECT_THAT(job.data.mean, ElementsAre(3));
+  EXPECT_THAT(job.data.stddev, ElementsAre(2));
+  EXPECT_EQ(Proposed({.data = table, .model_file = "/net.onnx"}).job.data.mean, DataSpec().mean);
+}
+
+TEST(Recipe, ReportsTheHoldOutAndABadRecord) {
+  const TestFolder folder;
+  const std::string pets = WritePets(folder, {.train = 10, .test = 0});
+  EXPECT_THAT(Proposed({.data = pets}).notes,
+              ElementsAre(HasSubstr("2 of 20 samples are held out")));
+  folder.Write("pets/train/cat/bad.png", "no picture");
+  const auto recipe = ProposeRecipe({.data = pets});
+  ASSERT_TRUE(recipe.ok()) << recipe.status();
+  EXPECT_THAT(recipe->warnings, Contains(HasSubstr("bad.png: ")));
+  EXPECT_THAT(ProposeRecipe({.data = pets, .workers = 30}).status().message(),
+              HasSubstr("--workers 30: each worker needs a sample"));
+}
+
+}  // namespace
+}  // namespace gg
