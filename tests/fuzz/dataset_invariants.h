@@ -12,7 +12,7 @@ namespace gg {
 
 // Aborts when one is violated. The content of `input_bytes` bytes cannot have unpacked to more than
 // its bound.
-inline void CheckInvariants(const Dataset& set, size_t input_bytes) {
+inline void CheckInvariants(const MemoryDataset& set, size_t input_bytes) {
   const bool sound = set.size() > 0 && set.shape.bytes() > 0 &&
                      set.pixels.size() == set.labels.size() * set.shape.bytes() &&
                      set.pixels.size() <= (input_bytes + 64) * 1100 + (64 << 10);
@@ -25,6 +25,7 @@ inline void CheckInvariants(const Dataset& set, size_t input_bytes) {
 // A refusal that says nothing is as bad as a crash.
 inline void CheckRefusal(const absl::Status& status) {
   if (status.code() != absl::StatusCode::kDataLoss &&
+      status.code() != absl::StatusCode::kInvalidArgument &&
       status.code() != absl::StatusCode::kResourceExhausted) {
     std::abort();
   }

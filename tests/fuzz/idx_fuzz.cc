@@ -12,18 +12,10 @@
 #include "tests/fuzz/dataset_invariants.h"
 #include "tests/fuzz/fuzz_target.h"
 #include "tests/support/gzip.h"
-#include "worker/data/formats/formats.h"
+#include "tests/support/parsed_pixels.h"
 
 namespace gg {
 namespace {
-
-absl::StatusOr<Dataset> Parse(absl::Span<const uint8_t> images, absl::Span<const uint8_t> labels) {
-  auto image_stream = ByteStream::OverMemory("images", images);
-  if (!image_stream.ok()) return image_stream.status();
-  auto label_stream = ByteStream::OverMemory("labels", labels);
-  if (!label_stream.ok()) return label_stream.status();
-  return ParseIdx(**image_stream, **label_stream, 10, 3);
-}
 
 bool IsGzip(absl::Span<const uint8_t> file) {
   return file.size() >= 2 && file[0] == 0x1f && file[1] == 0x8b;
@@ -36,15 +28,15 @@ int FuzzOne(const uint8_t* data, size_t size) {
   const auto files = absl::MakeConstSpan(data, size).subspan(2);
   const size_t label_bytes = std::min<size_t>(size_t{data[0]} << 8 | data[1], files.size());
   const auto labels = files.first(label_bytes), images = files.subspan(label_bytes);
-  const absl::StatusOr<Dataset> set = Parse(images, labels);
+  const absl::StatusOr<MemoryDataset> set = ParsedIdx(images, labels);
   if (set.ok()) {
     CheckInvariants(*set, size);
   } else {
     CheckRefusal(set.status());
   }
   if (IsGzip(images) || IsGzip(labels) || images.empty() || labels.empty()) return 0;
-  const absl::StatusOr<Dataset> packed =
-      Parse(Gzip(images, Z_BEST_SPEED), Gzip(labels, Z_BEST_SPEED));
+  const absl::StatusOr<MemoryDataset> packed =
+      ParsedIdx(Gzip(images, Z_BEST_SPEED), Gzip(labels, Z_BEST_SPEED));
   if (packed.ok() != set.ok()) std::abort();
   if (set.ok() && (packed->pixels != set->pixels || packed->labels != set->labels)) std::abort();
   return 0;

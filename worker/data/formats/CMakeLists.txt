@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_alone(synthetic.cc)
 gg_library(worker/data/formats
-  SRCS byte_stream.cc cifar.cc data_folder.cc idx.cc registry.cc synthetic.cc
-  DEPS core core/spec worker/data
-  PRIVATE_EXT zlib
-  ABSL status statusor strings span)
+  SRCS byte_stream.cc cache_file.cc cifar.cc class_tree.cc data_folder.cc found_data.cc hasher.cc idx.cc idx_names.cc
+       image_folder.cc listing.cc pixel_files.cc record_index.cc synthetic.cc
+  DEPS core core/spec worker/data worker/data/image
+  PRIVATE_EXT xxhash zlib
+  ABSL algorithm_container function_ref span status statusor str_format strings time)
+add_subdirectory(npy)
+add_subdirectory(webdataset)
+add_subdirectory(registry)

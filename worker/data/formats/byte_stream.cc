@@ -1,14 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/data/formats/byte_stream.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
 #include <zlib.h>
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <utility>
 #include <vector>
 
@@ -25,20 +21,19 @@ constexpr absl::string_view kRemedy = "replace the file with an intact copy";
 
 class FileBytes final : public StoredBytes {
  public:
-  FileBytes(int fd, uint64_t size) : fd_(fd), size_(size) {}
-  ~FileBytes() override { close(fd_); }
-  uint64_t size() const override { return size_; }
+  explicit FileBytes(std::shared_ptr<const DataFile> file) : file_(std::move(file)) {}
+  uint64_t size() const override { return file_->size(); }
   absl::StatusOr<size_t> Read(absl::Span<uint8_t> out) override {
-    for (;;) {
-      const ssize_t n = read(fd_, out.data(), out.size());
-      if (n >= 0) return static_cast<size_t>(n);
-      if (errno != EINTR) return absl::ErrnoToStatus(errno, "cannot read");
-    }
+    out = out.subspan(0, size() - at_);
+    const absl::Status status = file_->ReadAt(at_, out);
+    if (!status.ok()) return absl::FailedPreconditionError(status.message());
+    at_ += out.size();
+    return out.size();
   }
 
  private:
-  const int fd_;
-  const uint64_t size_;
+  const std::shared_ptr<const DataFile> file_;
+  uint64_t at_ = 0;
 };
 
 class MemoryBytes final : public StoredBytes {
@@ -171,7 +166,7 @@ absl::Status ByteStream::Damage(uint64_t offset, absl::string_view what, absl::s
 
 absl::Status ByteStream::Read(absl::Span<uint8_t> out, absl::string_view what) {
   const uint64_t begin = offset_;
-  const size_t all = out.size();
+  const absl::Span<const uint8_t> all = out;
   if (ahead_.has_value() && !out.empty()) {
     out.front() = *ahead_;
     ahead_.reset();
@@ -183,13 +178,13 @@ absl::Status ByteStream::Read(absl::Span<uint8_t> out, absl::string_view what) {
     if (!n.ok()) return WithName(n.status());
     if (*n == 0) {
       return Damage(offset_, absl::StrCat("the file ends inside its ", what),
-                    absl::StrCat(all, " bytes of ", what, " from byte ", begin, " on"),
+                    absl::StrCat(all.size(), " bytes of ", what, " from byte ", begin, " on"),
                     absl::StrCat("only ", offset_ - begin));
     }
     offset_ += *n;
     out.remove_prefix(*n);
   }
-  return absl::OkStatus();
+  return observer_ ? observer_(all) : absl::OkStatus();
 }
 
 absl::Status ByteStream::Skip(uint64_t count, absl::string_view what) {
@@ -250,26 +245,14 @@ absl::StatusOr<std::unique_ptr<ByteStream>> ByteStream::OverMemory(
   return Over(std::move(name), std::make_unique<MemoryBytes>(content));
 }
 
+absl::StatusOr<std::unique_ptr<ByteStream>> ByteStream::OverFile(
+    const std::shared_ptr<const DataFile>& file) {
+  return Over(file->name(), std::make_unique<FileBytes>(file));
+}
+
 absl::StatusOr<std::unique_ptr<ByteStream>> ByteStream::OpenFile(const std::string& path) {
-  // O_NONBLOCK: opening a pipe that nobody writes must not hang; regular files ignore it.
-  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  if (fd < 0) {
-    const int error = errno;
-    return absl::ErrnoToStatus(error, absl::StrCat(path, ": cannot open the file"));
-  }
-  struct stat info {};
-  if (fstat(fd, &info) != 0) {
-    const int error = errno;
-    close(fd);
-    return absl::ErrnoToStatus(error, absl::StrCat(path, ": cannot examine the file"));
-  }
-  auto stored = std::make_unique<FileBytes>(fd, static_cast<uint64_t>(info.st_size));
-  if (!S_ISREG(info.st_mode)) {
-    return absl::InvalidArgumentError(
-        absl::StrCat(path, ": is ", S_ISDIR(info.st_mode) ? "a directory" : "not a regular file",
-                     ", where a data file is needed; put the file there"));
-  }
-  return Over(path, std::move(stored));
+  GG_ASSIGN_OR_RETURN(const std::shared_ptr<const DataFile> file, DataFile::Open(path));
+  return OverFile(file);
 }
 
 }  // namespace gg

@@ -4,11 +4,12 @@
 // number (whatever the file is called: browsers unpack files and keep the name). Memory use does
 // not depend on the file. Offsets in messages are those of the unpacked content, which is what a
 // format's description speaks of. Errors: kDataLoss names the file, the offset, what was expected
-// and found. A read error keeps its errno's code. Thread-safety: thread-compatible.
+// and found. A read error is kFailedPrecondition. Thread-safety: thread-compatible.
 #ifndef GOSSIPGRAD_WORKER_DATA_FORMATS_BYTE_STREAM_H_
 #define GOSSIPGRAD_WORKER_DATA_FORMATS_BYTE_STREAM_H_
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -18,6 +19,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
+#include "worker/data/formats/cache_file.h"
 
 namespace gg {
 
@@ -32,9 +34,10 @@ class StoredBytes {
 
 class ByteStream {
  public:
-  // Opens a regular file. kNotFound, kPermissionDenied, kInvalidArgument (a folder, a device) or
-  // kDataLoss (empty).
+  // The errors of DataFile::Open, or kDataLoss: the file is empty.
   static absl::StatusOr<std::unique_ptr<ByteStream>> OpenFile(const std::string& path);
+  static absl::StatusOr<std::unique_ptr<ByteStream>> OverFile(
+      const std::shared_ptr<const DataFile>& file);
   // For tests: `content` must outlive the stream, `name` stands for the path.
   static absl::StatusOr<std::unique_ptr<ByteStream>> OverMemory(std::string name,
                                                                 absl::Span<const uint8_t> content);
@@ -47,6 +50,12 @@ class ByteStream {
   // No more than this many bytes can follow: exact for a plain file, the format's largest ratio for
   // a packed one. Checked before memory is allocated for what a header claims.
   virtual uint64_t MostThatCanFollow() const = 0;
+
+  virtual bool packed() const = 0;
+
+  // `observer` gets all content that is read or skipped from here on; its error ends the read.
+  using Observer = std::function<absl::Status(absl::Span<const uint8_t>)>;
+  void SetObserver(Observer observer) { observer_ = std::move(observer); }
 
   // Exactly out.size() bytes. `what` names them in the message: "pixels".
   absl::Status Read(absl::Span<uint8_t> out, absl::string_view what);
@@ -64,7 +73,6 @@ class ByteStream {
   explicit ByteStream(std::string name) : name_(std::move(name)) {}
   // Like StoredBytes::Read, of the unpacked content.
   virtual absl::StatusOr<size_t> ReadSome(absl::Span<uint8_t> out) = 0;
-  virtual bool packed() const = 0;
 
  private:
   absl::Status WithName(const absl::Status& status) const;
@@ -72,6 +80,7 @@ class ByteStream {
                                                           std::unique_ptr<StoredBytes> stored);
 
   const std::string name_;
+  Observer observer_;
   uint64_t offset_ = 0;
   std::optional<uint8_t> ahead_;  // the byte at offset_, when AtEnd() had to look
 };

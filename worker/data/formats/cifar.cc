@@ -2,15 +2,18 @@
 //
 // The binary versions of CIFAR: records without a header, so that a file's length and its label
 // bytes are all that can be checked. docs/formats/datasets.md describes the files.
-#include <algorithm>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "core/status.h"
 #include "worker/data/formats/data_folder.h"
 #include "worker/data/formats/formats.h"
+#include "worker/data/formats/pixel_files.h"
 
 namespace gg {
 namespace {
@@ -18,33 +21,69 @@ namespace {
 constexpr SampleShape kShape{.channels = 3, .height = 32, .width = 32};
 constexpr int64_t kCoarseClasses = 20;
 
-absl::StatusOr<Dataset> LoadCifar(const CifarLayout& layout, const DataFiles& files,
-                                  const DataSpec& spec, Split split) {
-  const int64_t limit = split == Split::kTrain ? spec.limit_train : spec.limit_test;
-  Dataset set;
-  set.shape = kShape;
-  set.classes = layout.classes;
-  std::string first_path;
-  int64_t first_records = 0;
-  GG_ASSIGN_OR_RETURN(const std::vector<std::string> paths, FindDataFiles(spec.path, files));
+// One name a line. The files are optional, so one that does not fit is ignored.
+std::vector<std::string> ReadClassNames(const std::string& path, int64_t classes) {
+  constexpr uint64_t kMaxNamesBytes = 64 << 10;
+  const auto file = DataFile::Open(path);
+  if (!file.ok() || (*file)->size() > kMaxNamesBytes) return {};
+  std::string text((*file)->size(), '\0');
+  if (!(*file)->ReadAt(0, {reinterpret_cast<uint8_t*>(text.data()), text.size()}).ok()) return {};
+  std::vector<std::string> names;
+  for (const absl::string_view line : absl::StrSplit(text, '\n', absl::SkipWhitespace())) {
+    names.push_back(PrintableText(absl::StripAsciiWhitespace(line)));
+  }
+  if (std::ssize(names) != classes) names.clear();
+  return names;
+}
+
+absl::StatusOr<std::shared_ptr<const Dataset>> OpenCifarSplit(const CifarLayout& layout,
+                                                              const std::vector<std::string>& paths,
+                                                              const std::string& names_path,
+                                                              const OpenOptions& options,
+                                                              Hasher& versions) {
+  auto set = std::make_shared<PixelFiles>();
+  set->shape = kShape;
+  set->classes = layout.classes;
+  set->class_names = ReadClassNames(names_path, layout.classes);
+  set->first_byte = static_cast<uint64_t>(layout.label_bytes);
+  set->stride = set->first_byte + kShape.bytes();
   for (const std::string& path : paths) {
-    GG_ASSIGN_OR_RETURN(const std::unique_ptr<ByteStream> file, ByteStream::OpenFile(path));
-    GG_ASSIGN_OR_RETURN(const int64_t records, ParseCifar(*file, layout, limit, set));
-    if (first_path.empty()) {
-      first_path = path;
-      first_records = records;
-    } else if (records != first_records) {
-      // A file that was cut between two records is sound in itself.
-      return file->Damage(file->offset(), "number of records",
-                          absl::StrCat(first_records, ", as in ", first_path),
-                          absl::StrCat(records));
+    GG_ASSIGN_OR_RETURN(CheckedFile file,
+                        OpenChecked(path, absl::StrCat("cifar", layout.classes), options, versions,
+                                    [&](ByteStream& in) { return ParseCifar(in, layout); }));
+    const size_t expected = set->files.empty() ? 0 : set->labels.size() / set->files.size();
+    if (expected != 0 && file.summary.size() != expected) {
+      // A file that was cut between two records is valid in itself.
+      return absl::DataLossError(
+          absl::StrCat(path, ": byte ", file.summary.size() * set->stride,
+                       ": number of records: expected ", expected, ", as in ", paths.front(),
+                       ", found ", file.summary.size(), "; replace the file with an intact copy"));
     }
+    set->labels.insert(set->labels.end(), file.summary.begin(), file.summary.end());
+    set->files.push_back({path, std::move(file.content)});
   }
   return set;
 }
 
+absl::StatusOr<FoundData> OpenCifar(const CifarLayout& layout, DataFiles (*files)(Split),
+                                    absl::string_view names_file, const DataSpec& spec,
+                                    const OpenOptions& options) {
+  FoundData found;
+  Hasher versions;
+  for (const Split split : {Split::kTrain, Split::kTest}) {
+    GG_ASSIGN_OR_RETURN(const std::vector<std::string> paths,
+                        FindDataFiles(spec.path, files(split)));
+    auto set =
+        OpenCifarSplit(layout, paths, absl::StrCat(spec.path, "/", names_file), options, versions);
+    if (!set.ok()) return Annotate(set.status(), SplitTitle(split));
+    (split == Split::kTrain ? found.train : found.test) = *std::move(set);
+  }
+  found.fingerprint = versions.value();
+  return found;
+}
+
 // The label of record `record`, whose label bytes lie at `offset`.
-absl::StatusOr<int32_t> CheckedLabel(const ByteStream& file, const CifarLayout& layout,
+absl::StatusOr<uint8_t> CheckedLabel(const ByteStream& file, const CifarLayout& layout,
                                      absl::Span<const uint8_t> bytes, int64_t record,
                                      uint64_t offset) {
   const int64_t bounds[] = {kCoarseClasses, layout.classes};
@@ -60,35 +99,23 @@ absl::StatusOr<int32_t> CheckedLabel(const ByteStream& file, const CifarLayout& 
 
 }  // namespace
 
-absl::StatusOr<int64_t> ParseCifar(ByteStream& file, const CifarLayout& layout, int64_t limit,
-                                   Dataset& into) {
+absl::StatusOr<std::vector<uint8_t>> ParseCifar(ByteStream& file, const CifarLayout& layout) {
   const size_t label_bytes = static_cast<size_t>(layout.label_bytes);
   std::vector<uint8_t> record(label_bytes + kShape.bytes());
-  if (into.labels.empty()) {
-    into.shape = kShape;
-    into.classes = layout.classes;
-  }
-  int64_t records = 0;
-  for (;; ++records) {
+  std::vector<uint8_t> labels;
+  for (;;) {
     const uint64_t offset = file.offset();
     GG_ASSIGN_OR_RETURN(const bool at_end, file.AtEnd());
     if (at_end) break;
-    GG_RETURN_IF_ERROR(
-        file.Read(absl::MakeSpan(record), absl::StrCat("record ", records, " (label and pixels)")));
-    const auto bytes = absl::MakeConstSpan(record);
-    GG_ASSIGN_OR_RETURN(const int32_t label,
-                        CheckedLabel(file, layout, bytes.first(label_bytes), records, offset));
-    if (limit > 0 && into.size() >= limit) continue;
-    if (into.pixels.size() >= kMostSplitBytes) {
-      return absl::ResourceExhaustedError(
-          absl::StrCat(file.name(), ": more than the ", kMostSplitBytes,
-                       " bytes of pixels that are held in memory; set a limit"));
-    }
-    into.labels.push_back(label);
-    into.pixels.insert(into.pixels.end(), record.begin() + layout.label_bytes, record.end());
+    GG_RETURN_IF_ERROR(file.Read(absl::MakeSpan(record),
+                                 absl::StrCat("record ", labels.size(), " (label and pixels)")));
+    const auto bytes = absl::MakeConstSpan(record).first(label_bytes);
+    GG_ASSIGN_OR_RETURN(const uint8_t label,
+                        CheckedLabel(file, layout, bytes, std::ssize(labels), offset));
+    labels.push_back(label);
   }
-  if (records == 0) return file.Damage(0, "number of records", "at least 1", "0");
-  return records;
+  if (labels.empty()) return file.Damage(0, "number of records", "at least 1", "0");
+  return labels;
 }
 
 DataFiles Cifar10Files(Split split) {
@@ -110,12 +137,12 @@ DataFiles Cifar100Files(Split split) {
               "directory cifar-100-binary"};
 }
 
-absl::StatusOr<Dataset> LoadCifar10(const DataSpec& spec, Split split, uint64_t /*seed*/) {
-  return LoadCifar(kCifar10, Cifar10Files(split), spec, split);
+absl::StatusOr<FoundData> OpenCifar10(const DataSpec& spec, const OpenOptions& options) {
+  return OpenCifar(kCifar10, Cifar10Files, "batches.meta.txt", spec, options);
 }
 
-absl::StatusOr<Dataset> LoadCifar100(const DataSpec& spec, Split split, uint64_t /*seed*/) {
-  return LoadCifar(kCifar100, Cifar100Files(split), spec, split);
+absl::StatusOr<FoundData> OpenCifar100(const DataSpec& spec, const OpenOptions& options) {
+  return OpenCifar(kCifar100, Cifar100Files, "fine_label_names.txt", spec, options);
 }
 
 }  // namespace gg

@@ -19,8 +19,14 @@ struct DataFiles {
   absl::string_view remedy;        // what to do where one is missing
 };
 
-// The paths of `files` in `folder`, in their order. kNotFound says what was looked for and what lies
-// there instead, and closes with the remedy; kInvalidArgument: no folder named, or not a folder.
+// "is empty", or "holds " and the first names in alphabetical order.
+std::string DescribeContent(const std::string& folder);
+
+// kNotFound: says what was looked for and what lies there instead, and closes with the remedy.
+absl::Status MissingDataFile(const std::string& folder, absl::string_view name,
+                             absl::string_view remedy);
+
+// The paths of `files` in `folder`, in their order, or MissingDataFile.
 absl::StatusOr<std::vector<std::string>> FindDataFiles(const std::string& folder,
                                                        const DataFiles& files);
 

@@ -12,6 +12,8 @@
 namespace gg {
 namespace {
 
+constexpr uint64_t kMaxSplitBytes = uint64_t{64} << 30;  // a split is held in memory
+
 constexpr int64_t kGrid = 5;        // knots of a pattern per axis: smooth enough for small kernels
 constexpr int64_t kAmplitude = 64;  // of the knots around mid-grey
 constexpr int64_t kNoiseShift = 2;  // noise of about 37 grey levels: no class is trivial
@@ -37,9 +39,9 @@ absl::Status Check(const DataSpec& spec) {
   const auto sample = static_cast<uint64_t>(spec.shape[0] * spec.shape[1] * spec.shape[2]);
   const auto most =
       static_cast<uint64_t>(std::max({spec.train_samples, spec.test_samples, spec.classes}));
-  if (most > kMostSplitBytes / sample) {
+  if (most > kMaxSplitBytes / sample) {
     return absl::InvalidArgumentError(absl::StrCat(
-        "data.shape times the number of samples (or classes) is more than the ", kMostSplitBytes,
+        "data.shape times the number of samples (or classes) is more than the ", kMaxSplitBytes,
         " bytes that are held in memory; make data.shape or the numbers smaller"));
   }
   return absl::OkStatus();
@@ -92,14 +94,14 @@ int64_t Noise(Rng& rng) {
 
 }  // namespace
 
-absl::StatusOr<Dataset> MakeSynthetic(const DataSpec& spec, Split split, uint64_t seed) {
+absl::StatusOr<MemoryDataset> MakeSynthetic(const DataSpec& spec, Split split, uint64_t seed) {
   GG_RETURN_IF_ERROR(Check(spec));
   const bool train = split == Split::kTrain;
   const int64_t limit = train ? spec.limit_train : spec.limit_test;
   int64_t count = train ? spec.train_samples : spec.test_samples;
   if (limit > 0) count = std::min(count, limit);
 
-  Dataset set;
+  MemoryDataset set;
   set.shape = {.channels = spec.shape[0], .height = spec.shape[1], .width = spec.shape[2]};
   set.classes = spec.classes;
   set.labels.reserve(static_cast<size_t>(count));

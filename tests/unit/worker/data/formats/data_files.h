@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Small data files made in memory.
-#ifndef GOSSIPGRAD_TESTS_UNIT_WORKER_DATA_DATA_FILES_H_
-#define GOSSIPGRAD_TESTS_UNIT_WORKER_DATA_DATA_FILES_H_
+#ifndef GOSSIPGRAD_TESTS_UNIT_WORKER_DATA_FORMATS_DATA_FILES_H_
+#define GOSSIPGRAD_TESTS_UNIT_WORKER_DATA_FORMATS_DATA_FILES_H_
 
 #include <cstdint>
 #include <string>
@@ -70,4 +70,4 @@ inline FileBytes First(const FileBytes& bytes, size_t count) {
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_TESTS_UNIT_WORKER_DATA_DATA_FILES_H_
+#endif  // GOSSIPGRAD_TESTS_UNIT_WORKER_DATA_FORMATS_DATA_FILES_H_

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "tests/unit/worker/data/data_files.h"
-#include "worker/data/formats/formats.h"
+#include "tests/support/parsed_pixels.h"
+#include "tests/unit/worker/data/formats/data_files.h"
 
 namespace gg {
 namespace {
@@ -14,17 +14,7 @@ namespace {
 using ::testing::AllOf;
 using ::testing::HasSubstr;
 
-absl::StatusOr<Dataset> Parse(const FileBytes& content, const CifarLayout& layout,
-                              int64_t limit = 0) {
-  auto stream = ByteStream::OverMemory("the-batch", content);
-  if (!stream.ok()) return stream.status();
-  Dataset set;
-  const auto records = ParseCifar(**stream, layout, limit, set);
-  if (!records.ok()) return records.status();
-  return set;
-}
-
-void ExpectDamage(const absl::StatusOr<Dataset>& set, const std::string& where,
+void ExpectDamage(const absl::StatusOr<MemoryDataset>& set, const std::string& where,
                   const std::string& what) {
   ASSERT_FALSE(set.ok());
   EXPECT_EQ(set.status().code(), absl::StatusCode::kDataLoss) << set.status();
@@ -35,7 +25,7 @@ void ExpectDamage(const absl::StatusOr<Dataset>& set, const std::string& where,
 TEST(Cifar10, ReadsRecords) {
   const FileBytes file = CifarRecords(4, false);
   for (const FileBytes& content : {file, Gzip(file)}) {
-    const auto set = Parse(content, kCifar10);
+    const auto set = ParsedCifar(content, kCifar10);
     ASSERT_TRUE(set.ok()) << set.status();
     EXPECT_EQ(set->size(), 4);
     EXPECT_EQ(set->shape, (SampleShape{3, 32, 32}));
@@ -51,75 +41,71 @@ TEST(Cifar10, ReadsRecords) {
 
 TEST(Cifar100, TakesTheFineLabel) {
   const FileBytes file = CifarRecords(5, true);
-  const auto set = Parse(file, kCifar100);
+  const auto set = ParsedCifar(file, kCifar100);
   ASSERT_TRUE(set.ok()) << set.status();
   EXPECT_EQ(set->classes, 100);
   for (size_t i = 0; i < 5; ++i) EXPECT_EQ(set->labels[i], file[i * 3074 + 1]);
 }
 
-TEST(Cifar10, LimitKeepsTheFirstRecordsAndStillChecksTheRest) {
-  FileBytes file = CifarRecords(6, false);
-  EXPECT_EQ(Parse(file, kCifar10, 2)->size(), 2);
-  file[5 * 3073] = 77;
-  ExpectDamage(Parse(file, kCifar10, 2), "byte 15365: label of record 5",
-               "expected 0 .. 9, found 77");
-}
-
 TEST(Cifar10, TruncationInsideARecordIsAnErrorAtEveryOffset) {
   const FileBytes file = CifarRecords(2, false);
   for (size_t size = 3074; size < file.size(); size += 13) {
-    ExpectDamage(Parse(First(file, size), kCifar10), "the file ends inside its record 1",
+    ExpectDamage(ParsedCifar(First(file, size), kCifar10), "the file ends inside its record 1",
                  absl::StrCat("only ", size - 3073));
   }
   for (size_t size = 1; size < 3073; size += 101) {
-    ExpectDamage(Parse(First(file, size), kCifar10), "the file ends inside its record 0", "only");
+    ExpectDamage(ParsedCifar(First(file, size), kCifar10), "the file ends inside its record 0",
+                 "only");
   }
 }
 
 TEST(Cifar10, TruncatedGzipIsAnError) {
   const FileBytes packed = Gzip(CifarRecords(2, false));
   for (size_t size = 1; size < packed.size(); size += 17) {
-    EXPECT_EQ(Parse(First(packed, size), kCifar10).status().code(), absl::StatusCode::kDataLoss)
+    EXPECT_EQ(ParsedCifar(First(packed, size), kCifar10).status().code(),
+              absl::StatusCode::kDataLoss)
         << size;
   }
 }
 
 TEST(Cifar10, EmptyFileIsAnError) {
-  ExpectDamage(Parse({}, kCifar10), "byte 0", "empty");
-  ExpectDamage(Parse(Gzip({}), kCifar10), "byte 0", "number of records: expected at least 1");
+  ExpectDamage(ParsedCifar({}, kCifar10), "byte 0", "empty");
+  ExpectDamage(ParsedCifar(Gzip({}), kCifar10), "byte 0", "number of records: expected at least 1");
 }
 
 TEST(Cifar10, LabelOutOfRangeIsAnError) {
   FileBytes file = CifarRecords(3, false);
   file[3073] = 10;
-  ExpectDamage(Parse(file, kCifar10), "byte 3073: label of record 1", "found 10");
+  ExpectDamage(ParsedCifar(file, kCifar10), "byte 3073: label of record 1", "found 10");
 }
 
 TEST(Cifar100, EitherLabelOutOfRangeIsAnError) {
   FileBytes file = CifarRecords(3, true);
   file[3074] = 20;
-  ExpectDamage(Parse(file, kCifar100), "byte 3074: label of record 1",
+  ExpectDamage(ParsedCifar(file, kCifar100), "byte 3074: label of record 1",
                "expected 0 .. 19, found 20");
   file = CifarRecords(3, true);
   file[3075] = 100;
-  ExpectDamage(Parse(file, kCifar100), "byte 3075: label of record 1", "expected 0 .. 99");
+  ExpectDamage(ParsedCifar(file, kCifar100), "byte 3075: label of record 1", "expected 0 .. 99");
 }
 
 TEST(Cifar10, AFileOfTheOtherKindIsAnError) {
-  EXPECT_EQ(Parse(CifarRecords(3, true), kCifar10).status().code(), absl::StatusCode::kDataLoss);
-  EXPECT_EQ(Parse(CifarRecords(3, false), kCifar100).status().code(), absl::StatusCode::kDataLoss);
+  EXPECT_EQ(ParsedCifar(CifarRecords(3, true), kCifar10).status().code(),
+            absl::StatusCode::kDataLoss);
+  EXPECT_EQ(ParsedCifar(CifarRecords(3, false), kCifar100).status().code(),
+            absl::StatusCode::kDataLoss);
 }
 
 TEST(Cifar10, FlippedBitsGiveAnErrorOrChangeNoMoreThanTheirOwnByte) {
   const FileBytes file = CifarRecords(3, false);
-  const auto sound = Parse(file, kCifar10);
+  const auto sound = ParsedCifar(file, kCifar10);
   Rng rng(9, "test/flips");
   for (int round = 0; round < 500; ++round) {
     FileBytes damaged = file;
     // Every other flip hits a label.
     const size_t at = round % 2 == 0 ? rng.Below(3) * 3073 : rng.Below(file.size());
     damaged[at] ^= static_cast<uint8_t>(1 << rng.Below(8));
-    const auto set = Parse(damaged, kCifar10);
+    const auto set = ParsedCifar(damaged, kCifar10);
     if (!set.ok()) {
       ASSERT_EQ(set.status().code(), absl::StatusCode::kDataLoss);
       continue;

@@ -6,7 +6,7 @@
 #include <set>
 #include <vector>
 
-#include "worker/data/dataset.h"
+#include "worker/data/formats/formats.h"
 
 namespace gg {
 namespace {
@@ -22,27 +22,27 @@ DataSpec Spec() {
 }
 
 TEST(Synthetic, HasTheShapeAndNumbersAskedFor) {
-  const auto train = *LoadDataset(Spec(), Split::kTrain, 1);
+  const auto train = MakeSynthetic(Spec(), Split::kTrain, 1);
   EXPECT_EQ(train->size(), 600);
   EXPECT_EQ(train->shape, (SampleShape{2, 9, 7}));
   EXPECT_EQ(train->pixels.size(), 600u * 126);
   EXPECT_EQ(std::set<int32_t>(train->labels.begin(), train->labels.end()),
             (std::set<int32_t>{0, 1, 2, 3, 4}));
-  EXPECT_EQ((*LoadDataset(Spec(), Split::kTest, 1))->size(), 200);
+  EXPECT_EQ(MakeSynthetic(Spec(), Split::kTest, 1)->size(), 200);
 }
 
 TEST(Synthetic, IsAFunctionOfTheSeed) {
-  const auto a = *LoadDataset(Spec(), Split::kTrain, 7);
-  const auto b = *LoadDataset(Spec(), Split::kTrain, 7);
-  const auto c = *LoadDataset(Spec(), Split::kTrain, 8);
+  const auto a = MakeSynthetic(Spec(), Split::kTrain, 7);
+  const auto b = MakeSynthetic(Spec(), Split::kTrain, 7);
+  const auto c = MakeSynthetic(Spec(), Split::kTrain, 8);
   EXPECT_EQ(a->pixels, b->pixels);
   EXPECT_EQ(a->labels, b->labels);
   EXPECT_NE(a->pixels, c->pixels);
 }
 
 TEST(Synthetic, TestSamplesAreNotTrainingSamples) {
-  const auto train = *LoadDataset(Spec(), Split::kTrain, 1);
-  const auto test = *LoadDataset(Spec(), Split::kTest, 1);
+  const auto train = MakeSynthetic(Spec(), Split::kTrain, 1);
+  const auto test = MakeSynthetic(Spec(), Split::kTest, 1);
   std::set<std::vector<uint8_t>> known;
   for (int64_t i = 0; i < train->size(); ++i) {
     known.emplace(train->sample(i).begin(), train->sample(i).end());
@@ -56,8 +56,8 @@ TEST(Synthetic, TestSamplesAreNotTrainingSamples) {
 TEST(Synthetic, ALimitIsAPrefix) {
   DataSpec limited = Spec();
   limited.limit_train = 50;
-  const auto all = *LoadDataset(Spec(), Split::kTrain, 1);
-  const auto some = *LoadDataset(limited, Split::kTrain, 1);
+  const auto all = MakeSynthetic(Spec(), Split::kTrain, 1);
+  const auto some = MakeSynthetic(limited, Split::kTrain, 1);
   ASSERT_EQ(some->size(), 50);
   EXPECT_TRUE(std::equal(some->pixels.begin(), some->pixels.end(), all->pixels.begin()));
 }
@@ -65,8 +65,8 @@ TEST(Synthetic, ALimitIsAPrefix) {
 // The mean image of each class, learnt from the training split, must tell the classes of the test
 // split apart, and one sample alone must not be its class's mean.
 TEST(Synthetic, CanBeLearntAndIsNoisy) {
-  const auto train = *LoadDataset(Spec(), Split::kTrain, 1);
-  const auto test = *LoadDataset(Spec(), Split::kTest, 1);
+  const auto train = MakeSynthetic(Spec(), Split::kTrain, 1);
+  const auto test = MakeSynthetic(Spec(), Split::kTest, 1);
   const size_t bytes = train->shape.bytes();
   std::vector<std::vector<double>> mean(5, std::vector<double>(bytes));
   std::vector<double> count(5);
@@ -105,14 +105,14 @@ TEST(Synthetic, ShapesOfOnePixelAndOfOneClassWork) {
   DataSpec spec = Spec();
   spec.shape = {1, 1, 1};
   spec.classes = 1;
-  EXPECT_EQ((*LoadDataset(spec, Split::kTrain, 1))->pixels.size(), 600u);
+  EXPECT_EQ(MakeSynthetic(spec, Split::kTrain, 1)->pixels.size(), 600u);
 }
 
 TEST(Synthetic, NonsenseIsRefused) {
   const auto refused = [](auto change) {
     DataSpec spec = Spec();
     change(spec);
-    return LoadDataset(spec, Split::kTrain, 1).status().code() ==
+    return MakeSynthetic(spec, Split::kTrain, 1).status().code() ==
            absl::StatusCode::kInvalidArgument;
   };
   constexpr int64_t kHuge = std::numeric_limits<int64_t>::max();

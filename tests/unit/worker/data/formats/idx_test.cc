@@ -5,8 +5,8 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "tests/unit/worker/data/data_files.h"
-#include "worker/data/formats/formats.h"
+#include "tests/support/parsed_pixels.h"
+#include "tests/unit/worker/data/formats/data_files.h"
 
 namespace gg {
 namespace {
@@ -14,16 +14,7 @@ namespace {
 using ::testing::AllOf;
 using ::testing::HasSubstr;
 
-absl::StatusOr<Dataset> Parse(const FileBytes& images, const FileBytes& labels,
-                              int64_t classes = 10, int64_t limit = 0) {
-  auto image_stream = ByteStream::OverMemory("the-images", images);
-  if (!image_stream.ok()) return image_stream.status();
-  auto label_stream = ByteStream::OverMemory("the-labels", labels);
-  if (!label_stream.ok()) return label_stream.status();
-  return ParseIdx(**image_stream, **label_stream, classes, limit);
-}
-
-void ExpectDamage(const absl::StatusOr<Dataset>& set, const std::string& file,
+void ExpectDamage(const absl::StatusOr<MemoryDataset>& set, const std::string& file,
                   const std::string& where, const std::string& what) {
   ASSERT_FALSE(set.ok());
   EXPECT_EQ(set.status().code(), absl::StatusCode::kDataLoss) << set.status();
@@ -32,13 +23,13 @@ void ExpectDamage(const absl::StatusOr<Dataset>& set, const std::string& file,
                     HasSubstr("replace the file with an intact copy")));
 }
 
-bool Same(const Dataset& a, const Dataset& b) {
+bool Same(const MemoryDataset& a, const MemoryDataset& b) {
   return a.shape == b.shape && a.pixels == b.pixels && a.labels == b.labels;
 }
 
 TEST(Idx, ReadsPixelsAndLabelsInOrder) {
   const FileBytes images = IdxImages(7), labels = IdxLabels(7);
-  const auto set = Parse(images, labels);
+  const auto set = ParsedIdx(images, labels);
   ASSERT_TRUE(set.ok()) << set.status();
   EXPECT_EQ(set->size(), 7);
   EXPECT_EQ(set->shape, (SampleShape{1, kRows, kColumns}));
@@ -52,8 +43,8 @@ TEST(Idx, ReadsPixelsAndLabelsInOrder) {
 
 TEST(Idx, GzippedContentLoadsTheSameWhateverTheName) {
   const FileBytes images = IdxImages(300), labels = IdxLabels(300);
-  const auto plain = Parse(images, labels);
-  const auto packed = Parse(Gzip(images), Gzip(labels));
+  const auto plain = ParsedIdx(images, labels);
+  const auto packed = ParsedIdx(Gzip(images), Gzip(labels));
   ASSERT_TRUE(plain.ok() && packed.ok()) << packed.status();
   EXPECT_TRUE(Same(*plain, *packed));
 }
@@ -63,60 +54,59 @@ TEST(Idx, SeveralGzipMembersAreOneContent) {
   FileBytes packed = Gzip(First(images, 100));
   const FileBytes rest = Gzip(FileBytes(images.begin() + 100, images.end()));
   packed.insert(packed.end(), rest.begin(), rest.end());
-  const auto set = Parse(packed, IdxLabels(40));
+  const auto set = ParsedIdx(packed, IdxLabels(40));
   ASSERT_TRUE(set.ok()) << set.status();
-  EXPECT_TRUE(Same(*set, *Parse(images, IdxLabels(40))));
+  EXPECT_TRUE(Same(*set, *ParsedIdx(images, IdxLabels(40))));
 }
 
-TEST(Idx, LimitKeepsTheFirstSamplesAndStillChecksTheRest) {
-  const auto all = Parse(IdxImages(9), IdxLabels(9));
-  const auto some = Parse(IdxImages(9), IdxLabels(9), 10, 4);
-  ASSERT_TRUE(some.ok()) << some.status();
-  EXPECT_EQ(some->size(), 4);
-  EXPECT_EQ(some->pixels, First(all->pixels, 4 * kRows * kColumns));
-  EXPECT_EQ(Parse(IdxImages(9), IdxLabels(9), 10, 100)->size(), 9);
-  ExpectDamage(Parse(First(IdxImages(9), 16 + 100), IdxLabels(9), 10, 4), "the-images", "byte 4",
-               "room for at most 100 bytes");
-  FileBytes packed = Gzip(IdxImages(9));
-  packed[packed.size() - 5] ^= 1;  // the checksum
-  ExpectDamage(Parse(packed, IdxLabels(9), 10, 4), "the-images", "gzip", "incorrect data check");
+TEST(Idx, FourDimensionsNeedChannelsAtOneEnd) {
+  const auto parse = [](uint32_t a, uint32_t b, uint32_t c) {
+    FileBytes images = IdxHeader(0x804, {1, a, b, c});
+    images.resize(images.size() + a * b * c);
+    return ParsedIdx(images, IdxLabels(1));
+  };
+  EXPECT_EQ(parse(3, 4, 4)->shape, (SampleShape{3, 4, 4}));
+  EXPECT_EQ(parse(4, 4, 3)->shape, (SampleShape{3, 4, 4}));
+  EXPECT_EQ(parse(6, 5, 1)->shape, (SampleShape{1, 6, 5}));
+  EXPECT_THAT(std::string(parse(5, 6, 7).status().message()), HasSubstr("data.format: npy"));
 }
 
 TEST(Idx, WrongMagicNumberIsNamedWithWhatItIs) {
   FileBytes images = IdxImages(3);
   images[0] = 'P';
-  ExpectDamage(Parse(images, IdxLabels(3)), "the-images", "byte 0", "not an IDX file");
+  ExpectDamage(ParsedIdx(images, IdxLabels(3)), "the-images", "byte 0", "not an IDX file");
   images = IdxImages(3);
   images[2] = 0x0d;
-  ExpectDamage(Parse(images, IdxLabels(3)), "the-images", "byte 0",
+  ExpectDamage(ParsedIdx(images, IdxLabels(3)), "the-images", "byte 0",
                "expected 0x00000803, found 0x00000d03 (elements are not unsigned bytes)");
 }
 
 TEST(Idx, WrongNumberOfDimensions) {
   FileBytes images = IdxImages(3);
-  images[3] = 4;
-  ExpectDamage(Parse(images, IdxLabels(3)), "the-images", "byte 0", "wrong number of dimensions");
+  images[3] = 5;
+  ExpectDamage(ParsedIdx(images, IdxLabels(3)), "the-images", "byte 0",
+               "wrong number of dimensions");
 }
 
 TEST(Idx, InterchangedFilesAreRecognised) {
-  ExpectDamage(Parse(IdxLabels(3), IdxImages(3)), "the-images", "magic number", "swapped");
-  ExpectDamage(Parse(IdxImages(3), IdxImages(3)), "the-labels", "magic number", "swapped");
+  ExpectDamage(ParsedIdx(IdxLabels(3), IdxImages(3)), "the-images", "magic number", "swapped");
+  ExpectDamage(ParsedIdx(IdxImages(3), IdxImages(3)), "the-labels", "magic number", "swapped");
 }
 
 TEST(Idx, DifferentNumbersOfImagesAndLabelsNameBothFiles) {
-  ExpectDamage(Parse(IdxImages(64), IdxLabels(63)), "the-labels",
+  ExpectDamage(ParsedIdx(IdxImages(64), IdxLabels(63)), "the-labels",
                "expected 64, the number of images in the-images", "found 63");
 }
 
 TEST(Idx, TruncationAtEveryOffsetOfAPlainFileIsAnError) {
   const FileBytes images = IdxImages(3), labels = IdxLabels(3);
   for (size_t size = 0; size < images.size(); ++size) {
-    const auto set = Parse(First(images, size), labels);
+    const auto set = ParsedIdx(First(images, size), labels);
     ASSERT_EQ(set.status().code(), absl::StatusCode::kDataLoss) << size;
     ASSERT_THAT(std::string(set.status().message()), HasSubstr("the-images")) << size;
   }
   for (size_t size = 0; size < labels.size(); ++size) {
-    const auto set = Parse(images, First(labels, size));
+    const auto set = ParsedIdx(images, First(labels, size));
     ASSERT_EQ(set.status().code(), absl::StatusCode::kDataLoss) << size;
     ASSERT_THAT(std::string(set.status().message()), HasSubstr("the-labels")) << size;
   }
@@ -125,7 +115,7 @@ TEST(Idx, TruncationAtEveryOffsetOfAPlainFileIsAnError) {
 TEST(Idx, TruncationAtEveryOffsetOfAGzipFileIsAnError) {
   const FileBytes packed = Gzip(IdxImages(30)), labels = IdxLabels(30);
   for (size_t size = 0; size < packed.size(); ++size) {
-    const auto set = Parse(First(packed, size), labels);
+    const auto set = ParsedIdx(First(packed, size), labels);
     ASSERT_EQ(set.status().code(), absl::StatusCode::kDataLoss) << size << set.status();
     ASSERT_THAT(std::string(set.status().message()), HasSubstr("the-images")) << size;
   }
@@ -134,84 +124,85 @@ TEST(Idx, TruncationAtEveryOffsetOfAGzipFileIsAnError) {
 TEST(Idx, TrailingBytesAreAnError) {
   FileBytes images = IdxImages(3);
   images.push_back(0);
-  ExpectDamage(Parse(images, IdxLabels(3)), "the-images", "byte 76: bytes after the last sample",
-               "1 more bytes");
-  ExpectDamage(Parse(Gzip(images), IdxLabels(3)), "the-images", "byte 76", "more content");
+  ExpectDamage(ParsedIdx(images, IdxLabels(3)), "the-images",
+               "byte 76: bytes after the last sample", "1 more bytes");
+  ExpectDamage(ParsedIdx(Gzip(images), IdxLabels(3)), "the-images", "byte 76", "more content");
   FileBytes labels = IdxLabels(3);
   labels.push_back(0);
-  ExpectDamage(Parse(IdxImages(3), labels), "the-labels", "byte 11", "end of the file");
+  ExpectDamage(ParsedIdx(IdxImages(3), labels), "the-labels", "byte 11", "end of the file");
 }
 
 TEST(Idx, BytesAfterTheGzipDataAreAnError) {
   FileBytes packed = Gzip(IdxImages(3));
   packed.insert(packed.end(), {'t', 'a', 'i', 'l'});
-  ExpectDamage(Parse(packed, IdxLabels(3)), "the-images", "gzip data near stored byte",
+  ExpectDamage(ParsedIdx(packed, IdxLabels(3)), "the-images", "gzip data near stored byte",
                "incorrect header check");
 }
 
 TEST(Idx, DamagedGzipChecksumIsAnError) {
   FileBytes packed = Gzip(IdxImages(3));
   packed[packed.size() - 8] ^= 0x40;
-  ExpectDamage(Parse(packed, IdxLabels(3)), "the-images", "gzip data", "incorrect data check");
+  ExpectDamage(ParsedIdx(packed, IdxLabels(3)), "the-images", "gzip data", "incorrect data check");
   packed[packed.size() - 8] ^= 0x40;
   packed[packed.size() - 1] ^= 0x40;
-  ExpectDamage(Parse(packed, IdxLabels(3)), "the-images", "gzip data", "incorrect length check");
+  ExpectDamage(ParsedIdx(packed, IdxLabels(3)), "the-images", "gzip data",
+               "incorrect length check");
 }
 
 TEST(Idx, LabelOutOfRangeNamesSampleOffsetAndRemedy) {
   FileBytes labels = IdxLabels(5);
   labels[8 + 3] = 200;
-  ExpectDamage(Parse(IdxImages(5), labels), "the-labels", "byte 11: label of sample 3",
+  ExpectDamage(ParsedIdx(IdxImages(5), labels), "the-labels", "byte 11: label of sample 3",
                "expected 0 .. 9, found 200 (data.classes is 10: raise it");
-  EXPECT_TRUE(Parse(IdxImages(5), labels, 201).ok());
-  EXPECT_FALSE(Parse(IdxImages(5), labels, 200).ok());
+  EXPECT_TRUE(ParsedIdx(IdxImages(5), labels, 201).ok());
+  EXPECT_FALSE(ParsedIdx(IdxImages(5), labels, 200).ok());
 }
 
 TEST(Idx, AbsurdCountsAreRefusedBeforeMemoryIsAllocated) {
   for (const uint32_t count : {0xffffffffu, 0x80000000u, 4000000000u}) {
     FileBytes images = IdxHeader(0x803, {count, 0xffffffff, 0xffffffff});
     images.resize(4096);
-    ExpectDamage(Parse(images, IdxLabels(3)), "the-images", "byte 4", "room for at most 4080");
-    ExpectDamage(Parse(Gzip(images), IdxLabels(3)), "the-images", "byte 4", "room for at most");
+    ExpectDamage(ParsedIdx(images, IdxLabels(3)), "the-images", "byte 4", "room for at most 4080");
+    ExpectDamage(ParsedIdx(Gzip(images), IdxLabels(3)), "the-images", "byte 4", "room for at most");
     FileBytes labels = IdxHeader(0x801, {count});
     labels.resize(100);
-    ExpectDamage(Parse(IdxImages(3), labels), "the-labels", "byte 4", absl::StrCat(count));
+    ExpectDamage(ParsedIdx(IdxImages(3), labels), "the-labels", "byte 4", absl::StrCat(count));
   }
 }
 
 TEST(Idx, ClaimBeyondWhatGzipCanHoldIsRefusedBeforeUnpacking) {
   // A little gzip file whose header claims a terabyte.
   const FileBytes bomb = Gzip(IdxHeader(0x803, {1 << 20, 1 << 10, 1 << 10}));
-  ExpectDamage(Parse(bomb, IdxLabels(3)), "the-images", "byte 4", "room for at most");
+  ExpectDamage(ParsedIdx(bomb, IdxLabels(3)), "the-images", "byte 4", "room for at most");
 }
 
 TEST(Idx, ContentBeyondTheClaimedSizeIsNotUnpacked) {
   FileBytes images = IdxImages(3);
   images.resize(50 << 20);  // zeros: some 50 KiB when packed
-  ExpectDamage(Parse(Gzip(images), IdxLabels(3)), "the-images", "byte 76", "more content");
+  ExpectDamage(ParsedIdx(Gzip(images), IdxLabels(3)), "the-images", "byte 76", "more content");
 }
 
 TEST(Idx, NoSamplesAndEmptyImagesAreErrors) {
-  ExpectDamage(Parse(IdxImages(0), IdxLabels(0)), "the-images", "byte 4", "at least 1");
-  ExpectDamage(Parse(IdxHeader(0x803, {3, 0, 4}), IdxLabels(3)), "the-images", "byte 8",
+  ExpectDamage(ParsedIdx(IdxImages(0), IdxLabels(0)), "the-images", "byte 4", "at least 1");
+  ExpectDamage(ParsedIdx(IdxHeader(0x803, {3, 0, 4}), IdxLabels(3)), "the-images", "byte 8",
                "at least 1 each");
 }
 
 TEST(Idx, EmptyFileIsAnError) {
-  ExpectDamage(Parse({}, IdxLabels(3)), "the-images", "byte 0", "the file is empty");
+  ExpectDamage(ParsedIdx({}, IdxLabels(3)), "the-images", "byte 0", "the file is empty");
 }
 
 // A flipped bit of a plain file's pixel or label can look sound: then exactly that one value
 // differs. A gzip file's checksum finds every change of the content.
 TEST(Idx, FlippedBitsGiveAnErrorOrChangeNoMoreThanTheirOwnByte) {
   const FileBytes images = IdxImages(20), labels = IdxLabels(20);
-  const auto sound = Parse(images, labels);
+  const auto sound = ParsedIdx(images, labels);
   Rng rng(5, "test/flips");
   for (int round = 0; round < 3000; ++round) {
     FileBytes damaged_images = images, damaged_labels = labels;
     FileBytes& file = rng.Below(2) == 0 ? damaged_images : damaged_labels;
     file[rng.Below(file.size())] ^= static_cast<uint8_t>(1 << rng.Below(8));
-    const auto set = Parse(damaged_images, damaged_labels);
+    const auto set = ParsedIdx(damaged_images, damaged_labels);
     if (!set.ok()) {
       ASSERT_EQ(set.status().code(), absl::StatusCode::kDataLoss) << set.status();
       continue;
@@ -227,13 +218,13 @@ TEST(Idx, FlippedBitsGiveAnErrorOrChangeNoMoreThanTheirOwnByte) {
 
 TEST(Idx, FlippedBitsOfGzipFilesGiveAnErrorOrTheSameData) {
   const FileBytes labels = IdxLabels(60), packed = Gzip(IdxImages(60));
-  const auto sound = Parse(packed, labels);
+  const auto sound = ParsedIdx(packed, labels);
   int harmless = 0;
   Rng rng(6, "test/flips");
   for (int round = 0; round < 3000; ++round) {
     FileBytes damaged = packed;
     damaged[rng.Below(damaged.size())] ^= static_cast<uint8_t>(1 << rng.Below(8));
-    const auto set = Parse(damaged, labels);
+    const auto set = ParsedIdx(damaged, labels);
     if (!set.ok()) {
       ASSERT_EQ(set.status().code(), absl::StatusCode::kDataLoss) << set.status();
       continue;

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a format's reader hands to OpenData, which then holds out a test split and applies limits.
+// Thread-safety: a value.
+#ifndef GOSSIPGRAD_WORKER_DATA_FORMATS_FOUND_DATA_H_
+#define GOSSIPGRAD_WORKER_DATA_FORMATS_FOUND_DATA_H_
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+#include "worker/data/dataset.h"
+#include "worker/data/formats/open_data.h"
+
+namespace gg {
+
+// `test` is null where the data has no test split. `fingerprint` covers both splits, whole, and
+// does not depend on where they lie. `format` and `held_out` are left to OpenData.
+using FoundData = OpenedData;
+
+inline void NoteSkipped(FoundData& found, std::string name, std::string reason) {
+  ++found.skipped_count;
+  if (found.skipped.size() < OpenedData::kMaxSkippedListed) {
+    found.skipped.push_back({std::move(name), std::move(reason)});
+  }
+}
+
+// The split that a name of a file, directory or array stands for, by its words in any letter case:
+// "train", "x_train", "imagenet-train-0001.tar"; "test", "val", "valid", "validation", "t10k".
+// If it has several such words, the last one counts.
+std::optional<Split> SplitNamed(absl::string_view name);
+
+// Whether a name with a word of the test split says "test" or "t10k". Where data has both a test
+// and a validation split, the labelled test split wins, and a warning names the one left out.
+bool NamesTestProper(absl::string_view name);
+
+// Hidden or made by a system: .DS_Store, ._a.jpg, .ipynb_checkpoints, __MACOSX, Thumbs.db, @eaDir.
+bool IsHiddenName(absl::string_view name);
+
+// Whether it ends in .jpg, .jpeg, .jpe, .jfif, .png or .webp, in any letter case.
+bool HasImageExtension(absl::string_view name);
+
+// A user's name or a message that quotes one, as one line of valid UTF-8.
+std::string PrintableText(absl::string_view text);
+
+// The sizes of the records that UsualImageShape looks at, with its errors.
+absl::StatusOr<std::vector<SampleShape>> ProbeImageShapes(const Dataset& images);
+
+// The size that images get if the job names none, from the headers of up to 64 evenly spaced
+// records: their common size if they agree and have at most 1024 pixels a side, else the most
+// frequent size if it has at most 256, else 224 x 224. Bad records are passed over. kDataLoss: all
+// are bad; other errors of Dataset::Read.
+absl::StatusOr<SampleShape> UsualImageShape(const Dataset& images);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_DATA_FORMATS_FOUND_DATA_H_

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/data/formats/image_folder.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "core/first_names.h"
+#include "core/status.h"
+#include "worker/data/formats/cache_file.h"
+#include "worker/data/formats/class_tree.h"
+#include "worker/data/formats/hasher.h"
+#include "worker/data/formats/listing.h"
+
+namespace gg {
+namespace {
+
+constexpr int64_t kFingerprintedImages = 16;
+constexpr size_t kShownClasses = 8;
+
+class ImageFiles final : public Dataset {
+ public:
+  // `labels` has the label of each class of `tree`.
+  ImageFiles(ClassTree tree, std::vector<int32_t> labels)
+      : tree_(std::move(tree)), labels_(std::move(labels)) {
+    encoding = RecordEncoding::kImage;
+  }
+
+  int64_t size() const override { return tree_.index->size(); }
+  // Not from the index, so that a pass over the labels brings none of its pages into memory.
+  int32_t label(int64_t i) const override {
+    const std::vector<int64_t>& ends = tree_.class_ends;
+    return labels_[static_cast<size_t>(std::upper_bound(ends.begin(), ends.end(), i) -
+                                       ends.begin())];
+  }
+  absl::Status Read(int64_t i, std::vector<uint8_t>& record) const override {
+    const int descriptor = open(Path(i).c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (descriptor < 0) return OpenFailure(errno);
+    const DataFile file(descriptor, "");
+    if (!file.regular()) return absl::DataLossError("not a regular file");
+    if (file.size() > kMaxRecordBytes) {
+      return absl::DataLossError(absl::StrCat("the file has ", file.size(),
+                                              " bytes, more than the limit of ", kMaxRecordBytes));
+    }
+    record.resize(file.size());
+    return file.ReadAt(0, absl::MakeSpan(record));
+  }
+  std::string Name(int64_t i) const override { return PrintableText(Path(i)); }
+
+  absl::Status AddTo(Hasher& fingerprint) const {
+    fingerprint.AddNumber(tree_.index->checksum());
+    for (const std::string& name : tree_.classes) fingerprint.AddText(name);
+    const int64_t count = std::min(size(), kFingerprintedImages);
+    std::vector<uint8_t> record;
+    for (int64_t k = 0; k < count; ++k) {
+      const absl::Status read = Read(k * size() / count, record);
+      if (!read.ok() && !absl::IsDataLoss(read)) return read;
+      if (!read.ok()) record.clear();
+      fingerprint.AddNumber(record.size()).AddBytes(record);
+    }
+    tree_.index->ReleasePages();
+    return absl::OkStatus();
+  }
+
+ private:
+  std::string Path(int64_t i) const { return PathIn(tree_.root, tree_.index->ReadName(i)); }
+
+  // A lost mount or a lack of descriptors is no fault of the record, and must not be skipped.
+  absl::Status OpenFailure(int error) const {
+    struct stat info {};
+    if (error == EMFILE || error == ENFILE || error == ENOMEM ||
+        stat(tree_.root.c_str(), &info) != 0) {
+      return absl::FailedPreconditionError(
+          FileError(error, PrintableText(tree_.root) + ": cannot read the images").message());
+    }
+    return absl::DataLossError(FileError(error, "cannot open the file").message());
+  }
+
+  const ClassTree tree_;
+  const std::vector<int32_t> labels_;
+};
+
+void ReportSkipped(const ClassTree& tree, const std::string& field, FoundData& found) {
+  const RecordIndex& index = *tree.index;
+  std::vector<std::string> names;
+  for (const SkippedFile& file : index.skipped()) {
+    NoteSkipped(found, PathIn(tree.root, file.name), file.reason);
+    names.push_back(absl::StrCat(file.name, " (", file.reason, ")"));
+  }
+  found.skipped_count += index.skipped_count() - std::ssize(index.skipped());
+  const auto warn = [&](const std::string& message, std::string remedy) {
+    found.warnings.push_back({field, absl::StrCat(tree.root, ": ", message), std::move(remedy)});
+  };
+  if (tree.unreadable_images > 0) {
+    warn(absl::StrCat(tree.unreadable_images, " image(s) are NOT USED, because only JPEG, PNG and ",
+                      "WebP can be read; the first skipped file is ", names.front()),
+         "convert them to PNG or JPEG; `ggctl data inspect` lists them");
+  }
+  if (tree.loose_images > 0) {
+    warn(absl::StrCat(tree.loose_images, " image(s) lie in no class directory and are not used"),
+         "move each into the directory of its class");
+  }
+  if (index.skipped_count() > tree.unreadable_images + tree.loose_images) {
+    warn(absl::StrCat(index.skipped_count(), " file(s) are skipped, such as ", names.front()),
+         "`ggctl data inspect` lists them; remove them to silence this warning");
+  }
+  if (!tree.empty_classes.empty()) {
+    warn(absl::StrCat("these directories hold no readable image and count as no class: ",
+                      FirstNames(tree.empty_classes, kShownClasses)),
+         "add images to them, or remove them");
+  }
+}
+
+absl::Status ExpectTwoClasses(const ClassTree& train) {
+  if (train.classes.size() >= 2) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(
+      train.root, ": training needs at least 2 classes, but ",
+      train.classes.empty() ? "no directory" : "only the directory " + train.classes.front(),
+      " holds JPEG, PNG or WebP images; ",
+      train.unreadable_images > 0
+          ? absl::StrCat("convert the ", train.unreadable_images, " images of other kinds to PNG")
+          : "put the images of each class into a directory of its own"));
+}
+
+// The training labels of the classes of `test`; none if it is unlabelled.
+absl::StatusOr<std::vector<int32_t>> MatchClasses(const ClassTree& train, const ClassTree& test) {
+  std::vector<int32_t> labels;
+  std::vector<std::string> unknown;
+  for (const std::string& name : test.classes) {
+    const auto match = std::lower_bound(train.classes.begin(), train.classes.end(), name);
+    if (match == train.classes.end() || *match != name) {
+      unknown.push_back(name);
+    } else {
+      labels.push_back(static_cast<int32_t>(match - train.classes.begin()));
+    }
+  }
+  if (unknown.empty() || test.classes.size() == 1) return labels;
+  return absl::InvalidArgumentError(
+      absl::StrCat(test.root, ": has classes without images in ", train.root, ": ",
+                   FirstNames(unknown, kShownClasses),
+                   "; add training images, or rename or remove these directories"));
+}
+
+// Null if none of the directories has labels.
+absl::StatusOr<std::shared_ptr<ImageFiles>> OpenTestImages(const ImageFolderPaths& paths,
+                                                           const ClassTree& train,
+                                                           const OpenOptions& options,
+                                                           FoundData& found) {
+  const std::string field = paths.test_required ? "spec.data.test_path" : "spec.data.path";
+  std::shared_ptr<ImageFiles> test;
+  std::string used;
+  for (const std::string& root : paths.tests) {
+    if (test != nullptr) {
+      found.warnings.push_back({field,
+                                absl::StrCat(root, ": is not used; the test split is ", used),
+                                "set data.test_path to choose the test split"});
+      continue;
+    }
+    GG_ASSIGN_OR_RETURN(ClassTree tree, IndexClassTree(root, options));
+    GG_ASSIGN_OR_RETURN(std::vector<int32_t> labels, MatchClasses(train, tree));
+    if (labels.empty()) {
+      const std::string message = absl::StrCat(
+          root, ": is unlabelled (no readable image lies in a directory named for a training class",
+          tree.classes.empty() ? "" : "; it has only " + tree.classes.front(), ")");
+      const std::string remedy = "to evaluate on it, sort its images into class directories";
+      if (paths.test_required) return absl::InvalidArgumentError(message + "; " + remedy);
+      found.warnings.push_back({field, message + " and is not used", remedy});
+      continue;
+    }
+    ReportSkipped(tree, field, found);
+    used = root;
+    test = std::make_shared<ImageFiles>(std::move(tree), std::move(labels));
+  }
+  return test;
+}
+
+}  // namespace
+
+absl::StatusOr<FoundData> OpenImageFolder(const ImageFolderPaths& paths,
+                                          const OpenOptions& options) {
+  FoundData found;
+  GG_ASSIGN_OR_RETURN(const ClassTree tree, IndexClassTree(paths.train, options));
+  GG_RETURN_IF_ERROR(ExpectTwoClasses(tree));
+  ReportSkipped(tree, "spec.data.path", found);
+  GG_ASSIGN_OR_RETURN(std::vector<int32_t> labels, MatchClasses(tree, tree));
+  const auto train = std::make_shared<ImageFiles>(tree, std::move(labels));
+  GG_ASSIGN_OR_RETURN(const std::shared_ptr<ImageFiles> test,
+                      OpenTestImages(paths, tree, options, found));
+  GG_ASSIGN_OR_RETURN(const SampleShape shape, UsualImageShape(*train));
+  Hasher fingerprint;
+  for (ImageFiles* const set : {train.get(), test.get()}) {
+    if (set == nullptr) continue;
+    set->shape = shape;
+    set->classes = std::ssize(tree.classes);
+    for (const std::string& name : tree.classes) set->class_names.push_back(PrintableText(name));
+    GG_RETURN_IF_ERROR(set->AddTo(fingerprint));
+  }
+  found.train = train;
+  found.test = test;
+  found.fingerprint = fingerprint.value();
+  return found;
+}
+
+}  // namespace gg

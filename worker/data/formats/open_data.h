@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds a job's data set and opens both splits (docs/formats/datasets.md). No record stays in
+// memory. The index of the records is built once and cached.
+// Thread-safety: functions of their arguments and the file system; processes may share a cache.
+#ifndef GOSSIPGRAD_WORKER_DATA_FORMATS_OPEN_DATA_H_
+#define GOSSIPGRAD_WORKER_DATA_FORMATS_OPEN_DATA_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "core/spec/job_spec.h"
+#include "worker/data/dataset.h"
+
+namespace gg {
+
+struct OpenOptions {
+  uint64_t seed = 0;      // of synthetic data, the hold-out and stratified subsets
+  std::string cache_dir;  // for indexes, unpacked files and fetched shards; "" = nothing is kept
+  // The loss can take float targets, so npy targets that are no integer labels stay as they are.
+  bool float_targets = false;
+  // Asked often during long work, and never after OpenData has returned; its error is returned.
+  std::function<absl::Status()> may_continue = [] { return absl::OkStatus(); };
+};
+
+// A file or tar member that lies among the samples and is none, such as notes.txt or a GIF.
+struct SkippedFile {
+  std::string name, reason;
+};
+
+// Something that may spoil the result, with the job field that it concerns.
+struct DataWarning {
+  std::string field;  // "spec.data.limit_train"
+  std::string message, remedy;
+};
+
+struct OpenedData {
+  static constexpr size_t kMaxSkippedListed = 100;
+
+  std::string format;                          // never "auto"
+  std::shared_ptr<const Dataset> train, test;  // neither is empty; they differ only in samples
+  bool held_out = false;          // the data has no test split, so `test` is a share of it
+  bool integer_features = false;  // kFloats records come from integers, perhaps token ids
+  uint64_t fingerprint = 0;       // equal on workers that have the same data, wherever it lies
+  std::vector<DataWarning> warnings = {};
+  int64_t skipped_count = 0;  // hidden and system files are not counted
+  std::vector<SkippedFile> skipped = {};
+};
+
+// kNotFound: nothing at the path, or no data set there (says what lies there instead, and the
+// remedy). kInvalidArgument: ambiguous or unsupported data, or a field that does not fit it.
+// kDataLoss: corrupt content, with file and offset. kPermissionDenied and kFailedPrecondition: a
+// file or server that cannot be read.
+absl::StatusOr<OpenedData> OpenData(const DataSpec& spec, const OpenOptions& options);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_DATA_FORMATS_OPEN_DATA_H_

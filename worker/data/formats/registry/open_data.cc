@@ -1,0 +1,326 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/data/formats/open_data.h"
+
+#include <algorithm>
+#include <cmath>
+#include <filesystem>
+#include <new>
+#include <utility>
+
+#include "absl/algorithm/container.h"
+#include "absl/strings/str_cat.h"
+#include "core/first_names.h"
+#include "core/spec/data_paths.h"
+#include "core/spec/transforms.h"
+#include "core/status.h"
+#include "worker/data/formats/cache_file.h"
+#include "worker/data/formats/formats.h"
+#include "worker/data/formats/hasher.h"
+#include "worker/data/formats/image_folder.h"
+#include "worker/data/formats/npy/npy.h"
+#include "worker/data/formats/registry/discovery.h"
+#include "worker/data/formats/registry/subset.h"
+#include "worker/data/formats/webdataset/webdataset.h"
+
+namespace gg {
+namespace {
+
+absl::StatusOr<FoundData> OpenSynthetic(const DataSpec& spec, const OpenOptions& options) {
+  DataSpec made = spec;
+  if (spec.subset == "stratified") made.limit_train = made.limit_test = 0;
+  FoundData found;
+  for (const Split split : {Split::kTrain, Split::kTest}) {
+    GG_RETURN_IF_ERROR(options.may_continue());
+    absl::StatusOr<MemoryDataset> set = MakeSynthetic(made, split, options.seed);
+    if (!set.ok()) return Annotate(set.status(), SplitTitle(split));
+    (split == Split::kTrain ? found.train : found.test) =
+        std::make_shared<MemoryDataset>(*std::move(set));
+  }
+  return found;
+}
+
+absl::StatusOr<FoundData> OpenImages(const DataSpec& spec, const OpenOptions& options) {
+  GG_ASSIGN_OR_RETURN(ImageFolderPaths paths, Survey().ImageSplitsIn(spec.path));
+  if (!spec.test_path.empty()) {
+    if (IsUrl(spec.test_path)) {
+      return absl::InvalidArgumentError(
+          "data.test_path is a URL, but image folders must be local; name a directory");
+    }
+    paths.tests = {spec.test_path};
+    paths.test_required = true;
+  }
+  return OpenImageFolder(paths, options);
+}
+
+struct Format {
+  absl::string_view name;
+  absl::StatusOr<FoundData> (*open)(const DataSpec&, const OpenOptions&);
+  // Released workers and checkpoints rely on two rules for these formats: a limit keeps the first
+  // samples, and the fingerprint is PixelFingerprint.
+  bool hashed_whole = false;
+  bool takes_test_path = false;
+};
+
+// To add a format: its reader, a line here, and its signs in Survey::SetsIn.
+constexpr Format kFormats[] = {
+    {.name = "image-folder", .open = OpenImages, .takes_test_path = true},
+    {.name = "webdataset", .open = OpenWebDataset, .takes_test_path = true},
+    {.name = "npy", .open = OpenNpy},
+    {.name = "idx", .open = OpenIdx, .hashed_whole = true},
+    {.name = "cifar10", .open = OpenCifar10, .hashed_whole = true},
+    {.name = "cifar100", .open = OpenCifar100, .hashed_whole = true},
+    {.name = "synthetic", .open = OpenSynthetic, .hashed_whole = true},
+};
+
+const Format* FormatNamed(absl::string_view name) {
+  const auto format = absl::c_find_if(kFormats, [&](const Format& f) { return f.name == name; });
+  return format == std::end(kFormats) ? nullptr : format;
+}
+
+absl::Status CheckDataFields(const DataSpec& spec) {
+  if (spec.limit_train < 0 || spec.limit_test < 0) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "data.limit_train and data.limit_test must not be negative (0: all); they are ",
+        spec.limit_train, " and ", spec.limit_test));
+  }
+  if (spec.subset != "auto" && spec.subset != "first" && spec.subset != "stratified") {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "data.subset '", spec.subset, "' is unknown; choose one of auto, first, stratified"));
+  }
+  if (spec.format == "auto" || FormatNamed(spec.format) != nullptr) return absl::OkStatus();
+  std::string known = "auto";
+  for (const Format& format : kFormats) absl::StrAppend(&known, ", ", format.name);
+  return absl::InvalidArgumentError(
+      absl::StrCat("data.format '", spec.format, "' is unknown; choose one of ", known));
+}
+
+std::string ShapeText(const SampleShape& shape) {
+  return absl::StrCat(shape.channels, " x ", shape.height, " x ", shape.width);
+}
+
+// `path` may be DIR/train, beside a test split that the job could use.
+void WarnOfTestSibling(const std::string& path, const Format& format, OpenedData& data) {
+  std::filesystem::path directory = std::filesystem::path(path).lexically_normal();
+  if (!directory.has_filename()) directory = directory.parent_path();
+  if (IsUrl(path) || SplitNamed(directory.filename().string()) != Split::kTrain) return;
+  const std::string parent = directory.has_parent_path() ? directory.parent_path().string() : ".";
+  const std::vector<std::string> tests = Survey().SplitDirectories(parent, Split::kTest);
+  if (tests.empty()) return;
+  data.warnings.push_back({"spec.data.path",
+                           absl::StrCat(PathIn(parent, tests.front()), " is not used; a share of ",
+                                        path, " is held out instead"),
+                           format.takes_test_path
+                               ? absl::StrCat("set data.path to ", parent, " to use it")
+                               : "put the files of both splits into one directory"});
+}
+
+// Both of these add what decides their choice of samples to `choice`.
+absl::Status HoldOut(const DataSpec& spec, uint64_t seed, OpenedData& data, std::string& choice) {
+  const int64_t size = data.train->size();
+  if (!(spec.holdout > 0 && spec.holdout < 1) || size < 2) {
+    return absl::InvalidArgumentError(absl::StrCat(DisplayPath(spec.path),
+                                                   ": has no test split, and data.holdout ",
+                                                   spec.holdout, " of ", size,
+                                                   " sample(s) cannot be held out; that takes a "
+                                                   "share between 0 and 1 and at least 2 samples"));
+  }
+  const int64_t classes =
+      absl::c_count_if(CountLabels(*data.train), [](int64_t count) { return count > 0; });
+  // Every class stays in the training split, unless that would leave nothing to hold out.
+  const int64_t share = std::llround(spec.holdout * static_cast<double>(size));
+  const int64_t kept = std::min(std::max(size - share, classes), size - 1);
+  std::vector<bool> chosen = DrawStratified(*data.train, kept, Rng(seed, "data/holdout"));
+  const std::shared_ptr<const Dataset> all =
+      std::exchange(data.train, SubsetOf(data.train, chosen));
+  chosen.flip();
+  data.test = SubsetOf(all, chosen);
+  data.held_out = true;
+  absl::StrAppend(&choice, " holdout ", size - kept, " ", seed);
+  return absl::OkStatus();
+}
+
+void ApplyLimit(const DataSpec& spec, bool stratified, uint64_t seed, Split split, OpenedData& data,
+                std::string& choice) {
+  const bool train = split == Split::kTrain;
+  const std::string field = train ? "limit_train" : "limit_test";
+  const int64_t limit = train ? spec.limit_train : spec.limit_test;
+  std::shared_ptr<const Dataset>& set = train ? data.train : data.test;
+  // Synthetic samples beyond the limit may never have been made; they are of any class.
+  const bool unmade = data.format == "synthetic" && !stratified;
+  if (limit == 0 || limit >= (!unmade ? set->size()
+                              : train ? spec.train_samples
+                                      : spec.test_samples)) {
+    return;
+  }
+  std::vector<int64_t> before(static_cast<size_t>(set->classes), 1);
+  if (!unmade) {
+    before = CountLabels(*set);
+    set = SubsetOf(set, stratified ? DrawStratified(*set, limit, Rng(seed, "data/" + field))
+                                   : std::vector<bool>(static_cast<size_t>(limit), true));
+  }
+  absl::StrAppend(&choice, " ", field, " ", limit, stratified ? absl::StrCat(" ", seed) : "");
+
+  const std::vector<int64_t> after = CountLabels(*set);
+  std::vector<std::string> missing;
+  int64_t classes = 0;
+  for (size_t label = 0; label < before.size(); ++label) {
+    classes += before[label] > 0;
+    if (before[label] == 0 || after[label] > 0) continue;
+    missing.push_back(set->class_names.empty() ? absl::StrCat(label) : set->class_names[label]);
+  }
+  if (missing.empty()) return;
+  data.warnings.push_back(
+      {"spec.data." + field,
+       absl::StrCat(field, " keeps ", stratified ? "" : "the first ", limit,
+                    " samples, which leaves out ", missing.size(), " of ", classes,
+                    " classes: ", FirstNames(missing, 10)),
+       absl::StrCat("data.subset: stratified keeps every class in proportion",
+                    limit < classes ? absl::StrCat(" if the limit is at least ", classes) : "")});
+}
+
+absl::Status WarnOfImageSize(const DataSpec& spec, OpenedData& data) {
+  const TransformSpec transform = WithPreset(spec).transform;
+  if (data.train->encoding != RecordEncoding::kImage || !transform.resize.empty() ||
+      !transform.center_crop.empty() || !transform.random_resized_crop.empty() ||
+      !transform.random_crop.empty()) {
+    return absl::OkStatus();
+  }
+  const SampleShape used = data.train->shape;
+  for (const Dataset* set : {data.train.get(), data.test.get()}) {
+    if (set == nullptr) continue;
+    GG_ASSIGN_OR_RETURN(const std::vector<SampleShape> shapes, ProbeImageShapes(*set));
+    const auto other = absl::c_find_if(shapes, [&](const SampleShape& s) { return s != used; });
+    if (other == shapes.end()) continue;
+    data.warnings.push_back(
+        {"spec.data.transform",
+         absl::StrCat("some images have another size, such as ", other->height, " x ", other->width,
+                      ", and the job names no resize or crop, so all are scaled to ", used.height,
+                      " x ", used.width, " (height x width)"),
+         "set data.transform.resize and center_crop, or data.transform.preset: imagenet"});
+    break;
+  }
+  return absl::OkStatus();
+}
+
+// Released checkpoints and workers carry this value, so it must never change.
+absl::StatusOr<uint64_t> PixelFingerprint(const OpenedData& data, const OpenOptions& options) {
+  Hasher hash;
+  std::vector<uint8_t> record;
+  for (const Dataset* set : {data.train.get(), data.test.get()}) {
+    for (const int64_t number :
+         {set->shape.channels, set->shape.height, set->shape.width, set->classes, set->size()}) {
+      hash.AddBytes(ObjectBytes(number));
+    }
+    for (int64_t i = 0; i < set->size(); ++i) hash.AddBytes(ObjectBytes(set->label(i)));
+    hash.AddNumber(static_cast<uint64_t>(set->size()) * set->shape.bytes());
+    for (int64_t i = 0; i < set->size(); ++i) {
+      if (i % 256 == 0) GG_RETURN_IF_ERROR(options.may_continue());
+      if (const absl::Status read = set->Read(i, record); !read.ok()) {
+        return Annotate(read, set->Name(i));
+      }
+      hash.AddBytes(record);
+    }
+  }
+  return hash.value();
+}
+
+// data.fingerprint stands for the versions of the files. The cached file is the value and its hash.
+absl::StatusOr<uint64_t> CachedPixelFingerprint(const OpenedData& data, const std::string& path,
+                                                const std::string& choice,
+                                                const OpenOptions& options) {
+  uint64_t words[2] = {};
+  const auto make = [&](AppendBytes append) -> absl::Status {
+    GG_ASSIGN_OR_RETURN(words[0], PixelFingerprint(data, options));
+    words[1] = Hasher().AddNumber(words[0]).value();
+    return append(ObjectBytes(words));
+  };
+  const auto usable = [&](const DataFile& file) {
+    return file.ReadAt(0, {reinterpret_cast<uint8_t*>(words), sizeof(words)}).ok() &&
+           words[1] == Hasher().AddNumber(words[0]).value();
+  };
+  const std::string key = absl::StrCat("fingerprint ", data.format, " ", data.train->classes,
+                                       choice, " of ", CanonicalPath(path));
+  GG_RETURN_IF_ERROR(
+      CachedFile(options, key, absl::StrCat(data.fingerprint), make, usable).status());
+  return words[0];
+}
+
+absl::StatusOr<OpenedData> FindAndOpen(const DataSpec& spec, const OpenOptions& options) {
+  GG_RETURN_IF_ERROR(CheckDataFields(spec));
+  const bool synthetic = spec.format == "synthetic";
+  Sighting set = {spec.format, spec.path};
+  if (!synthetic) {
+    GG_ASSIGN_OR_RETURN(set, DiscoverData(spec, options));
+  }
+  const Format& format = *FormatNamed(set.format);
+  if (!spec.test_path.empty() && !format.takes_test_path) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("data.test_path is for image-folder and webdataset, but the data has format ",
+                     format.name, "; remove it, and keep both splits under data.path"));
+  }
+  DataSpec located = spec;
+  located.path = set.path;
+  GG_ASSIGN_OR_RETURN(OpenedData data, format.open(located, options));
+  data.format = set.format;
+  if (data.test != nullptr && data.test->shape != data.train->shape) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        DisplayPath(set.path), ": training samples are ", ShapeText(data.train->shape),
+        ", but test samples are ", ShapeText(data.test->shape), "; use the two splits of one set"));
+  }
+  if (spec.classes != DataSpec().classes && spec.classes != data.train->classes) {
+    data.warnings.push_back({"spec.data.classes",
+                             absl::StrCat("data.classes is ", spec.classes, " and is ignored: the ",
+                                          format.name, " data has ", data.train->classes),
+                             "remove data.classes, or check data.path"});
+  }
+  GG_RETURN_IF_ERROR(WarnOfImageSize(spec, data));
+
+  std::string choice;
+  if (data.test == nullptr) {
+    GG_RETURN_IF_ERROR(HoldOut(spec, options.seed, data, choice));
+    WarnOfTestSibling(set.path, format, data);
+  }
+  const bool stratified = spec.subset == "auto" ? !format.hashed_whole : spec.subset != "first";
+  for (const Split split : {Split::kTrain, Split::kTest}) {
+    ApplyLimit(spec, stratified, options.seed, split, data, choice);
+  }
+  if (synthetic) {
+    GG_ASSIGN_OR_RETURN(data.fingerprint, PixelFingerprint(data, options));
+  } else if (format.hashed_whole) {
+    GG_ASSIGN_OR_RETURN(data.fingerprint, CachedPixelFingerprint(data, set.path, choice, options));
+  } else if (!choice.empty()) {
+    data.fingerprint = Hasher().AddNumber(data.fingerprint).AddText(choice).value();
+  }
+  return data;
+}
+
+}  // namespace
+
+absl::StatusOr<OpenedData> OpenData(const DataSpec& spec, const OpenOptions& options) {
+  // Readers add context to errors, but the caller gets its own back as it gave it.
+  absl::Status stopped;
+  OpenOptions watched = options;
+  const auto may_continue = [&] {
+    if (stopped.ok()) stopped = options.may_continue();
+    return stopped;
+  };
+  watched.may_continue = may_continue;
+  absl::StatusOr<OpenedData> data;
+  try {
+    data = FindAndOpen(spec, watched);
+  } catch (const std::bad_alloc&) {
+    return absl::ResourceExhaustedError(absl::StrCat(
+        "data of format ", spec.format,
+        ": not enough memory to hold all samples; set data.limit_train and data.limit_test"));
+  }
+  GG_RETURN_IF_ERROR(stopped);
+  if (!data.ok()) return absl::Status(data.status().code(), PrintableText(data.status().message()));
+  for (DataWarning& warning : data->warnings) {
+    warning.message = PrintableText(warning.message);
+    warning.remedy = PrintableText(warning.remedy);
+  }
+  for (SkippedFile& file : data->skipped) file.name = PrintableText(file.name);
+  return data;
+}
+
+}  // namespace gg
