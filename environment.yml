@@ -27,6 +27,10 @@ dependencies:
   - nlohmann_json
   - xxhash
   - zlib
+  - libjpeg-turbo
+  - libpng
+  - libwebp-base
+  - libcurl
   - rdma-core
   - gtest
   - gmock

@@ -43,8 +43,12 @@ gg_layer(worker/nn           core core/spec kernels model)
 gg_layer(worker/nn/plan      core core/spec kernels model model/ops worker/nn)
 gg_layer(worker/nn/models    core core/spec kernels model model/onnx model/zoo worker/nn worker/nn/plan)
 gg_layer(worker/optim        core core/spec kernels worker/nn)
-gg_layer(worker/data         core core/spec)
-gg_layer(worker/data/formats core core/spec worker/data)
+gg_layer(worker/data/image   core core/spec)
+gg_layer(worker/data         core core/spec worker/data/image)
+gg_layer(worker/data/formats core core/spec worker/data worker/data/image)
+gg_layer(worker/data/formats/webdataset core core/spec worker/data worker/data/image worker/data/formats)
+gg_layer(worker/data/formats/npy        core core/spec worker/data worker/data/formats)
+gg_layer(worker/data/formats/registry   core core/spec worker/data worker/data/image worker/data/formats worker/data/formats/webdataset worker/data/formats/npy)
 gg_layer(worker/transport    core core/metrics)
 gg_layer(worker/transport/inproc core core/metrics worker/transport)
 gg_layer(worker/transport/grpc   core core/metrics platform worker/transport proto security security/grpc)
@@ -57,7 +61,7 @@ gg_layer(worker/train        core core/spec core/schedule core/metrics kernels w
 gg_layer(worker/checkpoint   core core/metrics core/spec kernels model model/safetensors worker/nn worker/data worker/exchange worker/trade worker/train)
 gg_layer(worker/control      core core/spec core/metrics proto proto/codec security security/grpc)
 gg_layer(worker/daemon       core core/spec core/schedule core/metrics model model/onnx model/safetensors kernels kernels/registry telemetry telemetry/grpc proto proto/codec
-                             worker/nn worker/nn/models worker/data worker/data/formats worker/optim worker/exchange worker/trade worker/train worker/checkpoint
+                             worker/nn worker/nn/models worker/data worker/data/formats worker/data/formats/registry worker/optim worker/exchange worker/trade worker/train worker/checkpoint
                              worker/transport worker/transport/inproc worker/transport/grpc worker/transport/verbs rdma rdma/check worker/control platform platform/flags security security/grpc)
 gg_layer(coordinator/state   core core/spec core/schedule)
 gg_layer(coordinator/history core coordinator/state coordinator/store proto proto/codec)
@@ -65,9 +69,11 @@ gg_layer(coordinator/store   core core/spec coordinator/state proto proto/codec)
 gg_layer(coordinator/service core core/spec core/metrics proto proto/codec coordinator/state coordinator/history coordinator/store web security security/grpc)
 gg_layer(coordinator/daemon  core core/spec core/metrics telemetry telemetry/grpc proto proto/codec coordinator/state coordinator/store coordinator/service web platform platform/flags security security/grpc)
 gg_layer(ggctl               core core/spec core/schedule model model/ops model/zoo model/onnx model/safetensors proto proto/codec platform platform/flags worker/checkpoint worker/data worker/data/formats
+                             worker/data/image worker/data/formats/registry ggctl/data
                              proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web kernels kernels/cuda/base
                              ggctl/jobfile ggctl/cluster ggctl/report ggctl/doctor)
 gg_layer(ggctl/jobfile       core core/spec proto/json/spec)
+gg_layer(ggctl/data          core core/spec platform worker/data worker/data/image worker/data/formats worker/data/formats/webdataset worker/data/formats/registry)
 gg_layer(ggctl/report        core ggctl/jobfile)
 gg_layer(ggctl/cluster       core platform security)
 gg_layer(ggctl/doctor        core platform rdma rdma/check)

@@ -22,6 +22,8 @@
 namespace gg {
 namespace {
 
+using Json = nlohmann::ordered_json;
+
 // Of a shard, and of the cache for a remote source.
 constexpr int64_t kMaxConvertMib = int64_t{1} << 24;
 
@@ -42,7 +44,6 @@ absl::StatusOr<ConvertResult> ConvertWithProgress(Session& session, const Opened
 
 void ShowConverted(Session& session, const DataConvertOptions& options, const OpenedData& data,
                    const ConvertResult& result) {
-  using Json = nlohmann::ordered_json;
   Json section = {{"format", "webdataset"}, {"path", AbsoluteDataPath(options.directory)}};
   if (data.train->shape.channels == 1) section["transform"] = {{"grayscale", true}};
   if (IsDocument(options.output)) {

@@ -66,12 +66,9 @@ std::vector<int64_t> TransformedShape(const DataSpec& data, std::vector<int64_t>
   const TransformSpec t = WithPreset(data).transform;
   if (t.grayscale) shape[0] = 1;
   std::vector<int64_t> size = CropOf(t);
-  if (size.empty() && t.resize.size() == 2) size = t.resize;
-  if (!size.empty()) return {shape[0], size.front(), size.back()};
-  const int64_t shorter = std::min(shape[1], shape[2]);
-  if (t.resize.empty() || shorter <= 0) return shape;
-  // torchvision rounds the longer side down.
-  return {shape[0], shape[1] * t.resize[0] / shorter, shape[2] * t.resize[0] / shorter};
+  if (size.empty()) size = t.resize;
+  if (size.empty()) return shape;
+  return {shape[0], size.front(), size.back()};
 }
 
 }  // namespace gg

@@ -105,12 +105,9 @@ class Runs(ClusterTest):
 
     def test_own_images_become_a_comparison(self):
         """The way of docs/own-data.md, with less of everything."""
-        images, packed, page = self.folder / "shapes", self.folder / "shapes-idx", self.folder / "shapes.html"
+        images, page = self.folder / "shapes", self.folder / "shapes.html"
         command([SOURCE / "examples/draw-shapes", images, "--train", 40, "--test", 10])
-        said = command([SOURCE / "scripts/images-to-idx", images, packed])
-        self.assertIn("# 120 training and 30 test images of 20 x 20; classes: 0 disc, 1 ring, 2 square", said)
-        self.assertIn(f"path: {packed}", said)
-        run = self.start("compare", "-f", SOURCE / "examples/own-images.yaml", "--set", f"data.path={packed}",
+        run = self.start("compare", "-f", SOURCE / "examples/own-images.yaml", "--set", f"data.path={images}",
                          "--set", "train.epochs=1", "--workers", 2, "--algorithms", "gossip-grad,allreduce",
                          "-o", "html", "--out", page)
         self.assertEqual(run.finish(120), 0, run.stderr())

@@ -167,7 +167,7 @@ class EpochCluster {
   static constexpr int64_t kBatch = 2;
 
   const EpochRun run_;
-  const Dataset set_;
+  const NumberedSamples set_;
   std::vector<std::unique_ptr<ShardStore>> stores_;
   SimClock clock_;
   SimNetwork network_;

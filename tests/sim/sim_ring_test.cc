@@ -30,6 +30,7 @@ struct RingScenario {
   double lost = 0, damaged = 0, twice = 0;
   absl::Duration slowest_step = absl::Milliseconds(20), slowest_message = absl::Milliseconds(20);
   bool rendezvous = false;
+  bool lengths_differ = false;
   std::function<absl::Duration(Rank, uint64_t step)> pause;  // on top of a step
 };
 
@@ -37,7 +38,7 @@ class RingCluster {
  public:
   explicit RingCluster(const RingScenario& scenario)
       : s_(scenario),
-        set_(NumberedSamples(scenario.total)),
+        set_(scenario.total, scenario.lengths_differ),
         stores_(ShardsOf(set_, scenario.size)),
         network_(clock_, scenario.size,
                  {.seed = scenario.seed,
@@ -127,13 +128,29 @@ class RingCluster {
 
  private:
   const RingScenario s_;
-  const Dataset set_;
+  const NumberedSamples set_;
   std::vector<std::unique_ptr<ShardStore>> stores_;
   SimClock clock_{absl::Hours(200)};
   SimNetwork network_;
   std::vector<std::unique_ptr<PeerGroup>> groups_;
   std::vector<std::unique_ptr<SampleRing>> rings_;
 };
+
+TEST(SimRing, RecordsOfUnequalLengthSurviveLostCorruptAndRepeatedMessages) {
+  uint64_t repeated = 0;
+  for (uint64_t seed = 1; seed <= 30; ++seed) {
+    SCOPED_TRACE(seed);
+    RingScenario scenario;
+    scenario.size = 2 + static_cast<int>(seed % 4);
+    scenario.seed = seed;
+    scenario.lost = scenario.damaged = scenario.twice = 0.08;
+    scenario.lengths_differ = true;
+    RingCluster cluster(scenario);
+    cluster.Run(absl::Minutes(10));
+    repeated += cluster.total().messages_repeated;
+  }
+  EXPECT_GT(repeated, 0u);
+}
 
 TEST(SimRing, NoSampleIsLostOrDoubledWhateverHappensToMessages) {
   uint64_t lost = 0, damaged = 0, repeated = 0, late = 0;

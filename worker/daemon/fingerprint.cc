@@ -37,19 +37,6 @@ class Hash {
 
 }  // namespace
 
-uint64_t DataFingerprint(const Dataset& train, const Dataset& test) {
-  Hash hash;
-  for (const Dataset* split : {&train, &test}) {
-    hash.Add(split->shape.channels);
-    hash.Add(split->shape.height);
-    hash.Add(split->shape.width);
-    hash.Add(split->classes);
-    hash.Add(split->labels);
-    hash.Add(split->pixels);
-  }
-  return hash.value();
-}
-
 uint64_t ModelFingerprint(const ParamArena& arena, ConstFlat weights, const ModelSpec& model) {
   Hash hash;
   for (BlockIndex b = 0; b < arena.block_count(); ++b) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Numbers that workers compare before they train together: different data, another build's network
+// Numbers that workers compare before they train together: another build's network
 // or another schedule would otherwise be noticed hours later, or never. Thread-safety: pure
 // functions.
 #ifndef GOSSIPGRAD_WORKER_DAEMON_FINGERPRINT_H_
@@ -9,13 +9,9 @@
 #include <cstdint>
 
 #include "core/spec/job_spec.h"
-#include "worker/data/dataset.h"
 #include "worker/nn/param_arena.h"
 
 namespace gg {
-
-// Sizes, shape, labels and pixels of both splits.
-uint64_t DataFingerprint(const Dataset& train, const Dataset& test);
 
 // Names, shapes and places of all tensors, their weights, which the host can read, and a loss other than the default: a worker of a build that
 // does not know the field trains with the default.

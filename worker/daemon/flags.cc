@@ -13,6 +13,7 @@
 #include "core/status.h"
 #include "core/worker_id.h"
 #include "platform/affinity.h"
+#include "platform/cache_folder.h"
 #include "platform/cpu_quota.h"
 #include "platform/flags/empty_values.h"
 #include "platform/host.h"
@@ -21,7 +22,6 @@
 #include "platform/topology.h"
 #include "telemetry/build_version.h"
 #include "telemetry/metrics_markdown.h"
-#include "worker/daemon/cache_folder.h"
 #include "worker/daemon/environment.h"
 
 namespace gg {
@@ -124,12 +124,17 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
       "--rdma-relaxed-ordering", flags.rdma.relaxed_ordering,
       "let the RDMA device write to memory in any order, which is faster on some machines");
   app.add_option("--cache-dir", flags.cache_folder,
-                 "directory that caches kernel autotuning results; empty = no cache")
+                 "directory that caches kernel autotuning results, data set indexes and fetched "
+                 "shards; empty = no cache")
       ->capture_default_str()
       ->envname("GOSSIPGRAD_CACHE_DIR");
   app.add_option("--job-files", flags.job_files,
                  "directory that must contain every file a job names (default: any path this "
                  "process can access)");
+  app.add_option("--data-url", flags.data_urls,
+                 "prefix of the URLs that jobs may fetch data from; repeatable (default: none with "
+                 "--job-files, otherwise any)")
+      ->allow_extra_args(false);
   app.add_option("--port-file", flags.port_file,
                  "file to write the listening addresses to, as JSON");
   app.add_option("--topology", topology,

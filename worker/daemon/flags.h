@@ -7,6 +7,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -29,6 +30,7 @@ struct WorkerFlags {
   std::string device = "auto";
   RdmaWish rdma;
   std::string job_files;                        // JobParts::files
+  std::vector<std::string> data_urls;           // JobParts::data_urls
   std::string port_file;                        // "" = none
   std::string cache_folder;                     // "" = keep nothing
   std::map<std::string, std::string> topology;  // labels beside the host's name

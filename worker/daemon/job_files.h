@@ -7,6 +7,7 @@
 #define GOSSIPGRAD_WORKER_DAEMON_JOB_FILES_H_
 
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "core/spec/job_spec.h"
@@ -14,8 +15,9 @@
 namespace gg {
 
 // kPermissionDenied names the first field of `spec` whose path does not lie in `folder`, links and ".." followed. An empty
-// `folder` allows all.
-absl::Status CheckJobFiles(const JobSpec& spec, const std::string& folder);
+// `folder` allows all files. URLs must begin with one of `url_prefixes`, unless that and `folder` are both empty.
+absl::Status CheckJobFiles(const JobSpec& spec, const std::string& folder,
+                           const std::vector<std::string>& url_prefixes = {});
 
 }  // namespace gg
 

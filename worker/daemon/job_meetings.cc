@@ -204,8 +204,9 @@ absl::StatusOr<TrainingResult> JobRun::GoOn(const absl::Status& why) {
 absl::StatusOr<std::vector<int64_t>> JobRun::AgreeOnBatches() {
   GG_ASSIGN_OR_RETURN(
       const double own,
-      MeasureSpeed(*device_, model_->network(), *model_->data().train, spec_.data.mean,
-                   spec_.data.stddev, *parts_.clock, [this] { return orders_.stop(); }));
+      MeasureSpeed(*device_, model_->network(), *model_->data().train,
+                   {.spec = spec_.data, .seed = spec_.train.seed, .bad_records = bad_records_},
+                   *parts_.clock, [this] { return orders_.stop(); }));
   SpeedTable table(*device_, *here_->group, *parts_.clock);
   const auto interruptible = Interruptible(table);
   GG_ASSIGN_OR_RETURN(

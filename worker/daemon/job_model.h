@@ -14,7 +14,7 @@
 #include "core/spec/job_spec.h"
 #include "gossipgrad/v1/worker_control.pb.h"
 #include "kernels/device.h"
-#include "worker/daemon/dataset_cache.h"
+#include "worker/data/formats/open_data.h"
 #include "worker/nn/models/model_file.h"
 #include "worker/nn/network.h"
 
@@ -24,14 +24,14 @@ class JobModel {
  public:
   // With fresh weights, for batches of the size that the job names. `rank` separates what dropout draws. `device` outlives the
   // model. Errors: those of the file, the network and the device's precision.
-  static absl::StatusOr<JobModel> Make(const JobSpec& spec, LoadedData data, Device& device,
+  static absl::StatusOr<JobModel> Make(const JobSpec& spec, OpenedData data, Device& device,
                                        Rank rank);
 
   // The network for batches of another size, with fresh weights. Only where the batches of the job are proportional to speed.
   absl::Status MakeAnew(int64_t batch_size);
 
   Network& network() { return *network_; }
-  const LoadedData& data() const { return data_; }
+  const OpenedData& data() const { return data_; }
   const ModelFile& file() const { return file_; }
   int64_t least_batch() const;  // that the network can be trained with
 
@@ -43,10 +43,13 @@ class JobModel {
   absl::Status WriteOutput() const;
 
  private:
-  JobModel(const JobSpec& spec, LoadedData data, Device& device, Rank rank);
+  JobModel(const JobSpec& spec, OpenedData data, Device& device, Rank rank);
+
+  absl::StatusOr<model::Graph> Exported() const;
 
   JobSpec spec_;
-  LoadedData data_;
+  OpenedData data_;
+  InputShape input_ = {};  // after the transforms
   Device* device_;
   Rank rank_;
   ModelFile file_;  // without its graph where the network is made but once

@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "core/clock.h"
@@ -23,6 +24,8 @@ namespace gg {
 struct JobParts {
   std::string worker_id;
   std::string files;  // folder outside of which jobs may name no file; "" = none
+  std::vector<std::string> data_urls = {};  // prefixes of the URLs that jobs may name
+  std::string cache_dir = {};               // "" = none
   ComputeParts compute;
   JobTransports transports;
   PrometheusSink* metrics = nullptr;

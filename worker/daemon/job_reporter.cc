@@ -5,6 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "core/log_text.h"
+#include "core/utf8.h"
 
 namespace gg {
 
@@ -109,6 +111,7 @@ void JobReporter::OnEpoch(const EpochSummary& epoch) {
   out.set_epoch(epoch.epoch);
   out.set_train_loss(epoch.train_loss);
   out.set_evaluated(epoch.evaluated);
+  out.set_regression(epoch.regression);
   out.set_test_correct(epoch.test_correct);
   out.set_test_samples(epoch.test_samples);
   out.set_step(epoch.step);
@@ -148,6 +151,17 @@ void JobReporter::OnRingTrouble(uint64_t step, const absl::Status& why) {
                detail);
   p_.log->Warning("sample ring problem, training continues",
                   {{"job", p_.job_id}, {"step", absl::StrCat(step)}, {"detail", detail}});
+}
+
+void JobReporter::OnBadRecord(uint64_t step, const std::string& detail) {
+  SendIncident(step, "", "bad-record", detail);
+  p_.log->Warning("bad record skipped", {{"job", p_.job_id}, {"detail", detail}});
+}
+
+void JobReporter::OnDataWarning(const std::string& detail) {
+  const std::string text = LogLineOf(ValidUtf8(detail));
+  SendIncident(0, "", "data", text);
+  p_.log->Warning(text, {{"job", p_.job_id}});
 }
 
 void JobReporter::OnLoss(const std::string& worker_id, const absl::Status& why) {
@@ -266,6 +280,15 @@ void JobReporter::Finished(const TrainingResult& r, Model model) {
   out.set_squared_parameter_norm(r.squared_parameter_norm);
   out.set_replica_accuracy(r.replica_accuracy);
   out.set_average_correct(r.average_correct);
+  out.set_average_top5_correct(r.average_top5_correct);
+  out.set_regression(r.regression);
+  out.set_classes(r.classes);
+  constexpr size_t kMaxClassNameBytes = 1 << 20;  // of a control message
+  size_t name_bytes = 0;
+  for (const std::string& name : r.class_names) name_bytes += name.size() + 4;
+  if (name_bytes <= kMaxClassNameBytes) {
+    for (const std::string& name : r.class_names) out.add_class_names(ValidUtf8(name));
+  }
   out.set_average_samples(r.average_samples);
   out.set_average_loss_sum(r.average_loss_sum);
   out.set_model_checksum(r.model_checksum);

@@ -40,6 +40,9 @@ class JobReporter final : public Reporter {
   void OnEpoch(const EpochSummary& epoch) override;
   void OnIncident(const PartnerIncident& incident) override;
   void OnRingTrouble(uint64_t step, const absl::Status& why) override;
+  void OnBadRecord(uint64_t step, const std::string& detail) override;
+  // Something about the data that may spoil the result.
+  void OnDataWarning(const std::string& detail);
   // A member that the job cannot do without is not reached any more.
   void OnLoss(const std::string& worker_id, const absl::Status& why);
   // What this worker's model computes is not finite.

@@ -38,11 +38,10 @@ uint64_t FingerprintOfSchedule(const JobSpec& spec, const View& view) {
 
 }  // namespace
 
-JobRun::JobRun(const JobParts& parts, const gossipgrad::v1::Assign& assign, DatasetCache& datasets,
-               JobOrders& orders, PairWatch& pairs)
+JobRun::JobRun(const JobParts& parts, const gossipgrad::v1::Assign& assign, JobOrders& orders,
+               PairWatch& pairs)
     : parts_(parts),
       assign_(assign),
-      datasets_(datasets),
       orders_(orders),
       pairs_(pairs),
       job_id_(assign.job_id()),
@@ -62,7 +61,7 @@ absl::Status JobRun::Run() {
       parts_.metrics->Add(id, 0, {direction, parts_.transports.plain->name()});
     }
   }
-  GG_RETURN_IF_ERROR(CheckJobFiles(spec_, parts_.files));
+  GG_RETURN_IF_ERROR(CheckJobFiles(spec_, parts_.files, parts_.data_urls));
   GG_ASSIGN_OR_RETURN(device_, parts_.compute.DeviceFor(spec_, own_device_));
   if (parts_.gpu != nullptr) parts_.gpu->Begin(GpuUuidOf(*device_));
   absl::StatusOr<TrainingResult> result = assign_.joins() ? Join() : Begin();
@@ -87,7 +86,16 @@ absl::Status JobRun::Run() {
 }
 
 absl::Status JobRun::Prepare() {
-  GG_ASSIGN_OR_RETURN(LoadedData data, datasets_.Get(spec_.data, spec_.train.seed));
+  GG_ASSIGN_OR_RETURN(OpenedData data,
+                      OpenData(spec_.data, {.seed = spec_.train.seed,
+                                            .cache_dir = parts_.cache_dir,
+                                            .float_targets = spec_.model.loss != ModelSpec().loss,
+                                            .may_continue = [this] { return orders_.stop(); }}));
+  for (const DataWarning& warning : data.warnings) {
+    if (assign_.rank() != 0) break;
+    here_->reporter->OnDataWarning(absl::StrCat(
+        warning.field, ": ", warning.message, warning.remedy.empty() ? "" : "; ", warning.remedy));
+  }
   GG_RETURN_IF_ERROR(orders_.stop());
   // From here on this thread computes. The data, which are read once a step, lie wherever there is room.
   placed_.emplace(parts_.compute.PlacementFor(spec_.workers));
@@ -110,6 +118,7 @@ absl::Status JobRun::Prepare() {
 
 void JobRun::ReportPrepared(const View& view, const TrainingPlan& plan) {
   prepared_.set_job_id(job_id_);
+  prepared_.set_shuffles_first_shards(true);
   prepared_.set_view(view.number);
   prepared_.set_schedule_fingerprint(FingerprintOfSchedule(spec_, view));
   prepared_.set_steps_per_epoch(plan.steps_per_epoch);
@@ -151,6 +160,8 @@ absl::StatusOr<std::unique_ptr<Trainer>> JobRun::MakeTrainer(std::vector<int64_t
                         .transport = std::string(parts_.transports.plain->name()),
                         .train = model_->data().train,
                         .test = model_->data().test,
+                        .bad_records = bad_records_,
+                        .contiguous_shards = orders_.contiguous_shards(),
                         .clock = parts_.clock,
                         .metrics = parts_.metrics,
                         .reporter = here_->reporter.get(),
@@ -196,6 +207,9 @@ absl::StatusOr<TrainingResult> JobRun::Begin() {
     }
     GG_RETURN_IF_ERROR(model_->MakeAnew((*batches)[static_cast<size_t>(here_->rank)]));
     GG_ASSIGN_OR_RETURN(trainer, MakeTrainer(*std::move(batches)));
+  } else if (orders_.contiguous_shards()) {
+    trainer.reset();
+    GG_ASSIGN_OR_RETURN(trainer, MakeTrainer({}));
   }
   if (checkpoints_->resumes()) {
     absl::StatusOr<std::optional<TrainingState>> taken = TakeUp();

@@ -21,7 +21,6 @@
 #include "core/spec/job_spec.h"
 #include "gossipgrad/v1/worker_control.pb.h"
 #include "platform/placed_thread.h"
-#include "worker/daemon/dataset_cache.h"
 #include "worker/daemon/job_checkpoints.h"
 #include "worker/daemon/job_model.h"
 #include "worker/daemon/job_orders.h"
@@ -36,8 +35,8 @@ namespace gg {
 class JobRun {
  public:
   // All but `assign` is borrowed. `assign` is the job at hand of `orders`.
-  JobRun(const JobParts& parts, const gossipgrad::v1::Assign& assign, DatasetCache& datasets,
-         JobOrders& orders, PairWatch& pairs);
+  JobRun(const JobParts& parts, const gossipgrad::v1::Assign& assign, JobOrders& orders,
+         PairWatch& pairs);
 
   // Once. Returns when the worker has finished and nobody needs its links any more. Errors: what this worker could not do, or why
   // it was stopped.
@@ -88,7 +87,6 @@ class JobRun {
 
   const JobParts& parts_;
   const gossipgrad::v1::Assign& assign_;
-  DatasetCache& datasets_;
   JobOrders& orders_;
   PairWatch& pairs_;
   const std::string& job_id_;
@@ -103,6 +101,7 @@ class JobRun {
   std::unique_ptr<JobView> here_;  // null: not a member yet
   std::optional<PlacedThread> placed_;
   std::optional<JobModel> model_;
+  const std::shared_ptr<BadRecords> bad_records_ = std::make_shared<BadRecords>(spec_.data);
   gossipgrad::v1::Prepared prepared_;  // with the fingerprint of the weights that all began with
   std::optional<JobCheckpoints> checkpoints_;
   std::optional<RollCall> roll_call_;  // while it trains with others

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "core/utf8.h"
 #include "worker/daemon/job_run.h"
 
 namespace gg {
@@ -44,7 +45,7 @@ bool JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
                                     {"rank", absl::StrCat(assign.rank())},
                                     {"workers", absl::StrCat(assign.view().members_size())},
                                     {"view", absl::StrCat(assign.view().number())}});
-  JobRun run(parts_, assign, datasets_, orders_, pairs_);
+  JobRun run(parts_, assign, orders_, pairs_);
   absl::Status status;
   try {
     status = run.Run();
@@ -65,7 +66,7 @@ bool JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
   message.mutable_failed()->set_job_id(assign.job_id());
   message.mutable_failed()->set_view(run.view());
   message.mutable_failed()->set_code(static_cast<int>(status.code()));
-  message.mutable_failed()->set_message(std::string(status.message()));
+  message.mutable_failed()->set_message(ValidUtf8(status.message()));  // may name a file
   parts_.send(std::move(message));
   return false;
 }

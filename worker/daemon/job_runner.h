@@ -12,7 +12,6 @@
 
 #include "absl/time/time.h"
 #include "gossipgrad/v1/worker_control.pb.h"
-#include "worker/daemon/dataset_cache.h"
 #include "worker/daemon/job_orders.h"
 #include "worker/daemon/job_parts.h"
 #include "worker/daemon/pair_watch.h"
@@ -48,7 +47,6 @@ class JobRunner {
   bool RunJob(const gossipgrad::v1::Assign& assign);
 
   const JobParts parts_;
-  DatasetCache datasets_;  // owned by the job thread
   JobOrders orders_;
   PairWatch pairs_;
   std::thread thread_;

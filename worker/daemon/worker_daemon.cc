@@ -12,6 +12,7 @@
 #include "core/clock.h"
 #include "core/status.h"
 #include "kernels/device.h"
+#include "platform/cache_folder.h"
 #include "platform/host.h"
 #include "rdma/load_verbs.h"
 #include "security/grpc/tls.h"
@@ -24,7 +25,6 @@
 #include "telemetry/port_file.h"
 #include "telemetry/prometheus_sink.h"
 #include "worker/control/agent.h"
-#include "worker/daemon/cache_folder.h"
 #include "worker/daemon/gpu_watch.h"
 #include "worker/daemon/job_runner.h"
 #include "worker/daemon/log_reader.h"
@@ -115,6 +115,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     JobParts parts;
     parts.worker_id = flags_.worker_id;
     parts.files = flags_.job_files;
+    parts.data_urls = flags_.data_urls;
+    parts.cache_dir = flags_.cache_folder;
     parts.compute.device_name = flags_.device;
     parts.compute.device = *std::move(device);
     parts.compute.threads = flags_.threads;

@@ -2,7 +2,7 @@
 #include "worker/data/batch_source.h"
 
 #include <array>
-#include <cmath>
+#include <atomic>
 #include <numeric>
 #include <optional>
 #include <thread>
@@ -24,9 +24,11 @@ struct BatchBuffer {
   std::vector<int32_t> labels;
   std::vector<int64_t> slots;
   std::vector<SampleId> ids;
+  std::vector<float> targets;
+  absl::Status status;  // of its assembly
 };
 
-absl::StatusOr<BatchBuffer> MakeBuffer(const SampleShape& shape,
+absl::StatusOr<BatchBuffer> MakeBuffer(const SampleShape& shape, int64_t targets,
                                        const BatchSourceOptions& options) {
   const auto batch = static_cast<size_t>(options.batch_size);
   const size_t floats = batch * shape.bytes();
@@ -40,16 +42,18 @@ absl::StatusOr<BatchBuffer> MakeBuffer(const SampleShape& shape,
   buffer.labels.resize(batch);
   buffer.slots.resize(batch);
   buffer.ids.resize(batch);
+  buffer.targets.resize(batch * static_cast<size_t>(targets));
   return buffer;
 }
 
 // Two buffers take turns: one is being filled while the caller uses the other.
 class PrefetchingBatchSource final : public BatchSource {
  public:
-  PrefetchingBatchSource(const ShardStore& store, const BatchSourceOptions& options,
-                         std::array<BatchBuffer, 2> buffers)
+  PrefetchingBatchSource(ShardStore& store, std::unique_ptr<SampleLoader> loader,
+                         const BatchSourceOptions& options, std::array<BatchBuffer, 2> buffers)
       : store_(store),
         options_(options),
+        loader_(std::move(loader)),
         order_(static_cast<size_t>(store.size())),
         buffers_(std::move(buffers)) {
     thread_ = std::thread([this] { Run(); });
@@ -95,11 +99,17 @@ class PrefetchingBatchSource final : public BatchSource {
       // No worker is late for it, which is what kDeadlineExceeded says elsewhere.
       return absl::ResourceExhaustedError(absl::StrCat(
           "batch source of rank ", options_.rank, ": the background thread has not assembled the ",
-          "batch of step ", step, " in time; is the machine short of CPU or memory?"));
+          "batch of step ", step,
+          " in time; is the data source slow, or the machine short of CPU or memory?"));
     }
     wanted_.reset();
     const BatchBuffer& buffer = buffers_[filling_];
-    return Batch{.x = buffer.x, .labels = buffer.labels, .slots = buffer.slots, .ids = buffer.ids};
+    GG_RETURN_IF_ERROR(buffer.status);
+    return Batch{.x = buffer.x,
+                 .labels = buffer.labels,
+                 .slots = buffer.slots,
+                 .ids = buffer.ids,
+                 .targets = buffer.targets};
   }
 
   int QueueDepth() override {
@@ -109,7 +119,7 @@ class PrefetchingBatchSource final : public BatchSource {
 
  private:
   void Run() {
-    if (options_.on_thread_start) options_.on_thread_start();
+    if (options_.load.on_thread_start) options_.load.on_thread_start();
     for (;;) {
       uint64_t step;
       BatchBuffer* into;
@@ -126,28 +136,30 @@ class PrefetchingBatchSource final : public BatchSource {
         into = &buffers_[filling_];
       }
       FailAt(FailPoint::kBatch).IgnoreError();
-      Assemble(step, *into);
+      into->status = Assemble(step, *into);
       MutexLock lock(&monitor_.mu);
       assembled_ = true;
       monitor_.changed.NotifyAll();
     }
   }
 
-  void Assemble(uint64_t step, BatchBuffer& into) {
+  absl::Status Assemble(uint64_t step, BatchBuffer& into) {
     const auto steps_per_epoch = static_cast<uint64_t>(options_.steps_per_epoch);
     DrawOrder(step / steps_per_epoch);
     const size_t batch = into.slots.size();
-    const size_t sample = store_.shape().bytes();
     size_t position = (step % steps_per_epoch) * batch % order_.size();
     for (size_t i = 0; i < batch; ++i) {
       const int64_t slot = order_[position];
       into.slots[i] = slot;
-      into.labels[i] = store_.label(slot);
       into.ids[i] = store_.id(slot);
-      NormalizePixels(store_.pixels(slot), options_.mean, options_.stddev,
-                      into.x.subspan(i * sample, sample));
       if (++position == order_.size()) position = 0;
     }
+    const auto read = [&](size_t row, std::vector<uint8_t>& record) {
+      return stop_ ? absl::CancelledError("batch source: closed")
+                   : store_.Read(into.slots[row], record);
+    };
+    return loader_->LoadAll(into.ids, step / steps_per_epoch, read,
+                            {into.x, absl::MakeSpan(into.labels), absl::MakeSpan(into.targets)});
   }
 
   // A function of (seed, rank, epoch) alone, so that a resumed run continues in the same order.
@@ -159,10 +171,11 @@ class PrefetchingBatchSource final : public BatchSource {
     drawn_epoch_ = epoch;
   }
 
-  const ShardStore& store_;
+  ShardStore& store_;
   const BatchSourceOptions options_;
 
   // Used by the background thread alone.
+  const std::unique_ptr<SampleLoader> loader_;
   std::vector<int64_t> order_;
   std::optional<uint64_t> drawn_epoch_;
 
@@ -173,7 +186,7 @@ class PrefetchingBatchSource final : public BatchSource {
   Monitor monitor_;
   std::optional<uint64_t> wanted_ ABSL_GUARDED_BY(monitor_.mu);
   bool assembled_ ABSL_GUARDED_BY(monitor_.mu) = false;
-  bool stop_ ABSL_GUARDED_BY(monitor_.mu) = false;
+  std::atomic<bool> stop_ = false;  // set under monitor_.mu
   size_t filling_ ABSL_GUARDED_BY(monitor_.mu) = 0;
   absl::Status misuse_ ABSL_GUARDED_BY(monitor_.mu);
 
@@ -182,17 +195,12 @@ class PrefetchingBatchSource final : public BatchSource {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<BatchSource>> MakeBatchSource(const ShardStore& store,
+absl::StatusOr<std::unique_ptr<BatchSource>> MakeBatchSource(ShardStore& store,
                                                              const BatchSourceOptions& options) {
   if (options.batch_size < 1 || options.steps_per_epoch < 1) {
     return absl::InvalidArgumentError(
         absl::StrCat("batch source: batch size (", options.batch_size, ") and steps per epoch (",
                      options.steps_per_epoch, ") must be at least 1"));
-  }
-  if (!std::isfinite(options.mean) || !std::isfinite(options.stddev) || options.stddev <= 0) {
-    return absl::InvalidArgumentError(absl::StrCat("batch source: data.stddev must be above 0 and ",
-                                                   "data.mean finite; they are ", options.stddev,
-                                                   " and ", options.mean));
   }
   if (store.size() == 0) {
     return absl::InvalidArgumentError(absl::StrCat(
@@ -206,11 +214,14 @@ absl::StatusOr<std::unique_ptr<BatchSource>> MakeBatchSource(const ShardStore& s
                      options.batch_size, " samples do not reach all ", store.size(),
                      " samples of rank ", options.rank, "; ", needed, " are needed"));
   }
+  GG_ASSIGN_OR_RETURN(std::unique_ptr<SampleLoader> loader,
+                      SampleLoader::Make(store.dataset(), Split::kTrain, options.load));
   std::array<BatchBuffer, 2> buffers;
   for (BatchBuffer& buffer : buffers) {
-    GG_ASSIGN_OR_RETURN(buffer, MakeBuffer(store.shape(), options));
+    GG_ASSIGN_OR_RETURN(buffer, MakeBuffer(loader->shape(), store.dataset().targets, options));
   }
-  return std::make_unique<PrefetchingBatchSource>(store, options, std::move(buffers));
+  return std::make_unique<PrefetchingBatchSource>(store, std::move(loader), options,
+                                                  std::move(buffers));
 }
 
 }  // namespace gg

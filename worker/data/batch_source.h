@@ -18,55 +18,29 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "absl/types/span.h"
-#include "core/spec/job_spec.h"
-#include "worker/data/dataset.h"
+#include "worker/data/sample_loader.h"
 #include "worker/data/sample_set.h"
+#include "worker/data/shard_store.h"
 
 namespace gg {
 
-// The samples one worker owns, in numbered slots. A slot always holds a whole sample.
-// Thread-compatible: the order of use above keeps reader and writer apart.
-class ShardStore {
- public:
-  // Copies the range out of `dataset`.
-  ShardStore(const Dataset& dataset, ShardRange range);
-  // Copies samples of `dataset`, in this order.
-  static ShardStore Of(const Dataset& dataset, std::vector<SampleId> ids);
-  const SampleShape& shape() const { return shape_; }
-  int64_t size() const { return static_cast<int64_t>(labels_.size()); }
-  absl::Span<const uint8_t> pixels(int64_t slot) const;
-  int32_t label(int64_t slot) const { return labels_[static_cast<size_t>(slot)]; }
-  SampleId id(int64_t slot) const { return ids_[static_cast<size_t>(slot)]; }
-  absl::Span<const SampleId> ids() const { return ids_; }  // by slot
-  void Replace(int64_t slot, absl::Span<const uint8_t> pixels, int32_t label, SampleId id);
-
- private:
-  ShardStore() = default;
-
-  SampleShape shape_;
-  std::vector<uint8_t> pixels_;
-  std::vector<int32_t> labels_;
-  std::vector<SampleId> ids_;
-};
-
 struct Batch {
-  absl::Span<const float> x;         // (N,C,H,W), (pixel/255 - mean) / stddev
+  absl::Span<const float> x;         // (N,C,H,W), as SampleDecoder gives them
   absl::Span<const int32_t> labels;  // N
   absl::Span<const int64_t>
       slots;  // where they lie in the store; distinct unless the shard is smaller than N
-  absl::Span<const SampleId> ids = {};  // which samples they are
+  absl::Span<const SampleId> ids = {};   // which samples they are
+  absl::Span<const float> targets = {};  // N x Dataset::targets
 };
 
 struct BatchSourceOptions {
   int64_t batch_size = 1;
   int64_t steps_per_epoch = 1;
-  double mean = 0, stddev = 1;
-  uint64_t seed = 0;
+  uint64_t seed = 0;  // of the order
   Rank rank = 0;
-  // Called first by the background thread, if not empty. It starts on the CPUs of the thread that makes
-  // the source, which has them for computing.
-  std::function<void()> on_thread_start = nullptr;
+  SampleLoaderOptions load = {};  // its on_thread_start is for the background thread too
   // Makes memory of the host for so many floats of Batch::x, such as a GPU copies from fastest; its errors are those of MakeBatchSource.
   // Empty: the heap.
   std::function<absl::StatusOr<std::shared_ptr<float[]>>(size_t)> allocate = nullptr;
@@ -79,7 +53,7 @@ class BatchSource {
   virtual void StartNext(uint64_t step) = 0;
   // The batch stays valid until the second StartNext() after this call. Any step may be asked for
   // in any order (resume). kResourceExhausted when the background thread does not deliver within `patience`, which is real time whatever
-  // clock the worker goes by.
+  // clock the worker goes by. Otherwise the errors of SampleLoader.
   virtual absl::StatusOr<Batch> Next(uint64_t step, absl::Duration patience) = 0;
   // Batches that lie ready, so that Next() would not wait: 0 or 1, for the metric.
   virtual int QueueDepth() = 0;
@@ -88,14 +62,10 @@ class BatchSource {
 // Within an epoch every slot is used once in the order of a permutation drawn from (seed, rank,
 // epoch); the last batch is filled up from the permutation's start, and so are all that follow
 // where steps_per_epoch is more than this shard needs. `store` must outlive the source.
-// kInvalidArgument: an empty store, too few steps per epoch to use every slot, a size below 1 or a
-// deviation that is not above 0. Next() out of its protocol is kFailedPrecondition.
-absl::StatusOr<std::unique_ptr<BatchSource>> MakeBatchSource(const ShardStore& store,
+// kInvalidArgument: an empty store, too few steps per epoch to use every slot, a size below 1, or as
+// SampleLoader::Make. Next() out of its protocol is kFailedPrecondition.
+absl::StatusOr<std::unique_ptr<BatchSource>> MakeBatchSource(ShardStore& store,
                                                              const BatchSourceOptions& options);
-
-// Pixels to floats, as Batch::x.
-void NormalizePixels(absl::Span<const uint8_t> pixels, double mean, double stddev,
-                     absl::Span<float> out);
 
 }  // namespace gg
 

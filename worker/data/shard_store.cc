@@ -1,53 +1,73 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <algorithm>
+#include "worker/data/shard_store.h"
+
 #include <cassert>
 #include <numeric>
 #include <utility>
 
-#include "worker/data/batch_source.h"
+#include "core/status.h"
 
 namespace gg {
 namespace {
 
-std::vector<SampleId> IdsOf(const Dataset& dataset, ShardRange range) {
-  assert(range.first >= 0 && range.count >= 0 && range.first + range.count <= dataset.size());
+// Of records whose lengths differ: a 32 x 32 JPEG wastes an eighth, and the links take 1.5 %.
+constexpr size_t kBlockBytes = 256;
+
+}  // namespace
+
+std::vector<SampleId> IdsIn(ShardRange range) {
   std::vector<SampleId> ids(static_cast<size_t>(range.count));
   std::iota(ids.begin(), ids.end(), static_cast<SampleId>(range.first));
   return ids;
 }
 
-}  // namespace
+ShardStore::ShardStore(const Dataset& dataset, std::vector<SampleId> ids, uint64_t budget_bytes)
+    : dataset_(dataset),
+      ids_(std::move(ids)),
+      pool_(dataset.record_bytes() > 0 ? dataset.record_bytes() : kBlockBytes, budget_bytes),
+      records_(ids_.size()) {}
 
-ShardStore::ShardStore(const Dataset& dataset, ShardRange range)
-    : ShardStore(Of(dataset, IdsOf(dataset, range))) {}
+ShardStore::ShardStore(const Dataset& dataset, ShardRange range, uint64_t budget_bytes)
+    : ShardStore(dataset, IdsIn(range), budget_bytes) {}
 
-ShardStore ShardStore::Of(const Dataset& dataset, std::vector<SampleId> ids) {
-  ShardStore store;
-  store.shape_ = dataset.shape;
-  store.pixels_.reserve(ids.size() * store.shape_.bytes());
-  store.labels_.reserve(ids.size());
-  for (const SampleId id : ids) {
-    const absl::Span<const uint8_t> pixels = dataset.sample(id);
-    store.pixels_.insert(store.pixels_.end(), pixels.begin(), pixels.end());
-    store.labels_.push_back(dataset.labels[id]);
-  }
-  store.ids_ = std::move(ids);
-  return store;
+absl::Status ShardStore::Read(int64_t slot, std::vector<uint8_t>& record) {
+  record.clear();
+  if (AppendResident(slot, kMaxRecordBytes, record) > 0) return absl::OkStatus();
+  GG_RETURN_IF_ERROR(dataset_.Read(id(slot), record));
+  MutexLock lock(&mu_);
+  source_bytes_ += record.size();
+  RecordPool::Record& kept = records_[static_cast<size_t>(slot)];
+  if (kept.bytes == 0) kept = pool_.Put(record);  // a padded batch reads a slot twice
+  return absl::OkStatus();
 }
 
-absl::Span<const uint8_t> ShardStore::pixels(int64_t slot) const {
-  assert(slot >= 0 && slot < size());
-  return absl::MakeConstSpan(pixels_).subspan(static_cast<size_t>(slot) * shape_.bytes(),
-                                              shape_.bytes());
+size_t ShardStore::AppendResident(int64_t slot, size_t max_bytes, std::vector<uint8_t>& out) const {
+  MutexLock lock(&mu_);
+  const RecordPool::Record kept = records_[static_cast<size_t>(slot)];
+  if (kept.bytes > max_bytes) return 0;
+  const size_t at = out.size();
+  out.resize(at + kept.bytes);
+  pool_.Get(kept, out.data() + at);
+  return kept.bytes;
 }
 
-void ShardStore::Replace(int64_t slot, absl::Span<const uint8_t> pixels, int32_t label,
-                         SampleId id) {
-  assert(slot >= 0 && slot < size() && pixels.size() == shape_.bytes());
-  std::copy(pixels.begin(), pixels.end(),
-            pixels_.begin() + slot * static_cast<int64_t>(shape_.bytes()));
-  labels_[static_cast<size_t>(slot)] = label;
+void ShardStore::Replace(int64_t slot, SampleId id, absl::Span<const uint8_t> record) {
+  assert(slot >= 0 && slot < size() && id < dataset_.size());
   ids_[static_cast<size_t>(slot)] = id;
+  MutexLock lock(&mu_);
+  RecordPool::Record& kept = records_[static_cast<size_t>(slot)];
+  pool_.Free(kept);
+  kept = pool_.Put(record);
+}
+
+uint64_t ShardStore::memory_bytes() const {
+  MutexLock lock(&mu_);
+  return pool_.taken_bytes();
+}
+
+uint64_t ShardStore::TakeSourceBytes() {
+  MutexLock lock(&mu_);
+  return std::exchange(source_bytes_, 0);
 }
 
 }  // namespace gg

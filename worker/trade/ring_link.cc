@@ -10,6 +10,7 @@ namespace {
 // Blocks of the notes' tags; those of samples are attempts, far below.
 constexpr uint32_t kReceipts = 1 << 20;
 constexpr uint32_t kQuestions = kReceipts + 1;
+constexpr uint32_t kBody = kReceipts + 2;
 // Damaged messages that are asked for again at once; later ones wait to be asked for as late.
 constexpr uint32_t kQuickAttempts = 8;
 // What stands in a receipt beside the attempt, and in place of a question.
@@ -21,8 +22,8 @@ constexpr uint64_t kFarAhead = 1024;
 }  // namespace
 
 std::shared_ptr<RingLink> RingLink::Open(PeerGroup& group, Rank left, Rank right,
-                                         size_t message_bytes) {
-  std::shared_ptr<RingLink> link(new RingLink(group, left, right, message_bytes));
+                                         size_t message_bytes, BodyBytes body_bytes) {
+  std::shared_ptr<RingLink> link(new RingLink(group, left, right, message_bytes, body_bytes));
   const std::weak_ptr<RingLink> weak = link;
   const auto lost = [weak](absl::Status RingLink::*failure) {
     return [weak, failure](const absl::Status& why) {
@@ -72,7 +73,16 @@ std::shared_ptr<RingLink::Message> RingLink::Buffer() {
   return buffers_.emplace_back(lent, &lent->message);
 }
 
-void RingLink::Begin(std::shared_ptr<Message> outgoing, absl::Time due) {
+std::shared_ptr<RingLink::Message> RingLink::BodyBuffer() {
+  MutexLock lock(&monitor_.mu);
+  for (const std::shared_ptr<Message>& body : bodies_) {
+    if (body.use_count() == 1) return body;
+  }
+  return bodies_.emplace_back(std::make_shared<Message>());
+}
+
+void RingLink::Begin(std::shared_ptr<Message> outgoing, std::shared_ptr<Message> body,
+                     absl::Time due) {
   const std::shared_ptr<Message> into = Buffer();
   uint64_t trade = 0;
   uint32_t attempt = 0;
@@ -89,11 +99,12 @@ void RingLink::Begin(std::shared_ptr<Message> outgoing, absl::Time due) {
   // The place first: what the neighbour has sent already need not wait in the transport.
   Receive(trade, 0, into);
   Send(trade, attempt, std::move(outgoing));
+  if (!body->empty()) Send(trade, kBody, std::move(body));
 }
 
-void RingLink::Send(uint64_t trade, uint32_t attempt, std::shared_ptr<Message> message) {
+void RingLink::Send(uint64_t trade, uint32_t block, std::shared_ptr<Message> message) {
   const ConstBytes bytes(*message);
-  group_.Send(left_, {Channel::kTrade, trade, attempt}, bytes,
+  group_.Send(left_, {Channel::kTrade, trade, block}, bytes,
               [self = shared_from_this(),
                message = std::move(message)](const absl::Status& status) { self->OnSent(status); });
 }
@@ -120,7 +131,7 @@ RingLink::Incoming* RingLink::Find(uint64_t trade) {
 }
 
 void RingLink::OnSamples(uint64_t trade, const absl::Status& status) {
-  if (status.ok()) return OnArrived(trade);
+  if (status.ok()) return body_bytes_ == nullptr ? OnArrived(trade, nullptr) : ReceiveBody(trade);
   std::shared_ptr<Message> again;
   uint32_t attempt = 0;
   {
@@ -146,7 +157,25 @@ void RingLink::OnSamples(uint64_t trade, const absl::Status& status) {
   TellRight(trade, attempt);
 }
 
-void RingLink::OnArrived(uint64_t trade) {
+void RingLink::ReceiveBody(uint64_t trade) {
+  size_t bytes = 0;
+  {
+    MutexLock lock(&monitor_.mu);
+    Incoming* const incoming = Find(trade);
+    if (closed_ || incoming == nullptr) return;
+    bytes = body_bytes_(*incoming->message);
+    incoming->state = State::kBodyExpected;
+  }
+  if (bytes == 0) return OnArrived(trade, nullptr);
+  const std::shared_ptr<Message> body = BodyBuffer();
+  body->resize(bytes);
+  group_.Recv(right_, {Channel::kTrade, trade, kBody}, absl::MakeSpan(*body),
+              [self = shared_from_this(), trade, body](const absl::Status& status) {
+                self->OnArrived(trade, status.ok() ? body : nullptr);
+              });
+}
+
+void RingLink::OnArrived(uint64_t trade, std::shared_ptr<Message> body) {
   uint64_t below = 0;
   {
     MutexLock lock(&monitor_.mu);
@@ -159,7 +188,10 @@ void RingLink::OnArrived(uint64_t trade) {
   // Before anybody here can see it: who sees the last trade may close the link.
   right_notes_->Send({below, 0, 0});
   MutexLock lock(&monitor_.mu);
-  if (Incoming* const incoming = Find(trade)) incoming->state = State::kArrived;
+  if (Incoming* const incoming = Find(trade)) {
+    incoming->state = State::kArrived;
+    incoming->body = std::move(body);
+  }
   arrived_below_ = std::max(arrived_below_, below);
   monitor_.changed.NotifyAll();
 }
@@ -171,13 +203,13 @@ bool RingLink::arrived(uint64_t trade) const {
   return false;
 }
 
-std::shared_ptr<const RingLink::Message> RingLink::Take(uint64_t trade) {
+RingLink::Arrival RingLink::Take(uint64_t trade) {
   MutexLock lock(&monitor_.mu);
   const auto taken = std::find_if(incoming_.begin(), incoming_.end(),
                                   [trade](const Incoming& i) { return i.trade == trade; });
-  std::shared_ptr<Message> message = std::move(taken->message);
+  Arrival arrival{std::move(taken->message), std::move(taken->body)};
   incoming_.erase(taken);
-  return message;
+  return arrival;
 }
 
 void RingLink::TellRight(uint64_t trade, uint32_t attempt) {
@@ -249,6 +281,8 @@ void RingLink::AskAgain(uint64_t trade) {
       // first may have come before the receive was posted.
       incoming->state = State::kGivenUp;
       expected = incoming->attempt;
+    } else if (incoming->state == State::kBodyExpected) {
+      expected = kBody;
     } else if (incoming->state == State::kIdle) {
       incoming->state = State::kExpected;
       next = ++incoming->attempt;
@@ -305,7 +339,8 @@ void RingLink::Close() {
     closed_ = true;
     for (const Incoming& incoming : incoming_) {
       if (incoming.state != State::kArrived) {
-        expected.emplace_back(incoming.trade, incoming.attempt);
+        expected.emplace_back(incoming.trade,
+                              incoming.state == State::kBodyExpected ? kBody : incoming.attempt);
       }
     }
     outgoing_.clear();

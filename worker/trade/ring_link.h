@@ -7,6 +7,8 @@
 //
 // Messages, all on channel kTrade:
 //   samples  step = trade, block = attempt (0, then as asked for): from each worker to its left
+//   body     step = trade, block = 2^20 + 2: records of any length, whose size the samples' message
+//            gives. Sent once: if it is corrupt or late, the trade arrives without it
 //   notes    (note_line.h) to the right: {every trade below this one has arrived, trade asked for
 //            again, as which attempt; 0 = none is}; in place of an attempt 2^32 where the sender owes trades, 2^33 when its ring is
 //            over; to the left: {0} "what has arrived?", {1} that the sender owes trades, or {2} that its ring is over
@@ -37,16 +39,24 @@ class RingLink : public std::enable_shared_from_this<RingLink> {
  public:
   using Message = std::vector<uint8_t>;
 
-  // All messages have `message_bytes` bytes. `group` must stay until Close().
-  static std::shared_ptr<RingLink> Open(PeerGroup& group, Rank left, Rank right,
-                                        size_t message_bytes);
+  using BodyBytes = size_t (*)(absl::Span<const uint8_t> message);
+  struct Arrival {
+    std::shared_ptr<const Message> message, body;  // the body may be null
+  };
 
-  // A free buffer, to be filled for Begin.
+  // All messages have `message_bytes` bytes; without `body_bytes` they have no bodies. `group` must
+  // stay until Close().
+  static std::shared_ptr<RingLink> Open(PeerGroup& group, Rank left, Rank right,
+                                        size_t message_bytes, BodyBytes body_bytes);
+
+  // Free buffers, to be filled for Begin. That for a body may be resized.
   std::shared_ptr<Message> Buffer();
-  // The next trade (they are numbered from 0): sends `outgoing`, expects the right neighbour's.
-  void Begin(std::shared_ptr<Message> outgoing, absl::Time due);
+  std::shared_ptr<Message> BodyBuffer();
+  // The next trade (they are numbered from 0): sends `outgoing`, and `body` unless it is empty, and
+  // expects the right neighbour's.
+  void Begin(std::shared_ptr<Message> outgoing, std::shared_ptr<Message> body, absl::Time due);
   // What has arrived as `trade`; the link forgets it. Only after arrived(trade).
-  std::shared_ptr<const Message> Take(uint64_t trade);
+  Arrival Take(uint64_t trade);
 
   // Asks the right neighbour for `trade` again, where it has not arrived.
   void AskAgain(uint64_t trade);
@@ -93,21 +103,27 @@ class RingLink : public std::enable_shared_from_this<RingLink> {
     uint32_t attempt;  // the latest sent
     absl::Time due;
   };
-  enum class State { kExpected, kGivenUp, kIdle, kArrived };
+  enum class State { kExpected, kGivenUp, kIdle, kBodyExpected, kArrived };
   struct Incoming {
     uint64_t trade;
     std::shared_ptr<Message> message;
     uint32_t attempt = 0;  // the one that is listened to
     State state = State::kExpected;
+    std::shared_ptr<Message> body = nullptr;  // once it is here
   };
 
-  RingLink(PeerGroup& group, Rank left, Rank right, size_t message_bytes)
-      : group_(group), left_(left), right_(right), message_bytes_(message_bytes) {}
+  RingLink(PeerGroup& group, Rank left, Rank right, size_t message_bytes, BodyBytes body_bytes)
+      : group_(group),
+        left_(left),
+        right_(right),
+        message_bytes_(message_bytes),
+        body_bytes_(body_bytes) {}
 
-  void Send(uint64_t trade, uint32_t attempt, std::shared_ptr<Message> message);
+  void Send(uint64_t trade, uint32_t block, std::shared_ptr<Message> message);
   void Receive(uint64_t trade, uint32_t attempt, std::shared_ptr<Message> message);
   void OnSamples(uint64_t trade, const absl::Status& status);
-  void OnArrived(uint64_t trade);
+  void ReceiveBody(uint64_t trade);
+  void OnArrived(uint64_t trade, std::shared_ptr<Message> body);
   void OnSent(const absl::Status& status);
   void OnNoteFromLeft(const NoteLine::Note& note);
   void OnNoteFromRight(const NoteLine::Note& note);
@@ -121,6 +137,7 @@ class RingLink : public std::enable_shared_from_this<RingLink> {
   PeerGroup& group_;
   const Rank left_, right_;
   const size_t message_bytes_;
+  const BodyBytes body_bytes_;
   std::shared_ptr<NoteLine> left_notes_, right_notes_;
 
   mutable Monitor monitor_;
@@ -131,6 +148,7 @@ class RingLink : public std::enable_shared_from_this<RingLink> {
   // Attempts asked for of trades that have not begun here.
   std::map<uint64_t, uint32_t> early_ ABSL_GUARDED_BY(monitor_.mu);
   std::vector<std::shared_ptr<Message>> buffers_ ABSL_GUARDED_BY(monitor_.mu);
+  std::vector<std::shared_ptr<Message>> bodies_ ABSL_GUARDED_BY(monitor_.mu);
   absl::Status left_failure_ ABSL_GUARDED_BY(monitor_.mu);
   absl::Status right_failure_ ABSL_GUARDED_BY(monitor_.mu);
   uint64_t damaged_ ABSL_GUARDED_BY(monitor_.mu) = 0;

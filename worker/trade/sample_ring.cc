@@ -38,7 +38,7 @@ class NeighbourRing final : public SampleRing {
         metrics_(metrics),
         left_((group.self() + group.view().size() - 1) % group.view().size()),
         right_((group.self() + 1) % group.view().size()),
-        message_bytes_(TradeMessageBytes(options.samples_per_trade, store.shape())),
+        message_bytes_(TradeMessageBytes(options.samples_per_trade, store.dataset())),
         wait_(clock, options.deadline),
         patience_(options.deadline, options.adaptive),
         slots_(store.size(), static_cast<size_t>(options.samples_per_trade)) {}
@@ -49,6 +49,10 @@ class NeighbourRing final : public SampleRing {
   }
 
   absl::Status Begin(absl::Span<const int64_t> used) override {
+    if (options_.per_epoch) {
+      ++owed_;
+      return absl::OkStatus();
+    }
     const auto count = absl::MakeCleanup([this] { CountMessages(); });
     GG_ASSIGN_OR_RETURN(std::vector<int64_t> slots, slots_.ChooseAmong(used));
     if (!broken_.ok() || !HasRoom() || slots.size() < TradeSize()) {
@@ -97,7 +101,8 @@ class NeighbourRing final : public SampleRing {
         if (!wait_.ForArrival(oldest.number, oldest.due, clock_.Now() + patience, Of::kDrain)) {
           return Missed();
         }
-        Settle().IgnoreError();  // a failure breaks the ring, see above
+        // A lost neighbour breaks the ring, see above.
+        if (absl::Status settled = Settle(); broken_.ok()) GG_RETURN_IF_ERROR(settled);
       } else if (const size_t most = Unacknowledged(); most > 0) {
         // One by one: each of them is a sign of progress.
         if (!wait_.ForAcknowledgement(most - 1, clock_.Now() + patience, Of::kDrain)) {
@@ -123,7 +128,7 @@ class NeighbourRing final : public SampleRing {
       stats.messages_repeated = link_->repeated();
     }
     stats.messages_sent = stats.trades_begun + stats.messages_repeated;
-    stats.bytes_sent = stats.messages_sent * message_bytes_;
+    stats.bytes_sent += stats.messages_sent * message_bytes_;  // stats_ counts the bodies
     stats.waited = wait_.waited();
     return stats;
   }
@@ -179,17 +184,21 @@ class NeighbourRing final : public SampleRing {
 
   void Start(std::vector<int64_t> slots) {
     if (link_ == nullptr) {
-      link_ = RingLink::Open(group_, left_, right_, message_bytes_);
+      link_ = RingLink::Open(group_, left_, right_, message_bytes_,
+                             store_.dataset().record_bytes() == 0 ? TradeBodyBytes : nullptr);
       wait_.Use(link_);
     }
     slots_.Take(slots);
     std::shared_ptr<RingLink::Message> outgoing = link_->Buffer();
-    PackSamples(store_, slots, absl::MakeSpan(*outgoing));
+    std::shared_ptr<RingLink::Message> body = link_->BodyBuffer();
+    PackSamples(store_, slots, absl::MakeSpan(*outgoing), *body);
+    stats_.bytes_sent += body->size();
+    CountBody(*body, "sent");
     const absl::Time due = clock_.Now() + options_.deadline;
     in_flight_.push_back({stats_.trades_begun++, std::move(slots), due});
     stats_.samples_sent += TradeSize();
     metrics_.Add(CounterId::kTradedSamples, static_cast<double>(TradeSize()), "sent");
-    link_->Begin(std::move(outgoing), due);
+    link_->Begin(std::move(outgoing), std::move(body), due);
   }
 
   // Ends the oldest trade, which has arrived or will not.
@@ -205,8 +214,7 @@ class NeighbourRing final : public SampleRing {
     }
     if (!left.ok()) return Break(left, number, "to", left_);
     if (!right.ok()) return Break(right, number, "from", right_);
-    CommitOldest();
-    return absl::OkStatus();
+    return CommitOldest();
   }
 
   // The ring is over when the left neighbour is gone before it has acknowledged.
@@ -219,13 +227,16 @@ class NeighbourRing final : public SampleRing {
     return left.ok() ? left : Break(left, begun() - Unacknowledged(), "to", left_);
   }
 
-  void CommitOldest() {
+  absl::Status CommitOldest() {
     Trade& trade = in_flight_.front();
     std::vector<SampleId> given;
     if (options_.on_traded) {
       for (const int64_t slot : trade.slots) given.push_back(store_.id(slot));
     }
-    UnpackSamples(*link_->Take(trade.number), trade.slots, store_);
+    const RingLink::Arrival arrival = link_->Take(trade.number);
+    const ConstBytes body = arrival.body == nullptr ? ConstBytes() : ConstBytes(*arrival.body);
+    CountBody(body, "received");
+    absl::Status unpacked = UnpackSamples(*arrival.message, body, trade.slots, store_);
     for (size_t i = 0; i < given.size(); ++i)
       options_.on_traded(given[i], store_.id(trade.slots[i]));
     slots_.GiveBack(std::move(trade.slots));
@@ -233,6 +244,12 @@ class NeighbourRing final : public SampleRing {
     ++stats_.trades_committed;
     stats_.samples_received += TradeSize();
     metrics_.Add(CounterId::kTradedSamples, static_cast<double>(TradeSize()), "received");
+    return unpacked;
+  }
+
+  void CountBody(ConstBytes body, const char* direction) {
+    if (!body.empty())
+      metrics_.Add(CounterId::kRingBytes, static_cast<double>(body.size()), direction);
   }
 
   // From here on the worker keeps its samples: those that have arrived, and else its own.
@@ -251,7 +268,7 @@ class NeighbourRing final : public SampleRing {
         arrived = link_->arrived(in_flight_.front().number);
       }
       if (arrived) {
-        CommitOldest();
+        CommitOldest().IgnoreError();
         continue;
       }
       if (in_flight_.front().number < first_doubtful) ++in_doubt;

@@ -13,6 +13,7 @@
 // When a neighbour is gone for good nobody can know what it took with it. What has arrived is then
 // put in place and every other slot keeps its own sample: at least once, rather than at most.
 // TradeStats::samples_in_doubt counts those that another worker may hold as well, or nobody.
+// What counts is a sample's id. Its record comes along where it can (trade.h).
 // Source: the authors' "shufgrad" (direction and unit).
 // Thread-safety: thread-compatible, except GoAlone; owned by the training thread.
 #ifndef GOSSIPGRAD_WORKER_TRADE_SAMPLE_RING_H_
@@ -28,7 +29,7 @@
 #include "absl/types/span.h"
 #include "core/clock.h"
 #include "core/metrics/sink.h"
-#include "worker/data/batch_source.h"
+#include "worker/data/shard_store.h"
 #include "worker/transport/transport.h"
 
 namespace gg {
@@ -38,6 +39,8 @@ struct SampleRingOptions {
   absl::Duration deadline = absl::Seconds(5);
   int max_in_flight = 4;  // trades begun and not committed; no new one begins beyond that
   bool adaptive = true;   // a neighbour that is late at every step is soon waited for no more
+  // Begin only notes the trade, and Drain makes them all: the whole shard moves between two epochs.
+  bool per_epoch = false;
   // Is told of each sample that takes the place of another, by the thread that owns the ring. May be empty.
   std::function<void(SampleId given, SampleId taken)> on_traded = nullptr;
 };

@@ -22,28 +22,33 @@ constexpr absl::Duration kLeastTime = absl::Seconds(1);
 struct FirstBatch {
   std::vector<float> x;
   std::vector<int32_t> labels;
+  std::vector<float> targets;
 };
 
 // A set smaller than a batch is used several times.
-FirstBatch MakeFirstBatch(const Dataset& data, int64_t samples, double mean, double stddev) {
-  FirstBatch batch;
-  const size_t per = data.shape.bytes();
-  batch.x.resize(static_cast<size_t>(samples) * per);
-  for (int64_t i = 0; i < samples; ++i) {
-    NormalizePixels(data.sample(i % data.size()), mean, stddev,
-                    absl::MakeSpan(batch.x).subspan(static_cast<size_t>(i) * per, per));
-    batch.labels.push_back(data.labels[static_cast<size_t>(i % data.size())]);
-  }
+absl::StatusOr<FirstBatch> MakeFirstBatch(const Dataset& data, int64_t samples,
+                                          const SampleLoaderOptions& load) {
+  GG_ASSIGN_OR_RETURN(const std::unique_ptr<SampleLoader> loader,
+                      SampleLoader::Make(data, Split::kTrain, load));
+  std::vector<SampleId> ids;
+  for (int64_t i = 0; i < samples; ++i) ids.push_back(static_cast<SampleId>(i % data.size()));
+  FirstBatch batch{std::vector<float>(ids.size() * loader->shape().bytes()),
+                   std::vector<int32_t>(ids.size()),
+                   std::vector<float>(static_cast<size_t>(samples * data.targets))};
+  GG_RETURN_IF_ERROR(loader->LoadAll(
+      ids, /*epoch=*/0,
+      [&](size_t row, std::vector<uint8_t>& record) { return data.Read(ids[row], record); },
+      {absl::MakeSpan(batch.x), absl::MakeSpan(batch.labels), absl::MakeSpan(batch.targets)}));
   return batch;
 }
 
 }  // namespace
 
 absl::StatusOr<double> MeasureSpeed(Device& device, Network& network, const Dataset& data,
-                                    double mean, double stddev, Clock& clock,
+                                    const SampleLoaderOptions& load, Clock& clock,
                                     absl::FunctionRef<absl::Status()> may_continue) {
   const int64_t samples = network.batch_size();
-  const FirstBatch batch = MakeFirstBatch(data, samples, mean, stddev);
+  GG_ASSIGN_OR_RETURN(const FirstBatch batch, MakeFirstBatch(data, samples, load));
   Stream& stream = network.stream();
   const Flat buffers = network.arena().buffers();
   GG_ASSIGN_OR_RETURN(HostView view, HostView::Of(device, stream, buffers));
@@ -55,7 +60,8 @@ absl::StatusOr<double> MeasureSpeed(Device& device, Network& network, const Data
     for (; steps < kWarmUpSteps + kLeastSteps || clock.Now() - start < kLeastTime; ++steps) {
       GG_RETURN_IF_ERROR(may_continue());
       if (steps <= kWarmUpSteps) start = clock.Now();
-      GG_RETURN_IF_ERROR(network.Forward(0, batch.x, batch.labels, none).status());
+      GG_RETURN_IF_ERROR(
+          network.Forward(0, batch.x, Targets(batch.labels, batch.targets), none).status());
       GG_RETURN_IF_ERROR(network.Backward(none));
       GG_RETURN_IF_ERROR(stream.Synchronize());
     }

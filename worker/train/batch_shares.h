@@ -18,7 +18,7 @@
 #include "absl/types/span.h"
 #include "core/clock.h"
 #include "kernels/device.h"
-#include "worker/data/dataset.h"
+#include "worker/data/sample_loader.h"
 #include "worker/exchange/ring_average.h"
 #include "worker/nn/network.h"
 #include "worker/transport/transport.h"
@@ -27,9 +27,9 @@ namespace gg {
 
 // Samples per second of forward and backward passes over the first batch of `data`, taken over at least a second and
 // ten steps after two that are not counted. Leaves weights and buffers as they are, overwrites gradients. Errors: those
-// of the network; what `may_continue` says between two steps.
+// of the network and of SampleLoader; what `may_continue` says between two steps.
 absl::StatusOr<double> MeasureSpeed(Device& device, Network& network, const Dataset& data,
-                                    double mean, double stddev, Clock& clock,
+                                    const SampleLoaderOptions& load, Clock& clock,
                                     absl::FunctionRef<absl::Status()> may_continue);
 
 // Sizes by rank in proportion to the speeds: `batch_size` on the average, each at least `least`, which the network decides

@@ -5,39 +5,47 @@
 #include <vector>
 
 #include "core/status.h"
-#include "worker/data/batch_source.h"
 
 namespace gg {
 
-absl::StatusOr<Score> Evaluate(Network& network, const Dataset& data, ShardRange range, double mean,
-                               double stddev, absl::FunctionRef<absl::Status()> may_continue) {
-  constexpr int64_t kPiece = 256;  // samples
-  const auto sample_bytes = static_cast<int64_t>(data.shape.bytes());
-  const auto pixels = absl::MakeConstSpan(data.pixels);
-  const auto labels = absl::MakeConstSpan(data.labels);
-  std::vector<float> x(static_cast<size_t>(std::min(kPiece, range.count) * sample_bytes));
+absl::StatusOr<Score> Evaluate(Network& network, const Dataset& data, ShardRange range,
+                               const SampleLoaderOptions& load,
+                               absl::FunctionRef<absl::Status()> may_continue) {
+  GG_ASSIGN_OR_RETURN(const std::unique_ptr<SampleLoader> loader,
+                      SampleLoader::Make(data, Split::kTest, load));
+  const size_t floats = loader->shape().bytes(), outputs = static_cast<size_t>(data.targets);
+  // Small samples go in pieces of several batches, large ones batch by batch.
+  constexpr int64_t kPiece = 256;
+  constexpr size_t kMaxSmallSampleFloats = 1 << 13;
+  const int64_t piece =
+      std::min(range.count, floats <= kMaxSmallSampleFloats ? kPiece : network.batch_size());
+  std::vector<float> x(static_cast<size_t>(piece) * floats),
+      targets(static_cast<size_t>(piece) * outputs);
+  std::vector<int32_t> labels(static_cast<size_t>(piece));
+  const auto first_rows = [&](size_t count) {
+    return SampleRows{
+        {x.data(), count * floats}, {labels.data(), count}, {targets.data(), count * outputs}};
+  };
   Score score;
-  while (score.samples < range.count) {
+  for (int64_t done = 0; done < range.count; done += piece) {
     GG_RETURN_IF_ERROR(may_continue());
-    const int64_t first = range.first + score.samples;
-    const int64_t count = std::min(kPiece, range.count - score.samples);
-    const auto floats = static_cast<size_t>(count * sample_bytes);
-    NormalizePixels(pixels.subspan(static_cast<size_t>(first * sample_bytes), floats), mean, stddev,
-                    absl::MakeSpan(x).subspan(0, floats));
-    GG_ASSIGN_OR_RETURN(
-        const LossResult piece,
-        network.Evaluate(absl::MakeConstSpan(x).subspan(0, floats),
-                         labels.subspan(static_cast<size_t>(first), static_cast<size_t>(count))));
-    score.samples += count;
-    score.correct += piece.correct;
-    score.loss_sum += piece.loss_sum;
+    const auto wanted = static_cast<size_t>(std::min(piece, range.count - done));
+    GG_ASSIGN_OR_RETURN(const size_t count,
+                        loader->LoadGood(range.first + done, first_rows(wanted)));
+    if (count == 0) continue;
+    const SampleRows rows = first_rows(count);
+    GG_ASSIGN_OR_RETURN(const LossResult result,
+                        network.Evaluate(rows.x, Targets(rows.labels, rows.targets)));
+    score.samples += static_cast<int64_t>(count);
+    score.correct += result.correct;
+    score.top5 += result.top5;
+    score.loss_sum += result.loss_sum;
   }
   return score;
 }
 
 absl::StatusOr<Score> Scorer::ScoreOn(ShardRange range) {
-  return Evaluate(*parts_.network, *parts_.test, range, parts_.mean, parts_.stddev,
-                  parts_.may_continue);
+  return Evaluate(*parts_.network, *parts_.test, range, parts_.load, parts_.may_continue);
 }
 
 absl::StatusOr<Score> Scorer::ScoreSlice() {

@@ -16,13 +16,14 @@
 #include "core/ids.h"
 #include "kernels/device.h"
 #include "worker/data/dataset.h"
+#include "worker/data/sample_loader.h"
 #include "worker/nn/network.h"
 
 namespace gg {
 
 struct Score {
   int64_t samples = 0;
-  int64_t correct = 0;
+  int64_t correct = 0, top5 = 0;
   double loss_sum = 0;
   double accuracy() const {
     return samples == 0 ? 0.0 : static_cast<double>(correct) / static_cast<double>(samples);
@@ -30,15 +31,17 @@ struct Score {
 };
 
 // `may_continue` is asked before each piece; its error ends the evaluation and is returned.
-absl::StatusOr<Score> Evaluate(Network& network, const Dataset& data, ShardRange range, double mean,
-                               double stddev, absl::FunctionRef<absl::Status()> may_continue);
+// Records that the job skips as bad are not counted.
+absl::StatusOr<Score> Evaluate(Network& network, const Dataset& data, ShardRange range,
+                               const SampleLoaderOptions& load,
+                               absl::FunctionRef<absl::Status()> may_continue);
 
 // Borrowed parts must outlive the scorer.
 struct ScorerParts {
   Device* device = nullptr;
   Network* network = nullptr;
   const Dataset* test = nullptr;
-  double mean = 0, stddev = 1;
+  SampleLoaderOptions load;
   // Of the workers that share the test set.
   int size = 1;
   Rank rank = 0;

@@ -3,8 +3,10 @@
 
 #include <algorithm>
 #include <numeric>
+#include <thread>
 #include <utility>
 
+#include "core/memory_limit.h"
 #include "core/rng.h"
 #include "core/spec/exchange_use.h"
 #include "core/status.h"
@@ -19,6 +21,29 @@ std::vector<int64_t> BatchesOf(const TrainerContext& c) {
   return std::vector<int64_t>(static_cast<size_t>(c.size), c.spec.train.batch_size);
 }
 
+// A CPU spends far longer on a sample than decoding it takes; a GPU does not.
+int DecodeThreads(const DataSpec& data, const Device& device) {
+  constexpr int kComputeThreadsPerDecoder = 8, kMaxGpuDecoders = 8;
+  if (data.threads > 0) return static_cast<int>(data.threads);
+  if (device.uses_host_memory())
+    return std::max(1, device.compute_threads() / kComputeThreadsPerDecoder);
+  return std::clamp(static_cast<int>(std::thread::hardware_concurrency()), 1, kMaxGpuDecoders);
+}
+
+uint64_t ShardMemoryBytes(const DataSpec& data) {
+  if (data.memory_mib > 0) return static_cast<uint64_t>(data.memory_mib) << 20;
+  return static_cast<uint64_t>(std::min(MemoryLimit() / 8, int64_t{1} << 30));
+}
+
+SampleLoaderOptions LoadOptionsOf(const TrainerContext& c) {
+  return {.spec = c.spec.data,
+          .seed = c.spec.train.seed,
+          .threads = DecodeThreads(c.spec.data, *c.device),
+          .bad_records =
+              c.bad_records != nullptr ? c.bad_records : std::make_shared<BadRecords>(c.spec.data),
+          .on_thread_start = c.on_thread_start};
+}
+
 }  // namespace
 
 JobTrainer::JobTrainer(TrainerContext context, TrainingPlan plan)
@@ -27,14 +52,14 @@ JobTrainer::JobTrainer(TrainerContext context, TrainingPlan plan)
       needs_(ViewNeedsOf(c_.spec.exchange)),
       batches_(BatchesOf(c_)),
       batch_(batches_[static_cast<size_t>(c_.rank)]),
-      rings_(c_.spec.data.exchange == "ring" && c_.size > 1),
+      rings_(c_.spec.data.exchange != "none" && c_.size > 1),
+      load_(LoadOptionsOf(c_)),
       phases_(*c_.clock, c_.carried.phases),
       state_(c_.carried),
       scorer_({.device = c_.device,
                .network = c_.network,
                .test = c_.test.get(),
-               .mean = c_.spec.data.mean,
-               .stddev = c_.spec.data.stddev,
+               .load = load_,
                .size = c_.size,
                .rank = c_.rank,
                .may_continue = [this] { return MayGoOnScoring(); }}) {
@@ -118,11 +143,11 @@ absl::Status JobTrainer::BuildFeed() {
   options.batches = batches_;
   options.source = {.batch_size = batch_,
                     .steps_per_epoch = static_cast<int64_t>(plan_.steps_per_epoch),
-                    .mean = spec.data.mean,
-                    .stddev = spec.data.stddev,
                     .seed = spec.train.seed,
                     .rank = c_.rank,
-                    .on_thread_start = c_.on_thread_start};
+                    .load = load_};
+  options.memory_bytes = ShardMemoryBytes(spec.data);
+  options.contiguous_shards = c_.contiguous_shards;
   options.source.allocate =
       [&device = *c_.device](size_t floats) -> absl::StatusOr<std::shared_ptr<float[]>> {
     GG_ASSIGN_OR_RETURN(const std::shared_ptr<Buffer> buffer,
@@ -132,7 +157,8 @@ absl::Status JobTrainer::BuildFeed() {
   options.ring = {.samples_per_trade = std::min(spec.train.batch_size, c_.train->size() / c_.size),
                   .deadline = absl::Seconds(spec.exchange.deadline_seconds),
                   .adaptive = spec.exchange.adaptive_deadline &&
-                              IsUsed(spec.exchange, "spec.exchange.adaptive_deadline")};
+                              IsUsed(spec.exchange, "spec.exchange.adaptive_deadline"),
+                  .per_epoch = spec.data.exchange == "epoch"};
   options.witness = c_.witness;
   if (c_.witness != nullptr)
     options.ring.on_traded = [this](SampleId given, SampleId taken) {

@@ -43,6 +43,7 @@ class JobTrainer final : public Trainer {
   ParamArena& arena() { return c_.network->arena(); }
   // Whether the run began in an earlier view.
   bool resumed() const { return c_.standing.has_value(); }
+  bool regression() const { return c_.train->targets > 0; }
   // Tells the views of a run apart, for what is drawn in each of them; 0 where the run begins.
   uint64_t Turn() const;
   // What the exchange draws by: it counts its steps from 0 in each view, and would draw the same again.
@@ -62,6 +63,8 @@ class JobTrainer final : public Trainer {
   absl::Status Judge(absl::Status status);
   // That some had trained apart from the others, and how far this replica was from the average of all.
   void TellMerged(double distance);
+  // Those that the loaders have skipped since the last call.
+  void ReportBadRecords(uint64_t step);
   absl::Status Train(ProgressMeter& meter);
   // The steps from position `begin` on.
   absl::Status TrainEpoch(uint64_t epoch, uint64_t begin, uint64_t end, StepLoop& loop,
@@ -95,6 +98,7 @@ class JobTrainer final : public Trainer {
   const std::vector<int64_t> batches_;  // by rank
   const int64_t batch_;                 // samples of a step on this rank
   const bool rings_;                    // samples travel
+  const SampleLoaderOptions load_;
   StepNumbers numbers_;
   PhaseTimer phases_;
   TrainingState state_;  // but for what other members count; see CompleteState

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "absl/status/status.h"
 #include "core/schedule/schedule.h"
@@ -47,6 +48,7 @@ struct EpochSummary {
   uint32_t epoch = 0;     // epochs finished; a last, partial one counts as whole here
   double train_loss = 0;  // mean over the epoch's steps
   bool evaluated = false;
+  bool regression = false;  // samples have float targets, so none is correct or wrong
   // Samples of this worker's slice of the test set, by the method's own model (ExchangeStrategy::Model).
   uint64_t test_correct = 0;
   uint64_t test_samples = 0;
@@ -68,6 +70,8 @@ class Reporter {
   virtual void OnIncident(const PartnerIncident& incident) = 0;
   // The sample ring fell behind or is over; training goes on with the samples that this worker has.
   virtual void OnRingTrouble(uint64_t step, const absl::Status& why) = 0;
+  // The job goes on without a record, which `detail` names with the reason.
+  virtual void OnBadRecord(uint64_t step, const std::string& detail) = 0;
 };
 
 }  // namespace gg

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/train/sample_feed.h"
 
-#include <numeric>
 #include <utility>
 
 #include "core/status.h"
@@ -15,9 +14,9 @@ absl::StatusOr<std::unique_ptr<SampleFeed>> SampleFeed::Create(SampleFeedOptions
   return feed;
 }
 
-absl::StatusOr<std::unique_ptr<SampleFeed::Shard>> SampleFeed::MakeShard(ShardStore samples,
-                                                                         PeerGroup* ring_group) {
-  auto shard = std::make_unique<Shard>(std::move(samples));
+absl::StatusOr<std::unique_ptr<SampleFeed::Shard>> SampleFeed::MakeShard(
+    std::vector<SampleId> samples, uint64_t memory_bytes, PeerGroup* ring_group) {
+  auto shard = std::make_unique<Shard>(*options_.data, std::move(samples), memory_bytes);
   GG_ASSIGN_OR_RETURN(shard->source, MakeBatchSource(shard->store, options_.source));
   GG_ASSIGN_OR_RETURN(shard->ring, MakeSampleRing(options_.ring, shard->store, ring_group,
                                                   *options_.clock, *options_.metrics));
@@ -27,16 +26,15 @@ absl::StatusOr<std::unique_ptr<SampleFeed::Shard>> SampleFeed::MakeShard(ShardSt
 absl::Status SampleFeed::MakeWhole(uint64_t epoch) {
   const Dataset& data = *options_.data;
   const Rank rank = options_.source.rank;
-  const auto samples = [&] {
-    if (options_.turn == 0) {
-      return ShardStore(data, ProportionalShard(data.size(), options_.batches, rank));
-    }
-    std::vector<SampleId> all(static_cast<size_t>(data.size()));
-    std::iota(all.begin(), all.end(), SampleId{0});
-    return ShardStore::Of(data, Deal(std::move(all), options_.batches, rank,
-                                     {options_.source.seed, options_.turn, epoch}));
-  };
-  GG_ASSIGN_OR_RETURN(std::unique_ptr<Shard> whole, MakeShard(samples(), options_.ring_group));
+  // The order of a single shard decides nothing: every epoch shuffles it.
+  const bool in_order =
+      options_.turn == 0 && (options_.contiguous_shards || options_.batches.size() == 1);
+  std::vector<SampleId> samples =
+      in_order ? IdsIn(ProportionalShard(data.size(), options_.batches, rank))
+               : Deal(IdsIn({0, data.size()}), options_.batches, rank,
+                      {options_.source.seed, options_.turn, epoch});
+  GG_ASSIGN_OR_RETURN(std::unique_ptr<Shard> whole,
+                      MakeShard(std::move(samples), options_.memory_bytes, options_.ring_group));
   MutexLock lock(&mu_);
   whole_ = std::move(whole);
   if (alone_) whole_->ring->GoAlone();
@@ -63,9 +61,17 @@ absl::StatusOr<uint64_t> SampleFeed::Begin(uint64_t epoch) {
   if (witness != nullptr) witness->OnDealt(epoch, read->second, part);
   if (steps == 0) return 0;
   FillUp(part, data.size(), steps * options_.source.batch_size, rank, key);
-  GG_ASSIGN_OR_RETURN(rest_, MakeShard(ShardStore::Of(data, std::move(part)), nullptr));
+  // Each of these is read once, so none is worth keeping.
+  GG_ASSIGN_OR_RETURN(rest_, MakeShard(std::move(part), /*memory_bytes=*/0, nullptr));
   now_ = rest_.get();
   return static_cast<uint64_t>(steps);
+}
+
+void SampleFeed::CountMemory() {
+  options_.metrics->Add(CounterId::kDataSourceBytes,
+                        static_cast<double>(now_->store.TakeSourceBytes()));
+  options_.metrics->Set(GaugeId::kDataMemoryBytes,
+                        whole_ == nullptr ? 0 : static_cast<double>(whole_->store.memory_bytes()));
 }
 
 TradeStats SampleFeed::trades() const {
@@ -73,7 +79,9 @@ TradeStats SampleFeed::trades() const {
 }
 
 absl::Status SampleFeed::Drain(absl::Duration patience) {
-  return whole_ == nullptr ? absl::OkStatus() : whole_->ring->Drain(patience);
+  // No epoch follows for which a whole shard would be worth moving.
+  if (whole_ == nullptr || options_.ring.per_epoch) return absl::OkStatus();
+  return whole_->ring->Drain(patience);
 }
 
 void SampleFeed::GoAlone() {

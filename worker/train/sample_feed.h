@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What one worker reads in one view, epoch by epoch. A run begins with shards of the training set, which stay with their workers or go
+// What one worker reads in one view, epoch by epoch. A run begins with shards of a seeded shuffle of the training set, which stay with their workers or go
 // round the ring. In a later view the samples that have not been read of an epoch are dealt to its members, and the ring rests; from the
 // first whole epoch on it goes on like a run that begins, with shards of its own deal.
 // Thread-safety: thread-compatible, except GoAlone; owned by the training thread.
@@ -35,6 +35,8 @@ struct SampleFeedOptions {
   std::vector<int64_t> batches;  // by rank
   BatchSourceOptions source;     // batch size, steps of a whole epoch, rank, seed, ...
   SampleRingOptions ring;
+  uint64_t memory_bytes = ShardStore::kNoBudget;  // for the records of the shard
+  bool contiguous_shards = false;   // the run begins with ranges in the order of the files
   PeerGroup* ring_group = nullptr;  // null: samples do not travel
   Clock* clock = nullptr;
   MetricSink* metrics = nullptr;
@@ -57,6 +59,8 @@ class SampleFeed {
   // Whether nothing had been read of that epoch; else the ring rests.
   bool whole() const { return now_ != nullptr && rest_ == nullptr; }
 
+  // Tells the metrics what the store has read and holds.
+  void CountMemory();
   TradeStats trades() const;
   // As SampleRing::Drain, at the end of the run.
   absl::Status Drain(absl::Duration patience);
@@ -65,14 +69,16 @@ class SampleFeed {
 
  private:
   struct Shard {
-    explicit Shard(ShardStore samples) : store(std::move(samples)) {}
+    Shard(const Dataset& data, std::vector<SampleId> samples, uint64_t memory_bytes)
+        : store(data, std::move(samples), memory_bytes) {}
     ShardStore store;
     std::unique_ptr<BatchSource> source;
     std::unique_ptr<SampleRing> ring;
   };
 
   explicit SampleFeed(SampleFeedOptions options) : options_(std::move(options)) {}
-  absl::StatusOr<std::unique_ptr<Shard>> MakeShard(ShardStore samples, PeerGroup* ring_group);
+  absl::StatusOr<std::unique_ptr<Shard>> MakeShard(std::vector<SampleId> samples,
+                                                   uint64_t memory_bytes, PeerGroup* ring_group);
   absl::Status MakeWhole(uint64_t epoch);
 
   const SampleFeedOptions options_;

@@ -102,7 +102,8 @@ absl::StatusOr<StepResult> StepLoop::Step(uint64_t step) {
   GG_RETURN_IF_ERROR(exchanging([&] { return exchange.BeginStep(steps_); }));
   phases.Enter(Phase::kForward);
   GG_RETURN_IF_ERROR(FailAt(FailPoint::kStep));
-  GG_ASSIGN_OR_RETURN(const LossResult sum, network.Forward(step, batch.x, batch.labels, needed));
+  GG_ASSIGN_OR_RETURN(const LossResult sum,
+                      network.Forward(step, batch.x, Targets(batch.labels, batch.targets), needed));
   const double loss = sum.loss_sum / static_cast<double>(batch.labels.size());
   GG_RETURN_IF_ERROR(CheckFinite(loss, metrics));
   GG_RETURN_IF_ERROR(LookAtScale());

@@ -37,6 +37,7 @@ absl::StatusOr<TrainingResult> JobTrainer::Run() {
   ProgressMeter meter(*c_.clock, *c_.reporter, plan_.total_steps, batch_, ExchangeSeed());
   absl::Status status = Train(meter);
   if (status.ok()) status = Complete(meter);
+  ReportBadRecords(numbers_.done() > 0 ? numbers_.PositionOf(numbers_.done()) : state_.step);
   // Whatever a stop request broke, it is the reason.
   if (absl::Status stopped = StopRequest(); !stopped.ok()) return stopped;
   if (status.ok()) return result_;
@@ -147,6 +148,13 @@ void JobTrainer::TellMerged(double distance) {
            " away from the average, weighted by each worker's progress since the split")});
 }
 
+void JobTrainer::ReportBadRecords(uint64_t step) {
+  for (const std::string& record : load_.bad_records->TakeNew()) {
+    c_.metrics->Add(CounterId::kBadRecords, 1);
+    c_.reporter->OnBadRecord(step, record);
+  }
+}
+
 absl::Status JobTrainer::Train(ProgressMeter& meter) {
   StepLoop loop({.network = c_.network,
                  .scaler = updater_->scaler(),
@@ -206,6 +214,8 @@ absl::Status JobTrainer::TrainEpoch(uint64_t epoch, uint64_t begin, uint64_t end
     if (!done.ok()) return Annotate(Judge(done.status()), absl::StrCat("step ", step));
     standing.broken_off = false;
     numbers_.Done();
+    feed_->CountMemory();
+    ReportBadRecords(step);
     for (const SampleId id : done->samples) read.Insert(id);
     if (c_.witness != nullptr) c_.witness->OnRead(done->slots, done->samples);
     state_.samples += static_cast<uint64_t>(batch_);
@@ -270,7 +280,8 @@ absl::Status JobTrainer::EndEpoch(uint64_t finished) {
     summary.evaluated = true;
     summary.test_correct = static_cast<uint64_t>(score.correct);
     summary.test_samples = static_cast<uint64_t>(score.samples);
-    c_.metrics->Set(GaugeId::kTestAccuracy, score.accuracy());
+    summary.regression = regression();
+    if (!regression()) c_.metrics->Set(GaugeId::kTestAccuracy, score.accuracy());
   }
   summary.train_seconds = absl::ToDoubleSeconds(phases_.wall());
   summary.wait_seconds = absl::ToDoubleSeconds(phases_.total(Phase::kCommWait));
@@ -310,8 +321,14 @@ absl::Status JobTrainer::Complete(ProgressMeter& meter) {
     r.squared_distance = -1;  // there is no averaged model to measure or to score
     final_score = Score();
   }
-  c_.metrics->Set(GaugeId::kTestAccuracy,
-                  final_score.samples > 0 ? final_score.accuracy() : own.accuracy());
+  if (!regression()) {
+    c_.metrics->Set(GaugeId::kTestAccuracy,
+                    final_score.samples > 0 ? final_score.accuracy() : own.accuracy());
+  }
+  r.regression = regression();
+  r.classes = static_cast<uint64_t>(c_.train->classes);
+  if (c_.rank == 0) r.class_names = c_.train->class_names;
+  r.average_top5_correct = static_cast<uint64_t>(final_score.top5);
   r.average_correct = static_cast<uint64_t>(final_score.correct);
   r.average_samples = static_cast<uint64_t>(final_score.samples);
   r.average_loss_sum = final_score.loss_sum;

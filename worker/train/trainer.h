@@ -25,6 +25,7 @@
 #include "core/metrics/sink.h"
 #include "core/spec/job_spec.h"
 #include "kernels/device.h"
+#include "worker/data/bad_records.h"
 #include "worker/data/dataset.h"
 #include "worker/exchange/exchange.h"
 #include "worker/nn/network.h"
@@ -72,11 +73,13 @@ struct TrainerContext {
   PeerGroup* group = nullptr;  // may be null when size is 1
   std::string transport;       // name of what `group` runs over, for the metrics
   std::shared_ptr<const Dataset> train, test;
+  std::shared_ptr<BadRecords> bad_records = nullptr;  // of the whole run; null: of this view
+  bool contiguous_shards = false;                     // as in SampleFeedOptions
   Clock* clock = nullptr;
   MetricSink* metrics = nullptr;
   Reporter* reporter = nullptr;
   SampleWitness* witness = nullptr;                 // may be null
-  std::function<void()> on_thread_start = nullptr;  // as in BatchSourceOptions
+  std::function<void()> on_thread_start = nullptr;  // as in SampleLoaderOptions
   // Asked before each step: whether this worker is to wait. May take a moment itself, in which it waits. Null: never.
   std::function<bool()> cut_off = nullptr;
   // What the muster of this view has found (a view of one: carried.standing). Empty: the run begins.

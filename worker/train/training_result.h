@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "core/metrics/sink.h"
@@ -34,8 +35,12 @@ struct TrainingResult {
   double squared_parameter_norm = 0;                  // |w|^2 of the final weights
   double replica_accuracy = 0;                        // before the average, whole test set, 0..1
   uint64_t average_correct = 0, average_samples = 0;  // final weights, this worker's slice
+  uint64_t average_top5_correct = 0;
   double average_loss_sum = 0;
-  uint64_t model_checksum = 0;  // XXH3-64 of the final weights
+  bool regression = false;  // as in EpochSummary
+  uint64_t classes = 0;
+  std::vector<std::string> class_names;  // on rank 0, where the data has names
+  uint64_t model_checksum = 0;           // XXH3-64 of the final weights
   uint64_t parameter_count = 0;
   uint64_t trades_late = 0;
   std::map<std::string, double> phase_seconds;  // add up to train_seconds

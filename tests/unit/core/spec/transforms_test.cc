@@ -60,7 +60,7 @@ TEST(TransformedShape, FollowsCropsResizeAndGrayscale) {
     return TransformedShape(DataWith(std::move(t)), {3, 30, 50});
   };
   EXPECT_THAT(shape({}), ElementsAre(3, 30, 50));
-  EXPECT_THAT(shape({.resize = {10}}), ElementsAre(3, 10, 16));
+  EXPECT_THAT(shape({.resize = {10}}), ElementsAre(3, 10, 10));
   EXPECT_THAT(shape({.resize = {8, 9}, .grayscale = true}), ElementsAre(1, 8, 9));
   EXPECT_THAT(shape({.preset = "imagenet"}), ElementsAre(3, 224, 224));
 }

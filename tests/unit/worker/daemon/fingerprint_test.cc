@@ -9,35 +9,6 @@
 namespace gg {
 namespace {
 
-Dataset Sample() {
-  Dataset data;
-  data.shape = {1, 2, 2};
-  data.classes = 3;
-  data.pixels = {1, 2, 3, 4, 5, 6, 7, 8};
-  data.labels = {0, 2};
-  return data;
-}
-
-TEST(DataFingerprint, ChangesWithEverythingThatMatters) {
-  const Dataset base = Sample();
-  std::set<uint64_t> seen = {DataFingerprint(base, base)};
-  const auto changed = [&](auto change) {
-    Dataset other = Sample();
-    change(other);
-    return seen.insert(DataFingerprint(other, base)).second &&
-           seen.insert(DataFingerprint(base, other)).second;
-  };
-  EXPECT_TRUE(changed([](Dataset& d) { d.pixels[7] = 9; }));
-  EXPECT_TRUE(changed([](Dataset& d) { d.labels[0] = 1; }));
-  EXPECT_TRUE(changed([](Dataset& d) { d.shape = {1, 1, 4}; }));
-  EXPECT_TRUE(changed([](Dataset& d) { d.classes = 4; }));
-  EXPECT_TRUE(changed([](Dataset& d) {
-    d.labels.push_back(0);
-    d.pixels.insert(d.pixels.end(), 4, 0);
-  }));
-  EXPECT_EQ(DataFingerprint(Sample(), Sample()), DataFingerprint(base, base));
-}
-
 TEST(ModelFingerprint, ChangesWithNamesShapesWeightsAndLoss) {
   auto device = MakeDevice("reference", {});
   ASSERT_TRUE(device.ok());

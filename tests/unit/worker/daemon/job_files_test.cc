@@ -67,5 +67,35 @@ TEST_F(JobFilesTest, ThePathOfDataThatAreMadeUpIsNoFile) {
   EXPECT_EQ(CheckJobFiles(spec, In("jobs")), absl::OkStatus());
 }
 
+TEST_F(JobFilesTest, EveryShardOfAPatternAndTheTestSplitMustLieInside) {
+  JobSpec spec;
+  spec.data.format = "webdataset";
+  spec.data.path = In("jobs") + "/train-{0..3}.tar";
+  EXPECT_EQ(CheckJobFiles(spec, In("jobs")), absl::OkStatus());
+  spec.data.test_path = In("other");
+  EXPECT_TRUE(absl::IsPermissionDenied(CheckJobFiles(spec, In("jobs"))));
+  spec.data.test_path = In("jobs") + "/{a,..}/test.tar";
+  EXPECT_TRUE(absl::IsPermissionDenied(CheckJobFiles(spec, In("jobs"))));
+}
+
+TEST_F(JobFilesTest, AConfinedWorkerFetchesOnlyAllowedUrls) {
+  const auto allowed = [&](const std::string& url, const std::string& folder,
+                           const std::vector<std::string>& prefixes) {
+    JobSpec spec;
+    spec.data.format = "webdataset";
+    spec.data.path = url;
+    return CheckJobFiles(spec, folder, prefixes).ok();
+  };
+  const std::vector<std::string> sets = {"https://data.example/sets"};
+  EXPECT_TRUE(allowed("https://data.example/a.tar", "", {}));
+  EXPECT_FALSE(allowed("https://data.example/a.tar", In("jobs"), {}));
+  for (const std::string& folder : {std::string(), In("jobs")}) {
+    EXPECT_TRUE(allowed("https://data.example/sets/{0..9}.tar?key=a%2eb", folder, sets));
+    for (const char* rest : {"2/a.tar", "/../a.tar", "/%2E%2e/a.tar", "{/a,2/b}.tar"}) {
+      EXPECT_FALSE(allowed(sets.front() + rest, folder, sets)) << rest;
+    }
+  }
+}
+
 }  // namespace
 }  // namespace gg

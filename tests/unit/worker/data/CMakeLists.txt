@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_test(worker_data_formats_test SRCS cifar_test.cc data_folder_test.cc idx_test.cc synthetic_test.cc DEPS worker/data/formats EXT zlib
-        LABELS unit TURNS)
-gg_test(worker_data_test SRCS batch_source_test.cc deal_test.cc shards_test.cc DEPS core worker/data LABELS unit)
+gg_test(worker_data_test SRCS batch_source_test.cc deal_test.cc sample_loader_test.cc shard_store_test.cc shards_test.cc
+        DEPS core worker/data LABELS unit)
+foreach(part formats image npy webdataset)
+  add_subdirectory(${part})
+endforeach()

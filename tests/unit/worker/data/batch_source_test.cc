@@ -19,8 +19,8 @@ namespace {
 
 using ::testing::HasSubstr;
 
-Dataset Counted(int64_t count) {
-  Dataset set;
+MemoryDataset Counted(int64_t count) {
+  MemoryDataset set;
   set.shape = {1, 2, 2};
   set.classes = 1 << 20;
   for (int64_t i = 0; i < count; ++i) {
@@ -46,7 +46,7 @@ std::vector<int64_t> Slots(BatchSource& source, uint64_t step) {
   return {batch.slots.begin(), batch.slots.end()};
 }
 
-std::unique_ptr<BatchSource> Make(const ShardStore& store, int64_t batch_size, int64_t steps,
+std::unique_ptr<BatchSource> Make(ShardStore& store, int64_t batch_size, int64_t steps,
                                   uint64_t seed = 1, Rank rank = 0) {
   auto source = MakeBatchSource(
       store, {.batch_size = batch_size, .steps_per_epoch = steps, .seed = seed, .rank = rank});
@@ -61,8 +61,8 @@ TEST(BatchSource, EachSlotOncePerEpochAndTheLastBatchIsFilledUpFromTheStart) {
     const auto batch = static_cast<int64_t>(1 + rng.Below(20));
     // Ranks with fewer samples than others take a step more than they need.
     const int64_t steps = (size + batch - 1) / batch + static_cast<int64_t>(rng.Below(2));
-    const Dataset set = Counted(size);
-    const ShardStore store(set, {0, size});
+    const MemoryDataset set = Counted(size);
+    ShardStore store(set, {0, size});
     const auto source = Make(store, batch, steps);
     for (uint64_t epoch = 0; epoch < 3; ++epoch) {
       std::vector<int64_t> order;
@@ -85,10 +85,12 @@ TEST(BatchSource, EachSlotOncePerEpochAndTheLastBatchIsFilledUpFromTheStart) {
 }
 
 TEST(BatchSource, GivesTheSamplesOfItsSlotsNormalised) {
-  const Dataset set = Counted(40);
-  const ShardStore store(set, {10, 30});
-  const auto source =
-      *MakeBatchSource(store, {.batch_size = 8, .steps_per_epoch = 4, .mean = 0.25, .stddev = 0.5});
+  const MemoryDataset set = Counted(40);
+  ShardStore store(set, {10, 30});
+  BatchSourceOptions options{.batch_size = 8, .steps_per_epoch = 4};
+  options.load.spec.mean = {0.25};
+  options.load.spec.stddev = {0.5};
+  const auto source = *MakeBatchSource(store, options);
   const Batch batch = Get(*source, 2);
   ASSERT_EQ(batch.x.size(), 8u * 4);
   for (size_t i = 0; i < 8; ++i) {
@@ -101,8 +103,8 @@ TEST(BatchSource, GivesTheSamplesOfItsSlotsNormalised) {
 }
 
 TEST(BatchSource, OrderIsAFunctionOfSeedRankAndEpoch) {
-  const Dataset set = Counted(64);
-  const ShardStore store(set, {0, 64});
+  const MemoryDataset set = Counted(64);
+  ShardStore store(set, {0, 64});
   const auto a = Make(store, 16, 4, 5, 2), b = Make(store, 16, 4, 5, 2);
   const auto other_seed = Make(store, 16, 4, 6, 2), other_rank = Make(store, 16, 4, 5, 3);
   const auto first = Slots(*a, 0);
@@ -113,8 +115,8 @@ TEST(BatchSource, OrderIsAFunctionOfSeedRankAndEpoch) {
 }
 
 TEST(BatchSource, ResumesFromAnyStepInAnyOrder) {
-  const Dataset set = Counted(50);
-  const ShardStore store(set, {0, 50});
+  const MemoryDataset set = Counted(50);
+  ShardStore store(set, {0, 50});
   std::map<uint64_t, std::vector<int64_t>> straight;
   const auto one = Make(store, 8, 7);
   for (uint64_t step = 0; step < 35; ++step) straight[step] = Slots(*one, step);
@@ -125,8 +127,8 @@ TEST(BatchSource, ResumesFromAnyStepInAnyOrder) {
 }
 
 TEST(BatchSource, ABatchStaysValidWhileTheNextIsAssembled) {
-  const Dataset set = Counted(64);
-  const ShardStore store(set, {0, 64});
+  const MemoryDataset set = Counted(64);
+  ShardStore store(set, {0, 64});
   const auto source = Make(store, 16, 4);
   const Batch first = Get(*source, 0);
   const std::vector<float> x(first.x.begin(), first.x.end());
@@ -140,8 +142,8 @@ TEST(BatchSource, ABatchStaysValidWhileTheNextIsAssembled) {
 }
 
 TEST(BatchSource, ABatchLiesReadyUntilItIsTaken) {
-  const Dataset set = Counted(64);
-  const ShardStore store(set, {0, 64});
+  const MemoryDataset set = Counted(64);
+  ShardStore store(set, {0, 64});
   const auto source = Make(store, 16, 4);
   EXPECT_EQ(source->QueueDepth(), 0);
   source->StartNext(0);
@@ -153,7 +155,7 @@ TEST(BatchSource, ABatchLiesReadyUntilItIsTaken) {
 }
 
 TEST(BatchSource, SamplesReplacedBetweenNextAndStartNextAreSeenByTheNextBatch) {
-  const Dataset set = Counted(32);
+  const MemoryDataset set = Counted(4100);
   ShardStore store(set, {0, 32});
   const auto source = Make(store, 8, 4);
   source->StartNext(0);
@@ -166,9 +168,8 @@ TEST(BatchSource, SamplesReplacedBetweenNextAndStartNextAreSeenByTheNextBatch) {
     }
     const std::vector<uint8_t> pixels(4, static_cast<uint8_t>(step));
     for (int64_t slot = 0; slot < 32; ++slot) {
-      store.Replace(slot, pixels,
-                    static_cast<int32_t>((step + 1) * 100 + static_cast<uint64_t>(slot)),
-                    static_cast<SampleId>(slot));
+      store.Replace(slot, static_cast<SampleId>((step + 1) * 100 + static_cast<uint64_t>(slot)),
+                    pixels);
     }
     source->StartNext(step + 1);
   }
@@ -176,13 +177,13 @@ TEST(BatchSource, SamplesReplacedBetweenNextAndStartNextAreSeenByTheNextBatch) {
 
 // A deadline that has passed is what is said of other workers.
 TEST(BatchSource, ABatchThatIsNotReadyIsNoWorkersFault) {
-  const Dataset set = Counted(8);
-  const ShardStore store(set, {0, 8});
+  const MemoryDataset set = Counted(8);
+  ShardStore store(set, {0, 8});
   std::latch may_begin(1);
   BatchSourceOptions options;
   options.batch_size = 4;
   options.steps_per_epoch = 2;
-  options.on_thread_start = [&] { may_begin.wait(); };
+  options.load.on_thread_start = [&] { may_begin.wait(); };
   const auto source = MakeBatchSource(store, options).value();
   source->StartNext(0);
   EXPECT_TRUE(absl::IsResourceExhausted(source->Next(0, -absl::InfiniteDuration()).status()));
@@ -191,8 +192,8 @@ TEST(BatchSource, ABatchThatIsNotReadyIsNoWorkersFault) {
 }
 
 TEST(BatchSource, MisuseIsAnErrorAndNotAWait) {
-  const Dataset set = Counted(8);
-  const ShardStore store(set, {0, 8});
+  const MemoryDataset set = Counted(8);
+  ShardStore store(set, {0, 8});
   const auto source = Make(store, 4, 2);
   EXPECT_EQ(source->Next(0, Soon()).status().code(), absl::StatusCode::kFailedPrecondition);
   source->StartNext(3);
@@ -206,8 +207,8 @@ TEST(BatchSource, MisuseIsAnErrorAndNotAWait) {
 }
 
 TEST(BatchSource, EndsWithABatchInTheMakingOrUntouched) {
-  const Dataset set = Counted(5000);
-  const ShardStore store(set, {0, 5000});
+  const MemoryDataset set = Counted(5000);
+  ShardStore store(set, {0, 5000});
   for (int round = 0; round < 50; ++round) {
     const auto source = Make(store, 5000, 1);
     if (round % 2 == 0) source->StartNext(static_cast<uint64_t>(round));
@@ -215,9 +216,9 @@ TEST(BatchSource, EndsWithABatchInTheMakingOrUntouched) {
 }
 
 TEST(BatchSource, RefusesWhatCannotWork) {
-  const Dataset set = Counted(10);
-  const ShardStore store(set, {0, 10}), empty(set, {0, 0});
-  const auto message = [](const ShardStore& s, const BatchSourceOptions& options) {
+  const MemoryDataset set = Counted(10);
+  ShardStore store(set, {0, 10}), empty(set, {0, 0});
+  const auto message = [](ShardStore& s, const BatchSourceOptions& options) {
     const auto source = MakeBatchSource(s, options);
     EXPECT_EQ(source.status().code(), absl::StatusCode::kInvalidArgument);
     return std::string(source.status().message());
@@ -225,20 +226,7 @@ TEST(BatchSource, RefusesWhatCannotWork) {
   EXPECT_THAT(message(empty, {.rank = 7}), HasSubstr("rank 7 owns no samples"));
   EXPECT_THAT(message(store, {.batch_size = 0}), HasSubstr("at least 1"));
   EXPECT_THAT(message(store, {.batch_size = 10, .steps_per_epoch = 0}), HasSubstr("at least 1"));
-  EXPECT_THAT(message(store, {.batch_size = 10, .stddev = 0}), HasSubstr("stddev"));
   EXPECT_THAT(message(store, {.batch_size = 4, .steps_per_epoch = 2}), HasSubstr("3 are needed"));
-}
-
-TEST(NormalizePixels, IsThePixelOver255MinusMeanOverDeviation) {
-  std::vector<uint8_t> pixels;
-  for (int i = 0; i < 256; ++i) pixels.push_back(static_cast<uint8_t>(i));
-  std::vector<float> out(256);
-  NormalizePixels(pixels, 0, 1, absl::MakeSpan(out));
-  EXPECT_EQ(out[0], 0.0f);
-  EXPECT_EQ(out[255], 1.0f);
-  NormalizePixels(pixels, 0.2860, 0.3530, absl::MakeSpan(out));
-  for (int i = 0; i < 256; ++i)
-    EXPECT_NEAR(out[static_cast<size_t>(i)], (i / 255.0 - 0.2860) / 0.3530, 1e-6);
 }
 
 }  // namespace

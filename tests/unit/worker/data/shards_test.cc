@@ -5,7 +5,7 @@
 #include <numeric>
 
 #include "core/rng.h"
-#include "worker/data/batch_source.h"
+#include "worker/data/dataset.h"
 
 namespace gg {
 namespace {
@@ -63,42 +63,6 @@ TEST(Shards, OneThousandAndThreeSamplesOverFourWorkers) {
   EXPECT_EQ(InitialShard(1003, 4, 0).count, 251);
   EXPECT_EQ(InitialShard(1003, 4, 3).count, 250);
   EXPECT_EQ(StepsPerEpoch(1003, 4, 16), 16);
-}
-
-Dataset Numbered(int64_t count) {
-  Dataset set;
-  set.shape = {1, 2, 3};
-  set.classes = 10;
-  set.pixels.resize(static_cast<size_t>(count) * 6);
-  std::iota(set.pixels.begin(), set.pixels.end(), uint8_t{0});
-  for (int64_t i = 0; i < count; ++i) set.labels.push_back(static_cast<int32_t>(i % 10));
-  return set;
-}
-
-TEST(ShardStore, HoldsItsRangeAndReplacesWholeSamples) {
-  const Dataset set = Numbered(20);
-  ShardStore store(set, {.first = 5, .count = 7});
-  ASSERT_EQ(store.size(), 7);
-  EXPECT_EQ(store.label(2), 7);
-  EXPECT_EQ(store.pixels(2), set.sample(7));
-  EXPECT_EQ(store.id(2), 7u);
-  store.Replace(2, set.sample(19), 9, 19);
-  EXPECT_EQ(store.label(2), 9);
-  EXPECT_EQ(store.id(2), 19u);
-  EXPECT_EQ(store.pixels(2), set.sample(19));
-  EXPECT_EQ(store.pixels(1), set.sample(6));
-  EXPECT_EQ(store.pixels(3), set.sample(8));
-}
-
-TEST(ShardStore, HoldsTheSamplesThatItIsGivenInTheirOrder) {
-  const Dataset set = Numbered(20);
-  const ShardStore store = ShardStore::Of(set, {19, 3, 7});
-  ASSERT_EQ(store.size(), 3);
-  for (const auto& [slot, id] : {std::pair{0, 19}, {1, 3}, {2, 7}}) {
-    EXPECT_EQ(store.id(slot), static_cast<SampleId>(id));
-    EXPECT_EQ(store.label(slot), id % 10);
-    EXPECT_EQ(store.pixels(slot), set.sample(id));
-  }
 }
 
 }  // namespace

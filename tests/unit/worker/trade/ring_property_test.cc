@@ -145,7 +145,7 @@ TEST_P(SampleRingProperty, NoSampleIsLostOrDoubledForAnySizes) {
                    .seed = rng.NextU64()};
       SCOPED_TRACE(absl::StrCat(run.total, " samples, ", size, " workers, batch ", run.batch,
                                 ", steps ", run.steps));
-      const Dataset set = NumberedSamples(run.total);
+      const NumberedSamples set(run.total);
       auto stores = ShardsOf(set, size);
       const auto peers = MakePeers(GetParam(), size, run.seed);
       const Traces traces = Train(run, set, stores, *peers, 3,
@@ -164,7 +164,7 @@ TEST_P(SampleRingProperty, NoSampleIsLostOrDoubledForAnySizes) {
 TEST_P(SampleRingProperty, TheSameSeedTrainsOnTheSameSamplesInTheSameOrder) {
   const auto once = [&](uint64_t delays) {
     const Scenario run{.total = 103, .batch = 5, .size = 5, .steps = 40, .seed = 3};
-    const Dataset set = NumberedSamples(run.total);
+    const NumberedSamples set(run.total);
     auto stores = ShardsOf(set, run.size);
     const auto peers = MakePeers(GetParam(), run.size, delays);
     return Train(run, set, stores, *peers, 1, [](int) {}).labels;
@@ -176,7 +176,7 @@ TEST_P(SampleRingProperty, AfterAsManyEpochsAsWorkersEveryWorkerHasSeenEverySamp
   for (int size = 1; size <= 5; ++size) {
     Scenario run{.total = 24 * size, .batch = 6, .size = size, .steps = 4, .seed = 17};
     run.commit_at_once = true;
-    const Dataset set = NumberedSamples(run.total);
+    const NumberedSamples set(run.total);
     auto stores = ShardsOf(set, size);
     const auto peers = MakePeers(GetParam(), size, 5);
     const Traces traces = Train(run, set, stores, *peers, size, [](int) {});
@@ -187,11 +187,88 @@ TEST_P(SampleRingProperty, AfterAsManyEpochsAsWorkersEveryWorkerHasSeenEverySamp
   }
 }
 
+// Plays `steps` steps of each rank over its slots in turn, then drains.
+std::vector<TradeStats> Trade(std::vector<std::unique_ptr<ShardStore>>& stores, Peers& peers,
+                              int64_t steps, SampleRingOptions options) {
+  std::vector<TradeStats> stats(stores.size());
+  options.deadline = absl::Seconds(30);
+  ForEachRank(static_cast<int>(stores.size()), [&](Rank r) {
+    ShardStore& store = *stores[static_cast<size_t>(r)];
+    const auto ring =
+        MakeSampleRing(options, store, peers.group(r), RealClock(), NullMetricSink()).value();
+    for (int64_t step = 0; step < steps; ++step) {
+      std::vector<int64_t> used;
+      for (int64_t i = 0; i < options.samples_per_trade; ++i)
+        used.push_back((step * options.samples_per_trade + i) % store.size());
+      ASSERT_TRUE(ring->Commit().ok());
+      ASSERT_TRUE(ring->Begin(used).ok());
+    }
+    EXPECT_EQ(ring->stats().trades_begun == 0, options.per_epoch);
+    ASSERT_TRUE(ring->Drain(kPatience).ok());
+    stats[static_cast<size_t>(r)] = ring->stats();
+  });
+  return stats;
+}
+
+TEST_P(SampleRingProperty, RecordsOfAnyLengthTravelWithoutPaddingOrASecondRead) {
+  const NumberedSamples set(36, /*lengths_differ=*/true);
+  auto stores = ShardsOf(set, 3);
+  const auto peers = MakePeers(GetParam(), 3, 4);
+  uint64_t sent = 0, stored = 0;
+  for (const TradeStats& stats : Trade(stores, *peers, 3, {.samples_per_trade = 4}))
+    sent += stats.bytes_sent;
+  std::vector<uint8_t> record;
+  for (int64_t i = 0; i < set.size(); ++i) {
+    ASSERT_TRUE(set.Read(i, record).ok());
+    stored += 8 + record.size();
+  }
+  EXPECT_EQ(sent, stored);
+  EXPECT_EQ(Contents(stores, set), set.labels);
+  for (const auto& store : stores) EXPECT_EQ(store->TakeSourceBytes(), 0u);
+}
+
+TEST_P(SampleRingProperty, ShardsBeyondTheBudgetLoseNoSample) {
+  for (const bool lengths_differ : {false, true}) {
+    for (const uint64_t budget : {0u, 50u, 5000u}) {
+      const NumberedSamples set(61, lengths_differ);
+      auto stores = ShardsOf(set, 3, budget);
+      const auto peers = MakePeers(GetParam(), 3, budget);
+      Trade(stores, *peers, 17, {.samples_per_trade = 4});
+      EXPECT_EQ(Contents(stores, set), set.labels);
+      for (const auto& store : stores) EXPECT_LE(store->memory_bytes(), budget);
+    }
+  }
+}
+
+TEST_P(SampleRingProperty, ARecordThatItsSenderCannotReadDoesNotArriveAsZeros) {
+  NumberedSamples set(8);
+  set.unreadable = 5;
+  auto stores = ShardsOf(set, 2);
+  const auto peers = MakePeers(GetParam(), 2, 1);
+  Trade(stores, *peers, 1, {.samples_per_trade = 4});
+  ASSERT_EQ(stores[0]->id(1), 5u);
+  std::vector<uint8_t> record;
+  EXPECT_TRUE(absl::IsDataLoss(stores[0]->Read(1, record)));
+}
+
+TEST_P(SampleRingProperty, PerEpochTheWholeShardMovesAtTheDrain) {
+  const NumberedSamples set(36, /*lengths_differ=*/true);
+  auto stores = ShardsOf(set, 3);
+  const auto peers = MakePeers(GetParam(), 3, 2);
+  for (const TradeStats& stats :
+       Trade(stores, *peers, 3, {.samples_per_trade = 4, .per_epoch = true}))
+    EXPECT_EQ(stats.trades_skipped, 0u);
+  for (size_t r = 0; r < 3; ++r) {
+    EXPECT_EQ(stores[r]->ids(), IdsIn(InitialShard(36, 3, static_cast<Rank>((r + 1) % 3))));
+  }
+  EXPECT_EQ(Contents(stores, set), set.labels);
+}
+
 // One trade in flight at most, and the workers do not wait for one another: trades are skipped and
 // made up for.
 TEST_P(SampleRingProperty, SkippedTradesAreMadeUpForByDraining) {
   const Scenario run{.total = 67, .batch = 4, .size = 6, .steps = 1, .seed = 8};
-  const Dataset set = NumberedSamples(run.total);
+  const NumberedSamples set(run.total);
   auto stores = ShardsOf(set, run.size);
   const auto peers = MakePeers(GetParam(), run.size, 9);
   std::vector<TradeStats> stats(static_cast<size_t>(run.size));

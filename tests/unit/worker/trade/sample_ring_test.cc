@@ -53,7 +53,7 @@ class SampleRingTest : public ::testing::Test {
   }
   static absl::Time Now() { return RealClock().Now(); }
 
-  const Dataset set_ = NumberedSamples(12);
+  const NumberedSamples set_{12};
   std::vector<std::unique_ptr<ShardStore>> stores_ = ShardsOf(set_, 3);
   FakePeers peers_{3, 1};
   SeriesSink sink_;  // of all three

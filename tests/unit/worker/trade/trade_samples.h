@@ -16,37 +16,55 @@
 
 namespace gg {
 
-// Sample i has label i and pixels drawn from i.
-inline Dataset NumberedSamples(int64_t count) {
-  Dataset set;
-  set.shape = {1, 2, 3};
-  set.classes = count;
-  for (int64_t i = 0; i < count; ++i) {
-    set.labels.push_back(static_cast<int32_t>(i));
-    Rng rng(1, "test/sample", static_cast<uint64_t>(i));
-    for (int k = 0; k < 6; ++k) set.pixels.push_back(static_cast<uint8_t>(rng.Below(256)));
+// Sample i has label i and a record drawn from i: 6 pixels, or 1 to 2,000 bytes where lengths differ.
+class NumberedSamples final : public Dataset {
+ public:
+  explicit NumberedSamples(int64_t count, bool lengths_differ = false) {
+    shape = {1, 2, 3};
+    classes = count;
+    if (lengths_differ) encoding = RecordEncoding::kImage;
+    for (int64_t i = 0; i < count; ++i) labels.push_back(static_cast<int32_t>(i));
   }
-  return set;
-}
+  int64_t size() const override { return classes; }
+  int32_t label(int64_t i) const override { return static_cast<int32_t>(i); }
+  absl::Status Read(int64_t i, std::vector<uint8_t>& record) const override {
+    if (i == unreadable) return absl::DataLossError("gone");
+    Rng rng(1, "test/sample", static_cast<uint64_t>(i));
+    record.resize(record_bytes() > 0 ? record_bytes() : 1 + rng.Below(2000));
+    for (uint8_t& byte : record) byte = static_cast<uint8_t>(rng.NextU32());
+    return absl::OkStatus();
+  }
+  std::string Name(int64_t i) const override { return std::to_string(i); }
 
-inline std::vector<std::unique_ptr<ShardStore>> ShardsOf(const Dataset& set, int size) {
+  std::vector<int32_t> labels;
+  int64_t unreadable = -1;
+};
+
+inline std::vector<std::unique_ptr<ShardStore>> ShardsOf(
+    const Dataset& set, int size, uint64_t budget_bytes = ShardStore::kNoBudget) {
   std::vector<std::unique_ptr<ShardStore>> stores;
   for (Rank r = 0; r < size; ++r) {
-    stores.push_back(std::make_unique<ShardStore>(set, InitialShard(set.size(), size, r)));
+    stores.push_back(
+        std::make_unique<ShardStore>(set, InitialShard(set.size(), size, r), budget_bytes));
+    // As after an epoch: what fits is in memory.
+    std::vector<uint8_t> record;
+    for (int64_t slot = 0; slot < stores.back()->size(); ++slot)
+      stores.back()->Read(slot, record).IgnoreError();
+    stores.back()->TakeSourceBytes();
   }
   return stores;
 }
 
-// The labels in all stores, sorted; -1 for a sample whose pixels or index are not those of its label.
+// The labels in all stores, sorted; -1 for a sample whose record is not its own.
 inline std::vector<int32_t> Contents(const std::vector<std::unique_ptr<ShardStore>>& stores,
                                      const Dataset& set) {
   std::vector<int32_t> labels;
   for (const auto& store : stores) {
     for (int64_t slot = 0; slot < store->size(); ++slot) {
       const int32_t label = store->label(slot);
-      const bool whole = label >= 0 && label < set.size() &&
-                         store->pixels(slot) == set.sample(label) &&
-                         store->id(slot) == static_cast<SampleId>(label);
+      std::vector<uint8_t> held, stored;
+      const bool whole =
+          store->Read(slot, held).ok() && set.Read(label, stored).ok() && held == stored;
       labels.push_back(whole ? label : -1);
     }
   }

@@ -31,8 +31,8 @@ class TimedNetwork : public Network {
   ParamArena& arena() override { return *arena_; }
   Stream& stream() override { return *stream_; }
   int64_t batch_size() const override { return 8; }
-  absl::StatusOr<LossResult> Forward(uint64_t, ConstFlat x, absl::Span<const int32_t> labels,
-                                     BlockNeeded) override {
+  absl::StatusOr<LossResult> Forward(uint64_t, ConstFlat x, Targets targets, BlockNeeded) override {
+    const absl::Span<const int32_t> labels = targets.labels;
     EXPECT_EQ(x.size(), 8u * 6);
     EXPECT_EQ(labels.size(), 8u);
     clock_.Advance(steps_[std::min(done++, steps_.size() - 1)]);
@@ -40,7 +40,7 @@ class TimedNetwork : public Network {
     return LossResult();
   }
   absl::Status Backward(GradientReady) override { return absl::OkStatus(); }
-  absl::StatusOr<LossResult> Evaluate(ConstFlat, absl::Span<const int32_t>) override {
+  absl::StatusOr<LossResult> Evaluate(ConstFlat, Targets) override {
     return absl::UnimplementedError("not asked for");
   }
   void ScaleLoss(const float*) override {}
@@ -64,11 +64,11 @@ class MeasureSpeedTest : public ::testing::Test {
     data_.labels.resize(5);
   }
   absl::StatusOr<double> Measure(TimedNetwork& network) {
-    return MeasureSpeed(*device_, network, data_, 0, 1, clock_, [this] { return may_continue_; });
+    return MeasureSpeed(*device_, network, data_, {}, clock_, [this] { return may_continue_; });
   }
   const std::unique_ptr<Device> device_;
   FakeClock clock_;
-  Dataset data_;
+  MemoryDataset data_;
   absl::Status may_continue_;
 };
 

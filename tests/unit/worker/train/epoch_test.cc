@@ -28,6 +28,7 @@ class SilentReporter : public Reporter {
   void OnEpoch(const EpochSummary&) override {}
   void OnIncident(const PartnerIncident& incident) override { ADD_FAILURE() << incident.detail; }
   void OnRingTrouble(uint64_t, const absl::Status& why) override { ADD_FAILURE() << why; }
+  void OnBadRecord(uint64_t, const std::string& detail) override { ADD_FAILURE() << detail; }
 };
 
 // Follows what a worker holds from trade to trade.
@@ -117,8 +118,8 @@ class Epochs : public ::testing::TestWithParam<std::tuple<int, const char*>> {
   }
   static JobSpec Spec() {
     JobSpec spec;
-    spec.data.mean = 0;
-    spec.data.stddev = 1;
+    spec.data.mean = {0};
+    spec.data.stddev = {1};
     spec.data.exchange = std::get<1>(GetParam());
     spec.train.epochs = 5;
     spec.train.batch_size = 4;
@@ -165,6 +166,7 @@ class LeavesAfterAnEpoch : public SilentReporter {
  public:
   void OnEpoch(const EpochSummary&) override { trainer->LeaveView(); }
   void OnRingTrouble(uint64_t, const absl::Status&) override {}
+  void OnBadRecord(uint64_t, const std::string& detail) override { ADD_FAILURE() << detail; }
   Trainer* trainer = nullptr;
 };
 
@@ -173,8 +175,8 @@ constexpr int64_t kSamplesOfTwo = 16;
 // One of two on a ring comes to the end of the first epoch, while the other does nothing.
 void ExpectFirstEpochOpen(const std::optional<Standing>& standing) {
   JobSpec spec;
-  spec.data.mean = 0;
-  spec.data.stddev = 1;
+  spec.data.mean = {0};
+  spec.data.stddev = {1};
   spec.data.exchange = "ring";
   spec.train.epochs = 3;
   spec.train.batch_size = 4;

@@ -34,8 +34,9 @@ class ReadingNetwork final : public Network {
   ParamArena& arena() override { return *arena_; }
   Stream& stream() override { return *stream_; }
   int64_t batch_size() const override { return batch_size_; }
-  absl::StatusOr<LossResult> Forward(uint64_t step, ConstFlat x, absl::Span<const int32_t> labels,
+  absl::StatusOr<LossResult> Forward(uint64_t step, ConstFlat x, Targets targets,
                                      BlockNeeded needed) override {
+    const absl::Span<const int32_t> labels = targets.labels;
     if (absl::Status status = needed(0); !status.ok()) return status;
     for (size_t i = 0; i < labels.size(); ++i) {
       // The pixels belong to the label: a sample is never torn.
@@ -46,7 +47,8 @@ class ReadingNetwork final : public Network {
     return LossResult{1.0 * static_cast<double>(labels.size()), 0};
   }
   absl::Status Backward(GradientReady ready) override { return ready(0); }
-  absl::StatusOr<LossResult> Evaluate(ConstFlat, absl::Span<const int32_t> labels) override {
+  absl::StatusOr<LossResult> Evaluate(ConstFlat, Targets targets) override {
+    const absl::Span<const int32_t> labels = targets.labels;
     return LossResult{1.0 * static_cast<double>(labels.size()), 0};
   }
   void ScaleLoss(const float*) override {}
@@ -63,7 +65,7 @@ class ReadingNetwork final : public Network {
 };
 
 inline std::shared_ptr<const Dataset> NumberedDataset(int64_t count) {
-  auto set = std::make_shared<Dataset>();
+  auto set = std::make_shared<MemoryDataset>();
   set->shape = {1, 1, 1};
   set->classes = count;
   for (int64_t i = 0; i < count; ++i) {

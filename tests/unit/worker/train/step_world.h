@@ -28,6 +28,7 @@ class FakeReporter : public Reporter {
   void OnProgress(const TrainProgress&) override {}
   void OnEpoch(const EpochSummary&) override {}
   void OnIncident(const PartnerIncident&) override {}
+  void OnBadRecord(uint64_t, const std::string&) override {}
   void OnRingTrouble(uint64_t step, const absl::Status& why) override {
     troubles.push_back(absl::StrCat(step, ": ", why.message()));
   }
@@ -73,7 +74,7 @@ class FakeWorld : public BatchSource, public SampleRing, public Network, public 
   ParamArena& arena() override { std::abort(); }  // the loop has no business there
   Stream& stream() override { std::abort(); }
   int64_t batch_size() const override { return 2; }
-  absl::StatusOr<LossResult> Forward(uint64_t, ConstFlat, absl::Span<const int32_t>,
+  absl::StatusOr<LossResult> Forward(uint64_t, ConstFlat, Targets,
                                      gg::BlockNeeded needed) override {
     for (const BlockIndex b : {1, 0}) {
       if (absl::Status s = needed(b); !s.ok()) return s;
@@ -88,9 +89,7 @@ class FakeWorld : public BatchSource, public SampleRing, public Network, public 
     }
     return absl::OkStatus();
   }
-  absl::StatusOr<LossResult> Evaluate(ConstFlat, absl::Span<const int32_t>) override {
-    return LossResult{};
-  }
+  absl::StatusOr<LossResult> Evaluate(ConstFlat, Targets) override { return LossResult{}; }
 
   // ExchangeStrategy
   absl::string_view name() const override { return "fake"; }

@@ -27,12 +27,11 @@ void TrainByTheBook(const JobSpec& spec, std::vector<float>& weights, uint64_t& 
   ASSERT_TRUE(stream.ok());
   auto optimizer = MakeOptimizer(spec.optimizer, **device, **stream, network->arena());
   ASSERT_TRUE(optimizer.ok());
-  const ShardStore store(*data.train, {0, 256});
+  ShardStore store(*data.train, {0, 256});
   BatchSourceOptions options;
   options.batch_size = 16;
   options.steps_per_epoch = 16;
-  options.mean = spec.data.mean;
-  options.stddev = spec.data.stddev;
+  options.load.spec = spec.data;
   options.seed = spec.train.seed;
   auto source = MakeBatchSource(store, options);
   ASSERT_TRUE(source.ok());

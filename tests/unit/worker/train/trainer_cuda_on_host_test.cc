@@ -138,14 +138,14 @@ TEST(NetworkOnCuda, TheHostReadsTheModelAndASpeedTestLeavesItAsItWas) {
   };
   const auto before = values();
   EXPECT_EQ(before[before.size() - 1].size(), 5u);
-  Dataset data;
+  MemoryDataset data;
   data.shape = {1, 2, 2};
   data.classes = 3;
   for (int i = 0; i < 16; ++i) data.pixels.push_back(static_cast<uint8_t>(i * 37 % 251));
   data.labels = {0, 1, 2, 1};
   HastyClock clock;
   const auto speed =
-      MeasureSpeed(*device, *network, data, 0, 1, clock, [] { return absl::OkStatus(); });
+      MeasureSpeed(*device, *network, data, {}, clock, [] { return absl::OkStatus(); });
   ASSERT_TRUE(speed.ok()) << speed.status();
   EXPECT_EQ(values(), before);
 }

@@ -7,6 +7,7 @@
 #include "gtest/gtest.h"
 #include "kernels/host_view.h"
 #include "tests/support/inproc_peers.h"
+#include "worker/data/formats/open_data.h"
 
 namespace gg {
 
@@ -29,11 +30,9 @@ JobSpec SmallJob() {
 }
 
 Data Load(const JobSpec& spec) {
-  auto train = LoadDataset(spec.data, Split::kTrain, spec.train.seed);
-  auto test = LoadDataset(spec.data, Split::kTest, spec.train.seed);
-  EXPECT_TRUE(train.ok()) << train.status();
-  EXPECT_TRUE(test.ok()) << test.status();
-  return {*train, *test};
+  const auto data = OpenData(spec.data, {.seed = spec.train.seed, .cache_dir = ""});
+  EXPECT_TRUE(data.ok()) << data.status();
+  return {data->train, data->test};
 }
 
 std::unique_ptr<Network> Build(Device& device, const JobSpec& spec, Rank rank,

@@ -26,6 +26,7 @@ class Recorder : public Reporter {
   }
   void OnEpoch(const EpochSummary& e) override { epochs.push_back(e); }
   void OnIncident(const PartnerIncident& i) override { incidents.push_back(i); }
+  void OnBadRecord(uint64_t, const std::string& detail) override { ADD_FAILURE() << detail; }
   void OnRingTrouble(uint64_t, const absl::Status& why) override { troubles.push_back(why); }
   std::vector<absl::Status> troubles;
   std::vector<TrainProgress> progress;

@@ -90,8 +90,8 @@ Ledger LedgerOf(const std::vector<std::unique_ptr<ViewWorker>>& workers, size_t 
 
 ViewJob ReadingJob() {
   ViewJob job;
-  job.spec.data.mean = 0;
-  job.spec.data.stddev = 1;
+  job.spec.data.mean = {0};
+  job.spec.data.stddev = {1};
   job.spec.train.epochs = 5;
   job.spec.train.batch_size = 4;
   job.spec.train.seed = 3;

@@ -2,8 +2,8 @@
 //
 // Where a process keeps what it could find out again, for the next one.
 // Thread-safety: pure reads of the system, and one mkdir.
-#ifndef GOSSIPGRAD_WORKER_DAEMON_CACHE_FOLDER_H_
-#define GOSSIPGRAD_WORKER_DAEMON_CACHE_FOLDER_H_
+#ifndef GOSSIPGRAD_PLATFORM_CACHE_FOLDER_H_
+#define GOSSIPGRAD_PLATFORM_CACHE_FOLDER_H_
 
 #include <string>
 
@@ -20,4 +20,4 @@ absl::Status MakeCacheFolder(const std::string& folder);
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_WORKER_DAEMON_CACHE_FOLDER_H_
+#endif  // GOSSIPGRAD_PLATFORM_CACHE_FOLDER_H_

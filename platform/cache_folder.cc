@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/daemon/cache_folder.h"
+#include "platform/cache_folder.h"
 
 #include <unistd.h>
 
