@@ -22,13 +22,13 @@ spec:
     rate_factors: {"fc.*": 10}   # the new last layer starts from random weights
 
   learning_rate:
-    base: 0.0002              # low, to keep what the model knows
+    base: 0.001               # lower it if the test accuracy falls after the first epochs
     warmup_epochs: 1
     policy: cosine
 
   train:
-    epochs: 10
-    batch_size: 16            # per worker
+    epochs: 20                # for a small set; `ggctl init --model` fits them to yours
+    batch_size: 8             # per worker
 
   workers:
     min: 2

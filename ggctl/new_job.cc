@@ -3,11 +3,15 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <utility>
+#include <variant>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "core/spec/data_paths.h"
 #include "core/spec/schema.h"
@@ -47,6 +51,27 @@ std::string NameFor(const JobSpec& spec) {
   return name;
 }
 
+// Job files take only short patterns of plain characters.
+std::string PatternFor(std::string name) {
+  constexpr size_t kMaxPatternLength = 63;
+  for (char& c : name) {
+    if (!absl::ascii_isalnum(static_cast<unsigned char>(c)) && !absl::StrContains("._-/:", c))
+      c = '?';
+  }
+  if (name.size() > kMaxPatternLength) name.replace(0, name.size() - kMaxPatternLength + 1, "*");
+  return name;
+}
+
+// Patterns for its parameters; none if it is the only layer.
+std::vector<std::string> LastLayerOf(const model::Graph& graph) {
+  const std::vector<model::Block> blocks = model::Blocks(graph);
+  std::vector<std::string> names;
+  if (blocks.size() < 2) return names;
+  for (const model::ParameterId id : blocks.back().parameters)
+    names.push_back(PatternFor(graph.parameters[static_cast<size_t>(id)].name));
+  return names;
+}
+
 struct Line {
   const char* path;
   const char* comment;
@@ -83,6 +108,8 @@ const Line kLines[] = {
     TransformLine("spec.data.transform.resize", "height, width"),
     TransformLine("spec.data.transform.random_resized_crop",
                   "training: the model's height and width"),
+    TransformLine("spec.data.transform.crop_scale",
+                  "milder than ImageNet's crops, for a short run"),
     TransformLine("spec.data.transform.center_crop", "testing: the same"),
     TransformLine("spec.data.transform.padding", "training: add a border ..."),
     TransformLine("spec.data.transform.random_crop", "... and crop at random"),
@@ -90,6 +117,12 @@ const Line kLines[] = {
     {"spec.optimizer.name", "others: docs/optimizers.md"},
     {"spec.optimizer.momentum", "", [](const JobSpec& s) { return s.optimizer.name == "sgd"; }},
     {"spec.optimizer.weight_decay", ""},
+    {.path = "spec.optimizer.clip_value",
+     .comment = "suits the size of the targets",
+     .if_set = true},
+    {.path = "spec.optimizer.rate_factors",
+     .comment = "a new last layer must learn faster",
+     .if_set = true},
     {"spec.learning_rate.base", "for one worker; tune this first"},
     {"spec.learning_rate.scaling", "times the number of workers ..."},
     {"spec.learning_rate.max_scaled", "... but never above this"},
@@ -107,6 +140,12 @@ constexpr int kCommentColumn = 36;
 
 // "epochs: 5", with text in quotes where YAML wants them.
 std::string LineFor(const Field& field, const FieldValue& value) {
+  if (const auto* const map = std::get_if<std::map<std::string, double>>(&value)) {
+    std::vector<std::string> entries;
+    for (const auto& [key, number] : *map)
+      entries.push_back(absl::StrCat("\"", key, "\": ", number));
+    return absl::StrCat(field.leaf(), ": {", absl::StrJoin(entries, ", "), "}");
+  }
   std::string text = JsonToYaml(ValueToJson(value));
   text.pop_back();  // the end of the line
   const bool is_float = field.type == FieldType::kFloat || field.type == FieldType::kFloatOrList;
@@ -121,7 +160,10 @@ absl::StatusOr<NewJob> MakeNewJob(const NewJobWish& wish, const std::string& usu
     request.model_file = fs::absolute(wish.model).lexically_normal().string();
     // Dimensions that the file leaves open get ImageNet's. Its problems are reported below.
     const auto read = model::ReadOnnxFile(request.model_file, {.sample = {3, 224, 224}});
-    if (read.ok()) request.file_input = read->graph.input_shape;
+    if (read.ok()) {
+      request.file_input = read->graph.input_shape;
+      request.last_layer = LastLayerOf(read->graph);
+    }
   } else {
     request.zoo_model = wish.model;
   }

@@ -25,6 +25,10 @@ constexpr int64_t kMinConvolvedSide = 8;
 constexpr int64_t kImageNetCrop = 224;
 // Enough to tell photographs, which are slow to decode, from small images.
 constexpr int64_t kGlanceSamples = 64;
+// A small set gets more epochs, so that it has this many steps.
+constexpr int64_t kMinSteps = 300, kMinRegressionSteps = 600;
+// Scales that differ by more slow training down.
+constexpr double kMaxScaleRatio = 10;
 
 JobSpec CautiousJob(const RecipeRequest& request) {
   JobSpec job;
@@ -61,11 +65,15 @@ bool HoldsPictures(const Dataset& data) {
           (shape.channels == 1 || shape.channels == 3));
 }
 
+// The recipe of examples/finetune-resnet18.yaml. AdamW's steps do not depend on the size of the
+// gradients, which differs much between pretrained models.
 // Returns whether the preset's normalisation applies, which pretrained weights expect.
-bool PlanFineTuning(const std::vector<int64_t>& input, const Dataset& data, JobSpec& job) {
-  job.learning_rate.base = 0.0025;
-  job.learning_rate.max_scaled = 0.005;
+bool PlanFineTuning(const RecipeRequest& request, const Dataset& data, JobSpec& job) {
+  job.optimizer = {.name = "adamw", .weight_decay = 0.01};
+  for (const std::string& name : request.last_layer) job.optimizer.rate_factors[name] = 10;
+  job.learning_rate.base = job.learning_rate.max_scaled = 0.001;
   job.train.batch_size = 32;
+  const std::vector<int64_t>& input = request.file_input;
   if (input.size() != 3) return false;
   TransformSpec& transform = job.data.transform;
   const std::vector<int64_t> size = {input[1], input[2]};
@@ -75,6 +83,7 @@ bool PlanFineTuning(const std::vector<int64_t>& input, const Dataset& data, JobS
     return false;
   }
   transform.preset = "imagenet";
+  transform.crop_scale = {0.5, 1};
   if (size != std::vector{kImageNetCrop, kImageNetCrop})
     transform.center_crop = transform.random_resized_crop = size;
   return true;
@@ -137,12 +146,62 @@ void SetNormalization(const Dataset& train, const DataSurvey& survey, bool by_ch
   }
 }
 
-// Targets are not normalised, and Adam's steps do not grow with their size.
-void PlanRegression(JobSpec& job) {
+// The root mean square of each target.
+std::vector<double> TargetScales(const DataSurvey& survey) {
+  std::vector<double> scales;
+  for (size_t t = 0; t < survey.target_mean.size(); ++t)
+    scales.push_back(std::hypot(survey.target_mean[t], survey.target_stddev[t]));
+  return scales;
+}
+
+// Targets are not normalised. Adam's steps do not grow with their size, so it is slow to reach
+// large ones; those of SGD do, and clipping keeps them from diverging.
+void PlanRegression(const DataSurvey& survey, bool pictures, JobSpec& job) {
   job.model.loss = "mean-squared-error";
-  job.optimizer = {.name = "adam"};
-  job.learning_rate.base = 0.001;
-  job.learning_rate.max_scaled = 0.002;
+  if (pictures && !job.model.file.empty()) return;  // fine-tuning
+  const double scale = std::ranges::max(TargetScales(survey));
+  if (pictures || scale <= 3) {
+    job.optimizer = {.name = "adam"};
+    job.learning_rate.base = 0.001;
+    job.learning_rate.max_scaled = 0.002;
+  } else {
+    job.optimizer = {.name = "sgd", .clip_value = std::min(std::ceil(scale / 10), 1e6)};
+    job.learning_rate.base = job.learning_rate.max_scaled = 0.01;
+  }
+}
+
+void EnsureSteps(int64_t samples, int64_t steps, JobSpec& job) {
+  const int64_t per_epoch =
+      StepsPerEpoch(samples, static_cast<int>(job.workers.max), job.train.batch_size);
+  job.train.epochs = std::max(job.train.epochs, (steps + per_epoch - 1) / per_epoch);
+}
+
+void AdviseOnTargets(const DataSurvey& survey, DataRecipe& recipe) {
+  const std::vector<double> scales = TargetScales(survey);
+  for (size_t t = 0; t < scales.size(); ++t) {
+    if (scales[t] == 0 || (scales[t] <= kMaxScaleRatio && scales[t] >= 1 / kMaxScaleRatio))
+      continue;
+    recipe.notes.push_back(absl::StrFormat(
+        "Target %d has mean %.4g and deviation %.4g. Training works best if you standardise the "
+        "targets: (y - y.mean(0)) / y.std(0).",
+        t, survey.target_mean[t], survey.target_stddev[t]));
+    return;
+  }
+}
+
+// All features are divided by one deviation, which leaves the small ones without effect.
+void AdviseOnFeatures(const DataSurvey& survey, DataRecipe& recipe) {
+  for (size_t c = 0; c < survey.stddev.size(); ++c) {
+    if (IsConstant(survey.mean[c], survey.stddev[c]) ||
+        survey.stddev[c] * kMaxScaleRatio >= survey.overall_stddev) {
+      continue;
+    }
+    recipe.notes.push_back(absl::StrFormat(
+        "Feature %d has deviation %.4g, and all together have %.4g. Training works best if you "
+        "standardise each feature: (x - x.mean(0)) / x.std(0).",
+        c, survey.stddev[c], survey.overall_stddev));
+    return;
+  }
 }
 
 absl::Status FitToSamples(const RecipeRequest& request, int64_t samples, bool shrink_batch,
@@ -164,7 +223,7 @@ absl::Status FitToSamples(const RecipeRequest& request, int64_t samples, bool sh
 void ExplainData(const OpenedData& data, const DataSurvey& survey, DataRecipe& recipe) {
   // The data was opened without the recipe's transforms, which settle what is said about sizes.
   const bool transformed = recipe.job.data.transform != TransformSpec();
-  for (const DataWarning& warning : data.warnings) {
+  for (const DataWarning& warning : SurveyWarnings(data, survey)) {
     if (!transformed || warning.field != "spec.data.transform")
       recipe.warnings.push_back(DataWarningLine(warning));
   }
@@ -207,12 +266,15 @@ absl::StatusOr<DataRecipe> ProposeRecipe(const RecipeRequest& request) {
     SuggestModel(request, "mlp", job);
     normalize = !data.integer_features || request.model_file.empty();  // token ids stay as they are
   } else if (!request.model_file.empty()) {
-    normalize = !PlanFineTuning(request.file_input, train, job);
+    normalize = !PlanFineTuning(request, train, job);
   } else {
     GG_RETURN_IF_ERROR(PlanImages(request, data, job));
   }
-  if (train.targets > 0) PlanRegression(job);
   GG_RETURN_IF_ERROR(FitToSamples(request, train.size(), !classic, job));
+  if (!classic) {
+    EnsureSteps(train.size(), train.targets > 0 && !pictures ? kMinRegressionSteps : kMinSteps,
+                job);
+  }
 
   SurveyOptions options = {.seed = job.train.seed};
   if (classic) options.max_samples = SurveyOptions::kAll;
@@ -225,8 +287,11 @@ absl::StatusOr<DataRecipe> ProposeRecipe(const RecipeRequest& request) {
                                             ToString(survey.bad.front())));
   }
   if (normalize) SetNormalization(train, survey, pictures, job.data);
+  if (train.targets > 0) PlanRegression(survey, pictures, job);
   recipe.facts = {.input = survey.input, .outputs = train.classes};
   ExplainData(data, survey, recipe);
+  AdviseOnTargets(survey, recipe);
+  if (normalize && train.encoding == RecordEncoding::kFloats) AdviseOnFeatures(survey, recipe);
   return recipe;
 }
 

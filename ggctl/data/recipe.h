@@ -21,6 +21,8 @@ struct RecipeRequest {
   std::string zoo_model = "";            // "" = one that suits the data, unless there is a file
   std::string model_file = "";           // ONNX
   std::vector<int64_t> file_input = {};  // of one sample of `model_file`; empty = unknown
+  std::vector<std::string> last_layer =
+      {};  // its parameters there; empty = unknown, or the only layer
   std::optional<int64_t> workers = std::nullopt;
 };
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "core/clock.h"
 #include "core/spec/transforms.h"
 #include "core/status.h"
@@ -25,6 +26,7 @@ struct SurveyTally {
   int64_t checked = 0, bad_count = 0;
   std::map<SampleId, std::string> bad;  // reasons, of the lowest ids
   std::vector<double> sums, squares;    // by channel
+  std::vector<double> target_sums, target_squares;
   std::vector<SurveyedSize> sizes;
   std::vector<int64_t> bytes;
   bool grey = true;
@@ -49,6 +51,14 @@ struct SurveyTally {
     }
   }
 
+  void AddTargets(absl::Span<const float> targets) {
+    for (size_t t = 0; t < targets.size(); ++t) {
+      const double value = targets[t];
+      target_sums[t] += value;
+      target_squares[t] += value * value;
+    }
+  }
+
   void Merge(const SurveyTally& other) {
     status.Update(other.status);
     checked += other.checked;
@@ -57,6 +67,10 @@ struct SurveyTally {
     for (size_t c = 0; c < sums.size(); ++c) {
       sums[c] += other.sums[c];
       squares[c] += other.squares[c];
+    }
+    for (size_t t = 0; t < target_sums.size(); ++t) {
+      target_sums[t] += other.target_sums[t];
+      target_squares[t] += other.target_squares[t];
     }
     sizes.insert(sizes.end(), other.sizes.begin(), other.sizes.end());
     bytes.insert(bytes.end(), other.bytes.begin(), other.bytes.end());
@@ -87,6 +101,8 @@ SurveyTally TallySplit(const Dataset& data, const SampleDecoder& decoder,
   SurveyTally all;
   all.sums.resize(static_cast<size_t>(decoder.shape().channels));
   all.squares = all.sums;
+  all.target_sums.resize(static_cast<size_t>(data.targets));
+  all.target_squares = all.target_sums;
   const size_t threads = std::clamp<size_t>(ids.size(), 1, static_cast<size_t>(RecordThreads()));
   std::vector<SurveyTally> tallies(threads, all);
   std::atomic<int64_t> done = done_before;
@@ -106,6 +122,7 @@ SurveyTally TallySplit(const Dataset& data, const SampleDecoder& decoder,
       ++tally.checked;
       if (status.ok()) {
         tally.AddValues(x);
+        tally.AddTargets(targets);
       } else if (absl::IsDataLoss(status)) {
         ++tally.bad_count;
         tally.AddBad(ids[i], status.message());
@@ -153,6 +170,12 @@ void SummarizeMoments(const SurveyTally& tally, DataSurvey& survey) {
     overall_square += square / channels;
   }
   survey.overall_stddev = deviation(survey.overall_mean, overall_square);
+  const auto samples = static_cast<double>(survey.measured);
+  for (size_t t = 0; t < tally.target_sums.size(); ++t) {
+    const double mean = tally.target_sums[t] / samples;
+    survey.target_mean.push_back(mean);
+    survey.target_stddev.push_back(deviation(mean, tally.target_squares[t] / samples));
+  }
 }
 
 template <typename T, typename Less>
@@ -163,6 +186,24 @@ SurveyRange<T> SortedRange(std::vector<T>& values, Less less) {
 }
 
 }  // namespace
+
+bool IsConstant(double mean, double stddev) {
+  return stddev <= 1e-6 * std::abs(mean);
+}
+
+std::vector<DataWarning> SurveyWarnings(const OpenedData& data, const DataSurvey& survey) {
+  std::vector<DataWarning> warnings = data.warnings;
+  if (survey.measured > 1 &&
+      std::equal(survey.mean.begin(), survey.mean.end(), survey.stddev.begin(), IsConstant)) {
+    warnings.push_back(
+        {"spec.data.path",
+         absl::StrCat("all ", survey.measured,
+                      " decoded training inputs are constant (deviation 0), such as ",
+                      data.train->Name(0)),
+         "check that these are the inputs that you mean"});
+  }
+  return warnings;
+}
 
 DataSpec WithoutNormalization(const DataSpec& spec) {
   DataSpec plain = WithPreset(spec);

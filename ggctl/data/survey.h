@@ -60,10 +60,17 @@ struct DataSurvey {
   int64_t measured = 0;
   std::vector<double> mean, stddev;  // by channel; empty if nothing was measured
   double overall_mean = 0, overall_stddev = 0;
+  std::vector<double> target_mean, target_stddev;  // by float target
 
   int64_t bad_count = 0;
   std::vector<UnreadableRecord> bad;  // the training split's first, each in the order of the data
 };
+
+// Whether a measured deviation is no more than rounding error.
+bool IsConstant(double mean, double stddev);
+
+// Those of `data`, and what only the decoded samples show.
+std::vector<DataWarning> SurveyWarnings(const OpenedData& data, const DataSurvey& survey);
 
 // `spec` with its preset resolved, and with a mean and deviation that change nothing.
 DataSpec WithoutNormalization(const DataSpec& spec);

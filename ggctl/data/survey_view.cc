@@ -82,7 +82,7 @@ bool IsSampled(const DataSurvey& survey) {
 nlohmann::ordered_json SurveyToJson(const OpenedData& data, const DataSurvey& survey) {
   using Json = nlohmann::ordered_json;
   Json warnings = Json::array();
-  for (const DataWarning& warning : data.warnings) {
+  for (const DataWarning& warning : SurveyWarnings(data, survey)) {
     warnings.push_back(
         {{"field", warning.field}, {"message", warning.message}, {"remedy", warning.remedy}});
   }
@@ -100,6 +100,8 @@ nlohmann::ordered_json SurveyToJson(const OpenedData& data, const DataSurvey& su
       {"record_bytes", SurveyRangeToJson(survey.record_bytes, [](int64_t n) { return n; })},
       {"mean", survey.mean},
       {"stddev", survey.stddev},
+      {"target_mean", survey.target_mean},
+      {"target_stddev", survey.target_stddev},
       {"measured_samples", survey.measured},
       {"skipped", FileListToJson(data.skipped_count, data.skipped)},
       {"bad_records", BadRecordsToJson(survey.bad_count, survey.bad)},
@@ -136,6 +138,13 @@ std::string SurveyToText(const OpenedData& data, const DataSurvey& survey) {
     row("Mean:", ChannelsToText(survey.mean), " of ", survey.measured, " training samples");
     row("Stddev:", ChannelsToText(survey.stddev));
   }
+  if (!survey.target_mean.empty()) {
+    row("Target mean:", ChannelsToText(survey.target_mean), ", stddev ",
+        ChannelsToText(survey.target_stddev));
+  }
+  const std::vector<DataWarning> warnings = SurveyWarnings(data, survey);
+  for (size_t i = data.warnings.size(); i < warnings.size(); ++i)
+    row("Warning:", DataWarningLine(warnings[i]));
   return absl::StrCat(text, HistogramToText(ClassNamesOrNumbers(train), survey),
                       FileListToText("Skipped files", data.skipped_count, data.skipped),
                       FileListToText("Bad records", survey.bad_count, survey.bad));

@@ -18,7 +18,7 @@ namespace gg {
 // Names are as on disk, and may not be UTF-8.
 nlohmann::ordered_json SurveyToJson(const OpenedData& data, const DataSurvey& survey);
 
-// Long lists are cut, and no name takes more than its line. The warnings are left to the caller.
+// Long lists are cut, and no name takes more than its line. `data.warnings` are left to the caller.
 std::string SurveyToText(const OpenedData& data, const DataSurvey& survey);
 
 // `count` may exceed those that are listed.

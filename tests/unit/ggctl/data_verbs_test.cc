@@ -86,6 +86,7 @@ TEST_F(DataVerbsTest, AModelFileIsHeldAgainstTheRealData) {
 }
 
 TEST_F(DataVerbsTest, ValidateFindsImagesThatAreTooSmallOrCorrupt) {
+  WritePets(folder_, {.grey = true});  // no crop, so only the files tell the size
   ASSERT_EQ(Init(pets_).code, 0);
   ExpectRefused({"validate", "-f", job_},
                 {{"--set", "model.name=vgg16"}, "needs images of at least 32 x 32, got 16 x 16"});

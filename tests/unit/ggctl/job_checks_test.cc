@@ -63,7 +63,8 @@ class JobChecksTest : public ::testing::Test {
 };
 
 TEST_F(JobChecksTest, DataAreLookedForWhereTheWorkersRunHere) {
-  spec_.data = {.format = "idx", .path = (folder_ / "nothing").string()};
+  spec_.data.format = "idx";
+  spec_.data.path = (folder_ / "nothing").string();
   EXPECT_THAT(Only(Here().errors),
               StartsWith("spec.data.path: " + spec_.data.path + ": no such directory"));
   EXPECT_THAT(Elsewhere().errors, IsEmpty());

@@ -11,8 +11,10 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_replace.h"
 #include "ggctl/jobfile/job_file.h"
 #include "tests/support/ggctl_result.h"
+#include "tests/unit/ggctl/data/sample_files.h"
 #include "tests/unit/ggctl/golden.h"
 
 namespace gg {
@@ -57,6 +59,7 @@ TEST(NewJob, DescribesTheDataInAFolder) {
   EXPECT_EQ(spec->data.mean, std::vector{0.5});
   EXPECT_EQ(spec->data.stddev, std::vector{0.5});
   EXPECT_EQ(spec->model.name, "lenet");
+  EXPECT_EQ(spec->train.epochs, 10);
   EXPECT_EQ(spec->workers.min, 3);
   EXPECT_EQ(spec->workers.max, 3);
   EXPECT_EQ(spec->name, "gg-own-images-" + std::to_string(getpid()) + "-lenet");
@@ -78,6 +81,25 @@ TEST(NewJob, TakesTheUsualDataWhereItIsThere) {
                   .status()
                   .message(),
               HasSubstr("/nonexistent"));
+}
+
+TEST(NewJob, TheFileKeepsTheRecipeForFineTuning) {
+  const TestFolder folder;
+  folder.Write("net.onnx", absl::StrReplaceAll(Slurp(GG_MODELS "/fashion.onnx"),
+                                               {{"classifier.bias", "classifier\"#ias"}}));
+  auto job = MakeNewJob(
+      {.name = "", .model = folder.In("net.onnx"), .data = WritePets(folder), .workers = 1});
+  ASSERT_TRUE(job.ok()) << job.status();
+  JobSpec& spec = job->spec;
+  EXPECT_EQ(spec.optimizer.name, "adamw");
+  EXPECT_THAT(spec.optimizer.rate_factors,
+              ::testing::ElementsAre(::testing::Key("classifier.weight"),
+                                     ::testing::Key("classifier??ias")));
+  spec.optimizer.clip_value = 10;
+  spec.data.transform.crop_scale = {0.5, 1};
+  const JobFile file = Parsed(NewJobFile(spec));
+  ASSERT_TRUE(file.ok()) << NewJobFile(spec);
+  EXPECT_EQ(file.spec, spec);
 }
 
 TEST(Init, WritesAFileThatIsValidAndReplacesNone) {

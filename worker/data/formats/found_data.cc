@@ -22,12 +22,20 @@ enum class SplitWord { kNone, kTrain, kValidation, kTest };
 // A word is a run of letters; a capital after a small letter begins another ("xTrain").
 SplitWord LastSplitWord(absl::string_view name) {
   constexpr std::pair<absl::string_view, SplitWord> kWords[] = {
-      {"train", SplitWord::kTrain},       {"training", SplitWord::kTrain},
-      {"trainset", SplitWord::kTrain},    {"test", SplitWord::kTest},
-      {"testing", SplitWord::kTest},      {"testset", SplitWord::kTest},
-      {"t10k", SplitWord::kTest},         {"val", SplitWord::kValidation},
-      {"valid", SplitWord::kValidation},  {"validation", SplitWord::kValidation},
+      {"train", SplitWord::kTrain},
+      {"training", SplitWord::kTrain},
+      {"trainset", SplitWord::kTrain},
+      {"test", SplitWord::kTest},
+      {"testing", SplitWord::kTest},
+      {"testset", SplitWord::kTest},
+      {"t10k", SplitWord::kTest},
+      {"val", SplitWord::kValidation},
+      {"valid", SplitWord::kValidation},
+      {"validation", SplitWord::kValidation},
       {"valset", SplitWord::kValidation},
+      {"eval", SplitWord::kValidation},
+      {"evaluation", SplitWord::kValidation},
+      {"dev", SplitWord::kValidation},
   };
   const auto at_boundary = [&](size_t i) {
     return i == 0 || i == name.size() || !absl::ascii_isalpha(name[i - 1]) ||

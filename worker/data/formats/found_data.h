@@ -28,7 +28,7 @@ inline void NoteSkipped(FoundData& found, std::string name, std::string reason) 
 }
 
 // The split that a name of a file, directory or array stands for, by its words in any letter case:
-// "train", "x_train", "imagenet-train-0001.tar"; "test", "val", "valid", "validation", "t10k".
+// "train", "x_train", "imagenet-train-0001.tar"; "test", "t10k", "val", "valid", "eval", "dev".
 // If it has several such words, the last one counts.
 std::optional<Split> SplitNamed(absl::string_view name);
 

@@ -9,6 +9,8 @@
 #include <memory>
 #include <utility>
 
+#include "absl/algorithm/container.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/first_names.h"
 #include "core/status.h"
@@ -16,6 +18,7 @@
 #include "worker/data/formats/class_tree.h"
 #include "worker/data/formats/hasher.h"
 #include "worker/data/formats/listing.h"
+#include "worker/data/formats/near_names.h"
 
 namespace gg {
 namespace {
@@ -127,6 +130,19 @@ absl::Status ExpectTwoClasses(const ClassTree& train) {
           : "put the images of each class into a directory of its own"));
 }
 
+// " (training has Cat, which ...)" for the first of `unknown` that has a near match, else "".
+std::string NearClassHint(const ClassTree& train, const std::vector<std::string>& unknown) {
+  for (const std::string& name : absl::MakeSpan(unknown).subspan(0, kShownClasses)) {
+    const auto near = absl::c_find_if(
+        train.classes, [&](const std::string& known) { return AreNearNames(name, known); });
+    if (near == train.classes.end()) continue;
+    return absl::StrCat(
+        " (", name, " differs from the training class ", *near, " in ",
+        absl::EqualsIgnoreCase(name, *near) ? "letter case" : "its Unicode normalisation", ")");
+  }
+  return "";
+}
+
 // The training labels of the classes of `test`; none if it is unlabelled.
 absl::StatusOr<std::vector<int32_t>> MatchClasses(const ClassTree& train, const ClassTree& test) {
   std::vector<int32_t> labels;
@@ -142,7 +158,7 @@ absl::StatusOr<std::vector<int32_t>> MatchClasses(const ClassTree& train, const 
   if (unknown.empty() || test.classes.size() == 1) return labels;
   return absl::InvalidArgumentError(
       absl::StrCat(test.root, ": has classes without images in ", train.root, ": ",
-                   FirstNames(unknown, kShownClasses),
+                   FirstNames(unknown, kShownClasses), NearClassHint(train, unknown),
                    "; add training images, or rename or remove these directories"));
 }
 
@@ -166,7 +182,8 @@ absl::StatusOr<std::shared_ptr<ImageFiles>> OpenTestImages(const ImageFolderPath
     if (labels.empty()) {
       const std::string message = absl::StrCat(
           root, ": is unlabelled (no readable image lies in a directory named for a training class",
-          tree.classes.empty() ? "" : "; it has only " + tree.classes.front(), ")");
+          tree.classes.empty() ? "" : "; it has only " + tree.classes.front(), ")",
+          NearClassHint(train, tree.classes));
       const std::string remedy = "to evaluate on it, sort its images into class directories";
       if (paths.test_required) return absl::InvalidArgumentError(message + "; " + remedy);
       found.warnings.push_back({field, message + " and is not used", remedy});
@@ -191,6 +208,13 @@ absl::StatusOr<FoundData> OpenImageFolder(const ImageFolderPaths& paths,
   const auto train = std::make_shared<ImageFiles>(tree, std::move(labels));
   GG_ASSIGN_OR_RETURN(const std::shared_ptr<ImageFiles> test,
                       OpenTestImages(paths, tree, options, found));
+  if (!paths.unused.empty()) {
+    found.warnings.push_back(
+        {"spec.data.path",
+         absl::StrCat("these directories hold images and are not used: ",
+                      FirstNames(paths.unused, kShownClasses)),
+         "name one in data.test_path to evaluate on it, or move its images into a split"});
+  }
   GG_ASSIGN_OR_RETURN(const SampleShape shape, UsualImageShape(*train));
   Hasher fingerprint;
   for (ImageFiles* const set : {train.get(), test.get()}) {

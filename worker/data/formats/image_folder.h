@@ -16,8 +16,9 @@ namespace gg {
 // Directories that hold class directories.
 struct ImageFolderPaths {
   std::string train;
-  std::vector<std::string> tests;  // the first with labels is the test split
-  bool test_required = false;      // the job names it, so it is an error if it has no labels
+  std::vector<std::string> tests;   // the first with labels is the test split
+  bool test_required = false;       // the job names it, so it is an error if it has no labels
+  std::vector<std::string> unused;  // other directories of images beside the splits
 };
 
 absl::StatusOr<FoundData> OpenImageFolder(const ImageFolderPaths& paths,

@@ -38,6 +38,7 @@ TEST(Recipe, SmallColourImagesGetResNet20AndCrops) {
   EXPECT_THAT(job.data.stddev, ElementsAre(0.5, 1, 0.5));
   EXPECT_EQ(job.workers.max, 1);
   EXPECT_EQ(job.train.batch_size, 6);
+  EXPECT_EQ(job.train.epochs, 300) << "of one step each";
 }
 
 TEST(Recipe, SmallImagesOfSeveralSizesAreResizedWithoutAWarning) {
@@ -67,13 +68,17 @@ TEST(Recipe, TheImagesChooseTheModel) {
 
 TEST(Recipe, AModelFileDecidesSizeAndChannels) {
   const TestFolder folder;
-  RecipeRequest request = {
-      .data = WritePets(folder), .model_file = "/net.onnx", .file_input = {3, 40, 56}};
+  RecipeRequest request = {.data = WritePets(folder),
+                           .model_file = "/net.onnx",
+                           .file_input = {3, 40, 56},
+                           .last_layer = {"fc.weight"}};
   const DataRecipe colour = Proposed(request);
   EXPECT_EQ(colour.facts.input, (SampleShape{3, 40, 56}));
   EXPECT_EQ(colour.job.data.transform.preset, "imagenet");
   EXPECT_EQ(colour.job.data.mean, DataSpec().mean);
   EXPECT_LT(colour.job.learning_rate.base, LearningRateSpec().base);
+  EXPECT_THAT(colour.job.data.transform.crop_scale, ElementsAre(0.5, 1));
+  EXPECT_THAT(colour.job.optimizer.rate_factors, ElementsAre(::testing::Pair("fc.weight", 10)));
   request.file_input = {1, 28, 28};
   EXPECT_EQ(Proposed(request).facts.input, (SampleShape{1, 28, 28}));
 }
@@ -87,6 +92,23 @@ TEST(Recipe, FeaturesGetAnMlpAndTokensNoNormalisation) {
   EXPECT_THAT(job.data.mean, ElementsAre(3));
   EXPECT_THAT(job.data.stddev, ElementsAre(2));
   EXPECT_EQ(Proposed({.data = table, .model_file = "/net.onnx"}).job.data.mean, DataSpec().mean);
+}
+
+TEST(Recipe, LargeTargetsGetClippedSgdAndUnevenScalesAdvice) {
+  const TestFolder folder;
+  const std::string table = WriteRegressionTable(folder);
+  const DataRecipe small = Proposed({.data = table});
+  EXPECT_EQ(small.job.optimizer.name, "adam");
+  EXPECT_THAT(small.notes, ElementsAre());
+  EXPECT_THAT(small.warnings, ElementsAre(HasSubstr("inputs are constant")));
+  folder.Write("table/x_train.npy", NpyOf<int32_t>("<i4", "(4, 2)", {1, 0, 2, 900, 1, 0, 2, 900}));
+  folder.Write("table/y_train.npy", NpyOf<float>("<f4", "(4,)", {28, 32, 28, 32}));
+  const DataRecipe large = Proposed({.data = table});
+  EXPECT_EQ(large.job.optimizer.name, "sgd");
+  EXPECT_EQ(large.job.optimizer.clip_value, 4);
+  EXPECT_EQ(large.job.train.epochs, 600);
+  EXPECT_THAT(large.notes, ElementsAre(HasSubstr("Target 0 has mean 30 and deviation 2."),
+                                       HasSubstr("Feature 0 has deviation 0.5,")));
 }
 
 TEST(Recipe, ReportsTheHoldOutAndABadRecord) {

@@ -88,8 +88,18 @@ TEST_F(SurveyTest, FloatTargetsHaveNoClassesAndFeaturesNoPreview) {
   auto json = SurveyToJson(data_, survey_);
   EXPECT_EQ(json["classes"].dump(), "[]");
   EXPECT_EQ(json["targets"], 1);
+  EXPECT_EQ(json["target_mean"].dump(), "[2.0]");
+  EXPECT_THAT(SurveyToText(data_, survey_), HasSubstr("Target mean: [2], stddev [1.118]"));
   EXPECT_TRUE(json["image_size"].is_null());
   EXPECT_TRUE(absl::IsInvalidArgument(DrawPreview(spec_, *data_.train, 1).status()));
+}
+
+TEST_F(SurveyTest, WarnsOfConstantInputs) {
+  for (const char* name : {"train/a/0.png", "train/b/0.png", "test/a/0.png"})
+    folder_.Write(name, PlainPng(4, 4, {9, 80, 7}));
+  ASSERT_NO_FATAL_FAILURE(Survey(folder_.path()));
+  EXPECT_THAT(SurveyToText(data_, survey_), HasSubstr("inputs are constant"));
+  EXPECT_EQ(SurveyToJson(data_, survey_)["warnings"].size(), 1);
 }
 
 TEST_F(SurveyTest, ThePreviewHasTheTransformsAndTheTrueColours) {

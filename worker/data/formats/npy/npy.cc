@@ -192,6 +192,31 @@ absl::Status CheckSplitsAgree(const NpyDataset& train, const NpyDataset& test) {
   return train.targets == test.targets ? absl::OkStatus() : differ(train.y(), test.y());
 }
 
+// Whole numbers are always taken as classes, but counts and prices make many sparse ones.
+void WarnOfSparseClasses(const std::vector<std::shared_ptr<NpyDataset>>& splits, FoundData& found) {
+  constexpr int64_t kMaxUnsuspiciousClasses = 10;
+  const NpyArray& y = splits.front()->y();
+  if (y.header().row_values() > 1) return;
+  std::vector<bool> seen;
+  int64_t samples = 0;
+  for (const auto& split : splits) {
+    samples += split->size();
+    for (int64_t i = 0; i < split->size(); ++i) {
+      const auto label = static_cast<size_t>(split->label(i));
+      if (label >= seen.size()) seen.resize(label + 1);
+      seen[label] = true;
+    }
+  }
+  const int64_t classes = std::ssize(seen), empty = std::count(seen.begin(), seen.end(), false);
+  if (classes <= kMaxUnsuspiciousClasses || (4 * empty <= classes && 2 * classes <= samples))
+    return;
+  found.warnings.push_back(
+      {"spec.data.path",
+       absl::StrCat(y.name(), ": whole numbers are taken as class labels, which gives ", classes,
+                    " classes (", empty, " empty) for ", samples, " samples"),
+       "for regression, save the targets as floats and set model.loss to mean-squared-error"});
+}
+
 }  // namespace
 
 absl::StatusOr<FoundData> OpenNpy(const DataSpec& spec, const OpenOptions& options) {
@@ -233,6 +258,7 @@ absl::StatusOr<FoundData> OpenNpy(const DataSpec& spec, const OpenOptions& optio
   found.integer_features =
       train.encoding == RecordEncoding::kFloats && (kind == 'i' || kind == 'u');
   found.warnings = paired.warnings;
+  if (!has_targets) WarnOfSparseClasses(splits, found);
   for (const SkippedFile& array : paired.unused) NoteSkipped(found, array.name, array.reason);
   return found;
 }

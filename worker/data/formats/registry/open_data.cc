@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/algorithm/container.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/first_names.h"
 #include "core/spec/data_paths.h"
@@ -48,6 +49,9 @@ absl::StatusOr<FoundData> OpenImages(const DataSpec& spec, const OpenOptions& op
     }
     paths.tests = {spec.test_path};
     paths.test_required = true;
+    std::erase_if(paths.unused, [&](const std::string& path) {
+      return absl::StartsWith(CanonicalPath(spec.test_path) + "/", CanonicalPath(path) + "/");
+    });
   }
   return OpenImageFolder(paths, options);
 }
@@ -114,6 +118,21 @@ void WarnOfTestSibling(const std::string& path, const Format& format, OpenedData
                                : "put the files of both splits into one directory"});
 }
 
+// Names of the classes that have samples by the counts `before`, and none in `set`.
+std::vector<std::string> LostClasses(const std::vector<int64_t>& before, const Dataset& set) {
+  const std::vector<int64_t> after = CountLabels(set);
+  std::vector<std::string> lost;
+  for (size_t label = 0; label < before.size(); ++label) {
+    if (before[label] == 0 || after[label] > 0) continue;
+    lost.push_back(set.class_names.empty() ? absl::StrCat(label) : set.class_names[label]);
+  }
+  return lost;
+}
+
+int64_t ClassesPresent(const std::vector<int64_t>& counts) {
+  return absl::c_count_if(counts, [](int64_t count) { return count > 0; });
+}
+
 // Both of these add what decides their choice of samples to `choice`.
 absl::Status HoldOut(const DataSpec& spec, uint64_t seed, OpenedData& data, std::string& choice) {
   const int64_t size = data.train->size();
@@ -124,17 +143,22 @@ absl::Status HoldOut(const DataSpec& spec, uint64_t seed, OpenedData& data, std:
                                                    " sample(s) cannot be held out; that takes a "
                                                    "share between 0 and 1 and at least 2 samples"));
   }
-  const int64_t classes =
-      absl::c_count_if(CountLabels(*data.train), [](int64_t count) { return count > 0; });
+  const std::vector<int64_t> counts = CountLabels(*data.train);
   // Every class stays in the training split, unless that would leave nothing to hold out.
   const int64_t share = std::llround(spec.holdout * static_cast<double>(size));
-  const int64_t kept = std::min(std::max(size - share, classes), size - 1);
+  const int64_t kept = std::min(std::max(size - share, ClassesPresent(counts)), size - 1);
   std::vector<bool> chosen = DrawStratified(*data.train, kept, Rng(seed, "data/holdout"));
   const std::shared_ptr<const Dataset> all =
       std::exchange(data.train, SubsetOf(data.train, chosen));
   chosen.flip();
   data.test = SubsetOf(all, chosen);
   data.held_out = true;
+  if (const std::vector<std::string> lost = LostClasses(counts, *data.train); !lost.empty()) {
+    data.warnings.push_back({"spec.data.holdout",
+                             absl::StrCat("the only sample of class ", lost.front(),
+                                          " is held out, so the class is not trained"),
+                             "add samples, or a test split"});
+  }
   absl::StrAppend(&choice, " holdout ", size - kept, " ", seed);
   return absl::OkStatus();
 }
@@ -160,15 +184,9 @@ void ApplyLimit(const DataSpec& spec, bool stratified, uint64_t seed, Split spli
   }
   absl::StrAppend(&choice, " ", field, " ", limit, stratified ? absl::StrCat(" ", seed) : "");
 
-  const std::vector<int64_t> after = CountLabels(*set);
-  std::vector<std::string> missing;
-  int64_t classes = 0;
-  for (size_t label = 0; label < before.size(); ++label) {
-    classes += before[label] > 0;
-    if (before[label] == 0 || after[label] > 0) continue;
-    missing.push_back(set->class_names.empty() ? absl::StrCat(label) : set->class_names[label]);
-  }
+  const std::vector<std::string> missing = LostClasses(before, *set);
   if (missing.empty()) return;
+  const int64_t classes = ClassesPresent(before);
   data.warnings.push_back(
       {"spec.data." + field,
        absl::StrCat(field, " keeps ", stratified ? "" : "the first ", limit,
@@ -176,6 +194,18 @@ void ApplyLimit(const DataSpec& spec, bool stratified, uint64_t seed, Split spli
                     " classes: ", FirstNames(missing, 10)),
        absl::StrCat("data.subset: stratified keeps every class in proportion",
                     limit < classes ? absl::StrCat(" if the limit is at least ", classes) : "")});
+}
+
+void WarnOfPixelScale(const DataSpec& spec, OpenedData& data) {
+  const auto above_one = [](const std::vector<double>& values) {
+    return absl::c_any_of(values, [](double value) { return value > 1; });
+  };
+  if (data.train->encoding == RecordEncoding::kFloats || !above_one(spec.mean)) return;
+  data.warnings.push_back(
+      {"spec.data.mean",
+       "data.mean is above 1, but pixels are scaled to 0..1 before it is subtracted",
+       absl::StrCat("divide data.mean", above_one(spec.stddev) ? " and data.stddev" : "",
+                    " by 255")});
 }
 
 absl::Status WarnOfImageSize(const DataSpec& spec, OpenedData& data) {
@@ -273,6 +303,7 @@ absl::StatusOr<OpenedData> FindAndOpen(const DataSpec& spec, const OpenOptions& 
                                           format.name, " data has ", data.train->classes),
                              "remove data.classes, or check data.path"});
   }
+  WarnOfPixelScale(spec, data);
   GG_RETURN_IF_ERROR(WarnOfImageSize(spec, data));
 
   std::string choice;

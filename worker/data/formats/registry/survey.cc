@@ -227,6 +227,12 @@ absl::StatusOr<ImageFolderPaths> Survey::ImageSplitsIn(const std::string& direct
   for (const std::string& name : SplitDirectories(directory, Split::kTest)) {
     paths.tests.push_back(Unwrapped(PathIn(directory, name)));
   }
+  for (const std::string& name : ImageDirectories(directory)) {
+    const std::string path = PathIn(directory, name);
+    if (SplitNamed(name) != Split::kTest && Unwrapped(path) != paths.train) {
+      paths.unused.push_back(path);
+    }
+  }
   return paths;
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/data/formats/webdataset/tar_samples.h"
 
+#include <algorithm>
 #include <cmath>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -11,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "core/first_names.h"
 #include "worker/data/formats/found_data.h"
 
 namespace gg {
@@ -50,7 +52,23 @@ std::optional<int32_t> ParseLabel(absl::string_view text) {
   return static_cast<int32_t>(value);
 }
 
+// "" unless there was a choice.
+std::string MemberChoice(absl::string_view kind, absl::Span<const std::string> members) {
+  if (members.size() < 2) return "";
+  return absl::StrCat("a sample has several ", kind, ": ", members.front(), " is used, and not ",
+                      FirstNames(members.subspan(1), 4));
+}
+
 }  // namespace
+
+TarSamples::LabelSource TarSamples::SourceOf(absl::string_view extension) {
+  if (extension == "cls" || extension == "cls.txt" || extension == "label") {
+    return LabelSource::kClassFile;
+  }
+  if (absl::EndsWith(extension, ".cls")) return LabelSource::kNamedClassFile;
+  if (extension == "json") return LabelSource::kJson;
+  return extension == "txt" ? LabelSource::kText : LabelSource::kNone;
+}
 
 bool TarSamples::OnMember(const TarMember& member) {
   const absl::string_view name = member.name;
@@ -76,27 +94,28 @@ bool TarSamples::OnMember(const TarMember& member) {
     if (!group_.image.has_value() || (plain && !group_.plain_image)) {
       group_.image = member;
       group_.plain_image = plain;
+      group_.images.clear();
     }
+    if (plain == group_.plain_image) group_.images.push_back(member.name);
     content_.has_nested_images |= absl::StrContains(absl::StripPrefix(name, "./"), '/');
     return false;
   }
-  awaited_ = LabelSource::kNone;
-  if (extension == "cls" || extension == "cls.txt" || extension == "label") {
-    awaited_ = LabelSource::kClassFile;
+  awaited_ = SourceOf(extension);
+  if (awaited_ <= std::min(group_.source, LabelSource::kNamedClassFile)) {
+    if (awaited_ < group_.source) group_.labels.clear();
+    group_.labels.push_back(member.name);
   }
-  if (extension == "json") awaited_ = LabelSource::kJson;
-  if (extension == "txt") awaited_ = LabelSource::kText;
   return awaited_ < group_.source;
 }
 
 void TarSamples::OnContent(absl::string_view content) {
   std::optional<std::string> label =
       awaited_ == LabelSource::kJson ? LabelInJson(content) : std::string(content);
-  // A .txt member is usually a caption.
-  if (!label.has_value() || (awaited_ == LabelSource::kText && !ParseLabel(*label))) return;
+  if (!label.has_value()) return;
   group_.source = awaited_;
   group_.label = *std::move(label);
-  content_.has_labels = true;
+  // Text without an image may be an archive's README.txt; CloseGroup sees to the others.
+  content_.has_labels |= awaited_ != LabelSource::kText || ParseLabel(group_.label).has_value();
 }
 
 void TarSamples::CloseGroup() {
@@ -111,6 +130,7 @@ void TarSamples::CloseGroup() {
   }
   if (!group.image.has_value()) return skip("the sample has no JPEG, PNG or WebP member");
   if (group.source == LabelSource::kNone) return skip("the sample has no label");
+  content_.has_labels = true;
   if (group.image->size > kMaxRecordBytes) {
     return skip(absl::StrCat("the image is larger than ", kMaxRecordBytes >> 20, " MiB"));
   }
@@ -119,6 +139,8 @@ void TarSamples::CloseGroup() {
     return skip(absl::StrCat("the label \"", absl::StripAsciiWhitespace(group.label).substr(0, 40),
                              "\" is not an integer from 0 to ", kMaxShardLabel));
   }
+  if (content_.ambiguity.empty()) content_.ambiguity = MemberChoice("images", group.images);
+  if (content_.ambiguity.empty()) content_.ambiguity = MemberChoice("labels", group.labels);
   content_.samples.push_back({*std::move(group.image), *label});
 }
 

@@ -29,6 +29,7 @@ struct ShardContent {
   std::vector<SkippedFile> skipped;  // by member name
   bool has_labels = false;           // some member is a label, valid or not
   bool has_nested_images = false;    // some image lies in a directory
+  std::string ambiguity;  // the first choice between equally likely images or labels, in words
 };
 
 class TarSamples final : public TarReader::Visitor {
@@ -40,17 +41,19 @@ class TarSamples final : public TarReader::Visitor {
 
  private:
   // Where a label can be. The first of these that a sample has counts.
-  enum class LabelSource { kClassFile, kJson, kText, kNone };
+  enum class LabelSource { kClassFile, kNamedClassFile, kJson, kText, kNone };
   struct Group {
     std::string key, first_name;
     std::set<std::string> extensions;
     std::optional<TarMember> image;
-    bool plain_image = false;  // "jpg", which wins over "seg.png"
+    bool plain_image = false;                 // "jpg", which wins over "seg.png"
+    std::vector<std::string> images, labels;  // the member that is used, then its equals
     bool has_link = false;
     LabelSource source = LabelSource::kNone;
     std::string label;
   };
 
+  static LabelSource SourceOf(absl::string_view extension);
   void CloseGroup();
 
   Group group_;

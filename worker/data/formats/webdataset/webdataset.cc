@@ -13,6 +13,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "core/spec/data_paths.h"
@@ -27,8 +28,11 @@ namespace gg {
 namespace {
 
 constexpr uint64_t kMaxClassFileBytes = uint64_t{64} << 20;
-// A note in the index: images lie in directories, and nothing is a label.
+// The note of an index without samples: images lie in directories, and nothing is a label. One
+// with samples may have a ShardContent::ambiguity as its note.
 constexpr absl::string_view kClassDirectoriesNote = "class directories";
+constexpr absl::string_view kClassFileRemedy =
+    "write one line for each label, beginning with label 0";
 constexpr absl::string_view kSampleRemedy =
     "give each sample an image and an integer label as adjacent members, such as 0001.jpg and "
     "0001.cls (tar --sort=name keeps them together)";
@@ -69,6 +73,7 @@ absl::Status BuildTarIndex(const SplitShards& shards, const OpenOptions& options
   // Only this many shards' samples wait in memory to be added in order.
   constexpr size_t kWindow = 4 * kConcurrentShards;
   bool has_labels = false, has_nested_images = false;
+  std::string ambiguity;
   for (size_t begin = 0; begin < shards.count; begin += kWindow) {
     std::vector<TarSamples> window(std::min(kWindow, shards.count - begin));
     GG_RETURN_IF_ERROR(ForEachConcurrently(
@@ -86,9 +91,13 @@ absl::Status BuildTarIndex(const SplitShards& shards, const OpenOptions& options
       }
       has_labels |= content.has_labels;
       has_nested_images |= content.has_nested_images;
+      if (ambiguity.empty() && !content.ambiguity.empty()) {
+        ambiguity = MemberName(shards[begin + i], content.ambiguity);
+      }
     }
   }
   if (has_nested_images && !has_labels) builder.SetNotes({std::string(kClassDirectoriesNote)});
+  if (!ambiguity.empty()) builder.SetNotes({ambiguity});
   return absl::OkStatus();
 }
 
@@ -162,22 +171,31 @@ absl::StatusOr<std::string> ReadClassFile(const std::string& path, HttpClient& h
 }
 
 absl::StatusOr<std::vector<std::string>> ReadClassNames(const ShardList& list, HttpClient& http,
-                                                        const OpenOptions& options) {
+                                                        const OpenOptions& options,
+                                                        std::vector<DataWarning>& warnings) {
   std::vector<std::string> names;
   for (const std::string& path : list.class_files) {
     const absl::StatusOr<std::string> file = ReadClassFile(path, http, options);
     if (absl::IsNotFound(file.status())) continue;
     GG_RETURN_IF_ERROR(file.status());
-    const absl::string_view text =
-        absl::StripTrailingAsciiWhitespace(absl::StripPrefix(*file, "\xEF\xBB\xBF"));
+    const std::string text = absl::StrReplaceAll(
+        absl::StripTrailingAsciiWhitespace(absl::StripPrefix(*file, "\xEF\xBB\xBF")),
+        {{"\r\n", "\n"}, {"\r", "\n"}});
     if (text.empty()) continue;
     if (std::count(text.begin(), text.end(), '\n') > kMaxShardLabel) {
       return absl::InvalidArgumentError(absl::StrCat(DisplayPath(path), ": has more than ",
                                                      kMaxShardLabel + 1,
                                                      " lines; write one class name per line"));
     }
+    bool warned = false;
     for (absl::string_view line : absl::StrSplit(text, '\n')) {
-      line = absl::StripSuffix(line, "\r");
+      line = absl::StripAsciiWhitespace(line);
+      if (line.empty() && !std::exchange(warned, true)) {
+        warnings.push_back({"spec.data.path",
+                            absl::StrCat(DisplayPath(path), ": line ", names.size() + 1,
+                                         " is blank, and counts as label ", names.size()),
+                            std::string(kClassFileRemedy)});
+      }
       names.push_back(line.empty() ? absl::StrCat(names.size()) : ValidUtf8(line));
     }
     break;
@@ -255,7 +273,8 @@ absl::StatusOr<FoundData> OpenWebDataset(const DataSpec& spec, const OpenOptions
   const auto http = std::make_shared<HttpClient>();
   GG_ASSIGN_OR_RETURN(const auto shards,
                       OpenSplitShards(list, http, spec, options, found.warnings));
-  GG_ASSIGN_OR_RETURN(std::vector<std::string> names, ReadClassNames(list, *http, options));
+  GG_ASSIGN_OR_RETURN(std::vector<std::string> names,
+                      ReadClassNames(list, *http, options, found.warnings));
   GG_ASSIGN_OR_RETURN(const auto train, IndexSplit(shards[0], options));
   if (train->size() == 0) return NoSamplesError(*train);
   GG_ASSIGN_OR_RETURN(const auto test,
@@ -266,8 +285,15 @@ absl::StatusOr<FoundData> OpenWebDataset(const DataSpec& spec, const OpenOptions
     found.warnings.push_back({"spec.data.path",
                               absl::StrCat("classes.txt is not used, because it has ", names.size(),
                                            " names and the labels go up to ", classes - 1),
-                              "write one line for each label, beginning with label 0"});
+                              std::string(kClassFileRemedy)});
     names.clear();
+  } else if (std::ssize(names) > classes) {
+    found.warnings.push_back(
+        {"spec.data.path",
+         absl::StrCat("classes.txt has ", names.size(), " names, but the labels go only up to ",
+                      classes - 1, "; label 0 is \"", names.front(), "\", and no sample is \"",
+                      names.back(), "\""),
+         absl::StrCat(kClassFileRemedy, ", without a header")});
   }
   classes = std::max<int64_t>(
       {classes, std::ssize(names), spec.classes != DataSpec().classes ? spec.classes : 0});
@@ -285,6 +311,11 @@ absl::StatusOr<FoundData> OpenWebDataset(const DataSpec& spec, const OpenOptions
     data->classes = classes;
     data->class_names = names;
     AddSkippedSamples(*data->index, found);
+    for (const std::string& ambiguity : data->index->notes()) {
+      found.warnings.push_back(
+          {"spec.data.path", ambiguity,
+           "give only the member to use a plain extension, as in 0001.jpg and 0001.cls"});
+    }
     absl::StrAppend(&identity, "\n", data->index->checksum());
   }
   if (!found.skipped.empty()) {

@@ -28,10 +28,11 @@ TEST(SplitNames, GoByWholeWords) {
   for (const char* name : {"train", "X_TRAIN", "xTrain", "train2017", "test-set-train-01.tar"}) {
     EXPECT_EQ(SplitNamed(name), Split::kTrain) << name;
   }
-  for (const char* name : {"Testing", "val", "validation", "t10k-images"}) {
+  for (const char* name :
+       {"Testing", "val", "validation", "t10k-images", "eval", "evaluation", "x_dev"}) {
     EXPECT_EQ(SplitNamed(name), Split::kTest) << name;
   }
-  for (const char* name : {"", "strainer", "contest", "valley"}) {
+  for (const char* name : {"", "strainer", "contest", "valley", "devil", "medieval"}) {
     EXPECT_EQ(SplitNamed(name), std::nullopt) << name;
   }
   EXPECT_TRUE(NamesTestProper("t10k"));

@@ -68,6 +68,48 @@ TEST_F(ImageFolder, UnknownTestClassAndSingleClassAreErrors) {
   ExpectRefused(Auto("b"), absl::StatusCode::kInvalidArgument, "at least 2 classes", "cat");
 }
 
+TEST_F(ImageFolder, AnUnknownTestClassNamesItsNearMatch) {
+  WritePets("train");
+  WriteImages({"train/caf\u00E9/0.png", "case/Cat/0.png", "case/dog/0.png", "nfd/cafe\u0301/0.png",
+               "nfd/dog/0.png", "other/caf\u00E8/0.png", "other/dog/0.png"});
+  DataSpec spec = Auto("train");
+  const auto expect = [&](const char* test, const char* first, const char* second) {
+    spec.test_path = folder_.In(test);
+    ExpectRefused(spec, absl::StatusCode::kInvalidArgument, first, second);
+  };
+  expect("case", "Cat differs from the training class cat", "letter case");
+  expect("nfd", "training class caf\u00E9", "Unicode normalisation");
+  expect("other", "has classes without images", "caf\u00E8; add");
+}
+
+TEST_F(ImageFolder, EvalIsATestSplitAndOtherDirectoriesAreReported) {
+  for (const char* split : {"train", "eval", "extra"}) WritePets(split);
+  const OpenedData data = Open(Auto());
+  EXPECT_EQ(NamesOf(*data.test)[0], "eval/cat/0.png");
+  EXPECT_THAT(WarningsOf(data), HasSubstr("are not used: " + folder_.In("extra") + ";"));
+  DataSpec spec = Auto();
+  spec.test_path = folder_.In("extra/");
+  EXPECT_EQ(WarningsOf(Open(spec)), "");
+}
+
+TEST_F(ImageFolder, HoldingOutTheOnlyImageOfAClassWarns) {
+  WriteImages({"cat/0.png", "dog/0.png"});
+  EXPECT_THAT(WarningsOf(Open(Auto())), HasSubstr("is held out, so the class is not trained"));
+  WriteImages({"dog/1.png"});
+  EXPECT_EQ(WarningsOf(Open(Auto())), "");
+}
+
+TEST_F(ImageFolder, AMeanOnTheScaleOfBytesWarns) {
+  WritePets("pets");
+  DataSpec spec = Auto("pets");
+  spec.stddev = {1.0 / 255};
+  EXPECT_EQ(WarningsOf(Open(spec)), "");
+  spec.mean = {123.7, 116.3, 103.5};
+  EXPECT_THAT(WarningsOf(Open(spec)), HasSubstr("divide data.mean by 255"));
+  spec.stddev = {58};
+  EXPECT_THAT(WarningsOf(Open(spec)), HasSubstr("divide data.mean and data.stddev by 255"));
+}
+
 TEST_F(ImageFolder, UnlabelledTestSplitsArePassedOver) {
   WritePets("train");
   WriteImages({"test/0.png", "val/images/0.png"});

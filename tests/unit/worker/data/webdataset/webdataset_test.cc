@@ -92,7 +92,7 @@ TEST_F(WebDatasetTest, FindsLabelsAndListsWhatItSkips) {
     EXPECT_THAT(found.train->Name(0), HasSubstr("a.PNG"));
     EXPECT_EQ(found.skipped_count, 3);
     EXPECT_EQ(found.skipped.at(0).name, data_.In("s.tar: e\\n.png"));
-    EXPECT_THAT(found.warnings.at(0).message, HasSubstr("has no label"));
+    EXPECT_THAT(found.warnings.at(0).message, HasSubstr("\"a caption\" is not an integer"));
   }
 }
 
@@ -109,6 +109,50 @@ TEST_F(WebDatasetTest, TakesClassesFromLabelsNamesAndTheJob) {
   EXPECT_EQ(found.train->classes, 7);
   EXPECT_TRUE(found.train->class_names.empty());
   EXPECT_THAT(found.warnings.at(0).message, HasSubstr("classes.txt"));
+}
+
+TEST_F(WebDatasetTest, WarnsOfLinesThatShiftTheClassNames) {
+  data_.Write("s.tar", ShardOf(0, 3));
+  data_.Write("classes.txt", " ant \rbee\t\rcat\r");
+  EXPECT_THAT(Open().value().train->class_names, ElementsAre("ant", "bee", "cat"));
+  EXPECT_TRUE(Open().value().warnings.empty());
+  data_.Write("classes.txt", "name\nant\nbee\ncat\n");
+  EXPECT_THAT(Open().value().warnings.at(0).message, HasSubstr("label 0 is \"name\""));
+  data_.Write("classes.txt", "ant\n \nbee\n");
+  EXPECT_THAT(Open().value().warnings.at(0).message, HasSubstr("line 2 is blank"));
+}
+
+TEST_F(WebDatasetTest, NamesItsChoiceAmongMembersUnlessOneIsPlain) {
+  const std::string png = PngOf(1);
+  data_.Write("plain.tar", TarOf({{"0.a.cls", "1"},
+                                  {"0.a.png", png},
+                                  {"0.b.cls", "1"},
+                                  {"0.b.png", png},
+                                  {"0.cls", "2"},
+                                  {"0.png", png},
+                                  {"0.z.cls", "1"}}));
+  const FoundData plain = Open("plain.tar").value();
+  EXPECT_EQ(plain.train->label(0), 2);
+  EXPECT_TRUE(plain.warnings.empty());
+  data_.Write("images.tar", TarOf({{"0.cls", "1"}, {"0.depth.png", png}, {"0.rgb.png", png}}));
+  data_.Write("labels.tar", TarOf({{"0.coarse.cls", "1"}, {"0.fine.cls", "2"}, {"0.png", png}}));
+  for (const char* index : {"built", "cached"}) {
+    SCOPED_TRACE(index);
+    EXPECT_THAT(Open("images.tar").value().warnings.at(0).message,
+                HasSubstr("0.depth.png is used, and not 0.rgb.png"));
+    EXPECT_THAT(Open("labels.tar").value().warnings.at(0).message,
+                HasSubstr("0.coarse.cls is used, and not 0.fine.cls"));
+  }
+}
+
+TEST_F(WebDatasetTest, LabelledSamplesInDirectoriesAreNoArchive) {
+  data_.Write("a.tar", TarOf({{"train/0.input.png", PngOf(1)}, {"train/0.output.cls", "2"}}));
+  EXPECT_EQ(Open("a.tar").value().train->label(0), 2);
+  data_.Write("b.tar", TarOf({{"train/0.png", PngOf(1)}, {"train/0.txt", "zebra"}}));
+  ExpectRefusal(Open("b.tar").status(), StatusCode::kInvalidArgument,
+                "\"zebra\" is not an integer");
+  data_.Write("c.tar", TarOf({{"README.txt", "pets"}, {"cat/0.png", PngOf(1)}}));
+  ExpectRefusal(Open("c.tar").status(), StatusCode::kInvalidArgument, "tar -xf");
 }
 
 TEST_F(WebDatasetTest, RefusesWithTheRemedy) {
