@@ -96,6 +96,7 @@ class Formats(DataTest):
                 pass
 
         with http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Quiet, directory=shards)) as server:
+            server.handle_error = lambda *_: None  # workers hang up on a server that ignores their range
             threading.Thread(target=server.serve_forever, daemon=True).start()
             self.addCleanup(server.shutdown)
             url = f"http://127.0.0.1:{server.server_address[1]}"
