@@ -58,10 +58,10 @@ struct DataSpec {
   int64_t limit_train = 0;        // use only N training samples; 0 = all
   int64_t limit_test = 0;         // use only N test samples; 0 = all
   std::string subset = "auto";    // auto | first | stratified: which samples a limit keeps
-  int64_t classes = 10;    // labels are 0 .. classes-1 (idx, synthetic; other formats know it)
-  int64_t memory_mib = 0;  // for the records of a worker's shard; 0 = by the worker's memory
-  int64_t cache_mib = 10240;         // disk space for shards that were fetched over HTTP
-  int64_t threads = 0;               // that decode a worker's samples; 0 = by the device
+  int64_t classes = 10;       // labels are 0 .. classes-1 (idx, synthetic; other formats know it)
+  int64_t memory_mib = 0;     // for the records of a worker's shard; 0 = by the worker's memory
+  int64_t cache_mib = 10240;  // disk space for shards that were fetched over HTTP
+  int64_t threads = 0;        // that decode a worker's samples; 0 = by the device
   std::string bad_records = "fail";  // fail | skip
   int64_t max_bad_records = 100;     // skip only: a worker that meets more fails the job
   TransformSpec transform = {};
