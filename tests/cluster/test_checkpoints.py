@@ -2,6 +2,7 @@
 """Jobs that lose all their workers and go on from checkpoints."""
 import json
 import signal
+import struct
 import unittest
 
 from gg_cluster import PATIENCE, ClusterTest
@@ -58,6 +59,70 @@ class Interrupted(ClusterTest):
         again = self.start(*arguments, *more, "--set", "train.epochs=2", "-o", "json")
         self.assertEqual(again.finish(120), 0, again.stderr())
         self.assertEqual(again.json()["state"], "Succeeded")
+
+
+class ChangedJob(ClusterTest):
+    """Eight steps, a checkpoint, and one more step with other settings."""
+
+    def train(self, *settings, workers=1):
+        """The weights by name, and the warnings that the user sees."""
+        output = self.folder / "out.safetensors"
+        settings = ("learning_rate.policy=constant", "train.deterministic=true", f"model.output={output}", *settings)
+        run = self.start("local", "run", "-f", self.job(samples=64 * workers, epochs=2), "--workers", workers,
+                         *(word for setting in settings for word in ("--set", setting)))
+        self.assertEqual(run.finish(120), 0, run.stderr())
+        raw = output.read_bytes()
+        begin = 8 + struct.unpack_from("<Q", raw)[0]
+        weights = {name: memoryview(raw[begin:][slice(*tensor["data_offsets"])]).cast("f").tolist()
+                   for name, tensor in json.loads(raw[8:begin]).items() if name != "__metadata__"}
+        return weights, [line for line in run.stderr().splitlines() if "ResumeChanged" in line]
+
+    def first(self, *settings, workers=1):
+        return self.train(f"checkpoint.folder={self.folder / 'runs'}", *settings, workers=workers)[0]
+
+    def resume(self, *settings, workers=1):
+        run, = (self.folder / "runs").iterdir()
+        return self.train(f"checkpoint.resume_from={run}", "train.epochs=3", "train.max_steps=9", *settings,
+                          workers=workers)
+
+    def assert_warns(self, warnings, text):
+        self.assertEqual(len(warnings), 1, warnings)
+        self.assertIn(text, warnings[0])
+
+    def test_another_sgd_takes_its_first_step_without_momentum(self):
+        self.first("optimizer.name=sgd-pytorch", workers=2)
+        weights, warnings = self.resume(workers=2)
+        self.assert_warns(warnings, "starts again: spec.optimizer.name changed from sgd-pytorch to sgd")
+        self.assertEqual(weights, self.resume("optimizer.momentum=0", workers=2)[0])
+
+    def test_the_momentum_of_another_rate_is_dropped(self):
+        self.first()
+        weights, warnings = self.resume("learning_rate.base=0.001")
+        self.assert_warns(warnings, "spec.learning_rate.base changed from 0.05 to 0.001")
+        self.assertEqual(weights, self.resume("learning_rate.base=0.001", "optimizer.momentum=0")[0])
+
+    def test_a_layer_that_is_frozen_now_does_not_coast(self):
+        before = self.first()
+        weights, warnings = self.resume("optimizer.rate_factors.fc1.*=0")
+        self.assertEqual(warnings, [])
+        self.assertEqual(weights["fc1.weight"], before["fc1.weight"])
+        self.assertEqual(weights["fc2.weight"], self.resume()[0]["fc2.weight"])
+
+    def test_a_released_layer_gets_the_first_step_of_adam(self):
+        adam = ("optimizer.name=adam", "learning_rate.base=0.001")
+        before = self.first(*adam, "optimizer.rate_factors.fc1.*=0")
+        weights, warnings = self.resume(*adam)
+        self.assert_warns(warnings, "were frozen and now train: fc1.bias, fc1.weight")
+        # With bias correction, the first step is the rate times the sign of the gradient.
+        moves = sorted(abs(a - b) for a, b in zip(weights["fc1.weight"], before["fc1.weight"]) if a != b)
+        self.assertAlmostEqual(moves[len(moves) // 2], 0.001, delta=1e-6)
+        self.assertAlmostEqual(moves[-1], 0.001, delta=1e-6)
+
+    def test_other_inputs_are_named_and_other_regularisation_is_not(self):
+        self.first()
+        _, warnings = self.resume("data.mean=0.5", "model.dropout=0.1", "model.label_smoothing=0.1",
+                                  "optimizer.weight_decay=0.01")
+        self.assert_warns(warnings, "other settings: spec.data.mean changed from 0 to 0.5")
 
 
 class WithoutACoordinator(ClusterTest):

@@ -84,6 +84,14 @@ class Take {
     return json.is_number_integer() && (value = absl::Nanoseconds(json.get<int64_t>()), true);
   }
   template <typename T>
+  static bool Read(const Json& json, std::map<std::string, T>& values) {
+    if (!json.is_object()) return false;
+    for (const auto& entry : json.items()) {
+      if (!Read(entry.value(), values[entry.key()])) return false;
+    }
+    return true;
+  }
+  template <typename T>
   static bool Read(const Json& json, T& value) {
     if constexpr (std::is_floating_point_v<T>) {
       return json.is_number() && (value = json.get<T>(), std::isfinite(value));
@@ -179,6 +187,13 @@ void Fields(Visit visit, T& s) {
   visit("samples", s.samples);
 }
 
+template <typename Visit, Is<Recipe> T>
+void Fields(Visit visit, T& s) {
+  visit("model", s.model);
+  visit("settings", s.settings);
+  visit("rate_factors", s.rate_factors);
+}
+
 template <typename T>
 Json ToJson(const T& value) {
   Json json = Json::object();
@@ -264,6 +279,10 @@ std::string WriteManifest(const CheckpointManifest& manifest) {
   json["version"] = kVersion;
   json["data_fingerprint"] = Hex(manifest.data_fingerprint);
   json["files"] = HashesToJson(manifest.files);
+  if (manifest.recipe.has_value()) {
+    json["recipe"] = ToJson(*manifest.recipe);
+    json["recipe"]["graph"] = Hex(manifest.recipe->graph);
+  }
   const TrainingState& state = manifest.state;
   json["state"] = ToJson(state);
   json["read"] = ReadSets(state.standing);
@@ -303,6 +322,11 @@ absl::StatusOr<CheckpointManifest> ReadManifest(absl::string_view text) {
   if (manifest.workers < 1 || manifest.workers > kMostWorkers) problem.Set("workers");
   if (manifest.replica >= manifest.workers) problem.Set("replica");
   TakeFiles(json, problem, manifest.files);
+  if (json.contains("recipe")) {
+    Recipe& recipe = manifest.recipe.emplace();
+    FromJson(json, "recipe", problem, recipe);
+    if (!ReadHex(json["recipe"], "graph", recipe.graph)) problem.Set("graph");
+  }
   TrainingState& state = manifest.state;
   FromJson(json, "state", problem, state);
   GG_RETURN_IF_ERROR(problem.status());

@@ -7,12 +7,14 @@
 #define GOSSIPGRAD_WORKER_CHECKPOINT_MANIFEST_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "core/ids.h"
+#include "worker/checkpoint/recipe.h"
 #include "worker/train/trainer.h"
 
 namespace gg {
@@ -32,6 +34,7 @@ struct CheckpointManifest {
   uint64_t data_fingerprint = 0;  // of what it was trained on
   int64_t samples = 0;            // of the training set
   std::vector<CheckpointFile> files;
+  std::optional<Recipe> recipe;  // release 0.1.0 wrote none
   // Of the standing without what others count: batches and who has the model.
   TrainingState state;
 };

@@ -30,20 +30,6 @@ absl::Status PutValues(Device& device, Stream& stream, const std::vector<float>&
   return device.CopyBytes(stream, values.data(), to.data(), values.size() * sizeof(float));
 }
 
-// Whether the optimizer's state has the vectors and tensors that the arena has.
-bool HasStateOf(const ReplicaCopy& copy, const ParamArena& arena) {
-  if (static_cast<int>(copy.optimizer.size()) != arena.state_count()) return false;
-  return std::all_of(copy.optimizer.begin(), copy.optimizer.end(), [&](const auto& state) {
-    size_t at = 0;
-    const absl::Status same = ForEachTensor(arena, [&](const TensorInfo& tensor) {
-      const bool is = at < state.size() && state[at].name == tensor.name;
-      ++at;
-      return is ? absl::OkStatus() : absl::NotFoundError(tensor.name);
-    });
-    return same.ok() && at == state.size();
-  });
-}
-
 }  // namespace
 
 absl::StatusOr<ReplicaCopy> CopyReplica(Device& device, Network& network) {
@@ -62,7 +48,7 @@ absl::StatusOr<ReplicaCopy> CopyReplica(Device& device, Network& network) {
   return copy;
 }
 
-absl::StatusOr<bool> RestoreReplica(const ReplicaCopy& copy, Device& device, Network& network) {
+absl::Status RestoreReplica(const ReplicaCopy& copy, Device& device, Network& network) {
   ParamArena& arena = network.arena();
   Stream& stream = network.stream();
   std::map<absl::string_view, const model::Parameter*> by_name;
@@ -85,18 +71,21 @@ absl::StatusOr<bool> RestoreReplica(const ReplicaCopy& copy, Device& device, Net
         Annotate(PutValues(device, stream, *buffer.values, rest.subspan(0, count)), buffer.name));
     rest.remove_prefix(count);
   }
-  const bool same_optimizer = HasStateOf(copy, arena);
   for (int i = 0; i < arena.state_count(); ++i) {
     GG_RETURN_IF_ERROR(device.Fill(stream, 0, arena.state(i)));
-    if (!same_optimizer) continue;
-    auto next = copy.optimizer[static_cast<size_t>(i)].begin();
+    if (static_cast<size_t>(i) >= copy.optimizer.size()) continue;
+    std::map<absl::string_view, const std::vector<float>*> stored;
+    for (const ReplicaCopy::Tensor& tensor : copy.optimizer[static_cast<size_t>(i)]) {
+      stored[tensor.name] = &tensor.values;
+    }
     GG_RETURN_IF_ERROR(ForEachTensor(arena, [&](const TensorInfo& tensor) {
+      const auto found = stored.find(tensor.name);
+      if (found == stored.end()) return absl::OkStatus();
       const Flat state = arena.state(i).subspan(tensor.offset, tensor.count);
-      return Annotate(PutValues(device, stream, (next++)->values, state), tensor.name);
+      return Annotate(PutValues(device, stream, *found->second, state), tensor.name);
     }));
   }
-  GG_RETURN_IF_ERROR(stream.Synchronize());
-  return same_optimizer;
+  return stream.Synchronize();
 }
 
 }  // namespace gg

@@ -28,12 +28,13 @@ struct ReplicaCopy {
   };
   std::vector<std::vector<Tensor>> optimizer;
 };
+using OptimizerState = decltype(ReplicaCopy::optimizer);
 
 // Errors are the device's.
 absl::StatusOr<ReplicaCopy> CopyReplica(Device& device, Network& network);
-// The copy is of a network of the same graph. Returns whether the optimizer's state is of the kind that the network has now; else that is
-// zero.
-absl::StatusOr<bool> RestoreReplica(const ReplicaCopy& copy, Device& device, Network& network);
+// The copy is of a network of the same graph. Optimizer state is matched by name; what the copy
+// lacks becomes zero, and what the network has no place for is skipped.
+absl::Status RestoreReplica(const ReplicaCopy& copy, Device& device, Network& network);
 
 }  // namespace gg
 

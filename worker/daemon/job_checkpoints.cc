@@ -54,6 +54,12 @@ std::string RunsIn(const std::string& folder) {
                       : absl::StrCat("; name one of the runs in it: ", absl::StrJoin(runs, ", "));
 }
 
+absl::Status CheckModel(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest,
+                        const Recipe& recipe) {
+  return Annotate(CheckSameModel(manifest.recipe, recipe),
+                  absl::StrCat(kResumeFrom, ": ", checkpoint.folder));
+}
+
 }  // namespace
 
 JobCheckpoints::JobCheckpoints(const JobParts& parts, std::string job_id, const JobSpec& spec,
@@ -85,6 +91,14 @@ absl::Status JobCheckpoints::CheckFolder() const {
   const std::string folder = RunFolder();
   GG_RETURN_IF_ERROR(model::MakeFolder(folder));
   return model::CheckWritable((fs::path(folder) / "probe").string(), 1);
+}
+
+bool JobCheckpoints::IsOfThisRun(const StoredCheckpoint& checkpoint) const {
+  return fs::path(checkpoint.folder).parent_path() == RunFolder();
+}
+
+absl::StatusOr<Recipe> JobCheckpoints::RecipeFor(JobModel& model, const model::Graph& graph) const {
+  return RecipeOf(spec_, model.file().checksum, graph, model.network().arena());
 }
 
 bool JobCheckpoints::IsOfOtherData(const CheckpointManifest& manifest) const {
@@ -119,7 +133,9 @@ absl::Status JobCheckpoints::Check(JobModel& model, JobReporter& reporter) {
           LikelyCause(spec_.data)));
     }
     GG_ASSIGN_OR_RETURN(const model::Graph ours, model.network().Snapshot());
-    return Annotate(ReadReplica(checkpoint, *manifest, ours).status(), kResumeFrom);
+    GG_RETURN_IF_ERROR(Annotate(ReadReplica(checkpoint, *manifest, ours).status(), kResumeFrom));
+    GG_ASSIGN_OR_RETURN(const Recipe recipe, RecipeFor(model, ours));
+    return CheckModel(checkpoint, *manifest, recipe);
   }
   return absl::OkStatus();
 }
@@ -151,7 +167,7 @@ absl::Status JobCheckpoints::CheckLength(const StoredCheckpoint& checkpoint,
                                          const CheckpointManifest& manifest,
                                          const TrainingPlan& plan) const {
   // With fewer workers its own last one may be beyond max_steps, which counts those of the present ones: it is done then.
-  if (fs::path(checkpoint.folder).parent_path() == RunFolder()) return absl::OkStatus();
+  if (IsOfThisRun(checkpoint)) return absl::OkStatus();
   const auto steps_per_epoch = static_cast<double>(plan.steps_per_epoch);
   // Half a step for what is lost in fractions of epochs.
   if (manifest.epochs * steps_per_epoch < static_cast<double>(plan.total_steps) + 0.5)
@@ -176,13 +192,21 @@ absl::StatusOr<TakenReplica> JobCheckpoints::Take(const CheckpointId& id, const 
   candidates_.clear();
   GG_RETURN_IF_ERROR(CheckLength(candidate.checkpoint, candidate.manifest, plan));
   GG_ASSIGN_OR_RETURN(const model::Graph ours, model.network().Snapshot());
-  GG_ASSIGN_OR_RETURN(const ReplicaCopy copy,
+  GG_ASSIGN_OR_RETURN(const Recipe recipe, RecipeFor(model, ours));
+  GG_RETURN_IF_ERROR(CheckModel(candidate.checkpoint, candidate.manifest, recipe));
+  GG_ASSIGN_OR_RETURN(ReplicaCopy copy,
                       ReadReplica(candidate.checkpoint, candidate.manifest, ours));
-  GG_ASSIGN_OR_RETURN(const bool same_optimizer, RestoreReplica(copy, device, model.network()));
   state = std::move(candidate.manifest.state);
+  const std::optional<Recipe>& before = candidate.manifest.recipe;
+  changes_ = AdaptOptimizerState(before, recipe, model.network().arena().state_count(),
+                                 copy.optimizer, state.standing.updates);
+  // A job cannot change within a run, so its own checkpoints need no recipe.
+  if (!IsOfThisRun(candidate.checkpoint)) {
+    for (std::string& note : ChangedInputs(before, recipe)) changes_.push_back(std::move(note));
+  }
+  GG_RETURN_IF_ERROR(RestoreReplica(copy, device, model.network()));
   state.standing.has_model = {true};
   state.standing.batches = {batch};
-  if (!same_optimizer) state.standing.updates = 0;
   taken.epochs = candidate.manifest.epochs;
   return taken;
 }
@@ -192,7 +216,10 @@ void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
   const CheckpointId id{state.standing.checkpoints, place.view};
   absl::StatusOr<ReplicaCopy> copy = CopyReplica(device, model.network());
   if (!copy.ok()) return Tell(id, state, place, 0, 0, copy.status());
+  absl::StatusOr<Recipe> recipe = RecipeFor(model, copy->model);
+  if (!recipe.ok()) return Tell(id, state, place, 0, 0, recipe.status());
   CheckpointManifest manifest;
+  manifest.recipe = *std::move(recipe);
   manifest.job = spec_.name;
   manifest.replica = place.rank;
   manifest.workers = place.workers;

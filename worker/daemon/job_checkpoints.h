@@ -11,6 +11,8 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -60,10 +62,12 @@ class JobCheckpoints {
   // What a worker of this rank finds that could be begun with, each replica that it would take read to its last byte. `reporter` is told of
   // damaged ones.
   CheckpointOffers Offers(Rank rank, int size, JobReporter& reporter);
-  // Puts the chosen replica into the network. kInvalidArgument: an earlier run has trained more than `plan` has; other errors are the
-  // device's.
+  // Puts the chosen replica into the network. kInvalidArgument: it is of another model, or an earlier run has trained more than `plan`
+  // has; other errors are the device's.
   absl::StatusOr<TakenReplica> Take(const CheckpointId& id, const TrainingPlan& plan,
                                     JobModel& model, Device& device);
+  // Once after Take: what started again or changed since that checkpoint, a sentence each.
+  std::vector<std::string> TakeChanges() { return std::exchange(changes_, {}); }
 
   // Whether the last one is still being written.
   bool writing() const { return writer_.busy(); }
@@ -79,6 +83,8 @@ class JobCheckpoints {
   std::vector<StoredCheckpoint> Found() const;
   std::string RunFolder() const;
   absl::Status CheckFolder() const;
+  bool IsOfThisRun(const StoredCheckpoint& checkpoint) const;
+  absl::StatusOr<Recipe> RecipeFor(JobModel& model, const model::Graph& graph) const;
   bool IsOfOtherData(const CheckpointManifest& manifest) const;
   absl::Status CheckLength(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest,
                            const TrainingPlan& plan) const;
@@ -94,6 +100,7 @@ class JobCheckpoints {
     CheckpointManifest manifest;
   };
   std::map<CheckpointId, Candidate> candidates_;  // of the last Offers
+  std::vector<std::string> changes_;              // of the last Take
   CheckpointWriter writer_;
 };
 

@@ -11,6 +11,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
 #include "core/spec/job_spec.h"
 #include "kernels/device.h"
 #include "worker/nn/param_arena.h"
@@ -30,7 +31,8 @@ class Optimizer {
   virtual ~Optimizer() = default;
   // Applies the block's gradient with `rate`, that of the gradient's step. `step` numbers the gradient (from 0), for rules that
   // depend on how many there were before.
-  // Everything outside the block is untouched. The result depends on the arguments and the arenas
+  // Frozen parameters (rate factor 0), their state and everything outside the block are untouched.
+  // The result depends on the arguments and the arenas
   // alone: updates may come late, and blocks in any order.
   virtual absl::Status Update(BlockIndex block, uint64_t step, double rate) = 0;
   // The same for `count` floats from `offset` of the arenas on. Piece by piece it gives the same
@@ -47,6 +49,15 @@ class Optimizer {
     return absl::OkStatus();
   }
 };
+
+// What a rule keeps in the arena's state vectors.
+enum class OptimizerStateKind : uint8_t {
+  kMomentum,           // of gradients
+  kMomentumTimesRate,  // of steps, so it depends on the learning rate
+  kMoments,            // whose bias correction depends on the number of updates
+};
+// `name` is a valid OptimizerSpec::name.
+OptimizerStateKind StateKindOf(absl::string_view name);
 
 // Gives the arena the state that the rule needs, zeroed unless it is to be kept: before anybody else has views of it.
 // kInvalidArgument: what Validate finds in the specification, or patterns that do not fit the names

@@ -16,11 +16,15 @@ namespace {
 struct Known {
   absl::string_view name;
   MakeRule make;
+  OptimizerStateKind state;
 };
 constexpr Known kRules[] = {
-    {"sgd", MakeSgd},   {"sgd-pytorch", MakeSgdPyTorch},
-    {"adam", MakeAdam}, {"adamw", MakeAdamW},
-    {"lars", MakeLars}, {"lamb", MakeLamb},
+    {"sgd", MakeSgd, OptimizerStateKind::kMomentumTimesRate},
+    {"sgd-pytorch", MakeSgdPyTorch, OptimizerStateKind::kMomentum},
+    {"adam", MakeAdam, OptimizerStateKind::kMoments},
+    {"adamw", MakeAdamW, OptimizerStateKind::kMoments},
+    {"lars", MakeLars, OptimizerStateKind::kMomentumTimesRate},
+    {"lamb", MakeLamb, OptimizerStateKind::kMoments},
 };
 
 // Of what Validate says of a job, the part about its optimizer.
@@ -35,6 +39,13 @@ absl::Status Check(const OptimizerSpec& spec) {
 }
 
 }  // namespace
+
+OptimizerStateKind StateKindOf(absl::string_view name) {
+  for (const Known& known : kRules) {
+    if (known.name == name) return known.state;
+  }
+  return OptimizerStateKind::kMomentum;
+}
 
 absl::StatusOr<std::unique_ptr<Optimizer>> MakeOptimizer(const OptimizerSpec& spec, Device& device,
                                                          Stream& stream, ParamArena& arena,

@@ -46,6 +46,8 @@ absl::Status Rule::ForEachWithin(size_t offset, size_t count,
       std::partition_point(parts_.ranges.begin(), parts_.ranges.end(),
                            [offset](const ParamRange& r) { return r.offset + r.count <= offset; });
   for (; range != parts_.ranges.end() && range->offset < end; ++range) {
+    // A rate of 0 is not enough: momentum from before a resume would still move the weights.
+    if (range->rate_factor == 0) continue;
     ParamRange piece = *range;
     piece.offset = std::max(range->offset, offset);
     piece.count = std::min(range->offset + range->count, end) - piece.offset;

@@ -47,7 +47,7 @@ class Rule : public Optimizer {
   virtual absl::Status Apply(const ParamRange& range, uint64_t step, double rate) = 0;
   // Applies the rule to what lies in these floats, range by range.
   absl::Status ApplyWithin(size_t offset, size_t count, uint64_t step, double rate);
-  // What of each range lies in these floats, in the order of the arena; ends with the first error.
+  // What of each unfrozen range lies in these floats, in arena order; ends with the first error.
   absl::Status ForEachWithin(size_t offset, size_t count,
                              absl::FunctionRef<absl::Status(const ParamRange&)> visit) const;
 

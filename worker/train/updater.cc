@@ -32,7 +32,8 @@ absl::Status Updater::Build() {
   }
   if (!scaled) return absl::OkStatus();
   LossScalerOptions scaling = LossScalingOf(spec, parts_.size);
-  if (parts_.loss_scale > 0) scaling.initial = parts_.loss_scale;
+  // A scale that the job fixes wins over that of a checkpoint.
+  if (parts_.loss_scale > 0 && spec.train.loss_scale == 0) scaling.initial = parts_.loss_scale;
   GG_ASSIGN_OR_RETURN(scaler_,
                       LossScaler::Create(scaling, device, network.stream(), network.arena()));
   network.ScaleLoss(scaler_->scale());

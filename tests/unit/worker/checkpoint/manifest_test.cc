@@ -22,6 +22,10 @@ CheckpointManifest Full() {
   m.data_fingerprint = 0xfedcba9876543210;
   m.samples = 77;
   m.files = {{"replica-0002.safetensors", 1234, 0x0123456789abcdef}};
+  m.recipe = Recipe{.model = "mlp",
+                    .graph = 0xf123456789abcdef,
+                    .settings = {{"spec.optimizer.name", "adam"}},
+                    .rate_factors = {{"fc1.bias", 0.1}, {"fc1.weight", 0}}};
   TrainingState& s = m.state;
   s.standing.epoch = 1;
   s.standing.updates = 101;
@@ -76,6 +80,7 @@ TEST(Manifest, IsReadAsItWasWritten) {
   EXPECT_EQ(read->job, full.job);
   EXPECT_EQ(read->data_fingerprint, full.data_fingerprint);
   EXPECT_EQ(read->files, full.files);
+  EXPECT_EQ(read->recipe, full.recipe);
   EXPECT_EQ(read->epochs, full.epochs);
   EXPECT_EQ(read->state.standing, full.state.standing);
   EXPECT_EQ(read->state.epoch_loss, full.state.epoch_loss);
@@ -85,6 +90,12 @@ TEST(Manifest, IsReadAsItWasWritten) {
   EXPECT_EQ(read->state.phases.spent, full.state.phases.spent);
   ASSERT_EQ(read->state.epochs.size(), 1u);
   EXPECT_EQ(read->state.epochs[0].test_samples, 61u);
+}
+
+TEST(Manifest, NeedsNoRecipe) {
+  CheckpointManifest released = Full();
+  released.recipe.reset();
+  EXPECT_EQ(ReadManifest(WriteManifest(released)).value().recipe, std::nullopt);
 }
 
 TEST(Manifest, DamageAnywhereIsFound) {

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -102,23 +103,26 @@ TEST_F(Store, AReplicaComesBackWithEveryNumber) {
   const std::unique_ptr<Network> other = Build({24});
   const auto read = ReadReplica(found[0], *manifest, other->Snapshot().value());
   ASSERT_TRUE(read.ok()) << read.status();
-  const auto same_optimizer = RestoreReplica(*read, *device_, *other);
-  ASSERT_TRUE(same_optimizer.ok()) << same_optimizer.status();
-  EXPECT_TRUE(*same_optimizer);
+  ASSERT_TRUE(RestoreReplica(*read, *device_, *other).ok());
   ParamArena &a = network_->arena(), &b = other->arena();
   EXPECT_EQ(a.weights(), b.weights());
   EXPECT_EQ(a.buffers(), b.buffers());
   for (int i = 0; i < 2; ++i) EXPECT_EQ(a.state(i), b.state(i));
 }
 
-TEST_F(Store, AnotherOptimizerBeginsAnew) {
-  ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), Copy()).ok());
-  const StoredCheckpoint found = ListCheckpoints(folder_).front();
-  ASSERT_TRUE(network_->arena().AllocateState(*device_, 1).ok());
-  const auto read =
-      ReadReplica(found, CheckReplica(found, 0).value(), network_->Snapshot().value());
-  ASSERT_TRUE(read.ok()) << read.status();
-  EXPECT_FALSE(RestoreReplica(*read, *device_, *network_).value());
+TEST_F(Store, OptimizerStateIsFoundByNameAndZeroWhereItIsMissing) {
+  ReplicaCopy copy = Copy();
+  ParamArena& arena = network_->arena();
+  const TensorInfo& first = arena.block(0).tensors.front();
+  std::vector<float> expected(arena.state(0).begin(), arena.state(0).end());
+  std::fill_n(expected.begin(), first.count, 0.0f);
+  copy.optimizer.pop_back();
+  copy.optimizer[0].front().name = "now.a.buffer";
+  std::reverse(copy.optimizer[0].begin(), copy.optimizer[0].end());
+  Fill(*network_, 7);
+  ASSERT_TRUE(RestoreReplica(copy, *device_, *network_).ok());
+  EXPECT_EQ(arena.state(0), absl::MakeSpan(expected));
+  EXPECT_THAT(arena.state(1), ::testing::Each(0.0f));
 }
 
 TEST_F(Store, AnotherModelIsRefusedWithWhatDiffers) {

@@ -45,6 +45,22 @@ class EveryRule : public OptimizerTest {
   }
 };
 
+TEST_F(EveryRule, AFrozenParameterIgnoresTheStateThatItHas) {
+  for (const std::string& name : Names()) {
+    SCOPED_TRACE(name);
+    auto arena = MakeArena();
+    OptimizerSpec spec = Spec(name);
+    Scatter(*arena, arena->weights(), 99);
+    Train(*Make(spec, *arena), *arena, kSteps);
+    const auto weights = Values(arena->weights()), state = Values(arena->state(0));
+    spec.rate_factors = {{"*", 0}};
+    Train(*MakeOptimizer(spec, *device_, *stream_, *arena, {.keep_state = true}).value(), *arena,
+          kSteps);
+    EXPECT_EQ(Values(arena->weights()), weights);
+    EXPECT_EQ(Values(arena->state(0)), state);
+  }
+}
+
 // After some steps, so that there is momentum that would move the weights by itself.
 TEST_F(EveryRule, SkipsZeroGradientsWhereItIsToldTo) {
   for (const std::string& name : Names()) {

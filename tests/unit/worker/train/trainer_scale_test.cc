@@ -12,6 +12,7 @@
 #include "gtest/gtest.h"
 #include "kernels/reference/cpu_device.h"
 #include "tests/unit/worker/train/trainer_jobs.h"
+#include "worker/train/updater.h"
 
 namespace gg {
 namespace {
@@ -80,6 +81,21 @@ bool AllFiniteIn(const WorkerRun& run) {
     if (!std::isfinite(w)) return false;
   }
   return true;
+}
+
+TEST(TrainerScale, TheScaleOfACheckpointCountsUnlessTheJobFixesOne) {
+  OverflowingDevice device({});
+  UpdaterParts parts;
+  parts.spec = ScaledJob();
+  const std::unique_ptr<Network> network = Build(device, parts.spec, 0);
+  parts.device = &device;
+  parts.network = network.get();
+  parts.stream = &network->stream();
+  parts.metrics = &NullMetricSink();
+  parts.loss_scale = 4096;
+  EXPECT_EQ(Updater::Create(parts).value()->loss_scale(), 4096);
+  parts.spec.train.loss_scale = 128;
+  EXPECT_EQ(Updater::Create(parts).value()->loss_scale(), 128);
 }
 
 TEST(TrainerScale, WithoutAnOverflowItIsTheSameTraining) {
