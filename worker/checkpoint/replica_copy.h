@@ -27,6 +27,8 @@ struct ReplicaCopy {
     std::vector<float> values;
   };
   std::vector<std::vector<Tensor>> optimizer;
+  // Of a copy that was read: stored tensors that were skipped, because the model has constants there.
+  std::vector<std::string> now_constant = {};
 };
 using OptimizerState = decltype(ReplicaCopy::optimizer);
 

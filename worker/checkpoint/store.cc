@@ -6,8 +6,10 @@
 #include <algorithm>
 #include <filesystem>
 #include <limits>
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <system_error>
 #include <utility>
 
@@ -16,8 +18,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "core/fixed_parameters.h"
 #include "core/status.h"
 #include "model/file.h"
+#include "model/ops/tensors.h"
 #include "model/safetensors/safetensors.h"
 #include "model/safetensors/weights.h"
 
@@ -152,6 +156,36 @@ absl::StatusOr<std::string> ReadWhole(const std::string& path) {
   return model::ReadFile(path, model::kMostSafetensorsFile);
 }
 
+// Release 0.1.0 trained and stored some tensors that are constants now, under other names. So a
+// tensor that the model lacks is skipped if a constant of its size is left to account for it.
+absl::Status AssignStored(absl::string_view file, ReplicaCopy& copy) {
+  GG_ASSIGN_OR_RETURN(const model::SafetensorsHeader header, model::ReadSafetensorsHeader(file));
+  model::Graph& graph = copy.model;
+  std::map<std::string, model::Shape> unplaced;
+  for (const model::StoredTensor& tensor : header.tensors) unplaced[tensor.name] = tensor.shape;
+  std::multiset<int64_t> constants;  // their sizes
+  for (const model::Buffer& buffer : graph.buffers) unplaced.erase(buffer.name);
+  for (const model::Parameter& parameter : graph.parameters) {
+    if (unplaced.erase(parameter.name) == 0 && IsFixedParameter(parameter.name)) {
+      constants.insert(model::Elements(parameter.shape));
+    }
+  }
+  for (const model::Node& node : graph.nodes) {
+    if (const auto* constant = dynamic_cast<const model::Constant*>(node.op.get())) {
+      constants.insert(model::Elements(constant->options.shape));
+    }
+  }
+  const size_t buffers = graph.buffers.size();
+  for (const auto& [name, shape] : unplaced) {
+    if (constants.extract(model::Elements(shape)).empty()) continue;
+    copy.now_constant.push_back(name);
+    graph.buffers.push_back({.name = name, .shape = shape});  // only so that it is expected
+  }
+  GG_RETURN_IF_ERROR(model::AssignWeights(file, &graph));
+  graph.buffers.resize(buffers);
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<uint64_t> WriteReplica(const std::string& run_folder, const CheckpointId& id,
@@ -211,7 +245,7 @@ absl::StatusOr<ReplicaCopy> ReadReplica(const StoredCheckpoint& checkpoint,
   ReplicaCopy copy{.model = like, .optimizer = {}};
   const std::string path = PathOf(checkpoint.folder, FileOf(manifest.replica, kModelEnd));
   GG_ASSIGN_OR_RETURN(const std::string weights, ReadWhole(path));
-  GG_RETURN_IF_ERROR(Annotate(model::AssignWeights(weights, &copy.model), path));
+  GG_RETURN_IF_ERROR(Annotate(AssignStored(weights, copy), path));
   const std::string state = FileOf(manifest.replica, kOptimizerEnd);
   const bool has_state =
       std::any_of(manifest.files.begin(), manifest.files.end(),

@@ -11,6 +11,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "core/checkpoint_left_out.h"
+#include "core/first_names.h"
 #include "core/status.h"
 #include "model/file.h"
 
@@ -20,6 +21,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr absl::string_view kResumeFrom = "spec.checkpoint.resume_from";
+constexpr size_t kMaxTensorsNamed = 10;
 
 // Who has no replica of its own number takes another: in a shared folder there are enough, in one of its own it is the one that there is.
 Rank ReplicaFor(Rank rank, const std::vector<Rank>& there) {
@@ -203,6 +205,12 @@ absl::StatusOr<TakenReplica> JobCheckpoints::Take(const CheckpointId& id, const 
   // A job cannot change within a run, so its own checkpoints need no recipe.
   if (!IsOfThisRun(candidate.checkpoint)) {
     for (std::string& note : ChangedInputs(before, recipe)) changes_.push_back(std::move(note));
+  }
+  if (!copy.now_constant.empty()) {
+    changes_.push_back(absl::StrCat(
+        "these tensors of the checkpoint are constants in this release and return to the values of "
+        "the model file, so the loss may rise at first: ",
+        FirstNames(copy.now_constant, kMaxTensorsNamed)));
   }
   GG_RETURN_IF_ERROR(RestoreReplica(copy, device, model.network()));
   state.standing.has_model = {true};

@@ -20,6 +20,7 @@
 #include "gtest/gtest.h"
 #include "kernels/host_view.h"
 #include "kernels/reference/reference_device.h"
+#include "model/ops/tensors.h"
 #include "worker/optim/optimizer.h"
 
 namespace gg {
@@ -123,6 +124,29 @@ TEST_F(Store, OptimizerStateIsFoundByNameAndZeroWhereItIsMissing) {
   ASSERT_TRUE(RestoreReplica(copy, *device_, *network_).ok());
   EXPECT_EQ(arena.state(0), absl::MakeSpan(expected));
   EXPECT_THAT(arena.state(1), ::testing::Each(0.0f));
+}
+
+TEST_F(Store, ATensorIsSkippedOnlyWhereTheModelHasAConstantInstead) {
+  ReplicaCopy copy = Copy();
+  model::Graph like = copy.model;
+  const std::vector<float> values = {1, 2, 3};
+  copy.model.parameters.push_back({"std", {3}, {}, std::make_shared<std::vector<float>>(values)});
+  ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), copy).ok());
+  const StoredCheckpoint found = ListCheckpoints(folder_).front();
+  const CheckpointManifest manifest = CheckReplica(found, 0).value();
+  EXPECT_THAT(ReadReplica(found, manifest, like).status().message(), HasSubstr("unexpected: std"));
+
+  like.buffers.push_back({.name = "std", .shape = {3}});
+  const ReplicaCopy as_buffer = ReadReplica(found, manifest, like).value();
+  EXPECT_EQ(*as_buffer.model.buffers.back().values, values);
+  EXPECT_THAT(as_buffer.now_constant, ElementsAre());
+
+  like.buffers.pop_back();
+  like.nodes.push_back(
+      {"c", std::make_shared<model::Constant>(model::ConstantOptions{{3}, values})});
+  const ReplicaCopy as_constant = ReadReplica(found, manifest, like).value();
+  EXPECT_THAT(as_constant.now_constant, ElementsAre("std"));
+  EXPECT_EQ(as_constant.model.buffers.size(), like.buffers.size());
 }
 
 TEST_F(Store, AnotherModelIsRefusedWithWhatDiffers) {
