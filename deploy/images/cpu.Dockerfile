@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # gg-coordinator, gg-worker and ggctl for machines without a GPU. From the project's root:
-#   docker build -f deploy/images/cpu.Dockerfile -t gossipgrad/gossipgrad:0.1.0 .
+#   docker build -f deploy/images/cpu.Dockerfile -t localhost/gossipgrad/gossipgrad:0.1.0 .
 # (podman 4 needs --build-arg PROGRAMS=source as well.) Without a container engine: deploy/images/build.
 ARG BASE_IMAGE=debian:12-slim
 # source: build the .deb of what is here. prebuilt: take the one that scripts/package has written on the same Debian:
@@ -34,9 +34,10 @@ RUN --mount=type=bind,from=programs,source=/package,target=/setup/package \
     /setup/images/furnish "${VERSION}" /setup/package/*.deb
 COPY deploy/images/gg-health /usr/local/bin/
 
-ENV HOME=/var/lib/gossipgrad GOSSIPGRAD_CACHE_DIR=/var/lib/gossipgrad/cache
+# The cache is outside /var/lib/gossipgrad, where a worker's jobs may write.
+ENV HOME=/var/lib/gossipgrad GOSSIPGRAD_CACHE_DIR=/var/cache/gossipgrad
 WORKDIR /var/lib/gossipgrad
-VOLUME /var/lib/gossipgrad
+VOLUME /var/lib/gossipgrad /var/cache/gossipgrad
 USER 65532:65532
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["gg-health"]
 CMD ["ggctl", "--help"]

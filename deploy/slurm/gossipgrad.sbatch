@@ -3,6 +3,7 @@
 #SBATCH --job-name=gossipgrad
 #SBATCH --nodes=4
 #SBATCH --ntasks-per-node=1
+#SBATCH --exclusive
 #SBATCH --output=gossipgrad-%j.log
 #SBATCH --open-mode=append
 #SBATCH --no-kill
@@ -10,13 +11,36 @@
 # Trains one job in an allocation, with a coordinator on the first node and one worker per task. gg-coordinator, gg-worker
 # and ggctl must be on PATH on all nodes. Submit from a directory that all nodes share, with `ggctl submit` arguments:
 #   sbatch --nodes 8 deploy/slurm/gossipgrad.sbatch -f job.yaml --set train.epochs=5
+# Workers share their node's CPUs equally. For one worker per GPU, add --ntasks-per-node GPUS --gpus-per-task 1. Environment:
+#   GOSSIPGRAD_JOB_FILES     the directory that holds every file that the job names (./files); / allows any file
+#   GOSSIPGRAD_CACHE_DIR     the workers' cache (./gossipgrad-cache)
+#   GOSSIPGRAD_WORKER_FLAGS  further gg-worker flags, separated by spaces
 # If a node fails, the other workers continue. If the first node fails, Slurm restarts this script; the job survives that
 # if it has checkpoints. The store, certificates and worker logs are in gossipgrad-JOBID.
 set -euo pipefail
 [ $# -gt 0 ] || { echo "usage: sbatch [OPTION...] gossipgrad.sbatch -f JOB.yaml [--set path=value]..." >&2; exit 2; }
 umask 077
 run=$PWD/gossipgrad-$SLURM_JOB_ID
-mkdir -p "$run"
+files=$(realpath -m "${GOSSIPGRAD_JOB_FILES:-files}")
+export GOSSIPGRAD_CACHE_DIR=${GOSSIPGRAD_CACHE_DIR:-$PWD/gossipgrad-cache}
+for private in "$run" "$GOSSIPGRAD_CACHE_DIR"; do
+  if [[ $files != / && $(realpath -m "$private")/ = "$files"/* ]]; then
+    echo "a job could overwrite $private: set GOSSIPGRAD_JOB_FILES to a directory that does not contain it" >&2
+    exit 2
+  fi
+done
+mkdir -p "$run" "$files"
+
+# Slurm 23.02 may leave SLURM_NTASKS unset.
+per_node=${SLURM_NTASKS_PER_NODE:-1}
+tasks=${SLURM_NTASKS:-$((SLURM_JOB_NUM_NODES * per_node))}
+# The smallest node decides. The list looks like 72(x2),36.
+node_cpus=$(tr , '\n' <<<"$SLURM_JOB_CPUS_PER_NODE" | sed 's/(.*//' | sort -n | sed -n 1p)
+cpus=${SLURM_CPUS_PER_TASK:-$((node_cpus > per_node ? node_cpus / per_node : 1))}
+read -ra flags <<<"${GOSSIPGRAD_WORKER_FLAGS:-}"
+if [[ -n ${SLURM_GPUS_PER_TASK:-}${SLURM_GPUS_PER_NODE:-}${SLURM_GPUS:-} && " ${flags[*]}" != *" --device"* ]]; then
+  flags+=(--device cuda)
+fi
 
 # Others of the cluster's users can reach these ports: who has no certificate of this run does not get in.
 if [ ! -e "$run/certs/admin/tls.crt" ]; then
@@ -34,13 +58,16 @@ until [ -s "$run/addresses.json" ]; do
 done
 port=$(sed -nE 's/.*"grpc": *"[^"]*:([0-9]+)".*/\1/p' "$run/addresses.json")
 
-# Each worker publishes the address by which its node reaches the first one.
+# Each worker publishes the address by which its node reaches the first one. It uses the first GPU that it sees, so where
+# Slurm shows all tasks of a node the same GPUs (--gres, --gpus-per-node), each keeps another.
 # shellcheck disable=SC2016  # for the shells of the tasks
 worker='
   address=$(ip -o route get "$SLURM_LAUNCH_NODE_IPADDR" | sed -nE "s/.* src ([^ ]+).*/\1/p")
-  exec gg-worker --tls "$1/certs/worker" --coordinator "$SLURM_LAUNCH_NODE_IPADDR:$2" --listen "$address:0" --worker-id "worker-$SLURM_PROCID"'
-srun --no-kill --kill-on-bad-exit=0 --wait=0 ${SLURM_CPUS_PER_TASK:+--cpus-per-task="$SLURM_CPUS_PER_TASK"} \
-  --output="$run/worker-%t.log" --open-mode=append bash -c "$worker" worker "$run" "$port" 2>>"$run/srun.log" &
+  IFS=, read -ra gpus <<<"$CUDA_VISIBLE_DEVICES"
+  [ "${#gpus[@]}" -lt 2 ] || CUDA_VISIBLE_DEVICES=${gpus[SLURM_LOCALID % ${#gpus[@]}]}
+  exec gg-worker --coordinator "$SLURM_LAUNCH_NODE_IPADDR:$1" --listen "$address:0" --worker-id "worker-$SLURM_PROCID" "${@:2}"'
+srun --no-kill --kill-on-bad-exit=0 --wait=0 --ntasks="$tasks" --cpus-per-task="$cpus" --output="$run/worker-%t.log" --open-mode=append \
+  bash -c "$worker" worker "$port" --tls "$run/certs/worker" --job-files "$files" "${flags[@]}" 2>>"$run/srun.log" &
 workers=$!
 
 # shellcheck disable=SC2317  # called by the trap
@@ -56,7 +83,7 @@ trap 'exit 143' TERM
 
 export GGCTL_SERVER=127.0.0.1:$port GGCTL_TLS=$run/certs/admin
 if [ ! -s "$run/job" ]; then  # else Slurm has begun this script anew, and the coordinator goes on with the job
-  ggctl submit --set "workers.min=$SLURM_NTASKS" --set "workers.max=$SLURM_NTASKS" "$@" -o name >"$run/job.new"
+  ggctl submit --set "workers.min=$tasks" --set "workers.max=$tasks" "$@" -o name >"$run/job.new"
   mv "$run/job.new" "$run/job"
 fi
 ggctl watch "$(cat "$run/job")" &

@@ -18,6 +18,3 @@ annotations:
   artifacthub.io/category: ai-machine-learning
   artifacthub.io/changes: |
     - {kind: added, description: First release}
-  artifacthub.io/images: |
-    - {name: gossipgrad, image: "docker.io/gossipgrad/gossipgrad:0.1.0"}
-    - {name: gossipgrad-cuda, image: "docker.io/gossipgrad/gossipgrad:0.1.0-cuda"}

@@ -24,7 +24,7 @@ global:
   imageRegistry: ""
 
 image:
-  # -- Image registry; empty = the nodes' default
+  # -- Registry that you pushed the image to; empty = the nodes' default. Docker Hub's gossipgrad/ is not this project's, so the chart uses localhost/gossipgrad/ instead
   # @schema {$ref: registry}
   registry: docker.io
   # -- Image with gg-coordinator, gg-worker and ggctl
@@ -272,6 +272,9 @@ worker:
     # -- Dataset claim, mounted on all workers at /var/lib/gossipgrad/data
     # @schema {$ref: optionalName}
     existingClaim: ""
+    # -- URL prefixes that jobs may fetch WebDataset shards from; empty = none
+    # @schema {$ref: urls}
+    urls: []
   checkpoints:
     # -- ReadWriteMany claim for checkpoints and trained models, mounted at /var/lib/gossipgrad/checkpoints
     # @schema {$ref: optionalName}

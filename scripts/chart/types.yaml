@@ -18,6 +18,10 @@ hours: {type: string, pattern: '^[1-9][0-9]{0,5}h([0-9]{1,2}m)?$'}
 seconds: {type: string, pattern: '^[1-9][0-9]{0,5}(s|m|h)$'}
 schedule: {type: string, pattern: '^(@[a-z]+|[^ ]+( [^ ]+){4})$', examples: ["*/30 * * * *", "@weekly"]}
 optionalUrl: {type: string, pattern: '^(https?://[^ #]+)?$', examples: ["https://example.com/runbooks"]}
+urls:
+  type: array
+  items: {type: string, pattern: '^https?://[^ #]+$'}
+  examples: [["https://data.example.com/imagenet/", "http://10.0.0.9:9000/shards"]]
 countOrShare:
   anyOf: [{type: integer, minimum: 0}, {type: string, pattern: '^(100|[0-9]{1,2})%$'}]
   examples: [0, 3, 10%]

@@ -104,7 +104,23 @@ jobset.x-k8s.io/v1alpha2/JobSet:
   required: [replicatedJobs]
   properties:
     ttlSecondsAfterFinished: {type: integer, minimum: 0}
-    failurePolicy: {type: object, additionalProperties: false, properties: {maxRestarts: {type: integer}}}
+    failurePolicy:
+      type: object
+      additionalProperties: false
+      properties:
+        maxRestarts: {type: integer}
+        rules:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [name, action]
+            properties:
+              name: {type: string, pattern: '^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$'}
+              action: {enum: [FailJobSet, RestartJobSet, RestartJobSetAndIgnoreMaxRestarts]}
+              onJobFailureReasons:
+                type: array
+                items: {enum: [BackoffLimitExceeded, DeadlineExceeded, FailedIndexes, MaxFailedIndexesExceeded, PodFailurePolicy]}
     network:
       type: object
       additionalProperties: false

@@ -42,11 +42,13 @@ def test_the_commands_of_the_notes_are_understood(profile, tmp_path):
     ("tls-certmanager", [], []),
     ("cpu", ["--set=monitoring.scrape.enabled=true"], ["not secured", "set monitoring.labels.release"]),
     ("monitoring", [], ["not secured"]),
+    ("tls-certmanager", ["--set=image.registry=docker.io"], ["push it to your registry and set image.registry"]),
+    ("tls-certmanager", ["--set=networkPolicy.enabled=true,worker.data.urls={https://example.com}"], ["networkPolicy.workerEgress"]),
     ("tls-certmanager", ["--set=worker.resources.limits.cpu=null"], ["uses all cores"]),
     ("rdma-sriov", [], ["not secured", "enforce=privileged", "LimitMEMLOCK"]),
 ])
 def test_warnings_are_those_that_the_values_call_for(profile, flags, warned):
-    warnings = [line for line in notes(profile, *flags).splitlines() if line.startswith("WARNING")]
+    warnings = [line for line in notes(profile, "--set=image.registry=example.com", *flags).splitlines() if line.startswith("WARNING")]
     assert len(warnings) == len(warned), warnings
     for warning, words in zip(warnings, warned):
         assert words in warning

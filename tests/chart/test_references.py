@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What objects say of each other, and of the daemons, is true: Kubernetes does not check that."""
+import pathlib
 import re
 
 import pytest
@@ -114,8 +115,17 @@ def test_the_daemon_has_every_flag(profile, component):
     assert variables <= {env["name"] for env in container.get("env", [])}
 
 
-def test_images_are_those_that_the_chart_announces(profile):
-    announced = {image["image"] for image in yaml.safe_load(yaml.safe_load((CHART / "Chart.yaml").read_text())["annotations"]["artifacthub.io/images"])}
-    mirrored = {image.replace("docker.io/", "mirror.example.com/") for image in announced}
+def test_images_are_local_or_from_the_registry_that_the_values_name(profile):
+    registry = yaml.safe_load(profile_file(profile).read_text()).get("global", {}).get("imageRegistry", "localhost")
+    name = f"{registry}/gossipgrad/gossipgrad:{yaml.safe_load((CHART / 'Chart.yaml').read_text())['appVersion']}"
     used = {container["image"] for _, pod in pod_templates(render(profile)) for container in pod["spec"]["containers"]}
-    assert used <= announced or used <= mirrored
+    assert used <= {name, f"{name}-cuda"}
+
+
+def test_the_cache_is_writable_and_jobs_reach_neither_it_nor_the_keys(profile):
+    worker = daemon(render(profile), "worker")
+    flags = dict(arg.split("=", 1) for arg in worker["args"] if "=" in arg)
+    cache = pathlib.PurePath(flags["--cache-dir"])
+    assert any(cache.is_relative_to(mount["mountPath"]) and not mount.get("readOnly") for mount in worker["volumeMounts"])
+    for private in (cache, pathlib.PurePath(flags.get("--tls", "/"))):
+        assert not private.is_relative_to(flags["--job-files"])

@@ -146,6 +146,7 @@ def test_every_value_that_a_template_reads_exists():
     ("tls.enable=true", "enable"),
     ("worker.controller=deployment", "statefulset"),
     ("worker.ports.http=0", "minimum|greater than or equal to 1"),
+    ("worker.data.urls={data.example.com}", "urls.0"),
     ("worker.gpu.enabled=maybe", "boolean"),
     ("tls.enabled=true", "set tls.certManager.enabled, or tls.secrets.coordinator and tls.secrets.worker"),
     ("worker.rdma.mode=shared", "worker.rdma.mode shared needs worker.rdma.resourceName"),
@@ -182,7 +183,35 @@ def test_whatever_may_be_empty_may_be_null(version):
     objects = objects_of(done.stdout)
     assert problems(objects) == []
     assert not re.search("<nil>|<no value>", done.stdout)
-    assert re.fullmatch(r"gossipgrad/gossipgrad:[\d.]+", daemon(objects, "coordinator")["image"])
+    assert re.fullmatch(r"localhost/gossipgrad/gossipgrad:[\d.]+", daemon(objects, "coordinator")["image"])
+
+
+@pytest.mark.parametrize("version", HELMS)
+@pytest.mark.parametrize("values, name", [
+    ("registry=docker.io", "localhost/gossipgrad/gossipgrad"),
+    ("registry=index.docker.io", "localhost/gossipgrad/gossipgrad"),
+    ("registry=,image.repository=docker.io/gossipgrad/other", "localhost/gossipgrad/other"),
+    ("pullPolicy=Never", "docker.io/gossipgrad/gossipgrad"),
+    ("registry=example.com:5000", "example.com:5000/gossipgrad/gossipgrad"),
+    ("registry=docker.io/ada", "docker.io/ada/gossipgrad/gossipgrad"),
+    ("repository=ada/gossipgrad", "docker.io/ada/gossipgrad"),
+    ("registry=,image.repository=gossipgrad", "gossipgrad"),
+])
+def test_no_image_is_pulled_from_a_namespace_of_strangers_and_own_images_stay(version, values, name):
+    objects = render(version=version, flags=(f"--set=image.tag=v7,image.{values}",))
+    assert {container["image"] for _, pod in pod_templates(objects) for container in pod["spec"]["containers"]} == {f"{name}:v7"}
+
+
+def test_each_data_url_is_a_flag():
+    urls = ["https://a.example/x/", "http://b.example:9000"]
+    args = daemon(objects_of(render_with({"worker": {"data": {"urls": urls}}}).stdout), "worker")["args"]
+    assert [arg for arg in args if arg.startswith("--data-url")] == [f"--data-url={url}" for url in urls]
+
+
+def test_a_jobset_is_not_restarted_after_a_wrong_flag_or_its_time_limit():
+    jobset, = (item for item in render("jobset") if item["kind"] == "JobSet")
+    rule, = jobset["spec"]["failurePolicy"]["rules"]
+    assert (rule["action"], set(rule["onJobFailureReasons"])) == ("FailJobSet", {"PodFailurePolicy", "DeadlineExceeded"})
 
 
 def test_values_are_not_taken_for_what_they_look_like():

@@ -6,9 +6,16 @@ import secrets
 import signal
 import socket
 
-from helpers import ROOT, DeployTest, free_ports, processes_with, wait_for
+from helpers import BIN, ROOT, DeployTest, free_ports, processes_with, wait_for
 
 NODES = ["n1", "n2", "n3"]
+SCRIPT = ROOT / "deploy/slurm/gossipgrad.sbatch"
+# Records what Slurm and the script give a worker, then trains on the CPU: the GPUs here are stand-ins.
+RECORDER = """\
+#!/bin/bash
+echo "cpus=$SLURM_CPUS_PER_TASK gpu=$SLURMD_NODENAME/$CUDA_VISIBLE_DEVICES $*" >"given-$SLURM_JOB_ID-$SLURM_PROCID"
+exec {worker} "${{@/#cuda/auto}}"
+"""
 CONFIGURATION = """\
 ClusterName=test
 SlurmctldHost={host}(127.0.0.1)
@@ -28,6 +35,7 @@ MpiDefault=none
 JobAcctGatherType=jobacct_gather/none
 SelectType=select/cons_tres
 SelectTypeParameters=CR_Core
+GresTypes=gpu
 SlurmdParameters=config_overrides
 MessageTimeout=60
 KillWait=60
@@ -43,10 +51,13 @@ class OnSlurm(DeployTest):
         self.needs("munged", "slurmctld", "slurmd", "sbatch")
         super().setUp()
         controller, *ports = free_ports(1 + len(NODES))
-        nodes = "\n".join(f"NodeName={node} NodeHostname={socket.gethostname()} NodeAddr=127.0.0.1 Port={port} CPUs=1 RealMemory=100"
+        nodes = "\n".join(f"NodeName={node} NodeHostname={socket.gethostname()} NodeAddr=127.0.0.1 Port={port} CPUs=4 Gres=gpu:2 RealMemory=100"
                           for node, port in zip(NODES, ports))
         (self.folder / "slurm.conf").write_text(CONFIGURATION.format(
             host=socket.gethostname(), port=controller, user=getpass.getuser(), folder=self.folder, nodes=nodes))
+        for gpu, device in (("gpu0", "/dev/null"), ("gpu1", "/dev/zero")):
+            (self.folder / gpu).symlink_to(device)
+        (self.folder / "gres.conf").write_text(f"Name=gpu File={self.folder}/gpu[0-1]\n")
         self.environment["SLURM_CONF"] = str(self.folder / "slurm.conf")
         self.environment["GOSSIPGRAD_FAIL_POINTS"] = "step=sleep(25)"  # no job is over before a test has done to it what it wants
         for name in ["state", *NODES]:
@@ -67,8 +78,22 @@ class OnSlurm(DeployTest):
     def submit(self, *settings):
         """The id of a job on all nodes."""
         arguments = [part for setting in settings for part in ("--set", setting)]
-        return self.run_to_end("sbatch", "--parsable", "--nodes=3", ROOT / "deploy/slurm/gossipgrad.sbatch", "-f", "small.yaml",
-                               *arguments).stdout.strip()
+        return self.run_to_end("sbatch", "--parsable", "--nodes=3", SCRIPT, "-f", "small.yaml", *arguments).stdout.strip()
+
+    def given_to_workers(self, *sbatch):
+        """Trains a job, and returns the words that each worker recorded."""
+        recorder = self.folder / "bin/gg-worker"
+        recorder.parent.mkdir(exist_ok=True)
+        recorder.write_text(RECORDER.format(worker=BIN / "gg-worker"))
+        recorder.chmod(0o755)
+        self.environment["PATH"] = f"{recorder.parent}:{self.environment['PATH']}"
+        job = self.run_to_end("sbatch", "--parsable", *sbatch, "-f", "small.yaml", "--set=train.max_steps=2").stdout.strip()
+        self.wait_until_trained(job)
+        return [path.read_text().split() for path in self.folder.glob(f"given-{job}-*")]
+
+    def failure_of(self, job):
+        wait_for(lambda: self.state(job) == "FAILED", f"job {job} to fail", every=0.5)
+        return self.log(job)
 
     def log(self, job):
         path = self.folder / f"gossipgrad-{job}.log"
@@ -92,6 +117,28 @@ class OnSlurm(DeployTest):
         self.assertIn("on 3 workers", self.log(job))
         wait_for(lambda: not self.programs("gg-worker") and not self.programs("gg-coordinator"), "all to end")
 
+    def test_a_worker_gets_its_whole_node_and_further_flags_without_slurm_ntasks(self):
+        script = self.folder / "as-on-23.02.sbatch"
+        script.write_text(SCRIPT.read_text().replace("\nset -e", "\nunset SLURM_NTASKS SLURM_NPROCS\nset -e"))
+        self.environment["GOSSIPGRAD_WORKER_FLAGS"] = "--threads 1 --topology rack=a"
+        given = self.given_to_workers("--nodes=2", script)
+        self.assertEqual([(words[0], words[-4:]) for words in given], [("cpus=4", ["--threads", "1", "--topology", "rack=a"])] * 2)
+
+    def test_workers_of_a_node_get_a_gpu_and_a_share_of_the_cpus_each(self):
+        for option in ("--gpus-per-task=1", "--gpus-per-node=2"):
+            with self.subTest(option):
+                given = self.given_to_workers("--nodes=1", "--ntasks-per-node=2", option, SCRIPT)
+                self.assertEqual([(words[0], words[-2:]) for words in given], [("cpus=2", ["--device", "cuda"])] * 2)
+                self.assertEqual(sorted(words[1] for words in given), ["gpu=n1/0", "gpu=n1/1"])
+
+    def test_jobs_cannot_reach_the_files_of_the_script(self):
+        self.assertIn("is outside the directory that jobs may use", self.failure_of(self.submit("model.output=m.safetensors")))
+        for directory in (".", "cache"):
+            self.environment["GOSSIPGRAD_JOB_FILES"] = directory
+            self.assertIn("a job could overwrite", self.failure_of(self.submit()))
+        self.environment["GOSSIPGRAD_JOB_FILES"] = "/"
+        self.wait_until_trained(self.submit("model.output=m.safetensors", "train.max_steps=2"))
+
     def test_the_others_go_on_when_a_node_is_lost(self):
         job = self.submit("train.epochs=1000", "train.max_steps=800")
         wait_for(lambda: "Running  epoch" in self.log(job), "training")
@@ -106,8 +153,8 @@ class OnSlurm(DeployTest):
         self.wait_until_trained(job)
 
     def test_what_slurm_begins_again_goes_on_from_its_checkpoint(self):
-        job = self.submit("train.epochs=8", f"checkpoint.folder={self.folder}/checkpoints")
-        wait_for(lambda: list(self.folder.glob("checkpoints/*/*")), "a checkpoint")
+        job = self.submit("train.epochs=8", f"checkpoint.folder={self.folder}/files/checkpoints")
+        wait_for(lambda: list(self.folder.glob("files/checkpoints/*/*")), "a checkpoint")
         self.run_to_end("scontrol", "requeue", job)
         wait_for(lambda: self.state(job) == "PENDING", "the job to be put back", every=0.5)
         self.run_to_end("scontrol", "update", f"jobid={job}", "StartTime=now")
@@ -115,9 +162,9 @@ class OnSlurm(DeployTest):
         self.assertIn("the run resumes from", (self.folder / f"gossipgrad-{job}" / "worker-0.log").read_text())
 
     def test_a_job_that_is_cancelled_leaves_a_checkpoint_and_no_process(self):
-        job = self.submit("data.train_samples=500000", f"checkpoint.folder={self.folder}/checkpoints")  # far from the end of an epoch
+        job = self.submit("data.train_samples=500000", f"checkpoint.folder={self.folder}/files/checkpoints")  # far from the end of an epoch
         wait_for(lambda: "Running  epoch" in self.log(job), "training")
         self.run_to_end("scancel", job)
         wait_for(lambda: self.state(job) == "CANCELLED", "the job to end", every=0.5)
         wait_for(lambda: not self.programs("gg-worker") and not self.programs("gg-coordinator"), "all to end")
-        self.assertTrue(list(self.folder.glob("checkpoints/*/*")), self.log(job))
+        self.assertTrue(list(self.folder.glob("files/checkpoints/*/*")), self.log(job))

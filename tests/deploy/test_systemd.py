@@ -2,9 +2,10 @@
 """The units of deploy/systemd under a real systemd, which is process 1 of name spaces of its own."""
 import os
 import pathlib
+import re
 import subprocess
 
-from helpers import BIN, ROOT, DeployTest, free_ports, processes_with, wait_for
+from helpers import BIN, ROOT, DeployTest, processes_with, wait_for
 
 UNITS = sorted((ROOT / "deploy/systemd").glob("*.service"))
 
@@ -15,36 +16,38 @@ class Confinement(DeployTest):
         for unit in UNITS:
             self.run_to_end("systemd-analyze", "security", "--offline=yes", "--threshold=30", "--no-pager", unit)
 
+    def test_no_setting_of_the_worker_closes_devices(self):
+        """ProtectClock= does so before systemd 252."""
+        unit = (ROOT / "deploy/systemd/gossipgrad-worker.service").read_text()
+        self.assertNotRegex(unit, r"(?m)^(ProtectClock|PrivateDevices|DeviceAllow|DevicePolicy)=")
+
 
 class UnderSystemd(DeployTest):
     def setUp(self):
-        self.needs("systemd-sysusers", "unshare", "nsenter")
+        self.needs("systemd-sysusers", "unshare", "nsenter", "ip")
         if os.getuid() != 0:
             self.skipTest("a systemd of its own needs root")
         if pathlib.Path("/run/systemd/system").exists():
             self.skipTest("this machine runs systemd, whose control groups a second one would take for its own")
         super().setUp()
-        allowed = self.run_to_end("unshare", "--mount", "--pid", "--fork", "--ipc", "--uts", "--cgroup", "--mount-proc", "true", check=False)
+        allowed = self.run_to_end("unshare", "--mount", "--pid", "--fork", "--ipc", "--uts", "--net", "--cgroup", "--mount-proc", "true", check=False)
         if allowed.returncode != 0:
             self.skipTest(f"a systemd of its own needs name spaces: {allowed.stderr.strip()}")
         self.addCleanup(self.remove_control_groups)  # the last of all
         self.folder.chmod(0o755)
-        self.server = f"127.0.0.1:{free_ports(1)[0]}"
+        self.server = "127.0.0.1:7070"
         self.write_etc()
         self.start(ROOT / "tests/deploy/systemd-machine", BIN, self.folder)
         self.systemd = wait_for(self.pid_of_systemd, "systemd")
         wait_for(lambda: self.show("coordinator", "ActiveState") == "active", "the coordinator")
 
     def write_etc(self):
-        """/etc/gossipgrad: the files of deploy/systemd, with addresses of this machine, and certificates."""
+        """/etc/gossipgrad: the files of deploy/systemd, with only their two placeholders filled in, and certificates."""
         etc = self.folder / "etc"
         etc.mkdir()
         for name in ("coordinator.env", "worker.env"):
             text = (ROOT / "deploy/systemd" / name).read_text()
-            for placeholder, here in (("coordinator.example:7070", self.server), ("0.0.0.0:7070", self.server), ("0.0.0.0:7071", "127.0.0.1:0"),
-                                      ("ADDRESS:0", "127.0.0.1:0"), ("--pin all", "--threads 1")):
-                text = text.replace(placeholder, here)
-            (etc / name).write_text(text)
+            (etc / name).write_text(text.replace("coordinator.example", "127.0.0.1").replace("ADDRESS", "127.0.0.1"))
         self.run_to_end("ggctl", "certs", "init", etc / "tls")
         for role in ("coordinator", "worker", "admin"):
             self.run_to_end("ggctl", "certs", "issue", etc / "tls", "--role", role, "--name", role)
@@ -61,7 +64,7 @@ class UnderSystemd(DeployTest):
         return next((pid for pid, command in processes_with(self.token).items() if command.startswith("/lib/systemd/systemd --system")), None)
 
     def inside(self, *command, check=True):
-        return self.run_to_end("nsenter", f"--target={self.systemd}", "--mount", "--pid", "--ipc", "--uts", "--cgroup", *command, check=check)
+        return self.run_to_end("nsenter", f"--target={self.systemd}", "--mount", "--pid", "--ipc", "--uts", "--net", "--cgroup", *command, check=check)
 
     def show(self, unit, field):
         return self.inside("systemctl", "show", "--value", f"--property={field}", f"gossipgrad-{unit}", check=False).stdout.strip()
@@ -69,14 +72,49 @@ class UnderSystemd(DeployTest):
     def log(self, unit):
         return self.inside("cat", f"/run/{unit}.log", check=False).stdout
 
+    def submit(self, name, *settings, check=True):
+        return self.run_to_end("nsenter", f"--target={self.systemd}", "--net", "ggctl", "--server", self.server, "submit", "-f", "small.yaml",
+                               "--name", name, "--watch", *(f"--set={setting}" for setting in settings), check=check)
+
+    def assert_refused(self, name, setting):
+        ended = self.submit(name, setting, check=False)
+        self.assertNotEqual(ended.returncode, 0)
+        self.assertIn("is outside the directory that jobs may use", ended.stdout + ended.stderr)
+
+    def restart_worker(self, script, *arguments):
+        self.inside("sh", "-ec", f"{script}; systemctl daemon-reload; systemctl restart gossipgrad-worker", "sh", *arguments)
+
+    def test_jobs_reach_neither_keys_nor_cache_nor_store(self):
+        for name, path in (("keys", "/etc/gossipgrad/tls/worker"), ("cache", "/var/cache/gossipgrad"), ("store", "/var/lib/gossipgrad/coordinator")):
+            self.assert_refused(name, f"model.output={path}/m.safetensors")
+        self.assertNotIn("not cached", self.log("worker"))
+
+    def test_settings_that_a_user_has_kept(self):
+        self.restart_worker("echo 'FLAGS=--threads 1' >> /etc/gossipgrad/worker.env")
+        self.assert_refused("without", "model.output=/var/cache/gossipgrad/m.safetensors")
+        own = "/var/lib/gossipgrad/worker/own"
+        self.restart_worker(f"install -d -o gossipgrad {own}; echo 'FLAGS=--threads 1 --job-files {own}' >> /etc/gossipgrad/worker.env")
+        self.assert_refused("outside", "model.output=/var/lib/gossipgrad/worker/m.safetensors")
+        self.submit("inside", f"model.output={own}/m.safetensors")
+
+    def test_the_mounts_of_the_guide_bring_data_and_take_models(self):
+        if not pathlib.Path("/usr/share/datasets/fashion-mnist").exists():
+            self.skipTest("the data set is not installed: scripts/install-deps data")
+        mounts = re.search(r"```ini\n(.*?)```", (ROOT / "docs/deploying.md").read_text(), re.DOTALL)[1]
+        self.restart_worker('mount -t tmpfs tmpfs /mnt; install -d -o gossipgrad /mnt/checkpoints; '
+                            'echo "$1" > /run/units/gossipgrad-worker.service.d/mounts.conf', mounts)
+        self.submit("real", "data.format=idx", "data.path=/var/lib/gossipgrad/worker/data/fashion-mnist", "train.max_steps=2",
+                    "model.output=/var/lib/gossipgrad/worker/checkpoints/m.safetensors")
+        self.inside("test", "-s", "/mnt/checkpoints/m.safetensors")
+
     def test_a_job_is_trained_and_who_dies_is_started_again(self):
-        self.run_to_end("ggctl", "--server", self.server, "submit", "-f", "small.yaml", "--watch")
+        self.submit("first")
         for unit in ("coordinator", "worker"):
             with self.subTest(unit):
                 self.inside("systemctl", "kill", "--signal=KILL", f"gossipgrad-{unit}")
                 wait_for(lambda unit=unit: self.show(unit, "NRestarts") == "1" and self.show(unit, "ActiveState") == "active",
                          f"the {unit} to be started again")
-        self.run_to_end("ggctl", "--server", self.server, "submit", "-f", "small.yaml", "--name", "second", "--watch")
+        self.submit("second")
 
     def test_orders_to_end_are_no_failure(self):
         wait_for(lambda: "worker starts" in self.log("worker"), "the worker")

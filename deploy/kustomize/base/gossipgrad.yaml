@@ -153,7 +153,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: coordinator
-        image: docker.io/gossipgrad/gossipgrad:0.1.0
+        image: localhost/gossipgrad/gossipgrad:0.1.0
         imagePullPolicy: IfNotPresent
         command:
         - gg-coordinator
@@ -267,7 +267,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: worker
-        image: docker.io/gossipgrad/gossipgrad:0.1.0
+        image: localhost/gossipgrad/gossipgrad:0.1.0
         imagePullPolicy: IfNotPresent
         command:
         - gg-worker

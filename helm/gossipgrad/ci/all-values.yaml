@@ -20,7 +20,7 @@ worker:
   rdma: {mode: shared, resourceName: rdma/rdma_shared_device_a, networks: [rdma-net]}
   topology: {rack: a7}
   persistence: {enabled: true, storageClass: fast}
-  data: {existingClaim: datasets}
+  data: {existingClaim: datasets, urls: ["https://data.example.com/shards/"]}
   checkpoints: {existingClaim: checkpoints}
   extraEnv: {OMP_WAIT_POLICY: passive, NODE_NAME: {valueFrom: {fieldRef: {fieldPath: status.hostIP}}}}
   tolerations: [{key: spot, operator: Exists}]

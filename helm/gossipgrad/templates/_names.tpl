@@ -71,7 +71,13 @@ annotations:
 {{- $registry := $root.Values.global.imageRegistry | default $image.registry }}
 {{- $digest := ternary $image.cudaDigest $image.digest $cuda }}
 {{- $tag := printf "%s%s" ($image.tag | default $root.Chart.AppVersion) (ternary "-cuda" "" $cuda) }}
-{{- with $registry }}{{ . }}/{{ end }}{{ $image.repository }}{{ with $digest }}@{{ . }}{{ else }}:{{ $tag }}{{ end }}
+{{- $name := list $registry $image.repository | compact | join "/" }}
+{{- /* This project does not own gossipgrad/ on Docker Hub. The rule is here and not in the defaults, on which releases that set
+only the registry or only the repository rely, and which --reuse-values keeps. */}}
+{{- if ne $image.pullPolicy "Never" }}
+{{- $name = regexReplaceAll "^(([a-z0-9.-]+[.])?docker[.](io|com)(:443)?/)?gossipgrad/" $name "localhost/gossipgrad/" }}
+{{- end }}
+{{- $name }}{{ with $digest }}@{{ . }}{{ else }}:{{ $tag }}{{ end }}
 {{- end }}
 
 {{/* Takes (list ROOT COMPONENT). */}}

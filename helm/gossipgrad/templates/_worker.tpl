@@ -27,6 +27,9 @@
 - {{ printf "--rdma=%s" (ternary "off" $worker.rdma.device (eq $worker.rdma.mode "none")) | quote }}
 - --cache-dir=/tmp/gossipgrad
 - --job-files=/var/lib/gossipgrad
+{{- range $worker.data.urls }}
+- {{ printf "--data-url=%s" . | quote }}
+{{- end }}
 - --topology=host=$(NODE_NAME)
 {{- range $name, $value := $worker.topology }}
 - --topology={{ $name }}={{ $value }}

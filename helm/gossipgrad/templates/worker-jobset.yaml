@@ -10,6 +10,11 @@ spec:
   {{- end }}
   failurePolicy:
     maxRestarts: {{ int $worker.job.maxRestarts }}
+    rules:
+      # A restart does not fix a wrong flag or certificate, and would reset the time limit.
+      - name: failWithoutRestart
+        action: FailJobSet
+        onJobFailureReasons: [PodFailurePolicy, DeadlineExceeded]
   network:
     enableDNSHostnames: true
     publishNotReadyAddresses: true
