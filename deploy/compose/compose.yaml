@@ -25,7 +25,8 @@ services:
         exec gg-worker --insecure-network --coordinator coordinator:7070 --listen $$HOSTNAME:0 --http-listen 0.0.0.0:7071
         --job-files /var/lib/gossipgrad --cache-dir /var/cache/gossipgrad --threads $$THREADS $$FLAGS
     deploy: {replicas: "${GOSSIPGRAD_WORKERS:-4}"}
-    environment: {THREADS: "${GOSSIPGRAD_THREADS:-1}", FLAGS: "${GOSSIPGRAD_WORKER_FLAGS:-}"}
+    # podman-compose 1.0 does not expand an empty default, hence the space.
+    environment: {THREADS: "${GOSSIPGRAD_THREADS:-1}", FLAGS: "${GOSSIPGRAD_WORKER_FLAGS:- }"}
     # The image gives each worker a volume for its cache.
     volumes: ["files:/var/lib/gossipgrad", "${GOSSIPGRAD_DATA:-/usr/share/datasets}:/var/lib/gossipgrad/data:ro"]
     read_only: true
