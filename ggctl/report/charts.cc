@@ -13,10 +13,9 @@ namespace gg {
 namespace {
 
 // In units of the drawing, which a browser scales.
-constexpr double kWidth = 600, kLeastHeight = 340;
-constexpr double kLeft = 62, kRight = 186, kTop = 10, kBottom = 46;
+constexpr double kWidth = 600, kHeight = 340;
+constexpr double kLeft = 62, kRight = 28, kTop = 10, kBottom = 46;
 constexpr double kPlotWidth = kWidth - kLeft - kRight;
-constexpr double kNameHeight = 15, kFirstName = kTop + 4, kBelowNames = 8;
 constexpr double kBarPitch = 26, kBarHeight = 16, kBarLeft = 190, kBarRight = 110;
 constexpr double kMarkRoom = 12;  // for the labels of marks
 
@@ -24,19 +23,12 @@ std::string StyleOf(size_t series) {
   return absl::StrCat("c", series % kPageColors, " d", series / kPageColors % 4);
 }
 
-// Of a chart that has room for the names of all its series, one below the other.
-double HeightFor(size_t series) {
-  const double names = kNameHeight * static_cast<double>(series);
-  return std::max(kLeastHeight, kFirstName + names - kNameHeight + kBelowNames);
-}
-
 class Plot {
  public:
   explicit Plot(const LineChart& chart)
       : chart_(chart),
-        height_(HeightFor(chart.series.size())),
         top_(kTop + (chart.marks.empty() ? 0 : kMarkRoom)),
-        plot_height_(height_ - top_ - kBottom),
+        plot_height_(kHeight - top_ - kBottom),
         x_(Axis::Fitting(Widths(), Scale::kLinear)),
         y_(Axis::Fitting(Heights(), chart.y_scale)) {}
 
@@ -45,23 +37,16 @@ class Plot {
       if (Places(series.points).empty()) missing_.push_back(series.name);
     }
     if (missing_.size() == chart_.series.size()) {
-      return svg::Figure(chart_.title, {kWidth, height_}, "", missing_);
+      return svg::Figure(chart_.title, {kWidth, kHeight}, "", missing_);
     }
     Frame();
     for (size_t i = 0; i < chart_.series.size(); ++i) DrawBand(i);
     for (size_t i = 0; i < chart_.series.size(); ++i) DrawFaint(i);
     for (size_t i = 0; i < chart_.series.size(); ++i) DrawLine(i);
-    DrawNames();
-    return svg::Figure(chart_.title, {kWidth, height_}, out_, missing_);
+    return svg::Figure(chart_.title, {kWidth, kHeight}, out_, missing_, "", legend_);
   }
 
  private:
-  struct Name {
-    size_t series;
-    double x, y;    // end of the line
-    double beside;  // y of the name
-  };
-
   std::vector<double> All(double Point::*coordinate) const {
     std::vector<double> values;
     const auto add = [&](const std::vector<Point>& points) {
@@ -111,7 +96,7 @@ class Plot {
     }
     absl::StrAppend(
         &out_, svg::Line(kLeft, bottom, right, bottom, "axis"),
-        svg::Text(kLeft + kPlotWidth / 2, height_ - 8, "middle", chart_.x_name),
+        svg::Text(kLeft + kPlotWidth / 2, kHeight - 8, "middle", chart_.x_name),
         svg::Text(-(top_ + plot_height_ / 2), 13, "middle",
                   absl::StrCat(chart_.y_name, chart_.y_scale == Scale::kLog ? " (log scale)" : ""),
                   " transform=\"rotate(-90)\""));
@@ -151,39 +136,14 @@ class Plot {
     const auto [x, y] = places.back();
     absl::StrAppend(&out_, "<circle class=\"end ", StyleOf(i), "\" cx=\"", svg::Number(x),
                     "\" cy=\"", svg::Number(y), "\" r=\"3\"/>");
-    names_.push_back({i, x, y, y});
-  }
-
-  // Beside the ends of the lines, moved apart where those are close.
-  void DrawNames() {
-    std::stable_sort(names_.begin(), names_.end(),
-                     [](const Name& a, const Name& b) { return a.y < b.y; });
-    double free = kFirstName;
-    for (Name& name : names_) {
-      name.beside = std::max(name.y, free);
-      free = name.beside + kNameHeight;
-    }
-    double limit = height_ - kBelowNames;
-    for (auto name = names_.rbegin(); name != names_.rend(); ++name) {
-      name->beside = std::min(name->beside, limit);
-      limit = name->beside - kNameHeight;
-    }
-    for (const Name& name : names_) {
-      const double left = kLeft + kPlotWidth;
-      absl::StrAppend(&out_,
-                      svg::Line(name.x, name.y, left + 10, name.beside,
-                                absl::StrCat("lead ", StyleOf(name.series))),
-                      svg::Text(left + 13, name.beside + 4, "start",
-                                svg::Short(chart_.series[name.series].name)));
-    }
+    legend_ += svg::LegendEntry(chart_.series[i].name, StyleOf(i));
   }
 
   const LineChart& chart_;
-  const double height_, top_, plot_height_;
+  const double top_, plot_height_;
   const Axis x_, y_;
-  std::string out_;
+  std::string out_, legend_;
   std::vector<std::string> missing_;
-  std::vector<Name> names_;
 };
 
 }  // namespace

@@ -34,12 +34,15 @@ figure { margin: 0; break-inside: avoid; } figcaption { font-weight: 600; margin
 svg { width: 100%; height: auto; display: block; } svg text { fill: var(--ink); font: 12px system-ui, sans-serif; }
 .grid { stroke: var(--rule); } .axis { stroke: var(--soft); } .spread { stroke: var(--ink); stroke-width: 1.5; }
 .line { fill: none; stroke-width: 2.2; stroke-linejoin: round; } .faint { stroke-width: 1; opacity: .35; }
-.lead { stroke-width: 1; opacity: .6; } .bar { stroke: none; }
+.legend { display: flex; flex-wrap: wrap; gap: 2px 18px; list-style: none; margin: 4px 0 0; padding: 0 0 0 10%; font-size: 13px; }
+.legend li { display: flex; align-items: center; gap: 6px; overflow-wrap: break-word; min-width: 0; }
+.legend svg { flex: none; width: 26px; } .legend .line { stroke-width: 3; } .bar { stroke: none; }
 .line.d1, .bar.d1 { stroke-dasharray: 7 4; } .line.d2 { stroke-dasharray: 2 3; } .line.d3 { stroke-dasharray: 9 3 2 3; }
 polyline.band { stroke: none; opacity: .18; } .mark { stroke: var(--soft); stroke-dasharray: 2 3; } .mark.bad { stroke: var(--bad); }
 svg text.label { fill: var(--soft); font-size: 11px; } svg text.label.bad { fill: var(--bad); font-weight: 600; }
 .wide { grid-column: 1 / -1; overflow-x: auto; } .wide svg { min-width: 760px; }
 .facts { display: grid; grid-template-columns: repeat(auto-fit, minmax(150px, 1fr)); gap: 1px; margin: 14px 1px; }
+.facts div { display: flex; flex-direction: column; justify-content: space-between; }
 .facts div { box-shadow: 0 0 0 1px var(--rule); padding: 8px 12px; } dt { color: var(--soft); font-size: 13px; }
 dd { margin: 0; font-size: 19px; font-variant-numeric: tabular-nums; overflow-wrap: break-word; }
 summary { cursor: pointer; margin: 14px 0 6px; }

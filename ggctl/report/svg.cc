@@ -73,8 +73,15 @@ std::string Marks(const std::vector<ChartMark>& marks, absl::FunctionRef<double(
   return out;
 }
 
+std::string LegendEntry(absl::string_view name, absl::string_view style) {
+  return absl::StrCat(R"(<li><svg aria-hidden="true" viewBox="0 0 26 8">)",
+                      Line(0, 4, 26, 4, absl::StrCat("line ", style)), "</svg>", Escaped(name),
+                      "</li>");
+}
+
 std::string Figure(absl::string_view title, Size size, const std::string& drawing,
-                   const std::vector<std::string>& missing, absl::string_view style) {
+                   const std::vector<std::string>& missing, absl::string_view style,
+                   absl::string_view legend) {
   std::string out =
       absl::StrCat("<figure", style.empty() ? "" : absl::StrCat(" class=\"", style, "\""),
                    "><figcaption>", Escaped(title), "</figcaption>");
@@ -82,6 +89,7 @@ std::string Figure(absl::string_view title, Size size, const std::string& drawin
     absl::StrAppend(&out, "<svg role=\"img\" aria-label=\"", Escaped(title), "\" viewBox=\"0 0 ",
                     size.width, " ", size.height, "\">", drawing, "</svg>");
   }
+  if (!legend.empty()) absl::StrAppend(&out, "<ul class=\"legend\">", legend, "</ul>");
   if (!missing.empty()) {
     absl::StrAppend(&out, "<p class=\"missing\">No values to draw here: ",
                     Escaped(absl::StrJoin(missing, ", ")), "</p>");

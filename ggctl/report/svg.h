@@ -40,13 +40,18 @@ std::string Short(absl::string_view name);
 std::string Marks(const std::vector<ChartMark>& marks, absl::FunctionRef<double(double)> place,
                   double top, double bottom);
 
+// A sample of a line of that style, and its full name. For Figure.
+std::string LegendEntry(absl::string_view name, absl::string_view style);
+
 struct Size {
   double width = 0, height = 0;
 };
 // The drawing with its title, and below it what could not be drawn. Without a drawing only that is said: empty axes would look
-// like a fault. `style`: classes of the figure.
+// like a fault. `style`: classes of the figure. `legend`: entries, shown outside the drawing,
+// where nobody takes them for data.
 std::string Figure(absl::string_view title, Size size, const std::string& drawing,
-                   const std::vector<std::string>& missing, absl::string_view style = "");
+                   const std::vector<std::string>& missing, absl::string_view style = "",
+                   absl::string_view legend = "");
 
 }  // namespace svg
 }  // namespace gg

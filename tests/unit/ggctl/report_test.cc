@@ -2,7 +2,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <limits>
 #include <regex>
 #include <string>
@@ -104,30 +103,28 @@ TEST(ChartsTest, WithoutAnyValueThereAreNoAxes) {
   EXPECT_THAT(Draw(bars), Not(HasSubstr("<svg")));
 }
 
-TEST(ChartsTest, NamesOfManyLinesLieInsideAndNotOnEachOther) {
-  static const std::regex kView(R"re(viewBox="0 0 600 ([0-9.]+)")re");
-  static const std::regex kName(R"re(y="([-0-9.]+)" text-anchor="start">series)re");
-  for (const size_t lines : std::vector<size_t>{1, 2, 12, 22, 23, 24, 100}) {
-    SCOPED_TRACE(lines);
-    LineChart chart;
-    chart.x_text = chart.y_text = Words;
-    for (size_t i = 0; i < lines; ++i) {
-      const double end = 1 + static_cast<double>(i) * 1e-6;
-      chart.series.push_back({"series " + std::to_string(i), {{0, 1}, {1, end}}, {}});
-    }
-    const std::string svg = Draw(chart);
-    std::smatch view;
-    ASSERT_TRUE(std::regex_search(svg, view, kView));
-    const double height = std::stod(view[1].str());
-    std::vector<double> places;
-    for (std::sregex_iterator it(svg.begin(), svg.end(), kName), end; it != end; ++it)
-      places.push_back(std::stod((*it)[1].str()));
-    ASSERT_THAT(places, SizeIs(lines));
-    std::sort(places.begin(), places.end());
-    EXPECT_GE(places.front(), 12) << "of a letter's height";
-    EXPECT_LE(places.back(), height);
-    for (size_t i = 1; i < lines; ++i) EXPECT_GE(places[i] - places[i - 1], 14.9);
-  }
+TEST(ChartsTest, LinesAreNamedInALegendOutsideTheDrawing) {
+  LineChart chart;
+  chart.x_text = chart.y_text = Words;
+  chart.series = {{"ends early", {{0, 1}, {1, 2}}},
+                  {"no points", {}},
+                  {"gossip-grad:schedule=<ring>:encoding=bf16", {{0, 1}, {9, 2}}}};
+  const std::string html = Draw(chart);
+  EXPECT_EQ(XmlProblem(html), "");
+  const size_t legend = html.find("</svg><ul class=\"legend\">");
+  ASSERT_NE(legend, std::string::npos);
+  EXPECT_THAT(
+      html.substr(legend),
+      AllOf(HasSubstr("class=\"line c0 d0\"/></svg>ends early</li>"), Not(HasSubstr(" c1 ")),
+            HasSubstr("class=\"line c2 d0\"/></svg>"
+                      "gossip-grad:schedule=&lt;ring&gt;:encoding=bf16</li>")));
+  // In the drawing, only the curve and its last point have the colour of a series.
+  static const std::regex kColoured(R"re(<(\w+) [^>]*\bc0 )re");
+  const std::string drawing = html.substr(0, legend);
+  std::vector<std::string> coloured;
+  for (std::sregex_iterator it(drawing.begin(), drawing.end(), kColoured), end; it != end; ++it)
+    coloured.push_back((*it)[1].str());
+  EXPECT_THAT(coloured, ElementsAre("polyline", "circle"));
 }
 
 TEST(ChartsTest, ALogarithmicScaleIsSaidAtItsAxis) {
@@ -149,10 +146,10 @@ TEST(ChartsTest, ARangeLiesAroundItsLineAndMarksStandWhereTheyBelong) {
   const std::string svg = Draw(chart);
   EXPECT_EQ(XmlProblem(svg), "");
   // Along the upper edge and back: from 2 to 4, which is the highest place, and from 1 to 0, the lowest.
-  EXPECT_THAT(svg, HasSubstr("class=\"band c0 d0\" points=\"62.0,158.0 414.0,22.0 414.0,226.0 "
+  EXPECT_THAT(svg, HasSubstr("class=\"band c0 d0\" points=\"62.0,158.0 572.0,22.0 572.0,226.0 "
                              "62.0,294.0 \""));
   EXPECT_THAT(svg, AllOf(HasSubstr(">1</text>"), HasSubstr(">2\u20133</text>"),
-                         HasSubstr("<line x1=\"238.0\" y1=\"22.0\" x2=\"238.0\" y2=\"294.0\" "
+                         HasSubstr("<line x1=\"317.0\" y1=\"22.0\" x2=\"317.0\" y2=\"294.0\" "
                                    "class=\"mark bad\"/>")));
   EXPECT_THAT(svg, Not(HasSubstr(">4</text>"))) << "beside the line";
 }
