@@ -17,7 +17,7 @@ FOLDER = pathlib.Path(__file__).resolve().parent.parent.parent / "docs/pictures"
 JOB = "#/jobs/fashion-lenet"
 # Name: address, colours, size of the window, the element of which the picture is; None: the window.
 PICTURES = {
-    "page-job": (JOB, "light", (1280, 1130), None),
+    "page-job": (JOB, "light", (1280, 1180), None),
     "page-stragglers": (JOB, "light", (1280, 900), ".chart.wide"),
     "page-jobs": ("#/jobs", "dark", (1280, 400), None),
 }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The page in front of a cluster that trains, and as the coordinator serves it."""
 import http.client
+import json
 import pathlib
 import re
 import unittest
@@ -50,6 +51,20 @@ class LiveCluster(PageTest):
             expect(page.get_by_role("img", name=chart, exact=True)).to_be_visible()
         self.assertEqual(page.locator("script").count(), 0)
         self.assertLessEqual(page.evaluate("document.documentElement.scrollWidth"), PHONE["width"])
+
+    def test_test_loss_goes_from_the_workers_to_page_report_and_metrics(self):
+        daemons = self.enterContext(Daemons(2, "--lease-seconds", "600"))
+        file = pathlib.Path(daemons.folder.name, "job.yaml")
+        file.write_text(SYNTHETIC.format(name="small", samples=2000, epochs=3).replace("min: 1, max: 1", "min: 2, max: 2"))
+        daemons.ggctl("submit", "-f", file)
+        daemons.ggctl("wait", "small")
+        self.server.answer = Live(f"http://{daemons.coordinator}")
+        losses = [point["test_loss"] for point in self.server.answer("/api/v1/jobs/small", {})[1]["status"]["progress"]["curve"]]
+        self.assertEqual([loss > 0 for loss in losses], [True] * 3)
+        self.assertEqual(json.loads(daemons.ggctl("metrics", "small", "-o", "json").stdout)["items"][-1]["test_loss"], losses[-1])
+        page = self.open_job("small")
+        expect(page.get_by_role("figure").filter(has_text="Test loss of the replicas")).to_contain_text(f"to {losses[-1]:.4f}")
+        self.assertIn(">Test loss of the replicas<", daemons.ggctl("report", "small", "-o", "-").stdout)
 
     def test_coordinator_serves_these_files(self):
         connection = http.client.HTTPConnection(self.enterContext(Daemons(0)).coordinator, timeout=30)

@@ -9,6 +9,16 @@ from page_test import JOB, PHONE, PageTest
 
 BACKGROUND = "getComputedStyle(document.body).backgroundColor"
 VIEWS = ["#/jobs", "#/workers", f"#/jobs/{JOB}", "#/jobs/wide-mlp", "#/jobs/first-try"]
+TEST_LOSS = "Test loss of the replicas"
+
+
+def chart_of(page, title):
+    return page.get_by_role("figure").filter(has=page.get_by_role("heading", name=title, exact=True))
+
+
+def tile_of(page, name):
+    """Its value and its scope."""
+    return page.locator(".progress .tiles > div").filter(has=page.get_by_text(name, exact=True)).locator("dd")
 
 
 class Views(PageTest):
@@ -28,8 +38,8 @@ class Views(PageTest):
         progress = self.cluster.job(JOB)["status"]["progress"]
         expect(page).to_have_title(re.compile(rf"^{int(progress['percent'])}% {JOB}"))
         expect(page.get_by_role("progressbar", name="Progress", exact=True)).to_have_js_property("value", progress["percent"])
-        for title in ("Loss", "Test accuracy", "Samples per second", "Partner distance", "Waiting", "Staleness", "Learning rate"):
-            chart = page.get_by_role("figure").filter(has=page.get_by_role("heading", name=title, exact=True))
+        for title in ("Training loss", "Test accuracy of the replicas", "Samples per second", "Partner distance", "Waiting", "Staleness", "Learning rate"):
+            chart = chart_of(page, title)
             expect(chart.locator(".line").first).to_have_attribute("d", re.compile(r"^M.*[LH]"))
             expect(chart.locator("p.visually-hidden")).to_contain_text("against step. ")
         expect(page.locator(".chart .band").first).to_have_attribute("d", re.compile(r"Z$"))
@@ -38,6 +48,54 @@ class Views(PageTest):
         expect(page.get_by_role("region", name="Settings")).to_contain_text("dissemination")
         members = page.get_by_role("region", name="Workers of this job")
         expect(members.get_by_role("row")).to_have_count(1 + len(self.cluster.job(JOB)["status"]["workers"]))
+
+    def test_current_figures_stand_once(self):
+        self.cluster.job(JOB)["status"]["progress"].update(loss=0.1111, samples_per_second=2222, test_accuracy=0.3333, comm_wait_ratio=0.444,
+                                                           ring_wait_ratio=0)
+        self.cluster.answers[f"/api/v1/jobs/{JOB}/history"]["points"][-1].update(
+            loss=0.5555, samples_per_second=6666, test_accuracy=0.777, test_loss=0.8888, comm_wait_ratio=0.999, ring_wait_ratio=0,
+            learning_rate=0.0123)
+        page = self.open_job()
+        expect(chart_of(page, "Learning rate").locator(".readout")).to_have_text("0.0123")  # no tile has it
+        for title in ("Training loss", TEST_LOSS, "Test accuracy of the replicas", "Samples per second", "Waiting"):
+            expect(chart_of(page, title).locator(".readout")).to_be_empty()
+        expect(tile_of(page, "Training loss")).to_have_text(["0.1111", "latest step"])
+        expect(tile_of(page, "Samples/s")).to_have_text(["2,222", "latest steps"])
+        expect(tile_of(page, "Test accuracy")).to_have_text(["33.33%", "replicas, last evaluation"])
+        expect(tile_of(page, "Exposed communication")).to_have_text(["44.4%", "whole run"])
+
+    def test_figures_say_what_they_are_when_the_job_ends(self):
+        page = self.open_job()
+        expect(tile_of(page, "Training loss").last).to_have_text("latest step")
+        status = self.cluster.job(JOB)["status"]
+        result = {**self.cluster.job("first-try")["status"]["result"], "test_accuracy": 0.9125, "samples_per_second": 1234}
+        status.update(result=result, progress={**status["progress"], "test_accuracy": 0.875})
+        expect(tile_of(page, "Training loss").last).to_have_text("mean of the last epoch")
+        expect(tile_of(page, "Samples/s")).to_have_text(["1,234", "whole run"])
+        expect(tile_of(page, "Test accuracy")).to_have_text(["91.25%", "averaged model"])
+        result["test_accuracy"] = None  # no final average
+        expect(tile_of(page, "Test accuracy")).to_have_text(["87.50%", "replicas, last evaluation"])
+
+    def test_paused_job_does_not_claim_that_it_never_waited(self):
+        status = self.cluster.job(JOB)["status"]
+        status["state"] = "Paused"
+        status["progress"].update(samples_per_second=0, comm_wait_ratio=0, ring_wait_ratio=0)
+        expect(tile_of(self.open_job(), "Exposed communication").first).to_have_text("–")
+
+    def test_test_loss_has_a_curve_once_it_is_reported(self):
+        points = self.cluster.answers[f"/api/v1/jobs/{JOB}/history"]["points"]
+        for point in points:
+            point["test_loss"] = None
+        self.cluster.job(JOB)["status"]["progress"].update(regression=True, test_accuracy=None, test_loss=None)
+        page = self.open_job()
+        expect(page.locator(".chart .line").first).to_have_attribute("d", re.compile("L"))
+        expect(chart_of(page, TEST_LOSS)).to_be_hidden()
+        expect(tile_of(page, "Test loss").first).to_have_text("–")
+        for point in points:
+            point["test_loss"] = {1: 0.75, 2: 0.5, 3: 0.625}.get(int(point["epoch"]))
+        self.cluster.job(JOB)["status"]["progress"]["test_loss"] = 0.625
+        expect(chart_of(page, TEST_LOSS)).to_contain_text("from 0.7500 to 0.6250, lowest 0.5000, highest 0.7500")
+        expect(tile_of(page, "Test loss")).to_have_text(["0.6250", "replicas, last evaluation"])
 
     def test_job_that_waits_says_why(self):
         page = self.open_job("wide-mlp")
@@ -190,6 +248,10 @@ class Changes(PageTest):
         evil = "<img src=x onerror=\"document.title='hacked'\"><script>document.title='hacked'</script>"
         job = self.cluster.add_job(evil, JOB, reason=evil)
         job["spec"]["model"]["file"] = evil
+        job["spec"]["data"]["path"] = "/data\nSucceeded" + evil
+        job["status"]["checkpoints"] = [{"name": evil, "step": 1, "replicas": 1, "workers": 1, "bytes": 1, "time": None}]
+        self.cluster.answers[f"/api/v1/jobs/{evil}/history"]["workers"][0]["worker_id"] = evil
+        self.cluster.answers[f"/api/v1/jobs/{evil}/partners"]["workers"][0] = evil
         job["status"]["events"].append({"time": "2026-01-01T00:00:00.000Z", "type": evil, "reason": evil, "message": evil, "worker": evil})
         for worker in job["status"]["workers"]:
             worker.update(name=evil + worker["name"], reason=evil, state=evil, host=evil)
@@ -197,6 +259,9 @@ class Changes(PageTest):
         page.get_by_role("link", name=evil).click()
         expect(page.locator("h1")).to_have_text(evil)
         expect(page.get_by_role("region", name="Events")).to_contain_text(evil)
+        expect(page.get_by_role("region", name="Settings")).to_contain_text("/data Succeeded" + evil, use_inner_text=True)
+        expect(page.get_by_role("rowheader", name=evil, exact=True)).to_be_visible()
+        expect(page.locator(".heat-0[d^=M]")).to_have_count(1)
         self.assertEqual(page.locator("main img, main script").count(), 0)
         self.assertNotEqual(page.title(), "hacked")
 
@@ -254,7 +319,7 @@ class Readers(PageTest):
         expect(curves.locator(".section-head")).to_contain_text("at step")
         shown = int(re.search(r"at step ([\d,]+)", curves.locator(".section-head").inner_text())[1].replace(",", ""))
         point = next(point for point in self.cluster.answers[f"/api/v1/jobs/{JOB}/history"]["points"] if point["step"] == shown)
-        expect(curves.locator("figcaption", has_text="Loss")).to_contain_text(f"{point['loss']:.4f}")
+        expect(curves.locator("figcaption", has_text="Training loss")).to_contain_text(f"{point['loss']:.4f}")
         expect(curves.locator("figcaption", has_text="Samples per second")).to_contain_text(f"{point['samples_per_second']:,.0f}")
 
     def test_dark_and_light(self):

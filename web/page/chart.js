@@ -3,7 +3,7 @@
 // A line chart of a job's history: lines, a band between two of its numbers, and a cursor that all charts of a page share.
 
 import {h, newId, set, setText, svg} from './dom.js';
-import {linear, marksAround, nearest, placePoints, tickText} from './scale.js';
+import {linear, marksAround, nearest, placePoints, tickText, whereIs} from './scale.js';
 
 const HEIGHT = 170;
 const MARGIN = {left: 48, right: 10, top: 8, bottom: 22};
@@ -57,6 +57,8 @@ const last = (values) => values.findLastIndex((value) => value != null);
 /**
  * options: title; explain: a sentence about what is drawn; format(number);
  * lines: [{name, value(point), flat}]; band: {name, low(point), high(point)}; zero: the axis begins at 0; tick(number): for the axis.
+ * inSummary: the job's summary shows the current figure, so the chart has numbers only under the pointer. The history is older and
+ * averaged: its last point would contradict the summary.
  * `onPick(index)` hears which point the pointer is at, null when it is gone.
  */
 export class LineChart {
@@ -136,7 +138,7 @@ export class LineChart {
     const edges = picked === null ? [this.low[last(this.low)], this.high[last(this.high)]] : [this.low[at], this.high[at]];
     const parts = shown.map((value) => h('strong', {}, format(value)));
     if (edges[0] != null && edges[0] !== edges[1]) parts.push(` ${format(edges[0])} to ${format(edges[1])}`);
-    this.readout.replaceChildren(...parts);
+    this.readout.replaceChildren(...(picked === null && this.options.inSummary ? [] : parts));
     set(this.cursor, 'd', picked === null ? null : `M${places[at]} ${MARGIN.top}V${HEIGHT - MARGIN.bottom}`);
     this.dots.forEach((dot, i) => {
       const value = this.values[i][at];
@@ -157,6 +159,6 @@ export class LineChart {
       if (known.length === 0) return `${name}nothing reported yet`;
       return `${name}from ${format(known[0])} to ${format(known.at(-1))}, lowest ${format(Math.min(...known))}, highest ${format(Math.max(...known))}`;
     });
-    return `${title} against ${this.axis.label}. ${courses.join('; ')}.`;
+    return `${title} against ${this.axis.label}. Up to ${whereIs(this.points, this.points.length - 1, this.axis)}: ${courses.join('; ')}.`;
   }
 }

@@ -10,22 +10,25 @@ import {AXES, forwards, whereIs} from './scale.js';
 import {Table} from './table.js';
 
 const MOST_ROWS = 25;
+const HOW_TO_READ = 'Each point summarises an interval. Point at a curve to read it.';
 
 const short = (value) => (value >= 100 ? thousands(value) : fixed(value, value >= 10 ? 1 : value >= 1 ? 2 : 3));
 const rate = (value) => (value == null ? NONE : String(Number(value.toPrecision(3))));
 const share = (value) => percent(value, 0);
 
-// `optional`: some methods of exchange have no such thing. `accuracy`: a regression has none.
+// `optional`: not every job reports it. `accuracy`: a regression has none. `inSummary`: see LineChart.
 const CHARTS = [
-  {title: 'Loss', explain: 'Training loss: mean and range over the workers', format: fixed,
+  {title: 'Training loss', explain: 'Mean and range over the workers', format: fixed, inSummary: true,
     lines: [{name: 'mean', value: (point) => point.loss}], band: {low: (point) => point.loss_min, high: (point) => point.loss_max}},
-  {title: 'Test accuracy', explain: 'Accuracy of the replicas at the last evaluation', format: percent, tick: share, accuracy: true,
+  {title: 'Test loss of the replicas', explain: 'At the last evaluation', format: fixed, optional: true, inSummary: true,
+    lines: [{name: 'replicas', value: (point) => point.test_loss, flat: true}]},
+  {title: 'Test accuracy of the replicas', explain: 'At the last evaluation', format: percent, tick: share, accuracy: true, inSummary: true,
     lines: [{name: 'replicas', value: (point) => point.test_accuracy, flat: true}]},
-  {title: 'Samples per second', explain: 'Total over all workers', format: thousands, zero: true,
+  {title: 'Samples per second', explain: 'Total over all workers', format: thousands, zero: true, inSummary: true,
     lines: [{name: 'all workers', value: (point) => point.samples_per_second}]},
   {title: 'Partner distance', explain: 'Distance between the models of partners before mixing: median and range', format: short, zero: true, optional: true,
     lines: [{name: 'median', value: (point) => point.distance_median}], band: {low: (point) => point.distance_min, high: (point) => point.distance_max}},
-  {title: 'Waiting', explain: 'Share of step time spent waiting for partners, and for samples from a neighbour', format: percent, tick: share, zero: true,
+  {title: 'Waiting', explain: 'Share of step time spent waiting for partners, and for samples from a neighbour', format: percent, tick: share, zero: true, inSummary: true,
     lines: [{name: 'for partners', value: exposed}, {name: 'on the sample ring', value: (point) => point.ring_wait_ratio}]},
   {title: 'Staleness', explain: "Age of the partner's model when it is mixed, in steps", format: (value) => `${fixed(value, 2)} steps`, zero: true, optional: true,
     lines: [{name: 'mean', value: (point) => point.staleness_steps}]},
@@ -36,7 +39,8 @@ const CHARTS = [
 const COLUMNS = [
   {title: 'Step', value: (point) => point.step, text: (point) => thousands(point.step), number: true, head: true},
   {title: 'Epoch', value: (point) => point.epoch, text: (point) => fixed(point.epoch, 1), number: true},
-  {title: 'Loss', value: (point) => point.loss, text: (point) => fixed(point.loss), number: true},
+  {title: 'Training loss', value: (point) => point.loss, text: (point) => fixed(point.loss), number: true},
+  {title: 'Test loss', value: (point) => point.test_loss, text: (point) => fixed(point.test_loss), number: true, optional: true},
   {title: 'Test accuracy', value: (point) => point.test_accuracy, text: (point) => percent(point.test_accuracy), number: true, optional: true},
   {title: 'Samples/s', value: (point) => point.samples_per_second, text: (point) => thousands(point.samples_per_second), number: true},
   {title: 'Distance', value: (point) => point.distance_median, text: (point) => fixed(point.distance_median, 2), number: true},
@@ -62,7 +66,7 @@ export class JobCharts {
     };
     this.charts = CHARTS.map((options) => new LineChart(options, pick));
     this.heat = new HeatMap();
-    this.note = h('p', {class: 'note', hidden: true});
+    this.note = h('p', {class: 'note'});
     this.choice = this.axisChoice();
     this.table = new Table({caption: 'Chart data', key: (point) => point.time, columns: COLUMNS});
     this.details = h('details', {ontoggle: () => this.fillTable()}, h('summary', {}, 'Chart data'), this.table.element);
@@ -102,8 +106,7 @@ export class JobCharts {
     this.heat.update(this.shown, this.axis);
     show(this.choice, drawn);
     show(this.details, drawn);
-    show(this.note, !drawn);
-    setText(this.note, otherwise);
+    setText(this.note, drawn ? HOW_TO_READ : otherwise);
     this.fillTable();
   }
 

@@ -35,19 +35,19 @@ export class Outcome {
     show(this.element, result !== null);
     if (result === null) return;
     const replicas = result.replica_accuracy;
-    const loss = ['Test loss', fixed(result.test_loss)];
+    const loss = ['Test loss', fixed(result.test_loss), 'On the whole test set', 'averaged model'];
     const evaluation = result.regression ? [loss] : [
-      ['Averaged model', percent(result.test_accuracy, 2), 'Accuracy on the whole test set'],
+      ['Test accuracy', percent(result.test_accuracy, 2), 'On the whole test set', 'averaged model'],
       ...(result.classes > 5 && result.test_top5_accuracy !== null ?
-        [['Top-5 accuracy', percent(result.test_top5_accuracy, 2), 'The label is among the five largest outputs']] : []),
+        [['Top-5 accuracy', percent(result.test_top5_accuracy, 2), 'The label is among the five largest outputs', 'averaged model']] : []),
       loss,
-      ['Replicas', replicas.length > 0 ? `${percent(Math.min(...replicas))} to ${percent(Math.max(...replicas))}` : '–', 'Accuracy of each replica before the final average']];
+      ['Replicas', replicas.length > 0 ? `${percent(Math.min(...replicas))} to ${percent(Math.max(...replicas))}` : '–', 'Accuracy of each replica on the whole test set', 'before the average']];
     const names = result.class_names ?? [];
     show(this.classes, names.length > 0);
     setText(this.classes, classesText(names));
     this.facts.update([
       ...evaluation,
-      ['Training time', duration(result.train_seconds), 'Time of the slowest worker, excluding evaluation'],
+      ['Training time', duration(result.train_seconds), 'Time of the slowest worker', 'without evaluation'],
       ['Sent per step', bytes(result.sent_bytes_per_step), 'Exchange traffic per worker'],
       ['Messages per step', fixed(result.messages_per_step, 1), 'Exchange traffic per worker'],
       ['Skipped exchanges', thousands(result.skipped_exchanges), 'Total over all workers'],

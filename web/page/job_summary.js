@@ -4,7 +4,7 @@
 
 import {h, keepChildren, set, setText, show} from './dom.js';
 import {count, duration, epochs, exposed, fixed, percent, secondsSince, steps, thousands} from './format.js';
-import {accuracyOf, drawBar, drawState, isOver, members, percentDone, trains} from './job_state.js';
+import {drawBar, drawState, isOver, members, percentDone, trains} from './job_state.js';
 
 const STALLED_AFTER_MS = 10000;
 const STABLE_PERCENT = 5;  // before that the estimate still moves a lot
@@ -15,11 +15,15 @@ export class Facts {
     this.element = h('dl', {class: kind});
   }
 
-  /** facts: [[name, text, explanation], ...] */
+  /** facts: [[name, text, explanation, scope], ...]. The scope is always visible: it tells apart figures of one name. */
   update(facts) {
     keepChildren(this.element, facts, ([name]) => name,
-      ([name, , explain]) => h('div', {title: explain ?? null}, h('dt', {}, name), h('dd')),
-      (element, [, text]) => setText(element.lastChild, text));
+      ([name, , , scope]) => h('div', {}, h('dt', {}, name), h('dd'), scope ? h('dd', {class: 'scope'}) : null),
+      (element, [, text, explain, scope]) => {
+        set(element, 'title', explain);
+        setText(element.children[1], text);
+        if (scope) setText(element.children[2], scope);
+      });
   }
 }
 
@@ -51,15 +55,23 @@ function progressFacts(job) {
   ];
 }
 
+/** The averaged model's figure if there is one, else that of the replicas. */
+function testFact({progress, result}) {
+  const [name, key, format] = progress.regression ? ['Test loss', 'test_loss', fixed] : ['Test accuracy', 'test_accuracy', (value) => percent(value, 2)];
+  const averaged = result?.[key] ?? null;
+  return [name, format(averaged ?? progress[key]), null, averaged === null ? 'replicas, last evaluation' : 'averaged model'];
+}
+
 function newestNumbers(job) {
   const {progress, result} = job.status;
+  // Without workers the coordinator reports zeros, which say nothing about the run.
+  const run = result ?? (progress.samples_per_second > 0 ? progress : {});
   return [
-    ['Loss', fixed(progress.loss), 'Training loss, mean over the workers'],
-    progress.regression ? ['Test loss', fixed(result?.test_loss ?? null), 'Loss of the averaged model'] :
-      ['Test accuracy', percent(accuracyOf(job)), result ? 'Accuracy of the averaged model' : 'Last evaluation'],
-    ['Samples/s', thousands(result?.samples_per_second ?? progress.samples_per_second), 'Total over all workers'],
-    ['Exposed communication', percent(exposed(result ?? progress)), 'Share of step time spent waiting for partners'],
-    ['Sample ring wait', percent((result ?? progress).ring_wait_ratio), 'Share of step time spent waiting for samples from a neighbour'],
+    ['Training loss', fixed(progress.loss), 'Mean over the workers', result ? 'mean of the last epoch' : 'latest step'],
+    testFact(job.status),
+    ['Samples/s', thousands((result ?? progress).samples_per_second), 'Total over all workers', result ? 'whole run' : 'latest steps'],
+    ['Exposed communication', percent(exposed(run)), 'Share of step time spent waiting for partners', 'whole run'],
+    ['Sample ring wait', percent(run.ring_wait_ratio), 'Share of step time spent waiting for samples from a neighbour', 'whole run'],
     ['Workers', `${members(job).length}/${job.spec.workers.max}`],
   ];
 }

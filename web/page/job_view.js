@@ -27,7 +27,8 @@ export class JobView {
     this.workers = new Table({
       caption: 'Workers of this job', key: (worker) => worker.name,
       columns: workerColumns('rank', 'name', 'state', 'step', 'loss', 'speed', 'exposed', 'ring', 'skipped', 'host', 'transport', 'device', 'heartbeat', 'reason')});
-    this.members = h('section', {'aria-label': 'Workers'}, h('h2', {}, 'Workers'), this.workers.element);
+    this.members = h('section', {'aria-label': 'Workers'}, h('h2', {}, 'Workers'),
+      h('p', {class: 'note'}, "Each worker's own figures, from its latest report."), this.workers.element);
     this.workers.element.classList.add('card');
     this.outcome = new Outcome();
     this.events = new Events();

@@ -45,7 +45,7 @@ const COLUMNS = [
   {title: 'ETA', explain: 'Estimated time remaining', value: (row) => (trains(row.job) ? progressOf(row)?.eta_seconds : null),
     text: (row) => (trains(row.job) ? duration(progressOf(row)?.eta_seconds) : ''), number: true},
   {title: 'Accuracy', explain: 'On the test set', value: ({job}) => accuracyOf(job), text: ({job}) => percent(accuracyOf(job)), number: true},
-  {title: 'Loss', value: (row) => (begun(row.job) ? progressOf(row).loss : null),
+  {title: 'Training loss', value: (row) => (begun(row.job) ? progressOf(row).loss : null),
     text: (row) => fixed(begun(row.job) ? progressOf(row).loss : null), number: true, minor: true},
   {title: 'Samples/s', value: (row) => (begun(row.job) ? progressOf(row).samples_per_second : null),
     text: (row) => thousands(begun(row.job) ? progressOf(row).samples_per_second : null), number: true, minor: true},

@@ -125,7 +125,7 @@ export class PartnerGraph {
     this.index = index;
     const step = this.steps[index];
     if (!step) return setText(this.said, '');
-    setText(this.said, `step ${thousands(step.step)}`);
+    setText(this.said, `replay of step ${thousands(step.step)}`);
     if (this.drawn) {
       const size = this.workers.length;
       this.ways = step.pairs.map(([from, to]) => bow(placeOf(from, size), placeOf(to, size)));
