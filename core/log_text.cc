@@ -3,14 +3,22 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "core/control_characters.h"
 
 namespace gg {
+namespace {
+
+std::string LogEscaped(absl::string_view text) {
+  return EscapeUnicodeControls(absl::Utf8SafeCEscape(text));
+}
+
+}  // namespace
 
 std::string LogLineOf(absl::string_view text) {
   for (const char c : text) {
-    if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) return absl::Utf8SafeCEscape(text);
+    if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) return LogEscaped(text);
   }
-  return std::string(text);
+  return EscapeUnicodeControls(text);
 }
 
 void AppendLogField(absl::string_view key, absl::string_view value, std::string* line) {
@@ -19,7 +27,7 @@ void AppendLogField(absl::string_view key, absl::string_view value, std::string*
   if (one_word) {
     absl::StrAppend(line, LogLineOf(value));
   } else {
-    absl::StrAppend(line, "\"", absl::Utf8SafeCEscape(value), "\"");
+    absl::StrAppend(line, "\"", LogEscaped(value), "\"");
   }
 }
 

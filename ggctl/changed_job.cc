@@ -13,9 +13,9 @@ void ShowChanged(Session& session, const gossipgrad::v1::Job& job, const std::st
   if (IsDocument(output)) {
     WriteDocument(session, JobToJson(job), output);
   } else if (output == "name") {
-    session.Print(absl::StrCat(name, "\n"));
+    session.PrintLine(name);
   } else if (!what.empty()) {
-    session.Print(absl::StrCat(name, " ", what, "\n"));
+    session.PrintLine(absl::StrCat(name, " ", what));
   }
 }
 

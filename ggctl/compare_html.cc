@@ -219,7 +219,7 @@ std::string ComparisonToHtml(const Comparison& comparison) {
   page.Paragraph(
       "Settings shared by all methods; each method also sets exchange.algorithm and the settings "
       "after its name.");
-  page.Code(JsonToYaml(JobFileJson(comparison.spec)));
+  page.Code(JsonToYaml(JobFileDocument(comparison.spec)));
   return page.Html();
 }
 

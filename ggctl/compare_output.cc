@@ -7,6 +7,7 @@
 #include "ggctl/compare_html.h"
 #include "ggctl/compare_text.h"
 #include "ggctl/format.h"
+#include "ggctl/jobfile/text.h"
 #include "ggctl/out_file.h"
 #include "ggctl/output.h"
 #include "ggctl/tables.h"
@@ -68,7 +69,7 @@ void CompareOutput::WriteForm(Session& to, const Comparison& comparison) const {
   } else if (form_ == "html") {
     *to.out << ComparisonToHtml(comparison) << std::flush;
   } else {
-    if (comparison.interrupted) *to.out << InterruptedText(comparison) << "\n\n";
+    if (comparison.interrupted) *to.out << Printable(InterruptedText(comparison)) << "\n\n";
     *to.out << Tables(comparison) << std::flush;
   }
 }

@@ -72,7 +72,9 @@ absl::StatusOr<CompareItem> ParseItem(absl::string_view text) {
   GG_ASSIGN_OR_RETURN(const std::vector<absl::string_view> parts, Split(text, ':'));
   for (const absl::string_view part : parts) {
     if (first) {
-      item.algorithm = std::string(part);
+      GG_ASSIGN_OR_RETURN(const FieldValue name,
+                          ParseScalar(*FindField(absl::StrCat("spec.", kAlgorithm)), part));
+      item.algorithm = ValueToText(name);
       first = false;
       if (part.empty() || part.find('=') != absl::string_view::npos) {
         return absl::InvalidArgumentError(
@@ -86,11 +88,11 @@ absl::StatusOr<CompareItem> ParseItem(absl::string_view text) {
           absl::StrCat("--algorithms: expected FIELD=VALUE after each ':' of \"", text,
                        "\", got \"", part, "\""));
     }
-    absl::string_view path = part.substr(0, equals);
-    absl::ConsumePrefix(&path, "spec.");
+    const std::string canonical = CanonicalPath(part.substr(0, equals));
+    const absl::string_view path = absl::StripPrefix(canonical, "spec.");
     const bool whole = path.find('.') != absl::string_view::npos ||
                        FindSection(absl::StrCat("spec.", path)) != nullptr;
-    std::string field = whole ? std::string(path) : absl::StrCat("exchange.", path);
+    std::string field = whole ? std::string(path) : CanonicalPath(absl::StrCat("exchange.", path));
     if (field == kAlgorithm) {
       return absl::InvalidArgumentError(
           absl::StrCat("--algorithms: \"", text,

@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ggctl/contexts.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "core/spec/suggest.h"
 #include "core/status.h"
 #include "ggctl/advice.h"
 #include "ggctl/file_lock.h"
 #include "ggctl/format.h"
+#include "ggctl/jobfile/environment.h"
 #include "ggctl/jobfile/job_file.h"
 #include "ggctl/jobfile/spec_writer.h"
 #include "ggctl/jobfile/text.h"
@@ -58,13 +62,24 @@ absl::Status TakeText(const YamlNode& value, std::string* text) {
 }
 
 // Calls `take(key, value)` for each member of a mapping; nothing at all is an empty one.
+// A key is passed in the spelling of `known`; without `known`, keys are the user's own names.
 template <typename Take>
-absl::Status ForEachMember(const YamlNode& node, Take take) {
+absl::Status ForEachMember(const YamlNode& node, const std::vector<std::string>& known, Take take) {
   if (node.kind == YamlNode::Kind::kNull) return absl::OkStatus();
   if (node.kind != YamlNode::Kind::kMap)
     return MistakeAt(node, absl::StrCat("expected a mapping, got ", KindName(node.kind)));
-  for (size_t i = 0; i + 1 < node.items.size(); i += 2)
-    GG_RETURN_IF_ERROR(take(node.items[i], node.items[i + 1]));
+  std::set<std::string> seen;
+  for (size_t i = 0; i + 1 < node.items.size(); i += 2) {
+    const YamlNode& key = node.items[i];
+    const auto meant = std::find_if(known.begin(), known.end(), [&](const std::string& name) {
+      return SameName(name, key.text);
+    });
+    if (!known.empty() && meant == known.end()) return UnknownKey(key, known);
+    const std::string& name = known.empty() ? key.text : *meant;
+    if (!seen.insert(name).second)
+      return MistakeAt(key, absl::StrCat("\"", name, "\" is given twice; remove one"));
+    GG_RETURN_IF_ERROR(take(name, node.items[i + 1]));
+  }
   return absl::OkStatus();
 }
 
@@ -72,14 +87,13 @@ absl::StatusOr<Context> ContextOf(const YamlNode& node, const std::string& folde
   Context context;
   std::vector<std::string> known;
   for (const ContextField& field : kContextFields) known.emplace_back(field.name);
-  GG_RETURN_IF_ERROR(ForEachMember(node, [&](const YamlNode& key, const YamlNode& value) {
-    for (const ContextField& field : kContextFields) {
-      if (key.text == field.name) return TakeText(value, &(context.*field.member));
-    }
-    return UnknownKey(key, known);
+  GG_RETURN_IF_ERROR(ForEachMember(node, known, [&](const std::string& key, const YamlNode& value) {
+    const ContextField* field = std::ranges::find(kContextFields, key, &ContextField::name);
+    return TakeText(value, &(context.*field->member));
   }));
-  if (!context.tls.empty())
-    context.tls = (fs::path(folder) / context.tls).lexically_normal().string();
+  const absl::StatusOr<std::string> tls = ExpandHome(context.tls, ProcessVariable);
+  if (!tls.ok()) return MistakeAt(node, absl::StrCat("tls: ", tls.status().message()));
+  if (!tls->empty()) context.tls = (fs::path(folder) / *tls).lexically_normal().string();
   if (const absl::Status good = CheckContext(context); !good.ok())
     return MistakeAt(node, good.message());
   return context;
@@ -149,25 +163,26 @@ absl::StatusOr<Contexts> ParseContexts(absl::string_view text, const std::string
     return absl::InvalidArgumentError(
         absl::StrCat("line ", PositionOf(text, bad).line, ": is not valid UTF-8"));
   std::vector<Problem> problems;
-  const YamlNode root = ParseYaml(text, &problems);
+  const YamlNode root = ParseYaml(WithoutLoneCr(text), &problems);
   if (!problems.empty()) {
+    const Problem& first = problems.front();
     return absl::InvalidArgumentError(
-        absl::StrCat("line ", problems.front().position.line, ": ", problems.front().message));
+        absl::StrCat("line ", first.position.line, ": ", first.message,
+                     first.suggestion.empty() ? "" : "; ", first.suggestion));
   }
   Contexts contexts;
   std::string kind = kConfigKind, version = kApiVersion;
-  GG_RETURN_IF_ERROR(ForEachMember(root, [&](const YamlNode& key, const YamlNode& value) {
-    if (key.text == "apiVersion") return TakeText(value, &version);
-    if (key.text == "kind") return TakeText(value, &kind);
-    if (key.text == "current") return TakeText(value, &contexts.current);
-    if (key.text != "contexts")
-      return UnknownKey(key, {"apiVersion", "kind", "current", "contexts"});
-    return ForEachMember(value, [&](const YamlNode& name, const YamlNode& context) {
-      GG_ASSIGN_OR_RETURN(contexts.by_name[name.text], ContextOf(context, folder));
+  const std::vector<std::string> known = {"apiVersion", "kind", "current", "contexts"};
+  GG_RETURN_IF_ERROR(ForEachMember(root, known, [&](const std::string& key, const YamlNode& value) {
+    if (key == "apiVersion") return TakeText(value, &version);
+    if (key == "kind") return TakeText(value, &kind);
+    if (key == "current") return TakeText(value, &contexts.current);
+    return ForEachMember(value, {}, [&](const std::string& name, const YamlNode& context) {
+      GG_ASSIGN_OR_RETURN(contexts.by_name[name], ContextOf(context, folder));
       return absl::OkStatus();
     });
   }));
-  if (kind != kConfigKind || version != kApiVersion) {
+  if (!SameName(kind, kConfigKind) || !SameName(version, kApiVersion)) {
     return absl::InvalidArgumentError(
         absl::StrCat("is ", version, " ", kind, ", expected ", kApiVersion, " ", kConfigKind));
   }

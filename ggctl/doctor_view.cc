@@ -11,6 +11,7 @@
 #include "ggctl/format.h"
 #include "ggctl/job_json.h"
 #include "ggctl/jobfile/job_file.h"
+#include "ggctl/jobfile/text.h"
 #include "ggctl/tables.h"
 
 namespace gg {
@@ -38,7 +39,7 @@ int Count(const DoctorReport& report, Verdict verdict) {
 
 // `text` from column kMargin on, without the margin of its first line.
 std::string Hanging(const std::string& text, int width) {
-  if (width < kMargin + kLeastText) return absl::StrCat(text, "\n");
+  if (width < kMargin + kLeastText) return absl::StrCat(Printable(text), "\n");
   return std::string(absl::StripLeadingAsciiWhitespace(Wrapped(text, kMargin, width)));
 }
 
@@ -144,9 +145,9 @@ ExitCode ExitCodeOf(const DoctorReport& report) {
 
 std::string DoctorToText(const DoctorReport& report, int width) {
   std::string text =
-      absl::StrCat("This machine, ", report.host, ":\n", Lines(report.machine, width));
+      absl::StrCat("This machine, ", Printable(report.host), ":\n", Lines(report.machine, width));
   if (report.facts.has_value()) {
-    absl::StrAppend(&text, "\nThe cluster of ", report.facts->server, ":\n",
+    absl::StrAppend(&text, "\nThe cluster of ", Printable(report.facts->server), ":\n",
                     Lines(report.cluster, width));
     if (report.facts->workers.ok() && report.facts->workers->workers_size() > 0) {
       const v1::ProbeWorkersResponse& workers = *report.facts->workers;

@@ -19,6 +19,7 @@
 #include "ggctl/job_workers.h"
 #include "ggctl/jobfile/text.h"
 #include "ggctl/progress.h"
+#include "ggctl/shell_word.h"
 
 namespace gg {
 
@@ -32,16 +33,18 @@ constexpr absl::Duration kToldAfter = absl::Seconds(3);
 constexpr absl::Duration kLastQuestion = absl::Seconds(2);
 
 // For who waits no longer.
-std::string Farewell(const v1::Job& job) {
-  const std::string& name = job.spec().name();
-  if (job.state() == v1::JOB_STATE_PAUSED)
-    return absl::StrCat("job/", name, " stays paused.\n  resume it:        ggctl resume ", name);
-  if (IsPausing(job)) {
-    return absl::StrCat("job/", name,
-                        " pauses at its next checkpoint.\n  resume it:        ggctl resume ", name);
+void Farewell(Session& session, const v1::Job& job) {
+  const std::string name = ShellWord(job.spec().name());
+  const bool paused = job.state() == v1::JOB_STATE_PAUSED;
+  if (paused || IsPausing(job)) {
+    session.Hint(
+        absl::StrCat("job/", name, paused ? " stays paused." : " pauses at its next checkpoint."));
+    session.Hint(absl::StrCat("  resume it:        ggctl resume ", name));
+    return;
   }
-  return absl::StrCat("job/", name, " continues.\n  follow it again:  ggctl watch ", name,
-                      "\n  stop it:          ggctl cancel ", name);
+  session.Hint(absl::StrCat("job/", name, " continues."));
+  session.Hint(absl::StrCat("  follow it again:  ggctl watch ", name));
+  session.Hint(absl::StrCat("  stop it:          ggctl cancel ", name));
 }
 
 ExitCode TimedOut(Session& session, const JobClient& client, const std::string& name,
@@ -57,7 +60,7 @@ ExitCode TimedOut(Session& session, const JobClient& client, const std::string& 
   }
   session.Fail(ExitCode::kTimedOut,
                absl::StrCat("job/", last->spec().name(), " is not ", options.awaited, " yet"));
-  session.Hint(Farewell(*last));
+  Farewell(session, *last);
   return ExitCode::kTimedOut;
 }
 
@@ -149,7 +152,7 @@ ExitCode FollowJob(Session& session, Signals* signals, JobClient* client, std::s
     }
     if (Signals::IsStop(signal)) {
       view->Finish();
-      if (!last->id().empty()) session.Hint(Farewell(*last));
+      if (!last->id().empty()) Farewell(session, *last);
       return ExitCode::kInterrupted;
     }
     if (now >= deadline) {

@@ -114,7 +114,7 @@ absl::StatusOr<absl::Duration> ParseTimeOption(absl::string_view option, const s
 std::string Wrapped(absl::string_view text, int indent, int width) {
   const std::string margin(static_cast<size_t>(indent), ' ');
   std::string out, line;
-  for (const absl::string_view word : absl::StrSplit(text, ' ', absl::SkipEmpty())) {
+  for (const absl::string_view word : absl::StrSplit(Printable(text), ' ', absl::SkipEmpty())) {
     if (!line.empty() && indent + TerminalColumns(line) + 1 + TerminalColumns(word) > width) {
       absl::StrAppend(&out, margin, line, "\n");
       line.clear();

@@ -55,7 +55,7 @@ std::string BareName(const std::string& given, absl::string_view kind = "job");
 // Takes "job/NAME" in one word apart: `*kind` becomes "job", and NAME the first of `*names`.
 void SplitKind(std::string* kind, std::vector<std::string>* names);
 
-// `text` broken at spaces to lines of at most `width` columns, each after `indent` spaces.
+// Printable(`text`), broken at spaces to lines of at most `width` columns, each after `indent` spaces.
 std::string Wrapped(absl::string_view text, int indent, int width);
 
 // Of all states that a job can have.

@@ -153,7 +153,10 @@ void CheckPrecision(const JobSpec& spec, const JobPlace& place, Findings& found)
   std::vector<FieldError>& findings = place.here ? found.errors : found.warnings;
   findings.push_back(
       {"spec.train.precision",
-       absl::StrCat("device onednn", spec.workers.device == "auto" ? ", which auto selects," : "",
+       absl::StrCat("device onednn",
+                    spec.workers.device == "onednn"
+                        ? ""
+                        : absl::StrCat(", which ", spec.workers.device, " selects,"),
                     " does not compute in bf16 on this CPU, which lacks AVX-512 BF16"),
        "use fp32"});
 }

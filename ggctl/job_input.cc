@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "core/spec/schema.h"
 #include "ggctl/option_checks.h"
 
 namespace gg {
@@ -94,9 +95,9 @@ void AddWorkersOption(CLI::App& app, std::optional<int64_t>* workers) {
 
 std::string SetOf(const JobInput& input, std::initializer_list<absl::string_view> paths) {
   for (const std::string& set : input.sets) {
-    absl::string_view path =
-        absl::StripAsciiWhitespace(absl::string_view(set).substr(0, set.find('=')));
-    absl::ConsumePrefix(&path, "spec.");
+    const std::string canonical =
+        CanonicalPath(absl::StripAsciiWhitespace(absl::string_view(set).substr(0, set.find('='))));
+    const absl::string_view path = absl::StripPrefix(canonical, "spec.");
     if (std::find(paths.begin(), paths.end(), path) != paths.end()) return set;
   }
   return "";

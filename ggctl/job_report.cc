@@ -235,7 +235,7 @@ std::string ReportToHtml(const JobReport& report) {
   AddEvents(job, labels, page);
   AddWorkers(job, page);
   page.Heading("Settings");
-  page.Code(JsonToYaml(JobFileJson(FromProto(job.spec()))));
+  page.Code(JsonToYaml(JobFileDocument(FromProto(job.spec()))));
   page.Paragraph(report.origin);
   return page.Html();
 }

@@ -24,7 +24,7 @@ std::vector<nlohmann::ordered_json> DocumentsAt(const Listing& listing,
 }
 
 void PrintNames(Session& session, const Listing& listing, const std::vector<size_t>& places) {
-  for (const size_t place : places) session.Print(absl::StrCat(listing.entries[place].name, "\n"));
+  for (const size_t place : places) session.PrintLine(listing.entries[place].name);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "ggctl/cluster/signals.h"
@@ -90,7 +91,13 @@ void AddListForm(CLI::App& app, ListForm* form) {
 
 ExitCode ShowList(Session& session, const ListForm& form, const LookAtList& look) {
   absl::StatusOr<ListPrinter> printer = ListPrinter::Make(form);
-  if (!printer.ok()) return session.Fail(printer.status());
+  if (!printer.ok()) {
+    // Further lines show the user's own path, with a caret under the mistake.
+    const std::vector<std::string> lines = absl::StrSplit(printer.status().message(), '\n');
+    const ExitCode code = session.Fail(ExitCodeOf(printer.status()), lines.front());
+    for (size_t i = 1; i < lines.size(); ++i) session.Hint(lines[i]);
+    return code;
+  }
   if (form.watch) return WatchList(session, *printer, look);
   JobClient client = session.Client();
   const absl::StatusOr<Listing> listing = look(client);

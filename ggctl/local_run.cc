@@ -21,6 +21,7 @@
 #include "ggctl/format.h"
 #include "ggctl/job_follower.h"
 #include "ggctl/job_json.h"
+#include "ggctl/jobfile/environment.h"
 #include "ggctl/output.h"
 #include "ggctl/progress.h"
 #include "ggctl/shell_word.h"
@@ -85,8 +86,9 @@ void TellHowToGoOn(Session& session, const JobSpec& spec, const std::string& job
   std::error_code error;
   for (fs::directory_iterator at(run, error), end; !error && at != end; at.increment(error)) {
     if (!absl::StartsWith(at->path().filename().string(), "checkpoint-")) continue;
-    session.Hint(absl::StrCat("to resume from its checkpoints, add to the same command: --set ",
-                              ShellWord(absl::StrCat("checkpoint.resume_from=", run.string()))));
+    session.Hint(absl::StrCat(
+        "to resume from its checkpoints, add to the same command: --set ",
+        ShellWord(absl::StrCat("checkpoint.resume_from=", EscapeVariables(run.string())))));
     return;
   }
 }

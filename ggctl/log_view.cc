@@ -10,6 +10,7 @@
 #include "core/rng.h"
 #include "ggctl/cells.h"
 #include "ggctl/format.h"
+#include "ggctl/jobfile/spec_writer.h"
 #include "ggctl/jobfile/text.h"
 
 namespace gg {
@@ -52,7 +53,7 @@ void LogView::Show(const WorkerLine& line) {
                                        {"level", line.line.level()},
                                        {"message", line.line.message()},
                                        {"fields", FieldsOf(line.line)}};
-  *out_ << json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) << std::endl;
+  *out_ << JsonToText(json) << std::endl;
 }
 
 std::string LogView::Text(const WorkerLine& line) {

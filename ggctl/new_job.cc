@@ -107,7 +107,7 @@ constexpr int kCommentColumn = 36;
 
 // "epochs: 5", with text in quotes where YAML wants them.
 std::string LineFor(const Field& field, const FieldValue& value) {
-  std::string text = JsonToYaml(ValueToJson(value));
+  std::string text = JsonToYaml(WithEscapedVariables(ValueToJson(value)));
   text.pop_back();  // the end of the line
   const bool is_float = field.type == FieldType::kFloat || field.type == FieldType::kFloatOrList;
   return absl::StrCat(field.leaf(), ": ", is_float ? absl::StripSuffix(text, ".0") : text);

@@ -12,8 +12,7 @@ namespace {
 
 void WriteIndented(Session& session, const nlohmann::ordered_json& document,
                    const std::string& output, int indent) {
-  const std::string text =
-      document.dump(indent, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
+  const std::string text = JsonToText(document, indent);
   // Through text, so that YAML holds no bytes either that JSON would not.
   *session.out << (output == "yaml" ? JsonToYaml(nlohmann::ordered_json::parse(text)) : text + "\n")
                << std::flush;

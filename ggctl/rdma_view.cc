@@ -7,6 +7,7 @@
 #include "absl/strings/str_format.h"
 #include "ggctl/format.h"
 #include "ggctl/jobfile/job_file.h"
+#include "ggctl/jobfile/text.h"
 
 namespace gg {
 namespace {
@@ -154,7 +155,7 @@ std::string RdmaToText(const RdmaView& view) {
   if (!view.survey.devices.empty()) absl::StrAppend(&text, "\n", Table(PortRows(view.survey)));
   if (view.survey.port.ok()) {
     for (const std::string& other : view.survey.port->passed_over) {
-      absl::StrAppend(&text, "not used: ", other, "\n");
+      absl::StrAppend(&text, "not used: ", Printable(other), "\n");
     }
   }
   if (view.figures.has_value() && view.figures->ok()) {
@@ -166,7 +167,8 @@ std::string RdmaToText(const RdmaView& view) {
   }
   const std::vector<std::string> problems = ProblemsOf(view);
   absl::StrAppend(&text, "\n", problems.empty() ? "Workers of this machine can use RDMA.\n" : "");
-  for (const std::string& problem : problems) absl::StrAppend(&text, "PROBLEM: ", problem, "\n");
+  for (const std::string& problem : problems)
+    absl::StrAppend(&text, "PROBLEM: ", Printable(problem), "\n");
   return text;
 }
 

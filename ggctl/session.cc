@@ -27,7 +27,7 @@ JobClient Session::Client() const {
 }
 
 ExitCode Session::Fail(ExitCode code, const std::string& message) {
-  *err << (err_terminal.color ? "\x1b[1;31merror:\x1b[0m " : "error: ") << PrintableLines(message)
+  *err << (err_terminal.color ? "\x1b[1;31merror:\x1b[0m " : "error: ") << Printable(message)
        << std::endl;
   return code;
 }
@@ -48,12 +48,12 @@ ExitCode Session::FailForJob(JobClient* client, const std::string& name,
 }
 
 void Session::Warn(const std::string& message) {
-  *err << (err_terminal.color ? "\x1b[1;33mwarning:\x1b[0m " : "warning: ")
-       << PrintableLines(message) << std::endl;
+  *err << (err_terminal.color ? "\x1b[1;33mwarning:\x1b[0m " : "warning: ") << Printable(message)
+       << std::endl;
 }
 
 void Session::Hint(const std::string& message) {
-  *err << PrintableLines(message) << std::endl;
+  *err << Printable(message) << std::endl;
 }
 
 void Session::HintMore(size_t count) {
@@ -63,6 +63,10 @@ void Session::HintMore(size_t count) {
 
 void Session::Print(const std::string& text) {
   *out << PrintableLines(text) << std::flush;
+}
+
+void Session::PrintLine(const std::string& line) {
+  *out << Printable(line) << std::endl;
 }
 
 absl::Status AboutJob(JobClient* client, const std::string& name, const absl::Status& status) {

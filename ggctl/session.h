@@ -2,8 +2,9 @@
 //
 // What every verb works with: the two output streams, the terminals behind them, and the
 // coordinator. Data goes to `out` and nothing else does; progress, hints, warnings and errors go to
-// `err`. What job files, coordinators and workers wrote reaches a terminal through Print, Fail, Warn
-// and Hint alone (or Printable), which take control characters out of it. Thread-safety: thread-compatible.
+// `err`. What job files, coordinators and workers wrote must not add lines or reach a terminal as
+// control characters: Fail, Warn, Hint and PrintLine each write exactly one line.
+// Thread-safety: thread-compatible.
 #ifndef GOSSIPGRAD_GGCTL_SESSION_H_
 #define GOSSIPGRAD_GGCTL_SESSION_H_
 
@@ -47,8 +48,10 @@ struct Session {
   void Hint(const std::string& message);
   // "... and 7 more" after a list of `count` problems that was cut.
   void HintMore(size_t count);
-  // Data for people; documents for programs are written to `out` as they are.
+  // Data for people; documents for programs go through ggctl/output.h. Print keeps line breaks, so
+  // others' text in it must have passed Printable, Table, Fit or Wrapped.
   void Print(const std::string& text);
+  void PrintLine(const std::string& line);
 };
 
 // The error of a call about the job `name`, as people need it: an unknown one with a "did you mean".

@@ -9,10 +9,12 @@
 #include <string>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/string_view.h"
+#include "ggctl/jobfile/text.h"
 
 namespace gg {
 
@@ -22,6 +24,8 @@ inline std::string ShellWord(absl::string_view text) {
     return absl::ascii_isalnum(c) || absl::StrContains("%+,-./:=@_", static_cast<char>(c));
   });
   if (plain) return std::string(text);
+  // Shown as they are, control characters would be replaced, and the command would be another.
+  if (Printable(text) != text) return absl::StrCat("$'", absl::CEscape(text), "'");
   return absl::StrCat("'", absl::StrReplaceAll(text, {{"'", "'\\''"}}), "'");
 }
 

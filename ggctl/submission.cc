@@ -10,6 +10,7 @@
 #include "ggctl/follow_logs.h"
 #include "ggctl/format.h"
 #include "ggctl/job_json.h"
+#include "ggctl/jobfile/spec_writer.h"
 #include "ggctl/option_checks.h"
 #include "ggctl/output.h"
 #include "proto/json/spec/spec_json.h"
@@ -70,7 +71,7 @@ ExitCode Submission::DryRun(const JobSpec& spec) {
     if (!job.ok()) return session_.Fail(job.status());
   }
   if (IsDocument(options_.output)) {
-    WriteDocument(session_, JobFileJson(spec), options_.output);
+    WriteDocument(session_, JobFileDocument(spec), options_.output);
   } else {
     *session_.out << "job/" << spec.name << (options_.output == "name" ? "" : " accepted (dry run)")
                   << std::endl;
@@ -114,13 +115,13 @@ ExitCode Submission::Submit(const JobSpec& spec, const std::string& done) {
     return code;
   }
   if (!document)
-    *session_.out << "job/" << spec.name << (output == "name" ? "" : " " + done) << std::endl;
+    session_.PrintLine(absl::StrCat("job/", spec.name, output == "name" ? "" : " " + done));
   ExitCode code = ExitCode::kOk;
   if (stays()) {
     code = StayWith(&*job);
   } else if (output.empty()) {
-    session_.Hint(absl::StrCat("  follow it:  ggctl watch ", spec.name,
-                               "\n  inspect it: ggctl describe job ", spec.name));
+    session_.Hint(absl::StrCat("  follow it:  ggctl watch ", spec.name));
+    session_.Hint(absl::StrCat("  inspect it: ggctl describe job ", spec.name));
   }
   if (document) WriteDocument(session_, JobToJson(*job), output);
   if (stays() && output.empty() && IsFinal(job->state())) session_.Print(Summary(*job));

@@ -57,7 +57,7 @@ ExitCode TakeSnapshot(Session& session, const std::string& out) {
     end = fetching.Wait(now + absl::Milliseconds(50));
   }
   if (end->ok()) {
-    session.Print(absl::StrCat("Wrote ", out, "\n"));
+    session.PrintLine(absl::StrCat("Wrote ", out));
     return ExitCode::kOk;
   }
   if (interrupted) return ExitCode::kInterrupted;

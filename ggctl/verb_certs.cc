@@ -11,6 +11,7 @@
 #include "ggctl/format.h"
 #include "ggctl/option_checks.h"
 #include "ggctl/out_file.h"
+#include "ggctl/shell_word.h"
 #include "ggctl/verb.h"
 #include "security/authority.h"
 
@@ -40,8 +41,8 @@ ExitCode Issue(Session& session, IssueOptions options) {
   const absl::StatusOr<std::string> made =
       IssueCertificate(options.folder, options.wish, RealClock().Now());
   if (!made.ok()) return session.Fail(OfThisMachine(made.status()));
-  session.Print(absl::StrCat(*made, "\n"));
-  session.Hint(absl::StrCat("for ", UseOf(*role, *made)));
+  session.PrintLine(*made);
+  session.Hint(absl::StrCat("for ", UseOf(*role, ShellWord(*made))));
   return ExitCode::kOk;
 }
 
@@ -58,7 +59,7 @@ Action AddCertsInit(CLI::App& app) {
     }
     session.Hint(absl::StrCat("anyone who can read ", *folder,
                               "/ca.key can grant access to the cluster; `ggctl certs issue ",
-                              *folder, " --role ... --name ...` issues certificates"));
+                              ShellWord(*folder), " --role ... --name ...` issues certificates"));
     return ExitCode::kOk;
   };
 }

@@ -50,11 +50,13 @@ bool IsFolder(const std::string& given) {
 std::string WhereElse(const v1::Job& job, const std::string& folder) {
   std::set<std::string> hosts;
   for (const v1::WorkerStatus& worker : job.workers()) {
-    if (!worker.host().empty()) hosts.insert(worker.host());
+    // scp would take a leading '-' for an option.
+    if (!worker.host().empty() && worker.host()[0] != '-') hosts.insert(worker.host());
   }
   if (hosts.empty()) return "; they are on the machines of its workers";
-  return absl::StrCat("; they are on ", absl::StrJoin(hosts, ", "), ": `scp -r ", *hosts.begin(),
-                      ":", ShellWord(folder), " .`, then pass the directory");
+  return absl::StrCat("; they are on ", absl::StrJoin(hosts, ", "), ": `scp -r ",
+                      ShellWord(*hosts.begin()), ":", ShellWord(folder),
+                      " .`, then pass the directory");
 }
 
 // The checkpoint that the options name. `*job` stays empty where a folder is named.
@@ -84,7 +86,7 @@ ExitCode PullCheckpoint(Session& session, const CheckpointOptions& options) {
   if (!found.ok()) return FailToLocate(session, &client, options, job, found.status());
   const auto copied = CopyCheckpoint(*found, options.out);
   if (!copied.ok()) return session.Fail(OfThisMachine(copied.status()));
-  session.Print(absl::StrCat("Copied ", found->replicas.size(), " replicas to ", *copied, "\n"));
+  session.PrintLine(absl::StrCat("Copied ", found->replicas.size(), " replicas to ", *copied));
   return ExitCode::kOk;
 }
 
@@ -123,7 +125,7 @@ ExitCode ExportCheckpoint(Session& session, CheckpointOptions options) {
   if (!content.ok()) return session.Fail(OfThisMachine(content.status()));
   const auto size = WriteModelFiles(*content);
   if (!size.ok()) return session.Fail(size.status());
-  session.Print(absl::StrCat("Wrote ", options.out, ": ", found->name, ", ", *size, "\n"));
+  session.PrintLine(absl::StrCat("Wrote ", options.out, ": ", found->name, ", ", *size));
   return ExitCode::kOk;
 }
 

@@ -23,7 +23,7 @@ ExitCode ChangeAndSay(Session& session, const std::string& name, const char* ver
                       absl::FunctionRef<absl::Status(Contexts*)> change) {
   const absl::Status changed = ChangeContexts(session.contexts_file, change);
   if (!changed.ok()) return session.Fail(changed);
-  session.Print(absl::StrCat("context/", name, " ", verbed, "\n"));
+  session.PrintLine(absl::StrCat("context/", name, " ", verbed));
   return ExitCode::kOk;
 }
 
@@ -69,7 +69,7 @@ Action AddConfigGetContexts(CLI::App& app) {
     if (IsDocument(*output)) {
       WriteDocument(session, ContextsToJson(*contexts), *output);
     } else if (*output == "name") {
-      for (const std::string& name : contexts->Names()) session.Print(name + "\n");
+      for (const std::string& name : contexts->Names()) session.PrintLine(name);
     } else if (contexts->by_name.empty()) {
       session.Hint(
           "no contexts; create one with `ggctl config set-context NAME --server HOST:PORT`");
@@ -85,7 +85,7 @@ Action AddConfigCurrentContext(CLI::App&) {
     const absl::StatusOr<Contexts> contexts = ReadContexts(session.contexts_file);
     if (!contexts.ok()) return session.Fail(contexts.status());
     if (contexts->current.empty()) return session.Fail(ExitCode::kNotFound, "no context is in use");
-    session.Print(contexts->current + "\n");
+    session.PrintLine(contexts->current);
     return ExitCode::kOk;
   };
 }

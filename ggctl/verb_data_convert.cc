@@ -13,7 +13,6 @@
 #include "ggctl/data/survey_view.h"
 #include "ggctl/format.h"
 #include "ggctl/jobfile/spec_writer.h"
-#include "ggctl/jobfile/text.h"
 #include "ggctl/option_checks.h"
 #include "ggctl/output.h"
 #include "ggctl/seed_option.h"
@@ -71,7 +70,7 @@ void ShowConverted(Session& session, const DataConvertOptions& options, const Op
                             result.train.shards + result.test.shards, " shards (",
                             Bytes(static_cast<double>(result.train.bytes + result.test.bytes)),
                             "). For the job file:"));
-  session.Print(JsonToYaml({{"data", section}}));
+  session.Print(JsonToYaml(WithEscapedVariables({{"data", section}})));
 }
 
 absl::Status ConvertData(Session& session, const DataConvertOptions& options) {
@@ -121,7 +120,7 @@ Action AddDataConvert(CLI::App& app) {
   return [options](Session& session) {
     const absl::Status status = ConvertData(session, *options);
     return status.ok() ? ExitCode::kOk
-                       : session.Fail(ConvertExitCode(status), Printable(status.message()));
+                       : session.Fail(ConvertExitCode(status), std::string(status.message()));
   };
 }
 

@@ -17,7 +17,6 @@
 #include "ggctl/data/survey.h"
 #include "ggctl/data/survey_view.h"
 #include "ggctl/job_input.h"
-#include "ggctl/jobfile/text.h"
 #include "ggctl/option_checks.h"
 #include "ggctl/out_file.h"
 #include "ggctl/output.h"
@@ -51,13 +50,15 @@ std::optional<JobSpec> JobToInspect(Session& session, const DataInspectOptions& 
                                           : ReadJob(session, options.job, JobPlace(), code);
   if (!input.has_value()) return std::nullopt;
   input->more_checks = nullptr;  // the model file may be yet to be exported
-  if (!options.path.empty())
-    input->overrides.push_back({absl::StrCat("data.path=", options.path), "DIR"});
+  // The shell has expanded it already.
+  const std::string path = options.path.empty() ? "" : AbsoluteDataPath(options.path);
+  if (!path.empty())
+    input->overrides.push_back({absl::StrCat("data.path=", EscapeVariables(path)), "DIR"});
   JobFile file = ParseJobFile(*input);
   file.warnings.clear();  // they are for `validate`
   std::optional<JobSpec> job = CheckJob(session, input->name, std::move(file), code);
   if (job.has_value() && !options.path.empty()) {
-    job->data.path = AbsoluteDataPath(options.path);  // as the shell gave it, without YAML's rules
+    job->data.path = path;
     if (job->data.format == "synthetic") job->data.format = "auto";
   }
   return job;
@@ -125,7 +126,7 @@ Action AddDataInspect(CLI::App& app) {
     const absl::Status status = InspectData(session, *options, *job);
     if (status.ok()) return ExitCode::kOk;
     return session.Fail(absl::IsPermissionDenied(status) ? ExitCode::kDenied : ExitCode::kUsage,
-                        Printable(status.message()));
+                        std::string(status.message()));
   };
 }
 

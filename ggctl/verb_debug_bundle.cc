@@ -241,7 +241,7 @@ ExitCode MakeBundle(Session& session, const BundleOptions& options) {
   const absl::Status written = Bundle(session, &signals, files, answers, name, out);
   if (absl::IsCancelled(written)) return ExitCode::kInterrupted;
   if (!written.ok()) return session.Fail(written);
-  session.Print(absl::StrCat("Wrote ", out, "\n"));
+  session.PrintLine(absl::StrCat("Wrote ", out));
   session.Hint(
       "it contains names of machines, addresses, jobs and files, but no keys, weights or data; "
       "review it before you share it");

@@ -146,11 +146,10 @@ Action AddDelete(CLI::App& app) {
         code = session.FailForJob(&client, id, job.status());
         continue;
       }
-      session.Print(absl::StrCat("job/", job->spec().name(),
-                                 options->output == "name" ? ""
-                                 : options->dry_run        ? " would be deleted"
-                                                           : " deleted",
-                                 "\n"));
+      session.PrintLine(absl::StrCat("job/", job->spec().name(),
+                                     options->output == "name" ? ""
+                                     : options->dry_run        ? " would be deleted"
+                                                               : " deleted"));
     }
     return code;
   };

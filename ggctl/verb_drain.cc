@@ -38,11 +38,11 @@ Action AddDrain(CLI::App& app) {
     if (IsDocument(options->output)) {
       WriteDocument(session, WorkerToJson(*worker), options->output);
     } else if (options->output == "name") {
-      session.Print(absl::StrCat(shown, "\n"));
+      session.PrintLine(shown);
     } else if (options->undo) {
-      session.Print(absl::StrCat(shown, " can take jobs again\n"));
+      session.PrintLine(absl::StrCat(shown, " can take jobs again"));
     } else {
-      session.Print(absl::StrCat(shown, " drained\n"));
+      session.PrintLine(absl::StrCat(shown, " drained"));
       if (!worker->job().empty()) {
         session.Hint(
             absl::StrCat("It leaves job/", worker->job(),

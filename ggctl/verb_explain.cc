@@ -123,8 +123,8 @@ std::string Markdown() {
       "`spec.exchange.graph_file`, `spec.checkpoint.folder`, `spec.checkpoint.resume_from`) are "
       "resolved against the job "
       "file's directory, or against the\n"
-      "current directory if given with `--set`. YAML anchors, aliases and tags are not "
-      "supported.\n");
+      "current directory if given with `--set`. [Spellings, anchors and "
+      "variables](formats/job.md) have their own page.\n");
   for (const Section& section : Sections()) {
     absl::StrAppend(&out, "\n## `", section.path, "`\n\n", section.help, "\n");
     bool head = false;

@@ -9,7 +9,6 @@
 #include "core/spec/data_paths.h"
 #include "ggctl/job_input.h"
 #include "ggctl/jobfile/job_file.h"
-#include "ggctl/jobfile/text.h"
 #include "ggctl/new_job.h"
 #include "ggctl/option_checks.h"
 #include "ggctl/out_file.h"
@@ -36,8 +35,8 @@ ExitCode Init(Session& session, const InitOptions& options) {
             " already exists; overwrite it with --force, or choose another name with --out"));
   }
   const absl::StatusOr<NewJob> job = MakeNewJob(options.wish);
-  if (!job.ok()) return session.Fail(ExitCode::kUsage, Printable(job.status().message()));
-  for (const std::string& warning : job->warnings) session.Warn(Printable(warning));
+  if (!job.ok()) return session.Fail(ExitCode::kUsage, std::string(job.status().message()));
+  for (const std::string& warning : job->warnings) session.Warn(warning);
   for (const std::string& note : job->notes) session.Hint(note);
   const JobSpec& spec = job->spec;
   const std::string text = NewJobFile(spec);
@@ -54,12 +53,12 @@ ExitCode Init(Session& session, const InitOptions& options) {
   if (const absl::Status written = WriteOutFile(options.out, text); !written.ok())
     return session.Fail(written);
   const std::string data = spec.data.path.empty() ? "synthetic data" : DisplayPath(spec.data.path);
-  session.Print(absl::StrCat("Wrote ", options.out, ": ",
-                             spec.model.file.empty() ? spec.model.name : spec.model.file, " on ",
-                             data, "\n"));
+  session.PrintLine(absl::StrCat("Wrote ", options.out, ": ",
+                                 spec.model.file.empty() ? spec.model.name : spec.model.file,
+                                 " on ", data));
   const std::string file = ShellWord(options.out);
-  session.Hint(absl::StrCat("  train here:       ggctl local run -f ", file,
-                            "\n  on a cluster:     ggctl submit -f ", file, " --watch"));
+  session.Hint(absl::StrCat("  train here:       ggctl local run -f ", file));
+  session.Hint(absl::StrCat("  on a cluster:     ggctl submit -f ", file, " --watch"));
   return ExitCode::kOk;
 }
 

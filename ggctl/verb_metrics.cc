@@ -51,7 +51,7 @@ ExitCode ShowMetrics(Session& session, const MetricsOptions& options) {
   if (!options.tensorboard.empty()) {
     const absl::StatusOr<std::string> written = WriteEvents(options.tensorboard, *metrics);
     if (!written.ok()) return session.Fail(written.status());
-    session.Print(absl::StrCat("Wrote ", *written, "\n"));
+    session.PrintLine(absl::StrCat("Wrote ", *written));
     session.Hint(absl::StrCat("  view it: tensorboard --logdir ", ShellWord(options.tensorboard)));
   } else if (IsDocument(options.output)) {
     WriteDocument(session, MetricsToJson(*metrics), options.output);

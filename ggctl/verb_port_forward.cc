@@ -181,7 +181,7 @@ absl::Status Forward(Session& session, const ForwardOptions& options) {
   }
   GG_ASSIGN_OR_RETURN(const int port, Connect(*kubectl, signals, service, options.port));
   const std::string address = absl::StrCat("127.0.0.1:", port);
-  session.Print(address + "\n");
+  session.PrintLine(address);
   session.Hint(absl::StrCat("forwarding to service/", service.name, " in namespace ",
                             service.name_space, " until Ctrl-C"));
   SetContextOfForward(session, context, address, tls);

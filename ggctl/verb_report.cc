@@ -52,7 +52,7 @@ ExitCode WriteReport(Session& session, const ReportOptions& options) {
                               : options.out;
   const absl::Status written = WriteOutFile(out, html);
   if (!written.ok()) return session.Fail(written);
-  session.Print(absl::StrCat("Wrote ", out, "\n"));
+  session.PrintLine(absl::StrCat("Wrote ", out));
   return ExitCode::kOk;
 }
 

@@ -120,7 +120,7 @@ std::optional<JobSpec> NewSpec(Session& session, const v1::Job& job, const Begin
   spec.checkpoint.resume_from = beginning.folder;
   JobFileInput input;
   input.name = absl::StrCat("job/", spec.name);
-  input.text = JsonToYaml(JobFileJson(spec));
+  input.text = JsonToYaml(JobFileDocument(spec));
   std::error_code no_folder;
   input.current_folder = std::filesystem::current_path(no_folder).string();
   for (const std::string& set : options.sets)

@@ -82,7 +82,7 @@ ExitCode ShowTop(Session& session, const TopOptions& options) {
   if (!options.once && session.out_terminal.is_terminal && isatty(STDIN_FILENO) == 1)
     return FollowKeys(session, &signals, client, &screen);
   for (const std::string& line : screen.Draw(StyleFor(session.out_terminal)))
-    session.Print(absl::StrCat(line, "\n"));
+    session.PrintLine(line);
   return ExitCode::kOk;
 }
 

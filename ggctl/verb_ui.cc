@@ -119,7 +119,7 @@ Action AddUi(CLI::App& app) {
     if (!server.ok())
       return session.Fail(ExitCode::kGeneral, std::string(server.status().message()));
     const std::string address = absl::StrCat("http://", (*server)->address(), "/");
-    session.Print(address + "\n");
+    session.PrintLine(address);
     session.Hint("press Ctrl-C to stop");
     WaitForStop(session, &signals, options->open ? OpenInBrowser(address) : -1);
     client.Shutdown();  // calls that the page waits for

@@ -31,7 +31,7 @@ Action AddValidate(CLI::App& app) {
       return code;
     }
     if (IsDocument(options->output)) {
-      WriteDocument(session, JobFileJson(*spec), options->output);
+      WriteDocument(session, JobFileDocument(*spec), options->output);
     } else {
       *session.out << "job/" << spec->name << (options->output == "name" ? "" : " is valid")
                    << std::endl;

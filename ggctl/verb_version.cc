@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "ggctl/format.h"
+#include "ggctl/jobfile/text.h"
 #include "ggctl/output.h"
 #include "ggctl/release_skew.h"
 #include "ggctl/verb.h"
@@ -39,10 +40,12 @@ Action AddVersion(CLI::App& app) {
                           {"protocol_version", info->protocol_version()},
                           {"coordinator_id", info->coordinator_id()},
                           {"uptime_seconds", info->uptime_seconds()}};
-        absl::StrAppend(&text, "server  ", info->version());
+        absl::StrAppend(&text, "server  ", Printable(info->version()));
         if (wide) absl::StrAppend(&text, "  protocol ", info->protocol_version());
         absl::StrAppend(&text, "  up ", ShortDuration(info->uptime_seconds()));
-        if (wide) absl::StrAppend(&text, "  at ", session.server, "  id ", info->coordinator_id());
+        if (wide)
+          absl::StrAppend(&text, "  at ", session.server, "  id ",
+                          Printable(info->coordinator_id()));
         text += '\n';
         if (info->protocol_version() != kProtocolVersion) {
           session.Warn(absl::StrCat("ggctl speaks protocol ", kProtocolVersion,

@@ -50,9 +50,9 @@ ExitCode Wait(Session& session, const WaitOptions& options) {
   if (IsDocument(options.output)) {
     if (!job.id().empty()) WriteDocument(session, JobToJson(job), options.output);
   } else if (met) {
-    session.Print(absl::StrCat(
+    session.PrintLine(absl::StrCat(
         "job/", job.spec().name(),
-        options.output == "name" ? "" : absl::StrCat(" has reached ", options.condition), "\n"));
+        options.output == "name" ? "" : absl::StrCat(" has reached ", options.condition)));
   }
   return code;
 }

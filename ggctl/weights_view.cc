@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "ggctl/format.h"
 #include "ggctl/jobfile/job_file.h"
+#include "ggctl/jobfile/text.h"
 
 namespace gg {
 namespace {
@@ -36,12 +37,12 @@ std::string WeightsToText(const std::string& path, const model::SafetensorsHeade
                     Thousands(static_cast<double>(model::Elements(tensor.shape)))});
   }
   const Totals totals = TotalsOf(header);
-  std::string text = absl::StrCat("Weights:        ", path, "\n\n", Table(rows),
+  std::string text = absl::StrCat("Weights:        ", Printable(path), "\n\n", Table(rows),
                                   "\nTensors:        ", header.tensors.size(), ", ",
                                   Thousands(static_cast<double>(totals.elements)), " elements, ",
                                   Bytes(static_cast<double>(totals.bytes)), "\n");
   for (const auto& [key, value] : header.metadata) {
-    absl::StrAppend(&text, "Metadata:       ", key, " = ", value, "\n");
+    absl::StrAppend(&text, "Metadata:       ", Printable(key), " = ", Printable(value), "\n");
   }
   return text;
 }

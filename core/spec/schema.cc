@@ -4,17 +4,17 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
-#include <system_error>
+#include <optional>
 #include <type_traits>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "core/spec/scalar_text.h"
 #include "core/spec/schema_table.h"
 #include "core/spec/suggest.h"
 #include "core/status.h"
@@ -28,58 +28,6 @@ std::string NumberText(double v) {
   char buffer[64];
   const auto result = std::to_chars(buffer, buffer + sizeof buffer, v);
   return std::string(buffer, result.ptr);
-}
-
-std::string Quoted(absl::string_view text) {
-  constexpr size_t kShown = 60;
-  return absl::StrCat("\"", text.substr(0, kShown), text.size() > kShown ? "..." : "", "\"");
-}
-
-bool IsHex(absl::string_view text) {
-  return text.find_first_of("xX") != absl::string_view::npos;
-}
-
-// Whole numbers only, in plain decimal; "1_000" and "1e3" are refused with a hint rather than read
-// differently.
-template <typename T>
-absl::StatusOr<T> ParseInteger(absl::string_view text, absl::string_view wanted) {
-  absl::string_view digits = absl::StripAsciiWhitespace(text);
-  absl::ConsumePrefix(&digits, "+");
-  // YAML 1.1 reads "010" as 8, YAML 1.2 as 10: nobody can tell what was meant.
-  const absl::string_view magnitude = absl::StripPrefix(digits, "-");
-  if (magnitude.size() > 1 && magnitude[0] == '0' &&
-      std::all_of(magnitude.begin(), magnitude.end(),
-                  [](unsigned char c) { return absl::ascii_isdigit(c); })) {
-    return absl::InvalidArgumentError(absl::StrCat("expected ", wanted, ", got ", Quoted(text),
-                                                   "; write it without leading zeros"));
-  }
-  T value{};
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
-  if (error == std::errc::result_out_of_range) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        Quoted(text), absl::StartsWith(digits, "-") ? " is too small" : " is too large"));
-  }
-  if (error != std::errc() || end != digits.data() + digits.size()) {
-    double d = 0;
-    const bool whole = absl::SimpleAtod(digits, &d) && std::isfinite(d) && std::floor(d) == d &&
-                       std::fabs(d) < 1e15 && !IsHex(digits) && (std::is_signed_v<T> || d >= 0);
-    return absl::InvalidArgumentError(
-        absl::StrCat("expected ", wanted, ", got ", Quoted(text),
-                     whole ? absl::StrCat("; write ", static_cast<int64_t>(d)) : ""));
-  }
-  return value;
-}
-
-absl::StatusOr<bool> ParseBool(absl::string_view text) {
-  const std::string lower = absl::AsciiStrToLower(absl::StripAsciiWhitespace(text));
-  if (lower == "true") return true;
-  if (lower == "false") return false;
-  const bool yes = lower == "yes" || lower == "on" || lower == "1";
-  const bool no = lower == "no" || lower == "off" || lower == "0";
-  return absl::InvalidArgumentError(absl::StrCat("expected true or false, got ", Quoted(text),
-                                                 yes  ? "; write true"
-                                                 : no ? "; write false"
-                                                      : ""));
 }
 
 template <typename T, typename Parse>
@@ -97,18 +45,28 @@ absl::StatusOr<std::vector<T>> ParseList(absl::string_view text, Parse parse) {
   return values;
 }
 
-// Spellings that users bring from torchvision and Hugging Face.
+// The choice that `text` means, or else `text`.
 absl::string_view CanonicalChoice(const Field& field, absl::string_view text) {
-  constexpr struct {
-    absl::string_view path, alias, choice;
-  } kAliases[] = {{"spec.data.format", "imagefolder", "image-folder"},
-                  {"spec.data.format", "image_folder", "image-folder"},
-                  {"spec.data.transform.flip", "true", "horizontal"},
-                  {"spec.data.transform.flip", "false", "none"}};
-  for (const auto& [path, alias, choice] : kAliases) {
-    if (field.path == path && absl::EqualsIgnoreCase(text, alias)) return choice;
+  const std::optional<bool> truth = BoolOfWord(text);
+  absl::string_view meant = text;
+  if (truth == false) meant = "none";
+  if (truth == true && field.path == "spec.data.transform.flip") meant = "horizontal";
+  if (SameName(text, "gpu")) meant = "cuda";
+  for (const absl::string_view choice : field.choices) {
+    if (SameName(meant, choice)) return choice;
   }
   return text;
+}
+
+// The member of `section` that `name` means, or else `name`.
+std::string CanonicalMember(absl::string_view section, absl::string_view name) {
+  absl::string_view meant = name;
+  if (SameName(name, "std")) meant = "stddev";
+  if (SameName(name, "transforms")) meant = "transform";
+  for (const std::string& member : MemberNames(section)) {
+    if (SameName(meant, member)) return member;
+  }
+  return std::string(name);
 }
 
 // The nearest path: its last name and what stands before it are each near enough to be slips. Of the
@@ -238,16 +196,15 @@ const Section* FindSection(absl::string_view path) {
 }
 
 std::string CanonicalPath(absl::string_view path) {
-  constexpr std::pair<absl::string_view, absl::string_view> kAliases[] = {
-      {"data.std", "data.stddev"}, {"data.transforms", "data.transform"}};
-  const absl::string_view spec = absl::StartsWith(path, "spec.") ? "spec." : "";
-  for (const auto& [alias, name] : kAliases) {
-    absl::string_view rest = path.substr(spec.size());
-    if (absl::ConsumePrefix(&rest, alias) && (rest.empty() || rest[0] == '.')) {
-      return absl::StrCat(spec, name, rest);
-    }
+  std::vector<std::string> names = absl::StrSplit(path, '.');
+  const bool in_spec = FindSection("spec." + CanonicalMember("spec", names[0])) != nullptr;
+  std::string section = in_spec ? "spec" : "";
+  for (std::string& name : names) {
+    name = CanonicalMember(section, name);
+    absl::StrAppend(&section, section.empty() ? "" : ".", name);
+    if (FindSection(section) == nullptr) break;  // what follows is a key of the user's
   }
-  return std::string(path);
+  return absl::StrJoin(names, ".");
 }
 
 std::vector<std::string> MemberNames(absl::string_view section_path) {
@@ -341,7 +298,9 @@ absl::StatusOr<FieldValue> ParseScalar(const Field& field, absl::string_view tex
       }
       [[fallthrough]];
     case FieldType::kFloatList: {
-      GG_ASSIGN_OR_RETURN(std::vector<double> v, ParseList<double>(text, ParseFloat));
+      GG_ASSIGN_OR_RETURN(
+          std::vector<double> v,
+          ParseList<double>(text, [](absl::string_view part) { return ParseFloat(part); }));
       return FieldValue(std::move(v));
     }
     case FieldType::kStringMap:
@@ -349,16 +308,6 @@ absl::StatusOr<FieldValue> ParseScalar(const Field& field, absl::string_view tex
       return absl::InvalidArgumentError("expected key: value pairs, got a single value");
   }
   return absl::InternalError("field of unknown type");
-}
-
-absl::StatusOr<double> ParseFloat(absl::string_view text) {
-  double value = 0;
-  // SimpleAtod also takes "inf" and "nan", which no field means, and hexadecimal forms.
-  if (IsHex(text) || !absl::SimpleAtod(absl::StripAsciiWhitespace(text), &value) ||
-      !std::isfinite(value)) {
-    return absl::InvalidArgumentError(absl::StrCat("expected a number, got ", Quoted(text)));
-  }
-  return value;
 }
 
 absl::StatusOr<std::vector<int64_t>> ParseIntList(absl::string_view text) {
@@ -423,8 +372,8 @@ absl::Status SetKey(const Field& map, absl::string_view key, absl::string_view t
 absl::Status ApplyOverride(absl::string_view assignment, JobSpec* spec, std::string* full_path) {
   const size_t equals = assignment.find('=');
   if (equals == absl::string_view::npos || equals == 0) {
-    return absl::InvalidArgumentError(absl::StrCat("expected path=value, got ", Quoted(assignment),
-                                                   ", for example train.epochs=3"));
+    return absl::InvalidArgumentError(absl::StrCat(
+        "expected path=value, got ", QuotedValue(assignment), ", for example train.epochs=3"));
   }
   const std::string path = CanonicalPath(absl::StripAsciiWhitespace(assignment.substr(0, equals)));
   const absl::string_view text = assignment.substr(equals + 1);

@@ -88,8 +88,9 @@ absl::Span<const Section> Sections();
 const Field* FindField(absl::string_view path);
 const Section* FindSection(absl::string_view path);
 
-// The table's spelling of a path that has another: "spec.data.std" is "spec.data.stddev". Works with
-// and without "spec."; other paths are returned as they are.
+// The table's spelling of a path, with or without "spec.": "learningRate.Base" is
+// "learning_rate.base", "spec.data.std" is "spec.data.stddev". Unknown names and the keys of maps
+// stay as they are.
 std::string CanonicalPath(absl::string_view path);
 
 // Names of the direct members of a section, in the order of the table; "" names the top level.
@@ -107,8 +108,6 @@ std::string ValueToText(const FieldValue& value);
 // table's spelling) and checks nothing else.
 // kInvalidArgument with a message that completes "spec.x: ".
 absl::StatusOr<FieldValue> ParseScalar(const Field& field, absl::string_view text);
-// A finite number; one value of a map of float.
-absl::StatusOr<double> ParseFloat(absl::string_view text);
 // "[1, 2]", "1,2" or "1".
 absl::StatusOr<std::vector<int64_t>> ParseIntList(absl::string_view text);
 

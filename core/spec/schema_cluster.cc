@@ -142,10 +142,11 @@ std::vector<Field> ClusterFields() {
       Int("spec.workers.threads", GG_REF(workers.threads), "threads", From(0, 1024),
           "Compute threads per worker. 0 = the worker's own setting: by default all cores it may "
           "use, or its share of them in `ggctl local run`."),
-      Choice("spec.workers.device", GG_REF(workers.device), {"auto", "reference", "onednn", "cuda"},
+      Choice("spec.workers.device", GG_REF(workers.device),
+             {"auto", "cpu", "reference", "onednn", "cuda"},
              "Compute backend. auto: the worker's own setting, by default the fastest CPU backend. "
-             "reference: slow plain loops, for comparison. onednn: the oneDNN library. cuda: the "
-             "first NVIDIA GPU visible to the worker."),
+             "cpu: the fastest CPU backend. reference: slow plain loops, for comparison. onednn: "
+             "the oneDNN library. cuda (or gpu): the first NVIDIA GPU visible to the worker."),
       Choice("spec.workers.transport", GG_REF(workers.transport), {"auto", "rdma", "grpc"},
              "Transport for the exchange. auto: RDMA between workers that both have it, otherwise "
              "gRPC (HTTP/2 over TCP). rdma: RDMA only; the job fails if any two of its workers "

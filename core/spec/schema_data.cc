@@ -54,7 +54,8 @@ std::vector<Field> DataFields() {
              "class. auto: first for idx, cifar10, cifar100 and synthetic; stratified for the "
              "other formats."),
       Ints("spec.data.shape", GG_REF(data.shape), "channels, height, width", From(1, 16384),
-           "Shape of one sample. Used by synthetic only."),
+           "Shape of one sample. Used by synthetic only. If omitted, lists in `mean` and `stddev` "
+           "give the number of channels."),
       Int("spec.data.classes", GG_REF(data.classes), "classes", From(2, 1000000),
           "Number of classes: labels are 0 .. classes-1. Used by idx and synthetic; the other "
           "formats take it from the data."),

@@ -23,6 +23,10 @@ std::string Plain(absl::string_view s) {
 
 }  // namespace
 
+bool SameName(absl::string_view a, absl::string_view b) {
+  return Plain(a) == Plain(b);
+}
+
 int EditDistance(absl::string_view a_text, absl::string_view b_text) {
   const std::string a = Plain(a_text.substr(0, kLongestWord));
   const std::string b = Plain(b_text.substr(0, kLongestWord));

@@ -12,6 +12,9 @@
 
 namespace gg {
 
+// Whether two names differ only in letter case, '-' and '_': batchSize and batch_size.
+bool SameName(absl::string_view a, absl::string_view b);
+
 // Insertions, deletions, substitutions and swaps of neighbours, each counted 1; case, '-' and '_'
 // do not count.
 int EditDistance(absl::string_view a, absl::string_view b);

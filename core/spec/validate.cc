@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -86,6 +87,7 @@ class Checker {
     switch (field.type) {
       case FieldType::kString:
         CheckChoice(field, std::get<std::string>(value));
+        CheckText(field, std::get<std::string>(value));
         break;
       case FieldType::kInt:
         CheckNumber(field, std::get<int64_t>(value), "");
@@ -158,6 +160,20 @@ class Checker {
         near.empty() ? "" : absl::StrCat("did you mean \"", near, "\"?"));
   }
 
+  // A line break or a tab in a path is a slip: a YAML block, or "data\new" in double quotes.
+  void CheckText(const Field& field, const std::string& value) {
+    if (!field.choices.empty() || field.path == "metadata.name")
+      return;  // they have stricter rules
+    const auto control = std::find_if(value.begin(), value.end(),
+                                      [](unsigned char c) { return absl::ascii_iscntrl(c); });
+    if (control == value.end()) return;
+    Add(field.path,
+        absl::StrCat("must not contain control characters, got \"",
+                     absl::CHexEscape(std::string(1, *control)), "\" at byte ",
+                     control - value.begin() + 1),
+        "write it on one line, and in single quotes if it has a backslash");
+  }
+
   void CheckName() {
     const std::string& name = spec_.name;
     if (name.empty()) {
@@ -208,7 +224,7 @@ class Checker {
   }
 
   void CheckGraphFile() {
-    if (limits::IsPath(spec_.exchange.graph_file)) return;
+    if (Has("spec.exchange.graph_file") || limits::IsPath(spec_.exchange.graph_file)) return;
     Add("spec.exchange.graph_file",
         absl::StrCat("must be a path of at most ", limits::kMostPathBytes, " bytes"));
   }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_alone(field_value.cc)
 gg_library(ggctl/jobfile
-  SRCS field_value.cc job_file.cc problem.cc read_file.cc spec_writer.cc text.cc yaml_tree.cc
+  SRCS environment.cc field_value.cc job_file.cc problem.cc read_file.cc spec_writer.cc text.cc yaml_tree.cc
   DEPS core core/spec proto/json/spec
   EXT json
   PRIVATE_EXT yaml

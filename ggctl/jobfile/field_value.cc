@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
+#include "core/spec/scalar_text.h"
 
 namespace gg {
 namespace {
@@ -26,7 +27,7 @@ class Reader {
   ReadValue Run(const YamlNode& node) && {
     const bool is_list = node.kind == YamlNode::Kind::kList;
     // A single value stands for a list of one.
-    const bool fits_list = is_list || (node.kind == YamlNode::Kind::kScalar && !node.quoted);
+    const bool fits_list = is_list || node.kind == YamlNode::Kind::kScalar;
     if (field_.type == FieldType::kStringMap) {
       Map<std::string>(node);
     } else if (field_.type == FieldType::kFloatMap) {
@@ -38,9 +39,6 @@ class Reader {
       List<double>(node);
     } else if (node.kind != YamlNode::Kind::kScalar) {
       Add(node, absl::StrCat("expected ", TypePhrase(field_.type), ", got ", KindName(node.kind)));
-    } else if (node.quoted && field_.type != FieldType::kString) {
-      Add(node, absl::StrCat("expected ", TypePhrase(field_.type), ", got text in quotes"),
-          "remove the quotes");
     } else if (auto value = ParseScalar(field_, node.text); value.ok()) {
       read_.value = *std::move(value);
     } else {
@@ -55,30 +53,28 @@ class Reader {
   }
 
   template <typename Number>
-  static std::optional<Number> OfItem(absl::string_view text) {
-    if constexpr (std::is_same_v<Number, double>) {
-      if (const auto number = ParseFloat(text); number.ok()) return *number;
-    } else {
-      if (const auto one = ParseIntList(text); one.ok() && one->size() == 1) return one->front();
-    }
-    return std::nullopt;
-  }
-
-  template <typename Number>
   void List(const YamlNode& node) {
+    constexpr bool kFloat = std::is_same_v<Number, double>;
     const bool is_list = node.kind == YamlNode::Kind::kList;
-    const std::string expected =
-        absl::StrCat("expected ", std::is_same_v<Number, double> ? "a number" : "a whole number",
-                     is_list ? " in the list" : " or a list in brackets", ", got ");
+    const std::string wanted = absl::StrCat(kFloat ? "a number" : "a whole number",
+                                            is_list ? " in the list" : " or a list in brackets");
+    const auto parse = [&](const YamlNode& item) -> absl::StatusOr<Number> {
+      if (item.kind != YamlNode::Kind::kScalar)
+        return absl::InvalidArgumentError(
+            absl::StrCat("expected ", wanted, ", got ", KindName(item.kind)));
+      if constexpr (kFloat) {
+        return ParseFloat(item.text, wanted);
+      } else {
+        return ParseInteger<Number>(item.text, wanted);
+      }
+    };
     std::vector<Number> list;
     for (const YamlNode& item :
          is_list ? absl::MakeConstSpan(node.items) : absl::MakeConstSpan(&node, 1)) {
-      if (item.kind != YamlNode::Kind::kScalar || item.quoted) {
-        Add(item, absl::StrCat(expected, item.quoted ? "text in quotes" : KindName(item.kind)));
-      } else if (const std::optional<Number> number = OfItem<Number>(item.text)) {
+      if (const absl::StatusOr<Number> number = parse(item); number.ok()) {
         list.push_back(*number);
       } else {
-        Add(item, absl::StrCat(expected, "\"", item.text, "\""));
+        Add(item, std::string(number.status().message()));
       }
     }
     if (is_list || !list.empty()) read_.value = std::move(list);
@@ -87,7 +83,6 @@ class Reader {
   template <typename Value>
   static absl::StatusOr<Value> OfKey(const YamlNode& node) {
     if constexpr (std::is_same_v<Value, double>) {
-      if (node.quoted) return absl::InvalidArgumentError("expected a number, got text in quotes");
       return ParseFloat(node.text);
     } else {
       return node.text;

@@ -11,6 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
 #include "core/spec/data_paths.h"
 #include "core/spec/schema.h"
 #include "core/spec/suggest.h"
@@ -24,6 +25,8 @@ namespace gg {
 namespace {
 
 constexpr absl::string_view kBom = "\xEF\xBB\xBF";
+constexpr std::pair<const char*, const char*> kConstants[] = {{"apiVersion", kApiVersion},
+                                                              {"kind", kJobKind}};
 
 std::string Join(absl::string_view section, absl::string_view name) {
   return section.empty() ? std::string(name) : absl::StrCat(section, ".", name);
@@ -66,17 +69,34 @@ constexpr PathField kPathFields[] = {
      [](JobSpec& spec) -> std::string& { return spec.checkpoint.resume_from; }},
 };
 
+const PathField* FindPathField(absl::string_view path) {
+  for (const PathField& field : kPathFields) {
+    if (field.path == path) return &field;
+  }
+  return nullptr;
+}
+
+// Kubernetes users write these by habit. They have no effect.
+bool IsKubernetesMetadata(absl::string_view path) {
+  if (!absl::ConsumePrefix(&path, "metadata.")) return false;
+  return SameName(path, "namespace") || SameName(path.substr(0, path.find('.')), "annotations");
+}
+
+// A top-level key under which anchors are defined, as in Docker Compose and GitLab CI.
+bool IsExtensionKey(absl::string_view key) {
+  return absl::StartsWithIgnoreCase(key, "x-") || absl::StartsWith(key, ".");
+}
+
 class Reader {
  public:
-  explicit Reader(const JobFileInput& input) : input_(input) { file_.text = input.text; }
+  explicit Reader(const JobFileInput& input) : input_(input) {
+    file_.text = WithoutLoneCr(input.text);
+  }
 
   JobFile Run() {
     if (!CheckText() || !ReadRoot()) return Finish();
-    for (const PathField& field : kPathFields) {
-      std::string& path = field.of(file_.spec);
-      if (!path.empty()) path = field.absolute(path, input_.folder);
-    }
     for (const Override& override_ : input_.overrides) Apply(override_);
+    InferChannels();
     CheckMeaning();
     return Finish();
   }
@@ -122,8 +142,10 @@ class Reader {
       return false;
     }
     ReadMap(root, "");
-    CheckConstant(root, "apiVersion", kApiVersion);
-    CheckConstant(root, "kind", kJobKind);
+    for (const auto& [name, wanted] : kConstants) {
+      if (!places_.contains(name))
+        Add(root.position, name, "is required", absl::StrCat("write ", name, ": ", wanted));
+    }
     if (!places_.contains("spec")) {
       Add(root.position, "spec", "is required", "`ggctl explain spec` lists its fields");
     }
@@ -132,7 +154,6 @@ class Reader {
 
   // `section` is "", "metadata", "spec", "spec.model", ...
   void ReadMap(const YamlNode& map, const std::string& section) {
-    std::map<std::string, Position> seen;
     for (size_t i = 0; i + 1 < map.items.size(); i += 2) {
       const YamlNode& key = map.items[i];
       const YamlNode& value = map.items[i + 1];
@@ -142,8 +163,9 @@ class Reader {
             "write name: value");
         continue;
       }
+      if (section.empty() && IsExtensionKey(key.text)) continue;
       const std::string path = CanonicalPath(Join(section, key.text));
-      const auto [first, is_new] = seen.emplace(path, key.position);
+      const auto [first, is_new] = keys_.emplace(path, key.position);
       if (!is_new) {
         Add(key.position, path, absl::StrCat("given twice, first in line ", first->second.line),
             "remove one of them");
@@ -156,8 +178,10 @@ class Reader {
   void ReadMember(const std::string& section, const YamlNode& key, const YamlNode& value,
                   const std::string& path) {
     places_[path] = key.position;
-    if (section.empty() && (key.text == "apiVersion" || key.text == "kind"))
-      return;  // CheckConstant
+    for (const auto& [name, wanted] : kConstants) {
+      if (path == name) return CheckConstant(value, name, wanted);
+    }
+    if (IsKubernetesMetadata(path)) return;
     if (FindSection(path) != nullptr) {
       if (value.kind == YamlNode::Kind::kMap) {
         ReadMap(value, path);
@@ -185,7 +209,9 @@ class Reader {
     } else if (const std::string elsewhere = FieldNamed(key.text); !elsewhere.empty()) {
       suggestion = absl::StrCat("that field belongs to ", elsewhere);
     } else {
-      suggestion = absl::StrCat("known here: ", absl::StrJoin(names, ", "));
+      suggestion =
+          absl::StrCat("known here: ", absl::StrJoin(names, ", "),
+                       section.empty() ? "; begin a key with x- to keep anchors in it" : "");
     }
     Add(key.position, path, "unknown field", suggestion);
   }
@@ -194,7 +220,7 @@ class Reader {
   static std::string FieldNamed(absl::string_view leaf) {
     std::string section;
     for (const Field& field : Fields()) {
-      if (field.leaf() != leaf) continue;
+      if (!SameName(field.leaf(), leaf)) continue;
       if (!section.empty()) return "";
       section = std::string(field.path.substr(0, field.path.rfind('.')));
     }
@@ -203,53 +229,85 @@ class Reader {
 
   // ---- values ----
 
-  void ReadField(const Field& field, const YamlNode& node) {
+  void ReadField(const Field& field, YamlNode node) {
     if (node.kind == YamlNode::Kind::kNull) {
       Add(places_[std::string(field.path)], field.path, "has no value",
-          "remove the line to get the default");
+          absl::StrCat(
+              "remove the line to get the default",
+              FindPathField(field.path) != nullptr ? ", or write ~/ for the home directory" : ""));
       return;
     }
+    if (!Expand(field, node)) return;
     ReadValue read = ReadFieldValue(field, node);
     for (ValueProblem& problem : read.problems) {
       Add(problem.position, field.path, std::move(problem.message), std::move(problem.suggestion));
     }
     if (!read.value.has_value()) return;
-    if (const absl::Status set = SetField(field, *std::move(read.value), &file_.spec); !set.ok()) {
-      Add(node.position, field.path, std::string(set.message()), "");
-    }
+    absl::Status set = SetField(field, *std::move(read.value), &file_.spec);
+    if (set.ok()) set = ResolvePath(field.path, input_.folder);
+    if (!set.ok()) Add(node.position, field.path, std::string(set.message()), "");
   }
 
-  void CheckConstant(const YamlNode& root, const std::string& name, const std::string& wanted) {
-    for (size_t i = 0; i + 1 < root.items.size(); i += 2) {
-      if (root.items[i].kind != YamlNode::Kind::kScalar || root.items[i].text != name) continue;
-      const YamlNode& value = root.items[i + 1];
-      if (value.kind == YamlNode::Kind::kScalar && value.text == wanted) return;
-      const std::string got = value.kind == YamlNode::Kind::kScalar
-                                  ? absl::StrCat("\"", value.text, "\"")
-                                  : std::string(KindName(value.kind));
-      Add(value.position, name, absl::StrCat("must be ", wanted, ", got ", got),
-          absl::StrCat("write ", name, ": ", wanted));
-      return;
+  // Expands the variables in the values of `node`, not in its keys. False after an error.
+  bool Expand(const Field& field, YamlNode& node) {
+    absl::StatusOr<std::string> text = ExpandVariables(node.text, input_.variables);
+    if (!text.ok()) {
+      Add(node.position, field.path, std::string(text.status().message()), "");
+      return false;
     }
-    Add(root.position, name, "is required", absl::StrCat("write ", name, ": ", wanted));
+    node.text = *std::move(text);
+    const size_t stride = node.kind == YamlNode::Kind::kMap ? 2 : 1;
+    bool ok = true;
+    for (size_t i = stride - 1; i < node.items.size(); i += stride)
+      ok = Expand(field, node.items[i]) && ok;
+    return ok;
+  }
+
+  // If the field at `path` names a file, makes its value absolute.
+  absl::Status ResolvePath(absl::string_view path, const std::string& folder) {
+    const PathField* field = FindPathField(path);
+    if (field == nullptr) return absl::OkStatus();
+    std::string& value = field->of(file_.spec);
+    if (value.empty()) return absl::OkStatus();
+    GG_ASSIGN_OR_RETURN(const std::string expanded, ExpandHome(value, input_.variables));
+    value = field->absolute(expanded, folder);
+    return absl::OkStatus();
+  }
+
+  void CheckConstant(const YamlNode& value, absl::string_view name, absl::string_view wanted) {
+    if (SameName(value.text, wanted)) return;
+    const std::string got = value.kind == YamlNode::Kind::kScalar
+                                ? absl::StrCat("\"", value.text, "\"")
+                                : std::string(KindName(value.kind));
+    Add(value.position, name, absl::StrCat("must be ", wanted, ", got ", got),
+        absl::StrCat("write ", name, ": ", wanted));
   }
 
   // ---- overrides and meaning ----
 
+  // `*path` is the field's, also after an error; "" if there is none.
+  absl::Status Assign(absl::string_view assignment, std::string* path) {
+    const absl::string_view key = assignment.substr(0, assignment.find('='));
+    if (key != assignment && IsKubernetesMetadata(CanonicalPath(key))) return absl::OkStatus();
+    const absl::string_view rest = assignment.substr(key.size());
+    const absl::StatusOr<std::string> expanded = ExpandVariables(rest, input_.variables);
+    const absl::Status applied =
+        ApplyOverride(absl::StrCat(key, expanded.value_or(std::string(rest))), &file_.spec, path);
+    if (!expanded.ok() && !path->empty()) return Annotate(expanded.status(), *path);
+    GG_RETURN_IF_ERROR(applied);
+    return Annotate(ResolvePath(*path, input_.current_folder), *path);
+  }
+
   void Apply(const Override& override_) {
     std::string path;
-    const absl::Status status = ApplyOverride(override_.assignment, &file_.spec, &path);
+    const absl::Status status = Assign(override_.assignment, &path);
+    if (status.ok() && path.empty()) return;
     if (!path.empty()) overridden_[path] = override_.option;
     if (status.ok()) {
       // What the file had wrong in that field no longer matters.
       std::erase_if(file_.errors,
                     [&](const Problem& p) { return p.path == path && p.position.line > 0; });
       failed_.erase(path);
-      for (const PathField& field : kPathFields) {
-        if (path != field.path) continue;
-        std::string& value = field.of(file_.spec);
-        if (!value.empty()) value = field.absolute(value, input_.current_folder);
-      }
       return;
     }
     if (!path.empty()) failed_.insert(path);
@@ -258,6 +316,16 @@ class Reader {
     problem.message = std::string(status.message());
     problem.suggestion = HintFor(path);
     file_.errors.push_back(std::move(problem));
+  }
+
+  // Synthetic samples have as many channels as the statistics, unless their shape is written.
+  void InferChannels() {
+    constexpr char kShapePath[] = "spec.data.shape";
+    DataSpec& data = file_.spec.data;
+    if (data.format != "synthetic" || places_.contains(kShapePath) ||
+        overridden_.contains(kShapePath))
+      return;
+    data.shape[0] = std::max({data.shape[0], std::ssize(data.mean), std::ssize(data.stddev)});
   }
 
   void CheckMeaning() {
@@ -360,6 +428,7 @@ class Reader {
 
   const JobFileInput& input_;
   JobFile file_;
+  std::map<std::string, Position> keys_;    // of each key, by path
   std::map<std::string, Position> places_;  // of each key or value that the file has, by path
   std::map<std::string, std::string> overridden_;  // path to the option that set it
   std::set<std::string> failed_;                   // paths that already have an error

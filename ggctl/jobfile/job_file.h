@@ -4,7 +4,7 @@
 //   apiVersion: gossipgrad.dev/v1
 //   kind: TrainingJob
 //   metadata: {name: my-job, labels: {team: vision}}
-//   spec: {...}                       every field: docs/job-file.md
+//   spec: {...}                       every field and spelling: docs/job-file.md
 // A relative path (spec.data.path, spec.model.file and others) counts from the folder of the job file; one
 // given by --set from the current folder. A setting that the method does not read is warned of where it was written, its default
 // too. Thread-safety: pure functions; LoadJobFile reads a file.
@@ -19,6 +19,7 @@
 #include "absl/strings/string_view.h"
 #include "core/spec/job_spec.h"
 #include "core/spec/validate.h"
+#include "ggctl/jobfile/environment.h"
 #include "ggctl/jobfile/problem.h"
 #include "proto/json/spec/api_version.h"
 
@@ -44,6 +45,7 @@ struct JobFileInput {
   std::vector<Override> overrides;  // applied in order after the file
   // Asked about a job that is valid by itself (core/spec/validate.h), and may add what files say; may be null.
   std::function<Findings(JobSpec&)> more_checks = nullptr;
+  VariableLookup variables = ProcessVariable;  // for ${NAME} and ~, in the file and in overrides
 };
 
 struct JobFile {

@@ -3,9 +3,12 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "core/control_characters.h"
+#include "ggctl/jobfile/environment.h"
 
 namespace gg {
 namespace {
@@ -27,7 +30,7 @@ bool IsPlainSafe(const std::string& text) {
 std::string Scalar(const Json& value) {
   if (value.is_string() && IsPlainSafe(value.get<std::string>())) return value.get<std::string>();
   // A JSON text is a YAML text.
-  return value.dump(-1, ' ', false, Json::error_handler_t::replace);
+  return JsonToText(value);
 }
 
 bool IsInline(const Json& value) {
@@ -74,6 +77,22 @@ void Append(const Json& value, int indent, bool first_is_indented, std::string* 
 }
 
 }  // namespace
+
+Json JobFileDocument(const JobSpec& spec) {
+  return WithEscapedVariables(JobFileJson(spec));
+}
+
+Json WithEscapedVariables(Json json) {
+  if (json.is_string()) return EscapeVariables(json.get_ref<const std::string&>());
+  if (json.is_structured()) {
+    for (Json& member : json) member = WithEscapedVariables(std::move(member));
+  }
+  return json;
+}
+
+std::string JsonToText(const Json& json, int indent) {
+  return EscapeUnicodeControls(json.dump(indent, ' ', false, Json::error_handler_t::replace));
+}
 
 std::string JsonToYaml(const Json& json) {
   if (IsInline(json)) return Inline(json) + "\n";

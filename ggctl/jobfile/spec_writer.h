@@ -12,6 +12,15 @@
 
 namespace gg {
 
+// JobFileJson() as text that is read again: every '$' is escaped (ggctl/jobfile/environment.h).
+nlohmann::ordered_json JobFileDocument(const JobSpec& spec);
+// The same escaping for a part of a job file.
+nlohmann::ordered_json WithEscapedVariables(nlohmann::ordered_json json);
+
+// JSON that is safe on a terminal: control characters are escaped, and bytes that are no UTF-8 are
+// replaced. `indent` -1 gives one line.
+std::string JsonToText(const nlohmann::ordered_json& json, int indent = -1);
+
 // Block style; text that YAML could take for something else is put in quotes. Ends with a newline.
 std::string JsonToYaml(const nlohmann::ordered_json& json);
 

@@ -3,8 +3,9 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <iterator>
 
+#include "absl/strings/str_replace.h"
+#include "core/control_characters.h"
 #include "core/utf8.h"
 
 namespace gg {
@@ -12,19 +13,6 @@ namespace {
 
 bool IsAllowedControl(char c) {
   return c == '\t' || c == '\n' || c == '\r';
-}
-
-// Of a valid character of two bytes or more.
-bool IsInvisibleOrder(absl::string_view character) {
-  if (character.size() == 2) {  // U+0080 .. U+009F
-    const bool c1 = character[0] == '\xC2' && static_cast<uint8_t>(character[1]) < 0xA0;
-    return c1 || character == "\u061C";
-  }
-  constexpr absl::string_view kDirections[] = {"\u200E", "\u200F", "\u202A", "\u202B", "\u202C",
-                                               "\u202D", "\u202E", "\u2066", "\u2067", "\u2068",
-                                               "\u2069", "\u2028", "\u2029"};
-  return std::find(std::begin(kDirections), std::end(kDirections), character) !=
-         std::end(kDirections);
 }
 
 std::string Shown(absl::string_view text, bool keep_lines) {
@@ -38,8 +26,7 @@ std::string Shown(absl::string_view text, bool keep_lines) {
       out += '\n';
     } else if (c == '\n' || c == '\t') {
       out += ' ';
-    } else if (c < 0x20 || c == 0x7F || (length == 1 && c >= 0x80) ||
-               (length > 1 && IsInvisibleOrder(character))) {
+    } else if ((length == 1 && c >= 0x80) || IsControlCharacter(CodePointOf(character))) {
       out += '?';
     } else {
       out.append(character.data(), character.size());
@@ -67,6 +54,10 @@ size_t FirstBadByte(absl::string_view text) {
     i += length;
   }
   return absl::string_view::npos;
+}
+
+std::string WithoutLoneCr(absl::string_view text) {
+  return absl::StrReplaceAll(text, {{"\r\n", "\r\n"}, {"\r", "\n"}});
 }
 
 size_t CountCharacters(absl::string_view text) {

@@ -23,6 +23,9 @@ struct Position {
 // control character that no text file holds; npos when there is none.
 size_t FirstBadByte(absl::string_view text);
 
+// Replaces each CR that no LF follows with LF. YAML takes it for a line end, but yaml-cpp does not.
+std::string WithoutLoneCr(absl::string_view text);
+
 // Characters in valid UTF-8.
 size_t CountCharacters(absl::string_view text);
 

@@ -8,6 +8,8 @@
 
 #include <algorithm>
 #include <exception>
+#include <map>
+#include <set>
 #include <sstream>
 #include <utility>
 
@@ -21,6 +23,17 @@ constexpr size_t kMaxDepth = 16;
 // After so many problems of form the rest is noise.
 constexpr size_t kMaxProblems = 50;
 constexpr int kMaxEmptyDocuments = 8;
+constexpr size_t kMaxAliasBytes = 4 << 20;  // of all copies together
+
+size_t MemoryOf(const YamlNode& node) {
+  size_t bytes = sizeof(node) + node.text.size();
+  for (const YamlNode& item : node.items) bytes += MemoryOf(item);
+  return bytes;
+}
+
+bool IsMergeKey(const YamlNode& key) {
+  return key.text == "<<" && !key.quoted;
+}
 
 class TreeBuilder : public YAML::EventHandler {
  public:
@@ -50,21 +63,32 @@ class TreeBuilder : public YAML::EventHandler {
   void OnDocumentEnd() override {}
 
   void OnNull(const YAML::Mark& mark, YAML::anchor_t anchor) override {
-    CheckAnchor(mark, anchor);
-    Add(MakeNode(YamlNode::Kind::kNull, mark));
+    Add(MakeNode(YamlNode::Kind::kNull, mark), anchor);
   }
-  void OnAlias(const YAML::Mark& mark, YAML::anchor_t) override {
-    Complain(Where(mark), "aliases (*name) are not supported", "write the value out");
-    Add(MakeNode(YamlNode::Kind::kNull, mark));
+  void OnAlias(const YAML::Mark& mark, YAML::anchor_t anchor) override {
+    YamlNode node;
+    const auto anchored = anchors_.find(anchor);
+    if (anchored == anchors_.end()) {
+      Complain(Where(mark), "an alias cannot stand inside its own anchor", "write the value out");
+    } else if (alias_bytes_ <= kMaxAliasBytes) {
+      node = anchored->second;
+      alias_bytes_ += MemoryOf(node);
+      if (alias_bytes_ > kMaxAliasBytes) {
+        Complain(Where(mark),
+                 absl::StrCat("aliases expand to more than ", kMaxAliasBytes >> 20, " MiB"),
+                 "use fewer aliases inside anchors");
+      }
+    }
+    node.position = Where(mark);
+    Add(std::move(node));
   }
   void OnScalar(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
                 const std::string& value) override {
-    CheckAnchor(mark, anchor);
     CheckTag(mark, tag);
     YamlNode node = MakeNode(YamlNode::Kind::kScalar, mark);
     node.text = value;
     node.quoted = tag == "!";
-    Add(std::move(node));
+    Add(std::move(node), anchor);
   }
   void OnSequenceStart(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
                        YAML::EmitterStyle::value) override {
@@ -85,18 +109,17 @@ class TreeBuilder : public YAML::EventHandler {
     return node;
   }
 
-  void CheckAnchor(const YAML::Mark& mark, YAML::anchor_t anchor) {
-    if (anchor != 0)
-      Complain(Where(mark), "anchors (&name) are not supported", "write the value out");
-  }
   void CheckTag(const YAML::Mark& mark, const std::string& tag) {
     if (tag.empty() || tag == "?" || tag == "!") return;
-    Complain(Where(mark), absl::StrCat("tags are not supported, got ", tag), "remove the tag");
+    // The field decides the type.
+    for (const char* type : {"str", "int", "float", "bool", "seq", "map", "merge"}) {
+      if (tag == absl::StrCat("tag:yaml.org,2002:", type)) return;
+    }
+    Complain(Where(mark), absl::StrCat("tag ", tag, " is not supported"), "remove the tag");
   }
 
   void Open(YamlNode::Kind kind, const YAML::Mark& mark, const std::string& tag,
             YAML::anchor_t anchor) {
-    CheckAnchor(mark, anchor);
     CheckTag(mark, tag);
     if (open_.size() == kMaxDepth && too_deep_++ == 0) {
       Complain(Where(mark), absl::StrCat("nested deeper than ", kMaxDepth, " levels"),
@@ -104,7 +127,7 @@ class TreeBuilder : public YAML::EventHandler {
     } else if (too_deep_ > 0) {
       ++too_deep_;
     }
-    if (too_deep_ == 0) open_.push_back(MakeNode(kind, mark));
+    if (too_deep_ == 0) open_.emplace_back(MakeNode(kind, mark), anchor);
   }
   void Close() {
     if (too_deep_ > 0) {
@@ -112,28 +135,78 @@ class TreeBuilder : public YAML::EventHandler {
       if (--too_deep_ == 0) Add(YamlNode());
       return;
     }
-    YamlNode node = std::move(open_.back());
+    auto [node, anchor] = std::move(open_.back());
     open_.pop_back();
-    Add(std::move(node));
+    if (node.kind == YamlNode::Kind::kMap) Merge(node.items);
+    Add(std::move(node), anchor);
   }
-  void Add(YamlNode node) {
+  // Replaces "<<" with the members of its mappings. The map's own keys win, then earlier mappings.
+  void Merge(std::vector<YamlNode>& members) {
+    std::vector<YamlNode> merged, sources;
+    for (size_t i = 0; i + 1 < members.size(); i += 2) {
+      YamlNode& value = members[i + 1];
+      if (!IsMergeKey(members[i])) {
+        merged.push_back(std::move(members[i]));
+        merged.push_back(std::move(value));
+      } else if (!sources.empty()) {
+        Complain(members[i].position, "<< is given twice", "write <<: [*first, *second]");
+      } else if (value.kind == YamlNode::Kind::kList) {
+        sources = std::move(value.items);
+      } else {
+        sources.push_back(std::move(value));
+      }
+    }
+    std::set<std::string> taken;
+    size_t counted = 0;
+    for (YamlNode& source : sources) {
+      if (source.kind != YamlNode::Kind::kMap) {
+        Complain(source.position, absl::StrCat("<< needs a mapping, got ", KindName(source.kind)),
+                 "write <<: *name");
+        continue;
+      }
+      // Not after each key: one that a source has twice must reach the reader twice.
+      for (; counted < merged.size(); counted += 2) taken.insert(merged[counted].text);
+      for (size_t i = 0; i + 1 < source.items.size(); i += 2) {
+        if (taken.contains(source.items[i].text)) continue;
+        merged.push_back(std::move(source.items[i]));
+        merged.push_back(std::move(source.items[i + 1]));
+      }
+    }
+    members = std::move(merged);
+  }
+  void Add(YamlNode node, YAML::anchor_t anchor = YAML::NullAnchor) {
     if (too_deep_ > 0) return;
+    if (anchor != YAML::NullAnchor) anchors_[anchor] = node;
     if (open_.empty()) {
       root_ = std::move(node);
     } else {
-      open_.back().items.push_back(std::move(node));
+      open_.back().first.items.push_back(std::move(node));
     }
   }
 
   const absl::string_view text_;
   std::vector<Problem>* const problems_;
-  std::vector<YamlNode> open_;  // the lists and maps around the current place
-  size_t too_deep_ = 0;         // levels opened below kMaxDepth
+  // The lists and maps around the current place, with their anchors.
+  std::vector<std::pair<YamlNode, YAML::anchor_t>> open_;
+  std::map<YAML::anchor_t, YamlNode> anchors_;
+  size_t alias_bytes_ = 0;
+  size_t too_deep_ = 0;  // levels opened below kMaxDepth
   YamlNode root_;
 };
 
-std::string SyntaxHint(absl::string_view line) {
+std::string SyntaxHint(absl::string_view text, int line_number) {
+  const absl::string_view line = LineOf(text, line_number);
+  if (absl::StartsWith(line, "```")) return "remove the lines with ```";
+  // yaml-cpp notices these only a line or more later.
+  if (const size_t at = text.find("\u00A0"); at != absl::string_view::npos) {
+    return absl::StrCat("line ", PositionOf(text, at).line,
+                        " has a no-break space (U+00A0); use a plain space");
+  }
   if (absl::StrContains(line, "\t")) return "YAML does not allow tabs for indentation; use spaces";
+  if (absl::StrContains(line, "${"))
+    return "inside { } or [ ], put quotes around a value with ${NAME}";
+  if (absl::StrContains(line, "*"))
+    return "define &name before *name, and put quotes around a pattern such as \"*.bias\"";
   if (absl::StrContains(line, ": ") && line.find(": ") != line.rfind(": ")) {
     return "put quotes around a value that holds \": \"";
   }
@@ -181,7 +254,7 @@ YamlNode ParseYaml(absl::string_view text, std::vector<Problem>* problems) {
   } catch (const YAML::Exception& e) {
     const Position position = builder.Where(e.mark);
     builder.Complain(position, absl::StrCat("not valid YAML: ", e.msg),
-                     SyntaxHint(LineOf(text, position.line)));
+                     SyntaxHint(text, position.line));
   } catch (const std::exception& e) {
     builder.Complain({1, 1}, absl::StrCat("not valid YAML: ", e.what()), "");
   }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// YAML as a plain tree with the position of each key and value. A small part of YAML, on purpose:
-// one document, no anchors and aliases (a few bytes of them can stand for gigabytes), no tags,
-// bounded depth and size. Thread-safety: values and pure functions.
+// YAML as a plain tree with the position of each key and value: one document, with aliases and merge
+// keys (<<) resolved. Depth is bounded, and so is what aliases expand to: a few bytes of them can
+// stand for gigabytes. Standard tags (!!float) are ignored, others refused.
+// Thread-safety: values and pure functions.
 #ifndef GOSSIPGRAD_GGCTL_JOBFILE_YAML_TREE_H_
 #define GOSSIPGRAD_GGCTL_JOBFILE_YAML_TREE_H_
 

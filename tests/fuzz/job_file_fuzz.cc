@@ -37,7 +37,7 @@ int FuzzOne(const uint8_t* data, size_t size) {
   if (!file.ok()) return 0;
   Check(Validate(file.spec).empty());
   const JobFile again =
-      ParseJobFile({"again.yaml", JsonToYaml(JobFileJson(file.spec)), "/jobs", "/", {}});
+      ParseJobFile({"again.yaml", JsonToYaml(JobFileDocument(file.spec)), "/jobs", "/", {}});
   Check(again.ok());
   Check(again.spec == file.spec);
   return 0;

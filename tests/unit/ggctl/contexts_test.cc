@@ -195,5 +195,15 @@ TEST(ContextsTest, AForwardedPortTakesNoOthersPlace) {
   EXPECT_EQ(contexts.current, "");
 }
 
+TEST(ParseContexts, TakesOtherSpellingsOfKeysButEachOnce) {
+  const auto contexts = ParseContexts("Contexts: {myLab: {requestTimeout: 3s}}", "/");
+  ASSERT_TRUE(contexts.ok()) << contexts.status();
+  EXPECT_EQ(contexts->by_name.at("myLab").request_timeout, "3s");
+  for (const char* twice : {"contexts: {a: {}, a: {}}", "contexts: {a: {tls: x, TLS: y}}"}) {
+    EXPECT_THAT(std::string(ParseContexts(twice, "/").status().message()),
+                HasSubstr("given twice"));
+  }
+}
+
 }  // namespace
 }  // namespace gg

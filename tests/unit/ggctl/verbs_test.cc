@@ -14,7 +14,9 @@
 #include <vector>
 
 #include "core/clock.h"
+#include "core/log_text.h"
 #include "ggctl/cli.h"
+#include "ggctl/shell_word.h"
 #include "tests/support/ggctl_result.h"
 #include "tests/unit/ggctl/fake_job_service.h"
 #include "tests/unit/ggctl/golden.h"
@@ -230,18 +232,37 @@ TEST_F(VerbsTest, ControlCharactersOfOthersStayOffTheTerminal) {
   job.mutable_events(0)->set_message("\x1b]0;title\x07");
   job.mutable_conditions(0)->set_message("\xC2\x9B 31m");
   job.mutable_workers(0)->set_worker_id("w\x1b[1m");
+  job.mutable_spec()->mutable_data()->set_path("/d\nfaked \u202E\u202C");
+  job.set_state(v1::JOB_STATE_FAILED);
   fake_.AddJob(job);
-  for (const std::vector<std::string>& verb : std::vector<std::vector<std::string>>{
-           {"describe", "job", "two"}, {"get", "jobs", "-o", "wide"}, {"watch", "two"}}) {
+  for (const std::vector<std::string>& verb :
+       std::vector<std::vector<std::string>>{{"describe", "job", "two"},
+                                             {"get", "jobs", "-o", "wide"},
+                                             {"get", "events"},
+                                             {"watch", "two"},
+                                             {"wait", "two"},
+                                             {"top", "two"},
+                                             {"get", "job", "two", "-o", "yaml"},
+                                             {"get", "job", "x\nfaked"},
+                                             {"describe", "job", "two", "-o", "json"}}) {
     fake_.watch = {job};
     Ggctl(verb);
-    for (const std::string& text : {out(), err()}) {
-      EXPECT_THAT(text, Not(HasSubstr("\x1b"))) << verb[0];
-      EXPECT_THAT(text, Not(HasSubstr("\x07"))) << verb[0];
-      EXPECT_THAT(text, Not(HasSubstr("\xC2\x9B"))) << verb[0];
-      EXPECT_THAT(text, Not(HasSubstr("\nfaked"))) << verb[0];
-    }
+    for (const char* control : {"\x1b", "\x07", "\xC2\x9B", "\u202C", "\nfaked"})
+      EXPECT_THAT(out() + err(), Not(HasSubstr(control))) << verb[0];
   }
+  const auto document = nlohmann::json::parse(out());
+  EXPECT_EQ(document["spec"]["data"]["path"], job.spec().data().path());
+  EXPECT_EQ(document["status"]["reason"], job.reason());
+}
+
+TEST(ShellWord, SpellsOutControlCharacters) {
+  EXPECT_EQ(ShellWord("it's $a"), R"('it'\''s $a')");
+  EXPECT_EQ(ShellWord("it's\n\x1b"), R"($'it\'s\n\033')");
+}
+
+TEST(LogLineOf, EscapesControlsBeyondAscii) {
+  EXPECT_EQ(LogLineOf("é\u009B\u2028"), "é\\u009b\\u2028");
+  EXPECT_EQ(LogLineOf("\n\u200F"), "\\n\\u200f");
 }
 
 // A disk that is full.

@@ -5,12 +5,15 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
 #include <limits>
 #include <set>
 #include <string>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 
 namespace gg {
 namespace {
@@ -110,28 +113,78 @@ INSTANTIATE_TEST_SUITE_P(
     , ParseScalarRefuses,
     ::testing::Values(BadScalar{"spec.train.epochs", "five",
                                 "expected a whole number, got \"five\""},
-                      BadScalar{"spec.train.epochs", "1e3", "write 1000"},
+                      BadScalar{"spec.train.epochs", "60.000", "without the point"},
                       BadScalar{"spec.train.epochs", "2.5", "2.5"},
                       BadScalar{"spec.train.epochs", "", "got \"\""},
                       BadScalar{"spec.train.epochs", "99999999999999999999", "too large"},
                       BadScalar{"spec.train.seed", "-1", "0 or more"},
-                      BadScalar{"spec.train.seed", "0x10", "0x10"},
+                      BadScalar{"spec.train.seed", "1e19", "all its digits"},
                       BadScalar{"spec.data.stddev", "nan", "expected a number"},
                       BadScalar{"spec.data.stddev", "inf", "expected a number"},
                       BadScalar{"spec.data.stddev", "0x1p3", "expected a number"},
                       BadScalar{"spec.train.epochs", "-99999999999999999999", "too small"},
                       BadScalar{"spec.data.stddev", "1,5", "expected a number"},
-                      BadScalar{"spec.exchange.rotate", "yes", "write true"},
+                      BadScalar{"spec.train.epochs", "0_10", "leading zeros"},
+                      BadScalar{"spec.train.epochs", "+-5", "whole number"},
+                      BadScalar{"spec.train.epochs", "1__0", "whole number"},
+                      BadScalar{"spec.train.epochs", "0x", "whole number"},
+                      BadScalar{"spec.train.epochs", "1:30", "whole number"},
+                      BadScalar{"spec.train.epochs", "9223372036854775808", "too large"},
+                      BadScalar{"spec.learning_rate.step_epochs", "010", "leading zeros"},
                       BadScalar{"spec.exchange.rotate", "maybe", "expected true or false"},
                       BadScalar{"spec.model.hidden", "[1, 2", "not closed"},
                       BadScalar{"spec.model.hidden", "1, x", "whole numbers"},
                       BadScalar{"metadata.labels", "x", "key: value"}));
 
-TEST(ParseScalar, SuggestsOnlyWhatItWouldTake) {
-  for (const char* text : {"-1", "-2.0", "0x10"}) {
-    const auto value = ParseScalar(*FindField("spec.train.seed"), text);
-    EXPECT_THAT(std::string(value.status().message()), ::testing::Not(HasSubstr("write"))) << text;
+TEST(ParseScalar, ReadsTheUsualSpellings) {
+  const std::array<const char*, 3> cases[] = {
+      {"train.epochs", "1_000", "1000"},
+      {"train.epochs", "0x1F", "31"},
+      {"train.epochs", "0o17", "15"},
+      {"train.epochs", "0b101", "5"},
+      {"train.epochs", "+5", "5"},
+      {"train.epochs", "5.0", "5"},
+      {"train.epochs", "1.5E3", "1500"},
+      {"train.epochs", "-9223372036854775808", "-9223372036854775808"},
+      {"train.seed", "0xFFFF_FFFF_FFFF_FFFF", "18446744073709551615"},
+      {"model.dropout", "1e-3", "0.001"},
+      {"model.dropout", "+.5", "0.5"},
+      {"model.dropout", "-1.", "-1"},
+      {"model.dropout", "1_0.2_5", "10.25"},
+      {"train.loss_scale", "0x400", "1024"},
+      {"model.hidden", "[1e2, 0x10]", "[100, 16]"},
+      {"exchange.rotate", "Yes", "true"},
+      {"exchange.rotate", "OFF", "false"},
+      {"exchange.rotate", "0", "false"},
+      {"optimizer.name", "AdamW", "adamw"},
+      {"optimizer.name", "SGD_PyTorch", "sgd-pytorch"},
+      {"model.name", "ResNet-18", "resnet18"},
+      {"workers.device", "CPU", "cpu"},
+      {"workers.device", "GPU", "cuda"},
+      {"data.exchange", "no", "none"},
+      {"data.transform.flip", "on", "horizontal"},
+      // These have no single meaning, or are free text.
+      {"data.exchange", "yes", "yes"},
+      {"workers.lost", "no", "no"},
+      {"data.path", "GPU", "GPU"}};
+  for (const auto& [path, text, meant] : cases) {
+    const auto value = ParseScalar(*FindField(absl::StrCat("spec.", path)), text);
+    ASSERT_TRUE(value.ok()) << value.status();
+    EXPECT_EQ(ValueToText(*value), meant) << path << "=" << text;
   }
+}
+
+// Fails if two names of the table differ only in what a spelling may change.
+TEST(Schema, EveryNameIsFoundInAnotherSpelling) {
+  const auto respelled = [](absl::string_view name) {
+    return absl::AsciiStrToUpper(absl::StrReplaceAll(name, {{"_", "-"}, {"-", "_"}}));
+  };
+  for (const Field& field : Fields()) {
+    EXPECT_EQ(CanonicalPath(respelled(field.path)), field.path);
+    for (const absl::string_view choice : field.choices)
+      EXPECT_EQ(ValueToText(*ParseScalar(field, respelled(choice))), choice);
+  }
+  EXPECT_EQ(CanonicalPath("Optimizer.rateFactors.Head.Std"), "optimizer.rate_factors.Head.Std");
 }
 
 TEST(Range, CountsWholeNumbersExactly) {
@@ -194,7 +247,7 @@ TEST(ApplyOverride, NamesAPathOnlyForASlipInItsLastName) {
   };
   for (const char* path : {"exchange.foo", "spec.exchange.foo", "foo", "model.foo", "train.x"})
     EXPECT_THAT(message(path), ::testing::Not(HasSubstr("did you mean"))) << path;
-  for (const char* path : {"exchange.rotat", "exchnage.rotate", "spec.exchange.Rotate"})
+  for (const char* path : {"exchange.rotat", "exchnage.rotate", "spec.exchange.Rotates"})
     EXPECT_THAT(message(path), HasSubstr("did you mean \"spec.exchange.rotate\"?")) << path;
 }
 

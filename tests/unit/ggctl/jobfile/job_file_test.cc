@@ -98,7 +98,7 @@ TEST(JobFile, RefusesBadDataValues) {
       {"mean: [0.5, x]", "expected a number in the list, got \"x\""},
       {"std: [1, 0]", "spec.data.stddev: must satisfy 0 < value"},
       {"transform: {resize: 224x224}", "expected a whole number or a list in brackets"},
-      {"transform: {resize: \"224\"}", "remove the quotes"},
+      {"transform: {resize: [064]}", "without leading zeros"},
       {"center_crop: 224", "that field belongs to spec.data.transform"}};
   for (const auto& [lines, message] : cases) {
     const JobFile file =
@@ -190,6 +190,9 @@ INSTANTIATE_TEST_SUITE_P(
         BadFile{"too large", std::string(kMaxJobFileBytes + 1, '#'), 1, 1, "",
                 "larger than 256 KiB"},
         BadFile{"a tab", "spec:\n\tdata: 1\n", 2, 6, "", "use spaces"},
+        BadFile{"a no-break space", "a: 1\nb:\u00A0c\nd: 2\n", 3, 2, "",
+                "line 2 has a no-break space"},
+        BadFile{"a Markdown fence", "```yaml\na: 1\n```\n", 1, 1, "", "remove the lines"},
         BadFile{"an open bracket", "spec: [1, 2\n", 2, 1, "", "not valid YAML"},
         BadFile{"a second document", With("---\nspec: {}\n"), 7, 1, "", "one job per file"},
         BadFile{"wrong apiVersion",
@@ -212,8 +215,8 @@ INSTANTIATE_TEST_SUITE_P(
                 "did you mean \"metadata\"?"},
         BadFile{"field of another section", With("  train: {batch_size: 1, schedule: hypercube}\n"),
                 6, 26, "spec.train.schedule", "belongs to spec.exchange"},
-        BadFile{"camel case", With("  train: {batchSize: 1}\n"), 6, 11, "spec.train.batchSize",
-                "did you mean \"batch_size\"?"},
+        BadFile{"two spellings", With("  train: {batchSize: 1, batch-size: 1}\n"), 6, 25,
+                "spec.train.batch_size", "given twice"},
         BadFile{"nothing like it", With("  train: {xyzzy: 1}\n"), 6, 11, "spec.train.xyzzy",
                 "known here: epochs"},
         BadFile{"given twice", With("  train: {epochs: 1, epochs: 2}\n"), 6, 22,
@@ -231,8 +234,6 @@ INSTANTIATE_TEST_SUITE_P(
                 "expected a whole number or a list in brackets"},
         BadFile{"a bad element", With("  model: {hidden: [3, x]}\n"), 6, 23, "spec.model.hidden",
                 "got \"x\""},
-        BadFile{"text in a map of numbers", With("  optimizer: {weight_decays: {x: \"0\"}}\n"), 6,
-                34, "spec.optimizer.weight_decays", "key \"x\": expected a number, got text"},
         BadFile{"a word in a map of numbers", With("  optimizer: {rate_factors: {x: much}}\n"), 6,
                 33, "spec.optimizer.rate_factors", "key \"x\": expected a number, got \"much\""},
         BadFile{"a list for a map", With("  optimizer: {rate_factors: [1]}\n"), 6, 29,
@@ -241,10 +242,16 @@ INSTANTIATE_TEST_SUITE_P(
                 "spec.optimizer.rate_factors", "given twice"},
         BadFile{"no value", With("  train:\n    epochs:\n"), 7, 5, "spec.train.epochs",
                 "has no value"},
-        BadFile{"yes for true", With("  exchange: {rotate: yes}\n"), 6, 22, "spec.exchange.rotate",
-                "write true"},
-        BadFile{"an anchor", With("  train: &t {epochs: 1}\n"), 6, 10, "", "anchors"},
-        BadFile{"a tag", With("  train: {epochs: !!int 1}\n"), 6, 19, "", "tags are not supported"},
+        BadFile{"an unknown anchor", With("  train: *t\n"), 6, 10, "", "define &name before"},
+        BadFile{"an alias of itself", With("x-a: &a [*a]\n"), 6, 10, "", "its own anchor"},
+        BadFile{"a merge of a number", With("  train: {<<: 1}\n"), 6, 15, "", "needs a mapping"},
+        BadFile{"two merges", With("  train: {<<: {}, <<: {}}\n"), 6, 19, "", "given twice"},
+        BadFile{"twice in a merge", With("  train: {<<: {seed: 1, seed: 2}}\n"), 6, 25,
+                "spec.train.seed", "given twice"},
+        BadFile{"a tag", With("  train: {epochs: !env 1}\n"), 6, 19, "",
+                "tag !env is not supported"},
+        BadFile{"a line break in a path", With("  checkpoint: {folder: \"a\\nb\"}\n"), 6, 24,
+                "spec.checkpoint.folder", "control characters"},
         BadFile{"a mapping as a key", With("  train: {? {a: b} : 1}\n"), 6, 13, "spec.train",
                 "expected a name"},
         BadFile{"column after wide characters", With("  train: {seed: 1, é: 2}\n"), 6, 20,
@@ -377,6 +384,8 @@ TEST(JobFile, TakesAByteOrderMarkAndWindowsLineEnds) {
   std::string text = "\xEF\xBB\xBF" + With("");
   for (size_t i = 0; (i = text.find('\n', i)) != std::string::npos; i += 2) text.insert(i, "\r");
   EXPECT_EQ(Shown(Parse(text)), "");
+  std::erase(text, '\n');
+  EXPECT_EQ(Shown(Parse(text)), "") << "CR alone";
 }
 
 TEST(FormatProblem, ShowsTheSurroundingsOfAPlaceFarToTheRight) {

@@ -11,4 +11,4 @@ spec:
   exchange:
     schedule: hypercub
   train:
-    epochs: "5"
+    epochs: five
