@@ -19,7 +19,7 @@ spec:
   optimizer:
     name: adamw
     weight_decay: 0.01
-    rate_factors: {"fc.*": 10}   # the new last layer starts from random weights
+    rate_factors: {"*": 1, "fc.*": 10}   # nothing is frozen; the new last layer starts from random weights
 
   learning_rate:
     base: 0.0002              # low, to keep what the model knows

@@ -142,7 +142,11 @@ void CheckModelFile(bool must_be_here, JobSpec& spec, Findings& found,
   }
   const bool binding = facts.has_value() && facts->binding;
   const DataDemands demands = binding ? DemandsOf(*facts) : DemandsOf(spec.data);
-  const auto read = model::ReadOnnxFile(spec.model.file, {.sample = demands.sample, .loss = *loss});
+  const auto factors = [&](absl::Span<const absl::string_view> names) {
+    return ValuesByPattern(spec.optimizer.rate_factors, model::kNoRateFactor, names);
+  };
+  const auto read = model::ReadOnnxFile(
+      spec.model.file, {.sample = demands.sample, .loss = *loss, .rate_factors = factors});
   if (!read.ok()) {
     AddUnreadable(read.status(), must_be_here, found);
     return;
@@ -161,6 +165,9 @@ void CheckModelFile(bool must_be_here, JobSpec& spec, Findings& found,
   }
   CheckBatch(read->graph, spec, found);
   CheckPatterns(read->graph, spec.optimizer, found);
+  if (const absl::Status loads = model::CheckLoadsBack(*read, spec.model.output); !loads.ok()) {
+    found.errors.push_back({"spec.model.output", std::string(loads.message()), ""});
+  }
   for (const std::string& note : read->notes) {
     found.warnings.push_back(
         {kFile, note, "docs/formats/onnx.md explains how to export a model for training"});

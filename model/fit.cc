@@ -10,8 +10,13 @@ namespace gg::model {
 
 absl::Status CheckSample(const Graph& graph, const Shape& sample) {
   const Shape& wanted = graph.input_shape;
+  Shape of_model = wanted, of_data = sample;
+  std::erase(of_model, 1);
+  std::erase(of_data, 1);
+  // Sequences of C x L are not those of L x C.
+  const bool regroups = of_model.size() != of_data.size() || of_model == of_data;
   if (wanted == sample ||
-      (wanted.size() != sample.size() && Elements(wanted) == Elements(sample))) {
+      (wanted.size() != sample.size() && Elements(wanted) == Elements(sample) && regroups)) {
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(absl::StrCat("the model takes samples of ", ToString(wanted),

@@ -34,6 +34,8 @@ struct Parameter {
   std::shared_ptr<const std::vector<float>> values = nullptr;
   // Files hold the transpose of this matrix (model/stored.h).
   bool turned_in_files = false;
+  // Files hold these filters of one row, (O, C, 1, K), as those of a 1D convolution: (O, C, K).
+  bool row_in_files = false;
 };
 
 // What belongs to the model and is not trained by gradients (running statistics).

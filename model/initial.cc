@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "core/fixed_parameters.h"
 #include "core/rng.h"
 
 namespace gg::model {
@@ -48,7 +49,9 @@ absl::Status GiveInitialValues(uint64_t seed, Graph* graph, int64_t most_floats)
 void ForgetValues(Graph* graph) {
   for (const Node& node : graph->nodes) {
     if (node.op->kind() == "parameter") continue;
-    for (const ParameterId p : node.parameters) graph->parameters[p].values = nullptr;
+    for (const ParameterId p : node.parameters) {
+      if (!IsFixedParameter(graph->parameters[p].name)) graph->parameters[p].values = nullptr;
+    }
     for (const BufferId b : node.buffers) graph->buffers[b].values = nullptr;
   }
 }

@@ -28,6 +28,7 @@ absl::Status GiveInitialValues(uint64_t seed, Graph* graph,
 
 // Takes the values from what is drawn or filled at the beginning: parameters and running statistics of layers. A parameter that
 // is a value of its own (op `parameter`: tokens, positions, scales) keeps them, for nothing says how such a one begins.
+// So does a fixed one (core/fixed_parameters.h).
 void ForgetValues(Graph* graph);
 
 }  // namespace gg::model

@@ -16,6 +16,7 @@ std::vector<float> Turned(const std::vector<float>& matrix, int64_t rows, int64_
 }
 
 Shape StoredShape(const Parameter& parameter) {
+  if (parameter.row_in_files) return {parameter.shape[0], parameter.shape[1], parameter.shape[3]};
   if (!parameter.turned_in_files) return parameter.shape;
   return {parameter.shape[1], parameter.shape[0]};
 }

@@ -6,10 +6,39 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "model/onnx/export_notes.h"
+#include "model/ops/normalization.h"
+#include "model/ops/reductions.h"
 #include "model/ops/shape_ops.h"
 #include "model/ops/tensors.h"
 
 namespace gg::model::onnx {
+namespace {
+
+// The dimensions that grow with the batch.
+std::vector<int64_t> BatchAxes(const Shapes& shapes) {
+  std::vector<int64_t> axes;
+  for (size_t d = 0; d < shapes[0].size(); ++d) {
+    if (shapes[0][d] != shapes[1][d]) axes.push_back(static_cast<int64_t>(d));
+  }
+  return axes;
+}
+
+// Ops refuse to compute along dimension 0, but a Transpose can put the batch anywhere.
+bool MixesSamples(const Op& op, const Shapes& in, const Shapes& out) {
+  const std::vector<int64_t> before = BatchAxes(in);
+  if (before.empty()) return false;
+  if (BatchAxes(out).size() != 1) return true;
+  const int64_t axis = before[0], rank = std::ssize(in[0]);
+  if (const auto* softmax = dynamic_cast<const Softmax*>(&op)) {
+    return softmax->options.axis == axis || softmax->options.axis == axis - rank;
+  }
+  if (const auto* norm = dynamic_cast<const LayerNorm*>(&op)) {
+    return axis >= rank - norm->options.dimensions;
+  }
+  return axis > 0 && (op.kind() == "convolution" || op.kind() == "pool" || op.kind() == "lrn");
+}
+
+}  // namespace
 
 Assembly::Assembly(Graph graph, std::optional<int64_t> baked_batch, bool whole_input)
     : graph_(std::move(graph)), baked_batch_(baked_batch), whole_input_(whole_input) {
@@ -32,10 +61,6 @@ absl::Status Assembly::Add(const std::string& name, FileValue value) {
         absl::StrCat("value \"", name, "\" is produced twice: the file is corrupt"));
   }
   return absl::OkStatus();
-}
-
-void Assembly::Untie(const Tensor& tensor, const std::string& alias) {
-  if (IsTrained(tensor)) trained_.insert(alias);
 }
 
 absl::Status Assembly::CountFolded(const Tensor& tensor) {
@@ -86,7 +111,8 @@ absl::Status Assembly::AddTensors(const std::string& node, const OpDesc& desc,
                                  .shape = desc.parameters[i].shape,
                                  .initial = desc.parameters[i].initial,
                                  .values = std::move(parameters[i].values),
-                                 .turned_in_files = parameters[i].turned_in_files});
+                                 .turned_in_files = parameters[i].turned_in_files,
+                                 .row_in_files = parameters[i].row_in_files});
   }
   for (size_t i = 0; i < buffers.size(); ++i) {
     GG_RETURN_IF_ERROR(check(buffers[i], desc.buffers[i].shape));
@@ -102,12 +128,27 @@ absl::Status Assembly::AddTensors(const std::string& node, const OpDesc& desc,
 absl::StatusOr<ValueId> Assembly::Emit(const std::string& name, std::shared_ptr<const Op> op,
                                        std::vector<ValueId> inputs, std::vector<Weight> parameters,
                                        std::vector<Weight> buffers) {
+  const bool any_rank = op->kind() == "unary" || op->kind() == "binary" ||
+                        op->kind() == "batch_norm" || op->kind() == "dropout";
+  if (any_rank &&
+      std::all_of(inputs.begin(), inputs.end(), [&](ValueId v) { return images_.contains(v); })) {
+    for (ValueId& v : inputs) v = images_.at(v);
+    GG_ASSIGN_OR_RETURN(const ValueId image, Emit(name, std::move(op), std::move(inputs),
+                                                  std::move(parameters), std::move(buffers)));
+    return AsSequence(image);
+  }
   std::array<OpDesc, 2> descs;
   for (size_t probe = 0; probe < kProbes.size(); ++probe) {
     std::vector<Shape> shapes;
     for (const ValueId v : inputs) shapes.push_back(shapes_[probe][v]);
     GG_ASSIGN_OR_RETURN(descs[probe], op->Describe(shapes));
     GG_RETURN_IF_ERROR(CheckShape(descs[probe].outputs[0], "its output"));
+  }
+  for (const ValueId v : inputs) {
+    if (!MixesSamples(*op, ShapesOf(v), {descs[0].outputs[0], descs[1].outputs[0]})) continue;
+    return absl::InvalidArgumentError(
+        "computes across the samples of a batch, which must not depend on each other: check its "
+        "axes, and batch_first=True of attention layers");
   }
   Node made{.name = Unique(name, &node_names_), .op = std::move(op), .inputs = std::move(inputs)};
   GG_RETURN_IF_ERROR(
@@ -120,6 +161,21 @@ absl::StatusOr<ValueId> Assembly::Emit(const std::string& name, std::shared_ptr<
   }
   graph_.nodes.push_back(std::move(made));
   return value;
+}
+
+absl::StatusOr<ValueId> Assembly::AsImage(ValueId sequence) {
+  if (const auto found = images_.find(sequence); found != images_.end()) return found->second;
+  return Emit(absl::StrCat(graph_.values[sequence], ".image"),
+              std::make_shared<const Reshape>(ReshapeOptions{.shape = {0, 0, 1, -1}}), {sequence});
+}
+
+absl::StatusOr<ValueId> Assembly::AsSequence(ValueId image) {
+  GG_ASSIGN_OR_RETURN(
+      const ValueId sequence,
+      Emit(absl::StrCat(graph_.values[image], ".sequence"),
+           std::make_shared<const Reshape>(ReshapeOptions{.shape = {0, 0, -1}}), {image}));
+  images_.emplace(sequence, image);
+  return sequence;
 }
 
 absl::StatusOr<ValueId> Assembly::Materialise(const Constant& constant, const std::string& name) {

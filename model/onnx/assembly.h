@@ -51,7 +51,7 @@ struct FileValue {
 struct Weight {
   std::string name;
   Floats values;
-  bool turned_in_files = false;  // Parameter's
+  bool turned_in_files = false, row_in_files = false;  // Parameter's
 };
 
 class Assembly {
@@ -68,16 +68,19 @@ class Assembly {
   // A float initializer that nothing says is a constant: it is trained wherever it is used.
   void MarkTrained(const std::string& weight) { trained_.insert(weight); }
   bool IsTrained(const Tensor& tensor) const { return trained_.contains(tensor.weight); }
-  void Untie(const Tensor& tensor, const std::string& alias);
 
   // A tensor was computed while the file is read. kInvalidArgument: all of them together are too large.
   absl::Status CountFolded(const Tensor& tensor);
 
   // A node over values of the graph; returns its output. `name` becomes unique by a number. Weights and buffers are those of
-  // Op::Describe, in its order.
+  // Op::Describe, in its order. kInvalidArgument: the op refuses them, or mixes samples.
   absl::StatusOr<ValueId> Emit(const std::string& name, std::shared_ptr<const Op> op,
                                std::vector<ValueId> inputs, std::vector<Weight> parameters = {},
                                std::vector<Weight> buffers = {});
+  // Layers for images compute those for sequences: (N, C, L) as (N, C, 1, L), and back. Emit keeps
+  // what lies between two such layers an image, so that kernels fuse and keep their layouts.
+  absl::StatusOr<ValueId> AsImage(ValueId sequence);
+  absl::StatusOr<ValueId> AsSequence(ValueId image);
   // A constant as a value of the graph; a trained one as a parameter. The same tensor is one value. `name` is for those that the
   // file gives none.
   absl::StatusOr<ValueId> Materialise(const Constant& constant, const std::string& name);
@@ -107,7 +110,8 @@ class Assembly {
   absl::flat_hash_set<std::string> trained_, node_names_, value_names_;
   absl::node_hash_map<std::string, std::string> used_by_;  // weight: node
   absl::node_hash_map<const Tensor*, ValueId> materialised_;
-  std::vector<TensorPtr> kept_;  // keys of materialised_
+  absl::node_hash_map<ValueId, ValueId> images_;  // by sequence
+  std::vector<TensorPtr> kept_;                   // keys of materialised_
   std::vector<std::string> notes_;
   int64_t folded_ = 0;  // elements
 };

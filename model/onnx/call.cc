@@ -7,6 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "core/fixed_parameters.h"
 #include "core/status.h"
 
 namespace gg::model::onnx {
@@ -120,6 +121,13 @@ absl::StatusOr<Weight> Call::AsWeight(size_t i, absl::string_view part, const Sh
   }
   return Weight{.name = tensor->weight.empty() ? absl::StrCat(name_, ".", part) : tensor->weight,
                 .values = RowMajor(*tensor)};
+}
+
+absl::StatusOr<Weight> Call::AsParameter(size_t i, absl::string_view part, const Shape& shape) {
+  GG_ASSIGN_OR_RETURN(Weight weight, AsWeight(i, part, shape));
+  GG_ASSIGN_OR_RETURN(const TensorPtr tensor, Known(i, part));
+  if (!tensor->trainable) weight.name = absl::StrCat(name_, ".", part, kFixedSuffix);
+  return weight;
 }
 
 const pb::Attribute* Call::FindAttribute(absl::string_view name) const {

@@ -54,8 +54,10 @@ class Call {
   // Whole numbers that are the same for every batch.
   absl::StatusOr<std::vector<int64_t>> Whole(size_t i, absl::string_view what) const;
   absl::StatusOr<double> Number(size_t i, absl::string_view what) const;
-  // A weight in the place of a parameter: with the name that the file gives, else "<base>.<part>".
+  // A stored tensor of this shape: with the name that the file gives, else "<base>.<part>".
   absl::StatusOr<Weight> AsWeight(size_t i, absl::string_view part, const Shape& shape);
+  // The same for a parameter of the op; a constant becomes a fixed one (core/fixed_parameters.h).
+  absl::StatusOr<Weight> AsParameter(size_t i, absl::string_view part, const Shape& shape);
 
   // Attributes. One that was never asked for is refused in the end (CheckAllRead).
   bool HasAttribute(absl::string_view name) const { return FindAttribute(name) != nullptr; }

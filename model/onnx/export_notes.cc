@@ -7,6 +7,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "core/first_names.h"
 #include "core/fixed_parameters.h"
 
@@ -20,22 +21,46 @@ bool HasOp(const Graph& graph, absl::string_view kind) {
                      [&](const Node& node) { return node.op->kind() == kind; });
 }
 
-std::optional<std::string> NoteOfFolding(const Graph& graph, const SourceModel& source) {
+bool IsFolded(const Graph& graph, const SourceModel& source) {
   bool folded =
       std::any_of(source.buffers.begin(), source.buffers.end(), [&](const std::string& name) {
         return absl::EndsWith(name, ".running_var") && !source.initializers.contains(name);
       });
-  bool bare = false;
   for (const Node& node : graph.nodes) {
     if (node.op->kind() != "convolution") continue;
-    bare = bare || node.parameters.size() == 1;
     for (const ParameterId p : node.parameters) {
       // Newer exporters name the bias that a folded normalisation leaves after the weight.
       const std::string& name = graph.parameters[p].name;
       folded = folded || IsMadeUp(name) || absl::EndsWith(name, ".weight_bias");
     }
   }
-  if (folded) {
+  return folded;
+}
+
+// The parameters whose names are not those of the model.
+std::vector<std::string> RenamedParameters(const Graph& graph, const SourceModel& source) {
+  std::vector<std::string> renamed;
+  for (const Parameter& p : graph.parameters) {
+    if (IsFixedParameter(p.name) || source.parameters.contains(p.name)) continue;
+    const bool computed = source.exporter != SourceModel::kOther && !source.named.contains(p.name);
+    if (source.listed || computed || IsMadeUp(p.name)) renamed.push_back(p.name);
+  }
+  return renamed;
+}
+
+// Whether several nodes read one parameter.
+bool SharesParameter(const Graph& graph) {
+  std::vector<int> readers(graph.values.size());
+  for (const Node& node : graph.nodes) {
+    for (const ValueId v : node.inputs) ++readers[v];
+  }
+  return std::any_of(graph.nodes.begin(), graph.nodes.end(), [&](const Node& node) {
+    return node.op->kind() == "parameter" && readers[node.outputs[0]] > 1;
+  });
+}
+
+std::optional<std::string> NoteOfFolding(const Graph& graph, const SourceModel& source) {
+  if (IsFolded(graph, source)) {
     return absl::StrCat(
         "The file was exported for inference, or with dynamo=True: batch normalisation is folded "
         "into the layers before it, "
@@ -44,6 +69,10 @@ std::optional<std::string> NoteOfFolding(const Graph& graph, const SourceModel& 
         kReExport);
   }
   // The normalisation of a network that has not been trained leaves no bias.
+  const bool bare = std::any_of(graph.nodes.begin(), graph.nodes.end(), [&](const Node& node) {
+    return node.op->kind() == "convolution" && node.parameters.size() == 1 &&
+           !IsFixedParameter(graph.parameters[node.parameters[0]].name);
+  });
   if (source.listed || !bare || HasOp(graph, "batch_norm") || HasOp(graph, "layer_norm") ||
       HasOp(graph, "lrn"))
     return std::nullopt;
@@ -56,12 +85,8 @@ std::optional<std::string> NoteOfFolding(const Graph& graph, const SourceModel& 
 
 std::optional<std::string> NoteOfLostParameters(const Graph& graph, const SourceModel& source) {
   absl::flat_hash_set<std::string> missing = source.parameters;
-  std::vector<std::string> renamed;
-  for (const Parameter& p : graph.parameters) {
-    if (missing.erase(p.name) == 0 && !IsFixedParameter(p.name) &&
-        (source.listed || IsMadeUp(p.name)))
-      renamed.push_back(p.name);
-  }
+  for (const Parameter& p : graph.parameters) missing.erase(p.name);
+  const std::vector<std::string> renamed = RenamedParameters(graph, source);
   if (missing.size() > renamed.size()) {
     std::vector<std::string> names(missing.begin(), missing.end());
     std::sort(names.begin(), names.end());
@@ -87,35 +112,93 @@ std::optional<std::string> NoteOfUnlistedModel(const SourceModel& source) {
       kReExport);
 }
 
-std::optional<std::string> NoteOfInferenceForm(const Graph& graph, const SourceModel& source) {
-  if (source.normalises_batches || source.exporter == SourceModel::kOurs ||
-      !HasOp(graph, "batch_norm"))
-    return std::nullopt;
-  return "All batch normalisation of the file is in the form for inference. It is trained as after "
-         "model.train(), with the "
-         "statistics of each batch; where all of it is meant to be frozen, use "
-         "torchvision.ops.FrozenBatchNorm2d in the model.";
+// With do_constant_folding the tracer reshapes parameters such as GroupNorm's, and drops their names.
+std::optional<std::string> NoteOfComputedConstants(const Graph& graph, const SourceModel& source) {
+  std::vector<std::string> names;
+  for (const Node& node : graph.nodes) {
+    if (node.op->kind() == "constant" && absl::StartsWith(node.name, "onnx::") &&
+        source.initializers.contains(node.name)) {
+      names.push_back(node.name);
+    }
+  }
+  if (names.empty()) return std::nullopt;
+  return absl::StrCat(
+      "These are not trained, but the exporter may have computed them from parameters: ",
+      FirstNames(names, kNamesInANote), "; export again with ", kReExport);
 }
 
-std::optional<std::string> NoteOfPossibleBuffers(const Graph& graph, const SourceModel& source) {
+// In these notes `factors` are the job's, by ParameterId.
+std::optional<std::string> NoteOfInferenceForm(const Graph& graph, const SourceModel& source,
+                                               const std::vector<double>& factors) {
+  if (source.in_training || source.exporter == SourceModel::kOurs) return std::nullopt;
+  std::vector<std::string> layers;
+  for (const Node& node : graph.nodes) {
+    // A factor of 0 does not settle it: the statistics move all the same.
+    if (node.op->kind() == "batch_norm" && factors[node.parameters[0]] <= 0) {
+      layers.push_back(node.name);
+    }
+  }
+  if (layers.empty()) return std::nullopt;
+  return absl::StrCat(
+      "All batch normalisation of the file is in the form for inference: ",
+      FirstNames(layers, kNamesInANote),
+      ". It is trained as after model.train(), so its running statistics change. To accept that, "
+      "set spec.optimizer.rate_factors: {\"*\": 1}; to keep them, use "
+      "torchvision.ops.FrozenBatchNorm2d in the model.");
+}
+
+bool IsNamedAsInALayer(absl::string_view name) {
+  return absl::EndsWith(name, "weight") || absl::EndsWith(name, "bias");
+}
+
+std::optional<std::string> NoteOfPossibleBuffers(const Graph& graph, const SourceModel& source,
+                                                 const std::vector<double>& factors) {
   if (source.exporter == SourceModel::kOurs) return std::nullopt;
   std::vector<std::string> names;
   for (const Node& node : graph.nodes) {
     for (const ParameterId p : node.parameters) {
       const std::string& name = graph.parameters[p].name;
-      const bool loose = node.op->kind() == "parameter" && !source.parameters.contains(name);
-      if (loose || source.buffers.contains(name)) names.push_back(name);
+      if (factors[p] != kNoRateFactor || source.parameters.contains(name)) continue;
+      // Such as F.conv2d(x, self.sobel).
+      const bool odd = source.exporter == SourceModel::kTracer && !IsNamedAsInALayer(name) &&
+                       !IsMadeUp(name) && !IsFixedParameter(name);
+      if (odd || node.op->kind() == "parameter") names.push_back(name);
     }
   }
   if (names.empty()) return std::nullopt;
   // Those that are least likely parameters must not be among the "more".
-  std::stable_partition(names.begin(), names.end(), [](const std::string& name) {
-    return !absl::EndsWith(name, "weight") && !absl::EndsWith(name, "bias");
-  });
+  std::stable_partition(names.begin(), names.end(),
+                        [](const std::string& name) { return !IsNamedAsInALayer(name); });
+  const std::string listed = FirstNames(names, kNamesInANote);
+  names.resize(std::min(names.size(), kNamesInANote));
   return absl::StrCat(
-      "These are trained, but may be buffers of the model, which PyTorch does not train: ",
-      FirstNames(names, kNamesInANote),
-      ". To keep one as it is, set spec.optimizer.rate_factors: {\"", names[0], "\": 0}.");
+      "These are trained, but may be buffers of the model, which PyTorch does not train: ", listed,
+      ". To keep them as they are, set spec.optimizer.rate_factors: {\"",
+      absl::StrJoin(names, "\": 0, \""), "\": 0}; a factor of 1 trains one, and {\"*\": 1} all.");
+}
+
+// No exporter records requires_grad. A job that freezes anything has answered the question.
+std::optional<std::string> NoteOfFrozenLayers(const Graph& graph, const SourceModel& source,
+                                              const std::vector<double>& factors) {
+  if (source.exporter == SourceModel::kOurs ||
+      std::find(factors.begin(), factors.end(), 0.0) != factors.end()) {
+    return std::nullopt;
+  }
+  std::vector<std::string> names;
+  for (size_t p = 0; p < factors.size(); ++p) {
+    const std::string& name = graph.parameters[p].name;
+    if (factors[p] == kNoRateFactor && !IsFixedParameter(name)) names.push_back(name);
+  }
+  if (names.empty()) return std::nullopt;
+  const auto layer = std::find_if(names.begin(), names.end(), IsNamedAsInALayer);
+  const std::string& example = layer == names.end() ? names[0] : *layer;
+  const size_t dot = example.rfind('.');
+  return absl::StrCat(
+      "ONNX does not record frozen layers (requires_grad=False), so all weights of the file are "
+      "trained: ",
+      FirstNames(names, kNamesInANote), ". To freeze some, set spec.optimizer.rate_factors: {\"",
+      dot == std::string::npos ? example : absl::StrCat(example.substr(0, dot), ".*"),
+      "\": 0}; to train all, {\"*\": 1}.");
 }
 
 // A job that trained on from them would lay its first loss on the learning rate.
@@ -132,16 +215,47 @@ std::optional<std::string> NoteOfDivergedWeights(const Graph& graph) {
 
 }  // namespace
 
-std::vector<std::string> NotesOfExport(const Graph& graph, const SourceModel& source) {
+std::vector<std::string> NotesOfExport(const Graph& graph, const SourceModel& source,
+                                       const RateFactors& rate_factors) {
+  std::vector<double> factors(graph.parameters.size(), kNoRateFactor);
+  if (rate_factors != nullptr) {
+    std::vector<absl::string_view> names;
+    names.reserve(factors.size());
+    for (const Parameter& p : graph.parameters) names.push_back(p.name);
+    // The job's own checks report a wrong pattern.
+    factors = rate_factors(names).value_or(factors);
+  }
   // What is folded has lost its parameters too, and the remedy is the same.
   std::optional<std::string> lost = NoteOfFolding(graph, source);
   if (!lost.has_value()) lost = NoteOfLostParameters(graph, source);
   std::vector<std::string> notes;
-  for (const auto& note : {lost, NoteOfUnlistedModel(source), NoteOfInferenceForm(graph, source),
-                           NoteOfPossibleBuffers(graph, source), NoteOfDivergedWeights(graph)}) {
+  for (const auto& note :
+       {lost, NoteOfUnlistedModel(source), NoteOfComputedConstants(graph, source),
+        NoteOfInferenceForm(graph, source, factors), NoteOfPossibleBuffers(graph, source, factors),
+        rate_factors == nullptr ? std::nullopt : NoteOfFrozenLayers(graph, source, factors),
+        NoteOfDivergedWeights(graph)}) {
     if (note.has_value()) notes.push_back(*note);
   }
   return notes;
+}
+
+std::string UnlikeModule(const Graph& graph, const SourceModel& source) {
+  if (source.exporter == SourceModel::kOther) return "";  // there is no module
+  if (IsFolded(graph, source)) {
+    return "the exporter has folded batch normalisation into the layers before it";
+  }
+  if (const auto renamed = RenamedParameters(graph, source); !renamed.empty()) {
+    return absl::StrCat("the exporter has renamed or transposed weights (",
+                        FirstNames(renamed, kNamesInANote), ")");
+  }
+  if (!source.lost.empty() && SharesParameter(graph)) {
+    return absl::StrCat("the exporter may have merged parameters with equal values (",
+                        FirstNames(source.lost, kNamesInANote), ")");
+  }
+  if (source.exporter == SourceModel::kDynamo && !source.listed) {
+    return "the file does not list the model's parameters, so batch normalisation may be folded";
+  }
+  return "";
 }
 
 }  // namespace gg::model::onnx

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "model/graph.h"
+#include "model/onnx/reader.h"
 #include "model/onnx/source_model.h"
 
 namespace gg::model::onnx {
@@ -19,7 +20,11 @@ inline constexpr char kReExport[] =
     "do_constant_folding=False, opset_version=17, dynamic_axes={\"input\": {0: \"batch\"}}, "
     "input_names=[\"input\"], dynamo=False)";
 
-std::vector<std::string> NotesOfExport(const Graph& graph, const SourceModel& source);
+std::vector<std::string> NotesOfExport(const Graph& graph, const SourceModel& source,
+                                       const RateFactors& rate_factors);
+
+// OnnxModel::unlike_module.
+std::string UnlikeModule(const Graph& graph, const SourceModel& source);
 
 }  // namespace gg::model::onnx
 

@@ -47,10 +47,12 @@ absl::StatusOr<FileInput> ReadOne(const pb::ValueInfo& info, const Shape& given,
   if (dims[0].value_case() == pb::Dimension::kDimValue && dims[0].dim_value() > 0) {
     input.batch = dims[0].dim_value();
   }
+  Shape says = given.empty() ? sample : given;
+  // Data have three dimensions: a sequence is 1 x C x L.
+  while (says.size() > rank - 1 && says[0] == 1) says.erase(says.begin());
   for (size_t d = 1; d < rank; ++d) {
     const pb::Dimension& dimension = dims[static_cast<int>(d)];
     const bool open = dimension.value_case() != pb::Dimension::kDimValue;
-    const Shape& says = given.empty() ? sample : given;
     if (open && says.size() != rank - 1) return Open(text, d, sample);
     if (!open && !given.empty() && dimension.dim_value() != given[d - 1]) {
       return Refuse(text, ", the shape of a sample is given as ", ToString(given));

@@ -9,6 +9,7 @@
 #include <new>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/memory_limit.h"
 #include "core/status.h"
@@ -43,6 +44,14 @@ auto WithinMemory(Read read) -> decltype(read()) {
     return absl::ResourceExhaustedError(
         "not enough memory to read the model: use a smaller one or more memory");
   }
+}
+
+// Of a node on constants, some of which depend on the batch: whether equal results for both probes
+// may be those of rounding, as of batch / 4.
+bool RoundsBatch(absl::string_view op, const std::vector<const FileValue*>& inputs) {
+  const FileValue* last = inputs.back();
+  if (op == "Div") return last != nullptr && last->constant[0] == last->constant[1];
+  return op == "Floor" || op == "Ceil" || (op == "Cast" && inputs[0]->constant[0]->is_float());
 }
 
 // OnnxModel::checksum.
@@ -125,6 +134,7 @@ class Import {
       const std::string name = stored.name();
       pb::Tensor().Swap(&stored);  // gives its memory back
       tensor.weight = name;
+      tensor.trainable = IsTrainable(source_, tensor);
       if (IsParameter(source_, tensor)) assembly_->MarkTrained(name);
       GG_RETURN_IF_ERROR(
           assembly_->Add(name, {.constant = Same(std::move(tensor)), .missing = ""}));
@@ -184,8 +194,12 @@ class Import {
       const bool turned = op == "Transpose" && matrix;
       if (!trained && !turned && CanFold(op)) return FoldNode(call, inputs);
     }
-    if (op == "BatchNormalization" && source_.normalises_batches && !IsInTrainingForm(node)) {
+    if (op == "BatchNormalization" && source_.in_training && !IsInTrainingForm(node)) {
       return MapFrozenBatchNormalization(call);
+    }
+    // The newer exporter writes clamp(min=...) so, which is far more common than maximum().
+    if ((op == "Max" || op == "Min") && source_.exporter == SourceModel::kDynamo) {
+      return MapOneSidedClip(call);
     }
     const Mapping mapping = FindMapping(op);
     if (mapping == nullptr && CanFold(op)) {
@@ -195,9 +209,9 @@ class Import {
     }
     if (mapping == nullptr) {
       const std::string advice = AdviceFor(op);
-      return Refuse("this operator is not supported",
-                    advice.empty() ? "" : absl::StrCat(": ", advice),
-                    " (docs/formats/onnx.md lists those that are)");
+      return Refuse("this operator is not supported: the built-in engine cannot train it",
+                    advice.empty() ? "" : absl::StrCat("; ", advice),
+                    " (docs/formats/onnx.md lists the operators that it can)");
     }
     return mapping(call);
   }
@@ -209,15 +223,21 @@ class Import {
       return call.BindConstant(0, std::move(constant));
     }
     copy.weight = node.output(0);
-    assembly_->Untie(*constant[0], copy.weight);
+    // Equal values say nothing of the kind: a running variance of ones may be a copy of a scale.
+    const bool of_statistic = IsStatistic(constant[0]->weight) && !IsMadeUp(copy.weight);
+    copy.trainable = !IsStatistic(copy.weight) && (copy.trainable || of_statistic);
+    if (copy.trainable && (of_statistic || assembly_->IsTrained(*constant[0]))) {
+      assembly_->MarkTrained(copy.weight);
+    }
     return call.BindConstant(0, Same(std::move(copy)));
   }
 
   absl::Status FoldNode(Call& call, const std::vector<const FileValue*>& inputs) {
     std::array<std::vector<Tensor>, 2> outputs;
-    bool same = true;
+    bool same = true, trainable = false;
     for (const FileValue* value : inputs) {
       same = same && (value == nullptr || value->constant[0] == value->constant[1]);
+      trainable = trainable || (value != nullptr && value->constant[0]->trainable);
     }
     for (size_t probe = 0; probe < (same ? 1 : 2); ++probe) {
       std::vector<const Tensor*> tensors;
@@ -230,6 +250,10 @@ class Import {
     }
     for (size_t i = 0; i < outputs[0].size(); ++i) {
       const bool differs = !same && !(outputs[0][i] == outputs[1][i]);
+      if (!same && !differs && RoundsBatch(call.op_type(), inputs)) {
+        return Refuse("computes a share of the batch: samples do not depend on each other");
+      }
+      outputs[0][i].trainable = trainable && outputs[0][i].is_float();
       Constant constant = Same(std::move(outputs[0][i]));
       if (differs) constant[1] = std::make_shared<const Tensor>(std::move(outputs[1][i]));
       GG_RETURN_IF_ERROR(call.BindConstant(i, std::move(constant)));
@@ -263,6 +287,7 @@ class Import {
     } else {
       return Refuse("attribute ", name, ": only numbers and tensors of numbers are read");
     }
+    tensor.trainable = source_.weights_in_nodes && tensor.is_float();
     return call.BindConstant(0, Same(std::move(tensor)));
   }
 
@@ -299,42 +324,55 @@ class Import {
     assembly_->NameValues(names);
   }
 
-  const Node* MakerOf(ValueId value) const {
-    for (const Node& node : assembly_->graph().nodes) {
-      if (node.outputs[0] == value) return &node;
+  // Two losses begin with a softmax or a sigmoid of their own (Loss): that of the file goes.
+  absl::StatusOr<ValueId> WithoutLastFunction(ValueId value, const std::string& output) {
+    const Loss::Kind loss = options_.loss.kind;
+    if (loss == Loss::kMeanSquared) return value;
+    std::vector<Node> behind;  // the nodes after the function, last first
+    for (ValueId at = value; at != assembly_->graph().input; at = behind.back().inputs[0]) {
+      // Each node makes one value, and the input is the first.
+      const Node& node = assembly_->graph().nodes[at - 1];
+      const auto* unary = dynamic_cast<const Unary*>(node.op.get());
+      if (node.op->kind() == "softmax" ||
+          (unary != nullptr && unary->options.kind == UnaryOptions::kSigmoid)) {
+        return WithoutFunction(Node(node), behind, output);
+      }
+      if (node.inputs.size() != 1 || !node.parameters.empty()) break;
+      behind.push_back(node);
     }
-    return nullptr;
+    return value;
   }
 
-  // Two losses begin with a softmax or a sigmoid of their own (Loss): that of the file goes.
-  ValueId WithoutLastFunction(ValueId value, const std::string& output) {
-    const Loss::Kind loss = options_.loss.kind;
-    const Node* last = MakerOf(value);
-    if (last == nullptr || loss == Loss::kMeanSquared) return value;
-    // One output that is squeezed to (N) after its sigmoid.
-    if (last->op->kind() == "reshape" && assembly_->ShapeOf(value).size() == 1 &&
-        assembly_->ShapeOf(last->inputs[0]) == Shape{kProbes[0], 1}) {
-      const ValueId logits = WithoutLastFunction(last->inputs[0], output);
-      return logits == last->inputs[0] ? value : logits;
+  absl::StatusOr<ValueId> WithoutFunction(const Node& function, const std::vector<Node>& behind,
+                                          const std::string& output) {
+    const auto* softmax = dynamic_cast<const Softmax*>(function.op.get());
+    bool of_loss = options_.loss.kind ==
+                   (softmax == nullptr ? Loss::kBinaryCrossEntropy : Loss::kSoftmaxCrossEntropy);
+    if (softmax != nullptr) {  // the loss's is over all values of a sample
+      const Shape& in = assembly_->ShapeOf(function.inputs[0]);
+      const int64_t axis = softmax->options.axis;
+      of_loss = of_loss && in[axis < 0 ? axis + std::ssize(in) : axis] * kProbes[0] == Elements(in);
     }
-    const auto* softmax = dynamic_cast<const Softmax*>(last->op.get());
-    const auto* unary = dynamic_cast<const Unary*>(last->op.get());
-    const bool sigmoid = unary != nullptr && unary->options.kind == UnaryOptions::kSigmoid;
-    if (softmax == nullptr && !sigmoid) return value;
-    const auto rank = static_cast<int64_t>(assembly_->ShapeOf(value).size());
-    const bool over_rows =
-        softmax != nullptr && (softmax->options.axis == -1 || softmax->options.axis == rank - 1);
-    if (loss == Loss::kSoftmaxCrossEntropy ? over_rows : sigmoid) {
-      assembly_->Note(absl::StrCat("Output \"", output,
-                                   "\" ends with the function that the loss begins with: it is "
-                                   "removed, so the model outputs logits."));
-      return last->inputs[0];
+    const bool only_moved = std::all_of(behind.begin(), behind.end(), [](const Node& node) {
+      const absl::string_view kind = node.op->kind();
+      return kind == "reshape" || kind == "flatten" || kind == "transpose";
+    });
+    if (!of_loss || !only_moved) {
+      assembly_->Note(absl::StrCat("Output \"", output, "\" ends with a ",
+                                   softmax == nullptr ? "sigmoid" : "softmax", ", and loss ",
+                                   LossName(options_.loss.kind),
+                                   " takes its values for logits: train with another loss, or "
+                                   "export the model without that function."));
+      return (behind.empty() ? function : behind.front()).outputs[0];
     }
-    assembly_->Note(absl::StrCat("Output \"", output, "\" ends with a ",
-                                 sigmoid ? "sigmoid" : "softmax", ", and loss ", LossName(loss),
-                                 " takes its values for logits: train with another loss, or export "
-                                 "the model without that function."));
-    return value;
+    assembly_->Note(absl::StrCat("Output \"", output,
+                                 "\" ends with the function that the loss begins with: it is "
+                                 "removed, so the model outputs logits."));
+    ValueId logits = function.inputs[0];
+    for (auto node = behind.rbegin(); node != behind.rend(); ++node) {
+      GG_ASSIGN_OR_RETURN(logits, assembly_->Emit(node->name, node->op, {logits}));
+    }
+    return logits;
   }
 
   absl::Status Outputs() {
@@ -351,7 +389,8 @@ class Import {
         return Refuse(what, " does not depend on the input",
                       found->missing.empty() ? "" : absl::StrCat(": it is ", found->missing));
       }
-      Head head = {.value = WithoutLastFunction(found->id, info.name()), .loss = options_.loss};
+      GG_ASSIGN_OR_RETURN(const ValueId logits, WithoutLastFunction(found->id, info.name()));
+      Head head = {.value = logits, .loss = options_.loss};
       if (!heads_.empty()) {
         head.weight = options_.auxiliary_weight;
         head.training_only = true;
@@ -375,7 +414,10 @@ class Import {
     GG_ASSIGN_OR_RETURN(model.graph, Simplify(Prune(made)));
     GG_RETURN_IF_ERROR(InferShapes(model.graph, kProbes[1]).status());
     if (model.graph.nodes.empty()) return Refuse("computes nothing");
-    for (std::string& note : NotesOfExport(model.graph, source_)) assembly_->Note(std::move(note));
+    for (std::string& note : NotesOfExport(model.graph, source_, options_.rate_factors)) {
+      assembly_->Note(std::move(note));
+    }
+    model.unlike_module = UnlikeModule(model.graph, source_);
     model.notes = assembly_->notes();
     model.checksum = checksum_.value();
     return model;
@@ -397,6 +439,17 @@ absl::StatusOr<OnnxModel> ReadOnnx(absl::string_view bytes, const OnnxOptions& o
     GG_ASSIGN_OR_RETURN(onnx::Decoded decoded, onnx::Decode(bytes));
     return onnx::Import(std::move(decoded), options, onnx::FileChecksum(bytes)).Run();
   });
+}
+
+absl::Status CheckLoadsBack(const OnnxModel& model, absl::string_view output) {
+  if (model.unlike_module.empty() || output.empty() || absl::EndsWithIgnoreCase(output, ".onnx")) {
+    return absl::OkStatus();
+  }
+  return onnx::Refuse(
+      "the trained weights would not give the PyTorch model the accuracy that the job reports, "
+      "because ",
+      model.unlike_module, ": write an output that ends in .onnx, or export again with ",
+      onnx::kReExport);
 }
 
 absl::StatusOr<OnnxModel> ReadOnnxFile(const std::string& path, OnnxOptions options) {

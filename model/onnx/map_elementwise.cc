@@ -69,9 +69,9 @@ struct Halves {
 absl::StatusOr<Halves> SplitAtZero(Call& call, ValueId input) {
   Halves halves;
   GG_ASSIGN_OR_RETURN(halves.positive, call.Emit<Unary>({.kind = UnaryOptions::kRelu}, {input}));
-  GG_ASSIGN_OR_RETURN(
-      halves.negative,
-      call.Emit<Unary>({.kind = UnaryOptions::kClip, .a = -kInfinity, .b = 0}, {input}));
+  // Not a clip: at 0 the slope is that of the negative half, as in PyTorch.
+  GG_ASSIGN_OR_RETURN(halves.negative, call.Emit<Binary>({.kind = BinaryOptions::kSubtract},
+                                                         {input, halves.positive}));
   return halves;
 }
 
@@ -220,17 +220,29 @@ absl::Status MapSum(Call& call) {
   return call.Bind(0, sum);
 }
 
-absl::Status MapMinMax(Call& call) {
+namespace {
+
+absl::Status MapBound(Call& call, UnaryOptions::Kind kind) {
   GG_RETURN_IF_ERROR(call.CheckInputs(2, 2));
   for (const size_t constant : {size_t{1}, size_t{0}}) {
     const auto number = Scalar(call, constant);
     if (!number.has_value() || !KeepsShape(call, constant, 1 - constant)) continue;
     GG_ASSIGN_OR_RETURN(const ValueId input, call.Activation(1 - constant));
-    UnaryOptions clip = {.kind = UnaryOptions::kClip, .a = -kInfinity, .b = kInfinity};
+    UnaryOptions clip = {.kind = kind, .a = -kInfinity, .b = kInfinity};
     (call.op_type() == "Max" ? clip.a : clip.b) = *number;
     return BindUnary(call, clip, input);
   }
   return Refuse("of two tensors is not supported, only with one number that is stored in the file");
+}
+
+}  // namespace
+
+absl::Status MapMinMax(Call& call) {
+  return MapBound(call, UnaryOptions::kMinMax);
+}
+
+absl::Status MapOneSidedClip(Call& call) {
+  return MapBound(call, UnaryOptions::kClip);
 }
 
 // masked_fill, as attention hides what comes later.

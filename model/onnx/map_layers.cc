@@ -16,7 +16,6 @@ namespace {
 absl::StatusOr<ValueId> EmitLinear(Call& call, ValueId input, bool rows_are_outputs,
                                    std::optional<Weight> bias) {
   GG_ASSIGN_OR_RETURN(const TensorPtr weight, call.Known(1, "the weight"));
-  if (!weight->is_float()) return Refuse("its weight is of whole numbers");
   const int64_t outputs = weight->shape[rows_are_outputs ? 0 : 1];
   const int64_t features = weight->shape[rows_are_outputs ? 1 : 0];
   const Shape& in = call.assembly().ShapeOf(input);
@@ -34,11 +33,11 @@ absl::StatusOr<ValueId> EmitLinear(Call& call, ValueId input, bool rows_are_outp
                            std::move(parameters));
 }
 
-// A matrix that is known is a layer's weight.
+// A stored matrix that may be trained is a layer's weight.
 bool IsWeight(const Call& call, size_t i) {
   const auto value = call.Input(i);
   return value.ok() && (*value)->is_constant() && (*value)->constant[0] == (*value)->constant[1] &&
-         (*value)->constant[0]->shape.size() == 2;
+         (*value)->constant[0]->shape.size() == 2 && (*value)->constant[0]->trainable;
 }
 
 // Where `letter` is in `word`, which has it once.
@@ -75,7 +74,8 @@ absl::Status MapGemm(Call& call) {
   call.NameByWeight(weight->weight);
   std::optional<Weight> bias;
   if (call.Has(2)) {
-    GG_ASSIGN_OR_RETURN(bias, call.AsWeight(2, "bias", {weight->shape[transposed != 0 ? 0 : 1]}));
+    GG_ASSIGN_OR_RETURN(bias,
+                        call.AsParameter(2, "bias", {weight->shape[transposed != 0 ? 0 : 1]}));
   }
   GG_ASSIGN_OR_RETURN(const ValueId output,
                       EmitLinear(call, input, transposed != 0, std::move(bias)));

@@ -90,14 +90,12 @@ absl::Status MapBatchNormalization(Call& call) {
   GG_ASSIGN_OR_RETURN(const BatchNormCall given, ReadBatchNorm(call));
   std::vector<Weight> parameters;
   for (const auto& part : kScaleAndShift) {
-    GG_ASSIGN_OR_RETURN(Weight weight, call.AsWeight(part.input, part.name, {given.in[1]}));
+    GG_ASSIGN_OR_RETURN(Weight weight, call.AsParameter(part.input, part.name, {given.in[1]}));
     if (IsAbsent(call, part.input, part.nothing)) {
       weight.name = absl::StrCat(call.name(), ".", part.name, kFixedSuffix);
       call.assembly().Note(absl::StrCat(
           "Batch normalisation without weight or bias has parameters here whose names end with \"",
-          kFixedSuffix,
-          "\". They stay 1 and 0, but their gradients count where gradients are clipped by their "
-          "norm."));
+          kFixedSuffix, "\". They stay 1 and 0."));
     }
     parameters.push_back(std::move(weight));
   }
@@ -148,8 +146,8 @@ absl::Status MapLayerNormalization(Call& call) {
     GG_ASSIGN_OR_RETURN(const ValueId plain, call.Emit<LayerNorm>(options, {input}));
     return BindScaled(call, plain, normalised, normalised);
   }
-  GG_ASSIGN_OR_RETURN(Weight weight, call.AsWeight(1, "weight", normalised));
-  GG_ASSIGN_OR_RETURN(Weight bias, call.AsWeight(2, "bias", normalised));
+  GG_ASSIGN_OR_RETURN(Weight weight, call.AsParameter(1, "weight", normalised));
+  GG_ASSIGN_OR_RETURN(Weight bias, call.AsParameter(2, "bias", normalised));
   GG_ASSIGN_OR_RETURN(const ValueId output, call.Emit<LayerNorm>(options, {input}, {weight, bias}));
   return call.Bind(0, output);
 }

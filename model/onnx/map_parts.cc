@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <algorithm>
+#include <limits>
 
 #include "core/status.h"
 #include "model/onnx/fold.h"
@@ -13,12 +14,12 @@ namespace {
 // Elements of one axis; all of them are the value itself.
 absl::StatusOr<ValueId> TakeSlice(Call& call, ValueId input, size_t axis, const Taken& taken) {
   const Shape& in = call.assembly().ShapeOf(input);
-  if (taken.begin == 0 && taken.count == in[axis] && taken.step == 1) return input;
-  if (taken.count < 1) return Refuse("takes nothing of dimension ", axis, " of ", ToString(in));
   if (in[axis] != call.assembly().ShapesOf(input)[1][axis]) {
     return Refuse("takes a part of dimension ", axis,
                   ", which depends on the batch: samples do not depend on each other");
   }
+  if (taken.begin == 0 && taken.count == in[axis] && taken.step == 1) return input;
+  if (taken.count < 1) return Refuse("takes nothing of dimension ", axis, " of ", ToString(in));
   return call.Emit<Slice>({.axis = static_cast<int64_t>(axis),
                            .begin = taken.begin,
                            .end = std::min(taken.begin + taken.count * taken.step, in[axis]),
@@ -54,21 +55,35 @@ absl::StatusOr<SliceNumbers> ReadSlice(Call& call) {
     GG_ASSIGN_OR_RETURN(numbers.steps, call.Whole(4, "the steps"));
   }
   if (numbers.ends[0].size() != count || numbers.axes.size() != count ||
-      numbers.steps.size() != count) {
+      numbers.steps.size() != count || numbers.starts[1].size() != count ||
+      numbers.ends[1].size() != count) {
     return Refuse("its starts, ends, axes and steps differ in length");
   }
   return numbers;
 }
 
-// Rows of a trained table by numbers that are known (Swin's table of relative positions).
+// Whether slice `i` is all of a dimension that grows with the batch, for every batch. That it is
+// for the probes says nothing: x[:100] is, too.
+bool TakesWholeBatch(const SliceNumbers& numbers, size_t i, const std::array<int64_t, 2>& sizes,
+                     std::optional<int64_t> baked_batch) {
+  constexpr int64_t kOpenEnd = std::numeric_limits<int32_t>::max();
+  const int64_t start = numbers.starts[0][i];
+  const std::array<int64_t, 2> ends = {numbers.ends[0][i], numbers.ends[1][i]};
+  if (start != numbers.starts[1][i] || (start != 0 && start > -kOpenEnd) || numbers.steps[i] != 1) {
+    return false;
+  }
+  if (ends[0] != ends[1]) return ends == sizes;
+  return ends[0] >= kOpenEnd ||
+         (baked_batch.has_value() && ends[0] == CappedProduct(*baked_batch, sizes[0] / kProbes[0]));
+}
+
+// Rows of a table, input 0, by the input or by numbers that are known (Swin's relative positions).
 absl::Status GatherRows(Call& call, const Tensor& table, ValueId indices) {
-  call.NameByWeight(table.weight);
-  GG_ASSIGN_OR_RETURN(
-      const ValueId output,
-      call.Emit<Embedding>(
-          {.count = table.shape[0], .width = table.shape[1]}, {indices},
-          {{.name = table.weight.empty() ? absl::StrCat(call.name(), ".weight") : table.weight,
-            .values = RowMajor(table)}}));
+  if (table.trainable) call.NameByWeight(table.weight);
+  GG_ASSIGN_OR_RETURN(Weight weight, call.AsParameter(0, "weight", table.shape));
+  GG_ASSIGN_OR_RETURN(const ValueId output,
+                      call.Emit<Embedding>({.count = table.shape[0], .width = table.shape[1]},
+                                           {indices}, {std::move(weight)}));
   return call.Bind(0, output);
 }
 
@@ -107,21 +122,20 @@ absl::Status MapSlice(Call& call) {
   GG_ASSIGN_OR_RETURN(const auto axes, Axes(numbers.axes, call.assembly().ShapeOf(value).size()));
   for (size_t i = 0; i < axes.size(); ++i) {
     const Shapes in = call.assembly().ShapesOf(value);
-    std::array<Taken, 2> taken;
-    for (size_t probe = 0; probe < taken.size(); ++probe) {
-      GG_ASSIGN_OR_RETURN(taken[probe],
-                          TakenBySlice(numbers.starts[probe][i], numbers.ends[probe][i],
-                                       numbers.steps[i], in[probe][axes[i]]));
+    const std::array<int64_t, 2> sizes = {in[0][axes[i]], in[1][axes[i]]};
+    if (sizes[0] != sizes[1] && TakesWholeBatch(numbers, i, sizes, call.assembly().baked_batch())) {
+      continue;
     }
-    if (taken[0].step < 1) {
-      return Refuse("step is ", taken[0].step, ", only steps of at least 1 are supported");
-    }
-    const bool all = taken[0].count == in[0][axes[i]] && taken[1].count == in[1][axes[i]];
-    if (!all && (taken[0].begin != taken[1].begin || taken[0].count != taken[1].count)) {
+    if (numbers.starts[0][i] != numbers.starts[1][i] || numbers.ends[0][i] != numbers.ends[1][i]) {
       return Refuse("takes of dimension ", axes[i],
                     " what depends on the batch: samples do not depend on each other");
     }
-    GG_ASSIGN_OR_RETURN(value, TakeSlice(call, value, axes[i], taken[0]));
+    GG_ASSIGN_OR_RETURN(const Taken taken, TakenBySlice(numbers.starts[0][i], numbers.ends[0][i],
+                                                        numbers.steps[i], sizes[0]));
+    if (taken.step < 1) {
+      return Refuse("step is ", taken.step, ", only steps of at least 1 are supported");
+    }
+    GG_ASSIGN_OR_RETURN(value, TakeSlice(call, value, axes[i], taken));
   }
   return call.Bind(0, value);
 }

@@ -58,21 +58,34 @@ absl::Status MapSoftmax(Call& call) {
 
 absl::Status MapReduce(Call& call) {
   GG_ASSIGN_OR_RETURN(const Reduction reduction, ReadReduction(call));
-  const bool images = call.assembly().ShapeOf(reduction.input).size() == 4 &&
-                      reduction.axes == std::vector<int64_t>{2, 3};
+  const Shape in = call.assembly().ShapeOf(reduction.input);
   const bool maximum = call.op_type() == "ReduceMax";
-  if (images && call.op_type() != "ReduceSum") {
-    GG_ASSIGN_OR_RETURN(
-        ValueId output,
-        call.Emit<Pool>(
-            {.kind = maximum ? PoolOptions::kMax : PoolOptions::kAverage, .global = true},
-            {reduction.input}));
-    if (!reduction.keep) {
-      GG_ASSIGN_OR_RETURN(output, call.Emit<Flatten>({}, {output}));
+  // Exporters write the adaptive pool of a sequence as that of an image of one row.
+  const bool images =
+      in.size() == 4 &&
+      (reduction.axes == std::vector<int64_t>{2, 3} ||
+       (maximum && reduction.keep && in[2] == 1 && reduction.axes == std::vector<int64_t>{3}));
+  const bool sequences = maximum && in.size() == 3 && reduction.axes == std::vector<int64_t>{2};
+  if (sequences || (images && call.op_type() != "ReduceSum")) {
+    ValueId value = reduction.input;
+    if (sequences) {
+      GG_ASSIGN_OR_RETURN(value, call.assembly().AsImage(value));
     }
-    return call.Bind(0, output);
+    GG_ASSIGN_OR_RETURN(
+        value, call.Emit<Pool>(
+                   {.kind = maximum ? PoolOptions::kMax : PoolOptions::kAverage, .global = true},
+                   {value}));
+    if (!reduction.keep) {
+      GG_ASSIGN_OR_RETURN(value, call.Emit<Flatten>({}, {value}));
+    } else if (sequences) {
+      GG_ASSIGN_OR_RETURN(value, call.assembly().AsSequence(value));
+    }
+    return call.Bind(0, value);
   }
-  if (maximum) return Refuse("is supported only over the height and width of images");
+  if (maximum) {
+    return Refuse(
+        "is supported only over the height and width of images, or the length of sequences");
+  }
   GG_ASSIGN_OR_RETURN(const ValueId output, call.Emit<Reduce>({.kind = call.op_type() == "ReduceSum"
                                                                            ? ReduceOptions::kSum
                                                                            : ReduceOptions::kMean,

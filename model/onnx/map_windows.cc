@@ -9,21 +9,45 @@
 namespace gg::model::onnx {
 namespace {
 
-absl::Status CheckImages(Call& call, ValueId value) {
-  const Shape& shape = call.assembly().ShapeOf(value);
-  if (shape.size() == 4) return absl::OkStatus();
+absl::Status RefuseRank(const Shape& shape) {
   return Refuse("its input is ", ToString(shape),
-                ", only images (batch, channels, height, width) are supported: add the missing "
-                "dimensions with a reshape");
+                ", only sequences (batch, channels, length) and images (batch, channels, height, "
+                "width) are supported");
 }
 
-template <size_t N>
-absl::Status ReadInts(Call& call, const char* name, std::array<int64_t, N>* numbers) {
-  GG_ASSIGN_OR_RETURN(const auto given, call.Ints(name, {numbers->begin(), numbers->end()}));
-  if (given.size() != N) {
-    return Refuse("attribute ", name, " has ", given.size(), " numbers, must have ", N);
+// Input 0 of a layer with windows. A sequence is an image of one row.
+struct Images {
+  ValueId value;
+  bool sequence;
+};
+
+absl::StatusOr<Images> ReadImages(Call& call) {
+  GG_ASSIGN_OR_RETURN(const ValueId input, call.Activation(0));
+  const Shape& shape = call.assembly().ShapeOf(input);
+  if (shape.size() == 4) return Images{input, false};
+  if (shape.size() != 3) return RefuseRank(shape);
+  GG_ASSIGN_OR_RETURN(const ValueId image, call.assembly().AsImage(input));
+  return Images{image, true};
+}
+
+absl::Status BindLike(Call& call, const Images& input, ValueId output) {
+  if (input.sequence) {
+    GG_ASSIGN_OR_RETURN(output, call.assembly().AsSequence(output));
   }
-  std::copy(given.begin(), given.end(), numbers->begin());
+  return call.Bind(0, output);
+}
+
+// `numbers` are pairs of height and width; the attribute of a sequence has only the widths.
+template <size_t N>
+absl::Status ReadInts(Call& call, const char* name, std::array<int64_t, N>* numbers,
+                      bool sequence = false) {
+  if (!call.HasAttribute(name)) return absl::OkStatus();
+  GG_ASSIGN_OR_RETURN(const auto given, call.Ints(name, {}));
+  const size_t count = sequence ? N / 2 : N;
+  if (given.size() != count) {
+    return Refuse("attribute ", name, " has ", given.size(), " numbers, must have ", count);
+  }
+  for (size_t i = 0; i < count; ++i) (*numbers)[sequence ? 2 * i + 1 : i] = given[i];
   return absl::OkStatus();
 }
 
@@ -45,28 +69,28 @@ absl::Status PadSame(bool upper, const Shape& image, Window* window) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<Window> ReadWindow(Call& call, std::array<int64_t, 2> kernel, ValueId input) {
+absl::StatusOr<Window> ReadWindow(Call& call, std::array<int64_t, 2> kernel, const Images& input) {
   Window window = {.kernel = kernel};
-  GG_RETURN_IF_ERROR(ReadInts(call, "strides", &window.stride));
-  GG_RETURN_IF_ERROR(ReadInts(call, "dilations", &window.dilation));
-  GG_RETURN_IF_ERROR(ReadInts(call, "pads", &window.pad));
+  GG_RETURN_IF_ERROR(ReadInts(call, "strides", &window.stride, input.sequence));
+  GG_RETURN_IF_ERROR(ReadInts(call, "dilations", &window.dilation, input.sequence));
+  GG_RETURN_IF_ERROR(ReadInts(call, "pads", &window.pad, input.sequence));
   enum { kNotSet, kValid, kSameUpper, kSameLower };
   GG_ASSIGN_OR_RETURN(const size_t auto_pad,
                       call.Choice("auto_pad", {"NOTSET", "VALID", "SAME_UPPER", "SAME_LOWER"}));
   if (auto_pad == kValid) window.pad = {0, 0, 0, 0};
   if (auto_pad == kSameUpper || auto_pad == kSameLower) {
-    GG_RETURN_IF_ERROR(PadSame(auto_pad == kSameUpper, call.assembly().ShapeOf(input), &window));
+    GG_RETURN_IF_ERROR(
+        PadSame(auto_pad == kSameUpper, call.assembly().ShapeOf(input.value), &window));
   }
   return window;
 }
 
 absl::Status MapPool(Call& call, PoolOptions options) {
   GG_RETURN_IF_ERROR(call.CheckInputs(1, 1));
-  GG_ASSIGN_OR_RETURN(const ValueId input, call.Activation(0));
-  GG_RETURN_IF_ERROR(CheckImages(call, input));
+  GG_ASSIGN_OR_RETURN(const Images input, ReadImages(call));
   if (!call.HasAttribute("kernel_shape")) return Refuse("attribute kernel_shape is missing");
   std::array<int64_t, 2> kernel = {1, 1};
-  GG_RETURN_IF_ERROR(ReadInts(call, "kernel_shape", &kernel));
+  GG_RETURN_IF_ERROR(ReadInts(call, "kernel_shape", &kernel, input.sequence));
   GG_ASSIGN_OR_RETURN(options.window, ReadWindow(call, kernel, input));
   GG_ASSIGN_OR_RETURN(const int64_t ceil_mode, call.Int("ceil_mode", 0));
   options.window.ceil_mode = ceil_mode != 0;
@@ -76,10 +100,10 @@ absl::Status MapPool(Call& call, PoolOptions options) {
   if (options.window.kernel == std::array<int64_t, 2>{1, 1} &&
       options.window.stride == std::array<int64_t, 2>{1, 1} &&
       options.window.pad == std::array<int64_t, 4>{0, 0, 0, 0}) {
-    return call.Bind(0, input);  // an adaptive pool of images that have its size
+    return BindLike(call, input, input.value);  // an adaptive pool of images that have its size
   }
-  GG_ASSIGN_OR_RETURN(const ValueId output, call.Emit<Pool>(options, {input}));
-  return call.Bind(0, output);
+  GG_ASSIGN_OR_RETURN(const ValueId output, call.Emit<Pool>(options, {input.value}));
+  return BindLike(call, input, output);
 }
 
 // PyTorch's LocalResponseNorm: a mean along the first of three dimensions is one along the height of an image whose rows are planes.
@@ -94,7 +118,7 @@ absl::Status MapMeanOfPlanes(Call& call, ValueId input) {
   constexpr std::array<int64_t, 3> kOnes = {1, 1, 1};
   if (kernel[1] != 1 || kernel[2] != 1 || strides != kOnes || dilations != kOnes ||
       pads != std::array<int64_t, 6>{}) {
-    return CheckImages(call, input);
+    return RefuseRank(call.assembly().ShapeOf(input));
   }
   // Without strides and padding they change nothing.
   call.Ignore("ceil_mode");
@@ -115,46 +139,45 @@ absl::Status MapMeanOfPlanes(Call& call, ValueId input) {
 
 absl::Status MapGlobalPool(Call& call, PoolOptions::Kind kind) {
   GG_RETURN_IF_ERROR(call.CheckInputs(1, 1));
-  GG_ASSIGN_OR_RETURN(const ValueId input, call.Activation(0));
-  GG_RETURN_IF_ERROR(CheckImages(call, input));
+  GG_ASSIGN_OR_RETURN(const Images input, ReadImages(call));
   GG_ASSIGN_OR_RETURN(const ValueId output,
-                      call.Emit<Pool>({.kind = kind, .global = true}, {input}));
-  return call.Bind(0, output);
+                      call.Emit<Pool>({.kind = kind, .global = true}, {input.value}));
+  return BindLike(call, input, output);
 }
 
 }  // namespace
 
 absl::Status MapConv(Call& call) {
   GG_RETURN_IF_ERROR(call.CheckInputs(2, 3));
-  GG_ASSIGN_OR_RETURN(const ValueId input, call.Activation(0));
-  GG_RETURN_IF_ERROR(CheckImages(call, input));
+  GG_ASSIGN_OR_RETURN(const Images input, ReadImages(call));
   GG_ASSIGN_OR_RETURN(const TensorPtr weight, call.Known(1, "the weight"));
-  if (weight->shape.size() != 4) {
-    return Refuse("its weight is ", ToString(weight->shape), ", must have four dimensions");
+  if (weight->shape.size() != (input.sequence ? 3 : 4)) {
+    return Refuse("its weight is ", ToString(weight->shape), ", must have ",
+                  input.sequence ? "three" : "four", " dimensions");
   }
-  call.NameByWeight(weight->weight);
-  std::array<int64_t, 2> kernel = {weight->shape[2], weight->shape[3]};
-  GG_RETURN_IF_ERROR(ReadInts(call, "kernel_shape", &kernel));
+  if (weight->trainable) call.NameByWeight(weight->weight);
+  std::array<int64_t, 2> kernel = {input.sequence ? 1 : weight->shape[2], weight->shape.back()};
+  GG_RETURN_IF_ERROR(ReadInts(call, "kernel_shape", &kernel, input.sequence));
   ConvolutionOptions options = {.out_channels = weight->shape[0], .bias = call.Has(2)};
   GG_ASSIGN_OR_RETURN(options.window, ReadWindow(call, kernel, input));
   GG_ASSIGN_OR_RETURN(options.groups, call.Int("group", 1));
-  const int64_t channels = call.assembly().ShapeOf(input)[1];
+  const int64_t channels = call.assembly().ShapeOf(input.value)[1];
   if (options.groups < 1 || channels % options.groups != 0) {
     return Refuse("attribute group is ", options.groups, ", must divide the ", channels,
                   " channels of its input");
   }
-  const int64_t of_group = channels / options.groups;
-  GG_ASSIGN_OR_RETURN(
-      Weight values,
-      call.AsWeight(1, "weight", {options.out_channels, of_group, kernel[0], kernel[1]}));
+  Shape stored = {options.out_channels, channels / options.groups, kernel[0], kernel[1]};
+  if (input.sequence) stored.erase(stored.begin() + 2);
+  GG_ASSIGN_OR_RETURN(Weight values, call.AsParameter(1, "weight", stored));
+  values.row_in_files = input.sequence;
   std::vector<Weight> parameters = {std::move(values)};
   if (options.bias) {
-    GG_ASSIGN_OR_RETURN(Weight bias, call.AsWeight(2, "bias", {options.out_channels}));
+    GG_ASSIGN_OR_RETURN(Weight bias, call.AsParameter(2, "bias", {options.out_channels}));
     parameters.push_back(std::move(bias));
   }
   GG_ASSIGN_OR_RETURN(const ValueId output,
-                      call.Emit<Convolution>(options, {input}, std::move(parameters)));
-  return call.Bind(0, output);
+                      call.Emit<Convolution>(options, {input.value}, std::move(parameters)));
+  return BindLike(call, input, output);
 }
 
 absl::Status MapMaxPool(Call& call) {

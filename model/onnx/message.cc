@@ -135,9 +135,22 @@ class Writer {
   absl::Status Write(const Node& node, const Convolution& op) {
     std::vector<std::string> inputs = {In(node, 0), ParameterOf(node, 0)};
     if (op.options.bias) inputs.push_back(ParameterOf(node, 1));
-    NodeWriter written = emit_.Node("Conv", std::move(inputs), Out(node));
-    written.Int("group", op.options.groups);
-    WriteWindow(written, op.options.window, true);
+    if (!graph_.parameters[node.parameters[0]].row_in_files) {
+      WriteWindow(emit_.Node("Conv", std::move(inputs), Out(node)).Int("group", op.options.groups),
+                  op.options.window, true);
+      return absl::OkStatus();
+    }
+    const Window& window = op.options.window;
+    const std::string height = emit_.Integers({2});
+    const std::string sequence = emit_.Unique(absl::StrCat(Out(node), "/Conv"));
+    inputs[0] = emit_.Step("Squeeze", {inputs[0], height}, Out(node));
+    emit_.Node("Conv", std::move(inputs), sequence)
+        .Int("group", op.options.groups)
+        .Ints("kernel_shape", {window.kernel[1]})
+        .Ints("strides", {window.stride[1]})
+        .Ints("pads", {window.pad[1], window.pad[3]})
+        .Ints("dilations", {window.dilation[1]});
+    emit_.Node("Unsqueeze", {sequence, height}, Out(node));
     return absl::OkStatus();
   }
 

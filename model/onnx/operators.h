@@ -50,6 +50,7 @@ absl::Status MapPow(Call& call);
 absl::Status MapBinary(Call& call);
 absl::Status MapSum(Call& call);
 absl::Status MapMinMax(Call& call);
+absl::Status MapOneSidedClip(Call& call);  // Min or Max that stands for torch.clamp
 absl::Status MapWhere(Call& call);
 absl::Status MapIdentity(Call& call);
 absl::Status MapCast(Call& call);

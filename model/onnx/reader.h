@@ -11,15 +11,22 @@
 #define GOSSIPGRAD_MODEL_ONNX_READER_H_
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "absl/types/span.h"
 #include "model/graph.h"
 
 namespace gg::model {
+
+// A job's optimizer.rate_factors for these parameters; kNoRateFactor where no pattern matches.
+using RateFactors =
+    std::function<absl::StatusOr<std::vector<double>>(absl::Span<const absl::string_view>)>;
+inline constexpr double kNoRateFactor = -1;
 
 struct OnnxOptions {
   std::string name = "onnx";  // of the graph
@@ -33,6 +40,8 @@ struct OnnxOptions {
   double auxiliary_weight = 0.3;
   // Where files with weights outside the model must be. Without it such weights are refused.
   std::optional<std::string> folder = std::nullopt;
+  // Of the job that trains the model, if any: notes skip the tensors that it has settled.
+  RateFactors rate_factors = nullptr;
 };
 
 struct OnnxModel {
@@ -42,7 +51,13 @@ struct OnnxModel {
   std::vector<std::string> notes;  // what a user should know, a sentence each
   // XXH3-64 of the file; where it refers to files of weights, of these too, as they are read.
   uint64_t checksum = 0;
+  // Why the trained weights would not load into the PyTorch module; "": they would.
+  std::string unlike_module;
 };
+
+// kInvalidArgument, with the remedy: `output` (model.output) is a file of weights by name, and they
+// would not give the module that was exported the accuracy of the trained model.
+absl::Status CheckLoadsBack(const OnnxModel& model, absl::string_view output);
 
 absl::StatusOr<OnnxModel> ReadOnnx(absl::string_view bytes, const OnnxOptions& options);
 

@@ -78,6 +78,11 @@ SourceModel SourceOf(const pb::Model& model) {
     source.initializers.insert(tensor.name());
     numbered = numbered || (absl::StartsWith(tensor.name(), "val_") && IsMadeUp(tensor.name()));
   }
+  source.named = source.initializers;
+  for (const pb::Node& node : graph.node()) {
+    if (node.op_type() == "Identity")
+      source.named.insert(node.output().begin(), node.output().end());
+  }
   for (const pb::StringPair& entry : graph.metadata_props()) {
     if (entry.key() == kSignatureKey) ReadSignature(entry.value(), &source);
   }
@@ -86,18 +91,40 @@ SourceModel SourceOf(const pb::Model& model) {
     source.exporter = source.listed || numbered ? SourceModel::kDynamo : SourceModel::kTracer;
   }
   Reach(graph, &source.reached);
-  source.normalises_batches =
-      std::any_of(graph.node().begin(), graph.node().end(), [](const pb::Node& node) {
+  source.in_training =
+      std::any_of(graph.node().begin(), graph.node().end(), [&](const pb::Node& node) {
+        // The tracer writes no dropout for inference.
+        if (node.op_type() == "Dropout") return source.exporter == SourceModel::kTracer;
         return node.op_type() == "BatchNormalization" && IsInTrainingForm(node);
       });
+  source.weights_in_nodes =
+      std::none_of(graph.initializer().begin(), graph.initializer().end(),
+                   [](const pb::Tensor& t) { return IsReal(t.data_type()) && t.dims_size() > 0; });
+  for (const std::string& name : source.parameters) {
+    if (!source.initializers.contains(name)) source.lost.push_back(name);
+  }
+  std::sort(source.lost.begin(), source.lost.end());
   return source;
+}
+
+bool IsStatistic(absl::string_view name) {
+  return absl::EndsWith(name, "running_mean") || absl::EndsWith(name, "running_var");
+}
+
+bool IsTrainable(const SourceModel& source, const Tensor& initializer) {
+  const std::string& name = initializer.weight;
+  if (!initializer.is_float()) return false;
+  if (source.parameters.contains(name)) return true;
+  // An unlisted name can only stand for a parameter that the file has lost.
+  if (source.listed && source.lost.empty()) return false;
+  return !source.buffers.contains(name) && !IsStatistic(name);
 }
 
 bool IsParameter(const SourceModel& source, const Tensor& initializer) {
   const std::string& name = initializer.weight;
-  if (!initializer.is_float() || !source.reached.contains(name)) return false;
+  if (!IsTrainable(source, initializer) || !source.reached.contains(name)) return false;
   if (source.parameters.contains(name)) return true;
-  if (source.buffers.contains(name) || IsMadeUp(name) || IsMask(*initializer.floats)) return false;
+  if (IsMadeUp(name) || IsMask(*initializer.floats)) return false;
   if (!initializer.shape.empty()) return true;
   // Exporters keep single numbers of their own among the initializers; only of these two it is known by which names.
   if (source.exporter == SourceModel::kOurs) return !absl::StartsWith(name, "number_");

@@ -7,6 +7,7 @@
 #define GOSSIPGRAD_MODEL_ONNX_SOURCE_MODEL_H_
 
 #include <string>
+#include <vector>
 
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/string_view.h"
@@ -25,13 +26,25 @@ struct SourceModel {
   bool listed = false;
   absl::flat_hash_set<std::string> parameters = {}, buffers = {};
   absl::flat_hash_set<std::string> initializers = {};
+  // Initializers and their copies, which have the names of the model.
+  absl::flat_hash_set<std::string> named = {};
   // Values that a gradient of the outputs reaches.
   absl::flat_hash_set<std::string> reached = {};
-  // Some batch normalisation is in the form for training: then those that are not are frozen.
-  bool normalises_batches = false;
+  // Some layer is in the form for training: then batch normalisations that are not are frozen.
+  bool in_training = false;
+  // Without real initializers the weights can only be in Constant nodes.
+  bool weights_in_nodes = false;
+  // The listed parameters that are no initializers, sorted.
+  std::vector<std::string> lost = {};
 };
 
 SourceModel SourceOf(const pb::Model& model);
+
+// Whether the name is that of a running mean or variance, which no gradient changes.
+bool IsStatistic(absl::string_view name);
+
+// Tensor::trainable of an initializer.
+bool IsTrainable(const SourceModel& source, const Tensor& initializer);
 
 // Whether an initializer is trained wherever it is used.
 bool IsParameter(const SourceModel& source, const Tensor& initializer);

@@ -27,6 +27,8 @@ struct Tensor {
   std::string weight;
   // The values are those of the transposed matrix: element (i, j) is at [j * rows + i]. Matrices only.
   bool transposed = false;
+  // The file does not show it to be constant, so as the weight of a layer it is trained.
+  bool trainable = false;
 
   bool is_float() const { return floats != nullptr; }
   int64_t elements() const { return Elements(shape); }

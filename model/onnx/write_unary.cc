@@ -37,6 +37,17 @@ void WriteAffine(double a, double b, const std::string& x, const std::string& y,
   emitter->Node("Add", {product, emitter->Number(b)}, y);
 }
 
+void WriteMinMax(double low, double high, const std::string& x, const std::string& y,
+                 Emitter* emitter) {
+  if (std::isinf(high)) {
+    emitter->Node("Max", {x, emitter->Number(low)}, y);
+    return;
+  }
+  const std::string above =
+      std::isinf(low) ? x : emitter->Step("Max", {x, emitter->Number(low)}, y);
+  emitter->Node("Min", {above, emitter->Number(high)}, y);
+}
+
 }  // namespace
 
 void WriteUnary(const UnaryOptions& function, const std::string& x, const std::string& y,
@@ -89,6 +100,9 @@ void WriteUnary(const UnaryOptions& function, const std::string& x, const std::s
       return;
     case UnaryOptions::kExp:
       emitter->Node("Exp", {x}, y);
+      return;
+    case UnaryOptions::kMinMax:
+      WriteMinMax(a, b, x, y, emitter);
       return;
   }
 }

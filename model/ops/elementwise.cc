@@ -18,10 +18,11 @@ struct UnaryKind {
 
 // By UnaryOptions::Kind.
 constexpr UnaryKind kUnaryKinds[] = {
-    {"relu", 0},      {"leaky_relu", 1}, {"sigmoid", 0},      {"tanh", 0},       {"gelu", 0},
-    {"gelu_tanh", 0}, {"silu", 0},       {"hard_sigmoid", 2}, {"hard_swish", 0}, {"clip", 2},
-    {"erf", 0},       {"sqrt", 0},       {"power", 1},        {"affine", 2},     {"exp", 0}};
-static_assert(std::size(kUnaryKinds) == UnaryOptions::kExp + 1);
+    {"relu", 0},       {"leaky_relu", 1}, {"sigmoid", 0}, {"tanh", 0},
+    {"gelu", 0},       {"gelu_tanh", 0},  {"silu", 0},    {"hard_sigmoid", 2},
+    {"hard_swish", 0}, {"clip", 2},       {"erf", 0},     {"sqrt", 0},
+    {"power", 1},      {"affine", 2},     {"exp", 0},     {"min_max", 2}};
+static_assert(std::size(kUnaryKinds) == UnaryOptions::kMinMax + 1);
 
 constexpr const char* kBinaryKinds[] = {"add", "subtract", "multiply", "divide"};
 static_assert(std::size(kBinaryKinds) == BinaryOptions::kDivide + 1);
@@ -31,14 +32,15 @@ static_assert(std::size(kBinaryKinds) == BinaryOptions::kDivide + 1);
 absl::StatusOr<OpDesc> Unary::Describe(absl::Span<const Shape> inputs) const {
   GG_RETURN_IF_ERROR(CheckInputs(inputs, 1));
   const UnaryKind& kind = kUnaryKinds[options.kind];
-  const bool infinite_clip = options.kind == UnaryOptions::kClip;  // one side may be open
+  // One side may be open.
+  const bool clips = options.kind == UnaryOptions::kClip || options.kind == UnaryOptions::kMinMax;
   const auto possible = [&](double number) {
-    return infinite_clip ? !std::isnan(number) : std::isfinite(number);
+    return clips ? !std::isnan(number) : std::isfinite(number);
   };
   if ((kind.numbers > 0 && !possible(options.a)) || (kind.numbers > 1 && !possible(options.b))) {
     return Refused(Text(), ": its numbers must be finite");
   }
-  if (options.kind == UnaryOptions::kClip && options.a > options.b) {
+  if (clips && options.a > options.b) {
     return Refused("clips to ", options.a, " .. ", options.b,
                    ": the lower end must not be above the upper");
   }

@@ -4,7 +4,10 @@
 //
 //   relu | sigmoid | tanh | erf | exp | sqrt | silu x sigmoid(x) | hard_swish x max(0, min(6, x + 3)) / 6
 //   leaky_relu x > 0 ? x : a x | gelu x Phi(x) | gelu_tanh its approximation | power x^a
-//   hard_sigmoid max(0, min(1, a x + b)) | clip max(a, min(b, x)) | affine a x + b
+//   hard_sigmoid max(0, min(1, a x + b)) | clip max(a, min(b, x)) | affine a x + b | min_max as clip
+//
+// Slopes at corners are PyTorch's: that of the flat side (hard_swish at 3: 1, leaky_relu: a), but
+// 1/2 for min_max, as of torch.maximum.
 // Thread-safety: see model/op.h.
 #ifndef GOSSIPGRAD_MODEL_OPS_ELEMENTWISE_H_
 #define GOSSIPGRAD_MODEL_OPS_ELEMENTWISE_H_
@@ -30,7 +33,8 @@ struct UnaryOptions {
     kSqrt,
     kPower,
     kAffine,
-    kExp
+    kExp,
+    kMinMax
   } kind = kRelu;
   double a = 0, b = 0;
 };

@@ -105,7 +105,8 @@ absl::StatusOr<WeightsToStore> WeightsOf(const Graph& graph) {
 
 absl::StatusOr<std::string> StoreWeights(const Graph& graph,
                                          const std::map<std::string, std::string>& metadata) {
-  GG_ASSIGN_OR_RETURN(const WeightsToStore weights, WeightsOf(graph));
+  GG_ASSIGN_OR_RETURN(WeightsToStore weights, WeightsOf(graph));
+  std::erase_if(weights.tensors, [](const TensorToStore& t) { return IsFixedParameter(t.name); });
   std::map<std::string, std::string> all = metadata;
   if (!graph.class_names.empty()) all[kClassNamesKey] = ClassNamesJson(graph.class_names);
   return WriteSafetensors(weights.tensors, all);

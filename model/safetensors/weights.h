@@ -29,6 +29,7 @@ struct WeightsToStore {
   std::vector<std::shared_ptr<const std::vector<float>>> values;  // that they refer to
 };
 absl::StatusOr<WeightsToStore> WeightsOf(const Graph& graph);
+// Without fixed parameters (core/fixed_parameters.h), which no state_dict has.
 // The class names of the graph, if any, join `metadata` (model/class_names.h).
 absl::StatusOr<std::string> StoreWeights(const Graph& graph,
                                          const std::map<std::string, std::string>& metadata);

@@ -36,7 +36,7 @@ absl::StatusOr<JobModel> JobModel::Make(const JobSpec& spec, OpenedData data, De
       SampleDecoder::Make(spec.data, *made.data_.train, Split::kTrain, spec.train.seed));
   made.input_ = {decoder->shape().channels, decoder->shape().height, decoder->shape().width};
   if (!spec.model.file.empty()) {
-    GG_ASSIGN_OR_RETURN(made.file_, LoadModelFile(spec.model, made.input_));
+    GG_ASSIGN_OR_RETURN(made.file_, LoadModelFile(spec.model, spec.optimizer, made.input_));
   }
   GG_RETURN_IF_ERROR(made.MakeAnew(spec.train.batch_size));
   // Of its weights no second copy is kept for long where the network is not made anew.

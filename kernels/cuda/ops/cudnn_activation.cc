@@ -2,7 +2,7 @@
 //
 // The functions of single elements that cuDNN has, with NaN that passes; in place as the own kernels are.
 //
-// The two that have corners take their gradient from the own kernel: the op lets it pass at NaN, and a clip at its bounds, as
+// The two that have corners take their gradient from the own kernel: the op lets it pass at NaN and stops it at the corners, as
 // PyTorch does, and cuDNN does not say what it does there.
 #include <cmath>
 #include <optional>

@@ -44,8 +44,8 @@ struct Clipped {
     return above > high ? high : above;
   }
   float Back(float dy, float z) const {
-    const float above = z < low ? 0.0f : dy;
-    return z > high ? 0.0f : above;
+    const float above = z <= low ? 0.0f : dy;
+    return z >= high ? 0.0f : above;
   }
 };
 struct HardSwished {
@@ -58,8 +58,8 @@ struct HardSwished {
   }
   float Back(float dy, float z) const {
     float slope = z * (1.0f / 3) + 0.5f;
-    slope = z < -3.0f ? 0.0f : slope;
-    slope = z > 3.0f ? 1.0f : slope;
+    slope = z <= -3.0f ? 0.0f : slope;
+    slope = z >= 3.0f ? 1.0f : slope;
     return dy * slope;
   }
 };

@@ -101,14 +101,19 @@ struct HardSwish {
   GG_HOST_DEVICE float Value(float x) const {
     return x <= -3 ? 0.0f : x >= 3 ? x : x * (x + 3) / 6;
   }
-  GG_HOST_DEVICE float Slope(float x) const { return x < -3 ? 0.0f : x > 3 ? 1.0f : x / 3 + 0.5f; }
+  GG_HOST_DEVICE float Slope(float x) const {
+    return x <= -3 ? 0.0f : x >= 3 ? 1.0f : x / 3 + 0.5f;
+  }
 };
 
 struct Clip {
   static constexpr Reads kReads = Reads::kInput;
   float low, high;
+  float at_bounds = 0;  // the slope there
   GG_HOST_DEVICE float Value(float x) const { return x < low ? low : x > high ? high : x; }
-  GG_HOST_DEVICE float Slope(float x) const { return x < low || x > high ? 0.0f : 1.0f; }
+  GG_HOST_DEVICE float Slope(float x) const {
+    return x < low || x > high ? 0.0f : x == low || x == high ? at_bounds : 1.0f;
+  }
 };
 
 template <typename Real>
@@ -186,6 +191,8 @@ Result WithUnary(const model::UnaryOptions& options, Fn fn, Result otherwise) {
       return fn(Affine{low, high});
     case Options::kExp:
       return fn(Exp<Real>{});
+    case Options::kMinMax:
+      return fn(Clip{low, high, 0.5f});
   }
   return otherwise;
 }

@@ -95,7 +95,7 @@ TEST_F(CudaWaysTest, WhatIsBeyondTheLimitsOfCudnnIsNotTried) {
   EXPECT_EQ(WayOf(*device_, relu_, {2, int64_t{1} << 30}), kByOwn);
 }
 
-TEST_F(CudaWaysTest, AClipFromZeroIsCudnnsAndKeepsTheSlopeAtItsBounds) {
+TEST_F(CudaWaysTest, AClipFromZeroIsCudnnsAndIsFlatAtItsBounds) {
   const Case c = {"unary",
                   "test",
                   std::make_shared<model::Unary>(
@@ -110,7 +110,7 @@ TEST_F(CudaWaysTest, AClipFromZeroIsCudnnsAndKeepsTheSlopeAtItsBounds) {
   EXPECT_TRUE(std::isnan(got.output.back()));
   got.output.pop_back();
   EXPECT_EQ(got.output, (Tensor{0, 0, 2, 6, 6}));
-  EXPECT_EQ(got.input_gradients.at(0), (Tensor{0, 2, 3, 4, 0, 6}));
+  EXPECT_EQ(got.input_gradients.at(0), (Tensor{0, 0, 3, 0, 0, 6}));
 }
 
 TEST_F(CudaWaysTest, AFusedKernelNamesBothWaysAndAMaximumKeepsItsOutput) {

@@ -66,6 +66,28 @@ TEST_P(ValuesTest, TheGradientOfEqualMaximaGoesToOneOfThem) {
             static_cast<std::ptrdiff_t>(dx.size()) - windows);
 }
 
+TEST_P(ValuesTest, SlopesAtCornersArePyTorchs) {
+  using Options = model::UnaryOptions;
+  struct Corners {
+    Options function;
+    Tensor x, slopes;
+  };
+  for (const Corners& at :
+       {Corners{{Options::kClip, 0, 6}, {0, 1, 6}, {0, 1, 0}},
+        Corners{{Options::kClip, -1, 1}, {-1, 0, 1}, {0, 1, 0}},
+        Corners{{Options::kClip, 1, 2}, {1, 1.5f, 2}, {0, 1, 0}},
+        Corners{{Options::kMinMax, 0, 6}, {0, 1, 6}, {0.5f, 1, 0.5f}},
+        Corners{{Options::kHardSwish}, {-3, 0, 3}, {0, 0.5f, 1}},
+        Corners{{Options::kHardSigmoid, 1.0 / 6, 0.5}, {-3, 0, 3}, {0, 1.0f / 6, 0}},
+        Corners{{Options::kLeakyRelu, 0.25}, {-1, 0, 1}, {0.25f, 0.25f, 1}}}) {
+    const Case c = {"unary", "test", std::make_shared<model::Unary>(at.function), {{{1, 3}}}};
+    Values values = ValuesOf(c);
+    values.inputs = {at.x};
+    values.output_gradient = {1, 1, 1};
+    EXPECT_EQ(Step(c, values).input_gradients.at(0), at.slopes) << c.op->Text();
+  }
+}
+
 TEST_P(ValuesTest, AReluIsFlatAtZeroAndShowsNan) {
   const Case c = Relu({1, 5});
   Values values = ValuesOf(c);

@@ -65,7 +65,28 @@ class ModelChecksTest : public ::testing::Test {
   JobSpec spec_;
 };
 
+TEST_F(ModelChecksTest, FrozenLayersAreAskedForUntilTheJobSaysWhich) {
+  EXPECT_THAT(Only(Check().warnings), HasSubstr("set spec.optimizer.rate_factors: {"));
+  spec_.optimizer.rate_factors = {{"*.bias", 0}};
+  EXPECT_THAT(Check().warnings, IsEmpty());
+}
+
+TEST_F(ModelChecksTest, WeightsOfAFoldedModelAreNoOutput) {
+  spec_.data.shape = {3, 8, 8};
+  spec_.data.classes = 5;
+  for (const char* file : {GG_MODELS "/convnet-inference.onnx", GG_MODELS "/convnet-new.onnx"}) {
+    spec_.model.file = file;
+    spec_.model.checksum.clear();
+    spec_.model.output = "out.safetensors";
+    EXPECT_THAT(Only(Check().errors),
+                AllOf(HasSubstr("spec.model.output: "), HasSubstr("folded batch normalisation")));
+    spec_.model.output = "out.onnx";
+    EXPECT_THAT(Check().errors, IsEmpty());
+  }
+}
+
 TEST_F(ModelChecksTest, AFileThatFitsGetsItsChecksum) {
+  spec_.optimizer.rate_factors = {{"*", 1}};
   for (const bool here : {true, false}) {
     spec_.model.checksum.clear();
     const Findings found = Check(here);

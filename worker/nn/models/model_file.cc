@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/spec/model_rules.h"
+#include "core/spec/param_patterns.h"
 #include "core/status.h"
 #include "model/fit.h"
 #include "model/initial.h"
@@ -13,10 +14,15 @@
 
 namespace gg {
 
-absl::StatusOr<ModelFile> LoadModelFile(const ModelSpec& spec, const InputShape& input) {
+absl::StatusOr<ModelFile> LoadModelFile(const ModelSpec& spec, const OptimizerSpec& optimizer,
+                                        const InputShape& input) {
   GG_ASSIGN_OR_RETURN(const model::Loss loss, model::LossNamed(spec.loss, spec.label_smoothing));
-  auto read = model::ReadOnnxFile(
-      spec.file, {.sample = {input.channels, input.height, input.width}, .loss = loss});
+  const auto factors = [&](absl::Span<const absl::string_view> names) {
+    return ValuesByPattern(optimizer.rate_factors, model::kNoRateFactor, names);
+  };
+  auto read = model::ReadOnnxFile(spec.file, {.sample = {input.channels, input.height, input.width},
+                                              .loss = loss,
+                                              .rate_factors = factors});
   if (absl::IsNotFound(read.status())) {
     return absl::NotFoundError(absl::StrCat(
         read.status().message(), ": every worker needs the file of spec.model.file at this path"));
@@ -28,6 +34,7 @@ absl::StatusOr<ModelFile> LoadModelFile(const ModelSpec& spec, const InputShape&
         spec.file, " has checksum ", found, ", the job was submitted for one with checksum ",
         spec.checksum, ": every worker needs the same file at this path"));
   }
+  GG_RETURN_IF_ERROR(Annotate(model::CheckLoadsBack(*read, spec.output), "spec.model.output"));
   ModelFile file;
   file.checksum = read->checksum;
   file.notes = std::move(read->notes);

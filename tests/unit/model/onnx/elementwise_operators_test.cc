@@ -30,20 +30,20 @@ INSTANTIATE_TEST_SUITE_P(
                      {4},
                      17,
                      Just("Elu", {{"alpha", 0.5}}),
-                     {"y: unary relu (x) -> 2x4", "y_2: unary clip -inf 0 (x) -> 2x4",
+                     {"y: unary relu (x) -> 2x4", "y_2: binary subtract (x, y_2) -> 2x4",
                       "y_3: unary exp (y_2_2) -> 2x4", "y_4: unary affine 0.5 -0.5 (y_3) -> 2x4",
                       "y_5: binary add (y_2, y_4) -> 2x4"}},
-        OperatorCase{
-            "PRelu",
-            {3, 2},
-            17,
-            [](ModelMaker& m) {
-              m.Weight("slope", {3, 1});
-              m.Node("PRelu", {"x", "slope"}, {"y"});
-            },
-            {"slope: parameter 3x1 () -> 3x1 [slope]", "y: unary relu (x) -> 2x3x2",
-             "y_2: unary clip -inf 0 (x) -> 2x3x2", "y_3: binary multiply (y_2_2, slope) -> 2x3x2",
-             "y_4: binary add (y_2, y_3) -> 2x3x2"}},
+        OperatorCase{"PRelu",
+                     {3, 2},
+                     17,
+                     [](ModelMaker& m) {
+                       m.Weight("slope", {3, 1});
+                       m.Node("PRelu", {"x", "slope"}, {"y"});
+                     },
+                     {"slope: parameter 3x1 () -> 3x1 [slope]", "y: unary relu (x) -> 2x3x2",
+                      "y_2: binary subtract (x, y_2) -> 2x3x2",
+                      "y_3: binary multiply (y_2_2, slope) -> 2x3x2",
+                      "y_4: binary add (y_2, y_3) -> 2x3x2"}},
         OperatorCase{"Gelu", {4}, 20, Just("Gelu"), {"y: unary gelu (x) -> 2x4"}},
         OperatorCase{"GeluTanh",
                      {4},
@@ -65,9 +65,10 @@ INSTANTIATE_TEST_SUITE_P(
             9,
             Just("Clip", {{"min", -1.0}, {"max", double{std::numeric_limits<float>::max()}}}),
             {"y: unary clip -1 inf (x) -> 2x4"}},
-        OperatorCase{"Max", {4}, 17, WithNumber("Max", 0.5f), {"y: unary clip 0.5 inf (x) -> 2x4"}},
         OperatorCase{
-            "Min", {4}, 17, WithNumber("Min", 0.5f), {"y: unary clip -inf 0.5 (x) -> 2x4"}},
+            "Max", {4}, 17, WithNumber("Max", 0.5f), {"y: unary min_max 0.5 inf (x) -> 2x4"}},
+        OperatorCase{
+            "Min", {4}, 17, WithNumber("Min", 0.5f), {"y: unary min_max -inf 0.5 (x) -> 2x4"}},
         OperatorCase{"PowTwo", {4}, 17, WithNumber("Pow", 2), {"y: unary power 2 (x) -> 2x4"}},
         OperatorCase{"PowHalf", {4}, 17, WithNumber("Pow", 0.5f), {"y: unary sqrt (x) -> 2x4"}},
         OperatorCase{

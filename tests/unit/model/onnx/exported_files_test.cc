@@ -129,7 +129,7 @@ TEST(ExportedFiles, NormalisationThatLeftNothingIsMissedAllTheSame) {
     if (normalised) value = maker.Add<model::BatchNorm>("bn1", {}, {value});
     value = maker.Add<model::Flatten>("flatten", {}, {value});
     maker.AddHead({.value = maker.Add<model::Linear>("fc", {.out_features = 5}, {value})});
-    return onnx::NotesOfExport(maker.Build(), {.normalises_batches = true});
+    return onnx::NotesOfExport(maker.Build(), {.in_training = true}, nullptr);
   };
   EXPECT_THAT(note(false, false), ElementsAre(HasSubstr("dynamo=False")));
   EXPECT_THAT(note(false, true), IsEmpty());

@@ -48,7 +48,7 @@ INSTANTIATE_TEST_SUITE_P(
                   m.Node("Flatten", {"x"}, {"f"});
                   m.Node("Conv", {"f", "w"}, {"y"});
                 },
-                {"(Conv): its input is 2x192, only images"}},
+                {"(Conv): its input is 2x192, only sequences"}},
         Mistake{"ComputedWeight",
                 [](ModelMaker& m) { m.Node("Conv", {"x", "x"}, {"y"}); },
                 {"the weight (input 1) is computed by the model"}},

@@ -56,7 +56,7 @@ INSTANTIATE_TEST_SUITE_P(
              {"y: slice axis 1, 1 to 7, every 2 (x) -> 2x3x9",
               "y_2: slice axis 2, 5 to 9 (y_2) -> 2x3x4"}},
         OperatorCase{"SliceBefore10", {8}, 9,
-             Just("Slice", {{"starts", Ints{0, 2}}, {"ends", Ints{100, 4}}}),
+             Just("Slice", {{"starts", Ints{0, 2}}, {"ends", Ints{INT64_MAX, 4}}}),
              {"y: slice axis 1, 2 to 4 (x) -> 2x2"}},
         OperatorCase{"Split", {8}, 17,
              [](ModelMaker& m) {

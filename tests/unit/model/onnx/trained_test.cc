@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "gmock/gmock.h"
+#include "model/initial.h"
 #include "model/onnx/reader.h"
 #include "model/safetensors/weights.h"
 #include "tests/unit/model/onnx/model_maker.h"
@@ -16,12 +17,13 @@ using testing::AllOf;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
+using testing::Not;
 
 class Trained : public testing::Test {
  protected:
   // The names of the parameters.
-  std::vector<std::string> Read() {
-    auto read = ReadOnnx(m_.Bytes(), {});
+  std::vector<std::string> Read(const OnnxOptions& options = {}) {
+    auto read = ReadOnnx(m_.Bytes(), options);
     EXPECT_TRUE(read.ok()) << read.status();
     model_ = read.ok() ? *std::move(read) : OnnxModel();
     std::vector<std::string> names;
@@ -58,6 +60,25 @@ class Trained : public testing::Test {
     m_.Node(op, {"x", other}, {"h"});
     m_.Weight("fc.weight", {2, 2});
     m_.Node("Gemm", {"h", "fc.weight"}, {"y"});
+  }
+
+  // The notes for a job with these rate factors, in the order of the parameters.
+  std::vector<std::string> NotesWith(std::vector<double> factors) {
+    Read({.rate_factors = [&](auto) { return factors; }});
+    return model_.notes;
+  }
+
+  void AddConstant(const char* name, const Shape& shape) {
+    const pb::Tensor tensor = m_.Weight(name, shape);
+    m_.graph().mutable_initializer()->RemoveLast();
+    m_.Node("Constant", {}, {name}, {{"value", tensor}});
+  }
+
+  std::string RefusalOfWeights() {
+    Read();
+    EXPECT_TRUE(CheckLoadsBack(model_, "").ok());
+    EXPECT_TRUE(CheckLoadsBack(model_, "out.onnx").ok());
+    return std::string(CheckLoadsBack(model_, "out.safetensors").message());
   }
 
   ModelMaker m_{{2}};
@@ -98,6 +119,89 @@ TEST_F(Trained, AFileWhollyForInferenceNormalisesBatchesAndSaysSo) {
   Read();
   EXPECT_EQ(model_.graph.buffers.size(), 2u);
   EXPECT_THAT(model_.notes, ElementsAre(HasSubstr("trained as after model.train()")));
+  EXPECT_THAT(NotesWith({1, 1}), IsEmpty());
+  EXPECT_THAT(NotesWith({0, 0}), ElementsAre(HasSubstr("its running statistics change")));
+}
+
+TEST_F(Trained, DropoutShowsThatAllBatchNormalisationIsFrozen) {
+  m_.model.set_producer_name("pytorch");
+  AddBatchNorm("bn", "x", "h", 0);
+  m_.Node("Dropout", {"h"}, {"y"});
+  EXPECT_THAT(Read(), ElementsAre("bn.weight", "bn.bias"));
+  EXPECT_THAT(model_.graph.buffers, IsEmpty());
+}
+
+TEST_F(Trained, RunningStatisticsAreNeverParametersWhateverTheyAreCopiesOf) {
+  m_.Floats("bn.running_mean", {2}, {1, 1});
+  m_.Node("Identity", {"bn.running_mean"}, {"scale"});
+  m_.Node("Identity", {"scale"}, {"bn.running_var"});
+  m_.Node("Sub", {"x", "bn.running_mean"}, {"centred"});
+  m_.Node("Div", {"centred", "bn.running_var"}, {"plain"});
+  m_.Node("Mul", {"plain", "scale"}, {"y"});
+  EXPECT_THAT(Read(), ElementsAre("scale"));
+}
+
+TEST_F(Trained, AConstantMatrixStaysOne) {
+  AddConstant("k", {2, 2});
+  m_.Node("Transpose", {"k"}, {"turned"});
+  AddLayerAfter("MatMul", "turned");
+  EXPECT_THAT(Read(), ElementsAre("fc.weight"));
+}
+
+TEST_F(Trained, AConstantFilterIsFixedKeptAndNotWritten) {
+  m_ = ModelMaker({1, 2, 2});
+  AddConstant("k", {2, 1, 1, 1});
+  m_.Weight("c.bias", {2});
+  m_.Node("Conv", {"x", "k", "c.bias"}, {"y"});
+  EXPECT_THAT(Read(), ElementsAre("y.weight:fixed", "c.bias"));
+  EXPECT_THAT(StoreWeights(model_.graph, {}).value(), Not(HasSubstr("y.weight")));
+  ForgetValues(&model_.graph);
+  EXPECT_NE(model_.graph.parameters[0].values, nullptr);
+}
+
+TEST_F(Trained, AFileWithoutInitializersHasItsWeightsInNodes) {
+  AddConstant("k", {2, 2});
+  m_.Node("MatMul", {"x", "k"}, {"y"});
+  EXPECT_THAT(Read(), ElementsAre("y.weight"));
+}
+
+TEST_F(Trained, AMatrixThatMayBeABufferIsNamedAndAListedOneStays) {
+  m_.model.set_producer_name("pytorch");
+  m_.Weight("basis", {2, 2});
+  AddLayerAfter("MatMul", "basis");
+  EXPECT_THAT(Read(), ElementsAre("basis", "fc.weight"));
+  EXPECT_THAT(model_.notes, ElementsAre(HasSubstr("{\"basis\": 0}")));
+  List({"fc.weight"}, {"basis"});
+  EXPECT_THAT(Read(), ElementsAre("fc.weight"));
+}
+
+TEST_F(Trained, AJobIsAskedUntilItsRateFactorsAnswer) {
+  m_.Weight("std", {2});
+  AddLayerAfter("Div", "std");
+  EXPECT_THAT(NotesWith({kNoRateFactor, kNoRateFactor}),
+              ElementsAre(HasSubstr("{\"std\": 0}"), HasSubstr("are trained: std, fc.weight.")));
+  EXPECT_THAT(NotesWith({kNoRateFactor, 0}), ElementsAre(HasSubstr("{\"std\": 0}")));
+  EXPECT_THAT(NotesWith({1, kNoRateFactor}), ElementsAre(HasSubstr("{\"fc.*\": 0}")));
+  EXPECT_THAT(NotesWith({0, kNoRateFactor}), IsEmpty());
+  EXPECT_THAT(NotesWith({1, 1}), IsEmpty());
+}
+
+TEST_F(Trained, RenamedWeightsAreNotWrittenForPyTorch) {
+  m_.Weight("onnx::MatMul_7", {2, 2});
+  AddLayerAfter("MatMul", "onnx::MatMul_7");
+  EXPECT_EQ(RefusalOfWeights(), "");
+  m_.model.set_producer_name("pytorch");
+  EXPECT_THAT(RefusalOfWeights(), AllOf(HasSubstr("(onnx::MatMul_7)"), HasSubstr("dynamo=False")));
+}
+
+TEST_F(Trained, MergedParametersAreNotWrittenForPyTorch) {
+  m_.Weight("a.gamma", {2});
+  m_.Node("Mul", {"x", "a.gamma"}, {"h"});
+  m_.Node("Mul", {"h", "a.gamma"}, {"y"});
+  List({"a.gamma"}, {});
+  EXPECT_EQ(RefusalOfWeights(), "");
+  List({"a.gamma", "b.gamma"}, {});
+  EXPECT_THAT(RefusalOfWeights(), HasSubstr("merged parameters with equal values (b.gamma)"));
 }
 
 TEST_F(Trained, WhatMayBeABufferIsNamedAndWhatIsOneStays) {
@@ -140,6 +244,7 @@ TEST_F(Trained, NormalisationFoldedIntoALayerWithABiasIsMissed) {
   List({"fc.weight", "fc.bias"}, {"bn.running_mean", "bn.running_var"});
   Read();
   EXPECT_THAT(model_.notes, ElementsAre(HasSubstr("batch normalisation is folded")));
+  EXPECT_THAT(RefusalOfWeights(), HasSubstr("has folded batch normalisation"));
 }
 
 TEST_F(Trained, ParametersThatBecameConstantsAreMissed) {

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cmath>
 #include <cstdio>
 #include <limits>
 #include <string>
@@ -164,6 +165,8 @@ INSTANTIATE_TEST_SUITE_P(
               Function(UnaryOptions::kClip, -std::numeric_limits<double>::infinity(), 6),
               {4}},
         OneOp{"erf", Function(UnaryOptions::kErf), {4}},
+        OneOp{"at_least", Function(UnaryOptions::kMinMax, 1, HUGE_VAL), {4}},
+        OneOp{"at_most", Function(UnaryOptions::kMinMax, -HUGE_VAL, 1), {4}},
         OneOp{"exp", Function(UnaryOptions::kExp), {4}},
         OneOp{"sqrt", Function(UnaryOptions::kSqrt), {4}},
         OneOp{"power", Function(UnaryOptions::kPower, 3), {4}},
@@ -339,7 +342,7 @@ TEST(Writer, KeepsOneOutputWithoutItsDimension) {
   // This loss begins with the sigmoid.
   const auto logits = ReadOnnx(m.Bytes(), {.loss = {Loss::kBinaryCrossEntropy}});
   ASSERT_TRUE(logits.ok()) << logits.status();
-  EXPECT_THAT(LinesOf(logits->graph), ElementsAre(HasSubstr("linear")));
+  EXPECT_THAT(LinesOf(logits->graph), ElementsAre(HasSubstr("linear"), HasSubstr("reshape to 0 ")));
 }
 
 }  // namespace

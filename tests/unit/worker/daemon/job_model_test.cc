@@ -105,6 +105,17 @@ TEST_F(JobRunnerModel, AFileBeginsWithItsWeightsOrWithTheSeedsAsTheJobSays) {
   EXPECT_EQ(PreparedFor(named).model_file_checksum(), 0u);
 }
 
+TEST_F(JobRunnerModel, WeightsThatPyTorchCouldNotLoadAreRefusedBeforeTraining) {
+  JobSpec spec = OwnModel();
+  auto graph = model::ReadOnnxFile(spec.model.file, {}).value().graph;
+  graph.parameters[0].name = "onnx::MatMul_7";
+  ASSERT_TRUE(model::WriteFile(spec.model.file, model::WriteOnnx(graph).value()).ok());
+  spec.model.output = In("trained.safetensors");
+  EXPECT_THAT(Refused(spec).ShortDebugString(), HasSubstr("renamed or transposed weights"));
+  spec.model.output = In("trained.onnx");
+  EXPECT_NE(PreparedFor(spec).model_file_checksum(), 0u);
+}
+
 // A file that ends in a sigmoid trains under binary cross-entropy as the network of the zoo, which has none: once.
 TEST_F(JobRunnerModel, TheLossOfAFilesNetworkIsThatOfTheJob) {
   JobSpec spec = OwnModel();

@@ -48,6 +48,50 @@ TEST(Training, ZerosThatAreNormalisedHaveAGradientOfZero) {
   }
 }
 
+// The slope of y = function(x + bias) at 0, from the gradient of the bias for a squared error.
+float SlopeAtZero(const char* producer, const Fill& function) {
+  ModelMaker m({1});
+  m.model.set_producer_name(producer);
+  m.Floats("bias", {1}, {0});
+  m.Node("Add", {"x", "bias"}, {"h"});
+  m.Floats("val_0", {}, {0});
+  function(m);
+  const Graph graph = ReadOnnx(m.Bytes(), {.loss = {Loss::kMeanSquared}}).value().graph;
+  const auto device = MakeDevice("auto", {}).value();
+  NetworkOptions options;
+  options.input = {1, 1, 1};
+  options.classes = 1;
+  options.batch_size = 1;
+  const auto network = MakePlannedNetwork(*device, graph, options).value();
+  const auto none = [](BlockIndex) { return absl::OkStatus(); };
+  const std::vector<float> x = {0}, wanted = {-0.5f};
+  const std::vector<int32_t> labels = {0};
+  EXPECT_TRUE(network->Forward(0, x, {labels, wanted}, none).ok());
+  EXPECT_TRUE(network->Backward(none).ok());
+  return network->arena().gradients()[0];
+}
+
+TEST(Training, SlopesAtZeroArePyTorchs) {
+  const auto with_zero = [](const char* op) {
+    return [op](ModelMaker& m) { m.Node(op, {"h", "val_0"}, {"y"}); };
+  };
+  EXPECT_EQ(SlopeAtZero("test", with_zero("Clip")), 0);
+  EXPECT_EQ(SlopeAtZero("test", with_zero("Max")), 0.5f);
+  EXPECT_EQ(SlopeAtZero("test", with_zero("Min")), 0.5f);
+  EXPECT_EQ(SlopeAtZero("pytorch", with_zero("Max")), 0) << "the newer exporter's clamp(min=0)";
+  EXPECT_EQ(SlopeAtZero("test",
+                        [](ModelMaker& m) {
+                          m.Node("Elu", {"h"}, {"y"}, {{"alpha", 0.75}});
+                        }),
+            0.75f);
+  EXPECT_EQ(SlopeAtZero("test",
+                        [](ModelMaker& m) {
+                          m.Floats("val_1", {1}, {0.25f});
+                          m.Node("PRelu", {"h", "val_1"}, {"y"});
+                        }),
+            0.25f);
+}
+
 // bf16 holds no odd number above 256, so ids must reach the table as fp32.
 TEST(Training, TokenIdsChooseTheirRowInEveryPrecisionOrAreRefused) {
   ModelMaker m({1});
