@@ -118,9 +118,9 @@ std::string ModelToText(const ModelView& view) {
                     Number(layer.multiply_adds), layer.text.empty() ? "-" : layer.text});
   }
   std::string text = absl::StrCat(
-      "Model:          ", view.name, ", input ", model::ToString(view.input), ", ", view.classes,
-      view.classes == 1 ? " class" : " classes", ", batch ", view.batch,
-      "\nSource:         ", view.source, "\n",
+      "Model:          ", Printable(view.name), ", input ", model::ToString(view.input), ", ",
+      view.classes, view.classes == 1 ? " class" : " classes", ", batch ", view.batch,
+      "\nSource:         ", Printable(view.source), "\n",
       view.checksum.empty() ? "" : absl::StrCat("Checksum:       ", view.checksum, "\n"), "\n",
       Table(rows), "\n", BlocksText(view));
   const auto largest =
@@ -129,7 +129,8 @@ std::string ModelToText(const ModelView& view) {
   absl::StrAppend(&text, "Parameters:     ", Number(view.parameters), " in ", view.blocks.size(),
                   view.blocks.size() == 1 ? " block" : " blocks");
   if (largest != view.blocks.end()) {
-    absl::StrAppend(&text, ", the largest ", largest->name, " with ", Number(largest->parameters));
+    absl::StrAppend(&text, ", the largest ", Printable(largest->name), " with ",
+                    Number(largest->parameters));
   }
   absl::StrAppend(&text, "\nNot trained:    ", Number(view.buffers), " running statistics",
                   "\nMultiply-adds:  ", Number(view.multiply_adds), " per sample",
@@ -140,10 +141,11 @@ std::string ModelToText(const ModelView& view) {
                   "\nArenas:         ", Bytes(static_cast<double>(view.arena_bytes)),
                   " each of parameters, gradients and momentum\n");
   for (size_t i = 0; i < view.heads.size(); ++i) {
-    absl::StrAppend(&text, i == 0 ? "Heads:          " : "                ", HeadText(view, i),
-                    "\n");
+    absl::StrAppend(&text, i == 0 ? "Heads:          " : "                ",
+                    Printable(HeadText(view, i)), "\n");
   }
-  for (const std::string& note : view.notes) absl::StrAppend(&text, "\nNote: ", note, "\n");
+  for (const std::string& note : view.notes)
+    absl::StrAppend(&text, "\nNote: ", Printable(note), "\n");
   return text;
 }
 

@@ -146,7 +146,7 @@ std::string LineFor(const Field& field, const FieldValue& value) {
       entries.push_back(absl::StrCat("\"", key, "\": ", number));
     return absl::StrCat(field.leaf(), ": {", absl::StrJoin(entries, ", "), "}");
   }
-  std::string text = JsonToYaml(ValueToJson(value));
+  std::string text = JsonToYaml(WithEscapedVariables(ValueToJson(value)));
   text.pop_back();  // the end of the line
   const bool is_float = field.type == FieldType::kFloat || field.type == FieldType::kFloatOrList;
   return absl::StrCat(field.leaf(), ": ", is_float ? absl::StripSuffix(text, ".0") : text);

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/first_names.h"
 
@@ -59,7 +60,8 @@ absl::StatusOr<std::vector<double>> ValuesByPattern(const std::map<std::string, 
       by[i] = pattern;
       values[i] = value;
     }
-    if (matches) continue;
+    // Running statistics are no parameters, and freezing them asks for what holds anyway.
+    if (matches || (value == 0 && absl::StrContains(pattern, "running_"))) continue;
     return absl::InvalidArgumentError(absl::StrCat("\"", pattern,
                                                    "\" matches no parameter; the parameters are ",
                                                    FirstNames(names, kParametersNamed)));

@@ -45,7 +45,7 @@ absl::StatusOr<std::unique_ptr<Device>> MakeDevice(absl::string_view name,
   if (name == "reference") return MakeReferenceDevice();
   if (name == "onednn") return TryOneDnn(options);
   if (name == "cuda") return TryCuda(options);
-  if (name == "auto") {
+  if (name == "auto" || name == "cpu") {
     auto fast = TryOneDnn(options);
     if (absl::IsUnavailable(fast.status())) return MakeReferenceDevice();
     return fast;

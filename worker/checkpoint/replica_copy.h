@@ -27,13 +27,16 @@ struct ReplicaCopy {
     std::vector<float> values;
   };
   std::vector<std::vector<Tensor>> optimizer;
+  // Of a copy that was read: stored tensors that were skipped, because the model has constants there.
+  std::vector<std::string> now_constant = {};
 };
+using OptimizerState = decltype(ReplicaCopy::optimizer);
 
 // Errors are the device's.
 absl::StatusOr<ReplicaCopy> CopyReplica(Device& device, Network& network);
-// The copy is of a network of the same graph. Returns whether the optimizer's state is of the kind that the network has now; else that is
-// zero.
-absl::StatusOr<bool> RestoreReplica(const ReplicaCopy& copy, Device& device, Network& network);
+// The copy is of a network of the same graph. Optimizer state is matched by name; what the copy
+// lacks becomes zero, and what the network has no place for is skipped.
+absl::Status RestoreReplica(const ReplicaCopy& copy, Device& device, Network& network);
 
 }  // namespace gg
 
