@@ -21,6 +21,7 @@
 #include "ggctl/out_file.h"
 #include "ggctl/shell_word.h"
 #include "ggctl/verb.h"
+#include "model/onnx/reader.h"
 #include "proto/codec/job_spec_codec.h"
 
 namespace gg {
@@ -125,6 +126,13 @@ ExitCode ExportCheckpoint(Session& session, CheckpointOptions options) {
   if (!content.ok()) return session.Fail(OfThisMachine(content.status()));
   const auto size = WriteModelFiles(*content);
   if (!size.ok()) return session.Fail(size.status());
+  if (const std::string& file = job.spec().model().file(); !file.empty()) {
+    // A file that is not on this machine cannot be judged.
+    const auto read = model::ReadOnnxFile(file, {});
+    const absl::Status loads =
+        read.ok() ? model::CheckLoadsBack(*read, options.out) : absl::OkStatus();
+    if (!loads.ok()) session.Warn(std::string(loads.message()));
+  }
   session.PrintLine(absl::StrCat("Wrote ", options.out, ": ", found->name, ", ", *size));
   return ExitCode::kOk;
 }

@@ -53,7 +53,7 @@ absl::StatusOr<std::string> Export(const Options& options, Session& session) {
   return absl::StrCat(
       "Wrote ", options.out, ": ", source.graph.name, ", ",
       Thousands(static_cast<double>(model::ParameterCount(source.graph))), " parameters",
-      drawn ? absl::StrCat(" from seed ", options.seed, " (untrained)") : "", ", ", size, "\n");
+      drawn ? absl::StrCat(" from seed ", options.seed, " (untrained)") : "", ", ", size);
 }
 
 }  // namespace
@@ -75,7 +75,7 @@ Action AddModelExport(CLI::App& app) {
     if (!said.ok()) {
       return session.Fail(ExitCode::kUsage, std::string(said.status().message()));
     }
-    session.Print(*said);
+    session.PrintLine(*said);
     return ExitCode::kOk;
   };
 }

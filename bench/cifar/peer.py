@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""PyTorch's side of scripts/bench cifar: one process at the job's global batch, with torchvision's loader and transforms.
+# mypy: disable-error-code="import-not-found,import-untyped"
+"""PyTorch's side of scripts/bench cifar: one process at the job's global batch, with torchvision's loader.
 
 Reads {"spec", "network", "workers"} from stdin, the network as `gg-bench-engine describe` has it, and prints JSON.
 """
+
 import importlib
 import json
 import pathlib
@@ -25,16 +27,22 @@ def train(spec: dict[str, Any], description: dict[str, Any], workers: int) -> di
     torch.manual_seed(recipe["seed"])
     plain = [transforms.ToTensor(), transforms.Normalize((0.4914, 0.4822, 0.4465), (0.2470, 0.2435, 0.2616))]
     augmented = [transforms.RandomCrop(32, padding=4), transforms.RandomHorizontalFlip(), *plain]
-    batches = DataLoader(datasets.ImageFolder(root / "train", transforms.Compose(augmented)),
-                         recipe["batch_size"] * workers, shuffle=True)
+    batches = DataLoader(
+        datasets.ImageFolder(root / "train", transforms.Compose(augmented)),
+        recipe["batch_size"] * workers,
+        shuffle=True,
+    )
     test = datasets.ImageFolder(root / "test", transforms.Compose(plain))
     model = network.Network(description).to(memory_format=torch.channels_last).train()
-    optimizer = torch.optim.SGD(model.parameters(), lr=0, momentum=spec["optimizer"]["momentum"],
-                                weight_decay=spec["optimizer"]["weight_decay"])
+    optimizer = torch.optim.SGD(
+        model.parameters(), lr=0, momentum=spec["optimizer"]["momentum"], weight_decay=spec["optimizer"]["weight_decay"]
+    )
     begin, step, total = time.monotonic(), 0, len(batches) * recipe["epochs"]
     for epoch in range(recipe["epochs"]):
         for images, labels in batches:
-            optimizer.param_groups[0]["lr"] = torch_job.rate_at(spec["learning_rate"], step, len(batches), total, workers)
+            optimizer.param_groups[0]["lr"] = torch_job.rate_at(
+                spec["learning_rate"], step, len(batches), total, workers
+            )
             optimizer.zero_grad()
             model(images.contiguous(memory_format=torch.channels_last), labels).backward()
             optimizer.step()

@@ -70,6 +70,7 @@ bool HoldsPictures(const Dataset& data) {
 // Returns whether the preset's normalisation applies, which pretrained weights expect.
 bool PlanFineTuning(const RecipeRequest& request, const Dataset& data, JobSpec& job) {
   job.optimizer = {.name = "adamw", .weight_decay = 0.01};
+  // No "*": the job names the tensors that the file cannot tell from buffers until the user settles them.
   for (const std::string& name : request.last_layer) job.optimizer.rate_factors[name] = 10;
   job.learning_rate.base = job.learning_rate.max_scaled = 0.001;
   job.train.batch_size = 32;

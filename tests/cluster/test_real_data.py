@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Image folders, WebDataset shards and NumPy arrays through real daemons: shuffling, the memory budget, bad records and faults."""
+"""Image folders, WebDataset shards and NumPy arrays through real daemons."""
+
 import functools
 import http.server
 import json
@@ -16,22 +17,29 @@ from gg_cluster import BIN, PATIENCE, SOURCE, ClusterTest, metrics_of, steps_of
 from gg_daemons import Daemons, wait_for
 
 sys.path.append(str(SOURCE / "tests" / "chaos"))
-import ledger  # noqa: E402
-import logs  # noqa: E402
+import ledger
+import logs
 
 CLASSES = ("blue", "green", "red", "white")
 COLOURS = ((40, 40, 200), (40, 200, 40), (200, 40, 40), (200, 200, 200))
 
 
 def png(colour, rng, padding):
-    """A noisy colour in one of several sizes. `padding` bytes of a private chunk make the file as long as a photograph."""
+    """A noisy colour in one of several sizes. A private chunk of about `padding` bytes makes the file longer."""
+
     def chunk(kind, body):
         return struct.pack(">I", len(body)) + kind + body + struct.pack(">I", zlib.crc32(kind + body))
+
     width, height = rng.randint(16, 24), rng.randint(16, 24)
     shade = bytes(value + rng.randint(-35, 35) for value in colour)
     rows = b"".join(b"\0" + shade * width for _ in range(height))
-    return (b"\x89PNG\r\n\x1a\n" + chunk(b"IHDR", struct.pack(">IIBBBBB", width, height, 8, 2, 0, 0, 0))
-            + chunk(b"paDd", bytes(rng.randint(0, 2 * padding))) + chunk(b"IDAT", zlib.compress(rows)) + chunk(b"IEND", b""))
+    return (
+        b"\x89PNG\r\n\x1a\n"
+        + chunk(b"IHDR", struct.pack(">IIBBBBB", width, height, 8, 2, 0, 0, 0))
+        + chunk(b"paDd", bytes(rng.randint(0, 2 * padding)))
+        + chunk(b"IDAT", zlib.compress(rows))
+        + chunk(b"IEND", b"")
+    )
 
 
 def npy(shape, values):
@@ -43,22 +51,41 @@ class DataTest(ClusterTest):
     def images(self, per_class=60, padding=500):
         rng, root = random.Random(1), self.folder / "images"
         for split, count in (("train", per_class), ("val", 10)):
-            for name, colour in zip(CLASSES, COLOURS):
+            for name, colour in zip(CLASSES, COLOURS, strict=True):
                 (root / split / name).mkdir(parents=True)
                 for i in range(count):
                     (root / split / name / f"{i}.png").write_bytes(png(colour, rng, padding))
         return root
 
     def job_for(self, path, model="lenet-bn", epochs=4, **data):
-        data = {"format": "auto", "path": str(path), "transform": {"random_resized_crop": 16, "flip": "horizontal"}, **data}
+        data = {
+            "format": "auto",
+            "path": str(path),
+            "transform": {"random_resized_crop": 16, "flip": "horizontal"},
+            **data,
+        }
         file = self.folder / "job.yaml"
-        file.write_text(json.dumps({"apiVersion": "gossipgrad.dev/v1", "kind": "TrainingJob", "metadata": {"name": "real"},
-                                    "spec": {"model": {"name": model}, "data": data, "learning_rate": {"base": 0.01},
-                                             "train": {"epochs": epochs, "batch_size": 8, "deterministic": True}}}))
+        file.write_text(
+            json.dumps(
+                {
+                    "apiVersion": "gossipgrad.dev/v1",
+                    "kind": "TrainingJob",
+                    "metadata": {"name": "real"},
+                    "spec": {
+                        "model": {"name": model},
+                        "data": data,
+                        "learning_rate": {"base": 0.01},
+                        "train": {"epochs": epochs, "batch_size": 8, "deterministic": True},
+                    },
+                }
+            )
+        )
         return file
 
     def ggctl(self, *arguments):
-        done = subprocess.run([BIN / "ggctl", *map(str, arguments)], capture_output=True, text=True, timeout=60 * PATIENCE)
+        done = subprocess.run(
+            [BIN / "ggctl", *map(str, arguments)], capture_output=True, text=True, timeout=60 * PATIENCE
+        )
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
 
@@ -73,7 +100,7 @@ class Formats(DataTest):
         self.assertEqual(result["test_top5_accuracy"], 1)
         self.assertEqual(result["class_names"], list(CLASSES))
         stored = model.read_bytes()
-        header = json.loads(stored[8:8 + struct.unpack("<Q", stored[:8])[0]])
+        header = json.loads(stored[8 : 8 + struct.unpack("<Q", stored[:8])[0]])
         self.assertEqual(json.loads(header["__metadata__"]["class_names"]), list(CLASSES))
 
     def test_neither_budget_nor_threads_change_the_model(self):
@@ -100,8 +127,12 @@ class Formats(DataTest):
             threading.Thread(target=server.serve_forever, daemon=True).start()
             self.addCleanup(server.shutdown)
             url = f"http://127.0.0.1:{server.server_address[1]}"
-            job = self.job_for(url + "/train-{000000..000002}.tar", test_path=url + "/test-000000.tar", exchange="epoch")
-            result = self.result("-f", job, "--workers", 2, env={"GOSSIPGRAD_CACHE_DIR": str(self.folder / "cache"), "no_proxy": "*"})
+            job = self.job_for(
+                url + "/train-{000000..000002}.tar", test_path=url + "/test-000000.tar", exchange="epoch"
+            )
+            result = self.result(
+                "-f", job, "--workers", 2, env={"GOSSIPGRAD_CACHE_DIR": str(self.folder / "cache"), "no_proxy": "*"}
+            )
         self.assertGreater(result["test_accuracy"], 0.9)
         self.assertEqual(result["class_names"], list(CLASSES))
 
@@ -112,7 +143,9 @@ class Formats(DataTest):
         (self.folder / "arrays/x.npy").write_bytes(npy((600, 3), [value for row in rows for value in row]))
         (self.folder / "arrays/y.npy").write_bytes(npy((600,), [a - 2 * b + 0.5 for a, b, _ in rows]))
         job = self.job_for(self.folder / "arrays", model="mlp", transform={})
-        result = self.result("-f", job, "--workers", 2, "--set", "model.loss=mean-squared-error", "--set", "model.hidden=[16]")
+        result = self.result(
+            "-f", job, "--workers", 2, "--set", "model.loss=mean-squared-error", "--set", "model.hidden=[16]"
+        )
         self.assertLess(result["test_loss"], 0.1)  # the targets' variance is 5
 
 
@@ -137,22 +170,31 @@ class OnDaemons(DataTest):
             self.assertEqual(status["state"], "Failed")
             self.assertIn(str(broken), status["reason"])
             self.submit(cluster, self.job_for(root, epochs=100000, bad_records="skip"), 2)
-            event = wait_for(lambda: [e for e in self.status(cluster)["events"] if e["reason"] == "BadRecord"], "the event")[0]
+            event = wait_for(
+                lambda: [e for e in self.status(cluster)["events"] if e["reason"] == "BadRecord"], "the event"
+            )[0]
             self.assertIn(str(broken), event["message"])
-            counts = [metrics_of(cluster.process_of[name].pid)["gossipgrad_data_bad_records_total"] for name in ("w0", "w1")]
+            counts = [
+                metrics_of(cluster.process_of[name].pid)["gossipgrad_data_bad_records_total"] for name in ("w0", "w1")
+            ]
             self.assertEqual(max(counts), 1)
 
     def test_a_shard_takes_its_share_of_the_set_and_no_more_than_the_budget(self):
         root = self.images(padding=40000)
         size = sum(file.stat().st_size for file in root.glob("train/*/*"))
-        for workers, budget_mib, least, most in ((2, 100, 0.4 * size, 0.65 * size), (4, 100, 0.2 * size, 0.35 * size),
-                                                 (2, 1, 0.9 * 2**20, 2**20)):
+        for workers, budget_mib, least, most in (
+            (2, 100, 0.4 * size, 0.65 * size),
+            (4, 100, 0.2 * size, 0.35 * size),
+            (2, 1, 0.9 * 2**20, 2**20),
+        ):
             with self.subTest(workers=workers, budget_mib=budget_mib), Daemons(workers) as cluster:
                 self.submit(cluster, self.job_for(root, model="mlp", epochs=100000, memory_mib=budget_mib), workers)
                 pid = cluster.process_of["w0"].pid
                 wait_for(lambda pid=pid: steps_of(pid) > 100, "several epochs")
                 metrics = metrics_of(pid)
-                self.assertTrue(least <= metrics["gossipgrad_data_memory_bytes"] <= most, metrics["gossipgrad_data_memory_bytes"])
+                self.assertTrue(
+                    least <= metrics["gossipgrad_data_memory_bytes"] <= most, metrics["gossipgrad_data_memory_bytes"]
+                )
                 self.assertEqual(metrics["gossipgrad_data_source_bytes_total"] > 0.65 * size, budget_mib == 1)
 
     def test_kills_and_joins_during_trades_lose_no_sample(self):

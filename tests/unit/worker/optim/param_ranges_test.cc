@@ -63,6 +63,12 @@ TEST_F(ParamRangesTest, APatternWithoutAMatchNamesTheParameters) {
             "fc2.weight, fc2.bias, bn1.gamma, fc1.weight, fc1.bias");
 }
 
+TEST(ValuesByPattern, RunningStatisticsMayBeFrozenThoughTheyAreNoParameters) {
+  const std::vector<absl::string_view> names = {"w"};
+  EXPECT_EQ(ValuesByPattern({{"*.running_mean", 0}}, 1, names).value(), std::vector<double>{1});
+  EXPECT_FALSE(ValuesByPattern({{"*.running_mean", 1}}, 1, names).ok());
+}
+
 TEST(ValuesByPattern, OfHundredsOfParametersTheFirstAreNamed) {
   const std::vector<absl::string_view> names(200, "w");
   EXPECT_EQ(ValuesByPattern({{"b", 0}}, 1, names).status().message(),
