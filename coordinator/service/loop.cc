@@ -349,13 +349,19 @@ void CoordinatorLoop::Carry(const Command& command) {
   const auto session = sessions_.find(command.session);
   if (session == sessions_.end()) return;
   WorkerPort& port = *session->second.port;
-  if (std::holds_alternative<command::Welcome>(command.body)) {
+  if (const auto* welcome = std::get_if<command::Welcome>(&command.body)) {
     session->second.registered = true;
     v1::CoordinatorMessage message;
     v1::Registered* registered = message.mutable_registered();
     registered->set_coordinator_id(options_.coordinator_id);
     registered->set_lease_seconds(absl::ToDoubleSeconds(options_.cluster.lease));
     registered->set_heartbeat_seconds(absl::ToDoubleSeconds(options_.cluster.heartbeat));
+    registered->set_supports_handover(true);
+    for (const std::string& id : welcome->ended_jobs) registered->add_ended_jobs(id);
+    port.Send(std::move(message));
+  } else if (std::holds_alternative<command::Ready>(command.body)) {
+    v1::CoordinatorMessage message;
+    message.mutable_ready();
     port.Send(std::move(message));
   } else if (const auto* assign = std::get_if<command::Assign>(&command.body)) {
     v1::CoordinatorMessage message = ToWire(*assign);

@@ -70,7 +70,8 @@ input::WorkerRegistered FromWire(const v1::Register& from, uint64_t session) {
   WorkerInfo to;
   GG_REGISTER_FIELDS(GG_FROM_MESSAGE)
   to.topology.insert(from.topology().begin(), from.topology().end());
-  return {session, std::move(to), Clip(from.job_id(), kMaxText), from.view()};
+  return {session,     std::move(to),       Clip(from.job_id(), kMaxText),
+          from.view(), from.awaits_ready(), {from.saved_jobs().begin(), from.saved_jobs().end()}};
 }
 
 absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Speaker& from) {
@@ -125,6 +126,9 @@ absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Sp
     }
     case v1::WorkerMessage::kLeaving:
       return input::WorkerLeaving{from, Clip(message.leaving().reason(), kMaxText)};
+    case v1::WorkerMessage::kDeparting:
+      return input::WorkerDeparting{from, Clip(message.departing().job_id(), kMaxText),
+                                    Clip(message.departing().reason(), kMaxText)};
     case v1::WorkerMessage::kRegister:
       return absl::InvalidArgumentError("a control stream carries one Register, at its start");
     case v1::WorkerMessage::kProbed:    // probe_desk.h has read it
@@ -170,6 +174,7 @@ v1::CoordinatorMessage ToWire(const command::Stop& body) {
   message.mutable_stop()->set_job_id(body.job_id);
   message.mutable_stop()->set_reason(body.reason);
   message.mutable_stop()->set_unknown(body.unknown);
+  message.mutable_stop()->set_save(body.save);
   return message;
 }
 

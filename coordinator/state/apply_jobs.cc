@@ -133,6 +133,7 @@ void JobApplier::operator()(const event::JobPutBack& e) const {
     ++job->restarts;
     ++job->futile_restarts;
     job->put_back = 0;
+    job->saved_by = e.worker_id;
   } else if (!e.worker_id.empty()) {
     const bool newly_unfit = e.unfit && job->unfit.insert(e.worker_id).second;
     if (!newly_unfit) ++job->put_back;
@@ -148,6 +149,8 @@ void JobApplier::operator()(const event::JobAdvanced& e) const {
   if (e.state == JobState::kRunning) {
     job->training = job->changed.running = e.time;
     job->contiguous_shards = e.contiguous_shards;
+    job->saved_by.clear();
+    for (auto& [id, worker] : state->workers) worker.saved_jobs.erase(job->id);
     job->reason = absl::StrCat("training on ", CountWorkers(job->members.size()));
     for (JobMember& member : job->members) member.phase = MemberPhase::kRunning;
     AddNote(state->options, {e.time, false, "Running", "all workers are prepared", ""}, job);

@@ -53,6 +53,15 @@ void ForgetView(JobMember* member) {
   member->progress.pairing.reset();
 }
 
+// Keeps the job's curve when the last witness of its early epochs leaves.
+void InheritEpochs(const JobMember& leaver, std::vector<JobMember>* members) {
+  if (members->empty() || !std::ranges::all_of(*members, &JobMember::midway)) return;
+  for (const auto& report : leaver.epochs) {
+    const auto has_it = [&](const JobMember& m) { return m.epochs.contains(report.first); };
+    if (std::ranges::none_of(*members, has_it)) members->front().epochs.insert(report);
+  }
+}
+
 }  // namespace
 
 void MembersApplier::operator()(const event::JobRegrouped& e) const {
@@ -73,6 +82,7 @@ void MembersApplier::operator()(const event::JobRegrouped& e) const {
   for (const event::Departure& departure : e.gone) {
     JobMember* const member = FindById(departure.worker_id, &before);
     if (member == nullptr) continue;
+    InheritEpochs(*member, &job->members);
     JobMember& gone = job->gone.emplace_back();
     gone.worker = member->worker;
     SetEnd(departure.end, &gone);
@@ -139,7 +149,10 @@ void MembersApplier::operator()(const event::NewcomerPrepared& e) const {
 void MembersApplier::operator()(const event::NewcomerGone& e) const {
   Job* job = FindToChange(state, e.job_id);
   if (job == nullptr || job->newcomers.erase(e.worker_id) == 0) return;
-  SendToRest(e.worker_id, /*reached=*/true, e.time, job);
+  if (e.rests) SendToRest(e.worker_id, /*reached=*/true, e.time, job);
+  const auto worker = state->workers.find(e.worker_id);
+  if (worker != state->workers.end() && worker->second.awaits_ready.has_value())
+    worker->second.awaits_ready = absl::InfinitePast();
   FreeWorker(e.job_id, e.worker_id, state);
   ++job->revision;
 }

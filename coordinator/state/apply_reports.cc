@@ -23,7 +23,7 @@ void ReportApplier::operator()(const event::MemberProgressed& e) const {
   if (member == nullptr) return;
   member->progress = e.report;
   member->heard_since_epoch = std::min(member->heard_since_epoch, e.report.epoch);
-  if (e.report.step > 0) member->joined = absl::InfiniteFuture();
+  if (e.report.step > 0 || e.report.completing) member->joined = absl::InfiniteFuture();
   if (e.report.completing) member->phase = MemberPhase::kFinishing;
   if (!e.transport.empty()) member->transport = e.transport;
   FindToChange(state, e.job_id)->progress_due = true;

@@ -18,6 +18,11 @@ void WorkerApplier::operator()(const event::WorkerJoined& e) const {
   worker.last_heartbeat = worker.last_report = e.time;
   worker.job_id = e.job_id;
   worker.due = e.due;
+  if (e.awaits_ready) worker.awaits_ready = e.time;
+  for (const std::string& id : e.saved_jobs) {
+    const Job* const job = FindJobById(*state, id);
+    if (job != nullptr && !job->saved_by.empty()) worker.saved_jobs.insert(id);
+  }
   const bool is_new = place.order == 0;
   worker.order = e.job_id.empty() || is_new ? ++state->last_order : place.order;
   if (e.job_id.empty()) state->last_registration = e.time;
@@ -25,6 +30,16 @@ void WorkerApplier::operator()(const event::WorkerJoined& e) const {
   // What has waited for this stream is old.
   if (JobMember* const member = FindMember(state, e.job_id, e.info.worker_id))
     member->heard_since_epoch = std::numeric_limits<double>::infinity();
+}
+
+void WorkerApplier::operator()(const event::WorkerReadied& e) const {
+  const auto worker = state->workers.find(e.worker_id);
+  if (worker != state->workers.end()) worker->second.awaits_ready.reset();
+}
+
+void WorkerApplier::operator()(const event::DepartureAnnounced& e) const {
+  const auto worker = state->workers.find(e.worker_id);
+  if (worker != state->workers.end()) worker->second.departing = e.notice;
 }
 
 void WorkerApplier::operator()(const event::WorkerLeft& e) const {

@@ -7,6 +7,8 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,6 +37,13 @@ struct ClusterOptions {
   friend bool operator==(const ClusterOptions&, const ClusterOptions&) = default;
 };
 
+// A worker's announcement that it is about to exit (handover.h).
+struct DepartureNotice {
+  std::string job_id;
+  std::string reason;
+  friend bool operator==(const DepartureNotice&, const DepartureNotice&) = default;
+};
+
 // A registered worker. One that has a job stays for a while when its stream breaks: it trains on meanwhile.
 struct Worker {
   WorkerInfo info;
@@ -52,6 +61,9 @@ struct Worker {
   // The view in which it trains on without checkpoints, and since when this coordinator listens for who is there (roll_calls.h).
   uint64_t unmet_view = 0;
   absl::Time unmet_since = absl::InfinitePast();
+  std::optional<absl::Time> awaits_ready;  // since when; infinite past: it has failed to join
+  std::optional<DepartureNotice> departing;
+  std::set<std::string> saved_jobs;  // waiting jobs that it can resume from a saved model
   friend bool operator==(const Worker&, const Worker&) = default;
 };
 

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "core/ids.h"
@@ -15,7 +16,11 @@
 
 namespace gg::command {
 
-struct Welcome {};
+struct Welcome {
+  std::vector<std::string> ended_jobs = {};  // of those whose model the worker has saved
+};
+// No job waits for this worker to get its model.
+struct Ready {};
 struct Assign {
   std::string job_id;
   JobSpec spec;
@@ -38,6 +43,7 @@ struct Stop {
   std::string job_id;
   std::string reason;
   bool unknown = false;  // nothing is known of the job here
+  bool save = false;     // the worker is departing with the last copy of the model
 };
 // The job is over but for its model, which this worker still has.
 struct WriteModel {
@@ -54,7 +60,7 @@ namespace gg {
 
 struct Command {
   using Body = std::variant<command::Welcome, command::Assign, command::Begin, command::NewView,
-                            command::Stop, command::WriteModel, command::HangUp>;
+                            command::Stop, command::WriteModel, command::Ready, command::HangUp>;
   uint64_t session = 0;
   std::string worker_id;
   Body body;

@@ -10,6 +10,7 @@
 #include "coordinator/state/checkpoints.h"
 #include "coordinator/state/failure.h"
 #include "coordinator/state/final_model.h"
+#include "coordinator/state/handover.h"
 #include "coordinator/state/job_life.h"
 #include "coordinator/state/membership.h"
 #include "coordinator/state/newcomers.h"
@@ -211,6 +212,13 @@ struct Decider {
     const Worker* worker = Live(state, in.from);
     return worker == nullptr ? Decision{} : Leave(state, *worker, in.reason, now);
   }
+  Decision operator()(const input::WorkerDeparting& in) const {
+    Decision decision;
+    if (Live(state, in.from) == nullptr) return decision;
+    decision.events.emplace_back(
+        event::DepartureAnnounced{in.from.worker_id, {in.job_id, in.reason}});
+    return Heard(std::move(decision), in.from, {});
+  }
   Decision operator()(const input::WorkerDisconnected& in) const {
     const Worker* worker = Live(state, in.from);
     return worker == nullptr ? Decision{} : Disconnect(state, *worker, in.how, now);
@@ -219,6 +227,7 @@ struct Decider {
     Decision decision = ExtendLeases(state, in.stalled, now);
     if (decision.events.empty()) decision = ExpireLease(state, now);
     if (decision.events.empty()) decision = ConcludeNext(state, now);
+    if (decision.events.empty()) decision = HandOver(state, now);
     if (decision.events.empty()) decision = FailUnexplained(state, now);
     if (decision.events.empty()) decision = FailOverdueStart(state, now);
     if (decision.events.empty()) decision = DismissOverdue(state, now);
@@ -227,10 +236,12 @@ struct Decider {
     if (decision.events.empty()) decision = ForgetOldJob(state, now);
     if (decision.events.empty()) decision = RenewModels(state, now);
     if (decision.events.empty()) decision = ReleaseMembers(state, now);
+    if (decision.events.empty()) decision = RecruitSuccessor(state, now);
     if (decision.events.empty()) decision = Place(state, now);
     if (decision.events.empty()) decision = Admit(state, now);
     if (decision.events.empty()) decision = RegroupUnmet(state, now);
     if (decision.events.empty()) decision = Recruit(state, now);
+    if (decision.events.empty()) decision = DeclareReady(state, now);
     if (decision.events.empty()) decision = JudgePace(state, now);
     if (decision.events.empty()) decision = ShowProgress(state, now);
     return decision;

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
@@ -43,8 +44,9 @@ struct JobPutBack {
   std::string job_id;
   absl::Time time;
   std::string reason;
-  std::string worker_id;  // who was lost; "" = nobody, the coordinator has restarted
-  bool restarts = false;  // from a checkpoint
+  // Who was lost; "" = nobody is to blame. With `restarts`: Job::saved_by.
+  std::string worker_id;
+  bool restarts = false;  // from a checkpoint or a saved model
   bool unfit = false;     // the worker cannot prepare the job; others may
   friend bool operator==(const JobPutBack&, const JobPutBack&) = default;
 };
@@ -178,7 +180,18 @@ struct WorkerJoined {
   std::string job_id = "";                  // that it is in still, having registered again
   absl::Time due = absl::InfiniteFuture();  // Worker::due
   uint64_t view = 0;                        // that it says it is in
+  bool awaits_ready = false;
+  std::set<std::string> saved_jobs = {};  // as in input::WorkerRegistered
   friend bool operator==(const WorkerJoined&, const WorkerJoined&) = default;
+};
+struct WorkerReadied {
+  std::string worker_id;
+  friend bool operator==(const WorkerReadied&, const WorkerReadied&) = default;
+};
+struct DepartureAnnounced {
+  std::string worker_id;
+  DepartureNotice notice;
+  friend bool operator==(const DepartureAnnounced&, const DepartureAnnounced&) = default;
 };
 struct WorkerLeft {
   std::string worker_id;
@@ -285,6 +298,7 @@ struct NewcomerGone {  // before it became a member
   std::string job_id;
   std::string worker_id;
   absl::Time time;
+  bool rests = true;  // false after a clean exit
   friend bool operator==(const NewcomerGone&, const NewcomerGone&) = default;
 };
 struct JobNoted {
@@ -306,7 +320,8 @@ using Event = std::variant<
     event::WorkerUnmet, event::WorkerHeard, event::LeasesExtended, event::MemberPrepared,
     event::MemberProgressed, event::MemberPaced, event::MemberSickened, event::MemberEpochEnded,
     event::ModelAsked, event::MemberComplained, event::NewcomerAssigned, event::MemberReturned,
-    event::NewcomerPrepared, event::NewcomerGone, event::JobNoted>;
+    event::NewcomerPrepared, event::NewcomerGone, event::JobNoted, event::WorkerReadied,
+    event::DepartureAnnounced>;
 
 bool IsDurable(const Event& event);
 

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 
@@ -69,6 +70,8 @@ struct WorkerRegistered {
   WorkerInfo info;
   std::string job_id = "";  // what this process is busy with; "" = nothing
   uint64_t view = 0;        // of that job, the newest that it knows
+  bool awaits_ready = false;
+  std::set<std::string> saved_jobs = {};  // ids of the jobs whose saved model it can read
 };
 struct WorkerHeartbeat {
   Speaker from;
@@ -123,6 +126,12 @@ struct WorkerLeaving {
   Speaker from;
   std::string reason;
 };
+// It is about to exit, and keeps training until it is told to stop.
+struct WorkerDeparting {
+  Speaker from;
+  std::string job_id;
+  std::string reason;
+};
 // The stream ended without WorkerLeaving.
 struct WorkerDisconnected {
   Speaker from;
@@ -142,13 +151,13 @@ struct Recovered {};
 
 namespace gg {
 
-using Input =
-    std::variant<input::SubmitJob, input::CancelJob, input::PauseJob, input::ResumeJob,
-                 input::DeleteJob, input::ScaleJob, input::DrainWorker, input::WorkerRegistered,
-                 input::WorkerHeartbeat, input::WorkerPrepared, input::WorkerProgress,
-                 input::WorkerEpoch, input::WorkerIncident, input::WorkerFinished,
-                 input::WorkerFailed, input::WorkerCheckpointed, input::WorkerOrigin,
-                 input::WorkerLeaving, input::WorkerDisconnected, input::Tick, input::Recovered>;
+using Input = std::variant<input::SubmitJob, input::CancelJob, input::PauseJob, input::ResumeJob,
+                           input::DeleteJob, input::ScaleJob, input::DrainWorker,
+                           input::WorkerRegistered, input::WorkerHeartbeat, input::WorkerPrepared,
+                           input::WorkerProgress, input::WorkerEpoch, input::WorkerIncident,
+                           input::WorkerFinished, input::WorkerFailed, input::WorkerCheckpointed,
+                           input::WorkerOrigin, input::WorkerLeaving, input::WorkerDeparting,
+                           input::WorkerDisconnected, input::Tick, input::Recovered>;
 
 }  // namespace gg
 

@@ -381,6 +381,8 @@ struct Job {
   std::optional<Complaint> complaint;  // the first one, until it is explained or the job ends
   std::optional<PauseWish> pause;
   std::string model_writer;  // member that was asked to write the model, having finished; "" = none
+  std::string
+      saved_by;  // worker that left with the last copy of the model, until the job runs again
   JobProgress progress;
   bool progress_due = false;  // members reported more than `progress` shows
   std::optional<JobResult> result;

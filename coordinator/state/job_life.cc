@@ -193,6 +193,13 @@ Decision OnFinished(const ClusterState& state, const Job& job, Rank rank,
     how.note = "FinishedBefore";
     how.message = absl::StrCat(Describe(job, rank), " had finished in view ", in.about.view);
     how.worker_id = member.worker.worker_id;
+    if (WithModel(job, rank).empty()) {
+      for (const Rank joiner : Remaining(job, rank)) {
+        how.leavers.push_back({joiner, MemberPhase::kStopped, "the job finished before it joined"});
+        Tell(state, job.members[joiner].worker.worker_id,
+             command::Stop{job.id, how.leavers.back().reason}, &decision);
+      }
+    }
     return Then(decision, Regroup(state, JobAfter(state, job, decision.events), how, now));
   }
   if (job.state == JobState::kRunning && OthersReached(job, rank, MemberPhase::kFinishing)) {

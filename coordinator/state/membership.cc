@@ -25,10 +25,12 @@ Decision LeaveJob(const ClusterState& state, const Worker& worker, Way way, cons
   const Job* job = FindJobById(state, worker.job_id);
   if (job == nullptr) return {};
   const std::string& id = worker.info.worker_id;
-  if (job->newcomers.contains(id)) return Dismiss(state, *job, id, how, now);
+  if (job->newcomers.contains(id)) return Dismiss(state, *job, id, how, now, way != Way::kLeft);
   const Rank rank = RankOf(*job, id);
   if (rank < 0 || job->members[rank].finished.has_value()) return {};
-  return LoseWorker(state, *job, {rank, way, how}, now);
+  return LoseWorker(state, *job,
+                    {.rank = rank, .way = way, .how = how, .saves = worker.departing.has_value()},
+                    now);
 }
 
 Decision Remove(const ClusterState& state, const Worker& worker, Way way, const std::string& how,
@@ -227,7 +229,11 @@ Decision Register(const ClusterState& state, const input::WorkerRegistered& in, 
   const Job* job = nullptr;
   if (old != state.workers.end() && old->second.info.incarnation != info.incarnation) {
     const std::string how = absl::StrCat("another process has its id now (pid ", info.pid, ")");
-    decision = Remove(state, old->second, Way::kLost, how, now);
+    Worker before = old->second;
+    // It saved the model, so it was shut down in order while the coordinator was away.
+    const bool saved = in.saved_jobs.contains(before.job_id);
+    if (saved) before.departing = DepartureNotice{before.job_id, how};
+    decision = Remove(state, before, saved ? Way::kLeft : Way::kLost, how, now);
     Tell(state, info.worker_id, command::HangUp{absl::AlreadyExistsError(how)}, &decision);
   } else if (old != state.workers.end()) {
     job = FindJobById(state, old->second.job_id);
@@ -238,9 +244,16 @@ Decision Register(const ClusterState& state, const input::WorkerRegistered& in, 
            command::HangUp{absl::AbortedError("the same process opened a new control stream")}});
     }
   }
-  decision.commands.push_back({in.session, info.worker_id, command::Welcome{}});
+  command::Welcome welcome;
+  for (const std::string& id : in.saved_jobs) {
+    const Job* const saved = FindJobById(state, id);
+    if (saved != nullptr && IsFinal(saved->state)) welcome.ended_jobs.push_back(id);
+  }
+  decision.commands.push_back({in.session, info.worker_id, std::move(welcome)});
   event::WorkerJoined joined = {info, in.session, now};
   joined.view = in.view;
+  joined.awaits_ready = in.awaits_ready;
+  joined.saved_jobs = in.saved_jobs;
   const Job* const other = job == nullptr ? FindJobById(state, in.job_id) : nullptr;
   const bool returns = other != nullptr && MayReturn(state, *other, in);
   if (returns) {

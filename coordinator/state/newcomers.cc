@@ -34,13 +34,31 @@ bool IsNearEnd(const Job& job) {
   return progress.total_steps == 0 || progress.step * 10 >= progress.total_steps * 9;
 }
 
+bool HasLostMembers(const Job& job) {
+  return job.members.size() < LeastToStart(job.spec) ||
+         std::ranges::count(job.gone, MemberPhase::kLost, &JobMember::phase) > 0;
+}
+
+bool IsDeparting(const ClusterState& state, const WorkerInfo& info) {
+  const auto worker = state.workers.find(info.worker_id);
+  return worker != state.workers.end() && worker->second.departing.has_value();
+}
+
+// A handover may interrupt the final evaluation, which can outlast the grace period.
+bool IsHandingOver(const ClusterState& state, const Job& job) {
+  return !job.complaint.has_value() && std::ranges::any_of(WithModel(job, -1), [&](Rank rank) {
+    return IsDeparting(state, job.members[rank].worker);
+  });
+}
+
 // The job's members, but for those that are to leave when others have joined; all who prepare to join it; and `more`.
 std::vector<WorkerInfo> Together(const ClusterState& state, const Job& job,
                                  const WorkerInfo& more) {
   std::vector<WorkerInfo> workers;
   for (const Rank rank : Remaining(job, -1)) {
     const WorkerInfo& worker = job.members[rank].worker;
-    if (!state.drained.contains(worker.worker_id)) workers.push_back(worker);
+    if (!state.drained.contains(worker.worker_id) && !IsDeparting(state, worker))
+      workers.push_back(worker);
   }
   for (const auto& [id, newcomer] : job.newcomers) workers.push_back(newcomer.member.worker);
   workers.push_back(more);
@@ -50,14 +68,6 @@ std::vector<WorkerInfo> Together(const ClusterState& state, const Job& job,
 bool IsResting(const Job& job, const std::string& worker_id, absl::Time now) {
   const auto rest = job.resting.find(worker_id);
   return rest != job.resting.end() && now < rest->second.until;
-}
-
-bool MayJoin(const ClusterState& state, const Job& job, const WorkerInfo& worker, absl::Time now) {
-  const std::vector<WorkerInfo> together = Together(state, job, worker);
-  return together.size() <= static_cast<size_t>(job.spec.workers.max) &&
-         !IsResting(job, worker.worker_id, now) && RankOf(job, worker.worker_id) < 0 &&
-         worker.transport == job.members.front().worker.transport &&
-         CheckNewMembers(job.spec, together).ok();
 }
 
 // Somebody is there from whom a newcomer can get the model.
@@ -80,10 +90,10 @@ const PreparedReport* PreparedOf(const Job& job) {
 }  // namespace
 
 Decision Dismiss(const ClusterState& state, const Job& job, const std::string& worker_id,
-                 const std::string& why, absl::Time now) {
+                 const std::string& why, absl::Time now, bool rests) {
   Decision decision;
   decision.job_id = job.id;
-  decision.events.push_back(event::NewcomerGone{job.id, worker_id, now});
+  decision.events.push_back(event::NewcomerGone{job.id, worker_id, now, rests});
   Record(job,
          {now, true, "NotJoined",
           absl::StrCat(Introduce(job.newcomers.at(worker_id).member.worker), " cannot join: ", why),
@@ -111,6 +121,37 @@ bool MayReturn(const ClusterState& state, const Job& job, const input::WorkerReg
          Remaining(job, -1).size() + job.newcomers.size() <
              static_cast<size_t>(job.spec.workers.max) &&
          CheckNewMembers(job.spec, Together(state, job, in.info)).ok();
+}
+
+bool HasLost(const Job& job, const std::string& worker_id) {
+  return std::ranges::any_of(job.gone, [&](const JobMember& member) {
+    return member.worker.worker_id == worker_id && member.phase == MemberPhase::kLost;
+  });
+}
+
+bool Fits(const ClusterState& state, const Job& job, const Worker& worker) {
+  const WorkerInfo& info = worker.info;
+  if (!worker.job_id.empty() || worker.departing.has_value() ||
+      state.drained.contains(info.worker_id) || !Trains(job.state) || WithModel(job, -1).empty()) {
+    return false;
+  }
+  const std::vector<WorkerInfo> together = Together(state, job, info);
+  return together.size() <= static_cast<size_t>(job.spec.workers.max) &&
+         RankOf(job, info.worker_id) < 0 &&
+         info.transport == job.members.front().worker.transport &&
+         CheckNewMembers(job.spec, together).ok();
+}
+
+Decision Invite(const ClusterState& state, const Job& job, const Worker& worker, absl::Time now) {
+  Decision decision;
+  if (IsResting(job, worker.info.worker_id, now) || !Fits(state, job, worker)) return decision;
+  decision.job_id = job.id;
+  decision.events.emplace_back(event::NewcomerAssigned{job.id, worker.info, now});
+  Tell(state, worker.info.worker_id,
+       command::Assign{job.id, job.spec, ViewOf(job), -1, /*joins=*/true}, &decision);
+  decision.log.push_back(
+      absl::StrCat(Describe(job), ": ", Introduce(worker.info), " prepares to join"));
+  return decision;
 }
 
 Decision DismissOverdue(const ClusterState& state, absl::Time now) {
@@ -151,8 +192,8 @@ Decision EvictUnreachable(const ClusterState& state, absl::Time now) {
 Decision Admit(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
     const PreparedReport* const prepared = PreparedOf(job);
-    if (job.newcomers.empty() || prepared == nullptr || !IsInFullSwing(job) ||
-        !CanShareModel(state, job)) {
+    if (job.newcomers.empty() || prepared == nullptr ||
+        !(IsInFullSwing(job) || IsHandingOver(state, job)) || !CanShareModel(state, job)) {
       continue;
     }
     Regrouping how;
@@ -191,17 +232,23 @@ Decision Recruit(const ClusterState& state, absl::Time now) {
   const std::vector<const Worker*> spare = Spare(state, now);
   if (spare.empty()) return {};
   for (const auto& [number, job] : state.jobs) {
-    if (!IsInFullSwing(job) || IsNearEnd(job)) continue;
+    if (!IsInFullSwing(job) || (IsNearEnd(job) && !HasLostMembers(job))) continue;
     for (const Worker* worker : spare) {
-      if (!MayJoin(state, job, worker->info, now)) continue;
-      Decision decision;
-      decision.job_id = job.id;
-      decision.events.push_back(event::NewcomerAssigned{job.id, worker->info, now});
-      Tell(state, worker->info.worker_id,
-           command::Assign{job.id, job.spec, ViewOf(job), -1, /*joins=*/true}, &decision);
-      decision.log.push_back(
-          absl::StrCat(Describe(job), ": ", Introduce(worker->info), " prepares to join"));
-      return decision;
+      Decision decision = Invite(state, job, *worker, now);
+      if (!decision.events.empty()) return decision;
+    }
+  }
+  return {};
+}
+
+Decision RecruitSuccessor(const ClusterState& state, absl::Time now) {
+  for (const auto& [number, job] : state.jobs) {
+    if (!Trains(job.state)) continue;
+    for (const JobMember& gone : job.gone) {
+      const auto worker = state.workers.find(gone.worker.worker_id);
+      if (gone.phase != MemberPhase::kLost || worker == state.workers.end()) continue;
+      Decision decision = Invite(state, job, worker->second, now);
+      if (!decision.events.empty()) return decision;
     }
   }
   return {};

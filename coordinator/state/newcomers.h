@@ -14,9 +14,9 @@
 
 namespace gg {
 
-// A newcomer of `job` will not become a member; it may try again after a rest. It is not told.
+// A newcomer of `job` will not become a member; it may try again, after a rest if `rests`. It is not told.
 Decision Dismiss(const ClusterState& state, const Job& job, const std::string& worker_id,
-                 const std::string& why, absl::Time now);
+                 const std::string& why, absl::Time now, bool rests = true);
 // The same, and it is told.
 Decision DismissAndTell(const ClusterState& state, const Job& job, const std::string& worker_id,
                         const std::string& why, absl::Time now);
@@ -25,8 +25,17 @@ Decision DismissAndTell(const ClusterState& state, const Job& job, const std::st
 // start, and the job has room for it.
 bool MayReturn(const ClusterState& state, const Job& job, const input::WorkerRegistered& in);
 
+// Whether a worker with this id was lost from `job` or shut down, and has not rejoined.
+bool HasLost(const Job& job, const std::string& worker_id);
+// Whether `worker` is idle and `job` has room for it, at once or after its rest.
+bool Fits(const ClusterState& state, const Job& job, const Worker& worker);
+// Lets `worker` prepare to join `job`. No events: it does not fit, or rests.
+Decision Invite(const ClusterState& state, const Job& job, const Worker& worker, absl::Time now);
+
 // Parts of Tick; each returns an empty decision when there is nothing to do.
 Decision Recruit(const ClusterState& state, absl::Time now);
+// A worker returns to the job that has lost it, even if a waiting job could use it.
+Decision RecruitSuccessor(const ClusterState& state, absl::Time now);
 Decision Admit(const ClusterState& state, absl::Time now);
 Decision DismissOverdue(const ClusterState& state, absl::Time now);
 // One that has just become a member, and that the others do not reach although the coordinator does, is let go again: they wait for it.

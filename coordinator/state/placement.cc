@@ -19,6 +19,9 @@ namespace {
 
 using Group = std::vector<const Worker*>;
 
+// Enough for a Pod and its volume to move to another node.
+constexpr absl::Duration kSuccessorTimeout = absl::Minutes(5);
+
 void SortByOrder(Group* group) {
   std::sort(group->begin(), group->end(),
             [](const Worker* a, const Worker* b) { return a->order < b->order; });
@@ -84,6 +87,26 @@ struct Claims {
   }
 };
 
+// A worker that can resume the job from its saved model, an idle one if possible; or null.
+const Worker* WithSavedModel(const ClusterState& state, const Job& job) {
+  const Worker* found = nullptr;
+  for (const auto& [id, worker] : state.workers) {
+    if (!worker.saved_jobs.contains(job.id) || state.drained.contains(id) || job.unfit.contains(id))
+      continue;
+    if (worker.job_id.empty()) return &worker;
+    found = &worker;
+  }
+  return found;
+}
+
+// The worker that has, or may still bring, the job's saved model; "" = none.
+std::string AwaitedWorker(const ClusterState& state, const Job& job, absl::Time now) {
+  if (const Worker* const holder = WithSavedModel(state, job)) return holder->info.worker_id;
+  const bool may_come =
+      !state.workers.contains(job.saved_by) && now < job.waits_since + kSuccessorTimeout;
+  return may_come ? job.saved_by : "";
+}
+
 Decision Start(const ClusterState& state, const Job& job, const Group& idle, absl::Time now) {
   Decision decision;
   decision.job_id = job.id;
@@ -99,7 +122,9 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
     assigned.members.push_back(info);
     view.members.push_back(MemberOf(info));
   }
-  const ViewFit fit = CheckMembers(job.spec, assigned.members);
+  // A job that resumes has been down to one worker before.
+  const bool resumes = idle.front()->saved_jobs.contains(job.id);
+  const ViewFit fit = resumes ? ViewFit() : CheckMembers(job.spec, assigned.members);
   if (!fit.status.ok()) {
     Ending ending;
     ending.failure = fit.status.code();
@@ -117,6 +142,12 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
     decision.events.push_back(
         event::JobNoted{job.id, {now, warning, reason, std::move(message), ""}});
   };
+  if (!resumes && !job.saved_by.empty()) {
+    note(true, "StartedOver",
+         absl::StrCat(
+             "the job starts from the beginning: no worker has the model that ", job.saved_by,
+             " left with; give workers a persistent volume or set spec.checkpoint.folder"));
+  }
   if (fit.one_group) {
     note(true, "OneGroup",
          absl::StrCat("spec.exchange.schedule: all ", CountWorkers(size), " have the same label ",
@@ -178,6 +209,16 @@ Decision Place(const ClusterState& state, absl::Time now) {
   Decision explained;
   for (const auto& [number, job] : state.jobs) {
     if (job.state != JobState::kPending) continue;
+    if (const std::string awaited = AwaitedWorker(state, job, now); !awaited.empty()) {
+      // Alone, so that it needs no agreement on the model: the others join.
+      const Worker* const holder = WithSavedModel(state, job);
+      if (holder != nullptr && holder->job_id.empty()) return Start(state, job, {holder}, now);
+      const std::string reason =
+          absl::StrCat("waiting for worker ", awaited, " and the model that it saved");
+      if (reason != job.reason)
+        explained.events.emplace_back(event::PendingExplained{job.id, reason});
+      continue;
+    }
     // The largest group that the job can use and no earlier job waits for.
     std::optional<std::pair<std::string, Group>> best;
     const Job* behind = nullptr;

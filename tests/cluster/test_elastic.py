@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Running jobs that change their members: workers that die, leave, freeze, come back or come late, and a coordinator that restarts."""
+import contextlib
+import http.client
 import json
 import os
 import re
@@ -208,6 +210,151 @@ class ByHand(ClusterTest):
             cluster.start_coordinator()
             done = cluster.ggctl("watch", "small", check=False)
             self.assertEqual(done.returncode, 0, done.stderr)
+
+
+class RollingRestart(ClusterTest):
+    """As a StatefulSet does it: SIGTERM, wait for the exit, start a successor with that id, wait until it is ready."""
+
+    @contextlib.contextmanager
+    def running(self, workers, *settings, members=None, epochs=1000, fail_points="step=sleep(20)"):
+        """A job of 20 slow steps per epoch and worker, which has begun to train."""
+        members = members or workers
+        self.volumes = self.folder / f"volumes-{len(list(self.folder.iterdir()))}"
+        self.processes, self.addresses, self.fail_points = {}, {}, fail_points
+        with Daemons(0) as self.cluster:
+            for worker in range(workers):
+                self.start_worker(worker)
+            settings = (f"workers.min={members}", f"workers.max={members}", *settings)
+            self.cluster.ggctl("submit", "-f", self.job(samples=320 * members, epochs=epochs),
+                               *(word for setting in settings for word in ("--set", setting)))
+            wait_for(lambda: self.status()["progress"]["step"] > 0, "the first step")
+            yield
+
+    def start_worker(self, worker, volume="kept"):
+        files = self.volumes / f"{volume}-{worker}"
+        files.mkdir(parents=True, exist_ok=True)
+        name = self.cluster.start_worker("--job-files", str(files), "--fail-points", self.fail_points,
+                                         worker_id=f"pod-{worker}")
+        self.processes[worker], self.addresses[worker] = self.cluster.process_of[name], self.cluster.workers[-1]
+        wait_for(lambda: self.is_ready(worker), f"pod-{worker} to be ready")
+
+    def is_ready(self, worker):
+        with contextlib.closing(http.client.HTTPConnection(self.addresses[worker], timeout=30)) as connection:
+            connection.request("GET", "/readyz")
+            return connection.getresponse().status == 200
+
+    def stop_worker(self, worker):
+        self.processes[worker].terminate()
+        self.assertEqual(self.processes[worker].wait(30), 128 + signal.SIGTERM)
+
+    def roll(self, volume="kept"):
+        for worker in sorted(self.processes, reverse=True):
+            self.stop_worker(worker)
+            self.start_worker(worker, volume)
+
+    def status(self):
+        return json.loads(self.cluster.ggctl("describe", "job", "small", "-o", "json").stdout)["status"]
+
+    def reasons(self):
+        return [event["reason"] for event in self.status()["events"]]
+
+    def wait_for_epoch(self, epoch):
+        wait_for(lambda: (now := self.status())["progress"]["epoch"] >= epoch or now["state"] == "Failed",
+                 f"epoch {epoch}", every=0.1)
+
+    def assert_trains_on(self, restarts=0):
+        self.wait_for_epoch(self.status()["progress"]["epoch"] + 0.2)
+        status = self.status()
+        self.assertEqual((status["state"], status["restarts"]), ("Running", restarts), status["events"])
+
+    def assert_succeeds(self, epochs, restarts=0):
+        self.cluster.ggctl("watch", "small", check=False)
+        status = self.status()
+        self.assertEqual((status["state"], status["restarts"]), ("Succeeded", restarts), status["events"])
+        self.assertEqual([point["epoch"] for point in status["progress"]["curve"]], list(range(1, epochs + 1)))
+        self.assertGreater(status["result"]["test_accuracy"], 0.5)
+        self.assertEqual(list(self.volumes.glob("*/saved-models/*")), [])
+
+    def test_early_with_every_algorithm(self):
+        for algorithm in ("gossip-grad", "allreduce", "allreduce-layerwise", "reduce-scatter", "periodic-average",
+                          "local-sgd", "cocod", "d-psgd", "ad-psgd", "sgp", "gosgd", "easgd", "none"):
+            with self.subTest(algorithm), self.running(2, f"exchange.algorithm={algorithm}"):
+                self.roll(volume="empty")
+                self.assert_trains_on()
+
+    def test_in_the_last_tenth(self):
+        with self.running(3, epochs=10, fail_points="step=180*off->sleep(300)"):
+            self.wait_for_epoch(9)
+            self.fail_points = "step=sleep(300)"
+            self.roll(volume="empty")
+            self.assert_succeeds(epochs=10)
+            self.assertIn("WorkerJoined", self.reasons())
+
+    def test_during_the_final_evaluation(self):
+        with self.running(2, "train.evaluate_every_epochs=0", "data.test_samples=200000", epochs=3):
+            wait_for(lambda: "job completing" in self.cluster.log_of("w1").read_text(), "the final evaluation")
+            self.roll(volume="empty")
+            self.assert_succeeds(epochs=3)
+            self.assertIn("WorkerLeft", self.reasons())
+
+    def test_the_only_member_hands_over_to_an_idle_worker(self):
+        with self.running(2, members=1, epochs=8):
+            self.wait_for_epoch(2)
+            self.roll(volume="empty")
+            self.assert_succeeds(epochs=8)
+            self.assertIn("WorkerJoined", self.reasons())
+
+    def test_a_single_worker_resumes_from_its_volume(self):
+        with self.running(1, epochs=8):
+            self.wait_for_epoch(2)
+            self.roll()
+            self.assert_succeeds(epochs=8, restarts=1)
+            resumed, = (event["message"] for event in self.status()["events"] if event["reason"] == "Resumed")
+            self.assertGreaterEqual(int(re.search(r"at step (\d+)", resumed)[1]), 40)
+
+    def test_a_single_worker_without_a_volume_starts_over(self):
+        with self.running(1):
+            self.roll(volume="empty")
+            self.assert_trains_on(restarts=1)
+            self.assertIn("StartedOver", self.reasons())
+
+    def test_all_workers_stopped_at_once(self):
+        with self.running(2, "exchange.algorithm=allreduce"):
+            self.wait_for_epoch(1)
+            self.processes[0].terminate()
+            self.stop_worker(1)
+            self.processes[0].wait(30)
+            for worker in (0, 1):
+                self.start_worker(worker)
+            wait_for(lambda: "WorkerJoined" in self.reasons(), "both workers to train")
+            self.assert_trains_on(restarts=1)
+            self.assertTrue({"Resumed", "Resized"} & set(self.reasons()), self.reasons())
+
+    def test_the_coordinator_restarts_during_the_handover(self):
+        with self.running(2, members=1):
+            self.cluster.process_of["c"].terminate()
+            self.cluster.process_of["c"].wait()
+            self.processes[0].terminate()
+            self.cluster.start_coordinator()
+            self.processes[0].wait(30)
+            self.start_worker(0)
+            wait_for(lambda: self.status()["state"] == "Running", "the job to run")
+            self.assert_trains_on(restarts=self.status()["restarts"])
+            self.assertNotIn("StartedOver", self.reasons())
+
+    def test_the_saved_model_of_a_cancelled_job_is_deleted(self):
+        with self.running(1):
+            self.stop_worker(0)
+            self.assertEqual(len(list(self.volumes.glob("*/saved-models/*"))), 1)
+            self.cluster.ggctl("cancel", "small")
+            self.start_worker(0)
+            self.assertEqual(list(self.volumes.glob("*/saved-models/*")), [])
+
+    def test_a_job_that_needs_all_workers_still_fails(self):
+        with self.running(1, "workers.lost=fail"):
+            self.stop_worker(0)
+            wait_for(lambda: self.status()["state"] == "Failed", "the job to fail")
+            self.assertEqual(list(self.volumes.glob("*/saved-models/*")), [])
 
 
 class OnFashionMnist(ClusterTest):

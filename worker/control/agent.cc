@@ -280,6 +280,8 @@ class StreamAgent final : public Agent {
         metrics_.Set(GaugeId::kCoordinatorConnected, 1);
         return handler_.OnRegistered(message.registered());
       }
+      case CoordinatorMessage::kReady:
+        return handler_.OnReady();
       case CoordinatorMessage::kAssign:
         return handler_.OnAssign(message.assign());
       case CoordinatorMessage::kBegin:
@@ -303,6 +305,10 @@ class StreamAgent final : public Agent {
   void Write(ControlStream& stream, grpc::ClientContext& context) {
     WorkerMessage hello;
     *hello.mutable_register_() = options_.registration;
+    if (options_.saved_jobs) {
+      for (const std::string& id : options_.saved_jobs())
+        hello.mutable_register_()->add_saved_jobs(id);
+    }
     {
       MutexLock lock(&monitor_.mu);
       hello.mutable_register_()->set_job_id(job_.job_id());

@@ -10,8 +10,10 @@
 #ifndef GOSSIPGRAD_WORKER_CONTROL_AGENT_H_
 #define GOSSIPGRAD_WORKER_CONTROL_AGENT_H_
 
+#include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
@@ -30,6 +32,7 @@ class ControlHandler {
  public:
   virtual ~ControlHandler() = default;
   virtual void OnRegistered(const gossipgrad::v1::Registered& registered) = 0;
+  virtual void OnReady() {}
   virtual void OnAssign(const gossipgrad::v1::Assign& assign) = 0;
   virtual void OnBegin(const gossipgrad::v1::Begin& begin) = 0;
   virtual void OnNewView(const gossipgrad::v1::NewView& order) = 0;
@@ -50,6 +53,7 @@ struct AgentOptions {
   std::shared_ptr<const Tls> tls;  // null: the connection is not secured
   // Sent first on each stream; protocol_version, job and view are filled in.
   gossipgrad::v1::Register registration;
+  std::function<std::vector<std::string>()> saved_jobs = nullptr;  // asked for each registration
   absl::Duration timeout = absl::Seconds(30);  // how long a coordinator may be away, without a job
   absl::Duration answer_timeout = absl::Seconds(10);  // from connecting to being registered
   BackoffOptions backoff;

@@ -152,10 +152,12 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
       ->capture_default_str()
       ->check(CLI::Range(0, 1000000));
   app.add_option("--grace-seconds", grace_seconds,
-                 "time allowed for writing a checkpoint on shutdown; the supervisor should wait a "
-                 "little longer before it kills the worker")
+                 "time allowed for handing over or saving the model on shutdown; the supervisor "
+                 "should wait a little longer before it kills the worker")
       ->capture_default_str()
       ->check(CLI::Range(1.0, 1e6));
+  app.add_flag("--no-handover", flags.no_handover,
+               "on SIGTERM, do not hand over or save the model of a job without checkpoints");
   app.add_option("--log-format", log_format, "text or json")->capture_default_str();
   app.add_option("--log-level", log_level, "debug, info, warning or error")->capture_default_str();
   app.add_option("--tls", flags.tls,

@@ -37,6 +37,7 @@ struct WorkerFlags {
   absl::Duration coordinator_timeout = absl::Seconds(30);
   int jobs = 0;                              // JobParts::jobs
   absl::Duration grace = absl::Seconds(25);  // to write a checkpoint when it is told to end
+  bool no_handover = false;
   LogFormat log_format = LogFormat::kText;
   LogLevel log_level = LogLevel::kInfo;
   std::string tls;  // folder with this process's certificate; "" = connections are not secured

@@ -77,23 +77,46 @@ absl::StatusOr<std::optional<TrainingState>> JobRun::TakeUp() {
         absl::StrCat("spec.checkpoint.resume_from: no worker has a valid checkpoint in ",
                      spec_.checkpoint.resume_from));
   }
+  return TakeFrom(*checkpoints_, *chosen, offers.WorkersOf(*chosen));
+}
+
+absl::StatusOr<std::optional<TrainingState>> JobRun::TakeSavedModel() {
+  // The coordinator resumes a job on one worker.
+  if (!saved_.has_value() || here_->group != nullptr ||
+      std::ranges::count(SavedJobs(parts_.saved_models), job_id_) == 0) {
+    return std::nullopt;
+  }
+  const CheckpointOffers offers = saved_->checkpoints().Offers(0, 1, *here_->reporter);
+  const std::optional<CheckpointId> chosen = offers.Choice();
+  if (chosen.has_value())
+    return TakeFrom(saved_->checkpoints(), *chosen, offers.WorkersOf(*chosen));
+  here_->reporter->OnCheckpointTrouble(absl::DataLossError(
+      absl::StrCat("the model saved in ", parts_.saved_models,
+                   " is corrupt or was trained on other data: the job starts from the beginning")));
+  return std::nullopt;
+}
+
+absl::StatusOr<std::optional<TrainingState>> JobRun::TakeFrom(JobCheckpoints& source,
+                                                              const CheckpointId& id, int workers) {
   // Who has a replica has told of its steps before the job began.
   const TrainingPlan plan = {prepared_.steps_per_epoch(), prepared_.total_steps()};
-  GG_ASSIGN_OR_RETURN(TakenReplica replica, checkpoints_->Take(*chosen, plan, *model_, *device_));
+  GG_ASSIGN_OR_RETURN(TakenReplica replica, source.Take(id, plan, *model_, *device_));
   TrainingState& taken = replica.state;
-  if (replica.epochs >= 0) here_->reporter->OnOrigin(NameOf(*chosen), replica.epochs);
-  here_->reporter->OnResumed(taken.step, NameOf(*chosen), offers.WorkersOf(*chosen),
-                             here_->view.size());
+  if (replica.epochs >= 0) here_->reporter->OnOrigin(NameOf(id), replica.epochs);
+  here_->reporter->OnResumed(taken.step, NameOf(id), workers, here_->view.size());
   for (const EpochSummary& epoch : taken.epochs) here_->reporter->OnEpoch(epoch);
   return std::move(taken);
 }
 
 void JobRun::KeepState(TrainingState reached) {
-  if (!checkpoints_->writes() || !trained_ || !reached.standing.has_model.front()) return;
-  checkpoints_->Finish();
+  if (!trained_ || !reached.standing.has_model.front()) return;
+  JobCheckpoints& target =
+      saved_.has_value() && orders_.keeps_state() ? saved_->checkpoints() : *checkpoints_;
+  if (!target.writes()) return;
+  target.Finish();
   ++reached.standing.checkpoints;
-  checkpoints_->Save(reached, place_, *model_, *device_);
-  checkpoints_->Finish();
+  target.Save(reached, place_, *model_, *device_);
+  target.Finish();
 }
 
 absl::StatusOr<gossipgrad::v1::NewView> JobRun::AwaitView(const absl::Status& why) {

@@ -47,8 +47,10 @@ void JobOrders::NewView(const gossipgrad::v1::NewView& order) {
   const uint64_t number = order.view().number();
   if (!job_.has_value() || job_->id != order.job_id() || number <= job_->view) return;
   job_->view = number;
+  job_->members = order.view().members_size();
+  job_->begun = true;
   job_->next_view = order;
-  if (job_->interrupt.leave) job_->interrupt.leave();
+  LeaveViewLocked();
   NotifyLocked();
 }
 
@@ -59,7 +61,8 @@ void JobOrders::Stop(const gossipgrad::v1::Stop& stop) {
   job_->released = true;
   absl::Status why =
       absl::CancelledError(stop.reason().empty() ? "stopped by the coordinator" : stop.reason());
-  stop.unknown() ? SuspendLocked(std::move(why)) : StopLocked(std::move(why));
+  if (stop.save()) job_->keeps_state = true;
+  stop.unknown() || stop.save() ? SuspendLocked(std::move(why)) : StopLocked(std::move(why));
 }
 
 void JobOrders::WriteModel(const gossipgrad::v1::WriteModel& order) {
@@ -103,7 +106,41 @@ bool JobOrders::Shutdown(const std::string& reason, absl::Time deadline) {
       monitor_, [this]() ABSL_NO_THREAD_SAFETY_ANALYSIS { return ended_; }, deadline);
 }
 
+void JobOrders::HandOver(absl::Time deadline,
+                         const std::function<void(const std::string&)>& announce) {
+  MutexLock lock(&monitor_.mu);
+  if (!job_.has_value() || !job_->hands_over) return;
+  job_->departing = true;
+  LeaveViewLocked();
+  std::optional<absl::Time> announced_on;  // the stream, by its start
+  while (job_.has_value() && job_->departing && job_->hands_over && job_->stop.ok()) {
+    const bool trains_alone = job_->begun && job_->members == 1;
+    const uint64_t seen = changes_;
+    if (there_ && std::exchange(announced_on, there_since_) != there_since_) {
+      const std::string id = job_->id;
+      monitor_.mu.Unlock();
+      announce(id);
+      monitor_.mu.Lock();
+    } else if (clock_.Now() < deadline && (there_ || trains_alone)) {
+      clock_.Await(
+          monitor_, [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS { return changes_ != seen; }, deadline);
+    } else {
+      job_->keeps_state = true;
+      return;
+    }
+  }
+}
+
+void JobOrders::LeaveViewLocked() {
+  if (!job_.has_value() || !job_->next_view.has_value()) return;
+  // A departing worker has no time to finish an evaluation.
+  const JobInterrupt& interrupt = job_->interrupt;
+  const auto& leave = job_->departing && interrupt.suspend ? interrupt.suspend : interrupt.leave;
+  if (leave) leave();
+}
+
 void JobOrders::SuspendLocked(absl::Status why) {
+  if (job_->hands_over && !job_->keeps_state) return StopLocked(std::move(why));
   job_->suspended = true;
   if (!job_->interrupt.suspend) return StopLocked(std::move(why));
   if (job_->stop.ok()) job_->stop = std::move(why);
@@ -135,6 +172,7 @@ std::optional<gossipgrad::v1::Assign> JobOrders::WaitForJob() {
   Job job;
   job.id = next_->job_id();
   job.view = next_->view().number();
+  job.members = next_->view().members_size();
   job_ = std::move(job);
   return std::exchange(next_, std::nullopt);
 }
@@ -142,6 +180,7 @@ std::optional<gossipgrad::v1::Assign> JobOrders::WaitForJob() {
 void JobOrders::JobIsOver() {
   MutexLock lock(&monitor_.mu);
   job_.reset();
+  NotifyLocked();
 }
 
 absl::Status JobOrders::stop() const {
@@ -174,6 +213,12 @@ void JobOrders::KeepState() {
   job_->keeps_state = true;
 }
 
+void JobOrders::AllowHandover(bool allowed) {
+  MutexLock lock(&monitor_.mu);
+  if (job_.has_value()) job_->hands_over = allowed;
+  NotifyLocked();
+}
+
 void JobOrders::SetInterrupt(JobInterrupt interrupt) {
   MutexLock lock(&monitor_.mu);
   job_->interrupt = std::move(interrupt);
@@ -182,7 +227,7 @@ void JobOrders::SetInterrupt(JobInterrupt interrupt) {
   } else if (job_->interrupt.stop && !job_->stop.ok()) {
     job_->interrupt.stop(job_->stop);
   }
-  if (job_->interrupt.leave && job_->next_view.has_value()) job_->interrupt.leave();
+  LeaveViewLocked();
 }
 
 absl::Status JobOrders::WaitForBegin(absl::Duration patience) {

@@ -47,7 +47,11 @@ class JobOrders {
   void Fail(const std::string& job_id, absl::Status why);
   // Stops what runs and takes nothing more. False when the job thread has not asked for its next job by `deadline`.
   bool Shutdown(const std::string& reason, absl::Time deadline);
-  // Whether the job at hand writes a checkpoint then.
+  // Before Shutdown: lets the job train on until the coordinator stops it, it ends or `deadline`
+  // passes. `announce` gets the job's id, once per control stream. Only a worker that trains alone
+  // waits for an absent coordinator. Without an answer, keeps_state() is true afterwards.
+  void HandOver(absl::Time deadline, const std::function<void(const std::string&)>& announce);
+  // Whether the job at hand writes a checkpoint, or saves its model, at Shutdown.
   bool keeps_state() const;
 
   // The rest is for the job thread.
@@ -56,11 +60,12 @@ class JobOrders {
   std::optional<gossipgrad::v1::Assign> WaitForJob();
   void JobIsOver();
 
-  absl::Status stop() const;  // not OK: the job at hand is to end, for this reason
-  bool failed_here() const;   // the reason was given to Fail()
-  bool ending() const;        // Shutdown was called
-  bool suspended() const;     // the job at hand ends here, and keeps what it has reached
-  void KeepState();           // keeps_state() from now on
+  absl::Status stop() const;         // not OK: the job at hand is to end, for this reason
+  bool failed_here() const;          // the reason was given to Fail()
+  bool ending() const;               // Shutdown was called
+  bool suspended() const;            // the job at hand ends here, and keeps what it has reached
+  void KeepState();                  // keeps_state() from now on
+  void AllowHandover(bool allowed);  // HandOver does nothing otherwise
   void SetInterrupt(JobInterrupt interrupt);
 
   // Until all members are prepared, or have changed already. kDeadlineExceeded; or the reason to stop.
@@ -91,6 +96,7 @@ class JobOrders {
   struct Job {
     std::string id;
     uint64_t view = 0;  // the newest that was ordered
+    int members = 0;    // of that view
     bool begun = false;
     bool contiguous_shards = false;
     bool writes_model = false;                         // having finished
@@ -100,8 +106,11 @@ class JobOrders {
     bool failed_here = false;
     bool keeps_state = false;
     bool suspended = false;
+    bool hands_over = false;
+    bool departing = false;  // HandOver was called
     JobInterrupt interrupt;
   };
+  void LeaveViewLocked() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu);
   void SuspendLocked(absl::Status why) ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu);
   void StopLocked(absl::Status why) ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu);
   void NotifyLocked() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu);

@@ -26,6 +26,8 @@ struct JobParts {
   std::string files;  // folder outside of which jobs may name no file; "" = none
   std::vector<std::string> data_urls = {};  // prefixes of the URLs that jobs may name
   std::string cache_dir = {};               // "" = none
+  bool hands_over = false;                  // on SIGTERM, the model of a job without checkpoints
+  std::string saved_models = {};            // directory of saved_model.h; "" = none
   ComputeParts compute;
   JobTransports transports;
   PrometheusSink* metrics = nullptr;

@@ -49,6 +49,7 @@ JobRun::JobRun(const JobParts& parts, const gossipgrad::v1::Assign& assign, JobO
       view_number_(assign.view().number()) {}
 
 absl::Status JobRun::Run() {
+  orders_.AllowHandover(HandsOver());
   parts_.metrics->BeginJob(spec_.name);
   const auto end_series = absl::MakeCleanup([this] {
     if (parts_.gpu != nullptr) parts_.gpu->End();
@@ -74,6 +75,7 @@ absl::Status JobRun::Run() {
     return result.status();
   }
   GG_RETURN_IF_ERROR(Finish(*result));
+  orders_.AllowHandover(false);
   const bool alone = here_->group == nullptr;
   if (KeepsModel() && orders_.WaitToWriteModel()) {
     GG_RETURN_IF_ERROR(WriteModel());
@@ -113,6 +115,8 @@ absl::Status JobRun::Prepare() {
   GG_RETURN_IF_ERROR(model_->Describe(&prepared_));
   checkpoints_.emplace(parts_, job_id_, spec_, prepared_.data_fingerprint(),
                        [this] { placed_->Leave(); });
+  if (spec_.checkpoint.folder.empty() && !parts_.saved_models.empty())
+    saved_.emplace(parts_, job_id_, spec_, prepared_.data_fingerprint());
   return assign_.joins() ? absl::OkStatus() : checkpoints_->Check(*model_, *here_->reporter);
 }
 
@@ -211,17 +215,16 @@ absl::StatusOr<TrainingResult> JobRun::Begin() {
     trainer.reset();
     GG_ASSIGN_OR_RETURN(trainer, MakeTrainer({}));
   }
-  if (checkpoints_->resumes()) {
-    absl::StatusOr<std::optional<TrainingState>> taken = TakeUp();
-    if (!taken.ok()) {
-      if (WaitsForAnotherView(taken.status())) carried_ = Untrained();
-      return taken.status();
-    }
-    if (taken->has_value()) {
-      carried_ = std::move(*taken);
-      meeting_ = Meeting::kResumed;
-      return absl::AbortedError("the job starts from a checkpoint");
-    }
+  absl::StatusOr<std::optional<TrainingState>> taken = TakeSavedModel();
+  if (taken.ok() && !taken->has_value() && checkpoints_->resumes()) taken = TakeUp();
+  if (!taken.ok()) {
+    if (WaitsForAnotherView(taken.status())) carried_ = Untrained();
+    return taken.status();
+  }
+  if (taken->has_value()) {
+    carried_ = std::move(*taken);
+    meeting_ = Meeting::kResumed;
+    return absl::AbortedError("the job starts from a checkpoint");
   }
   return Train(std::move(trainer));
 }
@@ -257,7 +260,8 @@ absl::StatusOr<TrainingResult> JobRun::Train(std::unique_ptr<Trainer> trainer) {
             .workers = here_->view.size(),
             .steps_per_epoch = trainer->plan().steps_per_epoch,
             .total_steps = trainer->plan().total_steps};
-  trained_ = true;
+  // From here on a saved model is out of date.
+  if (!std::exchange(trained_, true)) DeleteSavedModel(parts_.saved_models, job_id_);
   if (here_->group != nullptr) {
     roll_call_.emplace(*here_, orders_, *parts_.clock,
                        absl::Seconds(spec_.exchange.deadline_seconds));
@@ -274,8 +278,8 @@ absl::StatusOr<TrainingResult> JobRun::Train(std::unique_ptr<Trainer> trainer) {
     trainer->LeaveView();
     end_roll_call();
   };
-  if (checkpoints_->writes()) {
-    orders_.KeepState();
+  if (checkpoints_->writes()) orders_.KeepState();
+  if (checkpoints_->writes() || HandsOver()) {
     interrupt.suspend = [&] {
       trainer->Suspend();
       end_roll_call();

@@ -28,6 +28,7 @@
 #include "worker/daemon/job_view.h"
 #include "worker/daemon/pair_watch.h"
 #include "worker/daemon/roll_call.h"
+#include "worker/daemon/saved_model.h"
 #include "worker/train/trainer.h"
 
 namespace gg {
@@ -55,6 +56,10 @@ class JobRun {
   absl::StatusOr<gossipgrad::v1::NewView> AwaitView(const absl::Status& why);
   // The members agree on what they begin with. Empty: with what they have.
   absl::StatusOr<std::optional<TrainingState>> TakeUp();
+  // The same from the model that this worker's predecessor saved. Empty: there is none.
+  absl::StatusOr<std::optional<TrainingState>> TakeSavedModel();
+  absl::StatusOr<std::optional<TrainingState>> TakeFrom(JobCheckpoints& source,
+                                                        const CheckpointId& id, int workers);
   // What of the network has not been trained yet.
   TrainingState Untrained();
   // Where the members do not meet for a checkpoint.
@@ -81,6 +86,10 @@ class JobRun {
   static constexpr absl::Duration kBeginMargin = absl::Seconds(30);
   // Somebody is missing, or has gone on already: the coordinator names those who are left.
   static bool WaitsForAnotherView(const absl::Status& meeting);
+  // A job with checkpoints spends the grace period on writing one.
+  bool HandsOver() const {
+    return parts_.hands_over && spec_.workers.lost == "continue" && spec_.checkpoint.folder.empty();
+  }
   bool WritesModel() const { return here_->rank == 0 && !spec_.model.output.empty(); }
   // In case that the one that writes it is lost at the very end.
   bool KeepsModel() const { return here_->rank != 0 && !spec_.model.output.empty(); }
@@ -104,6 +113,7 @@ class JobRun {
   const std::shared_ptr<BadRecords> bad_records_ = std::make_shared<BadRecords>(spec_.data);
   gossipgrad::v1::Prepared prepared_;  // with the fingerprint of the weights that all began with
   std::optional<JobCheckpoints> checkpoints_;
+  std::optional<SavedModel> saved_;    // empty: the model is never saved
   std::optional<RollCall> roll_call_;  // while it trains with others
   // Of a view that was left, for the next one; empty: the job cannot go on.
   std::optional<TrainingState> carried_;

@@ -4,6 +4,8 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
+#include <csignal>
 #include <cstdlib>
 #include <optional>
 #include <utility>
@@ -30,6 +32,7 @@
 #include "worker/daemon/log_reader.h"
 #include "worker/daemon/peer_probe.h"
 #include "worker/daemon/rdma_start.h"
+#include "worker/daemon/saved_model.h"
 #include "worker/transport/grpc/grpc_transport.h"
 
 namespace gg {
@@ -38,6 +41,9 @@ namespace {
 // Together below the three seconds that a supervisor is promised.
 constexpr absl::Duration kGoodBye = absl::Milliseconds(500);
 constexpr absl::Duration kJobEnd = absl::Milliseconds(2000);
+
+// Of the grace period; the rest is for saving the model if the handover has not succeeded.
+constexpr double kHandoverShare = 2.0 / 3;
 
 // Some thousand lines, for `ggctl logs`.
 constexpr size_t kKeptLogBytes = 1 << 20;
@@ -117,6 +123,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.files = flags_.job_files;
     parts.data_urls = flags_.data_urls;
     parts.cache_dir = flags_.cache_folder;
+    parts.hands_over = !flags_.no_handover;
+    saved_models_ = SavedModelsRoot(flags_.job_files, flags_.cache_folder);
+    parts.saved_models = saved_models_;
     parts.compute.device_name = flags_.device;
     parts.compute.device = *std::move(device);
     parts.compute.threads = flags_.threads;
@@ -182,11 +191,21 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     }
     log_->Info("worker ends", {{"reason", reason}, {"exit_code", absl::StrCat(code)}});
     const absl::Time begin = RealClock().Now();
+    if (code == kExitSignal + SIGTERM && supports_handover_) {
+      runner_->orders().HandOver(begin + kHandoverShare * flags_.grace,
+                                 [&](const std::string& job_id) {
+                                   gossipgrad::v1::WorkerMessage message;
+                                   message.mutable_departing()->set_job_id(job_id);
+                                   message.mutable_departing()->set_reason(reason);
+                                   Send(std::move(message));
+                                 });
+    }
     // A job that is kept is written first, and the coordinator told of that; else nobody need wait for our last step.
     const bool keeps = runner_->orders().keeps_state();
-    if (!keeps) agent_->Leave(reason, begin + kGoodBye);
+    const absl::Time now = RealClock().Now();
+    if (!keeps) agent_->Leave(reason, now + kGoodBye);
     const bool ended =
-        runner_->Shutdown(reason, begin + (keeps ? flags_.grace : kGoodBye + kJobEnd));
+        runner_->Shutdown(reason, keeps ? begin + flags_.grace : now + kGoodBye + kJobEnd);
     if (keeps) agent_->Leave(reason, RealClock().Now() + kGoodBye);
     if (!ended) {
       log_->Warning("the job did not stop in time: exiting anyway");
@@ -265,7 +284,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     options.coordinator = flags_.coordinator;
     options.tls = tls_;
     options.timeout = flags_.coordinator_timeout;
+    options.saved_jobs = [this] { return SavedJobs(saved_models_); };
     auto& hello = options.registration;
+    hello.set_awaits_ready(true);
     hello.set_software_version(std::string(SoftwareVersion()));
     hello.set_worker_id(flags_.worker_id);
     hello.set_incarnation(static_cast<uint64_t>(absl::ToUnixNanos(RealClock().Now())));
@@ -294,9 +315,12 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
 
   absl::Status Ready() {
     MutexLock lock(&agent_mu_);
-    if (agent_ != nullptr && agent_->connected()) return absl::OkStatus();
-    return absl::UnavailableError(
-        absl::StrCat("not registered with coordinator ", flags_.coordinator));
+    if (agent_ == nullptr || !agent_->connected()) {
+      return absl::UnavailableError(
+          absl::StrCat("not registered with coordinator ", flags_.coordinator));
+    }
+    return ready_ ? absl::OkStatus()
+                  : absl::UnavailableError("a running job is still replacing a worker");
   }
 
   // Before anybody joins the view.
@@ -313,7 +337,11 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
                               {"lease_seconds", absl::StrCat(registered.lease_seconds())}});
     runner_->orders().Registered(
         absl::Seconds(std::clamp(registered.lease_seconds(), 0.1, 3600.0)));
+    supports_handover_ = registered.supports_handover();
+    if (!registered.supports_handover()) ready_ = true;
+    for (const std::string& id : registered.ended_jobs()) DeleteSavedModel(saved_models_, id);
   }
+  void OnReady() override { ready_ = true; }
   void OnAssign(const gossipgrad::v1::Assign& assign) override {
     LearnKeys(assign.job_id(), assign.view());
     runner_->orders().Assign(assign);
@@ -351,6 +379,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   const std::shared_ptr<ViewKeyring> keyring_ = std::make_shared<ViewKeyring>();
   std::unique_ptr<Transport> transport_;
   WorkerRdma rdma_;
+  std::string saved_models_;                     // constant once the agent runs
+  std::atomic<bool> supports_handover_ = false;  // of the last coordinator
+  std::atomic<bool> ready_ = false;              // stays true
   std::unique_ptr<JobRunner> runner_;
   std::unique_ptr<PeerProbe> probe_;
   std::unique_ptr<LogReader> log_reader_;

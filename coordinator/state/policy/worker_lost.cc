@@ -57,9 +57,23 @@ Decision PutBack(const ClusterState& state, const Job& job, const WorkerLoss& lo
   decision.job_id = job.id;
   const std::string reason =
       absl::StrCat(Tale(job, loss), "; the job is waiting for workers again");
-  decision.events.push_back(
-      event::JobPutBack{job.id, now, reason, job.members[loss.rank].worker.worker_id,
-                        /*restarts=*/false, /*unfit=*/loss.way == Way::kFailed});
+  const std::string culprit = loss.way == Way::kLeft ? "" : job.members[loss.rank].worker.worker_id;
+  decision.events.push_back(event::JobPutBack{job.id, now, reason, culprit,
+                                              /*restarts=*/false,
+                                              /*unfit=*/loss.way == Way::kFailed});
+  StopAll(state, job, reason, loss.rank, &decision);
+  decision.log.push_back(absl::StrCat(Describe(job), " PENDING: ", reason));
+  return decision;
+}
+
+Decision AwaitSavedModel(const ClusterState& state, const Job& job, const WorkerLoss& loss,
+                         absl::Time now) {
+  Decision decision;
+  decision.job_id = job.id;
+  const std::string reason = absl::StrCat(
+      Tale(job, loss), "; it had the last copy of the model, which it saves for its successor");
+  decision.events.emplace_back(event::JobPutBack{
+      job.id, now, reason, job.members[loss.rank].worker.worker_id, /*restarts=*/true});
   StopAll(state, job, reason, loss.rank, &decision);
   decision.log.push_back(absl::StrCat(Describe(job), " PENDING: ", reason));
   return decision;
@@ -88,10 +102,13 @@ Decision GoOn(const ClusterState& state, const Job& job, const WorkerLoss& loss,
     // That ends by itself: each time there is one worker less to try.
     const bool newly_unfit =
         loss.way == Way::kFailed && !job.unfit.contains(job.members[loss.rank].worker.worker_id);
-    if (newly_unfit || job.put_back < kPutBackMax) return PutBack(state, job, loss, now);
+    if (newly_unfit || loss.way == Way::kLeft || job.put_back < kPutBackMax)
+      return PutBack(state, job, loss, now);
     return End(state, job, loss,
                absl::StrCat("the job failed to start for the ", kPutBackMax + 1, "th time"), now);
   }
+  if (loss.saves && DependsOnSavedModel(job, loss.rank))
+    return AwaitSavedModel(state, job, loss, now);
   const size_t finished = static_cast<size_t>(
       std::count_if(job.members.begin(), job.members.end(),
                     [](const JobMember& member) { return member.finished.has_value(); }));
@@ -129,6 +146,13 @@ constexpr Entry kPolicies[] = {
 
 std::string AtStep(const JobMember& member) {
   return member.progress.step == 0 ? "" : absl::StrCat(" at step ", member.progress.step);
+}
+
+bool DependsOnSavedModel(const Job& job, Rank rank) {
+  // It resumes on one worker, which min_left must allow.
+  return Trains(job.state) && LeastLeft(job.spec) == 1 && WithModel(job, rank).empty() &&
+         std::ranges::none_of(job.members,
+                              [](const JobMember& m) { return m.finished.has_value(); });
 }
 
 Decision FailJob(const ClusterState& state, const Job& job, const WorkerLoss& loss,

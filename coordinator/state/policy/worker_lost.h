@@ -24,10 +24,14 @@ struct WorkerLoss {
   Way way = Way::kLost;
   std::string how;                                         // "its control stream closed"
   absl::StatusCode code = absl::StatusCode::kUnavailable;  // of the job, if it ends of this
+  bool saves = false;  // it saves the model for its successor if it has the last copy
 };
 
 // " at step 7"; "" before the member has told this coordinator how far it is, also one that runs since the coordinator restarted.
 std::string AtStep(const JobMember& member);
+
+// Whether the job waits for a saved model, instead of failing, if `rank` leaves now and saves it.
+bool DependsOnSavedModel(const Job& job, Rank rank);
 
 // Decides about the job alone; the worker's own removal is the caller's.
 using WorkerLostPolicy = Decision (*)(const ClusterState&, const Job&, const WorkerLoss&,

@@ -54,7 +54,11 @@ namespace {
 
 std::string Show(const Command& command) {
   const std::string to = absl::StrCat("  -> ", command.worker_id, " ");
-  if (std::holds_alternative<command::Welcome>(command.body)) return to + "Welcome\n";
+  if (const auto* welcome = std::get_if<command::Welcome>(&command.body)) {
+    return absl::StrCat(to, "Welcome", welcome->ended_jobs.empty() ? "" : ", delete ",
+                        absl::StrJoin(welcome->ended_jobs, " "), "\n");
+  }
+  if (std::holds_alternative<command::Ready>(command.body)) return to + "Ready\n";
   if (const auto* assign = std::get_if<command::Assign>(&command.body)) {
     std::vector<std::string> members;
     for (const Member& member : assign->view.members) members.push_back(member.worker_id);
@@ -74,7 +78,8 @@ std::string Show(const Command& command) {
                         begin->contiguous_shards ? " with contiguous shards" : "", "\n");
   }
   if (const auto* stop = std::get_if<command::Stop>(&command.body)) {
-    return absl::StrCat(to, "Stop ", stop->job_id, ": ", stop->reason, "\n");
+    return absl::StrCat(to, "Stop ", stop->job_id, stop->save ? " and save: " : ": ", stop->reason,
+                        "\n");
   }
   if (std::holds_alternative<command::WriteModel>(command.body)) return to + "WriteModel\n";
   return absl::StrCat(to, "HangUp ", std::get<command::HangUp>(command.body).why.ToString(), "\n");
@@ -293,6 +298,8 @@ std::string Transcript::Run(const std::string& line) {
     }
     in.job_id = words.Text("job", "");
     in.view = words.Count("view", 0);
+    in.awaits_ready = words.Has("awaits_ready");
+    if (words.named.contains("saved")) in.saved_jobs = {words.Text("saved", "")};
     out = Step(in);
     const auto worker = state_.workers.find(name);
     if (worker != state_.workers.end()) session_[name] = worker->second.session;
@@ -364,6 +371,8 @@ std::string Transcript::Run(const std::string& line) {
     out = Step(input::WorkerOrigin{from, about, words.At(2), words.Number("epoch", 0)});
   } else if (verb == "leaving") {
     out = Step(input::WorkerLeaving{from, words.Rest(2)});
+  } else if (verb == "departing") {
+    out = Step(input::WorkerDeparting{from, about.job_id, "SIGTERM"});
   } else if (verb == "disconnect") {
     out = Step(input::WorkerDisconnected{from, "its control stream closed unexpectedly"});
   } else {

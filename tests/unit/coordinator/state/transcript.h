@@ -8,6 +8,8 @@
 //   cancel NAME [REASON...]            scale NAME [min=N] [max=N]
 //   drain ID [REASON...]  undrain ID
 //   register ID [inc=N] [host=H] [pid=N] [transport=T] [rack=R] [rdma=ethernet_10.0.0.1] [job=ID view=N]
+//          [awaits_ready] [saved=JOB_ID]
+//   departing ID
 //   beat ID...                         prepared ID [schedule=N] [data=N] [model=N] [steps=N] [old]
 //   progress ID step=N [loss=X] [rate=X] [completing] [own=SECONDS data=SECONDS wait=SECONDS]
 //   epoch ID N loss=X [correct=N samples=N]

@@ -139,5 +139,82 @@ TEST_F(JobOrdersTest, WhileTheCoordinatorIsAwayNobodyGivesUp) {
   EXPECT_EQ(clock_.Now() - begun, absl::Minutes(10));
 }
 
+class HandoverTest : public JobOrdersTest {
+ protected:
+  void RunOn(int workers) {
+    orders_.AllowHandover(true);
+    gossipgrad::v1::NewView order = ViewAt("a", 4);
+    for (int i = 0; i < workers; ++i) order.mutable_view()->add_members();
+    orders_.NewView(order);
+    ASSERT_TRUE(orders_.WaitForView(absl::Seconds(1)).ok());
+  }
+  void StopAfterASecond(bool save) {
+    clock_.Then(start_ + absl::Seconds(1), [this, save] {
+      gossipgrad::v1::Stop stop;
+      stop.set_job_id("a");
+      stop.set_save(save);
+      orders_.Stop(stop);
+    });
+  }
+  void HandOver() {
+    orders_.HandOver(start_ + absl::Seconds(16),
+                     [this](const std::string& id) { announced_ += id; });
+  }
+
+  std::string announced_;
+};
+
+TEST_F(HandoverTest, DoesNothingUnlessTheJobAllowsIt) {
+  HandOver();
+  EXPECT_EQ(announced_, "");
+  EXPECT_EQ(SinceStart(), absl::ZeroDuration());
+  EXPECT_FALSE(orders_.keeps_state());
+}
+
+TEST_F(HandoverTest, EndsWithTheCoordinatorsAnswer) {
+  RunOn(2);
+  StopAfterASecond(/*save=*/false);
+  HandOver();
+  EXPECT_EQ(announced_, "a");
+  EXPECT_EQ(SinceStart(), absl::Seconds(1));
+  EXPECT_FALSE(orders_.keeps_state());
+}
+
+TEST_F(HandoverTest, SavesIfTheCoordinatorSaysSo) {
+  RunOn(1);
+  StopAfterASecond(/*save=*/true);
+  HandOver();
+  EXPECT_TRUE(orders_.keeps_state());
+  EXPECT_TRUE(orders_.suspended());
+}
+
+TEST_F(HandoverTest, TheOnlyWorkerWaitsForTheCoordinatorAndSavesAtItsDeadline) {
+  RunOn(1);
+  orders_.Disconnected();
+  clock_.Then(start_ + absl::Seconds(5), [&] { orders_.Registered(absl::Seconds(2)); });
+  HandOver();
+  EXPECT_EQ(announced_, "a");
+  EXPECT_EQ(SinceStart(), absl::Seconds(16));
+  EXPECT_TRUE(orders_.keeps_state());
+}
+
+TEST_F(HandoverTest, OneOfSeveralWorkersDoesNotWaitForTheCoordinator) {
+  RunOn(2);
+  orders_.Disconnected();
+  HandOver();
+  EXPECT_EQ(SinceStart(), absl::ZeroDuration());
+  EXPECT_TRUE(orders_.keeps_state());
+}
+
+TEST_F(HandoverTest, ANewViewInterruptsAnEvaluation) {
+  RunOn(1);
+  std::string calls;
+  orders_.SetInterrupt(
+      {.leave = [&] { calls += "leave"; }, .suspend = [&] { calls += "suspend"; }});
+  clock_.Then(start_ + absl::Seconds(1), [&] { orders_.NewView(ViewAt("a", 5)); });
+  HandOver();
+  EXPECT_EQ(calls, "suspend");
+}
+
 }  // namespace
 }  // namespace gg
