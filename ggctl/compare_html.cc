@@ -42,6 +42,9 @@ double Loss(const v1::EpochPoint& p) {
 double Accuracy(const v1::EpochPoint& p) {
   return p.test_accuracy() >= 0 ? p.test_accuracy() : kUnknown;
 }
+double EpochTestLoss(const v1::EpochPoint& p) {
+  return p.has_test_loss() ? p.test_loss() : kUnknown;
+}
 double Distance(const v1::EpochPoint& p) {
   return p.consensus_distance() >= 0 ? p.consensus_distance() : kUnknown;
 }
@@ -97,13 +100,22 @@ std::vector<std::string> Figures(const Comparison& comparison) {
   const bool regression =
       std::any_of(comparison.runs.begin(), comparison.runs.end(),
                   [](const ComparedRun& run) { return run.outcome.job.progress().regression(); });
+  const auto add_test_loss = [&](const Along& along) {
+    const LineChart chart =
+        MakeChart(comparison, "Test loss", along, "loss", EpochTestLoss, Plain, Scale::kLog);
+    figures.push_back(Draw(chart));
+  };
   for (const Along& along : alongs) {
     figures.push_back(
         Draw(MakeChart(comparison, "Training loss", along, "loss", Loss, Plain, Scale::kLog)));
-    if (regression) continue;
-    figures.push_back(Draw(MakeChart(comparison, "Test accuracy", along, "accuracy", Accuracy,
-                                     PercentText, Scale::kLinear)));
+    if (regression) {
+      add_test_loss(along);
+    } else {
+      figures.push_back(Draw(MakeChart(comparison, "Test accuracy", along, "accuracy", Accuracy,
+                                       PercentText, Scale::kLinear)));
+    }
   }
+  if (!regression) add_test_loss(alongs[0]);
   figures.push_back(Draw(MakeChart(comparison, "Consensus distance", alongs[0], "distance",
                                    Distance, Plain, Scale::kLog)));
   BarChart exposed;
@@ -149,7 +161,7 @@ void AddDepartures(const Comparison& comparison, Page& page) {
 }
 
 constexpr absl::string_view kCourse =
-    "Test accuracy during training is that of the replicas (easgd: the centre) on the workers' "
+    "Test figures in the curves are those of the replicas (easgd: the centre) on the workers' "
     "slices of the test set. The distance is estimated from the distances that workers measure "
     "when they exchange.";
 
@@ -175,7 +187,7 @@ std::string ComparisonToHtml(const Comparison& comparison) {
   rows[0] = {"Method",
              "Runs",
              "Final accuracy",
-             "Final loss",
+             "Final test loss",
              absl::StrCat("Epochs to ", target),
              absl::StrCat("Seconds to ", target),
              "Samples/s",

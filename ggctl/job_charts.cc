@@ -95,6 +95,7 @@ struct CourseChart {
 const std::vector<CourseChart>& Charts() {
   static const auto* const charts = new std::vector<CourseChart>{
       {"Training loss", "loss", Plain, false, {{"mean", "loss"}}, "loss_min", "loss_max"},
+      {"Test loss of the replicas", "loss", Plain, false, {{"mean", "test_loss"}}},
       {"Test accuracy of the replicas",
        "accuracy",
        PercentText,

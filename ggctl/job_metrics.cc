@@ -24,6 +24,11 @@ namespace {
 
 constexpr double kMissing = std::numeric_limits<double>::quiet_NaN();
 
+template <typename Message>
+double TestLossOf(const Message& point) {
+  return point.has_test_loss() ? point.test_loss() : kMissing;
+}
+
 // One metric as each of the two sources has it; null = it does not. What only epochs know is known when the job is over.
 struct MetricSource {
   Metric metric;
@@ -69,6 +74,7 @@ constexpr MetricSource kMetricSources[] = {
      nullptr},
     {{"sent_bytes", "gossip/sent_bytes", false}, nullptr, GG_OF(EpochPoint, sent_bytes)},
     {{"workers", "cluster/workers", false}, GG_OF(HistoryPoint, workers), nullptr},
+    {{"test_loss", "test/loss", true}, TestLossOf<v1::HistoryPoint>, TestLossOf<v1::EpochPoint>},
 };
 #undef GG_OF
 

@@ -90,26 +90,42 @@ std::string OrUnknown(bool known, const std::string& text) {
   return known ? text : "\u2013";
 }
 
-// The values by which people judge a run, in any of its states.
+// The averaged model's figure if there is one, else that of the replicas.
+std::pair<std::string, std::string> TestFact(const v1::Job& job) {
+  const v1::JobProgress& p = job.progress();
+  const double of_average =
+      p.regression() ? job.result().test_loss() : job.result().test_accuracy();
+  const double replica_loss = p.has_test_loss() ? p.test_loss() : -1;
+  const double of_replicas = p.regression() ? replica_loss : p.test_accuracy();
+  const bool averaged = job.has_result() && of_average >= 0;
+  const double value = averaged ? of_average : of_replicas;
+  return {absl::StrCat(p.regression() ? "Test loss" : "Test accuracy",
+                       averaged ? ", averaged model" : ", replicas"),
+          OrUnknown(p.step() > 0 && value >= 0,
+                    p.regression() ? absl::StrFormat("%.6g", value) : Percent(value, 2))};
+}
+
+// The values by which people judge a run, in any of its states. Each name says what the value
+// covers, because the curves and tables below have others.
 std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
   const v1::JobProgress& p = job.progress();
   const v1::JobResult& r = job.result();
   const bool begun = p.step() > 0, done = job.has_result();
-  const double accuracy = done && r.test_accuracy() >= 0 ? r.test_accuracy() : p.test_accuracy();
+  // Without workers the coordinator reports zeros, which say nothing about the run.
+  const bool measured = begun && (done || p.samples_per_second() > 0);
   std::vector<std::pair<std::string, std::string>> facts = {
       {"State", StateName(job.state())},
-      {p.regression() ? "Test loss" : "Test accuracy",
-       p.regression()
-           ? OrUnknown(done && r.test_loss() >= 0, absl::StrFormat("%.6g", r.test_loss()))
-           : OrUnknown(begun && accuracy >= 0, Percent(accuracy, 2))},
-      {"Training loss", OrUnknown(begun, absl::StrFormat("%.4f", p.loss()))},
-      {"Samples per second",
+      TestFact(job),
+      {done ? "Training loss, last epoch" : "Training loss, latest step",
+       OrUnknown(begun, absl::StrFormat("%.4f", p.loss()))},
+      {done ? "Samples/s, whole run" : "Samples/s, latest steps",
        OrUnknown(begun, Grouped(absl::StrFormat(
                             "%.0f", done ? r.samples_per_second() : p.samples_per_second())))},
-      {"Waiting for partners", OrUnknown(begun, Percent(done ? ExposedRatio(r) : ExposedRatio(p)))},
+      {"Waiting for partners, whole run",
+       OrUnknown(measured, Percent(done ? ExposedRatio(r) : ExposedRatio(p)))},
       {"Epochs", OrUnknown(begun, absl::StrFormat("%.4g of %d", p.epoch(), p.total_epochs()))}};
   if (job.has_started() && job.has_finished()) {
-    facts.emplace_back("Time", ShortDuration(SecondsIn(job, job.finished())));
+    facts.emplace_back("Time, start to end", ShortDuration(SecondsIn(job, job.finished())));
   } else if (!IsFinal(job.state())) {
     facts.emplace_back("Time left",
                        OrUnknown(begun && p.eta_seconds() >= 0, ShortDuration(p.eta_seconds())));
@@ -127,7 +143,7 @@ void AddCourse(const JobReport& report, const std::vector<CourseEvent>& events, 
             : "The job has not finished a step yet.");
     return;
   }
-  std::string text = "Shaded: the range over the workers.";
+  std::string text = "Each point summarises an interval. Shaded: the range over the workers.";
   if (report.history.points_size() == 0)
     text = "One point per epoch, because the coordinator kept no history of this job.";
   if (!events.empty())
@@ -190,6 +206,7 @@ void AddWorkers(const v1::Job& job, Page& page) {
     for (std::string& cell : row) cell = OrUnknown(!cell.empty(), cell);
   }
   page.Heading("Workers");
+  page.Paragraph("Each worker's own figures, from its latest report.");
   page.Table(rows);
   for (const v1::WorkerStatus& worker : job.workers()) {
     if (!worker.reason().empty())

@@ -109,7 +109,9 @@ class DataWarnings {
     std::string lines;
     std::set<std::string> present;
     for (const v1::JobEvent& event : job.events()) {
-      if (event.reason() != "BadRecord" && event.reason() != "DataWarning") continue;
+      if (event.reason() != "ResumeChanged" && event.reason() != "BadRecord" &&
+          event.reason() != "DataWarning")
+        continue;
       const std::string line =
           absl::StrCat("warning: ", event.reason(), ": ", Printable(event.message()), "\n");
       if (present.insert(line).second && !shown_.contains(line)) lines += line;

@@ -102,6 +102,7 @@ std::optional<HistorySample> SampleOf(const Job& job, const JobProgress& progres
   point.set_skipped_exchanges(skipped);
   point.set_workers(static_cast<uint32_t>(job.view_size));
   point.set_test_accuracy(progress.test_accuracy);
+  if (!(progress.test_loss < 0)) point.set_test_loss(progress.test_loss);
   SetLoss(losses, &point);
   SetDistance(std::move(distances), &point);
   SetWaiting(waits, progress, &point);
@@ -123,6 +124,7 @@ v1::JobHistory HistoryOfCurve(const Job& job) {
     point.set_ring_wait_ratio(epoch.ring_wait_ratio);
     point.set_workers(static_cast<uint32_t>(job.view_size));
     point.set_test_accuracy(epoch.test_accuracy);
+    if (!(epoch.test_loss < 0)) point.set_test_loss(epoch.test_loss);
   }
   return history;
 }

@@ -91,6 +91,7 @@ constexpr IncidentKind kIncidentKinds[] = {
     {"interrupted", "Interrupted"},
     {"resumed", "Resumed", false},
     {"resized", "Resized"},
+    {"resume", "ResumeChanged"},
     {"checkpoint", "CheckpointTrouble"},
     {"model", "ModelTrouble"},
     {"bad-record", "BadRecord"},

@@ -127,7 +127,8 @@ struct EpochReport {
   double partner_distance = -1;
   double ring_wait_seconds = 0;
   uint64_t ring_bytes = 0;
-  bool regression = false;  // test_correct means nothing
+  bool regression = false;    // test_correct means nothing
+  double test_loss_sum = -1;  // over test_samples; negative = not known
   friend bool operator==(const EpochReport&, const EpochReport&) = default;
 };
 
@@ -256,6 +257,7 @@ struct EpochPoint {
   double comm_wait_ratio = 0;
   double ring_wait_ratio = 0;
   double ring_sent_bytes = 0;
+  double test_loss = -1;  // negative = not known
   friend bool operator==(const EpochPoint&, const EpochPoint&) = default;
 };
 
@@ -275,6 +277,7 @@ struct JobProgress {
   double ring_wait_ratio = 0;
   std::optional<PairingReport> pairing = std::nullopt;
   bool regression = false;  // the job has no accuracy; known from its first epoch report
+  double test_loss = -1;    // of the last evaluation; negative = not known
   friend bool operator==(const JobProgress&, const JobProgress&) = default;
 };
 

@@ -90,7 +90,8 @@ std::optional<EpochPoint> PointOf(const Job& job, uint32_t epoch) {
   point.step = std::numeric_limits<uint64_t>::max();
   const double size = static_cast<double>(reports.size());
   uint64_t correct = 0, samples = 0;
-  bool evaluated = true;
+  double loss_sum = 0;
+  bool evaluated = true, has_loss = true;
   std::vector<double> distances;
   for (const EpochReport* const one : reports) {
     const EpochReport& report = *one;
@@ -102,12 +103,16 @@ std::optional<EpochPoint> PointOf(const Job& job, uint32_t epoch) {
     point.ring_wait_ratio += Ratio(report.ring_wait_seconds, report.train_seconds) / size;
     point.ring_sent_bytes += static_cast<double>(report.ring_bytes) / size;
     evaluated = evaluated && report.evaluated && !report.regression;
+    // The loss of only some slices is not that of the test set.
+    has_loss = has_loss && report.evaluated && !(report.test_loss_sum < 0);
+    loss_sum += report.test_loss_sum;
     correct += report.test_correct;
     samples += report.test_samples;
     distances.push_back(report.partner_distance);
   }
   if (evaluated && samples > 0)
     point.test_accuracy = Ratio(static_cast<double>(correct), static_cast<double>(samples));
+  if (has_loss && samples > 0) point.test_loss = loss_sum / static_cast<double>(samples);
   point.consensus_distance = ConsensusOfPartners(job, distances);
   return point;
 }
@@ -120,14 +125,14 @@ std::set<uint32_t> ReportedEpochs(const Job& job) {
   return epochs;
 }
 
-// Of the last epoch that every member has evaluated; -1 = none.
-double LastTestAccuracy(const Job& job) {
+// Of the last epoch that every member has evaluated; without test figures if there is none.
+EpochPoint LastEvaluation(const Job& job) {
   const std::set<uint32_t> epochs = ReportedEpochs(job);
   for (auto epoch = epochs.rbegin(); epoch != epochs.rend(); ++epoch) {
     const std::optional<EpochPoint> point = PointOf(job, *epoch);
-    if (point.has_value() && point->test_accuracy >= 0) return point->test_accuracy;
+    if (point.has_value() && (point->test_accuracy >= 0 || !(point->test_loss < 0))) return *point;
   }
-  return -1;
+  return {};
 }
 
 // Steps of the whole job with the present number of workers; 0 = not known. What was prepared for another number does not say it, but
@@ -167,7 +172,10 @@ void KeepGround(const Job& job, bool reported, JobProgress* progress) {
     progress->loss = shown.loss;
     progress->learning_rate = shown.learning_rate;
   }
-  if (progress->test_accuracy < 0) progress->test_accuracy = shown.test_accuracy;
+  if (progress->test_accuracy < 0 && progress->test_loss < 0) {
+    progress->test_accuracy = shown.test_accuracy;
+    progress->test_loss = shown.test_loss;
+  }
   progress->regression = progress->regression || shown.regression;
   if (progress->total_steps == 0) progress->total_steps = shown.total_steps;
   const auto at = std::tie(progress->epoch, progress->step);
@@ -256,7 +264,9 @@ JobProgress Summarise(const Job& job, absl::Time now) {
   progress.last_updated = now;
   if (job.members.empty()) return progress;
   progress.total_steps = TotalSteps(job);
-  progress.test_accuracy = LastTestAccuracy(job);
+  const EpochPoint evaluation = LastEvaluation(job);
+  progress.test_accuracy = evaluation.test_accuracy;
+  progress.test_loss = evaluation.test_loss;
   progress.step = std::numeric_limits<uint64_t>::max();
   progress.epoch = std::numeric_limits<double>::infinity();
   const double size = static_cast<double>(job.members.size());

@@ -8,6 +8,10 @@
 #define GG_LIST_TO_MESSAGE(field) \
   to.mutable_##field()->Assign(from.field.begin(), from.field.end());
 #define GG_FROM_MESSAGE(field) to.field = from.field();
+// For an optional number that is negative in the struct when it is absent. NaN is a value.
+#define GG_KNOWN_TO_MESSAGE(field) \
+  if (!(from.field < 0)) to.set_##field(from.field);
+#define GG_KNOWN_FROM_MESSAGE(field) to.field = from.has_##field() ? from.field() : -1;
 #define GG_LIST_FROM_MESSAGE(field) to.field.assign(from.field().begin(), from.field().end());
 
 #endif  // GOSSIPGRAD_COORDINATOR_STORE_FIELDS_H_

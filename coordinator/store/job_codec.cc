@@ -31,12 +31,14 @@ namespace v1 = gossipgrad::v1;
 v1::EpochPoint ToProto(const EpochPoint& from) {
   v1::EpochPoint to;
   GG_POINT_FIELDS(GG_TO_MESSAGE)
+  GG_KNOWN_TO_MESSAGE(test_loss)
   return to;
 }
 
 EpochPoint FromProto(const v1::EpochPoint& from) {
   EpochPoint to;
   GG_POINT_FIELDS(GG_FROM_MESSAGE)
+  GG_KNOWN_FROM_MESSAGE(test_loss)
   return to;
 }
 
@@ -55,6 +57,7 @@ PairingReport FromProto(const v1::Pairing& from) {
 v1::JobProgress ToProto(const JobProgress& from) {
   v1::JobProgress to;
   GG_JOB_PROGRESS_FIELDS(GG_TO_MESSAGE)
+  GG_KNOWN_TO_MESSAGE(test_loss)
   if (from.last_updated != absl::InfinitePast())
     *to.mutable_last_updated() = ToProto(from.last_updated);
   if (from.pairing.has_value()) *to.mutable_pairing() = ToProto(*from.pairing);
@@ -68,6 +71,7 @@ void AddCurve(const JobProgress& from, v1::JobProgress* to) {
 JobProgress FromProto(const v1::JobProgress& from) {
   JobProgress to;
   GG_JOB_PROGRESS_FIELDS(GG_FROM_MESSAGE)
+  GG_KNOWN_FROM_MESSAGE(test_loss)
   if (from.has_last_updated()) to.last_updated = FromProto(from.last_updated());
   for (const v1::EpochPoint& point : from.curve()) to.curve.push_back(FromProto(point));
   if (from.has_pairing()) to.pairing = FromProto(from.pairing());

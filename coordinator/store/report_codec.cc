@@ -26,12 +26,14 @@ namespace v1 = gossipgrad::v1;
 v1::EpochReport ToProto(const EpochReport& from) {
   v1::EpochReport to;
   GG_EPOCH_FIELDS(GG_TO_MESSAGE)
+  GG_KNOWN_TO_MESSAGE(test_loss_sum)
   return to;
 }
 
 EpochReport FromProto(const v1::EpochReport& from) {
   EpochReport to;
   GG_EPOCH_FIELDS(GG_FROM_MESSAGE)
+  GG_KNOWN_FROM_MESSAGE(test_loss_sum)
   return to;
 }
 

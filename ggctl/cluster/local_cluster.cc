@@ -183,6 +183,7 @@ absl::Status LocalCluster::StartWorkers() {
         address_,
         "--worker-id",
         name,
+        "--no-handover",  // no successor will come
         "--listen",
         "127.0.0.1:0",
         "--http-listen",

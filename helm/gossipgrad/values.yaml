@@ -261,7 +261,7 @@ worker:
   # -- Seconds an idle worker waits for the coordinator before it restarts
   # @schema {minimum: 1, maximum: 1000000}
   coordinatorTimeoutSeconds: 600
-  # -- Seconds for a checkpoint after SIGTERM; less than `terminationGracePeriodSeconds`
+  # -- Seconds to hand over or save the model after SIGTERM; less than `terminationGracePeriodSeconds`
   # @schema {minimum: 1, maximum: 1000000}
   graceSeconds: 25
   # -- Update strategy; OnDelete does not interrupt training (statefulset only)

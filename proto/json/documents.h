@@ -22,7 +22,7 @@ nlohmann::ordered_json ResultToJson(const gossipgrad::v1::JobResult& result);
 // {"apiVersion", "kind", "items"}
 nlohmann::ordered_json ListToJson(const char* kind, std::vector<nlohmann::ordered_json> items);
 
-// [{epoch, step, seconds, sent_bytes, train_loss, test_accuracy, consensus_distance,
+// [{epoch, step, seconds, sent_bytes, train_loss, test_loss, test_accuracy, consensus_distance,
 // comm_wait_ratio, ring_wait_ratio, ring_sent_bytes}], one for each epoch; of a job that goes on: none.
 nlohmann::ordered_json CurveToJson(const gossipgrad::v1::JobProgress& progress);
 

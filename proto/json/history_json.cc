@@ -28,7 +28,8 @@ Json PointToJson(const v1::HistoryPoint& p) {
           {"staleness_steps", KnownToJson(p.staleness_steps())},
           {"skipped_exchanges", p.skipped_exchanges()},
           {"workers", p.workers()},
-          {"test_accuracy", KnownToJson(p.test_accuracy())}};
+          {"test_accuracy", KnownToJson(p.test_accuracy())},
+          {"test_loss", TestLossToJson(p)}};
 }
 
 // Whole microseconds: more digits would only make the document longer.

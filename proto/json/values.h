@@ -24,6 +24,11 @@ inline nlohmann::ordered_json KnownToJson(double value) {
   return value >= 0 ? NumberToJson(value) : nlohmann::ordered_json(nullptr);
 }
 
+template <typename Message>
+nlohmann::ordered_json TestLossToJson(const Message& message) {
+  return KnownToJson(message.has_test_loss() ? message.test_loss() : -1);
+}
+
 inline nlohmann::ordered_json TimeToJson(bool has, const google::protobuf::Timestamp& time) {
   const std::string text = has ? Rfc3339(time) : "";
   return text.empty() ? nlohmann::ordered_json(nullptr) : nlohmann::ordered_json(text);

@@ -103,6 +103,18 @@ class Runs(ClusterTest):
             self.assertAlmostEqual(row["exchange_wait_seconds"] + row["ring_wait_seconds"], row["phase_seconds"]["comm_wait"])
         self.assertEqual(document["summary"][0]["epochs_to_target"]["count"], 1)
 
+    def test_a_frozen_layer_stays_bit_for_bit_under_averages_and_lossy_encodings(self):
+        def first_layer(workers, *sets):
+            model = self.folder / "frozen.safetensors"
+            sets += (f"model.output={model}", "optimizer.rate_factors.fc1.*=0")
+            self.result("-f", self.job(), "--workers", workers, *(word for one in sets for word in ("--set", one)))
+            stored = model.read_bytes()
+            size = int.from_bytes(stored[:8], "little")
+            begin, end = json.loads(stored[8:8 + size])["fc1.weight"]["data_offsets"]
+            return stored[8 + size + begin:8 + size + end]
+
+        self.assertTrue(first_layer(3, "exchange.algorithm=easgd", "exchange.encoding=bf16") == first_layer(1))
+
     def test_own_images_become_a_comparison(self):
         """The way of docs/own-data.md, with less of everything."""
         images, page = self.folder / "shapes", self.folder / "shapes.html"

@@ -50,6 +50,10 @@ class Put {
  public:
   explicit Put(Json& json) : json_(json) {}
   template <typename T>
+  void IfPresent(const char* name, const T& value) {
+    (*this)(name, value);
+  }
+  template <typename T>
   void operator()(const char* name, const T& value) {
     if constexpr (std::is_same_v<T, absl::Duration>) {
       json_[name] = absl::ToInt64Nanoseconds(value);
@@ -67,6 +71,11 @@ class Put {
 class Take {
  public:
   Take(const Json& json, Problem& problem) : json_(json), problem_(problem) {}
+  // For a key that older checkpoints lack: `value` then keeps its default.
+  template <typename T>
+  void IfPresent(const char* name, T& value) {
+    if (json_.contains(name)) (*this)(name, value);
+  }
   template <typename T>
   void operator()(const char* name, T& value) {
     const auto found = json_.find(name);
@@ -153,6 +162,8 @@ void Fields(Visit visit, T& s) {
   visit("evaluated", s.evaluated);
   visit("test_correct", s.test_correct);
   visit("test_samples", s.test_samples);
+  visit.IfPresent("test_loss_sum", s.test_loss_sum);
+  visit.IfPresent("regression", s.regression);
   visit("step", s.step);
   visit("train_seconds", s.train_seconds);
   visit("wait_seconds", s.wait_seconds);

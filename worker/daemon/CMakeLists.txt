@@ -4,7 +4,7 @@ gg_library(worker/daemon
        job_run.cc job_runner.cc job_transport.cc job_view.cc pair_watch.cc pair_ways.cc peer_probe.cc peer_reach.cc rdma_start.cc roll_call.cc sample_log.cc saved_model.cc worker_daemon.cc
        log_reader.cc
   DEPS core core/spec core/schedule core/metrics platform platform/flags model model/onnx model/safetensors kernels kernels/registry telemetry telemetry/grpc proto
-       proto/codec worker/nn worker/nn/models worker/data worker/data/formats worker/data/formats/registry worker/exchange worker/train worker/checkpoint
+       proto/codec worker/nn worker/nn/models worker/data worker/data/formats worker/data/formats/registry worker/optim worker/exchange worker/train worker/checkpoint
        worker/transport worker/transport/grpc worker/transport/verbs worker/control rdma rdma/check security security/grpc
   ABSL status statusor strings time cleanup
   PRIVATE_EXT cli11 xxhash)

@@ -197,6 +197,12 @@ absl::StatusOr<TrainingResult> JobRun::GoOn(const absl::Status& why) {
                : std::max(kMusterPatience, absl::Seconds(spec_.exchange.collective_seconds)));
   if (!standing.ok()) return keep(standing.status());
   left_.clear();
+  // The first member with a replica speaks for all; rank 0 may have none.
+  const std::vector<bool>& has_model = standing->has_model;
+  const auto first = std::find(has_model.begin(), has_model.end(), true) - has_model.begin();
+  for (const std::string& change : checkpoints_->TakeChanges()) {
+    if (here_->rank == first) here_->reporter->OnResumeChanged(carried.step, change);
+  }
   if (meeting == Meeting::kCheckpoint) {
     standing->CloseEpochs();
     // Each replica has the standing of all: any of them is enough to go on.

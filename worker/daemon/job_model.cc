@@ -39,6 +39,10 @@ absl::StatusOr<JobModel> JobModel::Make(const JobSpec& spec, OpenedData data, De
     GG_ASSIGN_OR_RETURN(made.file_, LoadModelFile(spec.model, spec.optimizer, made.input_));
   }
   GG_RETURN_IF_ERROR(made.MakeAnew(spec.train.batch_size));
+  // Another job's checkpoint may have trained what this one freezes: only constants are known then.
+  const OptimizerSpec optimizer =
+      spec.checkpoint.resume_from.empty() ? spec.optimizer : OptimizerSpec();
+  GG_ASSIGN_OR_RETURN(made.frozen_, FrozenWeights::Of(optimizer, device, *made.network_));
   // Of its weights no second copy is kept for long where the network is not made anew.
   if (!spec.exchange.proportional_batches) made.file_.graph = nullptr;
   return made;

@@ -17,6 +17,7 @@
 #include "worker/data/formats/open_data.h"
 #include "worker/nn/models/model_file.h"
 #include "worker/nn/network.h"
+#include "worker/optim/frozen_weights.h"
 
 namespace gg {
 
@@ -32,6 +33,7 @@ class JobModel {
 
   Network& network() { return *network_; }
   const OpenedData& data() const { return data_; }
+  const FrozenWeights& frozen() const { return frozen_; }
   const ModelFile& file() const { return file_; }
   int64_t least_batch() const;  // that the network can be trained with
 
@@ -54,6 +56,7 @@ class JobModel {
   Rank rank_;
   ModelFile file_;  // without its graph where the network is made but once
   std::unique_ptr<Network> network_;
+  FrozenWeights frozen_;
 };
 
 }  // namespace gg

@@ -114,6 +114,7 @@ void JobReporter::OnEpoch(const EpochSummary& epoch) {
   out.set_regression(epoch.regression);
   out.set_test_correct(epoch.test_correct);
   out.set_test_samples(epoch.test_samples);
+  if (!(epoch.test_loss_sum < 0)) out.set_test_loss_sum(epoch.test_loss_sum);
   out.set_step(epoch.step);
   out.set_train_seconds(epoch.train_seconds);
   out.set_wait_seconds(epoch.wait_seconds);
@@ -224,6 +225,12 @@ void JobReporter::OnResumed(uint64_t step, const std::string& checkpoint, int be
                          ": steps and batches differ from those of an uninterrupted run");
   if (first) SendIncident(step, "", before == now ? "resumed" : "resized", detail);
   p_.log->Log(before == now ? LogLevel::kInfo : LogLevel::kWarning, detail, {{"job", p_.job_id}});
+}
+
+void JobReporter::OnResumeChanged(uint64_t step, const std::string& detail) {
+  const std::string text = LogLineOf(ValidUtf8(detail));
+  SendIncident(step, "", "resume", text);
+  p_.log->Warning(text, {{"job", p_.job_id}});
 }
 
 void JobReporter::OnIncident(const PartnerIncident& incident) {

@@ -59,6 +59,8 @@ class JobReporter final : public Reporter {
   void OnOrigin(const std::string& checkpoint, double epochs);
   // That checkpoint was made by `before` workers, `now` go on.
   void OnResumed(uint64_t step, const std::string& checkpoint, int before, int now);
+  // What starts again, or differs from the job that wrote that checkpoint.
+  void OnResumeChanged(uint64_t step, const std::string& detail);
   enum class Model { kDropped, kKept, kWritten };  // what became of the trained one
   void Finished(const TrainingResult& result, Model model);
   // What the links have carried since the last report, in the metrics: also before they are closed.

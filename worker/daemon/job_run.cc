@@ -160,6 +160,7 @@ absl::StatusOr<std::unique_ptr<Trainer>> JobRun::MakeTrainer(std::vector<int64_t
                         .device = device_,
                         .batches = std::move(batches),
                         .network = &model_->network(),
+                        .frozen = &model_->frozen(),
                         .group = here_->group.get(),
                         .transport = std::string(parts_.transports.plain->name()),
                         .train = model_->data().train,

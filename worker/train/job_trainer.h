@@ -74,6 +74,7 @@ class JobTrainer final : public Trainer {
   absl::Status Settle();
   // Ends the epoch whose steps are over; scores the method's model on the own slice when the spec asks for it.
   absl::Status EndEpoch(uint64_t finished);
+  absl::Status RestoreFrozen();
   absl::Status Complete(ProgressMeter& meter);
   double EpochsAt(uint64_t finished) const {
     return static_cast<double>(finished) / static_cast<double>(plan_.steps_per_epoch);

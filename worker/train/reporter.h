@@ -60,6 +60,7 @@ struct EpochSummary {
   uint64_t sent_bytes = 0;       // exchange payload
   uint64_t ring_bytes = 0;       // sent on the sample ring
   double partner_distance = -1;  // last one measured; negative = none
+  double test_loss_sum = -1;     // of this epoch, over test_samples; negative = not known
 };
 
 class Reporter {

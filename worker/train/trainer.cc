@@ -280,9 +280,10 @@ absl::Status JobTrainer::EndEpoch(uint64_t finished) {
     summary.evaluated = true;
     summary.test_correct = static_cast<uint64_t>(score.correct);
     summary.test_samples = static_cast<uint64_t>(score.samples);
-    summary.regression = regression();
+    summary.test_loss_sum = score.loss_sum;
     if (!regression()) c_.metrics->Set(GaugeId::kTestAccuracy, score.accuracy());
   }
+  summary.regression = regression();
   summary.train_seconds = absl::ToDoubleSeconds(phases_.wall());
   summary.wait_seconds = absl::ToDoubleSeconds(phases_.total(Phase::kCommWait));
   summary.ring_wait_seconds = absl::ToDoubleSeconds(phases_.ring_wait());
@@ -295,6 +296,12 @@ absl::Status JobTrainer::EndEpoch(uint64_t finished) {
   state_.epoch_loss = 0;
   state_.epoch_steps = 0;
   return absl::OkStatus();
+}
+
+absl::Status JobTrainer::RestoreFrozen() {
+  if (c_.frozen == nullptr) return absl::OkStatus();
+  GG_RETURN_IF_ERROR(update_stream_->Synchronize());
+  return c_.frozen->Restore(*c_.device, *c_.network);
 }
 
 absl::Status JobTrainer::Complete(ProgressMeter& meter) {
@@ -316,8 +323,10 @@ absl::Status JobTrainer::Complete(ProgressMeter& meter) {
         exchange_->AverageReplicas(c_.clock->Now() + kClosingDeadline);
     if (!averaged.ok()) return Annotate(Judge(averaged.status()), "final average of the replicas");
     r.squared_distance = *averaged * *averaged;
+    GG_RETURN_IF_ERROR(RestoreFrozen());
     GG_ASSIGN_OR_RETURN(final_score, scorer_.ScoreSlice());
   } else if (c_.size > 1) {
+    GG_RETURN_IF_ERROR(RestoreFrozen());
     r.squared_distance = -1;  // there is no averaged model to measure or to score
     final_score = Score();
   }

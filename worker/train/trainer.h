@@ -29,6 +29,7 @@
 #include "worker/data/dataset.h"
 #include "worker/exchange/exchange.h"
 #include "worker/nn/network.h"
+#include "worker/optim/frozen_weights.h"
 #include "worker/trade/sample_ring.h"
 #include "worker/train/phase_timer.h"
 #include "worker/train/reporter.h"
@@ -69,9 +70,10 @@ struct TrainerContext {
   // By rank; empty: spec.train.batch_size everywhere. Their mean is that size. Replicas count in
   // averages in proportion to them. Not read where `standing` has them.
   std::vector<int64_t> batches;
-  Network* network = nullptr;  // built for this rank's batch size, with fresh weights
-  PeerGroup* group = nullptr;  // may be null when size is 1
-  std::string transport;       // name of what `group` runs over, for the metrics
+  Network* network = nullptr;             // built for this rank's batch size, with fresh weights
+  const FrozenWeights* frozen = nullptr;  // put back into the final model; may be null
+  PeerGroup* group = nullptr;             // may be null when size is 1
+  std::string transport;                  // name of what `group` runs over, for the metrics
   std::shared_ptr<const Dataset> train, test;
   std::shared_ptr<BadRecords> bad_records = nullptr;  // of the whole run; null: of this view
   bool contiguous_shards = false;                     // as in SampleFeedOptions

@@ -180,6 +180,7 @@ std::vector<Event> Changes(const std::string& id) {
   finished.report.regression = true;
   finished.epochs = {{1, {1, 0.5, true, 40, 50, 50, 2.25, 0.5, 500, 0.25, 0.125, 100}},
                      {2, {2, 0.25, false, 0, 0, 100, 4.5, 1, 1000, -1, 0.5, 200}}};
+  finished.epochs[1].test_loss_sum = 12.5;
   finished.progress = {100, 2, 0.25, 0.01, 640, 0.125, 3, 0.5, true, 0.25};
   finished.transport = "grpc over 10.0.0.1:7";
   event::JobPaused paused{id, time, "maintenance", {}};

@@ -59,5 +59,14 @@ TEST(CompareHtmlTest, NothingSucceededIsAPageToo) {
   EXPECT_THAT(html, Not(HasSubstr("nan")));
 }
 
+TEST(CompareHtmlTest, ARegressionIsComparedByItsTestLoss) {
+  Comparison comparison = TwoMethods();
+  EXPECT_THAT(ComparisonToHtml(comparison), HasSubstr("aria-label=\"Test loss against epochs\""));
+  for (ComparedRun& run : comparison.runs) run.outcome.job.mutable_progress()->set_regression(true);
+  const std::string html = ComparisonToHtml(comparison);
+  EXPECT_THAT(html, HasSubstr("aria-label=\"Test loss against wall time\""));
+  EXPECT_THAT(html, Not(HasSubstr("Test accuracy")));
+}
+
 }  // namespace
 }  // namespace gg

@@ -41,6 +41,7 @@ TEST(ComparisonTest, TheDocumentHoldsEveryRunWithTheKeysOfLocalRun) {
                                                      {"seconds", 6.0},
                                                      {"sent_bytes", 3e6},
                                                      {"train_loss", 1.0 / 3},
+                                                     {"test_loss", 0.5},
                                                      {"test_accuracy", 0.4 * 3},
                                                      {"consensus_distance", 0.5},
                                                      {"comm_wait_ratio", 0.25},

@@ -13,6 +13,7 @@
 #include <sstream>
 #include <string>
 
+#include "ggctl/job_metrics.h"
 #include "ggctl/worker_pace.h"
 #include "tests/unit/ggctl/job_history.h"
 #include "tests/unit/ggctl/verbs_fixture.h"
@@ -177,6 +178,34 @@ TEST_F(ReportVerbTest, MistakesAreTold) {
   EXPECT_THAT(err(), HasSubstr("did you mean \"two\"?"));
   EXPECT_EQ(Ggctl({"report", "two", "-o", "/nonexistent/report.html"}), 4);
   EXPECT_THAT(err(), HasSubstr("/nonexistent/report.html"));
+}
+
+TEST(JobReportTest, TheTestLossHasACurveOnlyWhereItIsReported) {
+  v1::Job job = RunningJob("one");
+  job.mutable_progress()->set_regression(true);
+  v1::JobHistory history = SmallHistory(2, 3);
+  EXPECT_THAT(Html(job, history), AllOf(Not(HasSubstr(">Test loss of the replicas<")),
+                                        HasSubstr("Test loss, replicas</dt><dd>\u2013<")));
+  history.mutable_points(1)->set_test_loss(0.75);
+  history.mutable_points(2)->set_test_loss(0);
+  job.mutable_progress()->set_test_loss(0.125);
+  EXPECT_THAT(Html(job, history), AllOf(HasSubstr(">Test loss of the replicas<"),
+                                        HasSubstr("Test loss, replicas</dt><dd>0.125<")));
+  JobMetrics metrics = MetricsOf(job, history);
+  ASSERT_TRUE(KeepMetrics({"test_loss"}, &metrics).ok());
+  EXPECT_THAT(MetricsToCsv(metrics),
+              AllOf(HasSubstr(",50,\n"), HasSubstr(",100,0.75\n"), HasSubstr(",150,0\n")));
+}
+
+TEST(JobReportTest, HeadlineFiguresSayWhatTheyCover) {
+  v1::Job job = FinishedJob("two");
+  EXPECT_THAT(Html(job, {}),
+              AllOf(HasSubstr("Test accuracy, averaged model</dt><dd>90.34%<"),
+                    HasSubstr("Training loss, last epoch<"), HasSubstr("Samples/s, whole run<")));
+  job.mutable_result()->set_test_accuracy(-1);  // no final average
+  EXPECT_THAT(Html(job, {}), HasSubstr("Test accuracy, replicas</dt><dd>88.10%<"));
+  EXPECT_THAT(Html(RunningJob("one"), {}), AllOf(HasSubstr("Training loss, latest step<"),
+                                                 HasSubstr("Samples/s, latest steps<")));
 }
 
 }  // namespace

@@ -28,6 +28,7 @@ inline ComparedRun MakeRun(size_t item, uint64_t seed, double offset) {
     point->set_train_seconds(2.0 * epoch + offset);
     point->set_sent_bytes(1e6 * epoch);
     point->set_train_loss(1.0 / epoch);
+    point->set_test_loss(1.5 / epoch);
     point->set_test_accuracy(epoch == 1 ? -1 : 0.4 * epoch);
     point->set_consensus_distance(item == 0 ? 0.5 : -1);
     point->set_comm_wait_ratio(0.25);

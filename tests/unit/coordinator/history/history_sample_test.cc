@@ -105,5 +105,18 @@ TEST(HistorySampleTest, AJobOfAnEarlierReleaseHasAPointForEachEpoch) {
   EXPECT_EQ(history.points(1).test_accuracy(), 0.9);
 }
 
+TEST(HistorySampleTest, HasATestLossOnlyWhereOneIsKnown) {
+  Job job;
+  job.training = kNow;
+  job.members = {MemberAt("a", 1, 3)};
+  JobProgress progress = Progress();
+  EXPECT_FALSE(SampleOf(job, progress).value_or(HistorySample()).point.has_test_loss());
+  progress.test_loss = 0.25;
+  EXPECT_EQ(SampleOf(job, progress).value_or(HistorySample()).point.test_loss(), 0.25);
+  job.progress.curve = {EpochPoint{}, EpochPoint{.test_loss = 0.5}};
+  EXPECT_FALSE(HistoryOfCurve(job).points(0).has_test_loss());
+  EXPECT_EQ(HistoryOfCurve(job).points(1).test_loss(), 0.5);
+}
+
 }  // namespace
 }  // namespace gg

@@ -470,5 +470,28 @@ TEST(Aggregate, ARegressionHasALossAndNoAccuracy) {
   EXPECT_LT(Curve(job).at(0).test_accuracy, 0);
 }
 
+TEST(CurveTest, TheTestLossIsTheMeanOverAllSamplesOrUnknown) {
+  Job job;
+  job.members.resize(2);
+  job.members[0].epochs[1] = {
+      .evaluated = true, .test_samples = 10, .regression = true, .test_loss_sum = 30};
+  job.members[1].epochs[1] = {.evaluated = true, .test_samples = 30, .regression = true};
+  EXPECT_EQ(Curve(job).at(0).test_loss, -1) << "one worker does not report it";
+  EXPECT_EQ(Summarise(job, absl::UnixEpoch()).test_loss, -1);
+  job.members[1].epochs[1].test_loss_sum = 30;
+  for (JobMember& member : job.members) member.epochs[2] = {.regression = true};
+  EXPECT_EQ(Curve(job).at(0).test_loss, 1.5);
+  EXPECT_EQ(Curve(job).at(1).test_loss, -1) << "not evaluated";
+  job.progress = Summarise(job, absl::UnixEpoch());
+  EXPECT_EQ(job.progress.test_loss, 1.5);
+  for (JobMember& member : job.members) member.epochs.clear();
+  EXPECT_EQ(Summarise(job, absl::UnixEpoch()).test_loss, 1.5) << "until new members report";
+  for (JobMember& member : job.members) {
+    member.epochs[3] = {
+        .evaluated = true, .test_samples = 1, .regression = true, .test_loss_sum = std::nan("")};
+  }
+  EXPECT_TRUE(std::isnan(Summarise(job, absl::UnixEpoch()).test_loss)) << "divergence shows";
+}
+
 }  // namespace
 }  // namespace gg

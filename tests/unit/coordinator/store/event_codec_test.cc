@@ -82,10 +82,12 @@ TEST(EventCodecTest, TheCurveOfAJobThatIsOverIsKept) {
   ended.job_id = "j-1";
   ended.state = JobState::kFailed;
   EpochPoint point{1, 50, 4.5, 850, 0.75, 0.5, 0.25, 0.125};
+  point.test_loss = ended.progress.test_loss = 0.375;
   ended.progress.curve = {point, EpochPoint{.epoch = 2}};
   const absl::StatusOr<Event> read = DecodeEvent(*EncodeEvent(ended));
   ASSERT_TRUE(read.ok()) << read.status();
   EXPECT_EQ(std::get<event::JobEnded>(*read).progress.curve, ended.progress.curve);
+  EXPECT_EQ(std::get<event::JobEnded>(*read).progress.test_loss, 0.375);
 }
 
 TEST(EventCodecTest, DamagedBytesAreDataLossOrAnEventButNeverACrash) {

@@ -130,6 +130,7 @@ items:
         comm_wait_ratio: 0.031
         ring_wait_ratio: 0.0
         test_accuracy: 0.881
+        test_loss: null
         eta_seconds: 72.0
         last_updated: null
         regression: false

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/checkpoint/manifest.h"
 
+#include <nlohmann/json.hpp>
 #include <string>
 
 #include "absl/strings/str_replace.h"
@@ -120,6 +121,22 @@ TEST(Manifest, NamesWhatIsMissing) {
 TEST(Manifest, OfANewerVersionIsRefusedNotGuessed) {
   const auto read = ReadManifest(SealManifest(R"({"version": 2})"));
   EXPECT_EQ(read.status().code(), absl::StatusCode::kFailedPrecondition);
+}
+
+TEST(Manifest, KeepsTheTestLossOfEpochsAndReadsCurvesWithoutIt) {
+  CheckpointManifest manifest = Full();
+  manifest.state.epochs[0].test_loss_sum = 7.5;
+  manifest.state.epochs[0].regression = true;
+  const std::string text = WriteManifest(manifest);
+  const auto read = ReadManifest(text);
+  ASSERT_TRUE(read.ok()) << read.status();
+  EXPECT_EQ(read->state.epochs.at(0).test_loss_sum, 7.5);
+  EXPECT_TRUE(read->state.epochs.at(0).regression) << "or it resumes with an accuracy of 0";
+  nlohmann::json content = nlohmann::json::parse(text)["manifest"];
+  for (const char* key : {"test_loss_sum", "regression"}) content["curve"][0].erase(key);
+  const auto older = ReadManifest(SealManifest(content.dump()));
+  ASSERT_TRUE(older.ok()) << older.status();
+  EXPECT_EQ(older->state.epochs.at(0).test_loss_sum, -1);
 }
 
 }  // namespace

@@ -104,6 +104,7 @@ TEST(Trainer, EasgdIsScoredByItsCentre) {
       if (asynchronous) continue;
       // Nothing is pulled after the last step.
       EXPECT_EQ(run.recorder.epochs[11].test_correct, run.result.average_correct);
+      EXPECT_NEAR(run.recorder.epochs[11].test_loss_sum, run.result.average_loss_sum, 1e-3);
     }
     EXPECT_LT(correct, 60u);
     if (asynchronous) continue;
