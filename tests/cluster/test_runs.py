@@ -2,6 +2,7 @@
 """Jobs that go well: any number of workers, every payload and overlap, several clusters at once."""
 import contextlib
 import gzip
+import json
 import os
 import struct
 import subprocess
