@@ -64,7 +64,7 @@ class ZooGoldensTest : public NumericTest {
     // The loss of the first sample, were its class this one or that.
     std::vector<float> logits;
     for (int32_t label = 0; label < options.classes; ++label) {
-      auto one = net.Evaluate(ConstFlat(x).subspan(0, floats), {label});
+      auto one = net.Evaluate(ConstFlat(x).subspan(0, floats), Targets({label}, {}));
       ASSERT_TRUE(one.ok()) << one.status();
       logits.push_back(static_cast<float>(-one->loss_sum));
     }

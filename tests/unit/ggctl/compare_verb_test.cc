@@ -36,7 +36,7 @@ std::string WarningsOf(const std::string& algorithms, std::vector<std::string> m
 TEST(CompareVerbTest, ArgumentsAreCheckedBeforeAnythingRuns) {
   ExpectRefused({"compare"}, {{"-f", GG_TESTDATA "/synthetic.yaml"}, "--algorithms"});
   EXPECT_THAT(MistakesOf("gossip-grad,,none"), HasSubstr("empty item"));
-  EXPECT_THAT(MistakesOf("gossip-grad,gossipgrad"), HasSubstr("did you mean"));
+  EXPECT_THAT(MistakesOf("gossip-grad,gosip-grad"), HasSubstr("did you mean"));
   EXPECT_THAT(MistakesOf("none:schedul=ring"), HasSubstr("did you mean"));
   EXPECT_THAT(MistakesOf("none:optimiser.nesterov=true"), HasSubstr("did you mean"));
   EXPECT_THAT(MistakesOf("gossip-grad:algorithm=allreduce"),

@@ -15,6 +15,7 @@
 
 #include "ggctl/cluster/local_cluster.h"
 #include "ggctl/cluster/temp_folder.h"
+#include "ggctl/jobfile/environment.h"
 #include "tests/support/ggctl_result.h"
 
 namespace gg {
@@ -240,7 +241,7 @@ TEST_F(LocalRunTest, HowToGoOnCanBeCopiedIntoAShell) {
     const std::string run = folder + "/synthetic-j-";
     for (const char* id : {"1", "fashion-mlp"})
       std::filesystem::create_directories(run + id + "/checkpoint-000001-view-1");
-    EXPECT_EQ(Ggctl({"--set", "checkpoint.folder=" + folder}), 130);
+    EXPECT_EQ(Ggctl({"--set", "checkpoint.folder=" + EscapeVariables(folder)}), 130);
     const size_t at = result_.err.find("--set ");
     ASSERT_NE(at, std::string::npos) << result_.err;
     const std::string word = result_.err.substr(at + 6, result_.err.find('\n', at) - at - 6);
@@ -250,7 +251,7 @@ TEST_F(LocalRunTest, HowToGoOnCanBeCopiedIntoAShell) {
     ASSERT_EQ(system(("printf %s " + word + " > " + out).c_str()), 0);
     std::ifstream in(out);
     const std::string read{std::istreambuf_iterator<char>(in), {}};
-    EXPECT_THAT(read, StartsWith("checkpoint.resume_from=" + run));
+    EXPECT_THAT(read, StartsWith("checkpoint.resume_from=" + EscapeVariables(run)));
   }
 }
 

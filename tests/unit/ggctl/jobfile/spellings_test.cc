@@ -36,7 +36,7 @@ class Spellings : public ::testing::Test {
   }
 
   std::map<std::string, std::string> variables_ = {
-      {"HOME", "/home/ann"}, {"SET", "/sets"}, {"N", "3"}, {"ODD", "/$SET"}};
+      {"HOME", "/users/ann"}, {"SET", "/sets"}, {"N", "3"}, {"ODD", "/$SET"}};
 };
 
 TEST_F(Spellings, KeysAndChoicesBecomeCanonicalButKeysOfMapsStay) {
@@ -76,12 +76,12 @@ TEST_F(Spellings, OwnKeysWinOverMergedOnesAndEarlierMergesOverLater) {
 
 TEST_F(Spellings, PathsAreExpandedInTheFileAndInOverrides) {
   const std::pair<std::string, std::string> cases[] = {
-      {"~", "/home/ann"},
-      {"~/d", "/home/ann/d"},
+      {"~", "/users/ann"},
+      {"~/d", "/users/ann/d"},
       {"/a/~/b", "/a/~/b"},
       {"${SET}x", "/setsx"},
       {"$SET/t-{000..009}.tar", "/sets/t-{000..009}.tar"},
-      {"${NONE:-~/d}", "/home/ann/d"},
+      {"${NONE:-~/d}", "/users/ann/d"},
       {"${NONE:-${SET}/{a,b}}/c", "/sets/{a,b}/c"},
       {"${SET:-$NONE}", "/sets"},
       {"/a${NONE:-}", "/a"},

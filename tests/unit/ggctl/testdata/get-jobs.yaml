@@ -23,15 +23,35 @@ items:
       data:
         format: idx
         path: /data
+        test_path: ""
+        holdout: 0.1
         mean: 0.0
         stddev: 1.0
         exchange: ring
         limit_train: 0
         limit_test: 0
+        subset: auto
         shape: [1, 28, 28]
         classes: 10
         train_samples: 4096
         test_samples: 1024
+        memory_mib: 0
+        cache_mib: 10240
+        threads: 0
+        bad_records: fail
+        max_bad_records: 100
+        transform:
+          preset: none
+          resize: []
+          center_crop: []
+          random_resized_crop: []
+          crop_scale: [0.08, 1.0]
+          crop_ratio: [0.75, 1.3333333333333333]
+          random_crop: []
+          padding: []
+          flip: auto
+          color_jitter: []
+          grayscale: false
       optimizer:
         name: sgd
         momentum: 0.9
