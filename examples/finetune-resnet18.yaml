@@ -33,3 +33,4 @@ spec:
   workers:
     min: 2
     max: 2
+    start_timeout_seconds: 600   # the first start indexes the data and tunes kernels

@@ -45,3 +45,4 @@ spec:
   workers:
     min: 4
     max: 4
+    start_timeout_seconds: 600   # the first start indexes the data and tunes kernels

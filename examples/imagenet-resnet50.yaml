@@ -41,3 +41,4 @@ spec:
   workers:
     min: 8
     max: 8
+    start_timeout_seconds: 600   # the first start indexes the data and tunes kernels

@@ -135,6 +135,9 @@ const Line kLines[] = {
     {"spec.train.seed", "the same seed gives the same run"},
     {"spec.workers.min", "the job waits for this many ..."},
     {"spec.workers.max", "... and takes up to this many, even while it runs"},
+    {.path = "spec.workers.start_timeout_seconds",
+     .comment = "the first start tunes kernels",
+     .if_set = true},
 };
 constexpr int kCommentColumn = 36;
 

@@ -107,7 +107,7 @@ std::string MetricsMarkdown() {
       "## Cardinality\n\n"
       "A worker that runs a job has at most ",
       kWorkerSeriesBudget,
-      " series: about 78 counters and gauges, two dozen histogram series, the\n"
+      " series: about 81 counters and gauges, two dozen histogram series, the\n"
       "`process_*` series, and five for an NVIDIA GPU. RDMA adds nine. The retained series of a "
       "previous job are extra.\n"
       "No metric is labelled by worker pair. The coordinator has up to 153 series, 15 for each job "

@@ -217,8 +217,9 @@ Decision FailOverdueStart(const ClusterState& state, absl::Time now) {
     Ending ending;
     ending.failure = absl::StatusCode::kDeadlineExceeded;
     ending.note = "StartTimeout";
-    ending.reason =
-        absl::StrCat("not prepared within ", absl::FormatDuration(timeout), ": ", NotPrepared(job));
+    ending.reason = absl::StrCat(
+        "not prepared within ", absl::FormatDuration(timeout), ": ", NotPrepared(job),
+        "; indexing data and tuning kernels may need a higher spec.workers.start_timeout_seconds");
     for (Rank r = 0; r < static_cast<Rank>(job.members.size()) && ending.culprit < 0; ++r) {
       if (job.members[r].phase == MemberPhase::kPreparing) ending.culprit = r;
     }

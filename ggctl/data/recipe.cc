@@ -17,6 +17,8 @@
 namespace gg {
 namespace {
 
+// On a few cores, tuning the kernels of a model for photographs takes minutes the first time.
+constexpr double kLargeModelStartSeconds = 600;
 constexpr int64_t kUsualWorkers = 4;
 constexpr int64_t kMinSamplesPerWorker = 16;
 // Larger images take a model that shrinks them first.
@@ -84,6 +86,7 @@ bool PlanFineTuning(const RecipeRequest& request, const Dataset& data, JobSpec& 
     return false;
   }
   transform.preset = "imagenet";
+  job.workers.start_timeout_seconds = kLargeModelStartSeconds;
   transform.crop_scale = {0.5, 1};
   if (size != std::vector{kImageNetCrop, kImageNetCrop})
     transform.center_crop = transform.random_resized_crop = size;
@@ -125,6 +128,7 @@ absl::Status PlanImages(const RecipeRequest& request, const OpenedData& data, Jo
   } else {
     SuggestModel(request, "resnet18", job);
     job.data.transform.preset = "imagenet";
+    job.workers.start_timeout_seconds = kLargeModelStartSeconds;
     job.train.batch_size = 32;
   }
   return absl::OkStatus();

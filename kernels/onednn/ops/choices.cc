@@ -20,6 +20,8 @@ namespace {
 constexpr int kMaxRounds = 12;
 // After so long, three rounds suffice.
 constexpr double kEnoughSeconds = 0.12;
+// The CPU time of a run this long hardly varies, so one round suffices.
+constexpr double kSteadySeconds = 0.01;
 // Who is so much slower than the best after the first round, and after later ones, is not asked again.
 constexpr double kHopelessAtFirst = 3, kHopeless = 1.3;
 // Longer than another process needs to time one thing, and well within a job's time to start; then it times for itself.
@@ -126,6 +128,7 @@ absl::StatusOr<size_t> Choices::Fastest(const Context& context, const std::strin
     }
     const double most = best * (round == 0 ? kHopelessAtFirst : kHopeless);
     std::erase_if(entries, [&](const Entry& entry) { return entry.least > most; });
+    if (context.threads == 1 && best > kSteadySeconds) break;
     if (round > 1 && Seconds(context.threads) - begin > kEnoughSeconds) break;
   }
   const auto winner =
