@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(compare_plan.cc verb_compare.cc verb_model.cc verb_model_export.cc verb_schedule.cc)
+gg_alone(compare/compare_plan.cc commands/jobs/verb_compare.cc commands/files/verb_model.cc commands/files/verb_model_export.cc commands/files/verb_schedule.cc)
 add_subdirectory(jobfile)
 add_subdirectory(cluster)
 add_subdirectory(report)
@@ -10,20 +10,20 @@ if(GG_HAVE_CUDA)
   set(gpu kernels kernels/cuda/base)
 endif()
 gg_library(ggctl
-  SRCS cli.cc client.cc compare_html.cc compare_output.cc compare_plan.cc compare_text.cc comparison.cc doctor_cluster.cc doctor_tls.cc doctor_view.cc exit_code.cc follow.cc format.cc gpu_probe.cc job_follower.cc
-       job_checks.cc job_input.cc job_json.cc job_workers.cc local_run.cc model_checks.cc model_source.cc model_view.cc output.cc progress.cc rdma_view.cc schedule_svg.cc schedule_view.cc seed_option.cc selector.cc session.cc tables.cc terminal.cc
-       verb_cancel.cc verb_certs.cc verb_compare.cc verb_describe.cc verb_doctor.cc verb_doctor_rdma.cc verb_drain.cc verb_explain.cc verb_get.cc verb_local_run.cc verb_model.cc verb_model_export.cc verb_scale.cc verb_schedule.cc verb_submit.cc
-       verb_table.cc verb_ui.cc verb_validate.cc verb_version.cc verb_watch.cc weights_view.cc worker_places.cc
-       changed_job.cc log_view.cc verb_delete.cc verb_logs.cc verb_pause.cc
-       cells.cc completion.cc contexts.cc full_screen.cc job_charts.cc job_checkpoints.cc job_condition.cc job_metrics.cc job_parts.cc job_report.cc json_columns.cc listing.cc man_page.cc new_job.cc partner_text.cc tensorboard.cc top_feed.cc top_screen.cc
-       verb_checkpoint.cc verb_completion.cc verb_config.cc verb_debug_bundle.cc verb_init.cc verb_man.cc verb_metrics.cc verb_report.cc verb_top.cc verb_wait.cc worker_pace.cc file_lock.cc job_option.cc
-       follow_logs.cc json_path.cc kubectl.cc list_printer.cc submission.cc verb_diff.cc verb_port_forward.cc verb_restart.cc out_file.cc pager.cc verb_admin.cc
-       verb_data_convert.cc verb_data_inspect.cc
+  SRCS cli.cc client/client.cc compare/compare_html.cc compare/compare_output.cc compare/compare_plan.cc compare/compare_text.cc compare/comparison.cc checks/doctor_cluster.cc checks/doctor_tls.cc output/views/doctor_view.cc exit_code.cc client/follow.cc output/format.cc checks/gpu_probe.cc client/job_follower.cc
+       checks/job_checks.cc input/job_input.cc output/job_json.cc output/views/job_workers.cc client/local_run.cc checks/model_checks.cc input/model_source.cc output/views/model_view.cc output/output.cc output/progress.cc output/views/rdma_view.cc output/views/schedule_svg.cc output/views/schedule_view.cc commands/seed_option.cc client/selector.cc client/session.cc output/tables.cc output/terminal.cc
+       commands/jobs/verb_cancel.cc commands/cluster/verb_certs.cc commands/jobs/verb_compare.cc commands/jobs/verb_describe.cc commands/cluster/verb_doctor.cc commands/cluster/verb_doctor_rdma.cc commands/cluster/verb_drain.cc commands/jobs/verb_explain.cc commands/jobs/verb_get.cc commands/jobs/verb_local_run.cc commands/files/verb_model.cc commands/files/verb_model_export.cc commands/jobs/verb_scale.cc commands/files/verb_schedule.cc commands/jobs/verb_submit.cc
+       commands/verb_table.cc commands/cluster/verb_ui.cc commands/jobs/verb_validate.cc commands/cluster/verb_version.cc commands/jobs/verb_watch.cc output/views/weights_view.cc client/worker_places.cc
+       input/changed_job.cc output/views/log_view.cc commands/jobs/verb_delete.cc commands/jobs/verb_logs.cc commands/jobs/verb_pause.cc
+       output/cells.cc commands/completion.cc client/contexts.cc screens/full_screen.cc output/views/job_charts.cc input/job_checkpoints.cc output/views/job_condition.cc output/views/job_metrics.cc client/job_parts.cc output/views/job_report.cc output/json_columns.cc output/listing.cc commands/man_page.cc input/new_job.cc output/views/partner_text.cc output/views/tensorboard.cc screens/top_feed.cc screens/top_screen.cc
+       commands/files/verb_checkpoint.cc commands/verb_completion.cc commands/cluster/verb_config.cc commands/cluster/verb_debug_bundle.cc commands/jobs/verb_init.cc commands/verb_man.cc commands/jobs/verb_metrics.cc commands/jobs/verb_report.cc commands/jobs/verb_top.cc commands/jobs/verb_wait.cc output/views/worker_pace.cc client/file_lock.cc commands/job_option.cc
+       client/follow_logs.cc output/json_path.cc client/kubectl.cc output/list_printer.cc client/submission.cc commands/jobs/verb_diff.cc commands/cluster/verb_port_forward.cc commands/jobs/verb_restart.cc output/out_file.cc output/pager.cc commands/cluster/verb_admin.cc
+       commands/files/verb_data_convert.cc commands/files/verb_data_inspect.cc
   DEPS core core/spec core/schedule model model/onnx model/safetensors model/zoo platform platform/flags proto proto/codec proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web worker/checkpoint worker/data worker/data/image worker/data/formats ggctl/data ggctl/jobfile ggctl/cluster ggctl/doctor ggctl/report ${gpu}
   EXT grpc json cli11
   ABSL status statusor strings str_format time span cord)
-set_property(SOURCE gpu_probe.cc PROPERTY COMPILE_DEFINITIONS $<$<BOOL:${GG_HAVE_CUDA}>:GG_HAVE_CUDA>)
-gg_alone(job_checkpoints.cc)  # its header says why
+set_property(SOURCE checks/gpu_probe.cc PROPERTY COMPILE_DEFINITIONS $<$<BOOL:${GG_HAVE_CUDA}>:GG_HAVE_CUDA>)
+gg_alone(input/job_checkpoints.cc)  # its header says why
 target_compile_definitions(gg_ggctl PRIVATE "GG_VERSION=\"${PROJECT_VERSION}\"")
 gg_binary(ggctl FOLDER ggctl SRCS main.cc)
 target_link_libraries(ggctl PRIVATE gg_ggctl)

@@ -9,7 +9,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "coordinator/service/wire.h"
-#include "coordinator/state/results.h"
+#include "coordinator/state/lifecycle/results.h"
 #include "core/spec/model_rules.h"
 
 namespace gg {

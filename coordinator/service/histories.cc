@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/history/history_sample.h"
-#include "coordinator/state/results.h"
+#include "coordinator/state/lifecycle/results.h"
 
 namespace gg {
 

@@ -3,7 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/service/wire.h"
-#include "coordinator/state/known_checkpoints.h"
+#include "coordinator/state/recovery/known_checkpoints.h"
 #include "coordinator/store/job_codec.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"

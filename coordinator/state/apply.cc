@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "coordinator/state/apply_jobs.h"
-#include "coordinator/state/apply_members.h"
-#include "coordinator/state/apply_reports.h"
-#include "coordinator/state/apply_workers.h"
+#include "coordinator/state/apply/apply_jobs.h"
+#include "coordinator/state/apply/apply_members.h"
+#include "coordinator/state/apply/apply_reports.h"
+#include "coordinator/state/apply/apply_workers.h"
 #include "coordinator/state/event.h"
 
 namespace gg {

@@ -26,7 +26,7 @@ constexpr int64_t kFarApartSteps = 10;
 constexpr absl::string_view kMin = "spec.workers.min";
 constexpr absl::string_view kMax = "spec.workers.max";
 
-// Workers look at the schedule only then (worker/exchange/registry.cc).
+// Workers look at the schedule only then (worker/exchange/algorithms/registry.cc).
 bool HasPartners(const ExchangeSpec& exchange) {
   return IsUsed(exchange, "spec.exchange.schedule");
 }
@@ -53,7 +53,7 @@ bool IsPrime(int64_t n) {
   return n > 1;
 }
 
-// The workers refuse the same, whatever their number (worker/exchange/registry.cc).
+// The workers refuse the same, whatever their number (worker/exchange/algorithms/registry.cc).
 void CheckPayload(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
   if (exchange.payload == "weights") return;
   static constexpr absl::string_view kOfWeights[] = {"d-psgd", "sgp", "gosgd", "ad-psgd", "easgd"};

@@ -13,7 +13,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/string_view.h"
 #include "worker/data/dataset.h"
-#include "worker/data/sample_set.h"
+#include "worker/samples/sample_set.h"
 
 namespace gg {
 

@@ -2,9 +2,9 @@
 #include "kernels/onednn/onednn_device.h"
 
 #include "absl/strings/str_cat.h"
-#include "kernels/onednn/ops/choices.h"
 #include "kernels/onednn/ops/moves.h"
 #include "kernels/onednn/ops/prepare.h"
+#include "kernels/onednn/ops/tuning/choices.h"
 #include "kernels/reference/cpu_device.h"
 
 namespace gg {

@@ -14,7 +14,7 @@ class Bag:
 
     @staticmethod
     def parse(text):
-        """As worker/daemon/sample_log.h writes them."""
+        """As worker/job/sample_log.h writes them."""
         bits, *again = text.split(",")
         return sum((Bag.of_bits(1 << int(sample)) for sample in again), Bag.of_bits(int.from_bytes(bytes.fromhex(bits), "little")))
 

@@ -7,7 +7,7 @@ import dataclasses
 import readings
 from bag import Bag, total
 
-EPOCHS_LEFT_OPEN = 10  # at least: worker/train/open_epochs.h
+EPOCHS_LEFT_OPEN = 10  # at least: worker/engine/open_epochs.h
 
 ONCE = "read"
 FILLER = "again: to fill a last batch"

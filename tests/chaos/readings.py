@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who has got, read and traded which samples, as the workers' logs tell it (worker/daemon/sample_log.h). Nothing is judged here."""
+"""Who has got, read and traded which samples, as the workers' logs tell it (worker/job/sample_log.h). Nothing is judged here."""
 import collections
 import dataclasses
 

@@ -14,8 +14,8 @@
 #include "absl/strings/string_view.h"
 #include "kernels/device.h"
 #include "model/zoo/zoo.h"
+#include "worker/arena/param_arena.h"
 #include "worker/nn/network.h"
-#include "worker/nn/param_arena.h"
 
 namespace gg {
 

@@ -120,7 +120,7 @@ class EpochCluster {
     clock_.Compute(stopped ? length + stop.until() - std::max(now, stop.from) : length);
   }
 
-  // In the order of worker/train/step_loop.h and trainer.h.
+  // In the order of worker/engine/step_loop.h and trainer.h.
   void Train(Rank r) {
     SampleRing& ring = *rings_[static_cast<size_t>(r)];
     SimWorker& worker = *workers_[static_cast<size_t>(r)];

@@ -11,10 +11,10 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "coordinator/state/results.h"
+#include "coordinator/state/lifecycle/results.h"
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
-#include "worker/exchange/gosgd.h"
+#include "worker/exchange/algorithms/gosgd.h"
 
 namespace gg {
 namespace {

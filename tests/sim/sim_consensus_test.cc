@@ -10,7 +10,7 @@
 #include <tuple>
 #include <vector>
 
-#include "coordinator/state/results.h"
+#include "coordinator/state/lifecycle/results.h"
 #include "gtest/gtest.h"
 #include "tests/support/dense_cluster.h"
 #include "tests/support/sim_cluster.h"

@@ -18,7 +18,7 @@ constexpr double kDeadlineSeconds = 2;
 
 class SimDamage : public testing::TestWithParam<SimMethod> {
  protected:
-  // Messages that are paced (worker/exchange/inflight.h), and small ones.
+  // Messages that are paced (worker/exchange/messaging/inflight.h), and small ones.
   static SimScenario Scenario(bool paced) {
     SimScenario scenario = ScenarioOf(GetParam(), kSize, /*steps=*/16, kDeadlineSeconds);
     if (paced) scenario.model.blocks = {40, 5000, 17};

@@ -14,7 +14,7 @@
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_oracle.h"
 #include "worker/collective/plan.h"
-#include "worker/exchange/round_notes.h"
+#include "worker/exchange/messaging/round_notes.h"
 
 namespace gg {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
-#include "worker/exchange/inflight.h"
+#include "worker/exchange/messaging/inflight.h"
 
 namespace gg {
 namespace {
@@ -39,7 +39,7 @@ class Frozen : public testing::TestWithParam<std::tuple<int, const char*>> {
     scenario.average = false;
     scenario.spec.payload = "weights-momentum";
     const std::string what = std::get<1>(GetParam());
-    // Large enough to be paced (worker/exchange/inflight.h).
+    // Large enough to be paced (worker/exchange/messaging/inflight.h).
     if (what == "paced") scenario.model.blocks = {4'200};
     if (what == "d-psgd") {
       scenario.spec.algorithm = what;

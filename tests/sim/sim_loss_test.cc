@@ -16,8 +16,8 @@
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
 #include "worker/collective/plan.h"
-#include "worker/exchange/gosgd.h"
-#include "worker/exchange/round_notes.h"
+#include "worker/exchange/algorithms/gosgd.h"
+#include "worker/exchange/messaging/round_notes.h"
 
 namespace gg {
 namespace {

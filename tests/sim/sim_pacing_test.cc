@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Large messages wait until their receiver has got those of the round before (worker/exchange/inflight.h), in whole
+// Large messages wait until their receiver has got those of the round before (worker/exchange/messaging/inflight.h), in whole
 // clusters: late, in disorder, with words that are lost, on threads.
 #include <map>
 #include <set>
@@ -12,7 +12,7 @@
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_method.h"
 #include "tests/support/sim_threads.h"
-#include "worker/exchange/inflight.h"
+#include "worker/exchange/messaging/inflight.h"
 
 namespace gg {
 namespace {

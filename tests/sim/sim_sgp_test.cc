@@ -13,7 +13,7 @@
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_mean.h"
-#include "worker/exchange/round_notes.h"
+#include "worker/exchange/messaging/round_notes.h"
 #include "worker/exchange/schedule_of.h"
 
 namespace gg {

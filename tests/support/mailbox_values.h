@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "worker/exchange/mailbox.h"
-#include "worker/exchange/round_notes.h"
+#include "worker/exchange/messaging/mailbox.h"
+#include "worker/exchange/messaging/round_notes.h"
 
 namespace gg {
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Values as people read them, in the forms that ggctl has (ggctl/format.cc). Null is what nobody has reported.
+// Values as people read them, in the forms that ggctl has (ggctl/output/format.cc). Null is what nobody has reported.
 
 export const NONE = '–';
 

@@ -15,7 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "core/status.h"
-#include "worker/data/sample_set.h"
+#include "worker/samples/sample_set.h"
 
 namespace gg {
 namespace {

@@ -16,8 +16,8 @@
 #include "absl/status/statusor.h"
 #include "core/spec/job_spec.h"
 #include "model/graph.h"
-#include "worker/checkpoint/replica_copy.h"
-#include "worker/nn/param_arena.h"
+#include "worker/arena/param_arena.h"
+#include "worker/engine/state/replica_copy.h"
 
 namespace gg {
 

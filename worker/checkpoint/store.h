@@ -18,7 +18,7 @@
 #include "core/ids.h"
 #include "model/graph.h"
 #include "worker/checkpoint/manifest.h"
-#include "worker/checkpoint/replica_copy.h"
+#include "worker/engine/state/replica_copy.h"
 
 namespace gg {
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_library(worker/daemon
-  SRCS environment.cc final_model.cc fingerprint.cc flags.cc gpu_watch.cc job_checkpoints.cc job_device.cc job_meetings.cc job_files.cc job_model.cc job_orders.cc job_reporter.cc
-       job_run.cc job_runner.cc job_transport.cc job_view.cc pair_watch.cc pair_ways.cc peer_probe.cc peer_reach.cc rdma_start.cc roll_call.cc sample_log.cc saved_model.cc worker_daemon.cc
+  SRCS environment.cc ../engine/final_model.cc ../engine/fingerprint.cc flags.cc ../job/gpu_watch.cc ../job/job_checkpoints.cc ../job/job_device.cc ../job/job_meetings.cc ../job/job_files.cc ../engine/job_model.cc ../job/job_orders.cc ../job/job_reporter.cc
+       ../job/job_run.cc ../job/job_runner.cc ../job/job_transport.cc ../job/job_view.cc ../job/pair_watch.cc ../job/pair_ways.cc peer_probe.cc peer_reach.cc rdma_start.cc ../job/roll_call.cc ../job/sample_log.cc ../job/saved_model.cc worker_daemon.cc
        log_reader.cc
   DEPS core core/spec core/schedule core/metrics platform platform/flags model model/onnx model/safetensors kernels kernels/registry telemetry telemetry/grpc proto
        proto/codec worker/nn worker/nn/models worker/data worker/data/formats worker/data/formats/registry worker/optim worker/exchange worker/train worker/checkpoint

@@ -27,12 +27,12 @@
 #include "telemetry/port_file.h"
 #include "telemetry/prometheus_sink.h"
 #include "worker/control/agent.h"
-#include "worker/daemon/gpu_watch.h"
-#include "worker/daemon/job_runner.h"
 #include "worker/daemon/log_reader.h"
 #include "worker/daemon/peer_probe.h"
 #include "worker/daemon/rdma_start.h"
-#include "worker/daemon/saved_model.h"
+#include "worker/job/gpu_watch.h"
+#include "worker/job/job_runner.h"
+#include "worker/job/saved_model.h"
 #include "worker/transport/grpc/grpc_transport.h"
 
 namespace gg {

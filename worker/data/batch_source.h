@@ -21,8 +21,8 @@
 #include "absl/time/time.h"
 #include "absl/types/span.h"
 #include "worker/data/sample_loader.h"
-#include "worker/data/sample_set.h"
 #include "worker/data/shard_store.h"
+#include "worker/samples/sample_set.h"
 
 namespace gg {
 

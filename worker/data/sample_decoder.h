@@ -15,7 +15,7 @@
 #include "absl/types/span.h"
 #include "core/spec/job_spec.h"
 #include "worker/data/dataset.h"
-#include "worker/data/sample_set.h"
+#include "worker/samples/sample_set.h"
 
 namespace gg {
 

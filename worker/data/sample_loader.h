@@ -21,7 +21,7 @@
 #include "worker/data/bad_records.h"
 #include "worker/data/dataset.h"
 #include "worker/data/sample_decoder.h"
-#include "worker/data/sample_set.h"
+#include "worker/samples/sample_set.h"
 
 namespace gg {
 

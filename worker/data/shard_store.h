@@ -18,7 +18,7 @@
 #include "core/sync.h"
 #include "worker/data/dataset.h"
 #include "worker/data/record_pool.h"
-#include "worker/data/sample_set.h"
+#include "worker/samples/sample_set.h"
 
 namespace gg {
 

@@ -34,7 +34,7 @@
 #include "core/schedule/schedule.h"
 #include "core/spec/job_spec.h"
 #include "kernels/device.h"
-#include "worker/nn/param_arena.h"
+#include "worker/arena/param_arena.h"
 #include "worker/transport/transport.h"
 
 namespace gg {

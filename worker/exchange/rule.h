@@ -13,7 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "core/spec/job_spec.h"
-#include "worker/nn/param_arena.h"
+#include "worker/arena/param_arena.h"
 #include "worker/wire/encoding.h"
 
 namespace gg {

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_library(worker/nn
-  SRCS param_arena.cc
+  SRCS ../arena/param_arena.cc
   DEPS core core/spec kernels model
   ABSL status statusor strings span function_ref)
 add_subdirectory(plan)

@@ -20,7 +20,7 @@
 #include "kernels/device.h"
 #include "kernels/tensor.h"
 #include "model/graph.h"
-#include "worker/nn/param_arena.h"
+#include "worker/arena/param_arena.h"
 
 namespace gg {
 

@@ -17,7 +17,7 @@
 #include "core/spec/job_spec.h"
 #include "kernels/device.h"
 #include "kernels/loss_scale.h"
-#include "worker/nn/param_arena.h"
+#include "worker/arena/param_arena.h"
 
 namespace gg {
 

@@ -14,7 +14,7 @@
 #include "absl/strings/string_view.h"
 #include "core/spec/job_spec.h"
 #include "kernels/device.h"
-#include "worker/nn/param_arena.h"
+#include "worker/arena/param_arena.h"
 
 namespace gg {
 

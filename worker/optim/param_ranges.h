@@ -11,7 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "core/spec/job_spec.h"
-#include "worker/nn/param_arena.h"
+#include "worker/arena/param_arena.h"
 
 namespace gg {
 

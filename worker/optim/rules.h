@@ -16,7 +16,7 @@
 #include "absl/status/statusor.h"
 #include "core/spec/job_spec.h"
 #include "kernels/device.h"
-#include "worker/nn/param_arena.h"
+#include "worker/arena/param_arena.h"
 #include "worker/optim/optimizer.h"
 #include "worker/optim/param_ranges.h"
 

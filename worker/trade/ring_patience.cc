@@ -9,7 +9,7 @@ void RingPatience::Spend(absl::Time begin, absl::Time end) {
   if (adaptive_ && LateByHabit(waited, begin - step_ended_)) long_waits_ = deadline_;
 }
 
-// After a wait that followed `step` without one. As for partners of the exchange (worker/exchange/arrivals.h).
+// After a wait that followed `step` without one. As for partners of the exchange (worker/exchange/health/arrivals.h).
 bool RingPatience::LateByHabit(absl::Duration waited, absl::Duration step) {
   constexpr int kHabit = 5, kLateBySteps = 2;
   const bool late = waited >= kLateBySteps * step;

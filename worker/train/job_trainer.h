@@ -13,15 +13,15 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "core/sync.h"
+#include "worker/elastic/view_entry.h"
+#include "worker/engine/evaluate.h"
+#include "worker/engine/sample_feed.h"
+#include "worker/engine/step_loop.h"
+#include "worker/engine/updater.h"
 #include "worker/exchange/exchange.h"
-#include "worker/train/evaluate.h"
 #include "worker/train/progress_meter.h"
-#include "worker/train/sample_feed.h"
-#include "worker/train/step_loop.h"
 #include "worker/train/step_numbers.h"
 #include "worker/train/trainer.h"
-#include "worker/train/updater.h"
-#include "worker/train/view_entry.h"
 
 namespace gg {
 

@@ -8,9 +8,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "worker/engine/open_epochs.h"
 #include "worker/train/checkpoint_due.h"
 #include "worker/train/job_trainer.h"
-#include "worker/train/open_epochs.h"
 
 namespace gg {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "worker/data/deal.h"
+#include "worker/samples/deal.h"
 
 namespace gg {
 namespace {

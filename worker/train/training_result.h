@@ -13,8 +13,8 @@
 #include "absl/status/status.h"
 #include "core/metrics/sink.h"
 #include "kernels/device.h"
+#include "worker/arena/param_arena.h"
 #include "worker/exchange/exchange.h"
-#include "worker/nn/param_arena.h"
 #include "worker/trade/sample_ring.h"
 #include "worker/train/phase_timer.h"
 

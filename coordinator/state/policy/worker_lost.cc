@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "coordinator/state/checkpoints.h"
-#include "coordinator/state/job_life.h"
-#include "coordinator/state/orders.h"
-#include "coordinator/state/regroup.h"
+#include "coordinator/state/lifecycle/job_life.h"
+#include "coordinator/state/lifecycle/orders.h"
+#include "coordinator/state/members/regroup.h"
+#include "coordinator/state/recovery/checkpoints.h"
 
 namespace gg {
 namespace {

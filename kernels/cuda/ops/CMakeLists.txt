@@ -9,8 +9,8 @@ gg_batch(kernels kernels.cu ${kernels})
 gg_library(kernels/cuda/ops
   SRCS
     ${kernels}
-    convolution.cc convolution_ways.cc cuda_kernel.cc cudnn_activation.cc cudnn_batch_norm.cc cudnn_lrn.cc cudnn_ops.cc
-    cudnn_pooling.cc descriptors.cc identity.cc linear.cc matmul.cc prepare.cc products.cc
+    cudnn/convolution.cc cudnn/convolution_ways.cc cuda_kernel.cc cudnn/cudnn_activation.cc cudnn/cudnn_batch_norm.cc cudnn/cudnn_lrn.cc cudnn/cudnn_ops.cc
+    cudnn/cudnn_pooling.cc cudnn/descriptors.cc identity.cc linear.cc matmul.cc prepare.cc products.cc
   DEPS core model model/ops kernels kernels/reference/ops kernels/cuda/base
   EXT cuda
   ABSL status statusor strings span)

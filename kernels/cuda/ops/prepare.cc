@@ -3,7 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
-#include "kernels/cuda/ops/cudnn_ops.h"
+#include "kernels/cuda/ops/cudnn/cudnn_ops.h"
 #include "kernels/cuda/ops/factories.h"
 #include "kernels/kernel_checks.h"
 #include "kernels/reference/ops/fused.h"

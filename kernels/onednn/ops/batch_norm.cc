@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "core/status.h"
-#include "kernels/onednn/ops/channel_loops.h"
 #include "kernels/onednn/ops/channel_view.h"
 #include "kernels/onednn/ops/fused.h"
+#include "kernels/onednn/ops/passes/channel_loops.h"
 #include "kernels/onednn/ops/program.h"
 #include "model/ops/elementwise.h"
 

@@ -12,8 +12,8 @@
 #include <array>
 #include <cstdint>
 
-#include "kernels/onednn/ops/channel_loops.h"
 #include "kernels/onednn/ops/layout.h"
+#include "kernels/onednn/ops/passes/channel_loops.h"
 #include "kernels/tensor.h"
 
 namespace gg::onednn {

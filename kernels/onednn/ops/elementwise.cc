@@ -11,7 +11,7 @@
 #include "kernels/onednn/ops/fused.h"
 #include "kernels/onednn/ops/gate.h"
 #include "kernels/onednn/ops/layout.h"
-#include "kernels/onednn/ops/loops.h"
+#include "kernels/onednn/ops/passes/loops.h"
 #include "kernels/onednn/ops/program.h"
 
 namespace gg::onednn {

@@ -2,7 +2,7 @@
 #include "kernels/onednn/ops/fused.h"
 
 #include "kernels/onednn/ops/layout.h"
-#include "kernels/onednn/ops/loops.h"
+#include "kernels/onednn/ops/passes/loops.h"
 #include "model/ops/elementwise.h"
 
 namespace gg::onednn {

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <memory>
 
-#include "kernels/onednn/ops/channel_loops.h"
 #include "kernels/onednn/ops/channel_view.h"
+#include "kernels/onednn/ops/passes/channel_loops.h"
 #include "kernels/onednn/ops/program.h"
 
 namespace gg::onednn {

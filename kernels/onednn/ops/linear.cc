@@ -11,12 +11,12 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "kernels/onednn/base/sgemm.h"
-#include "kernels/onednn/ops/choices.h"
 #include "kernels/onednn/ops/fused.h"
 #include "kernels/onednn/ops/layout.h"
 #include "kernels/onednn/ops/packed_weights.h"
-#include "kernels/onednn/ops/product_passes.h"
+#include "kernels/onednn/ops/passes/product_passes.h"
 #include "kernels/onednn/ops/program.h"
+#include "kernels/onednn/ops/tuning/choices.h"
 
 namespace gg::onednn {
 namespace {

@@ -5,16 +5,16 @@
 #include "core/status.h"
 #include "kernels/kernel_checks.h"
 #include "kernels/onednn/ops/batch_norm.h"
-#include "kernels/onednn/ops/choices.h"
 #include "kernels/onednn/ops/convolution.h"
 #include "kernels/onednn/ops/elementwise.h"
 #include "kernels/onednn/ops/fused.h"
 #include "kernels/onednn/ops/linear.h"
 #include "kernels/onednn/ops/matmul.h"
-#include "kernels/onednn/ops/moving.h"
 #include "kernels/onednn/ops/normalization.h"
+#include "kernels/onednn/ops/passes/moving.h"
 #include "kernels/onednn/ops/pool.h"
 #include "kernels/onednn/ops/softmax.h"
+#include "kernels/onednn/ops/tuning/choices.h"
 
 namespace gg::onednn {
 namespace {

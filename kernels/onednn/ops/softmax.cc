@@ -5,7 +5,7 @@
 
 #include "core/status.h"
 #include "kernels/onednn/ops/layout.h"
-#include "kernels/onednn/ops/loops.h"
+#include "kernels/onednn/ops/passes/loops.h"
 #include "kernels/onednn/ops/program.h"
 
 namespace gg::onednn {

@@ -14,7 +14,7 @@
 #include "tests/support/inproc_peers.h"
 #include "tests/support/mailbox_values.h"
 #include "tests/support/sim_threads.h"
-#include "worker/exchange/mailbox.h"
+#include "worker/exchange/messaging/mailbox.h"
 
 namespace gg {
 namespace {

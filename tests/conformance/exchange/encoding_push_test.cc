@@ -17,7 +17,7 @@
 #include "tests/support/encoding_bounds.h"
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_threads.h"
-#include "worker/exchange/gosgd.h"
+#include "worker/exchange/algorithms/gosgd.h"
 
 namespace gg {
 namespace {

@@ -14,7 +14,7 @@
 #include "tests/support/encoding_bounds.h"
 #include "tests/support/mean_kept.h"
 #include "tests/support/sim_threads.h"
-#include "worker/exchange/units.h"
+#include "worker/exchange/messaging/units.h"
 #include "worker/wire/float_link.h"
 
 namespace gg {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A worker's process in virtual time: the daemon's own way of doing jobs (worker/daemon/job_runner.h) behind a control stream that
+// A worker's process in virtual time: the daemon's own way of doing jobs (worker/job/job_runner.h) behind a control stream that
 // takes time and breaks. It keeps to what worker/control promises: it registers anew with its job, and says again what it has said.
 //
 // Thread-safety: as SimClock.
@@ -19,7 +19,7 @@
 #include "tests/sim/cluster/wrong_clock.h"
 #include "tests/support/sim_clock.h"
 #include "worker/control/job_record.h"
-#include "worker/daemon/job_runner.h"
+#include "worker/job/job_runner.h"
 
 namespace gg {
 

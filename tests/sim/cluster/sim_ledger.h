@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What becomes of each sample of a job, from what its workers log (worker/daemon/sample_log.h). In each epoch:
+// What becomes of each sample of a job, from what its workers log (worker/job/sample_log.h). In each epoch:
 //  - what the members take for read, by a muster or from a checkpoint, somebody has read;
 //  - nothing that a member has read is dealt again;
 //  - all the rest is dealt, each sample to one member;
@@ -23,7 +23,7 @@
 #include "absl/strings/string_view.h"
 #include "core/spec/job_spec.h"
 #include "telemetry/logging.h"
-#include "worker/data/sample_set.h"
+#include "worker/samples/sample_set.h"
 
 namespace gg {
 

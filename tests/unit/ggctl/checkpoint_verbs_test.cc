@@ -13,8 +13,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/fail_points.h"
-#include "ggctl/job_checkpoints.h"
-#include "ggctl/shell_word.h"
+#include "ggctl/input/job_checkpoints.h"
+#include "ggctl/output/shell_word.h"
 #include "model/initial.h"
 #include "model/safetensors/weights.h"
 #include "model/zoo/zoo.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "ggctl/client.h"
+#include "ggctl/client/client.h"
 
 #include <gmock/gmock.h>
 #include <grpcpp/server_posix.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A comparison as a page.
-#include "ggctl/compare_html.h"
+#include "ggctl/compare/compare_html.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Where the result of a comparison goes.
-#include "ggctl/compare_output.h"
+#include "ggctl/compare/compare_output.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

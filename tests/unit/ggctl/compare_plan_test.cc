@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the list of --algorithms says.
-#include "ggctl/compare_plan.h"
+#include "ggctl/compare/compare_plan.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A comparison as a document and as tables.
-#include "ggctl/compare_text.h"
+#include "ggctl/compare/compare_text.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "core/spec/job_spec.h"
-#include "ggctl/compare_html.h"
-#include "ggctl/follow.h"
+#include "ggctl/client/follow.h"
+#include "ggctl/compare/compare_html.h"
 #include "proto/codec/job_spec_codec.h"
 #include "tests/unit/ggctl/two_methods.h"
 #include "tests/unit/ggctl/xml.h"

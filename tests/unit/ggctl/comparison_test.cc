@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the outcomes of the runs of a comparison come to.
-#include "ggctl/comparison.h"
+#include "ggctl/compare/comparison.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <cmath>
 
-#include "ggctl/compare_text.h"
+#include "ggctl/compare/compare_text.h"
 #include "tests/unit/ggctl/two_methods.h"
 
 namespace gg {

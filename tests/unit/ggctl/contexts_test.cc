@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The clusters that a user has named, and which one a command is for.
-#include "ggctl/contexts.h"
+#include "ggctl/client/contexts.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "ggctl/file_lock.h"
+#include "ggctl/client/file_lock.h"
 #include "tests/unit/ggctl/golden.h"
 #include "tests/unit/ggctl/verbs_fixture.h"
 

@@ -14,7 +14,7 @@
 #include "ggctl/doctor/gpu.h"
 #include "ggctl/doctor/machine.h"
 #include "ggctl/doctor/network.h"
-#include "ggctl/doctor_view.h"
+#include "ggctl/output/views/doctor_view.h"
 #include "proto/codec/version.h"
 #include "tests/support/ggctl_result.h"
 #include "tests/unit/ggctl/golden.h"

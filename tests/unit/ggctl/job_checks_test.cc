@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What is said of a job before anything runs, though the job file alone does not tell.
-#include "ggctl/job_checks.h"
+#include "ggctl/checks/job_checks.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A job as a page, in all the states in which people ask for one.
-#include "ggctl/job_report.h"
+#include "ggctl/output/views/job_report.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -13,8 +13,8 @@
 #include <sstream>
 #include <string>
 
-#include "ggctl/job_metrics.h"
-#include "ggctl/worker_pace.h"
+#include "ggctl/output/views/job_metrics.h"
+#include "ggctl/output/views/worker_pace.h"
 #include "tests/unit/ggctl/job_history.h"
 #include "tests/unit/ggctl/verbs_fixture.h"
 #include "tests/unit/ggctl/xml.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "ggctl/json_path.h"
+#include "ggctl/output/json_path.h"
 
 #include <gtest/gtest.h>
 

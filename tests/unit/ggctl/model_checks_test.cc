@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What is said of a network of one's own before anything runs.
-#include "ggctl/model_checks.h"
+#include "ggctl/checks/model_checks.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "ggctl/job_checks.h"
+#include "ggctl/checks/job_checks.h"
 #include "platform/cpu_features.h"
 #include "platform/nvidia.h"
 #include "tests/support/ggctl_result.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The job file that `ggctl init` writes.
-#include "ggctl/new_job.h"
+#include "ggctl/input/new_job.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "ggctl/progress.h"
+#include "ggctl/output/progress.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

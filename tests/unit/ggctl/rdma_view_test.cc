@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // `ggctl doctor rdma`, and what it shows of made-up devices.
-#include "ggctl/rdma_view.h"
+#include "ggctl/output/views/rdma_view.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "ggctl/release_skew.h"
+#include "ggctl/client/release_skew.h"
 
 #include <gtest/gtest.h>
 

@@ -8,9 +8,9 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "ggctl/job_condition.h"
-#include "ggctl/json_columns.h"
-#include "ggctl/tensorboard.h"
+#include "ggctl/output/json_columns.h"
+#include "ggctl/output/views/job_condition.h"
+#include "ggctl/output/views/tensorboard.h"
 #include "tests/unit/ggctl/verbs_fixture.h"
 
 namespace gg {

@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
-#include "ggctl/cells.h"
-#include "ggctl/format.h"
-#include "ggctl/full_screen.h"
-#include "ggctl/partner_text.h"
-#include "ggctl/top_screen.h"
+#include "ggctl/output/cells.h"
+#include "ggctl/output/format.h"
+#include "ggctl/output/views/partner_text.h"
+#include "ggctl/screens/full_screen.h"
+#include "ggctl/screens/top_screen.h"
 #include "tests/unit/ggctl/job_history.h"
 #include "tests/unit/ggctl/verbs_fixture.h"
 

@@ -6,8 +6,8 @@
 
 #include <cstdint>
 
-#include "ggctl/compare_plan.h"
-#include "ggctl/comparison.h"
+#include "ggctl/compare/compare_plan.h"
+#include "ggctl/compare/comparison.h"
 #include "tests/unit/ggctl/fake_job_service.h"
 
 namespace gg {

@@ -16,7 +16,7 @@
 #include "core/clock.h"
 #include "core/log_text.h"
 #include "ggctl/cli.h"
-#include "ggctl/shell_word.h"
+#include "ggctl/output/shell_word.h"
 #include "tests/support/ggctl_result.h"
 #include "tests/unit/ggctl/fake_job_service.h"
 #include "tests/unit/ggctl/golden.h"

@@ -15,7 +15,7 @@
 #include "absl/status/statusor.h"
 #include "kernels/device.h"
 #include "model/graph.h"
-#include "worker/nn/param_arena.h"
+#include "worker/arena/param_arena.h"
 
 namespace gg::plan {
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Workers keep the newest checkpoints. What they tell of them comes in any order, some of it twice, and some late.
-#include "coordinator/state/known_checkpoints.h"
+#include "coordinator/state/recovery/known_checkpoints.h"
 
 #include <algorithm>
 #include <map>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "coordinator/state/results.h"
+#include "coordinator/state/lifecycle/results.h"
 
 #include <cmath>
 #include <string>

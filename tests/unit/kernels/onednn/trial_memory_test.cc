@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "kernels/onednn/ops/trial_memory.h"
+#include "kernels/onednn/ops/tuning/trial_memory.h"
 
 #include "gtest/gtest.h"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/daemon/fingerprint.h"
+#include "worker/engine/fingerprint.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/daemon/gpu_watch.h"
+#include "worker/job/gpu_watch.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/daemon/job_device.h"
+#include "worker/job/job_device.h"
 
 #include "gtest/gtest.h"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/daemon/job_files.h"
+#include "worker/job/job_files.h"
 #include "tests/support/test_files.h"
 
 #include <gmock/gmock.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Runners ordered about by the test in the coordinator's place.
-#include "worker/daemon/job_runner.h"
+#include "worker/job/job_runner.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/daemon/job_transport.h"
+#include "worker/job/job_transport.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -18,7 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
-#include "worker/daemon/job_runner.h"
+#include "worker/job/job_runner.h"
 #include "worker/transport/inproc/inproc_transport.h"
 
 namespace gg {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/daemon/pair_ways.h"
+#include "worker/job/pair_ways.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/data/deal.h"
+#include "worker/samples/deal.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/exchange/arrivals.h"
+#include "worker/exchange/health/arrivals.h"
 
 #include "gtest/gtest.h"
 

@@ -8,7 +8,7 @@
 #include "gtest/gtest.h"
 #include "kernels/reference/reference_device.h"
 #include "tests/support/sim_cluster.h"
-#include "worker/exchange/ring_average.h"
+#include "worker/exchange/average/ring_average.h"
 
 namespace gg {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
-#include "worker/exchange/round_notes.h"
+#include "worker/exchange/messaging/round_notes.h"
 
 namespace gg {
 namespace {

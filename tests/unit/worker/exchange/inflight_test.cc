@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/exchange/inflight.h"
+#include "worker/exchange/messaging/inflight.h"
 
 #include <utility>
 #include <vector>
@@ -7,7 +7,7 @@
 #include "gtest/gtest.h"
 #include "kernels/reference/reference_device.h"
 #include "tests/support/holding_group.h"
-#include "worker/exchange/round_notes.h"
+#include "worker/exchange/messaging/round_notes.h"
 
 namespace gg {
 namespace {

@@ -9,7 +9,7 @@
 #include "kernels/reference/reference_device.h"
 #include "tests/support/holding_group.h"
 #include "tests/support/mailbox_values.h"
-#include "worker/exchange/mailbox.h"
+#include "worker/exchange/messaging/mailbox.h"
 
 namespace gg {
 namespace {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/exchange/mailbox.h"
+#include "worker/exchange/messaging/mailbox.h"
 
 #include <algorithm>
 #include <array>
@@ -14,7 +14,7 @@
 #include "tests/support/inproc_peers.h"
 #include "tests/support/mailbox_values.h"
 #include "tests/support/sim_network.h"
-#include "worker/exchange/round_notes.h"
+#include "worker/exchange/messaging/round_notes.h"
 
 namespace gg {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
-#include "worker/exchange/partner_watch.h"
+#include "worker/exchange/health/partner_watch.h"
 
 namespace gg {
 namespace {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/exchange/partners_ahead.h"
+#include "worker/exchange/health/partners_ahead.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/exchange/peer_health.h"
+#include "worker/exchange/health/peer_health.h"
 
 #include "gtest/gtest.h"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/exchange/receipt_guard.h"
+#include "worker/exchange/health/receipt_guard.h"
 
 #include <cmath>
 #include <limits>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/exchange/round_notes.h"
+#include "worker/exchange/messaging/round_notes.h"
 
 #include <array>
 #include <cstring>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/exchange/share_ledger.h"
+#include "worker/exchange/algorithms/share_ledger.h"
 
 #include <limits>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/exchange/units.h"
+#include "worker/exchange/messaging/units.h"
 
 #include <cmath>
 #include <limits>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/nn/param_arena.h"
+#include "worker/arena/param_arena.h"
 
 #include "gtest/gtest.h"
 

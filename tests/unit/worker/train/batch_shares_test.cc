@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/train/batch_shares.h"
+#include "worker/elastic/batch_shares.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

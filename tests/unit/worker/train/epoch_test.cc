@@ -16,7 +16,7 @@
 #include "kernels/reference/reference_device.h"
 #include "tests/support/inproc_peers.h"
 #include "tests/unit/worker/train/reading_network.h"
-#include "worker/train/open_epochs.h"
+#include "worker/engine/open_epochs.h"
 #include "worker/train/trainer.h"
 
 namespace gg {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/train/model_handover.h"
+#include "worker/elastic/model_handover.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

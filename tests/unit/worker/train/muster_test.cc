@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/train/muster.h"
+#include "worker/elastic/muster.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -16,7 +16,7 @@
 #include "tests/support/inproc_peers.h"
 #include "tests/support/sim_clock.h"
 #include "tests/support/sim_network.h"
-#include "worker/train/standing.h"
+#include "worker/elastic/standing.h"
 
 namespace gg {
 namespace {

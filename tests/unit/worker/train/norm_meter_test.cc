@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/train/norm_meter.h"
+#include "worker/engine/norm_meter.h"
 
 #include <algorithm>
 #include <cmath>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What counts how much when workers meet again that have trained apart: their standings alone, through many views.
-#include "worker/train/standing.h"
+#include "worker/elastic/standing.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/train/step_loop.h"
+#include "worker/engine/step_loop.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -15,7 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "tests/support/fake_clock.h"
-#include "worker/train/step_loop.h"
+#include "worker/engine/step_loop.h"
 
 namespace gg {
 

@@ -18,7 +18,7 @@
 #include "tests/support/graph_maker.h"
 #include "tests/support/inproc_peers.h"
 #include "tests/unit/worker/train/trainer_jobs.h"
-#include "worker/train/batch_shares.h"
+#include "worker/elastic/batch_shares.h"
 
 namespace gg {
 namespace {

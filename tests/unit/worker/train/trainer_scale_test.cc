@@ -12,7 +12,7 @@
 #include "gtest/gtest.h"
 #include "kernels/reference/cpu_device.h"
 #include "tests/unit/worker/train/trainer_jobs.h"
-#include "worker/train/updater.h"
+#include "worker/engine/updater.h"
 
 namespace gg {
 namespace {

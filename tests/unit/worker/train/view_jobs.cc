@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "kernels/host_view.h"
 #include "kernels/reference/reference_device.h"
-#include "worker/train/muster.h"
+#include "worker/elastic/muster.h"
 
 namespace gg {
 namespace {

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "coordinator/state/apply/apply_members.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "coordinator/state/apply/apply_parts.h"
+#include "coordinator/state/members/sides.h"
+
+namespace gg {
+namespace {
+
+// 10 s, 20 s, ... 5 minutes; from the start again after a quiet time. Whom the others have not reached at all would stop them again for
+// as long as they try, and seldom is another one soon: 5 minutes at once.
+void SendToRest(const std::string& worker_id, bool reached, absl::Time now, Job* job) {
+  constexpr absl::Duration kFirst = absl::Seconds(10), kLongest = absl::Minutes(5);
+  std::erase_if(job->resting,
+                [&](const auto& entry) { return entry.second.until + kLongest < now; });
+  Rest& rest = job->resting[worker_id];
+  if (!reached) rest.times = std::max(rest.times, 5);
+  rest.until = now + std::min(kFirst * (1 << std::min(rest.times, 5)), kLongest);
+  ++rest.times;
+}
+
+JobMember* FindById(const std::string& worker_id, std::vector<JobMember>* members) {
+  const auto member = std::find_if(members->begin(), members->end(), [&](const JobMember& m) {
+    return m.worker.worker_id == worker_id;
+  });
+  return member == members->end() ? nullptr : &*member;
+}
+
+// A worker that becomes a member. A restarted coordinator knows of it what the event says.
+JobMember TakeNewcomer(const WorkerInfo& info, absl::Time now, Job* job) {
+  JobMember member;
+  member.midway = true;
+  if (const auto newcomer = job->newcomers.find(info.worker_id); newcomer != job->newcomers.end()) {
+    member = std::move(newcomer->second.member);
+    job->newcomers.erase(newcomer);
+  }
+  std::erase_if(job->gone,
+                [&](const JobMember& m) { return m.worker.worker_id == info.worker_id; });
+  member.joined = now;
+  return member;
+}
+
+// What was said of its model, and of its partners, was about the view before.
+void ForgetView(JobMember* member) {
+  member->sickness.clear();
+  member->refused_by.clear();
+  member->misses.clear();
+  member->sick_since = absl::InfiniteFuture();
+  member->progress.pairing.reset();
+}
+
+// Keeps the job's curve when the last witness of its early epochs leaves.
+void InheritEpochs(const JobMember& leaver, std::vector<JobMember>* members) {
+  if (members->empty() || !std::ranges::all_of(*members, &JobMember::midway)) return;
+  for (const auto& report : leaver.epochs) {
+    const auto has_it = [&](const JobMember& m) { return m.epochs.contains(report.first); };
+    if (std::ranges::none_of(*members, has_it)) members->front().epochs.insert(report);
+  }
+}
+
+}  // namespace
+
+void MembersApplier::operator()(const event::JobRegrouped& e) const {
+  Job* job = FindToChange(state, e.job_id);
+  if (job == nullptr) return;
+  std::vector<JobMember> before = std::exchange(job->members, {});
+  for (const WorkerInfo& info : e.members) {
+    JobMember* const known = FindById(info.worker_id, &before);
+    JobMember& member = job->members.emplace_back(
+        known != nullptr ? std::move(*known) : TakeNewcomer(info, e.time, job));
+    member.worker = info;
+    member.phase = MemberPhase::kRunning;
+    ForgetView(&member);
+    if (std::find(e.renewed.begin(), e.renewed.end(), info.worker_id) != e.renewed.end())
+      ++member.renewals;
+  }
+  job->view_size = static_cast<Rank>(e.members.size());
+  for (const event::Departure& departure : e.gone) {
+    JobMember* const member = FindById(departure.worker_id, &before);
+    if (member == nullptr) continue;
+    InheritEpochs(*member, &job->members);
+    JobMember& gone = job->gone.emplace_back();
+    gone.worker = member->worker;
+    SetEnd(departure.end, &gone);
+    const bool unreached = e.change == ViewChange::kEvicted &&
+                           (e.note == kPartitioned || member->joined != absl::InfiniteFuture());
+    if (e.change == ViewChange::kLost || e.change == ViewChange::kEvicted ||
+        gone.phase == MemberPhase::kFailed)
+      SendToRest(departure.worker_id, !unreached, e.time, job);
+    FreeWorker(job->id, departure.worker_id, state);
+  }
+  while (job->gone.size() > state->options.notes_max) job->gone.erase(job->gone.begin());
+  for (JobMember& member : before) {
+    if (!member.finished.has_value()) continue;
+    member.progress.pairing.reset();
+    job->members.push_back(std::move(member));
+  }
+  if (!e.members.empty()) {
+    state->last_view = std::max(state->last_view, e.view);
+    job->view = e.view;
+    job->state = JobState::kRunning;
+    job->reason = absl::StrCat("training on ", CountWorkers(e.members.size()));
+    job->progress.pairing.reset();
+  }
+  if (e.change == ViewChange::kRenewed && e.renewed.empty()) ++job->interruptions;
+  job->complaint.reset();
+  AddNote(state->options, {e.time, !e.gone.empty(), e.note, e.message, e.worker_id}, job);
+}
+
+void MembersApplier::operator()(const event::NewcomerAssigned& e) const {
+  Job* job = FindToChange(state, e.job_id);
+  const auto worker = state->workers.find(e.info.worker_id);
+  if (job == nullptr || worker == state->workers.end()) return;
+  worker->second.job_id = e.job_id;
+  Newcomer& newcomer = job->newcomers[e.info.worker_id];
+  newcomer.member.worker = e.info;
+  newcomer.member.midway = true;
+  newcomer.since = e.time;
+  ++job->revision;
+}
+
+void MembersApplier::operator()(const event::MemberReturned& e) const {
+  Job* job = FindToChange(state, e.job_id);
+  if (job == nullptr) return;
+  Newcomer& newcomer = job->newcomers[e.info.worker_id];
+  newcomer.member.worker = e.info;
+  newcomer.member.phase = MemberPhase::kReady;
+  newcomer.member.midway = true;
+  newcomer.returns = true;
+  newcomer.since = e.time;
+  ++job->revision;
+}
+
+void MembersApplier::operator()(const event::NewcomerPrepared& e) const {
+  Job* job = FindToChange(state, e.job_id);
+  if (job == nullptr || !job->newcomers.contains(e.worker_id)) return;
+  Newcomer& newcomer = job->newcomers.at(e.worker_id);
+  newcomer.member.phase = MemberPhase::kReady;
+  newcomer.member.prepared = e.report;
+  newcomer.member.prepared_view = e.view;
+  newcomer.member.transport = e.report.transport;
+  newcomer.since = e.time;
+}
+
+void MembersApplier::operator()(const event::NewcomerGone& e) const {
+  Job* job = FindToChange(state, e.job_id);
+  if (job == nullptr || job->newcomers.erase(e.worker_id) == 0) return;
+  if (e.rests) SendToRest(e.worker_id, /*reached=*/true, e.time, job);
+  const auto worker = state->workers.find(e.worker_id);
+  if (worker != state->workers.end() && worker->second.awaits_ready.has_value())
+    worker->second.awaits_ready = absl::InfinitePast();
+  FreeWorker(e.job_id, e.worker_id, state);
+  ++job->revision;
+}
+
+}  // namespace gg

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "coordinator/state/apply/apply_reports.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "coordinator/state/apply/apply_parts.h"
+
+namespace gg {
+
+void ReportApplier::operator()(const event::MemberPrepared& e) const {
+  JobMember* member = FindMember(state, e.job_id, e.rank);
+  if (member == nullptr) return;
+  if (member->phase == MemberPhase::kPreparing) member->phase = MemberPhase::kReady;
+  member->prepared = e.report;
+  member->prepared_view = e.view;
+  member->transport = e.report.transport;
+  ++FindToChange(state, e.job_id)->revision;
+}
+
+void ReportApplier::operator()(const event::MemberProgressed& e) const {
+  JobMember* member = FindMember(state, e.job_id, e.rank);
+  if (member == nullptr) return;
+  member->progress = e.report;
+  member->heard_since_epoch = std::min(member->heard_since_epoch, e.report.epoch);
+  if (e.report.step > 0 || e.report.completing) member->joined = absl::InfiniteFuture();
+  if (e.report.completing) member->phase = MemberPhase::kFinishing;
+  if (!e.transport.empty()) member->transport = e.transport;
+  FindToChange(state, e.job_id)->progress_due = true;
+}
+
+void ReportApplier::operator()(const event::MemberPaced& e) const {
+  JobMember* member = FindMember(state, e.job_id, e.rank);
+  if (member == nullptr) return;
+  member->slow_since = e.slow_since;
+  member->slow_cause = e.cause;
+}
+
+void ReportApplier::operator()(const event::MemberSickened& e) const {
+  JobMember* member = FindMember(state, e.job_id, e.rank);
+  if (member == nullptr) return;
+  if (!e.why.empty()) member->sickness = e.why;
+  if (!e.refused_by.empty()) member->refused_by.insert(e.refused_by);
+  member->sick_since = std::min(member->sick_since, e.time);
+}
+
+void ReportApplier::operator()(const event::MemberEpochEnded& e) const {
+  JobMember* member = FindMember(state, e.job_id, e.rank);
+  if (member == nullptr) return;
+  member->epochs[e.report.epoch] = e.report;
+  FindToChange(state, e.job_id)->progress_due = true;
+}
+
+void ReportApplier::operator()(const event::MemberFinished& e) const {
+  JobMember* member = FindMember(state, e.job_id, e.rank);
+  if (member == nullptr) return;
+  member->phase = MemberPhase::kFinished;
+  member->finished = e.report;
+  member->epochs = e.epochs;
+  member->progress = e.progress;
+  member->progress.step = e.report.steps;
+  member->progress.epoch = e.report.epochs;
+  member->transport = e.transport;
+  FindToChange(state, e.job_id)->progress_due = true;
+}
+
+void ReportApplier::operator()(const event::MembersReached& e) const {
+  Job* job = FindToChange(state, e.job_id);
+  if (job == nullptr) return;
+  job->progress_due = !e.progress.has_value();
+  if (e.progress.has_value()) {
+    // Not the step, which jumps with the number of members.
+    if (e.progress->epoch > job->progress.epoch) job->interruptions = 0;
+    job->progress = *e.progress;
+  }
+  ++job->revision;
+  for (size_t i = 0; i < std::min(e.members.size(), job->members.size()); ++i) {
+    if (!job->members[i].finished.has_value()) job->members[i].progress = e.members[i];
+  }
+}
+
+void ReportApplier::operator()(const event::ModelAsked& e) const {
+  Job* job = FindToChange(state, e.job_id);
+  if (job == nullptr) return;
+  job->model_writer = e.worker_id;
+  job->reason = absl::StrCat("worker ", e.worker_id, " writes the trained model");
+}
+
+void ReportApplier::operator()(const event::MemberComplained& e) const {
+  JobMember* member = FindMember(state, e.job_id, e.complaint.rank);
+  if (member == nullptr) return;
+  member->reason = e.complaint.message;
+  Job* job = FindToChange(state, e.job_id);
+  if (!job->complaint.has_value()) job->complaint = e.complaint;
+  ++job->revision;
+}
+
+}  // namespace gg

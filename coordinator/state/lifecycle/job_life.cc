@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "coordinator/state/lifecycle/job_life.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "coordinator/state/lifecycle/agreement.h"
+#include "coordinator/state/lifecycle/ending.h"
+#include "coordinator/state/lifecycle/final_model.h"
+#include "coordinator/state/lifecycle/orders.h"
+#include "coordinator/state/lifecycle/results.h"
+#include "coordinator/state/members/regroup.h"
+
+namespace gg {
+namespace {
+
+// Every member but `rank` has reached `phase` or a later one.
+bool OthersReached(const Job& job, Rank rank, MemberPhase phase) {
+  for (Rank r = 0; r < static_cast<Rank>(job.members.size()); ++r) {
+    if (r != rank && job.members[r].phase < phase) return false;
+  }
+  return true;
+}
+
+Decision Forget(const ClusterState& state, const Job& job, absl::string_view why) {
+  Decision decision;
+  decision.job_id = job.id;
+  decision.events.push_back(event::JobForgotten{job.id, state.last_view, state.last_job_number});
+  decision.log.push_back(absl::StrCat(Describe(job), " forgotten: ", why));
+  return decision;
+}
+
+std::string NotPrepared(const Job& job) {
+  std::vector<std::string> names;
+  for (Rank r = 0; r < static_cast<Rank>(job.members.size()); ++r) {
+    if (job.members[r].phase == MemberPhase::kPreparing) names.push_back(Describe(job, r));
+  }
+  return absl::StrJoin(names, ", ");
+}
+
+}  // namespace
+
+Decision Submit(const ClusterState& state, const input::SubmitJob& in, absl::Time now) {
+  Decision decision;
+  if (!in.request_id.empty()) {
+    if (const auto known = state.request_job.find(in.request_id);
+        known != state.request_job.end()) {
+      decision.job_id = state.jobs.at(known->second).id;
+      return decision;
+    }
+  }
+  size_t live = 0, own = 0;
+  for (const auto& [number, job] : state.jobs) {
+    if (IsFinal(job.state)) continue;
+    ++live;
+    if (!in.owner.empty() && job.owner == in.owner) ++own;
+    if (job.spec.name == in.spec.name) {
+      return Refusal(absl::AlreadyExistsError(absl::StrCat("job ", in.spec.name, " is ",
+                                                           Name(job.state), " (id ", job.id,
+                                                           "): cancel it or choose another name")));
+    }
+  }
+  if (live >= state.options.live_max) {
+    return Refusal(absl::ResourceExhaustedError(absl::StrCat(
+        live, " jobs are waiting or running, which is the limit: wait for one to end")));
+  }
+  if (own >= state.options.live_of_one_owner) {
+    return Refusal(absl::ResourceExhaustedError(
+        absl::StrCat(own, " jobs of ", in.owner,
+                     " are waiting or running, which is the limit: wait for one to end")));
+  }
+  if (state.job_number.contains(in.job_id) || state.job_number.contains(in.spec.name)) {
+    return Refusal(absl::AlreadyExistsError(
+        absl::StrCat("a job with the id ", in.job_id, " or ", in.spec.name, " already exists")));
+  }
+  decision.job_id = in.job_id;
+  decision.events.push_back(event::JobSubmitted{in.job_id, now, in.request_id, in.spec, in.owner});
+  decision.log.push_back(absl::StrCat("job ", in.spec.name, " (", in.job_id, ") submitted",
+                                      in.owner.empty() ? "" : " by ", in.owner));
+  return decision;
+}
+
+Decision EndJob(const ClusterState& state, const Job& job, const Ending& ending, absl::Time now) {
+  Decision decision;
+  decision.job_id = job.id;
+  event::JobEnded ended;
+  ended.job_id = job.id;
+  ended.time = now;
+  ended.state = ending.state;
+  ended.reason = ending.reason;
+  ended.failure = ending.failure;
+  ended.note = ending.note;
+  Seal(job, {ending.culprit, ending.culprit_phase, ending.culprit_reason}, &ended);
+  decision.events.push_back(std::move(ended));
+  StopAll(state, job, ending.reason, ending.but_not, &decision);
+  decision.log.push_back(absl::StrCat(Describe(job), " ", Name(ending.state), ": ", ending.reason));
+  return decision;
+}
+
+Decision Cancel(const ClusterState& state, const input::CancelJob& in, absl::Time now) {
+  const Job* job = FindJob(state, in.name);
+  if (job == nullptr) return Refusal(NoSuchJob(in.name));
+  if (IsFinal(job->state)) {
+    Decision decision;
+    decision.job_id = job->id;
+    return decision;
+  }
+  Ending ending;
+  ending.state = JobState::kCancelled;
+  ending.note = "Cancelled";
+  ending.reason = in.reason.empty() ? "cancelled" : absl::StrCat("cancelled: ", in.reason);
+  return EndJob(state, *job, ending, now);
+}
+
+Decision Delete(const ClusterState& state, const input::DeleteJob& in) {
+  const Job* job = FindJob(state, in.name);
+  if (job == nullptr) return Refusal(NoSuchJob(in.name));
+  if (!IsFinal(job->state)) {
+    return Refusal(absl::FailedPreconditionError(
+        absl::StrCat("job ", job->spec.name, " is ", Name(job->state), ": cancel it first")));
+  }
+  return Forget(state, *job, "deleted");
+}
+
+Decision OnPrepared(const ClusterState& state, const Job& job, Rank rank,
+                    const input::WorkerPrepared& in, absl::Time now) {
+  Decision decision;
+  decision.events.push_back(event::MemberPrepared{job.id, rank, in.report, in.about.view});
+  if (job.state != JobState::kStarting || !OthersReached(job, rank, MemberPhase::kReady))
+    return decision;
+  const Job prepared = JobAfter(state, job, decision.events);
+  const Disagreement odd = FindDisagreement(prepared);
+  if (odd.rank >= 0) {
+    Ending ending;
+    ending.reason = odd.message;
+    ending.failure = absl::StatusCode::kFailedPrecondition;
+    ending.note = "PreparedDifferently";
+    ending.culprit = odd.rank;
+    ending.culprit_reason = odd.message;
+    return Then(decision, EndJob(state, prepared, ending, now));
+  }
+  const bool contiguous =
+      std::any_of(prepared.members.begin(), prepared.members.end(),
+                  [](const JobMember& member) { return !member.prepared->shuffles_first_shards; });
+  decision.events.push_back(event::JobAdvanced{job.id, now, JobState::kRunning, contiguous});
+  for (const JobMember& member : job.members) {
+    Tell(state, member.worker.worker_id, command::Begin{job.id, job.view, contiguous}, &decision);
+  }
+  decision.log.push_back(
+      absl::StrCat(Describe(job), " RUNNING on ", CountWorkers(job.members.size())));
+  return decision;
+}
+
+Decision Succeed(const ClusterState& state, const Job& job, absl::Time now) {
+  Decision decision;
+  decision.job_id = job.id;
+  event::JobEnded ended;
+  ended.job_id = job.id;
+  ended.time = now;
+  ended.state = JobState::kSucceeded;
+  ended.note = "Succeeded";
+  ended.reason = absl::StrCat(
+      "finished on ", CountWorkers(job.members.size()),
+      job.gone.empty() ? "" : absl::StrCat("; ", job.gone.size(), " had left earlier"));
+  ended.result = Aggregate(job);
+  Seal(job, {}, &ended);
+  decision.events.push_back(std::move(ended));
+  const command::Stop stop = {job.id, "the job has finished"};
+  for (const auto& [id, newcomer] : job.newcomers) Tell(state, id, stop, &decision);
+  for (const JobMember& member : job.members) {
+    if (member.finished->keeps_model) Tell(state, member.worker.worker_id, stop, &decision);
+  }
+  decision.log.push_back(absl::StrCat(Describe(job), " SUCCEEDED"));
+  return decision;
+}
+
+Decision OnFinished(const ClusterState& state, const Job& job, Rank rank,
+                    const input::WorkerFinished& in, absl::Time now) {
+  Decision decision;
+  const JobMember& member = job.members[rank];
+  const bool model_came =
+      member.finished.has_value() && !member.finished->model_written && in.report.model_written;
+  if (!Trains(job.state) || (member.finished.has_value() && !model_came)) return decision;
+  decision.events.push_back(event::MemberFinished{job.id, rank, in.report, member.epochs,
+                                                  member.progress, member.transport});
+  const bool all = OthersReached(job, rank, MemberPhase::kFinished);
+  if (!all && in.about.view != job.view) {
+    // It was done before it heard of the present view, in which the others wait for it now.
+    Regrouping how;
+    how.change = ViewChange::kLeft;
+    how.note = "FinishedBefore";
+    how.message = absl::StrCat(Describe(job, rank), " had finished in view ", in.about.view);
+    how.worker_id = member.worker.worker_id;
+    if (WithModel(job, rank).empty()) {
+      for (const Rank joiner : Remaining(job, rank)) {
+        how.leavers.push_back({joiner, MemberPhase::kStopped, "the job finished before it joined"});
+        Tell(state, job.members[joiner].worker.worker_id,
+             command::Stop{job.id, how.leavers.back().reason}, &decision);
+      }
+    }
+    return Then(decision, Regroup(state, JobAfter(state, job, decision.events), how, now));
+  }
+  if (job.state == JobState::kRunning && OthersReached(job, rank, MemberPhase::kFinishing)) {
+    decision.events.push_back(event::JobAdvanced{job.id, now, JobState::kCompleting});
+  }
+  if (!all) return decision;
+  return Then(decision, Conclude(state, JobAfter(state, job, decision.events), now));
+}
+
+Decision FailOverdueStart(const ClusterState& state, absl::Time now) {
+  for (const auto& [number, job] : state.jobs) {
+    if (job.state != JobState::kStarting) continue;
+    const absl::Duration timeout = absl::Seconds(job.spec.workers.start_timeout_seconds);
+    if (now - job.started < timeout) continue;
+    Ending ending;
+    ending.failure = absl::StatusCode::kDeadlineExceeded;
+    ending.note = "StartTimeout";
+    ending.reason = absl::StrCat(
+        "not prepared within ", absl::FormatDuration(timeout), ": ", NotPrepared(job),
+        "; indexing data and tuning kernels may need a higher spec.workers.start_timeout_seconds");
+    for (Rank r = 0; r < static_cast<Rank>(job.members.size()) && ending.culprit < 0; ++r) {
+      if (job.members[r].phase == MemberPhase::kPreparing) ending.culprit = r;
+    }
+    ending.culprit_reason = "not prepared in time";
+    return EndJob(state, job, ending, now);
+  }
+  return {};
+}
+
+Decision ForgetOldJob(const ClusterState& state, absl::Time now) {
+  size_t finished = 0;
+  const Job* oldest = nullptr;
+  for (const auto& [number, job] : state.jobs) {
+    if (!IsFinal(job.state)) continue;
+    ++finished;
+    if (oldest == nullptr || job.finished < oldest->finished) oldest = &job;
+  }
+  if (oldest == nullptr) return {};
+  const bool expired = now - oldest->finished >= state.options.finished_ttl;
+  if (finished <= state.options.finished_max && !expired) return {};
+  return Forget(state, *oldest, expired ? "it ended long ago" : "too many finished jobs");
+}
+
+Decision Recover(const ClusterState& state, absl::Time now) {
+  constexpr absl::string_view kWhy = "the coordinator restarted";
+  for (const auto& [number, job] : state.jobs) {
+    if (!HoldsWorkers(job.state)) continue;
+    Decision decision;
+    decision.job_id = job.id;
+    const std::string name = Describe(job);
+    if (job.state == JobState::kStarting) {
+      decision.events.push_back(event::JobPutBack{
+          job.id, now, absl::StrCat(kWhy, " before all workers were prepared"), ""});
+      decision.log.push_back(absl::StrCat(name, " PENDING: ", kWhy));
+      return decision;
+    }
+    for (const JobMember& member : job.members) {
+      // Of those who have finished the ones that may have to write the model.
+      const bool done = member.finished.has_value() && !member.finished->keeps_model;
+      if (done || state.workers.contains(member.worker.worker_id)) continue;
+      // A worker may need a while to find the coordinator, whatever its partners say.
+      decision.events.push_back(
+          event::WorkerAbsent{member.worker, job.id, now, now + state.options.comeback,
+                              now + 2 * state.options.lease, std::string(kWhy)});
+    }
+    if (decision.events.empty()) continue;
+    decision.log.push_back(absl::StrCat(name, " continues: ", CountWorkers(decision.events.size()),
+                                        " may come back within ",
+                                        absl::FormatDuration(state.options.comeback)));
+    return decision;
+  }
+  return {};
+}
+
+}  // namespace gg

@@ -1,0 +1,324 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "coordinator/state/members/membership.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "coordinator/state/lifecycle/orders.h"
+#include "coordinator/state/members/newcomers.h"
+#include "coordinator/state/members/regroup.h"
+#include "coordinator/state/policy/worker_lost.h"
+#include "core/status.h"
+#include "core/worker_id.h"
+
+namespace gg {
+namespace {
+
+using Way = WorkerLoss::Way;
+
+// What becomes of its job.
+Decision LeaveJob(const ClusterState& state, const Worker& worker, Way way, const std::string& how,
+                  absl::Time now) {
+  const Job* job = FindJobById(state, worker.job_id);
+  if (job == nullptr) return {};
+  const std::string& id = worker.info.worker_id;
+  if (job->newcomers.contains(id)) return Dismiss(state, *job, id, how, now, way != Way::kLeft);
+  const Rank rank = RankOf(*job, id);
+  if (rank < 0 || job->members[rank].finished.has_value()) return {};
+  return LoseWorker(state, *job,
+                    {.rank = rank, .way = way, .how = how, .saves = worker.departing.has_value()},
+                    now);
+}
+
+Decision Remove(const ClusterState& state, const Worker& worker, Way way, const std::string& how,
+                absl::Time now) {
+  Decision decision = LeaveJob(state, worker, way, how, now);
+  decision.events.push_back(event::WorkerLeft{worker.info.worker_id});
+  const std::string line = absl::StrCat("worker ", worker.info.worker_id,
+                                        way == Way::kLeft ? " left: " : " was lost: ", how);
+  decision.log.insert(decision.log.begin(), line);  // the cause first
+  return decision;
+}
+
+// For how long nothing has been heard of any member of the worker's job.
+absl::Duration SilenceOfAll(const ClusterState& state, const Worker& worker, absl::Time now) {
+  const Job* job = FindJobById(state, worker.job_id);
+  if (job == nullptr || !Trains(job->state)) return absl::ZeroDuration();
+  absl::Time heard = worker.last_heartbeat;
+  for (const Rank rank : Remaining(*job, -1)) {
+    const auto member = state.workers.find(job->members[rank].worker.worker_id);
+    if (member != state.workers.end()) heard = std::max(heard, member->second.last_heartbeat);
+  }
+  return now - heard;
+}
+
+// Then nobody could go on without the worker, and it may well be the way to them all: they are waited for as after a restart of the
+// coordinator. Half a lease, for not all are silent from the same moment on.
+bool AreAllSilent(const ClusterState& state, const Worker& worker, absl::Time now) {
+  return SilenceOfAll(state, worker, now) > state.options.lease / 2;
+}
+
+// Whether heartbeats were missed. Half a lease may be no more than the time between two.
+bool MissesHeartbeats(const ClusterOptions& options, absl::Duration silence) {
+  return silence > std::max(options.lease / 2, 1.5 * options.heartbeat);
+}
+
+// Whether half of the members at least are here, could go on by themselves, and have only sent heartbeats for two leases. Those who wait
+// for an absent one in a muster or a roll call do not know who is missing, and what they had told of it may have died with a coordinator.
+bool HoldsOthersUp(const ClusterState& state, const Worker& absent, absl::Time now) {
+  const absl::Duration patience = 2 * state.options.lease;
+  const Job* job = FindJobById(state, absent.job_id);
+  if (job == nullptr || job->spec.workers.lost != "continue" ||
+      now - absent.last_heartbeat <= patience) {
+    return false;
+  }
+  const std::vector<Rank> members = Remaining(*job, -1);
+  if (std::ranges::count(members, RankOf(*job, absent.info.worker_id)) == 0) return false;
+  const std::vector<Rank> with_model = WithModel(*job, -1);
+  size_t waiting = 0;
+  for (const Rank rank : with_model) {
+    const auto member = state.workers.find(job->members[rank].worker.worker_id);
+    if (member == state.workers.end() || member->second.session == 0) continue;
+    if (member->second.last_heartbeat - member->second.last_report <= patience) return false;
+    ++waiting;
+  }
+  return waiting >= LeastLeft(job->spec) && 2 * waiting >= with_model.size();
+}
+
+// Why the worker counts as lost by now; "" = it does not.
+std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time now) {
+  const ClusterOptions& options = state.options;
+  const absl::Duration silent = now - worker.last_heartbeat;
+  const auto all_may_come_back = [&] {
+    return silent <= options.comeback && AreAllSilent(state, worker, now);
+  };
+  if (worker.session == 0) {
+    if (worker.missed != absl::InfinitePast() && now >= worker.due_if_missed) {
+      return absl::StrCat(worker.absence, ", and a partner cannot reach it either");
+    }
+    if (HoldsOthersUp(state, worker, now))
+      return absl::StrCat(worker.absence, ", and the others are blocked on it");
+    if (now <= worker.due) return "";
+    // A proxy that restarts closes all streams too. With checkpoints it costs little to take that for the death of all.
+    if (all_may_come_back() && FindJobById(state, worker.job_id)->spec.checkpoint.folder.empty())
+      return "";
+    return absl::StrCat(worker.absence, ", and it has not come back");
+  }
+  if (silent <= options.lease || all_may_come_back()) return "";
+  return absl::StrFormat("no heartbeat for %.1f s (lease %.1f s)", absl::ToDoubleSeconds(silent),
+                         absl::ToDoubleSeconds(options.lease));
+}
+
+// Why the worker may not have the id, which `holder` has; OK where it may.
+absl::Status CheckHolder(const ClusterOptions& options, const WorkerInfo& worker,
+                         const Worker& holder, absl::Time now) {
+  const WorkerInfo& known = holder.info;
+  // Who holds one worker's certificate cannot take the place of another.
+  if (!known.identity.empty() && known.identity != worker.identity) {
+    return absl::PermissionDeniedError(absl::StrCat(
+        "worker id ", worker.worker_id, " belongs to the certificate of ", known.identity,
+        ", but this certificate belongs to ", worker.identity.empty() ? "nobody" : worker.identity,
+        ": give this worker another --worker-id"));
+  }
+  // Whoever is here and heartbeating stays: a mistaken start must not cost a job. A process that is gone gives its id free when
+  // its stream ends, one that is frozen or without power when it has missed heartbeats.
+  if (known.incarnation != worker.incarnation && holder.session != 0 &&
+      !MissesHeartbeats(options, now - holder.last_heartbeat)) {
+    return absl::AlreadyExistsError(
+        absl::StrCat("worker ", worker.worker_id, " is already registered: host ", known.host,
+                     ", pid ", known.pid, "; stop that process or give this one (host ",
+                     worker.host, ", pid ", worker.pid, ") another --worker-id"));
+  }
+  return absl::OkStatus();
+}
+
+// The worker has registered again while it is in `job`: what it has missed.
+void ComeBack(const ClusterState& state, const Job& job, const input::WorkerRegistered& in,
+              absl::Time now, event::WorkerJoined* joined, Decision* decision) {
+  const auto tell = [&](Command::Body order) {
+    decision->commands.push_back({in.session, in.info.worker_id, std::move(order)});
+  };
+  joined->job_id = job.id;
+  const Rank rank = RankOf(job, in.info.worker_id);
+  if (rank >= 0 && job.members[rank].finished.has_value()) {
+    if (job.model_writer == in.info.worker_id) tell(command::WriteModel{job.id});
+    return;
+  }
+  const bool knows = in.job_id == job.id && in.view >= job.first_view;
+  if (job.state == JobState::kStarting) {
+    if (!knows || in.view > job.view) tell(command::Assign{job.id, job.spec, ViewOf(job), rank});
+  } else if (!knows) {
+    // What it has to say of its job, that it is done or has failed, may still be on its way.
+    joined->due = now + state.options.lease;
+  } else if (rank >= 0 && in.view < job.view) {
+    tell(command::NewView{job.id, ViewOf(job), rank});
+  } else if (rank >= 0 && in.view == job.view && job.members[rank].progress.step == 0) {
+    tell(command::Begin{job.id, job.view, job.contiguous_shards});
+  }
+}
+
+// The worker is in a view that an earlier process of the coordinator has named and that did not reach the store: all go on in another one,
+// whose number nobody has.
+Decision NameAnew(const ClusterState& state, const Job& job, const std::string& worker_id,
+                  absl::Time now) {
+  Regrouping how;
+  how.change = ViewChange::kRenewed;
+  how.note = "Regrouped";
+  how.message = "the last membership change had not been stored when the coordinator stopped";
+  how.worker_id = worker_id;
+  return Regroup(state, job, how, now);
+}
+
+std::string WhyNotIn(const ClusterState& state, const std::string& job_id) {
+  const Job* job = FindJobById(state, job_id);
+  if (job == nullptr) return "this coordinator does not know the job";
+  if (IsFinal(job->state)) return job->reason;
+  if (job->state == JobState::kPaused) return "the job is paused";
+  return job->state == JobState::kPending ? "the job is waiting for workers again"
+                                          : "the job continues without this worker";
+}
+
+}  // namespace
+
+void HearAgain(const ClusterState& state, const Worker& worker, absl::Time now,
+               Decision* decision) {
+  const absl::Duration silence = SilenceOfAll(state, worker, now);
+  if (!MissesHeartbeats(state.options, silence)) return;
+  // Those without a stream are known to be away, and have their own time to come back, unless that is about over.
+  const Job& job = *FindJobById(state, worker.job_id);
+  const std::vector<Rank> members = Remaining(job, -1);
+  const bool somebody_waits = std::any_of(members.begin(), members.end(), [&](Rank rank) {
+    const auto member = state.workers.find(job.members[rank].worker.worker_id);
+    return member != state.workers.end() &&
+           (member->second.session != 0 || member->second.due < now + state.options.lease / 2);
+  });
+  if (!somebody_waits) return;
+  decision->events.push_back(event::LeasesExtended{now, job.id});
+  if (silence <= state.options.lease) return;
+  Record(job,
+         {now, true, "HeardAgain",
+          absl::StrFormat("none of its workers had sent a heartbeat for %.1f s",
+                          absl::ToDoubleSeconds(silence)),
+          ""},
+         decision);
+}
+
+Decision Register(const ClusterState& state, const input::WorkerRegistered& in, absl::Time now) {
+  Decision decision;
+  const WorkerInfo& info = in.info;
+  if (const absl::Status id = CheckWorkerId(info.worker_id); !id.ok()) {
+    decision.commands.push_back({in.session, "", command::HangUp{Annotate(id, "register")}});
+    return decision;
+  }
+  if (const absl::Status labels = CheckTopology(info.topology); !labels.ok()) {
+    decision.commands.push_back({in.session, "", command::HangUp{Annotate(labels, "register")}});
+    return decision;
+  }
+  const auto old = state.workers.find(info.worker_id);
+  if (old != state.workers.end()) {
+    if (const absl::Status holder = CheckHolder(state.options, info, old->second, now);
+        !holder.ok()) {
+      decision.commands.push_back({in.session, info.worker_id, command::HangUp{holder}});
+      decision.log.push_back(absl::StrCat("refused: ", holder.message()));
+      return decision;
+    }
+  }
+  const Job* job = nullptr;
+  if (old != state.workers.end() && old->second.info.incarnation != info.incarnation) {
+    const std::string how = absl::StrCat("another process has its id now (pid ", info.pid, ")");
+    Worker before = old->second;
+    // It saved the model, so it was shut down in order while the coordinator was away.
+    const bool saved = in.saved_jobs.contains(before.job_id);
+    if (saved) before.departing = DepartureNotice{before.job_id, how};
+    decision = Remove(state, before, saved ? Way::kLeft : Way::kLost, how, now);
+    Tell(state, info.worker_id, command::HangUp{absl::AlreadyExistsError(how)}, &decision);
+  } else if (old != state.workers.end()) {
+    job = FindJobById(state, old->second.job_id);
+    HearAgain(state, old->second, now, &decision);
+    if (old->second.session != 0) {
+      decision.commands.push_back(
+          {old->second.session, info.worker_id,
+           command::HangUp{absl::AbortedError("the same process opened a new control stream")}});
+    }
+  }
+  command::Welcome welcome;
+  for (const std::string& id : in.saved_jobs) {
+    const Job* const saved = FindJobById(state, id);
+    if (saved != nullptr && IsFinal(saved->state)) welcome.ended_jobs.push_back(id);
+  }
+  decision.commands.push_back({in.session, info.worker_id, std::move(welcome)});
+  event::WorkerJoined joined = {info, in.session, now};
+  joined.view = in.view;
+  joined.awaits_ready = in.awaits_ready;
+  joined.saved_jobs = in.saved_jobs;
+  const Job* const other = job == nullptr ? FindJobById(state, in.job_id) : nullptr;
+  const bool returns = other != nullptr && MayReturn(state, *other, in);
+  if (returns) {
+    // It trains on until the view that it is a member of again.
+    joined.job_id = other->id;
+  } else if (!in.job_id.empty() && (job == nullptr || job->id != in.job_id)) {
+    decision.commands.push_back(
+        {in.session, info.worker_id,
+         command::Stop{in.job_id, WhyNotIn(state, in.job_id), other == nullptr}});
+  }
+  if (job != nullptr) ComeBack(state, *job, in, now, &joined, &decision);
+  decision.events.push_back(std::move(joined));
+  if (returns) decision.events.push_back(event::MemberReturned{other->id, info, now});
+  decision.log.push_back(absl::StrCat(
+      "worker ", info.worker_id, job == nullptr && !returns ? " registered" : " came back",
+      " (host ", info.host, ", pid ", info.pid, ", transport ", info.transport, ")"));
+  if (job == nullptr || in.job_id != job->id || !IsForgotten(job->view, in.view) ||
+      !Trains(job->state)) {
+    return decision;
+  }
+  ClusterState after = state;
+  for (const Event& event : decision.events) Apply(event, &after);
+  return Then(decision, NameAnew(after, *FindJobById(after, job->id), info.worker_id, now));
+}
+
+Decision Leave(const ClusterState& state, const Worker& worker, const std::string& reason,
+               absl::Time now) {
+  return Remove(state, worker, Way::kLeft, reason.empty() ? "it announced its shutdown" : reason,
+                now);
+}
+
+Decision Disconnect(const ClusterState& state, const Worker& worker, const std::string& how,
+                    absl::Time now) {
+  if (worker.job_id.empty()) return Remove(state, worker, Way::kLost, how, now);
+  Decision decision;
+  // A connection that gives up after a long silence says no more than the silence.
+  const absl::Duration patience =
+      AreAllSilent(state, worker, now) ? state.options.comeback : state.options.lease;
+  decision.events.push_back(event::WorkerAbsent{worker.info, worker.job_id, now,
+                                                worker.last_heartbeat + patience, now, how});
+  decision.log.push_back(absl::StrCat("worker ", worker.info.worker_id, " is absent: ", how));
+  return decision;
+}
+
+Decision ExpireLease(const ClusterState& state, absl::Time now) {
+  for (const auto& [id, worker] : state.workers) {
+    if (const std::string why = WhyLost(state, worker, now); !why.empty()) {
+      Decision decision = Remove(state, worker, Way::kLost, why, now);
+      Tell(state, id, command::HangUp{absl::DeadlineExceededError(why)}, &decision);
+      return decision;
+    }
+    if (worker.session != 0 && now > worker.due) {
+      return LeaveJob(state, worker, Way::kLost, "it came back without the job", now);
+    }
+  }
+  return {};
+}
+
+Decision ExtendLeases(const ClusterState& state, absl::Duration stalled, absl::Time now) {
+  Decision decision;
+  if (state.workers.empty() || stalled <= state.options.lease / 2) return decision;
+  decision.events.push_back(event::LeasesExtended{now});
+  decision.log.push_back(absl::StrCat("the coordinator itself stalled for ",
+                                      absl::FormatDuration(stalled), ": all leases are renewed"));
+  return decision;
+}
+
+}  // namespace gg

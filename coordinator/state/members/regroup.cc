@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "coordinator/state/members/regroup.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "coordinator/state/lifecycle/ending.h"
+#include "coordinator/state/lifecycle/final_model.h"
+#include "coordinator/state/lifecycle/orders.h"
+#include "coordinator/state/members/sides.h"
+
+namespace gg {
+namespace {
+
+// A network that damages one message after the other is left to the workers' own patience.
+constexpr int kMostMeetings = 20;
+// Links that are broken in so many new views in a row stay broken.
+constexpr int kMeetingsBeforeParting = 2;
+
+const Leaver* FindLeaver(const Regrouping& how, Rank rank) {
+  const auto leaver = std::find_if(how.leavers.begin(), how.leavers.end(),
+                                   [&](const Leaver& l) { return l.rank == rank; });
+  return leaver == how.leavers.end() ? nullptr : &*leaver;
+}
+
+// Members of the old view who are in the new one neither as members nor as finished: the leavers, and who has given up.
+std::vector<event::Departure> Departures(const Job& job, const Regrouping& how) {
+  std::vector<event::Departure> gone;
+  for (Rank rank = 0; rank < job.view_size; ++rank) {
+    const JobMember& member = job.members[rank];
+    const Leaver* const leaver = FindLeaver(how, rank);
+    const bool gave_up = !member.reason.empty();
+    if (member.finished.has_value() || (leaver == nullptr && !gave_up)) continue;
+    event::Departure& departure = gone.emplace_back();
+    departure.worker_id = member.worker.worker_id;
+    departure.end = EndOf(member);
+    departure.end.phase = leaver != nullptr ? leaver->phase : MemberPhase::kFailed;
+    departure.end.reason = leaver != nullptr ? leaver->reason : member.reason;
+  }
+  return gone;
+}
+
+// No events: nobody misses anybody, or the job may not go on with that side alone.
+Decision GoOnWithLargestSide(const ClusterState& state, const Job& job, absl::Time now) {
+  const std::vector<Rank> side = LargestSide(job);
+  const auto stays = [&](Rank rank) { return std::binary_search(side.begin(), side.end(), rank); };
+  const std::vector<Rank> with_model = WithModel(job, -1);
+  if (job.spec.workers.lost != "continue" || side.size() < LeastLeft(job.spec) ||
+      std::none_of(with_model.begin(), with_model.end(), stays)) {
+    return {};
+  }
+  Regrouping how;
+  std::vector<std::string> ids;
+  for (const Rank rank : Remaining(job, -1)) {
+    if (stays(rank)) continue;
+    how.leavers.push_back({rank, MemberPhase::kStopped, "cut off from other members"});
+    ids.push_back(job.members[rank].worker.worker_id);
+  }
+  if (ids.empty()) return {};
+  how.change = ViewChange::kEvicted;
+  how.note = kPartitioned;
+  how.message = absl::StrCat("the network is still partitioned: ", absl::StrJoin(ids, ", "),
+                             " must leave; `ggctl doctor --server` says more");
+  if (ids.size() == 1) how.worker_id = ids.front();
+  Decision decision = Regroup(state, job, how, now);
+  for (const std::string& id : ids) Tell(state, id, command::Stop{job.id, how.message}, &decision);
+  return decision;
+}
+
+}  // namespace
+
+Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& how, absl::Time now) {
+  event::JobRegrouped regrouped;
+  regrouped.job_id = job.id;
+  regrouped.time = now;
+  regrouped.change = how.change;
+  regrouped.note = how.note;
+  regrouped.worker_id = how.worker_id;
+  for (const Rank rank : Remaining(job, -1)) {
+    if (FindLeaver(how, rank) == nullptr) {
+      regrouped.members.push_back(job.members[rank].worker);
+    }
+  }
+  regrouped.members.insert(regrouped.members.end(), how.newcomers.begin(), how.newcomers.end());
+  regrouped.gone = Departures(job, how);
+  regrouped.renewed = how.renewed;
+  const size_t size = regrouped.members.size();
+  regrouped.view = size == 0 ? job.view : state.last_view + 1;
+  regrouped.message =
+      size == 0 ? absl::StrCat(how.message, "; all others have finished")
+                : absl::StrCat(how.message, "; ", CountWorkers(size),
+                               size == 1 ? " continues" : " continue", " as view ", regrouped.view);
+  Decision decision;
+  decision.job_id = job.id;
+  decision.log.push_back(absl::StrCat(Describe(job), ": ", regrouped.message));
+  decision.events.push_back(std::move(regrouped));
+  const Job after = JobAfter(state, job, decision.events);
+  if (size == 0) return Then(decision, Conclude(state, after, now));
+  const View view = ViewOf(after);
+  for (Rank rank = 0; rank < view.size(); ++rank) {
+    const std::string& id = view.members[rank].worker_id;
+    const bool renew = std::find(how.renewed.begin(), how.renewed.end(), id) != how.renewed.end();
+    Tell(state, id, command::NewView{job.id, view, rank, renew}, &decision);
+  }
+  return decision;
+}
+
+Decision Evict(const ClusterState& state, const Job& job, Rank rank, const std::string& why,
+               absl::Time now) {
+  Regrouping how;
+  how.change = ViewChange::kEvicted;
+  how.leavers = {{rank, MemberPhase::kStopped, why}};
+  how.note = "WorkerEvicted";
+  how.message = why;
+  how.worker_id = job.members[rank].worker.worker_id;
+  Decision decision = Regroup(state, job, how, now);
+  Tell(state, how.worker_id, command::Stop{job.id, why}, &decision);
+  return decision;
+}
+
+Decision MeetAgain(const ClusterState& state, const Job& job, Rank rank,
+                   const input::WorkerIncident& in, absl::Time now) {
+  if (in.reason != "interrupted" || in.about.view != job.view || !Trains(job.state) ||
+      Remaining(job, -1).size() < 2) {
+    return {};
+  }
+  if (job.interruptions >= kMeetingsBeforeParting) {
+    Decision parted = GoOnWithLargestSide(state, job, now);
+    if (!parted.events.empty()) return parted;
+  }
+  if (job.interruptions >= kMostMeetings) return {};
+  Regrouping how;
+  how.change = ViewChange::kRenewed;
+  how.note = "Interrupted";
+  how.message = absl::StrCat(Describe(job, rank), ": ", in.detail, "; no worker was lost");
+  how.worker_id = in.from.worker_id;
+  return Regroup(state, job, how, now);
+}
+
+}  // namespace gg

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "coordinator/state/members/scaling.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "coordinator/state/lifecycle/orders.h"
+#include "coordinator/state/members/newcomers.h"
+#include "coordinator/state/members/regroup.h"
+#include "core/spec/validate.h"
+
+namespace gg {
+namespace {
+
+// Whom the job is to go on without, the last rank first, and why.
+std::vector<std::pair<Rank, std::string>> NotWanted(const ClusterState& state, const Job& job) {
+  std::vector<Rank> members = Remaining(job, -1);
+  std::vector<std::pair<Rank, std::string>> leavers;
+  const auto may_leave = [&] { return members.size() > LeastLeft(job.spec); };
+  for (Rank rank = job.view_size - 1; rank >= 0 && may_leave(); --rank) {
+    const auto member = std::find(members.begin(), members.end(), rank);
+    const auto drained = state.drained.find(job.members[rank].worker.worker_id);
+    if (member == members.end() || drained == state.drained.end()) continue;
+    members.erase(member);
+    leavers.emplace_back(rank, drained->second);
+  }
+  while (members.size() > static_cast<size_t>(job.spec.workers.max) && may_leave()) {
+    leavers.emplace_back(members.back(),
+                         absl::StrCat("the job allows at most ", job.spec.workers.max, " now"));
+    members.pop_back();
+  }
+  return leavers;
+}
+
+}  // namespace
+
+Decision Scale(const ClusterState& state, const input::ScaleJob& in, absl::Time now) {
+  const Job* job = FindJob(state, in.name);
+  if (job == nullptr) return Refusal(NoSuchJob(in.name));
+  if (IsFinal(job->state)) {
+    return Refusal(absl::FailedPreconditionError(
+        absl::StrCat("job ", job->spec.name, " has finished: ", Name(job->state))));
+  }
+  JobSpec spec = job->spec;
+  spec.workers.min = in.min.value_or(spec.workers.min);
+  spec.workers.max = in.max.value_or(spec.workers.max);
+  if (const auto errors = Validate(spec); !errors.empty()) return Refusal(ToStatus(errors));
+  Decision decision;
+  decision.job_id = job->id;
+  if (spec == job->spec) return decision;
+  decision.events.push_back(event::JobScaled{job->id, now, spec.workers.min, spec.workers.max});
+  decision.log.push_back(absl::StrCat(Describe(*job), " may have ", spec.workers.min, " to ",
+                                      spec.workers.max, " workers"));
+  return decision;
+}
+
+Decision Drain(const ClusterState& state, const input::DrainWorker& in, absl::Time now) {
+  const bool drained = state.drained.contains(in.worker_id);
+  if (!state.workers.contains(in.worker_id) && !(in.take_back && drained)) {
+    return Refusal(absl::NotFoundError(absl::StrCat("no worker ", in.worker_id, " is registered")));
+  }
+  Decision decision;
+  if (drained != in.take_back) return decision;  // as it is
+  const std::string why = absl::StrCat("drained", in.reason.empty() ? "" : ": ", in.reason);
+  decision.events.push_back(event::WorkerDrained{in.worker_id, now, in.take_back ? "" : why});
+  decision.log.push_back(absl::StrCat("worker ", in.worker_id,
+                                      in.take_back ? " can take jobs again" : " is ",
+                                      in.take_back ? "" : why));
+  return decision;
+}
+
+Decision ReleaseMembers(const ClusterState& state, absl::Time now) {
+  for (const auto& [number, job] : state.jobs) {
+    if (job.state != JobState::kRunning || job.complaint.has_value()) continue;
+    // A newcomer gets the model from those who are there.
+    if (WithModel(job, -1).size() < Remaining(job, -1).size()) continue;
+    for (const auto& [id, newcomer] : job.newcomers) {
+      const auto drained = state.drained.find(id);
+      if (drained != state.drained.end()) {
+        return DismissAndTell(state, job, id, drained->second, now);
+      }
+    }
+    Regrouping how;
+    std::vector<std::string> names;
+    for (const auto& [rank, why] : NotWanted(state, job)) {
+      how.leavers.push_back({rank, MemberPhase::kStopped, why});
+      names.push_back(absl::StrCat(Describe(job, rank), " leaves: ", why));
+      how.worker_id = job.members[rank].worker.worker_id;
+    }
+    if (names.empty()) continue;
+    if (names.size() > 1) how.worker_id.clear();
+    how.change = ViewChange::kLeft;
+    how.note = "WorkerReleased";
+    how.message = absl::StrJoin(names, ", ");
+    Decision decision = Regroup(state, job, how, now);
+    for (const Leaver& leaver : how.leavers) {
+      Tell(state, job.members[leaver.rank].worker.worker_id, command::Stop{job.id, leaver.reason},
+           &decision);
+    }
+    return decision;
+  }
+  return {};
+}
+
+}  // namespace gg

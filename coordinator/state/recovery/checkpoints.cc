@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "coordinator/state/recovery/checkpoints.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "coordinator/state/lifecycle/orders.h"
+#include "coordinator/state/lifecycle/pausing.h"
+#include "coordinator/state/recovery/known_checkpoints.h"
+
+namespace gg {
+namespace {
+
+// Whole checkpoints of earlier starts that are newer than the one that the job goes on from.
+std::vector<std::string> PassedOver(const Job& job, const std::string& chosen) {
+  std::vector<std::string> names;
+  for (auto c = job.checkpoints.rbegin(); c != job.checkpoints.rend(); ++c) {
+    if (!chosen.empty() && IdOf(c->name) <= IdOf(chosen)) break;
+    if (IdOf(c->name).view < job.first_view) names.push_back(c->name);
+  }
+  return names;
+}
+
+// A worker has written its part.
+Decision Count(const ClusterState& state, const Job& job, const input::WorkerCheckpointed& in,
+               absl::Time now) {
+  const CheckpointReport& report = in.report;
+  if (IsOutdated(job, report.name)) return {};
+  const JobCheckpoint* const known = FindCheckpoint(state, job, report.name);
+  JobCheckpoint checkpoint = known != nullptr ? *known
+                                              : JobCheckpoint{.name = report.name,
+                                                              .step = report.step,
+                                                              .epoch = report.epoch,
+                                                              .time = now,
+                                                              .workers = report.workers};
+  // A message may come twice.
+  if (checkpoint.whole() || !checkpoint.written_by.insert(in.from.worker_id).second) return {};
+  ++checkpoint.replicas;
+  checkpoint.bytes += report.bytes;
+  if (checkpoint.whole()) checkpoint.written_by.clear();
+  Decision decision;
+  decision.events.push_back(event::JobCheckpointed{job.id, std::move(checkpoint)});
+  return decision;
+}
+
+// Also in an earlier start.
+bool WasMember(const Job& job, const std::string& worker_id) {
+  return RankOf(job, worker_id) >= 0 ||
+         std::any_of(job.former.begin(), job.former.end(),
+                     [&](const WorkerInfo& worker) { return worker.worker_id == worker_id; });
+}
+
+}  // namespace
+
+Decision OnCheckpointed(const ClusterState& state, const Job& job, Rank rank,
+                        const input::WorkerCheckpointed& in, absl::Time now) {
+  const CheckpointReport& report = in.report;
+  if (report.error.empty()) return Count(state, job, in, now);
+  Decision decision;
+  decision.events.push_back(
+      event::JobNoted{job.id,
+                      {now, true, "CheckpointFailed",
+                       absl::StrCat(Describe(job, rank), ", ", report.name, ": ", report.error),
+                       in.from.worker_id}});
+  return Then(decision, GiveUpPause(job, report.error, now));
+}
+
+Decision OnLateCheckpoint(const ClusterState& state, const input::WorkerCheckpointed& in,
+                          absl::Time now) {
+  const Job* const job = FindJobById(state, in.about.job_id);
+  if (job == nullptr || !in.report.error.empty() || !WasMember(*job, in.from.worker_id)) return {};
+  return Count(state, *job, in, now);
+}
+
+Decision OnOrigin(const Job& job, const input::WorkerOrigin& in, absl::Time now) {
+  Decision decision;
+  event::JobOrigin origin{job.id, now, in.epoch, PassedOver(job, in.checkpoint)};
+  // All members say it.
+  const bool known = in.epoch == 0 || job.begun_epoch > 0;
+  if (!known || !origin.passed_over.empty()) decision.events.push_back(std::move(origin));
+  return decision;
+}
+
+bool MayRestart(const Job& job) {
+  const CheckpointSpec& spec = job.spec.checkpoint;
+  return !spec.folder.empty() && job.futile_restarts < spec.restarts;
+}
+
+Decision Restart(const ClusterState& state, const Job& job, const std::string& reason, Rank but_not,
+                 absl::Time now) {
+  Decision decision;
+  decision.job_id = job.id;
+  event::JobPutBack back;
+  back.job_id = job.id;
+  back.time = now;
+  back.restarts = true;
+  back.reason = absl::StrCat(reason, "; the job restarts from ",
+                             job.checkpoints.empty() ? "the start" : "its newest checkpoint",
+                             " when there are ", CountWorkers(LeastToStart(job.spec)), " (",
+                             job.futile_restarts + 1, " of ", job.spec.checkpoint.restarts,
+                             " restarts without a new checkpoint)");
+  StopAll(state, job, back.reason, but_not, &decision);
+  decision.log.push_back(absl::StrCat(Describe(job), " PENDING: ", back.reason));
+  decision.events.push_back(std::move(back));
+  return decision;
+}
+
+}  // namespace gg

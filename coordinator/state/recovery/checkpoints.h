@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the coordinator knows of a job's checkpoints: workers write them and tell it of their parts. A job that has too few workers left
+// begins again from the newest, as often as its spec allows.
+// Thread-safety: pure functions.
+#ifndef GOSSIPGRAD_COORDINATOR_STATE_RECOVERY_CHECKPOINTS_H_
+#define GOSSIPGRAD_COORDINATOR_STATE_RECOVERY_CHECKPOINTS_H_
+
+#include <string>
+
+#include "absl/time/time.h"
+#include "coordinator/state/decide.h"
+
+namespace gg {
+
+// `rank` of `job` reported; the caller has checked that it is the live member it says.
+Decision OnCheckpointed(const ClusterState& state, const Job& job, Rank rank,
+                        const input::WorkerCheckpointed& in, absl::Time now);
+// What a worker has written of a job that it is in no more: it told of it late, or was told to stop while it wrote.
+Decision OnLateCheckpoint(const ClusterState& state, const input::WorkerCheckpointed& in,
+                          absl::Time now);
+// A member of `job` has told what its present start begins with.
+Decision OnOrigin(const Job& job, const input::WorkerOrigin& in, absl::Time now);
+
+bool MayRestart(const Job& job);
+// `job` is RUNNING or COMPLETING; `reason`: what has happened. Who is left, but for `but_not`, is told to stop.
+Decision Restart(const ClusterState& state, const Job& job, const std::string& reason, Rank but_not,
+                 absl::Time now);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_COORDINATOR_STATE_RECOVERY_CHECKPOINTS_H_

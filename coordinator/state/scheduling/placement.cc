@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "coordinator/state/scheduling/placement.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "coordinator/state/lifecycle/job_life.h"
+#include "coordinator/state/scheduling/rdma_fit.h"
+#include "coordinator/state/scheduling/view_fit.h"
+
+namespace gg {
+namespace {
+
+using Group = std::vector<const Worker*>;
+
+// Enough for a Pod and its volume to move to another node.
+constexpr absl::Duration kSuccessorTimeout = absl::Minutes(5);
+
+void SortByOrder(Group* group) {
+  std::sort(group->begin(), group->end(),
+            [](const Worker* a, const Worker* b) { return a->order < b->order; });
+}
+
+std::map<std::string, Group> IdleByTransport(const ClusterState& state) {
+  std::map<std::string, Group> idle;
+  for (const auto& [id, worker] : state.workers) {
+    if (worker.job_id.empty() && !state.drained.contains(id)) {
+      idle[worker.info.transport].push_back(&worker);
+    }
+  }
+  for (auto& [transport, group] : idle) SortByOrder(&group);
+  return idle;
+}
+
+// Registered workers by transport, idle and busy, without those that are drained.
+std::map<std::string, size_t> CountByTransport(const ClusterState& state) {
+  std::map<std::string, size_t> count;
+  for (const auto& [id, worker] : state.workers) {
+    if (!state.drained.contains(id)) ++count[worker.info.transport];
+  }
+  return count;
+}
+
+// RDMA is no transport of a worker but something that it may have beside any.
+bool CanUse(const Job& job, const std::string& transport) {
+  const std::string& wanted = job.spec.workers.transport;
+  return wanted == "auto" || wanted == "rdma" || wanted == transport;
+}
+
+// Those of `idle` that the job can use. One that demands RDMA leaves out who has none, unless too few have it and nobody new comes:
+// then it takes all, and ends with the reason (Start).
+Group Usable(const ClusterState& state, const Job& job, const Group& idle, bool settled) {
+  Group usable = idle;
+  std::erase_if(usable, [&](const Worker* w) { return job.unfit.contains(w->info.worker_id); });
+  if (usable.size() < LeastToStart(job.spec)) usable = idle;
+  if (!DemandsRdma(job.spec)) return usable;
+  const size_t able = std::count_if(state.workers.begin(), state.workers.end(),
+                                    [](const auto& w) { return HasRdma(w.second.info); });
+  if (settled && able < LeastToStart(job.spec)) return usable;
+  std::erase_if(usable, [](const Worker* worker) { return !HasRdma(worker->info); });
+  return usable;
+}
+
+// What keeps workers for waiting jobs.
+struct Claims {
+  std::map<std::string, size_t> registered;  // CountByTransport
+  bool settled = false;  // until then more workers may come for a job than are there now
+
+  Claims(const ClusterState& state, absl::Time now)
+      : registered(CountByTransport(state)),
+        settled(now - state.last_registration >= state.options.settle) {}
+  bool Holds(const Job& job, const std::string& transport) const {
+    return CanUse(job, transport) &&
+           (!settled || registered.at(transport) >= LeastToStart(job.spec));
+  }
+  // Takes out of `idle`, whose transport the waiting job holds, what it could use.
+  static void Take(const Job& job, Group* idle) {
+    std::erase_if(*idle, [&](const Worker* worker) {
+      return !DemandsRdma(job.spec) || HasRdma(worker->info);
+    });
+  }
+};
+
+// A worker that can resume the job from its saved model, an idle one if possible; or null.
+const Worker* WithSavedModel(const ClusterState& state, const Job& job) {
+  const Worker* found = nullptr;
+  for (const auto& [id, worker] : state.workers) {
+    if (!worker.saved_jobs.contains(job.id) || state.drained.contains(id) || job.unfit.contains(id))
+      continue;
+    if (worker.job_id.empty()) return &worker;
+    found = &worker;
+  }
+  return found;
+}
+
+// The worker that has, or may still bring, the job's saved model; "" = none.
+std::string AwaitedWorker(const ClusterState& state, const Job& job, absl::Time now) {
+  if (const Worker* const holder = WithSavedModel(state, job)) return holder->info.worker_id;
+  const bool may_come =
+      !state.workers.contains(job.saved_by) && now < job.waits_since + kSuccessorTimeout;
+  return may_come ? job.saved_by : "";
+}
+
+Decision Start(const ClusterState& state, const Job& job, const Group& idle, absl::Time now) {
+  Decision decision;
+  decision.job_id = job.id;
+  event::JobAssigned assigned;
+  assigned.job_id = job.id;
+  assigned.time = now;
+  assigned.view = state.last_view + 1;
+  const size_t size = std::min(idle.size(), static_cast<size_t>(job.spec.workers.max));
+  View view;
+  view.number = assigned.view;
+  for (size_t rank = 0; rank < size; ++rank) {
+    const WorkerInfo& info = idle[rank]->info;
+    assigned.members.push_back(info);
+    view.members.push_back(MemberOf(info));
+  }
+  // A job that resumes has been down to one worker before.
+  const bool resumes = idle.front()->saved_jobs.contains(job.id);
+  const ViewFit fit = resumes ? ViewFit() : CheckMembers(job.spec, assigned.members);
+  if (!fit.status.ok()) {
+    Ending ending;
+    ending.failure = fit.status.code();
+    ending.note = "WorkersDoNotFit";
+    ending.reason = std::string(fit.status.message());
+    return EndJob(state, job, ending, now);
+  }
+  for (size_t rank = 0; rank < size; ++rank) {
+    decision.commands.push_back({idle[rank]->session, idle[rank]->info.worker_id,
+                                 command::Assign{job.id, job.spec, view, static_cast<Rank>(rank)}});
+  }
+  std::string without_rdma = WhyNobodyHasRdma(job.spec, assigned.members);
+  decision.events.push_back(std::move(assigned));
+  const auto note = [&](bool warning, const char* reason, std::string message) {
+    decision.events.push_back(
+        event::JobNoted{job.id, {now, warning, reason, std::move(message), ""}});
+  };
+  if (!resumes && !job.saved_by.empty()) {
+    note(true, "StartedOver",
+         absl::StrCat(
+             "the job starts from the beginning: no worker has the model that ", job.saved_by,
+             " left with; give workers a persistent volume or set spec.checkpoint.folder"));
+  }
+  if (fit.one_group) {
+    note(true, "OneGroup",
+         absl::StrCat("spec.exchange.schedule: all ", CountWorkers(size), " have the same label ",
+                      job.spec.exchange.topology,
+                      ": they are one group, in which every step is an all-reduce"));
+  }
+  if (!without_rdma.empty()) note(false, "NoRdma", std::move(without_rdma));
+  decision.log.push_back(
+      absl::StrCat(Describe(job), " STARTING on ", CountWorkers(size), " as view ", view.number));
+  return decision;
+}
+
+// "" when there are as many workers as the job needs, or none for anybody.
+std::string TooFew(const std::map<std::string, size_t>& registered, const Job& job) {
+  size_t most = 0;
+  for (const auto& [transport, count] : registered) {
+    if (CanUse(job, transport)) most = std::max(most, count);
+  }
+  if (most == 0 || most >= LeastToStart(job.spec)) return "";
+  return absl::StrCat("; only ", most, " registered: later jobs go first until ",
+                      LeastToStart(job.spec), " are");
+}
+
+std::string Explain(const ClusterState& state, const Job& job, const std::string& transport,
+                    size_t idle) {
+  const WorkersSpec& want = job.spec.workers;
+  const size_t busy = std::count_if(state.workers.begin(), state.workers.end(),
+                                    [](const auto& w) { return !w.second.job_id.empty(); });
+  const std::string over = absl::StrCat(
+      "transport ", transport.empty() || DemandsRdma(job.spec) ? want.transport : transport);
+  if (idle >= LeastToStart(job.spec)) {
+    return absl::StrCat(idle, " of at most ", want.max, " workers are idle (", over,
+                        "): starts once no new worker has arrived for ",
+                        absl::FormatDuration(state.options.settle));
+  }
+  return absl::StrCat("waiting for workers: ", idle, " idle, ", want.min, " needed (", over, "), ",
+                      busy, " busy with other jobs");
+}
+
+}  // namespace
+
+std::vector<const Worker*> Spare(const ClusterState& state, absl::Time now) {
+  const Claims claims(state, now);
+  Group spare;
+  for (auto& [transport, idle] : IdleByTransport(state)) {
+    for (const auto& [number, job] : state.jobs) {
+      if (job.state == JobState::kPending && claims.Holds(job, transport)) Claims::Take(job, &idle);
+    }
+    spare.insert(spare.end(), idle.begin(), idle.end());
+  }
+  SortByOrder(&spare);
+  return spare;
+}
+
+Decision Place(const ClusterState& state, absl::Time now) {
+  const std::map<std::string, Group> idle = IdleByTransport(state);
+  const Claims claims(state, now);
+  std::vector<const Job*> waiting;
+  Decision explained;
+  for (const auto& [number, job] : state.jobs) {
+    if (job.state != JobState::kPending) continue;
+    if (const std::string awaited = AwaitedWorker(state, job, now); !awaited.empty()) {
+      // Alone, so that it needs no agreement on the model: the others join.
+      const Worker* const holder = WithSavedModel(state, job);
+      if (holder != nullptr && holder->job_id.empty()) return Start(state, job, {holder}, now);
+      const std::string reason =
+          absl::StrCat("waiting for worker ", awaited, " and the model that it saved");
+      if (reason != job.reason)
+        explained.events.emplace_back(event::PendingExplained{job.id, reason});
+      continue;
+    }
+    // The largest group that the job can use and no earlier job waits for.
+    std::optional<std::pair<std::string, Group>> best;
+    const Job* behind = nullptr;
+    for (const auto& candidate : idle) {
+      if (!CanUse(job, candidate.first)) continue;
+      Group usable = Usable(state, job, candidate.second, claims.settled);
+      const auto earlier = std::find_if(waiting.begin(), waiting.end(), [&](const Job* other) {
+        if (!claims.Holds(*other, candidate.first)) return false;
+        Claims::Take(*other, &usable);
+        return usable.empty();
+      });
+      if (earlier != waiting.end()) {
+        behind = *earlier;
+        continue;
+      }
+      if (!best.has_value() || usable.size() > best->second.size()) {
+        best.emplace(candidate.first, std::move(usable));
+      }
+    }
+    const size_t count = best.has_value() ? best->second.size() : 0;
+    const bool full = count >= static_cast<size_t>(std::max<int64_t>(job.spec.workers.max, 1));
+    const bool enough = count >= LeastToStart(job.spec);
+    if (full || (enough && claims.settled)) return Start(state, job, best->second, now);
+    std::string reason =
+        !best.has_value() && behind != nullptr
+            ? absl::StrCat("queued behind job ", behind->spec.name, " (", behind->id, ")")
+            : Explain(state, job, best.has_value() ? best->first : "", count);
+    if (claims.settled) absl::StrAppend(&reason, TooFew(claims.registered, job));
+    if (reason != job.reason) explained.events.push_back(event::PendingExplained{job.id, reason});
+    waiting.push_back(&job);
+  }
+  return explained;
+}
+
+}  // namespace gg

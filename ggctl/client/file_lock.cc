@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "ggctl/client/file_lock.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "core/clock.h"
+
+namespace gg {
+namespace {
+
+constexpr absl::Duration kPoll = absl::Milliseconds(5);
+
+// Whether `fd` is what stands at `path`, and not what its last owner has removed.
+bool IsAt(const std::string& path, int fd) {
+  struct stat opened = {}, there = {};
+  return fstat(fd, &opened) == 0 && stat(path.c_str(), &there) == 0 &&
+         opened.st_dev == there.st_dev && opened.st_ino == there.st_ino;
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<FileLock>> FileLock::Take(const std::string& file,
+                                                         absl::Duration patience) {
+  const std::string path = file + ".lock";
+  Clock& clock = RealClock();
+  const absl::Time until = clock.Now() + patience;
+  while (true) {
+    const int fd = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) return absl::ErrnoToStatus(errno, absl::StrCat("cannot make ", path));
+    // There are file systems without locks: nothing can be done there, and one user alone needs none.
+    const bool is_free = flock(fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
+    if (is_free && IsAt(path, fd)) return std::unique_ptr<FileLock>(new FileLock(path, fd));
+    close(fd);
+    if (clock.Now() >= until) {
+      return absl::AbortedError(absl::StrCat("another process has been changing ", file, " for ",
+                                             absl::FormatDuration(patience),
+                                             "; stop it, or try again"));
+    }
+    Monitor nobody;  // tells of a lock that is free
+    MutexLock lock(&nobody.mu);
+    clock.Await(
+        nobody, [] { return false; }, clock.Now() + kPoll);
+  }
+}
+
+FileLock::~FileLock() {
+  unlink(path_.c_str());  // while it is still ours
+  close(fd_);
+}
+
+}  // namespace gg

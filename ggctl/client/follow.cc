@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "ggctl/client/follow.h"
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cmath>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/time/clock.h"
+#include "core/first_names.h"
+#include "core/status.h"
+#include "ggctl/client/job_follower.h"
+#include "ggctl/jobfile/text.h"
+#include "ggctl/output/cells.h"
+#include "ggctl/output/format.h"
+#include "ggctl/output/progress.h"
+#include "ggctl/output/shell_word.h"
+#include "ggctl/output/views/job_workers.h"
+
+namespace gg {
+
+namespace v1 = gossipgrad::v1;
+
+namespace {
+
+// Unanswered for this long is told; shorter is a busy machine.
+constexpr absl::Duration kToldAfter = absl::Seconds(3);
+// Of a coordinator from which nothing was heard before a timeout.
+constexpr absl::Duration kLastQuestion = absl::Seconds(2);
+
+// For who waits no longer.
+void Farewell(Session& session, const v1::Job& job) {
+  const std::string name = ShellWord(job.spec().name());
+  const bool paused = job.state() == v1::JOB_STATE_PAUSED;
+  if (paused || IsPausing(job)) {
+    session.Hint(
+        absl::StrCat("job/", name, paused ? " stays paused." : " pauses at its next checkpoint."));
+    session.Hint(absl::StrCat("  resume it:        ggctl resume ", name));
+    return;
+  }
+  session.Hint(absl::StrCat("job/", name, " continues."));
+  session.Hint(absl::StrCat("  follow it again:  ggctl watch ", name));
+  session.Hint(absl::StrCat("  stop it:          ggctl cancel ", name));
+}
+
+ExitCode TimedOut(Session& session, const JobClient& client, const std::string& name,
+                  const FollowOptions& options, v1::Job* last) {
+  if (last->id().empty()) {
+    // There may be no such job, or nobody who knows.
+    JobClient brief(client.server(), std::min(client.timeout(), kLastQuestion), client.tls());
+    auto job = brief.Get(name);
+    if (!job.ok()) return session.FailForJob(&brief, name, job.status());
+    *last = *std::move(job);
+    if (IsFinal(last->state())) return ExitCodeOf(*last);
+    if (options.until && options.until(*last)) return ExitCode::kOk;
+  }
+  session.Fail(ExitCode::kTimedOut,
+               absl::StrCat("job/", last->spec().name(), " is not ", options.awaited, " yet"));
+  Farewell(session, *last);
+  return ExitCode::kTimedOut;
+}
+
+// How the final model does on the test set. A regression is judged by its loss.
+void AddEvaluation(const v1::Job& job, OutcomeRows* rows) {
+  const v1::JobResult& r = job.result();
+  const char* const name = r.regression() ? "test loss" : "test accuracy";
+  const double value = r.regression() ? r.test_loss() : r.test_accuracy();
+  if (value < 0) {
+    rows->emplace_back(name, "unknown (exchange.final_average is off)");
+    return;
+  }
+  rows->emplace_back(
+      name, absl::StrCat(r.regression() ? absl::StrFormat("%.6g", value) : Percent(value, 2),
+                         job.spec().exchange().algorithm() == "easgd" ? " (the centre)"
+                                                                      : " (averaged model)"));
+  if (r.has_test_top5_accuracy() && r.classes() > 5) {
+    rows->emplace_back("top-5 accuracy", Percent(r.test_top5_accuracy(), 2));
+  }
+}
+
+// "10: airplane, automobile, bird, cat, deer and 5 more".
+std::string ClassesText(const v1::JobResult& result) {
+  constexpr size_t kMaxNames = 5;
+  constexpr int kMaxNameColumns = 24;
+  std::vector<std::string> names(result.class_names().begin(), result.class_names().end());
+  for (size_t i = 0; i < std::min(names.size(), kMaxNames); ++i)
+    names[i] = Fit(names[i], kMaxNameColumns);
+  return absl::StrCat(names.size(), ": ", FirstNames(names, kMaxNames));
+}
+
+}  // namespace
+
+CLI::Option* AddTimeout(CLI::App& app, std::string* timeout) {
+  return app
+      .add_option("--timeout", *timeout,
+                  "How long to wait: seconds, or a duration such as 10m; 0 = no limit. Exits with "
+                  "code 124 on timeout")
+      ->capture_default_str();
+}
+
+absl::StatusOr<absl::Duration> ParseFollowTimeout(const std::string& timeout) {
+  GG_ASSIGN_OR_RETURN(const absl::Duration wait, ParseTimeOption("--timeout", timeout, "10m"));
+  return wait > absl::ZeroDuration() ? wait : absl::InfiniteDuration();
+}
+
+bool IsPausing(const v1::Job& job) {
+  return std::any_of(job.conditions().begin(), job.conditions().end(), [](const v1::Condition& c) {
+    return c.type() == "Paused" && c.reason() == "Pausing";
+  });
+}
+
+ExitCode FollowJob(Session& session, Signals* signals, JobClient* client, std::string name,
+                   const FollowOptions& options, v1::Job* last) {
+  JobFollower follower(client, name);
+  const auto view = MakeProgressView(session.err_terminal, session.err);
+  const absl::Time deadline = absl::Now() + options.timeout;
+  bool told_silent = false;
+  while (true) {
+    const int signal =
+        signals->Wait(std::min(deadline - absl::Now(), absl::Seconds(1)), follower.fd());
+    JobFollower::Update update = follower.Take();
+    const absl::Time now = absl::Now();
+    if (options.beside) options.beside();
+    if (update.job.has_value()) {
+      *last = *std::move(update.job);
+      if (options.progress) view->Update(*last, now);
+      if (options.until && !IsFinal(last->state()) && options.until(*last)) {
+        view->Finish();
+        return ExitCode::kOk;
+      }
+    } else if (options.progress) {
+      view->Tick(now);
+    }
+    if (!told_silent && update.silent >= kToldAfter) {
+      told_silent = true;
+      view->Finish();
+      session.Warn(
+          absl::StrCat("the coordinator at ", client->server(), " does not answer; still trying"));
+    } else if (told_silent && update.silent == absl::ZeroDuration()) {
+      told_silent = false;
+      view->Finish();
+      session.Hint("the coordinator is reachable again");
+    }
+    if (update.ended) {
+      view->Finish();
+      return update.status.ok() ? ExitCodeOf(*last)
+                                : session.FailForJob(client, name, update.status);
+    }
+    if (Signals::IsStop(signal)) {
+      view->Finish();
+      if (!last->id().empty()) Farewell(session, *last);
+      return ExitCode::kInterrupted;
+    }
+    if (now >= deadline) {
+      view->Finish();
+      return TimedOut(session, *client, name, options, last);
+    }
+  }
+}
+
+void TellFailure(Session& session, const v1::Job& job) {
+  if (job.state() != v1::JOB_STATE_FAILED) return;
+  session.Fail(ExitCode::kJobFailed,
+               absl::StrCat("job/", job.spec().name(), " failed: ", job.reason()));
+}
+
+OutcomeRows SummaryRows(const v1::Job& job) {
+  const v1::JobResult& r = job.result();
+  OutcomeRows rows = {{"state", StateName(job.state())}};
+  if (!job.reason().empty()) rows.emplace_back("reason", Printable(job.reason()));
+  for (const v1::WorkerStatus* worker : LostWorkers(job)) {
+    rows.emplace_back(
+        "without", absl::StrCat(Printable(worker->worker_id()), ": ", Printable(worker->reason())));
+  }
+  if (job.has_result()) {
+    rows.emplace_back("trained", absl::StrCat(Thousands(static_cast<double>(r.steps())), " steps, ",
+                                              absl::StrFormat("%.4g", r.epochs()), " epochs in ",
+                                              absl::StrFormat("%.1f", r.train_seconds()), " s"));
+    AddEvaluation(job, &rows);
+    if (!std::isfinite(r.test_loss())) {
+      rows.emplace_back("warning",
+                        "the test loss is not finite: training has diverged in its last steps; "
+                        "lower spec.learning_rate.base");
+    }
+    if (r.replica_accuracy_size() > 0) {
+      const auto [low, high] =
+          std::minmax_element(r.replica_accuracy().begin(), r.replica_accuracy().end());
+      rows.emplace_back("replicas", absl::StrCat(Percent(*low, 2), " to ", Percent(*high, 2)));
+    }
+    if (r.class_names_size() > 0) rows.emplace_back("classes", ClassesText(r));
+    if (r.train_loss_size() > 0) {
+      rows.emplace_back("train loss",
+                        absl::StrFormat("%.4f in the last epoch", *r.train_loss().rbegin()));
+    }
+    rows.emplace_back("throughput", absl::StrCat(Thousands(r.samples_per_second()), " samples/s"));
+    rows.emplace_back("communication",
+                      absl::StrCat(absl::StrFormat("%.1f", r.messages_per_step()), " messages, ",
+                                   Bytes(r.sent_bytes_per_step()), " per worker and step; exposed ",
+                                   Percent(ExposedRatio(r))));
+    if (r.ring_messages_per_step() > 0) {
+      rows.emplace_back(
+          "sample ring",
+          absl::StrCat(absl::StrFormat("%.1f", r.ring_messages_per_step()), " messages, ",
+                       Bytes(r.ring_sent_bytes_per_step()), " per worker and step; waited ",
+                       Percent(r.ring_wait_ratio())));
+    }
+    if (const std::string& output = job.spec().model().output(); !output.empty())
+      rows.emplace_back("model", Printable(output));
+    const std::string distance =
+        r.consensus_distance() < 0 ? "unknown" : absl::StrFormat("%.4g", r.consensus_distance());
+    rows.emplace_back("consensus", absl::StrFormat("distance %s, %d skipped exchanges", distance,
+                                                   r.skipped_exchanges()));
+  }
+  return rows;
+}
+
+std::string Summary(const v1::Job& job) {
+  std::string out;
+  for (const auto& [name, value] : SummaryRows(job))
+    absl::StrAppend(&out, absl::StrFormat("%-14s ", name), value, "\n");
+  return out;
+}
+
+}  // namespace gg

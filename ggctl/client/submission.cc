@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "ggctl/client/submission.h"
+
+#include <CLI/CLI.hpp>
+#include <optional>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "ggctl/client/follow.h"
+#include "ggctl/client/follow_logs.h"
+#include "ggctl/commands/option_checks.h"
+#include "ggctl/jobfile/spec_writer.h"
+#include "ggctl/output/format.h"
+#include "ggctl/output/job_json.h"
+#include "ggctl/output/output.h"
+#include "proto/json/spec/spec_json.h"
+
+namespace gg {
+
+namespace v1 = gossipgrad::v1;
+
+namespace {
+
+std::string RefuseOtherThanTimeout(const std::string& text) {
+  absl::Duration timeout;
+  return ParseTimeout(text, &timeout)
+             ? ""
+             : absl::StrCat("expected seconds, or a time such as 90s, got \"", text, "\"");
+}
+
+}  // namespace
+
+std::vector<Override> SubmissionOptions::Overrides() const {
+  if (name.empty()) return {};
+  return {{absl::StrCat("metadata.name=", name), absl::StrCat("--name ", name)}};
+}
+
+void AddSubmissionOptions(CLI::App& app, SubmissionOptions* options) {
+  auto* watch = app.add_flag("--watch", options->watch, "Show progress until the job finishes");
+  auto* wait =
+      app.add_flag("--wait", options->wait, "Wait until the job finishes, without showing progress")
+          ->excludes(watch);
+  app.add_flag("--logs", options->logs, "Stream the workers' logs until the job finishes")
+      ->excludes(watch)
+      ->excludes(wait);
+  app.add_option("--timeout", options->timeout,
+                 "Timeout for --watch, --wait and --logs: seconds, or a duration such as 1h30m; 0 "
+                 "= no limit")
+      ->check(RefuseOtherThanTimeout)
+      ->capture_default_str();
+  app.add_option("--name", options->name, "Override the job's name")->check(RefuseEmpty);
+  app.add_option("--dry-run", options->dry_run,
+                 "client: validate the job locally; server: also validate it on the coordinator, "
+                 "without storing it")
+      ->check(CLI::IsMember({"client", "server"}));
+  AddOutput(app, &options->output,
+            {{"name", "job/NAME"},
+             {"json", "the job as one JSON document; with --watch or --wait, as last seen"},
+             kYamlForm});
+}
+
+Submission::Submission(Session& session, const SubmissionOptions& options)
+    : session_(session),
+      options_(options),
+      signals_(stays() ? std::make_unique<Signals>() : nullptr),
+      client_(session.Client()) {}
+
+ExitCode Submission::DryRun(const JobSpec& spec) {
+  if (options_.dry_run == "server") {
+    const auto job = client_.Submit(spec, NewRequestId(), /*validate_only=*/true);
+    if (!job.ok()) return session_.Fail(job.status());
+  }
+  if (IsDocument(options_.output)) {
+    WriteDocument(session_, JobFileDocument(spec), options_.output);
+  } else {
+    *session_.out << "job/" << spec.name << (options_.output == "name" ? "" : " accepted (dry run)")
+                  << std::endl;
+  }
+  return ExitCode::kOk;
+}
+
+ExitCode Submission::StayWith(v1::Job* job) {
+  FollowOptions follow;
+  follow.progress = options_.watch;
+  absl::Duration timeout;
+  if (ParseTimeout(options_.timeout, &timeout) && timeout > absl::ZeroDuration())
+    follow.timeout = timeout;
+  std::optional<LogsAside> logs;
+  if (options_.logs) {
+    logs.emplace(session_, *job);
+    follow.beside = [&logs] { logs->Show(); };
+  }
+  const ExitCode code = FollowJob(session_, signals_.get(), &client_, job->id(), follow, job);
+  if (logs.has_value() && IsFinal(job->state())) logs->ShowRest();
+  TellFailure(session_, *job);
+  return code;
+}
+
+ExitCode Submission::Submit(const JobSpec& spec, const std::string& done) {
+  const std::string& output = options_.output;
+  const bool document = IsDocument(output);
+  if (options_.logs && document) {
+    return session_.Fail(
+        ExitCode::kUsage,
+        absl::StrCat(
+            "--logs and -o ", output,
+            " both write to standard output: use --wait, and run `ggctl logs -f` separately"));
+  }
+  if (!options_.dry_run.empty()) return DryRun(spec);
+  auto job = client_.Submit(spec, NewRequestId(), /*validate_only=*/false);
+  if (!job.ok()) {
+    const ExitCode code = session_.Fail(job.status());
+    if (absl::IsDeadlineExceeded(job.status()))
+      session_.Hint("the job may still have been submitted; check `ggctl get jobs`");
+    return code;
+  }
+  if (!document)
+    session_.PrintLine(absl::StrCat("job/", spec.name, output == "name" ? "" : " " + done));
+  ExitCode code = ExitCode::kOk;
+  if (stays()) {
+    code = StayWith(&*job);
+  } else if (output.empty()) {
+    session_.Hint(absl::StrCat("  follow it:  ggctl watch ", spec.name));
+    session_.Hint(absl::StrCat("  inspect it: ggctl describe job ", spec.name));
+  }
+  if (document) WriteDocument(session_, JobToJson(*job), output);
+  if (stays() && output.empty() && IsFinal(job->state())) session_.Print(Summary(*job));
+  return code;
+}
+
+}  // namespace gg

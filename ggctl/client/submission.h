@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What `submit` and `restart` do once the job is known: hand it to the coordinator, and stay with it as the options want.
+// Thread-safety: thread-compatible, main thread.
+#ifndef GOSSIPGRAD_GGCTL_CLIENT_SUBMISSION_H_
+#define GOSSIPGRAD_GGCTL_CLIENT_SUBMISSION_H_
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "core/spec/job_spec.h"
+#include "ggctl/client/client.h"
+#include "ggctl/client/session.h"
+#include "ggctl/cluster/signals.h"
+#include "ggctl/exit_code.h"
+#include "ggctl/jobfile/job_file.h"
+#include "gossipgrad/v1/job.pb.h"
+
+namespace CLI {  // NOLINT(readability-identifier-naming): the library's name
+class App;
+}
+
+namespace gg {
+
+struct SubmissionOptions {
+  std::string name;
+  bool watch = false, wait = false, logs = false;
+  std::string timeout = "0";
+  std::string dry_run;
+  std::string output;
+
+  // What --name sets of the job.
+  std::vector<Override> Overrides() const;
+};
+
+// Declares --name, --watch, --wait, --logs, --timeout, --dry-run and -o.
+void AddSubmissionOptions(CLI::App& app, SubmissionOptions* options);
+
+class Submission {
+ public:
+  // Make it before the first call to the coordinator: who stays with the job gets the signals of this process.
+  Submission(Session& session, const SubmissionOptions& options);
+
+  JobClient& client() { return client_; }
+
+  // `done` is what people are told: "job/NAME submitted".
+  ExitCode Submit(const JobSpec& spec, const std::string& done);
+
+ private:
+  bool stays() const { return options_.watch || options_.wait || options_.logs; }
+  ExitCode DryRun(const JobSpec& spec);
+  // Until the job is over, with what --watch and --logs show of it.
+  ExitCode StayWith(gossipgrad::v1::Job* job);
+
+  Session& session_;
+  const SubmissionOptions options_;
+  const std::unique_ptr<Signals> signals_;  // null: it does not stay
+  JobClient client_;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_GGCTL_CLIENT_SUBMISSION_H_

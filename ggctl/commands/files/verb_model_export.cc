@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <CLI/CLI.hpp>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "core/status.h"
+#include "ggctl/commands/option_checks.h"
+#include "ggctl/commands/seed_option.h"
+#include "ggctl/commands/verb.h"
+#include "ggctl/input/model_source.h"
+#include "ggctl/output/format.h"
+#include "model/file.h"
+#include "model/initial.h"
+#include "model/onnx/writer.h"
+#include "model/safetensors/safetensors.h"
+#include "model/safetensors/weights.h"
+
+namespace gg {
+namespace {
+
+struct Options {
+  ModelRequest request;
+  std::string out, weights;
+  uint64_t seed = 1;
+};
+
+absl::Status TakeWeights(const std::string& path, model::Graph* graph) {
+  GG_ASSIGN_OR_RETURN(const std::string file, model::ReadFile(path, model::kMostSafetensorsFile));
+  return Annotate(model::AssignWeights(file, graph), path);
+}
+
+absl::StatusOr<model::ModelFiles> Content(const std::string& path, const model::Graph& graph) {
+  if (IsOnnx(path)) return model::OnnxFiles(graph, path);
+  GG_ASSIGN_OR_RETURN(std::string weights, model::StoreWeights(graph, {{"model", graph.name}}));
+  return model::OneFile(path, std::move(weights));
+}
+
+// Returns what to say.
+absl::StatusOr<std::string> Export(const Options& options, Session& session) {
+  GG_RETURN_IF_ERROR(CheckExportName("-o", options.out));
+  GG_ASSIGN_OR_RETURN(ModelSource source, LoadModel(options.request));
+  for (const std::string& note : source.notes) session.Warn(note);
+  const bool drawn = options.weights.empty() && !IsOnnx(options.request.model);
+  if (!options.weights.empty()) {
+    GG_RETURN_IF_ERROR(TakeWeights(options.weights, &source.graph));
+  }
+  GG_RETURN_IF_ERROR(model::GiveInitialValues(options.seed, &source.graph));
+  GG_ASSIGN_OR_RETURN(const model::ModelFiles files, Content(options.out, source.graph));
+  GG_ASSIGN_OR_RETURN(const std::string size, WriteModelFiles(files));
+  return absl::StrCat(
+      "Wrote ", options.out, ": ", source.graph.name, ", ",
+      Thousands(static_cast<double>(model::ParameterCount(source.graph))), " parameters",
+      drawn ? absl::StrCat(" from seed ", options.seed, " (untrained)") : "", ", ", size);
+}
+
+}  // namespace
+
+Action AddModelExport(CLI::App& app) {
+  auto options = std::make_shared<Options>();
+  AddModelRequest(app, &options->request,
+                  "zoo:NAME (`ggctl model list` shows the names) or FILE.onnx");
+  app.add_option("-o,--out", options->out,
+                 "FILE.onnx: the model for inference; FILE.safetensors: its weights")
+      ->required();
+  app.add_option("--weights", options->weights,
+                 "FILE.safetensors with the weights; default: those in the ONNX file, or "
+                 "initialized from the seed")
+      ->check(RefuseEmpty);
+  AddSeedOption(app, &options->seed, "Seed for the initial weights, like spec.train.seed");
+  return [options](Session& session) {
+    const auto said = Export(*options, session);
+    if (!said.ok()) {
+      return session.Fail(ExitCode::kUsage, std::string(said.status().message()));
+    }
+    session.PrintLine(*said);
+    return ExitCode::kOk;
+  };
+}
+
+}  // namespace gg

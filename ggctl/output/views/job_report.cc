@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "ggctl/output/views/job_report.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/string_view.h"
+#include "core/spec/exchange_use.h"
+#include "core/spec/model_rules.h"
+#include "ggctl/client/follow.h"
+#include "ggctl/exit_code.h"
+#include "ggctl/jobfile/spec_writer.h"
+#include "ggctl/output/format.h"
+#include "ggctl/output/tables.h"
+#include "ggctl/output/views/job_charts.h"
+#include "ggctl/output/views/job_metrics.h"
+#include "ggctl/output/views/job_workers.h"
+#include "ggctl/output/views/worker_pace.h"
+#include "ggctl/report/number_text.h"
+#include "ggctl/report/page.h"
+#include "proto/codec/job_spec_codec.h"
+
+namespace gg {
+
+namespace v1 = gossipgrad::v1;
+
+namespace {
+
+constexpr size_t kMostCurveRows = 25;
+constexpr char kDay[] = "%Y-%m-%d %H:%M:%S UTC";
+
+// Of every job that goes well: they need no mark in the curves.
+bool IsOrdinary(const v1::JobEvent& event) {
+  static const auto* const reasons = new std::set<absl::string_view>{
+      "Submitted", "Assigned", "Running", "Completing", "Succeeded", "ModelWriter", "NoRdma"};
+  return event.type() != "Warning" && reasons->contains(event.reason());
+}
+
+std::string Moment(const char* format, const google::protobuf::Timestamp& time) {
+  return absl::FormatTime(format, ToTime(time), absl::UTCTimeZone());
+}
+
+double SecondsIn(const v1::Job& job, const google::protobuf::Timestamp& time) {
+  return absl::ToDoubleSeconds(ToTime(time) - ToTime(job.started()));
+}
+
+// By event of the job: the label in the charts, "" for none.
+std::vector<std::string> LabelsOf(const v1::Job& job) {
+  std::vector<std::string> labels;
+  int count = 0;
+  for (const v1::JobEvent& event : job.events()) {
+    const bool shown = job.has_started() && SecondsIn(job, event.time()) >= 0 && !IsOrdinary(event);
+    labels.push_back(shown ? absl::StrCat(++count) : "");
+  }
+  return labels;
+}
+
+std::vector<CourseEvent> Marked(const v1::Job& job, const std::vector<std::string>& labels) {
+  std::vector<CourseEvent> events;
+  for (int i = 0; i < job.events_size(); ++i) {
+    const std::string& label = labels[static_cast<size_t>(i)];
+    if (label.empty()) continue;
+    events.push_back(
+        {SecondsIn(job, job.events(i).time()), label, job.events(i).type() == "Warning"});
+  }
+  return events;
+}
+
+std::string Introduction(const v1::Job& job) {
+  const JobSpec spec = FromProto(job.spec());
+  const size_t workers = CountMembers(job);
+  std::string text = absl::StrCat(ModelLabel(spec.model), " on ", spec.data.format, " data, ",
+                                  spec.exchange.algorithm);
+  if (IsUsed(spec.exchange, "spec.exchange.schedule"))
+    absl::StrAppend(&text, " with schedule ", spec.exchange.schedule);
+  absl::StrAppend(&text, ", ", workers, workers == 1 ? " worker" : " workers", ", batches of ",
+                  spec.train.batch_size, ".");
+  if (job.has_started()) absl::StrAppend(&text, " Started ", Moment(kDay, job.started()));
+  if (job.has_finished()) absl::StrAppend(&text, ", over ", Moment(kDay, job.finished()));
+  return text + (job.has_started() || job.has_finished() ? "." : "");
+}
+
+std::string OrUnknown(bool known, const std::string& text) {
+  return known ? text : "\u2013";
+}
+
+// The averaged model's figure if there is one, else that of the replicas.
+std::pair<std::string, std::string> TestFact(const v1::Job& job) {
+  const v1::JobProgress& p = job.progress();
+  const double of_average =
+      p.regression() ? job.result().test_loss() : job.result().test_accuracy();
+  const double replica_loss = p.has_test_loss() ? p.test_loss() : -1;
+  const double of_replicas = p.regression() ? replica_loss : p.test_accuracy();
+  const bool averaged = job.has_result() && of_average >= 0;
+  const double value = averaged ? of_average : of_replicas;
+  return {absl::StrCat(p.regression() ? "Test loss" : "Test accuracy",
+                       averaged ? ", averaged model" : ", replicas"),
+          OrUnknown(p.step() > 0 && value >= 0,
+                    p.regression() ? absl::StrFormat("%.6g", value) : Percent(value, 2))};
+}
+
+// The values by which people judge a run, in any of its states. Each name says what the value
+// covers, because the curves and tables below have others.
+std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
+  const v1::JobProgress& p = job.progress();
+  const v1::JobResult& r = job.result();
+  const bool begun = p.step() > 0, done = job.has_result();
+  // Without workers the coordinator reports zeros, which say nothing about the run.
+  const bool measured = begun && (done || p.samples_per_second() > 0);
+  std::vector<std::pair<std::string, std::string>> facts = {
+      {"State", StateName(job.state())},
+      TestFact(job),
+      {done ? "Training loss, last epoch" : "Training loss, latest step",
+       OrUnknown(begun, absl::StrFormat("%.4f", p.loss()))},
+      {done ? "Samples/s, whole run" : "Samples/s, latest steps",
+       OrUnknown(begun, Grouped(absl::StrFormat(
+                            "%.0f", done ? r.samples_per_second() : p.samples_per_second())))},
+      {"Waiting for partners, whole run",
+       OrUnknown(measured, Percent(done ? ExposedRatio(r) : ExposedRatio(p)))},
+      {"Epochs", OrUnknown(begun, absl::StrFormat("%.4g of %d", p.epoch(), p.total_epochs()))}};
+  if (job.has_started() && job.has_finished()) {
+    facts.emplace_back("Time, start to end", ShortDuration(SecondsIn(job, job.finished())));
+  } else if (!IsFinal(job.state())) {
+    facts.emplace_back("Time left",
+                       OrUnknown(begun && p.eta_seconds() >= 0, ShortDuration(p.eta_seconds())));
+  }
+  return facts;
+}
+
+void AddCourse(const JobReport& report, const std::vector<CourseEvent>& events, Page& page) {
+  const std::vector<std::string> figures = CourseFigures(report.job, report.history, events);
+  page.Heading("Training curves");
+  if (figures.empty()) {
+    page.Paragraph(
+        IsFinal(report.job.state())
+            ? "No data: the job ended before its first step, or its coordinator kept no history."
+            : "The job has not finished a step yet.");
+    return;
+  }
+  std::string text = "Each point summarises an interval. Shaded: the range over the workers.";
+  if (report.history.points_size() == 0)
+    text = "One point per epoch, because the coordinator kept no history of this job.";
+  if (!events.empty())
+    absl::StrAppend(&text, " Dotted lines: events, numbered as in the list below.");
+  page.Paragraph(text);
+  page.Figures(figures);
+}
+
+void AddStragglers(const JobReport& report, const std::vector<CourseEvent>& events, Page& page) {
+  const std::string figure = StragglerFigure(report.job, report.history, events);
+  if (figure.empty()) return;
+  page.Heading("Stragglers");
+  std::vector<std::string> slow;
+  for (const SlowWorker& worker : SlowWorkers(report.history, report.history.points_size())) {
+    slow.push_back(absl::StrFormat("%s (%.1f times the median, while %s)", worker.worker_id,
+                                   worker.factor, worker.reason));
+  }
+  std::string text = slow.empty() ? "No persistent stragglers."
+                                  : absl::StrCat("Persistent stragglers: ", Listed(slow), ".");
+  if (const uint32_t left = report.history.workers_left_out(); left > 0)
+    absl::StrAppend(&text, " ", left, " faster workers are not shown.");
+  page.Paragraph(text);
+  page.Figures({figure});
+}
+
+void AddEvents(const v1::Job& job, const std::vector<std::string>& labels, Page& page) {
+  if (job.events_size() == 0) return;
+  page.Heading("Events");
+  std::vector<std::vector<std::string>> rows = {
+      {"", "After", "Time (UTC)", "Event", "Worker", "What happened"}};
+  for (int i = 0; i < job.events_size(); ++i) {
+    const v1::JobEvent& event = job.events(i);
+    const double after = SecondsIn(job, event.time());
+    rows.push_back({labels[static_cast<size_t>(i)],
+                    job.has_started() && after >= 0 ? ShortDuration(after) : "",
+                    Moment("%H:%M:%S", event.time()), event.reason(), event.worker_id(),
+                    event.message()});
+  }
+  page.Table(rows, /*words=*/true);
+}
+
+void AddWorkers(const v1::Job& job, Page& page) {
+  if (job.workers_size() == 0) return;
+  Rows rows = ColumnsOf(MemberTable(job, /*wide=*/true),
+                        {"NAME", "RANK", "STATE", "STEP", "LOSS", "SAMPLES/S", "EXPOSED",
+                         "RING-WAIT", "SKIPPED", "HOST", "TRANSPORT", "DEVICE"});
+  rows[0] = {"Worker",
+             "Rank",
+             "State",
+             "Steps",
+             "Loss",
+             "Samples/s",
+             "Waited for partners",
+             "Waited for samples",
+             "Exchanges skipped",
+             "Host",
+             "Transport",
+             "Device"};
+  for (std::vector<std::string>& row : rows) {
+    for (std::string& cell : row) cell = OrUnknown(!cell.empty(), cell);
+  }
+  page.Heading("Workers");
+  page.Paragraph("Each worker's own figures, from its latest report.");
+  page.Table(rows);
+  for (const v1::WorkerStatus& worker : job.workers()) {
+    if (!worker.reason().empty())
+      page.Paragraph(absl::StrCat(worker.worker_id(), ": ", worker.reason()));
+  }
+}
+
+// The curves for those who want to read or copy values.
+void AddNumbers(const JobReport& report, Page& page) {
+  JobMetrics metrics = MetricsOf(report.job, report.history);
+  if (metrics.points.empty()) return;
+  const size_t every = (metrics.points.size() + kMostCurveRows - 1) / kMostCurveRows;
+  std::vector<JobMetrics::Point> some;
+  for (size_t i = (metrics.points.size() - 1) % every; i < metrics.points.size(); i += every)
+    some.push_back(metrics.points[i]);
+  metrics.points = std::move(some);
+  page.FoldedTable("Chart data", MetricsTable(metrics));
+}
+
+void AddOutcome(const v1::Job& job, Page& page) {
+  if (!job.has_result()) return;
+  page.Heading("Result");
+  Rows rows = {{"What", "Value"}};
+  for (const auto& [name, value] : SummaryRows(job)) rows.push_back({name, value});
+  page.Table(rows, /*words=*/true);
+  if (const std::string phases = PhaseFigure(job.result()); !phases.empty()) page.Figures({phases});
+}
+
+}  // namespace
+
+std::string ReportToHtml(const JobReport& report) {
+  const v1::Job& job = report.job;
+  const std::vector<std::string> labels = LabelsOf(job);
+  const std::vector<CourseEvent> events = Marked(job, labels);
+  Page page(job.spec().name());
+  page.Paragraph(Introduction(job));
+  if (!job.reason().empty()) page.Paragraph(job.reason());
+  page.Facts(Headline(job));
+  AddCourse(report, events, page);
+  AddNumbers(report, page);
+  AddStragglers(report, events, page);
+  AddOutcome(job, page);
+  AddEvents(job, labels, page);
+  AddWorkers(job, page);
+  page.Heading("Settings");
+  page.Code(JsonToYaml(JobFileDocument(FromProto(job.spec()))));
+  page.Paragraph(report.origin);
+  return page.Html();
+}
+
+}  // namespace gg

@@ -1,0 +1,331 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "ggctl/screens/top_screen.h"
+
+#include <algorithm>
+#include <cmath>
+#include <iterator>
+#include <limits>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/string_view.h"
+#include "ggctl/exit_code.h"
+#include "ggctl/output/cells.h"
+#include "ggctl/output/format.h"
+#include "ggctl/output/progress.h"
+#include "ggctl/output/tables.h"
+#include "ggctl/output/views/partner_text.h"
+#include "ggctl/output/views/worker_pace.h"
+
+namespace gg {
+
+namespace v1 = gossipgrad::v1;
+
+namespace {
+
+constexpr int kNameColumns = 12;   // of what stands before a line of the job
+constexpr int kValueColumns = 10;  // of the newest value behind a curve
+constexpr int kMostBar = 40;
+constexpr int kMostPartnerLines = 3;
+constexpr int kLeastRecentPoints = 3;
+
+struct JobOrder {
+  const char* name;
+  bool (*before)(const v1::Job& a, const v1::Job& b);
+};
+constexpr JobOrder kJobOrders[] = {
+    {"newest",
+     [](const v1::Job& a, const v1::Job& b) { return ToTime(a.created()) > ToTime(b.created()); }},
+    {"name", [](const v1::Job& a,
+                const v1::Job& b) { return NaturalLess(a.spec().name(), b.spec().name()); }},
+    {"samples/s",
+     [](const v1::Job& a, const v1::Job& b) {
+       return a.progress().samples_per_second() > b.progress().samples_per_second();
+     }},
+};
+
+struct WorkerOrder {
+  const char* name;
+  bool (*before)(const v1::WorkerStatus& a, const v1::WorkerStatus& b);
+};
+constexpr WorkerOrder kWorkerOrders[] = {
+    {"rank",
+     [](const v1::WorkerStatus& a, const v1::WorkerStatus& b) { return a.rank() < b.rank(); }},
+    {"slowest",
+     [](const v1::WorkerStatus& a, const v1::WorkerStatus& b) {
+       return a.samples_per_second() < b.samples_per_second();
+     }},
+    {"waiting",
+     [](const v1::WorkerStatus& a, const v1::WorkerStatus& b) {
+       return a.comm_wait_ratio() > b.comm_wait_ratio();
+     }},
+    {"loss",
+     [](const v1::WorkerStatus& a, const v1::WorkerStatus& b) { return a.loss() > b.loss(); }},
+};
+
+std::vector<std::string> LinesOf(const std::string& text) {
+  std::vector<std::string> lines = absl::StrSplit(text, '\n');
+  if (!lines.empty() && lines.back().empty()) lines.pop_back();
+  return lines;
+}
+
+// Its first columns, as many as there is room for.
+std::vector<std::string> FittingTable(const Rows& table, std::vector<absl::string_view> titles,
+                                      int columns) {
+  while (true) {
+    std::vector<std::string> lines = LinesOf(Table(ColumnsOf(table, titles)));
+    const bool fits = std::all_of(lines.begin(), lines.end(), [&](const std::string& line) {
+      return TerminalColumns(line) <= std::max(0, columns);
+    });
+    if (fits || titles.size() == 1) return lines;
+    titles.pop_back();
+  }
+}
+
+std::string Bold(const std::string& line, const TopStyle& style) {
+  return style.color ? absl::StrCat("\x1b[1m", line, "\x1b[0m") : line;
+}
+
+std::string Named(absl::string_view name, absl::string_view text, const TopStyle& style) {
+  return Fit(absl::StrCat(Padded(name, kNameColumns), text), style.width - 1);
+}
+
+std::string Curve(absl::string_view name, const v1::JobHistory& history,
+                  double (*value)(const v1::HistoryPoint&), const std::string& newest,
+                  const TopStyle& style) {
+  std::vector<double> values;
+  for (const v1::HistoryPoint& point : history.points()) {
+    const double one = value(point);
+    values.push_back(one >= 0 ? one : std::numeric_limits<double>::quiet_NaN());
+  }
+  const int columns = style.width - 1 - kNameColumns - kValueColumns;
+  return Named(name, absl::StrCat(Sparkline(values, columns, style.utf8), " ", newest), style);
+}
+
+std::vector<std::string> Curves(const v1::Job& job, const v1::JobHistory& history,
+                                const TopStyle& style) {
+  if (history.points_size() == 0) return {};
+  return {
+      Curve(
+          "loss", history, [](const v1::HistoryPoint& p) { return p.loss(); },
+          absl::StrFormat("%.4f", job.progress().loss()), style),
+      Curve(
+          "samples/s", history, [](const v1::HistoryPoint& p) { return p.samples_per_second(); },
+          Thousands(job.progress().samples_per_second()), style)};
+}
+
+// Of the last point at which somebody told it.
+std::vector<std::string> StepBars(const v1::JobHistory& history, const TopStyle& style) {
+  std::vector<StepParts> parts = StepPartsOf(history);
+  while (!parts.empty() && std::isnan(parts.back().compute)) parts.pop_back();
+  if (parts.empty()) return {};
+  const StepParts& last = parts.back();
+  const double whole = last.compute + last.data + last.wait;
+  std::vector<std::string> lines;
+  const int cells = std::clamp(style.width - 1 - kNameColumns - 22, 4, kMostBar);
+  for (const auto& [name, seconds] :
+       {std::pair{"computing", last.compute}, std::pair{"samples", last.data},
+        std::pair{"waiting", last.wait}}) {
+    const double share = whole > 0 ? seconds / whole : 0;
+    lines.push_back(
+        Named(name,
+              absl::StrCat(ShareBar(share, cells, style.utf8),
+                           absl::StrFormat(" %8.1f ms %3.0f%%", seconds * 1000, share * 100)),
+              style));
+  }
+  return lines;
+}
+
+std::string SlowText(const v1::JobHistory& history) {
+  const int recent = std::max(kLeastRecentPoints, history.points_size() / 10);
+  std::vector<std::string> slow;
+  for (const SlowWorker& worker : SlowWorkers(history, recent)) {
+    slow.push_back(absl::StrFormat("%s (%.1f times the median, while %s)", worker.worker_id,
+                                   worker.factor, worker.reason));
+  }
+  return slow.empty() ? "nobody" : Listed(slow);
+}
+
+// Broken at spaces.
+std::vector<std::string> PartnerLines(const v1::Job& job, const TopStyle& style) {
+  std::vector<std::string> lines =
+      LinesOf(Wrapped(PartnersNow(job, style.utf8), kNameColumns, std::max(40, style.width - 1)));
+  if (lines.size() > kMostPartnerLines) {
+    lines.resize(kMostPartnerLines);
+    lines.back() = absl::StrCat(Fit(lines.back(), style.width - 5), " ...");
+  }
+  lines[0] = absl::StrCat(Padded("partners", kNameColumns), lines[0].substr(kNameColumns));
+  for (std::string& line : lines) line = Fit(line, style.width - 1);
+  return lines;
+}
+
+void Append(std::vector<std::string> more, std::vector<std::string>* lines) {
+  for (std::string& line : more) lines->push_back(std::move(line));
+}
+
+}  // namespace
+
+bool TopScreen::Press(Key key) {
+  const std::vector<v1::Job> jobs = ShownJobs();
+  const auto chosen = std::find_if(jobs.begin(), jobs.end(),
+                                   [&](const v1::Job& job) { return job.id() == chosen_; });
+  const size_t at = chosen == jobs.end() ? 0 : static_cast<size_t>(chosen - jobs.begin());
+  const bool list = job_.empty();
+  switch (key) {
+    case Key::kQuit:
+      return false;
+    case Key::kUp:
+      if (list && at > 0) chosen_ = jobs[at - 1].id();
+      if (!list && first_worker_ > 0) --first_worker_;
+      break;
+    case Key::kDown:
+      if (list && at + 1 < jobs.size()) chosen_ = jobs[at + 1].id();
+      if (!list && first_worker_ + 1 < static_cast<size_t>(data_.job.workers_size()))
+        ++first_worker_;
+      break;
+    case Key::kEnter:
+      if (!list || at >= jobs.size()) break;
+      chosen_ = job_ = jobs[at].id();
+      first_worker_ = 0;
+      known_ = false;
+      break;
+    case Key::kBack:
+      if (!list) known_ = false;
+      job_.clear();
+      break;
+    case Key::kSort: {
+      size_t& order = list ? job_order_ : worker_order_;
+      order = (order + 1) % (list ? std::size(kJobOrders) : std::size(kWorkerOrders));
+      first_worker_ = 0;
+      break;
+    }
+  }
+  return true;
+}
+
+void TopScreen::Update(TopData data) {
+  if (data.name != job_) return;
+  if (!data.status.ok() && known_) {
+    data_.status = std::move(data.status);
+    return;
+  }
+  known_ = data.status.ok();
+  data_ = std::move(data);
+}
+
+std::vector<v1::Job> TopScreen::ShownJobs() const {
+  std::vector<v1::Job> jobs;
+  for (const v1::Job& job : data_.jobs) {
+    if (!IsFinal(job.state())) jobs.push_back(job);
+  }
+  std::stable_sort(jobs.begin(), jobs.end(), kJobOrders[job_order_].before);
+  return jobs;
+}
+
+std::string TopScreen::KeysText() const {
+  return job_.empty() ? absl::StrCat("q quit  up/down choose  Enter open  s order: ",
+                                     kJobOrders[job_order_].name)
+                      : absl::StrCat("q quit  up/down scroll  Esc all jobs  s order: ",
+                                     kWorkerOrders[worker_order_].name);
+}
+
+std::vector<std::string> TopScreen::Draw(const TopStyle& style) const {
+  std::vector<std::string> lines;
+  if (known_) {
+    lines = job_.empty() ? DrawJobs(style) : DrawJob(style);
+  } else {
+    lines = {data_.status.ok() ? "asking the coordinator ..." : ""};
+  }
+  if (style.height <= 0) return lines;
+  std::vector<std::string> foot;
+  if (!data_.status.ok())
+    foot.push_back(Fit(absl::StrCat("not up to date: ", data_.status.message()), style.width - 1));
+  foot.push_back(Fit(KeysText(), style.width - 1));
+  const size_t room =
+      static_cast<size_t>(style.height) - std::min<size_t>(foot.size(), style.height);
+  lines.resize(std::min(lines.size(), room));
+  lines.resize(room);  // the keys stand at the lower edge
+  Append(std::move(foot), &lines);
+  lines.resize(std::min(lines.size(), static_cast<size_t>(style.height)));
+  return lines;
+}
+
+std::vector<std::string> TopScreen::DrawJobs(const TopStyle& style) const {
+  const std::vector<v1::Job> jobs = ShownJobs();
+  if (jobs.empty())
+    return {Fit("No jobs are running or waiting. `ggctl get jobs` lists finished jobs.",
+                style.width - 1)};
+  const std::vector<std::string> table = FittingTable(
+      JobTable(jobs, /*wide=*/true),
+      {"NAME", "STATE", "WORKERS", "EPOCH", "LOSS", "ACCURACY", "SAMPLES/S", "ETA", "EXPOSED"},
+      style.width - 3);
+  if (style.height <= 0) {
+    std::vector<std::string> lines;
+    for (const std::string& line : table) lines.push_back(Fit(line, style.width - 1));
+    return lines;
+  }
+  size_t at = 0;
+  for (size_t i = 0; i < jobs.size(); ++i) {
+    if (jobs[i].id() == chosen_) at = i;
+  }
+  // The chosen one is always in the window.
+  const auto room = static_cast<size_t>(std::max(1, style.height - 3));
+  const size_t first = at < room ? 0 : at - room + 1;
+  std::vector<std::string> lines = {Bold(Fit("  " + table[0], style.width - 1), style)};
+  for (size_t i = first; i < std::min(jobs.size(), first + room); ++i) {
+    const std::string line =
+        Padded(absl::StrCat(i == at ? "> " : "  ", table[i + 1]), style.width - 1);
+    lines.push_back(i == at && style.color ? absl::StrCat("\x1b[7m", line, "\x1b[0m") : line);
+  }
+  return lines;
+}
+
+std::vector<std::string> TopScreen::DrawJob(const TopStyle& style) const {
+  const v1::Job& job = data_.job;
+  FrameStyle frame;
+  frame.width = style.width;
+  frame.utf8 = style.utf8;
+  frame.color = style.color;
+  std::vector<std::string> lines = RenderFrame(job, frame);
+  if (IsFinal(job.state()) && !job.reason().empty())
+    lines.push_back(Fit(job.reason(), style.width - 1));
+  Append(Curves(job, data_.history, style), &lines);
+  Append(StepBars(data_.history, style), &lines);
+  if (data_.history.workers_size() > 1)
+    lines.push_back(Named("slow", SlowText(data_.history), style));
+  if (job.state() == v1::JOB_STATE_RUNNING) Append(PartnerLines(job, style), &lines);
+  if (job.workers_size() > 0) {
+    lines.emplace_back();
+    const int room = style.height - 2 - static_cast<int>(lines.size());
+    Append(DrawWorkers(style, style.height > 0 ? std::max(2, room) : job.workers_size() + 1),
+           &lines);
+  }
+  return lines;
+}
+
+std::vector<std::string> TopScreen::DrawWorkers(const TopStyle& style, int room) const {
+  v1::Job job = data_.job;
+  const auto before = kWorkerOrders[worker_order_].before;
+  // Who is no member any more stands last in every order.
+  std::stable_sort(job.mutable_workers()->begin(), job.mutable_workers()->end(),
+                   [&](const v1::WorkerStatus& a, const v1::WorkerStatus& b) {
+                     if ((a.rank() < 0) != (b.rank() < 0)) return b.rank() < 0;
+                     return before(a, b);
+                   });
+  const std::vector<std::string> table =
+      FittingTable(MemberTable(job, /*wide=*/true),
+                   {"RANK", "NAME", "STATE", "STEP", "LOSS", "SAMPLES/S", "EXPOSED", "RING-WAIT",
+                    "SKIPPED", "HOST", "DEVICE"},
+                   style.width - 1);
+  std::vector<std::string> lines = {Bold(Fit(table[0], style.width - 1), style)};
+  const size_t first = 1 + std::min(first_worker_, table.size() - 2);
+  const size_t end = std::min(table.size(), first + static_cast<size_t>(room) - 1);
+  for (size_t i = first; i < end; ++i) lines.push_back(Fit(table[i], style.width - 1));
+  if (end < table.size())
+    lines.back() = Fit(absl::StrCat("... and ", table.size() - end + 1, " more"), style.width - 1);
+  return lines;
+}
+
+}  // namespace gg

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Scoring a network on a range of a data set, in pieces that keep memory small and let a stop
+// request through. Thread-safety: thread-compatible; used by the training thread.
+#ifndef GOSSIPGRAD_WORKER_ENGINE_EVALUATE_H_
+#define GOSSIPGRAD_WORKER_ENGINE_EVALUATE_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "core/ids.h"
+#include "kernels/device.h"
+#include "worker/data/dataset.h"
+#include "worker/data/sample_loader.h"
+#include "worker/nn/network.h"
+
+namespace gg {
+
+struct Score {
+  int64_t samples = 0;
+  int64_t correct = 0, top5 = 0;
+  double loss_sum = 0;
+  double accuracy() const {
+    return samples == 0 ? 0.0 : static_cast<double>(correct) / static_cast<double>(samples);
+  }
+};
+
+// `may_continue` is asked before each piece; its error ends the evaluation and is returned.
+// Records that the job skips as bad are not counted.
+absl::StatusOr<Score> Evaluate(Network& network, const Dataset& data, ShardRange range,
+                               const SampleLoaderOptions& load,
+                               absl::FunctionRef<absl::Status()> may_continue);
+
+// Borrowed parts must outlive the scorer.
+struct ScorerParts {
+  Device* device = nullptr;
+  Network* network = nullptr;
+  const Dataset* test = nullptr;
+  SampleLoaderOptions load;
+  // Of the workers that share the test set.
+  int size = 1;
+  Rank rank = 0;
+  std::function<absl::Status()> may_continue;  // as above
+};
+
+// The scores of one worker on the test set.
+class Scorer {
+ public:
+  explicit Scorer(ScorerParts parts) : parts_(std::move(parts)) {}
+  absl::StatusOr<Score> ScoreAll() { return ScoreOn({0, parts_.test->size()}); }
+  // On this worker's part of it.
+  absl::StatusOr<Score> ScoreSlice();
+  // The same, with `model` in the place of the weights; the buffers stay those of the replica. Empty: its own weights.
+  absl::StatusOr<Score> ScoreSlice(ConstFlat model);
+
+ private:
+  absl::StatusOr<Score> ScoreOn(ShardRange range);
+
+  const ScorerParts parts_;
+  std::unique_ptr<Buffer> replica_;  // the weights while another model is scored; null: never yet
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_ENGINE_EVALUATE_H_

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/engine/updater.h"
+
+#include <algorithm>
+
+#include "core/status.h"
+
+namespace gg {
+
+absl::StatusOr<std::unique_ptr<Updater>> Updater::Create(UpdaterParts parts) {
+  std::unique_ptr<Updater> updater(new Updater(std::move(parts)));
+  GG_RETURN_IF_ERROR(updater->Build());
+  return updater;
+}
+
+Updater::~Updater() {
+  if (scaler_ != nullptr) parts_.network->ScaleLoss(nullptr);
+}
+
+absl::Status Updater::Build() {
+  const JobSpec& spec = parts_.spec;
+  Device& device = *parts_.device;
+  Network& network = *parts_.network;
+  const bool scaled = spec.train.precision == "fp16";
+  GG_ASSIGN_OR_RETURN(
+      optimizer_, MakeOptimizer(spec.optimizer, device, *parts_.stream, network.arena(),
+                                {.skip_zero_gradients = scaled, .keep_state = parts_.keep_state}));
+  if (spec.optimizer.clip_norm > 0 || spec.optimizer.clip_value > 0) {
+    GG_ASSIGN_OR_RETURN(const auto ranges, RangesOfParameters(spec.optimizer, network.arena()));
+    clip_ = std::make_unique<GradientClip>(spec.optimizer, device, network.stream(),
+                                           network.arena(), Joined(ranges));
+  }
+  if (!scaled) return absl::OkStatus();
+  LossScalerOptions scaling = LossScalingOf(spec, parts_.size);
+  // A scale that the job fixes wins over that of a checkpoint.
+  if (parts_.loss_scale > 0 && spec.train.loss_scale == 0) scaling.initial = parts_.loss_scale;
+  GG_ASSIGN_OR_RETURN(scaler_,
+                      LossScaler::Create(scaling, device, network.stream(), network.arena()));
+  network.ScaleLoss(scaler_->scale());
+  return absl::OkStatus();
+}
+
+void Updater::Serve(ExchangeContext& exchange) {
+  exchange.update = [this](BlockIndex block, uint64_t step) {
+    const PhaseTimer::Scope scope(*parts_.phases, Phase::kOptimizer);
+    const BlockInfo& b = parts_.network->arena().block(block);
+    return norms_.Watch(parts_.numbers->PositionOf(step), b.offset, b.count, [&] {
+      return optimizer_->Update(block, UpdatesBefore(step), RateOf(step));
+    });
+  };
+  exchange.update_range = [this](size_t offset, size_t count, uint64_t step) {
+    const PhaseTimer::Scope scope(*parts_.phases, Phase::kOptimizer);
+    return norms_.Watch(parts_.numbers->PositionOf(step), offset, count, [&] {
+      return optimizer_->UpdateRange(offset, count, UpdatesBefore(step), RateOf(step));
+    });
+  };
+  if (!optimizer_->LooksAhead()) return;
+  exchange.take_back_look_ahead = [this](size_t offset, uint64_t step, Flat point) {
+    return optimizer_->TakeBackLookAhead(offset, RateOf(step), point);
+  };
+}
+
+double Updater::RateAt(uint64_t position) const {
+  return LearningRate(parts_.spec.learning_rate, position, parts_.plan.steps_per_epoch,
+                      parts_.plan.total_steps, parts_.size);
+}
+
+uint64_t Updater::UpdatesBefore(uint64_t step) const {
+  const uint64_t before = parts_.updates + step;
+  // Of several workers each has lost other steps, and what they compute alike must stay alike.
+  if (scaler_ == nullptr || parts_.size > 1) return before;
+  return before - std::min(before, static_cast<uint64_t>(scaler_->seen().lost_steps));
+}
+
+}  // namespace gg

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Trains alone and, after every spec.period-th step (0 = 8), puts the mean over all workers in the place of
+// what spec.payload names, and of the buffers; the step waits for it. Before the epoch
+// spec.local_from_epoch after every step (post-local SGD). docs/algorithms/collective.md#local-sgd.
+//
+// Thread-safety: as ExchangeStrategy.
+#ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_LOCAL_SGD_H_
+#define GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_LOCAL_SGD_H_
+
+#include <memory>
+
+#include "absl/status/statusor.h"
+#include "worker/exchange/exchange.h"
+#include "worker/exchange/rule.h"
+
+namespace gg {
+
+// context.size >= 2, group set. kInvalidArgument: payload gradients, which is not a model.
+absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeLocalSgd(ExchangeContext context,
+                                                               const Payload& payload);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_LOCAL_SGD_H_

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/exchange/algorithms/local_steps.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "core/spec/averages.h"
+#include "core/status.h"
+#include "worker/exchange/collective_numbers.h"
+#include "worker/exchange/rule.h"
+
+namespace gg {
+
+LocalSteps::LocalSteps(ExchangeContext context, std::string name, std::vector<Flat> parts)
+    : NeedsAll(std::move(context)),
+      period_(static_cast<uint64_t>(PeriodOf(context_.spec, context_.size))),
+      name_(std::move(name)),
+      parts_(std::move(parts)) {}
+
+absl::Status LocalSteps::Build() {
+  size_t floats = 0;
+  for (const Flat part : parts_) floats += part.size();
+  GG_ASSIGN_OR_RETURN(averager_, Averager::Create(context_, {{.floats = floats}}));
+  GG_ASSIGN_OR_RETURN(const WireFormat format, ParseEncoding(context_.spec, context_.seed));
+  if (format.encoding == Encoding::kFp32) return absl::OkStatus();
+  GG_ASSIGN_OR_RETURN(last_mean_, context_.device->AllocateShared(floats * sizeof(float)));
+  GG_ASSIGN_OR_RETURN(difference_, context_.device->Allocate(floats * sizeof(float)));
+  return absl::OkStatus();
+}
+
+absl::Status LocalSteps::BeginStep(uint64_t step) {
+  GG_RETURN_IF_ERROR(NeedsAll::BeginStep(step));
+  if (last_mean_ == nullptr || std::exchange(begins_equal_, true)) return absl::OkStatus();
+  // All begin with one model: the coordinator has compared its fingerprints.
+  size_t at = 0;
+  for (const Flat live : parts_) {
+    GG_RETURN_IF_ERROR(context_.device->Copy(*context_.stream, live,
+                                             last_mean_->floats().subspan(at, live.size())));
+    at += live.size();
+  }
+  return absl::OkStatus();
+}
+
+absl::Status LocalSteps::StartAverage(absl::Span<const ConstFlat> parts) {
+  begun_ = step_;
+  if (last_mean_ == nullptr) return averager_->Start(0, step_, parts, stats_);
+  size_t at = 0;
+  for (const ConstFlat part : parts) {
+    const Flat into = difference_->floats().subspan(at, part.size());
+    const ConstFlat last = last_mean_->floats().subspan(at, part.size());
+    GG_RETURN_IF_ERROR(context_.device->Copy(*context_.stream, last, into));
+    GG_RETURN_IF_ERROR(context_.device->Axpby(*context_.stream, 1, part, -1, into));
+    at += part.size();
+  }
+  const ConstFlat difference = difference_->floats().subspan(0, at);
+  return averager_->Start(0, step_, {&difference, 1}, stats_);
+}
+
+absl::StatusOr<Flat> LocalSteps::AwaitAverage(absl::Time deadline,
+                                              absl::Span<const ConstFlat> own) {
+  absl::StatusOr<Flat> mean = averager_->Await(0, deadline, stats_);
+  if (mean.ok() && last_mean_ != nullptr) {
+    const Flat last = last_mean_->floats().subspan(0, mean->size());
+    GG_RETURN_IF_ERROR(context_.device->Axpby(*context_.stream, 1, *mean, 1, last));
+    GG_RETURN_IF_ERROR(context_.stream->Synchronize());
+    mean = last;
+  }
+  const absl::Status status = mean.ok() ? CheckMean(context_, *mean, own, "models") : mean.status();
+  if (!status.ok()) return Annotate(status, absl::StrCat(name_, " of step ", begun_));
+  return mean;
+}
+
+absl::Status LocalSteps::Average() {
+  const std::vector<ConstFlat> parts(parts_.begin(), parts_.end());
+  GG_RETURN_IF_ERROR(StartAverage(parts));
+  GG_ASSIGN_OR_RETURN(const Flat mean, AwaitAverage(Deadline(), parts));
+  const absl::Time start = context_.clock->Now();
+  GG_RETURN_IF_ERROR(ReportDistance(parts_[0], mean.subspan(0, parts_[0].size())));
+  size_t at = 0;
+  for (const Flat live : parts_) {
+    GG_RETURN_IF_ERROR(
+        context_.device->Copy(*context_.stream, mean.subspan(at, live.size()), live));
+    at += live.size();
+  }
+  stats_.mixed += context_.clock->Now() - start;
+  return absl::OkStatus();
+}
+
+absl::StatusOr<ExchangeStats> LocalSteps::Finish(uint64_t step) {
+  steps_done_ = step + 1;
+  context_.group->Expire(Channel::kCollective, begun_ * kCollectivesPerStep);
+  return std::exchange(stats_, ExchangeStats());
+}
+
+}  // namespace gg

@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/exchange/algorithms/partner_exchange.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "core/status.h"
+#include "worker/exchange/messaging/traffic.h"
+
+namespace gg {
+namespace {
+
+// The distance costs one more pass over the message.
+constexpr uint64_t kDistanceEvery = 10;
+constexpr uint64_t kNormEvery = 10;
+
+}  // namespace
+
+PartnerExchange::PartnerExchange(ExchangeContext& context, PartnerMessages messages)
+    : context_(context),
+      messages_(std::move(messages)),
+      watch_(context),
+      guard_(context),
+      rounds_(*context.group, context.size, watch_),
+      exchanges_(messages_.floats.size()),
+      own_norms_(messages_.floats.size()) {}
+
+absl::StatusOr<std::unique_ptr<PartnerExchange>> PartnerExchange::Create(ExchangeContext& context,
+                                                                         PartnerMessages messages) {
+  std::unique_ptr<PartnerExchange> exchange(new PartnerExchange(context, std::move(messages)));
+  const PartnerMessages& m = exchange->messages_;
+  Device& device = *context.device;
+  GG_ASSIGN_OR_RETURN(exchange->inflight_, Inflight::Create(device, *context.stream, *context.group,
+                                                            *context.clock, m.floats, m.format));
+  exchange->rounds_.OnNews([weak = std::weak_ptr<Inflight>(exchange->inflight_)] {
+    if (const auto inflight = weak.lock()) inflight->Wake();
+  });
+  exchange->rounds_.HeldBack(
+      [weak = std::weak_ptr<Inflight>(exchange->inflight_)](Rank to, uint64_t round) {
+        const auto inflight = weak.lock();
+        return inflight && inflight->HeldBack(to, round);
+      });
+  // The word that it may be sent was lost with a connection.
+  exchange->rounds_.OnAwaited(
+      [weak = std::weak_ptr<Inflight>(exchange->inflight_)](Rank to, uint64_t round) {
+        if (const auto inflight = weak.lock()) inflight->OnAdmitted(to, round);
+      });
+  if (m.format.encoding != Encoding::kTopk) return exchange;
+  for (const size_t floats : m.floats) {
+    auto rest = device.Allocate(floats * sizeof(float));
+    if (!rest.ok()) return Annotate(rest.status(), "what topk leaves out");
+    exchange->rests_.push_back(*std::move(rest));
+  }
+  return exchange;
+}
+
+absl::Status PartnerExchange::BeginStep(uint64_t step) {
+  GG_RETURN_IF_ERROR(inflight_->aborted());
+  step_ = step;
+  rounds_.Begin(step);
+  watch_.BeginStep();
+  return absl::OkStatus();
+}
+
+void PartnerExchange::Meet(const Partners& partners) {
+  inflight_->Meet(round(), partners.recv_from, partners.send_to);
+}
+
+void PartnerExchange::Expect(int unit, const Partners& partners) {
+  if (partners.recv_from < 0) return;
+  const bool last_one_to_come = exchanges_[unit].open && exchanges_[unit].round != round();
+  if (last_one_to_come) return;
+  inflight_->PostRecv(unit, round(), partners.recv_from);
+}
+
+absl::Status PartnerExchange::Share(int unit, const Partners& partners,
+                                    absl::Span<const ConstFlat> parts, bool by_difference) {
+  const absl::Time start = context_.clock->Now();
+  exchanges_[unit] = {.open = true,
+                      .snapshot = false,
+                      .step = step_,
+                      .round = round(),
+                      .partners = partners,
+                      .begun = start};
+  const bool measure = round() < kNormEvery || round() % kNormEvery == 0;
+  // Gradients may differ by any factor.
+  if (measure && !messages_.gradients && context_.spec.norm_limit > 0) {
+    GG_ASSIGN_OR_RETURN(own_norms_[unit], NormOf(*context_.device, *context_.stream, parts));
+  }
+  const Rank to = partners.send_to;
+  if (to < 0 && (partners.recv_from < 0 || !by_difference)) return absl::OkStatus();
+  // Where the transport is only a little behind, a wait here saves the partner a whole deadline;
+  // almost always there is none.
+  if (to >= 0 && inflight_->HeldBy(to, unit) >= Inflight::kHeldPerPeer) {
+    rounds_.Await(to, round(), [&](absl::Time until, absl::FunctionRef<bool()> enough) {
+      return inflight_->HasRoom(to, unit, until, enough);
+    });
+  }
+  GG_ASSIGN_OR_RETURN(const Flat message,
+                      inflight_->Outgoing(unit, round(), to, context_.clock->Now()));
+  watch_.Waited(start, stats_);
+  GG_RETURN_IF_ERROR(inflight_->aborted());
+  if (message.empty()) {
+    watch_.SendHeldBack(to, step_, round(), unit);
+    return absl::OkStatus();
+  }
+  const absl::Time copying = context_.clock->Now();
+  GG_RETURN_IF_ERROR(Fill(unit, parts, message));
+  exchanges_[unit].snapshot = true;
+  if (to >= 0) {
+    GG_RETURN_IF_ERROR(inflight_->Send(unit, round(), to));
+    GG_RETURN_IF_ERROR(KeepRest(unit, message));
+  }
+  stats_.mixed += context_.clock->Now() - copying;
+  if (to < 0) return absl::OkStatus();
+  const size_t bytes = inflight_->WireBytes(unit);
+  ++stats_.messages_sent;
+  stats_.bytes_sent += bytes;
+  CountTraffic(context_, "sent", to, 1, bytes);
+  return absl::OkStatus();
+}
+
+absl::Status PartnerExchange::Fill(int unit, absl::Span<const ConstFlat> parts, Flat message) {
+  size_t at = 0;
+  for (const ConstFlat part : parts) {
+    GG_RETURN_IF_ERROR(
+        context_.device->Copy(*context_.stream, part, message.subspan(at, part.size())));
+    at += part.size();
+  }
+  if (!rests_.empty()) {
+    const Flat rest = rests_[unit]->floats().subspan(0, message.size());
+    GG_RETURN_IF_ERROR(context_.device->Axpby(*context_.stream, 1, rest, 1, message));
+    GG_RETURN_IF_ERROR(context_.device->Copy(*context_.stream, message, rest));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status PartnerExchange::KeepRest(int unit, ConstFlat sent) {
+  if (rests_.empty()) return absl::OkStatus();
+  const Flat rest = rests_[unit]->floats().subspan(0, sent.size());
+  return context_.device->Axpby(*context_.stream, -1, sent, 1, rest);
+}
+
+absl::StatusOr<Flat> PartnerExchange::Collect(int unit, const UnitExchange& exchange,
+                                              bool by_difference, uint64_t age) {
+  const Rank partner = exchange.partners.recv_from;
+  if (partner < 0) return Flat();
+  const absl::Time start = context_.clock->Now();
+  // Once more, in case that the buffer was not free when the step began.
+  inflight_->PostRecv(unit, exchange.round, partner);
+  // After a jump nobody is in that round any more.
+  const bool passed = exchange.round + 1 < round();
+  Rounds::Said said = Rounds::Said::kNothing;
+  if (!passed) {
+    said = rounds_.Await(partner, exchange.round,
+                         [&](absl::Time until, absl::FunctionRef<bool()> enough) {
+                           return inflight_->Ended(unit, exchange.round, until, enough);
+                         });
+  }
+  const absl::Status arrived = inflight_->Await(unit, exchange.round, context_.clock->Now());
+  const absl::Duration waited = watch_.Waited(start, stats_);
+  GG_RETURN_IF_ERROR(inflight_->aborted());
+  if (!arrived.ok() && passed) {
+    watch_.WeWereLate(stats_);
+    return Flat();
+  }
+  if (!arrived.ok() && said == Rounds::Said::kPassed) {
+    watch_.Came(partner, exchange.step, exchange.round, waited);
+    watch_.MissedPassed(partner, exchange.step, unit, stats_);
+    return Flat();
+  }
+  if (!arrived.ok() && said == Rounds::Said::kAside) {
+    watch_.MissedAside(partner, exchange.step, unit, stats_);
+    return Flat();
+  }
+  if (!arrived.ok()) {
+    rounds_.Ask(partner, exchange.round);
+    watch_.Missed(partner, exchange.step, unit, arrived, stats_);
+    return Flat();
+  }
+  watch_.Came(partner, exchange.step, exchange.round, waited);
+  const Flat received = inflight_->Received(unit);
+  CountTraffic(context_, "received", partner, 1, inflight_->WireBytes(unit));
+  GG_ASSIGN_OR_RETURN(const bool acceptable, Acceptable(unit, exchange, received, age));
+  if (!acceptable) return Flat();
+  if (by_difference && !exchange.snapshot) {
+    // Nothing of ours to take the difference to; the reason was counted when it was held back.
+    ++stats_.exchanges_skipped;
+    return Flat();
+  }
+  return received;
+}
+
+absl::StatusOr<double> PartnerExchange::NormOnDevice(ConstFlat received) {
+  if (norm_stream_ == nullptr) {
+    GG_ASSIGN_OR_RETURN(norm_stream_, context_.device->MakeStream());
+  }
+  return NormOf(*context_.device, *norm_stream_, {&received, 1});
+}
+
+absl::StatusOr<bool> PartnerExchange::Acceptable(int unit, const UnitExchange& exchange,
+                                                 ConstFlat received, uint64_t age) {
+  const Rank partner = exchange.partners.recv_from;
+  absl::StatusOr<double> norm = 0;
+  const auto norm_of_message = [&] {
+    if (!inflight_->ReceivedOnDevice(unit)) return NormOf({&received, 1});
+    norm = NormOnDevice(received);
+    return norm.value_or(0);
+  };
+  const Verdict verdict = guard_.Check(partner, norm_of_message, own_norms_[unit], age);
+  GG_RETURN_IF_ERROR(norm.status());
+  if (verdict == Verdict::kTake) return true;
+  watch_.Refused(partner, exchange.step, unit, verdict, guard_, stats_);
+  return false;
+}
+
+void PartnerExchange::Mixed(const UnitExchange& exchange, absl::Time mixing, uint64_t age) {
+  stats_.mixed += context_.clock->Now() - mixing;
+  watch_.Done(exchange.partners.recv_from, exchange.begun, stats_);
+  stats_.staleness_steps = static_cast<double>(age);
+  context_.metrics->Set(GaugeId::kGossipStaleness, stats_.staleness_steps);
+  context_.metrics->Observe(HistogramId::kMessageAge, static_cast<double>(age));
+}
+
+absl::Status PartnerExchange::Measure(const UnitExchange& exchange, ConstFlat ours,
+                                      ConstFlat theirs) {
+  if (exchange.round % kDistanceEvery != 0) return absl::OkStatus();
+  GG_ASSIGN_OR_RETURN(const double squared,
+                      context_.device->SquaredDistance(*context_.stream, ours, theirs));
+  squared_distance_ += squared;
+  ++distances_;
+  return absl::OkStatus();
+}
+
+void PartnerExchange::Settle() {
+  const absl::Time start = context_.clock->Now();
+  inflight_->Flush(rounds_.alone() ? start : start + watch_.SettlePatience());
+  watch_.Waited(start, stats_);
+}
+
+void PartnerExchange::EndStep() {
+  watch_.EndStep();
+  const uint64_t over = round() - std::min(round(), inflight_->apart());
+  inflight_->ReleaseHeld(over);
+  context_.group->Expire(Channel::kExchange, over);
+  for (const Inflight::SendFailure& failure : inflight_->TakeSendFailures()) {
+    watch_.SendFailed(failure.to, failure.step, failure.status);
+  }
+}
+
+ExchangeStats PartnerExchange::TakeStats() {
+  if (distances_ == messages_.distance_units) {
+    stats_.partner_distance = std::sqrt(squared_distance_);
+    context_.metrics->Set(GaugeId::kGossipPartnerDistance, stats_.partner_distance);
+  }
+  squared_distance_ = 0;
+  distances_ = 0;
+  return std::exchange(stats_, ExchangeStats());
+}
+
+}  // namespace gg

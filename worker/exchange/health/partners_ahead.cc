@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/exchange/health/partners_ahead.h"
+
+namespace gg {
+
+void PartnersAhead::Look(uint64_t round) {
+  round_ = round;
+  looked_ = true;
+  partners_ = schedule_.At(self_, round);
+  for (const Rank peer : {partners_.send_to, partners_.recv_from}) {
+    if (peer >= 0) group_.Connect(peer);
+  }
+}
+
+Partners PartnersAhead::Of(uint64_t round) {
+  if (!looked_ || round_ != round) Look(round);
+  const Partners now = partners_;
+  Look(round + 1);
+  return now;
+}
+
+}  // namespace gg

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/exchange/health/rounds.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace gg {
+
+void Rounds::Begin(uint64_t step) {
+  begun_ = true;
+  step += steps_left_out_;
+  step_ = step;
+  first_passed_ = now_ + 1;
+  const std::vector<RoundNote> notes = notes_->Take();
+  // Who was in the same step as we were is to be in the same rounds: else one of us waits for a round that the
+  // other only does when it has got something that we bring with a later step (the sample ring).
+  for (const RoundNote& note : notes) {
+    if (note.place.met_at != met_at_) continue;
+    left_out_when_met_ = std::max(left_out_when_met_, note.place.left_out);
+  }
+  left_out_ = std::max(left_out_, left_out_when_met_);
+  now_ = step + left_out_;
+  // Who missed us in a round is in the next one by now. One round is no more than the waiting of
+  // the others makes good. A late worker only repeats the round of whoever is furthest, and has not missed us.
+  for (const RoundNote& note : notes) {
+    if (!note.late && note.place.round > now_) now_ = note.place.round + 1;
+  }
+  left_out_ = now_ - step;
+  first_passed_ = std::min(first_passed_, now_);
+  if (!std::exchange(together_, false)) {
+    const uint64_t taken = now_ + 1 - first_passed_;
+    // Nobody may have asked for it during a step: that alone says little.
+    late_steps_ = taken > 1 ? std::min(late_steps_ + 1, 2 * kHabit) : std::max(late_steps_ - 2, 0);
+    // Some may still wait for it in the next step, and all would forget what they know if it took its word back then.
+    if (taken > 1 && late_steps_ == kHabit) late_steps_ = 2 * kHabit;
+    pace_ = std::max(taken, pace_ - 1);
+  }
+  watch_.SetLate(late_by_habit());
+  notes_->SetLate(late_by_habit(), Done());
+  const std::vector<Rank> told_aside = notes_->StepIn(Done());
+  for (const RoundNote& note : notes) {
+    watch_.Alive(note.from);
+    watch_.SaysLate(note.from, note.late);
+    if (note.aside) {
+      watch_.StandsAside(note.from, note.place.round);
+    } else {
+      watch_.StepsIn(note.from);
+    }
+    // Those who read it begin the round that we are in.
+    if (note.question && now_ > 0) notes_->Tell(note.from, Done(), RoundNote::kAnswer);
+  }
+  // Who was told to go on without us hears that we are back, and says how far it has come.
+  for (const Rank rank : told_aside) notes_->Tell(rank, Done(), RoundNote::kQuestion);
+}
+
+void Rounds::TellPassed(Rank partner) {
+  if (partner >= 0 && watch_.adaptive()) notes_->Tell(partner, Done(), RoundNote::kAnswer);
+}
+
+uint64_t Rounds::LeaveOutSteps(uint64_t at_most, bool others_wait) {
+  if (!late_by_habit()) return 0;
+  // In step with the others it would begin this one now.
+  const uint64_t due = NextRound() - std::min(NextRound(), left_out_when_met_);
+  uint64_t steps = std::min(at_most, due - std::min(due, step_ + 1));
+  // They would wait at the end for a step that begins now.
+  if (others_wait && at_most - steps < pace_) steps = at_most;
+  steps_left_out_ += steps;
+  step_ += steps;
+  left_out_ = std::max(now_ - std::min(now_, step_), left_out_when_met_);
+  return steps;
+}
+
+uint64_t Rounds::DoneForAverage(int64_t every) {
+  const uint64_t done = now_ + 1;
+  if (every <= 0 || !late_by_habit()) return done;
+  const auto between = static_cast<uint64_t>(every);
+  const uint64_t next = std::max(done, NextRound() - 1);
+  const uint64_t average = (next + between - 1) / between * between;
+  if (average > next + pace_) return done % between == 0 ? done + 1 : done;
+  now_ = average - 1;
+  left_out_ = now_ - std::min(now_, step_);
+  return average;
+}
+
+void Rounds::StandAside() {
+  together_ = true;
+  // One that joins the others late is asked before its first step.
+  if (!begun_) notes_->Listen();
+  notes_->StandAside(Place(now_), /*announce=*/false);
+}
+
+void Rounds::AllMet() {
+  met_at_ = step_ + 1;
+  left_out_when_met_ = left_out_;
+  notes_->StandAside(Place(now_), /*announce=*/true);
+}
+
+void Rounds::GoAlone() {
+  alone_ = true;
+  notes_->Wake();
+}
+
+Rounds::Said Rounds::Await(Rank partner, uint64_t round, Wait wait) {
+  const absl::Time until = watch_.WaitUntil(partner, round);
+  const absl::Time ask_at = watch_.AskAt(partner);
+  // Who leaves rounds out says so unasked, and so does who has missed us: what it sent before that is here, or lost with a connection.
+  // Not of the first round: a question about it says the same.
+  const auto passed = [&] {
+    return round > 0 && notes_->AboutRound(partner, round) == Said::kPassed;
+  };
+  notes_->Listen(partner);
+  if (wait(std::min(ask_at, until), [&] { return alone() || passed(); })) return Said::kNothing;
+  if (alone()) return Said::kAside;
+  if (passed()) return Said::kPassed;
+  if (ask_at >= until) return watch_.Aside(partner, round) ? Said::kAside : Said::kNothing;
+  notes_->Forget(partner);
+  notes_->Tell(partner, Place(round > 0 ? round - 1 : 0), RoundNote::kQuestion);
+  const auto said = [&] { return notes_->AboutRound(partner, round); };
+  if (wait(until, [&] { return alone() || said() != Said::kNothing; })) return Said::kNothing;
+  if (alone()) return Said::kAside;
+  if (said() == Said::kAside) watch_.StandsAside(partner, round - 1);
+  return said();
+}
+
+void Rounds::Ask(Rank partner, uint64_t round) {
+  if (watch_.WorthWaiting(partner)) {
+    notes_->Tell(partner, Place(round), RoundNote::kQuestion);
+  }
+}
+
+void ShowRound(MetricSink& metrics, const PartnerSchedule& schedule, bool rotate, uint64_t round) {
+  const uint64_t rotation = round / schedule.round_length();
+  metrics.Set(GaugeId::kGossipRound, static_cast<double>(rotation + 1));
+  metrics.Set(GaugeId::kGossipRotation, rotate ? static_cast<double>(rotation) : 0);
+}
+
+}  // namespace gg

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Which round this worker is in. Exchanges are numbered by rounds, and so are the schedules and the
+// tags. A round is the step plus what this worker has left out: one that was away goes on with the
+// round of those it meets (round_notes.h), because a partner that has passed a round sends nothing
+// of it any more. Rounds only grow; without faults they are the steps.
+//
+// A worker that is late by habit, whom the others do not wait for (arrivals.h), finds them a few rounds on at each of its steps. What a
+// stop has cost is made good by steps at full speed; such a worker leaves steps out instead, as many as it takes to be where the others
+// are at the end of an epoch and of the run, and goes early to averages of all, which others would have to wait for it in.
+//
+// Thread-safety: thread-compatible, except GoAlone.
+#ifndef GOSSIPGRAD_WORKER_EXCHANGE_HEALTH_ROUNDS_H_
+#define GOSSIPGRAD_WORKER_EXCHANGE_HEALTH_ROUNDS_H_
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "absl/functional/function_ref.h"
+#include "absl/time/time.h"
+#include "core/metrics/sink.h"
+#include "core/schedule/schedule.h"
+#include "worker/exchange/health/partner_watch.h"
+#include "worker/exchange/messaging/round_notes.h"
+
+namespace gg {
+
+class Rounds {
+ public:
+  // `group` and `watch` must outlive the use of this.
+  Rounds(PeerGroup& group, int size, PartnerWatch& watch)
+      : notes_(RoundNotes::Create(group, size)), watch_(watch) {}
+  ~Rounds() { notes_->Close(); }
+
+  // Answers who asks where we are, and finds the round of this step.
+  void Begin(uint64_t step);
+  uint64_t now() const { return now_; }
+  // Of this view, with those that were left out: as many as the others have done when all meet.
+  uint64_t steps_done() const { return begun_ ? step_ + 1 : 0; }
+  // Tells `partner` that this worker has passed the rounds before the present one.
+  void TellPassed(Rank partner);
+  // The first round that Begin has passed over; now() where it has not.
+  uint64_t first_passed() const { return first_passed_; }
+
+  // As ExchangeStrategy::late_by_habit, BeginLate and LeaveOutSteps.
+  bool late_by_habit() const { return watch_.adaptive() && late_steps_ >= kHabit; }
+  void BeginLate() { late_steps_ = 2 * kHabit; }
+  uint64_t LeaveOutSteps(uint64_t at_most, bool others_wait);
+  // How many rounds will have been done after the present one, when it comes to the average of every `every` rounds (0 = never): for a
+  // worker that is late by habit, those before the next average, if that comes within its next step. The others then find it there.
+  uint64_t DoneForAverage(int64_t every);
+  // As ExchangeStrategy::rounds_left_out and LeaveOutRounds.
+  uint64_t left_out() const { return left_out_; }
+  void LeaveOut(uint64_t at_least) { left_out_ = std::max(left_out_, at_least); }
+
+  // As ExchangeStrategy::StandAside: the present round is over, and no other is taken part in until
+  // Begin.
+  void StandAside();
+  // As ExchangeStrategy::AllMet.
+  void AllMet();
+  // As ExchangeStrategy::GoAlone: waits of Await end.
+  void GoAlone();
+  bool alone() const { return alone_; }
+  // As RoundNotes: lets waits of Await look at `enough` again.
+  void OnNews(std::function<void()> wake) { notes_->OnNews(std::move(wake)); }
+  // As RoundNotes.
+  void HeldBack(std::function<bool(Rank peer, uint64_t round)> held_back) {
+    notes_->HeldBack(std::move(held_back));
+  }
+  void OnAwaited(std::function<void(Rank peer, uint64_t round)> awaited) {
+    notes_->OnAwaited(std::move(awaited));
+  }
+
+  // Waits for what `partner` does in `round`, as long as that makes sense. `wait` waits until a time, until
+  // `enough` is true, or until there is no more to wait for, when it returns true. A partner that lets
+  // itself be waited for is asked where it is. Returns what it has said where that has ended the wait.
+  using Wait = absl::FunctionRef<bool(absl::Time until, absl::FunctionRef<bool()> enough)>;
+  using Said = RoundNotes::Said;
+  Said Await(Rank partner, uint64_t round, Wait wait);
+  // Nothing of `round` has come from the partner: it is asked where it is.
+  void Ask(Rank partner, uint64_t round);
+
+ private:
+  const std::shared_ptr<RoundNotes> notes_;
+  PartnerWatch& watch_;
+  std::atomic<bool> alone_ = false;
+  RoundPlace Place(uint64_t round) const {
+    return {.round = round, .met_at = met_at_, .left_out = left_out_when_met_};
+  }
+  // Of the last round that is over while we are in the present one.
+  RoundPlace Done() const { return Place(now_ > 0 ? now_ - 1 : 0); }
+
+  // The latest that the next step can be in, as far as others have told.
+  uint64_t NextRound() const { return std::max(now_, notes_->Latest()) + 1; }
+
+  static constexpr int kHabit = 4;  // steps
+
+  bool begun_ = false;  // a step of this view
+  uint64_t step_ = 0;   // the present one, with those that were left out
+  uint64_t steps_left_out_ = 0;
+  uint64_t first_passed_ = 0;
+  // Steps that began more than a round after the one before; fewer with each other step.
+  int late_steps_ = 0;
+  uint64_t pace_ = 1;               // rounds that a step takes, the slowest of the last ones
+  bool together_ = true;            // the present step follows a halt, and says nothing about that
+  uint64_t left_out_ = 0;           // rounds
+  uint64_t now_ = 0;                // step + left_out_
+  uint64_t met_at_ = 0;             // the step that followed the last AllMet
+  uint64_t left_out_when_met_ = 0;  // the most of anybody's that we know of
+};
+
+// Sets the gauges of the schedule's round and rotation in exchange round `round`.
+void ShowRound(MetricSink& metrics, const PartnerSchedule& schedule, bool rotate, uint64_t round);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_EXCHANGE_HEALTH_ROUNDS_H_

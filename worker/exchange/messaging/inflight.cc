@@ -1,0 +1,390 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/exchange/messaging/inflight.h"
+
+#include <algorithm>
+#include <bit>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "core/status.h"
+
+namespace gg {
+namespace {
+
+// How long a cancelled receive may take to come back; one that takes longer costs its unit the next
+// exchange.
+constexpr absl::Duration kCancelGrace = absl::Milliseconds(100);
+
+Tag TagOf(int unit, uint64_t step) {
+  return {Channel::kExchange, step, static_cast<uint32_t>(unit)};
+}
+Tag AdmissionTag(uint64_t round) {
+  return {Channel::kExchange, round, Inflight::kAdmission};
+}
+
+}  // namespace
+
+absl::StatusOr<std::shared_ptr<Inflight>> Inflight::Create(Device& device, Stream& stream,
+                                                           PeerGroup& group, Clock& clock,
+                                                           const std::vector<size_t>& floats,
+                                                           WireFormat format) {
+  std::shared_ptr<Inflight> inflight(new Inflight(device, stream, FloatLink::Create(group, format),
+                                                  clock, group.view().members.size()));
+  const size_t size = group.view().members.size();
+  size_t bytes = 0;
+  for (const size_t count : floats) bytes += inflight->link_->WireBytes(count);
+  if (bytes >= kPacedFrom) inflight->apart_ = std::bit_width(size - 1) + 1;
+  for (const size_t count : floats) {
+    Unit unit;
+    unit.floats = count;
+    unit.send.resize(2);
+    for (std::unique_ptr<MessageBuffer>* buffer :
+         {&unit.recv.buffer, &unit.send[0].buffer, &unit.send[1].buffer}) {
+      GG_ASSIGN_OR_RETURN(*buffer, inflight->Allocate(count));
+    }
+    if (!device.uses_host_memory()) {
+      GG_ASSIGN_OR_RETURN(unit.recv.other, inflight->Allocate(count));
+    }
+    inflight->units_.push_back(std::move(unit));
+  }
+  return inflight;
+}
+
+absl::StatusOr<std::unique_ptr<MessageBuffer>> Inflight::Allocate(size_t floats) {
+  auto allocated = link_->AllocateMessage(device_, floats);
+  if (!allocated.ok()) return Annotate(allocated.status(), "buffers of the exchange");
+  return allocated;
+}
+
+void Inflight::Meet(uint64_t round, Rank from, Rank to) {
+  if (apart_ == 0) return;
+  if (to >= 0) {
+    link_->group().Recv(to, AdmissionTag(round), Bytes(),
+                        [self = shared_from_this(), to, round](const absl::Status& status) {
+                          // Where the word is lost or damaged the message must not be too. A round that
+                          // is over, or the end of the group, is for the training thread.
+                          if (!absl::IsCancelled(status)) self->OnAdmitted(to, round);
+                        });
+  }
+  if (from < 0) return;
+  {
+    MutexLock lock(&monitor_.mu);
+    admissions_.push_back({round, from});
+  }
+  Admit();
+}
+
+void Inflight::Admit() {
+  // One by one, so that no list is made of them.
+  for (;;) {
+    Admission due;
+    {
+      MutexLock lock(&monitor_.mu);
+      uint64_t oldest = ~uint64_t{0};  // round that something is still to come of
+      for (const Unit& unit : units_) {
+        if (unit.recv.state == RecvState::kPosted) oldest = std::min(oldest, unit.recv.step);
+      }
+      const auto it = std::find_if(admissions_.begin(), admissions_.end(),
+                                   [&](const Admission& a) { return a.round <= oldest; });
+      if (it == admissions_.end()) return;
+      due = *it;
+      admissions_.erase(it);
+    }
+    // Lost with its connection, of which the sender hears too.
+    link_->group().Send(due.from, AdmissionTag(due.round), ConstBytes(),
+                        [](const absl::Status&) {});
+  }
+}
+
+void Inflight::OnAdmitted(Rank to, uint64_t round) {
+  {
+    MutexLock lock(&monitor_.mu);
+    open_until_[to] = std::max(open_until_[to], round + 1);
+  }
+  Release([&](const Held& held) { return held.to == to && held.round <= round; });
+}
+
+void Inflight::ReleaseHeld(uint64_t round) {
+  Release([&](const Held& held) { return held.round < round; });
+}
+
+void Inflight::Release(absl::FunctionRef<bool(const Held&)> which) {
+  {
+    MutexLock lock(&monitor_.mu);
+    for (Held& held : held_) held.released |= which(held);
+  }
+  SendReleased();
+}
+
+void Inflight::SendReleased() {
+  // One by one, so that no list is made of them.
+  for (;;) {
+    Held free;
+    {
+      MutexLock lock(&monitor_.mu);
+      const auto it = std::find_if(held_.begin(), held_.end(),
+                                   [](const Held& h) { return h.filled && h.released; });
+      if (it == held_.end()) return;
+      free = *it;
+      held_.erase(it);
+      if (held_.empty()) monitor_.changed.NotifyAll();
+    }
+    SendNow(free);
+  }
+}
+
+void Inflight::Flush(absl::Time deadline) {
+  {
+    MutexLock lock(&monitor_.mu);
+    const auto over = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) {
+      return held_.empty() || !aborted_.ok();
+    };
+    clock_.Await(monitor_, over, deadline);
+  }
+  ReleaseHeld(~uint64_t{0});
+}
+
+bool Inflight::PostRecv(int unit, uint64_t step, Rank from) {
+  RecvSlot& slot = units_[unit].recv;
+  bool other_step = false;
+  {
+    MutexLock lock(&monitor_.mu);
+    const bool in_use = slot.state == RecvState::kPosted || slot.state == RecvState::kDone;
+    if (in_use && slot.step == step) return true;
+    if (slot.state == RecvState::kDone) slot.state = RecvState::kIdle;
+    other_step = slot.state == RecvState::kPosted;
+  }
+  if (other_step) GiveUp(unit);
+  {
+    MutexLock lock(&monitor_.mu);
+    if (slot.state != RecvState::kIdle) return false;
+  }
+  // What goes wrong with the device, the next call of it says too.
+  if (!Turn(slot).ok()) return false;
+  {
+    MutexLock lock(&monitor_.mu);
+    slot.state = RecvState::kPosted;
+    slot.step = step;
+    slot.from = from;
+  }
+  link_->Recv(from, TagOf(unit, step), slot.buffer->Expect(),
+              [self = shared_from_this(), unit](absl::Status status) {
+                self->OnReceived(unit, std::move(status));
+              });
+  return true;
+}
+
+absl::Status Inflight::Turn(RecvSlot& slot) {
+  if (slot.other == nullptr) return absl::OkStatus();
+  // Of a message ago: it has been there since the last loss.
+  if (slot.other_read != nullptr) GG_RETURN_IF_ERROR(slot.other_read->Wait());
+  GG_ASSIGN_OR_RETURN(slot.other_read, stream_.Record());
+  std::swap(slot.buffer, slot.other);
+  return absl::OkStatus();
+}
+
+void Inflight::GiveUp(int unit) {
+  RecvSlot& slot = units_[unit].recv;
+  {
+    MutexLock lock(&monitor_.mu);
+    if (slot.state == RecvState::kDone) slot.state = RecvState::kIdle;
+    if (slot.state != RecvState::kPosted) return;
+    slot.state = RecvState::kAbandoned;
+  }
+  link_->CancelRecv(slot.from, TagOf(unit, slot.step));
+  Admit();
+  // Its Done comes at once, and only then can the buffer expect the next message.
+  MutexLock lock(&monitor_.mu);
+  const auto free = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) {
+    return slot.state == RecvState::kIdle || !aborted_.ok();
+  };
+  clock_.Await(monitor_, free, clock_.Now() + kCancelGrace);
+}
+
+void Inflight::OnReceived(int unit, absl::Status status) {
+  {
+    MutexLock lock(&monitor_.mu);
+    RecvSlot& slot = units_[unit].recv;
+    // Whatever came for a receive that was given up is not looked at.
+    slot.state = slot.state == RecvState::kAbandoned ? RecvState::kIdle : RecvState::kDone;
+    slot.result = std::move(status);
+    monitor_.changed.NotifyAll();
+  }
+  Admit();
+}
+
+absl::Status Inflight::Await(int unit, uint64_t step, absl::Time deadline) {
+  RecvSlot& slot = units_[unit].recv;
+  bool done = false;
+  {
+    MutexLock lock(&monitor_.mu);
+    const bool in_use = slot.state == RecvState::kPosted || slot.state == RecvState::kDone;
+    if (!in_use || slot.step != step) {
+      return absl::DeadlineExceededError("an earlier receive still holds the buffer");
+    }
+    const auto over = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) {
+      return slot.state == RecvState::kDone || !aborted_.ok();
+    };
+    clock_.Await(monitor_, over, deadline);
+    if (!aborted_.ok()) return aborted_;
+    done = slot.state == RecvState::kDone;
+    if (done) slot.state = RecvState::kIdle;
+  }
+  if (done) return slot.result.ok() ? slot.buffer->Arrive() : std::move(slot.result);
+  GiveUp(unit);
+  return absl::DeadlineExceededError("nothing had arrived");
+}
+
+bool Inflight::Ended(int unit, uint64_t step, absl::Time deadline,
+                     absl::FunctionRef<bool()> enough) {
+  const RecvSlot& slot = units_[unit].recv;
+  MutexLock lock(&monitor_.mu);
+  const auto ended = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) {
+    return slot.state != RecvState::kPosted || slot.step != step || !aborted_.ok();
+  };
+  const auto over = [&]()
+                        ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) { return ended() || enough(); };
+  clock_.Await(monitor_, over, deadline);
+  return ended();
+}
+
+void Inflight::Wake() {
+  MutexLock lock(&monitor_.mu);
+  monitor_.changed.NotifyAll();
+}
+
+Flat Inflight::Received(int unit) {
+  return units_[unit].recv.buffer->values();
+}
+
+Inflight::SendSlot& Inflight::SlotOf(int unit, uint64_t step) {
+  Unit& u = units_[unit];
+  // The latest or the one before it; an older buffer may still have the number of a step that was
+  // given twice, after a restart.
+  if (u.send[u.latest].step == step) return u.send[u.latest];
+  for (SendSlot& slot : u.send) {
+    if (slot.step == step) return slot;
+  }
+  return u.send[u.latest];
+}
+
+Flat Inflight::Sent(int unit, uint64_t step) {
+  return SlotOf(unit, step).buffer->values();
+}
+
+int Inflight::HeldLocked(Rank peer, int unit) const {
+  int held = 0;
+  for (const SendSlot& slot : units_[unit].send) held += slot.holder == peer ? 1 : 0;
+  return held;
+}
+
+int Inflight::HeldBy(Rank peer, int unit) {
+  MutexLock lock(&monitor_.mu);
+  return HeldLocked(peer, unit);
+}
+
+bool Inflight::HeldBack(Rank to, uint64_t round) {
+  MutexLock lock(&monitor_.mu);
+  return std::any_of(held_.begin(), held_.end(),
+                     [&](const Held& held) { return held.to == to && held.round == round; });
+}
+
+bool Inflight::HasRoom(Rank peer, int unit, absl::Time deadline, absl::FunctionRef<bool()> enough) {
+  MutexLock lock(&monitor_.mu);
+  const auto room = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) {
+    return HeldLocked(peer, unit) < kHeldPerPeer || !aborted_.ok();
+  };
+  const auto over = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) { return room() || enough(); };
+  clock_.Await(monitor_, over, deadline);
+  return room();
+}
+
+absl::StatusOr<Flat> Inflight::Outgoing(int unit, uint64_t step, Rank to, absl::Time deadline) {
+  Unit& u = units_[unit];
+  {
+    MutexLock lock(&monitor_.mu);
+    const auto ready = [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+      return to < 0 || HeldLocked(to, unit) < kHeldPerPeer || !aborted_.ok();
+    };
+    clock_.Await(monitor_, ready, deadline);
+    if (!ready() || !aborted_.ok()) return Flat();
+    size_t slot = 0;
+    while (slot < u.send.size() && (u.send[slot].holder >= 0 || slot == u.latest)) ++slot;
+    if (slot < u.send.size()) {
+      u.latest = slot;
+      u.send[slot].step = step;
+      return u.send[slot].buffer->Outgoing(to);
+    }
+  }
+  SendSlot added;
+  GG_ASSIGN_OR_RETURN(added.buffer, Allocate(u.floats));
+  added.step = step;
+  MutexLock lock(&monitor_.mu);
+  u.latest = u.send.size();
+  u.send.push_back(std::move(added));
+  return u.send.back().buffer->Outgoing(to);
+}
+
+absl::Status Inflight::Send(int unit, uint64_t step, Rank to) {
+  const Held message{unit, units_[unit].latest, Sent(unit, step), step, to};
+  {
+    MutexLock lock(&monitor_.mu);
+    units_[unit].send[message.slot].holder = to;
+    held_.push_back(message);
+  }
+  // Nothing to wait for, and nothing to be allocated for it.
+  if (device_.uses_host_memory()) {
+    OnFilled(message);
+    return absl::OkStatus();
+  }
+  return device_.RunOnHost(stream_,
+                           [self = shared_from_this(), message] { self->OnFilled(message); });
+}
+
+void Inflight::OnFilled(const Held& message) {
+  // Now, because the sender goes on with what the partner will decode.
+  link_->Round(TagOf(message.unit, message.round), message.values, FloatLink::Draw::kOwn);
+  {
+    MutexLock lock(&monitor_.mu);
+    const bool admitted = apart_ == 0 || open_until_[message.to] > message.round;
+    for (Held& held : held_) {
+      if (held.unit != message.unit || held.slot != message.slot) continue;
+      held.filled = true;
+      held.released |= admitted;
+    }
+  }
+  SendReleased();
+}
+
+void Inflight::SendNow(const Held& message) {
+  link_->Send(message.to, TagOf(message.unit, message.round), message.values,
+              [self = shared_from_this(), unit = message.unit, slot = message.slot](
+                  absl::Status status) { self->OnSent(unit, slot, std::move(status)); });
+}
+
+void Inflight::OnSent(int unit, size_t slot, absl::Status status) {
+  MutexLock lock(&monitor_.mu);
+  SendSlot& sent = units_[unit].send[slot];
+  if (!status.ok()) failures_.push_back({sent.holder, sent.step, std::move(status)});
+  sent.holder = -1;
+  monitor_.changed.NotifyAll();
+}
+
+std::vector<Inflight::SendFailure> Inflight::TakeSendFailures() {
+  MutexLock lock(&monitor_.mu);
+  return std::exchange(failures_, {});
+}
+
+void Inflight::Abort(absl::Status why) {
+  MutexLock lock(&monitor_.mu);
+  if (!aborted_.ok() || why.ok()) return;
+  aborted_ = std::move(why);
+  monitor_.changed.NotifyAll();
+}
+
+absl::Status Inflight::aborted() {
+  MutexLock lock(&monitor_.mu);
+  return aborted_;
+}
+
+}  // namespace gg

@@ -1,0 +1,247 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/exchange/messaging/round_notes.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace gg {
+void RoundNotes::Tell(Rank to, RoundPlace place, RoundNote::Kind kind) {
+  place.round = SentUpTo(to, place.round);
+  uint64_t number = 0;
+  {
+    MutexLock lock(&mu_);
+    if (closed_) return;
+    Peer& p = peer(to);
+    const Words words = {kind + (late_ ? RoundNote::kLate : 0), place.round, place.met_at,
+                         place.left_out};
+    if (p.sending) {
+      p.waiting = words;
+      return;
+    }
+    p.sending = true;
+    p.outgoing = words;
+    number = p.next_sent;
+  }
+  Send(to, number);
+}
+
+void RoundNotes::Send(Rank to, uint64_t number) {
+  const Words& words = peer(to).outgoing;
+  const ConstBytes bytes(reinterpret_cast<const uint8_t*>(words.data()), sizeof(Words));
+  group_.Send(
+      to, TagOf(number), bytes,
+      [self = shared_from_this(), to](const absl::Status& status) { self->OnSent(to, status); });
+}
+
+void RoundNotes::OnSent(Rank to, const absl::Status& status) {
+  uint64_t number = 0;
+  {
+    MutexLock lock(&mu_);
+    Peer& p = peer(to);
+    p.sending = false;
+    const std::optional<Words> next = std::exchange(p.waiting, std::nullopt);
+    if (!status.ok()) return;
+    number = ++p.next_sent;
+    if (!next || closed_) return;
+    p.sending = true;
+    p.outgoing = *next;
+  }
+  Send(to, number);
+}
+
+std::vector<RoundNote> RoundNotes::Take() {
+  std::vector<RoundNote> notes;
+  for (Rank from = 0; from < static_cast<Rank>(peers_.size()); ++from) {
+    if (from == group_.self()) continue;
+    {
+      MutexLock lock(&mu_);
+      const std::optional<RoundNote> heard = std::exchange(peer(from).heard, std::nullopt);
+      if (heard) notes.push_back(*heard);
+    }
+    Listen(from);
+  }
+  return notes;
+}
+
+uint64_t RoundNotes::Latest() const {
+  MutexLock lock(&mu_);
+  uint64_t latest = 0;
+  for (const Peer& p : peers_) {
+    if (p.heard) latest = std::max(latest, p.heard->place.round);
+  }
+  return latest;
+}
+
+void RoundNotes::SetLate(bool late, RoundPlace done) {
+  {
+    MutexLock lock(&mu_);
+    if (std::exchange(late_, late) == late) return;
+  }
+  for (Rank to = 0; to < static_cast<Rank>(peers_.size()); ++to) {
+    if (to != group_.self()) Tell(to, done, RoundNote::kAnswer);
+  }
+}
+
+void RoundNotes::Listen() {
+  for (Rank from = 0; from < static_cast<Rank>(peers_.size()); ++from) {
+    if (from != group_.self()) Listen(from);
+  }
+}
+
+void RoundNotes::StandAside(RoundPlace done, bool announce) {
+  std::vector<Rank> concerned;
+  std::vector<std::pair<Rank, uint64_t>> asked;  // with the round that the question carries
+  {
+    MutexLock lock(&mu_);
+    for (Rank rank = 0; rank < static_cast<Rank>(peers_.size()); ++rank) {
+      const std::optional<RoundNote>& heard = peer(rank).heard;
+      if (heard && heard->question) asked.emplace_back(rank, heard->place.round);
+    }
+  }
+  std::erase_if(asked, [&](const auto& question) {
+    return held_back_ && held_back_(question.first, question.second + 1);
+  });
+  {
+    MutexLock lock(&mu_);
+    done_ = done;
+    aside_ = true;
+    for (Rank rank = 0; rank < static_cast<Rank>(peers_.size()); ++rank) {
+      Peer& p = peer(rank);
+      const bool answer = std::any_of(asked.begin(), asked.end(),
+                                      [&](const auto& question) { return question.first == rank; });
+      if (answer && p.heard) p.heard->question = false;
+      if (!answer && !(announce && p.aside)) continue;
+      p.told_aside = true;
+      concerned.push_back(rank);
+    }
+  }
+  for (const Rank rank : concerned) Tell(rank, done, RoundNote::kAside);
+}
+
+std::vector<Rank> RoundNotes::StepIn(RoundPlace done) {
+  std::vector<Rank> told;
+  MutexLock lock(&mu_);
+  done_ = done;
+  aside_ = false;
+  for (Rank rank = 0; rank < static_cast<Rank>(peers_.size()); ++rank) {
+    if (std::exchange(peer(rank).told_aside, false)) told.push_back(rank);
+  }
+  return told;
+}
+
+RoundNotes::Said RoundNotes::AboutRound(Rank rank, uint64_t round) const {
+  MutexLock lock(&mu_);
+  const Peer& p = peers_[static_cast<size_t>(rank)];
+  if (!p.done) return Said::kNothing;
+  if (*p.done >= round) return Said::kPassed;
+  return p.aside ? Said::kAside : Said::kNothing;
+}
+
+void RoundNotes::Forget(Rank rank) {
+  MutexLock lock(&mu_);
+  peer(rank).done.reset();
+}
+
+void RoundNotes::Close() {
+  MutexLock lock(&mu_);
+  closed_ = true;
+}
+
+void RoundNotes::Listen(Rank from) {
+  Peer& p = peer(from);
+  for (int i = 0; i < kWindow; ++i) {
+    Arrival& arrival = p.arrivals[static_cast<size_t>(i)];
+    uint64_t number = 0;
+    {
+      MutexLock lock(&mu_);
+      if (closed_ || arrival.state == State::kPosted) continue;
+      if (arrival.state == State::kFree) arrival.number = p.next_expected++;
+      arrival.state = State::kPosted;
+      number = arrival.number;
+    }
+    const Bytes bytes(reinterpret_cast<uint8_t*>(arrival.words.data()), sizeof(Words));
+    group_.Recv(from, TagOf(number), bytes,
+                [self = shared_from_this(), from, i](const absl::Status& status) {
+                  self->OnNote(from, i, status);
+                });
+  }
+}
+
+void RoundNotes::OnNote(Rank from, int index, const absl::Status& status) {
+  std::optional<RoundNote::Kind> answer;
+  RoundPlace done;
+  std::vector<uint64_t> swallowed;
+  // Outside of the lock; the words are ours until the arrival is expected again.
+  const Words& words = peer(from).arrivals[static_cast<size_t>(index)].words;
+  const bool too_early = status.ok() && AskedTooEarly(from, words);
+  const uint64_t awaited = too_early ? words[1] + 1 : 0;
+  {
+    MutexLock lock(&mu_);
+    Peer& p = peer(from);
+    Arrival& arrival = p.arrivals[static_cast<size_t>(index)];
+    arrival.state = absl::IsUnavailable(status) ? State::kAgain : State::kFree;
+    // Damaged, given up, or the end of the group: Take expects another one.
+    if (!status.ok() || closed_) return;
+    // Notes keep their order: what an arrival has overtaken will not come.
+    for (const Arrival& other : p.arrivals) {
+      if (other.state == State::kPosted && other.number < arrival.number) {
+        swallowed.push_back(other.number);
+      }
+    }
+    answer = ReadLocked(from, arrival.words, too_early);
+    done = done_.value_or(RoundPlace());
+  }
+  for (const uint64_t number : swallowed) group_.CancelRecv(from, TagOf(number));
+  Listen(from);
+  if (too_early && awaited_) awaited_(from, awaited);
+  if (answer) Tell(from, done, *answer);
+  if (woken_) woken_();
+}
+
+// What is older than two rounds stands before a peer that takes nothing, and must not keep it from learning
+// where we are.
+uint64_t RoundNotes::SentUpTo(Rank to, uint64_t done) const {
+  if (!held_back_ || done < 2) return done;
+  for (const uint64_t round : {done - 1, done}) {
+    if (held_back_(to, round)) return round - 1;
+  }
+  return done;
+}
+
+// A question about round r carries r - 1.
+bool RoundNotes::AskedTooEarly(Rank from, const Words& question) const {
+  return (question[0] & ~RoundNote::kLate) == RoundNote::kQuestion && question[1] < kFirst &&
+         held_back_ && held_back_(from, question[1] + 1);
+}
+
+std::optional<RoundNote::Kind> RoundNotes::ReadLocked(Rank from, const Words& words,
+                                                      bool too_early) {
+  const auto& [first, round, met_at, left_out] = words;
+  const uint64_t kind = first & ~RoundNote::kLate;
+  // No worker gets that far: it would be taken for the number of a note.
+  if (kind > RoundNote::kAside || std::max({round, met_at, left_out}) >= kFirst)
+    return std::nullopt;
+  Peer& p = peer(from);
+  p.aside = kind == RoundNote::kAside;
+  p.done = std::max(p.done.value_or(0), round);
+  if (!p.heard) p.heard.emplace();
+  RoundNote& heard = *p.heard;
+  heard.from = from;
+  heard.place = {std::max(heard.place.round, round), met_at, left_out};
+  heard.aside = p.aside;
+  heard.late = kind != first;
+  if (kind != RoundNote::kQuestion) return std::nullopt;
+  if (too_early) {
+    heard.question = true;
+    return std::nullopt;
+  }
+  if (aside_) {
+    p.told_aside = true;
+    return RoundNote::kAside;
+  }
+  if (done_ && round < done_->round) return RoundNote::kAnswer;
+  heard.question = true;
+  return std::nullopt;
+}
+
+}  // namespace gg

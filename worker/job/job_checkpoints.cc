@@ -1,0 +1,289 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/job/job_checkpoints.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <iterator>
+#include <system_error>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "core/checkpoint_left_out.h"
+#include "core/first_names.h"
+#include "core/status.h"
+#include "model/file.h"
+
+namespace gg {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr absl::string_view kResumeFrom = "spec.checkpoint.resume_from";
+constexpr size_t kMaxTensorsNamed = 10;
+
+// Who has no replica of its own number takes another: in a shared folder there are enough, in one of its own it is the one that there is.
+Rank ReplicaFor(Rank rank, const std::vector<Rank>& there) {
+  if (std::binary_search(there.begin(), there.end(), rank)) return rank;
+  return there[static_cast<size_t>(rank) % there.size()];
+}
+
+// Without those that no worker has finished its part of.
+std::vector<StoredCheckpoint> Begun(const std::string& folder) {
+  std::vector<StoredCheckpoint> found = ListCheckpoints(folder);
+  std::erase_if(found, [](const StoredCheckpoint& c) { return c.replicas.empty(); });
+  return found;
+}
+
+// Why the data of the job may be others than those of an earlier run.
+absl::string_view LikelyCause(const DataSpec& data) {
+  return data.format == "synthetic"
+             ? "synthetic data depend on spec.train.seed and the sizes in spec.data, including the "
+               "test set's: use the same values"
+             : "use the same files and the same limits in spec.data, including the test set's";
+}
+
+// Folders of runs in `folder`, for who has named the one above.
+std::string RunsIn(const std::string& folder) {
+  std::vector<std::string> runs;
+  std::error_code error;
+  for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
+    if (runs.size() < 5 && !ListCheckpoints(at->path().string()).empty())
+      runs.push_back(at->path().string());
+  }
+  return runs.empty() ? ""
+                      : absl::StrCat("; name one of the runs in it: ", absl::StrJoin(runs, ", "));
+}
+
+absl::Status CheckModel(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest,
+                        const Recipe& recipe) {
+  return Annotate(CheckSameModel(manifest.recipe, recipe),
+                  absl::StrCat(kResumeFrom, ": ", checkpoint.folder));
+}
+
+}  // namespace
+
+JobCheckpoints::JobCheckpoints(const JobParts& parts, std::string job_id, const JobSpec& spec,
+                               uint64_t data_fingerprint, std::function<void()> on_thread_start)
+    : parts_(parts),
+      job_id_(std::move(job_id)),
+      spec_(spec),
+      data_fingerprint_(data_fingerprint),
+      writer_(std::move(on_thread_start)) {}
+
+std::string JobCheckpoints::RunFolder() const {
+  return (fs::path(spec_.checkpoint.folder) / absl::StrCat(spec_.name, "-", job_id_)).string();
+}
+
+std::vector<StoredCheckpoint> JobCheckpoints::Found() const {
+  std::vector<StoredCheckpoint> found;
+  if (writes()) found = Begun(RunFolder());
+  // Its first ones may not be whole. Later it has as many as a run keeps, and does not go back so far.
+  const bool young = found.size() < static_cast<size_t>(spec_.checkpoint.keep);
+  if (!young || spec_.checkpoint.resume_from.empty()) return found;
+  std::vector<StoredCheckpoint> before = Begun(spec_.checkpoint.resume_from);
+  if (!found.empty())
+    std::erase_if(before, [&](const StoredCheckpoint& c) { return c.id >= found.back().id; });
+  std::move(before.begin(), before.end(), std::back_inserter(found));
+  return found;
+}
+
+absl::Status JobCheckpoints::CheckFolder() const {
+  const std::string folder = RunFolder();
+  GG_RETURN_IF_ERROR(model::MakeFolder(folder));
+  return model::CheckWritable((fs::path(folder) / "probe").string(), 1);
+}
+
+bool JobCheckpoints::IsOfThisRun(const StoredCheckpoint& checkpoint) const {
+  return fs::path(checkpoint.folder).parent_path() == RunFolder();
+}
+
+absl::StatusOr<Recipe> JobCheckpoints::RecipeFor(JobModel& model, const model::Graph& graph) const {
+  return RecipeOf(spec_, model.file().checksum, graph, model.network().arena());
+}
+
+bool JobCheckpoints::IsOfOtherData(const CheckpointManifest& manifest) const {
+  // 0: not known. Workers that had joined a running job wrote that before 0.1.0 was released.
+  return manifest.data_fingerprint != 0 && manifest.data_fingerprint != data_fingerprint_;
+}
+
+absl::Status JobCheckpoints::Check(JobModel& model, JobReporter& reporter) {
+  if (writes()) {
+    const absl::Status writable = Annotate(CheckFolder(), "spec.checkpoint.folder");
+    if (absl::IsResourceExhausted(writable)) {
+      reporter.OnCheckpointTrouble(
+          Annotate(writable, "no checkpoints are written until there is free space"));
+    } else {
+      GG_RETURN_IF_ERROR(writable);
+    }
+  }
+  const std::string& from = spec_.checkpoint.resume_from;
+  if (!from.empty()) {
+    if (const std::string runs = ListCheckpoints(from).empty() ? RunsIn(from) : ""; !runs.empty()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat(kResumeFrom, ": ", from, " holds no checkpoints", runs));
+    }
+  }
+  for (const StoredCheckpoint& checkpoint : Found()) {
+    const auto manifest = CheckReplica(checkpoint, checkpoint.replicas.front());
+    if (!manifest.ok()) continue;
+    if (IsOfOtherData(*manifest)) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          kResumeFrom, ": ", checkpoint.folder, " is of job ", manifest->job,
+          ", which trained on different data, so its record of the samples read does not apply; ",
+          LikelyCause(spec_.data)));
+    }
+    GG_ASSIGN_OR_RETURN(const model::Graph ours, model.network().Snapshot());
+    GG_RETURN_IF_ERROR(Annotate(ReadReplica(checkpoint, *manifest, ours).status(), kResumeFrom));
+    GG_ASSIGN_OR_RETURN(const Recipe recipe, RecipeFor(model, ours));
+    return CheckModel(checkpoint, *manifest, recipe);
+  }
+  return absl::OkStatus();
+}
+
+CheckpointOffers JobCheckpoints::Offers(Rank rank, int size, JobReporter& reporter) {
+  CheckpointOffers offers;
+  candidates_.clear();
+  for (const StoredCheckpoint& checkpoint : Found()) {
+    if (candidates_.size() == CheckpointOffers::kMost) break;
+    const Rank own = ReplicaFor(rank, checkpoint.replicas);
+    for (const Rank replica : checkpoint.replicas) {
+      // In a shared folder each of them is read by one worker; the others go by its word.
+      if (replica != own && replica % size != rank) continue;
+      absl::StatusOr<CheckpointManifest> manifest = CheckReplica(checkpoint, replica);
+      if (!manifest.ok()) {
+        reporter.OnCheckpointTrouble(
+            Annotate(manifest.status(), absl::StrCat(NameOf(checkpoint.id), " is incomplete")));
+        continue;
+      }
+      if (IsOfOtherData(*manifest)) continue;
+      offers.Add(checkpoint.id, manifest->workers, replica);
+      if (replica == own) candidates_[checkpoint.id] = {checkpoint, *std::move(manifest)};
+    }
+  }
+  return offers;
+}
+
+absl::Status JobCheckpoints::CheckLength(const StoredCheckpoint& checkpoint,
+                                         const CheckpointManifest& manifest,
+                                         const TrainingPlan& plan) const {
+  // With fewer workers its own last one may be beyond max_steps, which counts those of the present ones: it is done then.
+  if (IsOfThisRun(checkpoint)) return absl::OkStatus();
+  const auto steps_per_epoch = static_cast<double>(plan.steps_per_epoch);
+  // Half a step for what is lost in fractions of epochs.
+  if (manifest.epochs * steps_per_epoch < static_cast<double>(plan.total_steps) + 0.5)
+    return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrFormat(
+      "%s: %s has been trained for %.4g epochs, and this job ends after %.4g: raise "
+      "spec.train.epochs or spec.train.max_steps, which count from the beginning of the first run, "
+      "or name an earlier checkpoint",
+      kResumeFrom, checkpoint.folder, manifest.epochs,
+      static_cast<double>(plan.total_steps) / steps_per_epoch));
+}
+
+absl::StatusOr<TakenReplica> JobCheckpoints::Take(const CheckpointId& id, const TrainingPlan& plan,
+                                                  JobModel& model, Device& device) {
+  const int64_t batch = model.network().batch_size();
+  TakenReplica taken;
+  TrainingState& state = taken.state;
+  state.standing = Standing::OfNewcomer(batch);
+  const auto found = candidates_.find(id);
+  if (found == candidates_.end()) return taken;
+  Candidate candidate = std::move(found->second);
+  candidates_.clear();
+  GG_RETURN_IF_ERROR(CheckLength(candidate.checkpoint, candidate.manifest, plan));
+  GG_ASSIGN_OR_RETURN(const model::Graph ours, model.network().Snapshot());
+  GG_ASSIGN_OR_RETURN(const Recipe recipe, RecipeFor(model, ours));
+  GG_RETURN_IF_ERROR(CheckModel(candidate.checkpoint, candidate.manifest, recipe));
+  GG_ASSIGN_OR_RETURN(ReplicaCopy copy,
+                      ReadReplica(candidate.checkpoint, candidate.manifest, ours));
+  state = std::move(candidate.manifest.state);
+  const std::optional<Recipe>& before = candidate.manifest.recipe;
+  changes_ = AdaptOptimizerState(before, recipe, model.network().arena().state_count(),
+                                 copy.optimizer, state.standing.updates);
+  // A job cannot change within a run, so its own checkpoints need no recipe.
+  if (!IsOfThisRun(candidate.checkpoint)) {
+    for (std::string& note : ChangedInputs(before, recipe)) changes_.push_back(std::move(note));
+  }
+  if (!copy.now_constant.empty()) {
+    changes_.push_back(absl::StrCat(
+        "these tensors of the checkpoint are constants in this release and return to the values of "
+        "the model file, so the loss may rise at first: ",
+        FirstNames(copy.now_constant, kMaxTensorsNamed)));
+  }
+  GG_RETURN_IF_ERROR(RestoreReplica(copy, device, model.network()));
+  state.standing.has_model = {true};
+  state.standing.batches = {batch};
+  taken.epochs = candidate.manifest.epochs;
+  return taken;
+}
+
+void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place, JobModel& model,
+                          Device& device) {
+  const CheckpointId id{state.standing.checkpoints, place.view};
+  absl::StatusOr<ReplicaCopy> copy = CopyReplica(device, model.network());
+  if (!copy.ok()) return Tell(id, state, place, 0, 0, copy.status());
+  absl::StatusOr<Recipe> recipe = RecipeFor(model, copy->model);
+  if (!recipe.ok()) return Tell(id, state, place, 0, 0, recipe.status());
+  CheckpointManifest manifest;
+  manifest.recipe = *std::move(recipe);
+  manifest.job = spec_.name;
+  manifest.replica = place.rank;
+  manifest.workers = place.workers;
+  manifest.epochs = static_cast<double>(state.step) / static_cast<double>(place.steps_per_epoch);
+  manifest.data_fingerprint = data_fingerprint_;
+  manifest.samples = model.data().train->size();
+  manifest.state = state;
+  auto write = [this, id, place, manifest = std::move(manifest), copy = *std::move(copy)] {
+    const absl::Time begin = parts_.clock->Now();
+    // The one before is whole on all workers: they would not have begun this one else.
+    DeleteOldCheckpoints(RunFolder(), id, spec_.checkpoint.keep - 1);
+    const absl::StatusOr<uint64_t> bytes = WriteReplica(RunFolder(), id, manifest, copy);
+    Tell(id, manifest.state, place, bytes.value_or(0),
+         absl::ToDoubleSeconds(parts_.clock->Now() - begin), bytes.status());
+  };
+  if (parts_.write_at_once) return parts_.write_at_once(write);
+  writer_.Begin(std::move(write));
+}
+
+void JobCheckpoints::LeaveOut(const TrainingState& state, const ReplicaPlace& place) {
+  Tell({state.standing.checkpoints, place.view}, state, place, 0, 0,
+       absl::UnavailableError(kCheckpointLeftOut));
+}
+
+void JobCheckpoints::Tell(const CheckpointId& id, const TrainingState& state,
+                          const ReplicaPlace& place, uint64_t bytes, double seconds,
+                          const absl::Status& status) const {
+  gossipgrad::v1::WorkerMessage message;
+  auto& out = *message.mutable_checkpointed();
+  out.set_job_id(job_id_);
+  out.set_view(place.view);
+  out.set_name(NameOf(id));
+  out.set_step(state.step);
+  out.set_epoch(static_cast<double>(state.step) / static_cast<double>(place.steps_per_epoch));
+  out.set_workers(static_cast<uint32_t>(place.workers));
+  out.set_bytes(bytes);
+  out.set_seconds(seconds);
+  if (!status.ok()) out.set_error(std::string(status.message()));
+  parts_.metrics->Add(CounterId::kCheckpoints, 1, status.ok() ? "written" : "failed");
+  if (status.ok()) {
+    parts_.metrics->Set(GaugeId::kCheckpointTime,
+                        absl::ToDoubleSeconds(parts_.clock->Now() - absl::UnixEpoch()));
+    parts_.metrics->Set(GaugeId::kCheckpointDuration, seconds);
+    parts_.metrics->Set(GaugeId::kCheckpointBytes, static_cast<double>(bytes));
+  }
+  parts_.send(std::move(message));
+  const LogFields fields = {{"job", job_id_},
+                            {"checkpoint", NameOf(id)},
+                            {"seconds", absl::StrCat(seconds)},
+                            {"bytes", absl::StrCat(bytes)},
+                            {"reason", std::string(status.message())}};
+  if (status.ok()) {
+    parts_.log->Info("checkpoint written", fields);
+  } else {
+    parts_.log->Warning("no checkpoint", fields);
+  }
+}
+
+}  // namespace gg

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The checkpoints of one job on one worker: writes them beside the training, and finds the one that the members begin with
+// (docs/protocols.md#checkpoints).
+// Thread-safety: for the job thread.
+#ifndef GOSSIPGRAD_WORKER_JOB_JOB_CHECKPOINTS_H_
+#define GOSSIPGRAD_WORKER_JOB_JOB_CHECKPOINTS_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "core/ids.h"
+#include "core/spec/job_spec.h"
+#include "worker/checkpoint/offers.h"
+#include "worker/checkpoint/store.h"
+#include "worker/checkpoint/writer.h"
+#include "worker/engine/job_model.h"
+#include "worker/job/job_parts.h"
+#include "worker/job/job_reporter.h"
+#include "worker/train/trainer.h"
+#include "worker/train/training_plan.h"
+
+namespace gg {
+
+// Where a replica was trained last.
+struct ReplicaPlace {
+  uint64_t view = 0;
+  Rank rank = 0;
+  int workers = 1;
+  uint64_t steps_per_epoch = 1;
+  uint64_t total_steps = 0;
+};
+
+// What the run begins with on one worker.
+struct TakenReplica {
+  TrainingState state;
+  double epochs =
+      -1;  // that it had been trained for; negative: this worker has none, and `state` is a newcomer's
+};
+
+class JobCheckpoints {
+ public:
+  // Borrows `parts` and `spec`. `data_fingerprint`: of what it is trained on. `on_thread_start`: as in BatchSourceOptions.
+  JobCheckpoints(const JobParts& parts, std::string job_id, const JobSpec& spec,
+                 uint64_t data_fingerprint, std::function<void()> on_thread_start);
+
+  bool writes() const { return !spec_.checkpoint.folder.empty(); }
+  // Whether the members have to agree on what they begin with.
+  bool resumes() const { return writes() || !spec_.checkpoint.resume_from.empty(); }
+
+  // Before anybody waits for this worker. kInvalidArgument, kFailedPrecondition: what it would begin with is of another model or of
+  // other data; kUnavailable: it may not write. A full disk is told to `reporter` only: there may be room when a checkpoint is due.
+  absl::Status Check(JobModel& model, JobReporter& reporter);
+
+  // What a worker of this rank finds that could be begun with, each replica that it would take read to its last byte. `reporter` is told of
+  // damaged ones.
+  CheckpointOffers Offers(Rank rank, int size, JobReporter& reporter);
+  // Puts the chosen replica into the network. kInvalidArgument: it is of another model, or an earlier run has trained more than `plan`
+  // has; other errors are the device's.
+  absl::StatusOr<TakenReplica> Take(const CheckpointId& id, const TrainingPlan& plan,
+                                    JobModel& model, Device& device);
+  // Once after Take: what started again or changed since that checkpoint, a sentence each.
+  std::vector<std::string> TakeChanges() { return std::exchange(changes_, {}); }
+
+  // Whether the last one is still being written.
+  bool writing() const { return writer_.busy(); }
+  // Copies the replica and returns; the rest is done while it trains on. Its number is that of state.standing.checkpoints. Trouble is
+  // told to the coordinator and costs nothing but this checkpoint.
+  void Save(const TrainingState& state, const ReplicaPlace& place, JobModel& model, Device& device);
+  // One is due, and the one before is not written yet.
+  void LeaveOut(const TrainingState& state, const ReplicaPlace& place);
+  void Finish() { writer_.Finish(); }
+
+ private:
+  // Of this run, and of the one that it began with while it has few of its own. The newest first.
+  std::vector<StoredCheckpoint> Found() const;
+  std::string RunFolder() const;
+  absl::Status CheckFolder() const;
+  bool IsOfThisRun(const StoredCheckpoint& checkpoint) const;
+  absl::StatusOr<Recipe> RecipeFor(JobModel& model, const model::Graph& graph) const;
+  bool IsOfOtherData(const CheckpointManifest& manifest) const;
+  absl::Status CheckLength(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest,
+                           const TrainingPlan& plan) const;
+  void Tell(const CheckpointId& id, const TrainingState& state, const ReplicaPlace& place,
+            uint64_t bytes, double seconds, const absl::Status& status) const;
+
+  const JobParts& parts_;
+  const std::string job_id_;
+  const JobSpec& spec_;
+  const uint64_t data_fingerprint_;
+  struct Candidate {
+    StoredCheckpoint checkpoint;
+    CheckpointManifest manifest;
+  };
+  std::map<CheckpointId, Candidate> candidates_;  // of the last Offers
+  std::vector<std::string> changes_;              // of the last Take
+  CheckpointWriter writer_;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_JOB_JOB_CHECKPOINTS_H_

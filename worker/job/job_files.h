@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Which files a job may name. A job comes from somebody else than the worker's owner, and what it names is read and written with
+// the rights of the worker.
+// Thread-safety: a pure function but for the links on the disk.
+#ifndef GOSSIPGRAD_WORKER_JOB_JOB_FILES_H_
+#define GOSSIPGRAD_WORKER_JOB_JOB_FILES_H_
+
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "core/spec/job_spec.h"
+
+namespace gg {
+
+// kPermissionDenied names the first field of `spec` whose path does not lie in `folder`, links and ".." followed. An empty
+// `folder` allows all files. URLs must begin with one of `url_prefixes`, unless that and `folder` are both empty.
+absl::Status CheckJobFiles(const JobSpec& spec, const std::string& folder,
+                           const std::vector<std::string>& url_prefixes = {});
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_JOB_JOB_FILES_H_

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a worker's jobs have in common, from its daemon.
+// Thread-safety: a value; what it borrows is thread-safe but for `compute`.
+#ifndef GOSSIPGRAD_WORKER_JOB_JOB_PARTS_H_
+#define GOSSIPGRAD_WORKER_JOB_JOB_PARTS_H_
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "core/clock.h"
+#include "gossipgrad/v1/worker_control.pb.h"
+#include "telemetry/logging.h"
+#include "telemetry/prometheus_sink.h"
+#include "worker/job/gpu_watch.h"
+#include "worker/job/job_device.h"
+#include "worker/job/job_transport.h"
+
+namespace gg {
+
+// Borrowed parts must outlive the jobs.
+struct JobParts {
+  std::string worker_id;
+  std::string files;  // folder outside of which jobs may name no file; "" = none
+  std::vector<std::string> data_urls = {};  // prefixes of the URLs that jobs may name
+  std::string cache_dir = {};               // "" = none
+  bool hands_over = false;                  // on SIGTERM, the model of a job without checkpoints
+  std::string saved_models = {};            // directory of saved_model.h; "" = none
+  ComputeParts compute;
+  JobTransports transports;
+  PrometheusSink* metrics = nullptr;
+  GpuWatch* gpu = nullptr;  // null: nobody asks for its metrics
+  Logger* log = nullptr;
+  bool log_samples = false;  // sample_log.h
+  Clock* clock = nullptr;
+  std::function<void(gossipgrad::v1::WorkerMessage)> send;  // must not block
+  // Called once, when so many jobs were trained to their end and the coordinator knows; 0 = never.
+  int jobs = 0;
+  std::function<void()> done = nullptr;  // must not block
+  // For a simulated clock, which knows the job thread alone: is called there with what writes a checkpoint. Null: a thread of its own does.
+  std::function<void(absl::FunctionRef<void()> write)> write_at_once = nullptr;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_JOB_JOB_PARTS_H_

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/job/job_runner.h"
+
+#include <new>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "core/utf8.h"
+#include "worker/job/job_run.h"
+
+namespace gg {
+
+JobRunner::JobRunner(JobParts parts, Thread thread)
+    : parts_(std::move(parts)), orders_(*parts_.clock) {
+  if (thread == Thread::kOwn) thread_ = std::thread([this] { Serve(); });
+}
+
+JobRunner::~JobRunner() {
+  if (!thread_.joinable()) return;
+  Shutdown("the worker is shutting down", absl::InfiniteFuture());
+  thread_.join();
+}
+
+void JobRunner::PairChanged(const PairChange& change) {
+  pairs_.Changed(change, parts_.clock->Now());
+  if (absl::Status rdma = pairs_.Check(parts_.clock->Now()); !rdma.ok())
+    orders_.Fail(change.job_id, std::move(rdma));
+}
+
+void JobRunner::Serve() {
+  int trained = 0;
+  while (const std::optional<gossipgrad::v1::Assign> assign = orders_.WaitForJob()) {
+    if (RunJob(*assign) && ++trained == parts_.jobs) {
+      orders_.WaitForCoordinator();  // which wants the result
+      if (!orders_.ending()) parts_.done();
+    }
+    orders_.JobIsOver();
+  }
+}
+
+bool JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
+  parts_.log->Info("job assigned", {{"job", assign.job_id()},
+                                    {"name", assign.spec().name()},
+                                    {"rank", absl::StrCat(assign.rank())},
+                                    {"workers", absl::StrCat(assign.view().members_size())},
+                                    {"view", absl::StrCat(assign.view().number())}});
+  JobRun run(parts_, assign, orders_, pairs_);
+  absl::Status status;
+  try {
+    status = run.Run();
+  } catch (const std::bad_alloc&) {
+    status = absl::ResourceExhaustedError("not enough memory for this job's data and model");
+  }
+  if (status.ok()) return true;
+  if (absl::Status stopped = orders_.stop(); !stopped.ok()) {
+    if (!orders_.failed_here()) {
+      parts_.log->Info("job stopped",
+                       {{"job", assign.job_id()}, {"reason", std::string(stopped.message())}});
+      return false;
+    }
+    status = std::move(stopped);
+  }
+  parts_.log->Error("job failed", {{"job", assign.job_id()}, {"reason", status.ToString()}});
+  gossipgrad::v1::WorkerMessage message;
+  message.mutable_failed()->set_job_id(assign.job_id());
+  message.mutable_failed()->set_view(run.view());
+  message.mutable_failed()->set_code(static_cast<int>(status.code()));
+  message.mutable_failed()->set_message(ValidUtf8(status.message()));  // may name a file
+  parts_.send(std::move(message));
+  return false;
+}
+
+}  // namespace gg
