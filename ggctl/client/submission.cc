@@ -8,7 +8,7 @@
 #include "absl/time/time.h"
 #include "ggctl/client/follow.h"
 #include "ggctl/client/follow_logs.h"
-#include "ggctl/commands/option_checks.h"
+#include "ggctl/input/option_checks.h"
 #include "ggctl/jobfile/spec_writer.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/job_json.h"

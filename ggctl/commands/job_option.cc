@@ -3,7 +3,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "ggctl/commands/option_checks.h"
+#include "ggctl/input/option_checks.h"
 
 namespace gg {
 

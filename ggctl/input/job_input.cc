@@ -11,7 +11,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "core/spec/schema.h"
-#include "ggctl/commands/option_checks.h"
+#include "ggctl/input/option_checks.h"
 
 namespace gg {
 

@@ -10,8 +10,8 @@
 #include "core/clock.h"
 #include "core/status.h"
 #include "ggctl/cluster/signals.h"
-#include "ggctl/commands/option_checks.h"
 #include "ggctl/commands/verb.h"
+#include "ggctl/input/option_checks.h"
 #include "ggctl/output/out_file.h"
 #include "platform/aside.h"
 

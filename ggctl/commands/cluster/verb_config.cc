@@ -10,8 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "ggctl/client/contexts.h"
-#include "ggctl/commands/option_checks.h"
 #include "ggctl/commands/verb.h"
+#include "ggctl/input/option_checks.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/output.h"
 

@@ -3,8 +3,8 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
-#include "ggctl/commands/option_checks.h"
 #include "ggctl/commands/verb.h"
+#include "ggctl/input/option_checks.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/job_json.h"
 #include "ggctl/output/output.h"

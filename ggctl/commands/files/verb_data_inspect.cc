@@ -11,7 +11,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
-#include "ggctl/commands/option_checks.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/data/access.h"
 #include "ggctl/data/preview.h"
@@ -19,6 +18,7 @@
 #include "ggctl/data/survey.h"
 #include "ggctl/data/survey_view.h"
 #include "ggctl/input/job_input.h"
+#include "ggctl/input/option_checks.h"
 #include "ggctl/output/out_file.h"
 #include "ggctl/output/output.h"
 

@@ -7,10 +7,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
-#include "ggctl/commands/option_checks.h"
 #include "ggctl/commands/seed_option.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/model_source.h"
+#include "ggctl/input/option_checks.h"
 #include "ggctl/output/format.h"
 #include "model/file.h"
 #include "model/initial.h"

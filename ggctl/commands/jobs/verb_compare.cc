@@ -17,12 +17,12 @@
 #include "ggctl/client/local_run.h"
 #include "ggctl/client/worker_places.h"
 #include "ggctl/cluster/signals.h"
-#include "ggctl/commands/option_checks.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/compare/compare_output.h"
 #include "ggctl/compare/compare_plan.h"
 #include "ggctl/compare/comparison.h"
 #include "ggctl/input/job_input.h"
+#include "ggctl/input/option_checks.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/output.h"
 

@@ -12,9 +12,9 @@
 #include "absl/time/clock.h"
 #include "core/status.h"
 #include "ggctl/client/selector.h"
-#include "ggctl/commands/option_checks.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/job_checkpoints.h"
+#include "ggctl/input/option_checks.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/output.h"
 

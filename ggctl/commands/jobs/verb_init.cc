@@ -7,10 +7,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/spec/data_paths.h"
-#include "ggctl/commands/option_checks.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/job_input.h"
 #include "ggctl/input/new_job.h"
+#include "ggctl/input/option_checks.h"
 #include "ggctl/jobfile/job_file.h"
 #include "ggctl/output/out_file.h"
 #include "ggctl/output/shell_word.h"

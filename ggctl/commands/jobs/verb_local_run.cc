@@ -9,9 +9,9 @@
 #include "absl/status/statusor.h"
 #include "ggctl/client/local_run.h"
 #include "ggctl/client/worker_places.h"
-#include "ggctl/commands/option_checks.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/job_input.h"
+#include "ggctl/input/option_checks.h"
 #include "ggctl/output/output.h"
 
 namespace gg {

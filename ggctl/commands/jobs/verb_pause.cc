@@ -11,7 +11,7 @@
 #include "ggctl/client/follow.h"
 #include "ggctl/commands/job_option.h"
 #include "ggctl/commands/verb.h"
-#include "ggctl/input/changed_job.h"
+#include "ggctl/output/changed_job.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/output.h"
 

@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "ggctl/commands/job_option.h"
 #include "ggctl/commands/verb.h"
-#include "ggctl/input/changed_job.h"
+#include "ggctl/output/changed_job.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/output.h"
 

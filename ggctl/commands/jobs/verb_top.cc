@@ -9,8 +9,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "ggctl/cluster/signals.h"
-#include "ggctl/commands/option_checks.h"
 #include "ggctl/commands/verb.h"
+#include "ggctl/input/option_checks.h"
 #include "ggctl/output/format.h"
 #include "ggctl/screens/full_screen.h"
 #include "ggctl/screens/top_feed.h"

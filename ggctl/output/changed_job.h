@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What verbs that change a job print of it. Thread-safety: as Session.
-#ifndef GOSSIPGRAD_GGCTL_INPUT_CHANGED_JOB_H_
-#define GOSSIPGRAD_GGCTL_INPUT_CHANGED_JOB_H_
+#ifndef GOSSIPGRAD_GGCTL_OUTPUT_CHANGED_JOB_H_
+#define GOSSIPGRAD_GGCTL_OUTPUT_CHANGED_JOB_H_
 
 #include <string>
 
@@ -17,4 +17,4 @@ void ShowChanged(Session& session, const gossipgrad::v1::Job& job, const std::st
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_GGCTL_INPUT_CHANGED_JOB_H_
+#endif  // GOSSIPGRAD_GGCTL_OUTPUT_CHANGED_JOB_H_

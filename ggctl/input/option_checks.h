@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Checks of options that several verbs have, for CLI::Option::check(). Thread-safety: pure functions.
-#ifndef GOSSIPGRAD_GGCTL_COMMANDS_OPTION_CHECKS_H_
-#define GOSSIPGRAD_GGCTL_COMMANDS_OPTION_CHECKS_H_
+#ifndef GOSSIPGRAD_GGCTL_INPUT_OPTION_CHECKS_H_
+#define GOSSIPGRAD_GGCTL_INPUT_OPTION_CHECKS_H_
 
 #include <cstdint>
 #include <functional>
@@ -35,4 +35,4 @@ inline std::function<std::string(const std::string&)> AtLeast(int64_t least) {
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_GGCTL_COMMANDS_OPTION_CHECKS_H_
+#endif  // GOSSIPGRAD_GGCTL_INPUT_OPTION_CHECKS_H_

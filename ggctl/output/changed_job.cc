@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "ggctl/input/changed_job.h"
+#include "ggctl/output/changed_job.h"
 
 #include "absl/strings/str_cat.h"
 #include "ggctl/output/job_json.h"
