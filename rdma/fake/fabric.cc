@@ -22,37 +22,6 @@ DeviceDescription FakeDevice(absl::string_view name, absl::string_view address) 
           .ports = {port}};
 }
 
-FabricState::FabricState(std::vector<DeviceDescription> descriptions,
-                         const FakeFabricOptions& the_options, Clock& clock)
-    : options(the_options),
-      clock_(clock),
-      longest_delay_(the_options.longest_delay),
-      rng_(the_options.seed, "fake fabric") {
-  for (DeviceDescription& description : descriptions) {
-    auto& device = *devices.emplace_back(std::make_unique<DeviceObject>());
-    device.fabric = this;
-    description.name.copy(device.name, sizeof(device.name) - 1);
-    device.description = std::move(description);
-  }
-  thread_ = std::thread([this] { RunThread(); });
-}
-
-FabricState::~FabricState() {
-  {
-    MutexLock lock(&monitor.mu);
-    ending_ = true;
-    monitor.changed.NotifyAll();
-  }
-  thread_.join();
-}
-
-DeviceObject* FabricState::FindDevice(absl::string_view name) {
-  for (const auto& device : devices) {
-    if (device->description.name == name) return device.get();
-  }
-  return nullptr;
-}
-
 FakeFabric::FakeFabric(std::vector<DeviceDescription> devices, FakeFabricOptions options,
                        Clock& clock)
     : state_(std::make_shared<FabricState>(std::move(devices), options, clock)),

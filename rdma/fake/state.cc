@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//
-// How requests are carried out, from the queue of their sender to the memory of their receiver.
+#include "rdma/fake/state.h"
+
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstring>
 #include <utility>
-
-#include "rdma/fake/state.h"
 
 namespace gg::rdma {
 namespace {
@@ -41,6 +39,37 @@ bool IsOnline(const PairObject& pair) {
 }
 
 }  // namespace
+
+FabricState::FabricState(std::vector<DeviceDescription> descriptions,
+                         const FakeFabricOptions& the_options, Clock& clock)
+    : options(the_options),
+      clock_(clock),
+      longest_delay_(the_options.longest_delay),
+      rng_(the_options.seed, "fake fabric") {
+  for (DeviceDescription& description : descriptions) {
+    auto& device = *devices.emplace_back(std::make_unique<DeviceObject>());
+    device.fabric = this;
+    description.name.copy(device.name, sizeof(device.name) - 1);
+    device.description = std::move(description);
+  }
+  thread_ = std::thread([this] { RunThread(); });
+}
+
+FabricState::~FabricState() {
+  {
+    MutexLock lock(&monitor.mu);
+    ending_ = true;
+    monitor.changed.NotifyAll();
+  }
+  thread_.join();
+}
+
+DeviceObject* FabricState::FindDevice(absl::string_view name) {
+  for (const auto& device : devices) {
+    if (device->description.name == name) return device.get();
+  }
+  return nullptr;
+}
 
 void FabricState::RunThread() {
   MutexLock lock(&monitor.mu);
