@@ -82,6 +82,29 @@ class Lint(unittest.TestCase):
         self.write({"core/b.h": "std::string Name();\n"})
         self.assertIn("core/b.h: does not compile alone", self.call("scripts/check-headers", status=123))
 
+    def rules(self, sources, status):
+        self.call("git", "rm", "-rfq", "--ignore-unmatch", "old.py", "core/a.h", "core/a.cc", "tests/old_test.cc")
+        self.write({name: "// SPDX-License-Identifier: Apache-2.0\n" + text for name, text in sources.items()})
+        return self.call("scripts/check-rules", status=status)
+
+    def test_a_class_in_two_sources_is_found(self):
+        for method in ("Box::~Box() {}", "const std::vector<int>& Box::items() const {}", "Box::Lid\nBox::Open() {}",
+                       "bool Box::operator()(int) {}", "template <class T>\nvoid Box<T>::Put(T) {}"):
+            with self.subTest(method):
+                said = self.rules({"core/box.cc": "Box::Box() {}\n", "core/more.cu": method + "\n"}, status=1)
+                self.assertIn("core/box.cc, core/more.cu: class Box spans", said)
+
+    def test_namesakes_nested_classes_and_calls_are_not_one_class(self):
+        local = "class Local {\n};\nvoid Local::Run() {}\n"
+        self.rules({"core/box.cc": "namespace gg {\nBox::Box() {}\n" + local,
+                    "core/other.cc": "namespace gg {\nnamespace rdma {\nBox::Box() {}\n",
+                    "core/lid.cc": "namespace gg {\nvoid Box::Lid::Open() {\n  Box::Make();\n}\n"
+                                   "const Box kBox = Box::Make();\n" + local}, status=0)
+
+    def test_only_tests_may_have_more_than_42_files_in_a_directory(self):
+        self.rules({f"core/{i}.h": "" for i in range(42)} | {f"tests/{i}.h": "" for i in range(43)}, status=0)
+        self.assertIn("core: 43 files", self.rules({"core/42.h": ""}, status=1))
+
     def test_without_the_base_commit_everything_counts_as_changed(self):
         self.assertNotIn("core/a.cc", self.call("scripts/lint-files", "changed"))
         self.write({"scripts/lint-base": "0" * 40})
