@@ -40,7 +40,6 @@ class CheckedKernel : public Kernel {
     return request_.wants_gradient.empty() || request_.wants_gradient[input];
   }
   const KernelRequest& request() const { return request_; }
-  const model::OpDesc& desc() const { return desc_; }
   const model::Shape& input_shape(size_t i = 0) const { return request_.inputs[i].shape; }
   const model::Shape& output_shape() const { return desc_.outputs[0]; }
   int64_t input_elements(size_t i = 0) const { return model::Elements(input_shape(i)); }

@@ -13,7 +13,7 @@ namespace {
 
 DeviceEvent EventOf(const ibv_async_event& event) {
   using Kind = DeviceEvent::Kind;
-  DeviceEvent out{.verbs_type = static_cast<int>(event.event_type)};
+  DeviceEvent out;
   const auto of_port = [&](Kind kind) {
     out.kind = kind;
     out.port = event.element.port_num;

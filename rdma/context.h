@@ -35,7 +35,6 @@ struct DeviceEvent {
   Kind kind = Kind::kOther;
   int port = 0;             // of the first three
   uint32_t queue_pair = 0;  // of kQueuePairFailed
-  int verbs_type = 0;       // ibv_event_type, for a log
 };
 
 class Context {

@@ -5,7 +5,12 @@
 #ifndef GOSSIPGRAD_TESTS_SUPPORT_PARSED_PIXELS_H_
 #define GOSSIPGRAD_TESTS_SUPPORT_PARSED_PIXELS_H_
 
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <cerrno>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "core/status.h"
@@ -13,12 +18,22 @@
 
 namespace gg {
 
+inline absl::StatusOr<std::unique_ptr<ByteStream>> StreamOver(const char* name,
+                                                              absl::Span<const uint8_t> content) {
+  const int descriptor = memfd_create(name, MFD_CLOEXEC);
+  if (descriptor < 0) return FileError(errno, name);
+  const ssize_t written = write(descriptor, content.data(), content.size());
+  const auto file = std::make_shared<const DataFile>(descriptor, name);
+  if (written != static_cast<ssize_t>(content.size())) return absl::InternalError("short write");
+  return ByteStream::OverFile(file);
+}
+
 inline absl::StatusOr<MemoryDataset> ParsedIdx(absl::Span<const uint8_t> image_file,
                                                absl::Span<const uint8_t> label_file,
                                                int64_t classes = 10) {
   MemoryDataset set;
-  GG_ASSIGN_OR_RETURN(const auto images, ByteStream::OverMemory("the-images", image_file));
-  GG_ASSIGN_OR_RETURN(const auto labels, ByteStream::OverMemory("the-labels", label_file));
+  GG_ASSIGN_OR_RETURN(const auto images, StreamOver("the-images", image_file));
+  GG_ASSIGN_OR_RETURN(const auto labels, StreamOver("the-labels", label_file));
   images->SetObserver([&](absl::Span<const uint8_t> bytes) {
     set.pixels.insert(set.pixels.end(), bytes.begin(), bytes.end());
     return absl::OkStatus();
@@ -37,7 +52,7 @@ inline absl::StatusOr<MemoryDataset> ParsedIdx(absl::Span<const uint8_t> image_f
 inline absl::StatusOr<MemoryDataset> ParsedCifar(absl::Span<const uint8_t> file,
                                                  const CifarLayout& layout) {
   MemoryDataset set;
-  GG_ASSIGN_OR_RETURN(const auto in, ByteStream::OverMemory("the-batch", file));
+  GG_ASSIGN_OR_RETURN(const auto in, StreamOver("the-batch", file));
   in->SetObserver([&](absl::Span<const uint8_t> record) {
     set.pixels.insert(set.pixels.end(), record.begin() + layout.label_bytes, record.end());
     return absl::OkStatus();

@@ -87,7 +87,6 @@ class Network {
 // that takes another; kUnimplemented: the device lacks the precision or an op of the graph.
 // `device` must outlive the network.
 absl::StatusOr<std::unique_ptr<Network>> MakeNetwork(Device& device, const NetworkOptions& options);
-std::vector<absl::string_view> ModelNames();
 
 }  // namespace gg
 

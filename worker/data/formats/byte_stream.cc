@@ -19,77 +19,39 @@ constexpr size_t kChunk = 256 << 10;
 constexpr uint64_t kMostInflation = 1032;
 constexpr absl::string_view kRemedy = "replace the file with an intact copy";
 
-class FileBytes final : public StoredBytes {
- public:
-  explicit FileBytes(std::shared_ptr<const DataFile> file) : file_(std::move(file)) {}
-  uint64_t size() const override { return file_->size(); }
-  absl::StatusOr<size_t> Read(absl::Span<uint8_t> out) override {
-    out = out.subspan(0, size() - at_);
-    const absl::Status status = file_->ReadAt(at_, out);
-    if (!status.ok()) return absl::FailedPreconditionError(status.message());
-    at_ += out.size();
-    return out.size();
-  }
-
- private:
-  const std::shared_ptr<const DataFile> file_;
-  uint64_t at_ = 0;
-};
-
-class MemoryBytes final : public StoredBytes {
- public:
-  explicit MemoryBytes(absl::Span<const uint8_t> content) : size_(content.size()), left_(content) {}
-  uint64_t size() const override { return size_; }
-  absl::StatusOr<size_t> Read(absl::Span<uint8_t> out) override {
-    const size_t n = std::min(out.size(), left_.size());
-    std::copy_n(left_.begin(), n, out.begin());
-    left_.remove_prefix(n);
-    return n;
-  }
-
- private:
-  const uint64_t size_;
-  absl::Span<const uint8_t> left_;
-};
-
-// The first bytes of a file have been read to tell what it is; they are given out again.
-using Magic = std::vector<uint8_t>;
+// Reads up to out.size() bytes at `*at` and advances it; 0 at the end of the file.
+absl::StatusOr<size_t> ReadStored(const DataFile& file, uint64_t* at, absl::Span<uint8_t> out) {
+  out = out.subspan(0, file.size() - *at);
+  const absl::Status status = file.ReadAt(*at, out);
+  if (!status.ok()) return absl::FailedPreconditionError(status.message());
+  *at += out.size();
+  return out.size();
+}
 
 class PlainStream final : public ByteStream {
  public:
-  PlainStream(std::string name, std::unique_ptr<StoredBytes> stored, Magic begun)
-      : ByteStream(std::move(name)), stored_(std::move(stored)), begun_(std::move(begun)) {}
+  explicit PlainStream(std::shared_ptr<const DataFile> file)
+      : ByteStream(file->name()), file_(std::move(file)) {}
 
-  uint64_t MostThatCanFollow() const override {
-    return stored_->size() - std::min(stored_->size(), offset());
-  }
+  uint64_t MostThatCanFollow() const override { return file_->size() - offset(); }
 
  private:
   absl::StatusOr<size_t> ReadSome(absl::Span<uint8_t> out) override {
-    if (begun_given_ == begun_.size()) return stored_->Read(out);
-    const size_t n = std::min(out.size(), begun_.size() - begun_given_);
-    std::copy_n(begun_.begin() + static_cast<ptrdiff_t>(begun_given_), n, out.begin());
-    begun_given_ += n;
-    return n;
+    return ReadStored(*file_, &read_, out);
   }
   bool packed() const override { return false; }
 
-  const std::unique_ptr<StoredBytes> stored_;
-  const Magic begun_;
-  size_t begun_given_ = 0;
+  const std::shared_ptr<const DataFile> file_;
+  uint64_t read_ = 0;
 };
 
 // One or several gzip members, one after another, as gzip(1) reads them.
 class GzipStream final : public ByteStream {
  public:
-  GzipStream(std::string name, std::unique_ptr<StoredBytes> stored, const Magic& begun)
-      : ByteStream(std::move(name)),
-        stored_(std::move(stored)),
-        in_(std::clamp<uint64_t>(stored_->size(), begun.size(), kChunk)),
-        read_(begun.size()) {
-    std::copy(begun.begin(), begun.end(), in_.begin());
-    z_.next_in = in_.data();
-    z_.avail_in = static_cast<uInt>(begun.size());
+  explicit GzipStream(std::shared_ptr<const DataFile> file)
+      : ByteStream(file->name()),
+        file_(std::move(file)),
+        in_(std::min<uint64_t>(file_->size(), kChunk)) {
     // 16: a gzip header is required, and its checksum and length are verified at the end.
     ready_ = inflateInit2(&z_, MAX_WBITS + 16) == Z_OK;
   }
@@ -98,7 +60,7 @@ class GzipStream final : public ByteStream {
   }
 
   uint64_t MostThatCanFollow() const override {
-    const uint64_t unread = stored_->size() - std::min(stored_->size(), read_);
+    const uint64_t unread = file_->size() - read_;
     // What zlib holds back of its input so far is bounded by its window.
     return (unread + z_.avail_in + 64) * kMostInflation + (1 << MAX_WBITS);
   }
@@ -139,16 +101,15 @@ class GzipStream final : public ByteStream {
 
   absl::Status Refill() {
     if (z_.avail_in > 0) return absl::OkStatus();
-    GG_ASSIGN_OR_RETURN(const size_t n, stored_->Read(absl::MakeSpan(in_)));
+    GG_ASSIGN_OR_RETURN(const size_t n, ReadStored(*file_, &read_, absl::MakeSpan(in_)));
     z_.next_in = in_.data();
     z_.avail_in = static_cast<uInt>(n);
-    read_ += n;
     return absl::OkStatus();
   }
 
-  const std::unique_ptr<StoredBytes> stored_;
+  const std::shared_ptr<const DataFile> file_;
   std::vector<uint8_t> in_;
-  uint64_t read_;  // stored bytes taken from stored_
+  uint64_t read_ = 0;  // bytes taken from file_
   z_stream z_{};
   bool ready_ = false;
   bool between_members_ = false;
@@ -220,39 +181,18 @@ absl::Status ByteStream::WithName(const absl::Status& status) const {
   return status.code() == absl::StatusCode::kDataLoss ? status : Annotate(status, name_);
 }
 
-absl::StatusOr<std::unique_ptr<ByteStream>> ByteStream::Over(std::string name,
-                                                             std::unique_ptr<StoredBytes> stored) {
-  Magic begun(2);
-  size_t have = 0;
-  while (have < begun.size()) {
-    absl::StatusOr<size_t> n = stored->Read(absl::MakeSpan(begun).subspan(have));
-    if (!n.ok()) return Annotate(n.status(), name);
-    if (*n == 0) break;
-    have += *n;
-  }
-  if (have == 0) {
-    return absl::DataLossError(absl::StrCat(name, ": byte 0: the file is empty; ", kRemedy));
-  }
-  begun.resize(have);
-  if (have == 2 && begun[0] == 0x1f && begun[1] == 0x8b) {
-    return std::make_unique<GzipStream>(std::move(name), std::move(stored), begun);
-  }
-  return std::make_unique<PlainStream>(std::move(name), std::move(stored), std::move(begun));
-}
-
-absl::StatusOr<std::unique_ptr<ByteStream>> ByteStream::OverMemory(
-    std::string name, absl::Span<const uint8_t> content) {
-  return Over(std::move(name), std::make_unique<MemoryBytes>(content));
-}
-
 absl::StatusOr<std::unique_ptr<ByteStream>> ByteStream::OverFile(
     const std::shared_ptr<const DataFile>& file) {
-  return Over(file->name(), std::make_unique<FileBytes>(file));
-}
-
-absl::StatusOr<std::unique_ptr<ByteStream>> ByteStream::OpenFile(const std::string& path) {
-  GG_ASSIGN_OR_RETURN(const std::shared_ptr<const DataFile> file, DataFile::Open(path));
-  return OverFile(file);
+  if (file->size() == 0) {
+    return absl::DataLossError(
+        absl::StrCat(file->name(), ": byte 0: the file is empty; ", kRemedy));
+  }
+  std::array<uint8_t, 2> magic{};
+  uint64_t at = 0;
+  GG_RETURN_IF_ERROR(
+      Annotate(ReadStored(*file, &at, absl::MakeSpan(magic)).status(), file->name()));
+  if (magic[0] == 0x1f && magic[1] == 0x8b) return std::make_unique<GzipStream>(file);
+  return std::make_unique<PlainStream>(file);
 }
 
 }  // namespace gg

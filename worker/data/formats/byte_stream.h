@@ -23,24 +23,11 @@
 
 namespace gg {
 
-// Where a ByteStream's stored bytes come from.
-class StoredBytes {
- public:
-  virtual ~StoredBytes() = default;
-  virtual uint64_t size() const = 0;
-  // Up to out.size() bytes that follow the last ones; 0 at the end.
-  virtual absl::StatusOr<size_t> Read(absl::Span<uint8_t> out) = 0;
-};
-
 class ByteStream {
  public:
-  // The errors of DataFile::Open, or kDataLoss: the file is empty.
-  static absl::StatusOr<std::unique_ptr<ByteStream>> OpenFile(const std::string& path);
+  // kDataLoss: the file is empty.
   static absl::StatusOr<std::unique_ptr<ByteStream>> OverFile(
       const std::shared_ptr<const DataFile>& file);
-  // For tests: `content` must outlive the stream, `name` stands for the path.
-  static absl::StatusOr<std::unique_ptr<ByteStream>> OverMemory(std::string name,
-                                                                absl::Span<const uint8_t> content);
 
   virtual ~ByteStream() = default;
 
@@ -71,13 +58,11 @@ class ByteStream {
 
  protected:
   explicit ByteStream(std::string name) : name_(std::move(name)) {}
-  // Like StoredBytes::Read, of the unpacked content.
+  // The next bytes of unpacked content, up to out.size(); 0 at the end.
   virtual absl::StatusOr<size_t> ReadSome(absl::Span<uint8_t> out) = 0;
 
  private:
   absl::Status WithName(const absl::Status& status) const;
-  static absl::StatusOr<std::unique_ptr<ByteStream>> Over(std::string name,
-                                                          std::unique_ptr<StoredBytes> stored);
 
   const std::string name_;
   Observer observer_;

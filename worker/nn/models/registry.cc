@@ -52,10 +52,4 @@ absl::StatusOr<std::unique_ptr<Network>> MakeNetwork(Device& device,
   return network;
 }
 
-std::vector<absl::string_view> ModelNames() {
-  std::vector<absl::string_view> names;
-  for (const model::ZooEntry& entry : model::Zoo()) names.push_back(entry.name);
-  return names;
-}
-
 }  // namespace gg

@@ -126,8 +126,9 @@ TEST_F(ModelsTest, TooSmallImagesNameTheLayerAndTheSizes) {
 
 // What a job is refused for is what the network refuses, and no more.
 TEST_F(ModelsTest, TheNeedsOfAModelAreThoseOfItsNetwork) {
-  ASSERT_EQ(NeedsOfAllModels().size(), ModelNames().size());
-  for (const absl::string_view name : ModelNames()) {
+  ASSERT_EQ(NeedsOfAllModels().size(), model::Zoo().size());
+  for (const model::ZooEntry& entry : model::Zoo()) {
+    const absl::string_view name = entry.name;
     const ModelNeeds needs = NeedsOf(name);
     const int64_t side = needs.least_side;
     const auto takes = [&](int64_t height, int64_t width) {
@@ -145,17 +146,15 @@ TEST_F(ModelsTest, TheNeedsOfAModelAreThoseOfItsNetwork) {
   }
 }
 
-TEST_F(ModelsTest, AllNetworksOfTheZooAreKnownAndUnknownOnesListThem) {
-  std::vector<absl::string_view> zoo;
-  for (const model::ZooEntry& entry : model::Zoo()) zoo.push_back(entry.name);
-  EXPECT_EQ(ModelNames(), zoo);
+TEST_F(ModelsTest, AnUnknownNetworkListsTheKnownOnes) {
   ExpectRefused(Options("resnet", {3, 32, 32}),
                 "unknown model 'resnet': known are lenet, lenet-bn, cifarnet, cifarnet-full, mlp");
 }
 
 // What a job file may say and what the worker can build are the same.
 TEST_F(ModelsTest, AJobMayNameEveryNetwork) {
-  for (const absl::string_view name : ModelNames()) {
+  for (const model::ZooEntry& entry : model::Zoo()) {
+    const absl::string_view name = entry.name;
     JobSpec spec;
     spec.model.name = std::string(name);
     for (const FieldError& error : Validate(spec)) EXPECT_NE(error.path, "spec.model.name") << name;
