@@ -21,7 +21,7 @@ WARM_UP_STEPS = 5
 
 
 def lenet():
-    """worker/nn/models/lenet.cc"""
+    """model/zoo/lenet.cc"""
     return nn.Sequential(nn.Conv2d(1, 20, 5), nn.MaxPool2d(2), nn.Conv2d(20, 50, 5), nn.MaxPool2d(2), nn.Flatten(), nn.Linear(800, 500),
                          nn.ReLU(), nn.Linear(500, 10))
 
