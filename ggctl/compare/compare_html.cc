@@ -2,6 +2,7 @@
 #include "ggctl/compare/compare_html.h"
 
 #include <algorithm>
+#include <cmath>
 #include <limits>
 #include <utility>
 #include <vector>
@@ -15,8 +16,7 @@
 #include "ggctl/compare/compare_text.h"
 #include "ggctl/jobfile/spec_writer.h"
 #include "ggctl/output/format.h"
-#include "ggctl/report/charts.h"
-#include "ggctl/report/number_text.h"
+#include "ggctl/report/chart.h"
 #include "ggctl/report/page.h"
 
 namespace gg {
@@ -49,85 +49,71 @@ double Distance(const v1::EpochPoint& p) {
   return p.consensus_distance() >= 0 ? p.consensus_distance() : kUnknown;
 }
 
-std::string SecondsText(double value) {
-  return absl::StrCat(Plain(value), " s");
-}
-std::string BytesText(double value) {
-  // Marks are round numbers: no zeros behind them.
-  std::string text = Bytes(value);
-  const size_t point = text.find('.'), space = text.find(' ');
-  if (point == std::string::npos) return text;
-  size_t end = space;
-  while (text[end - 1] == '0') --end;
-  if (end - 1 == point) --end;
-  return text.erase(end, space - end);
-}
-std::string OneDecimal(double value) {
-  return Percent(value);
-}
-
 struct Along {
-  const char* title;  // "epochs"
-  const char* name;
-  PointValue value;
-  ValueText text;
+  const char* title;
+  const char* against;  // as in Chart
+  double (*value)(const v1::EpochPoint&);
 };
 
-LineChart MakeChart(const Comparison& comparison, const char* what, const Along& along,
-                    const char* y_name, const PointValue& y, ValueText y_text, Scale scale) {
-  LineChart chart;
-  chart.title = absl::StrCat(what, " against ", along.title);
-  chart.x_name = along.name;
-  chart.y_name = y_name;
-  chart.x_text = along.text;
-  chart.y_text = y_text;
-  chart.y_scale = scale;
+// Shares have a linear axis, all other values a logarithmic one.
+struct CurveSpec {
+  const char* title;
+  const char* unit;
+  double (*value)(const v1::EpochPoint&);
+  bool percent = false;
+};
+
+Chart::Line LineThrough(const std::vector<std::pair<double, double>>& points) {
+  Chart::Line line;
+  for (const auto& [x, y] : points) {
+    if (!std::isfinite(x)) continue;
+    line.x.push_back(x);
+    line.y.push_back(y);
+  }
+  return line;
+}
+
+Chart CurveChart(const Comparison& comparison, const CurveSpec& curve, const Along& along) {
+  Chart chart = {.title = absl::StrCat(curve.title, " against ", along.title),
+                 .unit = curve.unit,
+                 .against = along.against,
+                 .percent = curve.percent,
+                 .log = !curve.percent};
   for (size_t i = 0; i < comparison.items.size(); ++i) {
-    ItemCurves curves = CurvesOf(comparison, i, along.value, y);
-    Series& series = chart.series.emplace_back();
-    series.name = comparison.items[i].label;
-    series.points = std::move(curves.mean);
-    if (curves.each.size() > 1) series.faint = std::move(curves.each);
+    const ItemCurves curves = CurvesOf(comparison, i, along.value, curve.value);
+    const Chart::Line mean = LineThrough(curves.mean);
+    chart.series.push_back({.name = comparison.items[i].label, .y = mean.y, .x = mean.x});
+    if (curves.each.size() < 2) continue;
+    for (const auto& seed : curves.each) chart.series.back().faint.push_back(LineThrough(seed));
   }
   return chart;
 }
 
-std::vector<std::string> Figures(const Comparison& comparison) {
-  const Along alongs[] = {{"epochs", "epochs", Epoch, Plain},
-                          {"wall time", "seconds of training", Seconds, SecondsText},
-                          {"bytes", "bytes sent by each worker", SentBytes, BytesText}};
-  std::vector<std::string> figures;
+std::vector<Chart> ComparisonCharts(const Comparison& comparison) {
+  const Along epochs = {"epochs", "epoch", Epoch};
+  const CurveSpec test_loss = {"Test loss", "loss", EpochTestLoss};
+  const CurveSpec accuracy = {"Test accuracy", "accuracy", Accuracy, true};
   const bool regression =
       std::any_of(comparison.runs.begin(), comparison.runs.end(),
                   [](const ComparedRun& run) { return run.outcome.job.progress().regression(); });
-  const auto add_test_loss = [&](const Along& along) {
-    const LineChart chart =
-        MakeChart(comparison, "Test loss", along, "loss", EpochTestLoss, Plain, Scale::kLog);
-    figures.push_back(Draw(chart));
-  };
-  for (const Along& along : alongs) {
-    figures.push_back(
-        Draw(MakeChart(comparison, "Training loss", along, "loss", Loss, Plain, Scale::kLog)));
-    if (regression) {
-      add_test_loss(along);
-    } else {
-      figures.push_back(Draw(MakeChart(comparison, "Test accuracy", along, "accuracy", Accuracy,
-                                       PercentText, Scale::kLinear)));
-    }
+  std::vector<Chart> charts;
+  for (const Along& along :
+       {epochs, Along{"wall time", "training", Seconds}, Along{"bytes", "bytes", SentBytes}}) {
+    charts.push_back(CurveChart(comparison, {"Training loss", "loss", Loss}, along));
+    charts.push_back(CurveChart(comparison, regression ? test_loss : accuracy, along));
   }
-  if (!regression) add_test_loss(alongs[0]);
-  figures.push_back(Draw(MakeChart(comparison, "Consensus distance", alongs[0], "distance",
-                                   Distance, Plain, Scale::kLog)));
-  BarChart exposed;
-  exposed.title = "Exposed communication: share of step time spent waiting for partners";
-  exposed.text = OneDecimal;
+  if (!regression) charts.push_back(CurveChart(comparison, test_loss, epochs));
+  charts.push_back(CurveChart(comparison, {"Consensus distance", "distance", Distance}, epochs));
+  charts.push_back({.title = "Exposed communication: share of step time spent waiting for partners",
+                    .kind = "bars",
+                    .percent = true});
   for (size_t i = 0; i < comparison.items.size(); ++i) {
     const SeedSpread share = Summarize(comparison, i).exposed;
-    exposed.bars.push_back(
-        {comparison.items[i].label, share.count > 0 ? share.mean : kUnknown, share.deviation});
+    const double mean = share.count > 0 ? share.mean : kUnknown;
+    charts.back().series.push_back(
+        {comparison.items[i].label, {mean}, {mean - share.deviation}, {mean + share.deviation}});
   }
-  figures.push_back(Draw(exposed));
-  return figures;
+  return charts;
 }
 
 // A table for programs as one for people.
@@ -169,7 +155,7 @@ void AddCourse(const Comparison& comparison, Page& page) {
   page.Paragraph(comparison.seeds > 1
                      ? absl::StrCat("Bold: mean over the seeds. Thin: one seed. ", kCourse)
                      : std::string(kCourse));
-  page.Figures(Figures(comparison));
+  page.Charts(ComparisonCharts(comparison));
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_library(ggctl/report
-  SRCS axis.cc charts.cc heat_map.cc number_text.cc page.cc svg.cc
-  DEPS core ggctl/jobfile
-  ABSL function_ref strings str_format)
+  SRCS chart.cc page.cc
+  DEPS core ggctl/jobfile web
+  EXT json
+  ABSL strings str_format)

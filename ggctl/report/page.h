@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One HTML document with its own style, for light and dark screens and for paper. Well-formed XML.
+// One HTML document that needs no other file, for light and dark screens and for paper. It embeds
+// the live page's styles and chart renderer, escapes all text, and is well-formed XML.
 // Thread-safety: Page is thread-compatible; the functions are pure.
 #ifndef GOSSIPGRAD_GGCTL_REPORT_PAGE_H_
 #define GOSSIPGRAD_GGCTL_REPORT_PAGE_H_
@@ -10,16 +11,12 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "ggctl/report/chart.h"
 
 namespace gg {
 
-// Colours of the style that eyes tell apart; further series begin again with other dashes.
-inline constexpr int kPageColors = 7;
-
-// Valid UTF-8 without control characters; ends of lines stay.
-std::string AsText(absl::string_view text);
-// The same between tags and inside quoted attributes.
-std::string Escaped(absl::string_view text);
+// Puts narrow spaces between the thousands of each whole part of five or more digits in `text`.
+std::string Grouped(absl::string_view text);
 
 class Page {
  public:
@@ -34,16 +31,16 @@ class Page {
   void Facts(const std::vector<std::pair<std::string, std::string>>& facts);
   // A table that a click unfolds.
   void FoldedTable(absl::string_view title, const std::vector<std::vector<std::string>>& rows);
-  // Figures of charts.h and heat_map.h, side by side where there is room.
-  void Figures(const std::vector<std::string>& figures);
+  // Side by side where there is room.
+  void Charts(const std::vector<Chart>& charts);
   void Code(absl::string_view text);
 
   // The document so far, closed.
   std::string Html() const;
 
  private:
+  std::string title_;
   std::string body_;
-  std::string head_;
 };
 
 }  // namespace gg

@@ -48,6 +48,13 @@ class PageTest(unittest.TestCase):
         page.goto(self.server.url + address)
         return page
 
+    def open_report(self, html, **options):
+        page = self.open(**options)
+        page.goto("about:blank")
+        page.on("request", lambda request: self.complaints.append(f"a report asked {request.url}"))
+        page.set_content(html)
+        return page
+
     def complain(self, kind, text):
         if kind in ("error", "warning") and not (self.may_fail_to_load and text.startswith("Failed to load resource")):
             self.complaints.append(f"{kind}: {text}")

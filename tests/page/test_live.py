@@ -4,6 +4,8 @@ import http.client
 import json
 import pathlib
 import re
+import subprocess
+import tempfile
 import unittest
 
 from playwright.sync_api import expect
@@ -43,13 +45,12 @@ class LiveCluster(PageTest):
         file.write_text(JOB)
         daemons.ggctl("submit", "-f", file)
         daemons.ggctl("wait", "small", "--for", "step>200")
-        page = self.open(viewport=PHONE)
-        page.goto("about:blank")
-        page.set_content(daemons.ggctl("report", "small", "-o", "-").stdout)
+        page = self.open_report(daemons.ggctl("report", "small", "-o", "-").stdout, viewport=PHONE)
         expect(page.get_by_role("heading", name="small", exact=True)).to_be_visible()
         for chart in ("Training loss", "Throughput", "Step time, mean over the workers"):
-            expect(page.get_by_role("img", name=chart, exact=True)).to_be_visible()
-        self.assertEqual(page.locator("script").count(), 0)
+            expect(page.get_by_role("img", name=chart, exact=True).locator(".line").first).to_have_attribute("d", re.compile("L"))
+        expect(page.locator(".heat-0[d^=M]")).to_have_count(1)
+        expect(page.locator("[data-chart]")).to_have_count(0)
         self.assertLessEqual(page.evaluate("document.documentElement.scrollWidth"), PHONE["width"])
 
     def test_test_loss_goes_from_the_workers_to_page_report_and_metrics(self):
@@ -64,7 +65,22 @@ class LiveCluster(PageTest):
         self.assertEqual(json.loads(daemons.ggctl("metrics", "small", "-o", "json").stdout)["items"][-1]["test_loss"], losses[-1])
         page = self.open_job("small")
         expect(page.get_by_role("figure").filter(has_text="Test loss of the replicas")).to_contain_text(f"to {losses[-1]:.4f}")
-        self.assertIn(">Test loss of the replicas<", daemons.ggctl("report", "small", "-o", "-").stdout)
+        report = self.open_report(daemons.ggctl("report", "small", "-o", "-").stdout)
+        expect(report.get_by_role("img", name="Test loss of the replicas")).to_be_visible()
+
+    def test_comparison_draws_for_dark_screens_and_paper(self):
+        file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "job.yaml")
+        file.write_text(SYNTHETIC.format(name="small", samples=2000, epochs=3))
+        command = [BIN / "ggctl", "compare", "-f", file, "--workers", "2", "--seeds", "2", "--algorithms", "gossip-grad,allreduce", "-o", "html"]
+        page = self.open_report(subprocess.run(command, check=True, capture_output=True, text=True, timeout=300).stdout, color_scheme="dark")
+        loss = page.get_by_role("img", name="Training loss against epochs")
+        expect(loss).to_contain_text("loss (log scale)")
+        expect(loss.locator(".line.faint[d*=L]")).to_have_count(4)
+        expect(page.get_by_role("img", name="Exposed communication").locator(".fill")).to_have_count(2)
+        expect(page.locator("body")).not_to_have_css("background-color", "rgb(255, 255, 255)")
+        page.emulate_media(media="print")
+        expect(page.locator("body")).to_have_css("background-color", "rgb(255, 255, 255)")
+        expect(loss).to_be_visible()
 
     def test_coordinator_serves_these_files(self):
         connection = http.client.HTTPConnection(self.enterContext(Daemons(0)).coordinator, timeout=30)

@@ -266,6 +266,55 @@ class Changes(PageTest):
         self.assertNotEqual(page.title(), "hacked")
 
 
+class Renderer(PageTest):
+    """chart.js with data that no recorded job has."""
+
+    def draw(self, *charts):
+        page = self.open()
+        page.evaluate("""async (charts) => {
+          const {Chart} = await import('./chart.js');
+          for (const data of charts) {
+            const chart = new Chart({standalone: true});
+            document.body.append(chart.element);
+            chart.update({title: 'chart', ...data});
+          }
+        }""", charts)
+        return page.locator("body > .chart")
+
+    def test_any_values_lie_on_an_axis_with_distinct_ticks(self):
+        courses = [[5], [1, 1], [1, 1.01], [0.7, 1.8], [2.3, 13], [9e-5, 1.2e-4], [1000.1, 1000.9], [1e-30, 1e30]]
+        charts = [{"log": log, "series": [{"x": list(range(len(y))), "y": y}]} for y in courses for log in (False, True)]
+        charts += [{"series": [{"x": [0, 1], "y": y}]} for y in ([0, 0], [-1, -1], [-3, 2])]
+        for data, chart in zip(charts, self.draw(*charts).all(), strict=True):
+            with self.subTest(data):
+                ticks = chart.locator(".rule + text").all_text_contents()
+                self.assertTrue(2 <= len(set(ticks)) == len(ticks) <= 10, ticks)
+                tops = re.findall(r"[ML][\d.]+ ([\d.]+)", chart.locator(".line").get_attribute("d"))
+                self.assertEqual([8 <= float(top) <= 238 for top in tops], [True] * len(data["series"][0]["y"]))
+
+    def test_what_cannot_be_drawn_is_named(self):
+        series = [{"name": "<b>there</b>", "y": [2, None, 1]}, {"name": "zero", "y": [0, 0, 0]}, {"name": "none", "y": []}]
+        charts = self.draw({"x": [1, 2, 3], "log": True, "series": series},
+                           *({"kind": kind, "x": [], "series": series[2:]} for kind in ("lines", "bars", "heat")))
+        expect(charts.locator(".note")).to_have_text(["No values to draw: zero, none."] + ["No values to draw: none."] * 3)
+        expect(charts.first.locator(".legend")).to_have_text("<b>there</b>")
+        expect(charts.first.locator(".line").first).to_have_attribute("d", re.compile("L"))
+        expect(charts.get_by_role("img")).to_have_count(1)
+
+    def test_close_marks_share_a_label(self):
+        marks = [{"x": x, "label": str(i + 1), "warning": i == 1} for i, x in enumerate((0, 5, 5.1, 11))]
+        chart = self.draw({"x": [0, 10], "series": [{"y": [1, 2]}], "marks": marks})
+        expect(chart.locator("text.mark")).to_have_text(["1", "2–3"])
+        expect(chart.locator("path.mark.warning")).to_have_count(1)
+
+    def test_heat_map_joins_cells_and_tells_the_one_under_the_pointer(self):
+        chart = self.draw({"kind": "heat", "unit": "ratio", "x": [0, 1, 2, 3, 4], "series": [{"name": "a", "y": [None, 1, 1.05, None, 4]}]})
+        for level in (0, 5):
+            expect(chart.locator(f"path.heat-{level}")).to_have_attribute("d", re.compile("^M[^M]*$"))
+        chart.locator("path.heat-5").hover()
+        expect(chart.locator(".readout")).to_have_text("a at epoch 4.0: 4.00×")
+
+
 class Readers(PageTest):
     """Everybody can use it: with a keyboard, a screen reader, a phone, at night."""
 

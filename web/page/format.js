@@ -32,6 +32,15 @@ export function fixed(value, digits = 4) {
   return known(value) ? value.toFixed(digits) : NONE;
 }
 
+/** A number of any size: "0.4127", "12,345", "1.5e-7" */
+export function plain(value, digits = 4) {
+  if (!known(value)) return NONE;
+  const size = Math.abs(value);
+  if (size >= 1000 && size < 1e9) return value.toLocaleString('en', {maximumFractionDigits: Math.max(0, digits - 4)});
+  const rounded = Number(value.toPrecision(digits));
+  return size >= 1e9 || (size > 0 && size < 1e-4) ? rounded.toExponential() : String(rounded);
+}
+
 /** "1.23 MB", "456 B" */
 export function bytes(value) {
   if (!known(value)) return NONE;

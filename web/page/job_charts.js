@@ -2,38 +2,36 @@
 //
 // The curves of a job: one cursor and one axis for all of them.
 
-import {LineChart} from './chart.js';
+import {Chart} from './chart.js';
 import {h, newId, setText, show} from './dom.js';
-import {count, exposed, fixed, NONE, percent, thousands} from './format.js';
-import {HeatMap} from './heat_map.js';
-import {AXES, forwards, whereIs} from './scale.js';
+import {byName, count, exposed, fixed, percent, shortTime, thousands} from './format.js';
+import {AXES} from './scale.js';
+import {stragglerChart} from './stragglers.js';
 import {Table} from './table.js';
 
 const MOST_ROWS = 25;
 const HOW_TO_READ = 'Each point summarises an interval. Point at a curve to read it.';
 
-const short = (value) => (value >= 100 ? thousands(value) : fixed(value, value >= 10 ? 1 : value >= 1 ? 2 : 3));
-const rate = (value) => (value == null ? NONE : String(Number(value.toPrecision(3))));
-const share = (value) => percent(value, 0);
+// Where a point of a history lies on the axes that the reader can choose.
+const POSITIONS = {
+  step: (point) => point.step,
+  epoch: (point) => point.epoch,
+  time: (point, first) => (Date.parse(point.time) - Date.parse(first.time)) / 1000,
+};
 
-// `optional`: not every job reports it. `accuracy`: a regression has none. `inSummary`: see LineChart.
+// Charts as in chart.js, but `y`, `low` and `high` name a key of the history's points. `optional`: not every job reports it.
+// `accuracy`: a regression has none. `quiet`: the job's summary shows the current figure, which the older, averaged history would contradict.
 const CHARTS = [
-  {title: 'Training loss', explain: 'Mean and range over the workers', format: fixed, inSummary: true,
-    lines: [{name: 'mean', value: (point) => point.loss}], band: {low: (point) => point.loss_min, high: (point) => point.loss_max}},
-  {title: 'Test loss of the replicas', explain: 'At the last evaluation', format: fixed, optional: true, inSummary: true,
-    lines: [{name: 'replicas', value: (point) => point.test_loss, flat: true}]},
-  {title: 'Test accuracy of the replicas', explain: 'At the last evaluation', format: percent, tick: share, accuracy: true, inSummary: true,
-    lines: [{name: 'replicas', value: (point) => point.test_accuracy, flat: true}]},
-  {title: 'Samples per second', explain: 'Total over all workers', format: thousands, zero: true, inSummary: true,
-    lines: [{name: 'all workers', value: (point) => point.samples_per_second}]},
-  {title: 'Partner distance', explain: 'Distance between the models of partners before mixing: median and range', format: short, zero: true, optional: true,
-    lines: [{name: 'median', value: (point) => point.distance_median}], band: {low: (point) => point.distance_min, high: (point) => point.distance_max}},
-  {title: 'Waiting', explain: 'Share of step time spent waiting for partners, and for samples from a neighbour', format: percent, tick: share, zero: true, inSummary: true,
-    lines: [{name: 'for partners', value: exposed}, {name: 'on the sample ring', value: (point) => point.ring_wait_ratio}]},
-  {title: 'Staleness', explain: "Age of the partner's model when it is mixed, in steps", format: (value) => `${fixed(value, 2)} steps`, zero: true, optional: true,
-    lines: [{name: 'mean', value: (point) => point.staleness_steps}]},
-  {title: 'Learning rate', explain: "Learning rate at the latest step of any worker", format: rate, tick: rate, zero: true,
-    lines: [{name: 'rate', value: (point) => point.learning_rate}]},
+  {title: 'Training loss', explain: 'Mean and range over the workers', unit: 'loss', quiet: true, series: [{y: 'loss', low: 'loss_min', high: 'loss_max'}]},
+  {title: 'Test loss of the replicas', explain: 'At the last evaluation', unit: 'loss', optional: true, quiet: true, series: [{y: 'test_loss', flat: true}]},
+  {title: 'Test accuracy of the replicas', explain: 'At the last evaluation', percent: true, accuracy: true, quiet: true, series: [{y: 'test_accuracy', flat: true}]},
+  {title: 'Samples per second', explain: 'Total over all workers', zero: true, quiet: true, series: [{y: 'samples_per_second'}]},
+  {title: 'Partner distance', explain: 'Distance between the models of partners before mixing: median and range', zero: true, optional: true,
+    series: [{y: 'distance_median', low: 'distance_min', high: 'distance_max'}]},
+  {title: 'Waiting', explain: 'Share of step time spent waiting for partners, and for samples from a neighbour', percent: true, zero: true, quiet: true,
+    series: [{name: 'for partners', y: 'exposed'}, {name: 'on the sample ring', y: 'ring_wait_ratio'}]},
+  {title: 'Staleness', explain: "Age of the partner's model when it is mixed, in steps", unit: 'steps', zero: true, optional: true, series: [{y: 'staleness_steps'}]},
+  {title: 'Learning rate', explain: 'Learning rate at the latest step of any worker', zero: true, series: [{y: 'learning_rate'}]},
 ];
 
 const COLUMNS = [
@@ -55,17 +53,38 @@ function some(points) {
   return points.filter((_, i) => (points.length - 1 - i) % every === 0);
 }
 
+/**
+ * The part of a history that goes forwards on an axis, with its positions `x`. The slowest worker's step falls when a worker joins, and when
+ * a job resumes from a checkpoint: repeated steps replace the earlier ones.
+ */
+function forwards(history, axis) {
+  const x = history.points.map((point) => POSITIONS[axis](point, history.points[0]));
+  const kept = [];
+  for (let i = x.length - 1; i >= 0; --i) {
+    if (kept.length === 0 || x[i] < x[kept[0]]) kept.unshift(i);
+  }
+  const pick = (list) => kept.map((i) => list[i]);
+  const workers = history.workers.map((worker) => ({...worker,
+    step_seconds: pick(worker.step_seconds), data_seconds: pick(worker.data_seconds), wait_seconds: pick(worker.wait_seconds)}));
+  return {...history, x: pick(x), points: pick(history.points).map((point) => ({...point, exposed: exposed(point)})),
+    workers: workers.sort((a, b) => byName(a.worker_id, b.worker_id))};
+}
+
 export class JobCharts {
   /** `beside`: an element that stands among the charts. */
   constructor(beside) {
-    this.axis = AXES.step;
+    this.axis = 'step';
     this.where = h('span', {class: 'readout'});
-    const pick = (index) => {
-      this.charts.forEach((chart) => chart.pick(index));
-      setText(this.where, index === null ? '' : `at ${whereIs(this.shown.points, index, this.axis)}`);
+    const onPick = (x) => {
+      this.charts.forEach((chart) => chart.pick(x));
+      setText(this.where, x === null ? '' : `at ${AXES[this.axis].at(x)}`);
     };
-    this.charts = CHARTS.map((options) => new LineChart(options, pick));
-    this.heat = new HeatMap();
+    this.charts = CHARTS.map(({quiet}) => new Chart({quiet, onPick}));
+    this.heat = new Chart({tell: (row, i) => {
+      const worker = this.shown.workers[row];
+      return `: ${shortTime(worker.step_seconds[i])}, ${shortTime(worker.data_seconds[i])} of it for data; waited ${shortTime(worker.wait_seconds[i])}`;
+    }});
+    for (const chart of [...this.charts, this.heat]) show(chart.element, false);
     this.note = h('p', {class: 'note'});
     this.choice = this.axisChoice();
     this.table = new Table({caption: 'Chart data', key: (point) => point.time, columns: COLUMNS});
@@ -79,11 +98,11 @@ export class JobCharts {
   axisChoice() {
     const group = newId('axis');
     const radio = (name) => {
-      const input = h('input', {type: 'radio', name: group, value: name, onchange: () => this.against(AXES[name])});
-      input.checked = AXES[name] === this.axis;
+      const input = h('input', {type: 'radio', name: group, value: name, onchange: () => this.against(name)});
+      input.checked = name === this.axis;
       return h('label', {}, input, h('span', {}, name));
     };
-    return h('fieldset', {class: 'choice'}, h('legend', {class: 'visually-hidden'}, 'Draw against'), ...Object.keys(AXES).map(radio));
+    return h('fieldset', {class: 'choice'}, h('legend', {class: 'visually-hidden'}, 'Draw against'), ...Object.keys(POSITIONS).map(radio));
   }
 
   against(axis) {
@@ -95,15 +114,20 @@ export class JobCharts {
   update(history, otherwise, regression) {
     Object.assign(this, {history, otherwise, regression});
     this.shown = forwards(history, this.axis);
-    const {points} = this.shown;
+    const {x, points, workers} = this.shown;
     const drawn = points.length > 0;
+    const axis = {x, against: this.axis};
+    const marks = x.filter((_, i) => i > 0 && points[i].workers !== points[i - 1].workers).map((at) => ({x: at, warning: true}));
+    const column = (key) => key && points.map((point) => point[key]);
     // The partners beside them have something to show all the same.
-    this.charts.forEach((chart) => {
-      const shown = drawn && !(regression && chart.options.accuracy) && (!chart.options.optional || chart.hasValues(points));
-      show(chart.element, shown);
-      if (shown) chart.update(points, this.axis);
+    CHARTS.forEach((chart, i) => {
+      const series = chart.series.map((line) => ({...line, y: column(line.y), low: column(line.low), high: column(line.high), gaps: true}));
+      const shown = drawn && !(regression && chart.accuracy) && (!chart.optional || series[0].y.some((value) => value != null));
+      show(this.charts[i].element, shown);
+      if (shown) this.charts[i].update({...chart, ...axis, series, marks});
     });
-    this.heat.update(this.shown, this.axis);
+    show(this.heat.element, workers.length > 1 && points.length > 1);
+    if (!this.heat.element.hidden) this.heat.update({...stragglerChart(this.shown), ...axis});
     show(this.choice, drawn);
     show(this.details, drawn);
     setText(this.note, drawn ? HOW_TO_READ : otherwise);

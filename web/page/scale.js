@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// From numbers to places in a picture: ranges, marks on axes, and what the courses of a job can be drawn against.
+// From numbers to places in a picture: ranges, ticks, and what a chart can be drawn against.
 
-import {duration, fixed, thousands} from './format.js';
+import {bytes, duration, fixed, plain, thousands} from './format.js';
 
 const round = (value) => Math.round(value * 10) / 10;
 
@@ -27,83 +27,56 @@ function ticks(low, high, wanted) {
   return found;
 }
 
-/** Round numbers around `values`, from the lowest to the highest of an axis; `zero`: from 0 on. */
-export function marksAround(values, zero) {
-  const known = values.filter((value) => value != null);
-  let low = Math.min(...known, zero ? 0 : Infinity);
-  let high = Math.max(...known, zero ? 0 : -Infinity);
-  if (low > high) return [0, 1];
+/** [lowest, highest] of the known values. */
+export function extent(values) {
+  return values.reduce(([low, high], value) => [Math.min(low, value ?? low), Math.max(high, value ?? high)], [Infinity, -Infinity]);
+}
+
+/** Ticks at 1, 2 and 5 times a power of ten; fewer on a long axis, evenly spaced ones on a short axis. */
+function logTicks(low, high) {
+  const decades = Math.log10(high / low);
+  const found = [];
+  for (let power = Math.floor(Math.log10(low)); 10 ** power <= high; power += Math.ceil(decades / 5)) {
+    found.push(...(decades > 3 ? [1] : [1, 2, 5]).map((base) => base * 10 ** power).filter((value) => value >= low && value <= high));
+  }
+  return found.length < 3 && decades < 1 ? ticks(low, high, 8) : found;
+}
+
+/** An axis that holds `values`, of which one at least is known: its ticks, and `scale(from, to)`, which maps values to pixels. */
+export function yAxis(values, {log, zero}) {
+  let [low, high] = extent(zero && !log ? [...values, 0] : values);
+  if (log) {
+    if (high < low * 1.5) [low, high] = [low / 1.25, high * 1.25];  // room for ticks
+    return {ticks: logTicks(low, high), scale: (from, to) => (value) => linear(Math.log(low), Math.log(high), from, to)(Math.log(value))};
+  }
   if (low === high) [low, high] = low === 0 ? [0, 1] : [Math.min(low, 0), Math.max(high, 0)];
   const step = roundStep(high - low, 4);
   const first = Math.floor(low / step + 1e-9);
   const last = Math.ceil(high / step - 1e-9);
-  return Array.from({length: last - first + 1}, (_, i) => (first + i) * step);
-}
-
-/** As many decimals as tell the marks apart. */
-export function tickText(marks) {
-  const step = marks.length > 1 ? marks[1] - marks[0] : 1;
-  const digits = Math.max(0, -Math.floor(Math.log10(step) + 1e-9));
-  return (value) => (digits === 0 ? thousands(value) : fixed(value, digits));
+  return {ticks: Array.from({length: last - first + 1}, (_, i) => (first + i) * step), scale: (from, to) => linear(first * step, last * step, from, to)};
 }
 
 // Times are read in minutes and hours.
 function timeTicks(low, high, wanted) {
   const steps = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14400, 21600, 43200, 86400];
   const rough = (high - low) / wanted;
+  if (rough < 1) return ticks(low, high, wanted);
   const step = steps.find((each) => each >= rough) ?? Math.ceil(rough / 86400) * 86400;
   const found = [];
   for (let at = Math.ceil(low / step) * step; at <= high; at += step) found.push(at);
   return found;
 }
 
-/** What points of a history can be drawn against; `value(point, first)` is in the order of time. */
+const timeText = (seconds) => (seconds < 60 ? `${plain(seconds, 3)}s` : duration(seconds));
+
+/** What a chart can be drawn against. `tick` and `at` write a position on the axis and in a sentence; the axis includes `from`. */
 export const AXES = {
-  step: {label: 'step', value: (point) => point.step, ticks, text: (marks) => tickText(marks), at: (value) => `step ${thousands(value)}`},
-  epoch: {label: 'epoch', value: (point) => point.epoch, ticks, text: (marks) => tickText(marks), at: (value) => `epoch ${fixed(value, 1)}`},
-  time: {
-    label: 'time since the start',
-    value: (point, first) => (Date.parse(point.time) - Date.parse(first.time)) / 1000,
-    ticks: timeTicks,
-    text: () => duration,
-    at: duration,
-  },
+  step: {label: 'step', ticks, tick: plain, at: (value) => `step ${thousands(value)}`},
+  epoch: {label: 'epoch', ticks, tick: plain, at: (value) => `epoch ${fixed(value, 1)}`},
+  time: {label: 'time since the start', from: 0, ticks: timeTicks, tick: timeText, at: timeText},
+  training: {label: 'training time', ticks: timeTicks, tick: timeText, at: timeText},
+  bytes: {label: 'bytes sent by each worker', ticks, tick: (value) => bytes(value).replace(/\.0+ /, ' '), at: bytes},
 };
-
-/**
- * The part of a history that goes forwards on one of AXES. The slowest worker's step falls when one joins, and when a job begins again from a
- * checkpoint: what was done anew takes the place of what was there.
- */
-export function forwards(history, axis) {
-  const {points} = history;
-  const kept = [];
-  let next = Infinity;
-  for (let i = points.length - 1; i >= 0; --i) {
-    const value = axis.value(points[i], points[0]);
-    if (value >= next) continue;
-    next = value;
-    kept.unshift(i);
-  }
-  const pick = (list) => kept.map((i) => list[i]);
-  const workers = history.workers.map((worker) => ({...worker,
-    step_seconds: pick(worker.step_seconds), data_seconds: pick(worker.data_seconds), wait_seconds: pick(worker.wait_seconds)}));
-  return {...history, points: pick(points), workers};
-}
-
-/** Where the points of a history lie on one of AXES: {places, marks}, for a picture from `left` to `right`. */
-export function placePoints(points, axis, left, right) {
-  const values = points.map((point) => axis.value(point, points[0]));
-  const [low, high] = [values[0], values.at(-1)];
-  const scale = linear(low, high, left, right);
-  const marks = axis.ticks(low, high, Math.max(2, Math.min(6, (right - left) / 55)));
-  const text = axis.text(marks);
-  return {places: values.map(scale), marks: marks.map((value) => ({x: scale(value), text: text(value)}))};
-}
-
-/** Where on an axis a point of a history lies, in words. */
-export function whereIs(points, index, axis) {
-  return axis.at(axis.value(points[index], points[0]));
-}
 
 /** The index of the point whose place is the nearest to x. */
 export function nearest(places, x) {

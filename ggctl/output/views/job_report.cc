@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -22,7 +23,6 @@
 #include "ggctl/output/views/job_metrics.h"
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/worker_pace.h"
-#include "ggctl/report/number_text.h"
 #include "ggctl/report/page.h"
 #include "proto/codec/job_spec_codec.h"
 
@@ -61,8 +61,8 @@ std::vector<std::string> LabelsOf(const v1::Job& job) {
   return labels;
 }
 
-std::vector<CourseEvent> Marked(const v1::Job& job, const std::vector<std::string>& labels) {
-  std::vector<CourseEvent> events;
+std::vector<Chart::Mark> Marked(const v1::Job& job, const std::vector<std::string>& labels) {
+  std::vector<Chart::Mark> events;
   for (int i = 0; i < job.events_size(); ++i) {
     const std::string& label = labels[static_cast<size_t>(i)];
     if (label.empty()) continue;
@@ -133,10 +133,10 @@ std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
   return facts;
 }
 
-void AddCourse(const JobReport& report, const std::vector<CourseEvent>& events, Page& page) {
-  const std::vector<std::string> figures = CourseFigures(report.job, report.history, events);
+void AddCourse(const JobReport& report, const std::vector<Chart::Mark>& events, Page& page) {
+  const std::vector<Chart> charts = TrainingCharts(report.job, report.history, events);
   page.Heading("Training curves");
-  if (figures.empty()) {
+  if (charts.empty()) {
     page.Paragraph(
         IsFinal(report.job.state())
             ? "No data: the job ended before its first step, or its coordinator kept no history."
@@ -149,12 +149,12 @@ void AddCourse(const JobReport& report, const std::vector<CourseEvent>& events, 
   if (!events.empty())
     absl::StrAppend(&text, " Dotted lines: events, numbered as in the list below.");
   page.Paragraph(text);
-  page.Figures(figures);
+  page.Charts(charts);
 }
 
-void AddStragglers(const JobReport& report, const std::vector<CourseEvent>& events, Page& page) {
-  const std::string figure = StragglerFigure(report.job, report.history, events);
-  if (figure.empty()) return;
+void AddStragglers(const JobReport& report, const std::vector<Chart::Mark>& events, Page& page) {
+  const std::optional<Chart> chart = StragglerChart(report.job, report.history, events);
+  if (!chart) return;
   page.Heading("Stragglers");
   std::vector<std::string> slow;
   for (const SlowWorker& worker : SlowWorkers(report.history, report.history.points_size())) {
@@ -166,7 +166,7 @@ void AddStragglers(const JobReport& report, const std::vector<CourseEvent>& even
   if (const uint32_t left = report.history.workers_left_out(); left > 0)
     absl::StrAppend(&text, " ", left, " faster workers are not shown.");
   page.Paragraph(text);
-  page.Figures({figure});
+  page.Charts({*chart});
 }
 
 void AddEvents(const v1::Job& job, const std::vector<std::string>& labels, Page& page) {
@@ -232,7 +232,7 @@ void AddOutcome(const v1::Job& job, Page& page) {
   Rows rows = {{"What", "Value"}};
   for (const auto& [name, value] : SummaryRows(job)) rows.push_back({name, value});
   page.Table(rows, /*words=*/true);
-  if (const std::string phases = PhaseFigure(job.result()); !phases.empty()) page.Figures({phases});
+  if (const std::optional<Chart> phases = PhaseChart(job.result())) page.Charts({*phases});
 }
 
 }  // namespace
@@ -240,7 +240,7 @@ void AddOutcome(const v1::Job& job, Page& page) {
 std::string ReportToHtml(const JobReport& report) {
   const v1::Job& job = report.job;
   const std::vector<std::string> labels = LabelsOf(job);
-  const std::vector<CourseEvent> events = Marked(job, labels);
+  const std::vector<Chart::Mark> events = Marked(job, labels);
   Page page(job.spec().name());
   page.Paragraph(Introduction(job));
   if (!job.reason().empty()) page.Paragraph(job.reason());

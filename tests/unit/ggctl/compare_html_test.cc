@@ -7,6 +7,7 @@
 
 #include <string>
 
+#include "tests/unit/ggctl/report_charts.h"
 #include "tests/unit/ggctl/two_methods.h"
 #include "tests/unit/ggctl/xml.h"
 
@@ -20,30 +21,29 @@ TEST(CompareHtmlTest, IsOneWellFormedFileThatNeedsNothingElse) {
   const std::string html = ComparisonToHtml(TwoMethods());
   EXPECT_EQ(XmlProblem(html), "");
   for (const char* outside : {"http:", "https:", "src=", "href=", "url(", "@import", "<script"})
-    EXPECT_THAT(html, Not(HasSubstr(outside)));
+    EXPECT_THAT(WithoutRenderer(html), Not(HasSubstr(outside)));
   EXPECT_THAT(html, HasSubstr("&lt;script&gt;alert(1)"));
   EXPECT_THAT(html, HasSubstr("small &lt;job&gt; &amp; &quot;more&quot;"));
   EXPECT_THAT(html, HasSubstr("worker-1 &lt;b&gt;died&lt;/b&gt;"));
-  EXPECT_THAT(html, HasSubstr("prefers-color-scheme: dark"));
+  EXPECT_THAT(html, HasSubstr("color-scheme: light dark"));
   EXPECT_THAT(html, HasSubstr("@media print"));
 }
 
-TEST(CompareHtmlTest, SaysWhichScalesAreLogarithmic) {
-  const std::string html = ComparisonToHtml(TwoMethods());
-  for (const char* name : {">loss (log scale)<", ">distance (log scale)<", ">accuracy<"})
-    EXPECT_THAT(html, HasSubstr(name));
+TEST(CompareHtmlTest, LossAndDistanceHaveLogarithmicScales) {
+  const nlohmann::json charts = ChartsIn(ComparisonToHtml(TwoMethods()));
+  EXPECT_EQ(charts.at("Training loss against bytes").at("log"), true);
+  EXPECT_EQ(charts.at("Consensus distance against epochs").at("log"), true);
+  EXPECT_EQ(charts.at("Test accuracy against epochs").at("log"), false);
 }
 
 TEST(CompareHtmlTest, ThousandsStandApart) {
   Comparison comparison = TwoMethods();
   for (ComparedRun& run : comparison.runs) {
     if (!run.succeeded()) continue;
-    run.outcome.job.mutable_progress()->mutable_curve(2)->set_train_seconds(45000);
     run.outcome.job.mutable_result()->set_samples_per_second(1234567.8);
     run.outcome.job.mutable_result()->set_messages_per_step(1234.5678);
   }
   const std::string html = ComparisonToHtml(comparison);
-  EXPECT_THAT(html, HasSubstr(">40\u202f000 s<"));
   EXPECT_THAT(html, HasSubstr("1\u202f234\u202f568"));
   EXPECT_THAT(html, HasSubstr("1234.57"));
   EXPECT_THAT(html, Not(HasSubstr("e+0")));
@@ -55,16 +55,16 @@ TEST(CompareHtmlTest, NothingSucceededIsAPageToo) {
   const std::string html = ComparisonToHtml(comparison);
   EXPECT_EQ(XmlProblem(html), "");
   EXPECT_THAT(html, HasSubstr("No run succeeded, so there are no curves to draw."));
-  EXPECT_THAT(html, Not(HasSubstr("<svg")));
+  EXPECT_THAT(html, Not(HasSubstr("data-chart=")));
   EXPECT_THAT(html, Not(HasSubstr("nan")));
 }
 
 TEST(CompareHtmlTest, ARegressionIsComparedByItsTestLoss) {
   Comparison comparison = TwoMethods();
-  EXPECT_THAT(ComparisonToHtml(comparison), HasSubstr("aria-label=\"Test loss against epochs\""));
+  EXPECT_THAT(ComparisonToHtml(comparison), HasSubstr(">Test loss against epochs:"));
   for (ComparedRun& run : comparison.runs) run.outcome.job.mutable_progress()->set_regression(true);
   const std::string html = ComparisonToHtml(comparison);
-  EXPECT_THAT(html, HasSubstr("aria-label=\"Test loss against wall time\""));
+  EXPECT_THAT(html, HasSubstr(">Test loss against wall time:"));
   EXPECT_THAT(html, Not(HasSubstr("Test accuracy")));
 }
 

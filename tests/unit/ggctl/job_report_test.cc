@@ -16,6 +16,7 @@
 #include "ggctl/output/views/job_metrics.h"
 #include "ggctl/output/views/worker_pace.h"
 #include "tests/unit/ggctl/job_history.h"
+#include "tests/unit/ggctl/report_charts.h"
 #include "tests/unit/ggctl/verbs_fixture.h"
 #include "tests/unit/ggctl/xml.h"
 
@@ -32,6 +33,7 @@ using ::testing::SizeIs;
 std::string Html(const v1::Job& job, const v1::JobHistory& history) {
   std::string html = ReportToHtml({job, history, "made for a test"});
   EXPECT_EQ(XmlProblem(html), "");
+  html = WithoutRenderer(html);
   for (const char* outside : {"http:", "https:", "src=", "href=", "url(", "@import", "<script"})
     EXPECT_THAT(html, Not(HasSubstr(outside)));
   EXPECT_THAT(html, Not(HasSubstr("nan")));
@@ -52,16 +54,25 @@ TEST(JobReportTest, HasTheNumbersOfTheJob) {
   const std::string html = Html(FinishedJob("two"), SmallHistory(2, 6));
   for (const char* text :
        {"<h1>two</h1>", "<dd>Succeeded</dd>", "<dd>90.34%</dd>", "<dd>5000</dd>", "<dd>1m38s</dd>",
-        ">Training loss<", ">Test accuracy of the replicas<", ">Throughput<",
-        ">Distance between partners before mixing<", ">Waiting for others<",
-        ">Staleness: age of the partner&#39;s model when mixed<",
-        ">Step time, mean over the workers<", "backward, 1m00s", ">66.7%<",
         "worker-1 (3.0 times the median, while computing)", "algorithm: gossip-grad",
         "made for a test", "<span class=\"part\">300</span>", "<td>5006</td>"}) {
     EXPECT_THAT(html, HasSubstr(text));
   }
-  EXPECT_THAT(html, HasSubstr("class=\"band "));
-  EXPECT_THAT(html, HasSubstr("class=\"heat h5\""));
+  const nlohmann::json charts = ChartsIn(html);
+  for (const char* title :
+       {"Test accuracy of the replicas", "Throughput", "Distance between partners before mixing",
+        "Staleness: age of the partner's model when mixed", "Step time, mean over the workers"}) {
+    EXPECT_THAT(charts.at(title).at("series")[0].at("y"), SizeIs(6)) << title;
+  }
+  EXPECT_FALSE(charts.contains("Workers")) << "their number never changed";
+  EXPECT_EQ(charts.at("Training loss").at("series")[0].at("high")[0], 3);
+  EXPECT_EQ(charts.at("Waiting for others").at("series")[0].at("y")[0], 0.125);
+  EXPECT_EQ(charts.at("Step time without waits").at("series")[1].at("y").dump(),
+            "[null,3.0,3.0,3.0,3.0,3.0,3.0]");
+  const nlohmann::json phase =
+      charts.at("Training time by phase, mean over the workers").at("series")[0];
+  EXPECT_EQ(phase.at("name"), "backward, 1m00s");
+  EXPECT_EQ(phase.at("y")[0], 0.6666667);
 }
 
 TEST(JobReportTest, WhatHappenedIsMarkedInTheCurvesAndListed) {
@@ -70,8 +81,12 @@ TEST(JobReportTest, WhatHappenedIsMarkedInTheCurvesAndListed) {
   *job.add_events() = EventAt(45, "Normal", "WorkerJoined", "worker-2");
   *job.add_events() = EventAt(60, "Normal", "Succeeded", "");
   const std::string html = Html(job, SmallHistory(2, 6));
-  EXPECT_THAT(html, AllOf(HasSubstr("class=\"mark bad\""), HasSubstr("class=\"mark\"")));
-  EXPECT_THAT(html, HasSubstr("class=\"label bad\">1</text>"));
+  const nlohmann::json marks = ChartsIn(html).at("Training loss").at("marks");
+  ASSERT_THAT(marks, SizeIs(2));
+  EXPECT_EQ(marks[0].at("label"), "1");
+  EXPECT_NEAR(marks[0].at("x").get<double>(), 19.5, 0.5);
+  EXPECT_EQ(marks[0].at("warning"), true);
+  EXPECT_EQ(marks[1].at("warning"), false);
   EXPECT_THAT(html, HasSubstr("<td><span class=\"part\">1</span></td><td>19s</td>"
                               "<td>22:13:41</td><td>WorkerLost</td>"
                               "<td>worker-1</td><td>it happened</td>"));
@@ -80,7 +95,7 @@ TEST(JobReportTest, WhatHappenedIsMarkedInTheCurvesAndListed) {
 
 TEST(JobReportTest, AJobThatRunsShowsWhatItStillTakes) {
   const std::string html = Html(RunningJob("one"), SmallHistory(2, 3));
-  EXPECT_THAT(html, AllOf(HasSubstr("<dt>Time left</dt><dd>1m12s</dd>"), HasSubstr("<svg")));
+  EXPECT_THAT(html, AllOf(HasSubstr("<dt>Time left</dt><dd>1m12s</dd>"), HasSubstr("data-chart")));
   EXPECT_THAT(html, Not(HasSubstr("<h2>Result</h2>")));
 }
 
@@ -92,9 +107,9 @@ TEST(JobReportTest, AJobThatNeverBeganIsAPageToo) {
   job.clear_started();
   job.clear_workers();
   const std::string html = Html(job, {});
-  EXPECT_THAT(html,
-              AllOf(HasSubstr("worker-0: /data/train is not there"),
-                    HasSubstr("the job ended before its first step"), Not(HasSubstr("<svg"))));
+  EXPECT_THAT(
+      html, AllOf(HasSubstr("worker-0: /data/train is not there"),
+                  HasSubstr("the job ended before its first step"), Not(HasSubstr("data-chart"))));
 }
 
 TEST(JobReportTest, WithoutHistoryTheEpochsAreDrawn) {
@@ -108,8 +123,8 @@ TEST(JobReportTest, WithoutHistoryTheEpochsAreDrawn) {
     point.set_consensus_distance(0.25);
   }
   const std::string html = Html(job, {});
-  EXPECT_THAT(html, AllOf(HasSubstr("One point per epoch"), HasSubstr(">Training loss<"),
-                          HasSubstr(">Consensus distance: replicas from their mean<"),
+  EXPECT_THAT(html, AllOf(HasSubstr("One point per epoch"), HasSubstr(">Training loss:"),
+                          HasSubstr(">Consensus distance: replicas from their mean:"),
                           Not(HasSubstr("<h2>Stragglers</h2>"))));
 }
 
@@ -184,12 +199,12 @@ TEST(JobReportTest, TheTestLossHasACurveOnlyWhereItIsReported) {
   v1::Job job = RunningJob("one");
   job.mutable_progress()->set_regression(true);
   v1::JobHistory history = SmallHistory(2, 3);
-  EXPECT_THAT(Html(job, history), AllOf(Not(HasSubstr(">Test loss of the replicas<")),
+  EXPECT_THAT(Html(job, history), AllOf(Not(HasSubstr(">Test loss of the replicas:")),
                                         HasSubstr("Test loss, replicas</dt><dd>\u2013<")));
   history.mutable_points(1)->set_test_loss(0.75);
   history.mutable_points(2)->set_test_loss(0);
   job.mutable_progress()->set_test_loss(0.125);
-  EXPECT_THAT(Html(job, history), AllOf(HasSubstr(">Test loss of the replicas<"),
+  EXPECT_THAT(Html(job, history), AllOf(HasSubstr(">Test loss of the replicas:"),
                                         HasSubstr("Test loss, replicas</dt><dd>0.125<")));
   JobMetrics metrics = MetricsOf(job, history);
   ASSERT_TRUE(KeepMetrics({"test_loss"}, &metrics).ok());

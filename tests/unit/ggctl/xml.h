@@ -27,14 +27,26 @@ inline std::string XmlProblem(const std::string& text) {
   for (size_t i = 0; i < text.size();) {
     const auto here = text.begin() + static_cast<std::ptrdiff_t>(i);
     std::smatch match;
+    if (text.compare(i, 9, "<![CDATA[") == 0) {
+      i = text.find("]]>", i);
+      if (i == std::string::npos) return "CDATA is never closed";
+      i += 3;
+      continue;
+    }
+    if (text.compare(i, 3, "]]>") == 0) return "bare ]]> before " + text.substr(i, 40);
     if (text[i] == '&') {
       if (!std::regex_search(here, text.end(), match, kEntity,
                              std::regex_constants::match_continuous))
         return "bare & before " + text.substr(i, 40);
+      ++i;
     } else if (text[i] == '<') {
-      if (!std::regex_search(here, text.end(), match, kTag, std::regex_constants::match_continuous))
-        return "not a tag: " + text.substr(i, 60);
-      const std::string tag = match.str();
+      // Without the values of attributes: std::regex overflows the stack on a long one.
+      std::string tag;
+      for (bool quoted = false; i < text.size() && (quoted || !tag.ends_with('>')); ++i) {
+        if (text[i] == '"') quoted = !quoted;
+        if (!quoted || text[i] == '"' || text[i] == '<') tag += text[i];
+      }
+      if (!std::regex_match(tag, kTag)) return "not a tag: " + tag.substr(0, 60);
       const std::string name = tag.substr(1, tag.find_first_of(" />", 2) - 1);
       if (tag[1] == '!') {
         if (!roots.empty()) return "DOCTYPE is not at the beginning";
@@ -50,9 +62,7 @@ inline std::string XmlProblem(const std::string& text) {
       }
     } else {
       ++i;
-      continue;
     }
-    i += static_cast<size_t>(match.length());
   }
   return open.empty() ? "" : "<" + open.back() + "> is never closed";
 }
