@@ -125,7 +125,7 @@ class EpochCluster {
     SampleRing& ring = *rings_[static_cast<size_t>(r)];
     SimWorker& worker = *workers_[static_cast<size_t>(r)];
     ExchangeStrategy& exchange = worker.exchange();
-    if (r == run_.known_late) exchange.BeginLate();
+    if (r == run_.known_late) exchange.stragglers().BeginAsStraggler();
     uint64_t step = 0;
     worker.after_block = [&](BlockIndex) {
       const double factor = run_.factor ? run_.factor(r, step) : 1;
@@ -136,21 +136,22 @@ class EpochCluster {
       for (size_t i = 0; i < order.size(); ++i) order[i] = static_cast<int64_t>(i);
       Rng rng(1, absl::StrCat("test/epochs/", r), epoch);
       rng.Shuffle(absl::MakeSpan(order));
-      if (exchange.late_by_habit()) ring.LeaveOut(0);
+      if (exchange.stragglers().persistent_straggler()) ring.LeaveOut(0);
       for (uint64_t i = 0; i < run_.steps; ++i, ++step) {
         EXPECT_TRUE(ring.Commit().ok());
         EXPECT_TRUE(ring.Begin(absl::MakeSpan(order).subspan(i * kBatch, kBatch)).ok());
         const absl::StatusOr<ExchangeStats> stats = worker.Step(step);
         ASSERT_TRUE(stats.ok()) << stats.status();
         outcome_.skipped[epoch] += stats->exchanges_skipped;
-        const uint64_t out = exchange.LeaveOutSteps(run_.steps - (i + 1), /*others_wait=*/true);
+        const uint64_t out =
+            exchange.stragglers().SkipSteps(run_.steps - (i + 1), /*others_wait=*/true);
         if (out > 0) ring.LeaveOut(out);
         i += out;
       }
-      exchange.StandAside();
+      exchange.stragglers().MarkIdle();
       // One that is late is waited for at the end of the next epoch.
       if (epoch + 1 < run_.epochs && ring.Drain(run_.deadline() + run_.evaluation).ok())
-        exchange.AllMet();
+        exchange.stragglers().AllMet();
       EXPECT_TRUE(exchange.Settle().ok());
       Compute(r, run_.evaluation);
       outcome_.epoch_ends[epoch] = std::max(outcome_.epoch_ends[epoch], clock_.elapsed());

@@ -8,16 +8,25 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "worker/exchange/messaging/mailbox.h"
+#include "worker/exchange/messaging/inbox.h"
+#include "worker/exchange/messaging/outbox.h"
 #include "worker/exchange/messaging/round_notes.h"
 
 namespace gg {
 
 inline constexpr size_t kFloats = 5;
+
+// One worker's mailbox with both its ends.
+struct MailEnds {
+  std::shared_ptr<Mailbox> mailbox;
+  std::shared_ptr<Outbox> out = std::make_shared<Outbox>(mailbox);
+  std::shared_ptr<Inbox> in = Inbox::Create(mailbox);
+};
 
 inline Tag NoteTag(uint64_t number) {
   return {Channel::kExchange, RoundNotes::kFirst + number, 1};
@@ -27,19 +36,19 @@ inline Tag BodyTag(uint64_t number) {
 }
 
 // Whether `value`, in every float, could be pushed.
-inline bool Push(Mailbox& mailbox, Rank to, float value, uint64_t step = 0) {
-  const auto body = mailbox.Outgoing(to);
+inline bool Push(MailEnds& box, Rank to, float value, uint64_t step = 0) {
+  const auto body = box.out->Outgoing(to);
   EXPECT_TRUE(body.ok()) << body.status();
   if (!body.ok() || body->empty()) return false;
   for (float& f : *body) f = value;
   const PushNote note{.kind = 1, .step = step, .number = 3, .weight = value / 2};
-  return mailbox.Push(to, note, kFloats).ok();
+  return box.out->Push(to, note, kFloats).ok();
 }
 
 // The values of what has come whole, in order; "-" for what has not.
-inline std::vector<std::string> TakeValues(Mailbox& mailbox) {
+inline std::vector<std::string> TakeValues(MailEnds& box) {
   std::vector<std::string> values;
-  for (const Mailbox::Arrival& arrival : mailbox.Take()) {
+  for (const Inbox::Arrival& arrival : box.in->Take()) {
     values.push_back(arrival.status.ok() ? std::to_string(static_cast<int>(arrival.body[0])) : "-");
     if (arrival.status.ok()) {
       EXPECT_EQ(arrival.body.size(), kFloats);
@@ -48,7 +57,7 @@ inline std::vector<std::string> TakeValues(Mailbox& mailbox) {
       EXPECT_EQ(arrival.note.kind, 1u);
       EXPECT_EQ(arrival.note.number, 3u);
     }
-    EXPECT_TRUE(mailbox.Release(arrival).ok());
+    EXPECT_TRUE(box.in->Release(arrival).ok());
   }
   return values;
 }

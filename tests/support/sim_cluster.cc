@@ -68,7 +68,7 @@ bool SimCluster::Steps(Rank rank, uint64_t first, uint64_t steps) {
 void SimCluster::Close(Rank rank) {
   Member& m = members_[rank];
   // As after the last step of an epoch.
-  m.worker->exchange().StandAside();
+  m.worker->exchange().stragglers().MarkIdle();
   const auto settled = m.worker->exchange().Settle();
   if (!settled.ok()) return Log(rank, absl::StrCat("settle error: ", settled.status().ToString()));
   LogStats(rank, "settle", *settled);

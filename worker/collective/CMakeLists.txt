@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_library(worker/collective
-  SRCS plan.cc program.cc run.cc
+  SRCS blocking_mean.cc plan.cc program.cc run.cc
   DEPS core kernels worker/transport worker/wire
   ABSL status statusor strings time core_headers)

@@ -37,24 +37,23 @@ int Mod(int a, int size) {
   return (a % size + size) % size;
 }
 
-void RingReduceScatter(int size, Rank rank, size_t count, Phases& out) {
-  for (int k = 0; k < size - 1; ++k) {
+// Reduce-scatter in the first size - 1 phases, all-gather in as many more.
+Phases RingPhases(CollectiveOp op, int size, Rank rank, size_t count) {
+  const auto strip = [&](int owner) -> Range {
+    if (op != CollectiveOp::kMean) return Strip(count, size, Mod(owner, size));
+    const size_t next = Mod(owner + 1, size);
+    return {count * next / size, count * (next + 1) / size};
+  };
+  const int end = (op == CollectiveOp::kReduceScatter ? 1 : 2) * (size - 1);
+  Phases out;
+  for (int k = op == CollectiveOp::kAllGather ? size - 1 : 0; k < end; ++k) {
     out.push_back({.send_to = Mod(rank + 1, size),
-                   .send = Strip(count, size, Mod(rank - k - 1, size)),
+                   .send = strip(rank - k - 1),
                    .recv_from = Mod(rank - 1, size),
-                   .recv = Strip(count, size, Mod(rank - k - 2, size)),
-                   .add = true});
+                   .recv = strip(rank - k - 2),
+                   .add = k < size - 1});
   }
-}
-
-void RingAllGather(int size, Rank rank, size_t count, Phases& out) {
-  for (int k = 0; k < size - 1; ++k) {
-    out.push_back({.send_to = Mod(rank + 1, size),
-                   .send = Strip(count, size, Mod(rank - k, size)),
-                   .recv_from = Mod(rank - 1, size),
-                   .recv = Strip(count, size, Mod(rank - k - 1, size)),
-                   .add = false});
-  }
+  return out;
 }
 
 // Recursive halving among the core: number n ends with strip n of `fold.core`.
@@ -174,10 +173,8 @@ absl::StatusOr<std::vector<CollectivePhase>> PlanCollective(CollectiveOp op,
   }
   Phases out;
   if (size == 1) return out;
-  if (algorithm == CollectiveAlgorithm::kRing) {
-    if (op != CollectiveOp::kAllGather) RingReduceScatter(size, rank, count, out);
-    if (op != CollectiveOp::kReduceScatter) RingAllGather(size, rank, count, out);
-    return out;
+  if (algorithm == CollectiveAlgorithm::kRing || op == CollectiveOp::kMean) {
+    return RingPhases(op, size, rank, count);
   }
   if (op == CollectiveOp::kAllReduce) return FoldedAllReduce(algorithm, size, rank, count);
   const Fold fold(size);
@@ -192,6 +189,11 @@ absl::StatusOr<std::vector<CollectivePhase>> PlanCollective(CollectiveOp op,
 std::vector<bool> RanksBehind(CollectiveOp op, CollectiveAlgorithm algorithm, int size, Rank rank,
                               size_t count, size_t phase) {
   std::vector<bool> behind(size, false);
+  if (op == CollectiveOp::kMean) {
+    // In lockstep, a rank sends phase k once it has phase k - 1 from its left.
+    for (int k = 0; k <= static_cast<int>(phase); ++k) behind[Mod(rank - 1 - k, size)] = true;
+    return behind;
+  }
   std::vector<Phases> plans;
   for (Rank r = 0; r < size; ++r) {
     auto plan = PlanCollective(op, algorithm, size, r, count);

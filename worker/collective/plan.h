@@ -40,6 +40,9 @@ enum class CollectiveOp {
   kAllReduce,      // everybody ends with the sum
   kReduceScatter,  // rank r ends with the sum in Strip(r); the rest of its vector is spent
   kAllGather,      // rank r brings Strip(r), everybody ends with all
+  // Everybody ends with the sum divided by p. Always a ring, in lockstep (program.h), with strips
+  // and tags of its own: workers of different releases must agree on its messages.
+  kMean,
 };
 
 enum class CollectiveAlgorithm { kRing, kHalvingDoubling, kRecursiveDoubling };

@@ -20,16 +20,24 @@ bool Sends(const CollectivePiece& piece) {
 }
 
 void Cut(CollectivePiece::Kind kind, Rank peer, const Range& range, size_t piece_values,
-         uint32_t block, std::vector<CollectivePiece>& out) {
-  for (size_t at = range.begin; at < range.end; at += piece_values, ++block) {
-    out.push_back({.kind = kind,
-                   .peer = peer,
-                   .range = {at, std::min(at + piece_values, range.end)},
-                   .block = block,
-                   .completes = false,
-                   .waits_for = 0,
-                   .frees = {}});
+         uint32_t block, CollectiveProgram& program) {
+  const size_t pieces = program.lockstep() ? 1 : (range.size() + piece_values - 1) / piece_values;
+  for (size_t i = 0, at = range.begin; i < pieces; ++i, at += piece_values) {
+    program.pieces.push_back({.kind = kind,
+                              .peer = peer,
+                              .range = {at, i + 1 < pieces ? at + piece_values : range.end},
+                              .block = block++,
+                              .completes = false,
+                              .waits_for = 0,
+                              .frees = {}});
   }
+}
+
+bool WaitsFor(const CollectiveProgram& program, const CollectivePiece& later,
+              const CollectivePiece& earlier) {
+  if (program.lockstep()) return later.block == earlier.block + kPiecesPerPhase;
+  // Two sends of the same values disturb nobody.
+  return !(Sends(later) && Sends(earlier)) && Overlap(later.range, earlier.range);
 }
 
 Range Scaled(const Range& grains, size_t grain, size_t count) {
@@ -43,7 +51,8 @@ size_t GrainsOf(size_t count, size_t grain) {
 // In recursive doubling every rank of the core makes the sum itself, and hands it to whom it acts for.
 void MarkCompleting(CollectiveProgram& program) {
   const bool folds = !std::has_single_bit(static_cast<unsigned>(program.size));
-  if (program.algorithm != CollectiveAlgorithm::kRecursiveDoubling || !folds) return;
+  const bool hands_on = program.algorithm == CollectiveAlgorithm::kRecursiveDoubling && folds;
+  if (!hands_on && program.op != CollectiveOp::kMean) return;
   uint32_t last = 0;
   for (const CollectivePiece& piece : program.pieces) {
     if (piece.kind == CollectivePiece::kAdd) last = piece.block / kPiecesPerPhase;
@@ -86,11 +95,11 @@ absl::StatusOr<std::shared_ptr<const CollectiveProgram>> CompileCollective(
     const CollectivePhase& phase = plan[k];
     const uint32_t block = static_cast<uint32_t>(k) * kPiecesPerPhase;
     if (phase.send_to >= 0) {
-      Cut(CollectivePiece::kSend, phase.send_to, phase.send, piece_values, block, pieces);
+      Cut(CollectivePiece::kSend, phase.send_to, phase.send, piece_values, block, *program);
     }
     if (phase.recv_from >= 0) {
       Cut(phase.add ? CollectivePiece::kAdd : CollectivePiece::kStore, phase.recv_from, phase.recv,
-          piece_values, block, pieces);
+          piece_values, block, *program);
     }
   }
   MarkCompleting(*program);
@@ -104,9 +113,7 @@ absl::StatusOr<std::shared_ptr<const CollectiveProgram>> CompileCollective(
       program->values_received += piece.range.size();
     }
     for (size_t earlier = 0; earlier < later; ++earlier) {
-      // Two sends of the same values disturb nobody.
-      if (Sends(piece) && Sends(pieces[earlier])) continue;
-      if (!Overlap(piece.range, pieces[earlier].range)) continue;
+      if (!WaitsFor(*program, piece, pieces[earlier])) continue;
       ++piece.waits_for;
       pieces[earlier].frees.push_back(static_cast<int>(later));
     }

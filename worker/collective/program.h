@@ -6,6 +6,8 @@
 // A piece is a send, or a receive with what follows from it. Pieces that touch the same values take
 // effect in the order of the plan, all others whenever they can: so the pieces of one phase follow
 // those of the next through the ranks like wagons, and no phase waits for the whole of another.
+// A program in lockstep instead has one send and one receive per phase, even if they are empty, and
+// both wait for the whole phase before.
 //
 // Thread-safety: immutable.
 #ifndef GOSSIPGRAD_WORKER_COLLECTIVE_PROGRAM_H_
@@ -28,9 +30,9 @@ struct CollectivePiece {
   };
   Kind kind;
   Rank peer;
-  Range range;     // never empty
+  Range range;     // empty only in lockstep
   uint32_t block;  // of the tag: phase and number of the piece in it
-  bool completes;  // kAdd: the sum is then whole, and other ranks have it by sums of their own
+  bool completes;  // kAdd: the sum is then whole, to be divided (kMean) or rounded alike by all
   int waits_for;   // pieces that have to be done before this one may touch the vector
   std::vector<int> frees;  // pieces that wait for this one
 };
@@ -48,6 +50,9 @@ struct CollectiveProgram {
   uint64_t values_sent = 0;
   uint64_t values_received = 0;
 
+  bool lockstep() const { return op == CollectiveOp::kMean; }
+  // Pieces that may wait to be added: the next ones arrive while one is added.
+  size_t landing_slots() const { return lockstep() ? 1 : 4; }
   // This rank's part of a reduce-scatter or all-gather.
   Range OwnStrip() const;
 };

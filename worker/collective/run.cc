@@ -10,12 +10,6 @@
 #include "worker/transport/member_name.h"
 
 namespace gg {
-namespace {
-
-// Pieces that may wait to be added: the next ones arrive while one is added.
-constexpr size_t kLandingSlots = 4;
-
-}  // namespace
 
 absl::StatusOr<CollectiveMemory> AllocateCollective(Device& device, FloatLink& link,
                                                     const CollectiveProgram& program) {
@@ -23,7 +17,7 @@ absl::StatusOr<CollectiveMemory> AllocateCollective(Device& device, FloatLink& l
   GG_ASSIGN_OR_RETURN(memory.values, link.Allocate(device, std::max<size_t>(program.count, 1)));
   GG_ASSIGN_OR_RETURN(
       memory.landing,
-      link.Allocate(device, std::max<size_t>(program.longest_piece, 1) * kLandingSlots));
+      link.Allocate(device, std::max<size_t>(program.longest_piece, 1) * program.landing_slots()));
   GG_ASSIGN_OR_RETURN(memory.stream, device.MakeStream());
   return memory;
 }
@@ -49,7 +43,7 @@ CollectiveRun::CollectiveRun(Device& device, std::shared_ptr<FloatLink> link, Cl
   }
   // The first piece is taken from the end.
   std::reverse(ready_.begin(), ready_.end());
-  for (size_t slot = 0; slot < kLandingSlots; ++slot) {
+  for (size_t slot = 0; slot < program_->landing_slots(); ++slot) {
     free_slots_.push_back(static_cast<int>(slot));
   }
 }
@@ -72,7 +66,8 @@ std::shared_ptr<CollectiveRun> CollectiveRun::Start(
 }
 
 Tag CollectiveRun::TagOf(const CollectivePiece& piece) const {
-  return {Channel::kCollective, number_, piece.block};
+  return {Channel::kCollective, number_,
+          program_->lockstep() ? piece.block / kPiecesPerPhase : piece.block};
 }
 
 Flat CollectiveRun::ValuesOf(const Range& range) {
@@ -120,7 +115,14 @@ void CollectiveRun::Drain() {
         draining_ = false;
         return;
       }
-      if (post >= 0) states_[post] = State::kPosted;
+      if (post >= 0) {
+        states_[post] = State::kPosted;
+        ++posted_;
+        if (pieces[post].kind == CollectivePiece::kSend) {
+          ++traffic_.messages_sent;
+          traffic_.bytes_sent += pieces[post].range.size() * sizeof(float);
+        }
+      }
     }
     if (post >= 0) Post(post);
     if (add >= 0) Add(add);
@@ -144,7 +146,9 @@ void CollectiveRun::Post(int index) {
 }
 
 absl::Status CollectiveRun::AddTo(Flat sum, ConstFlat arrived) {
-  if (device_.uses_host_memory()) return device_.Axpby(*memory_.stream, 1, arrived, 1, sum);
+  if (memory_.stream != nullptr && device_.uses_host_memory()) {
+    return device_.Axpby(*memory_.stream, 1, arrived, 1, sum);
+  }
   // It lies with the host already, on a thread that a device may not be called from.
   for (size_t i = 0; i < sum.size(); ++i) sum[i] += arrived[i];
   return absl::OkStatus();
@@ -154,7 +158,9 @@ void CollectiveRun::Add(int index) {
   const CollectivePiece& piece = program_->pieces[index];
   const Flat values = ValuesOf(piece.range);
   absl::Status status = AddTo(values, LandingOf(index));
-  if (status.ok() && piece.completes) {
+  if (piece.completes && program_->op == CollectiveOp::kMean) {
+    for (float& value : values) value /= static_cast<float>(program_->size);
+  } else if (status.ok() && piece.completes) {
     // What is handed on in the next phase is rounded; so everybody rounds, and draws alike.
     Tag drawn = TagOf(piece);
     drawn.block += kPiecesPerPhase;
@@ -176,7 +182,12 @@ void CollectiveRun::Add(int index) {
 
 void CollectiveRun::Finish(int index) {
   states_[index] = State::kDone;
-  for (const int freed : program_->pieces[index].frees) {
+  const CollectivePiece& piece = program_->pieces[index];
+  if (piece.kind != CollectivePiece::kSend) {
+    ++traffic_.messages_received;
+    traffic_.bytes_received += piece.range.size() * sizeof(float);
+  }
+  for (const int freed : piece.frees) {
     if (--waits_for_[freed] > 0) continue;
     const bool add = program_->pieces[freed].kind == CollectivePiece::kAdd;
     if (!add || states_[freed] == State::kArrived) ready_.push_back(freed);
@@ -190,6 +201,7 @@ void CollectiveRun::Completed(int index, absl::Status status) {
   {
     MutexLock lock(&monitor_.mu);
     states_[index] = State::kDone;
+    if (--posted_ == 0 && program_->lockstep()) monitor_.changed.NotifyAll();
     if (failed_) return;
     if (!status.ok()) {
       const bool sent = piece.kind == CollectivePiece::kSend;
@@ -205,17 +217,22 @@ void CollectiveRun::Completed(int index, absl::Status status) {
     }
   }
   if (cancel) return CancelPosted();
-  Drain();
+  if (!program_->lockstep()) Drain();
 }
 
 absl::Status CollectiveRun::Await(absl::Time deadline) {
-  {
+  const bool lockstep = program_->lockstep();
+  for (bool in_time = true; in_time;) {
+    if (lockstep) Drain();
     MutexLock lock(&monitor_.mu);
-    const bool over = clock_.Await(
+    in_time = clock_.Await(
         monitor_,
-        [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) { return failed_ || left_ == 0; },
+        [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) {
+          return failed_ || left_ == 0 || (lockstep && posted_ == 0);
+        },
         deadline);
-    if (over) return status_;
+    if (failed_ || left_ == 0) return status_;
+    if (in_time) continue;
     const absl::Status missing = Missing();
     Fail(missing, missing_);
   }
@@ -257,6 +274,7 @@ absl::Status CollectiveRun::Missing() {
   for (size_t i = 0; i < pieces.size(); ++i) {
     const CollectivePiece& piece = pieces[i];
     if (piece.kind == CollectivePiece::kSend || HasCome(i)) continue;
+    if (program_->lockstep() && waits_for_[i] > 0) break;  // for a send of ours
     missing_ = Suspect(i);
     std::string text = absl::StrCat("nothing from ", Name(piece.peer), " in phase ",
                                     piece.block / kPiecesPerPhase + 1);
@@ -290,6 +308,11 @@ bool CollectiveRun::finished() const {
 Rank CollectiveRun::missing() const {
   MutexLock lock(&monitor_.mu);
   return missing_;
+}
+
+CollectiveTraffic CollectiveRun::traffic() const {
+  MutexLock lock(&monitor_.mu);
+  return traffic_;
 }
 
 void CollectiveRun::Abort(absl::Status why) {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // One collective under way. It is carried on by the transport's completions, without a thread of its
-// own and without the caller: Start it, compute something else, Await it.
+// own and without the caller: Start it, compute something else, Await it. Only a program in
+// lockstep is carried on inside Await: its pieces are too large to add on a thread of the transport.
 //
 // The vector and the landing places belong to the run and live until the transport has let go of the
 // last byte, also when the run failed or nobody waits for it any more.
@@ -34,12 +35,18 @@ struct CollectiveMemory {
   // That the host reaches: it adds up what comes.
   std::unique_ptr<Buffer> values;  // program.count floats
   std::unique_ptr<Buffer> landing;
-  std::unique_ptr<Stream> stream;  // of the additions
+  std::unique_ptr<Stream> stream;  // of the additions; null: a plain loop does them
 };
 
 // For runs over `link`. kResourceExhausted: no memory.
 absl::StatusOr<CollectiveMemory> AllocateCollective(Device& device, FloatLink& link,
                                                     const CollectiveProgram& program);
+
+// Messages that were handed to the transport or have been taken in, and their bytes as fp32.
+struct CollectiveTraffic {
+  uint64_t messages_sent = 0, bytes_sent = 0;
+  uint64_t messages_received = 0, bytes_received = 0;
+};
 
 class CollectiveRun : public std::enable_shared_from_this<CollectiveRun> {
  public:
@@ -65,6 +72,7 @@ class CollectiveRun : public std::enable_shared_from_this<CollectiveRun> {
   bool finished() const;
   // The rank that a failure points at, -1 without one.
   Rank missing() const;
+  CollectiveTraffic traffic() const;
 
   Flat values() { return memory_.values->floats().subspan(0, program_->count); }
   // After a successful Await: takes the memory back for the next collective.
@@ -116,6 +124,8 @@ class CollectiveRun : public std::enable_shared_from_this<CollectiveRun> {
   std::vector<int> free_slots_ ABSL_GUARDED_BY(monitor_.mu);
   size_t next_add_ ABSL_GUARDED_BY(monitor_.mu) = 0;  // the next kAdd that wants a slot
   size_t left_ ABSL_GUARDED_BY(monitor_.mu);
+  int posted_ ABSL_GUARDED_BY(monitor_.mu) = 0;  // pieces that the transport has
+  CollectiveTraffic traffic_ ABSL_GUARDED_BY(monitor_.mu);
   bool draining_ ABSL_GUARDED_BY(monitor_.mu) = false;
   bool failed_ ABSL_GUARDED_BY(monitor_.mu) = false;
   absl::Status status_ ABSL_GUARDED_BY(monitor_.mu);

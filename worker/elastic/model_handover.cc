@@ -6,7 +6,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
-#include "worker/exchange/average/replica_average.h"
 #include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/finite.h"
 #include "worker/transport/member_name.h"
@@ -15,22 +14,12 @@ namespace gg {
 namespace {
 
 constexpr Tag kNeedsNoMore = {Channel::kCollective, kFirstHandover + kHandoverAttempts, 0};
-constexpr size_t kPieceFloats = (1 << 20) / sizeof(float);
+constexpr size_t kHandoverPieceBytes = 1 << 20;
 
-size_t FloatsOf(ParamArena& arena) {
+size_t FloatsOf(const std::vector<Flat>& parts) {
   size_t floats = 0;
-  for (const Flat part : ReplicaParts(arena)) floats += part.size();
+  for (const Flat part : parts) floats += part.size();
   return floats;
-}
-
-size_t PiecesOf(size_t floats) {
-  return (floats + kPieceFloats - 1) / kPieceFloats;
-}
-
-Bytes PieceOf(Buffer& values, size_t floats, size_t piece) {
-  const size_t begin = piece * kPieceFloats;
-  const Flat part = values.floats().subspan(begin, std::min(kPieceFloats, floats - begin));
-  return Bytes(reinterpret_cast<uint8_t*>(part.data()), part.size() * sizeof(float));
 }
 
 // Of a piece, and in the other direction of the request for it.
@@ -40,6 +29,12 @@ Tag TagOf(int attempt, size_t piece) {
 }
 
 }  // namespace
+
+void HandoverPayload::Cut(void* data, size_t bytes) {
+  const Bytes all(static_cast<uint8_t*>(data), bytes);
+  for (size_t at = 0; at < bytes; at += kHandoverPieceBytes)
+    pieces.push_back(all.subspan(at, kHandoverPieceBytes));
+}
 
 struct ModelOffer::Link {
   explicit Link(PeerGroup& of) : group(&of) {}
@@ -52,8 +47,7 @@ struct ModelOffer::Delivery {
     MutexLock lock(&link->mu);
     if (link->group == nullptr) return;
     // One that does not take it will be missed by others.
-    link->group->Send(to, tag, PieceOf(*copy, floats, tag.block),
-                      [lent = copy](const absl::Status&) {});
+    link->group->Send(to, tag, copy->pieces[tag.block], [lent = copy](const absl::Status&) {});
   }
   void End() const {
     MutexLock lock(&link->mu);
@@ -62,8 +56,7 @@ struct ModelOffer::Delivery {
   }
 
   std::shared_ptr<Link> link;
-  std::shared_ptr<Buffer> copy;
-  size_t floats;
+  std::shared_ptr<const HandoverPayload> copy;
   Rank to;
   std::vector<Tag> requests;  // that may come
 };
@@ -75,32 +68,39 @@ ModelOffer::~ModelOffer() {
   link_->group = nullptr;
 }
 
-absl::Status ModelOffer::Begin(Device& device, Stream& stream, ParamArena& arena,
-                               const std::vector<Rank>& to) {
+absl::Status ModelOffer::Begin(Device& device, Stream& stream, const std::vector<Flat>& parts,
+                               const std::vector<Rank>& to, std::optional<std::string> extra) {
   if (to.empty()) return absl::OkStatus();
-  const size_t floats = FloatsOf(arena);
-  GG_ASSIGN_OR_RETURN(std::shared_ptr<Buffer> copy, device.AllocateShared(floats * sizeof(float)));
+  const auto copy = std::make_shared<HandoverPayload>();
+  const size_t bytes = FloatsOf(parts) * sizeof(float);
+  GG_ASSIGN_OR_RETURN(copy->values, device.AllocateShared(std::max(bytes, sizeof(float))));
   size_t at = 0;
-  for (const Flat part : ReplicaParts(arena)) {
-    GG_RETURN_IF_ERROR(device.Copy(stream, part, copy->floats().subspan(at, part.size())));
+  for (const Flat part : parts) {
+    GG_RETURN_IF_ERROR(device.Copy(stream, part, copy->values->floats().subspan(at, part.size())));
     at += part.size();
   }
   GG_RETURN_IF_ERROR(stream.Synchronize());
+  if (extra.has_value()) {
+    copy->extra = *std::move(extra);
+    copy->extra_bytes = copy->extra.size();
+    copy->Cut(&copy->extra_bytes, sizeof(copy->extra_bytes));
+  }
+  copy->Cut(copy->values->data(), bytes);
+  copy->Cut(copy->extra.data(), copy->extra.size());
+  const size_t pieces = copy->pieces.size();
   std::vector<Tag> requests;
   for (int attempt = 1; attempt < kHandoverAttempts; ++attempt) {
-    for (size_t piece = 0; piece < PiecesOf(floats); ++piece)
-      requests.push_back(TagOf(attempt, piece));
+    for (size_t piece = 0; piece < pieces; ++piece) requests.push_back(TagOf(attempt, piece));
   }
   for (const Rank newcomer : to) {
-    const auto delivery =
-        std::make_shared<Delivery>(Delivery{link_, copy, floats, newcomer, requests});
+    const auto delivery = std::make_shared<Delivery>(Delivery{link_, copy, newcomer, requests});
     for (size_t i = 0; i < requests.size(); ++i) {
       group_.Recv(newcomer, requests[i], {}, [delivery, i](const absl::Status& asked) {
         if (asked.ok() || absl::IsDataLoss(asked)) delivery->Send(delivery->requests[i]);
       });
     }
     group_.Recv(newcomer, kNeedsNoMore, {}, [delivery](const absl::Status&) { delivery->End(); });
-    for (size_t piece = 0; piece < PiecesOf(floats); ++piece) delivery->Send(TagOf(0, piece));
+    for (size_t piece = 0; piece < pieces; ++piece) delivery->Send(TagOf(0, piece));
   }
   return absl::OkStatus();
 }
@@ -110,7 +110,7 @@ void ModelFetch::Expect(Rank from, int attempt, size_t piece) {
     MutexLock lock(&state_->monitor.mu);
     ++state_->pending;
   }
-  group_.Recv(from, TagOf(attempt, piece), PieceOf(*state_->values, FloatsOf(arena_), piece),
+  group_.Recv(from, TagOf(attempt, piece), state_->payload.pieces[piece],
               [state = state_, piece](const absl::Status& status) {
                 MutexLock lock(&state->monitor.mu);
                 --state->pending;
@@ -143,7 +143,13 @@ std::set<size_t> ModelFetch::Missing() const {
   return state_->missing;
 }
 
-absl::Status ModelFetch::Receive(Rank from, absl::Duration patience) {
+absl::Status ModelFetch::Receive(Rank from, absl::Duration patience, size_t first) {
+  const size_t pieces = state_->payload.pieces.size();
+  {
+    MutexLock lock(&state_->monitor.mu);
+    GG_RETURN_IF_ERROR(state_->failed);
+    for (size_t piece = first; piece < pieces; ++piece) state_->missing.insert(piece);
+  }
   for (int attempt = 0; attempt < kHandoverAttempts; ++attempt) {
     const std::set<size_t> wanted = Missing();
     for (const size_t piece : wanted) Expect(from, attempt, piece);
@@ -156,7 +162,7 @@ absl::Status ModelFetch::Receive(Rank from, absl::Duration patience) {
     if (*silent == wanted.size() || lent > 0) {
       return absl::DeadlineExceededError(
           absl::StrCat("nothing has arrived for ", absl::FormatDuration(patience), ", and ",
-                       Missing().size(), " of ", PiecesOf(FloatsOf(arena_)), " parts are missing"));
+                       Missing().size(), " of ", pieces, " parts are missing"));
     }
   }
   // No fault of this worker: a new view has new links.
@@ -165,31 +171,49 @@ absl::Status ModelFetch::Receive(Rank from, absl::Duration patience) {
                    " times: check the network between the two workers"));
 }
 
-absl::Status ModelFetch::Run(Rank from, absl::Duration patience) {
-  const size_t floats = FloatsOf(arena_);
-  const size_t pieces = PiecesOf(floats);
-  GG_ASSIGN_OR_RETURN(state_->values, device_.AllocateShared(floats * sizeof(float)));
-  {
-    MutexLock lock(&state_->monitor.mu);
-    GG_RETURN_IF_ERROR(state_->failed);
-    for (size_t piece = 0; piece < pieces; ++piece) state_->missing.insert(piece);
+// The model and the extra state are expected together: a piece that is sent again must not queue
+// behind gigabytes for which no Recv is posted.
+absl::Status ModelFetch::ReceiveAll(Rank from, absl::Duration patience, size_t floats, bool extra) {
+  HandoverPayload& payload = state_->payload;
+  if (extra) {
+    payload.Cut(&payload.extra_bytes, sizeof(payload.extra_bytes));
+    GG_RETURN_IF_ERROR(Receive(from, patience, 0));
+    if (payload.extra_bytes > kMaxExtraStateBytes) {
+      return absl::ResourceExhaustedError(absl::StrCat("its extra state has ", payload.extra_bytes,
+                                                       " bytes; the limit is ",
+                                                       kMaxExtraStateBytes));
+    }
+    payload.extra.resize(payload.extra_bytes);
   }
-  absl::Status status = Receive(from, patience);
+  const size_t first = payload.pieces.size();
+  payload.Cut(payload.values->data(), floats * sizeof(float));
+  payload.Cut(payload.extra.data(), payload.extra.size());
+  return Receive(from, patience, first);
+}
+
+absl::Status ModelFetch::Run(Rank from, absl::Duration patience, const std::vector<Flat>& parts,
+                             std::string* extra) {
+  HandoverPayload& payload = state_->payload;
+  const size_t floats = FloatsOf(parts);
+  GG_ASSIGN_OR_RETURN(payload.values,
+                      device_.AllocateShared(std::max<size_t>(floats, 1) * sizeof(float)));
+  absl::Status status = ReceiveAll(from, patience, floats, extra != nullptr);
   group_.Send(from, kNeedsNoMore, {}, [](const absl::Status&) {});
-  if (status.ok() && !AllFinite(ConstFlat(state_->values->floats().subspan(0, floats)))) {
+  if (status.ok() && !AllFinite(ConstFlat(payload.values->floats().subspan(0, floats)))) {
     status = absl::DataLossError("it is not finite");
   }
   if (absl::IsInvalidArgument(status)) status = absl::DataLossError(status.message());
   GG_RETURN_IF_ERROR(
       Annotate(status, absl::StrCat("the model of ", MemberName(group_.view(), from))));
   size_t at = 0;
-  for (const Flat part : ReplicaParts(arena_)) {
+  for (const Flat part : parts) {
     GG_RETURN_IF_ERROR(
-        device_.Copy(stream_, state_->values->floats().subspan(at, part.size()), part));
+        device_.Copy(stream_, payload.values->floats().subspan(at, part.size()), part));
     at += part.size();
   }
   GG_RETURN_IF_ERROR(stream_.Synchronize());
-  state_->values = nullptr;  // all pieces are here
+  if (extra != nullptr) *extra = std::move(payload.extra);
+  payload.values = nullptr;  // all pieces are here
   return absl::OkStatus();
 }
 

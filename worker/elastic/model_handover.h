@@ -3,15 +3,18 @@
 // How a worker that joins a running job gets the model: weights, optimizer state and buffers of one member, as that member begins the
 // view, from a copy. The member trains on meanwhile; the transport's threads do the rest.
 //
-// Messages: the replica's parts one behind the other (ReplicaParts), cut into pieces. All are sent once unasked. The newcomer keeps
-// those that come, asks again for each that is damaged or missing, and says when it needs no more. What it sends is empty, the tag
-// says all, so that damage to it does no harm.
+// Messages: the replica's parts one behind the other (ReplicaParts), cut into pieces. With extra
+// state, a piece with its size comes before them, and its own pieces after them. All are sent once
+// unasked. The joining worker asks again for each that is corrupt or missing, and says when it needs
+// no more. Its messages are empty and the tag says all, so corruption does them no harm.
 // Thread-safety: as said at each.
 #ifndef GOSSIPGRAD_WORKER_ELASTIC_MODEL_HANDOVER_H_
 #define GOSSIPGRAD_WORKER_ELASTIC_MODEL_HANDOVER_H_
 
 #include <memory>
+#include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -20,13 +23,25 @@
 #include "core/ids.h"
 #include "core/sync.h"
 #include "kernels/device.h"
-#include "worker/arena/param_arena.h"
 #include "worker/transport/transport.h"
 
 namespace gg {
 
 // How often one piece is sent at most.
 inline constexpr int kHandoverAttempts = 4;
+// A joining worker refuses more extra state than this.
+inline constexpr uint64_t kMaxExtraStateBytes = uint64_t{64} << 30;
+
+// What is handed over. Shared with the transport's callbacks, so that it outlives a failure.
+struct HandoverPayload {
+  // Appends the pieces of one of the three below.
+  void Cut(void* data, size_t bytes);
+
+  uint64_t extra_bytes = 0;
+  std::unique_ptr<Buffer> values;
+  std::string extra;
+  std::vector<Bytes> pieces;  // by Tag::block
+};
 
 // The member's end, for the training thread. Answers as long as it lives.
 class ModelOffer {
@@ -37,10 +52,10 @@ class ModelOffer {
   ModelOffer& operator=(const ModelOffer&) = delete;
   ~ModelOffer();
 
-  // Once. Copies the replica and returns; the copy is freed when all of `to` have it, or are gone. The group must end its operations
+  // Once. Copies `parts`, which may be none, and returns; the copy is freed when all of `to` have it, or are gone. The group must end its operations
   // before the device is destroyed. Errors are the device's.
-  absl::Status Begin(Device& device, Stream& stream, ParamArena& arena,
-                     const std::vector<Rank>& to);
+  absl::Status Begin(Device& device, Stream& stream, const std::vector<Flat>& parts,
+                     const std::vector<Rank>& to, std::optional<std::string> extra = std::nullopt);
 
  private:
   struct Link;      // the group, for callbacks that may outlive the offer
@@ -53,13 +68,16 @@ class ModelOffer {
 class ModelFetch {
  public:
   // All must outlive the fetch, and the device the group's operations.
-  ModelFetch(Device& device, Stream& stream, ParamArena& arena, PeerGroup& group, Clock& clock)
-      : device_(device), stream_(stream), arena_(arena), group_(group), clock_(clock) {}
+  ModelFetch(Device& device, Stream& stream, PeerGroup& group, Clock& clock)
+      : device_(device), stream_(stream), group_(group), clock_(clock) {}
 
-  // Once: what `from` offers takes the place of what the arena holds. Fails when nothing comes for as long as `patience`. On failure
-  // the arena is as it was. kUnavailable and kDeadlineExceeded name the member, the first also when the attempts are used up;
-  // kDataLoss: it has another model, or one that is not finite; or the status of Abort.
-  absl::Status Run(Rank from, absl::Duration patience);
+  // Once: what `from` offers replaces `parts`, and `*extra`, which must be null exactly if it offers
+  // none. Fails when nothing comes for as long as `patience`. A failure changes neither.
+  // kUnavailable and kDeadlineExceeded name the member, the first also when the attempts are used
+  // up; kDataLoss: it has another model, or one that is not finite; kResourceExhausted: above
+  // kMaxExtraStateBytes; or the status of Abort.
+  absl::Status Run(Rank from, absl::Duration patience, const std::vector<Flat>& parts,
+                   std::string* extra = nullptr);
   // From any thread; the first reason counts.
   void Abort(absl::Status why);
 
@@ -67,14 +85,15 @@ class ModelFetch {
   // Shared with the callbacks, so that the memory outlives a fetch that failed.
   struct State {
     Monitor monitor;
-    std::unique_ptr<Buffer> values;
+    HandoverPayload payload;
     std::set<size_t> missing ABSL_GUARDED_BY(monitor.mu);  // pieces
     size_t pending ABSL_GUARDED_BY(monitor.mu) = 0;        // Recvs
     absl::Status failed ABSL_GUARDED_BY(monitor.mu);
   };
 
-  // All pieces, into State::values.
-  absl::Status Receive(Rank from, absl::Duration patience);
+  absl::Status ReceiveAll(Rank from, absl::Duration patience, size_t floats, bool extra);
+  // The payload's pieces from `first` on.
+  absl::Status Receive(Rank from, absl::Duration patience, size_t first);
   void Expect(Rank from, int attempt, size_t piece);
   // Until no Recv is pending, or none has ended for `patience`: how many are.
   absl::StatusOr<size_t> AwaitPieces(absl::Duration patience);
@@ -82,7 +101,6 @@ class ModelFetch {
 
   Device& device_;
   Stream& stream_;
-  ParamArena& arena_;
   PeerGroup& group_;
   Clock& clock_;
   const std::shared_ptr<State> state_ = std::make_shared<State>();

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/elastic/view_entry.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -20,47 +19,56 @@ double WeightInView(const Standing& standing, Rank rank) {
   return size * static_cast<double>(standing.batches[own]) / static_cast<double>(sum);
 }
 
-ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing)
+ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing, ExtraState extra)
     : context_(std::move(context)),
+      extra_(std::move(extra)),
       average_first_(standing.broken_off || standing.PartedAt().has_value() ||
                      ViewNeedsOf(context_.spec).equal_replicas),
+      joining_(!standing.has_model[static_cast<size_t>(context_.rank)]),
       average_(context_),
       offer_(*context_.group),
-      fetch_(*context_.device, *context_.stream, *context_.arena, *context_.group,
-             *context_.clock) {
+      fetch_(*context_.device, *context_.stream, *context_.group, *context_.clock) {
   context_.weight = WeightInView(standing, context_.rank);
   if (standing.PartedAt().has_value()) {
-    const bool counts = standing.has_model[static_cast<size_t>(context_.rank)];
     // Somebody has to count. Instead of by batches, not beside them.
-    share_ = counts ? (standing.SamplesSinceParting(context_.rank) + 1) / context_.weight : 0;
+    share_ = joining_ ? 0 : (standing.SamplesSinceParting(context_.rank) + 1) / context_.weight;
   }
+  std::vector<Rank> members, joining;
   for (Rank r = 0; r < context_.size; ++r) {
-    (standing.has_model[static_cast<size_t>(r)] ? members_ : newcomers_).push_back(r);
+    (standing.has_model[static_cast<size_t>(r)] ? members : joining).push_back(r);
+  }
+  for (size_t i = 0; i < joining.size() && !members.empty(); ++i) {
+    const Rank member = members[i % members.size()];
+    if (joining[i] == context_.rank) source_ = member;
+    if (member == context_.rank) served_.push_back(joining[i]);
   }
 }
 
 absl::Status ViewEntry::Run() {
-  if (std::find(newcomers_.begin(), newcomers_.end(), context_.rank) != newcomers_.end()) {
+  std::vector<Flat> parts = ReplicaParts(*context_.arena);
+  if (joining_) {
     // What is there may not be finite, and 0 times that would spoil the average.
-    for (const Flat part : ReplicaParts(*context_.arena)) {
+    for (const Flat part : parts)
       GG_RETURN_IF_ERROR(context_.device->Fill(*context_.stream, 0, part));
-    }
   }
-  const absl::Duration patience = absl::Seconds(context_.spec.collective_seconds);
+  std::optional<std::string> extra;
+  if (extra_.get && !served_.empty()) {
+    GG_ASSIGN_OR_RETURN(extra, extra_.get());
+  }
+  const absl::Duration timeout = absl::Seconds(context_.spec.collective_seconds);
   if (average_first_) {
     GG_ASSIGN_OR_RETURN(
         const double distance,
-        average_.Run(0, context_.clock->Now() + patience, share_, ReplicaAverage::When::kOpening));
+        average_.Run(0, context_.clock->Now() + timeout, share_, ReplicaAverage::When::kOpening));
     if (share_.value_or(0) > 0) merged_distance_ = distance;
-    return absl::OkStatus();
+    if (!extra_.set) return absl::OkStatus();
+    parts.clear();  // only the extra state is left to hand over
   }
-  std::vector<Rank> from_us;
-  for (size_t i = 0; i < newcomers_.size(); ++i) {
-    const Rank source = members_[i % members_.size()];
-    if (newcomers_[i] == context_.rank) return fetch_.Run(source, patience);
-    if (source == context_.rank) from_us.push_back(newcomers_[i]);
-  }
-  return offer_.Begin(*context_.device, *context_.stream, *context_.arena, from_us);
+  if (source_ < 0)
+    return offer_.Begin(*context_.device, *context_.stream, parts, served_, std::move(extra));
+  std::string received;
+  GG_RETURN_IF_ERROR(fetch_.Run(source_, timeout, parts, extra_.set ? &received : nullptr));
+  return extra_.set ? extra_.set(std::move(received)) : absl::OkStatus();
 }
 
 void ViewEntry::Abort(const absl::Status& why) {

@@ -10,10 +10,13 @@
 #define GOSSIPGRAD_WORKER_ELASTIC_VIEW_ENTRY_H_
 
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "core/ids.h"
 #include "worker/elastic/model_handover.h"
 #include "worker/elastic/standing.h"
@@ -22,12 +25,25 @@
 
 namespace gg {
 
+// A workload's state outside the arena, as opaque bytes (at most kMaxExtraStateBytes). It is never
+// averaged: every joining worker gets that of one member. All workers of a view set both functions,
+// or all set neither. ViewEntry::Run calls them and returns their errors.
+struct ExtraState {
+  // On a member that serves a joining worker, once, before its arena changes. The joining worker
+  // waits for it no longer than spec.collective_seconds.
+  std::function<absl::StatusOr<std::string>()> get;
+  // On a joining worker, once, after its arena is filled.
+  std::function<absl::Status(std::string)> set;
+};
+
+// Must live as long as the view: a member does not wait for what it hands over to arrive.
 class ViewEntry {
  public:
   // Of `context` are used: spec, device, stream, arena, group, size (above 1), rank, clock, metrics. `standing`: the muster's.
-  ViewEntry(ExchangeContext context, const Standing& standing);
+  ViewEntry(ExchangeContext context, const Standing& standing, ExtraState extra = {});
 
-  // Once. An error leaves the replica as it was. kUnavailable and kDeadlineExceeded name who is missing; or the status of Abort.
+  // Once. After an error a member has its replica or the average, and a joining worker has no model.
+  // kUnavailable and kDeadlineExceeded name who is missing; or the status of Abort.
   absl::Status Run();
   // After Run(), where members had trained apart: how far this replica was from what all have now; else negative.
   double merged_distance() const { return merged_distance_; }
@@ -36,10 +52,13 @@ class ViewEntry {
 
  private:
   ExchangeContext context_;
+  const ExtraState extra_;
   const bool average_first_;
   std::optional<double> share_;  // of this replica in an average of some that were trained apart
   double merged_distance_ = -1;
-  std::vector<Rank> members_, newcomers_;  // those that have the model, and those that have not
+  Rank source_ = -1;          // the member that serves this worker, if it joins
+  std::vector<Rank> served_;  // the joining workers that this one serves
+  const bool joining_;
   ReplicaAverage average_;
   ModelOffer offer_;
   ModelFetch fetch_;

@@ -2,20 +2,20 @@
 //
 // When parameters or gradients are exchanged, and when each block is updated. A strategy is driven
 // by the hooks of the training loop and owns the decision when the optimizer may touch a block. To
-// add an algorithm: one file here, one line in registry.cc, one sheet in docs/algorithms, one line
-// in the conformance suite.
+// add an algorithm: one file in algorithms/, one line in its registry.cc, one sheet in
+// docs/algorithms, one line in the conformance suite.
 //
 // The loop promises this order for every step:
 //   BeginStep(t), BlockNeeded(b) for every block (first layer first), GradientReady(b) for every
 //   block (last layer first), EndStep(t); Settle() at any point between EndStep and the next
-//   BeginStep, or before a step's first GradientReady; StandAside() between steps;
+//   BeginStep, or before a step's first GradientReady; MarkIdle() between steps;
 //   AverageReplicas() at the end, also where there was no step.
 // Steps count from 0 in each view.
 // A lost or late partner degrades one exchange, never the job: every wait ends at its deadline and
 // is counted with the partner's name.
 //
-// Thread-safety: thread-compatible, except Abort and GoAlone; owned by the training thread. Callbacks of the transport only
-// flag completion.
+// Thread-safety: thread-compatible, except Abort and StopWaiting; owned by the training thread.
+// Callbacks of the transport only flag completion.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_EXCHANGE_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_EXCHANGE_H_
 
@@ -119,6 +119,36 @@ struct ViewNeeds {
 };
 ViewNeeds ViewNeedsOf(const ExchangeSpec& spec);
 
+// How an algorithm with partners keeps slow or absent workers from holding up the others
+// (docs/protocols.md). The base class does nothing.
+class StragglerControl {
+ public:
+  virtual ~StragglerControl() = default;
+
+  // Between steps: this worker turns to something that may take long (the sample shuffle, an
+  // evaluation, the end). Partners need not wait for it until its next BeginStep. Idempotent.
+  virtual void MarkIdle() {}
+  // After MarkIdle: the others have done exactly the same steps as this worker.
+  virtual void AllMet() {}
+  // The view ends after the current step and partners may have left it, so they are no longer
+  // waited for. Not for ViewNeeds::everybody, which needs Abort. From any thread; idempotent.
+  virtual void StopWaiting() {}
+
+  // After EndStep: this worker is late at every step, and the others hardly wait for it.
+  virtual bool persistent_straggler() const { return false; }
+  // Before the first step: it was one in the last view. Detecting that again would slow everybody.
+  virtual void BeginAsStraggler() {}
+  // How many steps a persistent straggler skips now to catch up, of the `at_most` left in the
+  // epoch. `others_wait`: for its last step of the epoch. The exchange counts the skipped steps as
+  // done; the next BeginStep still gets the next number.
+  virtual uint64_t SkipSteps(uint64_t /*at_most*/, bool /*others_wait*/) { return 0; }
+
+  // Rounds of the partner schedule skipped so far, and a lower bound for that from the next
+  // BeginStep on. For workers that must keep pace with each other.
+  virtual uint64_t skipped_rounds() const { return 0; }
+  virtual void SkipRounds(uint64_t /*at_least*/) {}
+};
+
 class ExchangeStrategy {
  public:
   virtual ~ExchangeStrategy() = default;
@@ -133,43 +163,25 @@ class ExchangeStrategy {
   // Idempotent.
   virtual absl::StatusOr<ExchangeStats> Settle() = 0;
 
-  // What this method would have for its result now, as far as this worker knows it without asking: the
-  // centre of easgd. Valid until the next call. Empty: the replica itself, arena().weights(). After the
-  // first BeginStep.
+  // The algorithm's current result, as far as this worker knows it without asking: the centre of
+  // easgd. Empty: arena().weights(). After the first BeginStep; valid until the next call.
   virtual ConstFlat Model() { return {}; }
 
-  // After EndStep: this worker turns to something else that may take long (the ring, an
-  // evaluation, the end). Partners need not wait for it until its next BeginStep. Idempotent.
-  virtual void StandAside() {}
-  // After that: the others have done the same steps as this worker, no more and no fewer.
-  virtual void AllMet() {}
-  // The view is over after the present step, and partners may have left it: from now on they are not waited for. Nothing where
-  // ViewNeeds::everybody. From any thread; idempotent.
-  virtual void GoAlone() {}
-
-  // After the last Settle(): replaces weights, optimizer state and buffers by their exact average over all
-  // workers. Returns the distance sqrt(sum (w_own - w_average)^2) of this replica. With one worker
-  // nothing changes and the distance is 0. kDeadlineExceeded / kUnavailable name the rank that is
-  // missing; the weights are then the replica's own. Methods whose workers end at different times
-  // take the time until `deadline` for how long a worker may give no sign of life, and another such
-  // time for the average itself.
+  // After the last Settle(): replaces weights, optimizer state and buffers by their exact average
+  // over all workers. Returns the distance sqrt(sum (w_own - w_average)^2) of this replica; with
+  // one worker nothing changes and it is 0. kDeadlineExceeded / kUnavailable name the missing rank;
+  // the weights are then the replica's own. Algorithms whose workers end at different times take
+  // the time until `deadline` as the heartbeat timeout, and as much again for the average itself.
   virtual absl::StatusOr<double> AverageReplicas(absl::Time deadline) = 0;
-
-  // How many rounds of its schedule a method with partners has passed over so far, and: pass over no
-  // fewer, from the next BeginStep on. For those that have to keep pace with each other.
-  virtual uint64_t rounds_left_out() const { return 0; }
-  virtual void LeaveOutRounds(uint64_t /*at_least*/) {}
-
-  // Whether the others hardly wait for this worker, because it is late at every step. After EndStep.
-  virtual bool late_by_habit() const { return false; }
-  // Before the first step: it was so when the members met, and says so at once. Finding that out anew costs all its pace for a while.
-  virtual void BeginLate() {}
-  // Where it is late by habit: how many steps it is to leave out now, so as to be where the others are; `at_most` are left of the epoch. `others_wait`: for
-  // its last step at the end of the epoch. The exchange takes them for done; its next step has the next number all the same.
-  virtual uint64_t LeaveOutSteps(uint64_t /*at_most*/, bool /*others_wait*/) { return 0; }
 
   // Unblocks a waiting training thread with `why`. May be called from any thread; idempotent.
   virtual void Abort(absl::Status why) = 0;
+
+  // Lives as long as this strategy. May be called from any thread.
+  virtual StragglerControl& stragglers() { return no_stragglers_; }
+
+ private:
+  StragglerControl no_stragglers_;
 };
 
 // kInvalidArgument: unknown algorithm, payload, overlap or schedule, or a size the schedule cannot

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 if(TARGET gg_test_threads)
-  set(deps core core/schedule core/metrics kernels/reference worker/nn worker/optim worker/exchange worker/transport/inproc)
+  set(deps core core/schedule core/metrics kernels/reference worker/arena worker/optim worker/exchange worker/transport/inproc)
   set(sizes)
   if(GG_SANITIZE)  # less than half the time: 1, 2, 3, 5 and 8 workers
     set(sizes ENV "GTEST_FILTER=-*_p4:*_p6:*_p7:*_p9")

@@ -123,30 +123,30 @@ TEST(MailboxOnCuda, ABodyStaysUntilTheStreamHasReadIt) {
   const cuda_on_host::Patience patience;
   std::vector<std::unique_ptr<Device>> devices;
   std::vector<std::unique_ptr<Stream>> streams;
-  std::vector<std::shared_ptr<Mailbox>> boxes;
+  std::vector<MailEnds> boxes;
   InprocPeers peers(2);  // goes first
   for (Rank r = 0; r < 2; ++r) {
     devices.push_back(MakeDevice("cuda", {}).value());
     streams.push_back(devices[r]->MakeStream().value());
-    boxes.push_back(Mailbox::Create(*devices[r], *streams[r], peers.group(r), RealClock(), 2,
-                                    kFloats, /*pool=*/1));
+    boxes.push_back({std::make_shared<Mailbox>(*devices[r], *streams[r], peers.group(r),
+                                               RealClock(), 2, kFloats, /*pool=*/1)});
   }
   const auto read = devices[1]->AllocateShared(kFloats * sizeof(float)).value();
   for (const float value : {2.0f, 4.0f}) {
     Flat body;
-    while (body.empty()) body = boxes[0]->Outgoing(1).value();
+    while (body.empty()) body = boxes[0].out->Outgoing(1).value();
     ASSERT_TRUE(devices[0]->Fill(*streams[0], value, body).ok());
-    ASSERT_TRUE(boxes[0]->Push(1, {.kind = 1}, kFloats).ok());
+    ASSERT_TRUE(boxes[0].out->Push(1, {.kind = 1}, kFloats).ok());
     ASSERT_TRUE(streams[0]->Synchronize().ok());
     if (value == 4) break;
-    std::vector<Mailbox::Arrival> arrivals;
-    while (arrivals.empty()) arrivals = boxes[1]->Take();
+    std::vector<Inbox::Arrival> arrivals;
+    while (arrivals.empty()) arrivals = boxes[1].in->Take();
     ASSERT_TRUE(devices[1]->Copy(*streams[1], arrivals[0].body, read->floats()).ok());
-    ASSERT_TRUE(boxes[1]->Release(arrivals[0]).ok());
+    ASSERT_TRUE(boxes[1].in->Release(arrivals[0]).ok());
   }
   // Long enough for the second to come, if it could.
   const absl::Time until = RealClock().Now() + absl::Milliseconds(50);
-  while (boxes[0]->UnderWay() > 0 && boxes[0]->Await(until).ok()) boxes[0]->Take();
+  while (boxes[0].out->UnderWay(1) > 0 && boxes[0].mailbox->Await(until).ok()) boxes[0].in->Take();
   ASSERT_TRUE(streams[1]->Synchronize().ok());
   EXPECT_EQ(read->floats()[0], 2);
   peers.Close();

@@ -34,7 +34,7 @@ absl::Status AdPsgd::AfterStep() {
   return Ask(to);
 }
 
-bool AdPsgd::TurnsDown(const Mailbox::Arrival& request) {
+bool AdPsgd::TurnsDown(const Inbox::Arrival& request) {
   return Asking(request.from) && context_.rank < request.from;
 }
 

@@ -29,7 +29,7 @@ class AdPsgd final : public PullMethod {
   absl::Status AfterStep() override;
   Flat Asked(Rank /*to*/) override { return context_.arena->weights(); }
   Flat Own() override { return context_.arena->weights(); }
-  bool TurnsDown(const Mailbox::Arrival& request) override;
+  bool TurnsDown(const Inbox::Arrival& request) override;
 };
 
 }  // namespace gg

@@ -77,9 +77,7 @@ class DPsgd final : public ExchangeStrategy {
     return link_->TakeStats();
   }
 
-  void StandAside() override { link_->StandAside(); }
-  void AllMet() override { link_->AllMet(); }
-  void GoAlone() override { link_->GoAlone(); }
+  StragglerControl& stragglers() override { return link_->rounds(); }
 
   absl::StatusOr<double> AverageReplicas(absl::Time deadline) override {
     return average_.Run(steps_done_, deadline, std::nullopt, ReplicaAverage::When::kClosing);

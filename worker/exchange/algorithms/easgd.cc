@@ -204,7 +204,7 @@ class AsyncEasgd final : public PullMethod {
     GG_RETURN_IF_ERROR(FillRequest(context_.rank, pull));
     // Our model is judged as those of others are: the strip is everybody's. The host reads it.
     GG_RETURN_IF_ERROR(stream.Synchronize());
-    Mailbox::Arrival ours;
+    Inbox::Arrival ours;
     ours.from = context_.rank;
     ours.body = pull;
     GG_ASSIGN_OR_RETURN(const bool acceptable, Acceptable(ours, Reference(), 0));

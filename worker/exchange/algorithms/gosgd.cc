@@ -45,7 +45,7 @@ absl::Status GoSgd::AfterStep() {
   return absl::OkStatus();
 }
 
-absl::Status GoSgd::OnArrival(const Mailbox::Arrival& arrival) {
+absl::Status GoSgd::OnArrival(const Inbox::Arrival& arrival) {
   const absl::Time begun = context_.clock->Now();
   const Flat live = context_.arena->weights();
   const double theirs = arrival.note.weight;

@@ -39,8 +39,8 @@ class GoSgd final : public PushMethod {
  private:
   GoSgd(ExchangeContext context, size_t floats, WireFormat format);
   absl::Status AfterStep() override;
-  absl::Status OnArrival(const Mailbox::Arrival& arrival) override;
-  void OnFailure(Mailbox::Failure& failure) override { weight_ += failure.note.weight; }
+  absl::Status OnArrival(const Inbox::Arrival& arrival) override;
+  void OnFailure(Outbox::Failure& failure) override { weight_ += failure.note.weight; }
   std::optional<double> Share() const override { return weight_; }
 
   double weight_;

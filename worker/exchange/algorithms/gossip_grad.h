@@ -48,17 +48,8 @@ class GossipGrad final : public ExchangeStrategy {
   absl::Status GradientReady(BlockIndex block) override;
   absl::StatusOr<ExchangeStats> EndStep(uint64_t step) override;
   absl::StatusOr<ExchangeStats> Settle() override;
-  void StandAside() override { link_->StandAside(); }
-  void AllMet() override { link_->AllMet(); }
-  void GoAlone() override { link_->GoAlone(); }
   absl::StatusOr<double> AverageReplicas(absl::Time deadline) override;
-  uint64_t rounds_left_out() const override { return link_->rounds().left_out(); }
-  void LeaveOutRounds(uint64_t at_least) override { link_->rounds().LeaveOut(at_least); }
-  bool late_by_habit() const override { return link_->rounds().late_by_habit(); }
-  void BeginLate() override { link_->rounds().BeginLate(); }
-  uint64_t LeaveOutSteps(uint64_t at_most, bool others_wait) override {
-    return link_->rounds().LeaveOutSteps(at_most, others_wait);
-  }
+  StragglerControl& stragglers() override { return link_->rounds(); }
   void Abort(absl::Status why) override;
 
  private:

@@ -66,7 +66,7 @@ ExchangeContext Among(const ExchangeContext& context, PeerGroup& group) {
   return among;
 }
 
-class Grouped final : public ExchangeStrategy {
+class Grouped final : public ExchangeStrategy, private StragglerControl {
  public:
   // Sub-groups of all, of the own group, and of the workers with the same place.
   struct Circles {
@@ -167,8 +167,7 @@ class Grouped final : public ExchangeStrategy {
     return std::exchange(stats_, ExchangeStats());
   }
 
-  void StandAside() override { inner_->StandAside(); }
-  void AllMet() override { inner_->AllMet(); }
+  StragglerControl& stragglers() override { return *this; }
 
   absl::StatusOr<double> AverageReplicas(absl::Time deadline) override {
     return average_.Run(steps_done_, deadline);
@@ -182,6 +181,10 @@ class Grouped final : public ExchangeStrategy {
   }
 
  private:
+  // Only these reach the inner method: the members of a group cannot skip steps on their own.
+  void MarkIdle() override { inner_->stragglers().MarkIdle(); }
+  void AllMet() override { inner_->stragglers().AllMet(); }
+
   int unit_count() const { return static_cast<int>(plan_.units.size()); }
   Flat Gradients(int unit) const {
     const ExchangeUnit& u = plan_.units[unit];
@@ -215,7 +218,7 @@ class Grouped final : public ExchangeStrategy {
     }
     return group_.device->RunOnHost(*group_.stream,
                                     [parts, news = News(), rank = group_.rank, size = group_.size,
-                                     left_out = inner_->rounds_left_out()] {
+                                     left_out = inner_->stragglers().skipped_rounds()] {
                                       std::fill(news.begin(), news.end(), 0.0f);
                                       news[rank] = static_cast<float>(HashOf(parts) % kNewsRange);
                                       news[size + rank] = static_cast<float>(left_out % kNewsRange);
@@ -231,7 +234,7 @@ class Grouped final : public ExchangeStrategy {
       equal = equal && said(member) == said(0);
       left_out = std::max<int64_t>(left_out, said(group_.size + member));
     }
-    inner_->LeaveOutRounds(static_cast<uint64_t>(left_out));
+    inner_->stragglers().SkipRounds(static_cast<uint64_t>(left_out));
     return equal ? absl::OkStatus() : Heal();
   }
 

@@ -7,7 +7,7 @@
 //
 // With topk, what a message leaves out is added to the unit's next one.
 //
-// Thread-safety: thread-compatible, except Abort and GoAlone.
+// Thread-safety: thread-compatible, except Abort and rounds().StopWaiting.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_PARTNER_EXCHANGE_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_PARTNER_EXCHANGE_H_
 
@@ -86,10 +86,6 @@ class PartnerExchange {
 
   // All messages of ours leave: the training thread stops for something else, or ends.
   void Settle();
-  // As ExchangeStrategy::StandAside.
-  void StandAside() { rounds_.StandAside(); }
-  void AllMet() { rounds_.AllMet(); }
-  void GoAlone() { rounds_.GoAlone(); }
   // After the exchanges of a step: forgets its round, counts the sends that failed.
   void EndStep();
 

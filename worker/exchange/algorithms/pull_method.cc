@@ -24,7 +24,7 @@ bool PullMethod::AnythingOpen() {
   for (const OpenRequests::Request& late : requests_.GiveUp(now - deadline)) {
     watch_.Missed(late.to, late.step, 0, absl::DeadlineExceededError("no answer had arrived"),
                   stats_);
-    mailbox().LookFurther(late.to);
+    inbox_->LookFurther(late.to);
   }
   return requests_.any();
 }
@@ -47,11 +47,11 @@ absl::Status PullMethod::Ask(Rank to) {
   return absl::OkStatus();
 }
 
-void PullMethod::OnFailure(Mailbox::Failure& failure) {
+void PullMethod::OnFailure(Outbox::Failure& failure) {
   if (failure.note.kind == kRequest) requests_.Close(failure.note.number, failure.to);
 }
 
-absl::Status PullMethod::OnArrival(const Mailbox::Arrival& arrival) {
+absl::Status PullMethod::OnArrival(const Inbox::Arrival& arrival) {
   absl::Status status = arrival.status;
   size_t floats = 0;
   switch (arrival.note.kind) {
@@ -80,7 +80,7 @@ absl::Status PullMethod::OnArrival(const Mailbox::Arrival& arrival) {
   return absl::OkStatus();
 }
 
-absl::Status PullMethod::Answer(const Mailbox::Arrival& request) {
+absl::Status PullMethod::Answer(const Inbox::Arrival& request) {
   // It has given up the request, and would not be there for the answer.
   if (HasEnded(request.from)) return absl::OkStatus();
   const absl::Time begun = context_.clock->Now();
@@ -114,7 +114,7 @@ absl::Status PullMethod::Answer(const Mailbox::Arrival& request) {
   return absl::OkStatus();
 }
 
-absl::Status PullMethod::TakeAnswer(const Mailbox::Arrival& answer) {
+absl::Status PullMethod::TakeAnswer(const Inbox::Arrival& answer) {
   const std::optional<OpenRequests::Request> request =
       requests_.Close(answer.note.number, answer.from);
   if (!request) {

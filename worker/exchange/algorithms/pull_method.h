@@ -38,7 +38,7 @@ class PullMethod : public PushMethod {
   // which is what is reported (ExchangeStats::partner_distance).
   virtual double DistanceScale() { return 1; }
   // Whether a request is turned down, which changes nothing on either side.
-  virtual bool TurnsDown(const Mailbox::Arrival& /*request*/) { return false; }
+  virtual bool TurnsDown(const Inbox::Arrival& /*request*/) { return false; }
 
   // Request `number` is about to leave with `sent`, which Round may still change; its answer, `pull`,
   // has come and is taken off our model.
@@ -54,10 +54,10 @@ class PullMethod : public PushMethod {
   bool AnythingOpen() override;
 
  private:
-  absl::Status OnArrival(const Mailbox::Arrival& arrival) override;
-  void OnFailure(Mailbox::Failure& failure) override;
-  absl::Status Answer(const Mailbox::Arrival& request);
-  absl::Status TakeAnswer(const Mailbox::Arrival& answer);
+  absl::Status OnArrival(const Inbox::Arrival& arrival) override;
+  void OnFailure(Outbox::Failure& failure) override;
+  absl::Status Answer(const Inbox::Arrival& request);
+  absl::Status TakeAnswer(const Inbox::Arrival& answer);
 
   const float share_;
   OpenRequests requests_;

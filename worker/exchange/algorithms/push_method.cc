@@ -26,9 +26,11 @@ PushMethod::PushMethod(ExchangeContext context, std::string name, size_t max_flo
       watch_(context_),
       guard_(context_),
       average_(context_),
+      mailbox_(std::make_shared<Mailbox>(*context_.device, *context_.stream, *context_.group,
+                                         *context_.clock, context_.size, max_floats, pool, format)),
+      outbox_(std::make_shared<Outbox>(mailbox_)),
+      inbox_(Inbox::Create(mailbox_)),
       name_(std::move(name)),
-      mailbox_(Mailbox::Create(*context_.device, *context_.stream, *context_.group, *context_.clock,
-                               context_.size, max_floats, pool, format)),
       peers_(context_.size) {}
 
 absl::Status PushMethod::BeginStep(uint64_t step) {
@@ -74,7 +76,7 @@ Rank PushMethod::DrawPeer(Rng& rng) const {
 }
 
 absl::StatusOr<Flat> PushMethod::Outgoing(Rank to) {
-  GG_ASSIGN_OR_RETURN(const Flat body, mailbox_->Outgoing(to));
+  GG_ASSIGN_OR_RETURN(const Flat body, outbox_->Outgoing(to));
   if (body.empty() && !aborted()) watch_.SendHeldBack(to, step_, Pace(), 0);
   return body;
 }
@@ -82,7 +84,7 @@ absl::StatusOr<Flat> PushMethod::Outgoing(Rank to) {
 absl::Status PushMethod::Halve(Rank to, Flat message) {
   const Flat live = context_.arena->weights();
   GG_RETURN_IF_ERROR(context_.device->Copy(*context_.stream, live, message));
-  if (mailbox_->exact()) return absl::OkStatus();
+  if (mailbox_->link().exact()) return absl::OkStatus();
   GG_RETURN_IF_ERROR(Round(to, message.size()));
   return context_.device->Axpby(*context_.stream, -1, message, 2, live);
 }
@@ -93,17 +95,17 @@ absl::Status PushMethod::Push(Rank to, uint64_t kind, uint64_t number, double we
 }
 
 absl::Status PushMethod::Push(Rank to, const PushNote& note, size_t floats) {
-  GG_RETURN_IF_ERROR(mailbox_->Push(to, note, floats));
+  GG_RETURN_IF_ERROR(outbox_->Push(to, note, floats));
   ++peers_[to].sent;
   ++stats_.messages_sent;
-  const size_t bytes = mailbox_->WireBytes(floats);
+  const size_t bytes = mailbox_->link().WireBytes(floats);
   stats_.bytes_sent += bytes;
   CountTraffic(context_, "sent", to, 1, bytes);
   return absl::OkStatus();
 }
 
 void PushMethod::Tell(Rank to, uint64_t kind, uint64_t number) {
-  mailbox_->Push(to, {.kind = kind, .step = step_, .number = number});
+  outbox_->Push(to, {.kind = kind, .step = step_, .number = number});
 }
 
 void PushMethod::ReportDistance(double squared) {
@@ -111,7 +113,7 @@ void PushMethod::ReportDistance(double squared) {
   context_.metrics->Set(GaugeId::kGossipPartnerDistance, stats_.partner_distance);
 }
 
-absl::StatusOr<bool> PushMethod::Acceptable(const Mailbox::Arrival& arrival, ConstFlat own,
+absl::StatusOr<bool> PushMethod::Acceptable(const Inbox::Arrival& arrival, ConstFlat own,
                                             uint64_t age, double scale) {
   Norm& norm = own_norms_[own.data()];
   const bool measure = norm.uses++ % kDistanceEvery == 0 && context_.spec.norm_limit > 0;
@@ -125,7 +127,7 @@ absl::StatusOr<bool> PushMethod::Acceptable(const Mailbox::Arrival& arrival, Con
   return false;
 }
 
-void PushMethod::ReportMixed(const Mailbox::Arrival& arrival, absl::Time begun) {
+void PushMethod::ReportMixed(const Inbox::Arrival& arrival, absl::Time begun) {
   watch_.Done(arrival.from, begun, stats_);
   const double age = static_cast<double>(Age(arrival.note.step));
   stats_.staleness_steps = age;
@@ -136,15 +138,15 @@ void PushMethod::ReportMixed(const Mailbox::Arrival& arrival, absl::Time begun) 
 absl::Status PushMethod::Attend() {
   GG_RETURN_IF_ERROR(NoteFailures());
   absl::Status status;
-  for (const Mailbox::Arrival& arrival : mailbox_->Take()) {
+  for (const Inbox::Arrival& arrival : inbox_->Take()) {
     const bool heard = status.ok();
     if (heard) status = Hear(arrival);
-    if (!heard || !Keeps()) status.Update(mailbox_->Release(arrival));
+    if (!heard || !Keeps()) status.Update(inbox_->Release(arrival));
   }
   return status;
 }
 
-absl::Status PushMethod::Hear(const Mailbox::Arrival& arrival) {
+absl::Status PushMethod::Hear(const Inbox::Arrival& arrival) {
   Peer& peer = peers_[arrival.from];
   peer.heard = context_.clock->Now();
   watch_.Alive(arrival.from);
@@ -168,7 +170,8 @@ absl::Status PushMethod::Hear(const Mailbox::Arrival& arrival) {
   }
   if (!arrival.status.ok() || !arrival.body.empty()) ++peer.received;
   if (!arrival.body.empty()) {
-    CountTraffic(context_, "received", arrival.from, 1, mailbox_->WireBytes(arrival.body.size()));
+    CountTraffic(context_, "received", arrival.from, 1,
+                 mailbox_->link().WireBytes(arrival.body.size()));
   }
   const absl::Time start = context_.clock->Now();
   const absl::Status status = OnArrival(arrival);
@@ -177,11 +180,11 @@ absl::Status PushMethod::Hear(const Mailbox::Arrival& arrival) {
 }
 
 absl::Status PushMethod::NoteFailures() {
-  std::vector<Mailbox::Failure> failures = mailbox_->TakeFailures();
+  std::vector<Outbox::Failure> failures = outbox_->TakeFailures();
   if (failures.empty()) return absl::OkStatus();
   // The bodies go with this, and a push may fail before the stream has filled it.
   GG_RETURN_IF_ERROR(context_.stream->Synchronize());
-  for (Mailbox::Failure& failure : failures) {
+  for (Outbox::Failure& failure : failures) {
     if (failure.floats > 0) {
       --peers_[failure.to].sent;
       watch_.SendFailed(failure.to, failure.note.step, failure.status);
@@ -198,8 +201,8 @@ void PushMethod::TellDone(Rank to) {
   const bool knowingly = peer.done_at == step_;
   if (peer.told && (peer.told_knowingly || !knowingly)) return;
   // What is under way may fail, and would not come.
-  if (mailbox_->UnderWay(to) > 0 || !mailbox_->Reachable(to)) return;
-  peer.told = mailbox_->Push(
+  if (outbox_->UnderWay(to) > 0 || !inbox_->Reachable(to)) return;
+  peer.told = outbox_->Push(
       to, {.kind = kDone, .step = step_, .number = peer.sent, .weight = knowingly ? 1.0 : 0.0});
   peer.told_knowingly = peer.told && knowingly;
 }
@@ -208,7 +211,7 @@ absl::Status PushMethod::Ended(Rank rank, absl::Duration patience) {
   Peer& peer = peers_[rank];
   const absl::Time now = context_.clock->Now();
   const absl::Duration deadline = absl::Seconds(context_.spec.deadline_seconds);
-  const bool told = peer.told && peer.told_knowingly && mailbox_->UnderWay(rank) == 0;
+  const bool told = peer.told && peer.told_knowingly && outbox_->UnderWay(rank) == 0;
   // Two questions and an answer that is late.
   const absl::Duration left_after =
       std::min(deadline + 2 * patience / kAsksPerPatience, patience / 2);
@@ -218,12 +221,12 @@ absl::Status PushMethod::Ended(Rank rank, absl::Duration patience) {
     // Messages keep their order: it was lost on the way, or is being read. What came behind it has not
     // been taken yet, and gets a time of its own.
     if (now >= peer.done_since + deadline) {
-      if (!mailbox_->GiveUp(rank)) return absl::OkStatus();
+      if (!inbox_->GiveUp(rank)) return absl::OkStatus();
       peer.done_since = now;
     }
   }
   const std::string who = MemberName(context_.group->view(), rank);
-  if (!mailbox_->Reachable(rank) && now >= peer.heard + std::min(patience, deadline)) {
+  if (!inbox_->Reachable(rank) && now >= peer.heard + std::min(patience, deadline)) {
     return absl::DeadlineExceededError(absl::StrCat(who, " is gone"));
   }
   if (now >= peer.heard + patience) {
@@ -255,7 +258,7 @@ absl::Status PushMethod::Quiesce(absl::Duration patience) {
       over &= ended.ok();
       if (!ask || ended.ok()) continue;
       Tell(r, kAsk, 0);
-      mailbox_->LookFurther(r);
+      inbox_->LookFurther(r);
     }
     if (over) return absl::OkStatus();
     // Limits of all kinds pass without news.

@@ -30,7 +30,8 @@
 #include "worker/exchange/exchange.h"
 #include "worker/exchange/health/partner_watch.h"
 #include "worker/exchange/health/receipt_guard.h"
-#include "worker/exchange/messaging/mailbox.h"
+#include "worker/exchange/messaging/inbox.h"
+#include "worker/exchange/messaging/outbox.h"
 
 namespace gg {
 
@@ -49,16 +50,16 @@ class PushMethod : public ExchangeStrategy {
   // Kinds of notes of the methods begin here.
   static constexpr uint64_t kFirstKind = 16;
 
-  // `max_floats`, `pool`: as Mailbox::Create.
+  // `max_floats`, `pool`: as Mailbox.
   PushMethod(ExchangeContext context, std::string name, size_t max_floats, int pool,
              WireFormat format);
 
   // What came: a body, or a note alone, of a kind of the method. It may be damaged or senseless.
-  virtual absl::Status OnArrival(const Mailbox::Arrival& arrival) = 0;
+  virtual absl::Status OnArrival(const Inbox::Arrival& arrival) = 0;
   // Asked after each arrival: whether OnArrival has kept it, to release it later.
   virtual bool Keeps() { return false; }
   // A push with a body has failed; it is counted. The body may be taken.
-  virtual void OnFailure(Mailbox::Failure& failure) = 0;
+  virtual void OnFailure(Outbox::Failure& failure) = 0;
   virtual absl::Status AfterStep() = 0;
   // Whether this worker still waits for an answer; gives up those that are too late.
   virtual bool AnythingOpen() { return false; }
@@ -79,7 +80,7 @@ class PushMethod : public ExchangeStrategy {
   // Memory for a body; empty: the peer holds too many, and that is counted.
   absl::StatusOr<Flat> Outgoing(Rank to);
   // What the last Outgoing(to) gave becomes what `to` will decode.
-  absl::Status Round(Rank to, size_t floats) { return mailbox_->Round(to, floats); }
+  absl::Status Round(Rank to, size_t floats) { return outbox_->Round(to, floats); }
   // Fills `message`, which the last Outgoing(to) gave, with one half of our model, as `to` will decode
   // it; the other half stays. What rounding adds to the one is taken off the other, so that the two,
   // which count alike, are together what there was (docs/algorithms/encodings.md).
@@ -94,18 +95,20 @@ class PushMethod : public ExchangeStrategy {
   uint64_t Age(uint64_t step) const { return step_ > step ? step_ - step : 0; }
   // Whether the body may be let near `own`, the part of the model that it is meant for, when it is
   // `age` steps old; counts why not. A body that is right is about `scale` times as long as `own`.
-  absl::StatusOr<bool> Acceptable(const Mailbox::Arrival& arrival, ConstFlat own, uint64_t age,
+  absl::StatusOr<bool> Acceptable(const Inbox::Arrival& arrival, ConstFlat own, uint64_t age,
                                   double scale = 1);
-  void ReportMixed(const Mailbox::Arrival& arrival, absl::Time begun);
+  void ReportMixed(const Inbox::Arrival& arrival, absl::Time begun);
   // Hears what has come: OnArrival, OnFailure.
   absl::Status Attend();
-  Mailbox& mailbox() { return *mailbox_; }
   bool aborted() { return !mailbox_->aborted().ok(); }
 
   ExchangeContext context_;
   PartnerWatch watch_;
   ReceiptGuard guard_;
   ReplicaAverage average_;
+  const std::shared_ptr<Mailbox> mailbox_;
+  const std::shared_ptr<Outbox> outbox_;
+  const std::shared_ptr<Inbox> inbox_;
   uint64_t step_ = 0;
   ExchangeStats stats_;  // since the last EndStep or Settle
 
@@ -124,7 +127,7 @@ class PushMethod : public ExchangeStrategy {
     absl::Time done_since, heard;
   };
 
-  absl::Status Hear(const Mailbox::Arrival& arrival);
+  absl::Status Hear(const Inbox::Arrival& arrival);
   absl::Status NoteFailures();
   // Until nothing is under way any more; `patience`: with a silent worker.
   absl::Status Quiesce(absl::Duration patience);
@@ -133,7 +136,6 @@ class PushMethod : public ExchangeStrategy {
   absl::Status Ended(Rank peer, absl::Duration patience);
 
   const std::string name_;
-  std::shared_ptr<Mailbox> mailbox_;
   uint64_t steps_done_ = 0;
   uint64_t exchanges_ = 0;
   struct Norm {

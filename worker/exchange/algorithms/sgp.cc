@@ -47,12 +47,12 @@ class Sgp final : public PushMethod {
         pushed_(static_cast<size_t>(context_.size)),
         came_(pushed_.size(), ShareLedger(context_.size)),
         heard_(pushed_.size()) {
-    rounds_.OnNews([weak = mailbox().weak_from_this()] {
+    rounds_.OnNews([weak = std::weak_ptr(mailbox_)] {
       if (const auto mailbox = weak.lock()) mailbox->Wake();
     });
-    rounds_.HeldBack([weak = mailbox().weak_from_this()](Rank to, uint64_t round) {
-      const auto mailbox = weak.lock();
-      return mailbox && mailbox->HeldBack(to, round);
+    rounds_.HeldBack([weak = std::weak_ptr(outbox_)](Rank to, uint64_t round) {
+      const auto outbox = weak.lock();
+      return outbox && outbox->HeldBack(to, round);
     });
   }
 
@@ -81,9 +81,7 @@ class Sgp final : public PushMethod {
     return PushMethod::AverageReplicas(deadline);
   }
 
-  void StandAside() override { rounds_.StandAside(); }
-  void AllMet() override { rounds_.AllMet(); }
-  void GoAlone() override { rounds_.GoAlone(); }
+  StragglerControl& stragglers() override { return rounds_; }
 
  protected:
   absl::Status AfterStep() override {
@@ -103,7 +101,7 @@ class Sgp final : public PushMethod {
   uint64_t Pace() const override { return rounds_.now(); }
   std::optional<double> Share() const override { return weight_; }
 
-  absl::Status OnArrival(const Mailbox::Arrival& arrival) override {
+  absl::Status OnArrival(const Inbox::Arrival& arrival) override {
     heard_[arrival.from] = std::max(heard_[arrival.from], arrival.note.step + 1);
     if (arrival.note.kind == kNothing) return absl::OkStatus();
     GG_ASSIGN_OR_RETURN(const bool sound, Sound(arrival));
@@ -116,7 +114,7 @@ class Sgp final : public PushMethod {
   bool Keeps() override { return std::exchange(kept_, false); }
 
   // What did not leave is ours again.
-  void OnFailure(Mailbox::Failure& failure) override {
+  void OnFailure(Outbox::Failure& failure) override {
     pushed_[failure.to] -= failure.note.weight;
     returned_.push_back(std::move(failure));
   }
@@ -143,29 +141,29 @@ class Sgp final : public PushMethod {
     if (too_little) context_.metrics->Add(CounterId::kPushesWithheld, 1);
     // Who has done its steps gives nothing back any more.
     if (too_little || HasEnded(to)) {
-      mailbox().Push(to, note);
+      outbox_->Push(to, note);
       return absl::OkStatus();
     }
     const absl::Time start = context_.clock->Now();
-    absl::StatusOr<Flat> room = mailbox().Outgoing(to);
+    absl::StatusOr<Flat> room = outbox_->Outgoing(to);
     absl::Status heard;
     const auto wait = [&](absl::Time until, absl::FunctionRef<bool()> enough) {
       const auto full = [&] { return heard.ok() && room.ok() && room->empty(); };
-      while (full() && !enough() && mailbox().Await(until).ok()) {
+      while (full() && !enough() && mailbox_->Await(until).ok()) {
         heard = Attend();
-        room = mailbox().Outgoing(to);
+        room = outbox_->Outgoing(to);
       }
       return !full() || aborted();
     };
     if (room.ok() && room->empty()) rounds_.Await(to, rounds_.now(), wait);
     watch_.Waited(start, stats_);
     GG_RETURN_IF_ERROR(heard);
-    GG_RETURN_IF_ERROR(mailbox().aborted());
+    GG_RETURN_IF_ERROR(mailbox_->aborted());
     GG_ASSIGN_OR_RETURN(const Flat message, std::move(room));
     pushed_at_ = context_.clock->Now();
     if (message.empty()) {
       watch_.SendHeldBack(to, step_, rounds_.now(), 0);
-      mailbox().Push(to, note);
+      outbox_->Push(to, note);
       return absl::OkStatus();
     }
     GG_RETURN_IF_ERROR(Halve(to, message));
@@ -189,12 +187,12 @@ class Sgp final : public PushMethod {
     const auto wait = [&](absl::Time until, absl::FunctionRef<bool()> enough) {
       news = absl::OkStatus();
       while (heard.ok() && heard_[from] <= round && news.ok() && !enough()) {
-        if (mailbox().TakeDamage(from)) {
+        if (inbox_->TakeDamage(from)) {
           news = absl::DataLossError("its push arrived corrupt");
           break;
         }
-        news = mailbox().Reachable(from) ? mailbox().Await(until)
-                                         : absl::UnavailableError("the connection to it is broken");
+        news = inbox_->Reachable(from) ? mailbox_->Await(until)
+                                       : absl::UnavailableError("the connection to it is broken");
         heard = Attend();
       }
       const bool gone = !news.ok() && !absl::IsDeadlineExceeded(news);
@@ -203,7 +201,7 @@ class Sgp final : public PushMethod {
     const Rounds::Said said = rounds_.Await(from, round, wait);
     watch_.Waited(start, stats_);
     GG_RETURN_IF_ERROR(heard);
-    GG_RETURN_IF_ERROR(mailbox().aborted());
+    GG_RETURN_IF_ERROR(mailbox_->aborted());
     served_ = heard_[from] > round;
     if (served_) return absl::OkStatus();
     if (said == Rounds::Said::kPassed) {
@@ -215,13 +213,13 @@ class Sgp final : public PushMethod {
       return absl::OkStatus();
     }
     rounds_.Ask(from, round);
-    mailbox().LookFurther(from);
+    inbox_->LookFurther(from);
     watch_.Missed(from, step_, 0, news, stats_);
     return absl::OkStatus();
   }
 
   // Whether the share may be let near the model; what is wrong with it is counted.
-  absl::StatusOr<bool> Sound(const Mailbox::Arrival& arrival) {
+  absl::StatusOr<bool> Sound(const Inbox::Arrival& arrival) {
     const PushNote& note = arrival.note;
     const bool sane = note.weight > 0 && note.weight < context_.size;
     const double sum = std::bit_cast<double>(note.number);
@@ -262,13 +260,13 @@ class Sgp final : public PushMethod {
     // In place of shares that were lost or refused there is our own model: a sum of weights that
     // shrank would let all later updates grow.
     weight_ += std::exchange(stand_in_, 0);
-    for (const Mailbox::Failure& failure : std::exchange(returned_, {})) {
+    for (const Outbox::Failure& failure : std::exchange(returned_, {})) {
       GG_RETURN_IF_ERROR(
           Add(failure.body->floats().subspan(0, failure.floats), failure.note.weight));
       GG_RETURN_IF_ERROR(context_.stream->Synchronize());  // the body goes
     }
     std::sort(waiting_.begin(), waiting_.end(),
-              [](const Mailbox::Arrival& a, const Mailbox::Arrival& b) {
+              [](const Inbox::Arrival& a, const Inbox::Arrival& b) {
                 return std::tie(a.note.step, a.from) < std::tie(b.note.step, b.from);
               });
     size_t taken = 0;
@@ -276,13 +274,13 @@ class Sgp final : public PushMethod {
       const absl::Time mixing = context_.clock->Now();
       GG_RETURN_IF_ERROR(TakeIn(waiting_[taken]));
       stats_.mixed += context_.clock->Now() - mixing;
-      GG_RETURN_IF_ERROR(mailbox().Release(waiting_[taken++]));
+      GG_RETURN_IF_ERROR(inbox_->Release(waiting_[taken++]));
     }
     waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<ptrdiff_t>(taken));
     return absl::OkStatus();
   }
 
-  absl::Status TakeIn(const Mailbox::Arrival& arrival) {
+  absl::Status TakeIn(const Inbox::Arrival& arrival) {
     if (DistanceDue()) {
       GG_ASSIGN_OR_RETURN(const double squared,
                           context_.device->SquaredDistance(
@@ -320,14 +318,14 @@ class Sgp final : public PushMethod {
   double weight_ = 1;   // of this replica in the sum of all
   bool served_ = true;  // what was waited for last has come
   absl::Time pushed_at_;
-  std::vector<double> pushed_;              // by rank: the sum of the weights pushed to it
-  std::vector<ShareLedger> came_;           // by rank: of those that it has pushed to us
-  std::vector<uint64_t> heard_;             // by rank: 1 + the latest round of its pushes
-  std::vector<Mailbox::Arrival> waiting_;   // shares to be taken in
-  std::vector<Mailbox::Failure> returned_;  // pushes to be taken back
-  double stand_in_ = 0;                     // weight of shares that have been lost
-  bool kept_ = false;                       // the last arrival lies in waiting_
-  bool closing_ = false;                    // what comes is taken in at once
+  std::vector<double> pushed_;             // by rank: the sum of the weights pushed to it
+  std::vector<ShareLedger> came_;          // by rank: of those that it has pushed to us
+  std::vector<uint64_t> heard_;            // by rank: 1 + the latest round of its pushes
+  std::vector<Inbox::Arrival> waiting_;    // shares to be taken in
+  std::vector<Outbox::Failure> returned_;  // pushes to be taken back
+  double stand_in_ = 0;                    // weight of shares that have been lost
+  bool kept_ = false;                      // the last arrival lies in waiting_
+  bool closing_ = false;                   // what comes is taken in at once
 };
 
 }  // namespace

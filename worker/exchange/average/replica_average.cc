@@ -2,7 +2,6 @@
 #include "worker/exchange/average/replica_average.h"
 
 #include <cmath>
-#include <utility>
 #include <vector>
 
 #include "core/status.h"
@@ -19,52 +18,36 @@ std::vector<Flat> ReplicaParts(ParamArena& arena) {
   return parts;
 }
 
-ReplicaAverage::ReplicaAverage(const ExchangeContext& context) : context_(context) {}
-
-absl::StatusOr<std::shared_ptr<RingState>> ReplicaAverage::Load(std::optional<double> share) {
-  auto state = std::make_shared<RingState>();
-  for (const Flat part : ReplicaParts(*context_.arena)) state->count += part.size();
-  if (share) ++state->count;
-  const std::shared_ptr<RingState> last = std::exchange(kept_, nullptr);
-  if (last != nullptr && last->count == state->count) {
-    state->values = std::move(last->values);
-    state->arrival = std::move(last->arrival);
-    GG_RETURN_IF_ERROR(context_.device->Fill(*context_.stream, 0, state->values->floats()));
-  } else {
-    GG_ASSIGN_OR_RETURN(state->values,
-                        context_.device->AllocateShared(state->count * sizeof(float)));
-    GG_ASSIGN_OR_RETURN(state->arrival,
-                        context_.device->AllocateShared(
-                            RingScratchFloats(state->count, context_.size) * sizeof(float)));
-  }
+absl::StatusOr<Flat> ReplicaAverage::Load(std::optional<double> share) {
+  size_t count = share ? 1 : 0;
+  for (const Flat part : ReplicaParts(*context_.arena)) count += part.size();
+  GG_ASSIGN_OR_RETURN(const Flat values, mean_.Prepare(*context_.device, *context_.group, count));
   size_t at = 0;
   for (const Flat part : ReplicaParts(*context_.arena)) {
     // The memory is zero: what is added to it is a copy, times the weight.
     GG_RETURN_IF_ERROR(context_.device->Axpby(*context_.stream, static_cast<float>(context_.weight),
-                                              part, 1,
-                                              state->values->floats().subspan(at, part.size())));
+                                              part, 1, values.subspan(at, part.size())));
     at += part.size();
   }
   const float a = static_cast<float>(share.value_or(1));
   if (share) {
-    const Flat weights = state->values->floats().subspan(0, context_.arena->size());
+    const Flat weights = values.subspan(0, context_.arena->size());
     GG_RETURN_IF_ERROR(context_.device->Axpby(*context_.stream, 0, weights, a, weights));
   }
   GG_RETURN_IF_ERROR(context_.stream->Synchronize());
   // Weighted as all of it. Only now: the device has been writing there.
-  if (share) state->values->floats()[at] = a * static_cast<float>(context_.weight);
-  return state;
+  if (share) values[at] = a * static_cast<float>(context_.weight);
+  return values;
 }
 
-absl::Status ReplicaAverage::Store(RingState& state, bool shared, double* distance) {
+absl::StatusOr<double> ReplicaAverage::Store(Flat average, bool shared) {
   if (shared) {
     // Both are divided by the number of workers. No share at all: not finite, and refused below.
-    const float scale = 1.0f / state.values->floats()[state.count - 1];
-    const Flat sum = state.values->floats().subspan(0, context_.arena->size());
+    const float scale = 1.0f / average.back();
+    const Flat sum = average.subspan(0, context_.arena->size());
     GG_RETURN_IF_ERROR(context_.device->Axpby(*context_.stream, 0, sum, scale, sum));
     GG_RETURN_IF_ERROR(context_.stream->Synchronize());
   }
-  const ConstFlat average = state.values->floats().subspan(0, state.count);
   const std::vector<Flat> live = ReplicaParts(*context_.arena);
   GG_RETURN_IF_ERROR(
       CheckMean(context_, average, std::vector<ConstFlat>(live.begin(), live.end()), "replicas"));
@@ -72,60 +55,41 @@ absl::Status ReplicaAverage::Store(RingState& state, bool shared, double* distan
   GG_ASSIGN_OR_RETURN(const double squared,
                       context_.device->SquaredDistance(*context_.stream, weights,
                                                        average.subspan(0, weights.size())));
-  *distance = std::sqrt(squared);
   size_t at = 0;
   for (const Flat part : live) {
     GG_RETURN_IF_ERROR(
         context_.device->Copy(*context_.stream, average.subspan(at, part.size()), part));
     at += part.size();
   }
-  return context_.stream->Synchronize();
+  GG_RETURN_IF_ERROR(context_.stream->Synchronize());
+  return std::sqrt(squared);
 }
 
-ReplicaAverage::Outcome ReplicaAverage::Average(uint64_t steps_done, absl::Time deadline,
-                                                std::optional<double> share, When when) {
-  Outcome outcome;
-  if (context_.size == 1) return outcome;
+absl::StatusOr<double> ReplicaAverage::Average(uint64_t steps_done, absl::Time deadline,
+                                               std::optional<double> share, When when,
+                                               BlockingMean::Outcome& outcome) {
+  if (context_.size == 1) return 0.0;
   const uint64_t first = when == When::kOpening
                              ? kOpeningAverage
                              : (when == When::kClosing ? kFirstClosing : 0) +
                                    steps_done * kCollectivesPerStep + kFirstReplicaAverage;
   number_ = first == first_ ? number_ + 1 : first;
   first_ = first;
-  auto state = Load(share);
-  if (!state.ok()) {
-    outcome.status = Annotate(state.status(), "average over the replicas");
-    return outcome;
-  }
-  {
-    MutexLock lock(&mu_);
-    MutexLock state_lock(&(*state)->monitor.mu);
-    (*state)->aborted = aborted_;
-    running_ = *state;
-  }
-  const RingOutcome ring = RingAverage(*context_.group, *context_.clock, number_, deadline, *state);
-  {
-    MutexLock lock(&mu_);
-    running_ = nullptr;
-  }
-  // After a failure the transport may still have the memory.
-  if (ring.status.ok() && when == When::kTraining) kept_ = *state;
-  outcome.missing = ring.missing;
-  outcome.messages_sent = ring.messages_sent;
-  outcome.bytes_sent = ring.bytes_sent;
-  outcome.messages_received = ring.messages_received;
-  outcome.bytes_received = ring.bytes_received;
-  outcome.status =
-      ring.status.ok() ? Store(**state, share.has_value(), &outcome.distance) : ring.status;
-  outcome.status = Annotate(outcome.status, "average over the replicas");
-  return outcome;
+  const absl::StatusOr<double> distance = [&]() -> absl::StatusOr<double> {
+    GG_ASSIGN_OR_RETURN(const Flat values, Load(share));
+    outcome = mean_.Run(*context_.clock, number_, deadline);
+    GG_RETURN_IF_ERROR(outcome.status);
+    return Store(values, share.has_value());
+  }();
+  if (when != When::kTraining) mean_.Release();
+  GG_RETURN_IF_ERROR(Annotate(distance.status(), "average over the replicas"));
+  return *distance;
 }
 
 absl::StatusOr<double> ReplicaAverage::Run(uint64_t steps_done, absl::Time deadline,
                                            std::optional<double> share, When when) {
-  const Outcome outcome = Average(steps_done, deadline, share, when);
-  GG_RETURN_IF_ERROR(outcome.status);
-  return outcome.distance;
+  BlockingMean::Outcome outcome;
+  return Average(steps_done, deadline, share, when, outcome);
 }
 
 bool ReplicaAverage::Due(uint64_t steps_done) const {
@@ -140,33 +104,21 @@ absl::Status ReplicaAverage::RunPeriodic(uint64_t steps_done, PartnerWatch& watc
     return absl::OkStatus();
   }
   const absl::Time start = context_.clock->Now();
-  const Outcome outcome = Average(steps_done, start + absl::Seconds(context_.spec.deadline_seconds),
-                                  share, When::kTraining);
+  const absl::Time deadline = start + absl::Seconds(context_.spec.deadline_seconds);
+  BlockingMean::Outcome outcome;
+  const absl::Status status =
+      Average(steps_done, deadline, share, When::kTraining, outcome).status();
+  const CollectiveTraffic& traffic = outcome.traffic;
   stats.waited += context_.clock->Now() - start;
-  stats.messages_sent += outcome.messages_sent;
-  stats.bytes_sent += outcome.bytes_sent;
+  stats.messages_sent += traffic.messages_sent;
+  stats.bytes_sent += traffic.bytes_sent;
   const Rank right = (context_.rank + 1) % context_.size;
   const Rank left = (context_.rank + context_.size - 1) % context_.size;
-  CountTraffic(context_, "sent", right, outcome.messages_sent, outcome.bytes_sent);
-  CountTraffic(context_, "received", left, outcome.messages_received, outcome.bytes_received);
+  CountTraffic(context_, "sent", right, traffic.messages_sent, traffic.bytes_sent);
+  CountTraffic(context_, "received", left, traffic.messages_received, traffic.bytes_received);
   GG_RETURN_IF_ERROR(aborted());
-  if (!outcome.status.ok()) watch.AverageFailed(outcome.missing, steps_done - 1, outcome.status);
+  if (!status.ok()) watch.AverageFailed(outcome.missing, steps_done - 1, status);
   return absl::OkStatus();
-}
-
-absl::Status ReplicaAverage::aborted() {
-  MutexLock lock(&mu_);
-  return aborted_;
-}
-
-void ReplicaAverage::Abort(absl::Status why) {
-  MutexLock lock(&mu_);
-  if (!aborted_.ok() || why.ok()) return;
-  aborted_ = why;
-  if (running_ == nullptr) return;
-  MutexLock state_lock(&running_->monitor.mu);
-  running_->aborted = std::move(why);
-  running_->monitor.changed.NotifyAll();
 }
 
 }  // namespace gg

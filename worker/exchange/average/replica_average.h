@@ -10,15 +10,13 @@
 #define GOSSIPGRAD_WORKER_EXCHANGE_AVERAGE_REPLICA_AVERAGE_H_
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "core/sync.h"
-#include "worker/exchange/average/ring_average.h"
+#include "worker/collective/blocking_mean.h"
 #include "worker/exchange/exchange.h"
 #include "worker/exchange/health/partner_watch.h"
 
@@ -30,7 +28,7 @@ std::vector<Flat> ReplicaParts(ParamArena& arena);
 class ReplicaAverage {
  public:
   // Keeps pointers of `context`, which must outlive this.
-  explicit ReplicaAverage(const ExchangeContext& context);
+  explicit ReplicaAverage(const ExchangeContext& context) : context_(context) {}
 
   // All workers average after the same steps, or the same rounds of a method whose workers keep pace
   // by rounds: `steps_done` is part of the collective's number. kClosing: nothing else is averaged
@@ -52,29 +50,22 @@ class ReplicaAverage {
                            std::optional<double> share = std::nullopt);
 
   // From any thread: ends the average under way and those to come.
-  void Abort(absl::Status why);
-  absl::Status aborted();
+  void Abort(const absl::Status& why) { mean_.Abort(why); }
+  absl::Status aborted() { return mean_.aborted(); }
 
  private:
-  struct Outcome {
-    absl::Status status;
-    double distance = 0;
-    Rank missing = -1;  // whom a failure points at
-    uint64_t messages_sent = 0, messages_received = 0;
-    uint64_t bytes_sent = 0, bytes_received = 0;
-  };
-  Outcome Average(uint64_t steps_done, absl::Time deadline, std::optional<double> share, When when);
-  absl::StatusOr<std::shared_ptr<RingState>> Load(std::optional<double> share);
-  absl::Status Store(RingState& state, bool shared, double* distance);
+  // As Run; `outcome` is that of the collective.
+  absl::StatusOr<double> Average(uint64_t steps_done, absl::Time deadline,
+                                 std::optional<double> share, When when,
+                                 BlockingMean::Outcome& outcome);
+  // The replica's parts one behind the other, then its share.
+  absl::StatusOr<Flat> Load(std::optional<double> share);
+  absl::StatusOr<double> Store(Flat average, bool shared);
 
   const ExchangeContext& context_;
   uint64_t first_ = ~uint64_t{0};  // number of the first average after the same step
   uint64_t number_ = 0;            // of the last
-  // Of the last average, for the next: fresh pages are slow, and freeing pinned ones waits for the whole GPU.
-  std::shared_ptr<RingState> kept_;
-  Mutex mu_;
-  absl::Status aborted_ ABSL_GUARDED_BY(mu_);
-  std::shared_ptr<RingState> running_ ABSL_GUARDED_BY(mu_);
+  BlockingMean mean_;
 };
 
 }  // namespace gg

@@ -36,8 +36,8 @@ void Rounds::Begin(uint64_t step) {
     if (taken > 1 && late_steps_ == kHabit) late_steps_ = 2 * kHabit;
     pace_ = std::max(taken, pace_ - 1);
   }
-  watch_.SetLate(late_by_habit());
-  notes_->SetLate(late_by_habit(), Done());
+  watch_.SetLate(persistent_straggler());
+  notes_->SetLate(persistent_straggler(), Done());
   const std::vector<Rank> told_aside = notes_->StepIn(Done());
   for (const RoundNote& note : notes) {
     watch_.Alive(note.from);
@@ -58,8 +58,8 @@ void Rounds::TellPassed(Rank partner) {
   if (partner >= 0 && watch_.adaptive()) notes_->Tell(partner, Done(), RoundNote::kAnswer);
 }
 
-uint64_t Rounds::LeaveOutSteps(uint64_t at_most, bool others_wait) {
-  if (!late_by_habit()) return 0;
+uint64_t Rounds::SkipSteps(uint64_t at_most, bool others_wait) {
+  if (!persistent_straggler()) return 0;
   // In step with the others it would begin this one now.
   const uint64_t due = NextRound() - std::min(NextRound(), left_out_when_met_);
   uint64_t steps = std::min(at_most, due - std::min(due, step_ + 1));
@@ -73,7 +73,7 @@ uint64_t Rounds::LeaveOutSteps(uint64_t at_most, bool others_wait) {
 
 uint64_t Rounds::DoneForAverage(int64_t every) {
   const uint64_t done = now_ + 1;
-  if (every <= 0 || !late_by_habit()) return done;
+  if (every <= 0 || !persistent_straggler()) return done;
   const auto between = static_cast<uint64_t>(every);
   const uint64_t next = std::max(done, NextRound() - 1);
   const uint64_t average = (next + between - 1) / between * between;
@@ -83,20 +83,20 @@ uint64_t Rounds::DoneForAverage(int64_t every) {
   return average;
 }
 
-void Rounds::StandAside() {
+void Rounds::MarkIdle() {
   together_ = true;
   // One that joins the others late is asked before its first step.
   if (!begun_) notes_->Listen();
-  notes_->StandAside(Place(now_), /*announce=*/false);
+  notes_->MarkIdle(Place(now_), /*announce=*/false);
 }
 
 void Rounds::AllMet() {
   met_at_ = step_ + 1;
   left_out_when_met_ = left_out_;
-  notes_->StandAside(Place(now_), /*announce=*/true);
+  notes_->MarkIdle(Place(now_), /*announce=*/true);
 }
 
-void Rounds::GoAlone() {
+void Rounds::StopWaiting() {
   alone_ = true;
   notes_->Wake();
 }

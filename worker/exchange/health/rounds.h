@@ -9,7 +9,7 @@
 // stop has cost is made good by steps at full speed; such a worker leaves steps out instead, as many as it takes to be where the others
 // are at the end of an epoch and of the run, and goes early to averages of all, which others would have to wait for it in.
 //
-// Thread-safety: thread-compatible, except GoAlone.
+// Thread-safety: thread-compatible, except StopWaiting.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_HEALTH_ROUNDS_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_HEALTH_ROUNDS_H_
 
@@ -23,17 +23,18 @@
 #include "absl/time/time.h"
 #include "core/metrics/sink.h"
 #include "core/schedule/schedule.h"
+#include "worker/exchange/exchange.h"
 #include "worker/exchange/health/partner_watch.h"
 #include "worker/exchange/messaging/round_notes.h"
 
 namespace gg {
 
-class Rounds {
+class Rounds final : public StragglerControl {
  public:
   // `group` and `watch` must outlive the use of this.
   Rounds(PeerGroup& group, int size, PartnerWatch& watch)
       : notes_(RoundNotes::Create(group, size)), watch_(watch) {}
-  ~Rounds() { notes_->Close(); }
+  ~Rounds() override { notes_->Close(); }
 
   // Answers who asks where we are, and finds the round of this step.
   void Begin(uint64_t step);
@@ -45,24 +46,18 @@ class Rounds {
   // The first round that Begin has passed over; now() where it has not.
   uint64_t first_passed() const { return first_passed_; }
 
-  // As ExchangeStrategy::late_by_habit, BeginLate and LeaveOutSteps.
-  bool late_by_habit() const { return watch_.adaptive() && late_steps_ >= kHabit; }
-  void BeginLate() { late_steps_ = 2 * kHabit; }
-  uint64_t LeaveOutSteps(uint64_t at_most, bool others_wait);
+  void MarkIdle() override;
+  void AllMet() override;
+  void StopWaiting() override;  // ends the waits of Await
+  bool persistent_straggler() const override { return watch_.adaptive() && late_steps_ >= kHabit; }
+  void BeginAsStraggler() override { late_steps_ = 2 * kHabit; }
+  uint64_t SkipSteps(uint64_t at_most, bool others_wait) override;
+  uint64_t skipped_rounds() const override { return left_out_; }
+  void SkipRounds(uint64_t at_least) override { left_out_ = std::max(left_out_, at_least); }
+
   // How many rounds will have been done after the present one, when it comes to the average of every `every` rounds (0 = never): for a
   // worker that is late by habit, those before the next average, if that comes within its next step. The others then find it there.
   uint64_t DoneForAverage(int64_t every);
-  // As ExchangeStrategy::rounds_left_out and LeaveOutRounds.
-  uint64_t left_out() const { return left_out_; }
-  void LeaveOut(uint64_t at_least) { left_out_ = std::max(left_out_, at_least); }
-
-  // As ExchangeStrategy::StandAside: the present round is over, and no other is taken part in until
-  // Begin.
-  void StandAside();
-  // As ExchangeStrategy::AllMet.
-  void AllMet();
-  // As ExchangeStrategy::GoAlone: waits of Await end.
-  void GoAlone();
   bool alone() const { return alone_; }
   // As RoundNotes: lets waits of Await look at `enough` again.
   void OnNews(std::function<void()> wake) { notes_->OnNews(std::move(wake)); }

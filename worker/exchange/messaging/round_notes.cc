@@ -88,7 +88,7 @@ void RoundNotes::Listen() {
   }
 }
 
-void RoundNotes::StandAside(RoundPlace done, bool announce) {
+void RoundNotes::MarkIdle(RoundPlace done, bool announce) {
   std::vector<Rank> concerned;
   std::vector<std::pair<Rank, uint64_t>> asked;  // with the round that the question carries
   {

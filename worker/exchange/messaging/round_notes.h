@@ -84,7 +84,7 @@ class RoundNotes : public std::enable_shared_from_this<RoundNotes> {
   std::vector<Rank> StepIn(RoundPlace done);
   // The round is over: all questions are answered at once with kAside, those too that nobody has
   // taken yet. With `announce` those who stand aside as well are told in any case.
-  void StandAside(RoundPlace done, bool announce);
+  void MarkIdle(RoundPlace done, bool announce);
 
   // What the peer has said since Forget: that it stands aside after a round before `round`, or has
   // passed `round`.

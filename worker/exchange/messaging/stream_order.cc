@@ -41,19 +41,10 @@ class StreamOrder final : public ExchangeStrategy {
     return Between([&] { return inner_->Settle(); });
   }
   ConstFlat Model() override { return inner_->Model(); }
-  void StandAside() override { inner_->StandAside(); }
-  void AllMet() override { inner_->AllMet(); }
-  void GoAlone() override { inner_->GoAlone(); }
   absl::StatusOr<double> AverageReplicas(absl::Time deadline) override {
     return Between([&] { return inner_->AverageReplicas(deadline); });
   }
-  uint64_t rounds_left_out() const override { return inner_->rounds_left_out(); }
-  void LeaveOutRounds(uint64_t at_least) override { inner_->LeaveOutRounds(at_least); }
-  bool late_by_habit() const override { return inner_->late_by_habit(); }
-  void BeginLate() override { inner_->BeginLate(); }
-  uint64_t LeaveOutSteps(uint64_t at_most, bool others_wait) override {
-    return inner_->LeaveOutSteps(at_most, others_wait);
-  }
+  StragglerControl& stragglers() override { return inner_->stragglers(); }
   void Abort(absl::Status why) override { inner_->Abort(std::move(why)); }
 
  private:

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Abort and GoAlone from another thread end the waits of the training thread, on real threads and the real clock.
+// Abort and StopWaiting from another thread end the waits of the training thread, on real threads and the real clock.
 #include <thread>
 
 #include "gtest/gtest.h"
@@ -46,7 +46,7 @@ TEST_P(Abort, EndsTheFinalAverage) {
 }
 
 TEST_P(Abort, AloneAWorkerEndsItsStepsWithoutThePartner) {
-  std::thread other([&] { exchange().GoAlone(); });
+  std::thread other([&] { exchange().stragglers().StopWaiting(); });
   for (uint64_t step = 0; step < 3; ++step) {
     const auto stats = cluster_->worker(0).Step(step);
     ASSERT_TRUE(stats.ok()) << stats.status();
@@ -55,14 +55,14 @@ TEST_P(Abort, AloneAWorkerEndsItsStepsWithoutThePartner) {
   other.join();
 }
 
-TEST(GoAlone, EndsTheWaitsOfEveryMethodWithPartners) {
+TEST(StopWaiting, EndsTheWaitsOfEveryMethodWithPartners) {
   for (const char* method : {"d-psgd", "sgp", "gosgd", "ad-psgd", "easgd"}) {
     SCOPED_TRACE(method);
     ExchangeSpec spec = SimSpec("weights", "none");
     spec.algorithm = method;
     spec.deadline_seconds = 3600;
     ThreadCluster cluster(SimModel(), spec, 2);
-    std::thread other([&] { cluster.worker(0).exchange().GoAlone(); });
+    std::thread other([&] { cluster.worker(0).exchange().stragglers().StopWaiting(); });
     for (uint64_t step = 0; step < 3; ++step) {
       const auto stats = cluster.worker(0).Step(step);
       ASSERT_TRUE(stats.ok()) << stats.status();

@@ -8,60 +8,70 @@
 #include "gtest/gtest.h"
 #include "kernels/reference/reference_device.h"
 #include "tests/support/sim_cluster.h"
-#include "worker/exchange/average/ring_average.h"
+#include "worker/collective/blocking_mean.h"
 
 namespace gg {
 namespace {
 
-// RingAverage of `count` floats over `size` workers; worker r contributes r + i.
+using RingOutcome = BlockingMean::Outcome;
+
+float RingInput(Rank rank, size_t i) {
+  return 1.0f / static_cast<float>(3 + 7 * rank + i);
+}
+
+// The mean of `count` floats over `size` workers, by rank; empty where it failed.
 std::vector<std::vector<float>> Ring(int size, size_t count, SimNetwork& network, SimClock& clock,
                                      std::vector<RingOutcome>* outcomes) {
   const auto device = MakeReferenceDevice();
   std::vector<std::unique_ptr<PeerGroup>> groups;
-  std::vector<std::shared_ptr<RingState>> states;
+  std::vector<std::vector<float>> results(size);
   std::vector<std::function<void()>> bodies;
   outcomes->assign(size, RingOutcome());
   for (Rank r = 0; r < size; ++r) {
     groups.push_back(network.Join(r));
-    auto state = std::make_shared<RingState>();
-    state->count = count;
-    state->values = device->Allocate(count * sizeof(float)).value();
-    state->arrival = device->Allocate(RingScratchFloats(count, size) * sizeof(float)).value();
-    for (size_t i = 0; i < count; ++i) {
-      state->values->floats()[i] = static_cast<float>(r) + static_cast<float>(i);
-    }
-    states.push_back(state);
     bodies.push_back([&, r] {
-      (*outcomes)[r] = RingAverage(*groups[r], clock, 7, clock.Now() + absl::Seconds(5), states[r]);
+      BlockingMean mean;
+      const Flat values = mean.Prepare(*device, *groups[r], count).value();
+      for (size_t i = 0; i < count; ++i) values[i] = RingInput(r, i);
+      (*outcomes)[r] = mean.Run(clock, 7, clock.Now() + absl::Seconds(5));
+      if ((*outcomes)[r].status.ok()) results[r].assign(values.begin(), values.end());
     });
   }
   EXPECT_TRUE(clock.Run(std::move(bodies)).ok());
-  std::vector<std::vector<float>> values;
-  for (const auto& state : states) {
-    const Flat floats = state->values->floats().subspan(0, count);
-    values.emplace_back(floats.begin(), floats.end());
-  }
-  groups.clear();
-  return values;
+  return results;
 }
 
+// Workers of different releases average together, so tags, chunks and the order of sums are fixed.
 TEST(RingAverage, ServesAnyNumberOfWorkersAndFloats) {
   for (int size = 2; size <= 9; ++size) {
     for (const size_t count : {1u, 2u, 3u, 7u, 64u, 101u}) {
       SimClock clock;
       SimNetwork network(clock, size, {.max_delay = absl::Milliseconds(5)});
-      std::vector<RingOutcome> outcomes;
-      const auto values = Ring(size, count, network, clock, &outcomes);
-      for (Rank r = 0; r < size; ++r) {
-        ASSERT_TRUE(outcomes[r].status.ok()) << outcomes[r].status;
-        EXPECT_EQ(values[r], values[0]) << "not the same bits";
-        EXPECT_EQ(outcomes[r].messages_sent, 2u * (size - 1));
-        for (size_t i = 0; i < count; ++i) {
-          EXPECT_NEAR(values[r][i], (size - 1) / 2.0 + static_cast<double>(i), 1e-5);
+      std::vector<uint32_t> sent(size);
+      network.fate = [&](Rank from, Rank to, const Tag& tag) {
+        EXPECT_EQ(to, (from + 1) % size);
+        EXPECT_TRUE(tag == (Tag{Channel::kCollective, 7, sent[from]++}));
+        return SimFate();
+      };
+      std::vector<float> expected;
+      for (Rank chunk = 0; chunk < size; ++chunk) {
+        for (size_t i = count * chunk / size; i < count * (chunk + 1) / size; ++i) {
+          float sum = 0;
+          for (int k = 0; k < size; ++k) sum += RingInput((chunk + k) % size, i);
+          expected.push_back(sum / static_cast<float>(size));
         }
       }
+      std::vector<RingOutcome> outcomes;
+      const auto values = Ring(size, count, network, clock, &outcomes);
       uint64_t bytes = 0;
-      for (const RingOutcome& outcome : outcomes) bytes += outcome.bytes_sent;
+      for (Rank r = 0; r < size; ++r) {
+        ASSERT_TRUE(outcomes[r].status.ok()) << outcomes[r].status;
+        EXPECT_EQ(values[r], expected);
+        EXPECT_EQ(sent[r], 2u * (size - 1));
+        EXPECT_EQ(outcomes[r].traffic.messages_sent, sent[r]);
+        EXPECT_EQ(outcomes[r].traffic.messages_received, sent[r]);
+        bytes += outcomes[r].traffic.bytes_sent;
+      }
       EXPECT_EQ(bytes, 2 * (size - 1) * count * sizeof(float));
     }
   }

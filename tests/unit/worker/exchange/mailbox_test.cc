@@ -28,8 +28,8 @@ class MailboxSim {
       devices_.push_back(MakeReferenceDevice());
       streams_.push_back(devices_.back()->MakeStream().value());
       groups_.push_back(network_.Join(r));
-      boxes_.push_back(
-          Mailbox::Create(*devices_[r], *streams_[r], *groups_[r], clock_, size, kFloats, pool));
+      boxes_.push_back({std::make_shared<Mailbox>(*devices_[r], *streams_[r], *groups_[r], clock_,
+                                                  size, kFloats, pool)});
       bodies_[r] = [] {};
     }
   }
@@ -37,7 +37,7 @@ class MailboxSim {
 
   SimClock& clock() { return clock_; }
   SimNetwork& network() { return network_; }
-  Mailbox& box(Rank rank) { return *boxes_[rank]; }
+  MailEnds& box(Rank rank) { return boxes_[rank]; }
   void On(Rank rank, std::function<void()> body) { bodies_[rank] = std::move(body); }
   void Run() { ASSERT_TRUE(clock_.Run(bodies_).ok()); }
   // Takes what comes until `count` have come or nothing has for a second.
@@ -46,7 +46,7 @@ class MailboxSim {
     while (all.size() < count) {
       for (const std::string& value : TakeValues(box(rank))) all.push_back(value);
       if (all.size() >= count) break;
-      if (!box(rank).Await(clock_.Now() + absl::Seconds(1)).ok()) break;
+      if (!box(rank).mailbox->Await(clock_.Now() + absl::Seconds(1)).ok()) break;
     }
     return all;
   }
@@ -57,7 +57,7 @@ class MailboxSim {
   std::vector<std::unique_ptr<Device>> devices_;
   std::vector<std::unique_ptr<Stream>> streams_;
   std::vector<std::unique_ptr<PeerGroup>> groups_;
-  std::vector<std::shared_ptr<Mailbox>> boxes_;
+  std::vector<MailEnds> boxes_;
   std::vector<std::function<void()>> bodies_;
 };
 
@@ -75,8 +75,8 @@ TEST(Mailbox, PushesComeWholeAndInOrder) {
     sim.On(1, [&] { got = sim.Collect(1, 20); });
     sim.Run();
     EXPECT_EQ(got, sent);
-    EXPECT_EQ(sim.box(0).UnderWay(), 0);
-    EXPECT_TRUE(sim.box(0).TakeFailures().empty());
+    EXPECT_EQ(sim.box(0).out->UnderWay(1), 0);
+    EXPECT_TRUE(sim.box(0).out->TakeFailures().empty());
   }
 }
 
@@ -119,13 +119,13 @@ TEST(Mailbox, AFullPoolOfReceiversDelaysAndLosesNothing) {
     }
     sim.On(0, [&] {
       for (int i = 0; i < 200; ++i) {
-        const auto arrivals = sim.box(0).Take();
+        const auto arrivals = sim.box(0).in->Take();
         sim.clock().Compute(absl::Milliseconds(1));  // they stay valid
         most = std::max(most, arrivals.size());
         for (const auto& arrival : arrivals) {
           ASSERT_TRUE(arrival.status.ok()) << arrival.status;
           ++got[std::to_string(static_cast<int>(arrival.body[0]))];
-          ASSERT_TRUE(sim.box(0).Release(arrival).ok());
+          ASSERT_TRUE(sim.box(0).in->Release(arrival).ok());
         }
       }
     });
@@ -193,26 +193,26 @@ TEST(Mailbox, ABodyIsNotOvertakenByWhatCameBeforeItWasAskedFor) {
         sim.clock().Compute(absl::Milliseconds(1));
     }
     for (int i = 0; i < 6; ++i) {
-      sim.box(0).Push(1, {.kind = 2});
+      sim.box(0).out->Push(1, {.kind = 2});
       sim.clock().Compute(absl::Milliseconds(2));
     }
   });
   sim.On(1, [&] {
     // Two bodies are kept, so that the others cannot be asked for; notes alone come meanwhile.
-    std::vector<Mailbox::Arrival> kept;
+    std::vector<Inbox::Arrival> kept;
     for (int i = 0; i < 30; ++i) {
       sim.clock().Compute(absl::Milliseconds(2));
-      for (const Mailbox::Arrival& arrival : sim.box(1).Take()) {
+      for (const Inbox::Arrival& arrival : sim.box(1).in->Take()) {
         if (arrival.note.kind == 1) {
           kept.push_back(arrival);
         } else {
-          ASSERT_TRUE(sim.box(1).Release(arrival).ok());
+          ASSERT_TRUE(sim.box(1).in->Release(arrival).ok());
         }
       }
     }
     EXPECT_EQ(kept.size(), 2u);
-    for (const Mailbox::Arrival& arrival : kept) ASSERT_TRUE(sim.box(1).Release(arrival).ok());
-    sim.box(1).Take();
+    for (const Inbox::Arrival& arrival : kept) ASSERT_TRUE(sim.box(1).in->Release(arrival).ok());
+    sim.box(1).in->Take();
     got = sim.Collect(1, 2);
   });
   sim.Run();
@@ -221,7 +221,7 @@ TEST(Mailbox, ABodyIsNotOvertakenByWhatCameBeforeItWasAskedFor) {
 
 TEST(Mailbox, TheLossOfAPeerEndsItsPushesAndNoOthers) {
   MailboxSim sim(3, {.rendezvous = true});
-  std::vector<Mailbox::Failure> failures;
+  std::vector<Outbox::Failure> failures;
   Strings got;
   sim.On(0, [&] {
     // Two lie with the receiver, two are still to be taken when it dies; the note alone is there.
@@ -229,19 +229,20 @@ TEST(Mailbox, TheLossOfAPeerEndsItsPushesAndNoOthers) {
       EXPECT_TRUE(Push(sim.box(0), 1, static_cast<float>(i)));
       sim.clock().Compute(absl::Milliseconds(10));
     }
-    EXPECT_TRUE(sim.box(0).Push(1, {.kind = 2}));
+    EXPECT_TRUE(sim.box(0).out->Push(1, {.kind = 2}));
     while (failures.size() < 2) {
-      sim.box(0).Take();
-      ASSERT_TRUE(sim.box(0).Await(sim.clock().Now() + absl::Seconds(5)).ok());
-      for (auto& failure : sim.box(0).TakeFailures()) failures.push_back(std::move(failure));
+      sim.box(0).in->Take();
+      ASSERT_TRUE(sim.box(0).mailbox->Await(sim.clock().Now() + absl::Seconds(5)).ok());
+      for (auto& failure : sim.box(0).out->TakeFailures()) failures.push_back(std::move(failure));
     }
-    sim.box(0).Take();
-    EXPECT_FALSE(sim.box(0).Reachable(1));
-    EXPECT_TRUE(sim.box(0).Reachable(2));
+    sim.box(0).in->Take();
+    EXPECT_FALSE(sim.box(0).in->Reachable(1));
+    EXPECT_TRUE(sim.box(0).in->Reachable(2));
     EXPECT_TRUE(Push(sim.box(0), 2, 7));
     sim.clock().Compute(absl::Milliseconds(50));
-    sim.box(0).Take();
-    EXPECT_TRUE(absl::IsDeadlineExceeded(sim.box(0).Await(sim.clock().Now() + absl::Seconds(1))))
+    sim.box(0).in->Take();
+    EXPECT_TRUE(
+        absl::IsDeadlineExceeded(sim.box(0).mailbox->Await(sim.clock().Now() + absl::Seconds(1))))
         << "that a lost peer is still lost is no news";
   });
   sim.On(2, [&] { got = sim.Collect(2, 1); });
@@ -258,18 +259,19 @@ TEST(Mailbox, TheLossOfAPeerEndsItsPushesAndNoOthers) {
     weights += static_cast<float>(failure.note.weight);
   }
   EXPECT_EQ(weights, 3.5f);
-  EXPECT_EQ(sim.box(0).UnderWay(), 0);
+  EXPECT_EQ(sim.box(0).out->UnderWay(1) + sim.box(0).out->UnderWay(2), 0);
 }
 
 TEST(Mailbox, AbortWakesWhoWaits) {
   MailboxSim sim(2, {});
   sim.On(0, [&] {
-    sim.box(0).Take();
-    EXPECT_TRUE(absl::IsAborted(sim.box(0).Await(absl::InfiniteFuture())));
-    const auto body = sim.box(0).Outgoing(1);
+    sim.box(0).in->Take();
+    EXPECT_TRUE(absl::IsAborted(sim.box(0).mailbox->Await(absl::InfiniteFuture())));
+    const auto body = sim.box(0).out->Outgoing(1);
     EXPECT_TRUE(body.ok() && body->empty());
   });
-  sim.clock().After(absl::Seconds(1), [&] { sim.box(0).Abort(absl::AbortedError("stop")); });
+  sim.clock().After(absl::Seconds(1),
+                    [&] { sim.box(0).mailbox->Abort(absl::AbortedError("stop")); });
   sim.Run();
 }
 
@@ -277,13 +279,13 @@ TEST(Mailbox, ManyThreadsLoseNoPush) {
   constexpr int kSize = 4, kPushes = 300;
   std::vector<std::unique_ptr<Device>> devices;
   std::vector<std::unique_ptr<Stream>> streams;
-  std::vector<std::shared_ptr<Mailbox>> boxes;
+  std::vector<MailEnds> boxes;
   InprocPeers peers(kSize);  // goes first
   for (Rank r = 0; r < kSize; ++r) {
     devices.push_back(MakeReferenceDevice());
     streams.push_back(devices.back()->MakeStream().value());
-    boxes.push_back(
-        Mailbox::Create(*devices[r], *streams[r], peers.group(r), RealClock(), kSize, kFloats));
+    boxes.push_back({std::make_shared<Mailbox>(*devices[r], *streams[r], peers.group(r),
+                                               RealClock(), kSize, kFloats)});
   }
   std::array<std::map<std::string, int>, kSize> got;
   peers.Run([&](Rank r) {
@@ -293,14 +295,14 @@ TEST(Mailbox, ManyThreadsLoseNoPush) {
       // Round robin, so that everybody gets as many as it sends.
       const Rank to = (r + 1 + pushed % (kSize - 1)) % kSize;
       const bool more =
-          pushed < kPushes && Push(*boxes[r], to, static_cast<float>(1000 * r + pushed));
+          pushed < kPushes && Push(boxes[r], to, static_cast<float>(1000 * r + pushed));
       if (more) ++pushed;
-      for (const std::string& value : TakeValues(*boxes[r])) {
+      for (const std::string& value : TakeValues(boxes[r])) {
         ++got[r][value];
         ++taken;
       }
       if (more || (pushed == kPushes && taken == kPushes)) continue;
-      ASSERT_TRUE(boxes[r]->Await(RealClock().Now() + absl::Seconds(60)).ok());
+      ASSERT_TRUE(boxes[r].mailbox->Await(RealClock().Now() + absl::Seconds(60)).ok());
     }
   });
   for (Rank r = 0; r < kSize; ++r) {

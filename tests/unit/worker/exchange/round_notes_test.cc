@@ -62,7 +62,7 @@ TEST_F(RoundNotesTest, SeveralNotesOfOnePeerAreTheLatestRoundAndWhetherAnybodyAs
 }
 
 TEST_F(RoundNotesTest, WhoStandsAsideAnswersWithoutLookingHoweverOftenItIsAsked) {
-  b_->StandAside({.round = 5}, false);
+  b_->MarkIdle({.round = 5}, false);
   int woken = 0;
   a_->OnNews([&] { ++woken; });
   for (int i = 1; i <= 3 * RoundNotes::kWindow; ++i) {
@@ -94,7 +94,7 @@ TEST(RoundNotes, WhoHasTakenNothingYetAnswersOnceItListens) {
   const std::shared_ptr<RoundNotes> newcomer = RoundNotes::Create(*late, 2);
   member->Take();
   newcomer->Listen();
-  newcomer->StandAside({}, false);
+  newcomer->MarkIdle({}, false);
   member->Tell(1, {.round = 20}, RoundNote::kQuestion);
   ASSERT_TRUE(clock.Run({}).ok());
   EXPECT_EQ(member->AboutRound(1, 21), Said::kAside);
@@ -107,13 +107,13 @@ TEST(RoundNotes, WhoHasTakenNothingYetAnswersOnceItListens) {
 TEST_F(RoundNotesTest, AQuestionThatCameBeforeItStoodAsideIsAnsweredThen) {
   a_->Tell(1, {.round = 20}, RoundNote::kQuestion);
   Pass();
-  b_->StandAside({.round = 5}, false);
+  b_->MarkIdle({.round = 5}, false);
   Pass();
   EXPECT_EQ(a_->AboutRound(1, 6), Said::kAside);
 }
 
 TEST_F(RoundNotesTest, ALaterNoteSaysThatItIsBack) {
-  b_->StandAside({.round = 5}, false);
+  b_->MarkIdle({.round = 5}, false);
   a_->Tell(1, {.round = 20}, RoundNote::kQuestion);
   Pass();
   b_->StepIn({.round = 5});
@@ -126,7 +126,7 @@ TEST_F(RoundNotesTest, ALaterNoteSaysThatItIsBack) {
 }
 
 TEST_F(RoundNotesTest, WhoHasSteppedInAnswersNothingByItself) {
-  b_->StandAside({.round = 5}, false);
+  b_->MarkIdle({.round = 5}, false);
   b_->StepIn({.round = 5});
   a_->Tell(1, {.round = 20}, RoundNote::kQuestion);
   Pass();
@@ -149,12 +149,12 @@ TEST_F(RoundNotesTest,
 }
 
 TEST_F(RoundNotesTest, WhoStandsAsideAnnouncesItToThoseWhoDo) {
-  b_->StandAside({.round = 5}, true);
+  b_->MarkIdle({.round = 5}, true);
   Pass();
   EXPECT_TRUE(a_->Take().empty()) << "nobody is concerned";
   a_->Tell(1, {.round = 20}, RoundNote::kQuestion);
   Pass();
-  a_->StandAside({.round = 21, .met_at = 19, .left_out = 3}, true);
+  a_->MarkIdle({.round = 21, .met_at = 19, .left_out = 3}, true);
   Pass();
   const auto notes = b_->Take();
   ASSERT_EQ(notes.size(), 1u);
@@ -185,7 +185,7 @@ TEST_F(RoundNotesTest, NonsenseIsNotHeard) {
       {RoundNote::kAside + 1, 3, 0, 0},  // no kind
       {~uint64_t{0}, ~uint64_t{0}, ~uint64_t{0}, ~uint64_t{0}},
   }};
-  b_->StandAside({.round = 5}, false);
+  b_->MarkIdle({.round = 5}, false);
   for (uint64_t i = 0; i < nonsense.size(); ++i) {
     const ConstBytes bytes(reinterpret_cast<const uint8_t*>(nonsense[i].data()), 32);
     group_a_->Send(1, {Channel::kExchange, RoundNotes::kFirst + i, 0}, bytes,

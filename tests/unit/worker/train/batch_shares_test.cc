@@ -9,6 +9,7 @@
 
 #include "tests/support/fake_clock.h"
 #include "tests/support/inproc_peers.h"
+#include "worker/engine/speed.h"
 
 namespace gg {
 namespace {

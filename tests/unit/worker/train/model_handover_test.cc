@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <limits>
 #include <map>
 #include <memory>
@@ -14,6 +15,7 @@
 #include "kernels/reference/reference_device.h"
 #include "tests/support/inproc_peers.h"
 #include "tests/support/sim_network.h"
+#include "worker/elastic/view_entry.h"
 #include "worker/exchange/collective_numbers.h"
 
 namespace gg {
@@ -37,7 +39,8 @@ struct Replica {
       for (float& value : part) value = first++;
     }
   }
-  std::vector<float> Values() {
+  std::vector<Flat> parts() const { return ReplicaParts(*arena); }
+  std::vector<float> Values() const {
     std::vector<float> values;
     for (const Flat part : {arena->weights(), arena->state(0), arena->state(1), arena->buffers()}) {
       values.insert(values.end(), part.begin(), part.end());
@@ -50,8 +53,8 @@ struct Replica {
 };
 
 absl::Status Fetch(Replica& replica, PeerGroup& group, Rank from) {
-  ModelFetch fetch(*replica.device, *replica.stream, *replica.arena, group, RealClock());
-  return fetch.Run(from, kFetchPatience);
+  ModelFetch fetch(*replica.device, *replica.stream, group, RealClock());
+  return fetch.Run(from, kFetchPatience, replica.parts());
 }
 
 TEST(ModelHandover, NewcomersGetAllOfTheReplicaAsItWas) {
@@ -59,8 +62,9 @@ TEST(ModelHandover, NewcomersGetAllOfTheReplicaAsItWas) {
   Replica member(600000, 1), first(600000, -5), second(600000, -7);
   const std::vector<float> expected = member.Values();
   InprocPeers peers(3);
-  ASSERT_TRUE(
-      ModelOffer(peers.group(1)).Begin(*member.device, *member.stream, *member.arena, {0, 2}).ok());
+  ASSERT_TRUE(ModelOffer(peers.group(1))
+                  .Begin(*member.device, *member.stream, member.parts(), {0, 2})
+                  .ok());
   for (float& weight : member.arena->weights()) weight = 0;  // it trains on
   EXPECT_TRUE(Fetch(first, peers.group(0), 1).ok());
   EXPECT_TRUE(Fetch(second, peers.group(2), 1).ok());
@@ -76,7 +80,7 @@ TEST(ModelHandover, AnotherModelOrOneThatIsNotFiniteChangesNothing) {
     const std::vector<float> before = newcomer.Values();
     InprocPeers peers(2);
     ASSERT_TRUE(
-        ModelOffer(peers.group(0)).Begin(*member.device, *member.stream, *member.arena, {1}).ok());
+        ModelOffer(peers.group(0)).Begin(*member.device, *member.stream, member.parts(), {1}).ok());
     const absl::Status status = Fetch(newcomer, peers.group(1), 0);
     EXPECT_EQ(status.code(), absl::StatusCode::kDataLoss) << status;
     EXPECT_THAT(std::string(status.message()), ::testing::HasSubstr("rank 0 (w0)"));
@@ -106,12 +110,11 @@ TEST(ModelHandover, AMemberThatDiesMeanwhileIsNamed) {
 TEST(ModelHandover, EndsWithTheReasonOfAnAbortAndWhenNothingComes) {
   Replica newcomer(30, 1);
   InprocPeers peers(2);
-  ModelFetch fetch(*newcomer.device, *newcomer.stream, *newcomer.arena, peers.group(1),
-                   RealClock());
+  ModelFetch fetch(*newcomer.device, *newcomer.stream, peers.group(1), RealClock());
   fetch.Abort(absl::CancelledError("the job was stopped"));
-  EXPECT_TRUE(absl::IsCancelled(fetch.Run(0, kFetchPatience)));
-  ModelFetch late(*newcomer.device, *newcomer.stream, *newcomer.arena, peers.group(1), RealClock());
-  EXPECT_TRUE(absl::IsDeadlineExceeded(late.Run(0, absl::ZeroDuration())));
+  EXPECT_TRUE(absl::IsCancelled(fetch.Run(0, kFetchPatience, newcomer.parts())));
+  ModelFetch late(*newcomer.device, *newcomer.stream, peers.group(1), RealClock());
+  EXPECT_TRUE(absl::IsDeadlineExceeded(late.Run(0, absl::ZeroDuration(), newcomer.parts())));
   peers.Close();
 }
 
@@ -132,11 +135,12 @@ class HurtHandover : public ::testing::Test {
     network.on_recv_end = [&](Rank to, Rank, const Tag&, const absl::Status&) { ended += to == 0; };
     const std::unique_ptr<PeerGroup> giving = network.Join(0), taking = network.Join(1);
     ModelOffer offer(*giving);
-    EXPECT_TRUE(offer.Begin(*member_.device, *member_.stream, *member_.arena, {1}).ok());
+    EXPECT_TRUE(offer.Begin(*member_.device, *member_.stream, member_.parts(), {1}).ok());
     giving->Expire(Channel::kCollective, member_is_at_);
-    ModelFetch fetch(*newcomer_.device, *newcomer_.stream, *newcomer_.arena, *taking, clock);
+    ModelFetch fetch(*newcomer_.device, *newcomer_.stream, *taking, clock);
     absl::Status status;
-    EXPECT_TRUE(clock.Run({[&] { status = fetch.Run(0, kFetchPatience); }}).ok());
+    EXPECT_TRUE(
+        clock.Run({[&] { status = fetch.Run(0, kFetchPatience, newcomer_.parts()); }}).ok());
     EXPECT_EQ(ended, 3 * (kHandoverAttempts - 1) + 1) << "a Recv that is left holds the copy";
     return status;
   }
@@ -171,6 +175,135 @@ TEST_F(HurtHandover, LastingDamageIsNoFailureOfTheNewcomer) {
   EXPECT_EQ(newcomer_.Values(), before);
   EXPECT_EQ(sent_[1], kHandoverAttempts);
 }
+
+// Ranks 0 to 2 have the model; 3 and 4 join. The parameter: whether the entry averages.
+class ExtraStateHandover : public ::testing::TestWithParam<bool> {
+ protected:
+  static constexpr int kSize = 5, kMembers = 3;
+  struct Worker {
+    Replica replica{30, 1};
+    absl::StatusOr<std::string> state = "";
+    absl::Status set_result;
+    int gets = 0, sets = 0;
+    std::vector<float> arena_at_set;
+    absl::Status status;
+    absl::Duration took;
+  };
+
+  // Differs between members and between pieces.
+  static std::string StateOf(Rank rank, size_t bytes) {
+    std::string state(bytes, 0);
+    for (size_t i = 0; i < bytes; ++i) state[i] = static_cast<char>((i + rank) % 251);
+    return state;
+  }
+
+  void Enter(bool with_extra = true) {
+    Standing standing;
+    standing.has_model = {true, true, true, false, false};
+    standing.batches.assign(kSize, 8);
+    standing.from.assign(kSize, 0);
+    standing.learnt.resize(kSize);
+    standing.broken_off = GetParam();
+    std::vector<std::unique_ptr<PeerGroup>> groups;
+    std::vector<std::unique_ptr<ViewEntry>> entries;
+    std::vector<std::function<void()>> bodies;
+    for (Rank r = 0; r < kSize; ++r) {
+      Worker& w = workers_[r];
+      groups.push_back(network_.Join(r));
+      ExchangeContext context;
+      context.device = w.replica.device.get();
+      context.stream = w.replica.stream.get();
+      context.arena = w.replica.arena.get();
+      context.group = groups.back().get();
+      context.size = kSize;
+      context.rank = r;
+      context.clock = &clock_;
+      const auto get = [&w] {
+        ++w.gets;
+        return w.state;
+      };
+      const auto set = [&w](std::string state) {
+        ++w.sets;
+        w.state = std::move(state);
+        w.arena_at_set = w.replica.Values();
+        return w.set_result;
+      };
+      entries.push_back(std::make_unique<ViewEntry>(
+          std::move(context), standing, with_extra ? ExtraState{get, set} : ExtraState()));
+      bodies.emplace_back([&, r] {
+        workers_[r].status = entries[r]->Run();
+        workers_[r].took = clock_.elapsed();
+      });
+    }
+    ASSERT_TRUE(clock_.Run(std::move(bodies)).ok());
+  }
+
+  void ExpectDelivered() {
+    for (Rank r = 0; r < kSize; ++r) {
+      const Worker& w = workers_[r];
+      ASSERT_EQ(w.status, absl::OkStatus()) << r;
+      EXPECT_EQ(w.gets, r < kSize - kMembers ? 1 : 0) << r;
+      EXPECT_EQ(w.sets, r < kMembers ? 0 : 1) << r;
+      if (r < kMembers) continue;
+      EXPECT_TRUE(*w.state == *workers_[r - kMembers].state) << r;
+      EXPECT_EQ(w.arena_at_set, workers_[r - kMembers].replica.Values());
+    }
+  }
+
+  Worker workers_[kSize];
+  SimClock clock_;
+  SimNetwork network_{clock_, kSize, {}};
+};
+
+TEST_P(ExtraStateHandover, EachJoiningWorkerGetsThatOfItsMemberAfterItsArena) {
+  workers_[0].state = StateOf(0, (2 << 20) + 3);  // that of rank 1 is empty
+  workers_[3].state = workers_[4].state = "old";
+  Enter();
+  ExpectDelivered();
+}
+
+TEST_P(ExtraStateHandover, CorruptAndLostPiecesAreSentAgainWhileTheMemberTrains) {
+  for (Rank r = 0; r < kMembers; ++r) workers_[r].state = StateOf(r, (2 << 20) + r);
+  network_.fate = [](Rank, Rank, const Tag& tag) {
+    SimFate fate;
+    // Piece 0 is the size; piece 2 is extra state.
+    if (tag.step == kFirstHandover && tag.block == 0) fate.kind = SimFate::kIsCorrupt;
+    if (tag.step == kFirstHandover && tag.block == 2) fate.kind = SimFate::kVanishes;
+    return fate;
+  };
+  Enter();
+  ExpectDelivered();
+  EXPECT_LT(workers_[0].took + absl::Seconds(1), workers_[3].took);
+}
+
+TEST_P(ExtraStateHandover, ErrorsOfTheWorkloadEndTheEntry) {
+  workers_[4].set_result = absl::InvalidArgumentError("no optimizer state");
+  Enter();
+  EXPECT_EQ(workers_[3].status, absl::OkStatus());
+  EXPECT_EQ(workers_[4].status, workers_[4].set_result);
+}
+
+TEST_P(ExtraStateHandover, AMemberThatCannotGetItIsNamed) {
+  workers_[0].state = absl::InternalError("the script has died");
+  Enter();
+  EXPECT_EQ(workers_[0].status, workers_[0].state.status());
+  EXPECT_TRUE(absl::IsDeadlineExceeded(workers_[3].status)) << workers_[3].status;
+  EXPECT_THAT(std::string(workers_[3].status.message()), ::testing::HasSubstr("worker-0"));
+  EXPECT_EQ(workers_[3].sets, 0);
+}
+
+TEST_P(ExtraStateHandover, WithoutItNoMessageIsAdded) {
+  int messages = 0;
+  network_.fate = [&](Rank, Rank, const Tag& tag) {
+    messages += tag.step >= kFirstHandover ? 1 : 0;
+    return SimFate();
+  };
+  Enter(/*with_extra=*/false);
+  for (const Worker& w : workers_) EXPECT_EQ(w.status, absl::OkStatus());
+  EXPECT_EQ(messages, GetParam() ? 0 : 4) << "one piece and one receipt for each joining worker";
+}
+
+INSTANTIATE_TEST_SUITE_P(Averages, ExtraStateHandover, ::testing::Bool());
 
 }  // namespace
 }  // namespace gg

@@ -1,19 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-// The receiving half of the mailbox.
+#include "worker/exchange/messaging/inbox.h"
+
 #include <algorithm>
 #include <bit>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "worker/exchange/messaging/mailbox.h"
 
 namespace gg {
 
-std::vector<Mailbox::Arrival> Mailbox::Take() {
-  {
-    MutexLock lock(&monitor_.mu);
-    news_ = false;
+std::shared_ptr<Inbox> Inbox::Create(std::shared_ptr<Mailbox> mailbox) {
+  std::shared_ptr<Inbox> inbox(new Inbox(std::move(mailbox)));
+  for (Rank from = 0; from < inbox->box_->size_; ++from) {
+    if (from != inbox->group_.self()) inbox->Expect(from);
   }
+  return inbox;
+}
+
+bool Inbox::Reachable(Rank peer) {
+  MutexLock lock(&mu_);
+  return !peers_[peer].lost;
+}
+
+std::vector<Inbox::Arrival> Inbox::Take() {
+  box_->Set(box_->news_, false);
   for (Rank from = 0; from < static_cast<Rank>(peers_.size()); ++from) {
     if (from == group_.self()) continue;
     LookForLoss(from);
@@ -22,7 +31,7 @@ std::vector<Mailbox::Arrival> Mailbox::Take() {
   }
   PostBodies();
   std::vector<Arrival> arrivals;
-  MutexLock lock(&monitor_.mu);
+  MutexLock lock(&mu_);
   // Bodies of a peer end in any order: another thread may still be handing an earlier one over.
   std::vector<bool> open(peers_.size(), false);
   for (const std::shared_ptr<Inbound>& in : inbound_) {
@@ -41,19 +50,20 @@ std::vector<Mailbox::Arrival> Mailbox::Take() {
   return arrivals;
 }
 
-absl::Status Mailbox::Release(const Arrival& arrival) {
+absl::Status Inbox::Release(const Arrival& arrival) {
   if (arrival.body.empty()) {
     Free(arrival.handle, /*may_allocate=*/true);
     return absl::OkStatus();
   }
-  return device_.RunOnHost(stream_, [self = shared_from_this(), handle = arrival.handle] {
-    self->Free(handle, self->device_.uses_host_memory());
-  });
+  return box_->device_.RunOnHost(box_->stream_,
+                                 [self = shared_from_this(), handle = arrival.handle] {
+                                   self->Free(handle, self->box_->device_.uses_host_memory());
+                                 });
 }
 
-void Mailbox::Free(const void* arrival, bool may_allocate) {
+void Inbox::Free(const void* arrival, bool may_allocate) {
   {
-    MutexLock lock(&monitor_.mu);
+    MutexLock lock(&mu_);
     const auto it = std::find_if(inbound_.begin(), inbound_.end(),
                                  [arrival](const auto& in) { return in.get() == arrival; });
     if (it == inbound_.end()) return;
@@ -66,9 +76,9 @@ void Mailbox::Free(const void* arrival, bool may_allocate) {
   PostBodies(may_allocate);
 }
 
-void Mailbox::LookForLoss(Rank from) {
+void Inbox::LookForLoss(Rank from) {
   Peer& peer = peers_[from];
-  MutexLock lock(&monitor_.mu);
+  MutexLock lock(&mu_);
   bool broken = false, pending = false;
   for (NoteSlot& slot : peer.slots) {
     pending |= slot.state == State::kPosted;
@@ -80,10 +90,10 @@ void Mailbox::LookForLoss(Rank from) {
   peer.rewind |= broken;
 }
 
-void Mailbox::OnNote(Rank from, int index, absl::Status status) {
+void Inbox::OnNote(Rank from, int index, absl::Status status) {
   const bool came = status.ok();
   {
-    MutexLock lock(&monitor_.mu);
+    MutexLock lock(&mu_);
     Peer& peer = peers_[from];
     NoteSlot& slot = peer.slots[index];
     const bool damaged = absl::IsDataLoss(status);
@@ -99,16 +109,13 @@ void Mailbox::OnNote(Rank from, int index, absl::Status status) {
       slot.status = std::move(status);
       slot.state = State::kEnded;
     }
-    if (news) {
-      news_ = true;
-      monitor_.changed.NotifyAll();
-    }
+    if (news) box_->Wake();
   }
   // At once, so that the body is here when the receiver looks.
   if (came) PostBodies();
 }
 
-void Mailbox::ReadNoteLocked(Rank from, const NoteSlot& slot) {
+void Inbox::ReadNoteLocked(Rank from, const NoteSlot& slot) {
   auto in = std::make_shared<Inbound>();
   in->from = from;
   in->note = {.kind = slot.words[0],
@@ -117,10 +124,10 @@ void Mailbox::ReadNoteLocked(Rank from, const NoteSlot& slot) {
               .weight = std::bit_cast<double>(slot.words[3])};
   in->number = slot.number;
   in->body_number = slot.words[5];
-  if (slot.words[4] > max_floats_) {
+  if (slot.words[4] > box_->max_floats_) {
     in->done = true;
     in->status = absl::InvalidArgumentError(
-        absl::StrCat("a push of ", slot.words[4], " floats, at most ", max_floats_,
+        absl::StrCat("a push of ", slot.words[4], " floats, at most ", box_->max_floats_,
                      " make sense: both ends must agree on the sizes"));
   } else {
     in->floats = slot.words[4];
@@ -129,60 +136,61 @@ void Mailbox::ReadNoteLocked(Rank from, const NoteSlot& slot) {
   inbound_.push_back(std::move(in));
 }
 
-void Mailbox::CancelOvertaken(Rank from) {
+void Inbox::CancelOvertaken(Rank from) {
   std::vector<Tag> over;
   {
-    MutexLock lock(&monitor_.mu);
+    MutexLock lock(&mu_);
     const uint64_t latest = peers_[from].latest;
     for (const NoteSlot& slot : peers_[from].slots) {
-      if (slot.state == State::kPosted && slot.number + kHeldPerPeer < latest) {
-        over.push_back(NoteTag(slot.number));
+      if (slot.state == State::kPosted && slot.number + Mailbox::kHeldPerPeer < latest) {
+        over.push_back(Mailbox::NoteTag(slot.number));
       }
     }
     for (const auto& in : inbound_) {
       const bool open = in->from == from && in->posted && !in->done;
-      if (open && in->number + kHeldPerPeer < latest) over.push_back(BodyTag(in->body_number));
+      if (open && in->number + Mailbox::kHeldPerPeer < latest)
+        over.push_back(Mailbox::BodyTag(in->body_number));
     }
   }
   for (const Tag& tag : over) group_.CancelRecv(from, tag);
 }
 
-void Mailbox::LookFurther(Rank from) {
+void Inbox::LookFurther(Rank from) {
   {
-    MutexLock lock(&monitor_.mu);
+    MutexLock lock(&mu_);
     peers_[from].window = std::min(2 * peers_[from].window, kWidestWindow);
   }
   Expect(from);
 }
 
-bool Mailbox::TakeDamage(Rank from) {
-  MutexLock lock(&monitor_.mu);
+bool Inbox::TakeDamage(Rank from) {
+  MutexLock lock(&mu_);
   return std::exchange(peers_[from].damaged, false);
 }
 
-bool Mailbox::GiveUp(Rank from) {
+bool Inbox::GiveUp(Rank from) {
   std::vector<Tag> over;
   bool any = false;
   {
-    MutexLock lock(&monitor_.mu);
+    MutexLock lock(&mu_);
     for (const auto& in : inbound_) {
       if (in->from != from || in->taken) continue;
       any = true;
-      if (in->posted && !in->done) over.push_back(BodyTag(in->body_number));
+      if (in->posted && !in->done) over.push_back(Mailbox::BodyTag(in->body_number));
     }
   }
   for (const Tag& tag : over) group_.CancelRecv(from, tag);
   return any;
 }
 
-bool Mailbox::Rewound(Rank from) {
+bool Inbox::Rewound(Rank from) {
   Peer& peer = peers_[from];
   std::vector<Tag> pending;
   {
-    MutexLock lock(&monitor_.mu);
+    MutexLock lock(&mu_);
     if (!peer.rewind) return true;
     for (const NoteSlot& slot : peer.slots) {
-      if (slot.state == State::kPosted) pending.push_back(NoteTag(slot.number));
+      if (slot.state == State::kPosted) pending.push_back(Mailbox::NoteTag(slot.number));
       // Ended since they were looked at; the next Take sees why.
       if (slot.state == State::kEnded) return false;
     }
@@ -196,13 +204,13 @@ bool Mailbox::Rewound(Rank from) {
   return false;
 }
 
-void Mailbox::Expect(Rank from) {
+void Inbox::Expect(Rank from) {
   if (!Rewound(from)) return;
   Peer& peer = peers_[from];
   for (int i = 0;; ++i) {
     NoteSlot* slot = nullptr;
     {
-      MutexLock lock(&monitor_.mu);
+      MutexLock lock(&mu_);
       if (i >= peer.window) return;
       if (i == static_cast<int>(peer.slots.size())) peer.slots.emplace_back();
       slot = &peer.slots[i];
@@ -212,39 +220,39 @@ void Mailbox::Expect(Rank from) {
       slot->number = peer.next_expected++;
       slot->state = State::kPosted;
     }
-    const Bytes bytes(reinterpret_cast<uint8_t*>(slot->words.data()), sizeof(Words));
-    group_.Recv(from, NoteTag(slot->number), bytes,
+    const Bytes bytes(reinterpret_cast<uint8_t*>(slot->words.data()), sizeof(slot->words));
+    group_.Recv(from, Mailbox::NoteTag(slot->number), bytes,
                 [self = shared_from_this(), from, i](absl::Status status) {
                   self->OnNote(from, i, std::move(status));
                 });
   }
 }
 
-bool Mailbox::AllocateSpare() {
+bool Inbox::AllocateSpare() {
   {
-    MutexLock lock(&monitor_.mu);
+    MutexLock lock(&mu_);
     if (!free_incoming_.empty()) return true;
-    if (max_floats_ == 0 || receiving_ >= pool_) return false;
+    if (box_->max_floats_ == 0 || receiving_ >= box_->pool_) return false;
   }
-  auto allocated = link_->Allocate(device_, max_floats_);
+  auto allocated = box_->link_->Allocate(box_->device_, box_->max_floats_);
   if (!allocated.ok()) return false;
-  MutexLock lock(&monitor_.mu);
+  MutexLock lock(&mu_);
   free_incoming_.push_back(*std::move(allocated));
   return true;
 }
 
-void Mailbox::PostBodies(bool may_allocate) {
+void Inbox::PostBodies(bool may_allocate) {
   for (;;) {
     std::shared_ptr<Inbound> next;
     Flat into;
     {
-      MutexLock lock(&monitor_.mu);
-      if (receiving_ >= pool_) return;
+      MutexLock lock(&mu_);
+      if (receiving_ >= box_->pool_) return;
       std::vector<int> held(peers_.size(), 0);
       for (const auto& in : inbound_) {
         if (in->buffer != nullptr) {
           ++held[in->from];
-        } else if (next == nullptr && !in->done && held[in->from] < kHeldPerPeer) {
+        } else if (next == nullptr && !in->done && held[in->from] < Mailbox::kHeldPerPeer) {
           next = in;
         }
       }
@@ -256,21 +264,20 @@ void Mailbox::PostBodies(bool may_allocate) {
         // What came before it was asked for does not count as having overtaken it.
         next->number = std::max(next->number, peers_[next->from].latest - 1);
         ++receiving_;
-        into = BodyOf(*next->buffer, next->floats);
+        into = next->buffer->floats().subspan(0, next->floats);
       }
     }
     if (into.empty()) {
       if (!may_allocate || !AllocateSpare()) return;
       continue;
     }
-    link_->Recv(next->from, BodyTag(next->body_number), into,
-                [self = shared_from_this(), next](absl::Status status) {
-                  MutexLock lock(&self->monitor_.mu);
-                  next->done = true;
-                  next->status = std::move(status);
-                  self->news_ = true;
-                  self->monitor_.changed.NotifyAll();
-                });
+    box_->link_->Recv(next->from, Mailbox::BodyTag(next->body_number), into,
+                      [self = shared_from_this(), next](absl::Status status) {
+                        MutexLock lock(&self->mu_);
+                        next->done = true;
+                        next->status = std::move(status);
+                        self->box_->Wake();
+                      });
   }
 }
 
