@@ -124,7 +124,7 @@ class Runs(ClusterTest):
                          "--set", "train.epochs=1", "--workers", 2, "--algorithms", "gossip-grad,allreduce",
                          "-o", "html", "--out", page)
         self.assertEqual(run.finish(120), 0, run.stderr())
-        self.assertIn("<svg", page.read_text())
+        self.assertIn("data-chart=", page.read_text())
 
     def test_images_that_cannot_be_packed_are_named(self):
         images, packed = self.folder / "images", self.folder / "idx"

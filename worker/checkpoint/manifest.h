@@ -14,8 +14,8 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "core/ids.h"
-#include "worker/checkpoint/recipe.h"
-#include "worker/train/trainer.h"
+#include "worker/train/snapshot.h"
+#include "worker/train/training_state.h"
 
 namespace gg {
 

@@ -6,32 +6,23 @@
 #include <algorithm>
 #include <filesystem>
 #include <limits>
-#include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <system_error>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "core/fixed_parameters.h"
 #include "core/status.h"
 #include "model/file.h"
-#include "model/ops/tensors.h"
-#include "model/safetensors/safetensors.h"
-#include "model/safetensors/weights.h"
 
 namespace gg {
 namespace {
 
 namespace fs = std::filesystem;
 
-constexpr absl::string_view kModelEnd = ".safetensors";
-constexpr absl::string_view kOptimizerEnd = ".optimizer.safetensors";
 constexpr absl::string_view kManifestEnd = ".json";
 constexpr int64_t kMostManifest = int64_t{1} << 30;
 constexpr int64_t kPiece = 16 << 20;  // bytes that are read at once
@@ -56,16 +47,8 @@ class Checksum {
   std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> state_;
 };
 
-// The values go to the file from where they are.
-absl::StatusOr<CheckpointFile> WriteTensors(const std::string& folder, const std::string& name,
-                                            const std::vector<model::TensorToStore>& tensors) {
-  GG_ASSIGN_OR_RETURN(const std::string begin,
-                      model::BeginSafetensors(tensors, {{"format", "pt"}}));
-  std::vector<absl::string_view> parts = {begin};
-  for (const model::TensorToStore& tensor : tensors) {
-    parts.emplace_back(reinterpret_cast<const char*>(tensor.values.data()),
-                       tensor.values.size() * sizeof(float));
-  }
+absl::StatusOr<CheckpointFile> WriteChecksummed(const std::string& folder, const std::string& name,
+                                                absl::Span<const absl::string_view> parts) {
   CheckpointFile file{.name = name};
   Checksum checksum;
   for (const absl::string_view part : parts) {
@@ -77,16 +60,6 @@ absl::StatusOr<CheckpointFile> WriteTensors(const std::string& folder, const std
   GG_RETURN_IF_ERROR(model::MakeFolder(folder));
   GG_RETURN_IF_ERROR(model::WriteFile(PathOf(folder, name), parts));
   return file;
-}
-
-std::vector<model::TensorToStore> OptimizerTensors(const ReplicaCopy& copy) {
-  std::vector<model::TensorToStore> tensors;
-  for (size_t i = 0; i < copy.optimizer.size(); ++i) {
-    for (const ReplicaCopy::Tensor& tensor : copy.optimizer[i]) {
-      tensors.push_back({absl::StrCat(i, ".", tensor.name), tensor.shape, tensor.values});
-    }
-  }
-  return tensors;
 }
 
 absl::Status CheckFile(const std::string& folder, const CheckpointFile& file) {
@@ -108,16 +81,15 @@ absl::Status CheckFile(const std::string& folder, const CheckpointFile& file) {
 
 // Also lists the files in the manifest, as far as it gets.
 absl::StatusOr<uint64_t> WriteParts(const std::string& run_folder, const std::string& folder,
-                                    const ReplicaCopy& copy, CheckpointManifest& manifest) {
+                                    const ReplicaSnapshot& snapshot, CheckpointManifest& manifest) {
   const Rank replica = manifest.replica;
-  GG_ASSIGN_OR_RETURN(const model::WeightsToStore weights, model::WeightsOf(copy.model));
-  GG_ASSIGN_OR_RETURN(manifest.files.emplace_back(),
-                      WriteTensors(folder, FileOf(replica, kModelEnd), weights.tensors));
-  if (!copy.optimizer.empty()) {
-    GG_ASSIGN_OR_RETURN(
-        manifest.files.emplace_back(),
-        WriteTensors(folder, FileOf(replica, kOptimizerEnd), OptimizerTensors(copy)));
-  }
+  GG_RETURN_IF_ERROR(snapshot.write(
+      [&](absl::string_view suffix, absl::Span<const absl::string_view> parts) -> absl::Status {
+        GG_ASSIGN_OR_RETURN(CheckpointFile file,
+                            WriteChecksummed(folder, FileOf(replica, suffix), parts));
+        manifest.files.push_back(std::move(file));
+        return absl::OkStatus();
+      }));
   GG_RETURN_IF_ERROR(model::SyncFolder(run_folder));
   const std::string text = WriteManifest(manifest);
   GG_RETURN_IF_ERROR(model::WriteFile(PathOf(folder, FileOf(replica, kManifestEnd)), text));
@@ -152,47 +124,15 @@ std::string FullestOf(const std::vector<StoredCheckpoint>& newest_first) {
   return fullest;
 }
 
-absl::StatusOr<std::string> ReadWhole(const std::string& path) {
-  return model::ReadFile(path, model::kMostSafetensorsFile);
-}
-
-// Release 0.1.0 trained and stored some tensors that are constants now, under other names. So a
-// tensor that the model lacks is skipped if a constant of its size is left to account for it.
-absl::Status AssignStored(absl::string_view file, ReplicaCopy& copy) {
-  GG_ASSIGN_OR_RETURN(const model::SafetensorsHeader header, model::ReadSafetensorsHeader(file));
-  model::Graph& graph = copy.model;
-  std::map<std::string, model::Shape> unplaced;
-  for (const model::StoredTensor& tensor : header.tensors) unplaced[tensor.name] = tensor.shape;
-  std::multiset<int64_t> constants;  // their sizes
-  for (const model::Buffer& buffer : graph.buffers) unplaced.erase(buffer.name);
-  for (const model::Parameter& parameter : graph.parameters) {
-    if (unplaced.erase(parameter.name) == 0 && IsFixedParameter(parameter.name)) {
-      constants.insert(model::Elements(parameter.shape));
-    }
-  }
-  for (const model::Node& node : graph.nodes) {
-    if (const auto* constant = dynamic_cast<const model::Constant*>(node.op.get())) {
-      constants.insert(model::Elements(constant->options.shape));
-    }
-  }
-  const size_t buffers = graph.buffers.size();
-  for (const auto& [name, shape] : unplaced) {
-    if (constants.extract(model::Elements(shape)).empty()) continue;
-    copy.now_constant.push_back(name);
-    graph.buffers.push_back({.name = name, .shape = shape});  // only so that it is expected
-  }
-  GG_RETURN_IF_ERROR(model::AssignWeights(file, &graph));
-  graph.buffers.resize(buffers);
-  return absl::OkStatus();
-}
-
 }  // namespace
 
 absl::StatusOr<uint64_t> WriteReplica(const std::string& run_folder, const CheckpointId& id,
-                                      CheckpointManifest manifest, const ReplicaCopy& copy) {
+                                      CheckpointManifest manifest,
+                                      const ReplicaSnapshot& snapshot) {
   const std::string folder = PathOf(run_folder, NameOf(id));
   manifest.files.clear();
-  absl::StatusOr<uint64_t> bytes = WriteParts(run_folder, folder, copy, manifest);
+  manifest.recipe = snapshot.recipe;
+  absl::StatusOr<uint64_t> bytes = WriteParts(run_folder, folder, snapshot, manifest);
   if (bytes.ok()) return bytes;
   std::error_code ignored;
   for (const CheckpointFile& file : manifest.files) fs::remove(PathOf(folder, file.name), ignored);
@@ -239,34 +179,13 @@ absl::StatusOr<CheckpointManifest> CheckReplica(const StoredCheckpoint& checkpoi
   return manifest;
 }
 
-absl::StatusOr<ReplicaCopy> ReadReplica(const StoredCheckpoint& checkpoint,
-                                        const CheckpointManifest& manifest,
-                                        const model::Graph& like) {
-  ReplicaCopy copy{.model = like, .optimizer = {}};
-  const std::string path = PathOf(checkpoint.folder, FileOf(manifest.replica, kModelEnd));
-  GG_ASSIGN_OR_RETURN(const std::string weights, ReadWhole(path));
-  GG_RETURN_IF_ERROR(Annotate(AssignStored(weights, copy), path));
-  const std::string state = FileOf(manifest.replica, kOptimizerEnd);
-  const bool has_state =
-      std::any_of(manifest.files.begin(), manifest.files.end(),
-                  [&](const CheckpointFile& file) { return file.name == state; });
-  if (!has_state) return copy;
-  GG_ASSIGN_OR_RETURN(const std::string file, ReadWhole(PathOf(checkpoint.folder, state)));
-  GG_ASSIGN_OR_RETURN(const model::SafetensorsHeader header, model::ReadSafetensorsHeader(file));
-  for (const model::StoredTensor& tensor : header.tensors) {
-    // In the order in which they were written.
-    const std::pair<absl::string_view, absl::string_view> name =
-        absl::StrSplit(tensor.name, absl::MaxSplits('.', 1));
-    size_t vector = 0;
-    if (!absl::SimpleAtoi(name.first, &vector) || vector > copy.optimizer.size()) {
-      return absl::DataLossError(absl::StrCat(PathOf(checkpoint.folder, state), ": \"", tensor.name,
-                                              "\" is not part of an optimizer's state"));
-    }
-    if (vector == copy.optimizer.size()) copy.optimizer.emplace_back();
-    GG_ASSIGN_OR_RETURN(std::vector<float> values, model::ReadTensor(file, header, tensor));
-    copy.optimizer[vector].push_back({std::string(name.second), tensor.shape, std::move(values)});
-  }
-  return copy;
+StoredReplica Locate(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest) {
+  const std::string state = FileOf(manifest.replica, kOptimizerSuffix);
+  const bool has_state = std::ranges::count(manifest.files, state, &CheckpointFile::name) > 0;
+  return {.directory = checkpoint.folder,
+          .model_path = PathOf(checkpoint.folder, FileOf(manifest.replica, kModelSuffix)),
+          .optimizer_path = has_state ? PathOf(checkpoint.folder, state) : "",
+          .recipe = manifest.recipe};
 }
 
 void DeleteOldCheckpoints(const std::string& run_folder, const CheckpointId& next, int64_t keep) {

@@ -16,15 +16,13 @@
 #include "absl/strings/string_view.h"
 #include "core/checkpoint_id.h"
 #include "core/ids.h"
-#include "model/graph.h"
 #include "worker/checkpoint/manifest.h"
-#include "worker/engine/state/replica_copy.h"
 
 namespace gg {
 
-// Returns the bytes written. `manifest.files` is filled in. What cannot be finished is removed: a full disk needs the room.
+// Returns the bytes written. `manifest.files` and its recipe are filled in. What cannot be finished is removed: a full disk needs the room.
 absl::StatusOr<uint64_t> WriteReplica(const std::string& run_folder, const CheckpointId& id,
-                                      CheckpointManifest manifest, const ReplicaCopy& copy);
+                                      CheckpointManifest manifest, const ReplicaSnapshot& snapshot);
 
 // A checkpoint, and whose replicas have a manifest in it.
 struct StoredCheckpoint {
@@ -37,10 +35,7 @@ std::vector<StoredCheckpoint> ListCheckpoints(const std::string& folder);
 
 // Reads every byte of its files.
 absl::StatusOr<CheckpointManifest> CheckReplica(const StoredCheckpoint& checkpoint, Rank replica);
-// `like`: the network that is to take it. kInvalidArgument: the checkpoint is of another one, with the differences.
-absl::StatusOr<ReplicaCopy> ReadReplica(const StoredCheckpoint& checkpoint,
-                                        const CheckpointManifest& manifest,
-                                        const model::Graph& like);
+StoredReplica Locate(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest);
 
 // Of the checkpoints before `next`, all that are older than the newest `keep` in which there is a replica, but for the newest of which the
 // folder has every replica, or else the most: a nearly full disk may take only parts of all later ones. What cannot be deleted stays.

@@ -30,6 +30,7 @@
 #include "worker/daemon/log_reader.h"
 #include "worker/daemon/peer_probe.h"
 #include "worker/daemon/rdma_start.h"
+#include "worker/daemon/workloads.h"
 #include "worker/job/gpu_watch.h"
 #include "worker/job/job_runner.h"
 #include "worker/job/saved_model.h"
@@ -131,6 +132,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.compute.threads = flags_.threads;
     parts.compute.choices_file = choices_file;
     parts.compute.placement = flags_.placement;
+    parts.make_workload = MakeWorkload;
     parts.transports = {.plain = transport_.get(), .rdma = rdma_.transport.get()};
     parts.metrics = metrics_.get();
     parts.gpu = gpu_.get();

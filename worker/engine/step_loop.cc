@@ -32,18 +32,14 @@ absl::Status TolerateRing(const absl::Status& status, uint64_t step, Reporter& r
   }
 }
 
-StepLoop::StepLoop(const StepLoopParts& parts) : parts_(parts) {
-  // What an earlier view has spent was counted there.
-  for (const Phase phase : kAllPhases) {
-    counted_[static_cast<size_t>(phase)] = parts_.phases->total(phase);
-  }
-  counted_ring_wait_ = parts_.phases->ring_wait();
-}
+StepLoop::StepLoop(const StepLoopParts& parts)
+    : parts_(parts), step_metrics_(*parts.metrics, *parts.phases) {}
 
-void StepLoop::ReadFrom(BatchSource& source, SampleRing& ring) {
+void StepLoop::Use(BatchSource& source, SampleRing& ring, ExchangeStrategy& exchange) {
   if (parts_.ring != &ring) ring_over_ = false;
   parts_.source = &source;
   parts_.ring = &ring;
+  parts_.exchange = &exchange;
 }
 
 absl::Status StepLoop::Tolerate(const absl::Status& ring, uint64_t step) {
@@ -52,12 +48,12 @@ absl::Status StepLoop::Tolerate(const absl::Status& ring, uint64_t step) {
 }
 
 absl::Status StepLoop::EndEpoch(uint64_t step, absl::Duration evaluation) {
-  parts_.exchange->StandAside();
+  parts_.exchange->stragglers().MarkIdle();
   if (ring_over_ || step == parts_.total_steps) return absl::OkStatus();
   const auto scope = PhaseTimer::Scope::Ring(*parts_.phases);
   const absl::Status drained = parts_.ring->Drain(parts_.ring_deadline + evaluation);
   ring_late_ = absl::IsDeadlineExceeded(drained);
-  if (drained.ok() && parts_.ring->stats().trades_begun > 0) parts_.exchange->AllMet();
+  if (drained.ok() && parts_.ring->stats().trades_begun > 0) parts_.exchange->stragglers().AllMet();
   return Tolerate(drained, step);
 }
 
@@ -115,14 +111,10 @@ absl::StatusOr<StepResult> StepLoop::Step(uint64_t step) {
 
   ++steps_;
   phases.DivideExchange(stats.waited, stats.mixed);
-  CountPhases();
-  metrics.Add(CounterId::kSteps, 1);
+  step_metrics_.Count(batch.labels.size(), loss, parts_.clock->Now() - begin);
   const auto samples = static_cast<double>(batch.labels.size());
-  metrics.Add(CounterId::kSamples, samples);
   // Two operations in each of three passes: forward, and back to the inputs and to the parameters.
   metrics.Add(CounterId::kFlops, 6 * samples * static_cast<double>(network.MultiplyAdds()));
-  metrics.Set(GaugeId::kLoss, loss);
-  metrics.Observe(HistogramId::kStepDuration, absl::ToDoubleSeconds(parts_.clock->Now() - begin));
   return StepResult{loss, stats, batch.ids, batch.slots};
 }
 
@@ -165,20 +157,6 @@ absl::Status StepLoop::LookAtScale() {
     lost_steps_ = scale.lost_steps;
   }
   return status;
-}
-
-void StepLoop::CountPhases() {
-  for (const Phase phase : kAllPhases) {
-    absl::Duration& counted = counted_[static_cast<size_t>(phase)];
-    const absl::Duration total = parts_.phases->total(phase);
-    parts_.metrics->Add(CounterId::kStepPhaseSeconds, absl::ToDoubleSeconds(total - counted),
-                        PhaseName(phase));
-    counted = total;
-  }
-  const absl::Duration ring = parts_.phases->ring_wait();
-  parts_.metrics->Add(CounterId::kRingWaitSeconds,
-                      absl::ToDoubleSeconds(ring - counted_ring_wait_));
-  counted_ring_wait_ = ring;
 }
 
 }  // namespace gg

@@ -23,6 +23,7 @@
 #include "worker/trade/sample_ring.h"
 #include "worker/train/phase_timer.h"
 #include "worker/train/reporter.h"
+#include "worker/train/step_metrics.h"
 
 namespace gg {
 
@@ -60,8 +61,8 @@ class StepLoop {
  public:
   explicit StepLoop(const StepLoopParts& parts);
 
-  // Between two epochs: what is read from now on.
-  void ReadFrom(BatchSource& source, SampleRing& ring);
+  // Between two epochs: what the next steps work with.
+  void Use(BatchSource& source, SampleRing& ring, ExchangeStrategy& exchange);
   // Before the first Step of an epoch: begins to assemble the batch of `step`.
   void BeginEpoch(uint64_t step) { parts_.source->StartNext(step); }
 
@@ -88,7 +89,6 @@ class StepLoop {
  private:
   bool LastOfEpoch(uint64_t step) const { return (step + 1) % parts_.steps_per_epoch == 0; }
   absl::Status Tolerate(const absl::Status& ring, uint64_t step);
-  void CountPhases();
 
   StepLoopParts parts_;
   // Makes the step's gradient, block by block, and gives it to the exchange.
@@ -101,9 +101,7 @@ class StepLoop {
   bool ring_late_ = false;
   std::vector<BlockIndex> held_;  // blocks that wait for the whole gradient
   int32_t lost_steps_ = 0;        // by overflow, that the metrics hold already
-  // What the metrics hold already.
-  std::array<absl::Duration, kPhaseCount> counted_{};
-  absl::Duration counted_ring_wait_;
+  StepMetrics step_metrics_;
 };
 
 }  // namespace gg

@@ -11,7 +11,6 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "core/checkpoint_left_out.h"
-#include "core/first_names.h"
 #include "core/status.h"
 #include "model/file.h"
 
@@ -21,7 +20,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr absl::string_view kResumeFrom = "spec.checkpoint.resume_from";
-constexpr size_t kMaxTensorsNamed = 10;
 
 // Who has no replica of its own number takes another: in a shared folder there are enough, in one of its own it is the one that there is.
 Rank ReplicaFor(Rank rank, const std::vector<Rank>& there) {
@@ -54,12 +52,6 @@ std::string RunsIn(const std::string& folder) {
   }
   return runs.empty() ? ""
                       : absl::StrCat("; name one of the runs in it: ", absl::StrJoin(runs, ", "));
-}
-
-absl::Status CheckModel(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest,
-                        const Recipe& recipe) {
-  return Annotate(CheckSameModel(manifest.recipe, recipe),
-                  absl::StrCat(kResumeFrom, ": ", checkpoint.folder));
 }
 
 }  // namespace
@@ -99,16 +91,12 @@ bool JobCheckpoints::IsOfThisRun(const StoredCheckpoint& checkpoint) const {
   return fs::path(checkpoint.folder).parent_path() == RunFolder();
 }
 
-absl::StatusOr<Recipe> JobCheckpoints::RecipeFor(JobModel& model, const model::Graph& graph) const {
-  return RecipeOf(spec_, model.file().checksum, graph, model.network().arena());
-}
-
 bool JobCheckpoints::IsOfOtherData(const CheckpointManifest& manifest) const {
   // 0: not known. Workers that had joined a running job wrote that before 0.1.0 was released.
   return manifest.data_fingerprint != 0 && manifest.data_fingerprint != data_fingerprint_;
 }
 
-absl::Status JobCheckpoints::Check(JobModel& model, JobReporter& reporter) {
+absl::Status JobCheckpoints::Check(Workload& workload, JobReporter& reporter) {
   if (writes()) {
     const absl::Status writable = Annotate(CheckFolder(), "spec.checkpoint.folder");
     if (absl::IsResourceExhausted(writable)) {
@@ -134,10 +122,7 @@ absl::Status JobCheckpoints::Check(JobModel& model, JobReporter& reporter) {
           ", which trained on different data, so its record of the samples read does not apply; ",
           LikelyCause(spec_.data)));
     }
-    GG_ASSIGN_OR_RETURN(const model::Graph ours, model.network().Snapshot());
-    GG_RETURN_IF_ERROR(Annotate(ReadReplica(checkpoint, *manifest, ours).status(), kResumeFrom));
-    GG_ASSIGN_OR_RETURN(const Recipe recipe, RecipeFor(model, ours));
-    return CheckModel(checkpoint, *manifest, recipe);
+    return Annotate(workload.CheckStored(Locate(checkpoint, *manifest)), kResumeFrom);
   }
   return absl::OkStatus();
 }
@@ -183,8 +168,8 @@ absl::Status JobCheckpoints::CheckLength(const StoredCheckpoint& checkpoint,
 }
 
 absl::StatusOr<TakenReplica> JobCheckpoints::Take(const CheckpointId& id, const TrainingPlan& plan,
-                                                  JobModel& model, Device& device) {
-  const int64_t batch = model.network().batch_size();
+                                                  Workload& workload) {
+  const int64_t batch = workload.batch_size();
   TakenReplica taken;
   TrainingState& state = taken.state;
   state.standing = Standing::OfNewcomer(batch);
@@ -193,47 +178,28 @@ absl::StatusOr<TakenReplica> JobCheckpoints::Take(const CheckpointId& id, const 
   Candidate candidate = std::move(found->second);
   candidates_.clear();
   GG_RETURN_IF_ERROR(CheckLength(candidate.checkpoint, candidate.manifest, plan));
-  GG_ASSIGN_OR_RETURN(const model::Graph ours, model.network().Snapshot());
-  GG_ASSIGN_OR_RETURN(const Recipe recipe, RecipeFor(model, ours));
-  GG_RETURN_IF_ERROR(CheckModel(candidate.checkpoint, candidate.manifest, recipe));
-  GG_ASSIGN_OR_RETURN(ReplicaCopy copy,
-                      ReadReplica(candidate.checkpoint, candidate.manifest, ours));
+  StoredReplica stored = Locate(candidate.checkpoint, candidate.manifest);
+  stored.of_this_run = IsOfThisRun(candidate.checkpoint);
   state = std::move(candidate.manifest.state);
-  const std::optional<Recipe>& before = candidate.manifest.recipe;
-  changes_ = AdaptOptimizerState(before, recipe, model.network().arena().state_count(),
-                                 copy.optimizer, state.standing.updates);
-  // A job cannot change within a run, so its own checkpoints need no recipe.
-  if (!IsOfThisRun(candidate.checkpoint)) {
-    for (std::string& note : ChangedInputs(before, recipe)) changes_.push_back(std::move(note));
-  }
-  if (!copy.now_constant.empty()) {
-    changes_.push_back(absl::StrCat(
-        "these tensors of the checkpoint are constants in this release and return to the values of "
-        "the model file, so the loss may rise at first: ",
-        FirstNames(copy.now_constant, kMaxTensorsNamed)));
-  }
-  GG_RETURN_IF_ERROR(RestoreReplica(copy, device, model.network()));
+  GG_ASSIGN_OR_RETURN(changes_, workload.Restore(stored, state.standing.updates));
   state.standing.has_model = {true};
   state.standing.batches = {batch};
   taken.epochs = candidate.manifest.epochs;
   return taken;
 }
 
-void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place, JobModel& model,
-                          Device& device) {
+void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
+                          Workload& workload) {
   const CheckpointId id{state.standing.checkpoints, place.view};
-  absl::StatusOr<ReplicaCopy> copy = CopyReplica(device, model.network());
+  absl::StatusOr<ReplicaSnapshot> copy = workload.Snapshot();
   if (!copy.ok()) return Tell(id, state, place, 0, 0, copy.status());
-  absl::StatusOr<Recipe> recipe = RecipeFor(model, copy->model);
-  if (!recipe.ok()) return Tell(id, state, place, 0, 0, recipe.status());
   CheckpointManifest manifest;
-  manifest.recipe = *std::move(recipe);
   manifest.job = spec_.name;
   manifest.replica = place.rank;
   manifest.workers = place.workers;
   manifest.epochs = static_cast<double>(state.step) / static_cast<double>(place.steps_per_epoch);
   manifest.data_fingerprint = data_fingerprint_;
-  manifest.samples = model.data().train->size();
+  manifest.samples = workload.samples();
   manifest.state = state;
   auto write = [this, id, place, manifest = std::move(manifest), copy = *std::move(copy)] {
     const absl::Time begin = parts_.clock->Now();

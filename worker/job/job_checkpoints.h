@@ -21,11 +21,9 @@
 #include "worker/checkpoint/offers.h"
 #include "worker/checkpoint/store.h"
 #include "worker/checkpoint/writer.h"
-#include "worker/engine/job_model.h"
 #include "worker/job/job_parts.h"
 #include "worker/job/job_reporter.h"
-#include "worker/train/trainer.h"
-#include "worker/train/training_plan.h"
+#include "worker/train/workload.h"
 
 namespace gg {
 
@@ -57,15 +55,15 @@ class JobCheckpoints {
 
   // Before anybody waits for this worker. kInvalidArgument, kFailedPrecondition: what it would begin with is of another model or of
   // other data; kUnavailable: it may not write. A full disk is told to `reporter` only: there may be room when a checkpoint is due.
-  absl::Status Check(JobModel& model, JobReporter& reporter);
+  absl::Status Check(Workload& workload, JobReporter& reporter);
 
   // What a worker of this rank finds that could be begun with, each replica that it would take read to its last byte. `reporter` is told of
   // damaged ones.
   CheckpointOffers Offers(Rank rank, int size, JobReporter& reporter);
-  // Puts the chosen replica into the network. kInvalidArgument: it is of another model, or an earlier run has trained more than `plan`
+  // Puts the chosen replica into the workload. kInvalidArgument: it is of another model, or an earlier run has trained more than `plan`
   // has; other errors are the device's.
   absl::StatusOr<TakenReplica> Take(const CheckpointId& id, const TrainingPlan& plan,
-                                    JobModel& model, Device& device);
+                                    Workload& workload);
   // Once after Take: what started again or changed since that checkpoint, a sentence each.
   std::vector<std::string> TakeChanges() { return std::exchange(changes_, {}); }
 
@@ -73,7 +71,7 @@ class JobCheckpoints {
   bool writing() const { return writer_.busy(); }
   // Copies the replica and returns; the rest is done while it trains on. Its number is that of state.standing.checkpoints. Trouble is
   // told to the coordinator and costs nothing but this checkpoint.
-  void Save(const TrainingState& state, const ReplicaPlace& place, JobModel& model, Device& device);
+  void Save(const TrainingState& state, const ReplicaPlace& place, Workload& workload);
   // One is due, and the one before is not written yet.
   void LeaveOut(const TrainingState& state, const ReplicaPlace& place);
   void Finish() { writer_.Finish(); }
@@ -84,7 +82,6 @@ class JobCheckpoints {
   std::string RunFolder() const;
   absl::Status CheckFolder() const;
   bool IsOfThisRun(const StoredCheckpoint& checkpoint) const;
-  absl::StatusOr<Recipe> RecipeFor(JobModel& model, const model::Graph& graph) const;
   bool IsOfOtherData(const CheckpointManifest& manifest) const;
   absl::Status CheckLength(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest,
                            const TrainingPlan& plan) const;

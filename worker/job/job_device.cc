@@ -3,24 +3,10 @@
 
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "kernels/tensor.h"
 
 namespace gg {
-
-DataType PrecisionOf(const TrainSpec& spec) {
-  if (spec.precision == "fp16") return DataType::kFloat16;
-  return spec.precision == "bf16" ? DataType::kBfloat16 : DataType::kFloat32;
-}
-
-absl::Status CheckPrecision(const TrainSpec& spec, const Device& device) {
-  const bool rounds = spec.precision != "tf32" || device.name() == "cuda";
-  if (rounds && device.Supports(PrecisionOf(spec))) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("spec.train.precision: device ", std::string(device.name()),
-                   " does not compute in ", spec.precision, " on this CPU: use fp32"));
-}
 
 DeviceOptions DeviceOptionsOf(const TrainSpec& spec) {
   return {.deterministic = spec.deterministic,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a job computes with on this worker: device, precision and CPUs, by what the worker was started with and the job asks for.
+// What a job computes with on this worker: device and CPUs, by what the worker was started with and the job asks for.
 // Thread-safety: ComputeParts is thread-compatible; the rest are pure functions.
 #ifndef GOSSIPGRAD_WORKER_JOB_JOB_DEVICE_H_
 #define GOSSIPGRAD_WORKER_JOB_JOB_DEVICE_H_
@@ -15,10 +15,6 @@
 #include "platform/placement.h"
 
 namespace gg {
-
-DataType PrecisionOf(const TrainSpec& spec);
-// kInvalidArgument: `device` does not compute in the precision of the job.
-absl::Status CheckPrecision(const TrainSpec& spec, const Device& device);
 
 // What the job asks of its device; threads and files are the worker's to say.
 DeviceOptions DeviceOptionsOf(const TrainSpec& spec);

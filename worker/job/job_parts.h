@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_WORKER_JOB_JOB_PARTS_H_
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -17,8 +18,26 @@
 #include "worker/job/gpu_watch.h"
 #include "worker/job/job_device.h"
 #include "worker/job/job_transport.h"
+#include "worker/train/workload.h"
 
 namespace gg {
+
+struct JobParts;
+
+// What a job asks its workload to be made from. Borrowed parts outlive the workload.
+struct WorkloadRequest {
+  const JobParts& parts;
+  const std::string& job_id;
+  const JobSpec& spec;
+  Device& device;
+  Rank rank = 0;  // in the first view; a joining worker takes the number of members
+  int size = 1;
+  std::function<absl::Status()> may_continue;
+  std::function<void(const std::string&)> warn;  // an event of the job; for rank 0, while preparing
+  // Binds the calling thread to the job's CPUs and memory: call once, before the model is made.
+  std::function<void()> bind_thread;
+  std::function<void()> on_thread_start;  // frees a helper thread from that binding
+};
 
 // Borrowed parts must outlive the jobs.
 struct JobParts {
@@ -29,6 +48,7 @@ struct JobParts {
   bool hands_over = false;                  // on SIGTERM, the model of a job without checkpoints
   std::string saved_models = {};            // directory of saved_model.h; "" = none
   ComputeParts compute;
+  std::function<absl::StatusOr<std::unique_ptr<Workload>>(const WorkloadRequest&)> make_workload;
   JobTransports transports;
   PrometheusSink* metrics = nullptr;
   GpuWatch* gpu = nullptr;  // null: nobody asks for its metrics

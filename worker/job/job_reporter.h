@@ -15,7 +15,7 @@
 #include "worker/job/job_transport.h"
 #include "worker/job/pair_ways.h"
 #include "worker/train/reporter.h"
-#include "worker/train/trainer.h"
+#include "worker/train/training_result.h"
 #include "worker/transport/transport.h"
 
 namespace gg {

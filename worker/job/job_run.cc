@@ -6,28 +6,26 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "core/schedule/schedule.h"
 #include "core/spec/exchange_use.h"
 #include "core/status.h"
 #include "kernels/gpu_uuid.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
-#include "worker/exchange/exchange.h"
+#include "worker/elastic/batch_shares.h"
 #include "worker/exchange/schedule_of.h"
 #include "worker/job/job_files.h"
 
 namespace gg {
-
-using gossipgrad::v1::WorkerMessage;
-
 namespace {
 
 // How long the links stay open after the end of a job, unless the coordinator says that everybody
 // is done: a partner may still be reading what this worker has sent.
 constexpr absl::Duration kLinger = absl::Seconds(15);
 
-// How often a worker without a coordinator looks whether it reaches the others.
-constexpr absl::Duration kLookEvery = absl::Seconds(1);
+// Members come into a new view when they have finished their step or evaluation.
+constexpr absl::Duration kMinRendezvousTimeout = absl::Minutes(2);
 
 uint64_t FingerprintOfSchedule(const JobSpec& spec, const View& view) {
   if (!IsUsed(spec.exchange, "spec.exchange.schedule")) return 0;
@@ -43,19 +41,51 @@ JobRun::JobRun(const JobParts& parts, const gossipgrad::v1::Assign& assign, JobO
     : parts_(parts),
       assign_(assign),
       orders_(orders),
-      pairs_(pairs),
       job_id_(assign.job_id()),
       spec_(FromProto(assign.spec())),
-      view_number_(assign.view().number()) {}
+      membership_(parts, assign, spec_, orders, pairs) {}
 
-absl::Status JobRun::Run() {
-  orders_.AllowHandover(HandsOver());
+absl::StatusOr<JobState> JobRun::Run() {
   parts_.metrics->BeginJob(spec_.name);
   const auto end_series = absl::MakeCleanup([this] {
     if (parts_.gpu != nullptr) parts_.gpu->End();
     parts_.metrics->EndJob();
   });
-  // Their transport is no value that the catalogue could know: shown from the start as well.
+  Next state = JobState::kPreparing;
+  while (state.ok() && *state != JobState::kFinished && *state != JobState::kStopped) {
+    state = Advance(*state);
+    // Whatever a command to stop has broken is no failure.
+    if (!state.ok() && !orders_.stop().ok()) state = JobState::kStopping;
+  }
+  // A checkpoint that is being written is reported before the job is.
+  if (recovery_.has_value()) recovery_->checkpoints().Finish();
+  return state;
+}
+
+JobRun::Next JobRun::Advance(JobState state) {
+  switch (state) {
+    case JobState::kPreparing:
+      return Prepare();
+    case JobState::kStarting:
+      return Start();
+    case JobState::kTraining:
+      return Train();
+    case JobState::kAwaitingView:
+      return AwaitView();
+    case JobState::kRendezvous:
+      return Rendezvous();
+    case JobState::kFinishing:
+      return Finish();
+    case JobState::kStopping:
+      return Stop();
+    default:
+      return state;
+  }
+}
+
+JobRun::Next JobRun::Prepare() {
+  orders_.AllowHandover(HandsOver());
+  // The catalogue of metrics cannot know the transport, so its series are started here.
   for (const CounterId id : {CounterId::kGossipMessages, CounterId::kGossipBytes,
                              CounterId::kTransportBytes, CounterId::kTransportMessages}) {
     for (const absl::string_view direction : {"sent", "received"}) {
@@ -65,271 +95,304 @@ absl::Status JobRun::Run() {
   GG_RETURN_IF_ERROR(CheckJobFiles(spec_, parts_.files, parts_.data_urls));
   GG_ASSIGN_OR_RETURN(device_, parts_.compute.DeviceFor(spec_, own_device_));
   if (parts_.gpu != nullptr) parts_.gpu->Begin(GpuUuidOf(*device_));
-  absl::StatusOr<TrainingResult> result = assign_.joins() ? Join() : Begin();
-  while (!result.ok() && carried_.has_value() && orders_.stop().ok())
-    result = GoOn(result.status());
-  if (!result.ok()) {
-    if (carried_.has_value() && orders_.suspended()) KeepState(*std::move(carried_));
-    // What is being written counts: who says that the job is over here has told of it before.
-    if (checkpoints_.has_value()) checkpoints_->Finish();
-    return result.status();
+  GG_ASSIGN_OR_RETURN(const View view, FromProto(assign_.view()));
+  if (assign_.joins()) {
+    GG_RETURN_IF_ERROR(MakeWorkload());
+    // Whether it can be trained here at all, before the others count on this worker.
+    GG_RETURN_IF_ERROR(Enter(View{view.number, {Member{parts_.worker_id, ""}}}, 0));
+    GG_RETURN_IF_ERROR(MakeTrainer());
+    trainer_.reset();
+    membership_.Close();
+    transport_ = std::string(parts_.transports.plain->name());
+    ReportPrepared(view);
+    carried_ = {.standing = Standing::OfNewcomer(workload_->batch_size())};
+    return JobState::kAwaitingView;
   }
-  GG_RETURN_IF_ERROR(Finish(*result));
+  GG_RETURN_IF_ERROR(Enter(view, assign_.rank()));
+  GG_RETURN_IF_ERROR(MakeWorkload());
+  GG_RETURN_IF_ERROR(recovery_->checkpoints().Check(*workload_, *here().reporter));
+  if (WritesModel()) GG_RETURN_IF_ERROR(workload_->CheckOutput());
+  GG_RETURN_IF_ERROR(MakeTrainer());
+  for (const std::string& warning :
+       ExchangeWarnings(spec_.exchange, view.size(), plan_.total_steps)) {
+    if (here().rank == 0) parts_.log->Warning(warning, {{"job", job_id_}});
+  }
+  ReportPrepared(view);
+  return JobState::kStarting;
+}
+
+JobRun::Next JobRun::Start() {
+  GG_RETURN_IF_ERROR(orders_.WaitForBegin(membership_.start_timeout()));
+  parts_.log->Info("job running", {{"job", job_id_}});
+  const TrainingPlan announced = plan_;
+  if (spec_.exchange.proportional_batches && here().group != nullptr) {
+    if (absl::Status agreed = UseProportionalBatches(); !agreed.ok())
+      return AfterBrokenTalk(std::move(agreed));
+  } else if (orders_.contiguous_shards()) {
+    GG_RETURN_IF_ERROR(MakeTrainer());
+  }
+  JobRecovery::Resumed resumed = recovery_->ResumeSavedModel(announced);
+  if (resumed.ok() && !resumed->has_value()) resumed = recovery_->ResumeCheckpoint(announced);
+  if (!resumed.ok()) return AfterBrokenTalk(resumed.status());
+  if (!resumed->has_value()) return JobState::kTraining;
+  trainer_.reset();
+  carried_ = *std::move(resumed);
+  return NextInterval(Occasion::kResume);
+}
+
+JobRun::Next JobRun::Train() {
+  recovery_->OnTraining(plan_);
+  if (here().group != nullptr) {
+    barrier_.emplace(here(), orders_, *parts_.clock,
+                     absl::Seconds(spec_.exchange.deadline_seconds));
+  }
+  const auto and_barrier = [this](auto interrupt) {
+    return [this, interrupt](auto... why) {
+      (trainer_.get()->*interrupt)(std::move(why)...);
+      if (barrier_.has_value()) barrier_->Abort(absl::AbortedError("the view is over"));
+    };
+  };
+  JobInterrupt interrupt{.stop = and_barrier(&Trainer::Stop),
+                         .leave = and_barrier(&Trainer::LeaveView)};
+  const bool writes = recovery_->checkpoints().writes();
+  if (writes) orders_.KeepState();
+  if (writes || HandsOver()) interrupt.suspend = and_barrier(&Trainer::Suspend);
+  orders_.SetInterrupt(std::move(interrupt));
+  absl::StatusOr<TrainingOutcome> outcome = trainer_->Run();
+  orders_.SetInterrupt({});
+  barrier_.reset();
+  trainer_.reset();
+  GG_RETURN_IF_ERROR(outcome.status());
+
+  using Kind = TrainingOutcome::Kind;
+  if (outcome->kind == Kind::kFinished) {
+    result_ = std::move(outcome->result);
+    return JobState::kFinishing;
+  }
+  carried_ = std::move(outcome->state);
+  carried_->standing.Leave(view());
+  cause_ = std::move(outcome->cause);
+  if (outcome->kind == Kind::kSuspended) return JobState::kStopping;
+  if (outcome->kind == Kind::kCheckpointDue) return NextInterval(Occasion::kCheckpoint);
+  if (outcome->kind == Kind::kDiverged) here().reporter->OnSickness(cause_);
+  return JobState::kAwaitingView;
+}
+
+JobRun::Next JobRun::AwaitView() {
+  if (!orders_.stop().ok()) return JobState::kStopping;
+  const absl::StatusOr<gossipgrad::v1::NewView> order = membership_.AwaitView(cause_);
+  if (!order.ok()) {
+    // A coordinator that returns can resume the job from here.
+    if (orders_.stop().ok() && orders_.Away())
+      recovery_->SaveLast(*std::exchange(carried_, std::nullopt), orders_.keeps_state());
+    return order.status();
+  }
+  if (order->renew_model()) carried_->standing.has_model = {false};
+  GG_ASSIGN_OR_RETURN(View view, FromProto(order->view()));
+  GG_RETURN_IF_ERROR(Enter(std::move(view), order->rank()));
+  parts_.log->Info(
+      "job continues with other members",
+      {{"job", job_id_},
+       {"view", absl::StrCat(here().view.number)},
+       {"rank", absl::StrCat(here().rank)},
+       {"workers", absl::StrCat(here().view.size())},
+       {"reason", cause_.ok() ? "not a member of the job yet" : std::string(cause_.message())}});
+  occasion_ = Occasion::kNewView;
+  return JobState::kRendezvous;
+}
+
+JobRun::Next JobRun::Rendezvous() {
+  const auto broken = [this](const absl::Status& status) {
+    return AfterBrokenTalk(Annotate(status, "rendezvous with the other members"));
+  };
+  if (occasion_ == Occasion::kNewView) {
+    JobRecovery::Resumed resumed = recovery_->ResumeCheckpoint(plan_);
+    if (!resumed.ok()) return broken(resumed.status());
+    if (resumed->has_value()) carried_ = *std::move(resumed);
+  }
+  Standing own = carried_->standing;
+  if (!recovery_->trained() && here().samples != nullptr) here().samples->OnRestored(own);
+  absl::Duration timeout =
+      std::max(kMinRendezvousTimeout, absl::Seconds(spec_.exchange.collective_seconds));
+  if (occasion_ == Occasion::kCheckpoint) {
+    ++own.checkpoints;
+    own.writing = recovery_->checkpoints().writing();
+    timeout = kCheckpointPatience;
+  }
+  absl::StatusOr<Standing> all = membership_.Rendezvous(own, workload_->samples(), timeout);
+  if (!all.ok()) return broken(all.status());
+  // The first member with a replica speaks for all; rank 0 may have none.
+  const auto first =
+      std::find(all->has_model.begin(), all->has_model.end(), true) - all->has_model.begin();
+  for (const std::string& change : recovery_->checkpoints().TakeChanges()) {
+    if (here().rank == first) here().reporter->OnResumeChanged(carried_->step, change);
+  }
+  if (occasion_ == Occasion::kCheckpoint) {
+    all->CloseEpochs();
+    recovery_->SaveAtRendezvous(*carried_, *all);
+  }
+  if (occasion_ == Occasion::kNewView && WritesModel()) {
+    // The user has time to fix it, so what was trained is not thrown away.
+    if (const absl::Status output = workload_->CheckOutput(); !output.ok())
+      here().reporter->OnModelTrouble(output);
+  }
+  GG_RETURN_IF_ERROR(MakeTrainer({}, *std::move(all)));
+  if (occasion_ == Occasion::kNewView) {
+    if (!plan_.note.empty()) parts_.log->Warning(plan_.note, {{"job", job_id_}});
+    ReportPrepared(here().view);
+  }
+  return JobState::kTraining;
+}
+
+JobRun::Next JobRun::Finish() {
+  using Model = JobReporter::Model;
+  // The others keep theirs in case that rank 0 is lost at the very end.
+  const Model model = WritesModel()                ? Model::kWritten
+                      : spec_.model.output.empty() ? Model::kDropped
+                                                   : Model::kKept;
+  if (model == Model::kWritten) GG_RETURN_IF_ERROR(WriteModel());
+  recovery_->checkpoints().Finish();
+  parts_.log->Info("job finished", {{"job", job_id_},
+                                    {"steps", absl::StrCat(result_.steps)},
+                                    {"train_seconds", absl::StrCat(result_.train_seconds)},
+                                    {"replica_accuracy", absl::StrCat(result_.replica_accuracy)}});
+  here().reporter->Finished(result_, model);
   orders_.AllowHandover(false);
-  const bool alone = here_->group == nullptr;
-  if (KeepsModel() && orders_.WaitToWriteModel()) {
+  if (model == Model::kKept && orders_.WaitToWriteModel()) {
     GG_RETURN_IF_ERROR(WriteModel());
-    here_->reporter->Finished(*result, JobReporter::Model::kWritten);
+    here().reporter->Finished(result_, Model::kWritten);
   }
-  model_.reset();
+  recovery_.reset();
+  workload_.reset();
   placed_.reset();
-  if (!alone) orders_.WaitForRelease(kLinger);
+  if (here().group != nullptr) orders_.WaitForRelease(kLinger);
+  return JobState::kFinished;
+}
+
+JobRun::Next JobRun::Stop() {
+  if (carried_.has_value() && orders_.suspended())
+    recovery_->SaveLast(*std::move(carried_), orders_.keeps_state());
+  return JobState::kStopped;
+}
+
+JobRun::Next JobRun::NextInterval(Occasion occasion) {
+  if (!orders_.stop().ok()) return JobState::kStopping;
+  View view = here().view;
+  ++view.section;
+  GG_RETURN_IF_ERROR(Enter(std::move(view), here().rank));
+  occasion_ = occasion;
+  return JobState::kRendezvous;
+}
+
+JobRun::Next JobRun::AfterBrokenTalk(absl::Status status) {
+  if (!IsMembershipChange(status)) return status;
+  trainer_.reset();
+  if (!carried_.has_value()) {
+    carried_ = {.standing = {.has_model = {true}, .batches = {workload_->batch_size()}}};
+  }
+  cause_ = std::move(status);
+  return JobState::kAwaitingView;
+}
+
+absl::Status JobRun::Enter(View view, Rank rank) {
+  GG_RETURN_IF_ERROR(membership_.Enter(std::move(view), rank));
+  // Before the first message: the state of a connection would soon be stale.
+  transport_ = here().reporter->TransportText();
   return absl::OkStatus();
 }
 
-absl::Status JobRun::Prepare() {
-  GG_ASSIGN_OR_RETURN(OpenedData data,
-                      OpenData(spec_.data, {.seed = spec_.train.seed,
-                                            .cache_dir = parts_.cache_dir,
-                                            .float_targets = spec_.model.loss != ModelSpec().loss,
-                                            .may_continue = [this] { return orders_.stop(); }}));
-  for (const DataWarning& warning : data.warnings) {
-    if (assign_.rank() != 0) break;
-    here_->reporter->OnDataWarning(absl::StrCat(
-        warning.field, ": ", warning.message, warning.remedy.empty() ? "" : "; ", warning.remedy));
-  }
-  GG_RETURN_IF_ERROR(orders_.stop());
-  // From here on this thread computes. The data, which are read once a step, lie wherever there is room.
-  placed_.emplace(parts_.compute.PlacementFor(spec_.workers));
-  // Who joins has no rank yet; the members have those below.
-  const Rank rank = assign_.joins() ? assign_.view().members_size() : assign_.rank();
-  GG_ASSIGN_OR_RETURN(model_, JobModel::Make(spec_, std::move(data), *device_, rank));
-  for (const std::string& note : model_->file().notes) {
-    if (assign_.rank() == 0) parts_.log->Warning(note, {{"job", job_id_}});
-  }
-  Network& network = model_->network();
-  parts_.log->Debug("network planned", {{"job", job_id_}, {"plan", network.PlanText()}});
-  if (const std::string slower = network.FallbackText(); !slower.empty()) {
-    parts_.log->Info(slower, {{"job", job_id_}, {"device", std::string(device_->name())}});
-  }
-  GG_RETURN_IF_ERROR(model_->Describe(&prepared_));
-  checkpoints_.emplace(parts_, job_id_, spec_, prepared_.data_fingerprint(),
-                       [this] { placed_->Leave(); });
-  if (spec_.checkpoint.folder.empty() && !parts_.saved_models.empty())
-    saved_.emplace(parts_, job_id_, spec_, prepared_.data_fingerprint());
-  return assign_.joins() ? absl::OkStatus() : checkpoints_->Check(*model_, *here_->reporter);
+absl::Status JobRun::MakeWorkload() {
+  const int members = assign_.view().members_size();
+  const auto unbind = [this] {
+    if (placed_.has_value()) placed_->Leave();
+  };
+  GG_ASSIGN_OR_RETURN(
+      workload_,
+      parts_.make_workload(
+          {.parts = parts_,
+           .job_id = job_id_,
+           .spec = spec_,
+           .device = *device_,
+           .rank = assign_.joins() ? members : assign_.rank(),
+           .size = assign_.joins() ? members + 1 : members,
+           .may_continue = [this] { return orders_.stop(); },
+           .warn =
+               [this](const std::string& text) {
+                 if (assign_.rank() == 0) here().reporter->OnDataWarning(text);
+               },
+           .bind_thread = [this] { placed_.emplace(parts_.compute.PlacementFor(spec_.workers)); },
+           .on_thread_start = unbind}));
+  recovery_.emplace(parts_, assign_, spec_, *workload_, membership_, unbind);
+  return absl::OkStatus();
 }
 
-void JobRun::ReportPrepared(const View& view, const TrainingPlan& plan) {
-  prepared_.set_job_id(job_id_);
-  prepared_.set_shuffles_first_shards(true);
-  prepared_.set_view(view.number);
-  prepared_.set_schedule_fingerprint(FingerprintOfSchedule(spec_, view));
-  prepared_.set_steps_per_epoch(plan.steps_per_epoch);
-  prepared_.set_total_steps(plan.total_steps);
+absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Standing> standing) {
+  trainer_.reset();
+  TrainerContext context{
+      .view = {.spec = spec_,
+               .size = here().view.size(),
+               .rank = here().rank,
+               .batches = std::move(batches),
+               .group = here().group.get(),
+               .transport = std::string(parts_.transports.plain->name()),
+               .clock = parts_.clock,
+               .metrics = parts_.metrics,
+               .reporter = here().reporter.get(),
+               .witness = here().samples.get(),
+               .contiguous_shards = orders_.contiguous_shards(),
+               .standing = std::move(standing)},
+      .workload = workload_.get(),
+      .carried = std::exchange(carried_, std::nullopt).value_or(TrainingState()),
+      .save = [this](const TrainingState& state) { recovery_->SaveInPassing(state); },
+      .barrier = [this] { return barrier_->AllHaveCome(); }};
+  if (spec_.workers.partition == "pause-minority")
+    context.cut_off = [this] { return membership_.CutOff(); };
+  GG_ASSIGN_OR_RETURN(trainer_, Trainer::Make(std::move(context)));
+  plan_ = trainer_->plan();
+  return absl::OkStatus();
+}
+
+absl::Status JobRun::UseProportionalBatches() {
+  trainer_.reset();
+  // Measured now that all are here: a worker is as fast as it is next to the others.
+  GG_ASSIGN_OR_RETURN(const double own,
+                      workload_->MeasureSpeed(*parts_.clock, [this] { return orders_.stop(); }));
+  GG_ASSIGN_OR_RETURN(const std::vector<float> speeds, membership_.ShareSpeeds(*device_, own));
+  GG_ASSIGN_OR_RETURN(std::vector<int64_t> batches,
+                      ShareBatches(speeds, spec_.train.batch_size, workload_->min_batch_size()));
+  parts_.log->Info("batches in proportion to speed",
+                   {{"samples_per_second", absl::StrCat(own)},
+                    {"batch_sizes_by_rank", absl::StrJoin(batches, ",")}});
+  GG_RETURN_IF_ERROR(workload_->SetBatchSize(batches[static_cast<size_t>(here().rank)]));
+  return MakeTrainer(std::move(batches));
+}
+
+void JobRun::ReportPrepared(const View& view) {
+  const WorkloadFingerprints fingerprints = workload_->fingerprints();
+  gossipgrad::v1::WorkerMessage message;
+  gossipgrad::v1::Prepared& prepared = *message.mutable_prepared();
+  prepared.set_job_id(job_id_);
+  prepared.set_view(view.number);
+  prepared.set_shuffles_first_shards(true);
+  prepared.set_data_fingerprint(fingerprints.data);
+  prepared.set_model_fingerprint(fingerprints.model);
+  prepared.set_model_file_checksum(fingerprints.model_file);
+  prepared.set_schedule_fingerprint(FingerprintOfSchedule(spec_, view));
+  prepared.set_parameter_count(workload_->arena().parameter_count());
+  prepared.set_steps_per_epoch(plan_.steps_per_epoch);
+  prepared.set_total_steps(plan_.total_steps);
+  prepared.set_transport(transport_);
   parts_.log->Info("job prepared", {{"job", job_id_},
-                                    {"parameters", absl::StrCat(prepared_.parameter_count())},
-                                    {"steps", absl::StrCat(prepared_.total_steps())},
+                                    {"parameters", absl::StrCat(prepared.parameter_count())},
+                                    {"steps", absl::StrCat(plan_.total_steps)},
                                     {"device", std::string(device_->name())},
                                     {"precision", spec_.train.precision},
-                                    {"transport", prepared_.transport()}});
-  WorkerMessage message;
-  *message.mutable_prepared() = prepared_;
+                                    {"transport", transport_}});
   parts_.send(std::move(message));
 }
 
-absl::StatusOr<std::unique_ptr<JobView>> JobRun::Enter(View view, Rank rank) {
-  view_number_ = view.number;
-  const auto enforce = [this] {
-    if (absl::Status rdma = pairs_.Check(parts_.clock->Now()); !rdma.ok())
-      orders_.Fail(job_id_, std::move(rdma));
-  };
-  GG_ASSIGN_OR_RETURN(std::unique_ptr<JobView> entered,
-                      EnterView(parts_, job_id_, spec_, std::move(view), rank, pairs_, enforce));
-  // Before the first message: the state of a connection would soon be stale.
-  prepared_.set_transport(entered->reporter->TransportText());
-  return entered;
-}
-
-absl::StatusOr<std::unique_ptr<Trainer>> JobRun::MakeTrainer(std::vector<int64_t> batches,
-                                                             std::optional<Standing> standing,
-                                                             TrainingState carried) {
-  return Trainer::Make({.spec = spec_,
-                        .size = here_->view.size(),
-                        .rank = here_->rank,
-                        .device = device_,
-                        .batches = std::move(batches),
-                        .network = &model_->network(),
-                        .frozen = &model_->frozen(),
-                        .group = here_->group.get(),
-                        .transport = std::string(parts_.transports.plain->name()),
-                        .train = model_->data().train,
-                        .test = model_->data().test,
-                        .bad_records = bad_records_,
-                        .contiguous_shards = orders_.contiguous_shards(),
-                        .clock = parts_.clock,
-                        .metrics = parts_.metrics,
-                        .reporter = here_->reporter.get(),
-                        .witness = here_->samples.get(),
-                        .on_thread_start = [this] { placed_->Leave(); },
-                        .cut_off = spec_.workers.partition == "pause-minority"
-                                       ? std::function<bool()>([this] { return CutOff(); })
-                                       : nullptr,
-                        .standing = std::move(standing),
-                        .carried = std::move(carried),
-                        .save = [this](const TrainingState& state) { SaveInPassing(state); },
-                        .all_have_come = [this] { return roll_call_->AllHaveCome(); }});
-}
-
-void JobRun::SaveInPassing(const TrainingState& state) {
-  // After the last step there is nothing to train on with meanwhile.
-  if (state.step >= place_.total_steps) checkpoints_->Finish();
-  if (checkpoints_->writing()) return checkpoints_->LeaveOut(state, place_);
-  checkpoints_->Save(state, place_, *model_, *device_);
-}
-
-absl::StatusOr<TrainingResult> JobRun::Begin() {
-  GG_ASSIGN_OR_RETURN(View view, FromProto(assign_.view()));
-  GG_ASSIGN_OR_RETURN(here_, Enter(std::move(view), assign_.rank()));
-  GG_RETURN_IF_ERROR(Prepare());
-  if (WritesModel()) GG_RETURN_IF_ERROR(model_->CheckOutput());
-  GG_ASSIGN_OR_RETURN(std::unique_ptr<Trainer> trainer, MakeTrainer({}));
-  for (const std::string& warning :
-       ExchangeWarnings(spec_.exchange, here_->view.size(), trainer->plan().total_steps)) {
-    if (here_->rank == 0) parts_.log->Warning(warning, {{"job", job_id_}});
-  }
-  ReportPrepared(here_->view, trainer->plan());
-  GG_RETURN_IF_ERROR(
-      orders_.WaitForBegin(absl::Seconds(spec_.workers.start_timeout_seconds) + kBeginMargin));
-  parts_.log->Info("job running", {{"job", job_id_}});
-  if (spec_.exchange.proportional_batches && here_->group != nullptr) {
-    // Now that all are here: a worker is as fast as it is next to the others.
-    trainer.reset();
-    absl::StatusOr<std::vector<int64_t>> batches = AgreeOnBatches();
-    if (!batches.ok()) {
-      if (WaitsForAnotherView(batches.status())) carried_ = Untrained();
-      return batches.status();
-    }
-    GG_RETURN_IF_ERROR(model_->MakeAnew((*batches)[static_cast<size_t>(here_->rank)]));
-    GG_ASSIGN_OR_RETURN(trainer, MakeTrainer(*std::move(batches)));
-  } else if (orders_.contiguous_shards()) {
-    trainer.reset();
-    GG_ASSIGN_OR_RETURN(trainer, MakeTrainer({}));
-  }
-  absl::StatusOr<std::optional<TrainingState>> taken = TakeSavedModel();
-  if (taken.ok() && !taken->has_value() && checkpoints_->resumes()) taken = TakeUp();
-  if (!taken.ok()) {
-    if (WaitsForAnotherView(taken.status())) carried_ = Untrained();
-    return taken.status();
-  }
-  if (taken->has_value()) {
-    carried_ = std::move(*taken);
-    meeting_ = Meeting::kResumed;
-    return absl::AbortedError("the job starts from a checkpoint");
-  }
-  return Train(std::move(trainer));
-}
-
-TrainingState JobRun::Untrained() {
-  TrainingState state;
-  state.standing.has_model = {true};
-  state.standing.batches = {model_->network().batch_size()};
-  return state;
-}
-
-absl::StatusOr<TrainingResult> JobRun::Join() {
-  GG_ASSIGN_OR_RETURN(const View members, FromProto(assign_.view()));
-  GG_RETURN_IF_ERROR(Prepare());
-  // Whether it can be trained here at all, before the others count on this worker.
-  GG_ASSIGN_OR_RETURN(here_, Enter(View{view_number_, {Member{parts_.worker_id, ""}}}, 0));
-  TrainingPlan plan;
-  {
-    GG_ASSIGN_OR_RETURN(const std::unique_ptr<Trainer> alone, MakeTrainer({}));
-    plan = alone->plan();
-  }
-  here_.reset();
-  prepared_.set_transport(std::string(parts_.transports.plain->name()));
-  ReportPrepared(members, plan);
-  carried_.emplace();
-  carried_->standing = Standing::OfNewcomer(model_->network().batch_size());
-  return absl::AbortedError("not a member of the job yet");
-}
-
-absl::StatusOr<TrainingResult> JobRun::Train(std::unique_ptr<Trainer> trainer) {
-  place_ = {.view = here_->view.number,
-            .rank = here_->rank,
-            .workers = here_->view.size(),
-            .steps_per_epoch = trainer->plan().steps_per_epoch,
-            .total_steps = trainer->plan().total_steps};
-  // From here on a saved model is out of date.
-  if (!std::exchange(trained_, true)) DeleteSavedModel(parts_.saved_models, job_id_);
-  if (here_->group != nullptr) {
-    roll_call_.emplace(*here_, orders_, *parts_.clock,
-                       absl::Seconds(spec_.exchange.deadline_seconds));
-  }
-  const auto end_roll_call = [this] {
-    if (roll_call_.has_value()) roll_call_->Abort(absl::AbortedError("the view is over"));
-  };
-  JobInterrupt interrupt;
-  interrupt.stop = [&](absl::Status why) {
-    trainer->Stop(std::move(why));
-    end_roll_call();
-  };
-  interrupt.leave = [&] {
-    trainer->LeaveView();
-    end_roll_call();
-  };
-  if (checkpoints_->writes()) orders_.KeepState();
-  if (checkpoints_->writes() || HandsOver()) {
-    interrupt.suspend = [&] {
-      trainer->Suspend();
-      end_roll_call();
-    };
-  }
-  orders_.SetInterrupt(std::move(interrupt));
-  absl::StatusOr<TrainingResult> result = trainer->Run();
-  orders_.SetInterrupt({});
-  roll_call_.reset();
-  if (!result.ok() && trainer->left_view()) {
-    if (trainer->at_checkpoint()) meeting_ = Meeting::kCheckpoint;
-    carried_ = trainer->TakeState();
-    carried_->standing.Leave(view_number_);
-    if (absl::IsInternal(result.status())) here_->reporter->OnSickness(result.status());
-  }
-  return result;
-}
-
-bool JobRun::CutOff() {
-  if (here_->group == nullptr || !orders_.Away()) return false;
-  const absl::Time now = parts_.clock->Now();
-  if (now < look_at_) return false;
-  look_at_ = now + kLookEvery;
-  const size_t lost = LostMembers(*here_->group, *parts_.clock).size();
-  // Of two halves that is the one without the coordinator.
-  if (2 * lost < static_cast<size_t>(here_->view.size())) return false;
-  look_at_ = absl::InfinitePast();
-  orders_.WaitForNews(kLookEvery);
-  return true;
-}
-
-absl::Status JobRun::Finish(const TrainingResult& result) {
-  if (const std::string captured = model_->network().CaptureText(); !captured.empty()) {
-    parts_.log->Info(captured, {{"job", job_id_}, {"device", std::string(device_->name())}});
-  }
-  if (WritesModel()) GG_RETURN_IF_ERROR(WriteModel());
-  checkpoints_->Finish();
-  parts_.log->Info("job finished", {{"job", job_id_},
-                                    {"steps", absl::StrCat(result.steps)},
-                                    {"train_seconds", absl::StrCat(result.train_seconds)},
-                                    {"replica_accuracy", absl::StrCat(result.replica_accuracy)}});
-  here_->reporter->Finished(result, WritesModel()  ? JobReporter::Model::kWritten
-                                    : KeepsModel() ? JobReporter::Model::kKept
-                                                   : JobReporter::Model::kDropped);
-  return absl::OkStatus();
-}
-
 absl::Status JobRun::WriteModel() {
-  GG_RETURN_IF_ERROR(model_->WriteOutput());
+  GG_RETURN_IF_ERROR(workload_->WriteOutput());
   parts_.log->Info("model written", {{"job", job_id_}, {"path", spec_.model.output}});
   return absl::OkStatus();
 }

@@ -359,22 +359,6 @@ class NeighbourRing final : public SampleRing {
 
 }  // namespace
 
-TradeStats& TradeStats::operator+=(const TradeStats& other) {
-  trades_begun += other.trades_begun;
-  trades_committed += other.trades_committed;
-  trades_late += other.trades_late;
-  trades_skipped += other.trades_skipped;
-  samples_sent += other.samples_sent;
-  samples_received += other.samples_received;
-  messages_sent += other.messages_sent;
-  bytes_sent += other.bytes_sent;
-  messages_damaged += other.messages_damaged;
-  messages_repeated += other.messages_repeated;
-  samples_in_doubt += other.samples_in_doubt;
-  waited += other.waited;
-  return *this;
-}
-
 absl::StatusOr<std::unique_ptr<SampleRing>> MakeSampleRing(const SampleRingOptions& options,
                                                            ShardStore& store, PeerGroup* group,
                                                            Clock& clock, MetricSink& metrics) {

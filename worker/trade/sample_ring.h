@@ -30,6 +30,7 @@
 #include "core/clock.h"
 #include "core/metrics/sink.h"
 #include "worker/data/shard_store.h"
+#include "worker/samples/trade_stats.h"
 #include "worker/transport/transport.h"
 
 namespace gg {
@@ -43,19 +44,6 @@ struct SampleRingOptions {
   bool per_epoch = false;
   // Is told of each sample that takes the place of another, by the thread that owns the ring. May be empty.
   std::function<void(SampleId given, SampleId taken)> on_traded = nullptr;
-};
-
-struct TradeStats {
-  uint64_t trades_begun = 0, trades_committed = 0, trades_late = 0, trades_skipped = 0;
-  uint64_t samples_sent = 0, samples_received = 0;  // repetitions not included
-  // Those that carry samples, with the repetitions; receipts and questions of a few bytes are not counted.
-  uint64_t messages_sent = 0, bytes_sent = 0;
-  uint64_t messages_damaged = 0;   // received, and asked for again
-  uint64_t messages_repeated = 0;  // sent again, as asked for
-  uint64_t samples_in_doubt = 0;   // held twice or by nobody, since a neighbour is gone
-  absl::Duration waited;
-
-  TradeStats& operator+=(const TradeStats& other);
 };
 
 class SampleRing {

@@ -3,72 +3,164 @@
 
 #include <algorithm>
 #include <cmath>
+#include <numeric>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "core/rng.h"
 #include "core/status.h"
-#include "worker/engine/open_epochs.h"
+#include "worker/exchange/schedule_of.h"
 #include "worker/train/checkpoint_due.h"
-#include "worker/train/job_trainer.h"
 
 namespace gg {
 namespace {
 
-// The closing average waits for the slowest worker, which may still be scoring its replica. With
-// methods in which nobody waits the slowest may have most of its steps before it: they take this for
-// how long a worker may be silent.
-constexpr absl::Duration kClosingDeadline = absl::Seconds(120);
+// The curve of a resumed run has only the newest epochs where there are more.
+constexpr size_t kMaxEpochsKept = 1000;
 
-// The curve of a run that is gone on with has the newest epochs alone where there are more.
-constexpr size_t kMostEpochsKept = 1000;
-
-absl::Status LeftView() {
+absl::Status ViewChanged() {
   return absl::AbortedError("the job continues in a new view with different members");
 }
 
 }  // namespace
 
-bool IsOfMembers(const absl::Status& status) {
+#define GG_RETURN_IF_EXIT(call) \
+  if (Exit ended = (call); !ended.ok() || ended->has_value()) return ended
+
+bool IsMembershipChange(const absl::Status& status) {
   return absl::IsAborted(status) || absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status);
 }
 
-absl::StatusOr<TrainingResult> JobTrainer::Run() {
-  ProgressMeter meter(*c_.clock, *c_.reporter, plan_.total_steps, batch_, ExchangeSeed());
-  absl::Status status = Train(meter);
-  if (status.ok()) status = Complete(meter);
-  ReportBadRecords(numbers_.done() > 0 ? numbers_.PositionOf(numbers_.done()) : state_.step);
-  // Whatever a stop request broke, it is the reason.
-  if (absl::Status stopped = StopRequest(); !stopped.ok()) return stopped;
-  if (status.ok()) return result_;
-  if (IsOfMembers(status) || sick_) GG_RETURN_IF_ERROR(Leave());
-  if (sick_) state_.standing.has_model = {false};
-  return status;
+absl::StatusOr<std::unique_ptr<Trainer>> Trainer::Make(TrainerContext context) {
+  ViewContext& view = context.view;
+  std::string note;
+  if (view.standing.has_value()) {
+    GG_RETURN_IF_ERROR(view.standing->CheckFor(view.size));
+    view.batches = view.standing->batches;
+    ExchangeSpec& exchange = view.spec.exchange;
+    ExchangeInView in_view = ExchangeOf(exchange, view.spec.train.seed, view.size,
+                                        view.group == nullptr ? nullptr : &view.group->view());
+    exchange = std::move(in_view.spec);
+    note = std::move(in_view.note);
+    // The exchange counts from the beginning of the view.
+    exchange.local_from_epoch =
+        std::max(0.0, exchange.local_from_epoch - static_cast<double>(view.standing->epoch));
+  } else if (view.batches.empty()) {
+    view.batches.assign(static_cast<size_t>(view.size), context.workload->batch_size());
+  }
+  GG_ASSIGN_OR_RETURN(TrainingPlan plan, context.workload->Plan(view.batches));
+  plan.note = std::move(note);
+  std::unique_ptr<Trainer> trainer(new Trainer(std::move(context), std::move(plan)));
+  GG_RETURN_IF_ERROR(trainer->Build());
+  return trainer;
 }
 
-void JobTrainer::Stop(absl::Status why) {
+Trainer::Trainer(TrainerContext context, TrainingPlan plan)
+    : c_(std::move(context)),
+      plan_(std::move(plan)),
+      needs_(ViewNeedsOf(view_.spec.exchange)),
+      batch_(view_.batches[static_cast<size_t>(view_.rank)]),
+      turn_(resumed() ? 1 + view_.standing->SamplesRead(c_.workload->samples()) : 0),
+      exchange_seed_(resumed() ? Rng(view_.spec.train.seed, "view", turn_).NextU64()
+                               : view_.spec.train.seed),
+      phases_(*view_.clock, c_.carried.phases),
+      meter_(*view_.clock, *view_.reporter, plan_.total_steps, batch_, exchange_seed_),
+      state_(c_.carried) {
+  state_.standing.batches = {batch_};
+  if (!resumed()) state_.standing.has_model = {true};
+  // A replica that was trained apart keeps its origin until it has been merged.
+  if (resumed() && !view_.standing->PartedAt().has_value()) state_.standing.from = {0};
+}
+
+absl::Status Trainer::Build() {
+  Workload& workload = *c_.workload;
+  update_stream_ = &workload.stream();
+  if (!workload.device().uses_host_memory()) {
+    GG_ASSIGN_OR_RETURN(own_stream_, workload.device().MakeStream());
+    update_stream_ = own_stream_.get();
+  }
+  GG_ASSIGN_OR_RETURN(stepper_,
+                      workload.MakeStepper({.view = &view_,
+                                            .plan = plan_,
+                                            .turn = turn_,
+                                            .state = &state_,
+                                            .phases = &phases_,
+                                            .numbers = &numbers_,
+                                            .update_stream = update_stream_,
+                                            .may_continue = [this] { return MayEvaluate(); }}));
+  if (resumed() && view_.size > 1) {
+    entry_ = std::make_unique<ViewEntry>(AmongAll(), *view_.standing, workload.extra_state());
+  }
+  ExchangeContext exchange = AmongAll();
+  exchange.network_stream = &workload.stream();
+  exchange.steps_per_epoch = plan_.steps_per_epoch;
+  const int64_t all = std::accumulate(view_.batches.begin(), view_.batches.end(), int64_t{0});
+  exchange.weight = static_cast<double>(batch_ * view_.size) / static_cast<double>(all);
+  exchange.on_incident = [this](PartnerIncident incident) {
+    // Partners leave the view as this worker does.
+    if (const Exit asked = Requested(); !asked.ok() || asked->has_value()) return;
+    incident.step = numbers_.PositionOf(incident.step);
+    view_.reporter->OnIncident(incident);
+  };
+  stepper_->Serve(exchange);
+  GG_ASSIGN_OR_RETURN(exchange_, MakeExchange(std::move(exchange)));
+  if (state_.late_by_habit) exchange_->stragglers().BeginAsStraggler();
+  return absl::OkStatus();
+}
+
+ExchangeContext Trainer::AmongAll() const {
+  ExchangeContext context;
+  context.spec = view_.spec.exchange;
+  context.seed = exchange_seed_;
+  context.device = &c_.workload->device();
+  context.stream = update_stream_;
+  context.arena = &c_.workload->arena();
+  context.group = view_.group;
+  context.size = view_.size;
+  context.rank = view_.rank;
+  context.clock = view_.clock;
+  context.metrics = view_.metrics;
+  context.transport = view_.transport;
+  return context;
+}
+
+absl::StatusOr<TrainingOutcome> Trainer::Run() {
+  const Exit ended = Train();
+  stepper_->UpdateState();
+  // Whatever a stop request broke, it is the reason.
+  GG_RETURN_IF_ERROR(Requested().status());
+  if (!ended.ok()) {
+    if (!diverged_ && !IsMembershipChange(ended.status())) return ended.status();
+    return Leave(diverged_ ? Kind::kDiverged : Kind::kViewChanged, ended.status());
+  }
+  if (ended->has_value()) return Leave(**ended, ViewChanged());
+  return TrainingOutcome{.result = std::move(result_)};
+}
+
+void Trainer::Stop(absl::Status why) {
   {
     MutexLock lock(&mu_);
     if (!stop_.ok()) return;
     stop_ = why;
   }
   if (entry_ != nullptr) entry_->Abort(why);
-  exchange_->Abort(why);
+  exchange_->Abort(std::move(why));
 }
 
-void JobTrainer::LeaveView() {
-  bool waits_for_all;
+void Trainer::LeaveView() {
+  bool waits_for_all = needs_.everybody;
   {
     MutexLock lock(&mu_);
     if (std::exchange(leaving_, true)) return;
-    waits_for_all = needs_.everybody || closing_;
+    waits_for_all |= averaging_;
   }
-  if (entry_ != nullptr) entry_->Abort(LeftView());
-  feed_->GoAlone();
-  waits_for_all ? exchange_->Abort(LeftView()) : exchange_->GoAlone();
+  if (entry_ != nullptr) entry_->Abort(ViewChanged());
+  stepper_->StopWaiting();
+  waits_for_all ? exchange_->Abort(ViewChanged()) : exchange_->stragglers().StopWaiting();
 }
 
-void JobTrainer::Suspend() {
+void Trainer::Suspend() {
   {
     MutexLock lock(&mu_);
     suspended_ = true;
@@ -76,183 +168,227 @@ void JobTrainer::Suspend() {
   LeaveView();
 }
 
-bool JobTrainer::left_view() const {
-  MutexLock lock(&mu_);
-  return left_;
-}
-
-bool JobTrainer::at_checkpoint() const {
-  MutexLock lock(&mu_);
-  return left_ && meeting_ && !leaving_;
-}
-
-TrainingState JobTrainer::TakeState() {
-  CompleteState();
-  state_.standing.Learn(state_.samples - c_.carried.samples, OthersMet());
-  return std::move(state_);
-}
-
-void JobTrainer::CompleteState() {
-  if (numbers_.done() > 0) state_.step = numbers_.PositionOf(numbers_.done());
-  state_.phases = phases_.totals();
-  state_.ring = Trades();
-  state_.loss_scale = updater_->loss_scale();
-  state_.late_by_habit = exchange_->late_by_habit();
-}
-
-absl::Status JobTrainer::StopRequest() const {
-  MutexLock lock(&mu_);
-  return stop_;
-}
-
-absl::Status JobTrainer::MayGoOn() const {
+Trainer::Exit Trainer::Requested() const {
   MutexLock lock(&mu_);
   GG_RETURN_IF_ERROR(stop_);
-  return leaving_ ? LeftView() : absl::OkStatus();
+  if (!leaving_) return std::nullopt;
+  return suspended_ ? Kind::kSuspended : Kind::kViewChanged;
 }
 
-absl::Status JobTrainer::MayGoOnScoring() const {
+absl::Status Trainer::MayEvaluate() const {
   MutexLock lock(&mu_);
   GG_RETURN_IF_ERROR(stop_);
-  return suspended_ ? LeftView() : absl::OkStatus();
+  return suspended_ ? ViewChanged() : absl::OkStatus();
 }
 
-absl::Status JobTrainer::Enter() {
-  Standing& own = state_.standing;
-  if (entry_ != nullptr) {
-    const PhaseTimer::Scope scope(phases_, Phase::kCommWait);
-    // The others train on while a newcomer gets its model.
-    if (!own.has_model.front()) exchange_->StandAside();
-    GG_RETURN_IF_ERROR(Annotate(Judge(entry_->Run()), "entering the view"));
-    if (entry_->merged_distance() >= 0) TellMerged(entry_->merged_distance());
-  }
-  if (resumed()) own.GoOnWith(*c_.standing);
-  if (c_.witness != nullptr) c_.witness->OnEntered(own.epoch);
-  return absl::OkStatus();
-}
-
-absl::Status JobTrainer::Judge(absl::Status status) {
-  sick_ = absl::IsInternal(status) && c_.size > 1;
-  return status;
-}
-
-void JobTrainer::TellMerged(double distance) {
-  c_.metrics->Set(GaugeId::kGossipPartnerDistance, distance);
-  c_.reporter->OnIncident(
-      {.step = 0,
-       .partner = c_.rank,
-       .worker_id = "",
-       .reason = "merged",
-       .detail = absl::StrCat(
-           "some workers had trained as a separate group: this replica was ", distance,
-           " away from the average, weighted by each worker's progress since the split")});
-}
-
-void JobTrainer::ReportBadRecords(uint64_t step) {
-  for (const std::string& record : load_.bad_records->TakeNew()) {
-    c_.metrics->Add(CounterId::kBadRecords, 1);
-    c_.reporter->OnBadRecord(step, record);
-  }
-}
-
-absl::Status JobTrainer::Train(ProgressMeter& meter) {
-  StepLoop loop({.network = c_.network,
-                 .scaler = updater_->scaler(),
-                 .clip = updater_->clip(),
-                 .exchange = exchange_.get(),
-                 .phases = &phases_,
-                 .clock = c_.clock,
-                 .metrics = c_.metrics,
-                 .reporter = c_.reporter,
-                 .total_steps = plan_.total_steps,
-                 .steps_per_epoch = plan_.steps_per_epoch,
-                 .ring_deadline = absl::Seconds(c_.spec.exchange.deadline_seconds)});
+Trainer::Exit Trainer::Train() {
   phases_.Start();
-  GG_RETURN_IF_ERROR(MayGoOn());
+  GG_RETURN_IF_EXIT(Requested());
   GG_RETURN_IF_ERROR(Enter());
-  OpenEpochs open;
   for (uint64_t epoch = state_.standing.epoch; epoch * plan_.steps_per_epoch < plan_.total_steps;
        ++epoch) {
-    GG_RETURN_IF_ERROR(MayGoOn());
-    GG_ASSIGN_OR_RETURN(const uint64_t steps, feed_->Begin(epoch));
+    GG_RETURN_IF_EXIT(Requested());
+    GG_ASSIGN_OR_RETURN(const EpochShare share, stepper_->BeginEpoch(epoch, *exchange_));
     const uint64_t whole = (epoch + 1) * plan_.steps_per_epoch;
-    const uint64_t end = std::min(whole, plan_.total_steps);
-    absl::Status trained;
-    if (whole - steps < end) {
+    const uint64_t begin = whole - share.steps, end = std::min(whole, plan_.total_steps);
+    Exit trained = std::nullopt;
+    if (begin < end) {
       if (std::exchange(state_.epoch, epoch) != epoch) state_.epoch_loss = state_.epoch_steps = 0;
-      trained = TrainEpoch(epoch, whole - steps, end, loop, meter);
+      trained = TrainEpoch(begin, end, share.ends_with_barrier);
     }
-    if (c_.witness != nullptr) c_.witness->OnEnded();
-    GG_RETURN_IF_ERROR(trained);
-    // Else it had been read to its end, and told of, before the members changed.
-    if (state_.epoch == epoch && state_.epoch_steps > 0) GG_RETURN_IF_ERROR(EndEpoch(end));
-    const bool known_whole = !rings_ || (feed_->whole() && !loop.ring_over() && !loop.ring_late());
-    const uint64_t left_open = open.Ended(known_whole, c_.clock->Now());
-    state_.standing.epoch = epoch + 1 - left_open;
-    if (whole - steps < end) GG_RETURN_IF_ERROR(Checkpoint(end));
+    if (view_.witness != nullptr) view_.witness->OnEnded();
+    GG_RETURN_IF_EXIT(trained);
+    // Otherwise it was reported before the members changed.
+    if (state_.epoch == epoch && state_.epoch_steps > 0) GG_RETURN_IF_ERROR(ReportEpoch(end));
+    stepper_->CloseEpoch(epoch);
+    if (begin < end) {
+      GG_RETURN_IF_EXIT(Checkpoint(end));
+    }
   }
   GG_RETURN_IF_ERROR(Settle());
   phases_.Stop();
+  return Complete();
+}
+
+absl::Status Trainer::Enter() {
+  Standing& own = state_.standing;
+  if (entry_ != nullptr) {
+    const PhaseTimer::Scope scope(phases_, Phase::kCommWait);
+    // The others train on while a joining worker gets its model.
+    if (!own.has_model.front()) exchange_->stragglers().MarkIdle();
+    GG_RETURN_IF_ERROR(Annotate(NoteDivergence(entry_->Run()), "entering the view"));
+    if (const double distance = entry_->merged_distance(); distance >= 0) {
+      view_.metrics->Set(GaugeId::kGossipPartnerDistance, distance);
+      view_.reporter->OnIncident(
+          {.step = 0,
+           .partner = view_.rank,
+           .worker_id = "",
+           .reason = "merged",
+           .detail = absl::StrCat(
+               "some workers had trained as a separate group: this replica was ", distance,
+               " away from the average, weighted by each worker's progress since the split")});
+    }
+  }
+  if (resumed()) own.GoOnWith(*view_.standing);
+  if (view_.witness != nullptr) view_.witness->OnEntered(own.epoch);
   return absl::OkStatus();
 }
 
-absl::Status JobTrainer::TrainEpoch(uint64_t epoch, uint64_t begin, uint64_t end, StepLoop& loop,
-                                    ProgressMeter& meter) {
-  if (numbers_.GoOnAt(begin) || resumed()) meter.GoOnFrom(begin, phases_);
-  Standing& standing = state_.standing;
-  SampleSet& read = standing.read.try_emplace(epoch, c_.train->size()).first->second;
-  loop.ReadFrom(feed_->source(), feed_->ring());
-  loop.BeginEpoch(begin);
-  if (exchange_->late_by_habit()) feed_->ring().LeaveOut(0);
-  const bool whole = end - begin == plan_.steps_per_epoch;
-  const bool others_wait = end == plan_.total_steps || (rings_ && whole && !loop.ring_over());
+Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, bool ends_with_barrier) {
+  const CheckpointSpec& checkpoints = view_.spec.checkpoint;
+  if (numbers_.GoOnAt(begin) || resumed()) meter_.GoOnFrom(begin, phases_);
   for (uint64_t step = begin; step < end; ++step) {
-    GG_RETURN_IF_ERROR(MayGoOn());
-    if (c_.cut_off && c_.cut_off()) GG_RETURN_IF_ERROR(WaitForOthers());
-    standing.broken_off = needs_.everybody;  // until it is done
-    const absl::StatusOr<StepResult> done = loop.Step(step);
-    if (!done.ok()) return Annotate(Judge(done.status()), absl::StrCat("step ", step));
-    standing.broken_off = false;
+    GG_RETURN_IF_EXIT(Requested());
+    GG_RETURN_IF_EXIT(WaitWhileCutOff());
+    state_.standing.broken_off = needs_.everybody;  // until it is done
+    const absl::StatusOr<StepOutcome> done = stepper_->Step(step);
+    if (!done.ok()) return Annotate(NoteDivergence(done.status()), absl::StrCat("step ", step));
+    state_.standing.broken_off = false;
     numbers_.Done();
-    feed_->CountMemory();
-    ReportBadRecords(step);
-    for (const SampleId id : done->samples) read.Insert(id);
-    if (c_.witness != nullptr) c_.witness->OnRead(done->slots, done->samples);
     state_.samples += static_cast<uint64_t>(batch_);
     state_.exchange += done->exchange;
-    GG_RETURN_IF_ERROR(updater_->AfterStep(step));
     state_.epoch_loss += done->loss;
     ++state_.epoch_steps;
-    const double epochs = EpochsAt(step + 1);
-    const double rate = updater_->RateAt(step);
-    c_.metrics->Set(GaugeId::kLearningRate, rate);
-    c_.metrics->Set(GaugeId::kEpoch, epochs);
-    meter.AfterStep(step + 1, epochs, done->loss, rate, state_.exchange,
-                    done->exchange.partner_distance, phases_);
-    const uint64_t left = StepsToMeeting(c_.spec.checkpoint, plan_, step + 1, end);
-    const bool awaited = others_wait || CheckpointDue(c_.spec.checkpoint, plan_, step + 1 + left);
-    if (const uint64_t out = exchange_->LeaveOutSteps(left, awaited); out > 0) {
-      GG_RETURN_IF_ERROR(loop.LeaveOut(step + 1, out));
-      step += out;
+    view_.metrics->Set(GaugeId::kLearningRate, done->learning_rate);
+    view_.metrics->Set(GaugeId::kEpoch, EpochsAt(step + 1));
+    meter_.AfterStep(step + 1, EpochsAt(step + 1), done->loss, done->learning_rate, state_.exchange,
+                     done->exchange.partner_distance, phases_);
+    const uint64_t left = StepsToMeeting(checkpoints, plan_, step + 1, end);
+    const bool awaited = ends_with_barrier || end == plan_.total_steps ||
+                         CheckpointDue(checkpoints, plan_, step + 1 + left);
+    if (const uint64_t skipped = exchange_->stragglers().SkipSteps(left, awaited); skipped > 0) {
+      GG_RETURN_IF_ERROR(stepper_->Skip(step + 1, skipped));
+      step += skipped;
       numbers_.GoOnAt(step + 1);
-      meter.GoOnFrom(step + 1, phases_);
+      meter_.GoOnFrom(step + 1, phases_);
     }
-    if (step + 1 < end) GG_RETURN_IF_ERROR(Checkpoint(step + 1));
+    if (step + 1 < end) {
+      GG_RETURN_IF_EXIT(Checkpoint(step + 1));
+    }
   }
   // Before the evaluation, which all should begin at the same time.
-  GG_RETURN_IF_ERROR(loop.EndEpoch(end, state_.evaluation));
-  // The epoch is not over where some of it was another's, who is gone.
-  return MayGoOn();
+  GG_RETURN_IF_ERROR(stepper_->EndEpoch(end));
+  // The epoch is not over if some of it belonged to a worker that is gone.
+  return Requested();
 }
 
-absl::Status JobTrainer::WaitForOthers() {
+Trainer::Exit Trainer::WaitWhileCutOff() {
+  if (!c_.cut_off || !c_.cut_off()) return std::nullopt;
   const PhaseTimer::Scope scope(phases_, Phase::kCommWait);
-  exchange_->StandAside();
-  while (c_.cut_off()) GG_RETURN_IF_ERROR(MayGoOn());
-  return MayGoOn();
+  exchange_->stragglers().MarkIdle();
+  while (c_.cut_off()) {
+    GG_RETURN_IF_EXIT(Requested());
+  }
+  return Requested();
 }
 
-absl::Status JobTrainer::Settle() {
+absl::Status Trainer::ReportEpoch(uint64_t step) {
+  EpochSummary summary{.epoch = static_cast<uint32_t>(std::ceil(EpochsAt(step))),
+                       .train_loss = state_.epoch_loss / static_cast<double>(state_.epoch_steps),
+                       .regression = plan_.regression,
+                       .step = step};
+  const int64_t every = view_.spec.train.evaluate_every_epochs;
+  if (every > 0 && summary.epoch % every == 0) {
+    GG_RETURN_IF_ERROR(Settle());
+    phases_.Stop();
+    const absl::Time begin = view_.clock->Now();
+    // Before a step the algorithm has no model of its own.
+    GG_RETURN_IF_ERROR(
+        stepper_->Evaluate(numbers_.done() > 0 ? exchange_->Model() : ConstFlat(), summary));
+    state_.evaluation = std::max(state_.evaluation, view_.clock->Now() - begin);
+    phases_.Start();
+  }
+  stepper_->UpdateState();
+  summary.train_seconds = absl::ToDoubleSeconds(phases_.wall());
+  summary.wait_seconds = absl::ToDoubleSeconds(phases_.total(Phase::kCommWait));
+  summary.ring_wait_seconds = absl::ToDoubleSeconds(phases_.ring_wait());
+  summary.sent_bytes = state_.exchange.bytes_sent;
+  summary.ring_bytes = state_.ring.bytes_sent;
+  summary.partner_distance = state_.exchange.partner_distance;
+  view_.reporter->OnEpoch(summary);
+  state_.epochs.push_back(summary);
+  if (state_.epochs.size() > kMaxEpochsKept) state_.epochs.erase(state_.epochs.begin());
+  state_.epoch_loss = state_.epoch_steps = 0;
+  return absl::OkStatus();
+}
+
+Trainer::Exit Trainer::Checkpoint(uint64_t step) {
+  if (!CheckpointDue(view_.spec.checkpoint, plan_, step)) return std::nullopt;
+  if (step < plan_.total_steps && !needs_.asynchronous) {
+    if (!c_.barrier || view_.size == 1 || needs_.everybody) return Kind::kCheckpointDue;
+    exchange_->stragglers().MarkIdle();
+    GG_RETURN_IF_ERROR(Settle());
+    phases_.Stop();
+    const absl::StatusOr<bool> all_here = c_.barrier();
+    phases_.Start();
+    GG_RETURN_IF_ERROR(all_here.status());
+    return *all_here ? std::optional(Kind::kCheckpointDue) : std::nullopt;
+  }
+  if (!c_.save) return std::nullopt;
+  GG_RETURN_IF_ERROR(Consolidate());
+  GG_RETURN_IF_ERROR(UpdateState(/*whole=*/true));
+  ++state_.standing.checkpoints;
+  c_.save(state_);
+  phases_.Start();
+  return std::nullopt;
+}
+
+Trainer::Exit Trainer::Complete() {
+  meter_.Completing();
+  GG_RETURN_IF_ERROR(stepper_->EndTraining());
+  const bool averages = view_.size > 1 && view_.spec.exchange.final_average;
+  if (view_.size > 1) result_.squared_distance = -1;
+  if (averages) {
+    {
+      MutexLock lock(&mu_);
+      averaging_ = true;
+    }
+    GG_RETURN_IF_EXIT(Requested());
+    const absl::StatusOr<double> distance =
+        exchange_->AverageReplicas(view_.clock->Now() + kFinalTimeout);
+    if (!distance.ok())
+      return Annotate(NoteDivergence(distance.status()), "final average of the replicas");
+    result_.squared_distance = *distance * *distance;
+  }
+  GG_RETURN_IF_ERROR(stepper_->Finish(averages, result_));
+  stepper_->UpdateState();
+  result_.steps = plan_.total_steps;
+  result_.epochs = EpochsAt(plan_.total_steps);
+  result_.samples = state_.samples;
+  result_.regression = plan_.regression;
+  FillSums(phases_, state_.exchange, state_.ring, result_);
+  Workload& workload = *c_.workload;
+  GG_RETURN_IF_ERROR(
+      FillModel(workload.device(), workload.stream(), workload.arena(), *view_.metrics, result_));
+  return std::nullopt;
+}
+
+absl::StatusOr<TrainingOutcome> Trainer::Leave(Kind kind, absl::Status cause) {
+  // A request to leave goes before a checkpoint, for which all members would be needed.
+  const auto overruled = [&](Kind own) {
+    const std::optional<Kind> asked = Requested().value_or(std::nullopt);
+    return own == Kind::kDiverged ? own : asked.value_or(own);
+  };
+  const bool meets = overruled(kind) == Kind::kCheckpointDue;
+  exchange_->stragglers().MarkIdle();
+  // Where all are needed and some are gone, the last exchange cannot be completed.
+  const absl::Status settled = meets || !needs_.everybody ? Consolidate() : absl::OkStatus();
+  if (!settled.ok() && !IsMembershipChange(settled)) return settled;
+  if (!settled.ok() && meets) kind = Kind::kViewChanged;
+  // The parts of the optimizer's state that others held are gone with them.
+  GG_RETURN_IF_ERROR(UpdateState(!needs_.state_in_parts || (meets && settled.ok())));
+  if (kind == Kind::kDiverged) state_.standing.has_model = {false};
+  state_.standing.Learn(state_.samples - c_.carried.samples, OthersMet());
+  return TrainingOutcome{
+      .kind = overruled(kind), .state = std::move(state_), .cause = std::move(cause)};
+}
+
+absl::Status Trainer::NoteDivergence(absl::Status status) {
+  diverged_ = absl::IsInternal(status) && view_.size > 1;
+  return status;
+}
+
+absl::Status Trainer::Settle() {
   absl::StatusOr<ExchangeStats> stats = [&] {
     const auto scope = PhaseTimer::Scope::Exchange(phases_);
     return exchange_->Settle();
@@ -263,156 +399,39 @@ absl::Status JobTrainer::Settle() {
   return absl::OkStatus();
 }
 
-absl::Status JobTrainer::EndEpoch(uint64_t finished) {
-  EpochSummary summary{.epoch = static_cast<uint32_t>(std::ceil(EpochsAt(finished))),
-                       .train_loss = state_.epoch_loss / static_cast<double>(state_.epoch_steps),
-                       .step = finished};
-  const int64_t every = c_.spec.train.evaluate_every_epochs;
-  if (every > 0 && summary.epoch % every == 0) {
-    GG_RETURN_IF_ERROR(Settle());
-    phases_.Stop();
-    const absl::Time begin = c_.clock->Now();
-    // Before a step the method has no model of its own.
-    const ConstFlat model = numbers_.done() > 0 ? exchange_->Model() : ConstFlat();
-    GG_ASSIGN_OR_RETURN(const Score score, scorer_.ScoreSlice(model));
-    state_.evaluation = std::max(state_.evaluation, c_.clock->Now() - begin);
-    phases_.Start();
-    summary.evaluated = true;
-    summary.test_correct = static_cast<uint64_t>(score.correct);
-    summary.test_samples = static_cast<uint64_t>(score.samples);
-    summary.test_loss_sum = score.loss_sum;
-    if (!regression()) c_.metrics->Set(GaugeId::kTestAccuracy, score.accuracy());
-  }
-  summary.regression = regression();
-  summary.train_seconds = absl::ToDoubleSeconds(phases_.wall());
-  summary.wait_seconds = absl::ToDoubleSeconds(phases_.total(Phase::kCommWait));
-  summary.ring_wait_seconds = absl::ToDoubleSeconds(phases_.ring_wait());
-  summary.sent_bytes = state_.exchange.bytes_sent;
-  summary.ring_bytes = Trades().bytes_sent;
-  summary.partner_distance = state_.exchange.partner_distance;
-  c_.reporter->OnEpoch(summary);
-  state_.epochs.push_back(summary);
-  if (state_.epochs.size() > kMostEpochsKept) state_.epochs.erase(state_.epochs.begin());
-  state_.epoch_loss = 0;
-  state_.epoch_steps = 0;
-  return absl::OkStatus();
-}
-
-absl::Status JobTrainer::RestoreFrozen() {
-  if (c_.frozen == nullptr) return absl::OkStatus();
-  GG_RETURN_IF_ERROR(update_stream_->Synchronize());
-  return c_.frozen->Restore(*c_.device, *c_.network);
-}
-
-absl::Status JobTrainer::Complete(ProgressMeter& meter) {
-  meter.Completing();
-  GG_ASSIGN_OR_RETURN(const Score own, scorer_.ScoreAll());
-  GG_RETURN_IF_ERROR(
-      TolerateRing(Annotate(feed_->Drain(kClosingDeadline), "draining the sample ring"),
-                   plan_.total_steps, *c_.reporter));
-  TrainingResult& r = result_;
-  Score final_score = own;  // a single replica is its own average, and its slice is the whole set
-  if (c_.size > 1 && c_.spec.exchange.final_average) {
-    {
-      MutexLock lock(&mu_);
-      closing_ = true;
-    }
-    GG_RETURN_IF_ERROR(MayGoOn());
-    // Not what draining has left of it: a slow neighbour in the ring is alive all the same.
-    const absl::StatusOr<double> averaged =
-        exchange_->AverageReplicas(c_.clock->Now() + kClosingDeadline);
-    if (!averaged.ok()) return Annotate(Judge(averaged.status()), "final average of the replicas");
-    r.squared_distance = *averaged * *averaged;
-    GG_RETURN_IF_ERROR(RestoreFrozen());
-    GG_ASSIGN_OR_RETURN(final_score, scorer_.ScoreSlice());
-  } else if (c_.size > 1) {
-    GG_RETURN_IF_ERROR(RestoreFrozen());
-    r.squared_distance = -1;  // there is no averaged model to measure or to score
-    final_score = Score();
-  }
-  if (!regression()) {
-    c_.metrics->Set(GaugeId::kTestAccuracy,
-                    final_score.samples > 0 ? final_score.accuracy() : own.accuracy());
-  }
-  r.regression = regression();
-  r.classes = static_cast<uint64_t>(c_.train->classes);
-  if (c_.rank == 0) r.class_names = c_.train->class_names;
-  r.average_top5_correct = static_cast<uint64_t>(final_score.top5);
-  r.average_correct = static_cast<uint64_t>(final_score.correct);
-  r.average_samples = static_cast<uint64_t>(final_score.samples);
-  r.average_loss_sum = final_score.loss_sum;
-  r.replica_accuracy = own.accuracy();
-  r.steps = plan_.total_steps;
-  r.epochs = EpochsAt(r.steps);
-  r.samples = state_.samples;
-  FillSums(phases_, state_.exchange, Trades(), r);
-  return FillModel(*c_.device, *stream_, arena(), *c_.metrics, r);
-}
-
-absl::Status JobTrainer::Checkpoint(uint64_t finished) {
-  if (!CheckpointDue(c_.spec.checkpoint, plan_, finished)) return absl::OkStatus();
-  if (finished < plan_.total_steps && !needs_.asynchronous) {
-    if (c_.all_have_come && c_.size > 1 && !needs_.everybody) {
-      exchange_->StandAside();
-      GG_RETURN_IF_ERROR(Settle());
-      phases_.Stop();
-      const absl::StatusOr<bool> all = c_.all_have_come();
-      phases_.Start();
-      if (!all.value_or(false)) return all.status();
-    }
-    MutexLock lock(&mu_);
-    meeting_ = true;
-    return absl::AbortedError("the members of the job rendezvous for a checkpoint");
-  }
-  if (!c_.save) return absl::OkStatus();
-  GG_RETURN_IF_ERROR(MakeWhole());
-  GG_RETURN_IF_ERROR(update_stream_->Synchronize());
-  GG_RETURN_IF_ERROR(stream_->Synchronize());
-  CountUpdates(/*whole=*/true);
-  ++state_.standing.checkpoints;
-  phases_.Stop();
-  CompleteState();
-  c_.save(state_);
-  phases_.Start();
-  return absl::OkStatus();
-}
-
-absl::Status JobTrainer::MakeWhole() {
+absl::Status Trainer::Consolidate() {
   GG_RETURN_IF_ERROR(Settle());
-  if (needs_.state_in_parts) {
-    const absl::Duration patience = absl::Seconds(c_.spec.exchange.collective_seconds);
-    GG_RETURN_IF_ERROR(exchange_->AverageReplicas(c_.clock->Now() + patience).status());
-  }
-  return absl::OkStatus();
+  if (!needs_.state_in_parts) return absl::OkStatus();
+  const absl::Duration timeout = absl::Seconds(view_.spec.exchange.collective_seconds);
+  return exchange_->AverageReplicas(view_.clock->Now() + timeout).status();
 }
 
-void JobTrainer::CountUpdates(bool whole) {
-  // A newcomer that has not got the model knows of none.
-  if (!state_.standing.has_model.front()) return;
-  const uint64_t before = resumed() ? c_.standing->updates : 0;
-  state_.standing.updates = whole ? before + numbers_.done() : 0;
-}
-
-absl::Status JobTrainer::Leave() {
-  bool meeting;
-  {
-    MutexLock lock(&mu_);
-    meeting = meeting_ && !leaving_;
-  }
-  exchange_->StandAside();
-  absl::Status settled = absl::OkStatus();
-  // Their last exchange may wait for nobody any more, and be over.
-  if (meeting || !needs_.everybody) settled = MakeWhole();
-  if (!settled.ok() && !IsOfMembers(settled)) return settled;
-  // What of the optimizer's state was with others is gone with them.
-  CountUpdates(!needs_.state_in_parts || (meeting && settled.ok()));
-  phases_.Stop();
+absl::Status Trainer::UpdateState(bool whole) {
   GG_RETURN_IF_ERROR(update_stream_->Synchronize());
-  GG_RETURN_IF_ERROR(stream_->Synchronize());
-  MutexLock lock(&mu_);
-  meeting_ = meeting && settled.ok();
-  left_ = true;
+  GG_RETURN_IF_ERROR(c_.workload->stream().Synchronize());
+  phases_.Stop();
+  // A joining worker that has not got the model knows of no updates.
+  if (state_.standing.has_model.front()) {
+    state_.standing.updates =
+        whole ? (resumed() ? view_.standing->updates : 0) + numbers_.done() : 0;
+  }
+  if (numbers_.done() > 0) state_.step = numbers_.PositionOf(numbers_.done());
+  state_.phases = phases_.totals();
+  state_.late_by_habit = exchange_->stragglers().persistent_straggler();
+  stepper_->UpdateState();
   return absl::OkStatus();
 }
+
+double Trainer::OthersMet() const {
+  const ExchangeStats &now = state_.exchange, &before = c_.carried.exchange;
+  const auto done = static_cast<double>(now.exchanges_done - before.exchanges_done);
+  const auto skipped = static_cast<double>(now.exchanges_skipped - before.exchanges_skipped);
+  // A worker that misses partners has met few of the members, however many the view has.
+  const double met = needs_.everybody ? 1 : done > 0 ? done / (done + skipped) : 0;
+  const int64_t all = std::accumulate(view_.batches.begin(), view_.batches.end(), int64_t{0});
+  return met * static_cast<double>(all - batch_) / static_cast<double>(batch_);
+}
+
+#undef GG_RETURN_IF_EXIT
 
 }  // namespace gg

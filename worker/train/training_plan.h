@@ -10,22 +10,27 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "core/spec/job_spec.h"
-#include "worker/data/dataset.h"
 
 namespace gg {
+
+// How long the end of a run waits for the slowest worker, which may still be evaluating. Algorithms
+// in which nobody waits take it for how long a worker may be silent.
+inline constexpr absl::Duration kFinalTimeout = absl::Seconds(120);
 
 // Steps are positions: step s is the s-th of a run that always had the present workers.
 struct TrainingPlan {
   uint64_t steps_per_epoch = 0;
   uint64_t total_steps = 0;
-  std::string note = "";  // for people: what a later view does otherwise than the job says
+  std::string note = "";    // for people: what a later view does otherwise than the job says
+  bool regression = false;  // no sample is correct or wrong
 };
 
 // `batches`: of each worker, by rank. kInvalidArgument: the job cannot run on so many workers or samples; the message says what to
 // change.
-absl::StatusOr<TrainingPlan> PlanTraining(const JobSpec& spec, const Dataset& train,
-                                          const Dataset& test, const std::vector<int64_t>& batches);
+absl::StatusOr<TrainingPlan> PlanTraining(const TrainSpec& spec, int64_t samples,
+                                          const std::vector<int64_t>& batches);
 
 }  // namespace gg
 

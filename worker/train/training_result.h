@@ -15,7 +15,7 @@
 #include "kernels/device.h"
 #include "worker/arena/param_arena.h"
 #include "worker/exchange/exchange.h"
-#include "worker/trade/sample_ring.h"
+#include "worker/samples/trade_stats.h"
 #include "worker/train/phase_timer.h"
 
 namespace gg {

@@ -8,6 +8,7 @@
 #include "core/status.h"
 #include "kernels/device.h"
 #include "proto/codec/version.h"
+#include "worker/daemon/workloads.h"
 
 namespace gg {
 
@@ -66,6 +67,7 @@ SimDaemon::SimDaemon(SimClock& clock, SimFabric& fabric, ControlPlane& coordinat
   };
   log_ = MakeLogger(std::move(log));
   JobParts parts;
+  parts.make_workload = MakeWorkload;
   parts.worker_id = worker_id_;
   parts.compute.device_name = "reference";
   parts.compute.device = MakeDevice("reference", {}).value();

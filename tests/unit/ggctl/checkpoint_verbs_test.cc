@@ -23,6 +23,7 @@
 #include "tests/unit/ggctl/silent_server.h"
 #include "tests/unit/ggctl/verbs_fixture.h"
 #include "worker/checkpoint/store.h"
+#include "worker/engine/state/replica_files.h"
 
 namespace gg {
 namespace {
@@ -58,7 +59,7 @@ class CheckpointVerbsTest : public VerbsTest {
     CheckpointManifest manifest;
     manifest.job = "two";
     const auto written = WriteReplica(RunFolder(), {.number = number, .view = 1}, manifest,
-                                      {.model = *std::move(graph), .optimizer = {}});
+                                      SnapshotOf({.model = *std::move(graph), .optimizer = {}}));
     ASSERT_TRUE(written.ok()) << written.status();
   }
 

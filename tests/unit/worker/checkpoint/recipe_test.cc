@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/checkpoint/recipe.h"
+#include "worker/engine/state/recipe.h"
 
 #include <string>
 #include <utility>

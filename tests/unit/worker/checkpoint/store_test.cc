@@ -21,6 +21,7 @@
 #include "kernels/host_view.h"
 #include "kernels/reference/reference_device.h"
 #include "model/ops/tensors.h"
+#include "worker/engine/state/replica_files.h"
 #include "worker/optim/optimizer.h"
 
 namespace gg {
@@ -92,7 +93,7 @@ class Store : public ::testing::Test {
 };
 
 TEST_F(Store, AReplicaComesBackWithEveryNumber) {
-  const auto bytes = WriteReplica(folder_, {12, 3}, Manifest(1, 2), Copy());
+  const auto bytes = WriteReplica(folder_, {12, 3}, Manifest(1, 2), SnapshotOf(Copy()));
   ASSERT_TRUE(bytes.ok()) << bytes.status();
   const std::vector<StoredCheckpoint> found = ListCheckpoints(folder_);
   ASSERT_EQ(found.size(), 1u);
@@ -102,7 +103,7 @@ TEST_F(Store, AReplicaComesBackWithEveryNumber) {
   const auto manifest = CheckReplica(found[0], 1);
   ASSERT_TRUE(manifest.ok()) << manifest.status();
   const std::unique_ptr<Network> other = Build({24});
-  const auto read = ReadReplica(found[0], *manifest, other->Snapshot().value());
+  const auto read = ReadReplica(Locate(found[0], *manifest), other->Snapshot().value());
   ASSERT_TRUE(read.ok()) << read.status();
   ASSERT_TRUE(RestoreReplica(*read, *device_, *other).ok());
   ParamArena &a = network_->arena(), &b = other->arena();
@@ -131,35 +132,36 @@ TEST_F(Store, ATensorIsSkippedOnlyWhereTheModelHasAConstantInstead) {
   model::Graph like = copy.model;
   const std::vector<float> values = {1, 2, 3};
   copy.model.parameters.push_back({"std", {3}, {}, std::make_shared<std::vector<float>>(values)});
-  ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), copy).ok());
+  ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), SnapshotOf(copy)).ok());
   const StoredCheckpoint found = ListCheckpoints(folder_).front();
   const CheckpointManifest manifest = CheckReplica(found, 0).value();
-  EXPECT_THAT(ReadReplica(found, manifest, like).status().message(), HasSubstr("unexpected: std"));
+  EXPECT_THAT(ReadReplica(Locate(found, manifest), like).status().message(),
+              HasSubstr("unexpected: std"));
 
   like.buffers.push_back({.name = "std", .shape = {3}});
-  const ReplicaCopy as_buffer = ReadReplica(found, manifest, like).value();
+  const ReplicaCopy as_buffer = ReadReplica(Locate(found, manifest), like).value();
   EXPECT_EQ(*as_buffer.model.buffers.back().values, values);
   EXPECT_THAT(as_buffer.now_constant, ElementsAre());
 
   like.buffers.pop_back();
   like.nodes.push_back(
       {"c", std::make_shared<model::Constant>(model::ConstantOptions{{3}, values})});
-  const ReplicaCopy as_constant = ReadReplica(found, manifest, like).value();
+  const ReplicaCopy as_constant = ReadReplica(Locate(found, manifest), like).value();
   EXPECT_THAT(as_constant.now_constant, ElementsAre("std"));
   EXPECT_EQ(as_constant.model.buffers.size(), like.buffers.size());
 }
 
 TEST_F(Store, AnotherModelIsRefusedWithWhatDiffers) {
-  ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), Copy()).ok());
+  ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), SnapshotOf(Copy())).ok());
   const StoredCheckpoint found = ListCheckpoints(folder_).front();
-  const auto read =
-      ReadReplica(found, CheckReplica(found, 0).value(), Build({24}, "mlp")->Snapshot().value());
+  const auto read = ReadReplica(Locate(found, CheckReplica(found, 0).value()),
+                                Build({24}, "mlp")->Snapshot().value());
   EXPECT_EQ(read.status().code(), absl::StatusCode::kInvalidArgument);
   EXPECT_THAT(read.status().message(), HasSubstr("missing: "));
 }
 
 TEST_F(Store, DamageAndCutsAreFound) {
-  ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), Copy()).ok());
+  ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), SnapshotOf(Copy())).ok());
   const StoredCheckpoint found = ListCheckpoints(folder_).front();
   for (const char* name : {"replica-0000.safetensors", "replica-0000.optimizer.safetensors"}) {
     const fs::path path = fs::path(found.folder) / name;
@@ -174,13 +176,13 @@ TEST_F(Store, DamageAndCutsAreFound) {
     EXPECT_THAT(CheckReplica(found, 0).status().message(), HasSubstr("were written")) << name;
     fs::remove(path);
     EXPECT_EQ(CheckReplica(found, 0).status().code(), absl::StatusCode::kNotFound) << name;
-    ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), Copy()).ok());
+    ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), SnapshotOf(Copy())).ok());
   }
 }
 
 TEST_F(Store, OldOnesAreDeletedAndNothingElse) {
   for (uint64_t number = 1; number <= 4; ++number)
-    ASSERT_TRUE(WriteReplica(folder_, {number, 1}, Manifest(), Copy()).ok());
+    ASSERT_TRUE(WriteReplica(folder_, {number, 1}, Manifest(), SnapshotOf(Copy())).ok());
   fs::create_directories(fs::path(folder_) / "notes");
   DeleteOldCheckpoints(folder_, {4, 1}, 1);  // another worker has its part of the fourth already
   const std::vector<StoredCheckpoint> left = ListCheckpoints(folder_);
@@ -192,7 +194,8 @@ TEST_F(Store, OldOnesAreDeletedAndNothingElse) {
 TEST_F(Store, OnesWithoutAllReplicasDoNotPushOutAWholeOne) {
   const ReplicaCopy copy = Copy();
   const auto write = [&](uint64_t number, Rank replica, int workers) {
-    ASSERT_TRUE(WriteReplica(folder_, {number, 1}, Manifest(replica, workers), copy).ok());
+    ASSERT_TRUE(
+        WriteReplica(folder_, {number, 1}, Manifest(replica, workers), SnapshotOf(copy)).ok());
   };
   const auto numbers = [&] {
     std::vector<uint64_t> left;
@@ -214,7 +217,8 @@ TEST_F(Store, AFolderOfOneWorkersOwnKeepsNoMoreThanIsAskedFor) {
   // Others have joined after the first, and their replicas are elsewhere.
   for (const uint64_t number : {1, 2, 3, 4}) {
     const int workers = static_cast<int>(number);
-    ASSERT_TRUE(WriteReplica(folder_, {number, number}, Manifest(0, workers), Copy()).ok());
+    ASSERT_TRUE(
+        WriteReplica(folder_, {number, number}, Manifest(0, workers), SnapshotOf(Copy())).ok());
   }
   DeleteOldCheckpoints(folder_, {5, 5}, 1);
   const std::vector<StoredCheckpoint> left = ListCheckpoints(folder_);
@@ -245,7 +249,7 @@ void LimitFiles(uint64_t bytes) {
 // The kernel ends a process that writes a file beyond its limit at that very byte.
 TEST_F(Store, AWriterThatIsKilledAtAnyByteLeavesTheOneBefore) {
   const ReplicaCopy copy = Copy();
-  ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), copy).ok());
+  ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), SnapshotOf(copy)).ok());
   uint64_t largest = 0;
   for (const auto& file : fs::directory_iterator(ListCheckpoints(folder_).front().folder))
     largest = std::max<uint64_t>(largest, file.file_size());
@@ -258,7 +262,7 @@ TEST_F(Store, AWriterThatIsKilledAtAnyByteLeavesTheOneBefore) {
     const int status = InProcess([&] {
       LimitFiles(limit);
       DeleteOldCheckpoints(folder_, {number, 1}, 2);
-      if (!WriteReplica(folder_, {number, 1}, Manifest(), copy).ok()) _exit(1);
+      if (!WriteReplica(folder_, {number, 1}, Manifest(), SnapshotOf(copy)).ok()) _exit(1);
     });
     if (WIFSIGNALED(status)) {
       ASSERT_EQ(WTERMSIG(status), SIGXFSZ);
@@ -275,7 +279,7 @@ TEST_F(Store, AWriterThatIsKilledAtAnyByteLeavesTheOneBefore) {
 
 TEST_F(Store, AFullDiskIsAnErrorAndCostsNothingElse) {
   const ReplicaCopy copy = Copy();
-  ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), copy).ok());
+  ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(), SnapshotOf(copy)).ok());
   const fs::path whole = ListCheckpoints(folder_).front().folder;
   // No room for anything, and room for all but the optimizer's state, which is twice as large.
   for (const uint64_t room : {uint64_t{1000}, fs::file_size(whole / "replica-0000.safetensors")}) {
@@ -283,7 +287,7 @@ TEST_F(Store, AFullDiskIsAnErrorAndCostsNothingElse) {
     const int status = InProcess([&] {
       signal(SIGXFSZ, SIG_IGN);
       LimitFiles(room);
-      const auto written = WriteReplica(folder_, {2, 1}, Manifest(), copy);
+      const auto written = WriteReplica(folder_, {2, 1}, Manifest(), SnapshotOf(copy));
       _exit(written.ok() ? 1 : absl::IsResourceExhausted(written.status()) ? 0 : 2);
     });
     EXPECT_EQ(status, 0);

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_test(worker_daemon_test SRCS cache_folder_test.cc fingerprint_test.cc flags_test.cc gpu_watch_test.cc job_device_test.cc job_files_test.cc job_model_test.cc job_orders_test.cc job_rdma_test.cc job_runner_test.cc
-             job_transport_test.cc job_views_test.cc pair_ways_test.cc prepared_memory_test.cc rdma_start_test.cc
+             job_transport_test.cc job_views_test.cc pair_ways_test.cc prepared_memory_test.cc quadratic_test.cc rdma_start_test.cc
         DEPS rdma rdma/fake model model/onnx model/ops model/safetensors model/zoo worker/daemon worker/transport/inproc LABELS unit)
 gg_use_nvml_on_host(worker_daemon_test)
 # Apart, because it trains so many jobs.

@@ -2,6 +2,7 @@
 #include "worker/job/job_device.h"
 
 #include "gtest/gtest.h"
+#include "worker/engine/engine.h"
 
 namespace gg {
 namespace {

@@ -18,6 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
+#include "worker/daemon/workloads.h"
 #include "worker/job/job_runner.h"
 #include "worker/transport/inproc/inproc_transport.h"
 
@@ -45,7 +46,8 @@ class TestWorker {
   TestWorker(InprocNetwork& wire, const std::string& id, Placement placement = {})
       : TestWorker(wire.MakeTransport({}), id, std::move(placement)) {}
   TestWorker(std::unique_ptr<Transport> transport, const std::string& id, Placement placement = {},
-             Clock& clock = RealClock())
+             Clock& clock = RealClock(),
+             decltype(JobParts::make_workload) make_workload = MakeWorkload)
       : id_(id),
         transport_(std::move(transport)),
         metrics_(PrometheusSink::Make(MetricSide::kWorker, id)) {
@@ -68,6 +70,7 @@ class TestWorker {
     parts.metrics = metrics_.get();
     parts.log = log_.get();
     parts.clock = &clock;
+    parts.make_workload = std::move(make_workload);
     parts.send = [this](gossipgrad::v1::WorkerMessage message) {
       MutexLock lock(&monitor_.mu);
       sent_.push_back(std::move(message));

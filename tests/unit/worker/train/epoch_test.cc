@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "kernels/reference/reference_device.h"
 #include "tests/support/inproc_peers.h"
+#include "tests/unit/worker/train/borrowed_engine.h"
 #include "tests/unit/worker/train/reading_network.h"
 #include "worker/engine/open_epochs.h"
 #include "worker/train/trainer.h"
@@ -58,20 +59,21 @@ class FollowingWitness : public SampleWitness {
   std::multiset<SampleId> held_;
 };
 
-TrainerContext ReadingContext(const JobSpec& spec, int64_t total, Device& device, Network& network,
-                              PeerGroup& group, Reporter& reporter) {
+BorrowedEngine ReadingEngine(const JobSpec& spec, int64_t total, Device& device, Network& network) {
+  return {spec, device, network, NumberedDataset(total), NumberedDataset(3)};
+}
+
+TrainerContext ReadingContext(const JobSpec& spec, Workload& engine, PeerGroup& group,
+                              Reporter& reporter) {
   TrainerContext context;
-  context.spec = spec;
-  context.size = group.view().size();
-  context.rank = group.self();
-  context.device = &device;
-  context.network = &network;
-  context.group = &group;
-  context.train = NumberedDataset(total);
-  context.test = NumberedDataset(3);
-  context.clock = &RealClock();
-  context.metrics = &NullMetricSink();
-  context.reporter = &reporter;
+  context.view.spec = spec;
+  context.view.size = group.view().size();
+  context.view.rank = group.self();
+  context.workload = &engine;
+  context.view.group = &group;
+  context.view.clock = &RealClock();
+  context.view.metrics = &NullMetricSink();
+  context.view.reporter = &reporter;
   return context;
 }
 
@@ -88,9 +90,9 @@ std::vector<std::vector<int32_t>> Train(const JobSpec& spec, int64_t total, int 
     SilentReporter reporter;
     FollowingWitness witness;
     ReadingNetwork& network = *networks[static_cast<size_t>(r)];
-    TrainerContext context = ReadingContext(spec, total, *devices[static_cast<size_t>(r)], network,
-                                            peers.group(r), reporter);
-    context.witness = &witness;
+    BorrowedEngine engine = ReadingEngine(spec, total, *devices[static_cast<size_t>(r)], network);
+    TrainerContext context = ReadingContext(spec, engine, peers.group(r), reporter);
+    context.view.witness = &witness;
     auto trainer = Trainer::Make(context);
     ASSERT_TRUE(trainer.ok()) << trainer.status();
     const auto result = (*trainer)->Run();
@@ -186,17 +188,17 @@ void ExpectFirstEpochOpen(const std::optional<Standing>& standing) {
   ReadingNetwork network(*device, spec.train.batch_size);
   InprocPeers peers(2);
   LeavesAfterAnEpoch reporter;
-  TrainerContext context =
-      ReadingContext(spec, kSamplesOfTwo, *device, network, peers.group(0), reporter);
-  context.standing = standing;
+  BorrowedEngine engine = ReadingEngine(spec, kSamplesOfTwo, *device, network);
+  TrainerContext context = ReadingContext(spec, engine, peers.group(0), reporter);
+  context.view.standing = standing;
   context.carried.standing.has_model = {true};
   const auto trainer = Trainer::Make(context);
   ASSERT_TRUE(trainer.ok()) << trainer.status();
   reporter.trainer = trainer->get();
-  const absl::Status left = (*trainer)->Run().status();
-  ASSERT_TRUE((*trainer)->left_view()) << left;
+  const TrainingOutcome left = (*trainer)->Run().value();
+  ASSERT_EQ(left.kind, TrainingOutcome::Kind::kViewChanged);
   EXPECT_EQ(network.read.size(), 8u);
-  EXPECT_EQ((*trainer)->TakeState().standing.epoch, 0u);
+  EXPECT_EQ(left.state.standing.epoch, 0u);
 }
 
 TEST(EpochStaysOpen, WhereANeighbourHangs) {
@@ -229,15 +231,16 @@ TEST(ASlowWorker, IsStillKnownAsOneAfterTheMembersHaveMet) {
     ReadingNetwork network(*device, spec.train.batch_size);
     InprocPeers peers(2);
     SilentReporter reporter;
-    TrainerContext context =
-        ReadingContext(spec, kSamplesOfTwo, *device, network, peers.group(0), reporter);
+    BorrowedEngine engine = ReadingEngine(spec, kSamplesOfTwo, *device, network);
+    TrainerContext context = ReadingContext(spec, engine, peers.group(0), reporter);
     context.carried.late_by_habit = true;
     const auto trainer = Trainer::Make(context);
     ASSERT_TRUE(trainer.ok()) << trainer.status();
     (*trainer)->LeaveView();
-    ASSERT_FALSE((*trainer)->Run().ok());
+    const TrainingOutcome left = (*trainer)->Run().value();
+    ASSERT_EQ(left.kind, TrainingOutcome::Kind::kViewChanged);
     // The exchange is asked: one that waits for everybody knows of no such habit.
-    EXPECT_EQ((*trainer)->TakeState().late_by_habit, adaptive);
+    EXPECT_EQ(left.state.late_by_habit, adaptive);
   }
 }
 

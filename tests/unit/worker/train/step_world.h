@@ -36,7 +36,11 @@ class FakeReporter : public Reporter {
 };
 
 // All parts of a step in one object: they write down what is called and let time pass.
-class FakeWorld : public BatchSource, public SampleRing, public Network, public ExchangeStrategy {
+class FakeWorld : public BatchSource,
+                  public SampleRing,
+                  public Network,
+                  public ExchangeStrategy,
+                  public StragglerControl {
  public:
   explicit FakeWorld(FakeClock& fake_clock) : clock(fake_clock) {}
 
@@ -112,7 +116,8 @@ class FakeWorld : public BatchSource, public SampleRing, public Network, public 
     return exchange_stats;
   }
   absl::StatusOr<ExchangeStats> Settle() override { return ExchangeStats{}; }
-  void StandAside() override { Called("StandAside", absl::ZeroDuration()); }
+  StragglerControl& stragglers() override { return *this; }
+  void MarkIdle() override { Called("StandAside", absl::ZeroDuration()); }
   void AllMet() override { Called("AllMet", absl::ZeroDuration()); }
   absl::StatusOr<double> AverageReplicas(absl::Time) override { return 0.0; }
   void Abort(absl::Status) override {}

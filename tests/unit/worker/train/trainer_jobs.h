@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "tests/unit/worker/train/borrowed_engine.h"
 #include "worker/train/trainer.h"
 
 namespace gg {
@@ -55,7 +56,7 @@ struct Data {
 
 Data Load(const JobSpec& spec);
 
-// `batches` as TrainerContext::batches.
+// `batches` as ViewContext::batches.
 std::unique_ptr<Network> Build(Device& device, const JobSpec& spec, Rank rank,
                                const std::vector<int64_t>& batches = {});
 

@@ -203,15 +203,13 @@ TEST(Trainer, StopEndsTheRunWithItsReason) {
   ASSERT_TRUE(device.ok());
   auto network = Build(**device, spec, 0);
   Recorder recorder;
+  BorrowedEngine engine(spec, **device, *network, data.train, data.test);
   TrainerContext context;
-  context.spec = spec;
-  context.device = device->get();
-  context.network = network.get();
-  context.train = data.train;
-  context.test = data.test;
-  context.clock = &RealClock();
-  context.metrics = &NullMetricSink();
-  context.reporter = &recorder;
+  context.view.spec = spec;
+  context.workload = &engine;
+  context.view.clock = &RealClock();
+  context.view.metrics = &NullMetricSink();
+  context.view.reporter = &recorder;
   auto trainer = Trainer::Make(context);
   ASSERT_TRUE(trainer.ok()) << trainer.status();
   recorder.on_progress = [&] {

@@ -73,23 +73,21 @@ void RunMember(ViewRun& run, Rank rank, ViewWorker& worker) {
   const ViewJob& job = run.job;
   const int number = run.members[static_cast<size_t>(rank)];
   worker.group = worker.transport->Join("job", run.view, rank).value();
+  BorrowedEngine engine(job.spec, *worker.device, *worker.network, job.data.train, job.data.test);
   TrainerContext context;
-  context.spec = job.spec;
-  context.size = run.view.size();
-  context.rank = rank;
-  context.device = worker.device.get();
-  context.batches = job.batches;
-  context.network = worker.network.get();
-  context.group = worker.group.get();
-  context.train = job.data.train;
-  context.test = job.data.test;
-  context.clock = &RealClock();
-  context.reporter = &worker.recorder;
+  context.view.spec = job.spec;
+  context.view.size = run.view.size();
+  context.view.rank = rank;
+  context.view.batches = job.batches;
+  context.workload = &engine;
+  context.view.group = worker.group.get();
+  context.view.clock = &RealClock();
+  context.view.reporter = &worker.recorder;
   if (run.view.number > 1) {
     Muster muster(*worker.group, RealClock(), job.data.train->size());
     auto standing = muster.Run(worker.carried.standing, RealClock().Now() + kPatience);
     EXPECT_TRUE(standing.ok()) << standing.status();
-    if (standing.ok()) context.standing = *std::move(standing);
+    if (standing.ok()) context.view.standing = *std::move(standing);
     context.carried = std::move(worker.carried);
   }
   const bool dies = run.change != nullptr && run.change->dies == number;
@@ -110,7 +108,7 @@ void RunMember(ViewRun& run, Rank rank, ViewWorker& worker) {
     }
     run.present.LeaveView();
   });
-  context.metrics = &alarm;
+  context.view.metrics = &alarm;
   std::unique_ptr<Trainer> trainer;
   auto made = Trainer::Make(std::move(context));
   EXPECT_TRUE(made.ok()) << made.status();
@@ -123,21 +121,22 @@ void RunMember(ViewRun& run, Rank rank, ViewWorker& worker) {
   }
   run.begun.arrive_and_wait();
   if (trainer == nullptr) return;
-  const auto result = trainer->Run();
+  auto outcome = trainer->Run();
   run.present.Remove(trainer.get());
   worker.stays.back().distance = alarm.distance();
-  worker.status = result.status();
-  worker.finished = result.ok();
-  if (result.ok()) {
-    worker.result = *result;
+  worker.status = outcome.ok() ? outcome->cause : outcome.status();
+  worker.finished = outcome.ok() && outcome->kind == TrainingOutcome::Kind::kFinished;
+  if (worker.finished) {
+    worker.result = outcome->result;
     auto& arena = worker.network->arena();
     worker.weights =
         HostView::Of(*worker.device, worker.network->stream(), arena.weights()).value().Take();
     return;  // its links stay open until all have what it sent
   }
-  EXPECT_EQ(trainer->left_view(), !dies) << "worker " << number << ": " << result.status();
-  if (trainer->left_view()) {
-    worker.carried = trainer->TakeState();
+  EXPECT_EQ(outcome.ok(), !dies) << "worker " << number << ": " << worker.status;
+  if (outcome.ok()) {
+    EXPECT_EQ(outcome->kind == TrainingOutcome::Kind::kDiverged, absl::IsInternal(outcome->cause));
+    worker.carried = std::move(outcome->state);
     worker.carried.standing.Leave(run.view.number);
     worker.stays.back().samples = worker.carried.samples;
   }

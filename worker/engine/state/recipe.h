@@ -3,11 +3,10 @@
 // The part of a job that gives a checkpoint's tensors their meaning, and what follows when a job
 // with another recipe resumes from it (docs/checkpoints.md#resume-with-a-changed-job).
 // Thread-safety: pure functions.
-#ifndef GOSSIPGRAD_WORKER_CHECKPOINT_RECIPE_H_
-#define GOSSIPGRAD_WORKER_CHECKPOINT_RECIPE_H_
+#ifndef GOSSIPGRAD_WORKER_ENGINE_STATE_RECIPE_H_
+#define GOSSIPGRAD_WORKER_ENGINE_STATE_RECIPE_H_
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,16 +17,9 @@
 #include "model/graph.h"
 #include "worker/arena/param_arena.h"
 #include "worker/engine/state/replica_copy.h"
+#include "worker/train/snapshot.h"
 
 namespace gg {
-
-struct Recipe {
-  std::string model;                            // built-in name, or the checksum of the file
-  uint64_t graph = 0;                           // GraphFingerprint
-  std::map<std::string, std::string> settings;  // by path of the job's field, as text
-  std::map<std::string, double> rate_factors;   // of every parameter; 0: frozen
-  friend bool operator==(const Recipe&, const Recipe&) = default;
-};
 
 // Identifies what a graph computes from given parameters and buffers: its ops, their wiring and
 // their constants. Dropout and the settings of batch norm do not count.
@@ -52,4 +44,4 @@ std::vector<std::string> ChangedInputs(const std::optional<Recipe>& before, cons
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_WORKER_CHECKPOINT_RECIPE_H_
+#endif  // GOSSIPGRAD_WORKER_ENGINE_STATE_RECIPE_H_

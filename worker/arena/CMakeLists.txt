@@ -1,0 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+gg_library(worker/arena
+  SRCS param_arena.cc
+  DEPS core kernels
+  ABSL status statusor strings span)

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/engine/engine.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "core/first_names.h"
+#include "core/rng.h"
+#include "core/spec/model_needs.h"
+#include "core/status.h"
+#include "kernels/host_view.h"
+#include "worker/data/sample_decoder.h"
+#include "worker/engine/final_model.h"
+#include "worker/engine/fingerprint.h"
+#include "worker/engine/speed.h"
+#include "worker/engine/state/recipe.h"
+#include "worker/engine/state/replica_files.h"
+
+namespace gg {
+namespace {
+
+constexpr size_t kMaxTensorsNamed = 10;
+
+// Whether a worker of release 0.1.0 would read the same files and silently train on other inputs.
+bool NeedsTransforms(const DataSpec& data) {
+  return data.transform != TransformSpec() || data.mean.size() > 1 || data.stddev.size() > 1 ||
+         data.exchange == "epoch";
+}
+
+absl::Status CheckModel(const StoredReplica& stored, const Recipe& recipe) {
+  return Annotate(CheckSameModel(stored.recipe, recipe), stored.directory);
+}
+
+}  // namespace
+
+DataType PrecisionOf(const TrainSpec& spec) {
+  if (spec.precision == "fp16") return DataType::kFloat16;
+  return spec.precision == "bf16" ? DataType::kBfloat16 : DataType::kFloat32;
+}
+
+absl::Status CheckPrecision(const TrainSpec& spec, const Device& device) {
+  const bool rounds = spec.precision != "tf32" || device.name() == "cuda";
+  if (rounds && device.Supports(PrecisionOf(spec))) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("spec.train.precision: device ", std::string(device.name()),
+                   " does not compute in ", spec.precision, " on this CPU: use fp32"));
+}
+
+absl::StatusOr<std::unique_ptr<Engine>> Engine::Make(EngineOptions options) {
+  std::unique_ptr<Engine> engine(new Engine(std::move(options)));
+  GG_RETURN_IF_ERROR(engine->Build());
+  return engine;
+}
+
+absl::Status Engine::Build() {
+  GG_RETURN_IF_ERROR(CheckPrecision(spec_.train, device()));
+  GG_ASSIGN_OR_RETURN(
+      const std::unique_ptr<const SampleDecoder> decoder,
+      SampleDecoder::Make(spec_.data, *o_.data.train, Split::kTrain, spec_.train.seed));
+  input_ = {decoder->shape().channels, decoder->shape().height, decoder->shape().width};
+  if (!spec_.model.file.empty()) {
+    GG_ASSIGN_OR_RETURN(file_, LoadModelFile(spec_.model, spec_.optimizer, input_));
+  }
+  GG_RETURN_IF_ERROR(SetBatchSize(spec_.train.batch_size));
+  // Another job's checkpoint may have trained what this one freezes: only constants are known then.
+  const OptimizerSpec optimizer =
+      spec_.checkpoint.resume_from.empty() ? spec_.optimizer : OptimizerSpec();
+  GG_ASSIGN_OR_RETURN(frozen_, FrozenWeights::Of(optimizer, device(), *network_));
+  // The graph holds a second copy of the weights.
+  if (!spec_.exchange.proportional_batches) file_.graph = nullptr;
+  GG_ASSIGN_OR_RETURN(const HostView weights, HostView::Of(device(), stream(), arena().weights()));
+  fingerprints_ = {.data = o_.data.fingerprint,
+                   .model = ModelFingerprint(arena(), weights.values(), spec_.model) ^
+                            (NeedsTransforms(spec_.data) ? StableHash("transforms") : 0),
+                   .model_file = file_.checksum};
+  return absl::OkStatus();
+}
+
+absl::StatusOr<TrainingPlan> Engine::Plan(const std::vector<int64_t>& batches) const {
+  return PlanEngine(spec_, *o_.data.train, *o_.data.test, batches);
+}
+
+absl::StatusOr<std::unique_ptr<Stepper>> Engine::MakeStepper(const StepperContext& context) {
+  return MakeEngineStepper({.device = o_.device,
+                            .network = network_.get(),
+                            .frozen = &frozen_,
+                            .train = o_.data.train,
+                            .test = o_.data.test,
+                            .bad_records = bad_records_,
+                            .on_thread_start = o_.on_thread_start,
+                            .on_finished =
+                                [this] {
+                                  if (o_.on_finished) o_.on_finished(*network_);
+                                }},
+                           context);
+}
+
+absl::StatusOr<Recipe> Engine::RecipeFor(const model::Graph& graph) {
+  return RecipeOf(spec_, file_.checksum, graph, arena());
+}
+
+absl::StatusOr<ReplicaSnapshot> Engine::Snapshot() {
+  GG_ASSIGN_OR_RETURN(ReplicaCopy copy, CopyReplica(device(), *network_));
+  GG_ASSIGN_OR_RETURN(Recipe recipe, RecipeFor(copy.model));
+  return SnapshotOf(std::move(copy), std::move(recipe));
+}
+
+absl::Status Engine::CheckStored(const StoredReplica& stored) {
+  GG_ASSIGN_OR_RETURN(const model::Graph ours, network_->Snapshot());
+  GG_RETURN_IF_ERROR(ReadReplica(stored, ours).status());
+  GG_ASSIGN_OR_RETURN(const Recipe recipe, RecipeFor(ours));
+  return CheckModel(stored, recipe);
+}
+
+absl::StatusOr<std::vector<std::string>> Engine::Restore(const StoredReplica& stored,
+                                                         uint64_t& updates) {
+  GG_ASSIGN_OR_RETURN(const model::Graph ours, network_->Snapshot());
+  GG_ASSIGN_OR_RETURN(const Recipe recipe, RecipeFor(ours));
+  GG_RETURN_IF_ERROR(Annotate(CheckModel(stored, recipe), "spec.checkpoint.resume_from"));
+  GG_ASSIGN_OR_RETURN(ReplicaCopy copy, ReadReplica(stored, ours));
+  std::vector<std::string> changes =
+      AdaptOptimizerState(stored.recipe, recipe, arena().state_count(), copy.optimizer, updates);
+  // A job cannot change within a run, so its own checkpoints need no recipe.
+  if (!stored.of_this_run) {
+    for (std::string& note : ChangedInputs(stored.recipe, recipe))
+      changes.push_back(std::move(note));
+  }
+  if (!copy.now_constant.empty()) {
+    changes.push_back(absl::StrCat(
+        "these tensors of the checkpoint are constants in this release and return to the values of "
+        "the model file, so the loss may rise at first: ",
+        FirstNames(copy.now_constant, kMaxTensorsNamed)));
+  }
+  GG_RETURN_IF_ERROR(RestoreReplica(copy, device(), *network_));
+  return changes;
+}
+
+absl::StatusOr<model::Graph> Engine::Exported() const {
+  GG_ASSIGN_OR_RETURN(model::Graph graph, network_->Snapshot());
+  graph.class_names = o_.data.train->class_names;
+  return graph;
+}
+
+absl::Status Engine::CheckOutput() {
+  GG_ASSIGN_OR_RETURN(const model::Graph untrained, Exported());
+  return gg::CheckOutput(untrained, spec_.model.output);
+}
+
+absl::Status Engine::WriteOutput() {
+  GG_ASSIGN_OR_RETURN(const model::Graph trained, Exported());
+  return WriteFinalModel(trained, spec_.model.output);
+}
+
+absl::StatusOr<double> Engine::MeasureSpeed(Clock& clock,
+                                            const std::function<absl::Status()>& may_continue) {
+  return gg::MeasureSpeed(
+      device(), *network_, *o_.data.train,
+      {.spec = spec_.data, .seed = spec_.train.seed, .bad_records = bad_records_}, clock,
+      may_continue);
+}
+
+int64_t Engine::min_batch_size() const {
+  return std::max(NeedsOf(spec_.model).least_batch, file_.least_batch);
+}
+
+absl::Status Engine::SetBatchSize(int64_t batch_size) {
+  GG_ASSIGN_OR_RETURN(network_, MakeNetwork(device(), {.model = spec_.model,
+                                                       .graph = file_.graph,
+                                                       .input = input_,
+                                                       .classes = o_.data.train->classes,
+                                                       .batch_size = batch_size,
+                                                       .seed = spec_.train.seed,
+                                                       .rank = o_.rank,
+                                                       .precision = PrecisionOf(spec_.train)}));
+  return absl::OkStatus();
+}
+
+}  // namespace gg

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The built-in engine as a workload: a network of the zoo or of an ONNX file, and the data that it
+// trains on. Thread-safety: as Workload.
+#ifndef GOSSIPGRAD_WORKER_ENGINE_ENGINE_H_
+#define GOSSIPGRAD_WORKER_ENGINE_ENGINE_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "worker/data/formats/open_data.h"
+#include "worker/engine/engine_stepper.h"
+#include "worker/nn/models/model_file.h"
+#include "worker/train/workload.h"
+
+namespace gg {
+
+DataType PrecisionOf(const TrainSpec& spec);
+// kInvalidArgument: `device` does not compute in the precision of the job.
+absl::Status CheckPrecision(const TrainSpec& spec, const Device& device);
+
+struct EngineOptions {
+  JobSpec spec;
+  OpenedData data;
+  Device* device = nullptr;                         // outlives the engine
+  Rank rank = 0;                                    // separates what dropout draws
+  std::function<void()> on_thread_start = nullptr;  // as in SampleLoaderOptions
+  std::function<void(Network&)> on_finished = nullptr;
+};
+
+class Engine final : public Workload {
+ public:
+  // With fresh weights. Errors: those of the file, the network and the device's precision.
+  static absl::StatusOr<std::unique_ptr<Engine>> Make(EngineOptions options);
+
+  Network& network() { return *network_; }
+  const ModelFile& file() const { return file_; }
+
+  Device& device() override { return *o_.device; }
+  ParamArena& arena() override { return network_->arena(); }
+  Stream& stream() override { return network_->stream(); }
+  int64_t samples() const override { return o_.data.train->size(); }
+  int64_t batch_size() const override { return network_->batch_size(); }
+  WorkloadFingerprints fingerprints() const override { return fingerprints_; }
+
+  absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override;
+  absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) override;
+
+  absl::StatusOr<ReplicaSnapshot> Snapshot() override;
+  absl::Status CheckStored(const StoredReplica& stored) override;
+  absl::StatusOr<std::vector<std::string>> Restore(const StoredReplica& stored,
+                                                   uint64_t& updates) override;
+
+  absl::Status CheckOutput() override;
+  absl::Status WriteOutput() override;
+
+  absl::StatusOr<double> MeasureSpeed(Clock& clock,
+                                      const std::function<absl::Status()>& may_continue) override;
+  int64_t min_batch_size() const override;
+  absl::Status SetBatchSize(int64_t batch_size) override;
+
+ private:
+  explicit Engine(EngineOptions options) : o_(std::move(options)) {}
+  absl::Status Build();
+  absl::StatusOr<Recipe> RecipeFor(const model::Graph& graph);
+  absl::StatusOr<model::Graph> Exported() const;
+
+  const EngineOptions o_;
+  const JobSpec& spec_ = o_.spec;
+  const std::shared_ptr<BadRecords> bad_records_ = std::make_shared<BadRecords>(spec_.data);
+  InputShape input_ = {};  // after the transforms
+  ModelFile file_;         // without its graph where the network is made only once
+  std::unique_ptr<Network> network_;
+  FrozenWeights frozen_;
+  WorkloadFingerprints fingerprints_;  // of the initial weights
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_ENGINE_ENGINE_H_

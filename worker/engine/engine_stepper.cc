@@ -1,0 +1,263 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/engine/engine_stepper.h"
+
+#include <algorithm>
+#include <optional>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "core/memory_limit.h"
+#include "core/spec/exchange_use.h"
+#include "core/status.h"
+#include "worker/engine/evaluate.h"
+#include "worker/engine/open_epochs.h"
+#include "worker/engine/sample_feed.h"
+#include "worker/engine/step_loop.h"
+#include "worker/engine/updater.h"
+
+namespace gg {
+namespace {
+
+std::string DescribeShape(const SampleShape& shape) {
+  return absl::StrCat(shape.channels, " x ", shape.height, " x ", shape.width);
+}
+
+// A CPU spends far longer on a sample than decoding it takes; a GPU does not.
+int DecodeThreads(const DataSpec& data, const Device& device) {
+  constexpr int kComputeThreadsPerDecoder = 8, kMaxGpuDecoders = 8;
+  if (data.threads > 0) return static_cast<int>(data.threads);
+  if (device.uses_host_memory())
+    return std::max(1, device.compute_threads() / kComputeThreadsPerDecoder);
+  return std::clamp(static_cast<int>(std::thread::hardware_concurrency()), 1, kMaxGpuDecoders);
+}
+
+uint64_t ShardMemoryBytes(const DataSpec& data) {
+  if (data.memory_mib > 0) return static_cast<uint64_t>(data.memory_mib) << 20;
+  return static_cast<uint64_t>(std::min(MemoryLimit() / 8, int64_t{1} << 30));
+}
+
+class EngineStepper final : public Stepper {
+ public:
+  EngineStepper(EngineParts parts, const StepperContext& context)
+      : parts_(std::move(parts)),
+        c_(context),
+        view_(*c_.view),
+        rings_(view_.spec.data.exchange != "none" && view_.size > 1),
+        earlier_trades_(c_.state->ring),
+        load_{.spec = view_.spec.data,
+              .seed = view_.spec.train.seed,
+              .threads = DecodeThreads(view_.spec.data, *parts_.device),
+              .bad_records = parts_.bad_records != nullptr
+                                 ? parts_.bad_records
+                                 : std::make_shared<BadRecords>(view_.spec.data),
+              .on_thread_start = parts_.on_thread_start},
+        scorer_({.device = parts_.device,
+                 .network = parts_.network,
+                 .test = parts_.test.get(),
+                 .load = load_,
+                 .size = view_.size,
+                 .rank = view_.rank,
+                 .may_continue = c_.may_continue}) {}
+
+  absl::Status Build() {
+    const uint64_t updates = view_.standing.has_value() ? view_.standing->updates : 0;
+    GG_ASSIGN_OR_RETURN(updater_, Updater::Create({.spec = view_.spec,
+                                                   .plan = c_.plan,
+                                                   .size = view_.size,
+                                                   .device = parts_.device,
+                                                   .network = parts_.network,
+                                                   .stream = c_.update_stream,
+                                                   .metrics = view_.metrics,
+                                                   .phases = c_.phases,
+                                                   .numbers = c_.numbers,
+                                                   .keep_state = updates > 0,
+                                                   .updates = updates,
+                                                   .loss_scale = c_.state->loss_scale}));
+    GG_ASSIGN_OR_RETURN(feed_, SampleFeed::Create(FeedOptions()));
+    loop_.emplace(
+        StepLoopParts{.network = parts_.network,
+                      .scaler = updater_->scaler(),
+                      .clip = updater_->clip(),
+                      .phases = c_.phases,
+                      .clock = view_.clock,
+                      .metrics = view_.metrics,
+                      .reporter = view_.reporter,
+                      .total_steps = c_.plan.total_steps,
+                      .steps_per_epoch = c_.plan.steps_per_epoch,
+                      .ring_deadline = absl::Seconds(view_.spec.exchange.deadline_seconds)});
+    return absl::OkStatus();
+  }
+
+  void Serve(ExchangeContext& exchange) override { updater_->Serve(exchange); }
+
+  absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch, ExchangeStrategy& exchange) override {
+    GG_ASSIGN_OR_RETURN(const uint64_t steps, feed_->Begin(epoch));
+    const uint64_t begin = (epoch + 1) * c_.plan.steps_per_epoch - steps;
+    if (steps == 0 || begin >= c_.plan.total_steps) return EpochShare{steps};
+    read_ = &c_.state->standing.read.try_emplace(epoch, parts_.train->size()).first->second;
+    loop_->Use(feed_->source(), feed_->ring(), exchange);
+    loop_->BeginEpoch(begin);
+    if (exchange.stragglers().persistent_straggler()) feed_->ring().LeaveOut(0);
+    return EpochShare{steps, rings_ && steps == c_.plan.steps_per_epoch && !loop_->ring_over()};
+  }
+
+  absl::StatusOr<StepOutcome> Step(uint64_t step) override {
+    GG_ASSIGN_OR_RETURN(const StepResult done, loop_->Step(step));
+    feed_->CountMemory();
+    ReportBadRecords(step);
+    for (const SampleId id : done.samples) read_->Insert(id);
+    if (view_.witness != nullptr) view_.witness->OnRead(done.slots, done.samples);
+    GG_RETURN_IF_ERROR(updater_->AfterStep(step));
+    return StepOutcome{done.loss, updater_->RateAt(step), done.exchange};
+  }
+
+  absl::Status Skip(uint64_t step, uint64_t count) override { return loop_->LeaveOut(step, count); }
+
+  absl::Status EndEpoch(uint64_t step) override {
+    return loop_->EndEpoch(step, c_.state->evaluation);
+  }
+
+  absl::Status Evaluate(ConstFlat model, EpochSummary& summary) override {
+    GG_ASSIGN_OR_RETURN(const Score score, scorer_.ScoreSlice(model));
+    summary.evaluated = true;
+    summary.test_correct = static_cast<uint64_t>(score.correct);
+    summary.test_samples = static_cast<uint64_t>(score.samples);
+    summary.test_loss_sum = score.loss_sum;
+    ShowAccuracy(score);
+    return absl::OkStatus();
+  }
+
+  void CloseEpoch(uint64_t epoch) override {
+    const bool known_whole =
+        !rings_ || (feed_->whole() && !loop_->ring_over() && !loop_->ring_late());
+    c_.state->standing.epoch = epoch + 1 - open_.Ended(known_whole, view_.clock->Now());
+  }
+
+  absl::Status EndTraining() override {
+    GG_ASSIGN_OR_RETURN(own_score_, scorer_.ScoreAll());
+    return TolerateRing(Annotate(feed_->Drain(kFinalTimeout), "draining the sample ring"),
+                        c_.plan.total_steps, *view_.reporter);
+  }
+
+  absl::Status Finish(bool averaged, TrainingResult& result) override {
+    // A single replica is its own average, and its slice is the whole set.
+    Score score = view_.size == 1 ? own_score_ : Score();
+    if (view_.size > 1 && parts_.frozen != nullptr) {
+      GG_RETURN_IF_ERROR(c_.update_stream->Synchronize());
+      GG_RETURN_IF_ERROR(parts_.frozen->Restore(*parts_.device, *parts_.network));
+    }
+    if (averaged) {
+      GG_ASSIGN_OR_RETURN(score, scorer_.ScoreSlice());
+    }
+    ShowAccuracy(score.samples > 0 ? score : own_score_);
+    result.classes = static_cast<uint64_t>(parts_.train->classes);
+    if (view_.rank == 0) result.class_names = parts_.train->class_names;
+    result.average_top5_correct = static_cast<uint64_t>(score.top5);
+    result.average_correct = static_cast<uint64_t>(score.correct);
+    result.average_samples = static_cast<uint64_t>(score.samples);
+    result.average_loss_sum = score.loss_sum;
+    result.replica_accuracy = own_score_.accuracy();
+    if (parts_.on_finished) parts_.on_finished();
+    return absl::OkStatus();
+  }
+
+  void UpdateState() override {
+    const uint64_t done = c_.numbers->done();
+    ReportBadRecords(done > 0 ? c_.numbers->PositionOf(done) : c_.state->step);
+    c_.state->ring = earlier_trades_;
+    c_.state->ring += feed_->trades();
+    c_.state->loss_scale = updater_->loss_scale();
+  }
+
+  void StopWaiting() override { feed_->GoAlone(); }
+
+ private:
+  SampleFeedOptions FeedOptions() const {
+    const JobSpec& spec = view_.spec;
+    SampleFeedOptions options;
+    options.data = parts_.train;
+    options.batches = view_.batches;
+    options.source = {.batch_size = view_.batches[static_cast<size_t>(view_.rank)],
+                      .steps_per_epoch = static_cast<int64_t>(c_.plan.steps_per_epoch),
+                      .seed = spec.train.seed,
+                      .rank = view_.rank,
+                      .load = load_};
+    options.memory_bytes = ShardMemoryBytes(spec.data);
+    options.contiguous_shards = view_.contiguous_shards;
+    options.source.allocate =
+        [&device = *parts_.device](size_t floats) -> absl::StatusOr<std::shared_ptr<float[]>> {
+      GG_ASSIGN_OR_RETURN(const std::shared_ptr<Buffer> buffer,
+                          device.AllocateShared(floats * sizeof(float)));
+      return std::shared_ptr<float[]>(buffer, buffer->floats().data());
+    };
+    options.ring = {
+        .samples_per_trade = std::min(spec.train.batch_size, parts_.train->size() / view_.size),
+        .deadline = absl::Seconds(spec.exchange.deadline_seconds),
+        .adaptive = spec.exchange.adaptive_deadline &&
+                    IsUsed(spec.exchange, "spec.exchange.adaptive_deadline"),
+        .per_epoch = spec.data.exchange == "epoch"};
+    options.witness = view_.witness;
+    if (view_.witness != nullptr) {
+      options.ring.on_traded = [this](SampleId given, SampleId taken) {
+        view_.witness->OnTraded(given, taken);
+      };
+    }
+    options.ring_group = rings_ ? view_.group : nullptr;
+    options.clock = view_.clock;
+    options.metrics = view_.metrics;
+    options.turn = c_.turn;
+    if (view_.standing.has_value()) options.read = view_.standing->read;
+    return options;
+  }
+
+  // Those that the loaders have skipped since the last call.
+  void ReportBadRecords(uint64_t step) {
+    for (const std::string& record : load_.bad_records->TakeNew()) {
+      view_.metrics->Add(CounterId::kBadRecords, 1);
+      view_.reporter->OnBadRecord(step, record);
+    }
+  }
+
+  void ShowAccuracy(const Score& score) {
+    if (!c_.plan.regression) view_.metrics->Set(GaugeId::kTestAccuracy, score.accuracy());
+  }
+
+  const EngineParts parts_;
+  const StepperContext c_;
+  const ViewContext& view_;
+  const bool rings_;  // samples travel
+  const TradeStats earlier_trades_;
+  const SampleLoaderOptions load_;
+  Scorer scorer_;
+  std::unique_ptr<Updater> updater_;
+  std::unique_ptr<SampleFeed> feed_;
+  std::optional<StepLoop> loop_;
+  OpenEpochs open_;
+  SampleSet* read_ = nullptr;  // of the present epoch
+  Score own_score_;            // of this replica on the whole test set
+};
+
+}  // namespace
+
+absl::StatusOr<TrainingPlan> PlanEngine(const JobSpec& spec, const Dataset& train,
+                                        const Dataset& test, const std::vector<int64_t>& batches) {
+  GG_ASSIGN_OR_RETURN(TrainingPlan plan, PlanTraining(spec.train, train.size(), batches));
+  if (test.size() < 1) return absl::InvalidArgumentError("the test set is empty");
+  if (train.shape != test.shape) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "training samples are of shape ", DescribeShape(train.shape), ", test samples of shape ",
+        DescribeShape(test.shape), " in ", spec.data.path, ": both sets must have the same"));
+  }
+  plan.regression = train.targets > 0;
+  return plan;
+}
+
+absl::StatusOr<std::unique_ptr<Stepper>> MakeEngineStepper(EngineParts parts,
+                                                           const StepperContext& context) {
+  auto stepper = std::make_unique<EngineStepper>(std::move(parts), context);
+  GG_RETURN_IF_ERROR(stepper->Build());
+  return stepper;
+}
+
+}  // namespace gg

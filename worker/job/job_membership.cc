@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/job/job_membership.h"
+
+#include <functional>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "core/status.h"
+#include "worker/elastic/batch_shares.h"
+#include "worker/elastic/dissemination.h"
+#include "worker/elastic/muster.h"
+#include "worker/exchange/collective_numbers.h"
+
+namespace gg {
+namespace {
+
+// What the coordinator needs beyond the job's start timeout to say Begin or Stop.
+constexpr absl::Duration kBeginMargin = absl::Seconds(30);
+
+// How often a worker without a coordinator looks whether it reaches the others.
+constexpr absl::Duration kLookEvery = absl::Seconds(1);
+
+}  // namespace
+
+template <typename Talk>
+auto JobMembership::Interruptible(Talk& talk) {
+  orders_.SetInterrupt(
+      {.stop = [&talk](absl::Status why) { talk.Abort(std::move(why)); },
+       .leave = [&talk] { talk.Abort(absl::AbortedError("the members have changed")); }});
+  return absl::MakeCleanup([this] { orders_.SetInterrupt({}); });
+}
+
+absl::Duration JobMembership::start_timeout() const {
+  return absl::Seconds(spec_.workers.start_timeout_seconds) + kBeginMargin;
+}
+
+absl::Status JobMembership::Enter(View view, Rank rank) {
+  if (here_ != nullptr) {
+    here_->reporter->CountTransport();
+    left_.push_back(std::move(here_));
+  }
+  view_number_ = view.number;
+  const auto enforce = [this] {
+    if (absl::Status rdma = pairs_.Check(parts_.clock->Now()); !rdma.ok())
+      orders_.Fail(job_id_, std::move(rdma));
+  };
+  GG_ASSIGN_OR_RETURN(here_,
+                      EnterView(parts_, job_id_, spec_, std::move(view), rank, pairs_, enforce));
+  return absl::OkStatus();
+}
+
+absl::StatusOr<gossipgrad::v1::NewView> JobMembership::AwaitView(const absl::Status& why) {
+  if (here_ == nullptr) return orders_.WaitForView(start_timeout());
+  std::function<void()> ask;
+  if ((absl::IsUnavailable(why) || absl::IsDeadlineExceeded(why)) && here_->group != nullptr) {
+    // Otherwise the coordinator would wait for its return, or not know of any loss.
+    const std::vector<std::string> all_lost = LostMembers(*here_->group, *parts_.clock);
+    for (const std::string& lost : all_lost) here_->reporter->OnLoss(lost, why);
+    if (all_lost.empty() && absl::IsUnavailable(why)) here_->reporter->OnInterruption(why);
+    // If the coordinator misses nobody, only links have broken; a new view brings new ones.
+    if (!all_lost.empty()) ask = [this, why] { here_->reporter->OnInterruption(why); };
+  }
+  absl::StatusOr<gossipgrad::v1::NewView> order = orders_.WaitForView(orders_.LossPatience(), ask);
+  if (order.ok() || !orders_.stop().ok()) return order;
+  return absl::Status(why.code(), absl::StrCat(why.message(), "; ", order.status().message()));
+}
+
+absl::StatusOr<Standing> JobMembership::Rendezvous(const Standing& own, int64_t samples,
+                                                   absl::Duration timeout) {
+  absl::StatusOr<Standing> all = own;
+  if (here_->group != nullptr) {
+    Muster muster(*here_->group, *parts_.clock, samples);
+    const auto interruptible = Interruptible(muster);
+    all = muster.Run(own, parts_.clock->Now() + timeout);
+  }
+  if (all.ok()) left_.clear();
+  return all;
+}
+
+absl::Status JobMembership::MergeOffers(CheckpointOffers& offers) {
+  if (here_->group == nullptr) return absl::OkStatus();
+  Dissemination among_all(*here_->group, *parts_.clock, "agreeing on a checkpoint");
+  const auto interruptible = Interruptible(among_all);
+  // Others may have more to read.
+  return among_all.GoRound(
+      kOffersPass, parts_.clock->Now() + start_timeout(), [&] { return offers.Write(); },
+      [&](const Dissemination::Message& bytes) { return offers.MergeWritten(bytes); });
+}
+
+absl::StatusOr<std::vector<float>> JobMembership::ShareSpeeds(Device& device, double own) {
+  SpeedTable table(device, *here_->group, *parts_.clock);
+  const auto interruptible = Interruptible(table);
+  return table.Run(own, parts_.clock->Now() + absl::Seconds(spec_.exchange.collective_seconds));
+}
+
+bool JobMembership::CutOff() {
+  if (here_->group == nullptr || !orders_.Away()) return false;
+  const absl::Time now = parts_.clock->Now();
+  if (now < next_look_) return false;
+  next_look_ = now + kLookEvery;
+  const size_t lost = LostMembers(*here_->group, *parts_.clock).size();
+  // Of two halves, the one without the coordinator pauses.
+  if (2 * lost < static_cast<size_t>(here_->view.size())) return false;
+  next_look_ = absl::InfinitePast();
+  orders_.WaitForNews(kLookEvery);
+  return true;
+}
+
+}  // namespace gg

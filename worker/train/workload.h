@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What is trained. Membership, checkpoints, handover and exchange know nothing else of it. A Workload
+// lives as long as the job and owns the replica; it makes one Stepper for each view.
+//
+// The trainer calls a stepper in this order, and may leave the view between any two calls:
+//
+//   Serve; for each epoch { BeginEpoch; { Step; [Skip] }...; EndEpoch; [Evaluate]; CloseEpoch };
+//   EndTraining; Finish
+//
+// An epoch with no steps left gets only BeginEpoch and CloseEpoch. Steps are positions
+// (step_numbers.h); epochs count from 0.
+// Errors: kInternal says that the replica has diverged. kUnavailable, kDeadlineExceeded and kAborted
+// are for peers alone, since the job then waits for another view. Any other code fails the job.
+// Thread-safety: for the job thread, except Stepper::StopWaiting.
+#ifndef GOSSIPGRAD_WORKER_TRAIN_WORKLOAD_H_
+#define GOSSIPGRAD_WORKER_TRAIN_WORKLOAD_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "core/clock.h"
+#include "core/ids.h"
+#include "core/metrics/sink.h"
+#include "core/spec/job_spec.h"
+#include "kernels/device.h"
+#include "worker/arena/param_arena.h"
+#include "worker/elastic/view_entry.h"
+#include "worker/exchange/exchange.h"
+#include "worker/samples/sample_witness.h"
+#include "worker/train/phase_timer.h"
+#include "worker/train/reporter.h"
+#include "worker/train/snapshot.h"
+#include "worker/train/step_numbers.h"
+#include "worker/train/training_plan.h"
+#include "worker/train/training_result.h"
+#include "worker/train/training_state.h"
+#include "worker/transport/transport.h"
+
+namespace gg {
+
+// One worker's place in a view. Borrowed parts outlive the stepper.
+struct ViewContext {
+  JobSpec spec;
+  int size = 1;
+  Rank rank = 0;
+  std::vector<int64_t> batches = {};  // by rank; empty: the workload's batch size everywhere
+  PeerGroup* group = nullptr;         // may be null when size is 1
+  std::string transport = {};         // name of what `group` runs over, for the metrics
+  Clock* clock = nullptr;
+  MetricSink* metrics = nullptr;
+  Reporter* reporter = nullptr;
+  SampleWitness* witness = nullptr;  // may be null
+  bool contiguous_shards = false;    // the first shards are ranges in the order of the files
+  // What the rendezvous of this view has found. Empty: the run begins.
+  std::optional<Standing> standing = std::nullopt;
+};
+
+// What the trainer lends to its stepper.
+struct StepperContext {
+  const ViewContext* view = nullptr;  // with its batches filled in
+  TrainingPlan plan;
+  uint64_t turn = 0;  // differs between the views of a run, equal on all members; 0 in the first
+  // The stepper keeps up standing.read, standing.epoch, ring and loss_scale.
+  TrainingState* state = nullptr;
+  PhaseTimer* phases = nullptr;
+  const StepNumbers* numbers = nullptr;
+  Stream* update_stream = nullptr;  // of exchange and optimizer
+  // Long waits and evaluations ask it, and end with its error.
+  std::function<absl::Status()> may_continue;
+};
+
+struct EpochShare {
+  uint64_t steps = 0;  // that every member still takes, the last ones of the epoch
+  bool ends_with_barrier = false;
+};
+
+struct StepOutcome {
+  double loss = 0;  // mean over the batch
+  double learning_rate = 0;
+  ExchangeStats exchange = {};
+};
+
+class Stepper {
+ public:
+  virtual ~Stepper() = default;
+
+  // Gives the exchange its calls to the optimizer.
+  virtual void Serve(ExchangeContext& exchange) = 0;
+
+  // `exchange` is the same for all epochs, and is destroyed before the stepper.
+  virtual absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch, ExchangeStrategy& exchange) = 0;
+  // Computes the gradient of one batch and drives the exchange's hooks.
+  virtual absl::StatusOr<StepOutcome> Step(uint64_t step) = 0;
+  // A straggler skips `count` steps, the first of which is `step`.
+  virtual absl::Status Skip(uint64_t /*step*/, uint64_t /*count*/) { return absl::OkStatus(); }
+  // After the epoch's last step; `step` is the next.
+  virtual absl::Status EndEpoch(uint64_t /*step*/) { return absl::OkStatus(); }
+  // Fills in what the workload measures. `model` stands in for the weights unless it is empty.
+  virtual absl::Status Evaluate(ConstFlat model, EpochSummary& summary) = 0;
+  // Sets standing.epoch to the oldest epoch of which a sample may be unread.
+  virtual void CloseEpoch(uint64_t epoch) = 0;
+
+  // After the last step, before the final average.
+  virtual absl::Status EndTraining() { return absl::OkStatus(); }
+  // Fills in the scores of the final weights, which are the members' mean if `averaged`.
+  virtual absl::Status Finish(bool averaged, TrainingResult& result) = 0;
+
+  // Brings StepperContext::state up to date before it is reported or stored.
+  virtual void UpdateState() {}
+  // The view ends after the present step: peers are not waited for. From any thread.
+  virtual void StopWaiting() {}
+};
+
+// Checksums of what must be equal on all members.
+struct WorkloadFingerprints {
+  uint64_t data = 0;
+  uint64_t model = 0;
+  uint64_t model_file = 0;  // 0 = there is none
+};
+
+class Workload {
+ public:
+  virtual ~Workload() = default;
+
+  virtual Device& device() = 0;
+  virtual ParamArena& arena() = 0;
+  virtual Stream& stream() = 0;         // where gradients are computed
+  virtual int64_t samples() const = 0;  // of an epoch
+  virtual int64_t batch_size() const = 0;
+  virtual WorkloadFingerprints fingerprints() const = 0;
+
+  // `batches` by rank. kInvalidArgument: it cannot run on these workers; says what to change.
+  virtual absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const = 0;
+  virtual absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) = 0;
+  // What a joining worker needs beside the arena.
+  virtual ExtraState extra_state() { return {}; }
+
+  // The rest is called only if the job asks for it.
+
+  // spec.checkpoint, and a rolling restart of the only worker.
+  virtual absl::StatusOr<ReplicaSnapshot> Snapshot() { return Lacks("checkpoints"); }
+  // kInvalidArgument: it is of another model.
+  virtual absl::Status CheckStored(const StoredReplica&) { return Lacks("checkpoints"); }
+  // Returns a sentence for each thing that starts again or has changed. `updates`, which the
+  // stored optimizer state has seen, becomes 0 if that state is dropped.
+  virtual absl::StatusOr<std::vector<std::string>> Restore(const StoredReplica&,
+                                                           uint64_t& /*updates*/) {
+    return Lacks("checkpoints");
+  }
+
+  // spec.model.output.
+  virtual absl::Status CheckOutput() { return Lacks("model file"); }
+  virtual absl::Status WriteOutput() { return Lacks("model file"); }
+
+  // spec.exchange.proportional_batches: samples per second; then a new start with that batch size.
+  virtual absl::StatusOr<double> MeasureSpeed(
+      Clock&, const std::function<absl::Status()>& /*may_continue*/) {
+    return Lacks("proportional batches");
+  }
+  virtual int64_t min_batch_size() const { return 1; }
+  virtual absl::Status SetBatchSize(int64_t) { return Lacks("proportional batches"); }
+
+ private:
+  static absl::Status Lacks(const std::string& what) {
+    return absl::UnimplementedError("this kind of job has no " + what);
+  }
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_TRAIN_WORKLOAD_H_
