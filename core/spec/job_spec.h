@@ -176,6 +176,16 @@ struct CheckpointSpec {
   friend bool operator==(const CheckpointSpec&, const CheckpointSpec&) = default;
 };
 
+// A program of the user's that takes the place of model, data and optimizer.
+struct ScriptSpec {
+  std::vector<std::string> command =
+      {};                 // program and arguments, without a shell; empty = no script
+  std::string directory;  // where it runs; "" = where the worker does
+  std::map<std::string, std::string> env = {};  // added to its environment
+  double step_timeout_seconds = 1800;           // it counts as hung after so long without a request
+  friend bool operator==(const ScriptSpec&, const ScriptSpec&) = default;
+};
+
 struct JobSpec {
   std::string name;  // metadata.name: DNS label
   std::map<std::string, std::string> labels;
@@ -187,6 +197,8 @@ struct JobSpec {
   TrainSpec train;
   WorkersSpec workers;
   CheckpointSpec checkpoint;
+  ScriptSpec script = {};
+  bool runs_script() const { return !script.command.empty(); }
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
 
