@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real daemons that train scripts/witness.py, and what that script wrote down."""
+import json
+import os
+import pathlib
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+os.environ.setdefault("GG_BIN_DIR", os.environ["GOSSIPGRAD_BIN"])
+sys.path.append(str(ROOT / "tests" / "cluster"))
+
+from gg_cluster import BIN, Run, processes_with  # noqa: E402
+from gg_daemons import Daemons, Page, wait_for  # noqa: E402
+
+__all__ = ["BIN", "ROOT", "Page", "Run", "processes_with", "wait_for"]
+
+
+def witness(out, *arguments):
+    out.mkdir(exist_ok=True)
+    return [sys.executable, str(ROOT / "tests/python/scripts/witness.py"), "--out", str(out), *map(str, arguments)]
+
+
+def sets(**fields):
+    return [word for name, value in fields.items() for word in ("--set", f"{name.replace('__', '.')}={value}")]
+
+
+def steps_by_process(out):
+    """Without a line that a kill has cut."""
+    return {int(path.name.split("-")[1]): [json.loads(line) for line in path.read_text().split("\n")[:-1]]
+            for path in out.glob("read-*")}
+
+
+def unread(out, samples, epochs):
+    read = {(step["epoch"], i) for steps in steps_by_process(out).values() for step in steps for i in step["ids"]}
+    return sorted({(epoch, i) for epoch in range(epochs) for i in range(samples)} - read)
+
+
+def finals(out):
+    return [json.loads(path.read_text()) for path in out.glob("final-*")]
+
+
+class ScriptCluster(Daemons):
+    def __init__(self, workers, *coordinator_flags, flags=()):
+        self.flags, self.client = ("--allow-scripts", *flags), ()
+        super().__init__(workers, "--lease-seconds", "3", "--heartbeat-seconds", "0.3", "--settle-seconds", "0.5",
+                         *coordinator_flags, worker_flags=[self.flags] * workers)
+
+    def __exit__(self, *error):
+        for process in self.processes:
+            process.kill()
+        # A DataLoader's workers look for their parent every five seconds.
+        wait_for(lambda: not processes_with(self.token), "the scripts to end with their workers", seconds=5, every=0.2)
+        super().__exit__(*error)
+
+    def command(self, *arguments):
+        return super().command(*self.client, *arguments)
+
+    def submit(self, name, command, workers, **fields):
+        self.ggctl("submit", *sets(metadata__name=name, workers__min=workers, workers__max=workers, **fields),
+                   "--", *command)
+
+    def status(self, name):
+        return json.loads(self.ggctl("describe", "job", name, "-o", "json").stdout)["status"]
+
+    def wait_for_step(self, name, step):
+        def there():
+            status = self.status(name)
+            assert status["state"] not in ("Failed", "Succeeded"), status
+            return status.get("progress", {}).get("step", 0) >= step
+        wait_for(there, f"step {step}", every=0.2)
+
+    def outcome(self, name):
+        done = self.ggctl("watch", name, "-o", "json", check=False)
+        assert done.returncode == 0, done.stderr + self.ggctl("describe", "job", name).stdout
+        return json.loads(done.stdout)["status"]
+
+    def script_of(self, worker):
+        """The pid of that worker's script, or None."""
+        tasks = pathlib.Path("/proc", str(self.process_of[worker].pid), "task")
+        children = [int(pid) for path in tasks.glob("*/children") for pid in path.read_text().split()]
+        return children[0] if children else None

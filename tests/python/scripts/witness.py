@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An ordinary training script that writes down what it read, and its final state, into the directory --out."""
+import argparse
+import json
+import os
+import pathlib
+import time
+
+import gossipgrad
+import torch
+
+parser = argparse.ArgumentParser()
+parser.add_argument("--out", type=pathlib.Path, required=True)
+parser.add_argument("--samples", type=int, default=250)
+parser.add_argument("--epochs", type=int, default=3)
+parser.add_argument("--loaders", type=int, default=0)
+parser.add_argument("--sleep", type=float, default=0)
+parser.add_argument("--mode", choices=["gossip", "ddp"], default="gossip")
+parser.add_argument("--norm", action="store_true", help="with batch norm and dropout")
+parser.add_argument("--fail-at", type=int)
+args = parser.parse_args()
+
+torch.manual_seed(0)
+x = torch.randn(args.samples, 8)
+data = torch.utils.data.TensorDataset(x, (x[:, :2].sum(1) > 0).long(), torch.arange(args.samples))
+middle = [torch.nn.BatchNorm1d(16), torch.nn.Dropout(0.1)] if args.norm else []
+model = torch.nn.Sequential(torch.nn.Linear(8, 16), *middle, torch.nn.Tanh(), torch.nn.Linear(16, 2))
+optimizer = torch.optim.AdamW(model.parameters(), lr=0.02)
+scheduler = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.9999)
+
+
+def train(network, inputs, labels):
+    optimizer.zero_grad()
+    loss = torch.nn.functional.cross_entropy(network(inputs), labels)
+    loss.backward()
+    torch.nn.utils.clip_grad_norm_(model.parameters(), 0.3)
+    optimizer.step()
+    scheduler.step()
+    return loss
+
+
+if args.mode == "ddp":
+    torch.distributed.init_process_group("gloo")
+    rank = torch.distributed.get_rank()
+    wrapped = torch.nn.parallel.DistributedDataParallel(model)
+    sampler = torch.utils.data.DistributedSampler(data, seed=1)
+    for epoch in range(args.epochs):
+        sampler.set_epoch(epoch)
+        for inputs, labels, _ in torch.utils.data.DataLoader(data, 8, sampler=sampler):
+            train(wrapped, inputs, labels)
+    torch.distributed.destroy_process_group()
+else:
+    job = gossipgrad.join(model, optimizer)
+    job.track(scheduler)
+    loader = job.loader(data, batch_size=8, epochs=args.epochs, num_workers=args.loaders, drop_last=args.norm)
+    with open(args.out / f"read-{os.getpid()}", "w", buffering=1) as record:
+        for _ in job.epochs():
+            for inputs, labels, ids in loader:
+                if job.step == args.fail_at:
+                    raise ZeroDivisionError("the script's own fault")
+                before = scheduler.last_epoch
+                job.log(loss=train(model, inputs, labels))
+                epoch = int(job.progress * args.epochs + 1e-9)
+                print(json.dumps({"epoch": epoch, "ids": ids.tolist(), "scheduled": before}), file=record)
+                time.sleep(args.sleep)
+            with job.averaged(), torch.no_grad():
+                job.log(accuracy=(model.eval()(x).argmax(1) == data.tensors[1]).float().mean())
+            model.train()
+    job.finish()
+    rank = job.rank
+print("trained as rank", rank)
+(args.out / f"final-{os.getpid()}").write_text(json.dumps({k: v.flatten().tolist() for k, v in model.named_parameters()}))

@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Script jobs on real daemons."""
+import os
+import subprocess
+import sys
+
+import pytest
+from safetensors.torch import load_file
+from script_cluster import BIN, Page, Run, ScriptCluster, finals, sets, steps_by_process, unread, wait_for, witness
+
+
+def local_run(workers, command, code=0, **fields):
+    run = Run("local", "run", "--workers", workers, "-o", "json", *sets(**fields), "--", *command)
+    try:
+        assert run.finish(120) == code, run.stderr()
+        return run.json(), run.stderr()
+    finally:
+        run.close()
+
+
+def test_one_worker_equals_the_script_alone_bit_for_bit(tmp_path):
+    subprocess.run(witness(tmp_path / "alone", "--norm"), check=True, timeout=300,
+                   env=dict(os.environ, OMP_NUM_THREADS="1"))
+    model = tmp_path / "model.safetensors"
+    result, said = local_run(1, witness(tmp_path / "one", "--norm"), workers__threads=1, model__output=model,
+                             checkpoint__folder=tmp_path, checkpoint__every_steps=20)
+    (final,) = finals(tmp_path / "one")
+    assert [final] == finals(tmp_path / "alone")
+    assert load_file(model)["0.weight"].flatten().tolist() == final["0.weight"]
+    assert result["logged"]["accuracy"] > 0.9
+    assert "trained as rank 0" in said
+
+
+def test_allreduce_equals_ddp_within_rounding(tmp_path):
+    subprocess.run([sys.executable, "-m", "torch.distributed.run", "--nproc-per-node", "3", "--rdzv-backend", "c10d",
+                    "--rdzv-endpoint", "127.0.0.1:0", "--local-addr", "127.0.0.1",
+                    *witness(tmp_path / "ddp", "--mode", "ddp")[1:]],
+                   check=True, timeout=600, env=dict(os.environ, GLOO_SOCKET_IFNAME="lo"))
+    local_run(3, witness(tmp_path / "ours"), exchange__algorithm="allreduce")
+    ours, ddp = finals(tmp_path / "ours"), finals(tmp_path / "ddp")[0]
+    assert ours == [ours[0]] * 3
+    for name, values in ddp.items():
+        assert ours[0][name] == pytest.approx(values, abs=1e-4), name
+
+
+def test_an_exception_is_the_reason_of_the_job(tmp_path):
+    result, said = local_run(2, witness(tmp_path, "--fail-at", 3), code=8)
+    assert "ZeroDivisionError: the script's own fault" in result["reason"]
+    assert "Traceback" in said
+
+
+@pytest.mark.parametrize("algorithm", ["gossip-grad", "allreduce"])
+def test_a_kill_and_a_join_leave_no_sample_unread(tmp_path, algorithm):
+    samples, epochs = 4800, 4
+    with ScriptCluster(3) as cluster:
+        command = witness(tmp_path, "--samples", samples, "--epochs", epochs, "--loaders", 1, "--sleep", 0.02)
+        cluster.submit("job", command, 3, exchange__algorithm=algorithm)
+        cluster.wait_for_step("job", 120)
+        assert Page(cluster.workers[0]).has("gossipgrad_script_value", name="loss")
+        cluster.process_of["w1"].kill()
+        joiner = cluster.start_worker(*cluster.flags)
+        pid = wait_for(lambda: cluster.script_of(joiner), "the joining worker's script")
+        status = cluster.outcome("job")
+        assert "trained as rank" in cluster.ggctl("logs", "job").stdout
+    assert unread(tmp_path, samples, epochs) == []
+    steps = steps_by_process(tmp_path)
+    assert steps[pid][0]["scheduled"] >= 120, "the joining worker has a member's scheduler"
+    again = sum(len(step["ids"]) for own in steps.values() for step in own) - samples * epochs
+    assert again < 120 * 8, "the lost worker's share of the epoch is not read again"
+    assert finals(tmp_path) == [finals(tmp_path)[0]] * 3
+    assert status["result"]["logged"]["accuracy"] > 0.95
+
+
+def test_a_job_over_tls_pauses_and_resumes_with_its_state(tmp_path):
+    def certs(*arguments):
+        return subprocess.check_output([BIN / "ggctl", "certs", *arguments], text=True, timeout=60).strip()
+
+    certs("init", tmp_path / "ca")
+    tls = {role: ("--tls", certs("issue", tmp_path / "ca", "--role", role, "--name", role))
+           for role in ("coordinator", "worker", "admin")}
+    out = tmp_path / "out"
+    with ScriptCluster(2, *tls["coordinator"], flags=tls["worker"]) as cluster:
+        cluster.client = tls["admin"]
+        cluster.submit("job", witness(out, "--samples", 1600, "--sleep", 0.02), 2, exchange__encoding="int8",
+                       checkpoint__folder=tmp_path, checkpoint__every_steps=70)
+        cluster.wait_for_step("job", 1)
+        cluster.ggctl("pause", "job", "--wait")
+        wait_for(lambda: not cluster.script_of("w0") and not cluster.script_of("w1"), "the scripts to end")
+        first = set(steps_by_process(out))
+        cluster.ggctl("resume", "job")
+        assert cluster.outcome("job")["result"]["logged"]["accuracy"] > 0.95
+    assert unread(out, 1600, 3) == []
+    resumed = [steps[0]["scheduled"] for pid, steps in steps_by_process(out).items() if pid not in first]
+    assert len(resumed) == 2
+    assert all(step > 0 and step % 70 == 0 for step in resumed), resumed
+    assert all(load_file(path) for path in tmp_path.glob("job-*/*/*.safetensors"))
