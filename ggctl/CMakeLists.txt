@@ -18,7 +18,7 @@ gg_library(ggctl
        output/cells.cc commands/completion.cc client/contexts.cc screens/full_screen.cc output/views/job_charts.cc input/job_checkpoints.cc output/views/job_condition.cc output/views/job_metrics.cc client/job_parts.cc output/views/job_report.cc output/json_columns.cc output/listing.cc commands/man_page.cc input/new_job.cc output/views/partner_text.cc output/views/tensorboard.cc screens/top_feed.cc screens/top_screen.cc
        commands/files/verb_checkpoint.cc commands/verb_completion.cc commands/cluster/verb_config.cc commands/cluster/verb_debug_bundle.cc commands/jobs/verb_init.cc commands/verb_man.cc commands/jobs/verb_metrics.cc commands/jobs/verb_report.cc commands/jobs/verb_top.cc commands/jobs/verb_wait.cc output/views/worker_pace.cc client/file_lock.cc commands/job_option.cc
        client/follow_logs.cc output/json_path.cc client/kubectl.cc output/list_printer.cc client/submission.cc commands/jobs/verb_diff.cc commands/cluster/verb_port_forward.cc commands/jobs/verb_restart.cc output/out_file.cc output/pager.cc commands/cluster/verb_admin.cc
-       commands/files/verb_data_convert.cc commands/files/verb_data_inspect.cc
+       commands/files/verb_data_convert.cc commands/files/verb_data_inspect.cc client/script_console.cc checks/script_checks.cc
   DEPS core core/spec core/schedule model model/onnx model/safetensors model/zoo platform platform/flags proto proto/codec proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web worker/checkpoint worker/data worker/data/image worker/data/formats ggctl/data ggctl/jobfile ggctl/cluster ggctl/doctor ggctl/report ${gpu}
   EXT grpc json cli11
   ABSL status statusor strings str_format time span cord)

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <exception>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -93,13 +94,14 @@ class CommandLine {
     for (const Verb& verb : Verbs()) Add(verb);
   }
 
-  int Run(const std::vector<std::string>& arguments, std::ostream& out, std::ostream& err) {
+  int Run(std::vector<std::string> arguments, std::ostream& out, std::ostream& err) {
     Session session;
     session.out = &out;
     session.err = &err;
     if (!arguments.empty() && arguments.front() == kCompleteVerb) {
       return Complete({arguments.begin() + 1, arguments.end()}, session);
     }
+    session.command = TakeCommand(arguments);
     if (const absl::Status bare = RefuseBareEquals(arguments); !bare.ok()) {
       return Usage(session, std::string(bare.message()));
     }
@@ -127,6 +129,28 @@ class CommandLine {
   }
 
  private:
+  // Removes `--` and what follows if the verb takes a command. CLI11 must not see those words: it
+  // would split "[a,b]", and our checks would refuse "" and "--x=".
+  std::vector<std::string> TakeCommand(std::vector<std::string>& arguments) const {
+    const auto dashes = std::find(arguments.begin(), arguments.end(), "--");
+    if (dashes == arguments.end()) return {};
+    const CLI::App* app = &app_;
+    for (auto word = arguments.begin(); word != dashes; ++word) {
+      // The value of an option of ggctl itself may be the name of a verb.
+      if (word != arguments.begin() && absl::StartsWith(word[-1], "--") &&
+          app_.get_option_no_throw(word[-1]) != nullptr && word[-1] != "--help") {
+        continue;
+      }
+      const auto named =
+          app->get_subcommands([&](const CLI::App* sub) { return sub->get_name() == *word; });
+      if (!named.empty()) app = named.front();
+    }
+    if (!take_command_.contains(app)) return {};
+    std::vector<std::string> command(dashes + 1, arguments.end());
+    arguments.erase(dashes, arguments.end());
+    return command;
+  }
+
   // Chooses the coordinator. kInvalidArgument: an option is wrong. A context that cannot be used is the trouble of who connects.
   absl::Status Connect(const std::vector<std::string>& arguments, Session* session) const {
     ConnectionWishes wishes;
@@ -201,6 +225,10 @@ class CommandLine {
                               ? group->second->description(verb.summary)
                               : parent->add_subcommand(words.back(), verb.summary);
     actions_.emplace_back(app, verb.add(*app));
+    if (!verb.takes_command) return;
+    take_command_.insert(app);
+    app->footer(absl::StrCat("For a PyTorch script, end with its command: ", FullName(app),
+                             " [OPTIONS] -- python train.py"));
   }
 
   static const CLI::App* Deepest(const CLI::App* app) {
@@ -247,7 +275,10 @@ class CommandLine {
 
   int UnknownArgument(Session& session, const CLI::App* app, const std::string& argument) {
     if (argument.empty() || argument[0] != '-') {
-      return Usage(session, absl::StrCat("unexpected argument \"", argument, "\""));
+      return Usage(
+          session,
+          absl::StrCat("unexpected argument \"", argument, "\"",
+                       take_command_.contains(app) ? "; a script's command goes after --" : ""));
     }
     std::vector<std::string> options;
     for (const CLI::App* level = app; level != nullptr; level = level->get_parent()) {
@@ -268,6 +299,7 @@ class CommandLine {
               *config_ = nullptr;
   std::map<std::string, CLI::App*> groups_;  // first words of verbs of two words
   std::vector<std::pair<CLI::App*, Action>> actions_;
+  std::set<const CLI::App*> take_command_;
 };
 
 }  // namespace

@@ -155,7 +155,9 @@ void WarnOfUnread(const JobSpec& spec, const FieldPaths& written, std::vector<Fi
     if (path == "spec.exchange.proportional_batches") continue;
     const Field& field = *FindField(path);
     const std::string why = WhyUnused(exchange, path);
-    const bool chosen = GetField(field, spec) != DefaultValue(field) ||
+    const bool script_default =
+        spec.runs_script() && path == "spec.exchange.overlap" && exchange.overlap == "step";
+    const bool chosen = (GetField(field, spec) != DefaultValue(field) && !script_default) ||
                         written.find(std::string(path)) != written.end();
     if (why.empty() || !chosen) continue;
     FieldError warning = {std::string(path), absl::StrCat("has no effect ", why), "remove it"};

@@ -11,6 +11,8 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 
 namespace gg {
@@ -86,6 +88,37 @@ absl::Status Unexpected(absl::string_view wanted, absl::string_view text,
 
 constexpr char kOctalAdvice[] = "write it without leading zeros";
 
+// Moves the word at the start of `text` into `word`, without its quotes.
+absl::Status TakeWord(absl::string_view& text, bool in_list, std::string& word) {
+  char quote = 0;
+  for (; !text.empty(); text.remove_prefix(1)) {
+    const char c = text[0];
+    const bool escapes = c == '\\' && text.size() > 1 &&
+                         (quote == 0 || (quote == '"' && absl::StrContains("\"\\$`\n", text[1])));
+    if (escapes) {
+      text.remove_prefix(1);
+      if (text[0] != '\n') word += text[0];
+    } else if (quote != 0 && c == quote) {
+      quote = 0;
+    } else if (quote != 0) {
+      word += c;
+    } else if (c == '"' || c == '\'') {
+      quote = c;
+    } else if (absl::ascii_isspace(static_cast<unsigned char>(c)) || (in_list && c == ',')) {
+      break;
+    } else if (!in_list && (absl::StrContains("|&;<>()`", c) || (c == '#' && word.empty()))) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "no shell runs the command, so ", QuotedValue(text.substr(0, 1)),
+          " has no meaning; put it in quotes, or start a shell: [sh, -c, \"COMMAND\"]"));
+    } else {
+      word += c;
+    }
+  }
+  if (quote == 0) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "a quote is not closed; close it, or write a list: [python, train.py, \"it's\"]");
+}
+
 }  // namespace
 
 template <typename T>
@@ -139,6 +172,36 @@ absl::StatusOr<bool> ParseBool(absl::string_view text) {
 std::string QuotedValue(absl::string_view text) {
   constexpr size_t kShown = 60;
   return absl::StrCat("\"", text.substr(0, kShown), text.size() > kShown ? "..." : "", "\"");
+}
+
+absl::StatusOr<std::vector<std::string>> ParseWords(absl::string_view text) {
+  text = absl::StripAsciiWhitespace(text);
+  const bool in_list = absl::ConsumePrefix(&text, "[");
+  if (in_list && !absl::ConsumeSuffix(&text, "]"))
+    return absl::InvalidArgumentError("list opened with '[' is not closed with ']'");
+  std::vector<std::string> words;
+  while (!(text = absl::StripLeadingAsciiWhitespace(text)).empty()) {
+    if (absl::ConsumePrefix(&text, "\\\n")) continue;
+    if (absl::Status taken = TakeWord(text, in_list, words.emplace_back()); !taken.ok())
+      return taken;
+    text = absl::StripLeadingAsciiWhitespace(text);
+    if (in_list && !text.empty() && !absl::ConsumePrefix(&text, ",")) {
+      return absl::InvalidArgumentError(absl::StrCat("expected a comma before ", QuotedValue(text),
+                                                     "; put a word with spaces in quotes"));
+    }
+  }
+  return words;
+}
+
+std::string WordsText(const std::vector<std::string>& words) {
+  const auto append = [](std::string* out, const std::string& word) {
+    if (!word.empty() && word.find_first_of(" \t\n\v\f\r,'\"\\") == std::string::npos) {
+      out->append(word);
+    } else {
+      absl::StrAppend(out, "\"", absl::StrReplaceAll(word, {{"\\", "\\\\"}, {"\"", "\\\""}}), "\"");
+    }
+  };
+  return absl::StrCat("[", absl::StrJoin(words, ", ", append), "]");
 }
 
 }  // namespace gg

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Numbers and booleans as YAML 1.1 and 1.2 spell them. Errors are kInvalidArgument, with a message
-// that completes "spec.x: ". Thread-safety: pure functions.
+// Numbers and booleans as YAML 1.1 and 1.2 spell them, and commands. Errors are kInvalidArgument,
+// with a message that completes "spec.x: ". Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_CORE_SPEC_SCALAR_TEXT_H_
 #define GOSSIPGRAD_CORE_SPEC_SCALAR_TEXT_H_
 
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -27,6 +28,12 @@ absl::StatusOr<double> ParseFloat(absl::string_view text, absl::string_view want
 std::optional<bool> BoolOfWord(absl::string_view text);
 // The same, and 1 and 0.
 absl::StatusOr<bool> ParseBool(absl::string_view text);
+
+// The words of `python train.py --tag 'a b'` or `[python, train.py, --tag, 'a b']`, with the quotes
+// and backslashes of a POSIX shell. Refuses what only a shell could run, such as pipes.
+absl::StatusOr<std::vector<std::string>> ParseWords(absl::string_view text);
+// The second of these forms.
+std::string WordsText(const std::vector<std::string>& words);
 
 // `text` in quotes for a message, cut if it is long.
 std::string QuotedValue(absl::string_view text);

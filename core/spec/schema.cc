@@ -136,6 +136,8 @@ absl::string_view FieldTypeName(FieldType type) {
       return "list of int";
     case FieldType::kFloatList:
       return "list of float";
+    case FieldType::kStringList:
+      return "list of string";
     case FieldType::kStringMap:
       return "map of string";
     case FieldType::kFloatMap:
@@ -248,6 +250,7 @@ std::string ValueToText(const FieldValue& value) {
       const auto append = [](std::string* out, double number) { out->append(NumberText(number)); };
       return absl::StrCat("[", absl::StrJoin(v, ", ", append), "]");
     }
+    std::string operator()(const std::vector<std::string>& v) const { return WordsText(v); }
     std::string operator()(const std::map<std::string, std::string>& v) const {
       return absl::StrCat("{", absl::StrJoin(v, ", ", absl::PairFormatter(": ")), "}");
     }
@@ -301,6 +304,10 @@ absl::StatusOr<FieldValue> ParseScalar(const Field& field, absl::string_view tex
       GG_ASSIGN_OR_RETURN(
           std::vector<double> v,
           ParseList<double>(text, [](absl::string_view part) { return ParseFloat(part); }));
+      return FieldValue(std::move(v));
+    }
+    case FieldType::kStringList: {
+      GG_ASSIGN_OR_RETURN(std::vector<std::string> v, ParseWords(text));
       return FieldValue(std::move(v));
     }
     case FieldType::kStringMap:

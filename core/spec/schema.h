@@ -33,20 +33,22 @@ enum class FieldType {
   kStringMap,
   kFloatMap,
   kFloatList,
+  kStringList,
   kFloatOrList,  // its member is a list; its value is a plain number if that has one element
 };
 
 // "string", "int", "uint", "float" (kFloatOrList too), "bool", "list of int", "list of float",
-// "map of string", "map of float".
+// "list of string", "map of string", "map of float".
 absl::string_view FieldTypeName(FieldType type);
 
 // The alternatives are in the order of FieldType.
 using FieldValue = std::variant<std::string, int64_t, uint64_t, double, bool, std::vector<int64_t>,
                                 std::map<std::string, std::string>, std::map<std::string, double>,
-                                std::vector<double>>;
-using FieldRef = std::variant<std::string*, int64_t*, uint64_t*, double*, bool*,
-                              std::vector<int64_t>*, std::map<std::string, std::string>*,
-                              std::map<std::string, double>*, std::vector<double>*>;
+                                std::vector<double>, std::vector<std::string>>;
+using FieldRef =
+    std::variant<std::string*, int64_t*, uint64_t*, double*, bool*, std::vector<int64_t>*,
+                 std::map<std::string, std::string>*, std::map<std::string, double>*,
+                 std::vector<double>*, std::vector<std::string>*>;
 
 // Which numbers a field takes; for a list or map, each of its values. Open ends exclude the bound
 // itself.
@@ -104,8 +106,8 @@ FieldValue DefaultValue(const Field& field);
 // maps "{a: b}".
 std::string ValueToText(const FieldValue& value);
 
-// Reads one scalar as the field's type (a list in the forms of ParseIntList, a choice in the
-// table's spelling) and checks nothing else.
+// Reads one scalar as the field's type (a list in the forms of ParseIntList or ParseWords, a choice
+// in the table's spelling) and checks nothing else.
 // kInvalidArgument with a message that completes "spec.x: ".
 absl::StatusOr<FieldValue> ParseScalar(const Field& field, absl::string_view text);
 // "[1, 2]", "1,2" or "1".

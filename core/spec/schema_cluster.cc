@@ -187,6 +187,22 @@ std::vector<Field> ClusterFields() {
       Int("spec.checkpoint.restarts", GG_REF(checkpoint.restarts), "", From(0, 1000000),
           "How many times the job may restart from its newest checkpoint when too few workers "
           "remain. A new checkpoint resets the count. Used with `folder` only."),
+
+      Words("spec.script.command", GG_REF(script.command),
+            "The program and its arguments: `[python, train.py, --epochs, 3]`. A single string is "
+            "split into words as a shell would split it, but no shell runs it. Workers need "
+            "`--allow-scripts`."),
+      Text("spec.script.directory", GG_REF(script.directory),
+           "Working directory of the script, the same on every worker. A relative path is resolved "
+           "against the job file's directory. Empty = the worker's own, which in `ggctl local run` "
+           "is the current directory."),
+      Map("spec.script.env", GG_REF(script.env),
+          "Variables to add to the script's environment. Everyone who can see the job can read "
+          "them, so keep secrets out."),
+      Float("spec.script.step_timeout_seconds", GG_REF(script.step_timeout_seconds), "seconds",
+            From(0.1, 604800),
+            "The script counts as hung after this long without finishing a step. Allow for "
+            "compilation and evaluation."),
   };
 }
 

@@ -38,6 +38,9 @@ inline Field Text(Str path, Ref ref, Str help) {
 inline Field Choice(Str path, Ref ref, std::vector<Str> choices, Str help) {
   return {path, FieldType::kString, "", {}, std::move(choices), help, ref};
 }
+inline Field Words(Str path, Ref ref, Str help) {
+  return {path, FieldType::kStringList, "", {}, {}, help, ref};
+}
 inline Field Map(Str path, Ref ref, Str help) {
   return {path, FieldType::kStringMap, "", {}, {}, help, ref};
 }

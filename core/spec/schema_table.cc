@@ -38,6 +38,11 @@ const std::vector<Section>& SectionTable() {
       {"spec.workers",
        "The number of workers, their device and transport, and how failures are handled."},
       {"spec.checkpoint", "When to write checkpoints, and which one to resume from."},
+      {"spec.script",
+       "A PyTorch script that trains instead of the built-in engine (docs/pytorch.md). A job with "
+       "a script has no `data`, `optimizer`, `learning_rate` or `workers.device`, of `model` only "
+       "`output` (a .safetensors file), and of `train` only `seed`. Its `exchange.overlap` "
+       "defaults to step, and its `workers.start_timeout_seconds` to 600."},
   };
   return table;
 }

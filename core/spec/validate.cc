@@ -18,6 +18,7 @@
 #include "core/spec/model_rules.h"
 #include "core/spec/optimizer_rules.h"
 #include "core/spec/schema.h"
+#include "core/spec/script_rules.h"
 #include "core/spec/suggest.h"
 #include "core/spec/transform_rules.h"
 
@@ -33,13 +34,17 @@ class Checker {
  public:
   explicit Checker(const JobSpec& spec) : spec_(spec) {}
 
-  std::vector<FieldError> Run() {
+  std::vector<FieldError> Run(const FieldPaths& written) {
     for (const Field& field : Fields()) CheckField(field);
     // Of what is not in the table no rule speaks; rules do not know of each other, and all are heard.
     std::vector<FieldError> rules;
-    for (const auto errors_of :
-         {ModelErrors, DataErrors, TransformErrors, OptimizerErrors, ExchangeErrors}) {
-      for (FieldError& error : errors_of(spec_)) rules.push_back(std::move(error));
+    if (WantsScript(spec_, written)) {
+      rules = ScriptErrors(spec_, written);
+    } else {
+      for (const auto errors_of :
+           {ModelErrors, DataErrors, TransformErrors, OptimizerErrors, ExchangeErrors}) {
+        for (FieldError& error : errors_of(spec_)) rules.push_back(std::move(error));
+      }
     }
     std::erase_if(rules, [&](const FieldError& error) { return Has(error.path); });
     CheckName();
@@ -113,6 +118,7 @@ class Checker {
         break;
       case FieldType::kUint:
       case FieldType::kBool:
+      case FieldType::kStringList:
       case FieldType::kStringMap:
         break;
     }
@@ -244,8 +250,8 @@ class Checker {
 
 }  // namespace
 
-std::vector<FieldError> Validate(const JobSpec& spec) {
-  return Checker(spec).Run();
+std::vector<FieldError> Validate(const JobSpec& spec, const FieldPaths& written) {
+  return Checker(spec).Run(written);
 }
 
 std::string ToString(const FieldError& error) {

@@ -24,10 +24,11 @@ struct FieldError {
   friend bool operator==(const FieldError&, const FieldError&) = default;
 };
 
-// Every problem at once, in the order of the table; empty = good.
-std::vector<FieldError> Validate(const JobSpec& spec);
-
 using FieldPaths = std::set<std::string>;
+
+// Every problem at once, in the order of the table; empty = good. A field that a script job does
+// not use is an error even with its default, if it is `written`.
+std::vector<FieldError> Validate(const JobSpec& spec, const FieldPaths& written = {});
 
 // Legal, but seldom what was wanted. Of a setting without effect that has its default only who `written` it is told: a spec
 // does not say what its author wrote, the reader of a job file does.

@@ -12,6 +12,7 @@
 #include "core/spec/model_rules.h"
 #include "core/spec/optimizer_rules.h"
 #include "core/spec/schema.h"
+#include "core/spec/script_rules.h"
 #include "core/spec/transform_rules.h"
 #include "core/spec/validate.h"
 
@@ -58,6 +59,11 @@ void WarnOfCheckpoints(const JobSpec& spec, const FieldPaths& written,
 }  // namespace
 
 std::vector<FieldError> Warnings(const JobSpec& spec, const FieldPaths& written) {
+  if (WantsScript(spec, written)) {
+    std::vector<FieldError> out = ExchangeWarnings(spec, written);
+    WarnOfCheckpoints(spec, written, out);
+    return out;
+  }
   std::vector<FieldError> out = DataWarnings(spec);
   for (FieldError& warning : TransformWarnings(spec, written)) out.push_back(std::move(warning));
   const int64_t most = MostSamplesOfAWorker(spec);

@@ -13,6 +13,7 @@
 #include "core/schedule/schedule.h"
 #include "core/spec/exchange_use.h"
 #include "ggctl/checks/model_checks.h"
+#include "ggctl/checks/script_checks.h"
 #include "ggctl/client/worker_places.h"
 #include "platform/cpu_features.h"
 #include "platform/nvidia.h"
@@ -161,9 +162,7 @@ void CheckPrecision(const JobSpec& spec, const JobPlace& place, Findings& found)
        "use fp32"});
 }
 
-}  // namespace
-
-Findings CheckOnThisMachine(const JobPlace& place, JobSpec& spec, DataChecker& checker) {
+Findings CheckEngineJob(const JobPlace& place, JobSpec& spec, DataChecker& checker) {
   const DataCheck elsewhere = place.validating ? DataCheck::kValidate : DataCheck::kSubmit;
   const DataFindings& data = checker.Check(spec, place.here ? DataCheck::kRun : elsewhere);
   Findings found = {.errors = data.errors, .warnings = data.warnings};
@@ -175,6 +174,19 @@ Findings CheckOnThisMachine(const JobPlace& place, JobSpec& spec, DataChecker& c
   }
   CheckDevice(spec, place, found);
   CheckPrecision(spec, place, found);
+  return found;
+}
+
+}  // namespace
+
+Findings CheckOnThisMachine(const JobPlace& place, JobSpec& spec, DataChecker& checker) {
+  Findings found;
+  if (!spec.runs_script()) {
+    found = CheckEngineJob(place, spec, checker);
+  } else if (place.here) {
+    CheckNumber(spec, found);
+    CheckScriptHere(spec.script, found);
+  }
   if (!IsUsed(spec.exchange, kSchedule)) return found;
   if (spec.exchange.schedule == "graph") CheckGraph(spec, place, found);
   if (spec.exchange.schedule == "hierarchical" && place.here) CheckGroups(spec, place, found);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ggctl/client/local_run.h"
 
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <filesystem>
 #include <memory>
@@ -55,6 +56,7 @@ constexpr absl::Duration kStopGraceAfterSilence = absl::Seconds(2);
 // A connection that breaks tells of a death before the kernel does.
 constexpr absl::Duration kDeathAfterDisconnect = absl::Seconds(1);
 constexpr size_t kTailLines = 15;
+constexpr absl::Duration kScriptOutputPoll = absl::Milliseconds(50);
 
 // For a cluster that cannot even be prepared.
 ExitCode CodeOfPreparing(const absl::Status& status) {
@@ -100,7 +102,14 @@ class Run {
         spec_(spec),
         options_(options),
         signals_(*signals),
-        view_(MakeProgressView(session.err_terminal, session.err)) {}
+        // A block that is drawn over itself would erase the script's lines.
+        view_(MakeProgressView(
+            spec.runs_script() && options.script_output != ScriptConsole::Mode::kNone
+                ? Terminal()
+                : session.err_terminal,
+            session.err)),
+        script_(options.script_output, options.script_to_err ? session.err : session.out,
+                session.err) {}
 
   RunOutcome Execute() {
     const absl::Time begin = RealClock().Now();
@@ -123,6 +132,7 @@ class Run {
     // Between processes of one machine it is no faster: only where the job is there to try it.
     if (spec_.workers.transport == "rdma") cluster_options.rdma = "*";
     cluster_options.threads = static_cast<int>(spec_.workers.threads);
+    cluster_options.scripts = spec_.runs_script();
     auto prepared = LocalCluster::Prepare(cluster_options, &signals_);
     if (!prepared.ok()) {
       return Failed(CodeOfPreparing(prepared.status()), std::string(prepared.status().message()));
@@ -136,6 +146,8 @@ class Run {
     cluster_->Stop(keeps     ? kStopGraceWithCheckpoint
                    : silent_ ? kStopGraceAfterSilence
                              : kStopGrace);
+    script_.ShowRest(outcome_.job);
+    if (code != ExitCode::kInterrupted) script_.ShowFailures(outcome_.job);
     if (!outcome_.culprit.empty() && code != ExitCode::kOk) ShowTail();
     if (options_.keep_logs)
       session_.Hint(absl::StrCat("logs and store are in ", cluster_->folder()));
@@ -166,6 +178,10 @@ class Run {
     if (const absl::Status started = cluster_->StartWorkers(); !started.ok()) {
       return Failed(ExitCode::kGeneral, std::string(started.message()));
     }
+    for (const auto& process : cluster_->processes()) {
+      if (spec_.runs_script() && process->is_worker())
+        script_.AddWorker(process->name, process->log_path);
+    }
     return Train();
   }
 
@@ -174,7 +190,8 @@ class Run {
     absl::Time verdict_deadline = absl::InfiniteFuture();
     absl::Time registered_by = RealClock().Now() + kRegistration;
     while (true) {
-      const int signal = signals_.Wait(absl::Milliseconds(500), follower.fd());
+      const int signal = signals_.Wait(
+          spec_.runs_script() ? kScriptOutputPoll : absl::Milliseconds(500), follower.fd());
       const absl::Time now = RealClock().Now();
       JobFollower::Update update = follower.Take();
       if (update.job.has_value()) {
@@ -183,6 +200,7 @@ class Run {
       } else {
         view_->Tick(now);
       }
+      script_.Show(outcome_.job);
       if (update.ended && update.status.ok()) return Ended();
       if (Signals::IsStop(signal)) return Interrupted();
       NoteDeaths();
@@ -241,6 +259,7 @@ class Run {
       // coordinator's verdict.
       signals_.Wait(absl::Milliseconds(200));
       NoteDeaths();
+      script_.Show(outcome_.job);
       view_->Finish();
       session_.Fail(ExitCode::kJobFailed,
                     absl::StrCat("job/", spec_.name, " failed: ", outcome_.reason));
@@ -340,6 +359,7 @@ class Run {
   const LocalRunOptions& options_;
   Signals& signals_;
   std::unique_ptr<ProgressView> view_;
+  ScriptConsole script_;  // has no workers unless the job runs a script
   std::unique_ptr<LocalCluster> cluster_;
   std::optional<JobClient> client_;
   RunOutcome outcome_;
@@ -349,6 +369,21 @@ class Run {
 };
 
 }  // namespace
+
+void AddScriptOutputOption(CLI::App& app, ScriptConsole::Mode* mode) {
+  using Mode = ScriptConsole::Mode;
+  app.add_option_function<std::string>(
+         "--script-output",
+         [mode](const std::string& name) {
+           *mode = name == "first" ? Mode::kFirst : name == "all" ? Mode::kAll : Mode::kNone;
+         },
+         "Whose script output to show: first = the lowest rank alive; all = every worker, with its "
+         "name; none")
+      ->check(CLI::IsMember({"first", "all", "none"}))
+      ->default_str(*mode == Mode::kFirst ? "first"
+                    : *mode == Mode::kAll ? "all"
+                                          : "none");
+}
 
 ExitCode CheckLocalRun(Session& session, const LocalRunOptions& options) {
   LocalClusterOptions cluster;

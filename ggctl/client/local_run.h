@@ -10,11 +10,16 @@
 #include <string>
 
 #include "core/spec/job_spec.h"
+#include "ggctl/client/script_console.h"
 #include "ggctl/client/session.h"
 #include "ggctl/client/worker_places.h"
 #include "ggctl/cluster/signals.h"
 #include "ggctl/exit_code.h"
 #include "ggctl/output/job_json.h"
+
+namespace CLI {  // NOLINT(readability-identifier-naming): the library's name
+class App;
+}
 
 namespace gg {
 
@@ -25,7 +30,12 @@ struct LocalRunOptions {
   // Each has as many as there are workers.
   WorkerPlaces topology;
   std::string output;  // "json" or "yaml": the outcome as one document, else a short table
+  ScriptConsole::Mode script_output = ScriptConsole::Mode::kFirst;
+  bool script_to_err = false;  // the caller needs standard output for itself
 };
+
+// Declares --script-output, whose default is what `*mode` holds.
+void AddScriptOutputOption(CLI::App& app, ScriptConsole::Mode* mode);
 
 // Whether a cluster can be started with `options`, before the first of many runs. Errors as of LocalCluster::Check, but
 // what the user has to set right has been shown when it is not kOk.

@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <ostream>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
@@ -33,8 +34,9 @@ struct Session {
   bool server_named = false;  // by --server, GGCTL_SERVER or a context
   absl::Duration request_timeout = absl::Seconds(10);
   std::string tls;  // folder with the user's certificate; "" = connections are not secured
-  std::string contexts_file;  // ggctl/client/contexts.h; "" = none
-  absl::Status connection;    // why none can be made: a context that cannot be used
+  std::string contexts_file;              // ggctl/client/contexts.h; "" = none
+  absl::Status connection;                // why none can be made: a context that cannot be used
+  std::vector<std::string> command = {};  // the words after `--`, if the verb takes a command
 
   JobClient Client() const;
 

@@ -10,9 +10,13 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
+#include <system_error>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "core/clock.h"
 
 extern char** environ;
 
@@ -20,6 +24,8 @@ namespace gg {
 namespace {
 
 constexpr int kLastPlainDescriptor = 2;
+// A process that is stuck in a driver may outlast SIGKILL.
+constexpr absl::Duration kOrphanTimeout = absl::Seconds(5);
 
 absl::string_view NameOf(absl::string_view assignment) {
   return assignment.substr(0, assignment.find('='));
@@ -77,6 +83,23 @@ absl::Status StartError(const std::string& program, int error) {
   if (error == ENOENT) return absl::NotFoundError(message);
   if (error == EACCES) return absl::PermissionDeniedError(message);
   return absl::UnavailableError(message);
+}
+
+// /proc/PID/task/TID/children would be shorter, but not every kernel has it.
+std::vector<pid_t> OwnChildren() {
+  std::vector<pid_t> children;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at("/proc", error), end; !error && at != end;
+       at.increment(error)) {
+    pid_t pid = 0;
+    siginfo_t info = {};
+    // waitid fails for a process that is not our child.
+    if (absl::SimpleAtoi(at->path().filename().string(), &pid) &&
+        waitid(P_PID, static_cast<id_t>(pid), &info, WEXITED | WNOHANG | WNOWAIT) == 0) {
+      children.push_back(pid);
+    }
+  }
+  return children;
 }
 
 }  // namespace
@@ -137,6 +160,33 @@ bool IsStopped(pid_t pid) {
   siginfo_t info = {};
   return waitid(P_PID, static_cast<id_t>(pid), &info, WSTOPPED | WNOHANG | WNOWAIT) == 0 &&
          info.si_pid == pid;
+}
+
+OrphanReaper::OrphanReaper() : earlier_(OwnChildren()) {
+  prctl(PR_SET_CHILD_SUBREAPER, 1);
+}
+
+OrphanReaper::~OrphanReaper() {
+  const absl::Time deadline = RealClock().Now() + kOrphanTimeout;
+  // Each one that ends leaves its own children to us.
+  while (RealClock().Now() < deadline) {
+    std::vector<pid_t> orphans = OwnChildren();
+    for (const pid_t pid : earlier_) std::erase(orphans, pid);
+    if (orphans.empty()) break;
+    for (const pid_t pid : orphans) kill(pid, SIGKILL);
+    usleep(5000);
+    for (const pid_t pid : orphans) TryReap(pid);
+  }
+  prctl(PR_SET_CHILD_SUBREAPER, 0);
+}
+
+void OrphanReaper::Reap(const std::vector<pid_t>& awaited) {
+  while (true) {
+    siginfo_t info = {};
+    if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0) return;
+    if (std::find(awaited.begin(), awaited.end(), info.si_pid) != awaited.end()) return;
+    TryReap(info.si_pid);
+  }
 }
 
 }  // namespace gg

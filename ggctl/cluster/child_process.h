@@ -40,6 +40,22 @@ std::optional<ChildExit> TryReap(pid_t pid);
 // Whether a signal has stopped it, and none has continued it since.
 bool IsStopped(pid_t pid);
 
+// While it exists, this process adopts the descendants whose parent has ended, whatever their
+// process group. The destructor kills and reaps every child but those from before the constructor.
+class OrphanReaper {
+ public:
+  OrphanReaper();
+  ~OrphanReaper();
+  OrphanReaper(const OrphanReaper&) = delete;
+  OrphanReaper& operator=(const OrphanReaper&) = delete;
+
+  // Reaps the children that have ended, up to the first that is among `awaited`.
+  void Reap(const std::vector<pid_t>& awaited);
+
+ private:
+  const std::vector<pid_t> earlier_;
+};
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_GGCTL_CLUSTER_CHILD_PROCESS_H_

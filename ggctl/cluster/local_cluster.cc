@@ -93,6 +93,7 @@ absl::StatusOr<std::unique_ptr<LocalCluster>> LocalCluster::Prepare(
   }
   GG_RETURN_IF_ERROR(cluster->MakeCertificates());
   cluster->ShareCpus();
+  if (options.scripts) cluster->orphans_.emplace();
   return cluster;
 }
 
@@ -125,7 +126,8 @@ void LocalCluster::ShareCpus() {
   const int workers = std::max(1, options_.workers);
   threads_ = options_.threads > 0 ? options_.threads
                                   : std::max(1, ComputeThreads(topology, cpu_limit) / workers);
-  if (WhyShared(topology, workers, threads_, cpu_limit).empty())
+  // A script's data loaders need more CPUs than those of its compute threads.
+  if (!options_.scripts && WhyShared(topology, workers, threads_, cpu_limit).empty())
     teams_ = DisjointTeams(topology, workers, threads_);
 }
 
@@ -176,7 +178,6 @@ absl::Status LocalCluster::StartCoordinator(absl::Duration timeout) {
 absl::Status LocalCluster::StartWorkers() {
   for (int i = 0; i < options_.workers; ++i) {
     const std::string name = WorkerName(i);
-    // Waiting OpenMP threads that spin would take the CPU from the other workers of this machine.
     std::vector<std::string> argv = {
         absl::StrCat(bin_folder_, "/gg-worker"),
         "--coordinator",
@@ -202,20 +203,30 @@ absl::Status LocalCluster::StartWorkers() {
       argv.push_back("--topology");
       argv.push_back(absl::StrCat(label, "=", values[static_cast<size_t>(i)]));
     }
-    GG_RETURN_IF_ERROR(
-        StartProcess(name, std::move(argv),
-                     {"OMP_WAIT_POLICY=passive", absl::StrCat("OMP_NUM_THREADS=", threads_)}));
+    std::vector<std::string> environment;
+    if (options_.scripts) {
+      // The script inherits the environment, so the user's OpenMP settings stay.
+      argv.insert(argv.end(), {"--allow-scripts", "--log-format", "json"});
+      environment = {absl::StrCat("GOSSIPGRAD_LOCAL_RANK=", i)};
+    } else {
+      // Waiting OpenMP threads that spin would take the CPU from the other workers of this machine.
+      environment = {"OMP_WAIT_POLICY=passive", absl::StrCat("OMP_NUM_THREADS=", threads_)};
+    }
+    GG_RETURN_IF_ERROR(StartProcess(name, std::move(argv), std::move(environment)));
   }
   return absl::OkStatus();
 }
 
 std::vector<const LocalProcess*> LocalCluster::Reap() {
   std::vector<const LocalProcess*> ended;
+  std::vector<pid_t> running;
   for (const auto& process : processes_) {
     if (process->exit.has_value()) continue;
     process->exit = TryReap(process->pid);
     if (process->exit.has_value()) ended.push_back(process.get());
+    if (!process->exit.has_value()) running.push_back(process->pid);
   }
+  if (orphans_.has_value()) orphans_->Reap(running);
   return ended;
 }
 

@@ -34,6 +34,8 @@ struct LocalClusterOptions {
   // Labels of all workers, in order, by the name of the label; each has one per worker.
   std::map<std::string, std::vector<std::string>> topology;
   std::string rdma = "off";  // as gg-worker --rdma
+  // Workers run scripts and log JSON. What the scripts leave running ends with the cluster.
+  bool scripts = false;
   double lease_seconds =
       5;  // a frozen worker is reported within ten seconds, a starved one is not given up
   double heartbeat_seconds = 0.5;
@@ -101,6 +103,7 @@ class LocalCluster {
   int threads_ = 1;
   std::vector<std::vector<int>> teams_;  // CPUs of each worker's compute threads; empty: not pinned
   std::vector<std::unique_ptr<LocalProcess>> processes_;
+  std::optional<OrphanReaper> orphans_;  // with `scripts`
 };
 
 // The last lines of a log, at most `lines`, without ever reading more than its last 16 KiB.

@@ -24,6 +24,7 @@ struct Verb {
   const char* name;              // "submit", or two words: "local run"
   const char* summary;           // one line for --help
   Action (*add)(CLI::App& app);  // declares the verb's options and returns what it does
+  bool takes_command = false;    // what follows `--` is Session::command
 };
 
 absl::Span<const Verb> Verbs();

@@ -5,10 +5,14 @@ namespace gg {
 
 absl::Span<const Verb> Verbs() {
   static constexpr Verb kVerbs[] = {
-      {"local run", "Train a job on a temporary cluster on this machine", AddLocalRun},
-      {"compare", "Train a job with several methods in turn and compare the results", AddCompare},
-      {"init", "Write a starter job file for the data on this machine", AddInit},
-      {"validate", "Check a job file and report all its problems", AddValidate},
+      {"local run", "Train a job on a temporary cluster on this machine", AddLocalRun,
+       /*takes_command=*/true},
+      {"compare", "Train a job with several methods in turn and compare the results", AddCompare,
+       /*takes_command=*/true},
+      {"init", "Write a starter job file for the data on this machine", AddInit,
+       /*takes_command=*/true},
+      {"validate", "Check a job file and report all its problems", AddValidate,
+       /*takes_command=*/true},
       {"explain", "Describe the fields of the job file", AddExplain},
       {"schedule explain", "Show each worker's partners and how fast updates reach all workers",
        AddScheduleExplain},
@@ -18,7 +22,7 @@ absl::Span<const Verb> Verbs() {
       {"model inspect", "Show a model's layers, parameters, FLOPs and memory", AddModelInspect},
       {"model export", "Export a model as ONNX, or its weights as safetensors", AddModelExport},
       {"model list", "List the models in the zoo", AddModelList},
-      {"submit", "Submit a job to the coordinator", AddSubmit},
+      {"submit", "Submit a job to the coordinator", AddSubmit, /*takes_command=*/true},
       {"get", "List jobs, workers, events or checkpoints", AddGet},
       {"describe", "Show the details of a job", AddDescribe},
       {"watch", "Follow a job's progress until it finishes", AddWatch},

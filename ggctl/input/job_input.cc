@@ -3,7 +3,9 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <filesystem>
 #include <memory>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -11,9 +13,38 @@
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "core/spec/schema.h"
+#include "core/status.h"
+#include "ggctl/input/new_job.h"
 #include "ggctl/input/option_checks.h"
 
 namespace gg {
+namespace {
+
+// The job before --set: the file, if there is one, and the command.
+absl::StatusOr<JobFileInput> JobSource(const JobInput& input,
+                                       const std::vector<std::string>& command) {
+  if (const std::string set = SetOf(input, {"script.command"}); !set.empty() && !command.empty()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--set ", set, " and the words after -- both set the command; remove one"));
+  }
+  JobFileInput source;
+  if (!input.file.empty()) {
+    GG_ASSIGN_OR_RETURN(source, ReadJobFile(input.file));
+  } else if (command.empty()) {
+    return absl::InvalidArgumentError(
+        "--filename is required, or a script's command after --, as in `-- python train.py`");
+  } else {
+    source.name = "command line";
+    source.has_text = false;
+    std::error_code ignored;
+    source.current_folder = std::filesystem::current_path(ignored).string();
+    source.overrides = {{absl::StrCat("metadata.name=", NameOfScript(command)), source.name}};
+  }
+  source.command = command;
+  return source;
+}
+
+}  // namespace
 
 void AddSets(CLI::App& app, std::vector<std::string>* sets) {
   app.add_option("--set", *sets, "Set a field: train.epochs=3 (repeatable)")
@@ -24,13 +55,19 @@ void AddSets(CLI::App& app, std::vector<std::string>* sets) {
 }
 
 void AddJobInput(CLI::App& app, JobInput* input) {
-  app.add_option("-f,--filename", input->file, "Job file; - reads standard input")->required();
+  app.add_option("-f,--filename", input->file,
+                 "Job file; - reads standard input. Optional with a command after --")
+      ->check([](const std::string& name) {
+        return name.empty()
+                   ? "the name of the job file is empty; name a file, or - for standard input"
+                   : "";
+      });
   AddSets(app, &input->sets);
 }
 
 std::optional<JobFileInput> ReadJob(Session& session, const JobInput& input, const JobPlace& place,
                                     ExitCode* code, std::vector<Problem>* problems) {
-  auto text = ReadJobFile(input.file);
+  auto text = JobSource(input, session.command);
   if (!text.ok()) {
     // A file that is not there is a mistake of the command line, not a missing job.
     *code = absl::IsPermissionDenied(text.status()) ? ExitCode::kDenied

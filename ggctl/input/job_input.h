@@ -32,10 +32,10 @@ struct JobInput {
 
 // --set, which may be given several times, and --deterministic, which is short for one.
 void AddSets(CLI::App& app, std::vector<std::string>* sets);
-// -f/--filename and --set.
+// -f/--filename and --set. The file may be absent if the session has a command.
 void AddJobInput(CLI::App& app, JobInput* input);
 
-// The text of the job with the overrides of --set and the checks of CheckOnThisMachine, or nothing
+// The text of the job with the session's command, the overrides of --set and the checks of CheckOnThisMachine, or nothing
 // when it cannot be read: then that was shown, and `*code` says what to end with.
 std::optional<JobFileInput> ReadJob(Session& session, const JobInput& input, const JobPlace& place,
                                     ExitCode* code, std::vector<Problem>* problems = nullptr);

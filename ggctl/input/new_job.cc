@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <map>
+#include <system_error>
 #include <utility>
 #include <variant>
 
@@ -15,6 +16,7 @@
 #include "absl/strings/strip.h"
 #include "core/spec/data_paths.h"
 #include "core/spec/schema.h"
+#include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "ggctl/checks/model_checks.h"
 #include "ggctl/data/recipe.h"
@@ -31,6 +33,19 @@ namespace fs = std::filesystem;
 constexpr char kSynthetic[] = "synthetic";
 constexpr int64_t kMostNameLength = 63;  // of a DNS label
 
+// `text` as a DNS label; "" if it has no letter or digit.
+std::string AsJobName(const std::string& text) {
+  std::string name;
+  for (const char c : text) {
+    const bool plain = absl::ascii_isalnum(static_cast<unsigned char>(c));
+    if (plain) name += absl::ascii_tolower(static_cast<unsigned char>(c));
+    if (!plain && !name.empty() && name.back() != '-') name += '-';
+  }
+  name.resize(std::min<size_t>(name.size(), kMostNameLength));
+  while (!name.empty() && name.back() == '-') name.pop_back();
+  return name;
+}
+
 // "Fashion MNIST" and "lenet" as a DNS label.
 std::string NameFor(const JobSpec& spec) {
   const std::string path = DisplayPath(spec.data.path);  // without a URL's secrets
@@ -40,15 +55,7 @@ std::string NameFor(const JobSpec& spec) {
           : fs::path(path.substr(0, path.find('{')) + "/").parent_path().filename().string();
   const std::string model =
       spec.model.file.empty() ? spec.model.name : fs::path(spec.model.file).stem().string();
-  std::string name;
-  for (const char c : absl::StrCat(data, "-", model)) {
-    const bool plain = absl::ascii_isalnum(static_cast<unsigned char>(c));
-    if (plain) name += absl::ascii_tolower(static_cast<unsigned char>(c));
-    if (!plain && !name.empty() && name.back() != '-') name += '-';
-  }
-  name.resize(std::min<size_t>(name.size(), kMostNameLength));
-  while (!name.empty() && name.back() == '-') name.pop_back();
-  return name;
+  return AsJobName(absl::StrCat(data, "-", model));
 }
 
 // Job files take only short patterns of plain characters.
@@ -88,6 +95,8 @@ Line TransformLine(const char* path, const char* comment) {
   return {.path = path, .comment = comment, .if_set = true};
 }
 const Line kLines[] = {
+    {"spec.script.command", "no shell runs it; workers need --allow-scripts"},
+    {"spec.script.directory", "the same on every worker"},
     {"spec.model.name", "a zoo model: `ggctl model list` shows them all",
      [](const JobSpec& s) { return s.model.file.empty(); }},
     {"spec.model.file", "an ONNX file, the same on every worker",
@@ -137,6 +146,7 @@ const Line kLines[] = {
     {"spec.workers.max", "... and takes up to this many, even while it runs"},
     {.path = "spec.workers.start_timeout_seconds",
      .comment = "the first start tunes kernels",
+     .there = [](const JobSpec& s) { return !s.runs_script(); },
      .if_set = true},
 };
 constexpr int kCommentColumn = 36;
@@ -149,15 +159,52 @@ std::string LineFor(const Field& field, const FieldValue& value) {
       entries.push_back(absl::StrCat("\"", key, "\": ", number));
     return absl::StrCat(field.leaf(), ": {", absl::StrJoin(entries, ", "), "}");
   }
+  if (const auto* const words = std::get_if<std::vector<std::string>>(&value)) {
+    const auto append = [](std::string* out, const std::string& word) {
+      absl::StrAppend(out, absl::StripSuffix(JsonToYaml(EscapeVariables(word)), "\n"));
+    };
+    return absl::StrCat(field.leaf(), ": [", absl::StrJoin(*words, ", ", append), "]");
+  }
   std::string text = JsonToYaml(WithEscapedVariables(ValueToJson(value)));
   text.pop_back();  // the end of the line
   const bool is_float = field.type == FieldType::kFloat || field.type == FieldType::kFloatOrList;
   return absl::StrCat(field.leaf(), ": ", is_float ? absl::StripSuffix(text, ".0") : text);
 }
 
+absl::StatusOr<NewJob> MakeScriptJob(const NewJobWish& wish) {
+  if (!wish.model.empty() || !wish.data.empty()) {
+    return absl::InvalidArgumentError(
+        "a script has its own model and data: remove --model and --data, or the command");
+  }
+  NewJob job;
+  JobSpec& spec = job.spec;
+  spec.name = wish.name.empty() ? NameOfScript(wish.command) : wish.name;
+  spec.script.command = wish.command;
+  std::error_code ignored;
+  spec.script.directory = fs::current_path(ignored).string();
+  spec.workers.min = wish.workers.value_or(1);
+  spec.workers.max = wish.workers.value_or(4);
+  ApplyScriptDefaults({}, &spec);
+  return job;
+}
+
 }  // namespace
 
+std::string NameOfScript(const std::vector<std::string>& command) {
+  std::string name = command.empty() ? "" : fs::path(command[0]).stem().string();
+  for (size_t i = 0; i < command.size(); ++i) {
+    const bool is_module = i > 0 && command[i - 1] == "-m";
+    const fs::path word(command[i]);
+    if (!is_module && word.extension() != ".py" && word.extension() != ".sh") continue;
+    name = is_module ? command[i] : word.stem().string();
+    break;
+  }
+  name = AsJobName(name);
+  return name.empty() ? "script" : name;
+}
+
 absl::StatusOr<NewJob> MakeNewJob(const NewJobWish& wish, const std::string& usual_folder) {
+  if (!wish.command.empty()) return MakeScriptJob(wish);
   RecipeRequest request = {.data = wish.data, .workers = wish.workers};
   if (IsOnnx(wish.model)) {
     request.model_file = fs::absolute(wish.model).lexically_normal().string();
@@ -202,6 +249,7 @@ std::string NewJobFile(const JobSpec& spec) {
       "spec:\n");
   absl::string_view section;
   for (const Line& line : kLines) {
+    if (!JobHasField(spec, line.path)) continue;
     if (line.there != nullptr && !line.there(spec)) continue;
     const Field& field = *FindField(line.path);
     if (line.if_set && GetField(field, spec) == DefaultValue(field)) continue;

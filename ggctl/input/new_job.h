@@ -24,6 +24,7 @@ struct NewJobWish {
   std::string model;  // of the zoo, or FILE.onnx
   std::string data;   // a path, a URL, or "synthetic"
   std::optional<int64_t> workers;
+  std::vector<std::string> command = {};  // of a script, instead of `model` and `data`
 };
 
 struct NewJob {
@@ -34,6 +35,9 @@ struct NewJob {
 // Without `data` that of `usual_folder` where it is there, else synthetic data. Errors: those of ProposeRecipe (ggctl/data/recipe.h).
 absl::StatusOr<NewJob> MakeNewJob(const NewJobWish& wish,
                                   const std::string& usual_folder = kFashionMnist);
+
+// A job name for a command: "train-gpt" for `python -u src/train_gpt.py --fast`.
+std::string NameOfScript(const std::vector<std::string>& command);
 
 // The job file, with comments; reads back as `spec` where that has defaults in all fields that MakeNewJob leaves alone.
 std::string NewJobFile(const JobSpec& spec);

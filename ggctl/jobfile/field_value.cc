@@ -37,6 +37,8 @@ class Reader {
     } else if ((field_.type == FieldType::kFloatList && fits_list) ||
                (field_.type == FieldType::kFloatOrList && is_list)) {
       List<double>(node);
+    } else if (field_.type == FieldType::kStringList && is_list) {
+      Words(node);
     } else if (node.kind != YamlNode::Kind::kScalar) {
       Add(node, absl::StrCat("expected ", TypePhrase(field_.type), ", got ", KindName(node.kind)));
     } else if (auto value = ParseScalar(field_, node.text); value.ok()) {
@@ -78,6 +80,20 @@ class Reader {
       }
     }
     if (is_list || !list.empty()) read_.value = std::move(list);
+  }
+
+  // As typed: 3, 010 and yes are text here.
+  void Words(const YamlNode& node) {
+    std::vector<std::string> words;
+    for (const YamlNode& item : node.items) {
+      if (item.kind == YamlNode::Kind::kScalar) {
+        words.push_back(item.text);
+      } else {
+        Add(item, absl::StrCat("expected a word in the list, got ", KindName(item.kind)),
+            "put it in quotes");
+      }
+    }
+    read_.value = std::move(words);
   }
 
   template <typename Value>

@@ -13,7 +13,9 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "core/spec/data_paths.h"
+#include "core/spec/exchange_use.h"
 #include "core/spec/schema.h"
+#include "core/spec/script_rules.h"
 #include "core/spec/suggest.h"
 #include "core/spec/validate.h"
 #include "core/status.h"
@@ -25,6 +27,7 @@ namespace gg {
 namespace {
 
 constexpr absl::string_view kBom = "\xEF\xBB\xBF";
+constexpr char kOverlapPath[] = "spec.exchange.overlap";
 constexpr std::pair<const char*, const char*> kConstants[] = {{"apiVersion", kApiVersion},
                                                               {"kind", kJobKind}};
 
@@ -67,6 +70,7 @@ constexpr PathField kPathFields[] = {
      [](JobSpec& spec) -> std::string& { return spec.checkpoint.folder; }},
     {"spec.checkpoint.resume_from",
      [](JobSpec& spec) -> std::string& { return spec.checkpoint.resume_from; }},
+    {"spec.script.directory", [](JobSpec& spec) -> std::string& { return spec.script.directory; }},
 };
 
 const PathField* FindPathField(absl::string_view path) {
@@ -94,8 +98,20 @@ class Reader {
   }
 
   JobFile Run() {
-    if (!CheckText() || !ReadRoot()) return Finish();
+    if (input_.has_text && (!CheckText() || !ReadRoot())) return Finish();
+    // A printed job has the general default here if its algorithm has no overlap: that is no choice
+    // for an algorithm that an option puts in its place.
+    const ExchangeSpec& exchange = file_.spec.exchange;
+    const bool idle_overlap =
+        !IsUsed(exchange, kOverlapPath) && exchange.overlap == ExchangeSpec().overlap;
+    if (!input_.command.empty()) {
+      file_.spec.script.command = input_.command;
+      Overridden("spec.script.command", "the command after --");
+    }
     for (const Override& override_ : input_.overrides) Apply(override_);
+    FieldPaths given = Given();
+    if (idle_overlap && !overridden_.contains(kOverlapPath)) given.erase(kOverlapPath);
+    ApplyScriptDefaults(given, &file_.spec);
     InferChannels();
     CheckMeaning();
     return Finish();
@@ -298,19 +314,23 @@ class Reader {
     return Annotate(ResolvePath(*path, input_.current_folder), *path);
   }
 
+  // What the file had wrong in that field no longer matters.
+  void Overridden(const std::string& path, const std::string& option) {
+    overridden_[path] = option;
+    std::erase_if(file_.errors,
+                  [&](const Problem& p) { return p.path == path && p.position.line > 0; });
+    failed_.erase(path);
+  }
+
   void Apply(const Override& override_) {
     std::string path;
     const absl::Status status = Assign(override_.assignment, &path);
     if (status.ok() && path.empty()) return;
-    if (!path.empty()) overridden_[path] = override_.option;
-    if (status.ok()) {
-      // What the file had wrong in that field no longer matters.
-      std::erase_if(file_.errors,
-                    [&](const Problem& p) { return p.path == path && p.position.line > 0; });
-      failed_.erase(path);
-      return;
+    if (status.ok()) return Overridden(path, override_.option);
+    if (!path.empty()) {
+      overridden_[path] = override_.option;
+      failed_.insert(path);
     }
-    if (!path.empty()) failed_.insert(path);
     Problem problem;
     problem.source = override_.option;
     problem.message = std::string(status.message());
@@ -329,7 +349,7 @@ class Reader {
   }
 
   void CheckMeaning() {
-    for (FieldError& error : Validate(file_.spec)) {
+    for (FieldError& error : Validate(file_.spec, Given())) {
       if (!failed_.contains(error.path))
         file_.errors.push_back(Place(std::move(error), Severity::kError));
     }
@@ -346,6 +366,14 @@ class Reader {
     }
   }
 
+  // Every path that the file or an option names.
+  FieldPaths Given() const {
+    FieldPaths given;
+    for (const auto& [path, option] : overridden_) given.insert(path);
+    for (const auto& [path, place] : places_) given.insert(path);
+    return given;
+  }
+
   // The fields that somebody chose to write. Those of a file are there for its own method, not for one that an option puts in
   // its place, and a file with every field, as `validate -o yaml` prints it, chooses none. Earlier releases
   // printed fewer fields of spec.data.
@@ -353,13 +381,12 @@ class Reader {
     FieldPaths written;
     for (const auto& [path, option] : overridden_) written.insert(path);
     const bool complete = std::all_of(Fields().begin(), Fields().end(), [&](const Field& field) {
-      return absl::StartsWith(field.path, "spec.data.") ||
+      return absl::StartsWith(field.path, "spec.data.") || !JobHasField(file_.spec, field.path) ||
              places_.contains(std::string(field.path));
     });
     if (complete || overridden_.find("spec.exchange.algorithm") != overridden_.end())
       return written;
-    for (const auto& [path, place] : places_) written.insert(path);
-    return written;
+    return Given();
   }
 
   // At the option that set the field, else at its value, else at the innermost section that is
@@ -375,7 +402,7 @@ class Reader {
       return problem;
     }
     problem.source = input_.name;
-    problem.position = {1, 1};
+    if (input_.has_text) problem.position = {1, 1};
     for (std::string path = error.path;;) {
       if (const auto it = places_.find(path); it != places_.end()) {
         problem.position = it->second;
@@ -407,9 +434,10 @@ class Reader {
     const Field* field = FindField(path);
     if (field == nullptr) return "";
     const std::string text = ValueToText(DefaultValue(*field));
-    return absl::StrCat(
-        text.empty() || text == "{}" ? "" : absl::StrCat("the default is ", text, "; "),
-        "`ggctl explain ", path, "` says more");
+    return absl::StrCat(text.empty() || text == "{}" || field->type == FieldType::kStringList
+                            ? ""
+                            : absl::StrCat("the default is ", text, "; "),
+                        "`ggctl explain ", path, "` says more");
   }
 
   JobFile Finish() {

@@ -46,6 +46,9 @@ struct JobFileInput {
   // Asked about a job that is valid by itself (core/spec/validate.h), and may add what files say; may be null.
   std::function<Findings(JobSpec&)> more_checks = nullptr;
   VariableLookup variables = ProcessVariable;  // for ${NAME} and ~, in the file and in overrides
+  // Replaces spec.script.command, before the overrides. Nothing in it is expanded.
+  std::vector<std::string> command = {};
+  bool has_text = true;  // false: `command` and the overrides are the whole job
 };
 
 struct JobFile {

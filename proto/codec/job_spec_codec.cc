@@ -90,6 +90,7 @@ namespace v1 = gossipgrad::v1;
   X(start_timeout_seconds) X(lost) X(min_left) X(stragglers) X(straggler_factor) X(partition)
 #define GG_CHECKPOINT_FIELDS(X, L) \
   X(folder) X(every_epochs) X(every_steps) X(keep) X(resume_from) X(restarts)
+#define GG_SCRIPT_FIELDS(X, L) L(command) X(directory) X(step_timeout_seconds)
 
 #define GG_WRITE_ONE(field) to->set_##field(from.field);
 #define GG_WRITE_LIST(field) to->mutable_##field()->Assign(from.field.begin(), from.field.end());
@@ -115,6 +116,7 @@ GG_SECTION(ExchangeSpec, GG_EXCHANGE_FIELDS)
 GG_SECTION(TrainSpec, GG_TRAIN_FIELDS)
 GG_SECTION(WorkersSpec, GG_WORKERS_FIELDS)
 GG_SECTION(CheckpointSpec, GG_CHECKPOINT_FIELDS)
+GG_SECTION(ScriptSpec, GG_SCRIPT_FIELDS)
 
 // A single value travels in the plain field, which every release reads.
 void WriteStatistics(const DataSpec& from, v1::DataSpec* to) {
@@ -170,6 +172,10 @@ v1::JobSpec ToProto(const JobSpec& spec) {
   Write(spec.train, proto.mutable_train());
   Write(spec.workers, proto.mutable_workers());
   Write(spec.checkpoint, proto.mutable_checkpoint());
+  if (spec.script != ScriptSpec()) {
+    Write(spec.script, proto.mutable_script());
+    WriteMap(spec.script.env, proto.mutable_script()->mutable_env());
+  }
   return proto;
 }
 
@@ -189,6 +195,8 @@ JobSpec FromProto(const v1::JobSpec& proto) {
   Read(proto.train(), &spec.train);
   Read(proto.workers(), &spec.workers);
   Read(proto.checkpoint(), &spec.checkpoint);
+  Read(proto.script(), &spec.script);
+  spec.script.env = ReadMap(proto.script().env());
   return spec;
 }
 

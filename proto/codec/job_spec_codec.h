@@ -12,6 +12,7 @@
 namespace gg {
 
 // Every field is written, defaults too, so that a reader with other defaults sees what was meant.
+// Only `script` is absent where the job has none.
 gossipgrad::v1::JobSpec ToProto(const JobSpec& spec);
 JobSpec FromProto(const gossipgrad::v1::JobSpec& proto);
 

@@ -235,6 +235,10 @@ ExitCode MakeBundle(Session& session, const BundleOptions& options) {
   } else {
     for (const v1::Job& one : **jobs) {
       for (BundleFile& file : FilesOfJob(one)) files.push_back(std::move(file));
+      if (!one.spec().has_script()) continue;
+      session.Warn(
+          absl::StrCat("the bundle includes the command, script.env and recent output of job/",
+                       one.spec().name(), "; check them for secrets"));
     }
   }
   const bool answers = ExitCodeOf(jobs->status()) != ExitCode::kUnavailable;

@@ -119,6 +119,13 @@ ExitCode ExportCheckpoint(Session& session, CheckpointOptions options) {
   v1::Job job;
   const auto found = Locate(&client, options, &job);
   if (!found.ok()) return FailToLocate(session, &client, options, job, found.status());
+  if (onnx && job.spec().has_script()) {
+    return session.Fail(
+        ExitCode::kUsage,
+        absl::StrCat("job/", job.spec().name(),
+                     " runs a script, so its checkpoints hold weights but no graph: export "
+                     "FILE.safetensors, load it into the model, and call torch.onnx.export"));
+  }
   NetworkForWeights network;
   if (onnx)
     network = [&](absl::string_view weights) { return ChosenNetwork(options, job, weights); };

@@ -57,6 +57,13 @@ std::optional<JobSpec> JobToInspect(Session& session, const DataInspectOptions& 
   JobFile file = ParseJobFile(*input);
   file.warnings.clear();  // they are for `validate`
   std::optional<JobSpec> job = CheckJob(session, input->name, std::move(file), code);
+  if (job.has_value() && job->runs_script()) {
+    *code = session.Fail(
+        ExitCode::kUsage,
+        absl::StrCat(input->name,
+                     " runs a script, which loads its own data; name a data directory instead"));
+    return std::nullopt;
+  }
   if (job.has_value() && !options.path.empty()) {
     job->data.path = path;
     if (job->data.format == "synthetic") job->data.format = "auto";

@@ -13,7 +13,9 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
 #include "core/spec/exchange_use.h"
+#include "core/spec/script_rules.h"
 #include "ggctl/client/local_run.h"
 #include "ggctl/client/worker_places.h"
 #include "ggctl/cluster/signals.h"
@@ -71,22 +73,16 @@ class Compare {
  private:
   // Checks every item before the first one runs.
   ExitCode Prepare() {
-    auto items = ParseCompareItems(options_.algorithms);
-    if (!items.ok()) return session_.Fail(items.status());
-    comparison_.items = *std::move(items);
     comparison_.seeds = options_.seeds;
     comparison_.target = options_.target;
     ExitCode code = ExitCode::kOk;
     std::vector<Override> workers;
     if (!AddWorkers(session_, options_.input, options_.workers, &workers, &code)) return code;
-    if (const std::string set = SetOf(options_.input, {"exchange.algorithm"}); !set.empty()) {
-      return session_.Fail(ExitCode::kUsage,
-                           absl::StrCat("--algorithms ", options_.algorithms, " and --set ", set,
-                                        " both set the method; remove one"));
-    }
     const JobPlace place = {.here = true, .topology = options_.topology};
     const std::optional<JobFileInput> text = ReadJob(session_, options_.input, place, &code);
     if (!text.has_value()) return code;
+    code = ChooseItems(*text);
+    if (code != ExitCode::kOk) return code;
     std::vector<JobFile> files = Parse(*text, workers);
     HideSettingsOfOthers(files);
     if (!CheckJob(session_, text->name, AllProblems(files), &code).has_value()) return code;
@@ -105,6 +101,25 @@ class Compare {
     }
     for (JobSpec& spec : comparison_.specs) spec.model.output.clear();
     return CheckTogether();
+  }
+
+  // Those of --algorithms; without it, all that a script can use.
+  ExitCode ChooseItems(JobFileInput job) {
+    std::string list = options_.algorithms;
+    if (list.empty()) {
+      job.more_checks = nullptr;
+      if (!ParseJobFile(job).spec.runs_script())
+        return session_.Fail(ExitCode::kUsage,
+                             "--algorithms is required, unless the job runs a script");
+      list = absl::StrJoin(ScriptAlgorithms(), ",");
+    }
+    auto items = ParseCompareItems(list);
+    if (!items.ok()) return session_.Fail(items.status());
+    comparison_.items = *std::move(items);
+    const std::string set = SetOf(options_.input, {"exchange.algorithm"});
+    if (set.empty()) return ExitCode::kOk;
+    return session_.Fail(ExitCode::kUsage, absl::StrCat("--algorithms ", list, " and --set ", set,
+                                                        " both set the method; remove one"));
   }
 
   // What the items have to be beside each other, once each is a job by itself.
@@ -202,7 +217,10 @@ class Compare {
   void Report(const RunOutcome& outcome) {
     const auto& result = outcome.job.result();
     std::string text = "no final average";
-    if (result.test_accuracy() >= 0) {
+    if (comparison_.spec.runs_script()) {
+      const auto loss = result.logged().find("loss");
+      text = loss == result.logged().end() ? "done" : absl::StrCat("loss ", loss->second);
+    } else if (result.test_accuracy() >= 0) {
       text = Percent(result.test_accuracy(), 2);
     } else if (result.regression() && !(result.test_loss() < 0)) {
       text = absl::StrCat("test loss ", result.test_loss());
@@ -225,8 +243,9 @@ Action AddCompare(CLI::App& app) {
   app.add_option("--algorithms", options->algorithms,
                  "Comma-separated methods to compare, each with optional settings after colons: "
                  "gossip-grad,gossip-grad:schedule=ring:payload=weights-momentum,easgd:optimizer."
-                 "nesterov=true. A field without a dot belongs to spec.exchange")
-      ->required();
+                 "nesterov=true. A field without a dot belongs to spec.exchange. Required, except "
+                 "for a script: the default is all that scripts can use")
+      ->check(RefuseEmpty);
   AddWorkersOption(app, &options->workers);
   AddPlacesOption(app, &options->topology);
   app.add_option("--seeds", options->seeds,
@@ -244,6 +263,9 @@ Action AddCompare(CLI::App& app) {
              {"json", "every run with its curve, one JSON document"},
              {"html", "charts and tables in one self-contained HTML file"}});
   app.add_option("--out", options->out_file, "Write the result to this file")->check(RefuseEmpty);
+  options->run.script_output = ScriptConsole::Mode::kNone;
+  options->run.script_to_err = true;
+  AddScriptOutputOption(app, &options->run.script_output);
   AddBinDirOption(app, &options->run.bin_folder);
   return [options](Session& session) { return Compare(session, *options).Execute(); };
 }

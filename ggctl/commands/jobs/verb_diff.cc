@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cmath>
+#include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -10,8 +11,10 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "core/spec/schema.h"
+#include "core/spec/script_rules.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/option_checks.h"
 #include "ggctl/output/format.h"
@@ -57,8 +60,11 @@ std::vector<DiffLine> SettingsOf(const std::vector<v1::Job>& jobs) {
   for (const Field& field : Fields()) {
     if (field.path == "metadata.name" || field.path == "spec.checkpoint.resume_from") continue;
     DiffLine line{std::string(field.path), {}};
-    for (const v1::Job& job : jobs)
-      line.values.push_back(ValueToJson(GetField(field, FromProto(job.spec()))));
+    for (const v1::Job& job : jobs) {
+      const JobSpec spec = FromProto(job.spec());
+      line.values.push_back(JobHasField(spec, field.path) ? ValueToJson(GetField(field, spec))
+                                                          : Json(nullptr));
+    }
     const bool same = std::all_of(line.values.begin(), line.values.end(),
                                   [&](const Json& value) { return value == line.values.front(); });
     if (!same) lines.push_back(std::move(line));
@@ -78,6 +84,13 @@ std::vector<DiffLine> OutcomesOf(const std::vector<v1::Job>& jobs) {
       line.values.push_back(found.empty() ? Json(nullptr) : *found.front());
     }
   }
+  std::map<std::string, std::vector<Json>> logged;
+  for (size_t i = 0; i < jobs.size(); ++i) {
+    for (const auto& [name, value] : jobs[i].result().logged())
+      logged.try_emplace(name, jobs.size()).first->second[i] = value;
+  }
+  for (auto& [name, values] : logged)
+    lines.push_back({absl::StrCat("status.result.logged.", name), std::move(values)});
   return lines;
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "core/spec/data_paths.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/job_input.h"
@@ -34,7 +35,9 @@ ExitCode Init(Session& session, const InitOptions& options) {
             options.out,
             " already exists; overwrite it with --force, or choose another name with --out"));
   }
-  const absl::StatusOr<NewJob> job = MakeNewJob(options.wish);
+  NewJobWish wish = options.wish;
+  wish.command = session.command;
+  const absl::StatusOr<NewJob> job = MakeNewJob(wish);
   if (!job.ok()) return session.Fail(ExitCode::kUsage, std::string(job.status().message()));
   for (const std::string& warning : job->warnings) session.Warn(warning);
   for (const std::string& note : job->notes) session.Hint(note);
@@ -53,9 +56,11 @@ ExitCode Init(Session& session, const InitOptions& options) {
   if (const absl::Status written = WriteOutFile(options.out, text); !written.ok())
     return session.Fail(written);
   const std::string data = spec.data.path.empty() ? "synthetic data" : DisplayPath(spec.data.path);
-  session.PrintLine(absl::StrCat("Wrote ", options.out, ": ",
-                                 spec.model.file.empty() ? spec.model.name : spec.model.file,
-                                 " on ", data));
+  const std::string what =
+      spec.runs_script()
+          ? absl::StrJoin(spec.script.command, " ")
+          : absl::StrCat(spec.model.file.empty() ? spec.model.name : spec.model.file, " on ", data);
+  session.PrintLine(absl::StrCat("Wrote ", options.out, ": ", what));
   const std::string file = ShellWord(options.out);
   session.Hint(absl::StrCat("  train here:       ggctl local run -f ", file));
   session.Hint(absl::StrCat("  on a cluster:     ggctl submit -f ", file, " --watch"));

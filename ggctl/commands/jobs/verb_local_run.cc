@@ -28,6 +28,7 @@ Action AddLocalRun(CLI::App& app) {
   AddWorkersOption(app, &options->workers);
   AddPlacesOption(app, &options->topology);
   AddOutput(app, &options->run.output, {{"json", "the outcome as one JSON object"}, kYamlForm});
+  AddScriptOutputOption(app, &options->run.script_output);
   AddBinDirOption(app, &options->run.bin_folder);
   app.add_option("--log-dir", options->run.log_folder,
                  "Keep the logs of all processes in this directory")
@@ -44,6 +45,7 @@ Action AddLocalRun(CLI::App& app) {
     // All workers are here; fewer would only leave processes idle.
     spec->workers.min = spec->workers.max;
     LocalRunOptions run = options->run;
+    run.script_to_err = IsDocument(run.output);
     absl::StatusOr<WorkerPlaces> places = ParseWorkerPlaces(options->topology, spec->workers.max);
     if (!places.ok()) return session.Fail(ExitCode::kUsage, std::string(places.status().message()));
     run.topology = *std::move(places);

@@ -70,9 +70,11 @@ absl::StatusOr<Beginning> FromLatest(const v1::Job& job, const RestartOptions& o
   }
   if (job.state() == v1::JOB_STATE_SUCCEEDED && options.sets.empty()) {
     return absl::FailedPreconditionError(
-        absl::StrFormat("job/%s has finished all its %.4g epochs: use --set train.epochs=N to "
+        absl::StrFormat("job/%s has finished all its %.4g epochs: use --set %s to "
                         "train further, or --from-checkpoint none to start from scratch",
-                        job.spec().name(), job.progress().epoch()));
+                        job.spec().name(), job.progress().epoch(),
+                        job.spec().has_script() ? "script.command='...' with more epochs or steps"
+                                                : "train.epochs=N"));
   }
   if (found.has_value()) return *std::move(found);
   // One that was cut short may have no worker's whole replica.

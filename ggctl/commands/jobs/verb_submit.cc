@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "ggctl/client/submission.h"
 #include "ggctl/commands/verb.h"
@@ -12,15 +13,19 @@ namespace gg {
 Action AddSubmit(CLI::App& app) {
   struct Options {
     JobInput input;
+    std::optional<int64_t> workers;
     SubmissionOptions submission;
   };
   auto options = std::make_shared<Options>();
   AddJobInput(app, &options->input);
+  AddWorkersOption(app, &options->workers);
   AddSubmissionOptions(app, &options->submission);
   return [options](Session& session) {
     ExitCode code = ExitCode::kOk;
+    std::vector<Override> overrides = options->submission.Overrides();
+    if (!AddWorkers(session, options->input, options->workers, &overrides, &code)) return code;
     const std::optional<JobSpec> spec =
-        LoadJob(session, options->input, options->submission.Overrides(), JobPlace(), &code);
+        LoadJob(session, options->input, overrides, JobPlace(), &code);
     return spec.has_value() ? Submission(session, options->submission).Submit(*spec, "submitted")
                             : code;
   };

@@ -66,11 +66,25 @@ std::string LogView::Text(const WorkerLine& line) {
         " | ");
   }
   if (style_.times) absl::StrAppend(&out, Rfc3339(line.line.time()), " ");
+  if (line.line.fields().count("stream") > 0) return out + ScriptLineText(line.line.message());
   const std::string level = Printable(line.line.level());
   absl::StrAppend(&out, Colored(style_.color ? ColorOfLevel(level) : "", level), " ");
   std::string text = LogLineOf(line.line.message());
   for (const auto& [key, value] : FieldsOf(line.line)) AppendLogField(key, value, &text);
   return absl::StrCat(out, Printable(text));
+}
+
+std::string ScriptLineText(absl::string_view line) {
+  while (!line.empty() && line.back() == '\r') line.remove_suffix(1);
+  if (const size_t at = line.rfind('\r'); at != absl::string_view::npos) line.remove_prefix(at + 1);
+  std::string text;
+  for (size_t at = line.find("\x1b["); at != absl::string_view::npos; at = line.find("\x1b[")) {
+    absl::StrAppend(&text, line.substr(0, at));
+    // Parameters, then one final character.
+    const size_t last = line.find_first_not_of("0123456789;:?", at + 2);
+    line.remove_prefix(last == absl::string_view::npos ? line.size() : last + 1);
+  }
+  return Printable(absl::StrCat(text, line));
 }
 
 void SortByTime(std::vector<WorkerLine>* lines) {

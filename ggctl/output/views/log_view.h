@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/string_view.h"
 #include "gossipgrad/v1/job_service.pb.h"
 #include "gossipgrad/v1/log.pb.h"
 
@@ -39,6 +40,10 @@ class LogView {
   std::ostream* const out_;
   int widest_ = 0;  // columns of a name so far
 };
+
+// A line that a script printed, as a terminal would leave it: the last state of a progress bar,
+// without colors or other control characters.
+std::string ScriptLineText(absl::string_view line);
 
 // By time; those of one worker stay in their order.
 void SortByTime(std::vector<WorkerLine>* lines);

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
+#include "core/spec/script_rules.h"
 #include "proto/json/spec/api_version.h"
 
 namespace gg {
@@ -19,6 +20,7 @@ Json ValueToJson(const FieldValue& value) {
 Json SpecToJson(const JobSpec& spec) {
   Json root = Json::object();
   for (const Field& field : Fields()) {
+    if (!JobHasField(spec, field.path)) continue;
     Json* place = &root;
     for (const absl::string_view part : absl::StrSplit(field.path, '.'))
       place = &(*place)[std::string(part)];

@@ -12,7 +12,8 @@
 
 namespace gg {
 
-// {"metadata": {...}, "spec": {...}} with every field, defaults too, in the order of the table.
+// {"metadata": {...}, "spec": {...}} with every field that this kind of job has
+// (core/spec/script_rules.h), defaults too, in the order of the table.
 nlohmann::ordered_json SpecToJson(const JobSpec& spec);
 
 // The same with apiVersion and kind: a job file that reads back as an equal spec.

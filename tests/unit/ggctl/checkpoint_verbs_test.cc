@@ -109,6 +109,16 @@ TEST_F(CheckpointVerbsTest, TheNewestIsExportedInBothForms) {
   EXPECT_THAT(err(), HasSubstr("has no replica 5; there are: 0"));
 }
 
+TEST_F(CheckpointVerbsTest, AScriptJobExportsWeightsButNoOnnx) {
+  WriteCheckpoint(1);
+  job_.mutable_spec()->mutable_script()->add_command("python");
+  fake_.SetJobs({job_});
+  EXPECT_EQ(Ggctl({"checkpoint", "export", "two", "--out", folder_ + "/w.safetensors"}), 0)
+      << err();
+  EXPECT_EQ(Ggctl({"checkpoint", "export", "two", "--out", folder_ + "/n.onnx"}), 2);
+  EXPECT_THAT(err(), HasSubstr("runs a script"));
+}
+
 TEST_F(CheckpointVerbsTest, ADamagedOneIsNeitherExportedNorPulled) {
   WriteCheckpoint(1);
   DamageCheckpoint();

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdlib>
 #include <fstream>
@@ -137,6 +138,15 @@ int Worker(int argc, char** argv, const sigset_t& set) {
   std::cerr << id << " speaks" << std::endl;
   if (const std::string places = Env("GG_FAKE_PLACES"); !places.empty()) {
     std::ofstream(places, std::ios::app) << id + " " + Flag(argc, argv, "--topology") + "\n";
+  }
+  if (std::find(argv, argv + argc, std::string("--allow-scripts")) != argv + argc) {
+    std::cerr << R"({"stream": "stdout", "message": "local rank )" << Env("GOSSIPGRAD_LOCAL_RANK")
+              << "\"}" << std::endl;
+    // What a script may leave behind: a process outside its worker's group.
+    const pid_t orphan = fork();
+    while (orphan == 0) pause();
+    setpgid(orphan, orphan);
+    std::ofstream(Env("GG_FAKE_PIDS") + ".orphans", std::ios::app) << orphan << std::endl;
   }
   RegisterProcess();
   const std::string order = Env("GG_FAKE_WORKER");

@@ -120,6 +120,19 @@ TEST_F(LocalRunTest, PrintsTheOutcomeAsOneObject) {
   EXPECT_EQ(Pids().size(), 3u);
 }
 
+TEST_F(LocalRunTest, AScriptNeedsNoJobFileAndLeavesNoProcess) {
+  setenv("GG_FAKE_SCENARIO", "succeed", 1);
+  result_ = gg::Ggctl({"local", "run", "--workers", "2", "--bin-dir", folder_.string(), "-o",
+                       "json", "--script-output", "all", "--", "sh", "train.sh"});
+  ASSERT_EQ(result_.code, 0) << result_.err;
+  EXPECT_EQ(nlohmann::json::parse(result_.out)["state"], "Succeeded");
+  EXPECT_THAT(result_.err, HasSubstr("worker-1 | local rank 1\n"));
+  std::ifstream orphans(folder_ / "pids.orphans");
+  int count = 0;
+  for (pid_t pid = 0; orphans >> pid; ++count) EXPECT_NE(kill(pid, 0), 0) << pid << " is left";
+  EXPECT_EQ(count, 2);
+}
+
 TEST_F(LocalRunTest, PrintsAShortTable) {
   setenv("GG_FAKE_SCENARIO", "succeed", 1);
   ASSERT_EQ(Ggctl(), 0) << result_.err;

@@ -22,6 +22,9 @@ FieldValue Other(const FieldValue& value) {
     FieldValue operator()(const std::vector<double>& v) const {
       return std::vector<double>(v.size() + 1, 0.5);
     }
+    FieldValue operator()(const std::vector<std::string>&) const {
+      return std::vector<std::string>{"python", ""};
+    }
     FieldValue operator()(const std::map<std::string, std::string>&) const {
       return std::map<std::string, std::string>{{"k", "v"}};
     }

@@ -46,7 +46,7 @@ TEST(Schema, EveryFieldReachesAMemberOfItsOwn) {
 
 TEST(Schema, CoversEveryMemberOfTheSpec) {
   // Grows with job_spec.h: a member without a line in the table is one that nobody can set.
-  EXPECT_EQ(Fields().size(), 2u + 9 + 19 + 11 + 12 + 10 + 25 + 9 + 11 + 6);
+  EXPECT_EQ(Fields().size(), 2u + 9 + 19 + 11 + 12 + 10 + 25 + 9 + 11 + 6 + 4);
 }
 
 TEST(Schema, DefaultsAreInRangeAndAmongTheChoices) {
@@ -77,8 +77,9 @@ TEST(Schema, ValuesSurviveTextAndBack) {
 
 TEST(Schema, MembersAreListedInTheOrderOfTheFile) {
   EXPECT_THAT(MemberNames(""), ElementsAre("apiVersion", "kind", "metadata", "spec"));
-  EXPECT_THAT(MemberNames("spec"), ElementsAre("model", "data", "optimizer", "learning_rate",
-                                               "exchange", "train", "workers", "checkpoint"));
+  EXPECT_THAT(MemberNames("spec"),
+              ElementsAre("model", "data", "optimizer", "learning_rate", "exchange", "train",
+                          "workers", "checkpoint", "script"));
   EXPECT_THAT(MemberNames("spec.workers"),
               ElementsAre("min", "max", "threads", "device", "transport", "start_timeout_seconds",
                           "lost", "min_left", "stragglers", "straggler_factor", "partition"));

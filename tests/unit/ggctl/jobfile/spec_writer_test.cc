@@ -6,6 +6,7 @@
 #include <string>
 
 #include "core/spec/schema.h"
+#include "core/spec/script_rules.h"
 #include "ggctl/jobfile/job_file.h"
 
 namespace gg {
@@ -15,6 +16,7 @@ namespace {
 JobSpec Unusual() {
   JobSpec spec;
   for (const Field& field : Fields()) {
+    if (!JobHasField(spec, field.path)) continue;
     FieldValue value = DefaultValue(field);
     if (auto* v = std::get_if<int64_t>(&value)) *v += 1;
     if (auto* v = std::get_if<uint64_t>(&value)) *v = 18446744073709551615u;

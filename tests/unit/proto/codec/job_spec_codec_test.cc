@@ -29,6 +29,10 @@ void FillAll(Rng& rng, pb::Message* message) {
         FillAll(rng, reflection->MutableMessage(message, field));
         break;
       case pb::FieldDescriptor::CPPTYPE_STRING:
+        if (field->is_repeated()) {
+          reflection->AddString(message, field, absl::StrCat("word-", number));
+          break;
+        }
         reflection->SetString(message, field, absl::StrCat("text-", number));
         break;
       case pb::FieldDescriptor::CPPTYPE_INT64:
@@ -69,6 +73,7 @@ TEST(JobSpecCodecTest, EveryFieldOfTheMessageSurvivesTheRoundTrip) {
     round % 3 == 0 ? data.clear_stddev() : data.clear_channel_stddev();
     for (uint64_t n = 0; n < round % 4; ++n) {
       (*proto.mutable_labels())[absl::StrCat("key", n)] = absl::StrCat(rng.NextU32());
+      (*proto.mutable_script()->mutable_env())[absl::StrCat("NAME", n)] = "value";
       for (auto* map : {proto.mutable_optimizer()->mutable_weight_decays(),
                         proto.mutable_optimizer()->mutable_rate_factors()}) {
         (*map)[absl::StrCat("*.", rng.NextU32())] = rng.Uniform();
@@ -89,6 +94,7 @@ TEST(JobSpecCodecTest, AnEmptyMessageIsTheDefaultSpec) {
 TEST(JobSpecCodecTest, TheDefaultSpecIsWrittenOutInFull) {
   const v1::JobSpec proto = ToProto(JobSpec());
   EXPECT_TRUE(proto.model().has_name());
+  EXPECT_FALSE(proto.has_script());
   EXPECT_EQ(proto.exchange().schedule(), "dissemination");
   EXPECT_EQ(FromProto(proto), JobSpec());
 }

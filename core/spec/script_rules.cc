@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "core/spec/script_rules.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "core/spec/exchange_rules.h"
+#include "core/spec/exchange_use.h"
+#include "core/spec/limits.h"
+#include "core/spec/scalar_text.h"
+#include "core/spec/schema.h"
+#include "core/utf8.h"
+
+namespace gg {
+namespace {
+
+constexpr absl::string_view kScriptPrefix = "spec.script.";
+// Of the command, and of the environment: execve takes twice as much for one string.
+constexpr size_t kMaxScriptBytes = 64 * 1024;
+// Importing torch and loading a pretrained model take minutes on a cold machine.
+constexpr double kScriptStartSeconds = 600;
+
+// What to do instead of setting a field of the built-in engine; "" for the other fields.
+absl::string_view InsteadOfEngineField(absl::string_view path) {
+  if (path == "spec.model.output" || path == "spec.train.seed") return "";
+  static constexpr std::pair<absl::string_view, absl::string_view> kPrefixes[] = {
+      {"spec.model.", "the script builds the model"},
+      {"spec.data.", "the script loads the data"},
+      {"spec.optimizer.", "the script makes the optimizer"},
+      {"spec.learning_rate.", "the script sets the learning rate"},
+      {"spec.train.", "the script sets it, in job.loader(), job.steps() or its own loop"},
+      {"spec.workers.device", "the script moves its model to a device"}};
+  for (const auto& [prefix, instead] : kPrefixes) {
+    if (absl::StartsWith(path, prefix)) return instead;
+  }
+  return "";
+}
+
+struct RefusedAlgorithm {
+  absl::string_view name, reason, instead;
+};
+constexpr RefusedAlgorithm kRefusedAlgorithms[] = {
+    {"reduce-scatter", "it updates slices of the weights, and optimizer.step() updates them all",
+     "allreduce"},
+    {"allreduce-layerwise",
+     "it sends layers during back-propagation, and a script hands over all gradients at once",
+     "allreduce"},
+    {"periodic-average", "it averages the momentum, which stays in the script's optimizer",
+     "local-sgd"}};
+
+void CheckScriptExchange(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
+  const auto refuse = [&](const char* path, absl::string_view what, absl::string_view reason,
+                          absl::string_view instead) {
+    out.push_back({path, absl::StrCat("a script cannot use ", what, ": ", reason),
+                   absl::StrCat("use ", instead)});
+  };
+  for (const RefusedAlgorithm& refused : kRefusedAlgorithms) {
+    if (exchange.algorithm == refused.name)
+      refuse("spec.exchange.algorithm", refused.name, refused.reason, refused.instead);
+  }
+  if (exchange.payload == "weights-momentum" && IsUsed(exchange, "spec.exchange.payload")) {
+    refuse("spec.exchange.payload", exchange.payload,
+           "the momentum stays in the script's optimizer", "weights");
+  }
+  if (exchange.payload == "gradients" && exchange.algorithm == "local-sgd")
+    refuse("spec.exchange.payload", exchange.payload, "local-sgd averages models", "weights");
+  if (exchange.payload == "gradients" && exchange.algorithm == "gossip-grad" &&
+      exchange.overlap == "layerwise") {
+    refuse("spec.exchange.overlap", "layerwise with payload gradients",
+           "it hands over all gradients at once", "step or none");
+  }
+  if (exchange.schedule == "hierarchical" && IsUsed(exchange, "spec.exchange.schedule")) {
+    refuse("spec.exchange.schedule", exchange.schedule,
+           "it updates layer by layer, and optimizer.step() updates all at once", "dissemination");
+  }
+  if (exchange.proportional_batches) {
+    refuse("spec.exchange.proportional_batches", "proportional_batches",
+           "the script sets the batch size", "false");
+  }
+}
+
+std::string ShownWord(absl::string_view word) {
+  return QuotedValue(absl::CHexEscape(word));
+}
+
+void CheckScriptCommand(const std::vector<std::string>& command, std::vector<FieldError>& out) {
+  const auto refuse = [&](std::string message, std::string suggestion) {
+    out.push_back({"spec.script.command", std::move(message), std::move(suggestion)});
+  };
+  if (command.empty() || command[0].empty())
+    return refuse("must name a program", "for example [python, train.py]");
+  size_t bytes = 0;
+  for (const std::string& word : command) {
+    bytes += word.size() + 1;
+    if (ValidUtf8(word) != word || std::any_of(word.begin(), word.end(), absl::ascii_iscntrl)) {
+      return refuse(
+          absl::StrCat("must be UTF-8 text without control characters, got ", ShownWord(word)),
+          "write each argument on one line, or put it into a file");
+    }
+  }
+  if (bytes > kMaxScriptBytes) {
+    return refuse(absl::StrCat("must be at most ", kMaxScriptBytes, " bytes, got ", bytes),
+                  "put long arguments into a file");
+  }
+  if (absl::StrContains(command[0], '=')) {
+    refuse(absl::StrCat("must begin with a program, got ", ShownWord(command[0])),
+           "set variables in spec.script.env");
+  }
+}
+
+void CheckScriptEnv(const ScriptSpec& script, std::vector<FieldError>& out) {
+  const auto refuse = [&](std::string message, std::string suggestion) {
+    out.push_back({"spec.script.env", std::move(message), std::move(suggestion)});
+  };
+  const auto plain = [](unsigned char c) { return absl::ascii_isalnum(c) || c == '_'; };
+  size_t bytes = 0;
+  for (const auto& [name, value] : script.env) {
+    bytes += name.size() + value.size() + 2;
+    if (name.empty() || absl::ascii_isdigit(static_cast<unsigned char>(name[0])) ||
+        !std::all_of(name.begin(), name.end(), plain)) {
+      return refuse(absl::StrCat("name ", ShownWord(name),
+                                 " must be letters, digits or '_', and not begin with a digit"),
+                    "for example HF_HOME");
+    }
+    if (name == "GOSSIPGRAD_FD") return refuse("the worker sets GOSSIPGRAD_FD", "remove it");
+    if (ValidUtf8(value) != value || absl::StrContains(value, '\0'))
+      return refuse(absl::StrCat("the value of ", name, " must be UTF-8 text without NUL"), "");
+  }
+  if (bytes > kMaxScriptBytes) {
+    refuse(absl::StrCat("must be at most ", kMaxScriptBytes, " bytes, got ", bytes),
+           "put long values into a file");
+  }
+}
+
+void CheckScriptPaths(const JobSpec& spec, std::vector<FieldError>& out) {
+  const std::string too_long =
+      absl::StrCat("must be a path of at most ", limits::kMostPathBytes, " bytes");
+  if (!limits::IsPath(spec.script.directory))
+    out.push_back({"spec.script.directory", too_long, ""});
+  const std::string& output = spec.model.output;
+  if (!limits::IsPath(output)) {
+    out.push_back({"spec.model.output", too_long, ""});
+  } else if (!output.empty() && !absl::EndsWithIgnoreCase(output, ".safetensors")) {
+    out.push_back({"spec.model.output", "must end in .safetensors in a job with a script",
+                   "for example trained.safetensors; the script itself can export other formats"});
+  }
+}
+
+}  // namespace
+
+bool JobHasField(const JobSpec& spec, absl::string_view path) {
+  return spec.runs_script() ? InsteadOfEngineField(path).empty()
+                            : !absl::StartsWith(path, kScriptPrefix);
+}
+
+bool WantsScript(const JobSpec& spec, const FieldPaths& written) {
+  return spec.script != ScriptSpec() ||
+         std::any_of(written.begin(), written.end(),
+                     [](const std::string& path) { return absl::StartsWith(path, kScriptPrefix); });
+}
+
+void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec) {
+  if (!spec->runs_script()) return;
+  if (!written.contains("spec.exchange.overlap") && IsUsed(spec->exchange, "spec.exchange.overlap"))
+    spec->exchange.overlap = "step";
+  if (!written.contains("spec.workers.start_timeout_seconds"))
+    spec->workers.start_timeout_seconds = kScriptStartSeconds;
+}
+
+std::vector<absl::string_view> ScriptAlgorithms() {
+  std::vector<absl::string_view> names = FindField("spec.exchange.algorithm")->choices;
+  for (const RefusedAlgorithm& refused : kRefusedAlgorithms) std::erase(names, refused.name);
+  return names;
+}
+
+std::vector<FieldError> ScriptErrors(const JobSpec& spec, const FieldPaths& written) {
+  std::vector<FieldError> out;
+  for (const Field& field : Fields()) {
+    const absl::string_view instead = InsteadOfEngineField(field.path);
+    std::string path(field.path);
+    if (instead.empty()) continue;
+    if (GetField(field, spec) == DefaultValue(field) && !written.contains(path)) continue;
+    out.push_back({std::move(path), "is not used by a job with a script",
+                   absl::StrCat("remove it: ", instead)});
+  }
+  CheckScriptCommand(spec.script.command, out);
+  CheckScriptEnv(spec.script, out);
+  CheckScriptPaths(spec, out);
+  CheckScriptExchange(spec.exchange, out);
+  // The general remedy for a field that is refused above could be one that scripts cannot use.
+  for (FieldError& error : ExchangeErrors(spec)) {
+    const auto same_field = [&](const FieldError& other) { return other.path == error.path; };
+    if (std::none_of(out.begin(), out.end(), same_field)) out.push_back(std::move(error));
+  }
+  return out;
+}
+
+}  // namespace gg

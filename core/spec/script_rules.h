@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What differs for a job whose script trains (spec.script): which fields it has, their defaults,
+// and what it cannot use. Paths are those of core/spec/schema.h. Thread-safety: pure functions.
+#ifndef GOSSIPGRAD_CORE_SPEC_SCRIPT_RULES_H_
+#define GOSSIPGRAD_CORE_SPEC_SCRIPT_RULES_H_
+
+#include <vector>
+
+#include "absl/strings/string_view.h"
+#include "core/spec/job_spec.h"
+#include "core/spec/validate.h"
+
+namespace gg {
+
+// Whether the field belongs to this kind of job: spec.script only to a script job, and the settings
+// of the built-in engine only to the others.
+bool JobHasField(const JobSpec& spec, absl::string_view path);
+
+// Whether a field of spec.script is `written` or differs from its default, even without a command.
+bool WantsScript(const JobSpec& spec, const FieldPaths& written = {});
+
+// Gives a script job its own defaults in the fields that are not `written`.
+void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec);
+
+// The values of spec.exchange.algorithm that scripts can use, in the order of the table.
+std::vector<absl::string_view> ScriptAlgorithms();
+
+// For a job that WantsScript(); includes ExchangeErrors(). A field of the built-in engine is an
+// error if it is `written` or differs from its default.
+std::vector<FieldError> ScriptErrors(const JobSpec& spec, const FieldPaths& written = {});
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_CORE_SPEC_SCRIPT_RULES_H_
