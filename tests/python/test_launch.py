@@ -1,0 +1,298 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Scripts under a real torchrun, and with srun's variables, against the programs of GOSSIPGRAD_BIN."""
+
+import contextlib
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+import time
+import uuid
+from pathlib import Path
+
+import pytest
+
+from gossipgrad import Error, _launch
+
+SECONDS = 180
+TORCHRUN = [sys.executable, "-m", "torch.distributed.run", "--local-addr=127.0.0.1"]
+LAUNCHERS = ("RANK", "WORLD_SIZE", "LOCAL_", "MASTER_", "TORCHELASTIC_", "SLURM_", "GOSSIPGRAD_", "GGCTL_")
+
+# Trains in short steps. With "hold" it is slow until the file `go` exists; the other words are things to do on the way.
+SCRIPT = """
+import json, os, pathlib, sys, time
+import torch, torch.distributed as dist
+import gossipgrad
+
+def note(name, text):
+    pathlib.Path(f"new-{os.getpid()}").write_text(text)
+    os.rename(f"new-{os.getpid()}", name)
+
+def all_reduce():
+    dist.init_process_group("gloo", rank=int(me), world_size=2)
+    total = torch.ones(1)
+    dist.all_reduce(total)
+    assert total.item() == 2
+
+me = os.environ.get("REPLICA") or os.environ.get("RANK") or os.environ["SLURM_PROCID"]
+if "group-before" in sys.argv:
+    all_reduce()
+model = torch.nn.Linear(4, 1)
+optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
+job = gossipgrad.join(model, optimizer)
+if "group-after" in sys.argv:
+    all_reduce()
+for step in job.steps(2000 if "hold" in sys.argv else 20):
+    note(f"training-{me}", str(os.getpid()))
+    if "raise-once" in sys.argv and me == "1" and os.environ["TORCHELASTIC_RESTART_COUNT"] == "0":
+        raise ValueError("the first attempt fails")
+    if "hold" in sys.argv and not os.path.exists("go"):
+        time.sleep(0.1)
+    optimizer.zero_grad()
+    model(torch.randn(8, 4)).square().mean().backward()
+    optimizer.step()
+job.finish()
+if "rank-1-lingers" in sys.argv and me == "1":
+    time.sleep(3)
+note(f"done-{me}", json.dumps({"size": job.size, "local_rank": job.local_rank, "weight": model.weight.tolist()}))
+"""
+
+
+def wait_for(condition, what):
+    deadline = time.monotonic() + SECONDS
+    while not (result := condition()):
+        assert time.monotonic() < deadline, f"waited in vain for {what}"
+        time.sleep(0.05)
+    return result
+
+
+def free_port():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        return str(server.getsockname()[1])
+
+
+class Machine:
+    """A directory with the script, and the processes started there, which a mark in their environment identifies."""
+
+    def __init__(self, directory):
+        self.directory, self.mark, self.logs = directory, uuid.uuid4().hex, {}
+        (directory / "train.py").write_text(SCRIPT)
+        (directory / "tmp").mkdir()
+
+    def start(self, *command, **variables):
+        own = {"GG_TEST_MARK": self.mark, "TMPDIR": str(self.directory / "tmp"), "OMP_NUM_THREADS": "1"}
+        own |= {"PYTHONPATH": str(Path(_launch.__file__).parents[1]), "GLOO_SOCKET_IFNAME": "lo"}
+        path = self.directory / f"{len(self.logs)}.log"
+        with path.open("w") as log:
+            process = subprocess.Popen(
+                command, cwd=self.directory, env={**os.environ, **own, **variables}, stdout=log, stderr=log
+            )
+        self.logs[process] = path
+        return process
+
+    def torchrun(self, scripts, *words, options=(), **variables):
+        rendezvous = ["--rdzv-backend=c10d", "--rdzv-endpoint=127.0.0.1:0", f"--nproc-per-node={scripts}"]
+        return self.start(*TORCHRUN, *rendezvous, *options, "train.py", *words, **variables)
+
+    def srun(self, tasks, *words, started=None, **variables):
+        variables = {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": free_port(), "SLURM_STEP_NUM_NODES": "1", **variables}
+        variables["SLURM_STEP_NUM_TASKS"] = str(tasks)
+        return [
+            self.start(sys.executable, "train.py", *words, SLURM_PROCID=str(i), SLURM_LOCALID=str(i), **variables)
+            for i in started or range(tasks)
+        ]
+
+    def ends(self, process, well=True):
+        status = process.wait(SECONDS)
+        log = self.logs[process].read_text()
+        assert (status == 0) == well, f"status {status}\n{log}"
+        return log
+
+    def ggctl(self, *arguments):
+        return self.ends(self.start(_launch._program("ggctl"), *arguments))
+
+    def training(self, name):
+        """The pid of that script, once it takes steps."""
+        path = self.directory / f"training-{name}"
+        wait_for(lambda: path.exists() or all(process.poll() is not None for process in self.logs), path.name)
+        assert path.exists(), [log.read_text() for log in self.logs.values()]
+        return int(path.read_text())
+
+    def result(self, name):
+        return json.loads((self.directory / f"done-{name}").read_text())
+
+    def assert_trained_together(self, *names):
+        results = [self.result(name) for name in names]
+        assert [result["size"] for result in results] == [len(names)] * len(names)
+        assert all(result["weight"][0] == pytest.approx(results[0]["weight"][0], abs=1e-6) for result in results)
+
+    def processes(self):
+        found = []
+        for path in Path("/proc").glob("[0-9]*/environ"):
+            with contextlib.suppress(OSError):
+                if self.mark.encode() in path.read_bytes():
+                    found.append(int(path.parent.name))
+        return found
+
+    def assert_nothing_is_left(self):
+        wait_for(lambda: not self.processes(), "all processes to end")
+        assert list(self.directory.glob("tmp/gossipgrad-*")) == []
+
+
+@pytest.fixture(autouse=True)
+def no_launcher(monkeypatch):
+    for name in list(os.environ):
+        if name.startswith(LAUNCHERS) and name != "GOSSIPGRAD_BIN":
+            monkeypatch.delenv(name)
+    yield
+    os.environ.pop("GOSSIPGRAD_LOCAL_RANK", None)
+
+
+@pytest.fixture
+def machine(tmp_path):
+    machine = Machine(tmp_path)
+    yield machine
+    for pid in machine.processes():
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+    for process in machine.logs:
+        process.wait()
+
+
+@pytest.fixture
+def coordinator(machine):
+    """The address of one that runs already."""
+    addresses = machine.directory / "addresses.json"
+    listen = ["--insecure", "--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", f"--port-file={addresses}"]
+    machine.start(_launch._program("gg-coordinator"), *listen, "--store=:memory:", "--settle-seconds=0.1")
+    return json.loads(wait_for(lambda: addresses.exists() and addresses.read_text(), "the coordinator"))["grpc"]
+
+
+@pytest.mark.parametrize("variables", [{}, {"SLURM_NTASKS": "4", "SLURM_PROCID": "0"}, {"SLURM_STEP_NUM_TASKS": "1"}])
+def test_a_single_script_runs_alone(variables, monkeypatch):
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    assert _launch.attach() is None
+
+
+ONE_NODE = {"SLURM_STEP_NUM_TASKS": "2", "SLURM_STEP_NUM_NODES": "1"}
+
+
+@pytest.mark.parametrize(
+    ("variables", "said"),
+    [
+        ({"RANK": "1", "WORLD_SIZE": "2"}, "(?s)GOSSIPGRAD_CERTS.*GOSSIPGRAD_INSECURE_NETWORK=1"),
+        ({**ONE_NODE, "SLURM_STEP_NUM_NODES": "2"}, "needs certificates"),
+        (ONE_NODE, "set MASTER_ADDR and MASTER_PORT"),
+        ({**ONE_NODE, "GOSSIPGRAD_BIN": "/nonexistent"}, "cannot find gg-worker in GOSSIPGRAD_BIN"),
+        ({**ONE_NODE, "GOSSIPGRAD_SET": "exchange.algoritm=sgp"}, "(?s)failed: .*algoritm"),
+        ({**ONE_NODE, "GOSSIPGRAD_SET": "a='b"}, "GOSSIPGRAD_SET: No closing quotation"),
+        ({**ONE_NODE, "GOSSIPGRAD_JOB": "missing.yaml"}, "(?s)failed: .*missing.yaml"),
+        ({**ONE_NODE, "GOSSIPGRAD_LAUNCH_TIMEOUT": "soon"}, "must be a whole number"),
+        ({"GOSSIPGRAD_COORDINATOR": "localhost"}, "must be HOST:PORT"),
+    ],
+)
+def test_a_mistake_is_named_before_anything_starts(variables, said, monkeypatch):
+    monkeypatch.setattr(sys, "argv", ["train.py"])
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    with pytest.raises(Error, match=said):
+        _launch.attach()
+
+
+@pytest.mark.parametrize("words", [["group-before"], ["group-after", "rank-1-lingers"]])
+def test_torchrun_trains_beside_a_process_group(words, machine):
+    machine.ends(machine.torchrun(2, *words))
+    machine.assert_trained_together(0, 1)
+    assert [machine.result(rank)["local_rank"] for rank in (0, 1)] == [0, 1]
+    machine.assert_nothing_is_left()
+
+
+def test_torchrun_restarts_scripts_that_failed(machine):
+    assert "the first attempt fails" in machine.ends(machine.torchrun(2, "raise-once", options=["--max-restarts=1"]))
+    machine.assert_trained_together(0, 1)
+    machine.assert_nothing_is_left()
+
+
+@pytest.mark.parametrize("victim", ["torchrun", "rank 0"])
+def test_nothing_is_left_after_a_kill(victim, machine):
+    torchrun = machine.torchrun(2, "hold")
+    script = machine.training(0)
+    machine.training(1)
+    os.kill(torchrun.pid if victim == "torchrun" else script, signal.SIGKILL)
+    machine.ends(torchrun, well=False)
+    machine.assert_nothing_is_left()
+
+
+def test_two_nodes_train_with_certificates(machine):
+    machine.ggctl("certs", "init", "certs")
+    for role in ("coordinator", "worker", "submit"):
+        machine.ggctl("certs", "issue", "certs", "--role", role, "--name", role)
+    static = ["--nnodes=2", "--master-addr=127.0.0.1", f"--master-port={free_port()}"]
+    nodes = [
+        machine.start(*TORCHRUN, *static, f"--node-rank={i}", "train.py", GOSSIPGRAD_CERTS="certs") for i in (0, 1)
+    ]
+    for node in nodes:
+        machine.ends(node)
+    machine.assert_trained_together(0, 1)
+    machine.assert_nothing_is_left()
+
+
+def test_srun_trains_on_two_nodes_without_tls_if_told_to(machine):
+    for task in machine.srun(2, "group-after", SLURM_STEP_NUM_NODES="2", GOSSIPGRAD_INSECURE_NETWORK="1"):
+        machine.ends(task)
+    machine.assert_trained_together(0, 1)
+    machine.assert_nothing_is_left()
+
+
+def test_the_coordinator_outlives_rank_0(machine):
+    first, second = machine.srun(2, "hold")
+    machine.training(0)
+    machine.training(1)
+    first.kill()
+    (machine.directory / "go").touch()
+    machine.ends(second)
+    assert machine.result(1)["size"] == 1
+    machine.assert_nothing_is_left()
+
+
+def test_missing_ranks_are_named(machine):
+    (first,) = machine.srun(3, started=[0], GOSSIPGRAD_LAUNCH_TIMEOUT="1")
+    assert "did not join within 1 s (GOSSIPGRAD_LAUNCH_TIMEOUT): 1, 2" in machine.ends(first, well=False)
+
+
+def test_a_worker_that_cannot_start_says_why(machine):
+    log = machine.ends(machine.torchrun(1, GOSSIPGRAD_WORKER_FLAGS="--threads many"), well=False)
+    assert "--threads" in log
+    assert "gg-worker ended with status 64" in log
+    machine.assert_nothing_is_left()
+
+
+def test_replicas_come_and_go_with_a_named_coordinator(machine, coordinator):
+    def replica(name):
+        return machine.torchrun(1, "hold", REPLICA=name, GOSSIPGRAD_COORDINATOR=coordinator)
+
+    first = replica("a")
+    machine.training("a")
+    second = replica("b")
+    machine.training("b")
+    first.kill()
+    (machine.directory / "go").touch()
+    machine.ends(second)
+    machine.ggctl(
+        "--server", coordinator, "wait", machine.ggctl("--server", coordinator, "get", "jobs", "-oname").strip()
+    )
+    assert "has already succeeded" in machine.ends(replica("late"))
+    assert len(json.loads(machine.ggctl("--server", coordinator, "get", "jobs", "-o", "json"))["items"]) == 1
+
+
+def test_the_reason_of_the_job_reaches_the_terminal(machine, coordinator):
+    settings = "metadata.name=waits workers.min=2"
+    script = machine.start(
+        sys.executable, "train.py", REPLICA="a", GOSSIPGRAD_COORDINATOR=coordinator, GOSSIPGRAD_SET=settings
+    )
+    wait_for(lambda: "follow the job" in machine.logs[script].read_text() or script.poll() is not None, "the job")
+    machine.ggctl("--server", coordinator, "cancel", "waits", "--reason", "no budget")
+    assert "no budget" in machine.ends(script, well=False)
