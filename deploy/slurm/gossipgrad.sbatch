@@ -11,17 +11,29 @@
 # Trains one job in an allocation, with a coordinator on the first node and one worker per task. gg-coordinator, gg-worker
 # and ggctl must be on PATH on all nodes. Submit from a directory that all nodes share, with `ggctl submit` arguments:
 #   sbatch --nodes 8 deploy/slurm/gossipgrad.sbatch -f job.yaml --set train.epochs=5
+#   sbatch --nodes 8 deploy/slurm/gossipgrad.sbatch -- python train.py       # one script per task
 # Workers share their node's CPUs equally. For one worker per GPU, add --ntasks-per-node GPUS --gpus-per-task 1. Environment:
-#   GOSSIPGRAD_JOB_FILES     the directory that holds every file that the job names (./files); / allows any file
+#   GOSSIPGRAD_JOB_FILES     the directory that holds every file that the job names (./files); / allows any file,
+#                            and is the default for a script
 #   GOSSIPGRAD_CACHE_DIR     the workers' cache (./gossipgrad-cache)
 #   GOSSIPGRAD_WORKER_FLAGS  further gg-worker flags, separated by spaces
 # If a node fails, the other workers continue. If the first node fails, Slurm restarts this script; the job survives that
 # if it has checkpoints. The store, certificates and worker logs are in gossipgrad-JOBID.
 set -euo pipefail
-[ $# -gt 0 ] || { echo "usage: sbatch [OPTION...] gossipgrad.sbatch -f JOB.yaml [--set path=value]..." >&2; exit 2; }
+[ $# -gt 0 ] || { echo "usage: sbatch [OPTION...] gossipgrad.sbatch [-f JOB.yaml] [--set path=value]... [-- COMMAND...]" >&2; exit 2; }
 umask 077
 run=$PWD/gossipgrad-$SLURM_JOB_ID
-files=$(realpath -m "${GOSSIPGRAD_JOB_FILES:-files}")
+# Slurm 23.02 may leave SLURM_NTASKS unset.
+per_node=${SLURM_NTASKS_PER_NODE:-1}
+tasks=${SLURM_NTASKS:-$((SLURM_JOB_NUM_NODES * per_node))}
+submit=(ggctl submit --set "workers.min=$tasks" --set "workers.max=$tasks")
+
+# The command may be in the job file. A job that is invalid is reported when it is submitted.
+job=$("${submit[@]}" --dry-run client -o json "$@" 2>/dev/null | tr -d ' \n') || true
+script=''
+[[ $job != *'"command":["'* ]] || script=yes
+files=${GOSSIPGRAD_JOB_FILES:-${script:+/}}  # a script can open any file by itself
+files=$(realpath -m "${files:-files}")
 export GOSSIPGRAD_CACHE_DIR=${GOSSIPGRAD_CACHE_DIR:-$PWD/gossipgrad-cache}
 for private in "$run" "$GOSSIPGRAD_CACHE_DIR"; do
   if [[ $files != / && $(realpath -m "$private")/ = "$files"/* ]]; then
@@ -31,14 +43,13 @@ for private in "$run" "$GOSSIPGRAD_CACHE_DIR"; do
 done
 mkdir -p "$run" "$files"
 
-# Slurm 23.02 may leave SLURM_NTASKS unset.
-per_node=${SLURM_NTASKS_PER_NODE:-1}
-tasks=${SLURM_NTASKS:-$((SLURM_JOB_NUM_NODES * per_node))}
 # The smallest node decides. The list looks like 72(x2),36.
 node_cpus=$(tr , '\n' <<<"$SLURM_JOB_CPUS_PER_NODE" | sed 's/(.*//' | sort -n | sed -n 1p)
 cpus=${SLURM_CPUS_PER_TASK:-$((node_cpus > per_node ? node_cpus / per_node : 1))}
 read -ra flags <<<"${GOSSIPGRAD_WORKER_FLAGS:-}"
-if [[ -n ${SLURM_GPUS_PER_TASK:-}${SLURM_GPUS_PER_NODE:-}${SLURM_GPUS:-} && " ${flags[*]}" != *" --device"* ]]; then
+if [ -n "$script" ]; then  # the GPU is the script's
+  [[ " ${flags[*]} " = *" --allow-scripts "* ]] || flags+=(--allow-scripts)
+elif [[ -n ${SLURM_GPUS_PER_TASK:-}${SLURM_GPUS_PER_NODE:-}${SLURM_GPUS:-} && " ${flags[*]}" != *" --device"* ]]; then
   flags+=(--device cuda)
 fi
 
@@ -65,6 +76,7 @@ worker='
   address=$(ip -o route get "$SLURM_LAUNCH_NODE_IPADDR" | sed -nE "s/.* src ([^ ]+).*/\1/p")
   IFS=, read -ra gpus <<<"$CUDA_VISIBLE_DEVICES"
   [ "${#gpus[@]}" -lt 2 ] || CUDA_VISIBLE_DEVICES=${gpus[SLURM_LOCALID % ${#gpus[@]}]}
+  export GOSSIPGRAD_LOCAL_RANK=$SLURM_LOCALID
   exec gg-worker --coordinator "$SLURM_LAUNCH_NODE_IPADDR:$1" --listen "$address:0" --worker-id "worker-$SLURM_PROCID" "${@:2}"'
 srun --no-kill --kill-on-bad-exit=0 --wait=0 --ntasks="$tasks" --cpus-per-task="$cpus" --output="$run/worker-%t.log" --open-mode=append \
   bash -c "$worker" worker "$port" --tls "$run/certs/worker" --job-files "$files" "${flags[@]}" 2>>"$run/srun.log" &
@@ -83,7 +95,7 @@ trap 'exit 143' TERM
 
 export GGCTL_SERVER=127.0.0.1:$port GGCTL_TLS=$run/certs/admin
 if [ ! -s "$run/job" ]; then  # else Slurm has begun this script anew, and the coordinator goes on with the job
-  ggctl submit --set "workers.min=$tasks" --set "workers.max=$tasks" "$@" -o name >"$run/job.new"
+  "${submit[@]}" -o name "$@" >"$run/job.new"
   mv "$run/job.new" "$run/job"
 fi
 ggctl watch "$(cat "$run/job")" &

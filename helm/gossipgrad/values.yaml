@@ -243,7 +243,15 @@ worker:
     # -- Port of /metrics, /livez and /readyz
     # @schema {$ref: port}
     http: 7081
-  # -- Compute device; with `gpu.enabled`, auto requires a GPU
+  # -- Your own image for the workers, as a full reference; it needs gg-worker on its PATH. Empty = `image`
+  # @schema {pattern: '^([a-z0-9][A-Za-z0-9_./:@-]*)?$'}
+  image: ""
+  # -- Run script jobs. Every submitter can then run code in the Pods and read the workers' TLS key
+  allowScripts: false
+  # -- Size of /dev/shm, through which DataLoader workers pass batches; what is used counts as memory (with `allowScripts` only)
+  # @schema {$ref: quantity}
+  shmSize: 1Gi
+  # -- Compute device; with `gpu.enabled`, auto requires a GPU, unless `allowScripts` leaves it to the scripts
   # @schema {enum: [auto, reference, onednn, cuda]}
   device: auto
   # -- Compute threads; 0 = as many as `resources.limits.cpu` allows

@@ -115,6 +115,19 @@ def test_a_worker_of_a_job_ends_with_0_when_it_has_trained(tmp_path):
         assert node.running["train-worker-0"].wait(PATIENCE) == 0
 
 
+@pytest.mark.parametrize("profile, runs", [("scripts", True), ("minimal", False)])
+def test_only_workers_that_allow_it_start_a_script(profile, runs, tmp_path):
+    """The command never joins, so the job fails; tests/python trains real scripts."""
+    objects = on_free_ports(profile, "--set=worker.controller=job")
+    with Node(objects, tmp_path) as node:
+        node.start("coordinator", "train-coordinator-0")
+        node.start("worker", "train-worker-0")
+        port = daemon(objects, "coordinator")["ports"][0]["containerPort"]
+        done = subprocess.run([BIN / "ggctl", f"--server=127.0.0.1:{port}", "submit", "--name=touch", "--wait", f"--timeout={PATIENCE if runs else 2}",
+                               "--", "touch", tmp_path / "ran"], cwd=tmp_path / "train-worker-0", check=False, text=True, capture_output=True, timeout=PATIENCE * 2)
+    assert (done.returncode, (tmp_path / "ran").exists()) == (8 if runs else 124, runs), done.stderr
+
+
 def test_the_first_job_of_the_documents_trains(tmp_path):
     """Shorter, and on one worker, since all Pods have one address here."""
     first, = {tuple(command[1:]) for document in ("docs/kubernetes.md", "docs/getting-started.md") for command in commands_of(document)

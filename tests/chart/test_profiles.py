@@ -6,7 +6,7 @@ import sys
 import pytest
 import yaml
 
-from chart import BIN, CHART, HELMS, KUBERNETES, PROFILES, ROOT, helm, name_of, pod_templates, problems, profile_file, render, security_level, text_of
+from chart import BIN, CHART, HELMS, KUBERNETES, PROFILES, ROOT, daemon, helm, name_of, pod_templates, problems, profile_file, render, security_level, text_of
 
 
 def test_files_are_clean_yaml():
@@ -86,6 +86,20 @@ def test_pod_security_level_is_the_one_that_the_profile_names(profile):
         for container in pod["spec"]["containers"]:
             assert container["securityContext"]["readOnlyRootFilesystem"]
         assert pod["spec"]["automountServiceAccountToken"] is False
+
+
+def test_scripts_get_the_image_the_gpu_shared_memory_and_a_home():
+    assert "--allow-scripts" not in daemon(render(), "worker")["args"]
+    objects = render("scripts", flags=("--set=worker.gpu.enabled=true",))
+    worker = daemon(objects, "worker")
+    assert worker["image"] == "registry.example.com/team/train:1" != daemon(objects, "coordinator")["image"]
+    assert {"--allow-scripts", "--device=auto"} <= set(worker["args"])
+    assert worker["resources"]["limits"]["nvidia.com/gpu"] == 1
+    pod, = (pod["spec"] for _, pod in pod_templates(objects) if worker in pod["spec"]["containers"])
+    volumes = {volume["name"]: volume for volume in pod["volumes"]}
+    mounted = {mount["mountPath"]: volumes[mount["name"]] for mount in worker["volumeMounts"]}
+    assert mounted["/dev/shm"]["emptyDir"] == {"medium": "Memory", "sizeLimit": "2Gi"}
+    assert "emptyDir" in mounted[next(variable["value"] for variable in worker["env"] if variable["name"] == "HOME")]
 
 
 @pytest.mark.parametrize("path", sorted(CHART.glob("files/*/*")), ids=lambda path: path.name)

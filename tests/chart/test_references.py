@@ -116,10 +116,11 @@ def test_the_daemon_has_every_flag(profile, component):
 
 
 def test_images_are_local_or_from_the_registry_that_the_values_name(profile):
-    registry = yaml.safe_load(profile_file(profile).read_text()).get("global", {}).get("imageRegistry", "localhost")
+    values = yaml.safe_load(profile_file(profile).read_text())
+    registry = values.get("global", {}).get("imageRegistry", "localhost")
     name = f"{registry}/gossipgrad/gossipgrad:{yaml.safe_load((CHART / 'Chart.yaml').read_text())['appVersion']}"
     used = {container["image"] for _, pod in pod_templates(render(profile)) for container in pod["spec"]["containers"]}
-    assert used <= {name, f"{name}-cuda"}
+    assert used <= {name, f"{name}-cuda", values.get("worker", {}).get("image")}
 
 
 def test_the_cache_is_writable_and_jobs_reach_neither_it_nor_the_keys(profile):

@@ -107,7 +107,7 @@ def values_to_try(path):
     if isinstance(default, int):
         return [default + 1 if "ports" not in path else default + 100, max(default - 1, schema["minimum"])]
     known = {"digest": "sha256:" + "0" * 64, "cudaDigest": "sha256:" + "1" * 64, "duration": "1000h", "renewBefore": "10h", "timeout": "7s", "interval": "1m",
-             "scrapeTimeout": "7s", "size": "3Gi", "resourceName": "example.com/card", "pin": "0-3", "tag": "9.9"}
+             "scrapeTimeout": "7s", "size": "3Gi", "shmSize": "3Gi", "resourceName": "example.com/card", "pin": "0-3", "tag": "9.9"}
     return [known.get(path[-1], "other")]
 
 
@@ -115,7 +115,7 @@ def values_to_try(path):
 def test_every_value_does_something(path):
     """In one profile at least; those that are most likely to show it come first."""
     likely = {"job": "job", "gpu": "gpu", "rdma": "rdma-shared", "secrets": "tls-secret", "tls": "tls-issuer", "networkPolicy": "networkpolicy",
-              "monitoring": "monitoring", "cudaDigest": "gpu"}
+              "monitoring": "monitoring", "cudaDigest": "gpu", "shmSize": "scripts"}
     first = [profile for key, profile in likely.items() if key in path]
     for profile in [*first, "cpu", "all", *PROFILES]:
         for value in values_to_try(path):

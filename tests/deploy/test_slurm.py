@@ -131,6 +131,16 @@ class OnSlurm(DeployTest):
                 self.assertEqual([(words[0], words[-2:]) for words in given], [("cpus=2", ["--device", "cuda"])] * 2)
                 self.assertEqual(sorted(words[1] for words in given), ["gpu=n1/0", "gpu=n1/1"])
 
+    def test_each_task_runs_the_script_with_a_gpu_of_its_own(self):
+        """The script never joins, so the job fails, once both have started; tests/python trains real scripts."""
+        script = ('echo "$GOSSIPGRAD_LOCAL_RANK $CUDA_VISIBLE_DEVICES" >"ran-$SLURM_JOB_ID-$SLURM_PROCID"; '
+                  'until [ -s "ran-$SLURM_JOB_ID-0" ] && [ -s "ran-$SLURM_JOB_ID-1" ]; do sleep 0.1; done; exit 3')
+        job = self.run_to_end("sbatch", "--parsable", "--nodes=1", "--ntasks-per-node=2", "--gpus-per-node=2", SCRIPT,
+                              "--name=tasks", "--", "sh", "-c", script).stdout.strip()
+        log = self.failure_of(job)
+        self.assertIn("tasks: Failed", log)
+        self.assertEqual(sorted(path.read_text() for path in self.folder.glob(f"ran-{job}-*")), ["0 0\n", "1 1\n"], log)
+
     def test_jobs_cannot_reach_the_files_of_the_script(self):
         self.assertIn("is outside the directory that jobs may use", self.failure_of(self.submit("model.output=m.safetensors")))
         for directory in (".", "cache"):

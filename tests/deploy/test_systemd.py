@@ -107,6 +107,21 @@ class UnderSystemd(DeployTest):
                     "model.output=/var/lib/gossipgrad/worker/checkpoints/m.safetensors")
         self.inside("test", "-s", "/mnt/checkpoints/m.safetensors")
 
+    def test_the_wrapper_of_the_guide_keeps_the_keys_from_scripts(self):
+        """The script never joins, so its job fails after it has written down what it can read."""
+        self.needs("bwrap")
+        guide = (ROOT / "docs/security.md").read_text()
+        wrapper, settings = (re.search(rf"```{kind}\n(.*?)```", guide, re.DOTALL)[1] for kind in ("sh", "ini"))
+        files = ["/etc/passwd", "/etc/gossipgrad/tls/worker/tls.key", "/etc/gossipgrad/tls/coordinator/tls.key"]
+        script = 'for file; do ! [ -r "$file" ] || echo "$file"; done >/var/lib/gossipgrad/worker/$0'
+        self.inside("sh", "-ec", 'mount -t tmpfs -o mode=755 tmpfs /usr/local/sbin; cd /usr/local/sbin; printf %s "$1" >gg-sandbox; chmod 755 gg-sandbox; '
+                    'echo "$2" >/run/units/gossipgrad-worker.service.d/scripts.conf', "sh", wrapper, settings)
+        for name, flags, readable in (("bare", "", files), ("wrapped", "--script-wrapper /usr/local/sbin/gg-sandbox", files[:1])):
+            self.restart_worker(f"echo 'FLAGS=--threads 1 --allow-scripts {flags}' >> /etc/gossipgrad/worker.env")
+            self.run_to_end("nsenter", f"--target={self.systemd}", "--net", "ggctl", "--server", self.server, "submit", "--name", name, "--wait",
+                            "--set=script.directory=/var/lib/gossipgrad/worker", "--", "sh", "-c", script, name, *files, check=False)
+            self.assertEqual(self.inside("cat", f"/var/lib/gossipgrad/worker/{name}", check=False).stdout.split(), readable, self.log("worker"))
+
     def test_a_job_is_trained_and_who_dies_is_started_again(self):
         self.submit("first")
         for unit in ("coordinator", "worker"):

@@ -19,7 +19,7 @@ What a schema cannot say in a sentence: values that do not fit together. All mis
 {{- if and $scrape.enabled (include "gossipgrad.longer" (list $scrape.scrapeTimeout $scrape.interval)) }}
 {{- $wrong = append $wrong "monitoring.scrape.scrapeTimeout must not be longer than monitoring.scrape.interval, or Prometheus scrapes nothing" }}
 {{- end }}
-{{- if and $worker.gpu.enabled .Values.image.digest (not .Values.image.cudaDigest) }}
+{{- if and $worker.gpu.enabled .Values.image.digest (not .Values.image.cudaDigest) (not $worker.image) }}
 {{- $wrong = append $wrong "image.digest does not apply to GPU workers: set image.cudaDigest too" }}
 {{- end }}
 {{- if and $worker.serviceAccount.create .Values.coordinator.serviceAccount.create

@@ -1,7 +1,7 @@
 {{/* What the workers' Pods have of their own; see _pod.tpl. */}}
 
 {{- define "gossipgrad.worker.image" -}}
-{{ include "gossipgrad.image" (list . (ternary "cuda" "" .Values.worker.gpu.enabled)) }}
+{{ .Values.worker.image | default (include "gossipgrad.image" (list . (ternary "cuda" "" .Values.worker.gpu.enabled))) }}
 {{- end }}
 
 {{- define "gossipgrad.worker.batch" -}}
@@ -21,12 +21,15 @@
 - --listen=0.0.0.0:{{ $worker.ports.transport }}
 - --advertise-host=$(POD_IP)
 - --http-listen=0.0.0.0:{{ $worker.ports.http }}
-- --device={{ ternary "cuda" $worker.device (and $worker.gpu.enabled (eq $worker.device "auto")) }}
+- --device={{ ternary "cuda" $worker.device (and $worker.gpu.enabled (eq $worker.device "auto") (not $worker.allowScripts)) }}
 - --threads={{ int $worker.threads }}
 - --pin={{ $worker.pin }}
 - {{ printf "--rdma=%s" (ternary "off" $worker.rdma.device (eq $worker.rdma.mode "none")) | quote }}
 - --cache-dir=/tmp/gossipgrad
 - --job-files=/var/lib/gossipgrad
+{{- if $worker.allowScripts }}
+- --allow-scripts
+{{- end }}
 {{- range $worker.data.urls }}
 - {{ printf "--data-url=%s" . | quote }}
 {{- end }}
@@ -54,6 +57,12 @@ TOPOLOGY_{{ $name | upper | replace "-" "_" }}: {valueFrom: {fieldRef: {fieldPat
 {{- end }}
 {{- if .Values.worker.gpu.enabled }}
 NVIDIA_DRIVER_CAPABILITIES: compute,utility
+{{- end }}
+{{- if .Values.worker.allowScripts }}
+{{- /* Libraries keep caches in HOME, and torch asks for the name of a user whom the image may not know. */}}
+HOME: /tmp
+USER: gossipgrad
+GOSSIPGRAD_LOCAL_RANK: "0"
 {{- end }}
 {{- end }}
 
@@ -103,6 +112,9 @@ tolerations:
 
 {{- define "gossipgrad.worker.mounts" -}}
 - {name: work, mountPath: /var/lib/gossipgrad}
+{{- if .Values.worker.allowScripts }}
+- {name: gossipgrad-shm, mountPath: /dev/shm}
+{{- end }}
 {{- with .Values.worker.data.existingClaim }}
 - {name: {{ eq . (toString $.Values.worker.checkpoints.existingClaim) | ternary "checkpoints" "data" }}, mountPath: /var/lib/gossipgrad/data, readOnly: true}
 {{- end }}
@@ -117,6 +129,12 @@ tolerations:
 - name: work
   emptyDir:
     sizeLimit: {{ .persistence.size | quote }}
+{{- end }}
+{{- if .allowScripts }}
+- name: gossipgrad-shm
+  emptyDir:
+    medium: Memory
+    sizeLimit: {{ .shmSize | quote }}
 {{- end }}
 {{- /* One claim is one volume: a kubelet may wait for ever for a second one of it. */}}
 {{- if and .data.existingClaim (ne .data.existingClaim (toString .checkpoints.existingClaim)) }}
