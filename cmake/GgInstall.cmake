@@ -12,7 +12,7 @@ set(share "${prefix}share")
 
 install(TARGETS ${programs} DESTINATION "${bin}")
 install(PROGRAMS ggctl/kubectl-gg ggctl/kubectl_complete-gg DESTINATION "${bin}")
-install(DIRECTORY examples DESTINATION "${share}/gossipgrad" USE_SOURCE_PERMISSIONS)
+install(DIRECTORY examples DESTINATION "${share}/gossipgrad" USE_SOURCE_PERMISSIONS PATTERN __pycache__ EXCLUDE)
 install(PROGRAMS scripts/images-to-idx DESTINATION "${share}/gossipgrad/scripts")
 install(FILES deploy/systemd/coordinator.env deploy/systemd/worker.env DESTINATION "${share}/gossipgrad/examples/systemd")
 install(FILES deploy/slurm/gossipgrad.sbatch DESTINATION "${share}/gossipgrad/examples/slurm")
@@ -41,11 +41,16 @@ if(SKBUILD)
   return()
 endif()
 
+# Not in the system's site-packages, which the virtual environments that have torch do not see.
+install(DIRECTORY python/gossipgrad DESTINATION "${share}/gossipgrad/python" PATTERN __pycache__ EXCLUDE)
+install(CODE [[message(STATUS "For `import gossipgrad`, add ${CMAKE_INSTALL_PREFIX}/share/gossipgrad/python to PYTHONPATH")]])
+
 set(CPACK_GENERATOR DEB)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_PACKAGE_CONTACT "The GossipGraD authors")
 set(CPACK_PACKAGE_DESCRIPTION "A coordinator, workers and the ggctl command line for data-parallel training in which
-each worker exchanges weights with one partner per step.")
+each worker exchanges weights with one partner per step.
+To train PyTorch scripts, add /usr/share/gossipgrad/python to PYTHONPATH.")
 set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS
     OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
