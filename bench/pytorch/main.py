@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One training script under GossipGraD, DDP, DDP with its fp16 hook, Decent-DP and torchft, with four workers.
+
+docs/benchmarks/pytorch.md has the method. Needs root and iproute2; nothing is left behind. Exit codes: 0 all measured,
+1 some were not, 2 the command line is wrong, 3 this machine cannot do it, 130 interrupted.
+"""
+
+import argparse
+import json
+import signal
+import subprocess
+import sys
+from collections.abc import Callable, Collection
+from pathlib import Path
+from typing import Any
+
+import parts
+import runs
+import tables
+
+sys.path += [str(runs.ROOT / "bench"), str(runs.ROOT / "bench/shaped")]
+import net  # type: ignore[import-not-found]
+import page  # type: ignore[import-not-found]
+import provenance  # type: ignore[import-not-found]
+
+STOPPING = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
+QUICK_PARTS = ("loopback", "shaped", "overhead")
+VERSIONS = """
+import importlib.metadata, json
+print(json.dumps({name: importlib.metadata.version(name) for name in ("torch", "torchft", "decent-dp")}))
+"""
+
+
+def some_of(known: Collection[str]) -> Callable[[str], list[str]]:
+    def names(text: str) -> list[str]:
+        if unknown := set(text.split(",")) - set(known):
+            raise argparse.ArgumentTypeError(f"unknown: {', '.join(sorted(unknown))}; choose from {', '.join(known)}")
+        return [name for name in known if name in text.split(",")]
+
+    return names
+
+
+def parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="scripts/bench pytorch", description=__doc__)
+    add = parser.add_argument
+    add("--bin", type=Path, required=True, help=argparse.SUPPRESS)
+    add("--quick", action="store_true", help=f"short runs of {', '.join(QUICK_PARTS)}, or of the parts in --only")
+    add("--only", type=some_of(tables.PARTS), metavar="PARTS", help=f"some of {','.join(tables.PARTS)}")
+    add("--methods", type=some_of(parts.METHODS), help=f"some of {','.join(parts.METHODS)}")
+    add("--rounds", type=int, default=1, help="repeat each run with this many seeds, and take medians")
+    add("--text", type=Path, default=Path("/usr/share/doc/python3.11/html/_sources"), help="a file or a directory")
+    add("--peer-python", metavar="PY", help="a Python with bench/pytorch/requirements.txt; default: install one")
+    add("--out", type=Path, help="JSON file that gets each finished part; default: build/bench/pytorch[-quick].json")
+    add("-o", "--output", choices=("table", "json"), default="table")
+    options = parser.parse_args()
+    if options.rounds < 1:
+        parser.error("--rounds must be at least 1")
+    if not options.text.exists():
+        parser.error(f"{options.text} does not exist: install Debian's python3.11-doc, or give --text")
+    options.only = options.only or (QUICK_PARTS if options.quick else tables.PARTS)
+    options.out = options.out or runs.ROOT / "build/bench" / ("pytorch-quick.json" if options.quick else "pytorch.json")
+    return options
+
+
+def peer_python(given: str | None) -> tuple[str, dict[str, str]]:
+    """The interpreter of all runs, and the versions of its libraries."""
+    if not given:
+        install = ". scripts/lib.sh && python_tools build/pytorch-bench-tools bench/pytorch/requirements.txt"
+        print("using build/pytorch-bench-tools; the first run installs it", file=sys.stderr)
+        if subprocess.run(["bash", "-c", install], cwd=runs.ROOT, stdout=sys.stderr, timeout=3600).returncode != 0:
+            raise net.Unavailable("could not install bench/pytorch/requirements.txt; give --peer-python")
+    python = given or str(runs.ROOT / "build/pytorch-bench-tools/bin/python")
+    try:
+        return python, json.loads(subprocess.check_output([python, "-c", VERSIONS], timeout=60))
+    except (OSError, subprocess.SubprocessError):
+        raise net.Unavailable(f"{python} is not a Python with bench/pytorch/requirements.txt") from None
+
+
+def save(path: Path, part: str, result: dict[str, Any]) -> None:
+    """The file's other parts stay."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    saved = json.loads(path.read_text()) if path.exists() else {}
+    page.replace_file(path, json.dumps({**saved, part: result}, indent=1) + "\n")
+
+
+def measure(options: argparse.Namespace) -> dict[str, Any]:
+    net.check()
+    python, versions = peer_python(options.peer_python)
+    source = provenance.Source(options.bin, runs.ROOT)
+    benchmark = parts.Benchmark(
+        runs.Programs(options.bin.resolve(), python),
+        str(options.text.resolve()),
+        parts.QUICK if options.quick else parts.FULL,
+        [parts.METHODS[name] for name in options.methods or parts.METHODS],
+        options.rounds,
+    )
+    entry = source.entry(provenance.command_line("pytorch"))
+    entry["note"] = ", ".join(f"{name} {version}" for name, version in versions.items()) + "."
+    report = {}
+    for part in options.only:
+        print(f"== {part}", file=sys.stderr)
+        rows = getattr(benchmark, part)()
+        if source.rebuilt():
+            raise runs.Failed(f"the programs in {options.bin} changed while they were measured")
+        tables.add_speedups(rows)
+        report[part] = {"source": entry, "rows": rows}
+        save(options.out, part, report[part])
+        if options.output == "table":
+            print(tables.markdown(part, rows), end="\n\n", flush=True)
+    print(provenance.in_words([entry]) if options.output == "table" else json.dumps(report, indent=1))
+    return report
+
+
+def stop(*_: object) -> None:
+    for number in STOPPING:
+        signal.signal(number, lambda *_: None)  # a second signal would leave namespaces behind
+    raise KeyboardInterrupt
+
+
+def main() -> int:
+    options = parse()
+    for number in STOPPING:
+        signal.signal(number, stop)
+    try:
+        report = measure(options)
+    except (net.Unavailable, runs.Failed) as error:
+        print(f"error: {error}", file=sys.stderr)
+        return 1 if isinstance(error, runs.Failed) else 3
+    except KeyboardInterrupt:
+        print(f"interrupted; finished parts are in {options.out}", file=sys.stderr)
+        return 130
+    return int(any("failed" in row for part in report.values() for row in part["rows"]))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

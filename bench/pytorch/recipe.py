@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a run trains, and how. The harness hands it to train.py as JSON; this file needs no torch."""
+
+import dataclasses
+
+WORKERS = 4
+BATCH = 4  # rows of 64 bytes, per worker and step
+LAST = WORKERS - 1  # the worker that is slow, or is killed
+
+
+@dataclasses.dataclass(frozen=True)
+class Recipe:
+    library: str  # a key of train.TRAINERS
+    text: str
+    steps: int  # of one pass over steps * WORKERS * BATCH samples
+    learning_rate: float
+    optimizer: str = "AdamW"  # or AccumAdamW
+    seed: int = 1
+    sleep_seconds: float = 0.0  # of worker LAST, in every step
+    checkpoint_steps: int = 0  # for the libraries that must restart after a kill; 0 = none
+    snapshots: tuple[int, ...] = ()  # numbers of steps after which the weights are kept for evaluation

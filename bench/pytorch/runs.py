@@ -1,0 +1,187 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One run of train.py under one library, in network namespaces of our own."""
+
+import contextlib
+import dataclasses
+import json
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
+from typing import Any, TypedDict
+
+from recipe import LAST, WORKERS, Recipe
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "bench/shaped"))
+import net  # type: ignore[import-not-found]  # noqa: E402
+import processes  # type: ignore[import-not-found]  # noqa: E402
+
+TIMEOUT_SECONDS = 600  # of any one wait
+POLL_SECONDS = 0.1  # torchrun's --monitor-interval
+RESTARTING = ("ddp", "ddp-fp16", "decent-dp")
+
+
+class Failed(Exception):
+    """The run gave no result; the text says why."""
+
+
+class Event(TypedDict):
+    """A step that has ended."""
+
+    at: float  # CLOCK_MONOTONIC, seconds
+    step: int
+    samples: list[int]
+    pid: int
+
+
+@dataclasses.dataclass(frozen=True)
+class Programs:
+    bin: Path  # of gg-coordinator, gg-worker and ggctl
+    python: str
+
+
+class Run:
+    """Host 0 has the coordinator or the lighthouse. Without a rate the workers are there too, on its loopback."""
+
+    def __init__(self, programs: Programs, recipe: Recipe, hosts: Any, directory: Path, role: str) -> None:
+        self.programs, self.recipe, self.hosts, self.directory, self.role = programs, recipe, hosts, directory, role
+        self.shaped = hosts.hosts > 1
+        self.size = 1 if role == "overhead" else WORKERS
+        self.children: dict[str, subprocess.Popen[bytes]] = {}  # by the name of their log
+        self.attempt = 0
+        self.coordinator = ""
+        self.environment = {
+            "PYTHONPATH": f"{ROOT / 'python'}:{ROOT / 'examples/pytorch'}",
+            "OMP_NUM_THREADS": "1",
+            "CUDA_VISIBLE_DEVICES": "",
+        }
+
+    def address(self, host: int) -> str:
+        return str(self.hosts.address(host)) if self.shaped else "127.0.0.1"
+
+    def script(self, role: str) -> list[str]:
+        return [self.programs.python, str(Path(__file__).with_name("train.py")), role, str(self.directory)]
+
+    def program(self, name: str, *arguments: str) -> list[str]:
+        return [str(self.programs.bin / name), *arguments]
+
+    def spawn(self, name: str, host: int, command: list[str], **variables: str) -> None:
+        environment = {
+            **os.environ,
+            **self.environment,
+            "GLOO_SOCKET_IFNAME": "eth0" if self.shaped else "lo",
+            "BENCH_ADDRESS": self.address(host),
+            "BENCH_ATTEMPT": str(self.attempt),
+            **variables,
+        }
+        log = self.directory / f"{name}.log"
+        self.children[name] = processes.start([*self.hosts.inside(host), *command], log, env=environment)
+
+    def start_worker(self, slot: int) -> None:
+        host = slot + 1 if self.shaped else 0
+        command = self.script(self.role)
+        if self.recipe.library == "gossipgrad":
+            command = self.program("gg-worker", "--allow-scripts", "--insecure-network", "--no-handover")
+            command += ["--coordinator", self.coordinator, "--listen", f"{self.address(host)}:0", "--threads", "1"]
+            command += ["--worker-id", f"worker-{slot}-{self.attempt}", "--cache-dir", str(self.directory / "cache")]
+        self.spawn(f"worker-{slot}", host, command, GOSSIPGRAD_LOCAL_RANK=str(slot))
+
+    def start(self, exchange: Mapping[str, object]) -> None:
+        (self.directory / "recipe.json").write_text(json.dumps(dataclasses.asdict(self.recipe)))
+        if self.recipe.library == "torchft":
+            self.spawn("lighthouse", 0, self.script("lighthouse"))
+            self.result("lighthouse.json")
+        if self.recipe.library == "gossipgrad":
+            command = self.program("gg-coordinator", "--insecure-network", "--store", ":memory:")
+            command += ["--listen", f"{self.address(0)}:0", "--http-listen", "127.0.0.1:0"]
+            self.spawn("coordinator", 0, [*command, "--port-file", str(self.directory / "ports.json")])
+            self.coordinator = self.result("ports.json")["grpc"]
+            self.submit(exchange)
+        for slot in range(self.size):
+            self.start_worker(slot)
+
+    def submit(self, exchange: Mapping[str, object]) -> None:
+        """ggctl stays until the job ends, so that a failed job shows as a failed child."""
+        spec = {
+            "script": {"command": self.script(self.role), "env": self.environment},
+            "train": {"seed": self.recipe.seed},
+            "workers": {"min": self.size, "max": self.size},
+            "exchange": {"algorithm": "gossip-grad", **exchange},
+        }
+        job = {"apiVersion": "gossipgrad.dev/v1", "kind": "TrainingJob", "metadata": {"name": "bench"}, "spec": spec}
+        file = self.directory / "job.yaml"
+        file.write_text(json.dumps(job))
+        command = self.program("ggctl", "--server", self.coordinator, "submit", "-f", str(file))
+        self.spawn("ggctl", 0, [*command, "--wait", "--timeout", "0"])
+
+    def events(self, slot: int) -> list[Event]:
+        path = self.directory / f"{slot}.events"
+        lines = path.read_text().split("\n")[:-1] if path.exists() else []  # the last one may be incomplete
+        return [json.loads(line) for line in lines]
+
+    def wait(self, what: str, condition: Callable[[], object]) -> None:
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        while not condition():
+            for name, child in self.children.items():
+                if child.poll():
+                    lines = (self.directory / f"{name}.log").read_text(errors="replace").strip().splitlines()
+                    print(*lines[-20:], sep="\n", file=sys.stderr)
+                    raise Failed(f"{name} exited with {child.returncode}: {''.join(lines[-1:])[:300]}")
+            if "ggctl" in self.children and self.children["ggctl"].poll() == 0:
+                deadline = min(deadline, time.monotonic() + 60)  # the job is over; only an evaluation may be left
+            if time.monotonic() > deadline:
+                raise Failed(f"timed out waiting for {what}")
+            time.sleep(POLL_SECONDS)
+
+    def wait_for_steps(self, count: int) -> None:
+        self.wait(f"{count} steps of worker 0", lambda: len(self.events(0)) >= count)
+
+    def wait_for_end(self, workers: int = WORKERS) -> None:
+        for slot in range(workers):
+            self.wait(f"the end of worker {slot}", (self.directory / f"{slot}.done").exists)
+
+    def result(self, name: str) -> Any:
+        """The content of a JSON file, once a child has written it."""
+        self.wait(name, (self.directory / name).exists)
+        return json.loads((self.directory / name).read_text())
+
+    def losses(self) -> list[float]:
+        """By snapshot. Waits for the end of training, so that the evaluation takes no time from it."""
+        self.wait_for_end()
+        self.spawn("evaluation", 0, self.script("evaluate"))
+        return list(self.result("losses.json"))
+
+    def kill_and_replace(self) -> None:
+        """Kills the last worker and its script. Its replacement starts at once, with all others if they must."""
+        victim = self.children.pop(f"worker-{LAST}")
+        script = self.events(LAST)[-1]["pid"]
+        victim.kill()
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(script, signal.SIGKILL)
+        victim.wait()
+        self.attempt += 1
+        restart = self.recipe.library in RESTARTING
+        if restart:
+            processes.end([self.children.pop(f"worker-{slot}") for slot in range(LAST)])
+        for slot in range(WORKERS) if restart else [LAST]:
+            self.start_worker(slot)
+
+
+@contextlib.contextmanager
+def started(
+    programs: Programs, recipe: Recipe, exchange: Mapping[str, object], mbit: int, role: str = "train"
+) -> Iterator[Run]:
+    """A run over links of `mbit` Mbit/s, or over loopback with 0. Its processes and namespaces end with it."""
+    with tempfile.TemporaryDirectory(prefix="gg-bench-") as directory, net.Net(WORKERS + 1 if mbit else 1) as hosts:
+        hosts.shape_all(mbit)
+        run = Run(programs, recipe, hosts, Path(directory), role)
+        try:
+            run.start(exchange)
+            yield run
+        finally:
+            processes.end(list(run.children.values()), grace=10)

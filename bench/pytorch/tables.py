@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A part's rows as Markdown."""
+
+from parts import DDP, MBIT, SLOWDOWN, Row
+
+TIME = (
+    ("target", "target", ".3f"),
+    ("final loss", "loss", ".3f"),
+    ("steps to the target", "steps", ".0f"),
+    ("ms per step", "step_ms", ".1f"),
+    ("seconds", "seconds", ".1f"),
+    ("speed against DDP", "speedup", ".2f"),
+)
+# By part, in the order in which they run: the title, and each column's heading, key and format.
+PARTS = {
+    "loopback": ("Time to the same loss, on loopback", TIME),
+    "shaped": (f"Time to the same loss, at {MBIT} Mbit/s", TIME),
+    "slow": (
+        f"Pace of the others with one worker {SLOWDOWN} times slower, at {MBIT} Mbit/s",
+        (
+            ("sleep, ms", "sleep_ms", ".0f"),
+            ("steps/s, first half", "first_pace", ".1f"),
+            ("steps/s, second half", "pace", ".1f"),
+            ("speed against DDP", "speedup", ".2f"),
+        ),
+    ),
+    "kill": (
+        f"Cost of a kill, at {MBIT} Mbit/s",
+        (
+            ("seconds lost", "seconds_lost", ".1f"),
+            ("samples never read", "samples_unread", ".0f"),
+            ("samples read again", "samples_repeated", ".0f"),
+        ),
+    ),
+    "quality": (
+        "Final validation loss",
+        (("by seed", "by_seed", "s"), ("median", "loss", ".3f"), ("above DDP, median", "above_ddp", "+.3f")),
+    ),
+    "overhead": (
+        "Cost of joining, with one worker",
+        (("ms alone", "alone_ms", ".2f"), ("ms joined", "joined_ms", ".2f"), ("cost, %", "cost_percent", "+.1f")),
+    ),
+}
+
+
+def add_speedups(rows: list[Row]) -> None:
+    """Above 1 is faster than DDP."""
+    ddp = next((row for row in rows if row["method"] == DDP.name), {})
+    for row in rows:
+        if row.get("seconds") and "seconds" in ddp:
+            row["speedup"] = ddp["seconds"] / row["seconds"]
+        if "pace" in row and ddp.get("pace"):
+            row["speedup"] = row["pace"] / ddp["pace"]
+
+
+def markdown(part: str, rows: list[Row]) -> str:
+    title, columns = PARTS[part]
+    lines = [["method", *(heading for heading, _, _ in columns)], ["---"] * (1 + len(columns))]
+    for row in rows:
+        if "failed" in row:
+            cells = ["failed: " + row["failed"].replace("|", "\\|"), *[""] * (len(columns) - 1)]
+        else:
+            values = {**row, "by_seed": ", ".join(f"{each['loss']:.3f}" for each in row["rounds"] if "loss" in each)}
+            cells = [format(values[key], style) if key in values else "" for _, key, style in columns]
+        lines.append([row["method"], *cells])
+    return f"**{title}**\n\n" + "\n".join(f"| {' | '.join(line)} |" for line in lines)

@@ -1,0 +1,328 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The one training script: the model of examples/pytorch/gpt.py under each library. runs.py starts it.
+
+    train.py train|overhead|evaluate|lighthouse DIRECTORY
+
+DIRECTORY has recipe.json. A worker appends a line of JSON to SLOT.events for each step that counts, and writes
+SLOT.snapshots and SLOT.done at its end. Times are CLOCK_MONOTONIC, which all processes of a machine share.
+"""
+
+import datetime
+import json
+import os
+import signal
+import sys
+import time
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Any
+
+import gpt
+import torch
+import torch.distributed as dist
+from recipe import BATCH, LAST, WORKERS, Recipe
+from torch import Tensor, nn
+from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook
+from torch.utils.data import DataLoader
+
+import gossipgrad
+from gossipgrad.optim import AccumAdamW
+
+TIMEOUT = datetime.timedelta(seconds=120)
+MAX_NORM = 1.0
+VALIDATION_ROWS = 512
+LEASE_MS = 3000  # gg-coordinator's default; torchft's own is 5000
+
+
+def publish(path: Path, value: object) -> None:
+    """Readers see the whole file or none."""
+    draft = path.with_name(path.name + ".part")
+    draft.write_text(json.dumps(value))
+    draft.replace(path)
+
+
+class Trainer:
+    """Trains without any exchange. Each library overrides what it does differently."""
+
+    def __init__(self, recipe: Recipe, directory: Path, slot: int) -> None:
+        self.recipe, self.directory, self.slot = recipe, directory, slot
+        torch.manual_seed(recipe.seed)
+        self.model = gpt.GPT()
+        self.wrapped: nn.Module = self.model
+        self.optimizer = self.make_optimizer(self.model.parameters())
+        rows, _ = gpt.read(Path(recipe.text))
+        self.rows = gpt.draw(rows, recipe.steps * WORKERS * BATCH, recipe.seed)
+        self.step = 0  # the one in progress
+        self.progress = 0.0
+
+    def make_optimizer(self, parameters: Iterable[Tensor]) -> torch.optim.Optimizer:
+        if self.recipe.optimizer == "AccumAdamW":
+            return AccumAdamW(parameters, betas=(0.9, 0.95), weight_decay=0.1)
+        return torch.optim.AdamW(parameters, betas=(0.9, 0.95), weight_decay=0.1, foreach=True)
+
+    def join(self) -> None:
+        """Meets the other workers."""
+        (self.directory / f"{self.slot}.ready").touch()
+        deadline = time.monotonic() + TIMEOUT.total_seconds()
+        while missing := [slot for slot in range(WORKERS) if not (self.directory / f"{slot}.ready").exists()]:
+            if time.monotonic() > deadline:
+                raise TimeoutError(f"workers {missing} did not start")
+            time.sleep(0.02)
+
+    def batches(self) -> Iterator[Tensor]:
+        """Sample numbers, in the order of DistributedSampler and of job.loader without shuffling."""
+        while self.step < self.recipe.steps:
+            self.progress = self.step / self.recipe.steps
+            yield (self.step * BATCH + torch.arange(BATCH)) * WORKERS + self.slot
+            self.advance()
+
+    def advance(self) -> None:
+        self.step += 1
+
+    def set_learning_rate(self) -> None:
+        self.optimizer.param_groups[0]["lr"] = self.recipe.learning_rate * gpt.schedule(self.progress)
+
+    def backward(self, samples: Tensor) -> None:
+        loss = self.wrapped(self.rows[samples])
+        if self.slot == LAST and self.recipe.sleep_seconds:
+            time.sleep(self.recipe.sleep_seconds)
+        loss.backward()
+
+    def update(self) -> None:
+        self.set_learning_rate()
+        nn.utils.clip_grad_norm_(self.model.parameters(), MAX_NORM)
+        self.optimizer.step()
+
+    def train(self, samples: Tensor) -> bool:
+        """One step. Returns whether the samples went into the model."""
+        self.optimizer.zero_grad()
+        self.backward(samples)
+        self.update()
+        return True
+
+    def finish(self) -> None:
+        """Leaves the other workers."""
+
+
+class GossipGrad(Trainer):
+    def join(self) -> None:
+        self.job = gossipgrad.join(self.model, self.optimizer)
+
+    def batches(self) -> Iterator[Tensor]:
+        numbers: Any = range(len(self.rows))
+        loader = self.job.loader(numbers, batch_size=BATCH, epochs=1, shuffle=False)
+        for _ in self.job.epochs():
+            for samples in loader:
+                self.step, self.progress = self.job.step, self.job.progress
+                yield samples
+
+    def finish(self) -> None:
+        self.job.finish()
+
+
+class Restarting(Trainer):
+    """A fixed process group. After a kill, the harness starts all workers again, and they load the checkpoint."""
+
+    def join(self) -> None:
+        self.checkpoint = self.directory / "checkpoint.pt"
+        self.saved = torch.load(self.checkpoint) if self.checkpoint.exists() else None
+        if self.saved:
+            self.model.load_state_dict(self.saved["model"])
+            self.step = self.saved["step"]
+        store = f"file://{self.directory}/store-{os.environ['BENCH_ATTEMPT']}"
+        dist.init_process_group("gloo", store, TIMEOUT, WORKERS, self.slot)
+
+    def restore_optimizer(self) -> None:
+        if self.saved:
+            self.optimizer.load_state_dict(self.saved["optimizer"])
+
+    def advance(self) -> None:
+        self.step += 1
+        if self.slot == 0 and self.recipe.checkpoint_steps and self.step % self.recipe.checkpoint_steps == 0:
+            state = {"model": self.model.state_dict(), "optimizer": self.optimizer.state_dict(), "step": self.step}
+            torch.save(state, self.directory / "checkpoint.part")
+            (self.directory / "checkpoint.part").replace(self.checkpoint)
+
+    def finish(self) -> None:
+        dist.barrier()
+        dist.destroy_process_group()
+
+
+class Ddp(Restarting):
+    def join(self) -> None:
+        super().join()
+        self.restore_optimizer()
+        self.wrapped = ddp = nn.parallel.DistributedDataParallel(self.model, gradient_as_bucket_view=True)
+        if self.recipe.library == "ddp-fp16":
+            ddp.register_comm_hook(None, fp16_compress_hook)
+
+
+class DecentDp(Restarting):
+    """Mixes, clips and updates inside backward, with an optimizer per bucket. This model fits into one bucket."""
+
+    def join(self) -> None:
+        from decent_dp.ddp import DecentralizedDataParallel
+
+        super().join()
+        self.wrapped = DecentralizedDataParallel(
+            self.model, self.bucket_optimizer, topology="one-peer-exp", grad_clip_norm=MAX_NORM
+        )
+
+    def bucket_optimizer(self, bucket: list[tuple[str, Tensor]]) -> torch.optim.Optimizer:
+        if len(bucket) != len(list(self.model.parameters())):
+            raise ValueError("the model needs more than one bucket of Decent-DP: raise bucket_size_in_mb")
+        self.optimizer = self.make_optimizer(parameter for _, parameter in bucket)
+        self.restore_optimizer()
+        self.set_learning_rate()
+        return self.optimizer
+
+    def train(self, samples: Tensor) -> bool:
+        self.set_learning_rate()
+        self.backward(samples)
+        return True
+
+    def finish(self) -> None:
+        wrapped: Any = self.wrapped
+        wrapped.global_avg(will_revert=False)
+        super().finish()
+
+
+class Torchft(Trainer):
+    """Fault-tolerant DDP, with each worker as a replica group. A step that does not commit repeats its batch."""
+
+    def join(self) -> None:
+        import torchft
+        from torchft.checkpointing.pg_transport import PGTransport
+
+        address = os.environ["BENCH_ADDRESS"]
+        self.store = dist.TCPStore(address, 0, is_master=True, wait_for_workers=False)
+        group = torchft.ProcessGroupGloo(timeout=datetime.timedelta(seconds=5))  # as in torchft's train_ddp.py
+        super().join()
+        self.manager = torchft.Manager(
+            pg=group,
+            load_state_dict=self.load_state,
+            state_dict=lambda: {"model": self.model.state_dict(), "optimizer": self.optimizer.state_dict()},
+            min_replica_size=WORKERS - 1,
+            rank=0,
+            world_size=1,
+            store_addr=address,
+            store_port=self.store.port,
+            lighthouse_addr=json.loads((self.directory / "lighthouse.json").read_text()),
+            replica_id=f"worker{self.slot}",
+            hostname=address,
+            # The default transport advertises the host name, which the other namespaces cannot resolve.
+            checkpoint_transport=PGTransport(group, TIMEOUT, torch.device("cpu")),
+            init_sync=False,  # the seed gives all the same weights
+        )
+        # torchft 0.2.0's DDP wrapper raises in the survivors when a kill breaks an all-reduce over gloo. So this class
+        # calls Manager.allreduce itself, on the one bucket that the wrapper would have.
+        parameters = list(self.model.parameters())
+        sizes = [parameter.numel() for parameter in parameters]
+        self.bucket = torch.zeros(sum(sizes))
+        for parameter, part in zip(parameters, self.bucket.split(sizes), strict=True):
+            parameter.grad = part.view_as(parameter)
+        if os.environ["BENCH_ATTEMPT"] == "0":
+            time.sleep(1)  # so that the lighthouse has heard of all before the first quorum
+
+    def load_state(self, state: dict[str, Any]) -> None:
+        self.model.load_state_dict(state["model"])
+        self.optimizer.load_state_dict(state["optimizer"])
+
+    def train(self, samples: Tensor) -> bool:
+        self.manager.start_quorum()
+        self.bucket.zero_()
+        self.backward(samples)
+        self.manager.allreduce(self.bucket).wait()
+        if not self.manager.should_commit():
+            return False
+        self.progress = (self.manager.current_step() - 1) / self.recipe.steps  # it jumps when a worker recovers
+        self.update()
+        return bool(self.manager.is_participating())
+
+    def advance(self) -> None:
+        self.step = self.manager.current_step()
+
+    def finish(self) -> None:
+        self.manager.shutdown(wait=False)
+
+
+TRAINERS: dict[str, type[Trainer]] = {
+    "none": Trainer,
+    "gossipgrad": GossipGrad,
+    "ddp": Ddp,
+    "ddp-fp16": Ddp,
+    "decent-dp": DecentDp,
+    "torchft": Torchft,
+}
+
+
+def train(recipe: Recipe, directory: Path) -> None:
+    slot = int(os.environ["GOSSIPGRAD_LOCAL_RANK"])
+    trainer = TRAINERS[recipe.library](recipe, directory, slot)
+    trainer.join()
+    snapshots = {}
+
+    def keep(steps: int) -> None:
+        for mark in recipe.snapshots:
+            if mark <= steps and mark not in snapshots:
+                snapshots[mark] = nn.utils.parameters_to_vector(trainer.model.parameters()).detach()
+
+    with open(directory / f"{slot}.events", "a", buffering=1) as events:
+        for samples in trainer.batches():
+            if trainer.train(samples):
+                keep(trainer.step + 1)
+                event = {"at": time.monotonic(), "step": trainer.step, "samples": samples.tolist(), "pid": os.getpid()}
+                events.write(json.dumps(event) + "\n")
+    trainer.finish()
+    keep(recipe.steps)  # a straggler may have skipped the last steps
+    torch.save(snapshots, directory / f"{slot}.snapshots")
+    (directory / f"{slot}.done").touch()
+
+
+def overhead(recipe: Recipe, directory: Path) -> None:
+    """A joined and a plain copy of the model take turns, step by step, so that both see the same noise."""
+    joined, plain = GossipGrad(recipe, directory, 0), Trainer(recipe, directory, 0)
+    joined.join()
+    numbers: Any = range(len(plain.rows))
+    plain_batches = iter(DataLoader(numbers, batch_size=BATCH))
+    seconds: dict[str, list[float]] = {"joined": [], "alone": []}
+    begin = time.perf_counter()
+    for samples in joined.batches():
+        joined.train(samples)
+        middle = time.perf_counter()
+        plain.progress = joined.progress
+        plain.train(next(plain_batches))
+        seconds["joined"].append(middle - begin)
+        begin = time.perf_counter()
+        seconds["alone"].append(begin - middle)
+    joined.finish()
+    publish(directory / "overhead.json", seconds)
+    (directory / "0.done").touch()
+
+
+def evaluate(recipe: Recipe, directory: Path) -> None:
+    """The validation loss of the workers' mean model at each snapshot."""
+    rows = gpt.draw(gpt.read(Path(recipe.text))[1], VALIDATION_ROWS, 0)
+    workers = [torch.load(directory / f"{slot}.snapshots") for slot in range(WORKERS)]
+    model, losses = gpt.GPT(), []
+    for mark in recipe.snapshots:
+        nn.utils.vector_to_parameters(torch.stack([each[mark] for each in workers]).mean(0), model.parameters())
+        with torch.no_grad():
+            losses.append(torch.stack([model(batch) for batch in rows.split(16)]).mean().item())
+    publish(directory / "losses.json", losses)
+
+
+def lighthouse(_: Recipe, directory: Path) -> None:
+    from torchft.coordination import LighthouseServer
+
+    address = os.environ["BENCH_ADDRESS"]
+    server = LighthouseServer(
+        f"{address}:0", WORKERS - 1, join_timeout_ms=10000, quorum_tick_ms=100, heartbeat_timeout_ms=LEASE_MS
+    )
+    publish(directory / "lighthouse.json", f"http://{address}:{server.address().rpartition(':')[2]}")
+    signal.pause()
+
+
+if __name__ == "__main__":
+    role = {"train": train, "overhead": overhead, "evaluate": evaluate, "lighthouse": lighthouse}[sys.argv[1]]
+    role(Recipe(**json.loads(Path(sys.argv[2], "recipe.json").read_text())), Path(sys.argv[2]))
