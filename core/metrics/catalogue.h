@@ -112,6 +112,8 @@ namespace gg {
     "Batches ready when the last step asked for one: 0 if the step had to wait, 1 if not.")               \
   X(kDataMemoryBytes, "gossipgrad_data_memory_bytes", "", "job", "Memory that holds the records of this worker's shard.") \
   X(kTestAccuracy, "gossipgrad_test_accuracy_ratio", "", "job", "Fraction of test samples classified correctly at the last evaluation.") \
+  X(kScriptValue, "gossipgrad_script_value", "name", "job",                                                          \
+    "The newest value of each number that a script passes to job.log(); at most 32 names.")                          \
   X(kCheckpointTime, "gossipgrad_checkpoint_last_success_timestamp_seconds", "", "job",                              \
     "When this worker finished writing its last checkpoint; absent before the first.")                                 \
   X(kCheckpointDuration, "gossipgrad_checkpoint_duration_seconds", "", "job", "Time taken to write the last checkpoint, in the background.") \

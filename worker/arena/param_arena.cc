@@ -48,6 +48,21 @@ absl::StatusOr<std::unique_ptr<ParamArena>> ParamArena::Create(Device& device,
   return arena;
 }
 
+std::unique_ptr<ParamArena> ParamArena::Adopt(std::vector<TensorInfo> tensors,
+                                              std::unique_ptr<Buffer> weights,
+                                              std::unique_ptr<Buffer> gradients,
+                                              std::unique_ptr<Buffer> buffers) {
+  auto arena = std::unique_ptr<ParamArena>(new ParamArena());
+  for (const TensorInfo& tensor : tensors) arena->parameter_count_ += tensor.count;
+  arena->size_ = weights->floats().size();
+  arena->buffer_floats_ = buffers->floats().size();
+  arena->blocks_.push_back({.name = "model", .count = arena->size_, .tensors = std::move(tensors)});
+  arena->weights_ = std::move(weights);
+  arena->gradients_ = std::move(gradients);
+  arena->buffers_ = std::move(buffers);
+  return arena;
+}
+
 absl::Status ParamArena::AllocateState(Device& device, int vectors) {
   std::vector<std::unique_ptr<Buffer>> state(static_cast<size_t>(vectors));
   for (std::unique_ptr<Buffer>& vector : state) {

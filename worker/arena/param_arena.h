@@ -46,6 +46,13 @@ class ParamArena {
                                                             std::vector<BlockInfo> blocks,
                                                             size_t buffer_floats = 0);
 
+  // Over memory from outside, as one block of the size of `weights`. `tensors` have their offsets
+  // and counts; what lies between them is the caller's.
+  static std::unique_ptr<ParamArena> Adopt(std::vector<TensorInfo> tensors,
+                                           std::unique_ptr<Buffer> weights,
+                                           std::unique_ptr<Buffer> gradients,
+                                           std::unique_ptr<Buffer> buffers);
+
   // Gives the optimizer its state, zeroed; what there was before is lost. Before anybody else has views of it.
   absl::Status AllocateState(Device& device, int vectors);
 

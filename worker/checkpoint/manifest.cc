@@ -53,6 +53,12 @@ class Put {
   void IfPresent(const char* name, const T& value) {
     (*this)(name, value);
   }
+  // JSON has only finite numbers.
+  void IfPresent(const char* name, const NamedNumbers& numbers) {
+    for (const auto& [key, value] : numbers) {
+      if (std::isfinite(value)) json_[name][key] = value;
+    }
+  }
   template <typename T>
   void operator()(const char* name, const T& value) {
     if constexpr (std::is_same_v<T, absl::Duration>) {
@@ -164,6 +170,7 @@ void Fields(Visit visit, T& s) {
   visit("test_samples", s.test_samples);
   visit.IfPresent("test_loss_sum", s.test_loss_sum);
   visit.IfPresent("regression", s.regression);
+  visit.IfPresent("logged", s.logged);
   visit("step", s.step);
   visit("train_seconds", s.train_seconds);
   visit("wait_seconds", s.wait_seconds);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/daemon/environment.h"
 
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <climits>
@@ -59,6 +60,21 @@ void UnpinFirstThread() {
   }
   // Without places nothing was pinned.
   if (!cpus.empty()) (void)SetAffinity(std::vector<int>(cpus.begin(), cpus.end()));
+}
+
+void ForbidInspection() {
+  prctl(PR_SET_DUMPABLE, 0);
+}
+
+std::map<std::string, std::string> EnvironmentVariables() {
+  std::map<std::string, std::string> variables;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string text = *entry;
+    const size_t equals = text.find('=');
+    if (equals != std::string::npos)
+      variables.emplace(text.substr(0, equals), text.substr(equals + 1));
+  }
+  return variables;
 }
 
 }  // namespace gg

@@ -5,6 +5,7 @@
 #ifndef GOSSIPGRAD_WORKER_DAEMON_ENVIRONMENT_H_
 #define GOSSIPGRAD_WORKER_DAEMON_ENVIRONMENT_H_
 
+#include <map>
 #include <string>
 
 namespace gg {
@@ -27,6 +28,13 @@ std::string OpenMpPinSetting();
 // With such a setting GNU's OpenMP pins the first thread of the process to one CPU before main(), and all threads that start from it
 // inherit that. Gives the calling thread back all CPUs on which OpenMP may run.
 void UnpinFirstThread();
+
+// Keeps other processes of this user, such as scripts, out of this one's memory and descriptors.
+// After the last exec, which undoes it.
+void ForbidInspection();
+
+// All variables of this process.
+std::map<std::string, std::string> EnvironmentVariables();
 
 }  // namespace gg
 

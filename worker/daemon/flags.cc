@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "core/status.h"
 #include "core/worker_id.h"
@@ -84,6 +85,7 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
   std::string log_format = "text", log_level = "info", pin = "auto", polling = "adaptive";
   bool version = false, metrics_markdown = false;
   std::vector<std::string> topology;
+  std::string wrapper;
   CLI::App app(
       "Trains one replica of a job: registers with the coordinator, waits for a job and exchanges "
       "updates with its partners.",
@@ -135,6 +137,16 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
                  "prefix of the URLs that jobs may fetch data from; repeatable (default: none with "
                  "--job-files, otherwise any)")
       ->allow_extra_args(false);
+  app.add_flag("--allow-scripts", flags.allow_scripts,
+               "run script jobs: whoever may submit a job can then run any program as this user");
+  app.add_option("--script-wrapper", wrapper,
+                 "words to put before the command of every script, such as a sandbox; split at "
+                 "white space, without a shell");
+  app.add_option(
+         "--script-fd", flags.script_fd,
+         "for gossipgrad.join(): socket of the script that has started this worker; implies "
+         "--allow-scripts and --jobs 1")
+      ->check(CLI::Range(3, 1 << 30));
   app.add_option("--port-file", flags.port_file,
                  "file to write the listening addresses to, as JSON");
   app.add_option("--topology", topology,
@@ -193,12 +205,25 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
     flags.print_and_exit = MetricsMarkdown();
     return flags;
   }
-  GG_RETURN_IF_ERROR(RefuseEmptyValues(app, {"--cache-dir"}));
+  GG_RETURN_IF_ERROR(RefuseEmptyValues(app, {"--cache-dir", "--script-wrapper"}));
   if (flags.coordinator.empty()) {
     return absl::InvalidArgumentError("--coordinator HOST:PORT is required");
   }
   flags.coordinator_timeout = absl::Seconds(timeout_seconds);
   flags.grace = absl::Seconds(grace_seconds);
+  flags.script_wrapper = absl::StrSplit(wrapper, absl::ByAnyChar(" \t\n"), absl::SkipEmpty());
+  if (!flags.script_wrapper.empty()) {
+    // It starts in the job's directory.
+    const std::string& program = flags.script_wrapper.front();
+    if (program.front() != '/' && program.find('/') != std::string::npos) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "--script-wrapper: name ", program, " by an absolute path, or put it on the PATH"));
+    }
+  }
+  if (flags.script_fd >= 0) {
+    flags.allow_scripts = true;
+    flags.jobs = 1;
+  }
   GG_ASSIGN_OR_RETURN(flags.log_format, ParseLogFormat(log_format));
   GG_ASSIGN_OR_RETURN(flags.log_level, ParseLogLevel(log_level));
   if (flags.worker_id.empty()) flags.worker_id = DefaultWorkerId();

@@ -38,6 +38,9 @@ struct WorkerFlags {
   int jobs = 0;                              // JobParts::jobs
   absl::Duration grace = absl::Seconds(25);  // to write a checkpoint when it is told to end
   bool no_handover = false;
+  bool allow_scripts = false;
+  int script_fd = -1;  // the socket of the script that has started this worker; negative = none
+  std::vector<std::string> script_wrapper;  // words before the command of every script
   LogFormat log_format = LogFormat::kText;
   LogLevel log_level = LogLevel::kInfo;
   std::string tls;  // folder with this process's certificate; "" = connections are not secured

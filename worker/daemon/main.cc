@@ -52,6 +52,8 @@ int Main(int argc, char** argv) {
   gg::FlushDenormals();
   gg::EnsureOpenMpEnvironment(flags->threads, argv);
   gg::KeepGrpcThreadsApart();
+  if (flags->allow_scripts && flags->script_fd < 0) gg::ForbidInspection();
+  signal(SIGCHLD, SIG_DFL);  // if it were ignored, a script's exit status would be lost
 
   // Blocked before the first thread starts, hence in all of them: one thread waits for them in
   // order.

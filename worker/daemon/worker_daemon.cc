@@ -7,6 +7,7 @@
 #include <atomic>
 #include <csignal>
 #include <cstdlib>
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -27,6 +28,7 @@
 #include "telemetry/port_file.h"
 #include "telemetry/prometheus_sink.h"
 #include "worker/control/agent.h"
+#include "worker/daemon/environment.h"
 #include "worker/daemon/log_reader.h"
 #include "worker/daemon/peer_probe.h"
 #include "worker/daemon/rdma_start.h"
@@ -34,6 +36,7 @@
 #include "worker/job/gpu_watch.h"
 #include "worker/job/job_runner.h"
 #include "worker/job/saved_model.h"
+#include "worker/script/attached_script.h"
 #include "worker/transport/grpc/grpc_transport.h"
 
 namespace gg {
@@ -92,6 +95,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     probe_ = nullptr;  // no more answers
     log_reader_ = nullptr;
     runner_ = nullptr;  // no more work
+    attached_ = nullptr;
   }
 
   absl::Status Open(int& exit_code) {
@@ -119,6 +123,17 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
       exit_code = opened.code() == absl::StatusCode::kUnavailable ? kExitTemporary : kExitBadConfig;
       return opened;
     }
+    if (flags_.script_fd >= 0) {
+      auto attached = AttachedScript::Make(flags_.script_fd, [this](std::string reason) {
+        RequestExit(kExitTemporary, std::move(reason));
+      });
+      if (!attached.ok()) {
+        exit_code = kExitBadConfig;
+        return Annotate(attached.status(), "--script-fd");
+      }
+      attached_ = *std::move(attached);
+    }
+
     JobParts parts;
     parts.worker_id = flags_.worker_id;
     parts.files = flags_.job_files;
@@ -132,7 +147,14 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.compute.threads = flags_.threads;
     parts.compute.choices_file = choices_file;
     parts.compute.placement = flags_.placement;
-    parts.make_workload = MakeWorkload;
+    parts.make_workload =
+        std::bind_front(MakeWorkloadOn, ScriptHost{.allowed = flags_.allow_scripts,
+                                                   .wrapper = flags_.script_wrapper,
+                                                   .environment = EnvironmentVariables(),
+                                                   .attached = attached_.get()});
+    parts.interrupted = [this](const absl::Status& why) {
+      if (attached_ != nullptr) attached_->Dismiss(std::string(why.message()));
+    };
     parts.transports = {.plain = transport_.get(), .rdma = rdma_.transport.get()};
     parts.metrics = metrics_.get();
     parts.gpu = gpu_.get();
@@ -213,6 +235,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
       log_->Warning("the job did not stop in time: exiting anyway");
       std::_Exit(code);
     }
+    if (attached_ != nullptr && code != 0) attached_->Dismiss(reason);
     return code;
   }
 
@@ -289,6 +312,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     options.saved_jobs = [this] { return SavedJobs(saved_models_); };
     auto& hello = options.registration;
     hello.set_awaits_ready(true);
+    hello.set_runs_scripts(flags_.allow_scripts);
     hello.set_software_version(std::string(SoftwareVersion()));
     hello.set_worker_id(flags_.worker_id);
     hello.set_incarnation(static_cast<uint64_t>(absl::ToUnixNanos(RealClock().Now())));
@@ -384,6 +408,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   std::string saved_models_;                     // constant once the agent runs
   std::atomic<bool> supports_handover_ = false;  // of the last coordinator
   std::atomic<bool> ready_ = false;              // stays true
+  std::unique_ptr<AttachedScript> attached_;     // null without --script-fd
   std::unique_ptr<JobRunner> runner_;
   std::unique_ptr<PeerProbe> probe_;
   std::unique_ptr<LogReader> log_reader_;

@@ -7,10 +7,48 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "worker/engine/engine.h"
+#include "worker/script/attached_script.h"
+#include "worker/script/script_workload.h"
 
 namespace gg {
+namespace {
 
-absl::StatusOr<std::unique_ptr<Workload>> MakeWorkload(const WorkloadRequest& request) {
+absl::StatusOr<std::unique_ptr<ScriptProcess>> ScriptFor(const ScriptHost& host,
+                                                         const WorkloadRequest& request) {
+  if (host.attached != nullptr) return host.attached->Take();
+  const auto threads = static_cast<int>(request.spec.workers.threads);
+  return StartScript({.spec = request.spec.script,
+                      .wrapper = host.wrapper,
+                      .environment = host.environment,
+                      .threads = threads > 0 ? threads : request.parts.compute.threads,
+                      .sink =
+                          [log = request.parts.log, job = request.job_id](absl::string_view stream,
+                                                                          const std::string& line) {
+                            log->Info(line, {{"job", job}, {"stream", std::string(stream)}});
+                          },
+                      .on_thread_start = request.on_thread_start});
+}
+
+absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,
+                                                     const WorkloadRequest& request) {
+  if (!host.allowed) {
+    return absl::PermissionDeniedError(
+        "spec.script.command: this worker runs no scripts; start it with gg-worker "
+        "--allow-scripts");
+  }
+  request.bind_thread();  // the script inherits the CPUs
+  GG_ASSIGN_OR_RETURN(std::unique_ptr<ScriptProcess> process, ScriptFor(host, request));
+  return MakeScriptWorkload({.spec = request.spec,
+                             .device = &request.device,
+                             .metrics = request.parts.metrics,
+                             .rank = request.rank,
+                             .size = request.size,
+                             .view = request.view,
+                             .may_continue = request.may_continue},
+                            std::move(process));
+}
+
+absl::StatusOr<std::unique_ptr<Workload>> MakeEngine(const WorkloadRequest& request) {
   const JobSpec& spec = request.spec;
   Logger& log = *request.parts.log;
   GG_ASSIGN_OR_RETURN(OpenedData data,
@@ -43,6 +81,21 @@ absl::StatusOr<std::unique_ptr<Workload>> MakeWorkload(const WorkloadRequest& re
   log.Debug("network planned", {{"job", request.job_id}, {"plan", engine->network().PlanText()}});
   tell(engine->network().FallbackText());
   return engine;
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<Workload>> MakeWorkload(const WorkloadRequest& request) {
+  return MakeWorkloadOn({}, request);
+}
+
+absl::StatusOr<std::unique_ptr<Workload>> MakeWorkloadOn(const ScriptHost& host,
+                                                         const WorkloadRequest& request) {
+  if (request.spec.runs_script()) return MakeScript(host, request);
+  if (host.attached == nullptr) return MakeEngine(request);
+  return absl::PermissionDeniedError(
+      "this worker was started by a script and serves only that: the job has no "
+      "spec.script.command");
 }
 
 }  // namespace gg

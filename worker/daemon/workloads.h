@@ -5,14 +5,30 @@
 #ifndef GOSSIPGRAD_WORKER_DAEMON_WORKLOADS_H_
 #define GOSSIPGRAD_WORKER_DAEMON_WORKLOADS_H_
 
+#include <map>
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "worker/job/job_parts.h"
 
 namespace gg {
 
+class AttachedScript;
+
+// How this worker runs scripts.
+struct ScriptHost {
+  bool allowed = false;
+  std::vector<std::string> wrapper = {};
+  std::map<std::string, std::string> environment = {};  // the worker's
+  AttachedScript* attached = nullptr;  // takes the place of the job's command; outlives the jobs
+};
+
+// For a worker that runs no scripts.
 absl::StatusOr<std::unique_ptr<Workload>> MakeWorkload(const WorkloadRequest& request);
+absl::StatusOr<std::unique_ptr<Workload>> MakeWorkloadOn(const ScriptHost& host,
+                                                         const WorkloadRequest& request);
 
 }  // namespace gg
 

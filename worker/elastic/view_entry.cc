@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/elastic/view_entry.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "core/status.h"
+#include "worker/exchange/finite.h"
 
 namespace gg {
 
@@ -22,8 +24,10 @@ double WeightInView(const Standing& standing, Rank rank) {
 ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing, ExtraState extra)
     : context_(std::move(context)),
       extra_(std::move(extra)),
-      average_first_(standing.broken_off || standing.PartedAt().has_value() ||
-                     ViewNeedsOf(context_.spec).equal_replicas),
+      average_first_((standing.broken_off || standing.PartedAt().has_value() ||
+                      ViewNeedsOf(context_.spec).equal_replicas) &&
+                     // One replica is its own average, and can go with its extra state bit for bit.
+                     !(extra_.set && std::ranges::count(standing.has_model, true) == 1)),
       joining_(!standing.has_model[static_cast<size_t>(context_.rank)]),
       average_(context_),
       offer_(*context_.group),
@@ -34,8 +38,12 @@ ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing, ExtraSta
     share_ = joining_ ? 0 : (standing.SamplesSinceParting(context_.rank) + 1) / context_.weight;
   }
   std::vector<Rank> members, joining;
+  const bool one_source =
+      extra_.replicated && (standing.broken_off || standing.PartedAt().has_value());
   for (Rank r = 0; r < context_.size; ++r) {
-    (standing.has_model[static_cast<size_t>(r)] ? members : joining).push_back(r);
+    const bool serves =
+        standing.has_model[static_cast<size_t>(r)] && (!one_source || members.empty());
+    (serves ? members : joining).push_back(r);
   }
   for (size_t i = 0; i < joining.size() && !members.empty(); ++i) {
     const Rank member = members[i % members.size()];
@@ -46,10 +54,14 @@ ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing, ExtraSta
 
 absl::Status ViewEntry::Run() {
   std::vector<Flat> parts = ReplicaParts(*context_.arena);
-  if (joining_) {
+  if (joining_ && average_first_) {
     // What is there may not be finite, and 0 times that would spoil the average.
-    for (const Flat part : parts)
-      GG_RETURN_IF_ERROR(context_.device->Fill(*context_.stream, 0, part));
+    // Finite weights stay: a run may still have to begin with them (Workload::starts_unequal).
+    for (const Flat part : parts) {
+      if (part.empty()) continue;
+      GG_ASSIGN_OR_RETURN(const bool finite, AllFinite(*context_.device, *context_.stream, part));
+      if (!finite) GG_RETURN_IF_ERROR(context_.device->Fill(*context_.stream, 0, part));
+    }
   }
   std::optional<std::string> extra;
   if (extra_.get && !served_.empty()) {

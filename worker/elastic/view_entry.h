@@ -34,6 +34,9 @@ struct ExtraState {
   std::function<absl::StatusOr<std::string>()> get;
   // On a joining worker, once, after its arena is filled.
   std::function<absl::Status(std::string)> set;
+  // It must be equal on all members. Where a step was broken off, or they have trained apart, all
+  // take that of the first member as if they were joining.
+  bool replicated = false;
 };
 
 // Must live as long as the view: a member does not wait for what it hands over to arrive.

@@ -35,8 +35,11 @@ std::vector<StoredCheckpoint> Begun(const std::string& folder) {
 }
 
 // Why the data of the job may be others than those of an earlier run.
-absl::string_view LikelyCause(const DataSpec& data) {
-  return data.format == "synthetic"
+absl::string_view LikelyCause(const JobSpec& spec) {
+  if (spec.runs_script()) {
+    return "give job.loader() a data set of the same length";
+  }
+  return spec.data.format == "synthetic"
              ? "synthetic data depend on spec.train.seed and the sizes in spec.data, including the "
                "test set's: use the same values"
              : "use the same files and the same limits in spec.data, including the test set's";
@@ -116,11 +119,18 @@ absl::Status JobCheckpoints::Check(Workload& workload, JobReporter& reporter) {
   for (const StoredCheckpoint& checkpoint : Found()) {
     const auto manifest = CheckReplica(checkpoint, checkpoint.replicas.front());
     if (!manifest.ok()) continue;
+    const bool of_script = manifest->recipe.has_value() && manifest->recipe->model == kScriptModel;
+    if (of_script != spec_.runs_script()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat(kResumeFrom, ": ", checkpoint.folder, " was written by ",
+                       of_script ? "a script" : "the built-in engine",
+                       ", and only the same kind of job can resume it"));
+    }
     if (IsOfOtherData(*manifest)) {
       return absl::FailedPreconditionError(absl::StrCat(
           kResumeFrom, ": ", checkpoint.folder, " is of job ", manifest->job,
           ", which trained on different data, so its record of the samples read does not apply; ",
-          LikelyCause(spec_.data)));
+          LikelyCause(spec_)));
     }
     return Annotate(workload.CheckStored(Locate(checkpoint, *manifest)), kResumeFrom);
   }
@@ -161,10 +171,11 @@ absl::Status JobCheckpoints::CheckLength(const StoredCheckpoint& checkpoint,
     return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrFormat(
       "%s: %s has been trained for %.4g epochs, and this job ends after %.4g: raise "
-      "spec.train.epochs or spec.train.max_steps, which count from the beginning of the first run, "
+      "%s, which count from the beginning of the first run, "
       "or name an earlier checkpoint",
       kResumeFrom, checkpoint.folder, manifest.epochs,
-      static_cast<double>(plan.total_steps) / steps_per_epoch));
+      static_cast<double>(plan.total_steps) / steps_per_epoch,
+      spec_.runs_script() ? "the script's epochs" : "spec.train.epochs or spec.train.max_steps"));
 }
 
 absl::StatusOr<TakenReplica> JobCheckpoints::Take(const CheckpointId& id, const TrainingPlan& plan,

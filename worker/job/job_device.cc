@@ -16,6 +16,11 @@ DeviceOptions DeviceOptionsOf(const TrainSpec& spec) {
 
 absl::StatusOr<Device*> ComputeParts::DeviceFor(const JobSpec& spec,
                                                 std::unique_ptr<Device>& own) const {
+  if (spec.runs_script()) {
+    // The script has the GPU and the other CPUs; the worker only mixes weights in host memory.
+    GG_ASSIGN_OR_RETURN(own, MakeDevice("reference", {.threads = 1}));
+    return own.get();
+  }
   const WorkersSpec& workers = spec.workers;
   const std::string name = workers.device == "auto" ? device_name : workers.device;
   const int wanted = workers.threads > 0 ? static_cast<int>(workers.threads) : threads;

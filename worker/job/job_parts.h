@@ -32,6 +32,7 @@ struct WorkloadRequest {
   Device& device;
   Rank rank = 0;  // in the first view; a joining worker takes the number of members
   int size = 1;
+  uint64_t view = 0;  // the number of the one that it was assigned with
   std::function<absl::Status()> may_continue;
   std::function<void(const std::string&)> warn;  // an event of the job; for rank 0, while preparing
   // Binds the calling thread to the job's CPUs and memory: call once, before the model is made.
@@ -59,6 +60,8 @@ struct JobParts {
   // Called once, when so many jobs were trained to their end and the coordinator knows; 0 = never.
   int jobs = 0;
   std::function<void()> done = nullptr;  // must not block
+  // Called after a job has failed or was stopped here. May be empty; must not block.
+  std::function<void(const absl::Status& why)> interrupted = nullptr;
   // For a simulated clock, which knows the job thread alone: is called there with what writes a checkpoint. Null: a thread of its own does.
   std::function<void(absl::FunctionRef<void()> write)> write_at_once = nullptr;
 };

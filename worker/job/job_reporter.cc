@@ -72,6 +72,7 @@ void JobReporter::OnProgress(const TrainProgress& progress) {
   out.set_step_seconds(progress.step_seconds);
   out.set_step_data_seconds(progress.step_data_seconds);
   out.set_step_wait_seconds(progress.step_wait_seconds);
+  out.mutable_logged()->insert(progress.logged.begin(), progress.logged.end());
   if (p_.group != nullptr) {
     std::string transport = TransportText();
     if (transport != transport_told_) out.set_transport(transport);
@@ -122,6 +123,7 @@ void JobReporter::OnEpoch(const EpochSummary& epoch) {
   out.set_sent_bytes(epoch.sent_bytes);
   out.set_ring_bytes(epoch.ring_bytes);
   out.set_partner_distance(epoch.partner_distance);
+  out.mutable_logged()->insert(epoch.logged.begin(), epoch.logged.end());
   p_.send(std::move(message));
   p_.log->Info("epoch finished", {{"job", p_.job_id},
                                   {"epoch", absl::StrCat(epoch.epoch)},
@@ -306,6 +308,7 @@ void JobReporter::Finished(const TrainingResult& r, Model model) {
   out.set_parameter_count(r.parameter_count);
   out.set_model_written(model == Model::kWritten);
   out.set_keeps_model(model == Model::kKept);
+  out.mutable_logged()->insert(r.logged.begin(), r.logged.end());
   for (const auto& [phase, seconds] : r.phase_seconds)
     (*out.mutable_phase_seconds())[phase] = seconds;
   p_.send(std::move(message));

@@ -41,8 +41,7 @@ class JobReporter final : public Reporter {
   void OnIncident(const PartnerIncident& incident) override;
   void OnRingTrouble(uint64_t step, const absl::Status& why) override;
   void OnBadRecord(uint64_t step, const std::string& detail) override;
-  // Something about the data that may spoil the result.
-  void OnDataWarning(const std::string& detail);
+  void OnDataWarning(const std::string& detail) override;
   // A member that the job cannot do without is not reached any more.
   void OnLoss(const std::string& worker_id, const absl::Status& why);
   // What this worker's model computes is not finite.

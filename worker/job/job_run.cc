@@ -134,9 +134,10 @@ JobRun::Next JobRun::Start() {
   JobRecovery::Resumed resumed = recovery_->ResumeSavedModel(announced);
   if (resumed.ok() && !resumed->has_value()) resumed = recovery_->ResumeCheckpoint(announced);
   if (!resumed.ok()) return AfterBrokenTalk(resumed.status());
-  if (!resumed->has_value()) return JobState::kTraining;
+  const bool needs_first_model = workload_->starts_unequal() && here().group != nullptr;
+  if (!resumed->has_value() && !needs_first_model) return JobState::kTraining;
   trainer_.reset();
-  carried_ = *std::move(resumed);
+  carried_ = std::move(*resumed).value_or(Untrained());
   return NextInterval(Occasion::kResume);
 }
 
@@ -221,6 +222,11 @@ JobRun::Next JobRun::Rendezvous() {
   }
   absl::StatusOr<Standing> all = membership_.Rendezvous(own, workload_->samples(), timeout);
   if (!all.ok()) return broken(all.status());
+  if (workload_->starts_unequal() && all->epoch == 0 &&
+      all->SamplesRead(workload_->samples()) == 0 &&
+      std::ranges::count(all->has_model, true) == 0) {
+    all->has_model.front() = true;  // the run begins with the initial weights of rank 0
+  }
   // The first member with a replica speaks for all; rank 0 may have none.
   const auto first =
       std::find(all->has_model.begin(), all->has_model.end(), true) - all->has_model.begin();
@@ -287,11 +293,14 @@ JobRun::Next JobRun::NextInterval(Occasion occasion) {
 JobRun::Next JobRun::AfterBrokenTalk(absl::Status status) {
   if (!IsMembershipChange(status)) return status;
   trainer_.reset();
-  if (!carried_.has_value()) {
-    carried_ = {.standing = {.has_model = {true}, .batches = {workload_->batch_size()}}};
-  }
+  if (!carried_.has_value()) carried_ = Untrained();
   cause_ = std::move(status);
   return JobState::kAwaitingView;
+}
+
+TrainingState JobRun::Untrained() const {
+  return {.standing = {.has_model = {!workload_->starts_unequal()},
+                       .batches = {workload_->batch_size()}}};
 }
 
 absl::Status JobRun::Enter(View view, Rank rank) {
@@ -315,6 +324,7 @@ absl::Status JobRun::MakeWorkload() {
            .device = *device_,
            .rank = assign_.joins() ? members : assign_.rank(),
            .size = assign_.joins() ? members + 1 : members,
+           .view = assign_.view().number(),
            .may_continue = [this] { return orders_.stop(); },
            .warn =
                [this](const std::string& text) {
@@ -340,7 +350,8 @@ absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Sta
                .reporter = here().reporter.get(),
                .witness = here().samples.get(),
                .contiguous_shards = orders_.contiguous_shards(),
-               .standing = std::move(standing)},
+               .standing = std::move(standing),
+               .number = here().view.number},
       .workload = workload_.get(),
       .carried = std::exchange(carried_, std::nullopt).value_or(TrainingState()),
       .save = [this](const TrainingState& state) { recovery_->SaveInPassing(state); },

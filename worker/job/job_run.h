@@ -62,6 +62,9 @@ class JobRun {
   // A talk with the others has ended with `status`: kAwaitingView if another view can help.
   Next AfterBrokenTalk(absl::Status status);
 
+  // Of a member that has not trained.
+  TrainingState Untrained() const;
+
   JobView& here() { return membership_.here(); }
   absl::Status Enter(View view, Rank rank);
   absl::Status MakeWorkload();

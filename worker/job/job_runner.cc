@@ -58,6 +58,7 @@ bool JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
     if (!orders_.failed_here()) {
       parts_.log->Info("job stopped",
                        {{"job", assign.job_id()}, {"reason", std::string(stopped.message())}});
+      if (parts_.interrupted) parts_.interrupted(stopped);
       return false;
     }
     status = std::move(stopped);
@@ -69,6 +70,7 @@ bool JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
   message.mutable_failed()->set_code(static_cast<int>(status.code()));
   message.mutable_failed()->set_message(ValidUtf8(status.message()));  // may name a file
   parts_.send(std::move(message));
+  if (parts_.interrupted) parts_.interrupted(status);
   return false;
 }
 

@@ -72,6 +72,7 @@ void ProgressMeter::AfterStep(uint64_t finished, double epoch, double loss, doub
   reported_at_ = now;
   reported_step_ = finished;
   reported_wall_ = wall;
+  if (logged_ != nullptr) progress_.logged = *logged_;
   reporter_.OnProgress(progress_);
 }
 

@@ -26,6 +26,9 @@ class ProgressMeter {
         batch_size_(batch_size),
         seed_(seed) {}
 
+  // Reports carry what `logged` holds at their time. It may be null, and must outlive the reports.
+  void Show(const NamedNumbers* logged) { logged_ = logged; }
+
   // The step `step` comes next, where it does not follow the last one: what lies between was done in no time.
   void GoOnFrom(uint64_t step, const PhaseTimer& phases);
 
@@ -48,6 +51,7 @@ class ProgressMeter {
   const int64_t batch_size_;
   const uint64_t seed_;
   TrainProgress progress_;
+  const NamedNumbers* logged_ = nullptr;
   bool any_ = false;  // something was reported
   absl::Time reported_at_;
   uint64_t reported_step_ = 0;

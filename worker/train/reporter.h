@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_WORKER_TRAIN_REPORTER_H_
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -14,6 +15,9 @@
 #include "worker/exchange/exchange.h"
 
 namespace gg {
+
+// What a script has logged, by name.
+using NamedNumbers = std::map<std::string, double>;
 
 // Who meets whom follows from it: in step `first_step` of the run the schedule was in round `round`, and in each step since in the next one.
 struct Pairing {
@@ -42,6 +46,7 @@ struct TrainProgress {
   double step_wait_seconds = 0;
   std::optional<Pairing> pairing = std::nullopt;  // none: the method has no schedule of partners
   Partners partners = {};                         // in the last step, where it has one
+  NamedNumbers logged = {};                       // the newest
 };
 
 struct EpochSummary {
@@ -61,6 +66,7 @@ struct EpochSummary {
   uint64_t ring_bytes = 0;       // sent on the sample ring
   double partner_distance = -1;  // last one measured; negative = none
   double test_loss_sum = -1;     // of this epoch, over test_samples; negative = not known
+  NamedNumbers logged = {};      // means over this epoch
 };
 
 class Reporter {
@@ -73,6 +79,8 @@ class Reporter {
   virtual void OnRingTrouble(uint64_t step, const absl::Status& why) = 0;
   // The job goes on without a record, which `detail` names with the reason.
   virtual void OnBadRecord(uint64_t step, const std::string& detail) = 0;
+  // Something about the data that may spoil the result.
+  virtual void OnDataWarning(const std::string& /*detail*/) {}
 };
 
 }  // namespace gg

@@ -24,6 +24,9 @@ namespace gg {
 inline constexpr absl::string_view kModelSuffix = ".safetensors";
 inline constexpr absl::string_view kOptimizerSuffix = ".optimizer.safetensors";
 
+// Recipe::model in the checkpoints of a script, whose files only a script can read.
+inline constexpr absl::string_view kScriptModel = "script";
+
 // The part of a job that gives a checkpoint's tensors their meaning.
 struct Recipe {
   std::string model;                            // built-in name, or the checksum of the file

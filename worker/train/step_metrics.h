@@ -7,6 +7,7 @@
 
 #include <array>
 #include <cstddef>
+#include <optional>
 #include <utility>
 
 #include "absl/time/time.h"
@@ -23,7 +24,7 @@ class StepMetrics {
     for (const Phase phase : kAllPhases) counted_[static_cast<size_t>(phase)] = phases.total(phase);
   }
 
-  void Count(size_t samples, double loss, absl::Duration took) {
+  void Count(size_t samples, std::optional<double> loss, absl::Duration took) {
     for (const Phase phase : kAllPhases) {
       const double seconds = Advance(counted_[static_cast<size_t>(phase)], phases_.total(phase));
       metrics_.Add(CounterId::kStepPhaseSeconds, seconds, PhaseName(phase));
@@ -31,7 +32,7 @@ class StepMetrics {
     metrics_.Add(CounterId::kRingWaitSeconds, Advance(counted_ring_wait_, phases_.ring_wait()));
     metrics_.Add(CounterId::kSteps, 1);
     metrics_.Add(CounterId::kSamples, static_cast<double>(samples));
-    metrics_.Set(GaugeId::kLoss, loss);
+    if (loss.has_value()) metrics_.Set(GaugeId::kLoss, *loss);
     metrics_.Observe(HistogramId::kStepDuration, absl::ToDoubleSeconds(took));
   }
 

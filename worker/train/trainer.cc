@@ -80,15 +80,17 @@ absl::Status Trainer::Build() {
     GG_ASSIGN_OR_RETURN(own_stream_, workload.device().MakeStream());
     update_stream_ = own_stream_.get();
   }
-  GG_ASSIGN_OR_RETURN(stepper_,
-                      workload.MakeStepper({.view = &view_,
-                                            .plan = plan_,
-                                            .turn = turn_,
-                                            .state = &state_,
-                                            .phases = &phases_,
-                                            .numbers = &numbers_,
-                                            .update_stream = update_stream_,
-                                            .may_continue = [this] { return MayEvaluate(); }}));
+  GG_ASSIGN_OR_RETURN(
+      stepper_, workload.MakeStepper({.view = &view_,
+                                      .plan = plan_,
+                                      .turn = turn_,
+                                      .state = &state_,
+                                      .phases = &phases_,
+                                      .numbers = &numbers_,
+                                      .update_stream = update_stream_,
+                                      .may_continue = [this] { return MayEvaluate(); },
+                                      .may_finish = [this] { return Requested().status(); }}));
+  meter_.Show(stepper_->logged());
   if (resumed() && view_.size > 1) {
     entry_ = std::make_unique<ViewEntry>(AmongAll(), *view_.standing, workload.extra_state());
   }
@@ -192,15 +194,18 @@ Trainer::Exit Trainer::Train() {
     const uint64_t whole = (epoch + 1) * plan_.steps_per_epoch;
     const uint64_t begin = whole - share.steps, end = std::min(whole, plan_.total_steps);
     Exit trained = std::nullopt;
-    if (begin < end) {
+    if (begin < end && !stepper_->EndsEarly()) {
       if (std::exchange(state_.epoch, epoch) != epoch) state_.epoch_loss = state_.epoch_steps = 0;
       trained = TrainEpoch(begin, end, share.ends_with_barrier);
     }
     if (view_.witness != nullptr) view_.witness->OnEnded();
     GG_RETURN_IF_EXIT(trained);
     // Otherwise it was reported before the members changed.
-    if (state_.epoch == epoch && state_.epoch_steps > 0) GG_RETURN_IF_ERROR(ReportEpoch(end));
+    if (state_.epoch == epoch && state_.epoch_steps > 0) {
+      GG_RETURN_IF_ERROR(ReportEpoch(stepper_->EndsEarly() ? Reached() : end));
+    }
     stepper_->CloseEpoch(epoch);
+    if (stepper_->EndsEarly()) break;
     if (begin < end) {
       GG_RETURN_IF_EXIT(Checkpoint(end));
     }
@@ -245,7 +250,7 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, bool ends_with_b
     if (!done.ok()) return Annotate(NoteDivergence(done.status()), absl::StrCat("step ", step));
     state_.standing.broken_off = false;
     numbers_.Done();
-    state_.samples += static_cast<uint64_t>(batch_);
+    state_.samples += done->samples.value_or(static_cast<uint64_t>(batch_));
     state_.exchange += done->exchange;
     state_.epoch_loss += done->loss;
     ++state_.epoch_steps;
@@ -253,6 +258,7 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, bool ends_with_b
     view_.metrics->Set(GaugeId::kEpoch, EpochsAt(step + 1));
     meter_.AfterStep(step + 1, EpochsAt(step + 1), done->loss, done->learning_rate, state_.exchange,
                      done->exchange.partner_distance, phases_);
+    if (stepper_->EndsEarly()) return Requested();
     const uint64_t left = StepsToMeeting(checkpoints, plan_, step + 1, end);
     const bool awaited = ends_with_barrier || end == plan_.total_steps ||
                          CheckpointDue(checkpoints, plan_, step + 1 + left);
@@ -352,14 +358,15 @@ Trainer::Exit Trainer::Complete() {
   }
   GG_RETURN_IF_ERROR(stepper_->Finish(averages, result_));
   stepper_->UpdateState();
-  result_.steps = plan_.total_steps;
-  result_.epochs = EpochsAt(plan_.total_steps);
+  result_.steps = stepper_->EndsEarly() ? Reached() : plan_.total_steps;
+  result_.epochs = EpochsAt(result_.steps);
   result_.samples = state_.samples;
   result_.regression = plan_.regression;
   FillSums(phases_, state_.exchange, state_.ring, result_);
   Workload& workload = *c_.workload;
   GG_RETURN_IF_ERROR(
       FillModel(workload.device(), workload.stream(), workload.arena(), *view_.metrics, result_));
+  GG_RETURN_IF_ERROR(stepper_->Release(result_));
   return std::nullopt;
 }
 
@@ -415,7 +422,7 @@ absl::Status Trainer::UpdateState(bool whole) {
     state_.standing.updates =
         whole ? (resumed() ? view_.standing->updates : 0) + numbers_.done() : 0;
   }
-  if (numbers_.done() > 0) state_.step = numbers_.PositionOf(numbers_.done());
+  state_.step = Reached();
   state_.phases = phases_.totals();
   state_.late_by_habit = exchange_->stragglers().persistent_straggler();
   stepper_->UpdateState();

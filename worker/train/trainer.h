@@ -84,6 +84,11 @@ class Trainer {
     return static_cast<double>(step) / static_cast<double>(plan_.steps_per_epoch);
   }
 
+  // The position after the last step.
+  uint64_t Reached() const {
+    return numbers_.done() > 0 ? numbers_.PositionOf(numbers_.done()) : state_.step;
+  }
+
   // What other threads have asked for.
   Exit Requested() const;
   absl::Status MayEvaluate() const;

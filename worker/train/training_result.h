@@ -44,6 +44,7 @@ struct TrainingResult {
   uint64_t parameter_count = 0;
   uint64_t trades_late = 0;
   std::map<std::string, double> phase_seconds;  // add up to train_seconds
+  std::map<std::string, double> logged = {};    // the last of each number that a script has logged
 };
 
 // Fills in times and traffic: sums over all views of the run.

@@ -6,7 +6,7 @@
 // The trainer calls a stepper in this order, and may leave the view between any two calls:
 //
 //   Serve; for each epoch { BeginEpoch; { Step; [Skip] }...; EndEpoch; [Evaluate]; CloseEpoch };
-//   EndTraining; Finish
+//   EndTraining; Finish; Release
 //
 // An epoch with no steps left gets only BeginEpoch and CloseEpoch. Steps are positions
 // (step_numbers.h); epochs count from 0.
@@ -60,6 +60,7 @@ struct ViewContext {
   bool contiguous_shards = false;    // the first shards are ranges in the order of the files
   // What the rendezvous of this view has found. Empty: the run begins.
   std::optional<Standing> standing = std::nullopt;
+  uint64_t number = 0;  // of the view
 };
 
 // What the trainer lends to its stepper.
@@ -74,6 +75,8 @@ struct StepperContext {
   Stream* update_stream = nullptr;  // of exchange and optimizer
   // Long waits and evaluations ask it, and end with its error.
   std::function<absl::Status()> may_continue;
+  // The same for work without which the replica cannot be saved: no error if the job is suspended.
+  std::function<absl::Status()> may_finish = nullptr;
 };
 
 struct EpochShare {
@@ -85,6 +88,7 @@ struct StepOutcome {
   double loss = 0;  // mean over the batch
   double learning_rate = 0;
   ExchangeStats exchange = {};
+  std::optional<uint64_t> samples = std::nullopt;  // none: a whole batch
 };
 
 class Stepper {
@@ -107,10 +111,18 @@ class Stepper {
   // Sets standing.epoch to the oldest epoch of which a sample may be unread.
   virtual void CloseEpoch(uint64_t epoch) = 0;
 
+  // The workload wants no more steps: the trainer reports the epoch so far, and ends the training.
+  virtual bool EndsEarly() const { return false; }
+
   // After the last step, before the final average.
   virtual absl::Status EndTraining() { return absl::OkStatus(); }
   // Fills in the scores of the final weights, which are the members' mean if `averaged`.
   virtual absl::Status Finish(bool averaged, TrainingResult& result) = 0;
+  // The trainer is done with the arena.
+  virtual absl::Status Release(TrainingResult& /*result*/) { return absl::OkStatus(); }
+
+  // For the progress reports; lives as long as the stepper. May be null.
+  virtual const NamedNumbers* logged() const { return nullptr; }
 
   // Brings StepperContext::state up to date before it is reported or stored.
   virtual void UpdateState() {}
@@ -135,6 +147,8 @@ class Workload {
   virtual int64_t samples() const = 0;  // of an epoch
   virtual int64_t batch_size() const = 0;
   virtual WorkloadFingerprints fingerprints() const = 0;
+  // The members' initial weights may differ, so a run begins with those of rank 0.
+  virtual bool starts_unequal() const { return false; }
 
   // `batches` by rank. kInvalidArgument: it cannot run on these workers; says what to change.
   virtual absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const = 0;

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/script/meetings.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "core/first_names.h"
+#include "core/status.h"
+#include "worker/elastic/dissemination.h"
+#include "worker/exchange/finite.h"
+#include "worker/transport/member_name.h"
+
+namespace gg {
+namespace {
+
+constexpr uint64_t kPlacesPerStep = 8, kMeetingsPerPlace = 1 << 12;
+// The collective numbers of one meeting.
+constexpr uint64_t kArrivalPass = 0, kConfirmationPass = 1, kMeanPass = 2, kStopPass = 3;
+constexpr uint64_t kPassesPerMeeting = 4;
+constexpr absl::Duration kMeetingPoll = absl::Milliseconds(50);
+constexpr size_t kMaxMembersNamed = 4;
+
+// A group with all its messages on Channel::kTrade. It lives until its last operation has ended.
+class TradeChannel final : public PeerGroup, public std::enable_shared_from_this<TradeChannel> {
+ public:
+  explicit TradeChannel(PeerGroup& group) : group_(group) {}
+  const View& view() const override { return group_.view(); }
+  Rank self() const override { return group_.self(); }
+  void Send(Rank to, Tag tag, ConstBytes from, Done done) override {
+    group_.Send(to, Moved(tag), from, Holding(std::move(done)));
+  }
+  void Recv(Rank from, Tag tag, Bytes into, Done done) override {
+    group_.Recv(from, Moved(tag), into, Holding(std::move(done)));
+  }
+  void Connect(Rank peer) override { group_.Connect(peer); }
+  void CancelRecv(Rank from, Tag tag) override { group_.CancelRecv(from, Moved(tag)); }
+  void Expire(Channel /*channel*/, uint64_t step) override { group_.Expire(Channel::kTrade, step); }
+  PeerStats stats() const override { return group_.stats(); }
+  std::string DescribePeer(Rank peer) const override { return group_.DescribePeer(peer); }
+
+ private:
+  static Tag Moved(Tag tag) { return {Channel::kTrade, tag.step, tag.block}; }
+  Done Holding(Done done) {
+    return [self = shared_from_this(), held = std::make_unique<Done>(std::move(done))](
+               absl::Status status) { (*held)(std::move(status)); };
+  }
+
+  PeerGroup& group_;
+};
+
+std::string MembersWhere(const View& view, const std::vector<uint64_t>& meetings,
+                         absl::FunctionRef<bool(uint64_t)> matches) {
+  std::vector<std::string> names;
+  for (Rank rank = 0; rank < view.size(); ++rank) {
+    if (matches(meetings[static_cast<size_t>(rank)])) names.push_back(MemberName(view, rank));
+  }
+  return names.empty() ? "" : FirstNames(names, kMaxMembersNamed);
+}
+
+}  // namespace
+
+ScriptMeetings::ScriptMeetings(PeerGroup& group, ProgressGossip& gossip, Clock& clock,
+                               std::function<absl::Status()> may_continue)
+    : group_(std::make_shared<TradeChannel>(group)),
+      gossip_(gossip),
+      clock_(clock),
+      may_continue_(std::move(may_continue)) {}
+
+void ScriptMeetings::Reach(uint64_t step, Place place) {
+  MoveTo((step * kPlacesPerStep + static_cast<uint64_t>(place)) * kMeetingsPerPlace);
+}
+
+void ScriptMeetings::MoveTo(uint64_t meeting) {
+  meeting_ = std::max(meeting_, meeting);
+  gossip_.Raise(ProgressGossip::kMeeting, meeting_);
+}
+
+absl::Status ScriptMeetings::CheckAllCanCome() {
+  GG_RETURN_IF_ERROR(mean_.aborted());
+  GG_RETURN_IF_ERROR(may_continue_());
+  const std::string past = MembersWhere(group_->view(), gossip_.Values(ProgressGossip::kMeeting),
+                                        [this](uint64_t meeting) { return meeting > meeting_; });
+  if (past.empty()) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(past, " continued without that call"));
+}
+
+absl::Status ScriptMeetings::Barrier(uint64_t pass, absl::Time deadline) {
+  absl::Status hopeless = CheckAllCanCome();
+  GG_RETURN_IF_ERROR(hopeless);
+  Dissemination among_all(*group_, clock_, "waiting for the other scripts", [&] {
+    hopeless = CheckAllCanCome();
+    return hopeless.ok() ? clock_.Now() + kMeetingPoll : absl::InfinitePast();
+  });
+  absl::Status met = among_all.GoRound(
+      meeting_ * kPassesPerMeeting + pass, deadline, [] { return Dissemination::Message(); },
+      [](const Dissemination::Message&) { return absl::OkStatus(); });
+  if (!absl::IsDeadlineExceeded(met)) return met;
+  GG_RETURN_IF_ERROR(hopeless);
+  const std::string behind = MembersWhere(group_->view(), gossip_.Values(ProgressGossip::kMeeting),
+                                          [this](uint64_t meeting) { return meeting < meeting_; });
+  if (behind.empty()) return met;
+  return absl::DeadlineExceededError(absl::StrCat(behind, " did not get there in time"));
+}
+
+absl::Status ScriptMeetings::Mean(Device& device, ParamArena& arena, absl::Duration timeout) {
+  // No model is sent before all are here. Twice: who comes after the others have given up finds
+  // all their messages of the first time.
+  const absl::Time deadline = clock_.Now() + timeout;
+  GG_RETURN_IF_ERROR(Barrier(kArrivalPass, deadline));
+  GG_RETURN_IF_ERROR(Barrier(kConfirmationPass, deadline));
+  const Flat weights = arena.weights(), buffers = arena.buffers();
+  GG_ASSIGN_OR_RETURN(const Flat values,
+                      mean_.Prepare(device, *group_, weights.size() + buffers.size()));
+  std::ranges::copy(buffers, std::ranges::copy(weights, values.begin()).out);
+  GG_RETURN_IF_ERROR(
+      mean_.Run(clock_, meeting_ * kPassesPerMeeting + kMeanPass, clock_.Now() + timeout).status);
+  if (!AllFinite(values)) return absl::AbortedError("a member's weights are not finite");
+  std::ranges::copy(values.first(weights.size()), weights.begin());
+  std::ranges::copy(values.subspan(weights.size()), buffers.begin());
+  return absl::OkStatus();
+}
+
+absl::Status ScriptMeetings::Average(Device& device, ParamArena& arena, absl::Duration timeout) {
+  absl::Status status = Mean(device, arena, timeout);
+  mean_.Release();
+  MoveTo(meeting_ + 1);
+  group_->Expire(Channel::kTrade, meeting_ * kPassesPerMeeting);
+  return status;
+}
+
+absl::Status ScriptMeetings::AgreeToStop(absl::Duration timeout) {
+  return Barrier(kStopPass, clock_.Now() + timeout);
+}
+
+}  // namespace gg

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the scripts of a view do together: an exact mean on request, and stopping early. A meeting is
+// numbered by the place in the run at which the script asks for it, so it is the same on all members
+// without a message. A member that waits learns from the gossip when another has passed that place.
+//
+// Its collectives run on Channel::kTrade, so they neither expire the exchange's nor are expired.
+// Thread-safety: for the job thread, except Abort.
+#ifndef GOSSIPGRAD_WORKER_SCRIPT_MEETINGS_H_
+#define GOSSIPGRAD_WORKER_SCRIPT_MEETINGS_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "absl/status/status.h"
+#include "core/clock.h"
+#include "worker/arena/param_arena.h"
+#include "worker/collective/blocking_mean.h"
+#include "worker/script/progress_gossip.h"
+
+namespace gg {
+
+class ScriptMeetings {
+ public:
+  // Places within a step, in their order. The first two follow the epoch that ends before the step.
+  enum class Place { kEvaluation, kEvaluated, kBeforeUpdate, kAfterUpdate, kStepped };
+
+  // Borrowed parts must outlive this. Waits end with the error of `may_continue`.
+  ScriptMeetings(PeerGroup& group, ProgressGossip& gossip, Clock& clock,
+                 std::function<absl::Status()> may_continue);
+
+  void Reach(uint64_t step, Place place);
+
+  // Errors name who is missing. kFailedPrecondition: a member has passed this place without asking
+  // for the same. kDeadlineExceeded, kUnavailable: it has not come. Or the status of Abort.
+
+  // Replaces weights and buffers by the members' mean. After an error they are unchanged.
+  absl::Status Average(Device& device, ParamArena& arena, absl::Duration timeout);
+  // Waits until all members have stopped here.
+  absl::Status AgreeToStop(absl::Duration timeout);
+
+  void Abort(const absl::Status& why) { mean_.Abort(why); }
+
+ private:
+  void MoveTo(uint64_t meeting);
+  absl::Status Barrier(uint64_t pass, absl::Time deadline);
+  absl::Status CheckAllCanCome();
+  absl::Status Mean(Device& device, ParamArena& arena, absl::Duration timeout);
+
+  const std::shared_ptr<PeerGroup> group_;
+  ProgressGossip& gossip_;
+  Clock& clock_;
+  const std::function<absl::Status()> may_continue_;
+  uint64_t meeting_ = 0;  // the next one that this member can come to
+  BlockingMean mean_;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_SCRIPT_MEETINGS_H_

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A script's steps in one view. Whenever a call returns, the script is parked in `next` or `finish`,
+// unless it has failed or the job was stopped. Thread-safety: as Stepper.
+#ifndef GOSSIPGRAD_WORKER_SCRIPT_SCRIPT_STEPPER_H_
+#define GOSSIPGRAD_WORKER_SCRIPT_SCRIPT_STEPPER_H_
+
+#include <memory>
+#include <string>
+
+#include "worker/script/declaration.h"
+#include "worker/script/session.h"
+#include "worker/train/workload.h"
+
+namespace gg {
+
+// Borrowed parts must outlive the stepper.
+struct ScriptParts {
+  ScriptSession* session = nullptr;  // parked
+  const ScriptDeclaration* declared = nullptr;
+  Device* device = nullptr;  // computes in host memory
+  ParamArena* arena = nullptr;
+  std::string* output = nullptr;  // gets the final state_dict; null: nobody wants it
+};
+
+// Whether the script must hand over its gradients in every step.
+bool ExchangesGradients(const ExchangeSpec& spec);
+
+std::unique_ptr<Stepper> MakeScriptStepper(const ScriptParts& parts, const StepperContext& context);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_SCRIPT_SCRIPT_STEPPER_H_

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A user's program as a Workload (docs/design.md#script-jobs).
+// Errors: as in session.h. Thread-safety: as Workload.
+#ifndef GOSSIPGRAD_WORKER_SCRIPT_SCRIPT_WORKLOAD_H_
+#define GOSSIPGRAD_WORKER_SCRIPT_SCRIPT_WORKLOAD_H_
+
+#include <functional>
+#include <memory>
+
+#include "absl/status/statusor.h"
+#include "worker/script/process.h"
+#include "worker/train/workload.h"
+
+namespace gg {
+
+// Borrowed parts must outlive the workload.
+struct ScriptOptions {
+  JobSpec spec;
+  Device* device = nullptr;  // computes in host memory
+  MetricSink* metrics = nullptr;
+  Rank rank = 0;  // in the first view
+  int size = 1;
+  uint64_t view = 0;
+  std::function<absl::Status()> may_continue;  // an error when the job is stopped
+};
+
+// Returns when the script has declared its model and asks for its first step.
+absl::StatusOr<std::unique_ptr<Workload>> MakeScriptWorkload(
+    ScriptOptions options, std::unique_ptr<ScriptProcess> process);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_SCRIPT_SCRIPT_WORKLOAD_H_
