@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Train a PyTorch script on a GossipGraD cluster. The manual is docs/pytorch.md.
+
+job = gossipgrad.join(model, optimizer)
+loader = job.loader(dataset, batch_size=32, epochs=3)
+for epoch in job.epochs():
+    for batch in loader:
+        ...
+job.finish()
+"""
+
+from __future__ import annotations
+
+import importlib
+from typing import TYPE_CHECKING, Any
+
+try:
+    importlib.import_module("torch")
+except ModuleNotFoundError as missing:
+    if missing.name != "torch":
+        raise
+    raise ModuleNotFoundError(
+        "gossipgrad needs PyTorch 2.4 or newer: run `pip install torch`, or see https://pytorch.org/get-started",
+        name="torch",
+    ) from None
+
+from ._errors import Error
+from ._job import Job
+from ._join import join
+from ._loader import Loader
+
+if TYPE_CHECKING:
+    from . import optim
+    from ._onnx import export_onnx
+
+__all__ = ["Error", "Job", "Loader", "export_onnx", "join", "optim"]
+
+
+def __getattr__(name: str) -> Any:
+    if name == "export_onnx":
+        return importlib.import_module("._onnx", __name__).export_onnx
+    if name == "optim":
+        return importlib.import_module(".optim", __name__)
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

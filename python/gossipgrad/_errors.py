@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The package's exception, and its warnings."""
+
+from __future__ import annotations
+
+import warnings
+
+
+class Error(RuntimeError):
+    """The script does something that a job cannot serve. The message says what to change."""
+
+    __module__ = "gossipgrad"
+
+
+def warn(message: str) -> None:
+    warnings.warn(f"gossipgrad: {message}", stacklevel=2)
+
+
+def require_count(name: str, value: object) -> None:
+    if isinstance(value, bool) or not isinstance(value, int) or value < 1:
+        raise Error(f"{name} must be an int of at least 1, not {value!r}")

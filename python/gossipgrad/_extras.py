@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The state that a joining or resumed worker needs besides the weights, as one safetensors file."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from typing import Any, Protocol
+
+import torch
+
+from . import _safetensors
+from ._errors import Error
+from ._model import Model
+from ._replica import require_shapes
+
+_KEY = "gossipgrad.extra.1"  # in the file's metadata; the number is the format's version
+
+
+class Stateful(Protocol):
+    def state_dict(self) -> Any: ...
+
+    def load_state_dict(self, state: Any, /) -> Any: ...
+
+
+class Extras:
+    def __init__(self, model: Model, tracked: Sequence[Stateful]) -> None:
+        self._model = model
+        self._objects: list[Stateful] = [*tracked, *model.optimizers]
+
+    def verify(self) -> None:
+        """Fails if something cannot be stored. Copies no tensor."""
+        self._model.verify()
+        self._pack({})
+
+    def dump(self, loop: dict[str, Any]) -> bytearray:
+        """`loop` is the package's own state, as JSON."""
+        tensors: dict[str, torch.Tensor] = {}
+        state = {**self._pack(tensors), "loop": loop}
+        return _safetensors.dump(tensors, {_KEY: json.dumps(state)})
+
+    def load(self, file: bytearray, check: bool) -> dict[str, Any]:
+        """Returns `loop`. Changes nothing if `check` is set, or if names, shapes or classes differ."""
+        tensors, metadata = _safetensors.load(file)
+        if _KEY not in metadata:
+            raise Error("the file holds no optimizer state that this release can read")
+        saved = json.loads(metadata[_KEY])
+        device = torch.device("cpu") if check else next(iter(self._model.weights.values())).device
+        buffers, modules, *states = (
+            _safetensors.unpack(part, tensors, device)
+            for part in (saved["buffers"], saved["modules"], *saved["states"])
+        )
+        self._compare(saved, states)
+        own_buffers, own_modules = self._model.other_buffers(), self._model.with_extra_state()
+        require_shapes("the model's buffers", buffers, own_buffers)
+        if modules.keys() != own_modules.keys():
+            raise Error(f"the modules with extra state are {list(own_modules)} here, but {list(modules)} were saved")
+        if not check:
+            with torch.no_grad():
+                for name, buffer in own_buffers.items():
+                    buffer.copy_(buffers[name])
+            for name, module in own_modules.items():
+                module.set_extra_state(modules[name])
+            for index, item in enumerate(self._objects):
+                item.load_state_dict(states[index])
+            self._restore_strides()
+        return dict(saved["loop"])
+
+    def _pack(self, tensors: dict[str, torch.Tensor]) -> dict[str, Any]:
+        modules = {name: module.get_extra_state() for name, module in self._model.with_extra_state().items()}
+        return {
+            "classes": self._classes(),
+            "groups": self._groups(),
+            "states": [_safetensors.pack(o.state_dict(), type(o).__name__, tensors) for o in self._objects],
+            "buffers": _safetensors.pack(self._model.other_buffers(), "buffers", tensors),
+            "modules": _safetensors.pack(modules, "get_extra_state()", tensors),
+        }
+
+    def _classes(self) -> list[str]:
+        return [type(item).__name__ for item in self._objects]
+
+    def _groups(self) -> list[str]:
+        """Optimizers match state to parameters by position, so the positions must mean the same."""
+        return [
+            f"{self._model.names[id(parameter)]} {list(parameter.shape)} in group {index}"
+            for optimizer in self._model.optimizers
+            for index, group in enumerate(optimizer.param_groups)
+            for parameter in group["params"]
+        ]
+
+    def _compare(self, saved: dict[str, Any], states: list[Any]) -> None:
+        if saved["classes"] != self._classes():
+            raise Error(f"this script tracks {self._classes()}, but the state of {saved['classes']} was saved")
+        theirs = [*saved["groups"], "nothing more"]
+        for index, own in enumerate([*self._groups(), "nothing more"]):
+            if own != theirs[index]:
+                raise Error(f"the optimizer has {own} where the saved one has {theirs[index]}")
+        for index, item in enumerate(self._objects):
+            if isinstance(item, torch.nn.Module):
+                require_shapes(type(item).__name__, _tensors(states[index]), _tensors(item.state_dict()))
+
+    def _restore_strides(self) -> None:
+        """Files are row-major, but fused optimizers assume that state is laid out like its parameter."""
+        for optimizer in self._model.optimizers:
+            for parameter, state in optimizer.state.items():
+                if isinstance(parameter, torch.Tensor) and not parameter.is_contiguous():
+                    for key, value in _tensors(state).items():
+                        if value.shape == parameter.shape and not value.is_sparse:
+                            state[key] = torch.empty_like(parameter, dtype=value.dtype).copy_(value)
+
+
+def _tensors(state: dict[str, Any]) -> dict[str, torch.Tensor]:
+    return {key: value for key, value in state.items() if isinstance(value, torch.Tensor)}

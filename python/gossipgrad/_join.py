@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Connects the process to its worker, and tells the worker how the script ends."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import os
+import socket
+import sys
+import traceback
+from collections.abc import Sequence
+from types import TracebackType
+
+import torch
+
+from ._alone import Alone
+from ._errors import Error
+from ._job import Job
+from ._link import SocketLink
+from ._session import Session
+
+_MAX_MESSAGE = 1000  # characters
+_joined = False  # a process has one worker; a second join() would otherwise train alone, unnoticed
+
+
+def join(model: torch.nn.Module, optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer]) -> Job:
+    """Joins the job that this script was started for. Started alone, the script trains alone.
+
+    The model is not wrapped. Its parameters must be final when the training loop begins.
+    """
+    global _joined
+    if _joined:
+        raise Error(
+            "gossipgrad.join() was called twice: pass all modules in one torch.nn.ModuleDict, and a list of optimizers"
+        )
+    connection = _connect()
+    if connection is None:
+        return Job(Session(Alone(), model, _optimizers(model, optimizer)))
+    _joined = True
+    link = SocketLink(connection)
+    # A DataLoader's processes must not keep the socket open when the script is gone.
+    os.register_at_fork(after_in_child=lambda: link.close("a forked process cannot use its parent's job"))
+    ending = _Ending(link)
+    ending.session = Session(link, model, _optimizers(model, optimizer))
+    return Job(ending.session)
+
+
+def _connect() -> socket.socket | None:
+    descriptor = os.environ.pop("GOSSIPGRAD_FD", None)
+    if descriptor is None:
+        from ._launch import attach
+
+        return attach()
+    try:
+        return socket.socket(fileno=int(descriptor))
+    except (OSError, ValueError) as error:
+        raise Error(
+            f"GOSSIPGRAD_FD={descriptor} is not the worker's socket ({error}). "
+            "A program between gg-worker and Python must pass that descriptor on"
+        ) from None
+
+
+def _optimizers(model: object, optimizer: object) -> list[torch.optim.Optimizer]:
+    if not isinstance(model, torch.nn.Module):
+        raise Error(f"gossipgrad.join() takes one torch.nn.Module, such as a ModuleDict, not a {type(model).__name__}")
+    optimizers = list(optimizer) if isinstance(optimizer, (list, tuple)) else [optimizer]
+    known = [item for item in optimizers if isinstance(item, torch.optim.Optimizer)]
+    if not known or len(known) != len(optimizers):
+        raise Error(f"gossipgrad.join() takes a torch.optim.Optimizer or a list of them, not {optimizer!r}")
+    return known
+
+
+class _Ending:
+    """Installs the hooks that report an exception or an early exit."""
+
+    def __init__(self, link: SocketLink) -> None:
+        self.session: Session | None = None
+        self._link = link
+        self._reported = False
+        self._previous, sys.excepthook = sys.excepthook, self._on_exception
+        atexit.register(self._on_exit)
+
+    def _on_exception(self, kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
+        # The cause of a DataLoader's exception is in its last line.
+        lines = str(error).strip().splitlines()
+        message = ": ".join([kind.__name__, *lines[:1], *lines[1:][-1:]])[:_MAX_MESSAGE] + _where(trace)
+        try:
+            self._previous(kind, error, trace)
+        finally:
+            self._report(message)
+
+    def _on_exit(self) -> None:
+        session = self.session
+        if self._reported or self._link.ended or session is None or session.done:
+            return
+        if session.step + 1 == session.total_steps:  # it left the loop in the last step
+            with contextlib.suppress(SystemExit):
+                session.finish()
+            return
+        when = f"in step {session.step} of {session.total_steps}" if session.total_steps else "before its first step"
+        message = f"the script exited {when}; to stop early, leave the loop and call job.finish()"
+        print(f"gossipgrad: {message}", file=sys.stderr)
+        self._report(message)
+
+    def _report(self, message: str) -> None:
+        self._reported = True
+        with contextlib.suppress(SystemExit):
+            self._link.send({"op": "error", "message": message.encode(errors="replace").decode()})
+
+
+def _where(trace: TracebackType | None) -> str:
+    """Names the innermost line that is not torch's or ours."""
+    frames = traceback.extract_tb(trace)
+    libraries = tuple(os.path.dirname(file) + os.sep for file in (torch.__file__, __file__, contextlib.__file__))
+    own = [frame for frame in frames if not frame.filename.startswith(libraries)] or frames
+    return f" ({os.path.basename(own[-1].filename)}:{own[-1].lineno})" if own else ""

@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The model's weights and running statistics in the memory that the script shares with its worker.
+
+A float32 tensor on the CPU lives there. Any other is mirrored: publish() copies it in, and adopt() copies it back.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import mmap
+from collections.abc import Iterator, Mapping, Sequence
+
+import torch
+
+from . import _safetensors, _staging
+from ._errors import Error
+from ._model import Model
+
+
+def views(memory: mmap.mmap, tensors: Mapping[str, torch.Tensor], offsets: Sequence[int]) -> dict[str, torch.Tensor]:
+    """Returns float32 tensors with the strides of `tensors`, at the given byte offsets."""
+    result = {}
+    for index, (name, tensor) in enumerate(tensors.items()):
+        # A storage of its own, or torch.save() of one tensor would write the whole memory.
+        flat = torch.frombuffer(memory, dtype=torch.float32, count=tensor.numel(), offset=offsets[index])
+        result[name] = flat.as_strided(tensor.shape, torch.empty_like(tensor, device="meta").stride())
+    return result
+
+
+def require_shapes(what: str, saved: Mapping[str, torch.Tensor], own: Mapping[str, torch.Tensor]) -> None:
+    for name in {**own, **saved}:
+        if name not in saved or name not in own:
+            raise Error(f"{what}: only {'this script' if name in own else 'the saved state'} has {name}")
+        if saved[name].shape != own[name].shape:
+            raise Error(f"{what}: {name} is {list(own[name].shape)} here, but {list(saved[name].shape)} was saved")
+
+
+class Replica:
+    def __init__(self, model: Model) -> None:
+        self.model = model
+        self.staging = _staging.Staging()
+        self._tensors: dict[str, torch.Tensor] = {**model.weights, **model.statistics}
+        self._shared: dict[str, torch.Tensor] = {}  # empty in a script that runs alone
+        self._mirrored: dict[str, torch.Tensor] = {}
+        self._places: dict[str, object] = {}
+
+    def require_float32_range(self) -> None:
+        for name, tensor in self._tensors.items():
+            if tensor.dtype not in (torch.float32, torch.bfloat16, torch.float16) or tensor.layout != torch.strided:
+                raise Error(
+                    f"{name} is {tensor.dtype}, {tensor.layout}, but workers exchange dense float32 tensors. "
+                    "Train it in float32, bfloat16 or float16"
+                )
+
+    def share(self, memory: mmap.mmap, weights: Sequence[int], statistics: Sequence[int]) -> None:
+        self._shared = views(memory, self._tensors, [*weights, *statistics])
+        for name, tensor in self._tensors.items():
+            self._shared[name].copy_(tensor.detach())
+            if _staging.device_type(tensor) == "cpu" and tensor.dtype == torch.float32:
+                tensor.data = self._shared[name]
+            else:
+                self._mirrored[name] = tensor
+            self._places[name] = self._place(name)
+
+    def _place(self, name: str) -> object:
+        tensor = self._tensors[name]
+        return (tensor.device, tensor.dtype, tensor.shape) if name in self._mirrored else tensor.data_ptr()
+
+    def publish(self) -> None:
+        """Call before the worker reads the memory."""
+        self.model.verify()
+        for name, place in self._places.items():
+            if self._place(name) != place:
+                raise Error(
+                    f"{name} left the memory that it shares with the worker, by .to(), .half() or `.data = ...`. "
+                    "Do that before the training loop, or write in place with .copy_()"
+                )
+        with torch.no_grad():
+            for name, value in self.staging.download(self._mirrored).items():
+                shared = self._shared[name]
+                if value.dtype == torch.float32:
+                    shared.copy_(value)
+                else:
+                    # Keep what adopt() rounded away, or mixing by less than one 16-bit step would be lost.
+                    shared.sub_(shared.to(value.dtype)).nan_to_num_(0.0, 0.0, 0.0).add_(value)
+
+    def adopt(self) -> None:
+        """Call after the worker may have written the memory."""
+        if not self._shared:
+            return
+        with torch.no_grad():
+            self.staging.upload(self._mirrored, self._shared)
+        # Neither autograd nor autocast's cache sees a write by another process.
+        for tensor in self._tensors.values():
+            torch.autograd.graph.increment_version(tensor)
+        torch.clear_autocast_cache()
+
+    @contextlib.contextmanager
+    def restored(self) -> Iterator[None]:
+        """Undoes on exit whatever was done to the tensors."""
+        self.publish()
+        saved = [(tensor.detach(), tensor.detach().clone()) for tensor in (self._shared or self._tensors).values()]
+        try:
+            yield
+        finally:
+            for tensor, value in saved:
+                tensor.copy_(value)
+            self.adopt()
+
+    def dump(self) -> bytearray:
+        return _safetensors.dump(self._shared or self._tensors)
+
+    def load(self, file: bytearray, check: bool) -> None:
+        saved, _ = _safetensors.load(file)
+        require_shapes("the model", saved, self._tensors)
+        if not check:
+            for name, tensor in (self._shared or self._tensors).items():
+                tensor.detach().copy_(saved[name])

@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Safetensors files (github.com/huggingface/safetensors), and nested state as tagged JSON beside their tensors.
+
+Nothing is unpickled, so a file cannot run code. Bad input raises Error.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+from collections import Counter, OrderedDict
+from typing import Any
+
+import torch
+
+from ._errors import Error
+
+_NAMES = {
+    "float64": "F64", "float32": "F32", "float16": "F16", "bfloat16": "BF16", "complex64": "C64", "bool": "BOOL",
+    "int64": "I64", "int32": "I32", "int16": "I16", "int8": "I8",
+    "uint64": "U64", "uint32": "U32", "uint16": "U16", "uint8": "U8",
+    "float8_e4m3fn": "F8_E4M3", "float8_e5m2": "F8_E5M2", "float8_e8m0fnu": "F8_E8M0",
+    "float8_e4m3fnuz": "F8_E4M3FNUZ", "float8_e5m2fnuz": "F8_E5M2FNUZ",
+}  # fmt: skip
+DTYPES = {getattr(torch, name): code for name, code in _NAMES.items() if hasattr(torch, name)}
+_BY_CODE = {code: dtype for dtype, code in DTYPES.items()}
+# Subclasses come before their bases.
+_MAPPINGS: dict[str, Any] = {"counter": Counter, "ordered": OrderedDict, "dict": dict}
+_SEQUENCES: dict[str, Any] = {"size": torch.Size, "tuple": tuple, "list": list, "set": set, "frozenset": frozenset}
+
+
+def dump(tensors: dict[str, torch.Tensor], metadata: dict[str, str] | None = None) -> bytearray:
+    header: dict[str, Any] = {"__metadata__": {"format": "pt", **(metadata or {})}}
+    end = 0
+    # The format allows no padding, so the widest types go first and all are aligned.
+    for name, tensor in sorted(tensors.items(), key=lambda item: -item[1].element_size()):
+        if tensor.dtype not in DTYPES:
+            raise Error(f"{name} is {tensor.dtype}, which a safetensors file cannot hold")
+        start, end = end, end + tensor.numel() * tensor.element_size()
+        header[name] = {"dtype": DTYPES[tensor.dtype], "shape": list(tensor.shape), "data_offsets": [start, end]}
+    text = json.dumps(header, separators=(",", ":")).encode()
+    text += b" " * (-len(text) % 8)
+    base = 8 + len(text)
+    file = bytearray(base + end)
+    file[:base] = len(text).to_bytes(8, "little") + text
+    for name, tensor in tensors.items():
+        if tensor.numel():
+            offset = base + header[name]["data_offsets"][0]
+            target = torch.frombuffer(file, dtype=tensor.dtype, count=tensor.numel(), offset=offset)
+            target.view(tensor.shape).copy_(tensor.detach())
+    return file
+
+
+def load(file: bytearray) -> tuple[dict[str, torch.Tensor], dict[str, str]]:
+    """Returns tensors that own their memory, and the metadata."""
+    base = 8 + int.from_bytes(file[:8], "little")
+    if base > len(file):
+        raise Error("the safetensors file is cut off in its header")
+    tensors = {}
+    try:
+        header = json.loads(file[8:base])
+        metadata = header.pop("__metadata__", {})
+        for name, entry in header.items():
+            dtype, shape, (start, end) = _BY_CODE[entry["dtype"]], entry["shape"], entry["data_offsets"]
+            if not 0 <= start <= end <= len(file) - base or end - start != math.prod(shape) * dtype.itemsize:
+                raise ValueError(f"the bytes of {name} do not fit its shape or the file")
+            tensors[name] = torch.empty(shape, dtype=dtype, device="cpu")
+            if end > start:
+                data = torch.frombuffer(file, dtype=torch.uint8, count=end - start, offset=base + start)
+                tensors[name].view(-1).view(torch.uint8).copy_(data)
+    except (AttributeError, KeyError, RuntimeError, TypeError, ValueError) as error:
+        raise Error(f"the safetensors file is corrupt: {error!r}") from None
+    return tensors, metadata
+
+
+def pack(value: Any, path: str, tensors: dict[str, torch.Tensor]) -> Any:
+    """Returns `value` as JSON, in which every list is [tag, ...]. Its tensors go to `tensors`, uncopied."""
+    if type(value).__module__ == "numpy" and getattr(value, "ndim", None) == 0:
+        value = value.item()
+    if value is None or type(value) in (bool, int, str):
+        return value
+    if isinstance(value, float):
+        return value if math.isfinite(value) else ["float", repr(value)]
+    if isinstance(value, bytes):
+        return ["bytes", value.hex()]
+    if isinstance(value, torch.dtype):
+        return ["dtype", str(value).removeprefix("torch.")]
+    if isinstance(value, torch.Tensor):
+        return _pack_tensor(value.detach(), path, tensors)
+    for tag, kind in _MAPPINGS.items():
+        if isinstance(value, kind):
+            return [tag, [[pack(k, path, tensors), pack(v, f"{path}[{k!r}]", tensors)] for k, v in value.items()]]
+    for tag, kind in _SEQUENCES.items():
+        if type(value) is kind:
+            return [tag, [pack(item, f"{path}[{i}]", tensors) for i, item in enumerate(value)]]
+    raise Error(
+        f"{path} is a {type(value).__name__}, which cannot be stored without pickle: "
+        "state_dict() must return tensors, numbers, strings and plain containers of them"
+    )
+
+
+def _pack_tensor(tensor: torch.Tensor, path: str, tensors: dict[str, torch.Tensor]) -> Any:
+    if tensor.is_sparse:
+        tensor = tensor.coalesce()
+        return ["sparse", pack([tensor.indices(), tensor.values(), tensor.shape], path, tensors)]
+    if tensor.is_complex():
+        return ["complex", pack(torch.view_as_real(tensor.resolve_conj()), path, tensors)]
+    if tensor.dtype not in DTYPES or tensor.layout != torch.strided or tensor.is_meta:
+        raise Error(f"{path} cannot be stored: it is a {tensor.dtype}, {tensor.layout} tensor on {tensor.device}")
+    name = path if path not in tensors else f"{path}#{len(tensors)}"
+    tensors[name] = tensor
+    return ["tensor" if tensor.is_cpu else "device_tensor", name]
+
+
+def unpack(value: Any, tensors: dict[str, torch.Tensor], device: torch.device) -> Any:
+    """Undoes pack(). Tensors that were not on the CPU go to `device`."""
+    if not isinstance(value, list):
+        return value
+    tag, body = value
+    if tag in _MAPPINGS:
+        return _MAPPINGS[tag]({unpack(k, tensors, device): unpack(v, tensors, device) for k, v in body})
+    if tag in _SEQUENCES:
+        return _SEQUENCES[tag]([unpack(item, tensors, device) for item in body])
+    if tag in ("tensor", "device_tensor"):
+        return tensors[body] if tag == "tensor" else tensors[body].to(device)
+    if tag == "sparse":
+        return torch.sparse_coo_tensor(*unpack(body, tensors, device), check_invariants=True)
+    if tag == "complex":
+        return torch.view_as_complex(unpack(body, tensors, device))
+    if tag == "float":
+        return float(body)
+    if tag == "bytes":
+        return bytes.fromhex(body)
+    if tag == "dtype" and isinstance(vars(torch).get(body), torch.dtype):
+        return getattr(torch, body)
+    raise Error(f"the saved state has an unknown value, tagged {tag!r}")
