@@ -19,6 +19,7 @@
 #include "tests/support/inproc_peers.h"
 #include "tests/unit/worker/train/trainer_jobs.h"
 #include "worker/elastic/batch_shares.h"
+#include "worker/engine/speed.h"
 
 namespace gg {
 namespace {
