@@ -81,7 +81,7 @@ std::optional<HistorySample> SampleOf(const Job& job, const JobProgress& progres
     const ProgressReport& report = member.progress;
     if (report.step == 0) continue;
     skipped += report.skipped_exchanges;
-    AddKnown(report.loss, &losses);
+    AddKnown(job.spec.runs_script() ? LoggedLoss(report.logged) : report.loss, &losses);
     AddKnown(report.partner_distance, &distances);
     AddKnown(report.staleness_steps, &ages);
     const double whole = report.step_seconds + report.step_wait_seconds;
@@ -91,7 +91,7 @@ std::optional<HistorySample> SampleOf(const Job& job, const JobProgress& progres
                                                static_cast<float>(report.step_data_seconds),
                                                static_cast<float>(report.step_wait_seconds)};
   }
-  if (losses.empty() && sample.workers.empty()) return std::nullopt;
+  if (losses.empty() && sample.workers.empty() && progress.logged.empty()) return std::nullopt;
   for (const JobMember& member : job.gone) skipped += member.progress.skipped_exchanges;
   v1::HistoryPoint& point = sample.point;
   *point.mutable_time() = ToProto(progress.last_updated);
@@ -103,6 +103,7 @@ std::optional<HistorySample> SampleOf(const Job& job, const JobProgress& progres
   point.set_workers(static_cast<uint32_t>(job.view_size));
   point.set_test_accuracy(progress.test_accuracy);
   if (!(progress.test_loss < 0)) point.set_test_loss(progress.test_loss);
+  point.mutable_logged()->insert(progress.logged.begin(), progress.logged.end());
   SetLoss(losses, &point);
   SetDistance(std::move(distances), &point);
   SetWaiting(waits, progress, &point);
@@ -120,6 +121,7 @@ v1::JobHistory HistoryOfCurve(const Job& job) {
     point.set_step(epoch.step);
     point.set_epoch(epoch.epoch);
     point.set_loss(epoch.train_loss);
+    point.mutable_logged()->insert(epoch.logged.begin(), epoch.logged.end());
     point.set_comm_wait_ratio(epoch.comm_wait_ratio);
     point.set_ring_wait_ratio(epoch.ring_wait_ratio);
     point.set_workers(static_cast<uint32_t>(job.view_size));

@@ -117,10 +117,11 @@ void Gauges::ShowJob(const Job& job) {
   for (const JobState state : kAllJobStates) {
     sink_->Set(GaugeId::kJobState, state == job.state ? 1 : 0, {name, LabelOf(state)});
   }
-  sink_->Set(GaugeId::kJobInfo, 1,
-             {name, job.id, absl::StrCat(job.spec.train.seed), ModelLabel(job.spec.model),
-              job.spec.exchange.algorithm, job.spec.exchange.schedule, job.spec.exchange.payload,
-              job.spec.exchange.overlap});
+  sink_->Set(
+      GaugeId::kJobInfo, 1,
+      {name, job.id, absl::StrCat(job.spec.train.seed),
+       job.spec.runs_script() ? "script" : ModelLabel(job.spec.model), job.spec.exchange.algorithm,
+       job.spec.exchange.schedule, job.spec.exchange.payload, job.spec.exchange.overlap});
   sink_->Set(GaugeId::kJobWorkers,
              HoldsWorkers(job.state) ? static_cast<double>(job.members.size()) : 0, name);
   sink_->Set(GaugeId::kJobWorkersMin, static_cast<double>(job.spec.workers.min), name);

@@ -26,7 +26,7 @@ namespace v1 = gossipgrad::v1;
   X(step_seconds) X(step_data_seconds) X(step_wait_seconds) X(staleness_steps)
 #define GG_REGISTER_FIELDS(X)                                                            \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) \
-  X(device) X(cpu_threads) X(rdma)
+  X(device) X(cpu_threads) X(rdma) X(runs_scripts)
 // clang-format on
 
 constexpr size_t kMaxText = 1024;
@@ -60,6 +60,7 @@ PreparedReport Read(const v1::Prepared& from) {
 ProgressReport Read(const v1::Progress& from) {
   ProgressReport to;
   GG_PROGRESS_FIELDS(GG_FROM_MESSAGE)
+  GG_LOGGED_FROM_MESSAGE()
   if (from.has_pairing()) to.pairing = FromProto(from.pairing());
   return to;
 }

@@ -66,6 +66,7 @@ void SetIdentity(const WorkerInfo& from, v1::WorkerStatus* to) {
   to->set_address(from.address);
   to->mutable_topology()->insert(from.topology.begin(), from.topology.end());
   to->set_rdma(from.rdma);
+  to->set_runs_scripts(from.runs_scripts);
 }
 
 void SetDrained(const ClusterState& state, v1::WorkerStatus* to) {
@@ -79,7 +80,9 @@ void SetMember(const Job& job, const JobMember& member, Rank rank, v1::WorkerSta
   to->set_rank(rank);
   to->set_step(member.progress.step);
   to->set_epoch(member.progress.epoch);
-  to->set_loss(member.progress.loss);
+  const LoggedValues& logged = member.progress.logged;
+  to->set_loss(job.spec.runs_script() ? LoggedLoss(logged) : member.progress.loss);
+  to->mutable_logged()->insert(logged.begin(), logged.end());
   to->set_samples_per_second(member.progress.samples_per_second);
   to->set_comm_wait_ratio(member.progress.comm_wait_ratio);
   to->set_ring_wait_ratio(member.progress.ring_wait_ratio);
@@ -134,6 +137,10 @@ v1::Job JobToWire(const ClusterState& state, const Job& job, History history) {
   if (job.result.has_value()) *out.mutable_result() = ToProto(*job.result);
   AddConditions(job, &out);
   AddPaused(job, &out);
+  if (job.counts_steps) {
+    AddCondition(&out, "CountsSteps", true, "OwnBatches",
+                 "the script draws its own batches: a step counts as one sample", job.created);
+  }
   if (history == History::kWith) {
     AddCurve(job.progress, out.mutable_progress());
     for (const JobNote& note : job.notes) *out.add_events() = ToProto(note);

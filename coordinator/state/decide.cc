@@ -171,7 +171,7 @@ struct Decider {
     return OfMember(in, [&](const Job& job, Rank rank) {
       Decision decision;
       // An epoch that the job does not have is not kept: it would grow the state without bound.
-      if (in.report.epoch >= 1 && in.report.epoch <= static_cast<uint64_t>(job.spec.train.epochs)) {
+      if (in.report.epoch >= 1 && in.report.epoch <= static_cast<uint64_t>(TotalEpochs(job))) {
         decision.events.push_back(event::MemberEpochEnded{job.id, rank, in.report});
       }
       return decision;

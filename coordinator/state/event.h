@@ -75,6 +75,9 @@ struct JobAdvanced {  // -> RUNNING, -> COMPLETING
   absl::Time time;
   JobState state = JobState::kRunning;
   bool contiguous_shards = false;  // -> RUNNING: as in command::Begin
+  // With RUNNING, of a script job: what its workers have prepared.
+  int64_t script_epochs = 0;
+  bool counts_steps = false;  // as in Job
   friend bool operator==(const JobAdvanced&, const JobAdvanced&) = default;
 };
 // One who is no member any more.

@@ -94,6 +94,10 @@ std::string CountWorkers(size_t count) {
   return absl::StrCat(count, count == 1 ? " worker" : " workers");
 }
 
+bool MayRun(const WorkerInfo& worker, const JobSpec& spec) {
+  return worker.runs_scripts || !spec.runs_script();
+}
+
 Member MemberOf(const WorkerInfo& worker) {
   Member member = {worker.worker_id, worker.address, worker.topology, worker.rdma};
   member.topology.try_emplace("host", worker.host);

@@ -17,6 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "coordinator/state/logged.h"
 #include "core/ids.h"
 #include "core/spec/job_spec.h"
 
@@ -68,12 +69,13 @@ struct WorkerInfo {
   std::map<std::string, std::string> topology;  // labels it was started with
   std::string rdma;                             // as Member::rdma
   std::string identity = "";                    // name in its certificate; "" = it has none
+  bool runs_scripts = false;
   friend bool operator==(const WorkerInfo&, const WorkerInfo&) = default;
 };
 
 struct PreparedReport {
   uint64_t schedule_fingerprint = 0;
-  uint64_t data_fingerprint = 0;
+  uint64_t data_fingerprint = 0;  // of a script: 0 = it draws its own batches
   uint64_t model_fingerprint = 0;
   uint64_t parameter_count = 0;
   uint64_t steps_per_epoch = 0;
@@ -111,6 +113,7 @@ struct ProgressReport {
   double step_wait_seconds = 0;
   double staleness_steps = -1;  // of what it has mixed last; negative = not known
   std::optional<PairingReport> pairing = std::nullopt;  // of the present view
+  LoggedValues logged = {};                             // the newest values
   friend bool operator==(const ProgressReport&, const ProgressReport&) = default;
 };
 
@@ -129,6 +132,7 @@ struct EpochReport {
   uint64_t ring_bytes = 0;
   bool regression = false;    // test_correct means nothing
   double test_loss_sum = -1;  // over test_samples; negative = not known
+  LoggedValues logged = {};   // means over the epoch
   friend bool operator==(const EpochReport&, const EpochReport&) = default;
 };
 
@@ -158,8 +162,9 @@ struct FinishedReport {
   bool keeps_model = false;    // until the job is over, to write it if nobody else has
   std::optional<uint64_t> average_top5_correct = std::nullopt;  // older workers send none
   std::vector<std::string> class_names = {};
-  bool regression = false;  // accuracies and counts of correct samples mean nothing
-  uint64_t classes = 0;     // 0 = not known
+  bool regression = false;   // accuracies and counts of correct samples mean nothing
+  uint64_t classes = 0;      // 0 = not known
+  LoggedValues logged = {};  // the last values
   friend bool operator==(const FinishedReport&, const FinishedReport&) = default;
 };
 
@@ -258,6 +263,7 @@ struct EpochPoint {
   double ring_wait_ratio = 0;
   double ring_sent_bytes = 0;
   double test_loss = -1;  // negative = not known
+  LoggedValues logged = {};
   friend bool operator==(const EpochPoint&, const EpochPoint&) = default;
 };
 
@@ -265,8 +271,8 @@ struct JobProgress {
   uint64_t step = 0;         // slowest worker
   uint64_t total_steps = 0;  // 0 = not known yet
   double epoch = 0;
-  int64_t total_epochs = 0;
-  double loss = 0;
+  int64_t total_epochs = 0;  // of a script: 0 until it first runs
+  double loss = 0;           // NaN: a script that logs none
   double learning_rate = 0;
   double samples_per_second = 0;
   double comm_wait_ratio = 0;
@@ -278,6 +284,7 @@ struct JobProgress {
   std::optional<PairingReport> pairing = std::nullopt;
   bool regression = false;  // the job has no accuracy; known from its first epoch report
   double test_loss = -1;    // of the last evaluation; negative = not known
+  LoggedValues logged = {};
   friend bool operator==(const JobProgress&, const JobProgress&) = default;
 };
 
@@ -311,6 +318,7 @@ struct JobResult {
   std::vector<std::string> class_names = {};
   uint64_t classes = 0;     // 0 = not known
   bool regression = false;  // accuracies are negative or empty
+  LoggedValues logged = {};
   friend bool operator==(const JobResult&, const JobResult&) = default;
 };
 
@@ -380,7 +388,8 @@ struct Job {
       unfit;              // workers that could not prepare it: only where there are too few others
   int put_back = 0;       // times that a loss ended a start: PENDING again
   int interruptions = 0;  // new views though nobody was gone, since the job last got further
-  bool contiguous_shards = false;      // what Begin says in its present start
+  bool contiguous_shards = false;  // what Begin says in its present start
+  bool counts_steps = false;       // a script that draws its own batches: each step is one sample
   std::optional<Complaint> complaint;  // the first one, until it is explained or the job ends
   std::optional<PauseWish> pause;
   std::string model_writer;  // member that was asked to write the model, having finished; "" = none
@@ -414,6 +423,8 @@ size_t LeastLeft(const JobSpec& spec);
 std::vector<Rank> Remaining(const Job& job, Rank without);
 // Those of them that have the model. From one of them the others get it.
 std::vector<Rank> WithModel(const Job& job, Rank without);
+// Script jobs run only on workers that allow them.
+bool MayRun(const WorkerInfo& worker, const JobSpec& spec);
 // The worker as the other members see it. Its host's name is the label "host", unless it has one.
 Member MemberOf(const WorkerInfo& worker);
 

@@ -22,7 +22,7 @@ namespace v1 = gossipgrad::v1;
 // clang-format off
 #define GG_WORKER_FIELDS(X) \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) X(device) \
-  X(cpu_threads) X(rdma) X(identity)
+  X(cpu_threads) X(rdma) X(identity) X(runs_scripts)
 #define GG_MEMBER_FIELDS(X) \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio)
@@ -45,11 +45,13 @@ WorkerInfo ReadWorker(const pb::Worker& from) {
 pb::MemberEnd WriteProgress(const ProgressReport& from) {
   pb::MemberEnd to;
   GG_MEMBER_FIELDS(GG_TO_MESSAGE)
+  GG_LOGGED_TO_MESSAGE()
   return to;
 }
 ProgressReport ReadProgress(const pb::MemberEnd& from) {
   ProgressReport to;
   GG_MEMBER_FIELDS(GG_FROM_MESSAGE)
+  GG_LOGGED_FROM_MESSAGE()
   return to;
 }
 
@@ -133,6 +135,8 @@ struct Encoder {
     pb::Advanced* to = out->mutable_advanced();
     to->set_job_id(e.job_id);
     to->set_contiguous_shards(e.contiguous_shards);
+    to->set_script_epochs(e.script_epochs);
+    to->set_counts_steps(e.counts_steps);
     *to->mutable_time() = ToProto(e.time);
     to->set_state(static_cast<v1::JobState>(e.state));
   }
@@ -229,7 +233,9 @@ Event ReadAssigned(const pb::Assigned& from) {
 
 absl::StatusOr<Event> ReadAdvanced(const pb::Advanced& from) {
   GG_ASSIGN_OR_RETURN(const JobState state, ReadState(from.state()));
-  return event::JobAdvanced{from.job_id(), FromProto(from.time()), state, from.contiguous_shards()};
+  return event::JobAdvanced{
+      from.job_id(),        FromProto(from.time()), state, from.contiguous_shards(),
+      from.script_epochs(), from.counts_steps()};
 }
 
 absl::StatusOr<Event> ReadRegrouped(const pb::Regrouped& from) {

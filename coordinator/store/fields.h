@@ -4,6 +4,8 @@
 #ifndef GOSSIPGRAD_COORDINATOR_STORE_FIELDS_H_
 #define GOSSIPGRAD_COORDINATOR_STORE_FIELDS_H_
 
+#include "coordinator/state/logged.h"
+
 #define GG_TO_MESSAGE(field) to.set_##field(from.field);
 #define GG_LIST_TO_MESSAGE(field) \
   to.mutable_##field()->Assign(from.field.begin(), from.field.end());
@@ -13,5 +15,9 @@
   if (!(from.field < 0)) to.set_##field(from.field);
 #define GG_KNOWN_FROM_MESSAGE(field) to.field = from.has_##field() ? from.field() : -1;
 #define GG_LIST_FROM_MESSAGE(field) to.field.assign(from.field().begin(), from.field().end());
+#define GG_LOGGED_TO_MESSAGE() to.mutable_logged()->insert(from.logged.begin(), from.logged.end());
+// Bounded, whoever has sent the message.
+#define GG_LOGGED_FROM_MESSAGE() \
+  for (const auto& entry : from.logged()) AddLogged(entry.first, entry.second, &to.logged);
 
 #endif  // GOSSIPGRAD_COORDINATOR_STORE_FIELDS_H_

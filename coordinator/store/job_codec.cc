@@ -31,6 +31,7 @@ namespace v1 = gossipgrad::v1;
 v1::EpochPoint ToProto(const EpochPoint& from) {
   v1::EpochPoint to;
   GG_POINT_FIELDS(GG_TO_MESSAGE)
+  GG_LOGGED_TO_MESSAGE()
   GG_KNOWN_TO_MESSAGE(test_loss)
   return to;
 }
@@ -38,6 +39,7 @@ v1::EpochPoint ToProto(const EpochPoint& from) {
 EpochPoint FromProto(const v1::EpochPoint& from) {
   EpochPoint to;
   GG_POINT_FIELDS(GG_FROM_MESSAGE)
+  GG_LOGGED_FROM_MESSAGE()
   GG_KNOWN_FROM_MESSAGE(test_loss)
   return to;
 }
@@ -57,6 +59,7 @@ PairingReport FromProto(const v1::Pairing& from) {
 v1::JobProgress ToProto(const JobProgress& from) {
   v1::JobProgress to;
   GG_JOB_PROGRESS_FIELDS(GG_TO_MESSAGE)
+  GG_LOGGED_TO_MESSAGE()
   GG_KNOWN_TO_MESSAGE(test_loss)
   if (from.last_updated != absl::InfinitePast())
     *to.mutable_last_updated() = ToProto(from.last_updated);
@@ -71,6 +74,7 @@ void AddCurve(const JobProgress& from, v1::JobProgress* to) {
 JobProgress FromProto(const v1::JobProgress& from) {
   JobProgress to;
   GG_JOB_PROGRESS_FIELDS(GG_FROM_MESSAGE)
+  GG_LOGGED_FROM_MESSAGE()
   GG_KNOWN_FROM_MESSAGE(test_loss)
   if (from.has_last_updated()) to.last_updated = FromProto(from.last_updated());
   for (const v1::EpochPoint& point : from.curve()) to.curve.push_back(FromProto(point));
@@ -81,6 +85,7 @@ JobProgress FromProto(const v1::JobProgress& from) {
 v1::JobResult ToProto(const JobResult& from) {
   v1::JobResult to;
   GG_RESULT_FIELDS(GG_TO_MESSAGE)
+  GG_LOGGED_TO_MESSAGE()
   GG_RESULT_LISTS(GG_LIST_TO_MESSAGE)
   if (from.test_top5_accuracy >= 0) to.set_test_top5_accuracy(from.test_top5_accuracy);
   to.mutable_phase_seconds()->insert(from.phase_seconds.begin(), from.phase_seconds.end());
@@ -90,6 +95,7 @@ v1::JobResult ToProto(const JobResult& from) {
 JobResult FromProto(const v1::JobResult& from) {
   JobResult to;
   GG_RESULT_FIELDS(GG_FROM_MESSAGE)
+  GG_LOGGED_FROM_MESSAGE()
   GG_RESULT_LISTS(GG_LIST_FROM_MESSAGE)
   if (from.has_test_top5_accuracy()) to.test_top5_accuracy = from.test_top5_accuracy();
   to.phase_seconds.insert(from.phase_seconds().begin(), from.phase_seconds().end());

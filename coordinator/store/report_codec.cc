@@ -26,6 +26,7 @@ namespace v1 = gossipgrad::v1;
 v1::EpochReport ToProto(const EpochReport& from) {
   v1::EpochReport to;
   GG_EPOCH_FIELDS(GG_TO_MESSAGE)
+  GG_LOGGED_TO_MESSAGE()
   GG_KNOWN_TO_MESSAGE(test_loss_sum)
   return to;
 }
@@ -33,6 +34,7 @@ v1::EpochReport ToProto(const EpochReport& from) {
 EpochReport FromProto(const v1::EpochReport& from) {
   EpochReport to;
   GG_EPOCH_FIELDS(GG_FROM_MESSAGE)
+  GG_LOGGED_FROM_MESSAGE()
   GG_KNOWN_FROM_MESSAGE(test_loss_sum)
   return to;
 }
@@ -40,6 +42,7 @@ EpochReport FromProto(const v1::EpochReport& from) {
 v1::Finished ToProto(const FinishedReport& from) {
   v1::Finished to;
   GG_FINISHED_FIELDS(GG_TO_MESSAGE)
+  GG_LOGGED_TO_MESSAGE()
   GG_LIST_TO_MESSAGE(class_names)
   if (from.average_top5_correct.has_value())
     to.set_average_top5_correct(*from.average_top5_correct);
@@ -50,6 +53,7 @@ v1::Finished ToProto(const FinishedReport& from) {
 FinishedReport FromProto(const v1::Finished& from) {
   FinishedReport to;
   GG_FINISHED_FIELDS(GG_FROM_MESSAGE)
+  GG_LOGGED_FROM_MESSAGE()
   GG_LIST_FROM_MESSAGE(class_names)
   if (from.has_average_top5_correct()) to.average_top5_correct = from.average_top5_correct();
   to.phase_seconds.insert(from.phase_seconds().begin(), from.phase_seconds().end());

@@ -78,7 +78,8 @@ void JobApplier::operator()(const event::JobSubmitted& e) const {
   job.reason = kWaits;
   job.created = job.waits_since = e.time;
   job.changed = {.scheduled = e.time, .running = e.time, .paused = e.time};
-  job.progress.total_epochs = e.spec.train.epochs;
+  job.progress.total_epochs = TotalEpochs(job);
+  if (e.spec.runs_script()) job.progress.loss = LoggedLoss({});
   state->job_number[e.job_id] = number;
   if (!e.request_id.empty()) state->request_job[e.request_id] = number;
   AddNote(state->options, {e.time, false, "Submitted", "the job was accepted", ""}, &job);
@@ -149,13 +150,16 @@ void JobApplier::operator()(const event::JobAdvanced& e) const {
   if (e.state == JobState::kRunning) {
     job->training = job->changed.running = e.time;
     job->contiguous_shards = e.contiguous_shards;
+    job->counts_steps = e.counts_steps;
+    if (job->spec.runs_script()) job->progress.total_epochs = e.script_epochs;
     job->saved_by.clear();
     for (auto& [id, worker] : state->workers) worker.saved_jobs.erase(job->id);
     job->reason = absl::StrCat("training on ", CountWorkers(job->members.size()));
     for (JobMember& member : job->members) member.phase = MemberPhase::kRunning;
     AddNote(state->options, {e.time, false, "Running", "all workers are prepared", ""}, job);
   } else {
-    job->reason = "training is done; final average and evaluation";
+    job->reason = job->spec.runs_script() ? "training is done; waiting for the script to exit"
+                                          : "training is done; final average and evaluation";
     AddNote(state->options, {e.time, false, "Completing", job->reason, ""}, job);
   }
 }

@@ -60,6 +60,7 @@ void ReportApplier::operator()(const event::MemberFinished& e) const {
   member->progress = e.progress;
   member->progress.step = e.report.steps;
   member->progress.epoch = e.report.epochs;
+  member->progress.logged = e.report.logged;
   member->transport = e.transport;
   FindToChange(state, e.job_id)->progress_due = true;
 }

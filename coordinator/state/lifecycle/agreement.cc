@@ -13,21 +13,27 @@ struct Aspect {
   absl::string_view name;
   uint64_t (*value)(const PreparedReport&);
   bool as_hex;
-  bool of_view;  // follows from the number of workers
+  bool of_view;                      // follows from the number of workers
+  absl::string_view in_script = "";  // what it covers of a script
 };
 
 constexpr Aspect kAspects[] = {
     {"schedule fingerprint", [](const PreparedReport& r) { return r.schedule_fingerprint; }, true,
      true},
-    {"data fingerprint", [](const PreparedReport& r) { return r.data_fingerprint; }, true, false},
+    {"data fingerprint", [](const PreparedReport& r) { return r.data_fingerprint; }, true, false,
+     "the length of its dataset"},
     {"model file's checksum", [](const PreparedReport& r) { return r.model_file_checksum; }, true,
      false},
-    {"model fingerprint", [](const PreparedReport& r) { return r.model_fingerprint; }, true, false},
+    {"model fingerprint", [](const PreparedReport& r) { return r.model_fingerprint; }, true, false,
+     "parameter names or shapes, frozen weights, batch size, epochs or steps"},
     {"parameter count", [](const PreparedReport& r) { return r.parameter_count; }, false, false},
     {"number of steps per epoch", [](const PreparedReport& r) { return r.steps_per_epoch; }, false,
      true},
     {"total number of steps", [](const PreparedReport& r) { return r.total_steps; }, false, true},
 };
+
+constexpr char kSameScript[] =
+    ": these must not depend on the rank, the host or unseeded random numbers";
 
 std::string Text(const Aspect& aspect, uint64_t value) {
   return aspect.as_hex ? absl::StrCat(absl::Hex(value, absl::kZeroPad16)) : absl::StrCat(value);
@@ -47,6 +53,11 @@ Disagreement FindDisagreement(const Job& job) {
     for (Rank rank = 0; rank < static_cast<Rank>(job.members.size()); ++rank) {
       const uint64_t value = aspect.value(*job.members[rank].prepared);
       if (value == common) continue;
+      if (job.spec.runs_script() && !aspect.in_script.empty()) {
+        return {rank, absl::StrCat("the script of ", Describe(job, rank), " differs from that of ",
+                                   votes[common], " of ", job.members.size(), " workers in ",
+                                   aspect.in_script, kSameScript)};
+      }
       return {rank, absl::StrCat("the ", aspect.name, " of ", Describe(job, rank), " is ",
                                  Text(aspect, value), ", but ", votes[common], " of ",
                                  job.members.size(), " workers have ", Text(aspect, common),
@@ -56,10 +67,15 @@ Disagreement FindDisagreement(const Job& job) {
   return {};
 }
 
-std::string Difference(const PreparedReport& member, const PreparedReport& newcomer) {
+std::string Difference(const Job& job, const PreparedReport& member,
+                       const PreparedReport& newcomer) {
   for (const Aspect& aspect : kAspects) {
     const uint64_t own = aspect.value(newcomer), theirs = aspect.value(member);
     if (aspect.of_view || own == theirs) continue;
+    if (job.spec.runs_script() && !aspect.in_script.empty()) {
+      return absl::StrCat("its script differs from the members' in ", aspect.in_script,
+                          kSameScript);
+    }
     return absl::StrCat("its ", aspect.name, " is ", Text(aspect, own), ", but the members have ",
                         Text(aspect, theirs), ": it would not train the same thing");
   }

@@ -23,7 +23,8 @@ Disagreement FindDisagreement(const Job& job);
 
 // What of a newcomer's report is not as with `member`, who trains already: names it and both values. "" = it may join. What follows
 // from the number of workers is not compared.
-std::string Difference(const PreparedReport& member, const PreparedReport& newcomer);
+std::string Difference(const Job& job, const PreparedReport& member,
+                       const PreparedReport& newcomer);
 
 }  // namespace gg
 

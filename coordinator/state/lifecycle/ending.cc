@@ -20,7 +20,8 @@ JobProgress ProgressAtEnd(const Job& job, const event::JobEnded& ended) {
   progress.epoch = result.epochs;
   progress.eta_seconds = 0;
   progress.regression = result.regression;
-  if (!result.train_loss.empty()) progress.loss = result.train_loss.back();
+  if (!result.train_loss.empty() && !job.spec.runs_script())
+    progress.loss = result.train_loss.back();
   if (!result.epoch_test_accuracy.empty()) {
     progress.test_accuracy = result.epoch_test_accuracy.back();
   }

@@ -41,8 +41,9 @@ bool CanStartWithout(const ClusterState& state, const Job& job, Rank rank) {
   const auto others = std::count_if(state.workers.begin(), state.workers.end(), [&](const auto& w) {
     const Worker& worker = w.second;
     return worker.session != 0 && worker.info.transport == transport &&
-           (worker.job_id.empty() || worker.job_id == job.id) && !state.drained.contains(w.first) &&
-           !job.unfit.contains(w.first) && w.first != job.members[rank].worker.worker_id;
+           MayRun(worker.info, job.spec) && (worker.job_id.empty() || worker.job_id == job.id) &&
+           !state.drained.contains(w.first) && !job.unfit.contains(w.first) &&
+           w.first != job.members[rank].worker.worker_id;
   });
   return static_cast<size_t>(others) >= LeastToStart(job.spec);
 }

@@ -40,6 +40,14 @@ std::string NotPrepared(const Job& job) {
   return absl::StrJoin(names, ", ");
 }
 
+// Bounded, because the coordinator keeps a report for each.
+int64_t EpochsOf(const PreparedReport& plan) {
+  constexpr uint64_t kMaxScriptEpochs = 1'000'000;
+  if (plan.steps_per_epoch == 0 || plan.total_steps == 0) return 0;
+  return static_cast<int64_t>(
+      std::min((plan.total_steps - 1) / plan.steps_per_epoch + 1, kMaxScriptEpochs));
+}
+
 }  // namespace
 
 Decision Submit(const ClusterState& state, const input::SubmitJob& in, absl::Time now) {
@@ -144,7 +152,12 @@ Decision OnPrepared(const ClusterState& state, const Job& job, Rank rank,
   const bool contiguous =
       std::any_of(prepared.members.begin(), prepared.members.end(),
                   [](const JobMember& member) { return !member.prepared->shuffles_first_shards; });
-  decision.events.push_back(event::JobAdvanced{job.id, now, JobState::kRunning, contiguous});
+  event::JobAdvanced running = {job.id, now, JobState::kRunning, contiguous};
+  if (job.spec.runs_script()) {
+    running.script_epochs = EpochsOf(in.report);
+    running.counts_steps = in.report.data_fingerprint == 0;
+  }
+  decision.events.emplace_back(std::move(running));
   for (const JobMember& member : job.members) {
     Tell(state, member.worker.worker_id, command::Begin{job.id, job.view, contiguous}, &decision);
   }
@@ -219,7 +232,10 @@ Decision FailOverdueStart(const ClusterState& state, absl::Time now) {
     ending.note = "StartTimeout";
     ending.reason = absl::StrCat(
         "not prepared within ", absl::FormatDuration(timeout), ": ", NotPrepared(job),
-        "; indexing data and tuning kernels may need a higher spec.workers.start_timeout_seconds");
+        job.spec.runs_script() ? "; the script must reach job.loader() or job.steps() in that "
+                                 "time: see `ggctl logs`, or raise"
+                               : "; indexing data and tuning kernels may need a higher",
+        " spec.workers.start_timeout_seconds");
     for (Rank r = 0; r < static_cast<Rank>(job.members.size()) && ending.culprit < 0; ++r) {
       if (job.members[r].phase == MemberPhase::kPreparing) ending.culprit = r;
     }

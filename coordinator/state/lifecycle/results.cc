@@ -67,14 +67,14 @@ bool Owes(const JobMember& member, uint32_t epoch) {
   return !member.epochs.empty() && member.epochs.rbegin()->first < epoch;
 }
 
-// The reports of one epoch; none when one is missing.
+// The reports of one epoch; none when one is missing. A script owes none: it may finish early.
 std::vector<const EpochReport*> ReportsOf(const Job& job, uint32_t epoch) {
   std::vector<const EpochReport*> reports;
   for (const JobMember& member : job.members) {
     const auto it = member.epochs.find(epoch);
     if (it != member.epochs.end()) {
       reports.push_back(&it->second);
-    } else if (Owes(member, epoch)) {
+    } else if (!job.spec.runs_script() && Owes(member, epoch)) {
       return {};
     }
   }
@@ -93,6 +93,7 @@ std::optional<EpochPoint> PointOf(const Job& job, uint32_t epoch) {
   double loss_sum = 0;
   bool evaluated = true, has_loss = true;
   std::vector<double> distances;
+  std::vector<const LoggedValues*> logged;
   for (const EpochReport* const one : reports) {
     const EpochReport& report = *one;
     point.step = std::min(point.step, report.step);
@@ -109,7 +110,10 @@ std::optional<EpochPoint> PointOf(const Job& job, uint32_t epoch) {
     correct += report.test_correct;
     samples += report.test_samples;
     distances.push_back(report.partner_distance);
+    logged.push_back(&report.logged);
   }
+  point.logged = MeanOfLogged(logged);
+  if (job.spec.runs_script()) point.train_loss = LoggedLoss(point.logged);
   if (evaluated && samples > 0)
     point.test_accuracy = Ratio(static_cast<double>(correct), static_cast<double>(samples));
   if (has_loss && samples > 0) point.test_loss = loss_sum / static_cast<double>(samples);
@@ -127,6 +131,7 @@ std::set<uint32_t> ReportedEpochs(const Job& job) {
 
 // Of the last epoch that every member has evaluated; without test figures if there is none.
 EpochPoint LastEvaluation(const Job& job) {
+  if (job.spec.runs_script()) return {};
   const std::set<uint32_t> epochs = ReportedEpochs(job);
   for (auto epoch = epochs.rbegin(); epoch != epochs.rend(); ++epoch) {
     const std::optional<EpochPoint> point = PointOf(job, *epoch);
@@ -144,16 +149,17 @@ uint64_t TotalSteps(const Job& job) {
     total = member.prepared->total_steps;
     if (member.prepared_view == job.view) return total;
   }
+  if (job.counts_steps) return total;  // the same for any number of workers
   for (const JobMember& member : job.members) {
     const ProgressReport& report = member.progress;
     if (report.step == 0 || !(report.epoch > 0)) continue;
-    const double steps = static_cast<double>(report.step) / report.epoch *
-                         static_cast<double>(job.spec.train.epochs);
+    const double steps =
+        static_cast<double>(report.step) / report.epoch * static_cast<double>(TotalEpochs(job));
     // Written so that a number beyond all bounds is none.
     if (!(steps < 1e15)) continue;
     total = static_cast<uint64_t>(std::llround(steps));
     const uint64_t bound = static_cast<uint64_t>(job.spec.train.max_steps);
-    return bound > 0 ? std::min(total, bound) : total;
+    return bound > 0 && !job.spec.runs_script() ? std::min(total, bound) : total;
   }
   return total;
 }
@@ -171,6 +177,10 @@ void KeepGround(const Job& job, bool reported, JobProgress* progress) {
   if (!reported) {
     progress->loss = shown.loss;
     progress->learning_rate = shown.learning_rate;
+  }
+  // A script that has resumed logs some numbers only at its next evaluation.
+  for (const auto& [name, value] : shown.logged) {
+    if (!progress->logged.contains(name)) AddLogged(name, value, &progress->logged);
   }
   if (progress->test_accuracy < 0 && progress->test_loss < 0) {
     progress->test_accuracy = shown.test_accuracy;
@@ -199,7 +209,33 @@ double Top5Accuracy(const Job& job) {
   return samples == 0 ? -1 : static_cast<double>(top5) / static_cast<double>(samples);
 }
 
+LoggedValues NewestLogged(const Job& job) {
+  std::vector<const LoggedValues*> logged;
+  logged.reserve(job.members.size());
+  for (const JobMember& member : job.members) logged.push_back(&member.progress.logged);
+  return MeanOfLogged(logged);
+}
+
+// A script's result is what it has logged. Each worker's script decides when it has trained enough.
+void SetScriptResult(const Job& job, JobResult* result) {
+  result->test_accuracy = result->test_top5_accuracy = result->test_loss = -1;
+  result->replica_accuracy.clear();
+  result->logged = NewestLogged(job);
+  result->train_loss.clear();
+  if (result->logged.contains("loss")) {
+    for (const EpochPoint& point : Curve(job)) result->train_loss.push_back(point.train_loss);
+  }
+  for (const JobMember& member : job.members) {
+    result->steps = std::max(result->steps, member.progress.step);
+    result->epochs = std::max(result->epochs, member.progress.epoch);
+  }
+}
+
 }  // namespace
+
+int64_t TotalEpochs(const Job& job) {
+  return job.spec.runs_script() ? job.progress.total_epochs : job.spec.train.epochs;
+}
 
 JobResult Aggregate(const Job& job) {
   JobResult result;
@@ -255,12 +291,13 @@ JobResult Aggregate(const Job& job) {
     result.test_accuracy = result.test_top5_accuracy = -1;
     result.replica_accuracy.clear();
   }
+  if (job.spec.runs_script()) SetScriptResult(job, &result);
   return result;
 }
 
 JobProgress Summarise(const Job& job, absl::Time now) {
   JobProgress progress;
-  progress.total_epochs = job.spec.train.epochs;
+  progress.total_epochs = TotalEpochs(job);
   progress.last_updated = now;
   if (job.members.empty()) return progress;
   progress.total_steps = TotalSteps(job);
@@ -272,11 +309,13 @@ JobProgress Summarise(const Job& job, absl::Time now) {
   const double size = static_cast<double>(job.members.size());
   int reporting = 0;
   uint64_t furthest = 0;
+  const bool script_trains = job.spec.runs_script() && !Remaining(job, -1).empty();
   for (const JobMember& member : job.members) {
     const ProgressReport& report = member.progress;
     if (!member.epochs.empty() && member.epochs.begin()->second.regression)
       progress.regression = true;
     if (member.midway && report.step == 0) continue;
+    if (script_trains && member.finished.has_value()) continue;  // early: it holds nobody back
     progress.step = std::min(progress.step, report.step);
     progress.epoch = std::min(progress.epoch, report.epoch);
     progress.samples_per_second += report.samples_per_second;
@@ -304,7 +343,9 @@ JobProgress Summarise(const Job& job, absl::Time now) {
     const double pace = absl::ToDoubleSeconds(now - job.training) / done;
     progress.eta_seconds = pace * static_cast<double>(progress.total_steps - progress.step);
   }
+  progress.logged = NewestLogged(job);
   KeepGround(job, reporting > 0, &progress);
+  if (job.spec.runs_script()) progress.loss = LoggedLoss(progress.logged);
   return progress;
 }
 

@@ -12,6 +12,9 @@
 
 namespace gg {
 
+// Of a script job: 0 until its workers have first prepared it.
+int64_t TotalEpochs(const Job& job);
+
 // All members have finished.
 JobResult Aggregate(const Job& job);
 

@@ -75,6 +75,8 @@ bool HoldsOthersUp(const ClusterState& state, const Worker& absent, absl::Time n
       now - absent.last_heartbeat <= patience) {
     return false;
   }
+  // After its steps a script may evaluate or save for long, and its worker reports nothing.
+  if (job->spec.runs_script() && job->state == JobState::kCompleting) return false;
   const std::vector<Rank> members = Remaining(*job, -1);
   if (std::ranges::count(members, RankOf(*job, absent.info.worker_id)) == 0) return false;
   const std::vector<Rank> with_model = WithModel(*job, -1);

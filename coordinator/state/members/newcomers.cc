@@ -137,7 +137,7 @@ bool Fits(const ClusterState& state, const Job& job, const Worker& worker) {
   }
   const std::vector<WorkerInfo> together = Together(state, job, info);
   return together.size() <= static_cast<size_t>(job.spec.workers.max) &&
-         RankOf(job, info.worker_id) < 0 &&
+         RankOf(job, info.worker_id) < 0 && MayRun(info, job.spec) &&
          info.transport == job.members.front().worker.transport &&
          CheckNewMembers(job.spec, together).ok();
 }
@@ -210,7 +210,7 @@ Decision Admit(const ClusterState& state, absl::Time now) {
         continue;
       }
       const std::string difference =
-          newcomer.returns ? "" : Difference(*prepared, *newcomer.member.prepared);
+          newcomer.returns ? "" : Difference(job, *prepared, *newcomer.member.prepared);
       if (!difference.empty()) return DismissAndTell(state, job, id, difference, now);
       how.newcomers.push_back(newcomer.member.worker);
       names.push_back(

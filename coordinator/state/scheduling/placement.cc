@@ -39,10 +39,11 @@ std::map<std::string, Group> IdleByTransport(const ClusterState& state) {
 }
 
 // Registered workers by transport, idle and busy, without those that are drained.
-std::map<std::string, size_t> CountByTransport(const ClusterState& state) {
+std::map<std::string, size_t> CountByTransport(const ClusterState& state, bool for_scripts) {
   std::map<std::string, size_t> count;
   for (const auto& [id, worker] : state.workers) {
-    if (!state.drained.contains(id)) ++count[worker.info.transport];
+    if (!state.drained.contains(id))
+      count[worker.info.transport] += !for_scripts || worker.info.runs_scripts ? 1 : 0;
   }
   return count;
 }
@@ -55,13 +56,18 @@ bool CanUse(const Job& job, const std::string& transport) {
 
 // Those of `idle` that the job can use. One that demands RDMA leaves out who has none, unless too few have it and nobody new comes:
 // then it takes all, and ends with the reason (Start).
-Group Usable(const ClusterState& state, const Job& job, const Group& idle, bool settled) {
+Group Usable(const ClusterState& state, const Job& job, Group idle, bool settled) {
+  std::erase_if(idle, [&](const Worker* w) { return !MayRun(w->info, job.spec); });
+  // Other jobs leave to script jobs what they can.
+  std::stable_partition(idle.begin(), idle.end(),
+                        [](const Worker* w) { return !w->info.runs_scripts; });
   Group usable = idle;
   std::erase_if(usable, [&](const Worker* w) { return job.unfit.contains(w->info.worker_id); });
   if (usable.size() < LeastToStart(job.spec)) usable = idle;
   if (!DemandsRdma(job.spec)) return usable;
-  const size_t able = std::count_if(state.workers.begin(), state.workers.end(),
-                                    [](const auto& w) { return HasRdma(w.second.info); });
+  const size_t able = std::count_if(state.workers.begin(), state.workers.end(), [&](const auto& w) {
+    return HasRdma(w.second.info) && MayRun(w.second.info, job.spec);
+  });
   if (settled && able < LeastToStart(job.spec)) return usable;
   std::erase_if(usable, [](const Worker* worker) { return !HasRdma(worker->info); });
   return usable;
@@ -69,20 +75,24 @@ Group Usable(const ClusterState& state, const Job& job, const Group& idle, bool 
 
 // What keeps workers for waiting jobs.
 struct Claims {
-  std::map<std::string, size_t> registered;  // CountByTransport
+  std::map<std::string, size_t> registered, for_scripts;  // CountByTransport
   bool settled = false;  // until then more workers may come for a job than are there now
 
   Claims(const ClusterState& state, absl::Time now)
-      : registered(CountByTransport(state)),
+      : registered(CountByTransport(state, false)),
+        for_scripts(CountByTransport(state, true)),
         settled(now - state.last_registration >= state.options.settle) {}
+  const std::map<std::string, size_t>& RegisteredFor(const Job& job) const {
+    return job.spec.runs_script() ? for_scripts : registered;
+  }
   bool Holds(const Job& job, const std::string& transport) const {
     return CanUse(job, transport) &&
-           (!settled || registered.at(transport) >= LeastToStart(job.spec));
+           (!settled || RegisteredFor(job).at(transport) >= LeastToStart(job.spec));
   }
   // Takes out of `idle`, whose transport the waiting job holds, what it could use.
   static void Take(const Job& job, Group* idle) {
     std::erase_if(*idle, [&](const Worker* worker) {
-      return !DemandsRdma(job.spec) || HasRdma(worker->info);
+      return MayRun(worker->info, job.spec) && (!DemandsRdma(job.spec) || HasRdma(worker->info));
     });
   }
 };
@@ -91,7 +101,8 @@ struct Claims {
 const Worker* WithSavedModel(const ClusterState& state, const Job& job) {
   const Worker* found = nullptr;
   for (const auto& [id, worker] : state.workers) {
-    if (!worker.saved_jobs.contains(job.id) || state.drained.contains(id) || job.unfit.contains(id))
+    if (!worker.saved_jobs.contains(job.id) || state.drained.contains(id) ||
+        job.unfit.contains(id) || !MayRun(worker.info, job.spec))
       continue;
     if (worker.job_id.empty()) return &worker;
     found = &worker;
@@ -171,6 +182,15 @@ std::string TooFew(const std::map<std::string, size_t>& registered, const Job& j
                       LeastToStart(job.spec), " are");
 }
 
+// "" unless workers that refuse scripts, or the lack of any worker, may be why the job waits.
+std::string NeedsScriptWorkers(const ClusterState& state, const Job& job) {
+  const auto able = static_cast<size_t>(std::ranges::count_if(
+      state.workers, [](const auto& w) { return w.second.info.runs_scripts; }));
+  if (!job.spec.runs_script() || (able > 0 && able == state.workers.size())) return "";
+  return absl::StrCat("; a script job needs workers started with `gg-worker --allow-scripts` (",
+                      able, " of ", state.workers.size(), " registered)");
+}
+
 std::string Explain(const ClusterState& state, const Job& job, const std::string& transport,
                     size_t idle) {
   const WorkersSpec& want = job.spec.workers;
@@ -225,6 +245,7 @@ Decision Place(const ClusterState& state, absl::Time now) {
     for (const auto& candidate : idle) {
       if (!CanUse(job, candidate.first)) continue;
       Group usable = Usable(state, job, candidate.second, claims.settled);
+      if (usable.empty() && job.spec.runs_script()) continue;
       const auto earlier = std::find_if(waiting.begin(), waiting.end(), [&](const Job* other) {
         if (!claims.Holds(*other, candidate.first)) return false;
         Claims::Take(*other, &usable);
@@ -246,7 +267,8 @@ Decision Place(const ClusterState& state, absl::Time now) {
         !best.has_value() && behind != nullptr
             ? absl::StrCat("queued behind job ", behind->spec.name, " (", behind->id, ")")
             : Explain(state, job, best.has_value() ? best->first : "", count);
-    if (claims.settled) absl::StrAppend(&reason, TooFew(claims.registered, job));
+    if (claims.settled) absl::StrAppend(&reason, TooFew(claims.RegisteredFor(job), job));
+    if (!enough) absl::StrAppend(&reason, NeedsScriptWorkers(state, job));
     if (reason != job.reason) explained.events.push_back(event::PendingExplained{job.id, reason});
     waiting.push_back(&job);
   }

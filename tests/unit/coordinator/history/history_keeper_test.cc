@@ -218,5 +218,16 @@ TEST(HistoryKeeperTest, WhatIsNoHistoryIsRefused) {
   EXPECT_EQ(HistoryKeeper::Read(newer).status().code(), absl::StatusCode::kFailedPrecondition);
 }
 
+TEST(HistoryKeeperTest, LoggedNumbersOfOneSpanAreAveraged) {
+  HistoryKeeper keeper("j");
+  for (const double reward : {-1, -2, -6}) {
+    HistorySample sample = At(absl::ZeroDuration(), 1, 1);
+    (*sample.point.mutable_logged())["reward"] = reward;
+    keeper.Add(sample);
+  }
+  EXPECT_DOUBLE_EQ(HistoryKeeper::Read(keeper.Stored())->Show().points(0).logged().at("reward"),
+                   -3);
+}
+
 }  // namespace
 }  // namespace gg

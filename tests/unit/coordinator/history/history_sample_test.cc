@@ -118,5 +118,16 @@ TEST(HistorySampleTest, HasATestLossOnlyWhereOneIsKnown) {
   EXPECT_EQ(HistoryOfCurve(job).points(1).test_loss(), 0.5);
 }
 
+TEST(HistorySampleTest, AScriptHasOnlyWhatItLogs) {
+  Job job;
+  job.spec.script.command = {"python"};
+  job.members = {MemberAt("a", 0, 3)};
+  JobProgress progress = Progress();
+  progress.logged = {{"reward", -1}};
+  const HistorySample sample = SampleOf(job, progress).value_or(HistorySample());
+  EXPECT_TRUE(std::isnan(sample.point.loss()));
+  EXPECT_EQ(sample.point.logged().at("reward"), -1);
+}
+
 }  // namespace
 }  // namespace gg

@@ -36,9 +36,37 @@ TEST(EventCodecTest, WhereWorkersStandIsKept) {
   worker.topology = {{"rack", "3"}, {"row", "b"}};
   worker.rdma = "ethernet 10.0.0.1";
   worker.identity = "host-1";
+  worker.runs_scripts = true;
   const absl::StatusOr<Event> back = DecodeEvent(*EncodeEvent(assigned));
   ASSERT_TRUE(back.ok()) << back.status();
   EXPECT_EQ(std::get<event::JobAssigned>(*back).members, assigned.members);
+}
+
+TEST(EventCodecTest, WhatScriptsPrepareAndLogIsKept) {
+  const event::JobAdvanced running = {"j-1", absl::UnixEpoch(), JobState::kRunning, false, 9, true};
+  EXPECT_EQ(std::get<event::JobAdvanced>(*DecodeEvent(*EncodeEvent(running))), running);
+  event::JobEnded ended;
+  ended.job_id = "j-1";
+  ended.state = JobState::kSucceeded;
+  ended.result.emplace().logged = {{"val_loss", 1}};
+  ended.progress.logged = {{"reward", -2}};
+  ended.progress.curve.emplace_back().logged = {{"loss", 3}};
+  ended.members.emplace_back().progress.logged = {{"lr", 4}};
+  const auto back = std::get<event::JobEnded>(*DecodeEvent(*EncodeEvent(ended)));
+  EXPECT_EQ(back.result, ended.result);
+  EXPECT_EQ(back.progress, ended.progress);
+  EXPECT_EQ(back.members, ended.members);
+}
+
+TEST(EventCodecTest, LoggedNumbersAreBoundedWhenRead) {
+  gossipgrad::store::StoredEvent stored;
+  stored.set_version(kStoredEventVersion);
+  auto& logged = *stored.mutable_reached()->add_members()->mutable_logged();
+  for (int i = 0; i < 100; ++i) logged["n" + std::to_string(i)] = i;
+  logged["a b"] = 1;
+  const auto read = std::get<event::MembersReached>(*DecodeEvent(stored.SerializeAsString()));
+  EXPECT_EQ(read.members.at(0).logged.size(), kMaxLoggedValues);
+  EXPECT_FALSE(read.members.at(0).logged.contains("a b"));
 }
 
 TEST(EventCodecTest, WholeCheckpointsAndRestartsAreKept) {
