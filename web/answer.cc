@@ -87,7 +87,7 @@ absl::StatusOr<Json> JobsDocument(ClusterView& view) {
     return ToTime(a.created()) < ToTime(b.created());
   });
   std::vector<Json> items;
-  for (const v1::Job& job : *jobs) items.push_back(JobToJson(job));
+  for (const v1::Job& job : *jobs) items.push_back(JobToJson(WithoutEnvValues(job)));
   return ListToJson("JobList", std::move(items));
 }
 
@@ -143,7 +143,7 @@ absl::StatusOr<Json> OfJob(ClusterView& view, absl::string_view path, const std:
   const std::string& name = parts[0];
   if (parts.size() == 1) {
     const absl::StatusOr<v1::Job> job = view.FindJob(name);
-    return job.ok() ? absl::StatusOr<Json>(JobToJson(*job)) : job.status();
+    return job.ok() ? absl::StatusOr<Json>(JobToJson(WithoutEnvValues(*job))) : job.status();
   }
   if (parts.size() == 2 && parts[1] == "history") {
     const absl::StatusOr<v1::JobHistory> history = view.History(name);

@@ -127,7 +127,7 @@ absl::StatusOr<Json> PartnersToJson(const gossipgrad::v1::Job& job, std::optiona
     }
   }
   std::vector<Rank> ring;
-  if (spec.data.exchange != "none" && view.size() > 1) {
+  if (!spec.runs_script() && spec.data.exchange != "none" && view.size() > 1) {
     ring.resize(view.members.size());
     std::iota(ring.begin(), ring.end(), 0);
   }

@@ -16,8 +16,10 @@
 #include "ggctl/compare/compare_text.h"
 #include "ggctl/jobfile/spec_writer.h"
 #include "ggctl/output/format.h"
+#include "ggctl/output/views/script_job.h"
 #include "ggctl/report/chart.h"
 #include "ggctl/report/page.h"
+#include "proto/json/documents.h"
 
 namespace gg {
 
@@ -55,12 +57,13 @@ struct Along {
   double (*value)(const v1::EpochPoint&);
 };
 
-// Shares have a linear axis, all other values a logarithmic one.
+// Shares and logged numbers have a linear axis, all other values a logarithmic one.
 struct CurveSpec {
   const char* title;
   const char* unit;
-  double (*value)(const v1::EpochPoint&);
+  PointValue value;
   bool percent = false;
+  bool linear = false;  // a logged number may be zero or negative
 };
 
 Chart::Line LineThrough(const std::vector<std::pair<double, double>>& points) {
@@ -78,7 +81,7 @@ Chart CurveChart(const Comparison& comparison, const CurveSpec& curve, const Alo
                  .unit = curve.unit,
                  .against = along.against,
                  .percent = curve.percent,
-                 .log = !curve.percent};
+                 .log = !curve.percent && !curve.linear};
   for (size_t i = 0; i < comparison.items.size(); ++i) {
     const ItemCurves curves = CurvesOf(comparison, i, along.value, curve.value);
     const Chart::Line mean = LineThrough(curves.mean);
@@ -89,21 +92,46 @@ Chart CurveChart(const Comparison& comparison, const CurveSpec& curve, const Alo
   return chart;
 }
 
-std::vector<Chart> ComparisonCharts(const Comparison& comparison) {
-  const Along epochs = {"epochs", "epoch", Epoch};
+constexpr Along kAlongEpochs = {"epochs", "epoch", Epoch};
+constexpr Along kAlongAll[] = {
+    kAlongEpochs, {"wall time", "training", Seconds}, {"bytes", "bytes", SentBytes}};
+
+// The losses against every axis, the other numbers against epochs.
+std::vector<Chart> LoggedCharts(const Comparison& comparison) {
+  std::vector<Chart> charts;
+  for (const std::string& name : LoggedInRuns(comparison)) {
+    const CurveSpec curve = {.title = name.c_str(),
+                             .unit = "logged value",
+                             .value = [&](const v1::EpochPoint& p) { return LoggedValue(p, name); },
+                             .linear = true};
+    for (const Along& along : kAlongAll) {
+      charts.push_back(CurveChart(comparison, curve, along));
+      if (name != "loss" && name != "val_loss") break;
+    }
+  }
+  return charts;
+}
+
+std::vector<Chart> EngineCharts(const Comparison& comparison) {
   const CurveSpec test_loss = {"Test loss", "loss", EpochTestLoss};
   const CurveSpec accuracy = {"Test accuracy", "accuracy", Accuracy, true};
   const bool regression =
       std::any_of(comparison.runs.begin(), comparison.runs.end(),
                   [](const ComparedRun& run) { return run.outcome.job.progress().regression(); });
   std::vector<Chart> charts;
-  for (const Along& along :
-       {epochs, Along{"wall time", "training", Seconds}, Along{"bytes", "bytes", SentBytes}}) {
+  for (const Along& along : kAlongAll) {
     charts.push_back(CurveChart(comparison, {"Training loss", "loss", Loss}, along));
     charts.push_back(CurveChart(comparison, regression ? test_loss : accuracy, along));
   }
-  if (!regression) charts.push_back(CurveChart(comparison, test_loss, epochs));
-  charts.push_back(CurveChart(comparison, {"Consensus distance", "distance", Distance}, epochs));
+  if (!regression) charts.push_back(CurveChart(comparison, test_loss, kAlongEpochs));
+  return charts;
+}
+
+std::vector<Chart> ComparisonCharts(const Comparison& comparison) {
+  std::vector<Chart> charts =
+      comparison.spec.runs_script() ? LoggedCharts(comparison) : EngineCharts(comparison);
+  charts.push_back(
+      CurveChart(comparison, {"Consensus distance", "distance", Distance}, kAlongEpochs));
   charts.push_back({.title = "Exposed communication: share of step time spent waiting for partners",
                     .kind = "bars",
                     .percent = true});
@@ -127,14 +155,15 @@ Rows ForReaders(Rows rows) {
 
 std::string Facts(const Comparison& comparison) {
   const JobSpec& spec = comparison.spec;
-  return absl::StrCat(ModelLabel(spec.model), ", ", spec.workers.max,
-                      spec.workers.max == 1 ? " worker" : " workers", ", batches of ",
-                      spec.train.batch_size, ", ", comparison.seeds,
-                      comparison.seeds == 1 ? " seed" : " seeds", " from ", spec.train.seed,
-                      "; all methods use the same model, data, seeds and learning rates",
-                      DepartureTable(comparison).empty()
-                          ? "."
-                          : ", except as listed under \u201cPer-method settings\u201d.");
+  return absl::StrCat(
+      spec.runs_script() ? ScriptCommandText(spec.script.command) : ModelLabel(spec.model), ", ",
+      spec.workers.max, spec.workers.max == 1 ? " worker" : " workers",
+      spec.runs_script() ? "" : absl::StrCat(", batches of ", spec.train.batch_size), ", ",
+      comparison.seeds, comparison.seeds == 1 ? " seed" : " seeds", " from ", spec.train.seed,
+      "; all methods use the same model, data, seeds and learning rates",
+      DepartureTable(comparison).empty()
+          ? "."
+          : ", except as listed under \u201cPer-method settings\u201d.");
 }
 
 // A rate or optimizer of one item alone must not look like the doing of its method.
@@ -146,15 +175,40 @@ void AddDepartures(const Comparison& comparison, Page& page) {
   page.Table(rows, /*words=*/true);
 }
 
-constexpr absl::string_view kCourse =
-    "Test figures in the curves are those of the replicas (easgd: the centre) on the workers' "
-    "slices of the test set. The distance is estimated from the distances that workers measure "
-    "when they exchange.";
+// The head of ComparisonTable, in words.
+void RenameColumns(const Comparison& comparison, std::vector<std::string>* head) {
+  const std::string target = absl::StrFormat("%g%%", comparison.target * 100);
+  std::vector<std::string> titles = {"Method", "Runs"};
+  if (comparison.spec.runs_script()) {
+    for (std::string& name : LoggedInRuns(comparison)) titles.push_back(std::move(name));
+  } else {
+    titles.insert(titles.end(),
+                  {"Final accuracy", "Final test loss", absl::StrCat("Epochs to ", target),
+                   absl::StrCat("Seconds to ", target)});
+  }
+  const bool steps = (*head)[titles.size()] == "STEPS/S";
+  titles.insert(titles.end(), {steps ? "Steps/s" : "Samples/s", "Messages per step",
+                               "Bytes per step", "Exposed", "Consensus distance"});
+  *head = std::move(titles);
+}
+
+std::string FinalFiguresNote(const Comparison& comparison) {
+  if (!comparison.spec.runs_script()) {
+    return "Final accuracy and loss: the averaged model (easgd: the centre) on the whole test set.";
+  }
+  const std::string by = RankedBy(comparison);
+  return absl::StrCat(
+      "Logged numbers: the last value, mean over the workers; loss: the mean of the last epoch.",
+      by.empty() ? "" : absl::StrCat(" The method with the lowest ", by, " comes first."));
+}
 
 void AddCourse(const Comparison& comparison, Page& page) {
-  page.Paragraph(comparison.seeds > 1
-                     ? absl::StrCat("Bold: mean over the seeds. Thin: one seed. ", kCourse)
-                     : std::string(kCourse));
+  page.Paragraph(absl::StrCat(
+      comparison.seeds > 1 ? "Bold: mean over the seeds. Thin: one seed. " : "",
+      comparison.spec.runs_script() ? "Logged numbers are means over an epoch and over the workers."
+                                    : "Test figures in the curves are those of the replicas "
+                                      "(easgd: the centre) on the workers' slices of the test set.",
+      " The distance is estimated from the distances that workers measure when they exchange."));
   page.Charts(ComparisonCharts(comparison));
 }
 
@@ -169,25 +223,16 @@ std::string ComparisonToHtml(const Comparison& comparison) {
   }
   page.Heading("Results");
   Rows rows = ComparisonTable(comparison);
-  const std::string target = absl::StrFormat("%g%%", comparison.target * 100);
-  rows[0] = {"Method",
-             "Runs",
-             "Final accuracy",
-             "Final test loss",
-             absl::StrCat("Epochs to ", target),
-             absl::StrCat("Seconds to ", target),
-             "Samples/s",
-             "Messages per step",
-             "Bytes per step",
-             "Exposed",
-             "Consensus distance"};
+  RenameColumns(comparison, &rows.front());
   // The labels are the user's own text and stay as they are.
   Rows shown = ForReaders(rows);
   for (size_t i = 0; i < rows.size(); ++i) shown[i][0] = rows[i][0];
+  shown[0] = rows[0];  // so do the names of logged numbers
   page.Table(shown);
   page.Paragraph(
-      "Mean \u00b1 standard deviation over the seeds that succeeded. Final accuracy and loss: the "
-      "averaged model (easgd: the centre) on the whole test set. Messages and bytes: parameters or "
+      "Mean \u00b1 standard deviation over the seeds that succeeded. " +
+      FinalFiguresNote(comparison) +
+      " Messages and bytes: parameters or "
       "gradients exchanged, per worker. Exposed: share of step time spent waiting for partners, "
       "excluding the sample ring. Consensus distance: root mean square distance of the replicas "
       "from their mean (easgd: from the centre), before the final average.");
@@ -217,7 +262,7 @@ std::string ComparisonToHtml(const Comparison& comparison) {
   page.Paragraph(
       "Settings shared by all methods; each method also sets exchange.algorithm and the settings "
       "after its name.");
-  page.Code(JsonToYaml(JobFileDocument(comparison.spec)));
+  page.Code(JsonToYaml(JobFileDocument(WithoutEnvValues(comparison.spec))));
   return page.Html();
 }
 

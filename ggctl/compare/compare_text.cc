@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ggctl/compare/compare_text.h"
 
+#include <algorithm>
 #include <cmath>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "ggctl/jobfile/spec_writer.h"
 #include "ggctl/output/format.h"
+#include "ggctl/output/views/script_job.h"
+#include "proto/json/documents.h"
 
 namespace gg {
 
@@ -37,24 +40,27 @@ Json DeparturesToJson(const std::vector<Departure>& departures) {
 
 Json SummaryToJson(const Comparison& comparison, size_t item) {
   const ItemSummary s = Summarize(comparison, item);
-  return {{"label", comparison.items[item].label},
-          {"departures", DeparturesToJson(DeparturesOf(comparison, item))},
-          {"runs", s.runs},
-          {"succeeded", s.succeeded},
-          {"test_accuracy", SpreadToJson(s.accuracy)},
-          {"test_loss", SpreadToJson(s.loss)},
-          {"epochs_to_target", SpreadToJson(s.target_epochs)},
-          {"seconds_to_target", SpreadToJson(s.target_seconds)},
-          {"samples_per_second", SpreadToJson(s.samples_per_second)},
-          {"messages_per_step", SpreadToJson(s.messages_per_step)},
-          {"sent_bytes_per_step", SpreadToJson(s.bytes_per_step)},
-          {"comm_wait_ratio", SpreadToJson(s.comm_wait)},
-          {"exchange_wait_seconds", SpreadToJson(s.exchange_seconds)},
-          {"ring_wait_seconds", SpreadToJson(s.ring_seconds)},
-          {"ring_wait_ratio", SpreadToJson(s.ring_wait)},
-          {"ring_sent_bytes_per_step", SpreadToJson(s.ring_bytes)},
-          {"ring_messages_per_step", SpreadToJson(s.ring_messages)},
-          {"consensus_distance", SpreadToJson(s.distance)}};
+  Json json = {{"label", comparison.items[item].label},
+               {"departures", DeparturesToJson(DeparturesOf(comparison, item))},
+               {"runs", s.runs},
+               {"succeeded", s.succeeded},
+               {"test_accuracy", SpreadToJson(s.accuracy)},
+               {"test_loss", SpreadToJson(s.loss)},
+               {"epochs_to_target", SpreadToJson(s.target_epochs)},
+               {"seconds_to_target", SpreadToJson(s.target_seconds)},
+               {"samples_per_second", SpreadToJson(s.samples_per_second)},
+               {"messages_per_step", SpreadToJson(s.messages_per_step)},
+               {"sent_bytes_per_step", SpreadToJson(s.bytes_per_step)},
+               {"comm_wait_ratio", SpreadToJson(s.comm_wait)},
+               {"exchange_wait_seconds", SpreadToJson(s.exchange_seconds)},
+               {"ring_wait_seconds", SpreadToJson(s.ring_seconds)},
+               {"ring_wait_ratio", SpreadToJson(s.ring_wait)},
+               {"ring_sent_bytes_per_step", SpreadToJson(s.ring_bytes)},
+               {"ring_messages_per_step", SpreadToJson(s.ring_messages)},
+               {"consensus_distance", SpreadToJson(s.distance)}};
+  for (const auto& [name, spread] : s.logged) json["logged"][name] = SpreadToJson(spread);
+  if (s.steps_per_second.count > 0) json["steps_per_second"] = SpreadToJson(s.steps_per_second);
+  return json;
 }
 
 std::string SpreadText(const SeedSpread& spread, int digits, double factor = 1,
@@ -79,6 +85,39 @@ std::string DistanceText(const SeedSpread& spread) {
   std::string text = absl::StrFormat("%.2g", spread.mean);
   if (spread.count > 1) absl::StrAppendFormat(&text, "+-%.1g", spread.deviation);
   return text;
+}
+
+std::string RunsText(const ItemSummary& s) {
+  return s.succeeded == s.runs ? absl::StrCat(s.runs) : absl::StrCat(s.succeeded, "/", s.runs);
+}
+
+// A logged number may be of any size.
+std::string LoggedSpreadText(const SeedSpread& spread) {
+  if (spread.count == 0) return "";
+  std::string text = LoggedText(spread.mean);
+  if (spread.count > 1) absl::StrAppendFormat(&text, "+-%.2g", spread.deviation);
+  return text;
+}
+
+Rows ScriptTable(const Comparison& comparison) {
+  const std::vector<std::string> names = LoggedInRuns(comparison);
+  const bool steps = std::ranges::any_of(
+      comparison.runs, [](const ComparedRun& run) { return CountsSteps(run.outcome.job); });
+  Rows rows = {{"ALGORITHM", "RUNS"}};
+  rows[0].insert(rows[0].end(), names.begin(), names.end());
+  rows[0].insert(rows[0].end(), {steps ? "STEPS/S" : "SAMPLES/S", "MESSAGES/STEP", "BYTES/STEP",
+                                 "EXPOSED", "DISTANCE"});
+  for (const size_t item : RankedItems(comparison)) {
+    ItemSummary s = Summarize(comparison, item);
+    std::vector<std::string> row = {comparison.items[item].label, RunsText(s)};
+    for (const std::string& name : names) row.push_back(LoggedSpreadText(s.logged[name]));
+    row.insert(row.end(),
+               {steps ? SpreadText(s.steps_per_second, 2) : SpreadText(s.samples_per_second, 0),
+                SpreadText(s.messages_per_step, 2), SpreadText(s.bytes_per_step, 0),
+                SpreadPercent(s.exposed, 1), DistanceText(s.distance)});
+    rows.push_back(std::move(row));
+  }
+  return rows;
 }
 
 }  // namespace
@@ -107,24 +146,29 @@ Json ComparisonToJson(const Comparison& comparison) {
   document["results"] = std::move(results);
   document["summary"] = std::move(summary);
   document["target"] = comparison.target;
-  document["spec"] = SpecToJson(comparison.spec)["spec"];
+  document["spec"] = SpecToJson(WithoutEnvValues(comparison.spec))["spec"];
+  if (comparison.spec.runs_script()) document["target"] = nullptr;
+  if (const std::string by = RankedBy(comparison); !by.empty()) {
+    document["ranked_by"] = by;
+    for (const size_t item : RankedItems(comparison))
+      document["ranking"].push_back(comparison.items[item].label);
+  }
   return document;
 }
 
 Rows ComparisonTable(const Comparison& comparison) {
+  if (comparison.spec.runs_script()) return ScriptTable(comparison);
   const std::string target = absl::StrFormat("%g%%", comparison.target * 100);
   Rows rows = {{"ALGORITHM", "RUNS", "ACCURACY", "LOSS", absl::StrCat("EPOCHS-TO-", target),
                 absl::StrCat("SECONDS-TO-", target), "SAMPLES/S", "MESSAGES/STEP", "BYTES/STEP",
                 "EXPOSED", "DISTANCE"}};
   for (size_t i = 0; i < comparison.items.size(); ++i) {
     const ItemSummary s = Summarize(comparison, i);
-    rows.push_back(
-        {comparison.items[i].label,
-         s.succeeded == s.runs ? absl::StrCat(s.runs) : absl::StrCat(s.succeeded, "/", s.runs),
-         SpreadPercent(s.accuracy, 2), SpreadText(s.loss, 4), TargetText(s.target_epochs, 1, s),
-         TargetText(s.target_seconds, 1, s), SpreadText(s.samples_per_second, 0),
-         SpreadText(s.messages_per_step, 2), SpreadText(s.bytes_per_step, 0),
-         SpreadPercent(s.exposed, 1), DistanceText(s.distance)});
+    rows.push_back({comparison.items[i].label, RunsText(s), SpreadPercent(s.accuracy, 2),
+                    SpreadText(s.loss, 4), TargetText(s.target_epochs, 1, s),
+                    TargetText(s.target_seconds, 1, s), SpreadText(s.samples_per_second, 0),
+                    SpreadText(s.messages_per_step, 2), SpreadText(s.bytes_per_step, 0),
+                    SpreadPercent(s.exposed, 1), DistanceText(s.distance)});
   }
   return rows;
 }

@@ -15,10 +15,11 @@
 namespace gg {
 
 // {"interrupted", "results": [a run: what `local run -o json` prints, with label, settings and curve], "summary",
-// "target", "spec"}
+// "target", "spec"}; for a script also "ranked_by" and "ranking"
 nlohmann::ordered_json ComparisonToJson(const Comparison& comparison);
 
-// A row for each item: "mean+-deviation" over the seeds, without spaces inside a cell.
+// A row for each item: "mean+-deviation" over the seeds, without spaces inside a cell. For a script, logged
+// numbers replace accuracy, loss and target, and the rows are in the order of RankedItems.
 Rows ComparisonTable(const Comparison& comparison);
 
 // A row for each item whose workers traded samples: what the ring cost beside the exchange. None

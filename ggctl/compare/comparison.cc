@@ -3,12 +3,15 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
+#include <numeric>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "core/spec/schema.h"
 #include "ggctl/exit_code.h"
 #include "ggctl/output/format.h"
+#include "ggctl/output/views/script_job.h"
 
 namespace gg {
 
@@ -62,7 +65,8 @@ ItemSummary Summarize(const Comparison& comparison, size_t item) {
   ItemSummary summary;
   std::vector<double> accuracy, loss, epochs, seconds, rate, messages, bytes, distance;
   std::vector<double> exposed, comm_wait, exchange_seconds;
-  std::vector<double> ring_messages, ring_bytes, ring_wait, ring_seconds;
+  std::vector<double> ring_messages, ring_bytes, ring_wait, ring_seconds, step_rate;
+  std::map<std::string, std::vector<double>> logged;
   for (const ComparedRun& run : comparison.runs) {
     if (run.item != item) continue;
     ++summary.runs;
@@ -77,7 +81,10 @@ ItemSummary Summarize(const Comparison& comparison, size_t item) {
       loss.push_back(result.test_loss());
     }
     if (result.consensus_distance() >= 0) distance.push_back(result.consensus_distance());
-    rate.push_back(result.samples_per_second());
+    (CountsSteps(run.outcome.job) ? step_rate : rate)
+        .push_back(Throughput(run.outcome.job, result.samples_per_second()));
+    for (const std::string& name : LoggedNamesOf(result))
+      logged[name].push_back(FinalValue(result, name));
     messages.push_back(result.messages_per_step());
     bytes.push_back(result.sent_bytes_per_step());
     exposed.push_back(ExposedRatio(result));
@@ -107,7 +114,47 @@ ItemSummary Summarize(const Comparison& comparison, size_t item) {
   summary.ring_wait = SpreadOf(ring_wait);
   summary.ring_seconds = SpreadOf(ring_seconds);
   summary.distance = SpreadOf(distance);
+  summary.steps_per_second = SpreadOf(step_rate);
+  for (const auto& [name, values] : logged) summary.logged[name] = SpreadOf(values);
   return summary;
+}
+
+double FinalValue(const v1::JobResult& result, const std::string& name) {
+  const double last = LoggedValue(result, name);
+  if (name != "loss" || result.train_loss_size() == 0) return last;
+  const double mean = *result.train_loss().rbegin();
+  return std::isnan(mean) ? last : mean;  // the last epoch may have logged none
+}
+
+std::vector<std::string> LoggedInRuns(const Comparison& comparison) {
+  LoggedNames names;
+  for (const ComparedRun& run : comparison.runs) {
+    if (run.succeeded()) names.Add(run.outcome.job.result());
+  }
+  return names.Sorted();
+}
+
+std::string RankedBy(const Comparison& comparison) {
+  const std::vector<std::string> names = LoggedInRuns(comparison);
+  for (const char* name : {"val_loss", "loss"}) {
+    if (std::find(names.begin(), names.end(), name) != names.end()) return name;
+  }
+  return "";
+}
+
+std::vector<size_t> RankedItems(const Comparison& comparison) {
+  const std::string by = RankedBy(comparison);
+  std::vector<size_t> items(comparison.items.size());
+  std::iota(items.begin(), items.end(), size_t{0});
+  std::vector<double> means;
+  for (const size_t item : items) {
+    const SeedSpread spread = Summarize(comparison, item).logged[by];
+    const bool known = spread.count > 0 && std::isfinite(spread.mean);
+    means.push_back(known ? spread.mean : std::numeric_limits<double>::infinity());
+  }
+  std::stable_sort(items.begin(), items.end(),
+                   [&](size_t a, size_t b) { return means[a] < means[b]; });
+  return items;
 }
 
 ItemCurves CurvesOf(const Comparison& comparison, size_t item, const PointValue& x,

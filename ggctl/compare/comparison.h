@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -66,8 +67,24 @@ struct ItemSummary {
   SeedSpread ring_messages, ring_bytes;  // of the sample ring, per worker and step
   SeedSpread ring_wait, ring_seconds;    // share of step time, seconds spent waiting for it
   SeedSpread distance;                   // consensus distance before the final average
+  // Of scripts: FinalValue of each logged number, and the steps of one worker.
+  std::map<std::string, SeedSpread> logged;
+  SeedSpread steps_per_second;
 };
 ItemSummary Summarize(const Comparison& comparison, size_t item);
+
+// What a script's run is judged by: the last value that it logged; for `loss`, which is that of a
+// single batch, the mean over the last epoch.
+double FinalValue(const gossipgrad::v1::JobResult& result, const std::string& name);
+
+// What the runs that succeeded have logged, in the order of LoggedNames.
+std::vector<std::string> LoggedInRuns(const Comparison& comparison);
+
+// "val_loss", else "loss"; "" if no run has logged either.
+std::string RankedBy(const Comparison& comparison);
+
+// The items, lowest mean of RankedBy first; those without a finite one follow in their own order.
+std::vector<size_t> RankedItems(const Comparison& comparison);
 
 // The first point of the curve at or above the target; nullptr when it was never reached.
 const gossipgrad::v1::EpochPoint* FirstAt(const RunOutcome& outcome, double target);

@@ -68,6 +68,10 @@ Json OutcomeToJson(const RunOutcome& outcome) {
                {"overlap", IfRead(spec, "spec.exchange.overlap")},
                {"batch_size", spec.train.batch_size},
                {"precision", spec.train.precision}};
+  if (spec.runs_script()) {
+    for (const char* key : {"model", "loss", "batch_size", "precision"}) json[key] = nullptr;
+    json["command"] = spec.script.command;
+  }
   v1::JobResult result = job.result();
   const bool known = job.has_result();
   if (!known) {
@@ -78,6 +82,7 @@ Json OutcomeToJson(const RunOutcome& outcome) {
     result.set_comm_wait_ratio(job.progress().comm_wait_ratio());
     result.set_ring_wait_ratio(job.progress().ring_wait_ratio());
     result.set_test_accuracy(-1);
+    *result.mutable_logged() = job.progress().logged();
   }
   json.update(ResultToJson(result));
   if (!known) {

@@ -15,6 +15,7 @@
 #include "ggctl/output/cells.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/views/job_workers.h"
+#include "ggctl/output/views/script_job.h"
 
 namespace gg {
 
@@ -52,10 +53,16 @@ std::string StepText(const v1::JobProgress& p) {
                       p.total_steps() > 0 ? absl::StrCat("/", p.total_steps()) : "");
 }
 
-std::vector<std::string> Facts(const v1::JobProgress& p) {
-  std::vector<std::string> facts = {absl::StrFormat("loss %.4f", p.loss())};
-  if (!p.regression()) facts.push_back(absl::StrCat("test accuracy ", TestAccuracyText(p)));
-  facts.push_back(absl::StrCat(Thousands(p.samples_per_second()), " samples/s"));
+std::vector<std::string> Facts(const v1::Job& job) {
+  const v1::JobProgress& p = job.progress();
+  std::vector<std::string> facts;
+  for (const std::string& name : LoggedNamesOf(p))
+    facts.push_back(absl::StrCat(name, " ", LoggedText(LoggedValue(p, name))));
+  if (!RunsScript(job)) {
+    facts.push_back(absl::StrFormat("loss %.4f", p.loss()));
+    if (!p.regression()) facts.push_back(absl::StrCat("test accuracy ", TestAccuracyText(p)));
+  }
+  facts.push_back(ThroughputText(job, p.samples_per_second()));
   facts.push_back(absl::StrCat("exposed communication ", Percent(ExposedRatio(p))));
   if (p.ring_wait_ratio() > 0)
     facts.push_back(absl::StrCat("sample ring wait ", Percent(p.ring_wait_ratio())));
@@ -238,8 +245,11 @@ std::vector<std::string> RenderFrame(const v1::Job& job, const FrameStyle& style
 
   std::string head = absl::StrCat(job.spec().name(), "  ", state);
   if (workers > 0) absl::StrAppend(&head, "  ", workers, workers == 1 ? " worker" : " workers");
-  if (style.stalled_seconds > 0)
-    absl::StrAppend(&head, "  stalled ", ShortDuration(style.stalled_seconds));
+  if (style.stalled_seconds > 0) {
+    // A script may be evaluating or saving.
+    absl::StrAppend(&head, RunsScript(job) ? "  last step " : "  stalled ",
+                    ShortDuration(style.stalled_seconds), RunsScript(job) ? " ago" : "");
+  }
   head = Fit(head, columns);
   if (style.color) {
     // After the cut, so that no sequence is cut in two.
@@ -272,7 +282,7 @@ std::vector<std::string> RenderFrame(const v1::Job& job, const FrameStyle& style
       Fit(absl::StrCat(bar, rows[0].substr(std::min(rows[0].size(), static_cast<size_t>(width)))),
           columns);
   for (std::string& row : rows) lines.push_back(std::move(row));
-  for (std::string& row : Flow("", Facts(p), columns)) lines.push_back(std::move(row));
+  for (std::string& row : Flow("", Facts(job), columns)) lines.push_back(std::move(row));
   // Why it ended is told once, by whoever reports the outcome.
   if (!job.reason().empty() && !IsFinal(job.state())) {
     lines.push_back(Fit(job.reason(), columns));
@@ -285,10 +295,10 @@ std::string RenderLine(const v1::Job& job) {
   std::string line = absl::StrCat(job.spec().name(), ": ", StateName(job.state()));
   if (Trains(job.state()) && p.step() > 0) {
     absl::StrAppend(&line, "  ", EpochText(p), "  ", StepText(p), "  ",
-                    absl::StrJoin(Facts(p), "  "));
+                    absl::StrJoin(Facts(job), "  "));
   }
   if (!job.reason().empty() && !IsFinal(job.state())) absl::StrAppend(&line, "  ", job.reason());
-  return Fit(line, 1000);
+  return Fit(line, RunsScript(job) ? 4000 : 1000);  // with room for all logged numbers
 }
 
 std::unique_ptr<ProgressView> MakeProgressView(const Terminal& terminal, std::ostream* err) {

@@ -15,6 +15,7 @@
 #include "ggctl/exit_code.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/views/job_workers.h"
+#include "ggctl/output/views/script_job.h"
 
 namespace gg {
 
@@ -29,6 +30,33 @@ std::string Age(bool has, const google::protobuf::Timestamp& time) {
 
 std::string Float(double v) {
   return absl::StrFormat("%.4f", v);
+}
+
+// Empty for a script that logs none.
+template <typename Message>
+std::string LossCell(const v1::Job& job, const Message& message) {
+  return RunsScript(job) && message.logged().count("loss") == 0 ? "" : Float(message.loss());
+}
+
+// The first few beside the loss: val_loss=1.25,lr=0.0003,...
+std::string LoggedCell(const v1::JobProgress& progress) {
+  constexpr size_t kMaxShown = 3;
+  std::vector<std::string> cells;
+  for (const std::string& name : LoggedNamesOf(progress)) {
+    if (name != "loss")
+      cells.push_back(absl::StrCat(name, "=", LoggedText(LoggedValue(progress, name))));
+  }
+  if (cells.size() > kMaxShown) {
+    cells.resize(kMaxShown);
+    cells.emplace_back("...");
+  }
+  return absl::StrJoin(cells, ",");
+}
+
+// For a column that other jobs fill with samples per second.
+std::string ThroughputCell(const v1::Job& job) {
+  const double value = Throughput(job, job.progress().samples_per_second());
+  return CountsSteps(job) ? StepRateText(value) + "(steps)" : absl::StrFormat("%.0f", value);
 }
 
 // No spaces in values, so that awk can read the table.
@@ -64,6 +92,9 @@ Rows JobTable(const std::vector<v1::Job>& jobs, bool wide) {
     head.insert(head.end(), {"ALGORITHM", "SCHEDULE", "PAYLOAD", "SAMPLES/S", "EXPOSED",
                              "RING-WAIT", "ETA", "ID"});
   head.push_back("AGE");
+  // Last, so that it moves no other column when it appears in a watch.
+  const bool scripts = std::ranges::any_of(jobs, RunsScript);
+  if (scripts) head.emplace_back("LOGGED");
   Rows rows = {head};
   for (const v1::Job& job : jobs) {
     const v1::JobProgress& p = job.progress();
@@ -75,20 +106,20 @@ Rows JobTable(const std::vector<v1::Job>& jobs, bool wide) {
         absl::StrCat(CountMembers(job), "/", job.spec().workers().max()),
         begun ? absl::StrFormat("%.1f/%d", p.epoch(), p.total_epochs()) : "",
         begun ? absl::StrCat(p.step(), "/", p.total_steps()) : "",
-        begun ? Float(p.loss()) : "",
+        begun ? LossCell(job, p) : "",
         begun && accuracy >= 0 ? Percent(accuracy) : ""};
     if (wide) {
-      row.insert(
-          row.end(),
-          {job.spec().exchange().algorithm(), job.spec().exchange().schedule(),
-           job.spec().exchange().payload(),
-           begun ? absl::StrFormat("%.0f", p.samples_per_second()) : "",
-           begun ? Percent(ExposedRatio(p)) : "", begun ? Percent(p.ring_wait_ratio()) : "",
-           begun && p.eta_seconds() >= 0 && !IsFinal(job.state()) ? ShortDuration(p.eta_seconds())
-                                                                  : "",
-           job.id()});
+      row.insert(row.end(), {job.spec().exchange().algorithm(), job.spec().exchange().schedule(),
+                             job.spec().exchange().payload(), begun ? ThroughputCell(job) : "",
+                             begun ? Percent(ExposedRatio(p)) : "",
+                             begun && !RunsScript(job) ? Percent(p.ring_wait_ratio()) : "",
+                             begun && p.eta_seconds() >= 0 && !IsFinal(job.state())
+                                 ? ShortDuration(p.eta_seconds())
+                                 : "",
+                             job.id()});
     }
     row.push_back(Age(job.has_created(), job.created()));
+    if (scripts) row.push_back(LoggedCell(p));
     rows.push_back(std::move(row));
   }
   return rows;
@@ -100,6 +131,8 @@ Rows WorkerTable(const std::vector<v1::WorkerStatus>& workers, bool wide) {
     head.insert(head.end(), {"EXPOSED", "RING-WAIT", "SKIPPED", "HOST", "TOPOLOGY", "PID",
                              "ADDRESS", "TRANSPORT", "RDMA", "DEVICE"});
   head.push_back("HEARTBEAT");
+  const bool scripts = std::ranges::any_of(workers, &v1::WorkerStatus::runs_scripts);
+  if (scripts) head.emplace_back("SCRIPTS");
   Rows rows = {head};
   for (const v1::WorkerStatus& w : workers) {
     const bool ranked = w.rank() >= 0 && !w.job().empty();
@@ -116,14 +149,18 @@ Rows WorkerTable(const std::vector<v1::WorkerStatus>& workers, bool wide) {
                   ShortAddress(w.address()), OneWord(w.transport()), Rdma(w), OneWord(w.device())});
     }
     row.push_back(Age(w.has_last_heartbeat(), w.last_heartbeat()));
+    if (scripts) row.emplace_back(w.runs_scripts() ? "yes" : "no");
     rows.push_back(std::move(row));
   }
   return rows;
 }
 
 Rows MemberTable(const v1::Job& job, bool wide) {
-  std::vector<std::string> head = {"RANK",      "NAME",    "STATE",     "STEP",    "LOSS",
-                                   "SAMPLES/S", "EXPOSED", "RING-WAIT", "SKIPPED", "TRANSPORT"};
+  std::vector<std::string> head = {"RANK",    "NAME",
+                                   "STATE",   "STEP",
+                                   "LOSS",    CountsSteps(job) ? "STEPS/S" : "SAMPLES/S",
+                                   "EXPOSED", "RING-WAIT",
+                                   "SKIPPED", "TRANSPORT"};
   if (wide)
     head.insert(head.end(),
                 {"EPOCH", "HOST", "TOPOLOGY", "PID", "ADDRESS", "RDMA", "DEVICE", "HEARTBEAT"});
@@ -134,8 +171,10 @@ Rows MemberTable(const v1::Job& job, bool wide) {
                                     w.worker_id(),
                                     w.state(),
                                     absl::StrCat(w.step()),
-                                    Float(w.loss()),
-                                    absl::StrFormat("%.0f", w.samples_per_second()),
+                                    LossCell(job, w),
+                                    CountsSteps(job)
+                                        ? StepRateText(w.samples_per_second())
+                                        : absl::StrFormat("%.0f", w.samples_per_second()),
                                     Percent(ExposedRatio(w)),
                                     Percent(w.ring_wait_ratio()),
                                     absl::StrCat(w.skipped_exchanges()),
@@ -149,7 +188,9 @@ Rows MemberTable(const v1::Job& job, bool wide) {
     row.push_back(w.reason());
     rows.push_back(std::move(row));
   }
-  return rows;
+  if (!RunsScript(job)) return rows;
+  std::erase(head, "RING-WAIT");
+  return ColumnsOf(rows, {head.begin(), head.end()});
 }
 
 Rows PhaseTable(const v1::JobResult& result) {

@@ -17,6 +17,7 @@
 #include "ggctl/output/progress.h"
 #include "ggctl/output/tables.h"
 #include "ggctl/output/views/partner_text.h"
+#include "ggctl/output/views/script_job.h"
 #include "ggctl/output/views/worker_pace.h"
 
 namespace gg {
@@ -62,7 +63,9 @@ constexpr WorkerOrder kWorkerOrders[] = {
        return a.comm_wait_ratio() > b.comm_wait_ratio();
      }},
     {"loss",
-     [](const v1::WorkerStatus& a, const v1::WorkerStatus& b) { return a.loss() > b.loss(); }},
+     [](const v1::WorkerStatus& a, const v1::WorkerStatus& b) {
+       return !std::isnan(a.loss()) && !(a.loss() <= b.loss());
+     }},
 };
 
 std::vector<std::string> LinesOf(const std::string& text) {
@@ -104,9 +107,42 @@ std::string Curve(absl::string_view name, const v1::JobHistory& history,
   return Named(name, absl::StrCat(Sparkline(values, columns, style.utf8), " ", newest), style);
 }
 
+// The first few logged numbers; the lines above have the newest value of all.
+std::vector<std::string> ScriptCurves(const v1::Job& job, const v1::JobHistory& history,
+                                      const TopStyle& style) {
+  constexpr size_t kMaxCurves = 4;
+  std::vector<std::string> lines;
+  const auto add = [&](const std::string& name, const auto& value, const std::string& newest) {
+    std::vector<double> values;
+    for (const v1::HistoryPoint& point : history.points()) values.push_back(value(point));
+    const int columns = style.width - 1 - kNameColumns -
+                        std::max(kValueColumns, static_cast<int>(newest.size()) + 1);
+    lines.push_back(Named(Fit(name, kNameColumns - 1),
+                          absl::StrCat(Sparkline(values, columns, style.utf8), " ", newest),
+                          style));
+  };
+  for (const std::string& name : LoggedNamesOf(job.progress())) {
+    if (lines.size() == kMaxCurves) break;
+    add(
+        name, [&](const v1::HistoryPoint& p) { return LoggedValue(p, name); },
+        LoggedText(LoggedValue(job.progress(), name)));
+  }
+  const bool steps = CountsSteps(job);
+  const double rate = Throughput(job, job.progress().samples_per_second());
+  add(
+      steps ? "steps/s" : "samples/s",
+      [&](const v1::HistoryPoint& p) {
+        return p.samples_per_second() < 0 ? std::nan("")
+                                          : p.samples_per_second() / (steps ? p.workers() : 1);
+      },
+      steps ? StepRateText(rate) : Thousands(rate));
+  return lines;
+}
+
 std::vector<std::string> Curves(const v1::Job& job, const v1::JobHistory& history,
                                 const TopStyle& style) {
   if (history.points_size() == 0) return {};
+  if (RunsScript(job)) return ScriptCurves(job, history, style);
   return {
       Curve(
           "loss", history, [](const v1::HistoryPoint& p) { return p.loss(); },
@@ -257,10 +293,11 @@ std::vector<std::string> TopScreen::DrawJobs(const TopStyle& style) const {
   if (jobs.empty())
     return {Fit("No jobs are running or waiting. `ggctl get jobs` lists finished jobs.",
                 style.width - 1)};
-  const std::vector<std::string> table = FittingTable(
-      JobTable(jobs, /*wide=*/true),
-      {"NAME", "STATE", "WORKERS", "EPOCH", "LOSS", "ACCURACY", "SAMPLES/S", "ETA", "EXPOSED"},
-      style.width - 3);
+  std::vector<absl::string_view> titles = {"NAME",     "STATE",     "WORKERS", "EPOCH",   "LOSS",
+                                           "ACCURACY", "SAMPLES/S", "ETA",     "EXPOSED", "LOGGED"};
+  if (std::ranges::all_of(jobs, RunsScript)) std::erase(titles, "ACCURACY");
+  const std::vector<std::string> table =
+      FittingTable(JobTable(jobs, /*wide=*/true), titles, style.width - 3);
   if (style.height <= 0) {
     std::vector<std::string> lines;
     for (const std::string& line : table) lines.push_back(Fit(line, style.width - 1));
@@ -291,6 +328,8 @@ std::vector<std::string> TopScreen::DrawJob(const TopStyle& style) const {
   std::vector<std::string> lines = RenderFrame(job, frame);
   if (IsFinal(job.state()) && !job.reason().empty())
     lines.push_back(Fit(job.reason(), style.width - 1));
+  if (RunsScript(job))
+    lines.push_back(Named("command", ScriptCommandText(job.spec().script().command()), style));
   Append(Curves(job, data_.history, style), &lines);
   Append(StepBars(data_.history, style), &lines);
   if (data_.history.workers_size() > 1)
@@ -316,8 +355,8 @@ std::vector<std::string> TopScreen::DrawWorkers(const TopStyle& style, int room)
                    });
   const std::vector<std::string> table =
       FittingTable(MemberTable(job, /*wide=*/true),
-                   {"RANK", "NAME", "STATE", "STEP", "LOSS", "SAMPLES/S", "EXPOSED", "RING-WAIT",
-                    "SKIPPED", "HOST", "DEVICE"},
+                   {"RANK", "NAME", "STATE", "STEP", "LOSS", "SAMPLES/S", "STEPS/S", "EXPOSED",
+                    "RING-WAIT", "SKIPPED", "HOST", "DEVICE"},
                    style.width - 1);
   std::vector<std::string> lines = {Bold(Fit(table[0], style.width - 1), style)};
   const size_t first = 1 + std::min(first_worker_, table.size() - 2);

@@ -22,6 +22,8 @@ using Json = nlohmann::ordered_json;
 
 namespace {
 
+constexpr char kHiddenEnvValue[] = "<hidden>";
+
 template <typename Repeated>
 Json Numbers(const Repeated& values) {
   Json list = Json::array();
@@ -81,7 +83,7 @@ Json ProgressToJson(const v1::JobProgress& p) {
 }  // namespace
 
 Json ResultToJson(const v1::JobResult& r) {
-  return {
+  Json json = {
       {"test_accuracy", KnownToJson(r.test_accuracy())},
       {"test_top5_accuracy", KnownToJson(r.has_test_top5_accuracy() ? r.test_top5_accuracy() : -1)},
       {"test_loss", KnownToJson(r.test_loss())},
@@ -110,16 +112,18 @@ Json ResultToJson(const v1::JobResult& r) {
       {"regression", r.regression()},
       {"classes", r.classes() == 0 ? Json(nullptr) : Json(r.classes())},
       {"class_names", std::vector<std::string>(r.class_names().begin(), r.class_names().end())}};
+  return WithLogged(r, std::move(json));
 }
 
 Json CurveToJson(const v1::JobProgress& progress) {
   Json curve = Json::array();
-  for (const v1::EpochPoint& point : progress.curve()) curve.push_back(PointToJson(point));
+  for (const v1::EpochPoint& point : progress.curve())
+    curve.push_back(WithLogged(point, PointToJson(point)));
   return curve;
 }
 
 Json WorkerToJson(const v1::WorkerStatus& w) {
-  return {
+  Json json = {
       {"name", w.worker_id()},
       {"state", w.state()},
       {"job", w.job()},
@@ -141,6 +145,20 @@ Json WorkerToJson(const v1::WorkerStatus& w) {
       {"skipped_exchanges", w.skipped_exchanges()},
       {"reason", w.reason()},
       {"last_heartbeat", TimeToJson(w.has_last_heartbeat(), w.last_heartbeat())}};
+  if (w.runs_scripts()) json["runs_scripts"] = true;
+  return WithLogged(w, std::move(json));
+}
+
+v1::Job WithoutEnvValues(v1::Job job) {
+  if (!job.spec().has_script()) return job;
+  for (auto& entry : *job.mutable_spec()->mutable_script()->mutable_env())
+    entry.second = kHiddenEnvValue;
+  return job;
+}
+
+JobSpec WithoutEnvValues(JobSpec spec) {
+  for (auto& [name, value] : spec.script.env) value = kHiddenEnvValue;
+  return spec;
 }
 
 Json JobToJson(const v1::Job& job) {
@@ -149,14 +167,16 @@ Json JobToJson(const v1::Job& job) {
   metadata["id"] = job.id();
   metadata["created"] = TimeToJson(job.has_created(), job.created());
   metadata["revision"] = job.revision();
-  Json status = {{"state", StateName(job.state())},
-                 {"reason", job.reason()},
-                 {"failure_code", job.failure_code()},
-                 {"started", TimeToJson(job.has_started(), job.started())},
-                 {"finished", TimeToJson(job.has_finished(), job.finished())},
-                 {"view", job.view()},
-                 {"progress", job.has_progress() ? ProgressToJson(job.progress()) : Json(nullptr)},
-                 {"result", job.has_result() ? ResultToJson(job.result()) : Json(nullptr)}};
+  Json status = {
+      {"state", StateName(job.state())},
+      {"reason", job.reason()},
+      {"failure_code", job.failure_code()},
+      {"started", TimeToJson(job.has_started(), job.started())},
+      {"finished", TimeToJson(job.has_finished(), job.finished())},
+      {"view", job.view()},
+      {"progress", job.has_progress() ? WithLogged(job.progress(), ProgressToJson(job.progress()))
+                                      : Json(nullptr)},
+      {"result", job.has_result() ? ResultToJson(job.result()) : Json(nullptr)}};
   Json workers = Json::array(), conditions = Json::array(), events = Json::array();
   Json checkpoints = Json::array();
   for (const v1::Checkpoint& c : job.checkpoints()) {

@@ -9,9 +9,15 @@
 #include <nlohmann/json.hpp>
 #include <vector>
 
+#include "core/spec/job_spec.h"
 #include "gossipgrad/v1/job.pb.h"
 
 namespace gg {
+
+// With "<hidden>" for each value of spec.script.env, which may be a token: for all that people look
+// at or pass on.
+gossipgrad::v1::Job WithoutEnvValues(gossipgrad::v1::Job job);
+JobSpec WithoutEnvValues(JobSpec spec);
 
 // {"apiVersion", "kind": "TrainingJob", "metadata": {name, labels, id, created, ...}, "spec",
 // "status"}

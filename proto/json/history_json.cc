@@ -45,7 +45,8 @@ Json SecondsToJson(const google::protobuf::RepeatedField<float>& series) {
 
 Json HistoryToJson(const v1::JobHistory& history) {
   Json points = Json::array(), workers = Json::array();
-  for (const v1::HistoryPoint& point : history.points()) points.push_back(PointToJson(point));
+  for (const v1::HistoryPoint& point : history.points())
+    points.push_back(WithLogged(point, PointToJson(point)));
   for (const v1::WorkerTrack& track : history.workers()) {
     workers.push_back({{"worker_id", track.worker_id()},
                        {"step_seconds", SecondsToJson(track.step_seconds())},

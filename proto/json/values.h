@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_PROTO_JSON_VALUES_H_
 
 #include <cmath>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <string>
 
@@ -27,6 +28,15 @@ inline nlohmann::ordered_json KnownToJson(double value) {
 template <typename Message>
 nlohmann::ordered_json TestLossToJson(const Message& message) {
   return KnownToJson(message.has_test_loss() ? message.test_loss() : -1);
+}
+
+// `json` with the key "logged", if a script has logged numbers in `message`.
+template <typename Message>
+nlohmann::ordered_json WithLogged(const Message& message, nlohmann::ordered_json json) {
+  // The map of protobuf has no order.
+  const std::map<std::string, double> sorted(message.logged().begin(), message.logged().end());
+  for (const auto& [name, value] : sorted) json["logged"][name] = NumberToJson(value);
+  return json;
 }
 
 inline nlohmann::ordered_json TimeToJson(bool has, const google::protobuf::Timestamp& time) {

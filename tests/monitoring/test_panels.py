@@ -53,7 +53,7 @@ class Live(unittest.TestCase):
 
     def test_every_query_of_every_dashboard_has_data(self):
         left = {query for name, board in panels.dashboards().items() for query in panels.queries(name, board, 1, SPAN)
-                if HAS_GPU or "gossipgrad_gpu_" not in query.text}
+                if (HAS_GPU or "gossipgrad_gpu_" not in query.text) and "gossipgrad_script_" not in query.text}  # the job runs no script
         legends = {}
 
         def answered(query):

@@ -49,6 +49,39 @@ class Views(PageTest):
         members = page.get_by_role("region", name="Workers of this job")
         expect(members.get_by_role("row")).to_have_count(1 + len(self.cluster.job(JOB)["status"]["workers"]))
 
+    def test_script_job(self):
+        job = self.cluster.add_job("gpt", like=JOB)
+        job["spec"] = {"script": {"command": ["python", "train.py", "--note", "<b>it's</b>"], "env": {"HF_TOKEN": "secret"}},
+                       "exchange": job["spec"]["exchange"], "workers": job["spec"]["workers"]}
+        status = job["status"]
+        status["conditions"].append({"type": "CountsSteps", "status": "True"})
+        workers = sum(worker["rank"] is not None for worker in status["workers"])
+        status["progress"].update(loss=None, test_accuracy=None, samples_per_second=2.5 * workers, logged={"reward": -3.5})
+        points = self.cluster.answers["/api/v1/jobs/gpt/history"]["points"]
+        for i, point in enumerate(points):
+            point.update(loss=None, loss_min=None, loss_max=None, test_loss=None, test_accuracy=None, logged={"reward": -i})
+        self.cluster.answers["/api/v1/workers"]["items"][0]["runs_scripts"] = True
+        page = self.open_job("gpt")
+        expect(page.locator(".subtitle").first).to_contain_text(r"python train.py --note '<b>it'\''s</b>'")
+        expect(tile_of(page, "reward")).to_have_text(["-3.5", "last logged"])
+        expect(tile_of(page, "Steps/s").first).to_have_text("2.5")
+        for title in ("reward", "Steps per second"):
+            expect(chart_of(page, title).locator(".line")).to_have_attribute("d", re.compile("L"))
+        page.get_by_text("Chart data").first.click()
+        expect(page.get_by_role("columnheader", name="reward")).to_be_visible()
+        shown = page.locator("main").inner_text()
+        self.assertIn("HF_TOKEN", shown)
+        self.assertNotRegex(shown, "(?i)secret|accuracy|training loss|sample ring|ring wait|samples/s")
+        # A name that comes later gets a chart too.
+        for point in points[-3:]:
+            point["logged"]["constructor"] = 7
+        expect(chart_of(page, "constructor").locator(".line")).to_have_attribute("d", re.compile("L"))
+        self.show(page, "#/jobs")
+        for text in ("python train.py", "reward -3.5", "2.5 steps/s"):
+            expect(page.get_by_role("row", name="gpt")).to_contain_text(text)
+        self.show(page, "#/workers")
+        expect(page.get_by_role("cell", name="allowed")).to_have_count(1)
+
     def test_current_figures_stand_once(self):
         self.cluster.job(JOB)["status"]["progress"].update(loss=0.1111, samples_per_second=2222, test_accuracy=0.3333, comm_wait_ratio=0.444,
                                                            ring_wait_ratio=0)

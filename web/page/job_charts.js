@@ -4,8 +4,9 @@
 
 import {Chart} from './chart.js';
 import {h, newId, setText, show} from './dom.js';
-import {byName, count, exposed, fixed, percent, shortTime, thousands} from './format.js';
+import {byName, count, exposed, fixed, percent, plain, shortTime, thousands} from './format.js';
 import {AXES} from './scale.js';
+import {countsSteps, loggedNames, loggedValue, runsScript} from './script.js';
 import {stragglerChart} from './stragglers.js';
 import {Table} from './table.js';
 
@@ -34,6 +35,20 @@ const CHARTS = [
   {title: 'Learning rate', explain: 'Learning rate at the latest step of any worker', zero: true, series: [{y: 'learning_rate'}]},
 ];
 
+const loggedKey = (name) => `logged ${name}`;
+
+/** The charts of a script job: one for each logged number, and none of what only the built-in engine has. */
+function scriptCharts(job, names) {
+  const logged = names.map((name) => ({title: name, explain: 'Logged by the script: mean over the workers', quiet: true,
+    series: [{y: loggedKey(name), ...(name === 'loss' ? {low: 'loss_min', high: 'loss_max'} : {})}]}));
+  const changes = {
+    samples_per_second: countsSteps(job) && {title: 'Steps per second', explain: 'Mean over the workers', series: [{y: 'steps_per_second'}]},
+    exposed: {explain: 'Share of step time spent waiting for partners', series: [{y: 'exposed'}]},
+  };
+  const shared = CHARTS.filter(({series}) => !['loss', 'test_loss', 'test_accuracy'].includes(series[0].y));
+  return [...logged, ...shared.map((chart) => ({...chart, ...changes[chart.series[0].y]}))];
+}
+
 const COLUMNS = [
   {title: 'Step', value: (point) => point.step, text: (point) => thousands(point.step), number: true, head: true},
   {title: 'Epoch', value: (point) => point.epoch, text: (point) => fixed(point.epoch, 1), number: true},
@@ -46,6 +61,15 @@ const COLUMNS = [
   {title: 'Ring wait', value: (point) => point.ring_wait_ratio, text: (point) => percent(point.ring_wait_ratio), number: true},
   {title: 'Workers', value: (point) => point.workers, number: true},
 ];
+
+function scriptColumns(job, names) {
+  const number = (title, value) => ({title, value, text: (point) => plain(value(point), 5), number: true});
+  const [step, epoch, ...others] = COLUMNS.filter(({title}) => !['Training loss', 'Ring wait', countsSteps(job) && 'Samples/s'].includes(title));
+  return [step, epoch, ...names.map((name) => number(name, (point) => loggedValue(point, name))),
+    ...(countsSteps(job) ? [number('Steps/s', stepRate)] : []), ...others];
+}
+
+const stepRate = (point) => (point.samples_per_second === null ? null : point.samples_per_second / Math.max(1, point.workers));
 
 /** At most MOST_ROWS of the points, evenly, with the last one. */
 function some(points) {
@@ -75,24 +99,37 @@ export class JobCharts {
   constructor(beside) {
     this.axis = 'step';
     this.where = h('span', {class: 'readout'});
-    const onPick = (x) => {
+    this.onPick = (x) => {
       this.charts.forEach((chart) => chart.pick(x));
       setText(this.where, x === null ? '' : `at ${AXES[this.axis].at(x)}`);
     };
-    this.charts = CHARTS.map(({quiet}) => new Chart({quiet, onPick}));
+    this.beside = beside;
+    this.charts = [];
     this.heat = new Chart({tell: (row, i) => {
       const worker = this.shown.workers[row];
       return `: ${shortTime(worker.step_seconds[i])}, ${shortTime(worker.data_seconds[i])} of it for data; waited ${shortTime(worker.wait_seconds[i])}`;
     }});
-    for (const chart of [...this.charts, this.heat]) show(chart.element, false);
+    show(this.heat.element, false);
     this.note = h('p', {class: 'note'});
     this.choice = this.axisChoice();
-    this.table = new Table({caption: 'Chart data', key: (point) => point.time, columns: COLUMNS});
-    this.details = h('details', {ontoggle: () => this.fillTable()}, h('summary', {}, 'Chart data'), this.table.element);
-    const [first, second, ...others] = this.charts.map((chart) => chart.element);
+    this.details = h('details', {ontoggle: () => this.fillTable()}, h('summary', {}, 'Chart data'));
+    this.grid = h('div', {class: 'charts'});
+    this.arrange(CHARTS, COLUMNS);
     this.element = h('section', {'aria-label': 'Curves'},
-      h('div', {class: 'section-head'}, h('h2', {}, 'Curves'), this.where, this.choice), this.note,
-      h('div', {class: 'charts'}, first, second, beside, ...others, this.heat.element), this.details);
+      h('div', {class: 'section-head'}, h('h2', {}, 'Curves'), this.where, this.choice), this.note, this.grid, this.details);
+  }
+
+  /** Makes the charts and the table, again only when a script has logged a new name. */
+  arrange(charts, columns) {
+    const titles = charts.map(({title}) => title).join('\n');
+    if (titles === this.titles) return;
+    this.titles = titles;
+    this.charts = charts.map(({quiet}) => new Chart({quiet, onPick: this.onPick}));
+    for (const chart of this.charts) show(chart.element, false);
+    const [first, second, ...others] = this.charts.map((chart) => chart.element);
+    this.grid.replaceChildren(first, second, this.beside, ...others, this.heat.element);
+    this.table = new Table({caption: 'Chart data', key: (point) => point.time, columns});
+    this.details.replaceChildren(this.details.firstChild, this.table.element);
   }
 
   axisChoice() {
@@ -107,20 +144,28 @@ export class JobCharts {
 
   against(axis) {
     this.axis = axis;
-    if (this.history) this.update(this.history, this.otherwise, this.regression);
+    if (this.history) this.update(this.history, this.otherwise, this.job);
   }
 
   /** `otherwise`: what to say when there are no points. */
-  update(history, otherwise, regression) {
-    Object.assign(this, {history, otherwise, regression});
+  update(history, otherwise, job) {
+    Object.assign(this, {history, otherwise, job});
+    const regression = job.status.progress?.regression;
+    const names = loggedNames(history.points);
+    const charts = runsScript(job) ? scriptCharts(job, names) : CHARTS;
+    this.arrange(charts, runsScript(job) ? scriptColumns(job, names) : COLUMNS);
     this.shown = forwards(history, this.axis);
     const {x, points, workers} = this.shown;
+    for (const point of points) {
+      point.steps_per_second = stepRate(point);
+      for (const name of names) point[loggedKey(name)] = loggedValue(point, name);
+    }
     const drawn = points.length > 0;
     const axis = {x, against: this.axis};
     const marks = x.filter((_, i) => i > 0 && points[i].workers !== points[i - 1].workers).map((at) => ({x: at, warning: true}));
     const column = (key) => key && points.map((point) => point[key]);
     // The partners beside them have something to show all the same.
-    CHARTS.forEach((chart, i) => {
+    charts.forEach((chart, i) => {
       const series = chart.series.map((line) => ({...line, y: column(line.y), low: column(line.low), high: column(line.high), gaps: true}));
       const shown = drawn && !(regression && chart.accuracy) && (!chart.optional || series[0].y.some((value) => value != null));
       show(this.charts[i].element, shown);

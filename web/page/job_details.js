@@ -5,6 +5,7 @@
 import {h, keepChildren, setText, show} from './dom.js';
 import {bytes, duration, fixed, percent, secondsSince, thousands} from './format.js';
 import {Facts} from './job_summary.js';
+import {commandText, runsScript} from './script.js';
 import {Table} from './table.js';
 
 const FIRST_EVENTS = 12;
@@ -31,7 +32,8 @@ export class Outcome {
       h('h3', {}, 'Time by phase'), this.phases.element);
   }
 
-  update(result) {
+  update(job) {
+    const {result} = job.status;
     show(this.element, result !== null);
     if (result === null) return;
     const replicas = result.replica_accuracy;
@@ -46,7 +48,7 @@ export class Outcome {
     show(this.classes, names.length > 0);
     setText(this.classes, classesText(names));
     this.facts.update([
-      ...evaluation,
+      ...(runsScript(job) ? [] : evaluation),
       ['Training time', duration(result.train_seconds), 'Time of the slowest worker', 'without evaluation'],
       ['Sent per step', bytes(result.sent_bytes_per_step), 'Exchange traffic per worker'],
       ['Messages per step', fixed(result.messages_per_step, 1), 'Exchange traffic per worker'],
@@ -111,7 +113,9 @@ export class Checkpoints {
 }
 
 /** A value of the job file as one writes it there. */
-function settingText(value) {
+function settingText(name, value) {
+  if (name === 'command') return commandText(value);
+  if (name === 'env') return `${Object.keys(value).join(', ')} (values hidden)`;
   if (Array.isArray(value)) return `[${value.join(', ')}]`;
   return typeof value === 'object' ? JSON.stringify(value) : String(value);
 }
@@ -126,12 +130,12 @@ export class Settings {
   }
 
   update(spec) {
-    keepChildren(this.sections, Object.entries(spec), ([section]) => section,
+    keepChildren(this.sections, Object.entries(spec).filter(([, fields]) => Object.values(fields).some(isSet)), ([section]) => section,
       ([section]) => {
         const facts = new Facts('pairs');
         return Object.assign(h('section', {}, h('h3', {}, section), facts.element), {facts});
       },
       (element, [, fields]) => element.facts.update(Object.entries(fields).filter(([, value]) => isSet(value))
-        .map(([name, value]) => [name, settingText(value)])));
+        .map(([name, value]) => [name, settingText(name, value)])));
   }
 }

@@ -3,8 +3,9 @@
 // The top of a job's page: its state, why it waits, how far it is, its newest numbers.
 
 import {h, keepChildren, set, setText, show} from './dom.js';
-import {count, duration, epochs, exposed, fixed, percent, secondsSince, steps, thousands} from './format.js';
+import {count, duration, epochs, exposed, fixed, percent, plain, secondsSince, steps} from './format.js';
 import {drawBar, drawState, isOver, members, percentDone, trains} from './job_state.js';
+import {countsSteps, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
 
 const STALLED_AFTER_MS = 10000;
 const STABLE_PERCENT = 5;  // before that the estimate still moves a lot
@@ -28,19 +29,18 @@ export class Facts {
 }
 
 function subtitleOf(job) {
-  const {model, exchange} = job.spec;
   const {started, finished} = job.status;
   const when = finished ? `took ${duration((Date.parse(finished) - Date.parse(started ?? finished)) / 1000)}, ended ${duration(secondsSince(finished))} ago` :
     started ? `for ${duration(secondsSince(started))}` : `submitted ${duration(secondsSince(job.metadata.created))} ago`;
-  return [model.file || model.name, exchange.algorithm, trains(job) && job.status.reason, when].filter(Boolean).join(' · ');
+  return [workloadOf(job), job.spec.exchange.algorithm, trains(job) && job.status.reason, when].filter(Boolean).join(' · ');
 }
 
 /** Why it does not train, or did not come to its end: [kind, heading, reason, what to do], or null. */
 function noticeOf(job) {
   const {state, reason} = job.status;
-  if (state === 'Pending') return ['waits', 'The job is waiting', reason, 'gg-worker --coordinator HOST:7070 --tls DIR'];
+  if (state === 'Pending') return ['waits', 'The job is waiting', reason, `gg-worker --coordinator HOST:7070 --tls DIR${runsScript(job) ? ' --allow-scripts' : ''}`];
   if (state === 'Paused') return ['waits', 'The job is paused', reason, `ggctl resume ${job.metadata.name}`];
-  if (state === 'Failed') return ['failed', 'The job failed', reason, `ggctl describe job ${job.metadata.name}`];
+  if (state === 'Failed') return ['failed', 'The job failed', reason, `ggctl ${runsScript(job) ? 'logs' : 'describe job'} ${job.metadata.name}`];
   if (state === 'Starting') return ['waits', 'The job is starting', reason || 'The workers are loading their data.', null];
   return reason && !trains(job) && state !== 'Succeeded' ? ['waits', state, reason, null] : null;
 }
@@ -66,12 +66,16 @@ function newestNumbers(job) {
   const {progress, result} = job.status;
   // Without workers the coordinator reports zeros, which say nothing about the run.
   const run = result ?? (progress.samples_per_second > 0 ? progress : {});
+  const learning = runsScript(job) ?
+    loggedNames([progress]).map((name) => [name, plain(loggedValue(progress, name), 5), 'Mean over the workers', 'last logged']) :
+    [['Training loss', fixed(progress.loss), 'Mean over the workers', result ? 'mean of the last epoch' : 'latest step'], testFact(job.status)];
+  const [rate, explain] = countsSteps(job) ? ['Steps/s', 'Mean over the workers'] : ['Samples/s', 'Total over all workers'];
   return [
-    ['Training loss', fixed(progress.loss), 'Mean over the workers', result ? 'mean of the last epoch' : 'latest step'],
-    testFact(job.status),
-    ['Samples/s', thousands((result ?? progress).samples_per_second), 'Total over all workers', result ? 'whole run' : 'latest steps'],
+    ...learning,
+    [rate, throughputText(job, (result ?? progress).samples_per_second), explain, result ? 'whole run' : 'latest steps'],
     ['Exposed communication', percent(exposed(run)), 'Share of step time spent waiting for partners', 'whole run'],
-    ['Sample ring wait', percent(run.ring_wait_ratio), 'Share of step time spent waiting for samples from a neighbour', 'whole run'],
+    ...(runsScript(job) ? [] :
+      [['Sample ring wait', percent(run.ring_wait_ratio), 'Share of step time spent waiting for samples from a neighbour', 'whole run']]),
     ['Workers', `${members(job).length}/${job.spec.workers.max}`],
   ];
 }
@@ -129,6 +133,8 @@ export class JobSummary {
     if (step !== this.advanced.step) this.advanced = {step, at: now};
     const stalled = trains(job) && !isOver(job) && now - this.advanced.at >= STALLED_AFTER_MS;
     show(this.stalled, stalled);
-    if (stalled) setText(this.stalled, `No step for ${duration((now - this.advanced.at) / 1000)}. ${count(members(job).length, 'worker')}: the table below shows which is behind.`);
+    if (!stalled) return;
+    const hint = runsScript(job) ? 'The script may be evaluating or saving.' : `${count(members(job).length, 'worker')}: the table below shows which is behind.`;
+    setText(this.stalled, `No step for ${duration((now - this.advanced.at) / 1000)}. ${hint}`);
   }
 }

@@ -9,6 +9,7 @@ import {Checkpoints, Events, Outcome, Settings} from './job_details.js';
 import {isOver, members, percentDone} from './job_state.js';
 import {JobSummary} from './job_summary.js';
 import {PartnerGraph, roundLength} from './partner_graph.js';
+import {countsSteps, runsScript} from './script.js';
 import {Table} from './table.js';
 import {workerColumns} from './worker_columns.js';
 
@@ -26,7 +27,7 @@ export class JobView {
     this.charts = new JobCharts(this.partners.element);
     this.workers = new Table({
       caption: 'Workers of this job', key: (worker) => worker.name,
-      columns: workerColumns('rank', 'name', 'state', 'step', 'loss', 'speed', 'exposed', 'ring', 'skipped', 'host', 'transport', 'device', 'heartbeat', 'reason')});
+      columns: workerColumns('rank', 'name', 'state', 'step', 'loss', 'speed', 'steps', 'exposed', 'ring', 'skipped', 'host', 'transport', 'device', 'heartbeat', 'reason')});
     this.members = h('section', {'aria-label': 'Workers'}, h('h2', {}, 'Workers'),
       h('p', {class: 'note'}, "Each worker's own figures, from its latest report."), this.workers.element);
     this.workers.element.classList.add('card');
@@ -61,8 +62,8 @@ export class JobView {
     const begun = job.status.started !== null || (job.status.progress?.step ?? 0) > 0 || job.status.checkpoints.length > 0;
     show(this.charts.element, begun);
     show(this.members, job.status.workers.length > 0);
-    this.workers.update(job.status.workers);
-    this.outcome.update(job.status.result);
+    this.workers.update(job.status.workers, workerColumns(countsSteps(job) ? 'speed' : 'steps', ...(runsScript(job) ? ['ring'] : [])));
+    this.outcome.update(job);
     this.events.update(job.status.events);
     this.checkpoints.update(job.status.checkpoints);
     this.settings.update(job.spec);
@@ -77,7 +78,7 @@ export class JobView {
     if (over ? this.finalHistoryOf === job.metadata.id : began < this.historyDue) return;
     const [history, refusal] = await ask(`${path}/history`, signal);
     this.charts.update(history ?? {points: [], workers: []}, refusal ?? (over ? 'No history was kept for this job.' : 'Curves appear after the first few steps.'),
-      job.status.progress?.regression);
+      job);
     this.historyDue = began + Math.max(HISTORY_MS, (performance.now() - began) / HISTORY_SHARE);
     if (over) this.finalHistoryOf = job.metadata.id;
   }

@@ -4,11 +4,14 @@
 
 import {get} from './api.js';
 import {h, set, setText, show} from './dom.js';
-import {count, duration, epochs, fixed, percent, secondsSince, thousands} from './format.js';
+import {count, duration, epochs, fixed, percent, plain, secondsSince, thousands} from './format.js';
 import {accuracyOf, drawBar, drawState, isOver, members, percentDone, trains} from './job_state.js';
+import {countsSteps, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
 import {Table} from './table.js';
 
 const PAUSE_MS = 1500;
+const MAX_WORKLOAD = 40;  // characters of a command
+const MAX_LOGGED = 2;
 
 // Those that train come first, then those that wait to.
 const urgency = (job) => (trains(job) ? 0 : isOver(job) ? 2 : 1);
@@ -25,8 +28,9 @@ function drawName(cell, {job, address}) {
   const below = cell.children[1] ?? cell.appendChild(h('span', {class: 'below'}));
   set(link, 'href', `#/jobs/${encodeURIComponent(address)}`);
   setText(link, job.metadata.name);
-  const {model, exchange} = job.spec;
-  setText(below, `${model.file || model.name}, ${exchange.algorithm}`);
+  const workload = [...workloadOf(job)];
+  const shown = workload.length > MAX_WORKLOAD && runsScript(job) ? [...workload.slice(0, MAX_WORKLOAD), '…'] : workload;
+  setText(below, `${shown.join('')}, ${job.spec.exchange.algorithm}`);
 }
 
 function drawProgress(cell, {job}) {
@@ -38,6 +42,16 @@ function drawProgress(cell, {job}) {
 
 const progressOf = (row) => row.job.status.progress;
 
+function loggedText(row) {
+  const names = loggedNames([progressOf(row)]).filter((name) => name !== 'loss').slice(0, MAX_LOGGED);
+  return names.map((name) => `${name} ${plain(loggedValue(progressOf(row), name))}`).join(', ');
+}
+
+function rateText(row) {
+  if (!begun(row.job)) return thousands(null);
+  return throughputText(row.job, progressOf(row).samples_per_second) + (countsSteps(row.job) ? ' steps/s' : '');
+}
+
 const COLUMNS = [
   {title: 'Name', value: ({job}) => job.metadata.name, draw: drawName, head: true},
   {title: 'State', value: ({job}) => job.status.state, draw: (cell, {job}) => drawState(cell, job.status.state)},
@@ -45,10 +59,11 @@ const COLUMNS = [
   {title: 'ETA', explain: 'Estimated time remaining', value: (row) => (trains(row.job) ? progressOf(row)?.eta_seconds : null),
     text: (row) => (trains(row.job) ? duration(progressOf(row)?.eta_seconds) : ''), number: true},
   {title: 'Accuracy', explain: 'On the test set', value: ({job}) => accuracyOf(job), text: ({job}) => percent(accuracyOf(job)), number: true},
+  {title: 'Logged', explain: 'Newest numbers of a script', value: loggedText, words: true, optional: true},
   {title: 'Training loss', value: (row) => (begun(row.job) ? progressOf(row).loss : null),
     text: (row) => fixed(begun(row.job) ? progressOf(row).loss : null), number: true, minor: true},
   {title: 'Samples/s', value: (row) => (begun(row.job) ? progressOf(row).samples_per_second : null),
-    text: (row) => thousands(begun(row.job) ? progressOf(row).samples_per_second : null), number: true, minor: true},
+    text: rateText, number: true, minor: true},
   {title: 'Workers', value: ({job}) => members(job).length, text: ({job}) => `${members(job).length}/${job.spec.workers.max}`, number: true, minor: true},
   {title: 'Age', value: ({job}) => secondsSince(job.metadata.created), text: ({job}) => duration(secondsSince(job.metadata.created)), number: true, minor: true},
 ];

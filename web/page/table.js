@@ -20,6 +20,7 @@ export class Table {
   constructor(options) {
     this.options = options;
     this.rows = [];
+    this.without = [];
     this.order = null;  // {column, down}; null: as given
     // The roles are those of the elements, which some browsers forget when a style sheet lays them out otherwise.
     this.heads = options.columns.map((column) => h('th', {scope: 'col', role: 'columnheader', class: classOf(column)},
@@ -39,15 +40,16 @@ export class Table {
     this.update(this.rows);
   }
 
-  update(rows) {
-    this.rows = rows;
+  /** `without`: columns that do not apply. */
+  update(rows, without = this.without) {
+    Object.assign(this, {rows, without});
     const {columns, key} = this.options;
     const {column, down} = this.order ?? {};
     const sorted = column ? [...rows].sort((a, b) => {
       const [x, y] = [column.value(a), column.value(b)];
       return x == null || y == null || !down ? compare(x, y) : compare(y, x);
     }) : rows;
-    const hidden = columns.map((each) => Boolean(each.optional) && rows.every((row) => (each.value(row) ?? '') === ''));
+    const hidden = columns.map((each) => without.includes(each) || (Boolean(each.optional) && rows.every((row) => (each.value(row) ?? '') === '')));
     columns.forEach((_, i) => show(this.heads[i], !hidden[i]));
     keepChildren(this.body, sorted, key,
       () => h('tr', {role: 'row'}, ...columns.map((each) => h(each.head ? 'th' : 'td',

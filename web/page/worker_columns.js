@@ -3,7 +3,7 @@
 // What tables say about a worker, as `ggctl get workers` and `describe job` do.
 
 import {h, set, setText} from './dom.js';
-import {duration, exposed, fixed, percent, secondsSince, thousands} from './format.js';
+import {duration, exposed, fixed, percent, plain, secondsSince, thousands} from './format.js';
 
 const active = (worker) => worker.rank !== null && worker.job !== '';
 const labels = (worker) => Object.entries(worker.topology).map((pair) => pair.join('=')).join(', ');
@@ -30,6 +30,7 @@ const COLUMNS = {
   step: number('Step', (worker) => (active(worker) ? worker.step : null), thousands),
   loss: number('Loss', (worker) => (active(worker) && worker.step > 0 ? worker.loss : null), fixed),
   speed: number('Samples/s', (worker) => (active(worker) ? worker.samples_per_second : null), thousands),
+  steps: number('Steps/s', (worker) => (active(worker) ? worker.samples_per_second : null), (value) => plain(value, 3)),
   exposed: number('Exposed', (worker) => (active(worker) ? exposed(worker) : null), percent,
     {explain: 'Share of step time spent waiting for partners', minor: true}),
   ring: number('Ring wait', (worker) => (active(worker) ? worker.ring_wait_ratio : null), percent,
@@ -40,6 +41,7 @@ const COLUMNS = {
   topology: {title: 'Labels', value: labels, minor: true, optional: true},
   transport: {title: 'Transport', value: (worker) => worker.transport, minor: true},
   device: {title: 'Device', value: (worker) => worker.device, minor: true},
+  scripts: {title: 'Scripts', value: (worker) => (worker.runs_scripts ? 'allowed' : ''), minor: true, optional: true},
   heartbeat: number('Heartbeat', (worker) => secondsSince(worker.last_heartbeat), duration, {explain: 'Time since the last heartbeat', minor: true, optional: true}),
   reason: {title: 'Reason', value: (worker) => worker.reason, minor: true, words: true, optional: true},
 };

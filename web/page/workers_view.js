@@ -23,7 +23,7 @@ export class WorkersView {
     this.count = h('p', {class: 'subtitle'});
     this.table = new Table({
       caption: 'Workers', key: (worker) => worker.name,
-      columns: workerColumns('name', 'state', 'job', 'rank', 'step', 'speed', 'host', 'topology', 'transport', 'device', 'heartbeat', 'reason')});
+      columns: workerColumns('name', 'state', 'job', 'rank', 'step', 'speed', 'host', 'topology', 'transport', 'device', 'scripts', 'heartbeat', 'reason')});
     this.table.element.classList.add('card');
     this.empty = h('section', {class: 'card empty', hidden: true},
       h('h2', {}, 'No workers yet'),

@@ -111,6 +111,12 @@ rows:
         description: Norm of the last update divided by the norm of the weights. About 0.001 is typical; much more means the learning rate is too high.
         queries:
           largest: max(gossipgrad_update_to_param_ratio)
+      - title: Logged by the script
+        width: 24
+        unit: none
+        description: The newest value of each number that a script passes to `job.log`, averaged over the workers. Empty for other jobs.
+        queries:
+          "{{train_job}} {{name}}": avg by (train_job, name) (gossipgrad_script_value)
 
   - title: Speed
     panels:

@@ -13,6 +13,7 @@
 #include "absl/strings/string_view.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/views/job_metrics.h"
+#include "ggctl/output/views/script_job.h"
 #include "ggctl/output/views/worker_pace.h"
 
 namespace gg {
@@ -53,6 +54,7 @@ std::vector<Chart::Series> WaitingSeries(const JobMetrics& metrics) {
   for (size_t i = 0; i < std::min(partners.size(), ring.size()); ++i) {
     if (ring[i] > 0) partners[i] -= std::min(partners[i], ring[i]);
   }
+  if (ring.empty()) return {{"for partners", partners}};
   return {{"for partners", partners}, {"on the sample ring", ring}};
 }
 
@@ -85,12 +87,22 @@ std::vector<Chart> TrainingCharts(const v1::Job& job, const v1::JobHistory& hist
   };
   add("Training loss", "loss", {{"mean", of("loss"), of("loss_min"), of("loss_max")}})->zero =
       false;
-  add("Test loss of the replicas", "loss", {{"mean", of("test_loss")}})->zero = false;
-  Chart* accuracy =
-      add("Test accuracy of the replicas", "accuracy", {{"mean", of("test_accuracy")}});
-  accuracy->percent = true;
-  accuracy->zero = false;
-  add("Throughput", "samples per second", {{"all workers", of("samples_per_second")}});
+  for (const Metric& metric : metrics.metrics) {
+    if (!metric.logged.empty())
+      add(metric.logged.c_str(), "logged value", {{"mean", of(metric.name)}})->zero = false;
+  }
+  if (!RunsScript(job)) {
+    add("Test loss of the replicas", "loss", {{"mean", of("test_loss")}})->zero = false;
+    Chart* accuracy =
+        add("Test accuracy of the replicas", "accuracy", {{"mean", of("test_accuracy")}});
+    accuracy->percent = true;
+    accuracy->zero = false;
+  }
+  if (CountsSteps(job)) {
+    add("Throughput", "steps per second", {{"each worker", of("steps_per_second")}});
+  } else {
+    add("Throughput", "samples per second", {{"all workers", of("samples_per_second")}});
+  }
   add("Distance between partners before mixing", "distance",
       {{"median", of("partner_distance"), of("partner_distance_min"), of("partner_distance_max")}});
   add("Waiting for others", "share of step time", WaitingSeries(metrics))->percent = true;

@@ -15,6 +15,7 @@
 #include "ggctl/jobfile/job_file.h"
 #include "ggctl/output/advice.h"
 #include "ggctl/output/format.h"
+#include "ggctl/output/views/script_job.h"
 
 namespace gg {
 
@@ -31,7 +32,11 @@ double TestLossOf(const Message& point) {
 
 // One metric as each of the two sources has it; null = it does not. What only epochs know is known when the job is over.
 struct MetricSource {
-  Metric metric;
+  struct {
+    const char* name;
+    const char* tag;
+    bool in_table;
+  } metric;  // as Metric
   double (*of_history)(const v1::HistoryPoint&);
   double (*of_epoch)(const v1::EpochPoint&);
 };
@@ -124,21 +129,78 @@ std::string TimeText(absl::Time time) {
   return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", time, absl::UTCTimeZone());
 }
 
+void KeepColumns(const std::vector<size_t>& columns, JobMetrics* metrics) {
+  const auto keep = [&](auto& list) {
+    auto kept = std::remove_reference_t<decltype(list)>();
+    for (const size_t column : columns) kept.push_back(list[column]);
+    list = std::move(kept);
+  };
+  keep(metrics->metrics);
+  for (JobMetrics::Point& point : metrics->points) keep(point.values);
+}
+
+// The number of metrics if there is none.
+size_t MetricIndex(const JobMetrics& metrics, const std::string& name) {
+  return static_cast<size_t>(std::ranges::find(metrics.metrics, name, &Metric::name) -
+                             metrics.metrics.begin());
+}
+
+// `points` are those that `metrics` was made of.
+template <typename Points>
+void AdaptToScript(const v1::Job& job, const Points& points, JobMetrics* metrics) {
+  std::vector<size_t> columns;
+  for (size_t i = 0; i < metrics->metrics.size(); ++i) {
+    const std::string& name = metrics->metrics[i].name;
+    if (name != "test_accuracy" && name != "test_loss" && name != "ring_wait_ratio")
+      columns.push_back(i);
+  }
+  KeepColumns(columns, metrics);
+  if (CountsSteps(job)) {
+    const size_t rate = MetricIndex(*metrics, "samples_per_second"),
+                 workers = MetricIndex(*metrics, "workers");
+    metrics->metrics[rate] = {"steps_per_second", "perf/steps_per_sec", true};
+    for (JobMetrics::Point& point : metrics->points)
+      point.values[rate] /= std::max(1.0, point.values[workers]);
+  }
+  LoggedNames names;
+  for (const auto& point : points) names.Add(point);
+  for (const std::string& logged : names.Sorted()) {
+    std::string name = logged;
+    // The loss has its column already, but without negative values.
+    if (logged != "loss") {
+      while (name == "time" || name == "step" ||
+             MetricIndex(*metrics, name) < metrics->metrics.size())
+        name.insert(0, "logged/");
+      metrics->metrics.push_back({name, absl::StrCat("script/", logged), true, logged});
+    }
+    const size_t column = MetricIndex(*metrics, name);
+    for (int i = 0; i < points.size(); ++i) {
+      std::vector<double>& values = metrics->points[static_cast<size_t>(i)].values;
+      const double value = LoggedValue(points[i], logged);
+      values.resize(metrics->metrics.size());
+      values[column] = std::isfinite(value) ? value : kMissing;
+    }
+  }
+}
+
 }  // namespace
 
 JobMetrics MetricsOf(const v1::Job& job, const v1::JobHistory& history) {
   JobMetrics metrics;
   metrics.job = job.spec().name();
-  for (const MetricSource& one : kMetricSources) metrics.metrics.push_back(one.metric);
+  for (const MetricSource& one : kMetricSources)
+    metrics.metrics.push_back({one.metric.name, one.metric.tag, one.metric.in_table});
   const auto& epochs = job.progress().curve();
   if (history.points_size() > 0) {
     metrics.points = Collect(&MetricSource::of_history, history.points(),
                              [](const v1::HistoryPoint& point) { return ToTime(point.time()); });
     AddFromEpochs(epochs, &metrics.points);
+    if (RunsScript(job)) AdaptToScript(job, history.points(), &metrics);
   } else {
     metrics.points = Collect(&MetricSource::of_epoch, epochs, [&](const v1::EpochPoint& point) {
       return ToTime(job.started()) + absl::Seconds(point.train_seconds());
     });
+    if (RunsScript(job)) AdaptToScript(job, epochs, &metrics);
   }
   return metrics;
 }
@@ -162,7 +224,9 @@ absl::StatusOr<JobMetrics> ReadMetrics(JobClient* client, const std::string& nam
 }
 
 absl::Status KeepMetrics(const std::vector<std::string>& names, JobMetrics* metrics) {
-  const std::vector<std::string> known = MetricNames();
+  std::vector<std::string> known;
+  known.reserve(metrics->metrics.size());
+  for (const Metric& metric : metrics->metrics) known.push_back(metric.name);
   std::vector<size_t> columns;
   for (const std::string& name : names) {
     const auto found = std::find(known.begin(), known.end(), name);
@@ -172,14 +236,8 @@ absl::Status KeepMetrics(const std::vector<std::string>& names, JobMetrics* metr
     }
     columns.push_back(static_cast<size_t>(found - known.begin()));
   }
-  const auto keep = [&](auto& list) {
-    auto kept = std::remove_reference_t<decltype(list)>();
-    for (const size_t column : columns) kept.push_back(list[column]);
-    list = std::move(kept);
-  };
-  keep(metrics->metrics);
+  KeepColumns(columns, metrics);
   for (Metric& metric : metrics->metrics) metric.in_table = true;
-  for (JobMetrics::Point& point : metrics->points) keep(point.values);
   return absl::OkStatus();
 }
 

@@ -19,9 +19,10 @@
 namespace gg {
 
 struct Metric {
-  const char* name;  // column of csv, key of json
-  const char* tag;   // in TensorBoard
-  bool in_table;     // without being asked for
+  std::string name;         // column of csv, key of json
+  std::string tag;          // in TensorBoard
+  bool in_table = false;    // without being asked for
+  std::string logged = {};  // the name by which a script logs it; "" = it does not
 };
 
 struct JobMetrics {
@@ -35,11 +36,12 @@ struct JobMetrics {
   std::vector<Point> points;  // oldest first
 };
 
-// Of the history where it has points, else one point for each epoch, whose time leaves out what evaluations took. Every job has the same
-// metrics: what its points do not tell is not known.
+// Of the history where it has points, else one point for each epoch, whose time leaves out what evaluations took. What its points do not tell
+// is not known. A script job has no test or sample ring metrics, but one for each logged number: by its name, or as "logged/NAME" if
+// that is taken.
 JobMetrics MetricsOf(const gossipgrad::v1::Job& job, const gossipgrad::v1::JobHistory& history);
 
-// Of all metrics.
+// Of all metrics of the built-in engine.
 std::vector<std::string> MetricNames();
 
 // Empty where the coordinator is of a release that keeps none. Other errors are those of the call.

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -22,9 +23,11 @@
 #include "ggctl/output/views/job_charts.h"
 #include "ggctl/output/views/job_metrics.h"
 #include "ggctl/output/views/job_workers.h"
+#include "ggctl/output/views/script_job.h"
 #include "ggctl/output/views/worker_pace.h"
 #include "ggctl/report/page.h"
 #include "proto/codec/job_spec_codec.h"
+#include "proto/json/documents.h"
 
 namespace gg {
 
@@ -75,12 +78,15 @@ std::vector<Chart::Mark> Marked(const v1::Job& job, const std::vector<std::strin
 std::string Introduction(const v1::Job& job) {
   const JobSpec spec = FromProto(job.spec());
   const size_t workers = CountMembers(job);
-  std::string text = absl::StrCat(ModelLabel(spec.model), " on ", spec.data.format, " data, ",
-                                  spec.exchange.algorithm);
+  std::string text = spec.runs_script()
+                         ? ScriptCommandText(spec.script.command)
+                         : absl::StrCat(ModelLabel(spec.model), " on ", spec.data.format, " data");
+  absl::StrAppend(&text, ", ", spec.exchange.algorithm);
   if (IsUsed(spec.exchange, "spec.exchange.schedule"))
     absl::StrAppend(&text, " with schedule ", spec.exchange.schedule);
-  absl::StrAppend(&text, ", ", workers, workers == 1 ? " worker" : " workers", ", batches of ",
-                  spec.train.batch_size, ".");
+  absl::StrAppend(&text, ", ", workers, workers == 1 ? " worker" : " workers",
+                  spec.runs_script() ? "" : absl::StrCat(", batches of ", spec.train.batch_size),
+                  ".");
   if (job.has_started()) absl::StrAppend(&text, " Started ", Moment(kDay, job.started()));
   if (job.has_finished()) absl::StrAppend(&text, ", over ", Moment(kDay, job.finished()));
   return text + (job.has_started() || job.has_finished() ? "." : "");
@@ -113,17 +119,23 @@ std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
   const bool begun = p.step() > 0, done = job.has_result();
   // Without workers the coordinator reports zeros, which say nothing about the run.
   const bool measured = begun && (done || p.samples_per_second() > 0);
-  std::vector<std::pair<std::string, std::string>> facts = {
-      {"State", StateName(job.state())},
-      TestFact(job),
-      {done ? "Training loss, last epoch" : "Training loss, latest step",
-       OrUnknown(begun, absl::StrFormat("%.4f", p.loss()))},
-      {done ? "Samples/s, whole run" : "Samples/s, latest steps",
-       OrUnknown(begun, Grouped(absl::StrFormat(
-                            "%.0f", done ? r.samples_per_second() : p.samples_per_second())))},
-      {"Waiting for partners, whole run",
-       OrUnknown(measured, Percent(done ? ExposedRatio(r) : ExposedRatio(p)))},
-      {"Epochs", OrUnknown(begun, absl::StrFormat("%.4g of %d", p.epoch(), p.total_epochs()))}};
+  std::vector<std::pair<std::string, std::string>> facts = {{"State", StateName(job.state())}};
+  for (const std::string& name : LoggedNamesOf(p))
+    facts.emplace_back(absl::StrCat(name, ", last logged"), LoggedText(LoggedValue(p, name)));
+  if (!RunsScript(job)) {
+    facts.push_back(TestFact(job));
+    facts.emplace_back(done ? "Training loss, last epoch" : "Training loss, latest step",
+                       OrUnknown(begun, absl::StrFormat("%.4f", p.loss())));
+  }
+  const double rate = Throughput(job, done ? r.samples_per_second() : p.samples_per_second());
+  facts.emplace_back(absl::StrCat(CountsSteps(job) ? "Steps/s" : "Samples/s",
+                                  done ? ", whole run" : ", latest steps"),
+                     OrUnknown(begun, CountsSteps(job) ? StepRateText(rate)
+                                                       : Grouped(absl::StrFormat("%.0f", rate))));
+  facts.emplace_back("Waiting for partners, whole run",
+                     OrUnknown(measured, Percent(done ? ExposedRatio(r) : ExposedRatio(p))));
+  facts.emplace_back("Epochs",
+                     OrUnknown(begun, absl::StrFormat("%.4g of %d", p.epoch(), p.total_epochs())));
   if (job.has_started() && job.has_finished()) {
     facts.emplace_back("Time, start to end", ShortDuration(SecondsIn(job, job.finished())));
   } else if (!IsFinal(job.state())) {
@@ -188,20 +200,22 @@ void AddEvents(const v1::Job& job, const std::vector<std::string>& labels, Page&
 void AddWorkers(const v1::Job& job, Page& page) {
   if (job.workers_size() == 0) return;
   Rows rows = ColumnsOf(MemberTable(job, /*wide=*/true),
-                        {"NAME", "RANK", "STATE", "STEP", "LOSS", "SAMPLES/S", "EXPOSED",
+                        {"NAME", "RANK", "STATE", "STEP", "LOSS", "SAMPLES/S", "STEPS/S", "EXPOSED",
                          "RING-WAIT", "SKIPPED", "HOST", "TRANSPORT", "DEVICE"});
-  rows[0] = {"Worker",
-             "Rank",
-             "State",
-             "Steps",
-             "Loss",
-             "Samples/s",
-             "Waited for partners",
-             "Waited for samples",
-             "Exchanges skipped",
-             "Host",
-             "Transport",
-             "Device"};
+  const std::map<std::string, const char*> titles = {{"NAME", "Worker"},
+                                                     {"RANK", "Rank"},
+                                                     {"STATE", "State"},
+                                                     {"STEP", "Steps"},
+                                                     {"LOSS", "Loss"},
+                                                     {"SAMPLES/S", "Samples/s"},
+                                                     {"STEPS/S", "Steps/s"},
+                                                     {"EXPOSED", "Waited for partners"},
+                                                     {"RING-WAIT", "Waited for samples"},
+                                                     {"SKIPPED", "Exchanges skipped"},
+                                                     {"HOST", "Host"},
+                                                     {"TRANSPORT", "Transport"},
+                                                     {"DEVICE", "Device"}};
+  for (std::string& title : rows[0]) title = titles.at(title);
   for (std::vector<std::string>& row : rows) {
     for (std::string& cell : row) cell = OrUnknown(!cell.empty(), cell);
   }
@@ -252,7 +266,7 @@ std::string ReportToHtml(const JobReport& report) {
   AddEvents(job, labels, page);
   AddWorkers(job, page);
   page.Heading("Settings");
-  page.Code(JsonToYaml(JobFileDocument(FromProto(job.spec()))));
+  page.Code(JsonToYaml(JobFileDocument(WithoutEnvValues(FromProto(job.spec())))));
   page.Paragraph(report.origin);
   return page.Html();
 }

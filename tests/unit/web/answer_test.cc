@@ -196,5 +196,25 @@ TEST_F(AnswerTest, WhereConnectionsAreSecuredOnlyTheWayToThePageIsShown) {
   EXPECT_EQ(AnswerSecured({"/api/v1/jobs", "", "localhost", ""}).code, 404);
 }
 
+TEST(ScriptAnswerTest, HasLoggedNumbersButNoValuesOfTheEnvironment) {
+  FakeView view;
+  v1::Job& job = view.jobs.front();
+  job.mutable_spec()->mutable_script()->add_command("python");
+  (*job.mutable_spec()->mutable_script()->mutable_env())["HF_TOKEN"] = "secret";
+  (*job.mutable_progress()->mutable_logged())["reward"] = -1.5;
+  (*job.mutable_progress()->mutable_logged())["norm"] = std::nan("");
+  HttpRequest request;
+  request.host = "localhost";
+  for (const char* path : {"/api/v1/jobs", "/api/v1/jobs/new"}) {
+    request.path = path;
+    const std::string body = Answer(request, {}, &view).body;
+    EXPECT_THAT(body, HasSubstr(R"("logged":{"norm":null,"reward":-1.5})"));
+    EXPECT_THAT(body, HasSubstr("HF_TOKEN"));
+    EXPECT_THAT(body, Not(HasSubstr("secret")));
+  }
+  request.path = "/api/v1/jobs/old";
+  EXPECT_THAT(Answer(request, {}, &view).body, Not(HasSubstr("logged")));
+}
+
 }  // namespace
 }  // namespace gg
