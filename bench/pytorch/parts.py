@@ -17,22 +17,18 @@ Figures = dict[str, float]
 Row = dict[str, Any]  # "method", and either figures or "failed"
 
 MBIT = 200
-TARGET_MARGIN = 0.05  # above DDP's final validation loss
 SLOWDOWN = 5
-DDP_RATE = 0.006
-GOSSIP_RATE = 0.009
 
 
 @dataclasses.dataclass(frozen=True)
 class Method:
     name: str
     library: str
-    learning_rate: float = DDP_RATE
     optimizer: str = "AdamW"
     exchange: Mapping[str, object] = dataclasses.field(default_factory=dict)
 
 
-OURS = Method("GossipGraD, defaults", "gossipgrad", GOSSIP_RATE, "AccumAdamW")
+OURS = Method("GossipGraD, defaults", "gossipgrad", "AccumAdamW")
 TUNED = dataclasses.replace(
     OURS, name="GossipGraD, int8 and adaptive deadline", exchange={"encoding": "int8", "adaptive_deadline": True}
 )
@@ -42,13 +38,13 @@ METHODS = {
     "ours-tuned": TUNED,
     "ddp": DDP,
     "ddp-fp16": Method("DDP, fp16 hook", "ddp-fp16"),
-    "decent-dp": Method("Decent-DP", "decent-dp", GOSSIP_RATE, "AccumAdamW"),
+    "decent-dp": Method("Decent-DP", "decent-dp", "AccumAdamW"),
     "torchft": Method("torchft", "torchft"),
 }
 QUALITY = (
     DDP,
-    Method("GossipGraD, AdamW at DDP's rate", "gossipgrad"),
-    dataclasses.replace(OURS, name="GossipGraD, recommended"),
+    Method("GossipGraD, AdamW", "gossipgrad"),
+    dataclasses.replace(OURS, name="GossipGraD, AccumAdamW"),
 )
 
 
@@ -56,7 +52,8 @@ QUALITY = (
 class Sizes:
     """Numbers of steps, unless named otherwise."""
 
-    training: int
+    marks: tuple[int, ...]  # of the snapshots; a training ends at the last
+    margin: float  # of the target, above DDP's final validation loss
     timing: int
     slow_seconds: int
     checkpoint: int  # the kill comes halfway between the first two checkpoints
@@ -64,8 +61,10 @@ class Sizes:
     seeds: int
 
 
-FULL = Sizes(training=600, timing=61, slow_seconds=16, checkpoint=50, kill_pass=160, seeds=3)
-QUICK = Sizes(training=60, timing=31, slow_seconds=6, checkpoint=24, kill_pass=60, seeds=1)
+FULL = Sizes(
+    (300, 390, 450, 480, 510, 540, 570, 600), 0.05, timing=61, slow_seconds=16, checkpoint=50, kill_pass=160, seeds=3
+)
+QUICK = Sizes((10, 25, 50), 0.2, timing=31, slow_seconds=6, checkpoint=24, kill_pass=60, seeds=1)
 
 
 class Benchmark:
@@ -73,16 +72,16 @@ class Benchmark:
 
     def __init__(self, programs: runs.Programs, text: str, sizes: Sizes, methods: list[Method], rounds: int) -> None:
         self._programs, self._text, self._sizes, self._methods, self._rounds = programs, text, sizes, methods, rounds
-        self._marks = tuple(sizes.training * twentieths // 20 for twentieths in (10, 13, 15, 16, 17, 18, 19, 20))
+        self._marks = sizes.marks
         self._trained: dict[str, tuple[list[list[runs.Event]], list[float]]] = {}
         self._timed: dict[tuple[str, int, int], float] = {}
 
     def _recipe(self, method: Method, steps: int, **more: Any) -> Recipe:
-        return Recipe(method.library, self._text, steps, method.learning_rate, method.optimizer, **more)
+        return Recipe(method.library, self._text, steps, method.optimizer, **more)
 
     def _train(self, method: Method, mbit: int, seed: int, curve: bool) -> tuple[list[list[runs.Event]], list[float]]:
         """Events and losses of a whole training. Without `curve`, only the last loss is certain to be there."""
-        recipe = self._recipe(method, self._sizes.training, seed=seed)
+        recipe = self._recipe(method, self._marks[-1], seed=seed)
         key = repr((recipe, method.exchange, mbit))
         if key not in self._trained or (curve and len(self._trained[key][1]) == 1):
             recipe = dataclasses.replace(recipe, snapshots=self._marks if curve else self._marks[-1:])
@@ -116,7 +115,7 @@ class Benchmark:
         return rows
 
     def _time_to_loss(self, mbit: int, method: Method, seed: int) -> Figures:
-        target = self._train(DDP, 0, seed, curve=True)[1][-1] + TARGET_MARGIN
+        target = self._train(DDP, 0, seed, curve=True)[1][-1] + self._sizes.margin
         # Only an adaptive deadline makes the arithmetic depend on the speed of the link.
         whole = not mbit or bool(method.exchange.get("adaptive_deadline"))
         events, losses = self._train(method, mbit if whole else 0, seed, curve=True)
@@ -134,7 +133,7 @@ class Benchmark:
     def slow(self) -> list[Row]:
         def measure(method: Method, seed: int) -> Figures:
             sleep = (SLOWDOWN - 1) * self._step_seconds(Method("no exchange", "none"), 0, seed)
-            recipe = self._recipe(method, 10 * FULL.training, seed=seed, sleep_seconds=sleep)
+            recipe = self._recipe(method, 10 * FULL.marks[-1], seed=seed, sleep_seconds=sleep)
             with runs.started(self._programs, recipe, method.exchange, MBIT) as run:
                 run.wait_for_steps(2)
                 begin = time.monotonic()
@@ -172,7 +171,7 @@ class Benchmark:
 
     def overhead(self) -> list[Row]:
         def measure(method: Method, seed: int) -> Figures:
-            recipe = self._recipe(method, self._sizes.training // 2, seed=seed)
+            recipe = self._recipe(method, self._marks[-1] // 2, seed=seed)
             with runs.started(self._programs, recipe, {}, 0, "overhead") as run:
                 seconds = run.result("overhead.json")
                 run.wait_for_end(1)

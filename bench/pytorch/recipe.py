@@ -13,7 +13,6 @@ class Recipe:
     library: str  # a key of train.TRAINERS
     text: str
     steps: int  # of one pass over steps * WORKERS * BATCH samples
-    learning_rate: float
     optimizer: str = "AdamW"  # or AccumAdamW
     seed: int = 1
     sleep_seconds: float = 0.0  # of worker LAST, in every step

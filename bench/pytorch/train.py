@@ -17,7 +17,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-import gpt
+import gpt  # type: ignore[import-not-found]  # runs.py puts examples/pytorch on the path
 import torch
 import torch.distributed as dist
 from recipe import BATCH, LAST, WORKERS, Recipe
@@ -29,6 +29,7 @@ import gossipgrad
 from gossipgrad.optim import AccumAdamW
 
 TIMEOUT = datetime.timedelta(seconds=120)
+LEARNING_RATE = 0.006  # the best for DDP; docs/benchmarks/pytorch.md has the others
 MAX_NORM = 1.0
 VALIDATION_ROWS = 512
 LEASE_MS = 3000  # gg-coordinator's default; torchft's own is 5000
@@ -80,7 +81,7 @@ class Trainer:
         self.step += 1
 
     def set_learning_rate(self) -> None:
-        self.optimizer.param_groups[0]["lr"] = self.recipe.learning_rate * gpt.schedule(self.progress)
+        self.optimizer.param_groups[0]["lr"] = LEARNING_RATE * gpt.schedule(self.progress)
 
     def backward(self, samples: Tensor) -> None:
         loss = self.wrapped(self.rows[samples])
@@ -195,7 +196,7 @@ class Torchft(Trainer):
         from torchft.checkpointing.pg_transport import PGTransport
 
         address = os.environ["BENCH_ADDRESS"]
-        self.store = dist.TCPStore(address, 0, is_master=True, wait_for_workers=False)
+        self.store = dist.TCPStore(address, 0, is_master=True, wait_for_workers=False)  # type: ignore[attr-defined]
         group = torchft.ProcessGroupGloo(timeout=datetime.timedelta(seconds=5))  # as in torchft's train_ddp.py
         super().join()
         self.manager = torchft.Manager(
@@ -219,7 +220,7 @@ class Torchft(Trainer):
         parameters = list(self.model.parameters())
         sizes = [parameter.numel() for parameter in parameters]
         self.bucket = torch.zeros(sum(sizes))
-        for parameter, part in zip(parameters, self.bucket.split(sizes), strict=True):
+        for parameter, part in zip(parameters, self.bucket.split_with_sizes(sizes), strict=True):
             parameter.grad = part.view_as(parameter)
         if os.environ["BENCH_ATTEMPT"] == "0":
             time.sleep(1)  # so that the lighthouse has heard of all before the first quorum
@@ -308,7 +309,7 @@ def evaluate(recipe: Recipe, directory: Path) -> None:
     for mark in recipe.snapshots:
         nn.utils.vector_to_parameters(torch.stack([each[mark] for each in workers]).mean(0), model.parameters())
         with torch.no_grad():
-            losses.append(torch.stack([model(batch) for batch in rows.split(16)]).mean().item())
+            losses.append(torch.stack([model(batch) for batch in rows.chunk(32)]).mean().item())
     publish(directory / "losses.json", losses)
 
 

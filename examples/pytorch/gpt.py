@@ -27,7 +27,7 @@ class Block(nn.Module):
     def forward(self, x: Tensor, bias: Tensor) -> Tensor:
         q, k, v = self.qkv(x).unflatten(2, (3, HEADS, -1)).permute(2, 0, 3, 1, 4)
         x = x + self.out(functional.scaled_dot_product_attention(q, k, v, bias).transpose(1, 2).flatten(2))
-        return x.add(self.mlp(x))
+        return torch.add(x, self.mlp(x))
 
 
 class GPT(nn.Module):
@@ -90,7 +90,7 @@ def main() -> None:
         job.log(loss=loss)
     job.finish()
     with torch.no_grad():
-        val_loss = torch.stack([model(rows.to(device)) for rows in draw(validation, 512, 0).split(16)]).mean()
+        val_loss = torch.stack([model(rows.to(device)) for rows in draw(validation, 512, 0).chunk(32)]).mean()
     job.log(val_loss=val_loss)
     print(f"val_loss {val_loss:.3f}")
 

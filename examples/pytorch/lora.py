@@ -59,7 +59,7 @@ def main() -> None:
 
     model.eval()
     with torch.no_grad():
-        val_loss = torch.stack([model(row, labels=row).loss for row in rows[held_out].to(device).split(1)]).mean()
+        val_loss = torch.stack([model(row, labels=row).loss for row in rows[held_out].to(device)[:, None]]).mean()
     job.log(val_loss=val_loss)
     print(f"val_loss {val_loss:.3f}")
     if args.out and job.rank == 0:
