@@ -20,6 +20,7 @@
 #include "ggctl/output/progress.h"
 #include "ggctl/output/shell_word.h"
 #include "ggctl/output/views/job_workers.h"
+#include "ggctl/output/views/script_job.h"
 
 namespace gg {
 
@@ -180,7 +181,11 @@ OutcomeRows SummaryRows(const v1::Job& job) {
     rows.emplace_back("trained", absl::StrCat(Thousands(static_cast<double>(r.steps())), " steps, ",
                                               absl::StrFormat("%.4g", r.epochs()), " epochs in ",
                                               absl::StrFormat("%.1f", r.train_seconds()), " s"));
-    AddEvaluation(job, &rows);
+    if (RunsScript(job)) {
+      for (auto& row : ScriptRows(job)) rows.push_back(std::move(row));
+    } else {
+      AddEvaluation(job, &rows);
+    }
     if (!std::isfinite(r.test_loss())) {
       rows.emplace_back("warning",
                         "the test loss is not finite: training has diverged in its last steps; "
@@ -196,7 +201,7 @@ OutcomeRows SummaryRows(const v1::Job& job) {
       rows.emplace_back("train loss",
                         absl::StrFormat("%.4f in the last epoch", *r.train_loss().rbegin()));
     }
-    rows.emplace_back("throughput", absl::StrCat(Thousands(r.samples_per_second()), " samples/s"));
+    rows.emplace_back("throughput", ThroughputText(job, r.samples_per_second()));
     rows.emplace_back("communication",
                       absl::StrCat(absl::StrFormat("%.1f", r.messages_per_step()), " messages, ",
                                    Bytes(r.sent_bytes_per_step()), " per worker and step; exposed ",

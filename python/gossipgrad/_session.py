@@ -59,7 +59,6 @@ class Session:
         self.epoch = 0  # of the script's present loop over the loader, or its next one
         self.progress = 0.0
         self.done = False
-        self._updated = False  # `update` was sent in this step
         self._planned = 0  # steps, for the size that the schedulers were made for
         self._taken = 0  # steps that the schedulers have seen, also on the workers that their state came from
         self._begun = False
@@ -101,7 +100,6 @@ class Session:
         self._replica.share(memory, opened.keys["weights"], opened.keys["buffers"])
         if sync == "gradients":
             self._gradients = Gradients(self._replica, memory, opened.keys, self._update)
-        if sync != "none":
             compiler: Any = torch.compiler
             for optimizer in self._optimizers:
                 optimizer.register_step_pre_hook(compiler.disable(self._before_optimizer))
@@ -165,7 +163,7 @@ class Session:
 
     def _begin_step(self, keys: dict[str, Any]) -> None:
         self.step, self.total_steps = keys["step"], keys["total_steps"]
-        self._in_step, self._updated = True, False
+        self._in_step = True
         if self._gradients:
             self._gradients.begin_step()
         if not self._begun and (self.size > 1 or self.step > 0 or keys.get("resumed")):
@@ -177,15 +175,10 @@ class Session:
         self._begun = True
 
     def _before_optimizer(self, _: object, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
-        if self.done:
-            return
-        if self._gradients:
+        if self._gradients and not self.done:
             self._gradients.before_optimizer(any(map(callable, [*args[1:], kwargs.get("closure")])))
-        elif self._in_step and not self._updated:
-            self._update()
 
     def _update(self) -> bool:
-        self._updated = True
         return bool(self._exchange("update", ("ok", "abandoned")).keys["op"] == "ok")
 
     def _exchange(self, op: str, answers: tuple[str, ...], **keys: Any) -> Frame:

@@ -197,9 +197,8 @@ class Worker:
             if keys["op"] == "update":
                 assert may_update
                 may_update = False
-                if self.sync == "gradients":
-                    assert self.gradients.isfinite().all()
-                self._mix(self.gradients if self.sync == "gradients" else self.weights)
+                assert self.gradients.isfinite().all()
+                self._mix(self.gradients)
                 self._event("update")
                 self._send(self.update_answer)
             else:

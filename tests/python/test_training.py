@@ -16,7 +16,7 @@ from torch.utils.data import DataLoader, DistributedSampler, TensorDataset
 import gossipgrad
 from gossipgrad import Error, _safetensors, _staging
 
-SYNCS = ["none", "update", "gradients"]
+SYNCS = ["none", "gradients"]
 X = torch.linspace(-1, 1, 88).view(22, 4).sin()
 DATA = TensorDataset(X, X.sum(1, keepdim=True))
 
@@ -93,9 +93,8 @@ def test_averaged_gradients_equal_one_large_batch_with_clipping(accumulate):
     assert_equal(models[0], plain, atol=1e-6)
 
 
-@pytest.mark.parametrize("sync", ["none", "update"])
 @pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])
-def test_weights_and_running_statistics_mix(sync, dtype):
+def test_weights_and_running_statistics_mix(dtype):
     models = [mlp(nn.BatchNorm1d(8)).to(dtype) for _ in range(2)]
 
     def script(worker):
@@ -105,7 +104,7 @@ def test_weights_and_running_statistics_mix(sync, dtype):
             step(model, optimizer, X.to(dtype) + worker.rank)
         return [tensor["name"] for tensor in worker.plan["buffers"]]
 
-    assert together(script, sync)[0] == ["1.running_mean", "1.running_var"]
+    assert together(script, "none")[0] == ["1.running_mean", "1.running_var"]
     assert_equal(*models)
 
 
@@ -137,13 +136,13 @@ def test_an_overflow_on_one_worker_reaches_every_scaler():
 def test_a_step_that_the_scaler_skips_is_completed():
     model, scaler = mlp(), torch.amp.GradScaler("cpu")
     optimizer = sgd(model)
-    with Worker(sync="update") as worker:
+    with Worker() as worker:
         for number in worker.join(model, optimizer).steps(3):
             optimizer.zero_grad()
             scaler.scale(model(X).mean() * (torch.inf if number == 1 else 1)).backward()
             scaler.step(optimizer)
             scaler.update()
-    assert (len(worker.ops("update")), worker.step) == (2, 3)
+    assert (len(worker.ops("update")), worker.step) == (0, 3)
 
 
 def test_unused_parameters_get_the_others_gradient_or_none():
@@ -363,7 +362,7 @@ def test_averaged_lends_the_mean():
             after = model.weight.item()
         return inside, after
 
-    assert together(script, "update") == [(0.5, 0), (0.5, 1)]
+    assert together(script, "none") == [(0.5, 0), (0.5, 1)]
 
 
 def test_averaged_warns_when_alone_and_refuses_training():

@@ -33,7 +33,7 @@ absl::Status FillModel(Device& device, Stream& stream, ParamArena& arena, Metric
   if (!std::isfinite(result.squared_parameter_norm)) {
     metrics.Add(CounterId::kNonFinite, 1, "weights");
     return absl::InternalError(
-        "the final weights are not finite: training has diverged; lower spec.learning_rate.base");
+        "the final weights are not finite: training has diverged; lower the learning rate");
   }
   GG_ASSIGN_OR_RETURN(const HostView weights, HostView::Of(device, stream, arena.weights()));
   result.model_checksum = WeightsChecksum(weights.values());

@@ -17,6 +17,7 @@
 #include "ggctl/output/pager.h"
 #include "ggctl/output/progress.h"
 #include "ggctl/output/tables.h"
+#include "ggctl/output/views/script_job.h"
 #include "proto/codec/job_spec_codec.h"
 
 namespace gg {
@@ -46,6 +47,8 @@ std::string Describe(const v1::Job& job, bool wide) {
       "\nCreated:   ", OrNone(Rfc3339(job.created())),
       "\nStarted:   ", OrNone(Rfc3339(job.started())),
       "\nFinished:  ", OrNone(Rfc3339(job.finished())), "\nView:      ", job.view(), "\n");
+  if (RunsScript(job))
+    absl::StrAppend(&out, "Command:   ", ScriptCommandText(job.spec().script().command()), "\n");
   if (job.restarts() > 0)
     absl::StrAppend(&out, "Restarts:  ", job.restarts(), " from checkpoints\n");
   if (job.progress().step() > 0) absl::StrAppend(&out, "Progress:  ", RenderLine(job), "\n");
@@ -114,9 +117,9 @@ Action AddDescribe(CLI::App& app) {
     const auto job = client.Get(BareName(name));
     if (!job.ok()) return session.FailForJob(&client, BareName(name), job.status());
     if (IsDocument(options->output)) {
-      WriteDocument(session, JobToJson(*job), options->output);
+      WriteDocument(session, JobToJson(WithoutEnvValues(*job)), options->output);
     } else {
-      PrintPaged(session, Describe(*job, options->output == "wide"));
+      PrintPaged(session, Describe(WithoutEnvValues(*job), options->output == "wide"));
     }
     return ExitCode::kOk;
   };

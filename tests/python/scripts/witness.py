@@ -60,7 +60,7 @@ else:
                     raise ZeroDivisionError("the script's own fault")
                 before = scheduler.last_epoch
                 job.log(loss=train(model, inputs, labels))
-                epoch = int(job.progress * args.epochs + 1e-9)
+                epoch = loader._shard.epoch  # after a loss, that of the loop may be a later one
                 print(json.dumps({"epoch": epoch, "ids": ids.tolist(), "scheduled": before}), file=record)
                 time.sleep(args.sleep)
             with job.averaged(), torch.no_grad():
