@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "model/graph.h"
 
+#include <algorithm>
 #include <cmath>
 #include <utility>
 
@@ -30,7 +31,8 @@ absl::Status CheckTensors(const char* what, const std::vector<Tensor>& all,
       return Wrong(what, " ", id, " is unknown, the graph has ", all.size());
     }
     const Tensor& tensor = all[id];
-    if ((*used)[id]) return Wrong(what, " ", tensor.name, " belongs to another node already");
+    if (std::count(ids.begin(), ids.end(), id) > 1)
+      return Wrong("has ", what, " ", tensor.name, " twice");
     (*used)[id] = true;
     if (tensor.shape != wanted[i].shape) {
       return Wrong(what, " ", tensor.name, " is ", ToString(tensor.shape), ", ", wanted[i].name,
@@ -203,11 +205,16 @@ int64_t ParameterCount(const Graph& graph) {
 
 std::vector<Block> Blocks(const Graph& graph) {
   std::vector<Block> blocks;
+  absl::flat_hash_set<ParameterId> placed;
   for (const Node& node : graph.nodes) {
-    if (node.parameters.empty()) continue;
+    std::vector<ParameterId> own;
+    for (const ParameterId p : node.parameters) {
+      if (placed.insert(p).second) own.push_back(p);
+    }
+    if (own.empty()) continue;
     if (blocks.empty() || !node.op->joins_block_before()) blocks.push_back({.name = node.name});
     std::vector<ParameterId>& parameters = blocks.back().parameters;
-    parameters.insert(parameters.end(), node.parameters.begin(), node.parameters.end());
+    parameters.insert(parameters.end(), own.begin(), own.end());
   }
   return blocks;
 }

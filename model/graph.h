@@ -46,6 +46,12 @@ struct Buffer {
   std::shared_ptr<const std::vector<float>> values = nullptr;
 };
 
+// Another name of a parameter, buffer or constant in PyTorch's state_dict: a tied weight.
+struct Alias {
+  std::string name, of;
+};
+
+// Several nodes may have one parameter, whose gradient is the sum of theirs, or one buffer.
 struct Node {
   std::string name;  // unique
   std::shared_ptr<const Op> op;
@@ -83,17 +89,21 @@ struct Graph {
   std::vector<Head> heads;  // the first is the prediction
   // By class number; empty: not known. Only the writers of model files read them.
   std::vector<std::string> class_names = {};
+  // The rest of the state_dict, where it is known; only files of weights have it (model/safetensors/weights.h).
+  std::vector<Buffer> constants = {};  // never change, and always have values
+  std::vector<Alias> aliases = {};
 };
 
 // By ValueId, for `batch` samples. kInvalidArgument: the graph is not sound (unknown or late value, a name twice, a value
-// nobody makes, a parameter or buffer of no node, of two nodes or of another shape than its op says, no head, a head without
+// nobody makes, a parameter or buffer of no node or of another shape than its op says, no head, a head without
 // the batch) or an op refuses its inputs; names the node and says what would do.
 absl::StatusOr<std::vector<Shape>> InferShapes(const Graph& graph, int64_t batch);
 
 int64_t ParameterCount(const Graph& graph);
 
 // The parameters that are exchanged at once, in the order of the nodes: one block for each node that has any; one that joins
-// (Op::joins_block_before) belongs to the block before it, if there is one.
+// (Op::joins_block_before) belongs to the block before it, if there is one. A shared parameter is in the block of its first
+// node.
 struct Block {
   std::string name;                          // of its first node
   std::vector<ParameterId> parameters = {};  // at least one

@@ -23,6 +23,9 @@ void FillInitial(const Initializer& initial, absl::string_view parameter, uint64
   for (float& value : values) {
     value = initial.centre + initial.bound * (normal ? rng.Normal() : 2.0f * rng.Uniform() - 1.0f);
   }
+  const absl::Span<float> zeros =
+      values.subspan(static_cast<size_t>(initial.zeros_from), static_cast<size_t>(initial.zeros));
+  std::fill(zeros.begin(), zeros.end(), 0.0f);
 }
 
 absl::Status GiveInitialValues(uint64_t seed, Graph* graph, int64_t most_floats) {

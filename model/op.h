@@ -40,6 +40,7 @@ struct Initializer {
   enum Kind { kConstant, kUniform, kNormal } kind = kConstant;
   float bound = 0;
   float centre = 0;
+  int64_t zeros_from = 0, zeros = 0;  // elements that are 0 instead of drawn: a padding row
 
   bool operator==(const Initializer&) const = default;
 };

@@ -81,31 +81,56 @@ std::string Assembly::Unique(const std::string& name, absl::flat_hash_set<std::s
   return unique;
 }
 
+absl::StatusOr<int> Assembly::Use(const std::string& node, const Weight& weight, const Shape& shape,
+                                  bool parameter) {
+  if (weight.values == nullptr || static_cast<int64_t>(weight.values->size()) != Elements(shape)) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "weight \"", weight.name, "\" has ", weight.values == nullptr ? 0 : weight.values->size(),
+        " elements, must be ", ToString(shape)));
+  }
+  const auto next = static_cast<int>(parameter ? graph_.parameters.size() : graph_.buffers.size());
+  const auto [found, added] = used_by_.emplace(weight.name, FirstUse{node, next, parameter});
+  if (added) return -1;
+  const FirstUse& first = found->second;
+  const std::string shared =
+      absl::StrCat("weight \"", weight.name, "\" is shared with node \"", first.node, "\"");
+  if (!ties_) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        shared,
+        ": tied weights are not supported in this file, export with gossipgrad.export_onnx or give "
+        "each layer its own; if the model already does, the newer exporter has merged weights with "
+        "equal values: export with ",
+        kReExport));
+  }
+  const auto same = [&](const auto& tensor) {
+    return tensor.shape == shape &&
+           (tensor.values == weight.values || *tensor.values == *weight.values);
+  };
+  if (first.parameter == parameter &&
+      (parameter ? same(graph_.parameters[first.id]) &&
+                       graph_.parameters[first.id].turned_in_files == weight.turned_in_files
+                 : same(graph_.buffers[first.id]))) {
+    return first.id;
+  }
+  return absl::InvalidArgumentError(
+      absl::StrCat(shared, ", which needs it in another layout: give each layer its own"));
+}
+
 absl::Status Assembly::AddTensors(const std::string& node, const OpDesc& desc,
                                   std::vector<Weight> parameters, std::vector<Weight> buffers,
                                   Node* made) {
   if (parameters.size() != desc.parameters.size() || buffers.size() != desc.buffers.size()) {
     return absl::InternalError(absl::StrCat(node, ": another number of weights than its op has"));
   }
-  const auto check = [&](const Weight& weight, const Shape& shape) -> absl::Status {
-    if (weight.values == nullptr ||
-        static_cast<int64_t>(weight.values->size()) != Elements(shape)) {
-      return absl::InvalidArgumentError(absl::StrCat(
-          "weight \"", weight.name, "\" has ", weight.values == nullptr ? 0 : weight.values->size(),
-          " elements, must be ", ToString(shape)));
-    }
-    const auto [user, first] = used_by_.emplace(weight.name, node);
-    if (!first) {
-      return absl::InvalidArgumentError(absl::StrCat(
-          "weight \"", weight.name, "\" is shared with node \"", user->second,
-          "\": tied weights are not supported, give each layer its own; if the model already does, "
-          "the newer exporter has merged weights with equal values: export with ",
-          kReExport));
-    }
-    return absl::OkStatus();
-  };
   for (size_t i = 0; i < parameters.size(); ++i) {
-    GG_RETURN_IF_ERROR(check(parameters[i], desc.parameters[i].shape));
+    GG_ASSIGN_OR_RETURN(const int tied, Use(node, parameters[i], desc.parameters[i].shape, true));
+    if (tied >= 0) {
+      made->parameters.push_back(tied);
+      // The first user may be no layer, and not know how the weight begins.
+      Initializer& initial = graph_.parameters[tied].initial;
+      if (initial == Initializer()) initial = desc.parameters[i].initial;
+      continue;
+    }
     made->parameters.push_back(static_cast<ParameterId>(graph_.parameters.size()));
     graph_.parameters.push_back({.name = std::move(parameters[i].name),
                                  .shape = desc.parameters[i].shape,
@@ -115,7 +140,11 @@ absl::Status Assembly::AddTensors(const std::string& node, const OpDesc& desc,
                                  .row_in_files = parameters[i].row_in_files});
   }
   for (size_t i = 0; i < buffers.size(); ++i) {
-    GG_RETURN_IF_ERROR(check(buffers[i], desc.buffers[i].shape));
+    GG_ASSIGN_OR_RETURN(const int tied, Use(node, buffers[i], desc.buffers[i].shape, false));
+    if (tied >= 0) {
+      made->buffers.push_back(tied);
+      continue;
+    }
     made->buffers.push_back(static_cast<BufferId>(graph_.buffers.size()));
     graph_.buffers.push_back({.name = std::move(buffers[i].name),
                               .shape = desc.buffers[i].shape,

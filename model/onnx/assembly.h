@@ -69,6 +69,10 @@ class Assembly {
   void MarkTrained(const std::string& weight) { trained_.insert(weight); }
   bool IsTrained(const Tensor& tensor) const { return trained_.contains(tensor.weight); }
 
+  // From now on layers that have the same weight share one tensor; before, Emit refuses them.
+  void AllowTies() { ties_ = true; }
+  bool allows_ties() const { return ties_; }
+
   // A tensor was computed while the file is read. kInvalidArgument: all of them together are too large.
   absl::Status CountFolded(const Tensor& tensor);
 
@@ -100,6 +104,9 @@ class Assembly {
  private:
   absl::Status AddTensors(const std::string& node, const OpDesc& desc,
                           std::vector<Weight> parameters, std::vector<Weight> buffers, Node* made);
+  // The id of the tensor that an earlier node has for the weight; -1: this is its first use.
+  absl::StatusOr<int> Use(const std::string& node, const Weight& weight, const Shape& shape,
+                          bool parameter);
   std::string Unique(const std::string& name, absl::flat_hash_set<std::string>* names);
 
   Graph graph_;
@@ -108,7 +115,13 @@ class Assembly {
   std::array<std::vector<Shape>, 2> shapes_;
   absl::node_hash_map<std::string, FileValue> values_;
   absl::flat_hash_set<std::string> trained_, node_names_, value_names_;
-  absl::node_hash_map<std::string, std::string> used_by_;  // weight: node
+  struct FirstUse {
+    std::string node;
+    int id;  // of the parameter or buffer
+    bool parameter;
+  };
+  absl::node_hash_map<std::string, FirstUse> used_by_;  // by weight
+  bool ties_ = false;
   absl::node_hash_map<const Tensor*, ValueId> materialised_;
   absl::node_hash_map<ValueId, ValueId> images_;  // by sequence
   std::vector<TensorPtr> kept_;                   // keys of materialised_

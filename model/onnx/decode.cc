@@ -118,11 +118,11 @@ absl::Status CheckModel(const pb::Model& model) {
     return Refuse("has ", model.graph().node_size(), " nodes, at most ", kMostNodes, " are read");
   }
   if (model.functions_size() > 0) {
-    return Refuse("has functions of its own, such as ", model.functions(0).name(),
-                  ": inline them (onnx.inliner.inline_local_functions)");
+    return WithScriptJobs(Refuse("has functions of its own, such as ", model.functions(0).name(),
+                                 ": inline them (onnx.inliner.inline_local_functions)"));
   }
   if (model.graph().sparse_initializer_size() > 0) {
-    return Refuse("has sparse weights: store them densely");
+    return WithScriptJobs(Refuse("has sparse weights: store them densely"));
   }
   return absl::OkStatus();
 }
@@ -313,6 +313,11 @@ std::string DataTypeName(int data_type) {
   return data_type >= 0 && data_type < static_cast<int>(std::size(kNames))
              ? kNames[data_type]
              : absl::StrCat("number ", data_type);
+}
+
+absl::Status WithScriptJobs(const absl::Status& status) {
+  if (!absl::IsInvalidArgument(status)) return status;
+  return Refuse(status.message(), "; a script job trains any PyTorch model (docs/pytorch.md)");
 }
 
 absl::StatusOr<Decoded> Decode(absl::string_view bytes) {

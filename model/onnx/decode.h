@@ -47,6 +47,10 @@ bool IsReal(int data_type);
 bool IsWhole(int data_type);  // with truth values
 std::string DataTypeName(int data_type);
 
+// Ends the refusal of an operator or structure that the engine lacks with a pointer to script jobs.
+// Any other status than kInvalidArgument stays as it is.
+absl::Status WithScriptJobs(const absl::Status& status);
+
 // A message that has a graph, an ONNX version and the standard operator set in a version that is read.
 struct Decoded {
   pb::Model model;

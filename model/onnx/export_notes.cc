@@ -217,6 +217,10 @@ std::optional<std::string> NoteOfDivergedWeights(const Graph& graph) {
 
 std::vector<std::string> NotesOfExport(const Graph& graph, const SourceModel& source,
                                        const RateFactors& rate_factors) {
+  if (source.record.has_value()) {  // nothing is lost, and nothing needs guessing
+    const std::optional<std::string> note = NoteOfDivergedWeights(graph);
+    return note.has_value() ? std::vector{*note} : std::vector<std::string>();
+  }
   std::vector<double> factors(graph.parameters.size(), kNoRateFactor);
   if (rate_factors != nullptr) {
     std::vector<absl::string_view> names;
@@ -241,6 +245,7 @@ std::vector<std::string> NotesOfExport(const Graph& graph, const SourceModel& so
 
 std::string UnlikeModule(const Graph& graph, const SourceModel& source) {
   if (source.exporter == SourceModel::kOther) return "";  // there is no module
+  if (source.record.has_value()) return "";
   if (IsFolded(graph, source)) {
     return "the exporter has folded batch normalisation into the layers before it";
   }

@@ -32,7 +32,9 @@ absl::StatusOr<FileInput> ReadOne(const pb::ValueInfo& info, const Shape& given,
   const std::string what = absl::StrCat("input \"", info.name(), "\"");
   const int type = info.type().tensor_type().elem_type();
   input.whole = IsWhole(type);
-  if (!input.whole && !IsReal(type)) return Refuse(what, " is of type ", DataTypeName(type));
+  if (!input.whole && !IsReal(type)) {
+    return WithScriptJobs(Refuse(what, " is of type ", DataTypeName(type)));
+  }
   const auto& dims = info.type().tensor_type().shape().dim();
   const auto rank = static_cast<size_t>(dims.size());
   const std::string text = absl::StrCat(
@@ -40,7 +42,9 @@ absl::StatusOr<FileInput> ReadOne(const pb::ValueInfo& info, const Shape& given,
         absl::StrAppend(out, DimensionText(d));
       }));
   if (rank > static_cast<size_t>(kMostRank)) return Refuse(what, " has ", rank, " dimensions");
-  if (rank < 2) return Refuse(text, ": must have the batch and at least one more dimension");
+  if (rank < 2) {
+    return WithScriptJobs(Refuse(text, ": must have the batch and at least one more dimension"));
+  }
   if (!given.empty() && given.size() != rank - 1) {
     return Refuse(text, ", ", rank - 1, " dimensions of a sample, ", ToString(given), " is given");
   }
@@ -74,11 +78,11 @@ absl::StatusOr<FileInput> ReadFileInput(const pb::Graph& graph, const Shape& giv
     if (!weights.contains(info.name())) inputs.push_back(&info);
   }
   if (inputs.size() != 1) {
-    return Refuse("has ", inputs.size(), " inputs",
-                  inputs.size() > 1
-                      ? absl::StrCat(", \"", inputs[0]->name(), "\", \"", inputs[1]->name(), "\"")
-                      : "",
-                  ": only models with one input are supported");
+    return WithScriptJobs(Refuse("has ", inputs.size(), " inputs",
+                                 inputs.size() > 1 ? absl::StrCat(", \"", inputs[0]->name(),
+                                                                  "\", \"", inputs[1]->name(), "\"")
+                                                   : "",
+                                 ": only models with one input are supported"));
   }
   return ReadOne(*inputs[0], given, sample);
 }

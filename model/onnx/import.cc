@@ -24,6 +24,7 @@
 #include "model/onnx/fold.h"
 #include "model/onnx/operators.h"
 #include "model/onnx/reader.h"
+#include "model/onnx/record.h"
 #include "model/onnx/simplify.h"
 #include "model/onnx/source_model.h"
 #include "model/ops/elementwise.h"
@@ -78,9 +79,10 @@ class FileChecksum {
 
 class Import {
  public:
-  Import(Decoded decoded, const OnnxOptions& options, FileChecksum checksum)
+  Import(Decoded decoded, std::optional<Record> record, const OnnxOptions& options,
+         FileChecksum checksum)
       : decoded_(std::move(decoded)),
-        source_(SourceOf(decoded_.model)),
+        source_(SourceOf(decoded_.model, std::move(record))),
         options_(options),
         checksum_(std::move(checksum)) {}
 
@@ -88,9 +90,9 @@ class Import {
     GG_RETURN_IF_ERROR(FindInput());
     GG_RETURN_IF_ERROR(CheckExternalData(decoded_.model.graph(), MemoryLimit()));
     GG_RETURN_IF_ERROR(Initializers());
-    GG_RETURN_IF_ERROR(Nodes(decoded_.model.graph()));
+    GG_RETURN_IF_ERROR(WithScriptJobs(Nodes(decoded_.model.graph())));
     NameValues();
-    GG_RETURN_IF_ERROR(Outputs());
+    GG_RETURN_IF_ERROR(WithScriptJobs(Outputs()));
     return Finish();
   }
 
@@ -117,6 +119,7 @@ class Import {
     made.input_shape = input.shape;
     if (made.values[0].empty()) return Refuse("its input has no name");
     assembly_.emplace(std::move(made), input.batch, input.whole);
+    if (source_.ties_weights()) assembly_->AllowTies();
     return assembly_->Add(input.name, {.id = 0, .missing = ""});
   }
 
@@ -130,11 +133,20 @@ class Import {
   absl::Status Initializers() {
     auto& tensors = *decoded_.model.mutable_graph()->mutable_initializer();
     for (pb::Tensor& stored : tensors) {
+      if (!IsReal(stored.data_type()) && !IsWhole(stored.data_type())) {
+        return WithScriptJobs(ReadValues(stored).status());
+      }
       GG_ASSIGN_OR_RETURN(Tensor tensor, ReadValues(stored));
       const std::string name = stored.name();
       pb::Tensor().Swap(&stored);  // gives its memory back
       tensor.weight = name;
       tensor.trainable = IsTrainable(source_, tensor);
+      tensor.shared = source_.ties_weights() && source_.read_again.contains(name);
+      if (const auto& record = source_.record; record.has_value()) {
+        tensor.frozen = record->frozen.contains(name);
+        const auto row = record->padding_rows.find(name);
+        if (row != record->padding_rows.end()) tensor.padding_row = row->second;
+      }
       if (IsParameter(source_, tensor)) assembly_->MarkTrained(name);
       GG_RETURN_IF_ERROR(
           assembly_->Add(name, {.constant = Same(std::move(tensor)), .missing = ""}));
@@ -217,9 +229,11 @@ class Import {
   }
 
   // A copy of a weight under another name is a weight of its own: exporters store equal ones once.
+  // A file with a record has no such copies.
   absl::Status Alias(const pb::Node& node, Call& call, Constant constant) {
     Tensor copy = *constant[0];
-    if (copy.weight.empty() || constant[0] != constant[1] || node.output_size() == 0) {
+    if (source_.record.has_value() || copy.weight.empty() || constant[0] != constant[1] ||
+        node.output_size() == 0) {
       return call.BindConstant(0, std::move(constant));
     }
     copy.weight = node.output(0);
@@ -253,7 +267,8 @@ class Import {
       if (!same && !differs && RoundsBatch(call.op_type(), inputs)) {
         return Refuse("computes a share of the batch: samples do not depend on each other");
       }
-      outputs[0][i].trainable = trainable && outputs[0][i].is_float();
+      outputs[0][i].trainable =
+          trainable && outputs[0][i].is_float() && !source_.record.has_value();
       Constant constant = Same(std::move(outputs[0][i]));
       if (differs) constant[1] = std::make_shared<const Tensor>(std::move(outputs[1][i]));
       GG_RETURN_IF_ERROR(call.BindConstant(i, std::move(constant)));
@@ -411,8 +426,13 @@ class Import {
     }
     Graph made = assembly_->graph();
     made.heads = heads_;
-    GG_ASSIGN_OR_RETURN(model.graph, Simplify(Prune(made)));
-    GG_RETURN_IF_ERROR(InferShapes(model.graph, kProbes[1]).status());
+    absl::StatusOr<Graph> simple = Simplify(Prune(made));
+    if (!simple.ok()) return WithScriptJobs(simple.status());
+    model.graph = *std::move(simple);
+    if (source_.record.has_value()) {
+      GG_RETURN_IF_ERROR(ApplyRecord(*source_.record, *assembly_, &model.graph));
+    }
+    GG_RETURN_IF_ERROR(WithScriptJobs(InferShapes(model.graph, kProbes[1]).status()));
     if (model.graph.nodes.empty()) return Refuse("computes nothing");
     for (std::string& note : NotesOfExport(model.graph, source_, options_.rate_factors)) {
       assembly_->Note(std::move(note));
@@ -437,7 +457,9 @@ class Import {
 absl::StatusOr<OnnxModel> ReadOnnx(absl::string_view bytes, const OnnxOptions& options) {
   return onnx::WithinMemory([&]() -> absl::StatusOr<OnnxModel> {
     GG_ASSIGN_OR_RETURN(onnx::Decoded decoded, onnx::Decode(bytes));
-    return onnx::Import(std::move(decoded), options, onnx::FileChecksum(bytes)).Run();
+    GG_ASSIGN_OR_RETURN(std::optional<onnx::Record> record, onnx::ReadRecord(decoded.model));
+    return onnx::Import(std::move(decoded), std::move(record), options, onnx::FileChecksum(bytes))
+        .Run();
   });
 }
 

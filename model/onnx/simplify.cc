@@ -256,11 +256,21 @@ Graph Prune(const Graph& graph) {
   Graph pruned;
   pruned.name = graph.name;
   pruned.class_names = graph.class_names;
+  pruned.constants = graph.constants;
+  pruned.aliases = graph.aliases;
   pruned.input_shape = graph.input_shape;
   std::vector<ValueId> value_of(graph.values.size(), -1);
   const auto keep_value = [&](ValueId old) {
     value_of[old] = static_cast<ValueId>(pruned.values.size());
     pruned.values.push_back(graph.values[old]);
+  };
+  std::vector<int> parameter_of(graph.parameters.size(), -1), buffer_of(graph.buffers.size(), -1);
+  const auto keep_tensor = [](const auto& tensor, int& id, auto& tensors) {
+    if (id < 0) {
+      id = static_cast<int>(tensors.size());
+      tensors.push_back(tensor);
+    }
+    return id;
   };
   keep_value(graph.input);
   pruned.input = 0;
@@ -273,13 +283,10 @@ Graph Prune(const Graph& graph) {
       v = value_of[v];
     }
     for (ParameterId& p : node.parameters) {
-      pruned.parameters.push_back(graph.parameters[p]);
-      p = static_cast<ParameterId>(pruned.parameters.size()) - 1;
+      p = keep_tensor(graph.parameters[p], parameter_of[p], pruned.parameters);
     }
-    for (BufferId& b : node.buffers) {
-      pruned.buffers.push_back(graph.buffers[b]);
-      b = static_cast<BufferId>(pruned.buffers.size()) - 1;
-    }
+    for (BufferId& b : node.buffers)
+      b = keep_tensor(graph.buffers[b], buffer_of[b], pruned.buffers);
     pruned.nodes.push_back(std::move(node));
   }
   for (Head head : graph.heads) {

@@ -70,7 +70,7 @@ bool IsMadeUp(absl::string_view name) {
   return !rest.empty() && std::all_of(rest.begin(), rest.end(), absl::ascii_isdigit);
 }
 
-SourceModel SourceOf(const pb::Model& model) {
+SourceModel SourceOf(const pb::Model& model, std::optional<Record> record) {
   const pb::Graph& graph = model.graph();
   SourceModel source;
   bool numbered = false;
@@ -79,7 +79,11 @@ SourceModel SourceOf(const pb::Model& model) {
     numbered = numbered || (absl::StartsWith(tensor.name(), "val_") && IsMadeUp(tensor.name()));
   }
   source.named = source.initializers;
+  absl::flat_hash_set<absl::string_view> read;
   for (const pb::Node& node : graph.node()) {
+    for (const std::string& input : node.input()) {
+      if (!read.insert(input).second) source.read_again.insert(input);
+    }
     if (node.op_type() == "Identity")
       source.named.insert(node.output().begin(), node.output().end());
   }
@@ -104,6 +108,11 @@ SourceModel SourceOf(const pb::Model& model) {
     if (!source.initializers.contains(name)) source.lost.push_back(name);
   }
   std::sort(source.lost.begin(), source.lost.end());
+  if (record.has_value()) {
+    source.in_training = true;  // ReadRecord has checked each layer's form against its mode
+    source.weights_in_nodes = false;
+  }
+  source.record = std::move(record);
   return source;
 }
 
@@ -114,6 +123,8 @@ bool IsStatistic(absl::string_view name) {
 bool IsTrainable(const SourceModel& source, const Tensor& initializer) {
   const std::string& name = initializer.weight;
   if (!initializer.is_float()) return false;
+  // A frozen weight keeps its layer, with its kernels; ApplyRecord fixes it.
+  if (source.record.has_value()) return !source.record->buffers.contains(name);
   if (source.parameters.contains(name)) return true;
   // An unlisted name can only stand for a parameter that the file has lost.
   if (source.listed && source.lost.empty()) return false;
@@ -122,6 +133,7 @@ bool IsTrainable(const SourceModel& source, const Tensor& initializer) {
 
 bool IsParameter(const SourceModel& source, const Tensor& initializer) {
   const std::string& name = initializer.weight;
+  if (source.record.has_value()) return source.record->parameters.contains(name);
   if (!IsTrainable(source, initializer) || !source.reached.contains(name)) return false;
   if (source.parameters.contains(name)) return true;
   if (IsMadeUp(name) || IsMask(*initializer.floats)) return false;

@@ -6,12 +6,14 @@
 #ifndef GOSSIPGRAD_MODEL_ONNX_SOURCE_MODEL_H_
 #define GOSSIPGRAD_MODEL_ONNX_SOURCE_MODEL_H_
 
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/string_view.h"
 #include "model/onnx/decode.h"
+#include "model/onnx/record.h"
 #include "model/onnx/tensor.h"
 
 namespace gg::model::onnx {
@@ -36,9 +38,16 @@ struct SourceModel {
   bool weights_in_nodes = false;
   // The listed parameters that are no initializers, sorted.
   std::vector<std::string> lost = {};
+  // Of gossipgrad.export_onnx. It replaces every guess.
+  std::optional<Record> record = std::nullopt;
+  // Values that several nodes read.
+  absl::flat_hash_set<std::string> read_again = {};
+
+  // Whether a weight of several layers is one tensor in the model, and not a merger of equal ones.
+  bool ties_weights() const { return record.has_value() || exporter == kOurs; }
 };
 
-SourceModel SourceOf(const pb::Model& model);
+SourceModel SourceOf(const pb::Model& model, std::optional<Record> record);
 
 // Whether the name is that of a running mean or variance, which no gradient changes.
 bool IsStatistic(absl::string_view name);

@@ -29,6 +29,11 @@ struct Tensor {
   bool transposed = false;
   // The file does not show it to be constant, so as the weight of a layer it is trained.
   bool trainable = false;
+  // A parameter by the file's record (record.h), which PyTorch does not train.
+  bool frozen = false;
+  // Several nodes read the weight, and the file says that they share it.
+  bool shared = false;
+  int64_t padding_row = -1;  // EmbeddingOptions's, where it is the table of one
 
   bool is_float() const { return floats != nullptr; }
   int64_t elements() const { return Elements(shape); }

@@ -47,11 +47,21 @@ absl::StatusOr<OpDesc> Embedding::Describe(absl::Span<const Shape> inputs) const
   GG_RETURN_IF_ERROR(CheckShape(desc.outputs[0], "its output"));
   desc.parameters = {
       {.name = "weight", .shape = weight, .initial = {.kind = Initializer::kNormal, .bound = 1}}};
+  if (options.padding_row < -1 || options.padding_row >= options.count) {
+    return Refused("its padding row is ", options.padding_row, ", must be in 0 .. ",
+                   options.count - 1);
+  }
+  if (options.padding_row >= 0) {
+    desc.parameters[0].initial.zeros_from = options.padding_row * options.width;
+    desc.parameters[0].initial.zeros = options.width;
+  }
   return desc;
 }
 
 std::string Embedding::Text() const {
-  return absl::StrCat(options.count, " rows of ", options.width);
+  return absl::StrCat(
+      options.count, " rows of ", options.width,
+      options.padding_row < 0 ? "" : absl::StrCat(", padding row ", options.padding_row));
 }
 
 absl::StatusOr<OpDesc> ParameterValue::Describe(absl::Span<const Shape> inputs) const {

@@ -20,6 +20,7 @@ struct MatMulOptions {
 };
 struct EmbeddingOptions {
   int64_t count, width;
+  int64_t padding_row = -1;  // lookups give it no gradient (PyTorch's padding_idx); -1: none
 };
 struct ParameterValueOptions {
   Shape shape;

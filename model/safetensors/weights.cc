@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "model/safetensors/weights.h"
 
+#include <cstring>
 #include <memory>
 #include <utility>
 
@@ -51,6 +52,8 @@ std::string Differences(const SafetensorsHeader& header, const Graph& graph) {
     }
     stored.erase(found);
   });
+  for (const Buffer& constant : graph.constants) stored.erase(constant.name);
+  for (const Alias& alias : graph.aliases) stored.erase(alias.name);
   for (const StoredTensor& tensor : header.tensors) {
     if (stored.contains(tensor.name) && !absl::EndsWith(tensor.name, ".num_batches_tracked")) {
       unexpected.push_back(tensor.name);
@@ -61,6 +64,49 @@ std::string Differences(const SafetensorsHeader& header, const Graph& graph) {
   AddList("unexpected:", unexpected, &text);
   AddList("with a different shape:", misshaped, &text);
   return text;
+}
+
+// Appends the constants and aliases, which refer to the values of `graph` and `weights`.
+absl::Status AddRestOfStateDict(const Graph& graph, WeightsToStore* weights) {
+  std::vector<TensorToStore>& tensors = weights->tensors;
+  for (const Buffer& c : graph.constants) tensors.push_back({c.name, c.shape, *c.values});
+  absl::flat_hash_map<std::string, size_t> places;
+  for (size_t i = 0; i < tensors.size(); ++i) places[tensors[i].name] = i;
+  for (const Alias& alias : graph.aliases) {
+    const auto place = places.find(alias.of);
+    if (place == places.end()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat(alias.name, " is tied to ", alias.of, ", which the model does not have"));
+    }
+    TensorToStore copy = tensors[place->second];
+    copy.name = alias.name;
+    tensors.push_back(std::move(copy));
+  }
+  return absl::OkStatus();
+}
+
+// The graph cannot take other values for these, and must not drop them silently.
+absl::Status CheckRestOfStateDict(absl::string_view file, const SafetensorsHeader& header,
+                                  const ByName& stored, const Graph& graph) {
+  if (graph.constants.empty() && graph.aliases.empty()) return absl::OkStatus();
+  GG_ASSIGN_OR_RETURN(WeightsToStore weights, WeightsOf(graph));
+  const size_t own = weights.tensors.size();
+  GG_RETURN_IF_ERROR(AddRestOfStateDict(graph, &weights));
+  for (size_t i = own; i < weights.tensors.size(); ++i) {
+    const TensorToStore& wanted = weights.tensors[i];
+    const auto found = stored.find(wanted.name);
+    if (found == stored.end()) continue;
+    GG_ASSIGN_OR_RETURN(const auto values, ReadTensor(file, header, *found->second));
+    // By bytes, so that NaN equals itself.
+    if (found->second->shape != wanted.shape ||
+        (!values.empty() &&
+         std::memcmp(values.data(), wanted.values.data(), values.size() * sizeof(float)) != 0)) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "its tensor ", wanted.name, " is frozen, constant or tied in ", graph.name,
+          ", and has other values there: load the weights in PyTorch and export the model again"));
+    }
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -82,6 +128,7 @@ absl::Status AssignWeights(absl::string_view file, Graph* graph) {
   };
   for (Parameter& p : assigned.parameters) GG_RETURN_IF_ERROR(assign(p));
   for (Buffer& b : assigned.buffers) GG_RETURN_IF_ERROR(assign(b));
+  GG_RETURN_IF_ERROR(CheckRestOfStateDict(file, header, stored, assigned));
   *graph = std::move(assigned);
   return absl::OkStatus();
 }
@@ -106,6 +153,7 @@ absl::StatusOr<WeightsToStore> WeightsOf(const Graph& graph) {
 absl::StatusOr<std::string> StoreWeights(const Graph& graph,
                                          const std::map<std::string, std::string>& metadata) {
   GG_ASSIGN_OR_RETURN(WeightsToStore weights, WeightsOf(graph));
+  GG_RETURN_IF_ERROR(AddRestOfStateDict(graph, &weights));
   std::erase_if(weights.tensors, [](const TensorToStore& t) { return IsFixedParameter(t.name); });
   std::map<std::string, std::string> all = metadata;
   if (!graph.class_names.empty()) all[kClassNamesKey] = ClassNamesJson(graph.class_names);

@@ -97,6 +97,10 @@ class EmbeddingKernel final : public CudaKernel {
         LinkEqualNumbers(stream.raw(), input_elements(), Input<float>(m), next, first));
     GG_RETURN_IF_ERROR(AddRows(stream.raw(), input_elements(), options_.count, options_.width,
                                Input<float>(m), OutputGradient<T>(m), next, first, dw.data()));
+    if (options_.padding_row >= 0) {
+      GG_RETURN_IF_ERROR(Zero(stream, dw.data() + options_.padding_row * options_.width,
+                              static_cast<size_t>(options_.width) * sizeof(float)));
+    }
     // A number of a row is no quantity.
     float* dx = InputGradient<float>(m);
     return dx == nullptr ? absl::OkStatus() : Zero(stream, dx, traits_.inputs[0].bytes());

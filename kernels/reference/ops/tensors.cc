@@ -113,6 +113,7 @@ class EmbeddingKernel final : public DenseKernel {
     const Flat dw = m.parameter_gradients[0];
     std::fill(dw.begin(), dw.end(), 0.0f);
     for (size_t i = 0; i < input_floats(); ++i) {
+      if (static_cast<int64_t>(x[i]) == options_.padding_row) continue;
       float* row = Row(dw.data(), x[i]);
       const float* dy = OutputGradient(m) + i * width();
       for (size_t j = 0; j < width(); ++j) row[j] += dy[j];

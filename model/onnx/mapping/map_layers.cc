@@ -33,11 +33,14 @@ absl::StatusOr<ValueId> EmitLinear(Call& call, ValueId input, bool rows_are_outp
                            std::move(parameters));
 }
 
-// A stored matrix that may be trained is a layer's weight.
-bool IsWeight(const Call& call, size_t i) {
-  const auto value = call.Input(i);
-  return value.ok() && (*value)->is_constant() && (*value)->constant[0] == (*value)->constant[1] &&
-         (*value)->constant[0]->shape.size() == 2 && (*value)->constant[0]->trainable;
+// A stored matrix that may be trained is a layer's weight, unless the layer would keep it transposed
+// and others share it.
+bool IsWeight(const Call& call, size_t i, bool rows_are_outputs) {
+  const auto known = call.Known(i, "");
+  if (!known.ok()) return false;
+  const Tensor& matrix = **known;
+  return matrix.shape.size() == 2 && matrix.trainable &&
+         (!matrix.shared || rows_are_outputs != matrix.transposed);
 }
 
 // Where `letter` is in `word`, which has it once.
@@ -60,7 +63,7 @@ absl::Status MapGemm(Call& call) {
   GG_RETURN_IF_ERROR(call.Require("transA", 0, 0, "transpose the input by a Transpose node"));
   GG_ASSIGN_OR_RETURN(const int64_t transposed, call.Int("transB", 0));
   GG_ASSIGN_OR_RETURN(const ValueId input, call.Activation(0));
-  if (!IsWeight(call, 1)) {
+  if (!IsWeight(call, 1, transposed != 0)) {
     GG_ASSIGN_OR_RETURN(const ValueId factor, call.Activation(1));
     GG_ASSIGN_OR_RETURN(ValueId output,
                         call.Emit<MatMul>({.transpose_b = transposed != 0}, {input, factor}));
@@ -85,7 +88,7 @@ absl::Status MapGemm(Call& call) {
 absl::Status MapMatMul(Call& call) {
   GG_RETURN_IF_ERROR(call.CheckInputs(2, 2));
   GG_ASSIGN_OR_RETURN(const ValueId a, call.Activation(0));
-  if (IsWeight(call, 1)) {
+  if (IsWeight(call, 1, false)) {
     GG_ASSIGN_OR_RETURN(const ValueId output, EmitLinear(call, a, false, std::nullopt));
     return call.Bind(0, output);
   }

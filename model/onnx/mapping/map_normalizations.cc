@@ -91,7 +91,8 @@ absl::Status MapBatchNormalization(Call& call) {
   std::vector<Weight> parameters;
   for (const auto& part : kScaleAndShift) {
     GG_ASSIGN_OR_RETURN(Weight weight, call.AsParameter(part.input, part.name, {given.in[1]}));
-    if (IsAbsent(call, part.input, part.nothing)) {
+    GG_ASSIGN_OR_RETURN(const TensorPtr stored, call.Known(part.input, part.name));
+    if (IsAbsent(call, part.input, part.nothing) && !stored->frozen) {
       weight.name = absl::StrCat(call.name(), ".", part.name, kFixedSuffix);
       call.assembly().Note(absl::StrCat(
           "Batch normalisation without weight or bias has parameters here whose names end with \"",

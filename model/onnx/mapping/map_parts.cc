@@ -79,11 +79,15 @@ bool TakesWholeBatch(const SliceNumbers& numbers, size_t i, const std::array<int
 
 // Rows of a table, input 0, by the input or by numbers that are known (Swin's relative positions).
 absl::Status GatherRows(Call& call, const Tensor& table, ValueId indices) {
+  if (table.transposed && call.assembly().allows_ties() && call.assembly().IsTrained(table)) {
+    return Refuse("looks up columns of weight \"", table.weight, "\": store it transposed");
+  }
   if (table.trainable) call.NameByWeight(table.weight);
   GG_ASSIGN_OR_RETURN(Weight weight, call.AsParameter(0, "weight", table.shape));
-  GG_ASSIGN_OR_RETURN(const ValueId output,
-                      call.Emit<Embedding>({.count = table.shape[0], .width = table.shape[1]},
-                                           {indices}, {std::move(weight)}));
+  GG_ASSIGN_OR_RETURN(const ValueId output, call.Emit<Embedding>({.count = table.shape[0],
+                                                                  .width = table.shape[1],
+                                                                  .padding_row = table.padding_row},
+                                                                 {indices}, {std::move(weight)}));
   return call.Bind(0, output);
 }
 

@@ -110,8 +110,11 @@ INSTANTIATE_TEST_SUITE_P(
                "fc: has 1 parameters, its op asks for 2"},
         Damage{"UnknownParameter", [](Graph& g) { g.nodes[4].parameters[0] = 40; },
                "fc: parameter 40 is unknown"},
-        Damage{"SharedParameter", [](Graph& g) { g.nodes[4].parameters[1] = 0; },
-               "fc: parameter conv1.weight belongs to another node already"},
+        Damage{"SharedParameterOfAnotherShape", [](Graph& g) { g.nodes[4].parameters[1] = 0; },
+               "fc: parameter conv1.weight is "},
+        Damage{"ParameterTwiceInANode",
+               [](Graph& g) { g.nodes[4].parameters[1] = g.nodes[4].parameters[0]; },
+               "fc: has parameter fc.weight twice"},
         Damage{
             "ParameterOfNobody",
             [](Graph& g) { g.parameters.push_back({.name = "left", .shape = {1}, .initial = {}}); },

@@ -25,7 +25,10 @@ class Binder {
       if (!program_.operations[i].traits().identity) bound.forward.push_back(Forward(i));
     }
     for (size_t l = 0; l < program_.losses.size(); ++l) bound.losses.push_back(OfLoss(l));
-    for (size_t s = 0; s < backward_.steps.size(); ++s) bound.backward.push_back(Backward(s));
+    std::vector<bool> written(parameters_.gradients.size());
+    for (size_t s = 0; s < backward_.steps.size(); ++s) {
+      bound.backward.push_back(Backward(s, written));
+    }
     return bound;
   }
 
@@ -114,7 +117,8 @@ class Binder {
   }
 
   // What the kernel did not ask to keep may have been overwritten: it gets no address.
-  BoundStep Backward(size_t index) const {
+  // `written`: by parameter, whether an earlier step has written its gradient.
+  BoundStep Backward(size_t index, std::vector<bool>& written) const {
     const BackwardStep& step = backward_.steps[index];
     const MemoryPlan::OfStep& places = plan_.steps[index];
     const Operation& operation = program_.operations[step.operation];
@@ -133,7 +137,13 @@ class Binder {
       call.output_gradients.push_back(OfGradient(tensor));
     }
     for (const model::ParameterId p : operation.parameters) {
-      call.parameter_gradients.push_back(parameters_.gradients[p]);
+      Flat target = parameters_.gradients[p];
+      if (written[p]) {
+        target = parameters_.addends[p]->floats().first(target.size());
+        bound.sums.push_back({.from = target, .to = parameters_.gradients[p]});
+      }
+      written[p] = true;
+      call.parameter_gradients.push_back(target);
     }
     call.memory.scratch = plan_.At(memory_, places.scratch);
     Refer(call);

@@ -37,9 +37,15 @@ struct BoundAddition {
   void* scratch;
 };
 
+// A further part of the gradient of a shared parameter.
+struct BoundSum {
+  Flat from, to;
+};
+
 struct BoundStep {
   BoundCall call;
   std::vector<BoundAddition> additions;  // after the call
+  std::vector<BoundSum> sums = {};       // likewise
 };
 
 struct BoundLoss {

@@ -43,10 +43,21 @@ absl::StatusOr<Parameters> MakeParameters(Device& device, Stream& stream, const 
   }
   made.first_node.resize(blocks.size());
   made.of_block.resize(blocks.size());
+  made.addends.resize(graph.parameters.size());
+  std::vector<int> uses(graph.parameters.size());
+  for (const model::Node& node : graph.nodes) {
+    for (const model::ParameterId p : node.parameters) ++uses[p];
+  }
   for (size_t n = graph.nodes.size(); n-- > 0;) {
     for (const model::ParameterId p : graph.nodes[n].parameters) {
       const BlockIndex b = block_of[p];
       const model::Parameter& parameter = graph.parameters[p];
+      if (--uses[p] > 0) {  // it belongs to an earlier node
+        if (made.addends[p] != nullptr) continue;
+        const auto count = static_cast<size_t>(model::Elements(parameter.shape));
+        GG_ASSIGN_OR_RETURN(made.addends[p], device.Allocate(count * sizeof(float)));
+        continue;
+      }
       infos[b].tensors.push_back({.name = parameter.name, .shape = parameter.shape});
       made.of_block[b].push_back(p);
       made.first_node[b] = static_cast<int>(n);

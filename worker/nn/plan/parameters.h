@@ -22,7 +22,10 @@ namespace gg::plan {
 struct Parameters {
   std::unique_ptr<ParamArena> arena;
   std::vector<Flat> weights, gradients;  // by model::ParameterId
-  std::vector<Flat> buffers;             // by model::BufferId
+  // By model::ParameterId; null unless nodes share it. Kernels overwrite gradients, so all but one of
+  // those nodes write theirs here, to be added.
+  std::vector<std::unique_ptr<Buffer>> addends;
+  std::vector<Flat> buffers;    // by model::BufferId
   std::vector<int> first_node;  // by block: the first of the graph's nodes with parameters in it
   std::vector<std::vector<model::ParameterId>> of_block;
 };

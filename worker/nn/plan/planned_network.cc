@@ -230,6 +230,9 @@ class PlannedNetwork : public Network {
       call.memory.step = step_;
       GG_RETURN_IF_ERROR(Annotate(call.kernel->Backward(*stream_, call.memory), call.name));
       GG_RETURN_IF_ERROR(Annotate(Run(step.additions, *stream_), call.name));
+      for (const BoundSum& sum : step.sums) {
+        GG_RETURN_IF_ERROR(Annotate(device_.Axpby(*stream_, 1, sum.from, 1, sum.to), call.name));
+      }
     }
     return absl::OkStatus();
   }

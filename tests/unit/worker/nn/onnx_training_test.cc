@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What operators mean for training: gradients where a formula has none, but the layer that was exported has.
 #include <cmath>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -45,6 +46,60 @@ TEST(Training, ZerosThatAreNormalisedHaveAGradientOfZero) {
   ASSERT_TRUE((*network)->Backward(none).ok());
   for (const float gradient : (*network)->arena().gradients()) {
     EXPECT_TRUE(std::isfinite(gradient));
+  }
+}
+
+// The gradients of y = mean(rows[x]) head^T, by name. `head` names the second matrix.
+std::map<std::string, std::vector<float>> LookupGradients(const char* device_name,
+                                                          const std::string& head,
+                                                          const std::string& record) {
+  ModelMaker m({3});
+  m.graph().mutable_input(0)->mutable_type()->mutable_tensor_type()->set_elem_type(kInt64);
+  m.Weight("rows", {3, 2});
+  if (head != "rows") m.Weight(head, {3, 2});
+  m.Node("Gather", {"rows", "x"}, {"looked_up"});
+  m.Node("ReduceMean", {"looked_up"}, {"mean"},
+         {{"axes", std::vector<int64_t>{1}}, {"keepdims", int64_t{0}}});
+  m.Node("Gemm", {"mean", head}, {"y"}, {{"transB", int64_t{1}}});
+  pb::StringPair& entry = *m.model.add_metadata_props();
+  entry.set_key("gossipgrad.training");
+  entry.set_value(R"({"version": 1, "frozen": [], "buffers": [], "tied": {}, "eval_batch_norms": [],
+                      "padding_rows": {"rows": 1}, )" +
+                  record + "}");
+  const auto device = MakeDevice(device_name, {}).value();
+  NetworkOptions options;
+  options.input = {1, 1, 3};
+  options.classes = 3;
+  options.batch_size = 1;
+  const auto network =
+      MakePlannedNetwork(*device, ReadOnnx(m.Bytes(), {}).value().graph, options).value();
+  const auto none = [](BlockIndex) { return absl::OkStatus(); };
+  const std::vector<float> x = {0, 1, 2};
+  const std::vector<int32_t> labels = {0};
+  for (uint64_t step = 0; step < 2; ++step) {  // nothing of the first may be left in the second
+    EXPECT_TRUE(network->Forward(step, x, labels, none).ok());
+    EXPECT_TRUE(network->Backward(none).ok());
+  }
+  std::map<std::string, std::vector<float>> gradients;
+  ParamArena& arena = network->arena();
+  for (BlockIndex b = 0; b < arena.block_count(); ++b) {
+    for (const TensorInfo& tensor : arena.block(b).tensors) {
+      gradients[tensor.name].assign(arena.gradients(tensor).begin(), arena.gradients(tensor).end());
+    }
+  }
+  return gradients;
+}
+
+TEST(Training, ATiedWeightGetsTheSumAndAPaddingRowNothingFromLookups) {
+  for (const char* device : {"reference", "auto"}) {
+    const auto apart = LookupGradients(device, "head", R"("parameters": ["rows", "head"])");
+    const auto tied = LookupGradients(device, "rows", R"("parameters": ["rows"])");
+    ASSERT_EQ(tied.size(), 1u);
+    for (size_t i = 0; i < 6; ++i) {
+      EXPECT_EQ(apart.at("rows")[i] == 0, i / 2 == 1) << i;
+      EXPECT_NE(apart.at("head")[i], 0) << i;
+      EXPECT_FLOAT_EQ(tied.at("rows")[i], apart.at("rows")[i] + apart.at("head")[i]) << i;
+    }
   }
 }
 
