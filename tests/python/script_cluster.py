@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real daemons that train scripts/witness.py, and what that script wrote down."""
+import collections
 import json
 import os
 import pathlib
@@ -31,8 +32,11 @@ def steps_by_process(out):
 
 
 def unread(out, samples, epochs):
-    read = {(step["epoch"], i) for steps in steps_by_process(out).values() for step in steps for i in step["ids"]}
-    return sorted({(epoch, i) for epoch in range(epochs) for i in range(samples)} - read)
+    read = collections.Counter()
+    for steps in steps_by_process(out).values():
+        for step in steps:
+            read.update({(step["epoch"], i): -1 if "abandoned" in step else 1 for i in step["ids"]})
+    return [(epoch, i) for epoch in range(epochs) for i in range(samples) if read[epoch, i] < 1]
 
 
 def finals(out):

@@ -56,7 +56,7 @@ def test_a_kill_and_a_join_leave_no_sample_unread(tmp_path, algorithm):
         command = witness(tmp_path, "--samples", samples, "--epochs", epochs, "--loaders", 1, "--sleep", 0.02)
         cluster.submit("job", command, 3, exchange__algorithm=algorithm)
         cluster.wait_for_step("job", 120)
-        assert Page(cluster.workers[0]).has("gossipgrad_script_value", name="loss")
+        assert Page(cluster.workers[0]).total("gossipgrad_script_value") > 0
         cluster.process_of["w1"].kill()
         joiner = cluster.start_worker(*cluster.flags)
         pid = wait_for(lambda: cluster.script_of(joiner), "the joining worker's script")

@@ -47,7 +47,7 @@ struct CommandLine {
 CommandLine CommandLineOf(const ScriptLaunch& launch) {
   std::map<std::string, std::string> variables = launch.environment;
   std::erase_if(variables, [](const auto& variable) { return IsWorkersOwn(variable.first); });
-  variables["PYTHONUNBUFFERED"] = "1";
+  variables.insert_or_assign("PYTHONUNBUFFERED", std::string("1"));
   variables["OMP_NUM_THREADS"] = absl::StrCat(launch.threads);
   CommandLine line{launch.wrapper, {}};
   // The job's variables must not reach a wrapper: LD_PRELOAD would run code outside its sandbox.

@@ -182,11 +182,11 @@ std::string TooFew(const std::map<std::string, size_t>& registered, const Job& j
                       LeastToStart(job.spec), " are");
 }
 
-// "" unless workers that refuse scripts, or the lack of any worker, may be why the job waits.
+// "" unless workers that refuse scripts may be why the job waits.
 std::string NeedsScriptWorkers(const ClusterState& state, const Job& job) {
   const auto able = static_cast<size_t>(std::ranges::count_if(
       state.workers, [](const auto& w) { return w.second.info.runs_scripts; }));
-  if (!job.spec.runs_script() || (able > 0 && able == state.workers.size())) return "";
+  if (!job.spec.runs_script() || able == state.workers.size()) return "";
   return absl::StrCat("; a script job needs workers started with `gg-worker --allow-scripts` (",
                       able, " of ", state.workers.size(), " registered)");
 }

@@ -6,8 +6,9 @@ import os
 import pathlib
 import time
 
-import gossipgrad
 import torch
+
+import gossipgrad
 
 parser = argparse.ArgumentParser()
 parser.add_argument("--out", type=pathlib.Path, required=True)
@@ -58,10 +59,12 @@ else:
             for inputs, labels, ids in loader:
                 if job.step == args.fail_at:
                     raise ZeroDivisionError("the script's own fault")
-                before = scheduler.last_epoch
+                # After a loss, the loop's epoch may be a later one than the batch's.
+                step = {"epoch": loader._shard.epoch, "ids": ids.tolist(), "scheduled": scheduler.last_epoch}
+                print(json.dumps(step), file=record)  # first: a worker may be killed when its gradient has counted
                 job.log(loss=train(model, inputs, labels))
-                epoch = loader._shard.epoch  # after a loss, that of the loop may be a later one
-                print(json.dumps({"epoch": epoch, "ids": ids.tolist(), "scheduled": before}), file=record)
+                if model[0].weight.grad is None:
+                    print(json.dumps({**step, "abandoned": True}), file=record)
                 time.sleep(args.sleep)
             with job.averaged(), torch.no_grad():
                 job.log(accuracy=(model.eval()(x).argmax(1) == data.tensors[1]).float().mean())

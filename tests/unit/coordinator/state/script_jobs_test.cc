@@ -103,7 +103,7 @@ class ScriptJobTest : public testing::Test {
 
 TEST_F(ScriptJobTest, WaitsForWorkersThatAllowScriptsAndBlocksNoOthers) {
   SubmitJob("gpt", true, 2, 2);
-  EXPECT_THAT(job().reason, HasSubstr("`gg-worker --allow-scripts` (0 of 0 registered)"));
+  EXPECT_THAT(job().reason, ::testing::Not(HasSubstr("--allow-scripts")));
   AddWorker(false);
   AddWorker(true);
   Pass(3);
