@@ -72,4 +72,5 @@ else:
     job.finish()
     rank = job.rank
 print("trained as rank", rank)
-(args.out / f"final-{os.getpid()}").write_text(json.dumps({k: v.flatten().tolist() for k, v in model.named_parameters()}))
+final = {name: value.flatten().tolist() for name, value in model.named_parameters()}
+(args.out / f"final-{os.getpid()}").write_text(json.dumps(final))
