@@ -2,6 +2,7 @@
 #include "ggctl/cluster/child_process.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -174,7 +175,7 @@ OrphanReaper::~OrphanReaper() {
     for (const pid_t pid : earlier_) std::erase(orphans, pid);
     if (orphans.empty()) break;
     for (const pid_t pid : orphans) kill(pid, SIGKILL);
-    usleep(5000);
+    poll(nullptr, 0, 5);
     for (const pid_t pid : orphans) TryReap(pid);
   }
   prctl(PR_SET_CHILD_SUBREAPER, 0);

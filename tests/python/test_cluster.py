@@ -71,6 +71,19 @@ def test_a_kill_and_a_join_leave_no_sample_unread(tmp_path, algorithm):
     assert status["result"]["logged"]["accuracy"] > 0.95
 
 
+def test_a_worker_that_joins_while_the_others_stop_early_stops_too(tmp_path):
+    with ScriptCluster(2) as cluster:
+        cluster.submit("job", witness(tmp_path, "--stop-when", tmp_path / "go"), 2)
+        wait_for(lambda: len(list(tmp_path.glob("waiting-*"))) == 2, "the end of the first epoch")
+        view = cluster.status("job")["view"]
+        cluster.start_worker(*cluster.flags)
+        cluster.ggctl("scale", "job", "--workers", 3)
+        wait_for(lambda: cluster.status("job")["view"] > view, "a view with three", every=0.2)
+        (tmp_path / "go").touch()
+        cluster.outcome("job")
+    assert finals(tmp_path) == [finals(tmp_path)[0]] * 3
+
+
 def test_a_job_over_tls_pauses_and_resumes_with_its_state(tmp_path):
     def certs(*arguments):
         return subprocess.check_output([BIN / "ggctl", "certs", *arguments], text=True, timeout=60).strip()

@@ -75,7 +75,7 @@ def test_jobs_survive_faults_with_every_sample_read(tmp_path):
             def training():
                 """Members that have the model, if there are enough to lose one; True when the job is over."""
                 status = cluster.status("job")
-                names = [w["worker_id"] for w in status["workers"] if w["state"] == "running" and w["step"] > 0]
+                names = [w["name"] for w in status["workers"] if w["state"] == "running" and w["step"] > 0]
                 names = [name for name in names if cluster.process_of[name].poll() is None]
                 return status["state"] in ("Succeeded", "Failed") or (len(names) >= 3 and names)
 

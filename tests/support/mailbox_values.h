@@ -24,7 +24,7 @@ inline constexpr size_t kFloats = 5;
 // One worker's mailbox with both its ends.
 struct MailEnds {
   std::shared_ptr<Mailbox> mailbox;
-  std::shared_ptr<Outbox> out = std::make_shared<Outbox>(mailbox);
+  std::shared_ptr<PushOutbox> out = std::make_shared<PushOutbox>(mailbox);
   std::shared_ptr<Inbox> in = Inbox::Create(mailbox);
 };
 

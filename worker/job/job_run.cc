@@ -173,7 +173,8 @@ JobRun::Next JobRun::Train() {
   carried_ = std::move(outcome->state);
   carried_->standing.Leave(view());
   cause_ = std::move(outcome->cause);
-  if (outcome->kind == Kind::kSuspended) return JobState::kStopping;
+  // A worker that is suspended but not stopped hands its model over in the next view.
+  if (outcome->kind == Kind::kSuspended && !orders_.stop().ok()) return JobState::kStopping;
   if (outcome->kind == Kind::kCheckpointDue) return NextInterval(Occasion::kCheckpoint);
   if (outcome->kind == Kind::kDiverged) here().reporter->OnSickness(cause_);
   return JobState::kAwaitingView;

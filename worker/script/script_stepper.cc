@@ -125,7 +125,7 @@ class ScriptStepper final : public Stepper {
     UpdateState();
   }
 
-  bool EndsEarly() const override { return script_.parked_in("finish") && !took_last_step_; }
+  bool EndsEarly() const override { return script_.finishing() && !took_last_step_; }
 
   absl::Status EndTraining() override {
     if (exchange_ != nullptr) exchange_->stragglers().MarkIdle();

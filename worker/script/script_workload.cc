@@ -100,9 +100,17 @@ class ScriptWorkload final : public Workload {
   }
 
   ExtraState extra_state() override {
-    return {.get = [this] { return session_.GetState("extra"); },
+    // The last byte says whether the member's script has stopped early.
+    return {.get = [this]() -> absl::StatusOr<std::string> {
+              GG_ASSIGN_OR_RETURN(std::string state, session_.GetState("extra"));
+              state.push_back(session_.finishing() ? '1' : '0');
+              return state;
+            },
             .set =
                 [this](std::string state) {
+                  if (state.empty()) return absl::DataLossError("a member sent no state");
+                  if (state.back() == '1') session_.JoinFinishing();
+                  state.pop_back();
                   return Annotate(session_.SetState("extra", std::move(state), false),
                                   "another member's optimizer and tracked objects");
                 },

@@ -44,6 +44,9 @@ class ScriptSession {
   // Waits until the script is parked in next, update, average or finish. Answers `log` by itself.
   absl::Status Await(const MayContinue& may_continue);
   bool parked_in(absl::string_view op) const { return request_ == op; }
+  // Whether it takes no more steps: it has called finish, or has joined members that had.
+  bool finishing() const { return joined_finishing_ || parked_in("finish"); }
+  void JoinFinishing() { joined_finishing_ = true; }
   // To the request in which the script is parked. `descriptor` as for WriteScriptFrame.
   absl::Status Answer(const ScriptFrame& answer, int descriptor = -1);
   // Answers `done`, and serves the script until it has exited with status 0.
@@ -76,7 +79,7 @@ class ScriptSession {
   std::string request_;  // unanswered; "" = the script runs
   absl::Time sent_at_;   // of the last frame
   bool opened_ = false, resumed_ = false, done_ = false;
-  bool exited_cleanly_ = false;
+  bool exited_cleanly_ = false, joined_finishing_ = false;
   absl::Status failed_;
 };
 

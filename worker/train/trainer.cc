@@ -234,7 +234,11 @@ absl::Status Trainer::Enter() {
                " away from the average, weighted by each worker's progress since the split")});
     }
   }
-  if (resumed()) own.GoOnWith(*view_.standing);
+  if (resumed()) {
+    own.GoOnWith(*view_.standing);
+    // Only a completed step shows that all members have got the same extra state.
+    own.broken_off |= view_.standing->broken_off && c_.workload->extra_state().replicated;
+  }
   if (view_.witness != nullptr) view_.witness->OnEntered(own.epoch);
   return absl::OkStatus();
 }

@@ -19,6 +19,7 @@ parser.add_argument("--sleep", type=float, default=0)
 parser.add_argument("--mode", choices=["gossip", "ddp"], default="gossip")
 parser.add_argument("--norm", action="store_true", help="with batch norm and dropout")
 parser.add_argument("--fail-at", type=int)
+parser.add_argument("--stop-when", type=pathlib.Path, help="after the first epoch, wait for this file and finish")
 args = parser.parse_args()
 
 torch.manual_seed(0)
@@ -69,6 +70,11 @@ else:
             with job.averaged(), torch.no_grad():
                 job.log(accuracy=(model.eval()(x).argmax(1) == data.tensors[1]).float().mean())
             model.train()
+            if args.stop_when:
+                (args.out / f"waiting-{os.getpid()}").touch()
+                while not args.stop_when.exists():
+                    time.sleep(0.05)
+                break
     job.finish()
     rank = job.rank
 print("trained as rank", rank)

@@ -40,7 +40,7 @@ class GoSgd final : public PushMethod {
   GoSgd(ExchangeContext context, size_t floats, WireFormat format);
   absl::Status AfterStep() override;
   absl::Status OnArrival(const Inbox::Arrival& arrival) override;
-  void OnFailure(Outbox::Failure& failure) override { weight_ += failure.note.weight; }
+  void OnFailure(PushOutbox::Failure& failure) override { weight_ += failure.note.weight; }
   std::optional<double> Share() const override { return weight_; }
 
   double weight_;

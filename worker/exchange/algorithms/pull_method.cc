@@ -47,7 +47,7 @@ absl::Status PullMethod::Ask(Rank to) {
   return absl::OkStatus();
 }
 
-void PullMethod::OnFailure(Outbox::Failure& failure) {
+void PullMethod::OnFailure(PushOutbox::Failure& failure) {
   if (failure.note.kind == kRequest) requests_.Close(failure.note.number, failure.to);
 }
 

@@ -55,7 +55,7 @@ class PullMethod : public PushMethod {
 
  private:
   absl::Status OnArrival(const Inbox::Arrival& arrival) override;
-  void OnFailure(Outbox::Failure& failure) override;
+  void OnFailure(PushOutbox::Failure& failure) override;
   absl::Status Answer(const Inbox::Arrival& request);
   absl::Status TakeAnswer(const Inbox::Arrival& answer);
 

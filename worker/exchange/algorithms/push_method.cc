@@ -28,7 +28,7 @@ PushMethod::PushMethod(ExchangeContext context, std::string name, size_t max_flo
       average_(context_),
       mailbox_(std::make_shared<Mailbox>(*context_.device, *context_.stream, *context_.group,
                                          *context_.clock, context_.size, max_floats, pool, format)),
-      outbox_(std::make_shared<Outbox>(mailbox_)),
+      outbox_(std::make_shared<PushOutbox>(mailbox_)),
       inbox_(Inbox::Create(mailbox_)),
       name_(std::move(name)),
       peers_(context_.size) {}
@@ -180,11 +180,11 @@ absl::Status PushMethod::Hear(const Inbox::Arrival& arrival) {
 }
 
 absl::Status PushMethod::NoteFailures() {
-  std::vector<Outbox::Failure> failures = outbox_->TakeFailures();
+  std::vector<PushOutbox::Failure> failures = outbox_->TakeFailures();
   if (failures.empty()) return absl::OkStatus();
   // The bodies go with this, and a push may fail before the stream has filled it.
   GG_RETURN_IF_ERROR(context_.stream->Synchronize());
-  for (Outbox::Failure& failure : failures) {
+  for (PushOutbox::Failure& failure : failures) {
     if (failure.floats > 0) {
       --peers_[failure.to].sent;
       watch_.SendFailed(failure.to, failure.note.step, failure.status);

@@ -59,7 +59,7 @@ class PushMethod : public ExchangeStrategy {
   // Asked after each arrival: whether OnArrival has kept it, to release it later.
   virtual bool Keeps() { return false; }
   // A push with a body has failed; it is counted. The body may be taken.
-  virtual void OnFailure(Outbox::Failure& failure) = 0;
+  virtual void OnFailure(PushOutbox::Failure& failure) = 0;
   virtual absl::Status AfterStep() = 0;
   // Whether this worker still waits for an answer; gives up those that are too late.
   virtual bool AnythingOpen() { return false; }
@@ -107,7 +107,7 @@ class PushMethod : public ExchangeStrategy {
   ReceiptGuard guard_;
   ReplicaAverage average_;
   const std::shared_ptr<Mailbox> mailbox_;
-  const std::shared_ptr<Outbox> outbox_;
+  const std::shared_ptr<PushOutbox> outbox_;
   const std::shared_ptr<Inbox> inbox_;
   uint64_t step_ = 0;
   ExchangeStats stats_;  // since the last EndStep or Settle

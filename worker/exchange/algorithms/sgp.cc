@@ -114,7 +114,7 @@ class Sgp final : public PushMethod {
   bool Keeps() override { return std::exchange(kept_, false); }
 
   // What did not leave is ours again.
-  void OnFailure(Outbox::Failure& failure) override {
+  void OnFailure(PushOutbox::Failure& failure) override {
     pushed_[failure.to] -= failure.note.weight;
     returned_.push_back(std::move(failure));
   }
@@ -260,7 +260,7 @@ class Sgp final : public PushMethod {
     // In place of shares that were lost or refused there is our own model: a sum of weights that
     // shrank would let all later updates grow.
     weight_ += std::exchange(stand_in_, 0);
-    for (const Outbox::Failure& failure : std::exchange(returned_, {})) {
+    for (const PushOutbox::Failure& failure : std::exchange(returned_, {})) {
       GG_RETURN_IF_ERROR(
           Add(failure.body->floats().subspan(0, failure.floats), failure.note.weight));
       GG_RETURN_IF_ERROR(context_.stream->Synchronize());  // the body goes
@@ -318,14 +318,14 @@ class Sgp final : public PushMethod {
   double weight_ = 1;   // of this replica in the sum of all
   bool served_ = true;  // what was waited for last has come
   absl::Time pushed_at_;
-  std::vector<double> pushed_;             // by rank: the sum of the weights pushed to it
-  std::vector<ShareLedger> came_;          // by rank: of those that it has pushed to us
-  std::vector<uint64_t> heard_;            // by rank: 1 + the latest round of its pushes
-  std::vector<Inbox::Arrival> waiting_;    // shares to be taken in
-  std::vector<Outbox::Failure> returned_;  // pushes to be taken back
-  double stand_in_ = 0;                    // weight of shares that have been lost
-  bool kept_ = false;                      // the last arrival lies in waiting_
-  bool closing_ = false;                   // what comes is taken in at once
+  std::vector<double> pushed_;                 // by rank: the sum of the weights pushed to it
+  std::vector<ShareLedger> came_;              // by rank: of those that it has pushed to us
+  std::vector<uint64_t> heard_;                // by rank: 1 + the latest round of its pushes
+  std::vector<Inbox::Arrival> waiting_;        // shares to be taken in
+  std::vector<PushOutbox::Failure> returned_;  // pushes to be taken back
+  double stand_in_ = 0;                        // weight of shares that have been lost
+  bool kept_ = false;                          // the last arrival lies in waiting_
+  bool closing_ = false;                       // what comes is taken in at once
 };
 
 }  // namespace

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Pushes: messages that nobody waits for. A push is a note of a few words, which the receiver
-// always expects, and a body of floats. An Outbox sends them and an Inbox receives them; the
+// always expects, and a body of floats. An PushOutbox sends them and an Inbox receives them; the
 // mailbox is what the two share: the wire format, the limits, and one wait for news from either.
 //
 // Tags: the n-th note to a peer is {kExchange, RoundNotes::kFirst + n, 1}, its k-th body
@@ -82,7 +82,7 @@ class Mailbox {
 
  private:
   friend class Inbox;
-  friend class Outbox;
+  friend class PushOutbox;
 
   void Set(bool& flag, bool value) {
     MutexLock lock(&monitor_.mu);

@@ -8,7 +8,7 @@
 
 namespace gg {
 
-absl::StatusOr<Flat> Outbox::Outgoing(Rank to) {
+absl::StatusOr<Flat> PushOutbox::Outgoing(Rank to) {
   Peer& peer = peers_[to];
   std::unique_ptr<Buffer> buffer;
   {
@@ -38,7 +38,7 @@ absl::StatusOr<Flat> Outbox::Outgoing(Rank to) {
   return peer.offered->floats().subspan(0, box_->max_floats_);
 }
 
-absl::Status Outbox::Round(Rank to, size_t floats) {
+absl::Status PushOutbox::Round(Rank to, size_t floats) {
   if (box_->link_->exact()) return absl::OkStatus();
   uint64_t body_number = 0;
   {
@@ -52,7 +52,7 @@ absl::Status Outbox::Round(Rank to, size_t floats) {
                                  });
 }
 
-absl::Status Outbox::Push(Rank to, const PushNote& note, size_t floats) {
+absl::Status PushOutbox::Push(Rank to, const PushNote& note, size_t floats) {
   auto push = std::make_shared<Outbound>();
   push->note = note;
   push->floats = floats;
@@ -73,7 +73,7 @@ absl::Status Outbox::Push(Rank to, const PushNote& note, size_t floats) {
   });
 }
 
-bool Outbox::Push(Rank to, const PushNote& note) {
+bool PushOutbox::Push(Rank to, const PushNote& note) {
   auto push = std::make_shared<Outbound>();
   push->note = note;
   bool first = false;
@@ -87,7 +87,7 @@ bool Outbox::Push(Rank to, const PushNote& note) {
   return true;
 }
 
-void Outbox::EnqueueLocked(Rank to, std::shared_ptr<Outbound> push) {
+void PushOutbox::EnqueueLocked(Rank to, std::shared_ptr<Outbound> push) {
   Peer& peer = peers_[to];
   if (push->floats > 0) push->body_number = peer.next_body++;
   push->words = {push->note.kind,   push->note.step,
@@ -96,7 +96,7 @@ void Outbox::EnqueueLocked(Rank to, std::shared_ptr<Outbound> push) {
   peer.queue.push_back(std::move(push));
 }
 
-bool Outbox::MayAnnounceLocked(Rank to) {
+bool PushOutbox::MayAnnounceLocked(Rank to) {
   Peer& peer = peers_[to];
   if (peer.announcing || peer.queue.empty() || !peer.queue.front()->filled) return false;
   peer.announcing = true;
@@ -104,7 +104,7 @@ bool Outbox::MayAnnounceLocked(Rank to) {
 }
 
 // By whoever has set `announcing`.
-void Outbox::Announce(Rank to) {
+void PushOutbox::Announce(Rank to) {
   std::shared_ptr<Outbound> push;
   uint64_t number = 0;
   {
@@ -119,8 +119,8 @@ void Outbox::Announce(Rank to) {
                             });
 }
 
-void Outbox::OnAnnounced(Rank to, const std::shared_ptr<Outbound>& push,
-                         const absl::Status& status) {
+void PushOutbox::OnAnnounced(Rank to, const std::shared_ptr<Outbound>& push,
+                             const absl::Status& status) {
   Peer& peer = peers_[to];
   if (status.ok() && push->floats > 0) {
     // Before the next note, so that bodies and notes keep one order.
@@ -147,7 +147,7 @@ void Outbox::OnAnnounced(Rank to, const std::shared_ptr<Outbound>& push,
   if (more) Announce(to);
 }
 
-void Outbox::OnBodySent(Rank to, const std::shared_ptr<Outbound>& push, absl::Status status) {
+void PushOutbox::OnBodySent(Rank to, const std::shared_ptr<Outbound>& push, absl::Status status) {
   MutexLock lock(&mu_);
   if (status.ok()) {
     FreeLocked(to, *push);
@@ -156,32 +156,32 @@ void Outbox::OnBodySent(Rank to, const std::shared_ptr<Outbound>& push, absl::St
   }
 }
 
-void Outbox::FailLocked(Rank to, Outbound& push, absl::Status status) {
+void PushOutbox::FailLocked(Rank to, Outbound& push, absl::Status status) {
   failures_.push_back({to, push.note, push.floats, std::move(status), TakeBodyLocked(to, push)});
   box_->Set(box_->failures_, true);
   FreeLocked(to, push);
 }
 
-void Outbox::FreeLocked(Rank to, Outbound& push) {
+void PushOutbox::FreeLocked(Rank to, Outbound& push) {
   std::unique_ptr<Buffer> buffer = TakeBodyLocked(to, push);
   if (buffer != nullptr) free_outgoing_.push_back(std::move(buffer));
   box_->Wake();
 }
 
-std::unique_ptr<Buffer> Outbox::TakeBodyLocked(Rank to, Outbound& push) {
+std::unique_ptr<Buffer> PushOutbox::TakeBodyLocked(Rank to, Outbound& push) {
   if (push.buffer == nullptr) return nullptr;
   --peers_[to].bodies;
   --sending_;
   return std::move(push.buffer);
 }
 
-std::vector<Outbox::Failure> Outbox::TakeFailures() {
+std::vector<PushOutbox::Failure> PushOutbox::TakeFailures() {
   MutexLock lock(&mu_);
   box_->Set(box_->failures_, false);
   return std::exchange(failures_, {});
 }
 
-int Outbox::UnderWay(Rank to) {
+int PushOutbox::UnderWay(Rank to) {
   MutexLock lock(&mu_);
   const Peer& peer = peers_[to];
   int alone = 0;
@@ -189,7 +189,7 @@ int Outbox::UnderWay(Rank to) {
   return alone + peer.bodies;
 }
 
-bool Outbox::HeldBack(Rank to, uint64_t step) {
+bool PushOutbox::HeldBack(Rank to, uint64_t step) {
   MutexLock lock(&mu_);
   const auto& queue = peers_[to].queue;
   return std::any_of(queue.begin(), queue.end(),

@@ -20,11 +20,11 @@
 
 namespace gg {
 
-class Outbox : public std::enable_shared_from_this<Outbox> {
+class PushOutbox : public std::enable_shared_from_this<PushOutbox> {
  public:
   static constexpr int kQueuedPerPeer = 8;  // pushes without a body included
 
-  explicit Outbox(std::shared_ptr<Mailbox> mailbox)
+  explicit PushOutbox(std::shared_ptr<Mailbox> mailbox)
       : box_(std::move(mailbox)), peers_(box_->size_) {}
 
   // Memory for a body to `to`, of max_floats, to be filled and given to Push. Empty when the peer

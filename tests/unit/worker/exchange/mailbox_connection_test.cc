@@ -106,9 +106,9 @@ TEST_F(MailboxConnection, APushOfAnotherSizeIsRefused) {
 }
 
 TEST_F(MailboxConnection, NotesAloneAreBoundedToo) {
-  for (int i = 0; i < Outbox::kQueuedPerPeer; ++i) EXPECT_TRUE(box_.out->Push(1, {.kind = 2}));
+  for (int i = 0; i < PushOutbox::kQueuedPerPeer; ++i) EXPECT_TRUE(box_.out->Push(1, {.kind = 2}));
   EXPECT_FALSE(box_.out->Push(1, {.kind = 2}));
-  EXPECT_EQ(box_.out->UnderWay(1), Outbox::kQueuedPerPeer);
+  EXPECT_EQ(box_.out->UnderWay(1), PushOutbox::kQueuedPerPeer);
 }
 
 }  // namespace

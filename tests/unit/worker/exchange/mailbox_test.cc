@@ -221,7 +221,7 @@ TEST(Mailbox, ABodyIsNotOvertakenByWhatCameBeforeItWasAskedFor) {
 
 TEST(Mailbox, TheLossOfAPeerEndsItsPushesAndNoOthers) {
   MailboxSim sim(3, {.rendezvous = true});
-  std::vector<Outbox::Failure> failures;
+  std::vector<PushOutbox::Failure> failures;
   Strings got;
   sim.On(0, [&] {
     // Two lie with the receiver, two are still to be taken when it dies; the note alone is there.
