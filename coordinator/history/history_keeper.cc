@@ -58,13 +58,6 @@ void Merge(const v1::HistoryPoint& next, double next_weight, double weight,
   both.set_distance_max(MostOf(point->distance_max(), next.distance_max()));
   both.set_staleness_steps(mean(point->staleness_steps(), next.staleness_steps()));
   both.set_test_accuracy(LastOf(point->test_accuracy(), next.test_accuracy()));
-  // Only the names of `next`, which keeps their number bounded. Negative values are valid.
-  for (auto& entry : *both.mutable_logged()) {
-    const auto before = point->logged().find(entry.first);
-    if (before == point->logged().end() || !std::isfinite(before->second)) continue;
-    // In this form a value that has not changed stays exact.
-    entry.second += (before->second - entry.second) * weight / (weight + next_weight);
-  }
   *point = std::move(both);
 }
 

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import sys
+import traceback
 import warnings
 
 
@@ -13,7 +15,10 @@ class Error(RuntimeError):
 
 
 def warn(message: str) -> None:
-    warnings.warn(f"gossipgrad: {message}", stacklevel=2)
+    """Points at the script's line."""
+    frames = [frame.f_globals.get("__name__", "").split(".")[0] for frame, _ in traceback.walk_stack(sys._getframe())]
+    level = next((i for i, package in enumerate(frames, 1) if package not in ("gossipgrad", "contextlib")), 1)
+    warnings.warn(f"gossipgrad: {message}", stacklevel=level)
 
 
 def require_count(name: str, value: object) -> None:

@@ -98,8 +98,13 @@ class _Ending:
             with contextlib.suppress(SystemExit):
                 session.finish()
             return
-        when = f"in step {session.step} of {session.total_steps}" if session.total_steps else "before its first step"
-        message = f"the script exited {when}; to stop early, leave the loop and call job.finish()"
+        if session.total_steps:
+            message = (
+                f"the script exited in step {session.step} of {session.total_steps}; "
+                "to stop early, leave the loop and call job.finish()"
+            )
+        else:
+            message = "the script exited before its first step: its loop must be over job.loader() or job.steps()"
         print(f"gossipgrad: {message}", file=sys.stderr)
         self._report(message)
 

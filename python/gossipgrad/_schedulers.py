@@ -33,7 +33,7 @@ class Schedulers:
             # An optimizer does not know its schedulers, and this finds the nested and untracked ones too.
             found: list[Any] = [item for item in gc.get_objects() if issubclass(type(item), LRScheduler)]
             self._all = [item for item in found if getattr(item, "optimizer", None) in self._optimizers]
-            if self._all:
+            if any(isinstance(item, (OneCycleLR, CosineAnnealingLR)) for item in self._all):
                 warn(
                     "the job takes more steps than planned, as after the loss of a worker. OneCycleLR and "
                     "CosineAnnealingLR stay at their last learning rate; a schedule based on job.progress would stretch"

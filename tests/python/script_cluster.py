@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real daemons that train scripts/witness.py, and what that script wrote down."""
 import collections
+import itertools
 import json
 import os
 import pathlib
@@ -32,9 +33,13 @@ def steps_by_process(out):
 
 
 def unread(out, samples, epochs):
+    """An abandoned all-reduce counts only if another worker completed it, with this worker's gradient in the mean."""
+    processes = steps_by_process(out).values()
+    completed = {step["scheduled"] for steps in processes for step, after in itertools.pairwise(steps)
+                 if "abandoned" not in step and "abandoned" not in after}
     read = collections.Counter()
-    for steps in steps_by_process(out).values():
-        for step in steps:
+    for step in itertools.chain(*processes):
+        if "abandoned" not in step or step["scheduled"] not in completed:
             read.update({(step["epoch"], i): -1 if "abandoned" in step else 1 for i in step["ids"]})
     return [(epoch, i) for epoch in range(epochs) for i in range(samples) if read[epoch, i] < 1]
 

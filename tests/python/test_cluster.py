@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Script jobs on real daemons."""
+import csv
 import os
 import subprocess
 import sys
@@ -47,6 +48,21 @@ def test_an_exception_is_the_reason_of_the_job(tmp_path):
     result, said = local_run(2, witness(tmp_path, "--fail-at", 3), code=8)
     assert "ZeroDivisionError: the script's own fault" in result["reason"]
     assert "Traceback" in said
+
+
+def test_the_others_wait_while_one_rank_evaluates(tmp_path):
+    with ScriptCluster(2) as cluster:
+        cluster.submit("job", witness(tmp_path, "--save", tmp_path / "model.pt"), 2, checkpoint__folder=tmp_path)
+        assert cluster.outcome("job")["result"]["skipped_exchanges"] == 0
+        rows = list(csv.DictReader(cluster.ggctl("metrics", "job", "-o", "csv").stdout.splitlines()))
+    assert {float(row["turn"]) for row in rows if row["turn"]} >= {0, 2}, rows
+    assert float(rows[-1]["turn"]) == 2
+
+
+def test_the_model_outlives_an_exception_after_training(tmp_path):
+    model = tmp_path / "model.safetensors"
+    local_run(1, witness(tmp_path, "--epochs", 1, "--save", tmp_path / "none/model.pt"), code=8, model__output=model)
+    assert "0.weight" in load_file(model)
 
 
 @pytest.mark.parametrize("algorithm", ["gossip-grad", "allreduce"])

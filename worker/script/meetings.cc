@@ -131,6 +131,12 @@ absl::Status ScriptMeetings::Average(Device& device, ParamArena& arena, absl::Du
   return status;
 }
 
+absl::Status ScriptMeetings::AwaitAll(absl::Duration timeout) {
+  absl::Status status = Barrier(kArrivalPass, clock_.Now() + timeout);
+  MoveTo(meeting_ + 1);
+  return status;
+}
+
 absl::Status ScriptMeetings::AgreeToStop(absl::Duration timeout) {
   return Barrier(kStopPass, clock_.Now() + timeout);
 }

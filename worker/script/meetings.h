@@ -37,6 +37,8 @@ class ScriptMeetings {
 
   // Replaces weights and buffers by the members' mean. After an error they are unchanged.
   absl::Status Average(Device& device, ParamArena& arena, absl::Duration timeout);
+  // Waits until all members are here.
+  absl::Status AwaitAll(absl::Duration timeout);
   // Waits until all members have stopped here.
   absl::Status AgreeToStop(absl::Duration timeout);
 

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/little_endian.h"
 #include "core/status.h"
+#include "model/file.h"
 #include "worker/exchange/finite.h"
 #include "worker/script/meetings.h"
 #include "worker/script/progress_gossip.h"
@@ -115,6 +116,7 @@ class ScriptStepper final : public Stepper {
       GG_RETURN_IF_ERROR(script_.Answer({"epoch_end", {{"epoch", epoch_}}}));
       GG_RETURN_IF_ERROR(AwaitBetweenSteps());
       Reach(summary.step, Place::kEvaluated);
+      AwaitEvaluations();
     }
     AddLogged(summary);
     return absl::OkStatus();
@@ -143,7 +145,7 @@ class ScriptStepper final : public Stepper {
   }
 
   absl::Status Finish(bool /*averaged*/, TrainingResult& /*result*/) override {
-    if (parts_.output == nullptr) return absl::OkStatus();
+    if (view_.spec.model.output.empty()) return absl::OkStatus();
     GG_ASSIGN_OR_RETURN(*parts_.output, script_.GetState("whole"));
     return absl::OkStatus();
   }
@@ -153,6 +155,10 @@ class ScriptStepper final : public Stepper {
     const auto last =
         std::ranges::max_element(epochs.rbegin(), epochs.rend(), {}, &EpochSummary::epoch);
     if (last != epochs.rend()) script_.logged().SetEpoch(last->epoch - 1);
+    // Now, since the script's own evaluation may fail. The job writes it again, and reports errors.
+    if (view_.rank == 0 && !parts_.output->empty()) {
+      model::WriteFile(view_.spec.model.output, *parts_.output).IgnoreError();
+    }
     GG_RETURN_IF_ERROR(
         script_.Release({{"rank", view_.rank}, {"size", view_.size}}, c_.may_finish));
     if (last != epochs.rend()) {
@@ -198,6 +204,18 @@ class ScriptStepper final : public Stepper {
 
   void Reach(uint64_t step, Place place) {
     if (meetings_.has_value()) meetings_->Reach(step, place);
+  }
+
+  // Often one rank alone evaluates or saves between epochs. Partners do not wait for an idle
+  // worker, so they would train on without it. Whoever is missing is the coordinator's business.
+  void AwaitEvaluations() {
+    const ExchangeSpec& spec = view_.spec.exchange;
+    if (!meetings_.has_value() || !deals_ || spec.adaptive_deadline ||
+        ViewNeedsOf(spec).asynchronous)
+      return;
+    if (meetings_->AwaitAll(absl::Seconds(view_.spec.script.step_timeout_seconds)).ok()) {
+      exchange_->stragglers().AllMet();
+    }
   }
 
   absl::StatusOr<ExchangeStats> RunStep() {

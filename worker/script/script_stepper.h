@@ -20,7 +20,7 @@ struct ScriptParts {
   const ScriptDeclaration* declared = nullptr;
   Device* device = nullptr;  // computes in host memory
   ParamArena* arena = nullptr;
-  std::string* output = nullptr;  // gets the final state_dict; null: nobody wants it
+  std::string* output = nullptr;  // gets the final state_dict, if the job names an output
 };
 
 // Whether the script must hand over its gradients in every step.

@@ -95,7 +95,7 @@ class ScriptWorkload final : public Workload {
                               .declared = &declared_,
                               .device = o_.device,
                               .arena = arena_.get(),
-                              .output = o_.spec.model.output.empty() ? nullptr : &output_},
+                              .output = &output_},
                              context);
   }
 

@@ -40,8 +40,7 @@ absl::Status Unexpected(const ScriptFrame& frame, absl::string_view expected) {
 ScriptSession::~ScriptSession() {
   absl::Status why = failed_;
   why.Update(options_.job_continues());
-  process_->Stop(why.ok() ? "the job is over on this worker: see its reason and events"
-                          : why.message());
+  process_->Stop(why.ok() ? "see its reason and events" : why.message());
 }
 
 absl::Status ScriptSession::Fail(const absl::Status& why) {

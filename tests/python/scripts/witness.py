@@ -20,6 +20,7 @@ parser.add_argument("--mode", choices=["gossip", "ddp"], default="gossip")
 parser.add_argument("--norm", action="store_true", help="with batch norm and dropout")
 parser.add_argument("--fail-at", type=int)
 parser.add_argument("--stop-when", type=pathlib.Path, help="after the first epoch, wait for this file and finish")
+parser.add_argument("--save", help="rank 0 takes a second after each epoch, and saves there at the end")
 args = parser.parse_args()
 
 torch.manual_seed(0)
@@ -56,7 +57,7 @@ else:
     job.track(scheduler)
     loader = job.loader(data, batch_size=8, epochs=args.epochs, num_workers=args.loaders, drop_last=args.norm)
     with open(args.out / f"read-{os.getpid()}", "w", buffering=1) as record:
-        for _ in job.epochs():
+        for loop_epoch in job.epochs():
             for inputs, labels, ids in loader:
                 if job.step == args.fail_at:
                     raise ZeroDivisionError("the script's own fault")
@@ -70,6 +71,9 @@ else:
             with job.averaged(), torch.no_grad():
                 job.log(accuracy=(model.eval()(x).argmax(1) == data.tensors[1]).float().mean())
             model.train()
+            job.log(turn=loop_epoch)
+            if args.save and job.rank == 0:
+                time.sleep(1)
             if args.stop_when:
                 (args.out / f"waiting-{os.getpid()}").touch()
                 while not args.stop_when.exists():
@@ -77,6 +81,8 @@ else:
                 break
     job.finish()
     rank = job.rank
+    if args.save and rank == 0:
+        torch.save(model.state_dict(), args.save)
 print("trained as rank", rank)
 final = {name: value.flatten().tolist() for name, value in model.named_parameters()}
 (args.out / f"final-{os.getpid()}").write_text(json.dumps(final))

@@ -218,7 +218,7 @@ TEST(HistoryKeeperTest, WhatIsNoHistoryIsRefused) {
   EXPECT_EQ(HistoryKeeper::Read(newer).status().code(), absl::StatusCode::kFailedPrecondition);
 }
 
-TEST(HistoryKeeperTest, LoggedNumbersOfOneSpanAreAveraged) {
+TEST(HistoryKeeperTest, LoggedNumbersOfOneSpanAreTheNewest) {
   HistoryKeeper keeper("j");
   for (const double reward : {-1, -2, -6}) {
     HistorySample sample = At(absl::ZeroDuration(), 1, 1);
@@ -226,7 +226,7 @@ TEST(HistoryKeeperTest, LoggedNumbersOfOneSpanAreAveraged) {
     keeper.Add(sample);
   }
   EXPECT_DOUBLE_EQ(HistoryKeeper::Read(keeper.Stored())->Show().points(0).logged().at("reward"),
-                   -3);
+                   -6);
 }
 
 }  // namespace
