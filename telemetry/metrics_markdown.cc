@@ -108,7 +108,8 @@ std::string MetricsMarkdown() {
       "A worker that runs a job has at most ",
       kWorkerSeriesBudget,
       " series: about 81 counters and gauges, two dozen histogram series, the\n"
-      "`process_*` series, and five for an NVIDIA GPU. RDMA adds nine. The retained series of a "
+      "`process_*` series, and five for an NVIDIA GPU. RDMA adds nine, and a script one for each "
+      "name that it logs. The retained series of a "
       "previous job are extra.\n"
       "No metric is labelled by worker pair. The coordinator has up to 153 series, 15 for each job "
       "on record, and one\n"

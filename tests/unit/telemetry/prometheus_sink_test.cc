@@ -122,6 +122,7 @@ int FillWorker(PrometheusSink* sink) {
     }
   }
   for (size_t i = 0; i < GaugeInfos().size(); ++i) {
+    if (static_cast<GaugeId>(i) == GaugeId::kScriptValue) continue;  // beyond the budget, by name
     const std::vector<absl::string_view> one = values(GaugeInfos()[i]);
     sink->Set(static_cast<GaugeId>(i), 1, absl::Span<const absl::string_view>(one));
   }
