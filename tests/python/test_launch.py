@@ -44,8 +44,9 @@ optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
 job = gossipgrad.join(model, optimizer)
 if "group-after" in sys.argv:
     all_reduce()
-for step in job.steps(2000 if "hold" in sys.argv else 20):
-    note(f"training-{me}", str(os.getpid()))
+for taken, _ in enumerate(job.steps(2000 if "hold" in sys.argv else 20)):
+    if taken == 3:  # the coordinator has heard of its steps, so it knows that this one has the model
+        note(f"training-{me}", str(os.getpid()))
     if "raise-once" in sys.argv and me == "1" and os.environ["TORCHELASTIC_RESTART_COUNT"] == "0":
         raise ValueError("the first attempt fails")
     if "hold" in sys.argv and not os.path.exists("go"):

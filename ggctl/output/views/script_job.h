@@ -84,7 +84,8 @@ inline bool CountsSteps(const gossipgrad::v1::Job& job) {
 }
 
 inline std::string StepRateText(double steps_per_second) {
-  return absl::StrFormat(steps_per_second < 100 ? "%.3g" : "%.0f", steps_per_second);
+  return steps_per_second < 100 ? absl::StrFormat("%.3g", steps_per_second)
+                                : absl::StrFormat("%.0f", steps_per_second);
 }
 
 // The job's samples per second; where samples are not known, one worker's steps per second.

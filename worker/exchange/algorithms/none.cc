@@ -42,7 +42,7 @@ class NoExchange final : public ExchangeStrategy {
     return average_.Run(steps_done_, deadline);
   }
 
-  void Abort(absl::Status why) override { average_.Abort(std::move(why)); }
+  void Abort(absl::Status why) override { average_.Abort(why); }
 
  private:
   ExchangeContext context_;
