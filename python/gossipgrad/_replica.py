@@ -16,6 +16,8 @@ from . import _safetensors, _staging
 from ._errors import Error
 from ._model import Model
 
+_VERIFY_EVERY = 16  # requests, after as many first ones: a walk through the model costs 1 % of a small step
+
 
 def views(memory: mmap.mmap, tensors: Mapping[str, torch.Tensor], offsets: Sequence[int]) -> dict[str, torch.Tensor]:
     """Returns float32 tensors with the strides of `tensors`, at the given byte offsets."""
@@ -43,6 +45,7 @@ class Replica:
         self._shared: dict[str, torch.Tensor] = {}  # empty in a script that runs alone
         self._mirrored: dict[str, torch.Tensor] = {}
         self._places: dict[str, object] = {}
+        self._published = 0
 
     def require_float32_range(self) -> None:
         for name, tensor in self._tensors.items():
@@ -66,8 +69,8 @@ class Replica:
         tensor = self._tensors[name]
         return (tensor.device, tensor.dtype, tensor.shape) if name in self._mirrored else tensor.data_ptr()
 
-    def publish(self) -> None:
-        """Call before the worker reads the memory."""
+    def verify(self) -> None:
+        """Fails if the script has changed what it trains. Call before any state counts as a result."""
         self.model.verify()
         for name, place in self._places.items():
             if self._place(name) != place:
@@ -75,6 +78,14 @@ class Replica:
                     f"{name} left the memory that it shares with the worker, by .to(), .half() or `.data = ...`. "
                     "Do that before the training loop, or write in place with .copy_()"
                 )
+
+    def publish(self) -> None:
+        """Call before the worker reads the memory."""
+        self._published += 1
+        if self._published <= _VERIFY_EVERY or self._published % _VERIFY_EVERY == 0:
+            self.verify()
+        if not self._mirrored:
+            return
         with torch.no_grad():
             for name, value in self.staging.download(self._mirrored).items():
                 shared = self._shared[name]
@@ -88,8 +99,9 @@ class Replica:
         """Call after the worker may have written the memory."""
         if not self._shared:
             return
-        with torch.no_grad():
-            self.staging.upload(self._mirrored, self._shared)
+        if self._mirrored:
+            with torch.no_grad():
+                self.staging.upload(self._mirrored, self._shared)
         # Neither autograd nor autocast's cache sees a write by another process.
         for tensor in self._tensors.values():
             torch.autograd.graph.increment_version(tensor)

@@ -158,6 +158,7 @@ class Session:
         if answer.keys["op"] != "epoch_end":
             self.rank, self.size = answer.keys["rank"], answer.keys["size"]
         if answer.keys["op"] == "done":
+            self._replica.verify()
             self.done, self.progress = True, 1.0
         return answer
 
@@ -206,6 +207,7 @@ class Session:
                 )
 
     def _get_state(self, what: str) -> bytearray:
+        self._replica.verify()
         if what == "model":
             return self._replica.dump()
         if what == "whole":

@@ -351,6 +351,14 @@ def test_wrappers_are_refused():
             next(gossipgrad.join(model, sgd(mlp())).steps(1))
 
 
+def test_a_parameter_that_moves_in_the_last_step_of_a_long_run_is_noticed():
+    model = mlp()
+    with Worker() as worker, pytest.raises(Error, match="left the memory"):
+        for number in worker.join(model, sgd(model)).steps(20, epochs=1):
+            if number == 19:
+                model[0].weight.data = model[0].weight.detach().clone()
+
+
 def test_averaged_lends_the_mean():
     def script(worker):
         model = nn.Linear(1, 1, bias=False)
