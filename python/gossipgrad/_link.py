@@ -6,12 +6,15 @@ from __future__ import annotations
 import array
 import json
 import os
+import select
 import socket
 import struct
+import time
 from dataclasses import dataclass, field
 from typing import Any, NoReturn, Protocol
 
 VERSION = 1
+_SPIN_SECONDS = 0.0003
 _LENGTHS = struct.Struct("<IQ")
 
 
@@ -38,6 +41,8 @@ class SocketLink:
         connection.set_inheritable(False)
         connection.settimeout(None)
         self._socket = connection
+        self._readable = select.poll()
+        self._readable.register(connection, select.POLLIN)
         self.ended: str | None = None  # why the link cannot be used any more
 
     def close(self, reason: str) -> None:
@@ -56,6 +61,10 @@ class SocketLink:
 
     def receive(self) -> Frame:
         descriptors = array.array("i")
+        # Most answers come sooner than a sleeping process would wake up.
+        until = time.monotonic() + _SPIN_SECONDS
+        while not self.ended and not self._readable.poll(0) and time.monotonic() < until:
+            os.sched_yield()
         try:
             first, control, _, _ = self._socket.recvmsg(_LENGTHS.size, socket.CMSG_SPACE(descriptors.itemsize))
             for _, _, data in control:
