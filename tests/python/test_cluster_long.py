@@ -17,7 +17,7 @@ from test_cluster import local_run
     {"exchange__algorithm": "none"},
     {"exchange__payload": "gradients", "exchange__average_every": 8},
     {"exchange__overlap": "layerwise", "exchange__encoding": "bf16"},
-    {"exchange__encoding": "topk", "exchange__topk_share": 0.2},
+    {"exchange__payload": "gradients", "exchange__average_every": 8, "exchange__encoding": "topk"},
 ], ids=lambda fields: "-".join(map(str, fields.values())))
 def test_every_algorithm_learns(tmp_path, fields):
     result, _ = local_run(3, witness(tmp_path, "--samples", 1200, "--norm"), **fields)
