@@ -211,6 +211,33 @@ bool SendsDuringBackward(const ExchangeSpec& exchange) {
          (exchange.algorithm == "gossip-grad" && exchange.overlap == "layerwise");
 }
 
+bool MayStopWaiting(const JobSpec& spec) {
+  const ExchangeSpec& exchange = spec.exchange;
+  // Groups and outer steps are defined by averages for which their workers wait.
+  return exchange.adaptive_deadline && !spec.train.deterministic &&
+         exchange.algorithm == "gossip-grad" && exchange.schedule != "hierarchical" &&
+         exchange.outer_optimizer == "none";
+}
+
+bool IsTunable(const JobSpec& spec) {
+  const ExchangeSpec& exchange = spec.exchange;
+  return exchange.tune == "auto" && !spec.train.deterministic &&
+         exchange.algorithm == "gossip-grad" && exchange.payload != "gradients" &&
+         exchange.schedule != "hierarchical" && exchange.outer_optimizer == "none";
+}
+
+JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning) {
+  ExchangeSpec& exchange = spec.exchange;
+  if (!tuning.overlap.empty()) exchange.overlap = tuning.overlap;
+  if (!tuning.encoding.empty()) exchange.encoding = tuning.encoding;
+  if (tuning.fragments > 0) exchange.fragments = tuning.fragments;
+  if (tuning.period > 0) exchange.period = tuning.period;
+  // The ring and the average of all would wait for the slowest.
+  if (tuning.ring_paused || tuning.no_wait()) spec.data.exchange = "none";
+  if (tuning.no_wait()) exchange.average_every = 0;
+  return spec;
+}
+
 std::optional<FieldError> ScheduleMismatch(const ExchangeSpec& exchange) {
   if (exchange.algorithm != "sgp" || exchange.schedule != "hierarchical") return std::nullopt;
   return FieldError{"spec.exchange.schedule",

@@ -20,6 +20,12 @@ std::vector<FieldError> ExchangeErrors(const JobSpec& spec);
 std::optional<FieldError> ScheduleMismatch(const ExchangeSpec& exchange);
 // Layers are sent while back-propagation computes the gradients of those before them.
 bool SendsDuringBackward(const ExchangeSpec& exchange);
+// Whether the job may leave lock step (ExchangeTuning::shares).
+bool MayStopWaiting(const JobSpec& spec);
+// Whether the coordinator may fit the job's exchange to its links.
+bool IsTunable(const JobSpec& spec);
+// The job as a view with this tuning runs it.
+JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning);
 // Fields that have no effect, or do harm. `written` as of Warnings().
 std::vector<FieldError> ExchangeWarnings(const JobSpec& spec, const FieldPaths& written = {});
 

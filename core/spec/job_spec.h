@@ -117,7 +117,7 @@ struct ExchangeSpec {
   int64_t average_every = 0;          // exact average over all workers every N steps; 0 = never
   double deadline_seconds =
       5.0;  // how long a step waits for its partner at most before it goes on without it
-  bool adaptive_deadline = false;  // it waits less where partners have come sooner so far
+  bool adaptive_deadline = true;  // gossip-grad stops waiting for partners while it has a straggler
   int64_t period = 0;  // steps between averages of methods that have a period; 0 = the method's own
   double local_from_epoch = 0;      // local-sgd: average after every step before this epoch
   std::string collective = "auto";  // auto | ring | halving-doubling | recursive-doubling
@@ -134,7 +134,29 @@ struct ExchangeSpec {
       100;  // refuse received weights of more than this times the own norm; 0 = no limit
   int64_t quarantine_after = 3;  // refused messages in a row before a peer is left out; 0 = never
   bool proportional_batches = false;  // cocod: batches by the measured speed of the workers
+  int64_t fragments = 1;              // parts of the model, of which one travels at a time
+  std::string tune = "none";          // none | auto: the coordinator fits the exchange to the links
+  std::vector<std::string> tune_except = {};  // of overlap, encoding, fragments, period
+  std::string outer_optimizer = "none";       // none | nesterov | heavy-ball: behind each average
+  double outer_learning_rate = 0.7;
+  double outer_momentum = 0.9;
   friend bool operator==(const ExchangeSpec&, const ExchangeSpec&) = default;
+};
+
+// How one view of a job departs from its spec, as the coordinator has decided from what the workers
+// measure. Empty values leave the job's. docs/protocols.md#tuning.
+struct ExchangeTuning {
+  static constexpr int64_t kFullShare = 64;
+  // By rank, 1 .. kFullShare, which the fastest has: each reads samples in this proportion, and none
+  // waits for another. Empty: lock step.
+  std::vector<int64_t> shares = {};
+  std::string overlap = {};
+  std::string encoding = {};
+  int64_t fragments = 0;
+  int64_t period = 0;
+  bool ring_paused = false;  // samples stay with their workers
+  bool no_wait() const { return !shares.empty(); }
+  friend bool operator==(const ExchangeTuning&, const ExchangeTuning&) = default;
 };
 
 struct TrainSpec {

@@ -75,6 +75,12 @@ namespace v1 = gossipgrad::v1;
   X(push_probability)            \
   X(elastic_beta)                \
   X(asynchronous)                \
+  X(fragments)                   \
+  X(tune)                        \
+  L(tune_except)                 \
+  X(outer_optimizer)             \
+  X(outer_learning_rate)         \
+  X(outer_momentum)              \
   X(staleness_bound) X(norm_limit) X(quarantine_after) X(proportional_batches) X(adaptive_deadline)
 #define GG_TRAIN_FIELDS(X, L) \
   X(epochs)                   \
@@ -198,6 +204,26 @@ JobSpec FromProto(const v1::JobSpec& proto) {
   Read(proto.script(), &spec.script);
   spec.script.env = ReadMap(proto.script().env());
   return spec;
+}
+
+v1::ExchangeTuning ToProto(const ExchangeTuning& tuning) {
+  v1::ExchangeTuning proto;
+  proto.mutable_shares()->Assign(tuning.shares.begin(), tuning.shares.end());
+  proto.set_overlap(tuning.overlap);
+  proto.set_encoding(tuning.encoding);
+  proto.set_fragments(tuning.fragments);
+  proto.set_period(tuning.period);
+  proto.set_ring_paused(tuning.ring_paused);
+  return proto;
+}
+
+ExchangeTuning FromProto(const v1::ExchangeTuning& proto) {
+  return {.shares = {proto.shares().begin(), proto.shares().end()},
+          .overlap = proto.overlap(),
+          .encoding = proto.encoding(),
+          .fragments = proto.fragments(),
+          .period = proto.period(),
+          .ring_paused = proto.ring_paused()};
 }
 
 }  // namespace gg

@@ -16,6 +16,9 @@ namespace gg {
 gossipgrad::v1::JobSpec ToProto(const JobSpec& spec);
 JobSpec FromProto(const gossipgrad::v1::JobSpec& proto);
 
+gossipgrad::v1::ExchangeTuning ToProto(const ExchangeTuning& tuning);
+ExchangeTuning FromProto(const gossipgrad::v1::ExchangeTuning& proto);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_PROTO_CODEC_JOB_SPEC_CODEC_H_

@@ -93,6 +93,7 @@ struct ExchangeContext {
   // Of this replica in every mean over all workers, relative to the others'; they add up to `size`.
   double weight = 1;
   std::string transport;  // name of what `group` runs over, for the metrics
+  bool no_wait = false;   // gossip-grad leaves lock step (algorithms/no_wait_gossip.h)
   // Applies the optimizer to one block with the rate of `step`, which may be the step before the
   // current one: with gradients exchanged layer by layer, the update waits for the partner until
   // the block is next needed.
@@ -119,7 +120,7 @@ struct ViewNeeds {
 };
 ViewNeeds ViewNeedsOf(const ExchangeSpec& spec);
 
-// How an algorithm with partners keeps slow or absent workers from holding up the others
+// How an algorithm in lock step keeps idle or absent workers from holding up the others
 // (docs/protocols.md). The base class does nothing.
 class StragglerControl {
  public:
@@ -133,15 +134,6 @@ class StragglerControl {
   // The view ends after the current step and partners may have left it, so they are no longer
   // waited for. Not for ViewNeeds::everybody, which needs Abort. From any thread; idempotent.
   virtual void StopWaiting() {}
-
-  // After EndStep: this worker is late at every step, and the others hardly wait for it.
-  virtual bool persistent_straggler() const { return false; }
-  // Before the first step: it was one in the last view. Detecting that again would slow everybody.
-  virtual void BeginAsStraggler() {}
-  // How many steps a persistent straggler skips now to catch up, of the `at_most` left in the
-  // epoch. `others_wait`: for its last step of the epoch. The exchange counts the skipped steps as
-  // done; the next BeginStep still gets the next number.
-  virtual uint64_t SkipSteps(uint64_t /*at_most*/, bool /*others_wait*/) { return 0; }
 
   // Rounds of the partner schedule skipped so far, and a lower bound for that from the next
   // BeginStep on. For workers that must keep pace with each other.

@@ -5,7 +5,7 @@
 //
 // The trainer calls a stepper in this order, and may leave the view between any two calls:
 //
-//   Serve; for each epoch { BeginEpoch; { Step; [Skip] }...; EndEpoch; [Evaluate]; CloseEpoch };
+//   Serve; for each epoch { BeginEpoch; Step...; EndEpoch; [Evaluate]; CloseEpoch };
 //   EndTraining; Finish; Release
 //
 // An epoch with no steps left gets only BeginEpoch and CloseEpoch. Steps are positions
@@ -60,7 +60,8 @@ struct ViewContext {
   bool contiguous_shards = false;    // the first shards are ranges in the order of the files
   // What the rendezvous of this view has found. Empty: the run begins.
   std::optional<Standing> standing = std::nullopt;
-  uint64_t number = 0;  // of the view
+  uint64_t number = 0;         // of the view
+  ExchangeTuning tuning = {};  // `spec` has it applied
 };
 
 // What the trainer lends to its stepper.
@@ -80,8 +81,10 @@ struct StepperContext {
 };
 
 struct EpochShare {
-  uint64_t steps = 0;  // that every member still takes, the last ones of the epoch
-  bool ends_with_barrier = false;
+  uint64_t steps = 0;  // positions that are left, the last ones of the epoch; equal on all members
+  // The steps that this worker takes for them, at least 1 if there are any. Another number only with
+  // ExchangeTuning::shares: its steps are then spread evenly, so that positions repeat or are skipped.
+  uint64_t own_steps = steps;
 };
 
 struct StepOutcome {
@@ -102,8 +105,6 @@ class Stepper {
   virtual absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch, ExchangeStrategy& exchange) = 0;
   // Computes the gradient of one batch and drives the exchange's hooks.
   virtual absl::StatusOr<StepOutcome> Step(uint64_t step) = 0;
-  // A straggler skips `count` steps, the first of which is `step`.
-  virtual absl::Status Skip(uint64_t /*step*/, uint64_t /*count*/) { return absl::OkStatus(); }
   // After the epoch's last step; `step` is the next.
   virtual absl::Status EndEpoch(uint64_t /*step*/) { return absl::OkStatus(); }
   // Fills in what the workload measures. `model` stands in for the weights unless it is empty.
