@@ -16,6 +16,7 @@ int64_t OwnPeriod(const ExchangeSpec& exchange, int64_t workers) {
     const int log2 = std::bit_width(static_cast<uint64_t>(workers - 1));  // rounded up
     return std::max(1, log2);
   }
+  if (exchange.algorithm == "gossip-grad") return 1;
   if (exchange.algorithm == "local-sgd") return 8;
   if (exchange.algorithm == "cocod") return 5;
   if (exchange.algorithm == "easgd") return 4;
@@ -34,8 +35,8 @@ FieldError NeverComes(const char* path, int64_t every, bool own, int64_t steps,
 }  // namespace
 
 int64_t PeriodOf(const ExchangeSpec& exchange, int64_t workers) {
-  const int64_t own = OwnPeriod(exchange, workers);
-  return own > 0 && exchange.period > 0 ? exchange.period : own;
+  const bool chosen = exchange.period > 0 && IsUsed(exchange, "spec.exchange.period");
+  return chosen ? exchange.period : OwnPeriod(exchange, workers);
 }
 
 std::vector<FieldError> AveragesThatNeverCome(const ExchangeSpec& exchange, int64_t workers,
@@ -46,12 +47,19 @@ std::vector<FieldError> AveragesThatNeverCome(const ExchangeSpec& exchange, int6
   const bool from_the_first_step =
       exchange.algorithm == "local-sgd" && exchange.local_from_epoch > 0;
   const int64_t period = PeriodOf(exchange, workers);
-  if (period > steps && !from_the_first_step) {
+  if (period > std::max<int64_t>(steps, 1) && !from_the_first_step) {
     out.push_back(NeverComes(
         "spec.exchange.period", period, exchange.period <= 0, steps,
         exchange.algorithm == "easgd"
             ? "easgd would end with its initial model"
             : absl::StrCat(exchange.algorithm, " would average only at the end, if at all")));
+  } else if (exchange.algorithm == "gossip-grad" && steps > 0 &&
+             exchange.fragments > steps / period) {
+    out.push_back({"spec.exchange.fragments",
+                   absl::StrCat("the whole training run has only ", steps / period,
+                                " exchanges, so some of the ", exchange.fragments,
+                                " fragments would never be sent"),
+                   absl::StrCat("use at most ", steps / period)});
   }
   const int64_t every = exchange.average_every;
   if (every > steps && IsUsed(exchange, "spec.exchange.average_every")) {

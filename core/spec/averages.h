@@ -14,7 +14,7 @@
 namespace gg {
 
 // Steps from one average (of easgd: pull at the centre) to the next among `workers` >= 1: spec.period, or the method's own
-// number where that is 0. Of a method without a period 0.
+// number where that is 0. Of gossip-grad, from one exchange to the next. Of a method without a period 0.
 int64_t PeriodOf(const ExchangeSpec& exchange, int64_t workers);
 
 // Warnings of averages that a training of `steps` steps by `workers` workers ends before; none of a worker alone.

@@ -8,11 +8,16 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/string_view.h"
+#include "core/spec/averages.h"
 #include "core/spec/exchange_use.h"
 #include "core/spec/optimizer_rules.h"
+#include "core/spec/scalar_text.h"
 #include "core/spec/schema.h"
+#include "core/spec/script_rules.h"
 #include "core/worker_id.h"
 
 namespace gg {
@@ -21,6 +26,9 @@ namespace {
 // Each step without a message halves the weight of a worker: after so many less than a thousandth is
 // left of it.
 constexpr int64_t kFarApartSteps = 10;
+
+// From here on, int8 saves as many bytes as fragments do, and costs less accuracy.
+constexpr int64_t kManyFragments = 4;
 
 // The fields of the numbers of workers that a job may start with.
 constexpr absl::string_view kMin = "spec.workers.min";
@@ -135,6 +143,72 @@ void CheckReduceScatter(const JobSpec& spec, std::vector<FieldError>& out) {
   }
 }
 
+void CheckFragments(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
+  constexpr const char* kPath = "spec.exchange.fragments";
+  if (exchange.fragments <= 1) return;
+  const auto refuse = [&](std::string why, absl::string_view instead) {
+    out.push_back({kPath, std::move(why), absl::StrCat(instead, ", or set fragments to 1")});
+  };
+  if (exchange.algorithm == "gossip-grad") {
+    if (exchange.payload == "gradients")
+      refuse("only models can travel in fragments, not gradients", "use payload weights");
+    if (exchange.schedule == "hierarchical")
+      refuse("schedule hierarchical exchanges the whole model in every step",
+             "use another schedule");
+  }
+  if (exchange.algorithm != "local-sgd") return;
+  if (const int64_t period = PeriodOf(exchange, /*workers=*/2); exchange.fragments > period) {
+    out.push_back({kPath,
+                   absl::StrCat("local-sgd averages at most one fragment per step, so ",
+                                exchange.fragments, " do not fit into its period of ", period),
+                   absl::StrCat("use at most ", period, ", or raise spec.exchange.period")});
+  }
+  if (exchange.payload != "weights") {
+    refuse(absl::StrCat("local-sgd averages only weights in fragments, not ", exchange.payload),
+           "use payload weights");
+  }
+  if (exchange.local_from_epoch > 0) {
+    refuse("post-local SGD averages the whole model after every step at first",
+           "remove spec.exchange.local_from_epoch");
+  }
+}
+
+// An error, not a warning: without its outer steps the job would train by another method.
+void CheckOuterOptimizer(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
+  constexpr const char* kPath = "spec.exchange.outer_optimizer";
+  if (exchange.outer_optimizer == "none") return;
+  const auto refuse = [&](absl::string_view with, absl::string_view instead) {
+    out.push_back({kPath, absl::StrCat("does not work with ", with),
+                   absl::StrCat("use ", instead, ", or set outer_optimizer to none")});
+  };
+  if (!IsUsed(exchange, kPath)) {
+    refuse(exchange.algorithm, "algorithm local-sgd or gossip-grad");
+    return;
+  }
+  if (exchange.payload != "weights")
+    refuse(absl::StrCat("payload ", exchange.payload), "payload weights");
+  if (HasPartners(exchange) && exchange.schedule == "hierarchical")
+    refuse("schedule hierarchical", "another schedule");
+}
+
+void CheckTuneExcept(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
+  for (const std::string& name : exchange.tune_except) {
+    if (std::ranges::count(kTunableFields, absl::string_view(name)) > 0) continue;
+    out.push_back({"spec.exchange.tune_except",
+                   absl::StrCat("may name only ", absl::StrJoin(kTunableFields, ", "), ", got ",
+                                QuotedValue(absl::CHexEscape(name))),
+                   "write a list such as [overlap, encoding]"});
+    return;
+  }
+}
+
+// Whether the value alone shows that the user chose it. Templates set tune whatever the algorithm,
+// the reader fills tune_except, and printed jobs of earlier releases have adaptive_deadline false.
+bool ValueShowsChoice(const JobSpec& spec, const Field& field) {
+  return field.path != "spec.exchange.tune" && field.path != "spec.exchange.tune_except" &&
+         field.path != "spec.exchange.adaptive_deadline" && !HasDefault(spec, field);
+}
+
 // What to do about an average that never comes: methods with a period average by that.
 FieldError NoAverage(const ExchangeSpec& exchange, FieldError warning) {
   if (IsUsed(exchange, "spec.exchange.period")) {
@@ -151,14 +225,12 @@ void WarnOfUnread(const JobSpec& spec, const FieldPaths& written, std::vector<Fi
   const auto& known = FindField("spec.exchange.algorithm")->choices;
   if (std::find(known.begin(), known.end(), exchange.algorithm) == known.end()) return;
   for (const absl::string_view path : FieldsOfSomeMethods()) {
-    // Refused where it is true, which says more.
-    if (path == "spec.exchange.proportional_batches") continue;
-    const Field& field = *FindField(path);
+    // Refused where they are set, which says more.
+    if (path == "spec.exchange.proportional_batches" || path == "spec.exchange.outer_optimizer")
+      continue;
     const std::string why = WhyUnused(exchange, path);
-    const bool script_default =
-        spec.runs_script() && path == "spec.exchange.overlap" && exchange.overlap == "step";
-    const bool chosen = (GetField(field, spec) != DefaultValue(field) && !script_default) ||
-                        written.find(std::string(path)) != written.end();
+    const bool chosen =
+        ValueShowsChoice(spec, *FindField(path)) || written.contains(std::string(path));
     if (why.empty() || !chosen) continue;
     FieldError warning = {std::string(path), absl::StrCat("has no effect ", why), "remove it"};
     if (path == "spec.exchange.average_every") warning = NoAverage(exchange, std::move(warning));
@@ -178,6 +250,35 @@ void WarnOfPayload(const JobSpec& spec, std::vector<FieldError>& out) {
       !HasSecondMoment(spec.optimizer)) {
     out.push_back({"spec.exchange.payload", "with momentum 0 there is no momentum to send",
                    "use weights, which sends the same data"});
+  }
+}
+
+void WarnOfStreaming(const JobSpec& spec, std::vector<FieldError>& out) {
+  const ExchangeSpec& exchange = spec.exchange;
+  if (exchange.algorithm != "gossip-grad") return;
+  const auto tuned = [&](absl::string_view name) {
+    return IsTunable(spec) && std::ranges::count(exchange.tune_except, std::string(name)) == 0;
+  };
+  if (exchange.fragments >= kManyFragments && exchange.encoding == "fp32" && !tuned("encoding")) {
+    out.push_back(
+        {"spec.exchange.fragments",
+         absl::StrCat(exchange.fragments, " fragments cost more accuracy than compression does"),
+         "set spec.exchange.encoding to int8, which sends a quarter of the bytes, and use fewer "
+         "fragments"});
+  }
+  if (exchange.outer_optimizer != "none" && exchange.period <= 1 && exchange.average_every == 0) {
+    out.push_back({"spec.exchange.outer_optimizer",
+                   "would follow every step, adding its momentum to the optimizer's, which can end "
+                   "in divergence",
+                   "set spec.exchange.period (NoLoCo) or spec.exchange.average_every (SlowMo), for "
+                   "example to 50"});
+  }
+  if (IsTunable(spec) && std::ranges::none_of(kTunableFields, tuned)) {
+    out.push_back({"spec.exchange.tune",
+                   absl::StrCat("has nothing left to choose: the job fixes ",
+                                absl::StrJoin(kTunableFields, ", ")),
+                   "remove some of them from the job and from spec.exchange.tune_except, or set "
+                   "tune to none"});
   }
 }
 
@@ -203,12 +304,16 @@ std::vector<FieldError> ExchangeErrors(const JobSpec& spec) {
   CheckSchedule(spec, out);
   CheckProportionalBatches(spec, out);
   CheckReduceScatter(spec, out);
+  CheckFragments(spec.exchange, out);
+  CheckOuterOptimizer(spec.exchange, out);
+  CheckTuneExcept(spec.exchange, out);
   return out;
 }
 
 bool SendsDuringBackward(const ExchangeSpec& exchange) {
   return exchange.algorithm == "allreduce-layerwise" || exchange.algorithm == "reduce-scatter" ||
-         (exchange.algorithm == "gossip-grad" && exchange.overlap == "layerwise");
+         (exchange.algorithm == "gossip-grad" && exchange.overlap == "layerwise" &&
+          exchange.fragments <= 1 && PeriodOf(exchange, /*workers=*/2) == 1);
 }
 
 bool MayStopWaiting(const JobSpec& spec) {
@@ -252,6 +357,7 @@ std::vector<FieldError> ExchangeWarnings(const JobSpec& spec, const FieldPaths& 
   WarnOfPayload(spec, out);
   WarnOfUnread(spec, written, out);
   WarnOfGroups(spec, out);
+  WarnOfStreaming(spec, out);
   if (exchange.algorithm == "sgp" && exchange.staleness_bound > kFarApartSteps &&
       IsUsed(exchange, "spec.exchange.staleness_bound")) {
     out.push_back(

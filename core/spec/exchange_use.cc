@@ -17,12 +17,17 @@ constexpr absl::string_view kSection = "spec.exchange.";
 
 using Names = std::vector<absl::string_view>;
 
-// These methods read the field; where `field` is not empty, only while it has this value, or with `except` any other.
-struct Use {
-  Names algorithms;
+// `field` has this value, or with `except` any other.
+struct UseCondition {
   absl::string_view field;
   absl::string_view value;
   bool except = false;
+};
+
+// These methods read the field while all conditions hold.
+struct Use {
+  Names algorithms;
+  std::vector<UseCondition> conditions = {};
 };
 
 struct Entry {
@@ -43,46 +48,69 @@ std::vector<Entry> MakeTable() {
   constexpr absl::string_view kOverlap = "spec.exchange.overlap";
   constexpr absl::string_view kEncoding = "spec.exchange.encoding";
   constexpr absl::string_view kAsynchronous = "spec.exchange.asynchronous";
+  constexpr absl::string_view kPayload = "spec.exchange.payload";
+  constexpr absl::string_view kFragments = "spec.exchange.fragments";
+  constexpr absl::string_view kAdaptive = "spec.exchange.adaptive_deadline";
+  constexpr absl::string_view kTune = "spec.exchange.tune";
+  constexpr absl::string_view kOuter = "spec.exchange.outer_optimizer";
+  const auto by = [](Names algorithms, std::vector<UseCondition> conditions = {}) {
+    return Use{std::move(algorithms), std::move(conditions)};
+  };
+  const auto is = [](absl::string_view field, absl::string_view value) {
+    return UseCondition{field, value};
+  };
+  const auto is_not = [](absl::string_view field, absl::string_view value) {
+    return UseCondition{field, value, /*except=*/true};
+  };
+  const Names gossip = {"gossip-grad"};
   const Names partners = {"gossip-grad", "sgp"};
+  const Names streaming = {"gossip-grad", "local-sgd"};
   const Names steady = {"allreduce",        "allreduce-layerwise", "reduce-scatter",
                         "periodic-average", "local-sgd",           "cocod"};
   // Of those with partners, sgp is refused (exchange_rules.h).
-  const Use grouped = {{"gossip-grad"}, kSchedule, "hierarchical"};
-  const std::vector<Use> collectives = {
-      {steady, "", ""}, {{"easgd"}, kAsynchronous, "false"}, grouped};
-  const std::vector<Use> guarded = {{{"gossip-grad", "d-psgd", "sgp", "gosgd", "ad-psgd"}, "", ""},
-                                    {{"easgd"}, kAsynchronous, "true"}};
+  const Use grouped = by(gossip, {is(kSchedule, "hierarchical")});
+  const std::vector<Use> collectives = {by(steady), by({"easgd"}, {is(kAsynchronous, "false")}),
+                                        grouped};
+  const std::vector<Use> guarded = {by({"gossip-grad", "d-psgd", "sgp", "gosgd", "ad-psgd"}),
+                                    by({"easgd"}, {is(kAsynchronous, "true")})};
+  const Use outer = by(streaming, {is_not(kOuter, "none")});
   return {
-      {kSchedule, {{partners, "", ""}}},
-      {"spec.exchange.graph_file", {{partners, kSchedule, "graph"}}},
+      {kSchedule, {by(partners)}},
+      {"spec.exchange.graph_file", {by(partners, {is(kSchedule, "graph")})}},
       {"spec.exchange.topology", {grouped}},
       // A pairing at random has no positions to rotate.
-      {"spec.exchange.rotate", {{partners, kSchedule, "random", /*except=*/true}}},
-      {"spec.exchange.payload",
-       {{AllBut({"allreduce", "allreduce-layerwise", "reduce-scatter", "periodic-average", "cocod",
-                 "none"}),
-         "", ""}}},
-      {kOverlap, {{partners, "", ""}}},
-      {"spec.exchange.average_every", {{AllBut(steady), "", ""}}},
-      {"spec.exchange.adaptive_deadline", {{{"gossip-grad"}, "", ""}}},
+      {"spec.exchange.rotate", {by(partners, {is_not(kSchedule, "random")})}},
+      {kPayload,
+       {by(AllBut({"allreduce", "allreduce-layerwise", "reduce-scatter", "periodic-average",
+                   "cocod", "none"}))}},
+      {kOverlap, {by(partners), by({"local-sgd"}, {is_not(kFragments, "1")})}},
+      {"spec.exchange.average_every", {by(AllBut(steady))}},
+      {kAdaptive, {by(gossip)}},
       {"spec.exchange.bucket_bytes",
-       {{{"gossip-grad", "allreduce-layerwise", "reduce-scatter", "d-psgd"}, "", ""}}},
-      {"spec.exchange.period", {{{"periodic-average", "local-sgd", "cocod", "easgd"}, "", ""}}},
-      {"spec.exchange.local_from_epoch", {{{"local-sgd"}, "", ""}}},
+       {by({"gossip-grad", "allreduce-layerwise", "reduce-scatter", "d-psgd"})}},
+      {"spec.exchange.period",
+       {by({"periodic-average", "local-sgd", "cocod", "easgd"}),
+        by(gossip, {is_not(kPayload, "gradients"), is_not(kSchedule, "hierarchical")})}},
+      {kFragments, {by(streaming)}},
+      {"spec.exchange.local_from_epoch", {by({"local-sgd"})}},
+      {kOuter, {by(streaming)}},
+      {"spec.exchange.outer_learning_rate", {outer}},
+      {"spec.exchange.outer_momentum", {outer}},
       {"spec.exchange.collective", collectives},
       {"spec.exchange.collective_seconds", collectives},
-      {kEncoding, {{AllBut({"none"}), "", ""}}},
-      {"spec.exchange.topk_share", {{AllBut({}), kEncoding, "topk"}}},
-      {"spec.exchange.push_probability", {{{"gosgd"}, "", ""}}},
-      {"spec.exchange.elastic_beta", {{{"easgd"}, "", ""}}},
-      {kAsynchronous, {{{"easgd"}, "", ""}}},
+      {kEncoding, {by(AllBut({"none"}))}},
+      {"spec.exchange.topk_share", {by(AllBut({}), {is(kEncoding, "topk")})}},
+      {kTune, {by(gossip)}},
+      {"spec.exchange.tune_except", {by(gossip, {is(kTune, "auto")})}},
+      {"spec.exchange.push_probability", {by({"gosgd"})}},
+      {"spec.exchange.elastic_beta", {by({"easgd"})}},
+      {kAsynchronous, {by({"easgd"})}},
       {"spec.exchange.staleness_bound",
-       {{{"gosgd", "ad-psgd"}, "", ""},
-        {{"sgp"}, kOverlap, "step"},
-        {{"easgd"}, kAsynchronous, "true"}}},
+       {by({"gosgd", "ad-psgd"}), by({"sgp"}, {is(kOverlap, "step")}),
+        by({"easgd"}, {is(kAsynchronous, "true")}), by(gossip, {is(kAdaptive, "true")})}},
       {"spec.exchange.norm_limit", guarded},
       {"spec.exchange.quarantine_after", guarded},
-      {"spec.exchange.proportional_batches", {{{"cocod"}, "", ""}}},
+      {"spec.exchange.proportional_batches", {by({"cocod"})}},
   };
 }
 
@@ -124,10 +152,13 @@ std::string WhyUnused(const ExchangeSpec& exchange, absl::string_view path) {
         use.algorithms.end()) {
       continue;
     }
-    if (use.field.empty()) return "";
-    const bool has_value = ValueToText(GetField(*FindField(use.field), spec)) == use.value;
-    if (has_value != use.except) return "";
-    absl::StrAppend(&why, use.except ? " while " : " unless ", use.field, " is ", use.value);
+    const auto unmet = std::ranges::find_if(use.conditions, [&](const UseCondition& condition) {
+      const std::string value = ValueToText(GetField(*FindField(condition.field), spec));
+      return (value == condition.value) == condition.except;
+    });
+    if (unmet == use.conditions.end()) return "";
+    absl::StrAppend(&why, unmet->except ? " while " : " unless ", unmet->field, " is ",
+                    unmet->value);
   }
   return why;
 }
@@ -136,9 +167,11 @@ std::string UseSentence(absl::string_view path) {
   std::vector<std::string> parts;
   for (const Use& use : UsesOf(path)) {
     std::string part = Readers(use.algorithms);
-    if (!use.field.empty()) {
-      absl::StrAppend(&part, part.empty() ? "" : " ", "with `", use.field.substr(kSection.size()),
-                      use.except ? "` other than " : "` ", use.value);
+    absl::string_view joint = part.empty() ? "with `" : " with `";
+    for (const UseCondition& condition : use.conditions) {
+      absl::StrAppend(&part, joint, condition.field.substr(kSection.size()),
+                      condition.except ? "` other than " : "` ", condition.value);
+      joint = " and `";
     }
     parts.push_back(std::move(part));
   }

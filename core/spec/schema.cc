@@ -51,6 +51,7 @@ absl::string_view CanonicalChoice(const Field& field, absl::string_view text) {
   absl::string_view meant = text;
   if (truth == false) meant = "none";
   if (truth == true && field.path == "spec.data.transform.flip") meant = "horizontal";
+  if (truth == true && field.path == "spec.exchange.tune") meant = "auto";
   if (SameName(text, "gpu")) meant = "cuda";
   for (const absl::string_view choice : field.choices) {
     if (SameName(meant, choice)) return choice;

@@ -47,23 +47,46 @@ std::vector<Field> ClusterFields() {
       Choice("spec.exchange.overlap", GG_REF(exchange.overlap), {"none", "layerwise", "step"},
              "How communication overlaps computation. none: exchange after the step. layerwise: "
              "send each layer as soon as it is ready and wait for it when it is next needed. step: "
-             "mix the partner's state one step later. For sgp, layerwise is the same as none."),
+             "mix the partner's state one step later. For sgp, layerwise is the same as none. "
+             "With `fragments` or gossip-grad's `period` above 1, none mixes each exchange at "
+             "once, and the other values let it travel during the following steps."),
       Int("spec.exchange.average_every", GG_REF(exchange.average_every), "steps",
           From(0, kMaxCount), "Take an exact average over all workers every N steps. 0 = never."),
       Float("spec.exchange.deadline_seconds", GG_REF(exchange.deadline_seconds), "seconds",
             From(0.001, 3600),
             "Maximum time a step waits for its partner before it continues without the exchange."),
       Bool("spec.exchange.adaptive_deadline", GG_REF(exchange.adaptive_deadline),
-           "Wait less than `deadline_seconds` if partners have usually arrived sooner, so that a "
-           "straggler does not slow down the others."),
+           "Leave lock step while the job has a straggler: no worker waits for a partner, and fast "
+           "workers take over the slow one's samples. A healthy job stays in lock step and is "
+           "reproducible. false, `train.deterministic`, schedule hierarchical and an outer "
+           "optimizer always keep lock step."),
       Int("spec.exchange.bucket_bytes", GG_REF(exchange.bucket_bytes), "bytes", From(0, 1 << 30),
           "Adjacent layers are sent together in buckets of up to this size. 0 = one bucket per "
           "layer."),
       Int("spec.exchange.period", GG_REF(exchange.period), "steps", From(0, kMaxCount),
-          "Steps between averages. 0 = the algorithm's default: ceil(log2 p) for periodic-average, "
-          "8 for local-sgd, 5 for cocod, 4 for easgd."),
+          "Steps between averages; for gossip-grad, between exchanges. 0 = the algorithm's "
+          "default: 1 for gossip-grad, ceil(log2 p) for periodic-average, 8 for local-sgd, 5 for "
+          "cocod, 4 for easgd."),
+      Int("spec.exchange.fragments", GG_REF(exchange.fragments), "", From(1, 1024),
+          "Split the model into this many parts, which travel in turn. gossip-grad sends one per "
+          "exchange, which divides the bytes but costs accuracy, so set `encoding` first. "
+          "local-sgd averages one every `period` / `fragments` steps, which spreads the same bytes "
+          "over the period."),
       Float("spec.exchange.local_from_epoch", GG_REF(exchange.local_from_epoch), "epochs",
             From(0, 1e6), "Average after every step until this epoch (post-local SGD). 0 = never."),
+      Choice(
+          "spec.exchange.outer_optimizer", GG_REF(exchange.outer_optimizer),
+          {"none", "nesterov", "heavy-ball"},
+          "Treat the change of the weights from one average to the next as a gradient, and apply "
+          "it with this kind of momentum. DiLoCo: local-sgd with nesterov; with `fragments`, "
+          "Streaming DiLoCo. SlowMo: gossip-grad with `average_every` and heavy-ball. NoLoCo: "
+          "gossip-grad with schedule random, a `period` and heavy-ball. Needs payload weights."),
+      Float("spec.exchange.outer_learning_rate", GG_REF(exchange.outer_learning_rate), "",
+            Above(0, 100),
+            "Learning rate of the outer optimizer. 1 with `outer_momentum` 0 gives the plain "
+            "average."),
+      Float("spec.exchange.outer_momentum", GG_REF(exchange.outer_momentum), "", HalfOpen(0, 1),
+            "Momentum of the outer optimizer. DiLoCo uses 0.9, NoLoCo 0.5."),
       Choice("spec.exchange.collective", GG_REF(exchange.collective),
              {"auto", "ring", "halving-doubling", "recursive-doubling"},
              "Collective algorithm for sums over all workers or over a group. auto: chosen by "
@@ -78,6 +101,15 @@ std::vector<Field> ClusterFields() {
              "gradients and their indices; the remainder is added to the next gradients."),
       Float("spec.exchange.topk_share", GG_REF(exchange.topk_share), "", Above(0, 1),
             "Fraction of the values that are sent."),
+      Choice("spec.exchange.tune", GG_REF(exchange.tune), {"none", "auto"},
+             "auto: measure the links and the steps while the job runs, and choose the mildest "
+             "`overlap`, `encoding`, `fragments` and `period` that hide the exchange. An event "
+             "says what was chosen and why. Fields that you set stay as they are. Nothing is tuned "
+             "with `train.deterministic`, payload gradients, schedule hierarchical or an outer "
+             "optimizer. Script jobs default to auto."),
+      Words("spec.exchange.tune_except", GG_REF(exchange.tune_except),
+            "Fields that `tune` leaves alone, out of overlap, encoding, fragments and period. "
+            "ggctl adds those that the job file or --set names."),
       Float("spec.exchange.push_probability", GG_REF(exchange.push_probability), "", Above(0, 1),
             "Probability that a worker pushes its model after a step."),
       Float("spec.exchange.elastic_beta", GG_REF(exchange.elastic_beta), "", Above(0, 1),
@@ -88,7 +120,10 @@ std::vector<Field> ClusterFields() {
       Int("spec.exchange.staleness_bound", GG_REF(exchange.staleness_bound), "steps",
           From(0, kMaxCount),
           "Maximum age of a message in steps. sgp waits for a message at this age; the other "
-          "algorithms reject older ones. 0 = 1 for sgp, no limit for the others."),
+          "algorithms reject older ones. 0 = 1 for sgp, no limit for the others. "
+          "gossip-grad applies it only outside lock step: a model that is more than this many "
+          "steps behind its partner's takes the partner's values instead of averaging, and 0 = "
+          "32."),
       Float("spec.exchange.norm_limit", GG_REF(exchange.norm_limit), "", From(0, 1e12),
             "Reject received weights whose norm exceeds this multiple of the local norm. 0 = no "
             "limit."),
@@ -117,7 +152,8 @@ std::vector<Field> ClusterFields() {
            "is built and stores its choices in the worker's cache directory; runs are "
            "bit-identical as long as they find the same choices there. With fixed kernels, runs "
            "are also bit-identical without a cache and across machines with the same CPU. In both "
-           "cases the number of threads must match."),
+           "cases the number of threads must match. Also keeps the job in lock step when it has a "
+           "straggler, and turns `exchange.tune` off."),
       Choice("spec.train.precision", GG_REF(train.precision), {"fp32", "tf32", "bf16", "fp16"},
              "Compute precision. bf16, fp16: activations, their gradients and GEMM operands have "
              "16 bits; weights, weight gradients, optimizer state, sums and statistics stay fp32, "
@@ -160,10 +196,12 @@ std::vector<Field> ClusterFields() {
       Int("spec.workers.min_left", GG_REF(workers.min_left), "workers", From(1, 4096),
           "The job fails if fewer workers remain. Used by lost: continue only."),
       Choice("spec.workers.stragglers", GG_REF(workers.stragglers), {"report", "evict"},
-             "What happens to a persistent straggler. report: an event names it and the cause. "
-             "evict: the others continue without it; it may rejoin later."),
+             "What happens to a straggler. report: an event names it and the cause, and it stays "
+             "in the job; see `exchange.adaptive_deadline`. evict: if it stays slow, the others "
+             "continue without it; it may rejoin later."),
       Float("spec.workers.straggler_factor", GG_REF(workers.straggler_factor), "", Above(1, 1e6),
-            "A worker is a straggler if its steps take this many times as long as the median."),
+            "A worker is a straggler if its steps take this many times as long as the median of "
+            "the others."),
       Choice("spec.workers.partition", GG_REF(workers.partition), {"continue", "pause-minority"},
              "What workers do when they are cut off from the coordinator and from most other "
              "workers. continue: they keep training as a separate group, and their progress is "

@@ -33,6 +33,9 @@ absl::string_view InsteadOfEngineField(absl::string_view path) {
       {"spec.data.", "the script loads the data"},
       {"spec.optimizer.", "the script makes the optimizer"},
       {"spec.learning_rate.", "the script sets the learning rate"},
+      {"spec.train.deterministic",
+       "the script chooses its kernels; to keep lock step and fixed settings, set "
+       "exchange.adaptive_deadline to false and exchange.tune to none"},
       {"spec.train.", "the script sets it, in job.loader(), job.steps() or its own loop"},
       {"spec.workers.device", "the script moves its model to a device"}};
   for (const auto& [prefix, instead] : kPrefixes) {
@@ -168,8 +171,17 @@ void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec) {
   if (!spec->runs_script()) return;
   if (!written.contains("spec.exchange.overlap") && IsUsed(spec->exchange, "spec.exchange.overlap"))
     spec->exchange.overlap = "step";
+  if (!written.contains("spec.exchange.tune")) spec->exchange.tune = "auto";
   if (!written.contains("spec.workers.start_timeout_seconds"))
     spec->workers.start_timeout_seconds = kScriptStartSeconds;
+}
+
+bool HasDefault(const JobSpec& spec, const Field& field) {
+  JobSpec defaults;
+  defaults.script.command = spec.script.command;
+  ApplyScriptDefaults({}, &defaults);
+  const FieldValue value = GetField(field, spec);
+  return value == DefaultValue(field) || value == GetField(field, defaults);
 }
 
 std::vector<absl::string_view> ScriptAlgorithms() {

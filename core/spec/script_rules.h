@@ -9,6 +9,7 @@
 
 #include "absl/strings/string_view.h"
 #include "core/spec/job_spec.h"
+#include "core/spec/schema.h"
 #include "core/spec/validate.h"
 
 namespace gg {
@@ -22,6 +23,9 @@ bool WantsScript(const JobSpec& spec, const FieldPaths& written = {});
 
 // Gives a script job its own defaults in the fields that are not `written`.
 void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec);
+
+// Whether the field has its default, or in a script job the value that ApplyScriptDefaults() gives.
+bool HasDefault(const JobSpec& spec, const Field& field);
 
 // The values of spec.exchange.algorithm that scripts can use, in the order of the table.
 std::vector<absl::string_view> ScriptAlgorithms();
