@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_library(platform
-  SRCS affinity.cc allocator.cc cache_folder.cc cpu_features.cc cpu_list.cc cpu_quota.cc denormals.cc end_signals.cc file_limit.cc host.cc listen.cc network.cc nvidia.cc nvml.cc placed_thread.cc placement.cc read_file.cc topology.cc
+  SRCS affinity.cc allocator.cc cache_folder.cc cpu_features.cc cpu_list.cc cpu_quota.cc denormals.cc end_signals.cc file_limit.cc host.cc listen.cc network.cc nvidia.cc nvml.cc pause_meter.cc placed_thread.cc placement.cc read_file.cc topology.cc
   DEPS core
   ABSL status statusor strings time cleanup)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 if(GG_BUILD_TESTS AND TARGET gg_test_sim)
-  foreach(name async consensus damage disorder encoding exchange frozen guard loss mean methods pacing partners schedules sgp)
+  foreach(name async consensus damage disorder encoding exchange frozen guard loss mean methods no_wait pacing partners schedules sgp)
     gg_test(sim_${name}_test SRCS sim_${name}_test.cc
             DEPS core core/schedule core/metrics kernels/reference worker/nn worker/collective worker/exchange worker/transport
             SUPPORT sim LABELS sim TURNS)

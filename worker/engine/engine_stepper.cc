@@ -8,7 +8,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/memory_limit.h"
-#include "core/spec/exchange_use.h"
 #include "core/status.h"
 #include "worker/engine/evaluate.h"
 #include "worker/engine/open_epochs.h"
@@ -97,9 +96,12 @@ class EngineStepper final : public Stepper {
     if (steps == 0 || begin >= c_.plan.total_steps) return EpochShare{steps};
     read_ = &c_.state->standing.read.try_emplace(epoch, parts_.train->size()).first->second;
     loop_->Use(feed_->source(), feed_->ring(), exchange);
-    loop_->BeginEpoch(begin);
-    if (exchange.stragglers().persistent_straggler()) feed_->ring().LeaveOut(0);
-    return EpochShare{steps, rings_ && steps == c_.plan.steps_per_epoch && !loop_->ring_over()};
+    if (view_.tuning.no_wait()) {
+      loop_->BeginBatches(feed_->first_batch(), feed_->batches());
+    } else {
+      loop_->BeginEpoch(begin);
+    }
+    return EpochShare{steps, feed_->batches()};
   }
 
   absl::StatusOr<StepOutcome> Step(uint64_t step) override {
@@ -109,10 +111,13 @@ class EngineStepper final : public Stepper {
     for (const SampleId id : done.samples) read_->Insert(id);
     if (view_.witness != nullptr) view_.witness->OnRead(done.slots, done.samples);
     GG_RETURN_IF_ERROR(updater_->AfterStep(step));
-    return StepOutcome{done.loss, updater_->RateAt(step), done.exchange};
+    const TradeStats ring = AllTrades();
+    return StepOutcome{.loss = done.loss,
+                       .learning_rate = updater_->RateAt(step),
+                       .exchange = done.exchange,
+                       .ring_bytes = static_cast<double>(ring.bytes_sent) /
+                                     static_cast<double>(std::max<uint64_t>(1, ring.trades_begun))};
   }
-
-  absl::Status Skip(uint64_t step, uint64_t count) override { return loop_->LeaveOut(step, count); }
 
   absl::Status EndEpoch(uint64_t step) override {
     return loop_->EndEpoch(step, c_.state->evaluation);
@@ -165,19 +170,25 @@ class EngineStepper final : public Stepper {
   void UpdateState() override {
     const uint64_t done = c_.numbers->done();
     ReportBadRecords(done > 0 ? c_.numbers->PositionOf(done) : c_.state->step);
-    c_.state->ring = earlier_trades_;
-    c_.state->ring += feed_->trades();
+    c_.state->ring = AllTrades();
     c_.state->loss_scale = updater_->loss_scale();
   }
 
   void StopWaiting() override { feed_->GoAlone(); }
 
  private:
+  TradeStats AllTrades() const {
+    TradeStats all = earlier_trades_;
+    all += feed_->trades();
+    return all;
+  }
+
   SampleFeedOptions FeedOptions() const {
     const JobSpec& spec = view_.spec;
     SampleFeedOptions options;
     options.data = parts_.train;
     options.batches = view_.batches;
+    options.shares = view_.tuning.shares;
     options.source = {.batch_size = view_.batches[static_cast<size_t>(view_.rank)],
                       .steps_per_epoch = static_cast<int64_t>(c_.plan.steps_per_epoch),
                       .seed = spec.train.seed,
@@ -194,8 +205,6 @@ class EngineStepper final : public Stepper {
     options.ring = {
         .samples_per_trade = std::min(spec.train.batch_size, parts_.train->size() / view_.size),
         .deadline = absl::Seconds(spec.exchange.deadline_seconds),
-        .adaptive = spec.exchange.adaptive_deadline &&
-                    IsUsed(spec.exchange, "spec.exchange.adaptive_deadline"),
         .per_epoch = spec.data.exchange == "epoch"};
     options.witness = view_.witness;
     if (view_.witness != nullptr) {

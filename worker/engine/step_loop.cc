@@ -57,15 +57,6 @@ absl::Status StepLoop::EndEpoch(uint64_t step, absl::Duration evaluation) {
   return Tolerate(drained, step);
 }
 
-absl::Status StepLoop::LeaveOut(uint64_t step, uint64_t steps) {
-  // Its batch is being assembled, and nothing may read the store now.
-  GG_RETURN_IF_ERROR(parts_.source->Next(step, parts_.batch_deadline).status());
-  parts_.ring->LeaveOut(steps);
-  const uint64_t next = step + steps;
-  if (next < parts_.total_steps && !LastOfEpoch(next - 1)) parts_.source->StartNext(next);
-  return absl::OkStatus();
-}
-
 absl::StatusOr<StepResult> StepLoop::Step(uint64_t step) {
   BatchSource& source = *parts_.source;
   Network& network = *parts_.network;
@@ -84,22 +75,22 @@ absl::StatusOr<StepResult> StepLoop::Step(uint64_t step) {
 
   phases.Enter(Phase::kData);
   metrics.Set(GaugeId::kDataQueueDepth, source.QueueDepth());
-  GG_ASSIGN_OR_RETURN(const Batch batch, source.Next(step, parts_.batch_deadline));
+  const uint64_t number = batch_++;
+  GG_ASSIGN_OR_RETURN(const Batch batch, source.Next(number, parts_.batch_deadline));
   metrics.Add(CounterId::kDataStallSeconds, absl::ToDoubleSeconds(parts_.clock->Now() - begin));
   const auto commit = [&] {  // nobody reads the store now; what it takes is waiting for a neighbour
     const auto scope = PhaseTimer::Scope::Ring(phases);
     return parts_.ring->Commit();
   };
   GG_RETURN_IF_ERROR(Tolerate(commit(), step));
-  if (step + 1 < parts_.total_steps && !LastOfEpoch(step)) {
-    source.StartNext(step + 1);  // while the network computes
-  }
+  if (batch_ < end_batch_) source.StartNext(batch_);    // while the network computes
   GG_RETURN_IF_ERROR(parts_.ring->Begin(batch.slots));  // copied into the batch: free to travel
   GG_RETURN_IF_ERROR(exchanging([&] { return exchange.BeginStep(steps_); }));
   phases.Enter(Phase::kForward);
   GG_RETURN_IF_ERROR(FailAt(FailPoint::kStep));
-  GG_ASSIGN_OR_RETURN(const LossResult sum,
-                      network.Forward(step, batch.x, Targets(batch.labels, batch.targets), needed));
+  GG_ASSIGN_OR_RETURN(
+      const LossResult sum,
+      network.Forward(number, batch.x, Targets(batch.labels, batch.targets), needed));
   const double loss = sum.loss_sum / static_cast<double>(batch.labels.size());
   GG_RETURN_IF_ERROR(CheckFinite(loss, metrics));
   GG_RETURN_IF_ERROR(LookAtScale());

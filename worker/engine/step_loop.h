@@ -6,6 +6,7 @@
 #ifndef GOSSIPGRAD_WORKER_ENGINE_STEP_LOOP_H_
 #define GOSSIPGRAD_WORKER_ENGINE_STEP_LOOP_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -63,11 +64,18 @@ class StepLoop {
 
   // Between two epochs: what the next steps work with.
   void Use(BatchSource& source, SampleRing& ring, ExchangeStrategy& exchange);
-  // Before the first Step of an epoch: begins to assemble the batch of `step`.
-  void BeginEpoch(uint64_t step) { parts_.source->StartNext(step); }
-
-  // Between two steps of an epoch, of which `step` is the next: leaves so many out. A whole epoch may end with that.
-  absl::Status LeaveOut(uint64_t step, uint64_t steps);
+  // Before the first Step of an epoch: begins to assemble the batch of `step`. The batches up to the
+  // epoch's end follow.
+  void BeginEpoch(uint64_t step) {
+    const uint64_t end = (step / parts_.steps_per_epoch + 1) * parts_.steps_per_epoch;
+    BeginBatches(step, std::min(end, parts_.total_steps) - step);
+  }
+  // The same where the source counts its batches otherwise than the run its steps.
+  void BeginBatches(uint64_t first, uint64_t count) {
+    batch_ = first;
+    end_batch_ = first + count;
+    parts_.source->StartNext(first);
+  }
 
   // After the last step of an epoch, where `step` follows: completes its trades, so that the next epoch
   // reads every sample of the job once. Workers that are behind make their steps good meanwhile, so
@@ -81,13 +89,12 @@ class StepLoop {
   // Whether it has not come round in time, at the last end of an epoch that waited for it.
   bool ring_late() const { return ring_late_; }
 
-  // One step; within an epoch steps follow each other without a gap, and the exchange is told how many there have been in this loop,
+  // One step; `step` is its position, and the exchange is told how many there have been in this loop,
   // which is another number where a view begins in the middle of a run. After an error the loop is over.
   // kInternal: the loss is not finite, or gradients in fp16 are not at any scale; nothing of that step has reached the exchange.
   absl::StatusOr<StepResult> Step(uint64_t step);
 
  private:
-  bool LastOfEpoch(uint64_t step) const { return (step + 1) % parts_.steps_per_epoch == 0; }
   absl::Status Tolerate(const absl::Status& ring, uint64_t step);
 
   StepLoopParts parts_;
@@ -96,7 +103,8 @@ class StepLoop {
   // The stream has just been waited for: what the device did with the scale of the loss.
   absl::Status LookAtScale();
 
-  uint64_t steps_ = 0;  // done
+  uint64_t steps_ = 0;                  // done
+  uint64_t batch_ = 0, end_batch_ = 0;  // the next, and the first of no use in this epoch
   bool ring_over_ = false;
   bool ring_late_ = false;
   std::vector<BlockIndex> held_;  // blocks that wait for the whole gradient

@@ -4,10 +4,10 @@ gg_library(worker/exchange
   SRCS rule.cc schedule_of.cc stats.cc
        algorithms/ad_psgd.cc algorithms/allreduce.cc algorithms/cocod.cc algorithms/d_psgd.cc algorithms/easgd.cc
        algorithms/elastic_model.cc algorithms/gosgd.cc algorithms/gossip_grad.cc algorithms/grouped.cc
-       algorithms/local_sgd.cc algorithms/local_steps.cc algorithms/none.cc algorithms/partner_exchange.cc
+       algorithms/local_sgd.cc algorithms/local_steps.cc algorithms/no_wait_gossip.cc algorithms/none.cc algorithms/partner_exchange.cc
        algorithms/periodic_average.cc algorithms/pull_method.cc algorithms/push_method.cc
        algorithms/reduce_scatter.cc algorithms/registry.cc algorithms/sgp.cc
-       average/averager.cc average/mean_check.cc average/replica_average.cc
+       average/averager.cc average/mean_check.cc average/outer_optimizer.cc average/replica_average.cc
        health/arrivals.cc health/partner_watch.cc health/partners_ahead.cc health/peer_health.cc
        health/receipt_guard.cc health/rounds.cc
        messaging/inbox.cc messaging/inflight.cc messaging/outbox.cc messaging/round_notes.cc

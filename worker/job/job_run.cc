@@ -34,6 +34,17 @@ uint64_t FingerprintOfSchedule(const JobSpec& spec, const View& view) {
   return schedule.ok() ? ScheduleFingerprint(**schedule) : 0;
 }
 
+std::string TuningText(const ExchangeTuning& tuning) {
+  std::vector<std::string> words;
+  if (tuning.no_wait()) words.push_back("shares=" + absl::StrJoin(tuning.shares, ","));
+  if (!tuning.overlap.empty()) words.push_back("overlap=" + tuning.overlap);
+  if (!tuning.encoding.empty()) words.push_back("encoding=" + tuning.encoding);
+  if (tuning.fragments > 0) words.push_back(absl::StrCat("fragments=", tuning.fragments));
+  if (tuning.period > 0) words.push_back(absl::StrCat("period=", tuning.period));
+  if (tuning.ring_paused || tuning.no_wait()) words.emplace_back("ring=paused");
+  return absl::StrJoin(words, " ");
+}
+
 }  // namespace
 
 JobRun::JobRun(const JobParts& parts, const gossipgrad::v1::Assign& assign, JobOrders& orders,
@@ -51,6 +62,7 @@ absl::StatusOr<JobState> JobRun::Run() {
     if (parts_.gpu != nullptr) parts_.gpu->End();
     parts_.metrics->EndJob();
   });
+  if (parts_.clock == &RealClock()) pauses_.emplace();  // simulated time has none
   Next state = JobState::kPreparing;
   while (state.ok() && *state != JobState::kFinished && *state != JobState::kStopped) {
     state = Advance(*state);
@@ -192,12 +204,14 @@ JobRun::Next JobRun::AwaitView() {
   if (order->renew_model()) carried_->standing.has_model = {false};
   GG_ASSIGN_OR_RETURN(View view, FromProto(order->view()));
   GG_RETURN_IF_ERROR(Enter(std::move(view), order->rank()));
+  tuning_ = FromProto(order->tuning());
   parts_.log->Info(
       "job continues with other members",
       {{"job", job_id_},
        {"view", absl::StrCat(here().view.number)},
        {"rank", absl::StrCat(here().rank)},
        {"workers", absl::StrCat(here().view.size())},
+       {"tuning", TuningText(tuning_)},
        {"reason", cause_.ok() ? "not a member of the job yet" : std::string(cause_.message())}});
   occasion_ = Occasion::kNewView;
   return JobState::kRendezvous;
@@ -352,11 +366,14 @@ absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Sta
                .witness = here().samples.get(),
                .contiguous_shards = orders_.contiguous_shards(),
                .standing = std::move(standing),
-               .number = here().view.number},
+               .number = here().view.number,
+               .tuning = tuning_},
       .workload = workload_.get(),
       .carried = std::exchange(carried_, std::nullopt).value_or(TrainingState()),
       .save = [this](const TrainingState& state) { recovery_->SaveInPassing(state); },
-      .barrier = [this] { return barrier_->AllHaveCome(); }};
+      .barrier = [this] { return barrier_->AllHaveCome(); },
+      .probes_link = true};
+  if (pauses_.has_value()) context.paused = [this] { return pauses_->Total(); };
   if (spec_.workers.partition == "pause-minority")
     context.cut_off = [this] { return membership_.CutOff(); };
   GG_ASSIGN_OR_RETURN(trainer_, Trainer::Make(std::move(context)));

@@ -14,6 +14,7 @@
 
 #include "absl/status/statusor.h"
 #include "gossipgrad/v1/worker_control.pb.h"
+#include "platform/pause_meter.h"
 #include "platform/placed_thread.h"
 #include "worker/job/job_membership.h"
 #include "worker/job/job_recovery.h"
@@ -90,6 +91,7 @@ class JobRun {
   std::unique_ptr<Device> own_device_;
   Device* device_ = nullptr;
   JobMembership membership_;
+  std::optional<PauseMeter> pauses_;
   std::optional<PlacedThread> placed_;
   std::unique_ptr<Workload> workload_;
   std::optional<JobRecovery> recovery_;
@@ -99,6 +101,7 @@ class JobRun {
   // What one state leaves for the next.
   TrainingPlan plan_;                     // of the last trainer
   std::string transport_;                 // of the present view, in words
+  ExchangeTuning tuning_;                 // of the present view
   std::optional<TrainingState> carried_;  // between two trainers
   absl::Status cause_;                    // of the end of the last view
   Occasion occasion_ = Occasion::kNewView;

@@ -5,7 +5,6 @@
 #ifndef GOSSIPGRAD_WORKER_TRAIN_CHECKPOINT_DUE_H_
 #define GOSSIPGRAD_WORKER_TRAIN_CHECKPOINT_DUE_H_
 
-#include <algorithm>
 #include <cstdint>
 
 #include "core/spec/job_spec.h"
@@ -23,14 +22,12 @@ inline bool CheckpointDue(const CheckpointSpec& spec, const TrainingPlan& plan, 
          (every_epochs > 0 && finished % every_epochs == 0);
 }
 
-// How many steps a worker may leave out after `finished` ones, `end` at most being the last of them, without passing over a checkpoint that
-// the others are waiting for.
-inline uint64_t StepsToMeeting(const CheckpointSpec& spec, const TrainingPlan& plan,
-                               uint64_t finished, uint64_t end) {
-  if (CheckpointDue(spec, plan, finished)) return 0;
-  const auto every_steps = static_cast<uint64_t>(spec.every_steps);
-  if (spec.folder.empty() || every_steps == 0) return end - finished;
-  return std::min(end - finished, every_steps - finished % every_steps);
+// How many are due after a step that leads from position `from` to `to`.
+inline uint64_t CheckpointsDue(const CheckpointSpec& spec, const TrainingPlan& plan, uint64_t from,
+                               uint64_t to) {
+  uint64_t due = 0;
+  while (from < to) due += CheckpointDue(spec, plan, ++from) ? 1 : 0;
+  return due;
 }
 
 }  // namespace gg

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/train/progress_meter.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace gg {
@@ -11,14 +12,11 @@ constexpr double kSmoothing = 0.3;  // weight of the newest rate
 
 }  // namespace
 
-void ProgressMeter::GoOnFrom(uint64_t step, const PhaseTimer& phases) {
-  reported_step_ = step;
-  reported_wall_ = phases.wall();
-  if (any_ || steps_ > 0) return;
-  // What an earlier view has spent.
+void ProgressMeter::Begin(const PhaseTimer& phases) {
   measured_wall_ = phases.wall();
   measured_wait_ = phases.total(Phase::kCommWait);
   measured_data_ = phases.total(Phase::kData);
+  if (paused_) measured_pause_ = paused_();
 }
 
 void ProgressMeter::MeasureSteps(const PhaseTimer& phases) {
@@ -28,14 +26,22 @@ void ProgressMeter::MeasureSteps(const PhaseTimer& phases) {
   const double wall = since(measured_wall_, phases.wall()) / steps_;
   progress_.step_wait_seconds = since(measured_wait_, phases.total(Phase::kCommWait)) / steps_;
   progress_.step_data_seconds = since(measured_data_, phases.total(Phase::kData)) / steps_;
+  // A process that is stopped while it waits is slow itself.
+  const double paused = paused_ ? since(measured_pause_, paused_()) / steps_ : 0;
+  progress_.step_wait_seconds = std::clamp(wall - paused, 0.0, progress_.step_wait_seconds);
   progress_.step_seconds = wall - progress_.step_wait_seconds;
+  progress_.measured_steps = any_ ? steps_ : 0;
   steps_ = 0;
+  if (wall <= 0) return;
+  const double newest = static_cast<double>(batch_size_) / wall;
+  double& smooth = progress_.samples_per_second;
+  smooth = any_ ? smooth + kSmoothing * (newest - smooth) : newest;
 }
 
 void ProgressMeter::NoteMeeting(uint64_t step, const Meeting& met) {
   progress_.partners = met.partners;
   std::optional<Pairing>& pairing = progress_.pairing;
-  // Rounds that were passed over, and steps that were left out, begin another row.
+  // Rounds that were passed over begin another row.
   if (pairing.has_value() && met.round - pairing->round == step - pairing->first_step) return;
   pairing = Pairing{.seed = seed_, .first_step = step, .round = met.round};
 }
@@ -56,13 +62,6 @@ void ProgressMeter::AfterStep(uint64_t finished, double epoch, double loss, doub
   const absl::Time now = clock_.Now();
   if (any_ && now - reported_at_ < kInterval && finished != last_step_) return;
   const absl::Duration wall = phases.wall();
-  const double seconds = absl::ToDoubleSeconds(wall - reported_wall_);
-  if (seconds > 0) {
-    const double newest =
-        static_cast<double>(finished - reported_step_) * static_cast<double>(batch_size_) / seconds;
-    double& smooth = progress_.samples_per_second;
-    smooth = any_ ? smooth + kSmoothing * (newest - smooth) : newest;
-  }
   if (wall > absl::ZeroDuration()) {
     progress_.comm_wait_ratio = absl::FDivDuration(phases.total(Phase::kCommWait), wall);
     progress_.ring_wait_ratio = absl::FDivDuration(phases.ring_wait(), wall);
@@ -70,8 +69,6 @@ void ProgressMeter::AfterStep(uint64_t finished, double epoch, double loss, doub
   MeasureSteps(phases);
   any_ = true;
   reported_at_ = now;
-  reported_step_ = finished;
-  reported_wall_ = wall;
   if (logged_ != nullptr) progress_.logged = *logged_;
   reporter_.OnProgress(progress_);
 }

@@ -6,6 +6,8 @@
 #define GOSSIPGRAD_WORKER_TRAIN_PROGRESS_METER_H_
 
 #include <cstdint>
+#include <functional>
+#include <utility>
 
 #include "absl/time/time.h"
 #include "core/clock.h"
@@ -18,19 +20,28 @@ namespace gg {
 class ProgressMeter {
  public:
   // Clock and reporter must outlive the meter. `last_step` is reported whatever the throttle says. `seed`: of the exchange.
+  // `paused`: as in TrainerContext.
   ProgressMeter(Clock& clock, Reporter& reporter, uint64_t last_step, int64_t batch_size,
-                uint64_t seed)
+                uint64_t seed, std::function<absl::Duration()> paused = nullptr)
       : clock_(clock),
         reporter_(reporter),
         last_step_(last_step),
         batch_size_(batch_size),
-        seed_(seed) {}
+        seed_(seed),
+        paused_(std::move(paused)) {}
 
   // Reports carry what `logged` holds at their time. It may be null, and must outlive the reports.
   void Show(const NamedNumbers* logged) { logged_ = logged; }
 
-  // The step `step` comes next, where it does not follow the last one: what lies between was done in no time.
-  void GoOnFrom(uint64_t step, const PhaseTimer& phases);
+  // Before the first step: what `phases` holds was spent in earlier views.
+  void Begin(const PhaseTimer& phases);
+
+  // For the next reports.
+  void SetLink(const LinkEstimate& link, double ring_bytes_per_step) {
+    progress_.link = link;
+    progress_.ring_bytes_per_step = ring_bytes_per_step;
+  }
+  const TrainProgress& last() const { return progress_; }
 
   // `totals` are those of the run so far.
   void AfterStep(uint64_t finished, double epoch, double loss, double rate,
@@ -50,14 +61,14 @@ class ProgressMeter {
   const uint64_t last_step_;
   const int64_t batch_size_;
   const uint64_t seed_;
+  const std::function<absl::Duration()> paused_;
   TrainProgress progress_;
   const NamedNumbers* logged_ = nullptr;
   bool any_ = false;  // something was reported
   absl::Time reported_at_;
-  uint64_t reported_step_ = 0;
-  absl::Duration reported_wall_;  // of the loop, so that evaluation does not count as slowness
-  int steps_ = 0;                 // done since MeasureSteps, and what the timer had counted then
-  absl::Duration measured_wall_, measured_wait_, measured_data_;
+  // Done since MeasureSteps, and what had been counted then. The loop's time leaves evaluation out.
+  uint32_t steps_ = 0;
+  absl::Duration measured_wall_, measured_wait_, measured_data_, measured_pause_;
 };
 
 }  // namespace gg

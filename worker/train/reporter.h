@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "core/schedule/schedule.h"
 #include "worker/exchange/exchange.h"
+#include "worker/exchange/health/link_probe.h"
 
 namespace gg {
 
@@ -44,6 +45,9 @@ struct TrainProgress {
   double step_seconds = 0;
   double step_data_seconds = 0;
   double step_wait_seconds = 0;
+  uint32_t measured_steps = 0;  // of those means; 0 for a view's first step, which sets things up
+  LinkEstimate link = {};
+  double ring_bytes_per_step = 0;
   std::optional<Pairing> pairing = std::nullopt;  // none: the method has no schedule of partners
   Partners partners = {};                         // in the last step, where it has one
   NamedNumbers logged = {};                       // the newest

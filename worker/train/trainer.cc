@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
+#include "core/spec/exchange_rules.h"
 #include "core/status.h"
 #include "worker/exchange/schedule_of.h"
 #include "worker/train/checkpoint_due.h"
@@ -18,6 +19,25 @@ namespace {
 
 // The curve of a resumed run has only the newest epochs where there are more.
 constexpr size_t kMaxEpochsKept = 1000;
+
+// From this share of a step spent waiting, the link may be the reason.
+constexpr double kProbeWaitShare = 0.1;
+// A job that may be tuned probes during its first steps, so that a slow link costs few of them.
+constexpr uint64_t kProbeSteps = 8;
+
+absl::Status CheckShares(const ViewContext& view) {
+  const std::vector<int64_t>& shares = view.tuning.shares;
+  const auto valid = [](int64_t share) {
+    return share >= 1 && share <= ExchangeTuning::kFullShare;
+  };
+  if (shares.empty() || (std::ssize(shares) == view.size && std::ranges::all_of(shares, valid) &&
+                         MayStopWaiting(view.spec))) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(
+      absl::StrCat("the coordinator's shares of the samples do not fit this job and its ",
+                   view.size, " workers: run the same release on the coordinator and the workers"));
+}
 
 absl::Status ViewChanged() {
   return absl::AbortedError("the job continues in a new view with different members");
@@ -34,6 +54,8 @@ bool IsMembershipChange(const absl::Status& status) {
 
 absl::StatusOr<std::unique_ptr<Trainer>> Trainer::Make(TrainerContext context) {
   ViewContext& view = context.view;
+  GG_RETURN_IF_ERROR(CheckShares(view));
+  view.spec = Tuned(std::move(view.spec), view.tuning);
   std::string note;
   if (view.standing.has_value()) {
     GG_RETURN_IF_ERROR(view.standing->CheckFor(view.size));
@@ -59,13 +81,14 @@ absl::StatusOr<std::unique_ptr<Trainer>> Trainer::Make(TrainerContext context) {
 Trainer::Trainer(TrainerContext context, TrainingPlan plan)
     : c_(std::move(context)),
       plan_(std::move(plan)),
-      needs_(ViewNeedsOf(view_.spec.exchange)),
+      needs_(view_.tuning.no_wait() ? ViewNeeds{.asynchronous = true}
+                                    : ViewNeedsOf(view_.spec.exchange)),
       batch_(view_.batches[static_cast<size_t>(view_.rank)]),
       turn_(resumed() ? 1 + view_.standing->SamplesRead(c_.workload->samples()) : 0),
       exchange_seed_(resumed() ? Rng(view_.spec.train.seed, "view", turn_).NextU64()
                                : view_.spec.train.seed),
       phases_(*view_.clock, c_.carried.phases),
-      meter_(*view_.clock, *view_.reporter, plan_.total_steps, batch_, exchange_seed_),
+      meter_(*view_.clock, *view_.reporter, plan_.total_steps, batch_, exchange_seed_, c_.paused),
       state_(c_.carried) {
   state_.standing.batches = {batch_};
   if (!resumed()) state_.standing.has_model = {true};
@@ -96,6 +119,7 @@ absl::Status Trainer::Build() {
   }
   ExchangeContext exchange = AmongAll();
   exchange.network_stream = &workload.stream();
+  exchange.no_wait = view_.tuning.no_wait();
   exchange.steps_per_epoch = plan_.steps_per_epoch;
   const int64_t all = std::accumulate(view_.batches.begin(), view_.batches.end(), int64_t{0});
   exchange.weight = static_cast<double>(batch_ * view_.size) / static_cast<double>(all);
@@ -107,7 +131,6 @@ absl::Status Trainer::Build() {
   };
   stepper_->Serve(exchange);
   GG_ASSIGN_OR_RETURN(exchange_, MakeExchange(std::move(exchange)));
-  if (state_.late_by_habit) exchange_->stragglers().BeginAsStraggler();
   return absl::OkStatus();
 }
 
@@ -187,6 +210,10 @@ Trainer::Exit Trainer::Train() {
   phases_.Start();
   GG_RETURN_IF_EXIT(Requested());
   GG_RETURN_IF_ERROR(Enter());
+  meter_.Begin(phases_);
+  if (c_.probes_link && view_.size > 1) {
+    probe_.emplace(*view_.group, *view_.clock, c_.workload->arena().size() * sizeof(float));
+  }
   for (uint64_t epoch = state_.standing.epoch; epoch * plan_.steps_per_epoch < plan_.total_steps;
        ++epoch) {
     GG_RETURN_IF_EXIT(Requested());
@@ -196,7 +223,7 @@ Trainer::Exit Trainer::Train() {
     Exit trained = std::nullopt;
     if (begin < end && !stepper_->EndsEarly()) {
       if (std::exchange(state_.epoch, epoch) != epoch) state_.epoch_loss = state_.epoch_steps = 0;
-      trained = TrainEpoch(begin, end, share.ends_with_barrier);
+      trained = TrainEpoch(begin, end, share);
     }
     if (view_.witness != nullptr) view_.witness->OnEnded();
     GG_RETURN_IF_EXIT(trained);
@@ -243,10 +270,10 @@ absl::Status Trainer::Enter() {
   return absl::OkStatus();
 }
 
-Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, bool ends_with_barrier) {
-  const CheckpointSpec& checkpoints = view_.spec.checkpoint;
-  if (numbers_.GoOnAt(begin) || resumed()) meter_.GoOnFrom(begin, phases_);
-  for (uint64_t step = begin; step < end; ++step) {
+Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, const EpochShare& share) {
+  numbers_.GoOnAt(begin);
+  for (uint64_t taken = 0, step = begin; step < end;) {
+    const uint64_t next = std::min(end, begin + ++taken * share.steps / share.own_steps);
     GG_RETURN_IF_EXIT(Requested());
     GG_RETURN_IF_EXIT(WaitWhileCutOff());
     state_.standing.broken_off = needs_.everybody;  // until it is done
@@ -254,32 +281,36 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, bool ends_with_b
     if (!done.ok()) return Annotate(NoteDivergence(done.status()), absl::StrCat("step ", step));
     state_.standing.broken_off = false;
     numbers_.Done();
+    numbers_.GoOnAt(next);
+    last_position_ = std::exchange(step, next);
     state_.samples += done->samples.value_or(static_cast<uint64_t>(batch_));
     state_.exchange += done->exchange;
     state_.epoch_loss += done->loss;
     ++state_.epoch_steps;
     view_.metrics->Set(GaugeId::kLearningRate, done->learning_rate);
-    view_.metrics->Set(GaugeId::kEpoch, EpochsAt(step + 1));
-    meter_.AfterStep(step + 1, EpochsAt(step + 1), done->loss, done->learning_rate, state_.exchange,
+    view_.metrics->Set(GaugeId::kEpoch, EpochsAt(step));
+    ProbeLink(done->ring_bytes);
+    meter_.AfterStep(step, EpochsAt(step), done->loss, done->learning_rate, state_.exchange,
                      done->exchange.partner_distance, phases_);
     if (stepper_->EndsEarly()) return Requested();
-    const uint64_t left = StepsToMeeting(checkpoints, plan_, step + 1, end);
-    const bool awaited = ends_with_barrier || end == plan_.total_steps ||
-                         CheckpointDue(checkpoints, plan_, step + 1 + left);
-    if (const uint64_t skipped = exchange_->stragglers().SkipSteps(left, awaited); skipped > 0) {
-      GG_RETURN_IF_ERROR(stepper_->Skip(step + 1, skipped));
-      step += skipped;
-      numbers_.GoOnAt(step + 1);
-      meter_.GoOnFrom(step + 1, phases_);
-    }
-    if (step + 1 < end) {
-      GG_RETURN_IF_EXIT(Checkpoint(step + 1));
+    if (step < end) {
+      GG_RETURN_IF_EXIT(Checkpoint(step));
     }
   }
   // Before the evaluation, which all should begin at the same time.
   GG_RETURN_IF_ERROR(stepper_->EndEpoch(end));
   // The epoch is not over if some of it belonged to a worker that is gone.
   return Requested();
+}
+
+void Trainer::ProbeLink(double ring_bytes) {
+  if (!probe_.has_value()) return;
+  const TrainProgress& last = meter_.last();
+  const bool waits = last.step_wait_seconds > kProbeWaitShare * last.step_seconds;
+  // A tuned job hardly waits, and must still notice a link that changes.
+  const bool follows = numbers_.done() <= kProbeSteps || view_.tuning != ExchangeTuning();
+  probe_->Poll(waits || (follows && IsTunable(view_.spec)));
+  meter_.SetLink(probe_->estimate(), ring_bytes);
 }
 
 Trainer::Exit Trainer::WaitWhileCutOff() {
@@ -323,7 +354,8 @@ absl::Status Trainer::ReportEpoch(uint64_t step) {
 }
 
 Trainer::Exit Trainer::Checkpoint(uint64_t step) {
-  if (!CheckpointDue(view_.spec.checkpoint, plan_, step)) return std::nullopt;
+  const uint64_t due = CheckpointsDue(view_.spec.checkpoint, plan_, last_position_, step);
+  if (due == 0) return std::nullopt;
   if (step < plan_.total_steps && !needs_.asynchronous) {
     if (!c_.barrier || view_.size == 1 || needs_.everybody) return Kind::kCheckpointDue;
     exchange_->stragglers().MarkIdle();
@@ -337,7 +369,7 @@ Trainer::Exit Trainer::Checkpoint(uint64_t step) {
   if (!c_.save) return std::nullopt;
   GG_RETURN_IF_ERROR(Consolidate());
   GG_RETURN_IF_ERROR(UpdateState(/*whole=*/true));
-  ++state_.standing.checkpoints;
+  state_.standing.checkpoints += due;  // the same number as on workers that skip no position
   c_.save(state_);
   phases_.Start();
   return std::nullopt;
@@ -428,7 +460,6 @@ absl::Status Trainer::UpdateState(bool whole) {
   }
   state_.step = Reached();
   state_.phases = phases_.totals();
-  state_.late_by_habit = exchange_->stragglers().persistent_straggler();
   stepper_->UpdateState();
   return absl::OkStatus();
 }

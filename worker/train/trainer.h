@@ -52,6 +52,9 @@ struct TrainerContext {
   // Whether all members have reached a checkpoint, where the algorithm can do without some. If
   // not, training continues without it. May block.
   std::function<absl::StatusOr<bool>()> barrier = nullptr;
+  // How long this process has not run at all so far (platform/pause_meter.h).
+  std::function<absl::Duration()> paused = nullptr;
+  bool probes_link = false;  // for the reports; equal on all members
 };
 
 class Trainer {
@@ -95,9 +98,11 @@ class Trainer {
 
   Exit Train();
   absl::Status Enter();
-  Exit TrainEpoch(uint64_t begin, uint64_t end, bool ends_with_barrier);
+  Exit TrainEpoch(uint64_t begin, uint64_t end, const EpochShare& share);
+  void ProbeLink(double ring_bytes);
   Exit WaitWhileCutOff();
   absl::Status ReportEpoch(uint64_t step);
+  // Of those that are due after the last step, which led to position `step`.
   Exit Checkpoint(uint64_t step);
   Exit Complete();
   // Leaves the replica as the next view can take it.
@@ -126,6 +131,8 @@ class Trainer {
   TrainingState state_;
   TrainingResult result_;
   bool diverged_ = false;
+  uint64_t last_position_ = 0;  // of the last step
+  std::optional<LinkProbe> probe_;
   // In order of construction: the exchange ends before what it borrows.
   std::unique_ptr<Stream> own_stream_;  // on a GPU, so that computing need not wait for updates
   Stream* update_stream_ = nullptr;     // that one or the workload's

@@ -28,7 +28,6 @@ struct TrainingState {
   PhaseTotals phases = {};
   absl::Duration evaluation = {};  // the longest of this replica on its slice
   float loss_scale = 0;            // of precision fp16; 0: the first one
-  bool late_by_habit = false;      // as the exchange says; of this machine, so in no checkpoint
   // The epoch at hand, and of it the sum over its steps so far, and how many.
   uint64_t epoch = 0;
   double epoch_loss = 0;

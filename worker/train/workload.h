@@ -92,6 +92,7 @@ struct StepOutcome {
   double learning_rate = 0;
   ExchangeStats exchange = {};
   std::optional<uint64_t> samples = std::nullopt;  // none: a whole batch
+  double ring_bytes = 0;  // that the sample ring has sent per step, while it ran
 };
 
 class Stepper {

@@ -127,9 +127,8 @@ absl::StatusOr<bool> PushMethod::Acceptable(const Inbox::Arrival& arrival, Const
   return false;
 }
 
-void PushMethod::ReportMixed(const Inbox::Arrival& arrival, absl::Time begun) {
-  watch_.Done(arrival.from, begun, stats_);
-  const double age = static_cast<double>(Age(arrival.note.step));
+void PushMethod::ReportMixed(Rank from, absl::Time begun, double age) {
+  watch_.Done(from, begun, stats_);
   stats_.staleness_steps = age;
   context_.metrics->Set(GaugeId::kGossipStaleness, age);
   context_.metrics->Observe(HistogramId::kMessageAge, age);

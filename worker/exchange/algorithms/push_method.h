@@ -97,7 +97,10 @@ class PushMethod : public ExchangeStrategy {
   // `age` steps old; counts why not. A body that is right is about `scale` times as long as `own`.
   absl::StatusOr<bool> Acceptable(const Inbox::Arrival& arrival, ConstFlat own, uint64_t age,
                                   double scale = 1);
-  void ReportMixed(const Inbox::Arrival& arrival, absl::Time begun);
+  void ReportMixed(Rank from, absl::Time begun, double age);
+  void ReportMixed(const Inbox::Arrival& arrival, absl::Time begun) {
+    ReportMixed(arrival.from, begun, static_cast<double>(Age(arrival.note.step)));
+  }
   // Hears what has come: OnArrival, OnFailure.
   absl::Status Attend();
   bool aborted() { return !mailbox_->aborted().ok(); }

@@ -23,6 +23,7 @@
 #include "worker/exchange/algorithms/gossip_grad.h"
 #include "worker/exchange/algorithms/grouped.h"
 #include "worker/exchange/algorithms/local_sgd.h"
+#include "worker/exchange/algorithms/no_wait_gossip.h"
 #include "worker/exchange/algorithms/none.h"
 #include "worker/exchange/algorithms/periodic_average.h"
 #include "worker/exchange/algorithms/reduce_scatter.h"
@@ -47,6 +48,7 @@ using Factory = absl::StatusOr<std::unique_ptr<ExchangeStrategy>> (*)(ExchangeCo
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeGossipGrad(ExchangeContext context,
                                                                  Choice choice) {
   if (context.size == 1) return MakeNoExchange(std::move(context), "gossip-grad");
+  if (context.no_wait) return MakeNoWaitGossip(std::move(context), std::move(choice.schedule));
   return GossipGrad::Create(std::move(context), choice.rule, std::move(choice.schedule));
 }
 

@@ -33,12 +33,13 @@ class OpenRequests {
     requests_[next_] = {to, step, now, false};
     return next_++;
   }
-  bool open(Rank to) const {
+  std::optional<uint64_t> OpenNumber(Rank to) const {
     for (const auto& [number, request] : requests_) {
-      if (request.to == to && !request.given_up) return true;
+      if (request.to == to && !request.given_up) return number;
     }
-    return false;
+    return std::nullopt;
   }
+  bool open(Rank to) const { return OpenNumber(to).has_value(); }
   bool any() const {
     for (const auto& [number, request] : requests_) {
       if (!request.given_up) return true;

@@ -222,27 +222,5 @@ TEST(EpochStaysOpen, UntilALossCanBeKnownHoweverShortEpochsAre) {
   EXPECT_EQ(open.Ended(/*known_whole=*/true, now), 0u);
 }
 
-TEST(ASlowWorker, IsStillKnownAsOneAfterTheMembersHaveMet) {
-  for (const bool adaptive : {false, true}) {
-    JobSpec spec;
-    spec.train.batch_size = 4;
-    spec.exchange.adaptive_deadline = adaptive;
-    const auto device = MakeReferenceDevice();
-    ReadingNetwork network(*device, spec.train.batch_size);
-    InprocPeers peers(2);
-    SilentReporter reporter;
-    BorrowedEngine engine = ReadingEngine(spec, kSamplesOfTwo, *device, network);
-    TrainerContext context = ReadingContext(spec, engine, peers.group(0), reporter);
-    context.carried.late_by_habit = true;
-    const auto trainer = Trainer::Make(context);
-    ASSERT_TRUE(trainer.ok()) << trainer.status();
-    (*trainer)->LeaveView();
-    const TrainingOutcome left = (*trainer)->Run().value();
-    ASSERT_EQ(left.kind, TrainingOutcome::Kind::kViewChanged);
-    // The exchange is asked: one that waits for everybody knows of no such habit.
-    EXPECT_EQ(left.state.late_by_habit, adaptive);
-  }
-}
-
 }  // namespace
 }  // namespace gg

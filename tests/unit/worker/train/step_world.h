@@ -71,7 +71,6 @@ class FakeWorld : public BatchSource,
     Called("Drain", Ms(6));
     return drain_status;
   }
-  void LeaveOut(uint64_t) override {}
   TradeStats stats() const override { return trade_stats; }
 
   // Network of two blocks

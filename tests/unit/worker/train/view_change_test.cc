@@ -134,6 +134,50 @@ TEST_P(ViewChange, ThoseWhoGoOnReadEverySampleOfEveryEpoch) {
   ExpectWholeEpochs(job, workers);
 }
 
+TEST(TunedViews, DivideTheSamplesByShareAndReadEachOncePerEpoch) {
+  ViewJob job = ReadingJob();
+  job.changes = {{.after_steps = 20, .tuning = {.shares = {64, 64, 16, 64}, .encoding = "int8"}}};
+  const auto workers = RunViews(job);
+  ASSERT_FALSE(HasFailure());
+  std::map<int32_t, int> times;
+  for (const auto& worker : workers) {
+    EXPECT_TRUE(worker->finished) << worker->status;
+    EXPECT_EQ(worker->result.steps, 5u * 15u);
+    EXPECT_EQ(worker->result.model_checksum, workers[0]->result.model_checksum);
+    for (const int32_t id : static_cast<ReadingNetwork&>(*worker->network).read) ++times[id];
+  }
+  ASSERT_EQ(times.size(), 240u);
+  int more = 0;
+  for (const auto& [id, count] : times) {
+    EXPECT_GE(count, 5) << "sample " << id;
+    more += count - 5;
+  }
+  EXPECT_LE(more, 5 * 4 * 3);  // last batches are filled up
+  // The last epoch: 74 and 18 samples, in whole batches.
+  const auto& fast = static_cast<ReadingNetwork&>(*workers[0]->network);
+  const auto& slow = static_cast<ReadingNetwork&>(*workers[2]->network);
+  EXPECT_EQ(fast.steps.back() + 1, 5u * 19u);
+  EXPECT_EQ(slow.steps.back() + 1, 5u * 5u);
+}
+
+TEST(TunedViews, LeaveNoSampleUnreadWhenSharesChangeAndLockStepReturns) {
+  ViewJob job = ReadingJob();
+  job.spec.train.epochs = 30;
+  job.changes = {{.after_steps = 7, .tuning = {.shares = {64, 1, 64, 30}}},
+                 {.after_steps = 40, .tuning = {.shares = {20, 64, 64, 64}, .fragments = 2}},
+                 {.after_steps = 10, .tuning = {.overlap = "step", .ring_paused = true}},
+                 {.after_steps = 3}};
+  const auto workers = RunViews(job);
+  ASSERT_FALSE(HasFailure());
+  std::map<int32_t, int> times;
+  for (const auto& worker : workers) {
+    EXPECT_TRUE(worker->finished) << worker->status;
+    for (const int32_t id : static_cast<ReadingNetwork&>(*worker->network).read) ++times[id];
+  }
+  ASSERT_EQ(times.size(), 240u);
+  for (const auto& [id, count] : times) EXPECT_GE(count, 30) << "sample " << id;
+}
+
 TEST_P(ViewChange, WhoIsPastTheLastStepOnlyCompletesAgain) {
   ViewJob job = ReadingJob();
   Adjust(job.spec);

@@ -84,6 +84,7 @@ void RunMember(ViewRun& run, Rank rank, ViewWorker& worker) {
   context.view.clock = &RealClock();
   context.view.reporter = &worker.recorder;
   if (run.view.number > 1) {
+    context.view.tuning = job.changes[run.view.number - 2].tuning;
     Muster muster(*worker.group, RealClock(), job.data.train->size());
     auto standing = muster.Run(worker.carried.standing, RealClock().Now() + kPatience);
     EXPECT_TRUE(standing.ok()) << standing.status();

@@ -26,7 +26,8 @@ struct MemberChange {
   int joins = 0;     // new workers, whose numbers follow those that there are
   int sickens = -1;  // number of one whose weights become NaN, and who stays
   int misses = -1;   // number of one that is not in the next view, but in the one after it again
-  uint64_t alone = 0;  // steps that it trains on for by itself
+  uint64_t alone = 0;          // steps that it trains on for by itself
+  ExchangeTuning tuning = {};  // of the next view
 };
 
 // Where a worker was in one view.

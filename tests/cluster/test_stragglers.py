@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A job with default settings and a worker that runs only part of the time. No test here asserts a speed."""
+import contextlib
+import json
+import signal
+import threading
+import unittest
+
+from gg_cluster import ClusterTest
+from gg_daemons import Daemons, Page, wait_for
+
+
+@contextlib.contextmanager
+def slowed(process, stopped=0.18, running=0.02):
+    over = threading.Event()
+
+    def stop_and_go():
+        while not over.is_set():
+            process.send_signal(signal.SIGSTOP)
+            over.wait(stopped)
+            process.send_signal(signal.SIGCONT)
+            over.wait(running)
+
+    thread = threading.Thread(target=stop_and_go)
+    thread.start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join()
+
+
+class Stragglers(ClusterTest):
+
+    def status(self, cluster):
+        return json.loads(cluster.ggctl("describe", "job", "small", "-o", "json").stdout)["status"]
+
+    def events(self, cluster, reason):
+        return [event["message"] for event in self.status(cluster)["events"] if event["reason"] == reason]
+
+    def submit(self, cluster, *settings):
+        settings = ("workers.min=3", "workers.max=3", *settings)
+        cluster.ggctl("submit", "-f", self.job(samples=24000, epochs=100000), *(word for s in settings for word in ("--set", s)))
+        cluster.ggctl("wait", "small", "--for", "step>50")
+
+    def shares(self, cluster):
+        return self.status(cluster).get("tuning", {}).get("shares", [])
+
+    def steps(self, cluster, worker):
+        return Page(cluster.workers[worker]).total("gossipgrad_steps_total")
+
+    def test_the_others_take_over_its_samples_and_give_them_back(self):
+        with Daemons(3, "--lease-seconds", "30") as cluster:
+            self.submit(cluster)
+            with slowed(cluster.process_of["w1"]):
+                shares = wait_for(lambda: self.shares(cluster), "unequal shares", every=0.2)
+                self.assertEqual(self.status(cluster)["tuning"]["mode"], "no-wait")
+                self.assertLess(min(shares), 32)
+                self.assertIn("w1", self.events(cluster, "Straggler")[0])
+            wait_for(lambda: min(self.shares(cluster), default=64) > 32, "a fair share for the recovered worker", every=0.2)
+
+    def test_the_others_train_through_epochs_and_checkpoints_while_it_is_frozen(self):
+        with Daemons(3, "--lease-seconds", "300") as cluster:
+            self.submit(cluster, f"checkpoint.folder={self.folder}", "exchange.deadline_seconds=300")
+            slow = cluster.process_of["w1"]
+            with slowed(slow):
+                wait_for(lambda: '"tuning":"shares=' in cluster.log_of("w1").read_text(), "a view without lock step")
+                before = self.steps(cluster, 0)
+                wait_for(lambda: self.steps(cluster, 0) > before + 100, "steps in that view", every=0.1)
+            slow.send_signal(signal.SIGSTOP)
+            before = self.steps(cluster, 0)
+            wait_for(lambda: self.steps(cluster, 0) > before + 3000, "several epochs without it", 30, every=0.1)
+            slow.send_signal(signal.SIGCONT)
+
+            # The checkpoints that each worker wrote by itself can be resumed.
+            cluster.ggctl("pause", "small", "--wait")
+            cluster.ggctl("resume", "small")
+            self.assertTrue(wait_for(lambda: self.events(cluster, "Resumed"), "the resumed job", every=0.2))
+
+    def test_it_is_named_but_waited_for_where_the_job_asks_for_lock_step(self):
+        for setting in ("exchange.adaptive_deadline=false", "train.deterministic=true"):
+            with self.subTest(setting), Daemons(3, "--lease-seconds", "30") as cluster:
+                self.submit(cluster, setting)
+                with slowed(cluster.process_of["w1"]):
+                    wait_for(lambda: self.events(cluster, "Straggler"), "the straggler's name", every=0.2)
+                    step = self.status(cluster)["progress"]["step"]
+                    cluster.ggctl("wait", "small", "--for", f"step>{step + 200}")
+                    self.assertNotIn("tuning", self.status(cluster))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/train/progress_meter.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/sim_clock.h"
+#include "worker/train/checkpoint_due.h"
+#include "worker/train/step_numbers.h"
+
+namespace gg {
+namespace {
+
+class NoReports final : public Reporter {
+ public:
+  void OnProgress(const TrainProgress&) override {}
+  void OnEpoch(const EpochSummary&) override {}
+  void OnIncident(const PartnerIncident&) override {}
+  void OnRingTrouble(uint64_t, const absl::Status&) override {}
+  void OnBadRecord(uint64_t, const std::string&) override {}
+};
+
+TEST(ProgressMeter, APauseDuringAWaitIsTheWorkersOwnTime) {
+  SimClock clock(absl::Hours(1));
+  NoReports reporter;
+  absl::Duration paused;
+  ProgressMeter meter(clock, reporter, 100, 10, 1, [&] { return paused; });
+  PhaseTimer phases(clock);
+  const auto step = [&](uint64_t position) {
+    phases.Enter(Phase::kForward);
+    clock.Compute(absl::Milliseconds(100));
+    phases.Enter(Phase::kCommWait);
+    clock.Compute(absl::Milliseconds(900));
+    phases.Enter(Phase::kOther);
+    meter.AfterStep(position, 0, 1, 1, {}, -1, phases);
+  };
+  const auto run = [&] {
+    phases.Start();
+    meter.Begin(phases);
+    step(1);
+    EXPECT_EQ(meter.last().measured_steps, 0u);
+    step(6);  // positions that are skipped are no samples
+    EXPECT_EQ(meter.last().measured_steps, 1u);
+    EXPECT_NEAR(meter.last().step_seconds, 0.1, 1e-9);
+    EXPECT_NEAR(meter.last().samples_per_second, 10, 1e-9);
+    paused += absl::Milliseconds(800);
+    step(7);
+    EXPECT_NEAR(meter.last().step_seconds, 0.8, 1e-9);
+    EXPECT_NEAR(meter.last().step_wait_seconds, 0.2, 1e-9);
+  };
+  ASSERT_TRUE(clock.Run({run}).ok());
+}
+
+TEST(CheckpointsDue, CountsThoseThatAStepSkipsAndNoneForARepeatedPosition) {
+  CheckpointSpec spec;
+  spec.folder = "f";
+  spec.every_steps = 4;
+  const TrainingPlan plan{.steps_per_epoch = 10, .total_steps = 30};
+  EXPECT_EQ(CheckpointsDue(spec, plan, 3, 4), 1u);
+  EXPECT_EQ(CheckpointsDue(spec, plan, 4, 4), 0u);
+  EXPECT_EQ(CheckpointsDue(spec, plan, 4, 7), 0u);
+  EXPECT_EQ(CheckpointsDue(spec, plan, 3, 10), 3u);
+}
+
+TEST(StepNumbers, KnowsTheLastStepsHoweverManyHaveSkipped) {
+  StepNumbers numbers;
+  for (uint64_t step = 1; step <= 1000; ++step) {
+    numbers.Done();
+    numbers.GoOnAt(5 * step);
+  }
+  EXPECT_EQ(numbers.PositionOf(999), 4995u);
+  EXPECT_LT(numbers.PositionOf(0), 4995u);
+}
+
+}  // namespace
+}  // namespace gg

@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/exchange/algorithms/no_wait_gossip.h"
+
+#include <algorithm>
+#include <cmath>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "core/status.h"
+#include "worker/exchange/algorithms/push_method.h"
+#include "worker/exchange/messaging/fragments.h"
+#include "worker/exchange/messaging/open_requests.h"
+#include "worker/exchange/rule.h"
+
+namespace gg {
+namespace {
+
+class NoWaitGossip final : public PushMethod {
+ public:
+  NoWaitGossip(ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule,
+               std::vector<Fragment> fragments, WireFormat format)
+      : PushMethod(std::move(context), "gossip-grad", fragments.front().count, kBuffers, format),
+        schedule_(std::move(schedule)),
+        fragments_(std::move(fragments)),
+        period_(static_cast<uint64_t>(std::max<int64_t>(1, context_.spec.period))),
+        bound_(context_.spec.staleness_bound > 0
+                   ? static_cast<double>(context_.spec.staleness_bound)
+                   : kDefaultBound * static_cast<double>(fragments_.size()) *
+                         static_cast<double>(period_)),
+        versions_(fragments_.size()),
+        due_(static_cast<uint64_t>(context_.rank % 2) * period_) {}
+
+  absl::StatusOr<double> AverageReplicas(absl::Time deadline) override {
+    step_ = kEndStep;
+    return PushMethod::AverageReplicas(deadline);
+  }
+
+ private:
+  // A note's weight is the version of the values, or in a kDifference the change of version.
+  enum Message : uint64_t { kValues = kFirstKind, kDifference, kNewerValues, kNoChange };
+  static constexpr int kBuffers = 8;            // fragments in each direction
+  static constexpr double kDefaultBound = 128;  // exchanges of one fragment
+  // Each open request pulls by half of the same distance, so a third would overshoot.
+  static constexpr size_t kOpenPerFragment = 2;
+  static constexpr int kPartnersTried = 8;
+  // The closing protocol wants one last step for all.
+  static constexpr uint64_t kEndStep = uint64_t{1} << 60;
+
+  // Requests are numbered from 0, and take the fragments in turn.
+  size_t IndexOf(uint64_t request) const {
+    return (request + context_.seed % 1024) % versions_.size();
+  }
+  Flat Live(uint64_t request) const {
+    return fragments_[IndexOf(request)].Of(context_.arena->weights());
+  }
+  double& Version(uint64_t request) { return versions_[IndexOf(request)]; }
+
+  absl::Status AfterStep() override {
+    for (double& version : versions_) ++version;
+    steps_ = step_ + 1;
+    AnythingOpen();
+    // A request that a later one has overtaken is with a slow partner, and holds up nothing.
+    if (step_ < due_ || asked_ - answered_ >= kOpenPerFragment * fragments_.size()) {
+      return absl::OkStatus();
+    }
+    for (int tried = 0; tried < kPartnersTried; ++tried) {
+      // One round more after each cycle, so that no fragment keeps meeting the same distance.
+      const uint64_t round = tries_ / fragments_.size() + tries_ % fragments_.size();
+      ++tries_;
+      const Rank to = schedule_->At(context_.rank, round).send_to;
+      if (to < 0 || requests_.open(to) || !watch_.WorthWaiting(to) || HasEnded(to)) continue;
+      return Ask(to);
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Ask(Rank to) {
+    const absl::Time begun = context_.clock->Now();
+    GG_ASSIGN_OR_RETURN(const Flat body, Outgoing(to));
+    if (body.empty()) return absl::OkStatus();
+    const uint64_t number = requests_.Open(to, step_, begun);
+    asked_ = number + 1;
+    due_ = step_ + 2 * period_;  // two messages, as many per step as in lock step
+    const Flat live = Live(number);
+    GG_RETURN_IF_ERROR(context_.device->Copy(*context_.stream, live, body.first(live.size())));
+    GG_RETURN_IF_ERROR(Push(to, kValues, number, Version(number), live.size()));
+    stats_.mixed += context_.clock->Now() - begun;
+    return absl::OkStatus();
+  }
+
+  bool AnythingOpen() override {
+    const absl::Duration deadline = absl::Seconds(context_.spec.deadline_seconds);
+    for (const OpenRequests::Request& late : requests_.GiveUp(context_.clock->Now() - deadline)) {
+      watch_.Missed(late.to, late.step, 0, absl::DeadlineExceededError("no answer had arrived"),
+                    stats_);
+      inbox_->LookFurther(late.to);
+    }
+    if (!requests_.any()) answered_ = asked_;
+    return requests_.any();
+  }
+
+  void OnFailure(PushOutbox::Failure& failure) override {
+    if (failure.note.kind == kValues) requests_.Close(failure.note.number, failure.to);
+  }
+
+  absl::Status OnArrival(const Inbox::Arrival& arrival) override {
+    const PushNote& note = arrival.note;
+    absl::Status status = arrival.status;
+    const size_t floats = note.kind == kNoChange ? 0 : Live(note.number).size();
+    if (note.kind < kValues || note.kind > kNoChange || arrival.body.size() != floats ||
+        !std::isfinite(note.weight)) {
+      status.Update(absl::InvalidArgumentError("a message that does not fit this job"));
+    }
+    std::optional<OpenRequests::Request> request;
+    if (note.kind != kValues) {
+      request = requests_.Close(note.number, arrival.from);
+      if (!request) status.Update(absl::InvalidArgumentError("an unrequested answer"));
+    }
+    if (status.ok()) return request ? TakeAnswer(arrival, *request) : Answer(arrival);
+    watch_.Missed(arrival.from, steps_, 0, status, stats_);
+    if (note.kind == kValues) Tell(arrival.from, kNoChange, note.number);
+    return absl::OkStatus();
+  }
+
+  absl::Status Answer(const Inbox::Arrival& request) {
+    // It has given up the request, and would not be there for the answer.
+    if (HasEnded(request.from)) return absl::OkStatus();
+    const absl::Time begun = context_.clock->Now();
+    const uint64_t number = request.note.number;
+    const Flat own = Live(number);
+    const double lead = request.note.weight - Version(number);
+    Flat body;
+    GG_ASSIGN_OR_RETURN(const bool acceptable, Acceptable(request, own, 0));
+    if (acceptable && lead > bound_) {
+      GG_RETURN_IF_ERROR(Replace(request, begun));
+    } else if (acceptable) {
+      GG_ASSIGN_OR_RETURN(body, Outgoing(request.from));
+    }
+    if (body.empty()) {
+      Tell(request.from, kNoChange, number);
+      return absl::OkStatus();
+    }
+    body = body.first(own.size());
+    Device& device = *context_.device;
+    Stream& stream = *context_.stream;
+    // A request ages on its way; that is no staleness of its sender.
+    if (-lead > bound_ + static_cast<double>(std::min(round_trip_, last_round_trip_))) {
+      GG_RETURN_IF_ERROR(device.Copy(stream, own, body));
+      return Push(request.from, kNewerValues, number, Version(number), body.size());
+    }
+    if (DistanceDue()) {
+      GG_ASSIGN_OR_RETURN(const double squared, device.SquaredDistance(stream, own, request.body));
+      ReportDistance(squared * static_cast<double>(fragments_.size()));
+    }
+    // Two requests that cross each take half of the way, or the models would swap.
+    const std::optional<uint64_t> crossing = requests_.OpenNumber(request.from);
+    const float share = crossing && IndexOf(*crossing) == IndexOf(number) ? 0.25f : 0.5f;
+    GG_RETURN_IF_ERROR(device.Copy(stream, request.body, body));
+    GG_RETURN_IF_ERROR(device.Axpby(stream, -share, own, share, body));
+    GG_RETURN_IF_ERROR(Round(request.from, body.size()));  // both sides move by the same
+    GG_RETURN_IF_ERROR(device.Axpby(stream, 1, body, 1, own));
+    Version(number) += share * lead;
+    ReportMixed(request.from, begun, std::max(0.0, -lead));
+    return Push(request.from, kDifference, number, share * lead, body.size());
+  }
+
+  absl::Status TakeAnswer(const Inbox::Arrival& answer, const OpenRequests::Request& request) {
+    const PushNote& note = answer.note;
+    answered_ = std::max(answered_, note.number + 1);
+    last_round_trip_ = std::exchange(round_trip_, steps_ - request.step);
+    if (note.kind == kNoChange) return absl::OkStatus();
+    const Flat own = Live(note.number);
+    GG_ASSIGN_OR_RETURN(const bool acceptable, Acceptable(answer, own, 0));
+    if (!acceptable) return absl::OkStatus();
+    if (note.kind == kNewerValues) {
+      // Unless another partner has brought it up to date meanwhile.
+      const bool stale = note.weight - Version(note.number) > bound_;
+      return stale ? Replace(answer, request.begun) : absl::OkStatus();
+    }
+    Version(note.number) -= note.weight;
+    ReportMixed(answer.from, request.begun, static_cast<double>(round_trip_ - 1));
+    return context_.device->Axpby(*context_.stream, -1, answer.body, 1, own);
+  }
+
+  absl::Status Replace(const Inbox::Arrival& newer, absl::Time begun) {
+    context_.metrics->Add(CounterId::kGossipSkipped, 1, SkipReasonName(SkipReason::kStale));
+    Version(newer.note.number) = newer.note.weight;
+    ReportMixed(newer.from, begun, 0);
+    return context_.device->Copy(*context_.stream, newer.body, Live(newer.note.number));
+  }
+
+  absl::StatusOr<double> Close(absl::Time deadline) override {
+    return average_.Run(0, deadline, std::nullopt, ReplicaAverage::When::kClosing);
+  }
+
+  const std::unique_ptr<PartnerSchedule> schedule_;
+  const std::vector<Fragment> fragments_;
+  const uint64_t period_;
+  const double bound_;            // steps
+  std::vector<double> versions_;  // by fragment
+  uint64_t due_;                  // the step after which the next request may leave
+  uint64_t steps_ = 0;            // done
+  OpenRequests requests_;
+  uint64_t asked_ = 0, answered_ = 0;  // 1 + the newest request that has left, or was answered
+  uint64_t tries_ = 0;
+  uint64_t round_trip_ = 0, last_round_trip_ = 0;  // of the last two answers, in own steps
+};
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeNoWaitGossip(
+    ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule) {
+  // Weights cannot be sent in part.
+  if (context.spec.encoding == "topk") context.spec.encoding = "int8";
+  context.spec.average_every = 0;
+  GG_ASSIGN_OR_RETURN(const WireFormat format, ParseEncoding(context.spec, context.seed));
+  std::vector<Fragment> fragments =
+      SplitIntoFragments(context.arena->size(), context.spec.fragments);
+  return std::make_unique<NoWaitGossip>(std::move(context), std::move(schedule),
+                                        std::move(fragments), format);
+}
+
+}  // namespace gg
