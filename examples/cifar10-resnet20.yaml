@@ -28,6 +28,9 @@ spec:
     milestones: [82, 123]     # the paper's steps 32,000 and 48,000
     gamma: 0.1
 
+  exchange:
+    tune: auto                # fits the exchange to slow links
+
   train:
     epochs: 164               # 64,000 steps
     batch_size: 32            # per worker

@@ -35,7 +35,7 @@ spec:
     schedule: dissemination   # for any number of workers; an update reaches all workers in ceil(log2 p) steps
     rotate: true              # change partners every round
     payload: weights          # half the bytes of weights-momentum at the same accuracy; gradients alone would drift apart
-    overlap: layerwise        # send each layer while the next ones are being computed
+    tune: auto                # on slow links, choose overlap, encoding, fragments and period to hide the exchange
 
   train:
     epochs: 10

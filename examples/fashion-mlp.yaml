@@ -33,7 +33,7 @@ spec:
   exchange:
     algorithm: gossip-grad
     payload: weights
-    overlap: layerwise
+    tune: auto                # fits the exchange to slow links
 
   train:
     epochs: 5

@@ -26,6 +26,9 @@ spec:
     warmup_epochs: 1
     policy: cosine
 
+  exchange:
+    tune: auto                # fits the exchange to slow links
+
   train:
     epochs: 20                # for a small set; `ggctl init --model` fits them to yours
     batch_size: 8             # per worker

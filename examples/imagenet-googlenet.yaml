@@ -38,6 +38,9 @@ spec:
     policy: poly
     power: 0.5
 
+  exchange:
+    tune: auto                # fits the exchange to slow links
+
   train:
     epochs: 60                # 2,400,000 steps of 32
     batch_size: 32            # per worker

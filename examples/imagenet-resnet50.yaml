@@ -34,6 +34,9 @@ spec:
     milestones: [30, 60, 80]
     gamma: 0.1
 
+  exchange:
+    tune: auto                # fits the exchange to slow links
+
   train:
     epochs: 90
     batch_size: 32            # per worker

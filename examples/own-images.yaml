@@ -21,6 +21,9 @@ spec:
     base: 0.01                # for a small dataset; for a large one, try scaling: linear
     warmup_epochs: 2
 
+  exchange:
+    tune: auto                # fits the exchange to slow links
+
   train:
     epochs: 15
     batch_size: 16            # per worker; a small set needs small batches

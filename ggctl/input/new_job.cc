@@ -139,6 +139,7 @@ const Line kLines[] = {
     {"spec.learning_rate.policy", "then decays to 0 at the last step"},
     {"spec.exchange.algorithm", "each worker exchanges with one partner per step"},
     {"spec.exchange.schedule", "picks the partner: `ggctl schedule explain`"},
+    {"spec.exchange.tune", "fits the exchange to slow links"},
     {"spec.train.epochs", "passes over the training set"},
     {"spec.train.batch_size", "per worker"},
     {"spec.train.seed", "the same seed gives the same run"},
@@ -225,6 +226,7 @@ absl::StatusOr<NewJob> MakeNewJob(const NewJobWish& wish, const std::string& usu
   }
   GG_RETURN_IF_ERROR(recipe.status());
   NewJob job = {std::move(recipe->job), std::move(recipe->warnings), std::move(recipe->notes)};
+  job.spec.exchange.tune = "auto";
   job.spec.name = wish.name.empty() ? NameFor(job.spec) : wish.name;
 
   // Only warnings: the model file may be yet to be exported. The copy takes its checksum.

@@ -13,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "core/spec/data_paths.h"
+#include "core/spec/exchange_rules.h"
 #include "core/spec/exchange_use.h"
 #include "core/spec/schema.h"
 #include "core/spec/script_rules.h"
@@ -91,6 +92,12 @@ bool IsExtensionKey(absl::string_view key) {
   return absl::StartsWithIgnoreCase(key, "x-") || absl::StartsWith(key, ".");
 }
 
+// Whether jobs that earlier releases printed may lack the field.
+bool IsLaterAddition(absl::string_view path) {
+  return absl::StartsWith(path, "spec.data.") || absl::StartsWith(path, "spec.exchange.tune") ||
+         absl::StartsWith(path, "spec.exchange.outer_") || path == "spec.exchange.fragments";
+}
+
 class Reader {
  public:
   explicit Reader(const JobFileInput& input) : input_(input) {
@@ -112,6 +119,7 @@ class Reader {
     FieldPaths given = Given();
     if (idle_overlap && !overridden_.contains(kOverlapPath)) given.erase(kOverlapPath);
     ApplyScriptDefaults(given, &file_.spec);
+    PinChosenFields();
     InferChannels();
     CheckMeaning();
     return Finish();
@@ -338,6 +346,22 @@ class Reader {
     file_.errors.push_back(std::move(problem));
   }
 
+  // The coordinator sees only values, so tune_except tells it which of them the user chose. A printed
+  // job names every field: there a default is no choice, and another value is one.
+  void PinChosenFields() {
+    ExchangeSpec& exchange = file_.spec.exchange;
+    if (exchange.tune != "auto") return;
+    const bool printed = IsPrinted();
+    for (const absl::string_view leaf : kTunableFields) {
+      const std::string name(leaf), path = Join("spec.exchange", leaf);
+      const bool chosen =
+          overridden_.contains(path) ||
+          (printed ? !HasDefault(file_.spec, *FindField(path)) : places_.contains(path));
+      if (chosen && std::ranges::count(exchange.tune_except, name) == 0)
+        exchange.tune_except.push_back(name);
+    }
+  }
+
   // Synthetic samples have as many channels as the statistics, unless their shape is written.
   void InferChannels() {
     constexpr char kShapePath[] = "spec.data.shape";
@@ -374,19 +398,21 @@ class Reader {
     return given;
   }
 
-  // The fields that somebody chose to write. Those of a file are there for its own method, not for one that an option puts in
-  // its place, and a file with every field, as `validate -o yaml` prints it, chooses none. Earlier releases
-  // printed fewer fields of spec.data.
-  FieldPaths Written() const {
-    FieldPaths written;
-    for (const auto& [path, option] : overridden_) written.insert(path);
-    const bool complete = std::all_of(Fields().begin(), Fields().end(), [&](const Field& field) {
-      return absl::StartsWith(field.path, "spec.data.") || !JobHasField(file_.spec, field.path) ||
+  // Whether the file has every field, as `validate -o yaml` prints it.
+  bool IsPrinted() const {
+    return std::all_of(Fields().begin(), Fields().end(), [&](const Field& field) {
+      return IsLaterAddition(field.path) || !JobHasField(file_.spec, field.path) ||
              places_.contains(std::string(field.path));
     });
-    if (complete || overridden_.find("spec.exchange.algorithm") != overridden_.end())
-      return written;
-    return Given();
+  }
+
+  // The fields that somebody chose to write. Those of a file are there for its own method, not for one that an option puts in
+  // its place, and a printed job chooses none.
+  FieldPaths Written() const {
+    if (!IsPrinted() && !overridden_.contains("spec.exchange.algorithm")) return Given();
+    FieldPaths written;
+    for (const auto& [path, option] : overridden_) written.insert(path);
+    return written;
   }
 
   // At the option that set the field, else at its value, else at the innermost section that is

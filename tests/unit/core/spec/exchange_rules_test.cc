@@ -7,9 +7,11 @@
 #include <cstdint>
 #include <limits>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "core/spec/schema.h"
 #include "tests/unit/core/spec/good_spec.h"
 
@@ -63,6 +65,59 @@ INSTANTIATE_TEST_SUITE_P(
                   s.exchange.algorithm = "cocod";
                   s.data.exchange = "ring";
                 }}));
+
+JobSpec SpecWithExchange(absl::string_view settings) {
+  JobSpec spec = GoodSpec();
+  spec.workers.min = spec.workers.max = 4;
+  for (const absl::string_view setting : absl::StrSplit(settings, ' '))
+    EXPECT_TRUE(ApplyOverride(absl::StrCat("exchange.", setting), &spec, nullptr).ok()) << setting;
+  return spec;
+}
+
+TEST(ExchangeRules, TakesThePublishedMethods) {
+  for (const char* settings :
+       {"algorithm=local-sgd period=50 outer_optimizer=nesterov",
+        "algorithm=local-sgd period=20 fragments=20 outer_optimizer=nesterov overlap=none",
+        "average_every=48 outer_optimizer=heavy-ball outer_learning_rate=1",
+        "schedule=random period=50 outer_optimizer=heavy-ball outer_momentum=0.5",
+        "encoding=int8 fragments=8 period=2", "tune=auto fragments=8",
+        "tune=auto algorithm=allreduce"}) {
+    EXPECT_THAT(Validate(SpecWithExchange(settings)), IsEmpty()) << settings;
+    EXPECT_THAT(Warnings(SpecWithExchange(settings)), IsEmpty()) << settings;
+  }
+}
+
+TEST(ExchangeRules, RefusesFragmentsAndOuterStepsThatCannotWork) {
+  for (const auto& [settings, message] :
+       {std::pair("fragments=2 payload=gradients", "fragments: only models"),
+        {"fragments=2 schedule=hierarchical", "fragments: schedule hierarchical"},
+        {"algorithm=local-sgd fragments=9", "its period of 8"},
+        {"algorithm=local-sgd fragments=2 payload=weights-momentum", "only weights in fragments"},
+        {"algorithm=local-sgd fragments=2 local_from_epoch=1",
+         "remove spec.exchange.local_from_epoch"},
+        {"outer_optimizer=nesterov algorithm=cocod", "does not work with cocod"},
+        {"outer_optimizer=nesterov payload=weights-momentum", "with payload weights-momentum"},
+        {"outer_optimizer=nesterov schedule=hierarchical", "with schedule hierarchical"},
+        {"tune_except=[period,payload]", "got \"payload\""}}) {
+    const auto errors = Validate(SpecWithExchange(settings));
+    ASSERT_THAT(errors, SizeIs(1)) << settings;
+    EXPECT_THAT(ToString(errors[0]), HasSubstr(message));
+  }
+}
+
+TEST(ExchangeRules, WarnsOfStreamingThatHarms) {
+  for (const auto& [settings, message] :
+       {std::pair("fragments=4", "set spec.exchange.encoding to int8"),
+        {"fragments=4 tune=auto tune_except=encoding", "set spec.exchange.encoding to int8"},
+        {"outer_optimizer=heavy-ball", "would follow every step"},
+        {"period=81", "longer than the whole training run of 80"},
+        {"period=40 fragments=3", "only 2 exchanges"},
+        {"tune=auto tune_except=[overlap,encoding,fragments,period]", "nothing left to choose"}}) {
+    const auto warnings = Warnings(SpecWithExchange(settings));
+    ASSERT_THAT(warnings, SizeIs(1)) << settings;
+    EXPECT_THAT(ToString(warnings[0]), HasSubstr(message));
+  }
+}
 
 TEST(ExchangeRules, TwoMistakesOfOneFieldAreBothFound) {
   JobSpec spec = GoodSpec();

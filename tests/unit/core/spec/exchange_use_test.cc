@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "core/spec/averages.h"
 #include "core/spec/schema.h"
 #include "core/spec/validate.h"
 
@@ -48,7 +49,8 @@ std::vector<std::string> Warned(const JobSpec& spec) {
 
 TEST(ExchangeUse, ASettingThatTheMethodDoesNotReadIsWarnedOf) {
   const std::vector<std::string> partners = {"gossip-grad", "sgp"};
-  const std::vector<std::string> periodic = {"periodic-average", "local-sgd", "cocod", "easgd"};
+  const std::vector<std::string> periodic = {"gossip-grad", "periodic-average", "local-sgd",
+                                             "cocod", "easgd"};
   const std::vector<Setting> settings = {
       {"schedule", "ring", partners},
       {"rotate", "false", partners},
@@ -61,7 +63,10 @@ TEST(ExchangeUse, ASettingThatTheMethodDoesNotReadIsWarnedOf) {
       {"push_probability", "0.5", {"gosgd"}},
       {"elastic_beta", "0.5", {"easgd"}},
       {"asynchronous", "false", {"easgd"}},
-      {"staleness_bound", "4", {"gosgd", "ad-psgd", "easgd"}},
+      {"fragments", "2", {"gossip-grad", "local-sgd"}},
+      {"outer_learning_rate", "1", {}},
+      {"outer_momentum", "0.5", {}},
+      {"staleness_bound", "4", {"gossip-grad", "gosgd", "ad-psgd", "easgd"}},
       {"norm_limit", "7", {"gossip-grad", "d-psgd", "sgp", "gosgd", "ad-psgd", "easgd"}},
       {"graph_file", "g.graph", {}},
       {"topology", "rack", {}},
@@ -121,6 +126,22 @@ TEST(ExchangeUse, ASettingThatAnotherOneMakesUselessIsWarnedOf) {
   }
 }
 
+TEST(ExchangeUse, LocalSgdOverlapsOnlyFragments) {
+  EXPECT_THAT(Warned(With("local-sgd", {"overlap=none", "fragments=2"})), IsEmpty());
+}
+
+// Released job files may have such a period, so it is no error.
+TEST(ExchangeUse, GossipIgnoresAPeriodWithGradientsOrGroups) {
+  EXPECT_EQ(PeriodOf(With("gossip-grad", {}).exchange, 4), 1);
+  EXPECT_EQ(PeriodOf(With("gossip-grad", {"period=5"}).exchange, 4), 5);
+  for (const char* setting : {"payload=gradients", "schedule=hierarchical"}) {
+    const JobSpec spec = With("gossip-grad", {"period=5", setting});
+    EXPECT_THAT(Validate(spec), IsEmpty()) << setting;
+    EXPECT_THAT(Warned(spec), ElementsAre("spec.exchange.period")) << setting;
+    EXPECT_EQ(PeriodOf(spec.exchange, 4), 1) << setting;
+  }
+}
+
 // periodic-average sends momentum too, whatever is written here.
 TEST(ExchangeUse, AWrittenDefaultIsWarnedOfWhereNobodyReadsIt) {
   const JobSpec spec = With("periodic-average", {"payload=weights"});
@@ -144,8 +165,9 @@ TEST(ExchangeUse, TheTableKnowsFieldsAndTheHelpTextsLeaveIt) {
     EXPECT_THAT(UseSentence(path), HasSubstr("Used ")) << path;
     bool read = false;
     for (const absl::string_view algorithm : FindField("spec.exchange.algorithm")->choices) {
-      for (const char* more : {"overlap=step", "schedule=graph", "schedule=hierarchical",
-                               "encoding=topk", "asynchronous=false"})
+      for (const char* more :
+           {"overlap=step", "schedule=graph", "schedule=hierarchical", "encoding=topk",
+            "asynchronous=false", "tune=auto", "outer_optimizer=nesterov"})
         read = read || IsUsed(With(algorithm, {more}).exchange, path);
     }
     EXPECT_TRUE(read) << path;

@@ -48,6 +48,8 @@ JobSpec Unusual() {
   spec.data.exchange = "none";                // which proportional batches need
   spec.model.loss = "softmax-cross-entropy";  // which alone smooths labels
   spec.exchange.algorithm = "cocod";          // which alone has proportional batches
+  spec.exchange.outer_optimizer = "none";     // which cocod cannot have
+  spec.exchange.tune_except = {"period", "overlap", "encoding", "fragments"};
   spec.optimizer.momentum = 0.1;
   spec.optimizer.beta2 = 0.1;
   return spec;

@@ -30,6 +30,7 @@ spec:
   exchange:
     algorithm: gossip-grad           # each worker exchanges with one partner per step
     schedule: dissemination          # picks the partner: `ggctl schedule explain`
+    tune: auto                       # fits the exchange to slow links
 
   train:
     epochs: 10                       # passes over the training set
