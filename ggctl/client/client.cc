@@ -246,6 +246,16 @@ absl::StatusOr<v1::Job> JobClient::Submit(const JobSpec& spec, const std::string
   v1::SubmitJobRequest request;
   *request.mutable_spec() = ToProto(spec);
   request.set_request_id(request_id);
+  // An older coordinator drops fields that it does not know, and would train by another method.
+  if (spec.exchange.outer_optimizer != "none" || spec.exchange.fragments > 1) {
+    request.set_validate_only(true);
+    GG_ASSIGN_OR_RETURN(const v1::Job echo, CallForJob(&v1::JobService::Stub::SubmitJob, request));
+    if (!echo.spec().exchange().has_outer_optimizer()) {
+      return absl::FailedPreconditionError(
+          "the coordinator is too old for spec.exchange.outer_optimizer and "
+          "spec.exchange.fragments; upgrade it, or remove them");
+    }
+  }
   request.set_validate_only(validate_only);
   return CallForJob(&v1::JobService::Stub::SubmitJob, request);
 }

@@ -35,6 +35,7 @@ class JobClient {
   JobClient(const std::string& server, absl::Duration timeout, MaybeTls tls = nullptr);
 
   // The same `request_id` again never makes a second job, so that a retry is safe.
+  // kFailedPrecondition: the coordinator is too old for the job's method.
   absl::StatusOr<gossipgrad::v1::Job> Submit(const JobSpec& spec, const std::string& request_id,
                                              bool validate_only);
   absl::StatusOr<gossipgrad::v1::Job> Get(const std::string& name);

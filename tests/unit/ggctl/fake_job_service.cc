@@ -68,6 +68,7 @@ grpc::Status FakeJobService::SubmitJob(grpc::ServerContext* context,
   v1::Job job;
   job.set_id("j-1");
   *job.mutable_spec() = request->spec();
+  if (!knows_outer_optimizer) job.mutable_spec()->mutable_exchange()->clear_outer_optimizer();
   job.set_state(v1::JOB_STATE_PENDING);
   if (!request->validate_only()) jobs_.push_back(job);
   *response->mutable_job() = job;

@@ -36,6 +36,8 @@ class FakeJobService final : public gossipgrad::v1::JobService::Service {
   // The answer to a submit when it is not OK.
   grpc::Status submit_status = grpc::Status::OK;
   gossipgrad::v1::FieldViolations violations;
+  // False: the server is of a release without outer optimizers.
+  bool knows_outer_optimizer = true;
   // Without points: the server is one of a release that keeps no history.
   gossipgrad::v1::JobHistory history;
   std::shared_ptr<grpc::ServerCredentials> credentials = grpc::InsecureServerCredentials();
