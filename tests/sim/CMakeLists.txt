@@ -11,7 +11,7 @@ if(GG_BUILD_TESTS AND TARGET gg_test_sim)
   target_compile_definitions(sim_exchange_test PRIVATE GG_SIM_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/testdata")
   gg_test(sim_ring_test SRCS sim_ring_test.cc DEPS core core/metrics worker/data worker/trade worker/transport
           SUPPORT network LABELS sim TURNS)
-  foreach(name epochs straggler)
+  foreach(name epochs streaming)
     gg_test(sim_${name}_test SRCS sim_${name}_test.cc
       DEPS core core/metrics worker/data worker/exchange worker/trade worker/transport SUPPORT sim LABELS sim TURNS
       TIMEOUT 900)  # hands a turn from thread to thread some million times: slow where others want the processors

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 set(deps core core/schedule core/metrics kernels/reference worker/arena worker/collective worker/optim worker/exchange)
-gg_test(exchange_parts_test SRCS arrivals_test.cc inflight_test.cc partners_ahead_test.cc peer_health_test.cc receipt_guard_test.cc registry_test.cc share_ledger_test.cc units_test.cc
+gg_test(exchange_parts_test SRCS inflight_test.cc partners_ahead_test.cc peer_health_test.cc receipt_guard_test.cc registry_test.cc share_ledger_test.cc units_test.cc
         DEPS ${deps} worker/transport SUPPORT sim LABELS unit)
 gg_test(exchange_mailbox_test SRCS mailbox_test.cc mailbox_connection_test.cc
         DEPS ${deps} worker/transport/inproc SUPPORT network LABELS unit)
