@@ -45,7 +45,7 @@ class Job:
 
     @property
     def step(self) -> int:
-        """The number of the present step, from 0."""
+        """The job's position, from 0. While the job has a straggler, numbers may repeat or be skipped."""
         return self._session.step
 
     @property
@@ -84,7 +84,7 @@ class Job:
     def steps(self, n: int, epochs: int = 10) -> Iterator[int]:
         """Yields step numbers below `n`, for a script that draws its own batches.
 
-        `epochs` only sets the intervals of reports and checkpoints.
+        A straggler skips numbers, but not the last one. `epochs` only sets the intervals of reports and checkpoints.
         """
         require_count("the number of steps", n)
         require_count("epochs", epochs)
@@ -117,7 +117,10 @@ class Job:
             self._session.send_logged()
 
     def averaged(self) -> AbstractContextManager[None]:
-        """Inside the block the model is the mean of all workers' models. All must enter it at the same step."""
+        """Inside the block the model is the mean of all workers' models. All must enter it at the same step.
+
+        A call inside a step, rather than between epochs, keeps the job in lock step: it then waits for stragglers.
+        """
         return self._session.averaged()
 
     def finish(self) -> None:

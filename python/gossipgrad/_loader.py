@@ -93,11 +93,13 @@ class Loader:
         self._pending: Frame | None = None  # a step that has begun, but of which the script has no batch yet
         self._in_epochs = False  # job.epochs() has begun
         self._may_loop = False  # it has yielded an epoch whose loop has not begun
-        self._dealt = (0, 0)  # the step of the last deal, and its number of positions
         self._looping = False  # a loop has begun and has not run to its end
 
     def __len__(self) -> int:
-        """The steps of a whole epoch with the present number of workers, times `accumulate`."""
+        """The steps of a whole epoch with the present number of workers, times `accumulate`.
+
+        While the job has a straggler, a fast worker's loop has more batches than this and a slow worker's fewer.
+        """
         return -(-self._samples // (self._session.size * self.batch_size * self._accumulate)) * self._accumulate
 
     def __iter__(self) -> Iterator[Any]:
@@ -112,8 +114,7 @@ class Loader:
         self._may_loop, self._looping = False, True
         yield from self._batches()
         self._looping = False
-        if not self._session.done:
-            self._session.epoch += 1
+        self._session.end_epoch()
 
     def epochs(self) -> Iterator[int]:
         """The same as job.epochs()."""
@@ -149,7 +150,6 @@ class Loader:
                 return
             if answer.keys.get("deal"):
                 positions = array.array("I", answer.blob)
-                self._dealt = (session.step, len(positions))
                 if epoch != shard.epoch or positions != shard.positions[shard.read :]:
                     batches, shard.epoch, shard.positions, shard.read = None, epoch, positions, 0
             left = len(shard.positions) - shard.read
@@ -157,10 +157,11 @@ class Loader:
                 raise Error(f"gg-worker began step {session.step} without samples for it")
             if batches is None:
                 batches = iter(self._loader)
-            # By the step's number, because a persistent straggler skips steps and keeps its positions.
-            due = self._dealt[1] - (session.step - self._dealt[0]) * self.batch_size * self._accumulate
-            read = min(1.0, max(0.0, 1 - due * session.size / self._samples))
-            session.progress = max(session.progress, (epoch + read) / self._epochs)
+            if session.no_wait:  # shards differ in length
+                progress = session.step / session.total_steps
+            else:
+                progress = (epoch + max(0.0, 1 - left * session.size / self._samples)) / self._epochs
+            session.progress = max(session.progress, progress)
             self.batches_in_step = min(self._accumulate, -(-left // self.batch_size))
             for index in range(self.batches_in_step):
                 if session.done:

@@ -1,16 +1,50 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps learning-rate schedulers valid when workers come and go."""
+"""Keeps learning-rate schedulers valid when workers come and go, or take different numbers of steps."""
 
 from __future__ import annotations
 
+import copy
 import gc
 from collections.abc import Sequence
 from typing import Any
 
 import torch
-from torch.optim.lr_scheduler import CosineAnnealingLR, LRScheduler, OneCycleLR
+from torch.optim.lr_scheduler import CosineAnnealingLR, LRScheduler, OneCycleLR, ReduceLROnPlateau
 
 from ._errors import warn
+
+_SCHEDULED = ("lr", "momentum", "betas")  # what schedulers write into an optimizer's groups
+
+
+def _nested(scheduler: object) -> list[Any]:
+    return [item for part in getattr(scheduler, "_schedulers", ()) for item in (part, *_nested(part))]
+
+
+class _Watched:
+    """A tracked scheduler, and how the script steps it inside the training steps."""
+
+    def __init__(self, scheduler: Any) -> None:
+        self.scheduler = scheduler
+        self.advance = 0  # in the last step
+        self._before = 0
+        self._steps = self._advancing_steps = 0  # since its first advance
+
+    def _count(self) -> int:
+        # ChainedScheduler has no count of its own.
+        parts = (self.scheduler, *_nested(self.scheduler))
+        return next((int(part.last_epoch) for part in parts if hasattr(part, "last_epoch")), 0)
+
+    def begin_step(self) -> None:
+        self._before = self._count()
+
+    def end_step(self) -> None:
+        self.advance = max(0, self._count() - self._before)
+        self._advancing_steps += self.advance > 0
+        self._steps += self._advancing_steps > 0
+
+    def per_step(self) -> int:
+        """Its advance if that comes in most steps, else 0."""
+        return self.advance if self._advancing_steps > max(1, self._steps / 2) else 0
 
 
 class Schedulers:
@@ -18,13 +52,59 @@ class Schedulers:
         self._optimizers = optimizers
         self._untracked = [o for o in optimizers if not any(getattr(t, "optimizer", None) is o for t in tracked)]
         self._all: list[Any] | None = None
+        nested = {id(part) for item in tracked for part in _nested(item)}
+        self._watched = [
+            _Watched(item)
+            for item in tracked
+            if isinstance(item, LRScheduler) and not isinstance(item, ReduceLROnPlateau) and id(item) not in nested
+        ]
+        self._saved: tuple[list[Any], list[dict[str, Any]]] | None = None  # states and groups before the last step
+
+    def begin_step(self, may_repeat: bool) -> None:
+        for watched in self._watched:
+            watched.begin_step()
+        if may_repeat:
+            groups = [{key: group[key] for key in _SCHEDULED if key in group} for group in self._groups()]
+            self._saved = copy.deepcopy(([watched.scheduler.state_dict() for watched in self._watched], groups))
+
+    def end_step(self) -> None:
+        for watched in self._watched:
+            watched.end_step()
+
+    def keep_last_step(self) -> None:
+        """Call when something else may change the learning rate, which undoing the step would lose."""
+        self._saved = None
+
+    def move(self, steps: int) -> int:
+        """Moves the per-step schedulers on, or back by at most their last step. Returns how far."""
+        if steps >= 0:
+            for _ in range(steps):
+                for watched in self._watched:
+                    for _ in range(watched.per_step()):
+                        watched.scheduler.step()
+            return steps
+        if self._saved is None:
+            return 0
+        states, groups = self._saved
+        if any(watched.advance for watched in self._watched):
+            for index, watched in enumerate(self._watched):
+                watched.scheduler.load_state_dict(states[index])
+            for index, group in enumerate(self._groups()):
+                for key, value in groups[index].items():
+                    # A compiled or captured optimizer holds on to its tensor.
+                    group[key] = group[key].copy_(value) if isinstance(group[key], torch.Tensor) else value
+        return -1
+
+    def _groups(self) -> list[dict[str, Any]]:
+        return [group for watched in self._watched for group in watched.scheduler.optimizer.param_groups]
 
     def warn_if_untracked(self) -> None:
         if any("initial_lr" in group for optimizer in self._untracked for group in optimizer.param_groups):
             self._untracked = []
             warn(
                 "the optimizer has a scheduler that is not tracked, so a worker that joins or resumes would start "
-                "the schedule again. Call job.track(scheduler) before the loop"
+                "the schedule again, and a slow worker would fall behind in it. Call job.track(scheduler) before "
+                "the loop"
             )
 
     def hold(self) -> None:

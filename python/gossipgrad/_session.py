@@ -58,11 +58,16 @@ class Session:
         self.total_steps = 0
         self.epoch = 0  # of the script's present loop over the loader, or its next one
         self.progress = 0.0
+        self.no_wait = False  # in the present step
         self.done = False
         self._planned = 0  # steps, for the size that the schedulers were made for
         self._taken = 0  # steps that the schedulers have seen, also on the workers that their state came from
+        self._planned_per_epoch = 0  # with a loader
+        self._position = 0  # of the present step, in planned steps
+        self._left_lock_step = False  # from then on the schedulers follow the position
         self._begun = False
         self._in_step = False
+        self._in_body = False  # the script has got a batch or the number of the present step
         self._averaging = False
         self._verified = False
         self._gradients: Gradients | None = None
@@ -79,6 +84,7 @@ class Session:
         if sync == "gradients":
             refuse_sparse(self._module)
         self.plan, self._planned = plan, planned_steps
+        self._planned_per_epoch = planned_steps // plan["epochs"] if "samples" in plan else 0
         opened = self._request(
             "open",
             ("opened",),
@@ -125,11 +131,21 @@ class Session:
         if first:
             if self.size > 1:
                 self._schedulers.warn_if_untracked()
+            if self._left_lock_step:
+                self._taken += self._schedulers.move(self._position - self._taken)
             if self._taken >= self._planned:
                 self._schedulers.hold()
+            self._schedulers.begin_step(may_repeat=self._left_lock_step)
             self._taken += 1
+            self._in_body = True
         if self._gradients:
             self._gradients.armed = last
+
+    def end_epoch(self) -> None:
+        """Call when the script's loop over the loader has run to its end."""
+        self._schedulers.keep_last_step()
+        if not self.done:
+            self.epoch += 1
 
     def send_logged(self) -> None:
         self._request("log", ("ok",), logged=self.logged.take())
@@ -140,7 +156,7 @@ class Session:
             yield
             return
         with self._replica.restored():
-            answer = self._exchange("average", ("ok", "alone")).keys
+            answer = self._exchange("average", ("ok", "alone"), in_step=self._in_body).keys
             if answer["op"] == "alone":
                 warn(f"job.averaged() has this worker's own weights, not the mean: {answer['reason']}")
             self._averaging = True
@@ -150,7 +166,9 @@ class Session:
                 self._averaging = False
 
     def _end_step(self, op: str, answers: tuple[str, ...]) -> Frame:
-        self._in_step = False
+        if self._in_body:
+            self._schedulers.end_step()
+        self._in_step = self._in_body = False
         if self._gradients:
             self._gradients.armed = False
         rate = number(float(self._optimizers[0].param_groups[0].get("lr") or 0.0))
@@ -164,6 +182,11 @@ class Session:
 
     def _begin_step(self, keys: dict[str, Any]) -> None:
         self.step, self.total_steps = keys["step"], keys["total_steps"]
+        self.no_wait = keys.get("no_wait", False)
+        self._left_lock_step |= self.no_wait
+        self._position = self.step
+        if self._left_lock_step and self._planned_per_epoch:  # the number of workers may have changed
+            self._position = self.step * self._planned_per_epoch // keys["steps_per_epoch"]
         self._in_step = True
         if self._gradients:
             self._gradients.begin_step()
@@ -214,7 +237,8 @@ class Session:
             self._replica.adopt()
             return _safetensors.dump(self._replica.model.whole())
         loop = {"epoch": self.epoch, "progress": self.progress, "planned": self._planned, "taken": self._taken}
-        return self._extras.dump({**loop, "plan": self.plan})
+        pace = {"planned_per_epoch": self._planned_per_epoch, "left_lock_step": self._left_lock_step}
+        return self._extras.dump({**loop, **pace, "plan": self.plan})
 
     def _set_state(self, what: str, file: bytearray, check: bool) -> dict[str, Any]:
         try:
@@ -224,6 +248,9 @@ class Session:
                 loop = self._extras.load(file, check)
                 if not check:
                     self._planned, self._taken = loop["planned"], loop["taken"]
+                    self._planned_per_epoch = loop.get("planned_per_epoch", self._planned_per_epoch)
+                    self._left_lock_step = loop.get("left_lock_step", False)
+                    self._schedulers.keep_last_step()
                     if loop["plan"] == self.plan:  # a resumed job may have been given more epochs
                         self.progress = loop["progress"]
                         self.epoch = self.epoch if self._begun else loop["epoch"]

@@ -202,7 +202,7 @@ class Worker:
                 self._event("update")
                 self._send(self.update_answer)
             else:
-                assert keys == {"op": "average"}
+                assert keys.keys() == {"op", "in_step"} and keys["op"] == "average"
                 self._mix(self.weights)
                 self._event("average")
                 self._send("ok") if self.group else self._send("alone", reason="nobody else came")
@@ -237,6 +237,28 @@ class Worker:
         self._send(
             "step", blob, step=self.step, epoch=self.epoch, rank=self.rank, size=self.size, view=self.view, **keys
         )
+
+
+class NoWaitWorker(Worker):
+    """Gives the steps at `positions`, each with one sample; the first `locked` of them in lock step."""
+
+    def __init__(self, positions, locked=3, **options):
+        self.positions, self.locked = positions, locked
+        super().__init__(**options)
+
+    def _train(self):
+        self._wants_more(False)
+        for index, step in enumerate(self.positions):
+            epoch = step // self.per_epoch
+            if epoch > self.epoch:
+                self._send("epoch_end", epoch=self.epoch)
+                self._wants_more(False)
+            self.epoch = epoch
+            self._event(index)
+            keys = {"steps_per_epoch": self.per_epoch, "total_steps": self.total, "no_wait": index >= self.locked}
+            members = {"rank": self.rank, "size": self.size, "view": self.view}
+            self._send("step", struct.pack("<I", 0), step=step, epoch=epoch, deal=True, **keys, **members)
+            self._wants_more(True)
 
 
 def together(script, sync, size=2):

@@ -52,7 +52,8 @@ def test_an_exception_is_the_reason_of_the_job(tmp_path):
 
 def test_the_others_wait_while_one_rank_evaluates(tmp_path):
     with ScriptCluster(2) as cluster:
-        cluster.submit("job", witness(tmp_path, "--save", tmp_path / "model.pt"), 2, checkpoint__folder=tmp_path)
+        cluster.submit("job", witness(tmp_path, "--save", tmp_path / "model.pt"), 2, checkpoint__folder=tmp_path,
+                       exchange__adaptive_deadline="false")
         assert cluster.outcome("job")["result"]["skipped_exchanges"] == 0
         rows = list(csv.DictReader(cluster.ggctl("metrics", "job", "-o", "csv").stdout.splitlines()))
     assert {float(row["turn"]) for row in rows if row["turn"]} >= {0, 2}, rows
@@ -65,12 +66,40 @@ def test_the_model_outlives_an_exception_after_training(tmp_path):
     assert "0.weight" in load_file(model)
 
 
+def test_fast_workers_take_over_the_samples_of_a_straggler(tmp_path):
+    samples, epochs = 4800, 4
+    with ScriptCluster(3) as cluster:
+        cluster.submit("job", witness(tmp_path, "--samples", samples, "--epochs", epochs, "--sleep", 0.02,
+                                      "--slow-rank", 1, "--one-cycle", "--norm"), 3)
+        status = cluster.outcome("job")
+    assert "NoWait" in [event["reason"] for event in status["events"]], status["events"]
+    assert unread(tmp_path, samples, epochs) == []
+    steps = {own[0]["rank"]: own for own in steps_by_process(tmp_path).values()}
+    assert min(len(steps[0]), len(steps[2])) > len(steps[1])
+    last = samples // (3 * 8) * epochs - 1
+    assert [(own[-1]["step"], own[-1]["scheduled"]) for own in steps.values()] == [(last, last)] * 3
+    assert finals(tmp_path) == [finals(tmp_path)[0]] * 3
+    assert status["result"]["logged"]["accuracy"] > 0.95
+
+
+def test_averages_inside_the_loop_keep_a_job_with_a_straggler_in_lock_step(tmp_path):
+    with ScriptCluster(3) as cluster:
+        cluster.submit("job", witness(tmp_path, "--samples", 2400, "--epochs", 1, "--sleep", 0.02, "--slow-rank", 1,
+                                      "--average-every", 20), 3)
+        status = cluster.outcome("job")
+    assert "NoWait" not in [event["reason"] for event in status["events"]], status["events"]
+    means = [{step["step"]: step["mean"] for step in own if "mean" in step}
+             for own in steps_by_process(tmp_path).values()]
+    assert list(means[0]) == [0, 20, 40, 60, 80]
+    assert means == [pytest.approx(means[0])] * 3
+
+
 @pytest.mark.parametrize("algorithm", ["gossip-grad", "allreduce"])
 def test_a_kill_and_a_join_leave_no_sample_unread(tmp_path, algorithm):
     samples, epochs = 4800, 4
     with ScriptCluster(3) as cluster:
         command = witness(tmp_path, "--samples", samples, "--epochs", epochs, "--loaders", 1, "--sleep", 0.02)
-        cluster.submit("job", command, 3, exchange__algorithm=algorithm)
+        cluster.submit("job", command, 3, exchange__algorithm=algorithm, exchange__adaptive_deadline="false")
         cluster.wait_for_step("job", 120)
         assert Page(cluster.workers[0]).total("gossipgrad_script_value") > 0
         cluster.process_of["w1"].kill()
@@ -111,7 +140,7 @@ def test_a_job_over_tls_pauses_and_resumes_with_its_state(tmp_path):
     with ScriptCluster(2, *tls["coordinator"], flags=tls["worker"]) as cluster:
         cluster.client = tls["admin"]
         cluster.submit("job", witness(out, "--samples", 1600, "--sleep", 0.02), 2, exchange__encoding="int8",
-                       checkpoint__folder=tmp_path, checkpoint__every_steps=70)
+                       checkpoint__folder=tmp_path, checkpoint__every_steps=70, exchange__adaptive_deadline="false")
         cluster.wait_for_step("job", 1)
         cluster.ggctl("pause", "job", "--wait")
         wait_for(lambda: not cluster.script_of("w0") and not cluster.script_of("w1"), "the scripts to end")

@@ -87,16 +87,6 @@ def test_progress_keeps_its_pace_in_samples():
         assert (len(loader), job.size, job.progress) == (4, 1, 1)
 
 
-def test_progress_follows_a_straggler_that_skips_steps():
-    def skip(worker):
-        worker.step += 2
-        del worker.unread[:2]
-
-    with Worker(on={1: skip}) as worker:
-        job = join(worker)
-        assert [(int(x), job.progress) for x in job.loader(range(4), shuffle=False)] == [(0, 0), (1, 0.75)]
-
-
 @pytest.mark.parametrize("n", [1, 11, 25])
 def test_steps_counts(n):
     with Worker() as worker:

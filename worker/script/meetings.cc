@@ -17,6 +17,8 @@ namespace gg {
 namespace {
 
 constexpr uint64_t kPlacesPerStep = 8, kMeetingsPerPlace = 1 << 12;
+// Above all meetings. A member that stops gossips this plus the step as its next meeting.
+constexpr uint64_t kStoppedMeeting = uint64_t{1} << 56;
 // The collective numbers of one meeting.
 constexpr uint64_t kArrivalPass = 0, kConfirmationPass = 1, kMeanPass = 2, kStopPass = 3;
 constexpr uint64_t kPassesPerMeeting = 4;
@@ -139,6 +141,17 @@ absl::Status ScriptMeetings::AwaitAll(absl::Duration timeout) {
 
 absl::Status ScriptMeetings::AgreeToStop(absl::Duration timeout) {
   return Barrier(kStopPass, clock_.Now() + timeout);
+}
+
+void ScriptMeetings::AnnounceStop(uint64_t step) {
+  gossip_.Raise(ProgressGossip::kMeeting, kStoppedMeeting + step);
+}
+
+std::optional<uint64_t> ScriptMeetings::AnnouncedStop() const {
+  std::vector<uint64_t> meetings = gossip_.Values(ProgressGossip::kMeeting);
+  std::erase_if(meetings, [](uint64_t meeting) { return meeting < kStoppedMeeting; });
+  if (meetings.empty()) return std::nullopt;
+  return std::ranges::min(meetings) - kStoppedMeeting;
 }
 
 }  // namespace gg

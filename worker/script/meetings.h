@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "absl/status/status.h"
 #include "core/clock.h"
@@ -24,7 +25,7 @@ namespace gg {
 class ScriptMeetings {
  public:
   // Places within a step, in their order. The first two follow the epoch that ends before the step.
-  enum class Place { kEvaluation, kEvaluated, kBeforeUpdate, kAfterUpdate, kStepped };
+  enum class Place { kEvaluation, kEvaluated, kBeforeUpdate, kAfterUpdate, kStepped, kEpochEnd };
 
   // Borrowed parts must outlive this. Waits end with the error of `may_continue`.
   ScriptMeetings(PeerGroup& group, ProgressGossip& gossip, Clock& clock,
@@ -41,6 +42,12 @@ class ScriptMeetings {
   absl::Status AwaitAll(absl::Duration timeout);
   // Waits until all members have stopped here.
   absl::Status AgreeToStop(absl::Duration timeout);
+
+  // Stopping without an agreement: this member comes to no more meetings, and asks the others to
+  // take no step from `step` on.
+  void AnnounceStop(uint64_t step);
+  // The first such step of any member, as far as it is known here.
+  std::optional<uint64_t> AnnouncedStop() const;
 
   void Abort(const absl::Status& why) { mean_.Abort(why); }
 

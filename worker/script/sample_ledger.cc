@@ -7,13 +7,25 @@
 namespace gg {
 
 SampleLedger::SampleLedger(Standing& own, std::map<uint64_t, SampleSet> known, int64_t samples,
-                           int64_t batch_size, int size)
+                           int64_t batch_size, int size, absl::Span<const int64_t> shares)
     : own_(own),
       known_(std::move(known)),
       samples_(samples),
       batch_size_(static_cast<size_t>(batch_size)),
       size_(static_cast<size_t>(size)),
+      whole_batches_(!shares.empty()),
+      places_(size_),
       noted_(size_, ReadMark(own.epoch, 0)) {
+  // A rank's turns are evenly spaced in the cycle. All members round these quotients alike.
+  std::vector<std::pair<double, size_t>> turns;
+  for (size_t rank = 0; rank < size_; ++rank) {
+    const int64_t share = shares.empty() ? 1 : shares[rank];
+    for (int64_t turn = 0; turn < share; ++turn) {
+      turns.emplace_back(static_cast<double>(2 * turn + 1) / static_cast<double>(share), rank);
+    }
+  }
+  std::ranges::sort(turns);
+  for (const auto& turn : turns) places_[turn.second].push_back(cycle_++);
   // What the others have read stays known when they are gone.
   for (const auto& [epoch, read] : known_) own_.read[epoch] = read;
 }
@@ -33,17 +45,33 @@ const SampleLedger::Unread& SampleLedger::UnreadOf(uint64_t epoch) {
   return unread;
 }
 
+size_t SampleLedger::IndexOf(size_t rank, size_t i) const {
+  const std::vector<size_t>& places = places_[rank];
+  return i / places.size() * cycle_ + places[i % places.size()];
+}
+
+uint64_t SampleLedger::Steps(uint64_t epoch) {
+  const size_t per_step = size_ * batch_size_;
+  return (UnreadOf(epoch).count + per_step - 1) / per_step;
+}
+
 std::vector<SampleId> SampleLedger::Shard(uint64_t epoch, Rank rank) {
   const Unread& unread = UnreadOf(epoch);
-  std::vector<SampleId> shard((unread.count + size_ - 1) / size_);
+  if (unread.count == 0) return {};
+  const size_t batches = (std::max<size_t>(1, Distinct(epoch, rank)) - 1) / batch_size_ + 1;
+  std::vector<SampleId> shard(whole_batches_ ? batches * batch_size_
+                                             : (unread.count + size_ - 1) / size_);
   for (size_t i = 0; i < shard.size(); ++i) {
-    shard[i] = unread.at((static_cast<size_t>(rank) + i * size_) % unread.count);
+    shard[i] = unread.at(IndexOf(static_cast<size_t>(rank), i) % unread.count);
   }
   return shard;
 }
 
 size_t SampleLedger::Distinct(uint64_t epoch, Rank rank) {
-  return (UnreadOf(epoch).count + size_ - 1 - static_cast<size_t>(rank)) / size_;
+  const std::vector<size_t>& places = places_[static_cast<size_t>(rank)];
+  const size_t count = UnreadOf(epoch).count;
+  const auto in_last_cycle = std::ranges::lower_bound(places, count % cycle_) - places.begin();
+  return count / cycle_ * places.size() + static_cast<size_t>(in_last_cycle);
 }
 
 void SampleLedger::NoteRank(size_t rank, uint64_t mark) {
@@ -52,11 +80,11 @@ void SampleLedger::NoteRank(size_t rank, uint64_t mark) {
     const uint64_t until = std::min(mark, ReadMark(epoch + 1, 0));
     const Unread& unread = UnreadOf(epoch);
     SampleSet& read = own_.read.try_emplace(epoch, samples_).first->second;
-    const auto index = [&](uint64_t at) {
-      return std::min<uint64_t>((at - begin) * batch_size_, unread.count) * size_ + rank;
-    };
-    const size_t end = std::min<uint64_t>(index(until), unread.count);
-    for (size_t i = index(noted); i < end; i += size_) read.Insert(unread.at(i));
+    const size_t end =
+        std::min<uint64_t>((until - begin) * batch_size_, Distinct(epoch, static_cast<Rank>(rank)));
+    for (size_t i = (noted - begin) * batch_size_; i < end; ++i) {
+      read.Insert(unread.at(IndexOf(rank, i)));
+    }
     noted = until;
   }
 }

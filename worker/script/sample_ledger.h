@@ -26,13 +26,17 @@ constexpr uint64_t ReadMark(uint64_t epoch, uint64_t steps) {
 class SampleLedger {
  public:
   // Keeps `own` up to date, which must outlive this and has entered the view. `known`: by epoch,
-  // what the view's rendezvous has found to be read.
+  // what the view's rendezvous has found to be read. `shares`: by rank, each above 0, as in
+  // ExchangeTuning; empty in lock step.
   SampleLedger(Standing& own, std::map<uint64_t, SampleSet> known, int64_t samples,
-               int64_t batch_size, int size);
+               int64_t batch_size, int size, absl::Span<const int64_t> shares = {});
 
   SampleSet Known(uint64_t epoch) const;
+  // The steps that the unread positions take in lock step.
+  uint64_t Steps(uint64_t epoch);
   // The unread positions go round the ranks in ascending order, and the first ones are repeated
-  // until all ranks have equally many, as with PyTorch's DistributedSampler.
+  // until all ranks have equally many, as with PyTorch's DistributedSampler. With shares they are
+  // interleaved in that proportion, and repeated until each rank has whole batches, at least one.
   std::vector<SampleId> Shard(uint64_t epoch, Rank rank);
   // How many at the front of that shard are no repetitions.
   size_t Distinct(uint64_t epoch, Rank rank);
@@ -50,12 +54,18 @@ class SampleLedger {
     }
   };
   const Unread& UnreadOf(uint64_t epoch);
+  // Which of the unread positions is the i-th of a rank. Grows with `i`.
+  size_t IndexOf(size_t rank, size_t i) const;
   void NoteRank(size_t rank, uint64_t mark);
 
   Standing& own_;
   const std::map<uint64_t, SampleSet> known_;
   const int64_t samples_;
   const size_t batch_size_, size_;
+  const bool whole_batches_;
+  // The pattern of ranks repeats after `cycle_` positions. By rank, its places in it, ascending.
+  std::vector<std::vector<size_t>> places_;
+  size_t cycle_ = 0;
   std::map<uint64_t, Unread> unread_;
   std::vector<uint64_t> noted_;  // by rank
 };

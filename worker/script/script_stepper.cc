@@ -2,6 +2,7 @@
 #include "worker/script/script_stepper.h"
 
 #include <algorithm>
+#include <deque>
 #include <numeric>
 #include <optional>
 #include <utility>
@@ -9,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/little_endian.h"
+#include "core/spec/exchange_rules.h"
 #include "core/status.h"
 #include "model/file.h"
 #include "worker/exchange/finite.h"
@@ -43,9 +45,11 @@ class ScriptStepper final : public Stepper {
         c_(context),
         view_(*c_.view),
         deals_(parts.declared->steps == 0),
+        no_wait_(view_.tuning.no_wait()),
         gradients_(ExchangesGradients(view_.spec.exchange)),
         batch_size_(static_cast<size_t>(parts.declared->batch_size)),
         step_metrics_(*view_.metrics, *c_.phases) {
+    history_.left_lock_step |= no_wait_;
     if (view_.size == 1) return;
     gossip_.emplace(*view_.group);
     meetings_.emplace(*view_.group, *gossip_, *view_.clock, c_.may_continue);
@@ -61,17 +65,25 @@ class ScriptStepper final : public Stepper {
     taken_ = 0;
     const Rank rank = deals_ ? view_.rank : 0;
     shard_ = ledger_->Shard(epoch, rank);
-    distinct_ = ledger_->Distinct(epoch, rank);
     if (view_.witness != nullptr && deals_) {
       view_.witness->OnDealt(epoch, ledger_->Known(epoch),
-                             absl::MakeConstSpan(shard_).first(distinct_));
+                             absl::MakeConstSpan(shard_).first(ledger_->Distinct(epoch, rank)));
     }
-    return EpochShare{(shard_.size() + batch_size_ - 1) / batch_size_};
+    share_ = {ledger_->Steps(epoch), (shard_.size() + batch_size_ - 1) / batch_size_};
+    if (no_wait_ && !deals_) {
+      const auto own = static_cast<uint64_t>(view_.tuning.shares[static_cast<size_t>(view_.rank)]);
+      constexpr auto kFull = static_cast<uint64_t>(ExchangeTuning::kFullShare);
+      share_.own_steps = (share_.steps * own + kFull - 1) / kFull;
+    }
+    return share_;
   }
 
   absl::StatusOr<StepOutcome> Step(uint64_t step) override {
     const absl::Time begin = view_.clock->Now();
-    step_ = step;
+    const uint64_t first = (epoch_ + 1) * c_.plan.steps_per_epoch - share_.steps;
+    next_ = std::min(c_.plan.total_steps, first + (taken_ + 1) * share_.steps / share_.own_steps);
+    // Scripts and their schedulers count on the last number, so a slow worker does not skip it.
+    step_ = IsLastStep() ? next_ - 1 : step;
     const absl::StatusOr<ExchangeStats> stats = RunStep();
     c_.phases->Enter(Phase::kOther);
     if (!stats.ok()) {
@@ -84,34 +96,28 @@ class ScriptStepper final : public Stepper {
     }
     c_.phases->DivideExchange(stats->waited, stats->mixed);
     GG_RETURN_IF_ERROR(CheckWeights());
-    const size_t samples = NoteRead(*stats);
+    NoteShared(*stats);
+    const size_t samples = NoteRead();
+    mark_ = ReadMark(epoch_, deals_ ? taken_ : next_ - first);
+    took_last_step_ = IsLastStep();
+    history_.reached = next_;
+    if (!took_last_step_ && AnnouncedStop().value_or(next_ + 1) <= next_) script_.JoinFinishing();
     const std::optional<double> loss = LossIn(script_.logged().newest());
     step_metrics_.Count(samples, loss, view_.clock->Now() - begin);
     return StepOutcome{loss.value_or(0), script_.learning_rate(), *stats, samples};
   }
 
-  absl::Status Skip(uint64_t /*step*/, uint64_t count) override {
-    // The script reads on in its shard, and misses the end of it. Bare steps are just passed.
-    if (!deals_) taken_ += count;
-    return absl::OkStatus();
-  }
-
   absl::Status EndEpoch(uint64_t /*step*/) override {
     exchange_->stragglers().MarkIdle();
-    if (deals_ && taken_ * batch_size_ < distinct_) {
-      view_.reporter->OnDataWarning(absl::StrCat(
-          "rank ", view_.rank, " is a persistent straggler and skipped steps: ",
-          distinct_ - taken_ * batch_size_, " samples of epoch ", epoch_ + 1,
-          " were not read; with spec.exchange.adaptive_deadline false the others wait for it"));
-    }
     mark_ = ReadMark(epoch_ + 1, 0);
     return absl::OkStatus();
   }
 
   absl::Status Evaluate(ConstFlat /*model*/, EpochSummary& summary) override {
     // The last epoch ends with `done`: until the final average, a lost member may leave it steps.
-    if (summary.step < c_.plan.total_steps && script_.parked_in("next")) {
+    if (summary.step < c_.plan.total_steps && script_.parked_in("next") && !script_.finishing()) {
       exchange_->stragglers().MarkIdle();
+      GG_RETURN_IF_ERROR(AwaitEndOfEpoch(summary.step));
       Reach(summary.step, Place::kEvaluation);
       GG_RETURN_IF_ERROR(script_.Answer({"epoch_end", {{"epoch", epoch_}}}));
       GG_RETURN_IF_ERROR(AwaitBetweenSteps());
@@ -131,12 +137,22 @@ class ScriptStepper final : public Stepper {
 
   absl::Status EndTraining() override {
     if (exchange_ != nullptr) exchange_->stragglers().MarkIdle();
+    absl::Status agreed;
     if (!EndsEarly()) {
       Reach(c_.plan.total_steps, Place::kEvaluated);
+    } else if (meetings_.has_value() && view_.spec.exchange.final_average) {
+      // Scripts that have seen different steps cannot be expected to decide alike.
+      if (history_.left_lock_step || AnnouncedStop().has_value()) {
+        meetings_->AnnounceStop(history_.reached);
+      } else {
+        agreed = meetings_->AgreeToStop(kFinalTimeout);
+      }
+    }
+    if (AnnouncedStop().has_value()) {
+      // The final average then does not expect equally many steps of all.
+      if (!no_wait_ && exchange_ != nullptr) exchange_->stragglers().StopWaiting();
       return absl::OkStatus();
     }
-    if (!meetings_.has_value() || !view_.spec.exchange.final_average) return absl::OkStatus();
-    absl::Status agreed = meetings_->AgreeToStop(kFinalTimeout);
     if (!absl::IsFailedPrecondition(agreed)) return agreed;
     return absl::FailedPreconditionError(absl::StrCat(
         "the script of rank ", view_.rank, " called job.finish() before the last step, but ",
@@ -180,6 +196,7 @@ class ScriptStepper final : public Stepper {
       for (uint64_t& mark : marks) mark = std::min(mark, ReadMark(parts_.declared->epochs, 0));
       marks[static_cast<size_t>(view_.rank)] = mark_;
     }
+    if (no_wait_ && !deals_ && gossip_.has_value()) marks = {MarkOfFullShares()};
     ledger_->Note(marks);
   }
 
@@ -198,7 +215,8 @@ class ScriptStepper final : public Stepper {
   void Enter() {
     const ScriptDeclaration& declared = *parts_.declared;
     ledger_.emplace(c_.state->standing, view_.standing.value_or(Standing()).read, declared.samples,
-                    declared.batch_size, deals_ ? view_.size : 1);
+                    declared.batch_size, deals_ ? view_.size : 1,
+                    deals_ ? view_.tuning.shares : std::vector<int64_t>());
     if (gossip_.has_value()) gossip_->Start();
   }
 
@@ -206,13 +224,42 @@ class ScriptStepper final : public Stepper {
     if (meetings_.has_value()) meetings_->Reach(step, place);
   }
 
+  bool IsLastStep() const { return next_ == c_.plan.total_steps; }
+
+  std::optional<uint64_t> AnnouncedStop() const {
+    return meetings_.has_value() ? meetings_->AnnouncedStop() : std::nullopt;
+  }
+
+  // Bare steps are done when a worker that skips none has taken them. A straggler that has
+  // recovered races through the positions, and would else make all others skip them too.
+  uint64_t MarkOfFullShares() const {
+    std::vector<uint64_t> marks = gossip_->Values(ProgressGossip::kShared);
+    marks[static_cast<size_t>(view_.rank)] = mark_;
+    uint64_t furthest = 0;
+    for (size_t rank = 0; rank < marks.size(); ++rank) {
+      if (view_.tuning.shares[rank] < ExchangeTuning::kFullShare) continue;
+      furthest = std::max(furthest, marks[rank]);
+    }
+    return std::min(furthest, ReadMark(parts_.declared->epochs, 0));
+  }
+
+  // A script that is about to average would wait for the slowest anyway. It waits here, within the
+  // epoch, so that a view with new shares gives it more samples instead of aborting its average.
+  absl::Status AwaitEndOfEpoch(uint64_t end) {
+    if (no_wait_ && meetings_.has_value() && history_.averaged_after_epoch) {
+      Reach(end - 1, Place::kEpochEnd);
+      absl::Status met = meetings_->AwaitAll(absl::Seconds(view_.spec.exchange.collective_seconds));
+      if (absl::IsAborted(met)) return met;
+    }
+    history_.averaged_after_epoch = false;
+    return absl::OkStatus();
+  }
+
   // Often one rank alone evaluates or saves between epochs. Partners do not wait for an idle
   // worker, so they would train on without it. Whoever is missing is the coordinator's business.
   void AwaitEvaluations() {
-    const ExchangeSpec& spec = view_.spec.exchange;
-    if (!meetings_.has_value() || !deals_ || spec.adaptive_deadline ||
-        ViewNeedsOf(spec).asynchronous)
-      return;
+    const bool asynchronous = no_wait_ || ViewNeedsOf(view_.spec.exchange).asynchronous;
+    if (!meetings_.has_value() || !deals_ || asynchronous) return;
     if (meetings_->AwaitAll(absl::Seconds(view_.spec.script.step_timeout_seconds)).ok()) {
       exchange_->stragglers().AllMet();
     }
@@ -260,6 +307,7 @@ class ScriptStepper final : public Stepper {
                         {"rank", view_.rank},
                         {"size", view_.size},
                         {"view", view_.number},
+                        {"no_wait", no_wait_},
                         {"resumed", script_.TakeResumed()},
                         {"deal", deals_ && taken_ == 0}}};
     if (!deals_ || taken_ > 0) return answer;
@@ -314,6 +362,15 @@ class ScriptStepper final : public Stepper {
   // exchange does not move the mean.
   ScriptFrame Average() {
     if (!meetings_.has_value()) return {"ok"};
+    if (!script_.in_loop_body()) {
+      history_.averaged_after_epoch = true;
+    } else if (deals_ || !IsLastStep()) {  // every worker gets the last of the bare steps once
+      AskForLockStep();
+      if (no_wait_) {
+        return {"alone",
+                {{"reason", "the workers were not in lock step; the job now returns to it"}}};
+      }
+    }
     const PhaseTimer::Scope scope(*c_.phases, Phase::kCommWait);
     const absl::Status averaged = meetings_->Average(
         *parts_.device, *parts_.arena, absl::Seconds(view_.spec.exchange.collective_seconds));
@@ -321,18 +378,46 @@ class ScriptStepper final : public Stepper {
     return {"alone", {{"reason", std::string(averaged.message())}}};
   }
 
+  // Only in lock step does every script get every step number once.
+  void AskForLockStep() {
+    if (!MayStopWaiting(view_.spec) || (history_.asked_for_lock_step && !no_wait_)) return;
+    history_.asked_for_lock_step = true;
+    view_.reporter->OnIncident(
+        {.step = step_,
+         .partner = view_.rank,
+         .worker_id = "",
+         .reason = "lock-step",
+         .detail = "the script calls job.averaged() inside its training loop, so the job stays in "
+                   "lock step and waits for stragglers; call it between epochs to avoid that"});
+  }
+
   absl::Status CheckWeights() const {
-    const bool due = c_.numbers->done() % kFiniteCheckSteps == 0 ||
-                     (step_ + 1) % c_.plan.steps_per_epoch == 0 ||
-                     step_ + 1 == c_.plan.total_steps ||
-                     CheckpointDue(view_.spec.checkpoint, c_.plan, step_ + 1);
+    bool due = c_.numbers->done() % kFiniteCheckSteps == 0 || IsLastStep() ||
+               taken_ + 1 == share_.own_steps;
+    for (uint64_t passed = step_ + 1; passed <= std::max(next_, step_ + 1); ++passed) {
+      due = due || CheckpointDue(view_.spec.checkpoint, c_.plan, passed);
+    }
     if (!due || AllFinite(parts_.arena->weights())) return absl::OkStatus();
     view_.metrics->Add(CounterId::kNonFinite, 1, "weights");
     return Diverged("weights");
   }
 
+  // Tells the others which steps would outlive this worker. A message holds one fragment of at
+  // least the steps before its own, and in lock step it has arrived when the next one leaves.
+  // Without lock step only a completed exchange shows that, and every other one is a peer's, which
+  // chooses the fragment.
+  void NoteShared(const ExchangeStats& stats) {
+    const ExchangeSpec& spec = view_.spec.exchange;
+    const uint64_t messages = no_wait_ ? stats.exchanges_done : stats.messages_sent;
+    if (!gossip_.has_value() || (messages == 0 && spec.algorithm != "none")) return;
+    sent_marks_.push_back(mark_);
+    if (std::ssize(sent_marks_) <= spec.fragments * (no_wait_ ? 2 : 1)) return;
+    gossip_->Raise(ProgressGossip::kShared, sent_marks_.front());
+    sent_marks_.pop_front();
+  }
+
   // Returns the samples of the step.
-  size_t NoteRead(const ExchangeStats& stats) {
+  size_t NoteRead() {
     const size_t first = std::min(taken_ * batch_size_, shard_.size());
     const auto batch = absl::MakeConstSpan(shard_).subspan(first, batch_size_);
     if (view_.witness != nullptr && deals_) {
@@ -340,13 +425,7 @@ class ScriptStepper final : public Stepper {
       std::iota(slots.begin(), slots.end(), static_cast<int64_t>(first));
       view_.witness->OnRead(slots, batch);
     }
-    // A message holds at least the steps before its own, and has arrived when the next one leaves.
-    const bool sent = stats.messages_sent > 0 || view_.spec.exchange.algorithm == "none";
-    if (sent && gossip_.has_value()) {
-      gossip_->Raise(ProgressGossip::kShared, std::exchange(sent_mark_, mark_));
-    }
-    mark_ = ReadMark(epoch_, ++taken_);
-    took_last_step_ = step_ + 1 == c_.plan.total_steps;
+    ++taken_;
     return batch.size();
   }
 
@@ -359,9 +438,11 @@ class ScriptStepper final : public Stepper {
 
   const ScriptParts parts_;
   ScriptSession& script_;
+  ScriptHistory& history_ = script_.history();
   const StepperContext c_;
   const ViewContext& view_;
-  const bool deals_;  // there are samples; else all members take the same steps
+  const bool deals_;  // there are samples; else the script takes bare steps
+  const bool no_wait_;
   const bool gradients_;
   const size_t batch_size_;
   StepMetrics step_metrics_;
@@ -371,12 +452,13 @@ class ScriptStepper final : public Stepper {
   std::optional<SampleLedger> ledger_;
 
   uint64_t epoch_ = 0, step_ = 0;
-  std::vector<SampleId> shard_;  // of the epoch
-  size_t distinct_ = 0;          // as SampleLedger::Distinct
-  size_t taken_ = 0;             // batches of the shard
-  uint64_t mark_ = 0;            // this worker's ReadMark
-  uint64_t sent_mark_ = 0;       // of the steps that its last message holds
-  std::vector<float> delta_;     // sgp: the script's update
+  uint64_t next_ = 0;  // the position after this step; the same one if that repeats
+  EpochShare share_;
+  std::vector<SampleId> shard_;      // of the epoch
+  size_t taken_ = 0;                 // batches of the shard
+  uint64_t mark_ = 0;                // this worker's ReadMark
+  std::deque<uint64_t> sent_marks_;  // of the steps that its last messages hold
+  std::vector<float> delta_;         // sgp: the script's update
   bool took_last_step_ = false, warned_ = false;
 };
 

@@ -154,6 +154,8 @@ absl::Status ScriptSession::Await(const MayContinue& may_continue) {
       GG_RETURN_IF_ERROR(Send({"ok"}, may_continue));
     } else if (op == "next" || op == "update" || op == "average" || op == "finish") {
       request_ = op;
+      const auto in_step = frame.keys.find("in_step");
+      in_loop_body_ = in_step != frame.keys.end() && *in_step == true;
     } else {
       return Fail(Unexpected(frame, "a request"));
     }

@@ -10,6 +10,7 @@
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_SESSION_H_
 #define GOSSIPGRAD_WORKER_SCRIPT_SESSION_H_
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -23,6 +24,14 @@
 #include "worker/script/process.h"
 
 namespace gg {
+
+// What the steppers of successive views remember of one script.
+struct ScriptHistory {
+  uint64_t reached = 0;  // the position after its last step
+  bool left_lock_step = false;
+  bool asked_for_lock_step = false;
+  bool averaged_after_epoch = false;  // after the last one that it has ended
+};
 
 class ScriptSession {
  public:
@@ -44,7 +53,9 @@ class ScriptSession {
   // Waits until the script is parked in next, update, average or finish. Answers `log` by itself.
   absl::Status Await(const MayContinue& may_continue);
   bool parked_in(absl::string_view op) const { return request_ == op; }
-  // Whether it takes no more steps: it has called finish, or has joined members that had.
+  // Of that request: it came from the body of the training loop, not from between two epochs.
+  bool in_loop_body() const { return in_loop_body_; }
+  // Whether it takes no more steps: it has called finish, or follows members that have.
   bool finishing() const { return joined_finishing_ || parked_in("finish"); }
   void JoinFinishing() { joined_finishing_ = true; }
   // To the request in which the script is parked. `descriptor` as for WriteScriptFrame.
@@ -59,6 +70,7 @@ class ScriptSession {
   // Whether a state was set since the last call.
   bool TakeResumed() { return std::exchange(resumed_, false); }
 
+  ScriptHistory& history() { return history_; }
   LoggedNumbers& logged() { return logged_; }
   double learning_rate() const { return learning_rate_; }
 
@@ -75,11 +87,12 @@ class ScriptSession {
   const std::unique_ptr<ScriptProcess> process_;
   const Options options_;
   LoggedNumbers logged_;
+  ScriptHistory history_;
   double learning_rate_ = 0;
   std::string request_;  // unanswered; "" = the script runs
   absl::Time sent_at_;   // of the last frame
   bool opened_ = false, resumed_ = false, done_ = false;
-  bool exited_cleanly_ = false, joined_finishing_ = false;
+  bool exited_cleanly_ = false, joined_finishing_ = false, in_loop_body_ = false;
   absl::Status failed_;
 };
 

@@ -16,6 +16,9 @@ parser.add_argument("--samples", type=int, default=250)
 parser.add_argument("--epochs", type=int, default=3)
 parser.add_argument("--loaders", type=int, default=0)
 parser.add_argument("--sleep", type=float, default=0)
+parser.add_argument("--slow-rank", type=int, help="it sleeps five times as long")
+parser.add_argument("--one-cycle", action="store_true")
+parser.add_argument("--average-every", type=int, help="steps")
 parser.add_argument("--mode", choices=["gossip", "ddp"], default="gossip")
 parser.add_argument("--norm", action="store_true", help="with batch norm and dropout")
 parser.add_argument("--fail-at", type=int)
@@ -54,8 +57,10 @@ if args.mode == "ddp":
     torch.distributed.destroy_process_group()
 else:
     job = gossipgrad.join(model, optimizer)
-    job.track(scheduler)
     loader = job.loader(data, batch_size=8, epochs=args.epochs, num_workers=args.loaders, drop_last=args.norm)
+    if args.one_cycle:
+        scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 0.02, len(loader) * args.epochs)
+    job.track(scheduler)
     with open(args.out / f"read-{os.getpid()}", "w", buffering=1) as record:
         for loop_epoch in job.epochs():
             for inputs, labels, ids in loader:
@@ -63,11 +68,15 @@ else:
                     raise ZeroDivisionError("the script's own fault")
                 # After a loss, the loop's epoch may be a later one than the batch's.
                 step = {"epoch": loader._shard.epoch, "ids": ids.tolist(), "scheduled": scheduler.last_epoch}
+                step.update(rank=job.rank, step=job.step)
                 print(json.dumps(step), file=record)  # first: a worker may be killed when its gradient has counted
                 job.log(loss=train(model, inputs, labels))
                 if model[0].weight.grad is None:
                     print(json.dumps({**step, "abandoned": True}), file=record)
-                time.sleep(args.sleep)
+                time.sleep(args.sleep * (5 if job.rank == args.slow_rank else 1))
+                if args.average_every and job.step % args.average_every == 0:
+                    with job.averaged():
+                        print(json.dumps({**step, "ids": [], "mean": model[0].weight.sum().item()}), file=record)
             with job.averaged(), torch.no_grad():
                 job.log(accuracy=(model.eval()(x).argmax(1) == data.tensors[1]).float().mean())
             model.train()

@@ -34,6 +34,42 @@ TEST(SampleLedgerTest, OnlyWhatALostRankHadNotAnnouncedIsReadAgain) {
   EXPECT_FALSE(own.read.contains(0));
 }
 
+TEST(SampleLedgerTest, InterleavesByShareAndFillsBatches) {
+  Standing own;
+  SampleLedger ledger(own, {}, 9, 2, 2, {64, 16});
+  EXPECT_THAT(ledger.Shard(0, 0), ElementsAre(0, 1, 3, 4, 5, 6, 8, 0));
+  EXPECT_THAT(ledger.Shard(0, 1), ElementsAre(2, 7));
+  EXPECT_EQ(ledger.Distinct(0, 0), 7);
+  EXPECT_EQ(ledger.Steps(0), 3);
+}
+
+TEST(SampleLedgerTest, EverySampleIsInOneShardWhateverTheShares) {
+  for (const int samples : {1, 2, 141, 142, 1000}) {
+    Standing own;
+    SampleLedger ledger(own, {}, samples, 4, 4, {64, 1, 13, 64});
+    std::vector<int> readers(static_cast<size_t>(samples));
+    for (Rank rank = 0; rank < 4; ++rank) {
+      const std::vector<SampleId> shard = ledger.Shard(0, rank);
+      ASSERT_GE(shard.size(), 4);
+      EXPECT_EQ(shard.size() % 4, 0);
+      for (size_t i = 0; i < ledger.Distinct(0, rank); ++i) ++readers.at(shard.at(i));
+    }
+    EXPECT_THAT(readers, ::testing::Each(1)) << samples;
+  }
+}
+
+TEST(SampleLedgerTest, MarksSayWhatUnequalSharesHaveRead) {
+  Standing own;
+  SampleLedger(own, {}, 15, 2, 2, {64, 16}).Note({ReadMark(0, 4), ReadMark(0, 1)});
+  SampleLedger next(own, own.read, 15, 2, 2, {32, 64});
+  EXPECT_THAT(next.Shard(0, 0), ElementsAre(11, 14));
+  EXPECT_THAT(next.Shard(0, 1), ElementsAre(10, 12, 13, 10));
+  next.Note({ReadMark(0, 1), ReadMark(0, 2)});
+  SampleLedger last(own, own.read, 15, 2, 2, {32, 64});
+  EXPECT_EQ(last.Steps(0), 0);
+  EXPECT_TRUE(last.Shard(0, 0).empty());
+}
+
 TEST(LineSplitterTest, ThinsProgressBarsAndBoundsLines) {
   std::vector<std::string> lines;
   LineSplitter splitter([&](const std::string& line) { lines.push_back(line); });
