@@ -2,6 +2,14 @@
 //
 // Measures the link to the next rank beside the training, and answers the probes of the previous one
 // from the transport's thread. Nobody waits for a probe. docs/protocols.md#tuning.
+//
+// A probe is a marker, which the receiver acknowledges with the time on its clock, and may have a
+// body of two halves, whose spacing it reports. The first half uses up a token bucket's burst. Bodies
+// take 2% of the link in the long run. Nothing is sent to a next rank on the same host: ranks of one
+// host are neighbours, so the last of them measures the host's link.
+//
+// A lost or corrupt message loses its measurement only. A peer that never answers gets one body and
+// eight markers. Memory: up to 6 MiB, from the first body on.
 // Thread-safety: for the training thread.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_HEALTH_LINK_PROBE_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_HEALTH_LINK_PROBE_H_
@@ -23,10 +31,11 @@ struct LinkEstimate {
 class LinkProbe {
  public:
   // `group` has several members; it and `clock` must outlive this. `model_bytes` is equal on all.
+  // Once in a group, since tags must not repeat.
   LinkProbe(PeerGroup& group, Clock& clock, size_t model_bytes);
   ~LinkProbe();
 
-  // After each step; never blocks. `wanted`: start a probe if one is due.
+  // After each step; never waits for a peer. `wanted`: start a probe if one is due.
   void Poll(bool wanted);
   LinkEstimate estimate() const;
 
