@@ -37,8 +37,7 @@ struct EpochRun {
   absl::Duration step = absl::Milliseconds(10), evaluation = absl::Milliseconds(300);
   // Times `step` that a worker's step takes; null: 1.
   std::function<double(Rank, uint64_t step)> factor = nullptr;
-  uint64_t seed = 1;     // of partners, delays and gradients
-  Rank known_late = -1;  // was late by habit in the view, or the section, before
+  uint64_t seed = 1;  // of partners, delays and gradients
 
   absl::Duration deadline() const { return absl::Seconds(spec.deadline_seconds); }
 };
@@ -82,9 +81,7 @@ class EpochCluster {
       groups_.push_back(network_.Join(r));
       workers_.push_back(std::make_unique<SimWorker>(SimModel{.seed = run_.seed}, run_.spec,
                                                      run_.size, r, clock_, groups_.back().get()));
-      rings_.push_back(MakeSampleRing({.samples_per_trade = kBatch,
-                                       .deadline = run_.deadline(),
-                                       .adaptive = run_.spec.adaptive_deadline},
+      rings_.push_back(MakeSampleRing({.samples_per_trade = kBatch, .deadline = run_.deadline()},
                                       *stores_[static_cast<size_t>(r)], groups_.back().get(),
                                       clock_, NullMetricSink())
                            .value());
@@ -125,7 +122,6 @@ class EpochCluster {
     SampleRing& ring = *rings_[static_cast<size_t>(r)];
     SimWorker& worker = *workers_[static_cast<size_t>(r)];
     ExchangeStrategy& exchange = worker.exchange();
-    if (r == run_.known_late) exchange.stragglers().BeginAsStraggler();
     uint64_t step = 0;
     worker.after_block = [&](BlockIndex) {
       const double factor = run_.factor ? run_.factor(r, step) : 1;
@@ -136,17 +132,12 @@ class EpochCluster {
       for (size_t i = 0; i < order.size(); ++i) order[i] = static_cast<int64_t>(i);
       Rng rng(1, absl::StrCat("test/epochs/", r), epoch);
       rng.Shuffle(absl::MakeSpan(order));
-      if (exchange.stragglers().persistent_straggler()) ring.LeaveOut(0);
       for (uint64_t i = 0; i < run_.steps; ++i, ++step) {
         EXPECT_TRUE(ring.Commit().ok());
         EXPECT_TRUE(ring.Begin(absl::MakeSpan(order).subspan(i * kBatch, kBatch)).ok());
         const absl::StatusOr<ExchangeStats> stats = worker.Step(step);
         ASSERT_TRUE(stats.ok()) << stats.status();
         outcome_.skipped[epoch] += stats->exchanges_skipped;
-        const uint64_t out =
-            exchange.stragglers().SkipSteps(run_.steps - (i + 1), /*others_wait=*/true);
-        if (out > 0) ring.LeaveOut(out);
-        i += out;
       }
       exchange.stragglers().MarkIdle();
       // One that is late is waited for at the end of the next epoch.

@@ -134,6 +134,7 @@ SimWorker::SimWorker(const SimModel& model, ExchangeSpec spec, int size, Rank ra
   context.clock = &clock;
   context.metrics = &metrics_;
   context.steps_per_epoch = 4;
+  context.steps_before = model.steps_before;
   context.weight = model.Weight(rank, size);
   context.transport = "sim";
   context.update = [this](BlockIndex b, uint64_t step) {

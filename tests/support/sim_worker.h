@@ -55,6 +55,7 @@ struct SimModel {
   // Gradient of element i of `rank` at `step` is curvature (w - Target()) + Noise().
   double curvature = 0.5;
   bool noise = true;
+  uint64_t steps_before = 0;  // of the job, before the simulated view
   // Of the replicas in means, by rank, repeated from the start; they are divided by their mean. Empty: all equal.
   std::vector<double> weights = {};
 

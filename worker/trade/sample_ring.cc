@@ -22,7 +22,6 @@ class NoRing final : public SampleRing {
  public:
   absl::Status Begin(absl::Span<const int64_t>) override { return absl::OkStatus(); }
   absl::Status Commit() override { return absl::OkStatus(); }
-  void LeaveOut(uint64_t) override {}
   absl::Status Drain(absl::Duration) override { return absl::OkStatus(); }
   TradeStats stats() const override { return {}; }
 };
@@ -40,7 +39,7 @@ class NeighbourRing final : public SampleRing {
         right_((group.self() + 1) % group.view().size()),
         message_bytes_(TradeMessageBytes(options.samples_per_trade, store.dataset())),
         wait_(clock, options.deadline),
-        patience_(options.deadline, options.adaptive),
+        patience_(options.deadline),
         slots_(store.size(), static_cast<size_t>(options.samples_per_trade)) {}
 
   // Memory on loan lives as long as its callback: nothing is waited for.
@@ -71,17 +70,10 @@ class NeighbourRing final : public SampleRing {
     const absl::Time begin = clock_.Now();
     const absl::Status status = CommitDue();
     if (WaitsInSteps()) {
-      patience_.Spend(begin, clock_.Now());
+      patience_.Spend(clock_.Now() - begin);
       if (!WaitsInSteps() && link_ != nullptr) link_->TellOwing();
     }
-    patience_.StepEnded(clock_.Now());
     return status;
-  }
-
-  void LeaveOut(uint64_t trades) override {
-    stats_.trades_skipped += trades;
-    owed_ += trades;
-    if (link_ != nullptr) link_->TellOwing();
   }
 
   absl::Status Drain(absl::Duration patience) override {

@@ -39,7 +39,6 @@ struct SampleRingOptions {
   int64_t samples_per_trade = 0;  // equal on all ranks: min(batch_size, total / size)
   absl::Duration deadline = absl::Seconds(5);
   int max_in_flight = 4;  // trades begun and not committed; no new one begins beyond that
-  bool adaptive = true;   // a neighbour that is late at every step is soon waited for no more
   // Begin only notes the trade, and Drain makes them all: the whole shard moves between two epochs.
   bool per_epoch = false;
   // Is told of each sample that takes the place of another, by the thread that owns the ring. May be empty.
@@ -60,14 +59,10 @@ class SampleRing {
   // 2 max_in_flight trades. While trades are owed, by this worker or, as it says, by a neighbour,
   // nothing is waited for until a Drain has made up for them: who is behind may wait for us
   // elsewhere. Nor when long waits, of an eighth of the deadline and more, have taken half a deadline
-  // since then: two workers may each keep the other waiting, in the ring and elsewhere. Nor, with `adaptive`, when most of each of the last
-  // steps went by in waits, a 32nd of the deadline in all: a slow worker would hold up the whole ring. Call while nobody reads the store.
+  // since then: two workers may each keep the other waiting, in the ring and elsewhere. Call while nobody reads the store.
   // kUnavailable (or what the transport says), once, naming the worker: a neighbour is gone. Not
   // fatal: from then on the worker keeps its samples, and Begin and Commit do nothing.
   virtual absl::Status Commit() = 0;
-  // So many steps are left out, with their trades, which the next Drain makes up for. Also 0: that may be expected of this worker, so that
-  // its neighbours do not wait for it in Commit. Call when nothing reads the store.
-  virtual void LeaveOut(uint64_t trades) = 0;
   // Commits everything in flight, makes up for skipped trades, and waits until the left neighbour
   // has all of ours: the end of an epoch or of the run, or a view change. Every rank must have
   // called Begin() equally often, or come to. A neighbour that is behind is waited for as long as no

@@ -38,19 +38,25 @@ void FloatLink::Send(Rank to, Tag tag, ConstFlat values, Done done) {
 }
 
 void FloatLink::SendRounded(Rank to, Tag tag, Flat values, Draw draw, Done done) {
-  if (exact()) return Send(to, tag, values, std::move(done));
-  std::unique_ptr<Wire> wire = Take(WireBytes(values.size()));
-  Encode(format_, values, DitherOf(tag, draw), absl::MakeSpan(wire->bytes));
-  Decode(format_, wire->bytes, values).IgnoreError();  // our own bytes
-  SendWire(to, tag, std::move(wire), std::move(done));
+  SendKept(to, tag, values, RoundAndKeep(tag, values, draw), std::move(done));
 }
 
 void FloatLink::Round(Tag tag, Flat values, Draw draw) {
-  if (exact()) return;
+  if (!exact()) GiveBack(RoundAndKeep(tag, values, draw));
+}
+
+std::unique_ptr<FloatLink::Wire> FloatLink::RoundAndKeep(Tag tag, Flat values, Draw draw) {
+  if (exact()) return nullptr;
   std::unique_ptr<Wire> wire = Take(WireBytes(values.size()));
   Encode(format_, values, DitherOf(tag, draw), absl::MakeSpan(wire->bytes));
   Decode(format_, wire->bytes, values).IgnoreError();  // our own bytes
-  GiveBack(std::move(wire));
+  return wire;
+}
+
+void FloatLink::SendKept(Rank to, Tag tag, ConstFlat values, std::unique_ptr<Wire> kept,
+                         Done done) {
+  if (kept == nullptr) return Send(to, tag, values, std::move(done));
+  SendWire(to, tag, std::move(kept), std::move(done));
 }
 
 void FloatLink::Recv(Rank from, Tag tag, Flat values, Done done) {

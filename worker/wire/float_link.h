@@ -58,15 +58,20 @@ class FloatLink : public std::enable_shared_from_this<FloatLink> {
   // The same without sending.
   void Round(Tag tag, Flat values, Draw draw);
 
-  // For messages in which floats are not alone, and which are put together with Encode and Decode.
-  Dither DitherOf(Tag tag, Draw draw) const;
-
- private:
+  // The bytes of one message, in a buffer of this link.
   struct Wire {
     std::vector<uint8_t> bytes;
     std::unique_ptr<PreparedMemory> prepared;  // ends before the memory does
   };
+  // SendRounded in two halves, for a message that leaves later. Null in fp32, where `values` are
+  // what is sent.
+  std::unique_ptr<Wire> RoundAndKeep(Tag tag, Flat values, Draw draw);
+  void SendKept(Rank to, Tag tag, ConstFlat values, std::unique_ptr<Wire> kept, Done done);
 
+  // For messages in which floats are not alone, and which are put together with Encode and Decode.
+  Dither DitherOf(Tag tag, Draw draw) const;
+
+ private:
   FloatLink(PeerGroup& group, WireFormat format) : group_(group), format_(format) {}
   std::unique_ptr<Wire> Take(size_t bytes);
   void GiveBack(std::unique_ptr<Wire> wire);

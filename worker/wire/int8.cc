@@ -41,8 +41,8 @@ inline int32_t Draw(uint32_t place, Dither dither) {
 
 #define GG_INLINE inline __attribute__((always_inline))
 
-GG_INLINE void EncodeBlock(const float* values, size_t count, uint32_t place, Dither dither,
-                           uint8_t* exponent, uint8_t* numbers) {
+GG_INLINE void EncodeBlock(const float* __restrict values, size_t count, uint32_t place,
+                           Dither dither, uint8_t* exponent, uint8_t* __restrict numbers) {
   uint32_t largest = 0;
   for (size_t i = 0; i < count; ++i) {
     largest = std::max(largest, std::bit_cast<uint32_t>(values[i]) & 0x7FFFFFFFu);
@@ -55,13 +55,16 @@ GG_INLINE void EncodeBlock(const float* values, size_t count, uint32_t place, Di
   const int e = ExponentOf(largest);
   *exponent = static_cast<uint8_t>(e + kBias);
   const float scale = PowerOfTwo(kFraction - e);
+  // Narrowed in a loop of its own: with bytes in it, this one would get half of AVX-512's width.
+  int32_t rounded[kInt8Block];
   for (size_t i = 0; i < count; ++i) {
     // x + u rounded down, u uniform in [0, 1): the mean is x.
     const int32_t fixed = static_cast<int32_t>(values[i] * scale);
     const int32_t up = Draw(place + static_cast<uint32_t>(i), dither);
     // More than 127 only above kMostExponent.
-    numbers[i] = static_cast<uint8_t>(std::clamp((fixed + up) >> kFraction, -127, 127));
+    rounded[i] = std::clamp((fixed + up) >> kFraction, -127, 127);
   }
+  for (size_t i = 0; i < count; ++i) numbers[i] = static_cast<uint8_t>(rounded[i]);
 }
 
 GG_INLINE void DecodeBlock(uint8_t exponent, const uint8_t* numbers, size_t count, float* values) {

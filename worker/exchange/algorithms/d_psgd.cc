@@ -105,7 +105,7 @@ class DPsgd final : public ExchangeStrategy {
     const absl::Time mixing = context_.clock->Now();
     const float share = 1.0f / static_cast<float>(directions_.size() + 1);
     const Flat ours = link_->Sent(message, exchange);
-    if (message < units()) GG_RETURN_IF_ERROR(link_->Measure(exchange, ours, theirs));
+    if (message < units()) GG_RETURN_IF_ERROR(link_->Measure(message, exchange, ours, theirs));
     GG_RETURN_IF_ERROR(
         context_.device->AddDifference(*context_.stream, share, theirs, ours, Weights(message)));
     link_->Mixed(exchange, mixing, kAge);

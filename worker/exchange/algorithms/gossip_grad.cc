@@ -6,14 +6,10 @@
 #include <utility>
 
 #include "core/status.h"
+#include "worker/exchange/algorithms/streaming_gossip.h"
+#include "worker/exchange/average/outer_optimizer.h"
 
 namespace gg {
-namespace {
-
-// Who was to hear of so many rounds that this worker has passed over is told; earlier ones are waited for by nobody.
-constexpr uint64_t kTold = 16;
-
-}  // namespace
 
 GossipGrad::GossipGrad(ExchangeContext context, ExchangeRule rule, bool by_difference,
                        std::unique_ptr<PartnerSchedule> schedule)
@@ -29,6 +25,9 @@ GossipGrad::GossipGrad(ExchangeContext context, ExchangeRule rule, bool by_diffe
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> GossipGrad::Create(
     ExchangeContext context, ExchangeRule rule, std::unique_ptr<PartnerSchedule> schedule) {
+  if (NeedsStreamingGossip(context.spec)) {
+    return MakeStreamingGossip(std::move(context), rule, std::move(schedule));
+  }
   PartnerMessages messages;
   GG_ASSIGN_OR_RETURN(messages.format, ParseEncoding(context.spec, context.seed));
   messages.gradients = rule.payload->before_update;
@@ -57,14 +56,11 @@ Flat GossipGrad::Slice(Flat message, int unit, size_t part) const {
 
 absl::Status GossipGrad::BeginStep(uint64_t step) {
   GG_RETURN_IF_ERROR(link_->BeginStep(step));
+  if (step == 0) GG_RETURN_IF_ERROR(OuterOptimizer(context_).Begin());
   step_ = step;
   const uint64_t round = link_->round();
   partners_ = ahead_.Of(round);
   ShowRound(*context_.metrics, *schedule_, context_.spec.rotate, round);
-  for (uint64_t passed = std::max(link_->rounds().first_passed(), round - std::min(round, kTold));
-       passed < round; ++passed) {
-    link_->rounds().TellPassed(schedule_->At(context_.rank, passed).send_to);
-  }
   link_->Meet(partners_);
   link_->stats().met = Meeting{round, partners_};
   ready_.assign(ready_.size(), 0);
@@ -111,7 +107,7 @@ absl::StatusOr<ExchangeStats> GossipGrad::EndStep(uint64_t /*step*/) {
     GG_RETURN_IF_ERROR(CloseModel());
   }
   // By rounds, so that who was away once meets the others at later averages again.
-  const uint64_t rounds_done = link_->rounds().DoneForAverage(context_.spec.average_every);
+  const uint64_t rounds_done = link_->round() + 1;
   if (average_.Due(rounds_done)) {
     link_->watch().ResetBudget();
     GG_RETURN_IF_ERROR(CloseModel());
@@ -163,7 +159,7 @@ absl::Status GossipGrad::Mix(int unit, const UnitExchange& exchange, Flat receiv
     const Flat live = Live(unit, part);
     const Flat theirs = Slice(received, unit, part);
     const Flat ours = delta ? Slice(link_->Sent(unit, exchange), unit, part) : live;
-    if (part == 0) GG_RETURN_IF_ERROR(link_->Measure(exchange, ours, theirs));
+    if (part == 0) GG_RETURN_IF_ERROR(link_->Measure(unit, exchange, ours, theirs));
     GG_RETURN_IF_ERROR(
         delta ? context_.device->AddDifference(*context_.stream, 0.5f, theirs, ours, live)
               : context_.device->Axpby(*context_.stream, 0.5f, theirs, 0.5f, live));

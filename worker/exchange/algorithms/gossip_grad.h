@@ -38,7 +38,7 @@ namespace gg {
 
 class GossipGrad final : public ExchangeStrategy {
  public:
-  // context.size >= 2, group set.
+  // context.size >= 2, group set. With fragments, a period or as NoLoCo: streaming_gossip.h.
   static absl::StatusOr<std::unique_ptr<ExchangeStrategy>> Create(
       ExchangeContext context, ExchangeRule rule, std::unique_ptr<PartnerSchedule> schedule);
 

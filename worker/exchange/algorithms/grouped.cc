@@ -13,7 +13,9 @@
 #include "core/schedule/grouping.h"
 #include "core/schedule/hierarchical.h"
 #include "core/status.h"
+#include "worker/exchange/algorithms/streaming_gossip.h"
 #include "worker/exchange/average/averager.h"
+#include "worker/exchange/average/outer_optimizer.h"
 #include "worker/exchange/average/replica_average.h"
 #include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/health/partner_watch.h"
@@ -24,7 +26,7 @@ namespace gg {
 namespace {
 
 // Collectives of all workers, of the group, and of the inner method.
-constexpr uint64_t kLanes = 3;
+constexpr uint64_t kCircleLanes = 3;
 
 // What travels behind the first unit's gradient: for every member a place that only it fills, so that
 // the sum is what all of them say. Numbers of so few bits survive being divided and multiplied.
@@ -61,6 +63,7 @@ ExchangeContext Among(const ExchangeContext& context, PeerGroup& group) {
   among.clock = context.clock;
   among.metrics = context.metrics;
   among.steps_per_epoch = context.steps_per_epoch;
+  among.steps_before = context.steps_before;
   among.transport = context.transport;
   among.weight = context.weight;
   return among;
@@ -104,6 +107,7 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
     ExchangeContext inner = Among(all_, *circles_.between);
     inner.spec.schedule = std::string(Hierarchical::kBetweenGroups);
     inner.spec.average_every = 0;
+    inner.spec.outer_optimizer = "none";  // it follows the average of all
     inner.update = [this](BlockIndex block, uint64_t step) { return update_(block, step); };
     inner.on_incident = [this](PartnerIncident incident) {
       incident.partner = AmongAll(incident.partner);
@@ -122,6 +126,7 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
 
   absl::Status BeginStep(uint64_t step) override {
     GG_RETURN_IF_ERROR(average_.aborted());
+    if (step == 0) GG_RETURN_IF_ERROR(OuterOptimizer(all_).Begin());
     step_ = step;
     ready_.assign(ready_.size(), 0);
     next_ = 0;
@@ -181,7 +186,7 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
   }
 
  private:
-  // Only these reach the inner method: the members of a group cannot skip steps on their own.
+  // Only these reach the inner method: the members of a group cannot do without each other.
   void MarkIdle() override { inner_->stragglers().MarkIdle(); }
   void AllMet() override { inner_->stragglers().AllMet(); }
 
@@ -313,6 +318,11 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeGrouped(ExchangeContext context,
                                                               const MakeInner& make_inner) {
+  if (NeedsStreamingGossip(context.spec)) {
+    return absl::InvalidArgumentError(
+        "exchange.schedule hierarchical does not work with exchange.fragments, period, or an "
+        "outer_optimizer without average_every: use another schedule");
+  }
   GG_ASSIGN_OR_RETURN(const std::vector<std::string> places,
                       PlacesOf(context.group->view(), context.spec.topology));
   GG_ASSIGN_OR_RETURN(const Grouping grouping, GroupByPlace(places));
@@ -333,9 +343,9 @@ absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeGrouped(ExchangeContext co
   }
   Grouped::Circles circles;
   PeerGroup& whole = *context.group;
-  GG_ASSIGN_OR_RETURN(circles.all, SubGroup::Create(whole, all, {0, kLanes}));
-  GG_ASSIGN_OR_RETURN(circles.group, SubGroup::Create(whole, group, {1, kLanes}));
-  GG_ASSIGN_OR_RETURN(circles.between, SubGroup::Create(whole, between, {2, kLanes}));
+  GG_ASSIGN_OR_RETURN(circles.all, SubGroup::Create(whole, all, {0, kCircleLanes}));
+  GG_ASSIGN_OR_RETURN(circles.group, SubGroup::Create(whole, group, {1, kCircleLanes}));
+  GG_ASSIGN_OR_RETURN(circles.between, SubGroup::Create(whole, between, {2, kCircleLanes}));
   auto grouped = std::make_unique<Grouped>(std::move(context), std::move(circles));
   GG_RETURN_IF_ERROR(grouped->Build(make_inner));
   return grouped;

@@ -9,13 +9,6 @@
 #include "worker/exchange/messaging/traffic.h"
 
 namespace gg {
-namespace {
-
-// The distance costs one more pass over the message.
-constexpr uint64_t kDistanceEvery = 10;
-constexpr uint64_t kNormEvery = 10;
-
-}  // namespace
 
 PartnerExchange::PartnerExchange(ExchangeContext& context, PartnerMessages messages)
     : context_(context),
@@ -55,11 +48,11 @@ absl::StatusOr<std::unique_ptr<PartnerExchange>> PartnerExchange::Create(Exchang
   return exchange;
 }
 
-absl::Status PartnerExchange::BeginStep(uint64_t step) {
+absl::Status PartnerExchange::BeginRound(uint64_t step, uint64_t earlier) {
   GG_RETURN_IF_ERROR(inflight_->aborted());
   step_ = step;
-  rounds_.Begin(step);
-  watch_.BeginStep();
+  rounds_.Begin(earlier);
+  watch_.ResetBudget();
   return absl::OkStatus();
 }
 
@@ -83,7 +76,8 @@ absl::Status PartnerExchange::Share(int unit, const Partners& partners,
                       .round = round(),
                       .partners = partners,
                       .begun = start};
-  const bool measure = round() < kNormEvery || round() % kNormEvery == 0;
+  const uint64_t turn = round() / messages_.rounds_per_turn;
+  const bool measure = turn < messages_.measure_every || turn % messages_.measure_every == 0;
   // Gradients may differ by any factor.
   if (measure && !messages_.gradients && context_.spec.norm_limit > 0) {
     GG_ASSIGN_OR_RETURN(own_norms_[unit], NormOf(*context_.device, *context_.stream, parts));
@@ -159,14 +153,13 @@ absl::StatusOr<Flat> PartnerExchange::Collect(int unit, const UnitExchange& exch
                          });
   }
   const absl::Status arrived = inflight_->Await(unit, exchange.round, context_.clock->Now());
-  const absl::Duration waited = watch_.Waited(start, stats_);
+  watch_.Waited(start, stats_);
   GG_RETURN_IF_ERROR(inflight_->aborted());
   if (!arrived.ok() && passed) {
     watch_.WeWereLate(stats_);
     return Flat();
   }
   if (!arrived.ok() && said == Rounds::Said::kPassed) {
-    watch_.Came(partner, exchange.step, exchange.round, waited);
     watch_.MissedPassed(partner, exchange.step, unit, stats_);
     return Flat();
   }
@@ -179,7 +172,6 @@ absl::StatusOr<Flat> PartnerExchange::Collect(int unit, const UnitExchange& exch
     watch_.Missed(partner, exchange.step, unit, arrived, stats_);
     return Flat();
   }
-  watch_.Came(partner, exchange.step, exchange.round, waited);
   const Flat received = inflight_->Received(unit);
   CountTraffic(context_, "received", partner, 1, inflight_->WireBytes(unit));
   GG_ASSIGN_OR_RETURN(const bool acceptable, Acceptable(unit, exchange, received, age));
@@ -223,24 +215,23 @@ void PartnerExchange::Mixed(const UnitExchange& exchange, absl::Time mixing, uin
   context_.metrics->Observe(HistogramId::kMessageAge, static_cast<double>(age));
 }
 
-absl::Status PartnerExchange::Measure(const UnitExchange& exchange, ConstFlat ours,
+absl::Status PartnerExchange::Measure(int unit, const UnitExchange& exchange, ConstFlat ours,
                                       ConstFlat theirs) {
-  if (exchange.round % kDistanceEvery != 0) return absl::OkStatus();
+  if (exchange.round / messages_.rounds_per_turn % messages_.measure_every != 0)
+    return absl::OkStatus();
   GG_ASSIGN_OR_RETURN(const double squared,
                       context_.device->SquaredDistance(*context_.stream, ours, theirs));
-  squared_distance_ += squared;
-  ++distances_;
+  squared_distances_[unit] = squared;
   return absl::OkStatus();
 }
 
 void PartnerExchange::Settle() {
   const absl::Time start = context_.clock->Now();
-  inflight_->Flush(rounds_.alone() ? start : start + watch_.SettlePatience());
+  inflight_->Flush(rounds_.alone() ? start : start + watch_.deadline());
   watch_.Waited(start, stats_);
 }
 
 void PartnerExchange::EndStep() {
-  watch_.EndStep();
   const uint64_t over = round() - std::min(round(), inflight_->apart());
   inflight_->ReleaseHeld(over);
   context_.group->Expire(Channel::kExchange, over);
@@ -250,12 +241,13 @@ void PartnerExchange::EndStep() {
 }
 
 ExchangeStats PartnerExchange::TakeStats() {
-  if (distances_ == messages_.distance_units) {
-    stats_.partner_distance = std::sqrt(squared_distance_);
+  if (std::ssize(squared_distances_) == messages_.distance_units) {
+    double sum = 0;
+    for (const auto& [unit, squared] : squared_distances_) sum += squared;
+    squared_distances_.clear();
+    stats_.partner_distance = std::sqrt(sum);
     context_.metrics->Set(GaugeId::kGossipPartnerDistance, stats_.partner_distance);
   }
-  squared_distance_ = 0;
-  distances_ = 0;
   return std::exchange(stats_, ExchangeStats());
 }
 

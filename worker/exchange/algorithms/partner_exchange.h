@@ -11,6 +11,7 @@
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_PARTNER_EXCHANGE_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_PARTNER_EXCHANGE_H_
 
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -43,6 +44,8 @@ struct PartnerMessages {
   int distance_units = 0;      // the model's distance to a partner is that of so many of them
   bool gradients = false;      // else models, whose norms are alike
   WireFormat format;
+  uint64_t rounds_per_turn = 1;  // in which every unit travels once
+  uint64_t measure_every = 10;   // turns between two norms or distances, which cost a pass each
 };
 
 class PartnerExchange {
@@ -52,7 +55,9 @@ class PartnerExchange {
                                                                  PartnerMessages messages);
 
   // Finds the round of this step. The status of Abort.
-  absl::Status BeginStep(uint64_t step);
+  absl::Status BeginStep(uint64_t step) { return BeginRound(step, step); }
+  // The same where not every step has a round: `earlier` steps have had one.
+  absl::Status BeginRound(uint64_t step, uint64_t earlier);
   uint64_t round() const { return rounds_.now(); }
   Rounds& rounds() { return rounds_; }
 
@@ -81,8 +86,8 @@ class PartnerExchange {
     return inflight_->Sent(unit, exchange.round);
   }
 
-  // Adds a unit to the distance between `ours` and `theirs`, every few rounds.
-  absl::Status Measure(const UnitExchange& exchange, ConstFlat ours, ConstFlat theirs);
+  // Every few turns, notes the distance between `ours` and `theirs`. `unit` is below distance_units.
+  absl::Status Measure(int unit, const UnitExchange& exchange, ConstFlat ours, ConstFlat theirs);
 
   // All messages of ours leave: the training thread stops for something else, or ends.
   void Settle();
@@ -122,8 +127,7 @@ class PartnerExchange {
   std::vector<std::unique_ptr<Buffer>> rests_;  // topk: what each unit has not sent yet
   uint64_t step_ = 0;
   ExchangeStats stats_;
-  double squared_distance_ = 0;
-  int distances_ = 0;  // units in squared_distance_
+  std::map<int, double> squared_distances_;  // by unit, since the last report
 };
 
 }  // namespace gg

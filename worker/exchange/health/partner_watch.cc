@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "core/spec/exchange_use.h"
 #include "worker/transport/member_name.h"
 
 namespace gg {
@@ -14,8 +13,6 @@ namespace {
 // Of the deadline: what a partner in step hardly ever takes, and a small part of what waiting for one that is
 // not would cost.
 constexpr double kWorthALook = 0.125;
-// Of the deadline: what a slow partner may have cost until it is hardly waited for. The shorter the steps, the more of them are looked at.
-constexpr double kWorthAWord = 0.03;
 
 SkipReason ReasonOf(const absl::Status& status) {
   switch (status.code()) {
@@ -75,49 +72,20 @@ absl::string_view SkipReasonName(SkipReason reason) {
 
 PartnerWatch::PartnerWatch(ExchangeContext& context)
     : context_(context),
-      adaptive_(context.spec.adaptive_deadline &&
-                IsUsed(context.spec, "spec.exchange.adaptive_deadline")),
       deadline_(absl::Seconds(context.spec.deadline_seconds)),
       budget_(deadline_),
       health_(context.size, deadline_),
-      arrivals_(context.size, kWorthAWord * deadline_),
       told_away_(static_cast<size_t>(context.size)) {}
-
-void PartnerWatch::BeginStep() {
-  ResetBudget();
-  in_step_ = true;
-  step_begun_ = context_.clock->Now();
-  waited_in_step_ = absl::ZeroDuration();
-}
-
-void PartnerWatch::EndStep() {
-  in_step_ = false;
-  arrivals_.Stepped(context_.clock->Now() - step_begun_ - waited_in_step_);
-}
 
 absl::Time PartnerWatch::WaitUntil(Rank partner, uint64_t round) const {
   const absl::Time now = context_.clock->Now();
   if (health_.Aside(partner, round, now)) return now;
-  const absl::Duration most = std::min(budget_, health_.Patience(partner, now));
-  if (!Slow(partner) && !late_) {
-    if (in_step_ || !AnySlow()) return now + most;
-    // Beside a slow one others pass rounds too. Our last round may then be one of the partner's next epoch, in which it waits for our samples.
-    return now + std::min(most, std::max(2 * arrivals_.Tolerance(), kWorthAWord * deadline_));
-  }
-  const absl::Duration spent = deadline_ - budget_;  // in this step
-  return now + std::clamp(arrivals_.Patience(round) - spent, absl::ZeroDuration(), most);
-}
-
-absl::Duration PartnerWatch::SettlePatience() const {
-  return late_ || AnySlow() ? kWorthAWord * deadline_ : deadline_;
+  return now + std::min(budget_, health_.Patience(partner, now));
 }
 
 absl::Time PartnerWatch::AskAt(Rank partner) const {
   const absl::Time now = context_.clock->Now();
-  if (health_.missed(partner) || Slow(partner) || late_) return now;
-  const absl::Duration look = kWorthALook * deadline_;
-  // Who has passed rounds beside a slow one has steps left when its partners stand aside, and pays this at each of them.
-  return now + (AnySlow() ? std::min(look, arrivals_.Tolerance()) : look);
+  return health_.missed(partner) ? now : now + kWorthALook * deadline_;
 }
 
 void PartnerWatch::StandsAside(Rank partner, uint64_t round) {
@@ -131,20 +99,10 @@ bool PartnerWatch::AnyAside(uint64_t round) const {
   return false;
 }
 
-absl::Duration PartnerWatch::Waited(absl::Time start, ExchangeStats& stats) {
+void PartnerWatch::Waited(absl::Time start, ExchangeStats& stats) {
   const absl::Duration waited = context_.clock->Now() - start;
   stats.waited += waited;
-  waited_in_step_ += waited;
   budget_ = std::max(absl::ZeroDuration(), budget_ - waited);
-  return waited;
-}
-
-void PartnerWatch::Came(Rank partner, uint64_t step, uint64_t round, absl::Duration waited) {
-  if (!arrivals_.Came(partner, round, waited) || !adaptive_) return;
-  Tell(partner, step, SkipReasonName(SkipReason::kLate),
-       absl::StrCat(Name(partner),
-                    " was several steps late in each recent exchange: steps barely wait for it "
-                    "until it is on time again"));
 }
 
 void PartnerWatch::Done(Rank partner, absl::Time begun, ExchangeStats& stats, bool in_time) {
@@ -161,8 +119,6 @@ void PartnerWatch::Missed(Rank partner, uint64_t step, int unit, const absl::Sta
   const absl::Time now = context_.clock->Now();
   const SkipReason reason = ReasonOf(status);
   Skip(reason, stats);
-  // Hardly any time was lost, and it was told when that began.
-  if (reason == SkipReason::kLate && (Slow(partner) || late_)) return arrivals_.Missed(partner);
   Tell(partner, step, SkipReasonName(reason),
        absl::StrCat(
            "step ", step, " continued without bucket ", unit, " of ", Name(partner), ": ",
@@ -185,8 +141,6 @@ void PartnerWatch::MissedAside(Rank partner, uint64_t step, int unit, ExchangeSt
 
 void PartnerWatch::MissedPassed(Rank partner, uint64_t step, int unit, ExchangeStats& stats) {
   Skip(SkipReason::kLate, stats);
-  // Of a slow one, or one that does not wait for us, that is the rule.
-  if (Slow(partner) || late_) return;
   Tell(partner, step, SkipReasonName(SkipReason::kLate),
        absl::StrCat("step ", step, " continued without bucket ", unit, " of ", Name(partner),
                     ", which has moved on to a later one: its message was lost or skipped"));
@@ -210,8 +164,7 @@ void PartnerWatch::Refused(Rank partner, uint64_t step, int unit, Verdict verdic
 
 void PartnerWatch::SendHeldBack(Rank partner, uint64_t step, uint64_t round, int unit) {
   Count(SkipReason::kSendPending);
-  // Nor does one that is slow take what belongs to the rounds that it passes.
-  if (Aside(partner, round) || Slow(partner)) return;
+  if (Aside(partner, round)) return;
   Tell(partner, step, "late",
        absl::StrCat("step ", step, " did not send bucket ", unit, " to ", Name(partner),
                     ", which has not received the previous messages for that bucket"));

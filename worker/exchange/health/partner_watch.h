@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What became of the exchanges with each partner: how long one may be waited for, the counters, and
-// the incidents. A step waits at most one deadline for its partner, all units together, and hardly for one
-// that is slow by habit (arrivals.h). An incident
+// the incidents. A step waits at most one deadline for its partner, all units together. An incident
 // is told once per partner and step, beside the beginning of a quarantine, and not while the partner's pause lasts (peer_health.h): a
 // partner that stays away is news once per probe.
 //
@@ -19,7 +18,6 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "worker/exchange/exchange.h"
-#include "worker/exchange/health/arrivals.h"
 #include "worker/exchange/health/peer_health.h"
 #include "worker/exchange/health/receipt_guard.h"
 
@@ -52,24 +50,13 @@ class PartnerWatch {
 
   // A new step, or a Settle: the time to wait is full again.
   void ResetBudget() { budget_ = deadline_; }
-  // A step of this worker begins, with a full budget, and ends.
-  void BeginStep();
-  void EndStep();
-  // Whether who is slow by habit is hardly waited for.
-  bool adaptive() const { return adaptive_; }
-  // Whether the others hardly wait for this worker: what they have sent it is there by now, or will not come.
-  void SetLate(bool late) { late_ = late; }
+  absl::Duration deadline() const { return deadline_; }
   // Until when to wait for something of `round` of `partner` now.
   absl::Time WaitUntil(Rank partner, uint64_t round) const;
-  // How long messages that nobody has admitted yet are waited for at the end. A slow partner never admits those of the rounds that it has
-  // passed, and a late worker's own are for rounds that others have.
-  absl::Duration SettlePatience() const;
   // When to ask it where it is, if it is waited for from now on.
   absl::Time AskAt(Rank partner) const;
-  // A wait that began at `start` is over. Returns how long it was.
-  absl::Duration Waited(absl::Time start, ExchangeStats& stats);
-  // What was waited for so long, a unit of `round`, has come; or the word that the partner has passed that round.
-  void Came(Rank partner, uint64_t step, uint64_t round, absl::Duration waited);
+  // A wait that began at `start` is over.
+  void Waited(absl::Time start, ExchangeStats& stats);
 
   // One unit was mixed / went on without its partner because of `status`. Not `in_time`: it was
   // mixed after all, though nobody waited for it any more.
@@ -89,8 +76,6 @@ class PartnerWatch {
   void SendHeldBack(Rank partner, uint64_t step, uint64_t round, int unit);
   // The partner gave a sign of life that is no exchange.
   void Alive(Rank partner) { health_.Alive(partner); }
-  // As Arrivals.
-  void SaysLate(Rank partner, bool late) { arrivals_.SaysLate(partner, late); }
   // As PeerHealth.
   void StandsAside(Rank partner, uint64_t round);
   void StepsIn(Rank partner) { health_.StepsIn(partner); }
@@ -115,20 +100,12 @@ class PartnerWatch {
   void Tell(Rank partner, uint64_t step, absl::string_view reason, std::string detail);
   // As Tell, and then not again before something of the partner's has come in time.
   void TellAway(Rank partner, uint64_t step, std::string detail);
-  bool Slow(Rank partner) const { return adaptive_ && arrivals_.Slow(partner); }
-  bool AnySlow() const { return adaptive_ && arrivals_.AnySlow(); }
   std::string Name(Rank partner) const;
 
   ExchangeContext& context_;
-  const bool adaptive_;
   const absl::Duration deadline_;
   absl::Duration budget_;
   PeerHealth health_;
-  Arrivals arrivals_;
-  absl::Time step_begun_;
-  absl::Duration waited_in_step_;
-  bool in_step_ = false;
-  bool late_ = false;
   std::set<std::pair<uint64_t, Rank>> told_;  // of the last few steps
   std::vector<bool> told_away_;               // by rank: that it takes no part
 };

@@ -2,16 +2,13 @@
 #include "worker/exchange/health/rounds.h"
 
 #include <algorithm>
-#include <utility>
 #include <vector>
 
 namespace gg {
 
 void Rounds::Begin(uint64_t step) {
   begun_ = true;
-  step += steps_left_out_;
   step_ = step;
-  first_passed_ = now_ + 1;
   const std::vector<RoundNote> notes = notes_->Take();
   // Who was in the same step as we were is to be in the same rounds: else one of us waits for a round that the
   // other only does when it has got something that we bring with a later step (the sample ring).
@@ -22,26 +19,14 @@ void Rounds::Begin(uint64_t step) {
   left_out_ = std::max(left_out_, left_out_when_met_);
   now_ = step + left_out_;
   // Who missed us in a round is in the next one by now. One round is no more than the waiting of
-  // the others makes good. A late worker only repeats the round of whoever is furthest, and has not missed us.
+  // the others makes good.
   for (const RoundNote& note : notes) {
-    if (!note.late && note.place.round > now_) now_ = note.place.round + 1;
+    if (note.place.round > now_) now_ = note.place.round + 1;
   }
   left_out_ = now_ - step;
-  first_passed_ = std::min(first_passed_, now_);
-  if (!std::exchange(together_, false)) {
-    const uint64_t taken = now_ + 1 - first_passed_;
-    // Nobody may have asked for it during a step: that alone says little.
-    late_steps_ = taken > 1 ? std::min(late_steps_ + 1, 2 * kHabit) : std::max(late_steps_ - 2, 0);
-    // Some may still wait for it in the next step, and all would forget what they know if it took its word back then.
-    if (taken > 1 && late_steps_ == kHabit) late_steps_ = 2 * kHabit;
-    pace_ = std::max(taken, pace_ - 1);
-  }
-  watch_.SetLate(persistent_straggler());
-  notes_->SetLate(persistent_straggler(), Done());
   const std::vector<Rank> told_aside = notes_->StepIn(Done());
   for (const RoundNote& note : notes) {
     watch_.Alive(note.from);
-    watch_.SaysLate(note.from, note.late);
     if (note.aside) {
       watch_.StandsAside(note.from, note.place.round);
     } else {
@@ -50,41 +35,14 @@ void Rounds::Begin(uint64_t step) {
     // Those who read it begin the round that we are in.
     if (note.question && now_ > 0) notes_->Tell(note.from, Done(), RoundNote::kAnswer);
   }
-  // Who was told to go on without us hears that we are back, and says how far it has come.
-  for (const Rank rank : told_aside) notes_->Tell(rank, Done(), RoundNote::kQuestion);
+  AskAround(told_aside, Done());
 }
 
-void Rounds::TellPassed(Rank partner) {
-  if (partner >= 0 && watch_.adaptive()) notes_->Tell(partner, Done(), RoundNote::kAnswer);
-}
-
-uint64_t Rounds::SkipSteps(uint64_t at_most, bool others_wait) {
-  if (!persistent_straggler()) return 0;
-  // In step with the others it would begin this one now.
-  const uint64_t due = NextRound() - std::min(NextRound(), left_out_when_met_);
-  uint64_t steps = std::min(at_most, due - std::min(due, step_ + 1));
-  // They would wait at the end for a step that begins now.
-  if (others_wait && at_most - steps < pace_) steps = at_most;
-  steps_left_out_ += steps;
-  step_ += steps;
-  left_out_ = std::max(now_ - std::min(now_, step_), left_out_when_met_);
-  return steps;
-}
-
-uint64_t Rounds::DoneForAverage(int64_t every) {
-  const uint64_t done = now_ + 1;
-  if (every <= 0 || !persistent_straggler()) return done;
-  const auto between = static_cast<uint64_t>(every);
-  const uint64_t next = std::max(done, NextRound() - 1);
-  const uint64_t average = (next + between - 1) / between * between;
-  if (average > next + pace_) return done % between == 0 ? done + 1 : done;
-  now_ = average - 1;
-  left_out_ = now_ - std::min(now_, step_);
-  return average;
+void Rounds::AskAround(const std::vector<Rank>& told_aside, RoundPlace done) {
+  for (const Rank rank : told_aside) notes_->Tell(rank, done, RoundNote::kQuestion);
 }
 
 void Rounds::MarkIdle() {
-  together_ = true;
   // One that joins the others late is asked before its first step.
   if (!begun_) notes_->Listen();
   notes_->MarkIdle(Place(now_), /*announce=*/false);

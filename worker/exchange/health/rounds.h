@@ -3,11 +3,8 @@
 // Which round this worker is in. Exchanges are numbered by rounds, and so are the schedules and the
 // tags. A round is the step plus what this worker has left out: one that was away goes on with the
 // round of those it meets (round_notes.h), because a partner that has passed a round sends nothing
-// of it any more. Rounds only grow; without faults they are the steps.
-//
-// A worker that is late by habit, whom the others do not wait for (arrivals.h), finds them a few rounds on at each of its steps. What a
-// stop has cost is made good by steps at full speed; such a worker leaves steps out instead, as many as it takes to be where the others
-// are at the end of an epoch and of the run, and goes early to averages of all, which others would have to wait for it in.
+// of it any more. Rounds only grow; without faults they are the steps. A method that exchanges only
+// in some steps numbers those alone, and calls Continue in the others.
 //
 // Thread-safety: thread-compatible, except StopWaiting.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_HEALTH_ROUNDS_H_
@@ -18,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/time/time.h"
@@ -38,26 +36,18 @@ class Rounds final : public StragglerControl {
 
   // Answers who asks where we are, and finds the round of this step.
   void Begin(uint64_t step);
+  // A step begins that has no round: this worker is no longer idle.
+  void Continue() { AskAround(notes_->StepIn(Place(now_)), Place(now_)); }
   uint64_t now() const { return now_; }
-  // Of this view, with those that were left out: as many as the others have done when all meet.
+  // Of this view.
   uint64_t steps_done() const { return begun_ ? step_ + 1 : 0; }
-  // Tells `partner` that this worker has passed the rounds before the present one.
-  void TellPassed(Rank partner);
-  // The first round that Begin has passed over; now() where it has not.
-  uint64_t first_passed() const { return first_passed_; }
 
   void MarkIdle() override;
   void AllMet() override;
   void StopWaiting() override;  // ends the waits of Await
-  bool persistent_straggler() const override { return watch_.adaptive() && late_steps_ >= kHabit; }
-  void BeginAsStraggler() override { late_steps_ = 2 * kHabit; }
-  uint64_t SkipSteps(uint64_t at_most, bool others_wait) override;
   uint64_t skipped_rounds() const override { return left_out_; }
   void SkipRounds(uint64_t at_least) override { left_out_ = std::max(left_out_, at_least); }
 
-  // How many rounds will have been done after the present one, when it comes to the average of every `every` rounds (0 = never): for a
-  // worker that is late by habit, those before the next average, if that comes within its next step. The others then find it there.
-  uint64_t DoneForAverage(int64_t every);
   bool alone() const { return alone_; }
   // As RoundNotes: lets waits of Await look at `enough` again.
   void OnNews(std::function<void()> wake) { notes_->OnNews(std::move(wake)); }
@@ -88,19 +78,11 @@ class Rounds final : public StragglerControl {
   // Of the last round that is over while we are in the present one.
   RoundPlace Done() const { return Place(now_ > 0 ? now_ - 1 : 0); }
 
-  // The latest that the next step can be in, as far as others have told.
-  uint64_t NextRound() const { return std::max(now_, notes_->Latest()) + 1; }
+  // Those who were told to continue without us hear that we are back, and say how far they have come.
+  void AskAround(const std::vector<Rank>& told_aside, RoundPlace done);
 
-  static constexpr int kHabit = 4;  // steps
-
-  bool begun_ = false;  // a step of this view
-  uint64_t step_ = 0;   // the present one, with those that were left out
-  uint64_t steps_left_out_ = 0;
-  uint64_t first_passed_ = 0;
-  // Steps that began more than a round after the one before; fewer with each other step.
-  int late_steps_ = 0;
-  uint64_t pace_ = 1;               // rounds that a step takes, the slowest of the last ones
-  bool together_ = true;            // the present step follows a halt, and says nothing about that
+  bool begun_ = false;              // a step of this view
+  uint64_t step_ = 0;               // the present one
   uint64_t left_out_ = 0;           // rounds
   uint64_t now_ = 0;                // step + left_out_
   uint64_t met_at_ = 0;             // the step that followed the last AllMet

@@ -125,11 +125,11 @@ void Inflight::SendReleased() {
       const auto it = std::find_if(held_.begin(), held_.end(),
                                    [](const Held& h) { return h.filled && h.released; });
       if (it == held_.end()) return;
-      free = *it;
+      free = std::move(*it);
       held_.erase(it);
       if (held_.empty()) monitor_.changed.NotifyAll();
     }
-    SendNow(free);
+    SendNow(std::move(free));
   }
 }
 
@@ -326,40 +326,44 @@ absl::StatusOr<Flat> Inflight::Outgoing(int unit, uint64_t step, Rank to, absl::
 }
 
 absl::Status Inflight::Send(int unit, uint64_t step, Rank to) {
-  const Held message{unit, units_[unit].latest, Sent(unit, step), step, to};
+  const size_t slot = units_[unit].latest;
+  const Flat values = Sent(unit, step);
   {
     MutexLock lock(&monitor_.mu);
-    units_[unit].send[message.slot].holder = to;
-    held_.push_back(message);
+    units_[unit].send[slot].holder = to;
+    held_.push_back({unit, slot, values, step, to});
   }
   // Nothing to wait for, and nothing to be allocated for it.
   if (device_.uses_host_memory()) {
-    OnFilled(message);
+    OnFilled(unit, slot, step, values);
     return absl::OkStatus();
   }
-  return device_.RunOnHost(stream_,
-                           [self = shared_from_this(), message] { self->OnFilled(message); });
+  return device_.RunOnHost(stream_, [self = shared_from_this(), unit, slot, step, values] {
+    self->OnFilled(unit, slot, step, values);
+  });
 }
 
-void Inflight::OnFilled(const Held& message) {
+void Inflight::OnFilled(int unit, size_t slot, uint64_t round, Flat values) {
   // Now, because the sender goes on with what the partner will decode.
-  link_->Round(TagOf(message.unit, message.round), message.values, FloatLink::Draw::kOwn);
+  auto encoded = link_->RoundAndKeep(TagOf(unit, round), values, FloatLink::Draw::kOwn);
   {
     MutexLock lock(&monitor_.mu);
-    const bool admitted = apart_ == 0 || open_until_[message.to] > message.round;
-    for (Held& held : held_) {
-      if (held.unit != message.unit || held.slot != message.slot) continue;
-      held.filled = true;
-      held.released |= admitted;
-    }
+    // Only a filled message leaves the list.
+    Held& held = *std::find_if(held_.begin(), held_.end(),
+                               [&](const Held& h) { return h.unit == unit && h.slot == slot; });
+    held.encoded = std::move(encoded);
+    held.filled = true;
+    held.released |= apart_ == 0 || open_until_[held.to] > round;
   }
   SendReleased();
 }
 
-void Inflight::SendNow(const Held& message) {
-  link_->Send(message.to, TagOf(message.unit, message.round), message.values,
-              [self = shared_from_this(), unit = message.unit, slot = message.slot](
-                  absl::Status status) { self->OnSent(unit, slot, std::move(status)); });
+void Inflight::SendNow(Held message) {
+  link_->SendKept(
+      message.to, TagOf(message.unit, message.round), message.values, std::move(message.encoded),
+      [self = shared_from_this(), unit = message.unit, slot = message.slot](absl::Status status) {
+        self->OnSent(unit, slot, std::move(status));
+      });
 }
 
 void Inflight::OnSent(int unit, size_t slot, absl::Status status) {

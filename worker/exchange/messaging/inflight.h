@@ -144,8 +144,9 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
     Flat values;
     uint64_t round = 0;
     Rank to = -1;
-    bool filled = false;    // the stream has come there
-    bool released = false;  // needs no admission any more
+    bool filled = false;                                 // the stream has come there
+    bool released = false;                               // needs no admission any more
+    std::unique_ptr<FloatLink::Wire> encoded = nullptr;  // once filled
   };
   struct Admission {
     uint64_t round = 0;
@@ -171,12 +172,12 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   // Makes a buffer of the slot, which is idle, ready for the next message.
   absl::Status Turn(RecvSlot& slot);
   // The message lies in its buffer: sends it, or holds it until it may leave.
-  void OnFilled(const Held& message);
+  void OnFilled(int unit, size_t slot, uint64_t round, Flat values);
   // Takes the buffer back from the receive that holds it.
   void GiveUp(int unit);
   // Sends what is due of admissions_.
   void Admit();
-  void SendNow(const Held& message);
+  void SendNow(Held message);
   // They need no admission any more.
   void Release(absl::FunctionRef<bool(const Held&)> which);
   // What is filled and released.

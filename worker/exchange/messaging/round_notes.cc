@@ -12,8 +12,7 @@ void RoundNotes::Tell(Rank to, RoundPlace place, RoundNote::Kind kind) {
     MutexLock lock(&mu_);
     if (closed_) return;
     Peer& p = peer(to);
-    const Words words = {kind + (late_ ? RoundNote::kLate : 0), place.round, place.met_at,
-                         place.left_out};
+    const Words words = {kind, place.round, place.met_at, place.left_out};
     if (p.sending) {
       p.waiting = words;
       return;
@@ -61,25 +60,6 @@ std::vector<RoundNote> RoundNotes::Take() {
     Listen(from);
   }
   return notes;
-}
-
-uint64_t RoundNotes::Latest() const {
-  MutexLock lock(&mu_);
-  uint64_t latest = 0;
-  for (const Peer& p : peers_) {
-    if (p.heard) latest = std::max(latest, p.heard->place.round);
-  }
-  return latest;
-}
-
-void RoundNotes::SetLate(bool late, RoundPlace done) {
-  {
-    MutexLock lock(&mu_);
-    if (std::exchange(late_, late) == late) return;
-  }
-  for (Rank to = 0; to < static_cast<Rank>(peers_.size()); ++to) {
-    if (to != group_.self()) Tell(to, done, RoundNote::kAnswer);
-  }
 }
 
 void RoundNotes::Listen() {
@@ -229,7 +209,6 @@ std::optional<RoundNote::Kind> RoundNotes::ReadLocked(Rank from, const Words& wo
   heard.from = from;
   heard.place = {std::max(heard.place.round, round), met_at, left_out};
   heard.aside = p.aside;
-  heard.late = kind != first;
   if (kind != RoundNote::kQuestion) return std::nullopt;
   if (too_early) {
     heard.question = true;

@@ -47,12 +47,12 @@ struct RoundPlace {
 // What has come from one peer since it was looked at last.
 struct RoundNote {
   enum Kind : uint64_t { kAnswer = 0, kQuestion = 1, kAside = 2 };
-  static constexpr uint64_t kLate = 4;  // beside the kind: the sender is late by habit (rounds.h)
+  // Ignored. Workers of earlier releases add it to the kind while they are stragglers.
+  static constexpr uint64_t kLate = 4;
   Rank from = -1;
   RoundPlace place;       // the latest
   bool question = false;  // any of them was one that has not been answered
   bool aside = false;     // the last one says that the peer stands aside
-  bool late = false;      // the last one says that it is late by habit
 };
 
 class RoundNotes : public std::enable_shared_from_this<RoundNotes> {
@@ -69,12 +69,8 @@ class RoundNotes : public std::enable_shared_from_this<RoundNotes> {
   // Replaces an earlier note that still waits for the one under way. A question about round r carries
   // the round r - 1, so that who reads it can go on with r.
   void Tell(Rank to, RoundPlace place, RoundNote::Kind kind);
-  // From now on all notes say whether this worker is late by habit. When that changes all peers are told, with `done`.
-  void SetLate(bool late, RoundPlace done);
   // In the order of ranks, and expects more.
   std::vector<RoundNote> Take();
-  // The latest round that a peer has told of since the last Take; 0: none has.
-  uint64_t Latest() const;
   // Expects notes of all, or of one, before the next Take.
   void Listen();
   void Listen(Rank peer);
@@ -153,7 +149,6 @@ class RoundNotes : public std::enable_shared_from_this<RoundNotes> {
   std::vector<Peer> peers_;  // guarded by mu_; words belong to whom the state says
   std::optional<RoundPlace> done_ ABSL_GUARDED_BY(mu_);  // what is told
   bool aside_ ABSL_GUARDED_BY(mu_) = false;
-  bool late_ ABSL_GUARDED_BY(mu_) = false;
   bool closed_ ABSL_GUARDED_BY(mu_) = false;
 };
 
