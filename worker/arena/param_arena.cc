@@ -72,4 +72,9 @@ absl::Status ParamArena::AllocateState(Device& device, int vectors) {
   return absl::OkStatus();
 }
 
+absl::Status ParamArena::AllocateOuterState(Device& device) {
+  GG_ASSIGN_OR_RETURN(outer_, device.Allocate(2 * size_ * sizeof(float)));
+  return absl::OkStatus();
+}
+
 }  // namespace gg

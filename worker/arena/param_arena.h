@@ -56,6 +56,10 @@ class ParamArena {
   // Gives the optimizer its state, zeroed; what there was before is lost. Before anybody else has views of it.
   absl::Status AllocateState(Device& device, int vectors);
 
+  // The same for the outer optimizer's state, which only a job that has one pays for.
+  absl::Status AllocateOuterState(Device& device);
+  void DropOuterState() { outer_ = nullptr; }
+
   int block_count() const { return static_cast<int>(blocks_.size()); }
   const BlockInfo& block(BlockIndex b) const { return blocks_[b]; }
   size_t size() const { return size_; }                        // floats, padding included
@@ -68,6 +72,10 @@ class ParamArena {
   // The first of the state vectors; empty when there is none.
   Flat momentum() { return state_.empty() ? Flat() : state(0); }
   Flat buffers() { return buffers_ ? buffers_->floats().subspan(0, buffer_floats_) : Flat(); }
+  bool has_outer_state() const { return outer_ != nullptr; }
+  // Laid out as the weights; empty without outer state.
+  Flat slow_weights() { return outer_ ? outer_->floats().subspan(0, size_) : Flat(); }
+  Flat outer_momentum() { return outer_ ? outer_->floats().subspan(size_, size_) : Flat(); }
 
   Flat weights(BlockIndex b) { return weights().subspan(blocks_[b].offset, blocks_[b].count); }
   Flat gradients(BlockIndex b) { return gradients().subspan(blocks_[b].offset, blocks_[b].count); }
@@ -83,7 +91,7 @@ class ParamArena {
   size_t size_ = 0;
   size_t parameter_count_ = 0;
   size_t buffer_floats_ = 0;
-  std::unique_ptr<Buffer> weights_, gradients_, buffers_;
+  std::unique_ptr<Buffer> weights_, gradients_, buffers_, outer_;
   std::vector<std::unique_ptr<Buffer>> state_;
 };
 

@@ -180,12 +180,17 @@ absl::StatusOr<CheckpointManifest> CheckReplica(const StoredCheckpoint& checkpoi
 }
 
 StoredReplica Locate(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest) {
-  const std::string state = FileOf(manifest.replica, kOptimizerSuffix);
-  const bool has_state = std::ranges::count(manifest.files, state, &CheckpointFile::name) > 0;
   return {.directory = checkpoint.folder,
           .model_path = PathOf(checkpoint.folder, FileOf(manifest.replica, kModelSuffix)),
-          .optimizer_path = has_state ? PathOf(checkpoint.folder, state) : "",
+          .optimizer_path = PathOfFile(checkpoint, manifest, kOptimizerSuffix),
           .recipe = manifest.recipe};
+}
+
+std::string PathOfFile(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest,
+                       absl::string_view suffix) {
+  const std::string name = FileOf(manifest.replica, suffix);
+  const bool listed = std::ranges::count(manifest.files, name, &CheckpointFile::name) > 0;
+  return listed ? PathOf(checkpoint.folder, name) : "";
 }
 
 void DeleteOldCheckpoints(const std::string& run_folder, const CheckpointId& next, int64_t keep) {

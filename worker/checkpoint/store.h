@@ -36,6 +36,9 @@ std::vector<StoredCheckpoint> ListCheckpoints(const std::string& folder);
 // Reads every byte of its files.
 absl::StatusOr<CheckpointManifest> CheckReplica(const StoredCheckpoint& checkpoint, Rank replica);
 StoredReplica Locate(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest);
+// Of the replica's file whose name ends so; "" if it has none.
+std::string PathOfFile(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest,
+                       absl::string_view suffix);
 
 // Of the checkpoints before `next`, all that are older than the newest `keep` in which there is a replica, but for the newest of which the
 // folder has every replica, or else the most: a nearly full disk may take only parts of all later ones. What cannot be deleted stays.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/status.h"
+#include "worker/exchange/average/outer_optimizer.h"
 #include "worker/exchange/finite.h"
 
 namespace gg {
@@ -53,6 +54,8 @@ ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing, ExtraSta
 }
 
 absl::Status ViewEntry::Run() {
+  // So that members and newcomers have the same parts.
+  GG_RETURN_IF_ERROR(OuterOptimizer(context_).Begin());
   std::vector<Flat> parts = ReplicaParts(*context_.arena);
   if (joining_ && average_first_) {
     // What is there may not be finite, and 0 times that would spoil the average.

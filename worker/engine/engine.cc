@@ -15,6 +15,7 @@
 #include "worker/engine/speed.h"
 #include "worker/engine/state/recipe.h"
 #include "worker/engine/state/replica_files.h"
+#include "worker/optim/param_ranges.h"
 
 namespace gg {
 namespace {
@@ -29,6 +30,20 @@ bool NeedsTransforms(const DataSpec& data) {
 
 absl::Status CheckModel(const StoredReplica& stored, const Recipe& recipe) {
   return Annotate(CheckSameModel(stored.recipe, recipe), stored.directory);
+}
+
+// A checkpoint's outer state would move on what this job freezes.
+absl::Status ResetOuterStateOfFrozen(const OptimizerSpec& spec, Device& device, Stream& stream,
+                                     ParamArena& arena) {
+  if (!arena.has_outer_state()) return absl::OkStatus();
+  GG_ASSIGN_OR_RETURN(const std::vector<ParamRange> ranges, RangesOfParameters(spec, arena));
+  for (const ParamRange& range : ranges) {
+    if (range.rate_factor != 0) continue;
+    const auto of = [&](Flat whole) { return whole.subspan(range.offset, range.count); };
+    GG_RETURN_IF_ERROR(device.Copy(stream, of(arena.weights()), of(arena.slow_weights())));
+    GG_RETURN_IF_ERROR(device.Fill(stream, 0, of(arena.outer_momentum())));
+  }
+  return stream.Synchronize();
 }
 
 }  // namespace
@@ -81,6 +96,7 @@ absl::StatusOr<TrainingPlan> Engine::Plan(const std::vector<int64_t>& batches) c
 }
 
 absl::StatusOr<std::unique_ptr<Stepper>> Engine::MakeStepper(const StepperContext& context) {
+  GG_RETURN_IF_ERROR(ResetOuterStateOfFrozen(spec_.optimizer, device(), stream(), arena()));
   return MakeEngineStepper({.device = o_.device,
                             .network = network_.get(),
                             .frozen = &frozen_,

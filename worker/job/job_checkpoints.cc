@@ -13,6 +13,7 @@
 #include "core/checkpoint_left_out.h"
 #include "core/status.h"
 #include "model/file.h"
+#include "worker/checkpoint/outer_state.h"
 
 namespace gg {
 namespace {
@@ -191,8 +192,13 @@ absl::StatusOr<TakenReplica> JobCheckpoints::Take(const CheckpointId& id, const 
   GG_RETURN_IF_ERROR(CheckLength(candidate.checkpoint, candidate.manifest, plan));
   StoredReplica stored = Locate(candidate.checkpoint, candidate.manifest);
   stored.of_this_run = IsOfThisRun(candidate.checkpoint);
+  const std::string outer_path = PathOfFile(candidate.checkpoint, candidate.manifest, kOuterSuffix);
   state = std::move(candidate.manifest.state);
   GG_ASSIGN_OR_RETURN(changes_, workload.Restore(stored, state.standing.updates));
+  GG_ASSIGN_OR_RETURN(std::string outer_change,
+                      RestoreOuterState(outer_path, spec_.exchange.outer_optimizer != "none",
+                                        workload.device(), workload.stream(), workload.arena()));
+  if (!outer_change.empty()) changes_.push_back(std::move(outer_change));
   state.standing.has_model = {true};
   state.standing.batches = {batch};
   taken.epochs = candidate.manifest.epochs;
@@ -203,6 +209,9 @@ void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
                           Workload& workload) {
   const CheckpointId id{state.standing.checkpoints, place.view};
   absl::StatusOr<ReplicaSnapshot> copy = workload.Snapshot();
+  if (copy.ok()) {
+    copy = WithOuterState(*std::move(copy), workload.device(), workload.stream(), workload.arena());
+  }
   if (!copy.ok()) return Tell(id, state, place, 0, 0, copy.status());
   CheckpointManifest manifest;
   manifest.job = spec_.name;

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "worker/exchange/average/needs_all.h"
@@ -23,8 +24,15 @@ namespace gg {
 
 class LocalSteps : public NeedsAll {
  public:
-  // `parts` of the arena are averaged; the weights come first.
-  LocalSteps(ExchangeContext context, std::string name, std::vector<Flat> parts);
+  // Parts of the arena that are averaged together; weights, if any, come first.
+  struct Lane {
+    std::vector<Flat> parts;
+    bool has_weights = true;
+  };
+
+  LocalSteps(ExchangeContext context, std::string name, std::vector<Lane> lanes);
+  LocalSteps(ExchangeContext context, std::string name, std::vector<Flat> parts)
+      : LocalSteps(std::move(context), std::move(name), std::vector<Lane>{{std::move(parts)}}) {}
   // Once, before the first step. As Averager::Create.
   virtual absl::Status Build();
 
@@ -36,12 +44,17 @@ class LocalSteps : public NeedsAll {
  protected:
   // Whether `step` is the last of a period.
   bool EndsPeriod(uint64_t step) const { return (step + 1) % period_ == 0; }
-  // Puts the mean of all workers in the place of the parts, and waits for it.
-  absl::Status Average();
+  // Puts the mean of all workers in the place of the lane's parts, and waits for it.
+  absl::Status Average(int lane = 0);
   // The two halves of an average that other steps run between: `parts` are as long as those of the
-  // constructor; `own` is what the average was begun with.
-  absl::Status StartAverage(absl::Span<const ConstFlat> parts);
-  absl::StatusOr<Flat> AwaitAverage(absl::Time deadline, absl::Span<const ConstFlat> own);
+  // lane; `own` is what the average was begun with.
+  absl::Status StartAverage(absl::Span<const ConstFlat> parts, int lane = 0);
+  absl::StatusOr<Flat> AwaitAverage(absl::Time deadline, absl::Span<const ConstFlat> own,
+                                    int lane = 0);
+  // The lane's parts hold the same bits on all workers: the next difference that travels is to them.
+  absl::Status NoteCommonPoint(int lane);
+  // Tells how far `own`, some of the weights, is from its mean.
+  absl::Status ReportDistanceOfPart(ConstFlat own, ConstFlat mean);
   // What EndStep ends with.
   absl::StatusOr<ExchangeStats> Finish(uint64_t step);
 
@@ -49,7 +62,8 @@ class LocalSteps : public NeedsAll {
 
  private:
   const std::string name_;
-  const std::vector<Flat> parts_;
+  const std::vector<Lane> lanes_;
+  std::vector<size_t> offsets_;         // by lane, in last_mean_
   uint64_t begun_ = 0;                  // step of the last average
   std::unique_ptr<Buffer> last_mean_;   // null: without encoding; the host reads it
   std::unique_ptr<Buffer> difference_;  // to it, that travels

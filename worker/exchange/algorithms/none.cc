@@ -1,24 +1,45 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/exchange/algorithms/none.h"
 
+#include <algorithm>
+#include <optional>
 #include <utility>
 
+#include "core/spec/averages.h"
 #include "core/status.h"
+#include "worker/exchange/average/fragment_turns.h"
+#include "worker/exchange/average/outer_optimizer.h"
 #include "worker/exchange/average/replica_average.h"
 #include "worker/exchange/health/partner_watch.h"
 
 namespace gg {
 namespace {
 
+// When a worker alone takes its outer steps: as often as it would among others.
+FragmentTurns TurnsAlone(const ExchangeContext& context) {
+  const ExchangeSpec& spec = context.spec;
+  const size_t floats = context.arena->size();
+  if (spec.algorithm == "local-sgd") return {floats, spec.fragments, PeriodOf(spec, 1)};
+  if (spec.average_every > 0) return {floats, 1, spec.average_every};
+  return {floats, spec.fragments, std::max<int64_t>(1, spec.period) * spec.fragments};
+}
+
 class NoExchange final : public ExchangeStrategy {
  public:
   NoExchange(ExchangeContext context, absl::string_view name)
-      : context_(std::move(context)), name_(name), watch_(context_), average_(context_) {}
+      : context_(std::move(context)),
+        name_(name),
+        watch_(context_),
+        average_(context_),
+        outer_(context_) {
+    if (context_.size == 1 && outer_.enabled()) alone_ = TurnsAlone(context_);
+  }
 
   absl::string_view name() const override { return name_; }
 
   absl::Status BeginStep(uint64_t step) override {
     step_ = step;
+    GG_RETURN_IF_ERROR(outer_.Begin());
     return average_.aborted();
   }
   absl::Status BlockNeeded(BlockIndex /*block*/) override { return absl::OkStatus(); }
@@ -29,6 +50,10 @@ class NoExchange final : public ExchangeStrategy {
     steps_done_ = step + 1;
     if (average_.Due(steps_done_)) {
       GG_RETURN_IF_ERROR(average_.RunPeriodic(steps_done_, watch_, stats));
+    }
+    if (!alone_.has_value()) return stats;
+    if (const std::optional<int> due = alone_->Due(context_.steps_before + steps_done_)) {
+      GG_RETURN_IF_ERROR(outer_.Step(alone_->fragment(*due)));
     }
     return stats;
   }
@@ -49,6 +74,8 @@ class NoExchange final : public ExchangeStrategy {
   const std::string name_;
   PartnerWatch watch_;
   ReplicaAverage average_;
+  OuterOptimizer outer_;
+  std::optional<FragmentTurns> alone_;  // of one worker with an outer optimizer
   uint64_t step_ = 0;
   uint64_t steps_done_ = 0;
 };

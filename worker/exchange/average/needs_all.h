@@ -46,11 +46,12 @@ class NeedsAll : public ExchangeStrategy {
     return context_.clock->Now() + absl::Seconds(context_.spec.collective_seconds);
   }
 
-  // Tells how far `own`, our model before an average, is from what all meet in.
-  absl::Status ReportDistance(ConstFlat own, ConstFlat mean) {
+  // Tells how far `own`, our model before an average, is from what all meet in. Of a fragment,
+  // which is this `share` of the model, the distance is scaled up to the whole.
+  absl::Status ReportDistance(ConstFlat own, ConstFlat mean, double share = 1) {
     GG_ASSIGN_OR_RETURN(const double squared,
                         context_.device->SquaredDistance(*context_.stream, own, mean));
-    stats_.partner_distance = std::sqrt(SquaredBetweenModels(squared, context_.size));
+    stats_.partner_distance = std::sqrt(SquaredBetweenModels(squared / share, context_.size));
     context_.metrics->Set(GaugeId::kGossipPartnerDistance, stats_.partner_distance);
     return absl::OkStatus();
   }

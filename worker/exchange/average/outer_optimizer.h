@@ -3,7 +3,7 @@
 // The step behind an average (docs/algorithms/outer-optimizers.md). With x the average, y the slow weights,
 // u the outer momentum, r = spec.outer_learning_rate and b = spec.outer_momentum:
 //   d = y - x;  u = b u + d;  y -= r (d + b u) (nesterov) or r u (heavy-ball);  x = y.
-// y and u are the arena's (ParamArena::outer), so they outlast the view; this class has no state.
+// y and u are the arena's (slow_weights, outer_momentum), so they outlast the view; this class has no state.
 //
 // Thread-safety: thread-compatible; works on context.stream and does not wait for it.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_AVERAGE_OUTER_OPTIMIZER_H_

@@ -11,19 +11,23 @@
 
 namespace gg {
 
-std::vector<Flat> ReplicaParts(ParamArena& arena) {
+std::vector<Flat> ReplicaParts(ParamArena& arena, bool with_outer_state) {
   std::vector<Flat> parts = {arena.weights()};
   for (int i = 0; i < arena.state_count(); ++i) parts.push_back(arena.state(i));
   parts.push_back(arena.buffers());
+  if (with_outer_state && arena.has_outer_state()) {
+    parts.insert(parts.end(), {arena.slow_weights(), arena.outer_momentum()});
+  }
   return parts;
 }
 
-absl::StatusOr<Flat> ReplicaAverage::Load(std::optional<double> share) {
+absl::StatusOr<Flat> ReplicaAverage::Load(const std::vector<Flat>& live,
+                                          std::optional<double> share) {
   size_t count = share ? 1 : 0;
-  for (const Flat part : ReplicaParts(*context_.arena)) count += part.size();
+  for (const Flat part : live) count += part.size();
   GG_ASSIGN_OR_RETURN(const Flat values, mean_.Prepare(*context_.device, *context_.group, count));
   size_t at = 0;
-  for (const Flat part : ReplicaParts(*context_.arena)) {
+  for (const Flat part : live) {
     // The memory is zero: what is added to it is a copy, times the weight.
     GG_RETURN_IF_ERROR(context_.device->Axpby(*context_.stream, static_cast<float>(context_.weight),
                                               part, 1, values.subspan(at, part.size())));
@@ -40,7 +44,8 @@ absl::StatusOr<Flat> ReplicaAverage::Load(std::optional<double> share) {
   return values;
 }
 
-absl::StatusOr<double> ReplicaAverage::Store(Flat average, bool shared) {
+absl::StatusOr<double> ReplicaAverage::Store(const std::vector<Flat>& live, Flat average,
+                                             bool shared) {
   if (shared) {
     // Both are divided by the number of workers. No share at all: not finite, and refused below.
     const float scale = 1.0f / average.back();
@@ -48,7 +53,6 @@ absl::StatusOr<double> ReplicaAverage::Store(Flat average, bool shared) {
     GG_RETURN_IF_ERROR(context_.device->Axpby(*context_.stream, 0, sum, scale, sum));
     GG_RETURN_IF_ERROR(context_.stream->Synchronize());
   }
-  const std::vector<Flat> live = ReplicaParts(*context_.arena);
   GG_RETURN_IF_ERROR(
       CheckMean(context_, average, std::vector<ConstFlat>(live.begin(), live.end()), "replicas"));
   const Flat weights = context_.arena->weights();
@@ -76,10 +80,11 @@ absl::StatusOr<double> ReplicaAverage::Average(uint64_t steps_done, absl::Time d
   number_ = first == first_ ? number_ + 1 : first;
   first_ = first;
   const absl::StatusOr<double> distance = [&]() -> absl::StatusOr<double> {
-    GG_ASSIGN_OR_RETURN(const Flat values, Load(share));
+    const std::vector<Flat> live = ReplicaParts(*context_.arena, when == When::kOpening);
+    GG_ASSIGN_OR_RETURN(const Flat values, Load(live, share));
     outcome = mean_.Run(*context_.clock, number_, deadline);
     GG_RETURN_IF_ERROR(outcome.status);
-    return Store(values, share.has_value());
+    return Store(live, values, share.has_value());
   }();
   if (when != When::kTraining) mean_.Release();
   GG_RETURN_IF_ERROR(Annotate(distance.status(), "average over the replicas"));
@@ -94,14 +99,17 @@ absl::StatusOr<double> ReplicaAverage::Run(uint64_t steps_done, absl::Time deadl
 
 bool ReplicaAverage::Due(uint64_t steps_done) const {
   const int64_t every = context_.spec.average_every;
-  return context_.size > 1 && every > 0 && steps_done % every == 0;
+  const uint64_t before = outer_.enabled() ? context_.steps_before : 0;
+  return context_.size > 1 && every > 0 && (before + steps_done) % every == 0;
 }
 
 absl::Status ReplicaAverage::RunPeriodic(uint64_t steps_done, PartnerWatch& watch,
                                          ExchangeStats& stats, std::optional<double> share) {
+  // Also without an average: the next step would else be of several periods, and overshoot.
+  const auto outer_step = [this] { return outer_.Step({.count = context_.arena->size()}); };
   if (watch.AnyAside(steps_done - 1)) {
     watch.AverageLeftOut();
-    return absl::OkStatus();
+    return outer_step();
   }
   const absl::Time start = context_.clock->Now();
   const absl::Time deadline = start + absl::Seconds(context_.spec.deadline_seconds);
@@ -118,7 +126,7 @@ absl::Status ReplicaAverage::RunPeriodic(uint64_t steps_done, PartnerWatch& watc
   CountTraffic(context_, "received", left, traffic.messages_received, traffic.bytes_received);
   GG_RETURN_IF_ERROR(aborted());
   if (!status.ok()) watch.AverageFailed(outcome.missing, steps_done - 1, status);
-  return absl::OkStatus();
+  return outer_step();
 }
 
 }  // namespace gg

@@ -17,22 +17,25 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "worker/collective/blocking_mean.h"
+#include "worker/exchange/average/outer_optimizer.h"
 #include "worker/exchange/exchange.h"
 #include "worker/exchange/health/partner_watch.h"
 
 namespace gg {
 
-// All that belongs to a replica, and is linear in it: weights, the optimizer's state, buffers.
-std::vector<Flat> ReplicaParts(ParamArena& arena);
+// All that belongs to a replica, and is linear in it: weights, the optimizer's state, buffers and,
+// if it has any and `with_outer_state`, that of the outer optimizer.
+std::vector<Flat> ReplicaParts(ParamArena& arena, bool with_outer_state = true);
 
 class ReplicaAverage {
  public:
   // Keeps pointers of `context`, which must outlive this.
-  explicit ReplicaAverage(const ExchangeContext& context) : context_(context) {}
+  explicit ReplicaAverage(const ExchangeContext& context) : context_(context), outer_(context) {}
 
   // All workers average after the same steps, or the same rounds of a method whose workers keep pace
   // by rounds: `steps_done` is part of the collective's number. kClosing: nothing else is averaged
-  // after it, and the number is above those of all rounds. kOpening: once, before the first step of a view.
+  // after it, and the number is above those of all rounds. kOpening: once, before the first step of a view;
+  // the only one that includes the outer optimizer's state.
   enum class When { kOpening, kTraining, kClosing };
 
   // On demand. Returns the distance of this replica's weights to the average. kDeadlineExceeded and
@@ -42,10 +45,10 @@ class ReplicaAverage {
                              std::optional<double> share = std::nullopt,
                              When when = When::kTraining);
 
-  // Whether spec.average_every asks for one now.
+  // Whether spec.average_every asks for one now. With an outer optimizer the steps of earlier views count too.
   bool Due(uint64_t steps_done) const;
   // A periodic one, with the exchange's deadline. That it fails is an incident and no error; only
-  // Abort is.
+  // Abort is. An outer step follows, from the replica's own weights if there was no average.
   absl::Status RunPeriodic(uint64_t steps_done, PartnerWatch& watch, ExchangeStats& stats,
                            std::optional<double> share = std::nullopt);
 
@@ -59,10 +62,11 @@ class ReplicaAverage {
                                  std::optional<double> share, When when,
                                  BlockingMean::Outcome& outcome);
   // The replica's parts one behind the other, then its share.
-  absl::StatusOr<Flat> Load(std::optional<double> share);
-  absl::StatusOr<double> Store(Flat average, bool shared);
+  absl::StatusOr<Flat> Load(const std::vector<Flat>& live, std::optional<double> share);
+  absl::StatusOr<double> Store(const std::vector<Flat>& live, Flat average, bool shared);
 
   const ExchangeContext& context_;
+  OuterOptimizer outer_;
   uint64_t first_ = ~uint64_t{0};  // number of the first average after the same step
   uint64_t number_ = 0;            // of the last
   BlockingMean mean_;
