@@ -123,7 +123,7 @@ std::vector<Field> ClusterFields() {
           "algorithms reject older ones. 0 = 1 for sgp, no limit for the others. "
           "gossip-grad applies it only outside lock step: a model that is more than this many "
           "steps behind its partner's takes the partner's values instead of averaging, and 0 = "
-          "32."),
+          "128 x fragments x period."),
       Float("spec.exchange.norm_limit", GG_REF(exchange.norm_limit), "", From(0, 1e12),
             "Reject received weights whose norm exceeds this multiple of the local norm. 0 = no "
             "limit."),

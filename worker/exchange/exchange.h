@@ -90,6 +90,8 @@ struct ExchangeContext {
   Clock* clock = nullptr;
   MetricSink* metrics = nullptr;
   uint64_t steps_per_epoch = 1;
+  uint64_t steps_before =
+      0;  // of earlier views, equal on all: periods that outlast a view count them
   // Of this replica in every mean over all workers, relative to the others'; they add up to `size`.
   double weight = 1;
   std::string transport;  // name of what `group` runs over, for the metrics

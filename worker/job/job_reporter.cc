@@ -241,6 +241,7 @@ void JobReporter::OnResumeChanged(uint64_t step, const std::string& detail) {
 
 void JobReporter::OnIncident(const PartnerIncident& incident) {
   SendIncident(incident.step, incident.worker_id, incident.reason, incident.detail);
+  if (incident.reason == "lock-step") return p_.log->Info(incident.detail, {{"job", p_.job_id}});
   p_.log->Warning("exchange skipped", {{"job", p_.job_id},
                                        {"step", absl::StrCat(incident.step)},
                                        {"partner", incident.worker_id},

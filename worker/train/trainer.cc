@@ -121,6 +121,7 @@ absl::Status Trainer::Build() {
   exchange.network_stream = &workload.stream();
   exchange.no_wait = view_.tuning.no_wait();
   exchange.steps_per_epoch = plan_.steps_per_epoch;
+  exchange.steps_before = resumed() ? view_.standing->updates : 0;
   const int64_t all = std::accumulate(view_.batches.begin(), view_.batches.end(), int64_t{0});
   exchange.weight = static_cast<double>(batch_ * view_.size) / static_cast<double>(all);
   exchange.on_incident = [this](PartnerIncident incident) {

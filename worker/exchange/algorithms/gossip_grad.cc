@@ -126,8 +126,9 @@ absl::StatusOr<ExchangeStats> GossipGrad::Settle() {
 }
 
 absl::StatusOr<double> GossipGrad::AverageReplicas(absl::Time deadline) {
-  return average_.Run(link_->rounds().steps_done(), deadline, std::nullopt,
-                      ReplicaAverage::When::kClosing);
+  // Scripts that were stopped by one of them have done different numbers of steps.
+  return average_.Run(link_->rounds().alone() ? 0 : link_->rounds().steps_done(), deadline,
+                      std::nullopt, ReplicaAverage::When::kClosing);
 }
 
 void GossipGrad::Abort(absl::Status why) {

@@ -108,7 +108,9 @@ class StreamingGossip final : public ExchangeStrategy {
   }
 
   absl::StatusOr<double> AverageReplicas(absl::Time deadline) override {
-    return average_.Run(steps_done_, deadline, std::nullopt, ReplicaAverage::When::kClosing);
+    // Scripts that were stopped by one of them have done different numbers of steps.
+    return average_.Run(link_->rounds().alone() ? 0 : steps_done_, deadline, std::nullopt,
+                        ReplicaAverage::When::kClosing);
   }
 
   StragglerControl& stragglers() override { return link_->rounds(); }
