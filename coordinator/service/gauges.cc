@@ -61,7 +61,7 @@ void Gauges::Count(const Decision& decision) {
     } else if (const auto* back = std::get_if<event::JobPutBack>(&event)) {
       if (back->restarts) sink_->Add(CounterId::kJobRestarts, 1);
     } else if (const auto* paced = std::get_if<event::MemberPaced>(&event)) {
-      if (!paced->cause.empty()) sink_->Add(CounterId::kStragglers, 1, paced->cause);
+      if (paced->named) sink_->Add(CounterId::kStragglers, 1, paced->cause);
     }
   }
   for (const Command& command : decision.commands) {

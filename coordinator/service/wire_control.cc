@@ -23,10 +23,11 @@ namespace v1 = gossipgrad::v1;
 #define GG_PROGRESS_FIELDS(X)                                                        \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) \
-  X(step_seconds) X(step_data_seconds) X(step_wait_seconds) X(staleness_steps)
+  X(step_seconds) X(step_data_seconds) X(step_wait_seconds) X(staleness_steps) \
+  X(measured_steps) X(link_bytes_per_second) X(link_round_trip_seconds) X(ring_bytes_per_step)
 #define GG_REGISTER_FIELDS(X)                                                            \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) \
-  X(device) X(cpu_threads) X(rdma) X(runs_scripts)
+  X(device) X(cpu_threads) X(rdma) X(runs_scripts) X(takes_tuning)
 // clang-format on
 
 constexpr size_t kMaxText = 1024;
@@ -159,6 +160,7 @@ v1::CoordinatorMessage ToWire(const command::NewView& body) {
   *view->mutable_view() = ToProto(body.view);
   view->set_rank(body.rank);
   view->set_renew_model(body.renew_model);
+  if (body.tuning != ExchangeTuning()) *view->mutable_tuning() = ToProto(body.tuning);
   return message;
 }
 

@@ -152,6 +152,7 @@ v1::Job JobToWire(const ClusterState& state, const Job& job, History history) {
   }
   out.set_restarts(static_cast<uint32_t>(job.restarts));
   out.set_view(job.view);
+  if (job.tuning.exchange != ExchangeTuning()) *out.mutable_tuning() = ToProto(job.tuning.exchange);
   out.set_revision(job.revision);
   return out;
 }

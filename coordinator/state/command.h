@@ -38,6 +38,7 @@ struct NewView {
   View view;
   Rank rank = 0;
   bool renew_model = false;  // its own is of no use
+  ExchangeTuning tuning = {};
 };
 struct Stop {
   std::string job_id;

@@ -22,6 +22,7 @@
 #include "coordinator/state/members/stragglers.h"
 #include "coordinator/state/recovery/checkpoints.h"
 #include "coordinator/state/scheduling/placement.h"
+#include "coordinator/state/tuning/retune.h"
 
 namespace gg {
 namespace {
@@ -63,7 +64,8 @@ Decision OnProgress(const Job& job, Rank rank, const input::WorkerProgress& in, 
   }
   Decision decision;
   if (!Trains(job.state) || job.members[rank].phase == MemberPhase::kFinished) return decision;
-  decision.events.push_back(event::MemberProgressed{job.id, rank, report, in.transport});
+  decision.events.push_back(
+      event::MemberProgressed{job.id, rank, report, in.transport, now, in.about.view});
   if (job.state != JobState::kRunning || !report.completing) return decision;
   for (Rank r = 0; r < static_cast<Rank>(job.members.size()); ++r) {
     if (r != rank && job.members[r].phase < MemberPhase::kFinishing) return decision;
@@ -244,6 +246,7 @@ struct Decider {
     if (decision.events.empty()) decision = Recruit(state, now);
     if (decision.events.empty()) decision = DeclareReady(state, now);
     if (decision.events.empty()) decision = JudgePace(state, now);
+    if (decision.events.empty()) decision = Retune(state, now);
     if (decision.events.empty()) decision = ShowProgress(state, now);
     return decision;
   }

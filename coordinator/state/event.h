@@ -98,6 +98,7 @@ struct JobRegrouped {  // RUNNING, COMPLETING -> RUNNING: the job goes on with o
   std::string note;                       // one CamelCase word
   std::string message;
   std::string worker_id;  // whom it is about; "" = several
+  ViewTuning tuning = {};
   friend bool operator==(const JobRegrouped&, const JobRegrouped&) = default;
 };
 struct JobScaled {
@@ -244,6 +245,8 @@ struct MemberProgressed {
   Rank rank = 0;
   ProgressReport report;
   std::string transport = "";  // "" = as before
+  absl::Time time = absl::InfinitePast();
+  uint64_t view = 0;  // that the report is about
   friend bool operator==(const MemberProgressed&, const MemberProgressed&) = default;
 };
 struct MemberPaced {  // it has become, or is no longer, slower than the others
@@ -251,7 +254,13 @@ struct MemberPaced {  // it has become, or is no longer, slower than the others
   Rank rank = 0;
   absl::Time slow_since;   // JobMember's
   std::string cause = "";  // JobMember's slow_cause
+  bool named = false;      // as a straggler, with this event
   friend bool operator==(const MemberPaced&, const MemberPaced&) = default;
+};
+struct TuningWatched {
+  std::string job_id;
+  TuningWatch watch;
+  friend bool operator==(const TuningWatched&, const TuningWatched&) = default;
 };
 struct MemberSickened {
   std::string job_id;
@@ -324,7 +333,7 @@ using Event = std::variant<
     event::MemberProgressed, event::MemberPaced, event::MemberSickened, event::MemberEpochEnded,
     event::ModelAsked, event::MemberComplained, event::NewcomerAssigned, event::MemberReturned,
     event::NewcomerPrepared, event::NewcomerGone, event::JobNoted, event::WorkerReadied,
-    event::DepartureAnnounced>;
+    event::DepartureAnnounced, event::TuningWatched>;
 
 bool IsDurable(const Event& event);
 

@@ -76,6 +76,8 @@ absl::string_view Name(ViewChange change) {
       return "evicted";
     case ViewChange::kRenewed:
       return "renewed";
+    case ViewChange::kTuned:
+      return "tuned";
   }
   return "unknown";
 }
@@ -94,8 +96,15 @@ std::string CountWorkers(size_t count) {
   return absl::StrCat(count, count == 1 ? " worker" : " workers");
 }
 
+bool NeedsTuningWorkers(const JobSpec& spec) {
+  const ExchangeSpec& exchange = spec.exchange;
+  return exchange.fragments > 1 || exchange.outer_optimizer != "none" ||
+         (exchange.algorithm == "gossip-grad" && exchange.period > 1);
+}
+
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec) {
-  return worker.runs_scripts || !spec.runs_script();
+  return (worker.runs_scripts || !spec.runs_script()) &&
+         (worker.takes_tuning || !NeedsTuningWorkers(spec));
 }
 
 Member MemberOf(const WorkerInfo& worker) {

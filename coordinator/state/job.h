@@ -18,6 +18,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "coordinator/state/logged.h"
+#include "coordinator/state/tuning/pace.h"
 #include "core/ids.h"
 #include "core/spec/job_spec.h"
 
@@ -70,6 +71,7 @@ struct WorkerInfo {
   std::string rdma;                             // as Member::rdma
   std::string identity = "";                    // name in its certificate; "" = it has none
   bool runs_scripts = false;
+  bool takes_tuning = false;  // it follows a view's tuning, and knows what NeedsTuningWorkers names
   friend bool operator==(const WorkerInfo&, const WorkerInfo&) = default;
 };
 
@@ -114,6 +116,11 @@ struct ProgressReport {
   double staleness_steps = -1;  // of what it has mixed last; negative = not known
   std::optional<PairingReport> pairing = std::nullopt;  // of the present view
   LoggedValues logged = {};                             // the newest values
+  uint32_t measured_steps = 0;  // that step_seconds is the mean of; 0 = start-up, or an old worker
+  // 0 = not known.
+  double link_bytes_per_second = 0;
+  double link_round_trip_seconds = 0;
+  double ring_bytes_per_step = 0;
   friend bool operator==(const ProgressReport&, const ProgressReport&) = default;
 };
 
@@ -208,9 +215,10 @@ struct JobMember {
   bool midway = false;
   // When it joined the running job; infinite once it trains there. Until then it has no model.
   absl::Time joined = absl::InfiniteFuture();
-  // While it is slower than the others (stragglers.h): since when, and, once that has been told, by what.
+  // Since when each of its reports has been slow, and, while it is named a straggler, why (stragglers.h).
   absl::Time slow_since = absl::InfiniteFuture();
   std::string slow_cause;
+  MemberPace pace;
   // While its model is of no use (sickness.h): what it says itself, or who refuses what it sends; since when; and how often it got another.
   std::string sickness;
   std::set<std::string> refused_by;
@@ -247,8 +255,8 @@ struct MemberEnd {
   friend bool operator==(const MemberEnd&, const MemberEnd&) = default;
 };
 
-// Why a running job goes on with other members. Written to the store: never renumber.
-enum class ViewChange { kLost = 1, kJoined = 2, kLeft = 3, kEvicted = 4, kRenewed = 5 };
+// Why a running job goes on in a new view. Written to the store: never renumber.
+enum class ViewChange { kLost = 1, kJoined = 2, kLeft = 3, kEvicted = 4, kRenewed = 5, kTuned = 6 };
 absl::string_view Name(ViewChange change);  // "lost"
 
 struct EpochPoint {
@@ -357,6 +365,26 @@ struct ConditionTimes {
   friend bool operator==(const ConditionTimes&, const ConditionTimes&) = default;
 };
 
+// How a view departs from the job's spec (tuning/retune.h). Stored with the view.
+struct ViewTuning {
+  ExchangeTuning exchange = {};
+  bool hides_latency = false;  // the links need no-wait, whatever the members' speeds
+  friend bool operator==(const ViewTuning&, const ViewTuning&) = default;
+};
+
+// What the next tuning depends on, beside the members' measurements.
+struct TuningWatch {
+  absl::Time tuned_at = absl::InfinitePast();  // the last tuning view, and its number
+  uint64_t tuned_view = 0;
+  int returns = 0;  // to lock step
+  // Since when each has held without a break; infinite: it does not hold.
+  absl::Time calm_since = absl::InfiniteFuture();        // equal speeds in no-wait
+  absl::Time misfit_since = absl::InfiniteFuture();      // the links call for other settings
+  absl::Time link_bound_since = absl::InfiniteFuture();  // and the coordinator cannot help it
+  bool advised = false;                                  // the job has had its LinkBound event
+  friend bool operator==(const TuningWatch&, const TuningWatch&) = default;
+};
+
 struct Job {
   std::string id;
   uint64_t number = 0;  // order of submission
@@ -380,6 +408,8 @@ struct Job {
   // Those of the view in rank order, `view_size` of them; then those who had finished when it was made.
   std::vector<JobMember> members;
   Rank view_size = 0;
+  ViewTuning tuning;  // of the present view, or the last of a job that is over
+  TuningWatch watch;
   std::map<std::string, Newcomer> newcomers;  // by worker_id
   std::vector<JobMember> gone;          // others go on without them; the oldest first, bounded
   std::map<std::string, Rest> resting;  // by worker_id
@@ -423,7 +453,9 @@ size_t LeastLeft(const JobSpec& spec);
 std::vector<Rank> Remaining(const Job& job, Rank without);
 // Those of them that have the model. From one of them the others get it.
 std::vector<Rank> WithModel(const Job& job, Rank without);
-// Script jobs run only on workers that allow them.
+// Whether the job has fields that a worker without `takes_tuning` would silently ignore.
+bool NeedsTuningWorkers(const JobSpec& spec);
+// Script jobs run only on workers that allow them, and no job on a worker that is too old for it.
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec);
 // The worker as the other members see it. Its host's name is the label "host", unless it has one.
 Member MemberOf(const WorkerInfo& worker);

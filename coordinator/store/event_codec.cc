@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "coordinator/store/event_codec.h"
 
+#include <algorithm>
+#include <iterator>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/store/events.pb.h"
@@ -22,7 +25,7 @@ namespace v1 = gossipgrad::v1;
 // clang-format off
 #define GG_WORKER_FIELDS(X) \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) X(device) \
-  X(cpu_threads) X(rdma) X(identity) X(runs_scripts)
+  X(cpu_threads) X(rdma) X(identity) X(runs_scripts) X(takes_tuning)
 #define GG_MEMBER_FIELDS(X) \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio)
@@ -144,7 +147,10 @@ struct Encoder {
     pb::Regrouped* to = out->mutable_regrouped();
     to->set_job_id(e.job_id);
     *to->mutable_time() = ToProto(e.time);
-    to->set_change(static_cast<int>(e.change));
+    to->set_tuned(e.change == ViewChange::kTuned);
+    to->set_change(static_cast<int>(to->tuned() ? ViewChange::kRenewed : e.change));
+    if (e.tuning.exchange != ExchangeTuning()) *to->mutable_tuning() = ToProto(e.tuning.exchange);
+    to->set_hides_latency(e.tuning.hides_latency);
     to->set_view(e.view);
     for (const WorkerInfo& member : e.members) *to->add_members() = WriteWorker(member);
     for (const event::Departure& departure : e.gone) {
@@ -247,7 +253,15 @@ absl::StatusOr<Event> ReadRegrouped(const pb::Regrouped& from) {
   event::JobRegrouped e;
   e.job_id = from.job_id();
   e.time = FromProto(from.time());
-  e.change = static_cast<ViewChange>(from.change());
+  e.change = from.tuned() ? ViewChange::kTuned : static_cast<ViewChange>(from.change());
+  e.tuning = {FromProto(from.tuning()), from.hides_latency()};
+  const std::vector<int64_t>& shares = e.tuning.exchange.shares;
+  const auto is_share = [](int64_t n) { return n >= 1 && n <= ExchangeTuning::kFullShare; };
+  if (!shares.empty() && from.members_size() > 0 &&
+      (std::ssize(shares) != from.members_size() || !std::ranges::all_of(shares, is_share))) {
+    return absl::DataLossError(
+        absl::StrCat("the shares of view ", from.view(), " do not fit its members"));
+  }
   e.view = from.view();
   for (const pb::Worker& member : from.members()) e.members.push_back(ReadWorker(member));
   for (const pb::Departure& gone : from.gone()) {

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/spec/exchange_rules.h"
 #include "core/spec/model_rules.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/json/spec/api_version.h"
@@ -78,6 +79,19 @@ Json ProgressToJson(const v1::JobProgress& p) {
           {"last_updated", TimeToJson(p.has_last_updated(), p.last_updated())},
           {"regression", p.regression()},
           {"curve", CurveToJson(p)}};
+}
+
+// The values with which the view runs, whether the tuning or the spec sets them.
+Json TuningToJson(const v1::Job& job) {
+  const ExchangeTuning tuning = FromProto(job.tuning());
+  const ExchangeSpec exchange = Tuned(FromProto(job.spec()), tuning).exchange;
+  return {{"mode", tuning.no_wait() ? "no-wait" : "lock-step"},
+          {"shares", tuning.shares},
+          {"overlap", exchange.overlap},
+          {"encoding", exchange.encoding},
+          {"fragments", exchange.fragments},
+          {"period", std::max<int64_t>(1, exchange.period)},
+          {"ring_paused", tuning.ring_paused || tuning.no_wait()}};
 }
 
 }  // namespace
@@ -204,6 +218,7 @@ Json JobToJson(const v1::Job& job) {
                       {"message", e.message()},
                       {"worker", e.worker_id()}});
   }
+  if (job.has_tuning()) status["tuning"] = TuningToJson(job);
   status["restarts"] = job.restarts();
   status["checkpoints"] = std::move(checkpoints);
   status["workers"] = std::move(workers);

@@ -33,6 +33,8 @@ void TakeWorkersAway(absl::Time now, Job* job, ClusterState* state) {
   job->started = job->training = absl::InfinitePast();
   job->view = job->first_view = 0;
   job->view_size = 0;
+  job->tuning = {};
+  job->watch = {.advised = job->watch.advised};
   if (!job->members.empty()) job->former.clear();
   for (JobMember& member : job->members) job->former.push_back(std::move(member.worker));
   job->members.clear();
@@ -269,6 +271,7 @@ void JobApplier::operator()(const event::JobEnded& e) const {
   job->complaint.reset();
   job->interruptions = 0;
   job->pause.reset();
+  job->watch = {};
   job->notes.assign(e.notes.begin(), e.notes.end());
   job->revision = e.revision;
   FreeWorkers(*job, state);

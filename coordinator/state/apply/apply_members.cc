@@ -51,6 +51,25 @@ void ForgetView(JobMember* member) {
   member->misses.clear();
   member->sick_since = absl::InfiniteFuture();
   member->progress.pairing.reset();
+  member->pace.entered.reset();
+}
+
+// A long job may be tuned again and again, which must not push its other events out.
+void MakeRoomFor(const std::string& reason, Job* job) {
+  constexpr int kMaxNotesOfOneReason = 10;
+  if (std::ranges::count(job->notes, reason, &JobNote::reason) >= kMaxNotesOfOneReason)
+    job->notes.erase(std::ranges::find(job->notes, reason, &JobNote::reason));
+}
+
+void SetTuning(const event::JobRegrouped& e, Job* job) {
+  TuningWatch& watch = job->watch;
+  if (e.change == ViewChange::kTuned) {
+    watch.tuned_at = e.time;
+    watch.tuned_view = e.view;
+    if (job->tuning.exchange.no_wait() && !e.tuning.exchange.no_wait()) ++watch.returns;
+    MakeRoomFor(e.note, job);
+  }
+  job->tuning = e.tuning;
 }
 
 // Keeps the job's curve when the last witness of its early epochs leaves.
@@ -102,6 +121,7 @@ void MembersApplier::operator()(const event::JobRegrouped& e) const {
   if (!e.members.empty()) {
     state->last_view = std::max(state->last_view, e.view);
     job->view = e.view;
+    SetTuning(e, job);
     job->state = JobState::kRunning;
     job->reason = absl::StrCat("training on ", CountWorkers(e.members.size()));
     job->progress.pairing.reset();

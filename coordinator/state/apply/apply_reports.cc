@@ -5,8 +5,39 @@
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/state/apply/apply_parts.h"
+#include "coordinator/state/members/stragglers.h"
 
 namespace gg {
+namespace {
+
+// Also false for what is no number, or beyond all reason.
+bool IsMeasured(double value) {
+  return value > 1e-12 && value < 1e15;
+}
+
+void NotePace(const event::MemberProgressed& e, Job* job) {
+  const ProgressReport& report = e.report;
+  JobMember& member = job->members[e.rank];
+  MemberPace& pace = member.pace;
+  if (e.view == job->view && !pace.entered.has_value()) pace.entered = {e.time, report.step};
+  const auto keep = [](double value, double* known) {
+    if (IsMeasured(value)) *known = value;
+  };
+  keep(report.link_bytes_per_second, &pace.link_bytes_per_second);
+  keep(report.link_round_trip_seconds, &pace.link_round_trip_seconds);
+  keep(report.ring_bytes_per_step, &pace.ring_bytes_per_step);
+  // A worker repeats its last report on a new stream, and when it completes.
+  const bool repeated = report.completing || (report.step == member.progress.step &&
+                                              report.step_seconds == member.progress.step_seconds);
+  if (report.measured_steps == 0 || !IsMeasured(report.step_seconds) || repeated) return;
+  const double steps = report.measured_steps;
+  const auto total = [&](double seconds) { return IsMeasured(seconds) ? steps * seconds : 0; };
+  AddSteps({steps, total(report.step_seconds), total(report.step_data_seconds),
+            total(report.step_wait_seconds)},
+           job->spec.workers.straggler_factor * TypicalStepOfOthers(*job, e.rank), e.time, &pace);
+}
+
+}  // namespace
 
 void ReportApplier::operator()(const event::MemberPrepared& e) const {
   JobMember* member = FindMember(state, e.job_id, e.rank);
@@ -21,6 +52,7 @@ void ReportApplier::operator()(const event::MemberPrepared& e) const {
 void ReportApplier::operator()(const event::MemberProgressed& e) const {
   JobMember* member = FindMember(state, e.job_id, e.rank);
   if (member == nullptr) return;
+  NotePace(e, FindToChange(state, e.job_id));
   member->progress = e.report;
   member->heard_since_epoch = std::min(member->heard_since_epoch, e.report.epoch);
   if (e.report.step > 0 || e.report.completing) member->joined = absl::InfiniteFuture();
@@ -34,6 +66,11 @@ void ReportApplier::operator()(const event::MemberPaced& e) const {
   if (member == nullptr) return;
   member->slow_since = e.slow_since;
   member->slow_cause = e.cause;
+  if (e.named) ++member->pace.times_named;
+}
+
+void ReportApplier::operator()(const event::TuningWatched& e) const {
+  if (Job* job = FindToChange(state, e.job_id)) job->watch = e.watch;
 }
 
 void ReportApplier::operator()(const event::MemberSickened& e) const {

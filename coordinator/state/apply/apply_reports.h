@@ -15,6 +15,7 @@ struct ReportApplier {
   void operator()(const event::MemberPrepared& e) const;
   void operator()(const event::MemberProgressed& e) const;
   void operator()(const event::MemberPaced& e) const;
+  void operator()(const event::TuningWatched& e) const;
   void operator()(const event::MemberSickened& e) const;
   void operator()(const event::MemberEpochEnded& e) const;
   void operator()(const event::MemberFinished& e) const;

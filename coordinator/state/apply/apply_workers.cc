@@ -70,6 +70,7 @@ void WorkerApplier::operator()(const event::WorkerAbsent& e) const {
       if (job->pause.has_value()) job->pause->checkpoint.reset();
       // The store has every interruption, but not the progress between them.
       job->interruptions = 0;
+      job->watch.tuned_view = 0;  // how long that view took is not known any more
     }
   }
   worker.info = e.info;

@@ -61,10 +61,11 @@ double DifferentReplicas(const Job& job) {
   return static_cast<double>(places.size());
 }
 
-// A member that has come in the middle owes what follows its first report; an epoch between two of them passed while it was away.
+// A member that has come in the middle owes what follows its first report. An epoch before a
+// member's last report passed while it was away, or the others took it over in a new view.
 bool Owes(const JobMember& member, uint32_t epoch) {
-  if (!member.midway) return true;
-  return !member.epochs.empty() && member.epochs.rbegin()->first < epoch;
+  if (member.epochs.empty()) return !member.midway;
+  return member.epochs.rbegin()->first < epoch;
 }
 
 // The reports of one epoch; none when one is missing. A script owes none: it may finish early.

@@ -10,6 +10,7 @@
 #include "coordinator/state/lifecycle/final_model.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/sides.h"
+#include "coordinator/state/tuning/shares.h"
 
 namespace gg {
 namespace {
@@ -86,6 +87,7 @@ Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& ho
   regrouped.members.insert(regrouped.members.end(), how.newcomers.begin(), how.newcomers.end());
   regrouped.gone = Departures(job, how);
   regrouped.renewed = how.renewed;
+  regrouped.tuning = how.tuning.has_value() ? *how.tuning : CarriedTuning(job, regrouped.members);
   const size_t size = regrouped.members.size();
   regrouped.view = size == 0 ? job.view : state.last_view + 1;
   regrouped.message =
@@ -102,7 +104,7 @@ Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& ho
   for (Rank rank = 0; rank < view.size(); ++rank) {
     const std::string& id = view.members[rank].worker_id;
     const bool renew = std::find(how.renewed.begin(), how.renewed.end(), id) != how.renewed.end();
-    Tell(state, id, command::NewView{job.id, view, rank, renew}, &decision);
+    Tell(state, id, command::NewView{job.id, view, rank, renew, after.tuning.exchange}, &decision);
   }
   return decision;
 }

@@ -6,6 +6,7 @@
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_MEMBERS_REGROUP_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_MEMBERS_REGROUP_H_
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,7 @@ struct Regrouping {
   std::string note;                  // one CamelCase word
   std::string message;               // what has happened; how many go on is added
   std::string worker_id;
+  std::optional<ViewTuning> tuning;  // empty: the job's is carried over (tuning/shares.h)
 };
 
 // `job` is RUNNING or COMPLETING, and somebody goes on or has finished.

@@ -28,10 +28,7 @@ double MedianOfOthers(const Job& job, Rank rank, Value value) {
     const ProgressReport& report = job.members[other].progress;
     if (other != rank && report.step_seconds > 0) values.push_back(value(report));
   }
-  if (values.empty()) return 0;
-  const auto middle = values.begin() + static_cast<std::ptrdiff_t>(values.size() / 2);
-  std::nth_element(values.begin(), middle, values.end());
-  return *middle;
+  return UpperMedian(std::move(values));
 }
 
 double Own(const ProgressReport& report) {
@@ -52,43 +49,56 @@ std::string Tale(const Job& job, Rank rank, const Slowness& slow) {
       slow.factor, slow.seconds, slow.others);
 }
 
+// Slow by the time that it has lost, if at least half of the others have lost none meanwhile.
+Slowness SlownessByExcess(const Job& job, Rank rank) {
+  const MemberPace& pace = job.members[rank].pace;
+  if (!HasExcess(pace)) return {};
+  const std::vector<Rank> others = Remaining(job, rank);
+  const auto witnesses = std::ranges::count_if(
+      others, [&](Rank other) { return IsWitness(job.members[other].pace, pace); });
+  const double typical = TypicalStepOfOthers(job, rank);
+  if (2 * static_cast<size_t>(witnesses) < others.size() || typical == 0) return {};
+  const StepTotals& slow = pace.in_excess;
+  return {2 * slow.data_seconds >= slow.own_seconds ? "data" : "compute", slow.own_step() / typical,
+          slow.own_step(), typical};
+}
+
 Decision JudgeMember(const ClusterState& state, const Job& job, Rank rank, absl::Time now) {
   const JobMember& member = job.members[rank];
-  const double limit =
-      job.spec.workers.straggler_factor * (member.slow_cause.empty() ? 1 : kRecovered);
-  const Slowness slow = SlownessOf(job, rank, limit);
-  const bool suspected = member.slow_since != absl::InfiniteFuture();
+  if (member.worker.takes_tuning && member.progress.measured_steps == 0) return {};  // start-up
+  const bool named = !member.slow_cause.empty();
+  const bool persistent = named && now >= member.slow_since + kPatience;
+  const Slowness lately =
+      SlownessOf(job, rank, job.spec.workers.straggler_factor * (persistent ? kRecovered : 1));
+  const absl::Time since =
+      lately.cause.empty() ? absl::InfiniteFuture() : std::min(member.slow_since, now);
+  const absl::Duration step = absl::Seconds(Whole(member.progress));
+  const bool for_long = now >= since + std::max(kPatience, kPatienceSteps * step);
+  const Slowness slow = for_long ? lately : SlownessByExcess(job, rank);
+
   Decision decision;
   decision.job_id = job.id;
-  const auto note = [&](absl::Time since, std::string cause) {
-    decision.events.push_back(event::MemberPaced{job.id, rank, since, std::move(cause)});
-  };
   const auto tell = [&](bool warning, const char* word, const std::string& line) {
     Record(job, {now, warning, word, line, member.worker.worker_id}, &decision);
   };
-  if (slow.cause.empty()) {
-    if (!suspected) return {};
-    note(absl::InfiniteFuture(), "");
-    if (!member.slow_cause.empty()) {
-      tell(false, "StragglerRecovered",
-           absl::StrCat(Describe(job, rank), " is as fast as the others again"));
-    }
+  // "network" gives way to a cause of its own, which the job can do something about.
+  const bool is_news = !named || (member.slow_cause == "network" && slow.cause != "network");
+  if (!slow.cause.empty() && is_news) {
+    decision.events.emplace_back(event::MemberPaced{job.id, rank, since, slow.cause, true});
+    tell(true, "Straggler", Tale(job, rank, slow));
+  } else if (named && lately.cause.empty() && HasRecovered(member.pace)) {
+    decision.events.emplace_back(event::MemberPaced{job.id, rank, since, ""});
+    tell(false, "StragglerRecovered",
+         absl::StrCat(Describe(job, rank), " is as fast as the others again"));
+  } else if (since != member.slow_since) {
+    decision.events.emplace_back(event::MemberPaced{job.id, rank, since, member.slow_cause});
+  }
+  if (!for_long || job.spec.workers.stragglers != "evict" ||
+      Remaining(job, rank).size() < LeastLeft(job.spec) || WithModel(job, rank).empty()) {
     return decision;
   }
-  if (!suspected) {
-    note(now, "");
-    return decision;
-  }
-  const absl::Duration step = absl::Seconds(Whole(member.progress));
-  const bool for_long = now - member.slow_since >= std::max(kPatience, kPatienceSteps * step);
-  if (!member.slow_cause.empty() || !for_long) return {};
-  const std::string line = Tale(job, rank, slow);
-  note(member.slow_since, slow.cause);
-  tell(true, "Straggler", line);
-  if (job.spec.workers.stragglers != "evict" || Remaining(job, rank).size() < LeastLeft(job.spec)) {
-    return decision;
-  }
-  return Then(decision, Evict(state, JobAfter(state, job, decision.events), rank, line, now));
+  return Then(decision, Evict(state, JobAfter(state, job, decision.events), rank,
+                              Tale(job, rank, slow), now));
 }
 
 }  // namespace
@@ -109,6 +119,15 @@ Slowness SlownessOf(const Job& job, Rank rank, double limit) {
   slow = against_others(Whole);
   if (slow.factor >= limit) slow.cause = "network";
   return slow;
+}
+
+double TypicalStepOfOthers(const Job& job, Rank rank) {
+  std::vector<double> steps;
+  for (const Rank other : Remaining(job, rank)) {
+    const double step = job.members[other].pace.typical_step;
+    if (step > 0) steps.push_back(step);
+  }
+  return UpperMedian(std::move(steps));
 }
 
 Decision JudgePace(const ClusterState& state, absl::Time now) {

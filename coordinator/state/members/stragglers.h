@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Who of a running job is slow for long, and why: judged from what the members report of their steps. A member is slow when its own part
-// of a step, or the step with all waiting, takes spec.workers.straggler_factor times as long as the median of the others. Who stays so is
-// named in an event and, with spec.workers.stragglers: evict, has to leave.
+// Names the stragglers of a running job. A member is slow when its own part of a step, or the step
+// with all waiting, takes spec.workers.straggler_factor times as long as the median of the others.
+// It is named once it has lost enough own time by that (tuning/pace.h), or when all of its reports
+// have been slow for long. Only the latter evicts it, with spec.workers.stragglers: evict.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_MEMBERS_STRAGGLERS_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_MEMBERS_STRAGGLERS_H_
@@ -21,6 +22,9 @@ struct Slowness {
 };
 // `limit`: the factor from which on a member is slow.
 Slowness SlownessOf(const Job& job, Rank rank, double limit);
+
+// The median of the other members' smoothed own step, in seconds; 0 = not known.
+double TypicalStepOfOthers(const Job& job, Rank rank);
 
 // Part of Tick.
 Decision JudgePace(const ClusterState& state, absl::Time now);

@@ -38,12 +38,12 @@ std::map<std::string, Group> IdleByTransport(const ClusterState& state) {
   return idle;
 }
 
-// Registered workers by transport, idle and busy, without those that are drained.
-std::map<std::string, size_t> CountByTransport(const ClusterState& state, bool for_scripts) {
+// Registered workers that may run the job by transport, idle and busy, without the drained ones.
+std::map<std::string, size_t> CountByTransport(const ClusterState& state, const JobSpec& spec) {
   std::map<std::string, size_t> count;
   for (const auto& [id, worker] : state.workers) {
     if (!state.drained.contains(id))
-      count[worker.info.transport] += !for_scripts || worker.info.runs_scripts ? 1 : 0;
+      count[worker.info.transport] += MayRun(worker.info, spec) ? 1 : 0;
   }
   return count;
 }
@@ -75,15 +75,22 @@ Group Usable(const ClusterState& state, const Job& job, Group idle, bool settled
 
 // What keeps workers for waiting jobs.
 struct Claims {
-  std::map<std::string, size_t> registered, for_scripts;  // CountByTransport
+  // CountByTransport, by what waiting jobs need of a worker.
+  std::map<std::pair<bool, bool>, std::map<std::string, size_t>> registered;
   bool settled = false;  // until then more workers may come for a job than are there now
 
   Claims(const ClusterState& state, absl::Time now)
-      : registered(CountByTransport(state, false)),
-        for_scripts(CountByTransport(state, true)),
-        settled(now - state.last_registration >= state.options.settle) {}
+      : settled(now - state.last_registration >= state.options.settle) {
+    for (const auto& [number, job] : state.jobs) {
+      if (job.state == JobState::kPending && !registered.contains(Needs(job)))
+        registered[Needs(job)] = CountByTransport(state, job.spec);
+    }
+  }
+  static std::pair<bool, bool> Needs(const Job& job) {
+    return {job.spec.runs_script(), NeedsTuningWorkers(job.spec)};
+  }
   const std::map<std::string, size_t>& RegisteredFor(const Job& job) const {
-    return job.spec.runs_script() ? for_scripts : registered;
+    return registered.at(Needs(job));
   }
   bool Holds(const Job& job, const std::string& transport) const {
     return CanUse(job, transport) &&
@@ -191,6 +198,16 @@ std::string NeedsScriptWorkers(const ClusterState& state, const Job& job) {
                       able, " of ", state.workers.size(), " registered)");
 }
 
+// "" unless workers of an earlier release may be why the job waits.
+std::string NeedsNewerWorkers(const ClusterState& state, const Job& job) {
+  const auto old = std::ranges::count_if(state.workers,
+                                         [](const auto& w) { return !w.second.info.takes_tuning; });
+  if (!NeedsTuningWorkers(job.spec) || old == 0) return "";
+  return absl::StrCat("; ", old, " of ", state.workers.size(),
+                      " registered workers are too old for spec.exchange.fragments, period with "
+                      "gossip-grad or outer_optimizer: upgrade them");
+}
+
 std::string Explain(const ClusterState& state, const Job& job, const std::string& transport,
                     size_t idle) {
   const WorkersSpec& want = job.spec.workers;
@@ -245,7 +262,7 @@ Decision Place(const ClusterState& state, absl::Time now) {
     for (const auto& candidate : idle) {
       if (!CanUse(job, candidate.first)) continue;
       Group usable = Usable(state, job, candidate.second, claims.settled);
-      if (usable.empty() && job.spec.runs_script()) continue;
+      if (usable.empty() && (job.spec.runs_script() || NeedsTuningWorkers(job.spec))) continue;
       const auto earlier = std::find_if(waiting.begin(), waiting.end(), [&](const Job* other) {
         if (!claims.Holds(*other, candidate.first)) return false;
         Claims::Take(*other, &usable);
@@ -268,7 +285,8 @@ Decision Place(const ClusterState& state, absl::Time now) {
             ? absl::StrCat("queued behind job ", behind->spec.name, " (", behind->id, ")")
             : Explain(state, job, best.has_value() ? best->first : "", count);
     if (claims.settled) absl::StrAppend(&reason, TooFew(claims.RegisteredFor(job), job));
-    if (!enough) absl::StrAppend(&reason, NeedsScriptWorkers(state, job));
+    if (!enough)
+      absl::StrAppend(&reason, NeedsScriptWorkers(state, job), NeedsNewerWorkers(state, job));
     if (reason != job.reason) explained.events.push_back(event::PendingExplained{job.id, reason});
     waiting.push_back(&job);
   }

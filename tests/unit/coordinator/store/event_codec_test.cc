@@ -37,9 +37,23 @@ TEST(EventCodecTest, WhereWorkersStandIsKept) {
   worker.rdma = "ethernet 10.0.0.1";
   worker.identity = "host-1";
   worker.runs_scripts = true;
+  worker.takes_tuning = true;
   const absl::StatusOr<Event> back = DecodeEvent(*EncodeEvent(assigned));
   ASSERT_TRUE(back.ok()) << back.status();
   EXPECT_EQ(std::get<event::JobAssigned>(*back).members, assigned.members);
+}
+
+TEST(EventCodecTest, ATuningIsKeptInAnEventThatEarlierReleasesRead) {
+  event::JobRegrouped tuned;
+  tuned.change = ViewChange::kTuned;
+  tuned.members.resize(2);
+  tuned.tuning = {{{64, 13}, "step", "int8", 2, 3, true}, true};
+  EXPECT_EQ(std::get<event::JobRegrouped>(*DecodeEvent(*EncodeEvent(tuned))), tuned);
+  gossipgrad::store::StoredEvent stored;
+  ASSERT_TRUE(stored.ParseFromString(*EncodeEvent(tuned)));
+  EXPECT_EQ(stored.regrouped().change(), static_cast<int>(ViewChange::kRenewed));
+  tuned.members.resize(3);
+  EXPECT_EQ(DecodeEvent(*EncodeEvent(tuned)).status().code(), absl::StatusCode::kDataLoss);
 }
 
 TEST(EventCodecTest, WhatScriptsPrepareAndLogIsKept) {

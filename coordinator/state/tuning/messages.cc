@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "coordinator/state/tuning/messages.h"
+
+#include <algorithm>
+#include <cstddef>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "core/spec/exchange_rules.h"
+
+namespace gg {
+namespace {
+
+// The smallest shares, by worker.
+std::string SharesText(const Job& job, const std::vector<int64_t>& shares) {
+  constexpr size_t kMaxNamed = 4;
+  std::vector<size_t> ranks;
+  for (size_t rank = 0; rank < shares.size(); ++rank) {
+    if (shares[rank] < ExchangeTuning::kFullShare) ranks.push_back(rank);
+  }
+  if (ranks.empty()) return "equal shares of the samples";
+  std::ranges::stable_sort(ranks, {}, [&](size_t rank) { return shares[rank]; });
+  std::vector<std::string> parts;
+  for (size_t i = 0; i < std::min(ranks.size(), kMaxNamed); ++i) {
+    const double share = static_cast<double>(shares[ranks[i]]) / ExchangeTuning::kFullShare;
+    parts.push_back(
+        absl::StrFormat("%s %.0f %%", job.members[ranks[i]].worker.worker_id, 100 * share));
+  }
+  if (ranks.size() > kMaxNamed) parts.emplace_back("...");
+  return absl::StrCat("samples by speed (", absl::StrJoin(parts, ", "), " of the fastest)");
+}
+
+std::string LinkText(const ExchangeSpec& exchange, const LinkFacts& link) {
+  return absl::StrFormat(
+      "the slowest link carries %.0f Mbit/s with a round trip of %.1f ms, so the job's exchange "
+      "needs %.1f ms for a step that computes in %.1f ms",
+      link.bytes_per_second * 8e-6, link.round_trip_seconds * 1e3,
+      TransferSeconds(exchange, link) * 1e3, link.step_seconds * 1e3);
+}
+
+// Of a gossip-grad job; "" = `tune: auto` would act.
+std::string WhyNotTunable(const Job& job, const LinkFacts& link) {
+  JobSpec spec = job.spec;
+  spec.exchange.tune = "auto";
+  if (spec.train.deterministic) return "with spec.train.deterministic";
+  if (spec.exchange.payload == "gradients") return "with payload gradients";
+  if (spec.exchange.schedule == "hierarchical") return "with schedule hierarchical";
+  if (!IsTunable(spec)) return "with an outer optimizer";
+  for (const JobMember& member : job.members) {
+    if (!member.worker.takes_tuning)
+      return absl::StrCat("while worker ", member.worker.worker_id, " runs an earlier release");
+  }
+  if (FitToLink(spec, link) != ViewTuning()) return "";
+  return spec.exchange.tune_except.empty()
+             ? "beyond what the job sets"
+             : absl::StrCat("while the job fixes ", absl::StrJoin(spec.exchange.tune_except, ", "));
+}
+
+// The mildest encoding with which the link no longer matters; "" = none.
+std::string SufficientEncoding(ExchangeSpec exchange, const LinkFacts& link) {
+  for (const char* const encoding : {"bf16", "int8"}) {
+    exchange.encoding = encoding;
+    if (!LinkMatters(exchange, link)) return encoding;
+  }
+  return "";
+}
+
+std::string Remedy(const Job& job, const LinkFacts& link) {
+  const ExchangeSpec& exchange = job.spec.exchange;
+  const std::string encoding = SufficientEncoding(exchange, link);
+  if (exchange.algorithm == "none") return "set spec.data.exchange: none";
+  if (exchange.algorithm != "gossip-grad") {
+    if (!encoding.empty()) return absl::StrCat("set spec.exchange.encoding: ", encoding);
+    if (exchange.outer_optimizer != "none") return "raise spec.exchange.period";
+    return absl::StrCat("set spec.exchange.algorithm: gossip-grad with tune: auto",
+                        exchange.tune == "auto" ? ", which tunes no other algorithm" : "");
+  }
+  const std::string obstacle = WhyNotTunable(job, link);
+  if (obstacle.empty()) return "set spec.exchange.tune: auto";
+  std::string remedy = "raise spec.exchange.period";
+  if (!encoding.empty() || (exchange.encoding != "int8" && exchange.encoding != "topk")) {
+    remedy = absl::StrCat("set spec.exchange.encoding: ", encoding.empty() ? "int8" : encoding);
+  } else if (exchange.payload == "gradients") {
+    remedy = "set spec.exchange.payload: weights";
+  }
+  return absl::StrCat("spec.exchange.tune: auto cannot act ", obstacle, "; change that, or ",
+                      remedy);
+}
+
+}  // namespace
+
+std::string NoWaitMessage(const Job& job, Rank straggler, const std::vector<int64_t>& shares) {
+  return absl::StrCat(
+      Describe(job, straggler), " is slow, so workers no longer wait for each other and take ",
+      SharesText(job, shares),
+      ". The run is no longer bit-reproducible; spec.exchange.adaptive_deadline: false keeps lock "
+      "step");
+}
+
+std::string RebalancedMessage(const Job& job, const Rebalancing& rebalancing) {
+  return absl::StrFormat("the workers have drifted %.1f s apart, and now take %s",
+                         rebalancing.drift_seconds, SharesText(job, rebalancing.shares));
+}
+
+std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewTuning& chosen) {
+  const ExchangeTuning& settings = chosen.exchange;
+  std::string text = LinkText(spec.exchange, link);
+  if (chosen == ViewTuning()) return absl::StrCat(text, ". The job's own settings apply again");
+  std::vector<std::string> parts;
+  if (!settings.overlap.empty()) parts.push_back("overlap " + settings.overlap);
+  if (!settings.encoding.empty()) parts.push_back("encoding " + settings.encoding);
+  if (settings.fragments > 0) parts.push_back(absl::StrCat("fragments ", settings.fragments));
+  if (settings.period > 0) parts.push_back(absl::StrCat("period ", settings.period));
+  if (settings.ring_paused) parts.emplace_back("the sample ring paused");
+  if (chosen.hides_latency) parts.emplace_back("no waiting for partners");
+  const double seconds = TransferSeconds(Tuned(spec, settings).exchange, link);
+  absl::StrAppendFormat(&text, ". With %s it needs %.1f ms, %s", absl::StrJoin(parts, ", "),
+                        seconds * 1e3,
+                        seconds <= link.step_seconds ? "which fits into a step"
+                                                     : "the least that the job's settings allow");
+  if (chosen.hides_latency) absl::StrAppend(&text, "; the run is no longer bit-reproducible");
+  return text;
+}
+
+std::string LinkBoundMessage(const Job& job, const LinkFacts& link) {
+  const double whole = link.step_seconds + link.wait_seconds;
+  return absl::StrFormat(
+      "workers wait for %.0f %% of their time: %s. To train up to %.1f times as fast: %s",
+      100 * link.wait_seconds / whole, LinkText(job.spec.exchange, link), whole / link.step_seconds,
+      Remedy(job, link));
+}
+
+}  // namespace gg

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The texts of the events about a job's tuning. Thread-safety: pure functions.
+#ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_MESSAGES_H_
+#define GOSSIPGRAD_COORDINATOR_STATE_TUNING_MESSAGES_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "coordinator/state/job.h"
+#include "coordinator/state/tuning/links.h"
+#include "coordinator/state/tuning/shares.h"
+
+namespace gg {
+
+std::string NoWaitMessage(const Job& job, Rank straggler, const std::vector<int64_t>& shares);
+std::string RebalancedMessage(const Job& job, const Rebalancing& rebalancing);
+// `chosen` is a result of FitToLink.
+std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewTuning& chosen);
+// For a link-bound job that the coordinator cannot tune: what would help, and how much.
+std::string LinkBoundMessage(const Job& job, const LinkFacts& link);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_COORDINATOR_STATE_TUNING_MESSAGES_H_

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a member has measured of its recent steps and of its link, and what follows for its speed.
+// A step's own time is without waiting for others, and includes freezes. docs/protocols.md#tuning.
+// Thread-safety: values and pure functions.
+#ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_PACE_H_
+#define GOSSIPGRAD_COORDINATOR_STATE_TUNING_PACE_H_
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "absl/time/time.h"
+
+namespace gg {
+
+// Sums over some steps.
+struct StepTotals {
+  double steps = 0;
+  double own_seconds = 0;
+  double data_seconds = 0;  // of own_seconds
+  double wait_seconds = 0;
+
+  double seconds() const { return own_seconds + wait_seconds; }
+  double own_step() const { return steps > 0 ? own_seconds / steps : 0; }
+  double whole_step() const { return steps > 0 ? seconds() / steps : 0; }
+  void Add(const StepTotals& other, double weight = 1);
+  friend bool operator==(const StepTotals&, const StepTotals&) = default;
+};
+
+struct TimedPosition {
+  absl::Time time;
+  uint64_t step = 0;
+  friend bool operator==(const TimedPosition&, const TimedPosition&) = default;
+};
+
+// Volatile: a restarted coordinator measures again.
+struct MemberPace {
+  std::deque<StepTotals> reports;  // newest last, bounded
+  absl::Time measured_at = absl::InfinitePast();
+  double typical_step = 0;  // own seconds, smoothed; 0 = not known
+  // Own time beyond the straggler limit, the steps since it was 0, and when it last was notable.
+  double excess_seconds = 0;
+  StepTotals in_excess;
+  absl::Time strained_at = absl::InfinitePast();
+  int times_named = 0;
+  std::optional<TimedPosition> entered;  // its first report in the present view
+  // The last known values; 0 = none.
+  double link_bytes_per_second = 0;
+  double link_round_trip_seconds = 0;
+  double ring_bytes_per_step = 0;
+  friend bool operator==(const MemberPace&, const MemberPace&) = default;
+};
+
+// The upper one of two; 0 if there are none.
+double UpperMedian(std::vector<double> values);
+
+// `report` has steps and own time. `limit`: the own seconds of a step from which on the member is
+// slow; 0 = not known.
+void AddSteps(const StepTotals& report, double limit, absl::Time now, MemberPace* pace);
+
+// Whether the member has lost enough time to be a straggler, unless the others have lost it too.
+bool HasExcess(const MemberPace& pace);
+// Whether `other` ran normally while `suspect` lost its time. A pause that all share, such as a
+// script's evaluation, has no witness.
+bool IsWitness(const MemberPace& other, const MemberPace& suspect);
+// Whether a straggler has been without excess for long enough; longer at each relapse.
+bool HasRecovered(const MemberPace& pace);
+
+// The last `seconds` of training, or more to have a few reports.
+StepTotals RecentSteps(const MemberPace& pace, double seconds);
+// The longest own time between two of the recent reports: a freeze, or a long step.
+double LongestReport(const MemberPace& pace);
+// Steps per own second over the last `seconds`, or since a lasting change in them; 0 = not known.
+double RecentSpeed(const MemberPace& pace, double seconds);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_COORDINATOR_STATE_TUNING_PACE_H_

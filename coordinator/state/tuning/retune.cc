@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "coordinator/state/tuning/retune.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "coordinator/state/lifecycle/orders.h"
+#include "coordinator/state/members/regroup.h"
+#include "coordinator/state/tuning/links.h"
+#include "coordinator/state/tuning/messages.h"
+#include "coordinator/state/tuning/shares.h"
+#include "core/spec/exchange_rules.h"
+
+namespace gg {
+namespace {
+
+// A member that has not reported for longer than both may be frozen, and would hold up the view.
+constexpr absl::Duration kMaxReportAge = absl::Milliseconds(500);
+constexpr double kMaxReportAgeSteps = 2;
+// Between two tuning views: so many times as long as the last one took, within bounds.
+constexpr int kViewCostsPerGap = 20;
+constexpr absl::Duration kMinViewGap = absl::Seconds(3);
+constexpr absl::Duration kMaxViewGap = absl::Minutes(2);
+// A view pays only if training lasts longer than both.
+constexpr absl::Duration kMinTimeLeft = absl::Milliseconds(1500);
+constexpr int kViewCostsLeft = 3;
+
+constexpr absl::Duration kCalmTime = absl::Seconds(60);  // before lock step; doubles at a relapse
+constexpr int kMaxCalmDoublings = 10;
+constexpr absl::Duration kLinkChangeTime = absl::Seconds(3);
+constexpr absl::Duration kLinkBoundTime = absl::Seconds(3);
+
+// All members train in the present view, and have measured steps in it.
+bool AreAllMeasured(const Job& job) {
+  return job.state == JobState::kRunning && job.members.size() > 1 &&
+         std::ranges::all_of(job.members, [](const JobMember& member) {
+           const MemberPace& pace = member.pace;
+           return member.phase == MemberPhase::kRunning && pace.entered.has_value() &&
+                  pace.measured_at >= pace.entered->time;
+         });
+}
+
+// From the present view to the start of the last member's first step; 0 unless it is a tuning view.
+absl::Duration ViewCost(const Job& job) {
+  absl::Duration cost;
+  if (job.watch.tuned_view != job.view) return cost;
+  for (const JobMember& member : job.members) {
+    const absl::Duration step = absl::Seconds(member.pace.typical_step);
+    cost = std::max(cost, member.pace.entered->time - step - job.watch.tuned_at);
+  }
+  return cost;
+}
+
+bool IsReadyForView(const ClusterState& state, const JobMember& member, absl::Time now) {
+  const auto worker = state.workers.find(member.worker.worker_id);
+  if (worker == state.workers.end() || worker->second.session == 0 ||
+      worker->second.departing.has_value() || !member.sickness.empty()) {
+    return false;
+  }
+  const MemberPace& pace = member.pace;
+  const double step = RecentSteps(pace, 0).whole_step();
+  return now - pace.measured_at <=
+         std::max(kMaxReportAge, absl::Seconds(kMaxReportAgeSteps * step));
+}
+
+bool IsJoinUnderWay(const Job& job, absl::Time now) {
+  return std::ranges::any_of(job.newcomers, [&](const auto& entry) {
+    const auto rest = job.resting.find(entry.first);
+    return !entry.second.returns || rest == job.resting.end() || now >= rest->second.until;
+  });
+}
+
+bool MayChangeView(const ClusterState& state, const Job& job, absl::Time now) {
+  if (job.complaint.has_value() || job.pause.has_value() || IsJoinUnderWay(job, now)) return false;
+  const absl::Duration cost = ViewCost(job);
+  return now >=
+             job.watch.tuned_at + std::clamp(kViewCostsPerGap * cost, kMinViewGap, kMaxViewGap) &&
+         absl::Seconds(SecondsLeft(job)) > std::max(kMinTimeLeft, kViewCostsLeft * cost) &&
+         std::ranges::all_of(job.members, [&](const JobMember& member) {
+           return IsReadyForView(state, member, now);
+         });
+}
+
+// The first that is slow by itself, not by its exchange; -1 = none.
+Rank FirstStraggler(const Job& job) {
+  for (Rank rank = 0; rank < job.view_size; ++rank) {
+    const std::string& cause = job.members[rank].slow_cause;
+    if (!cause.empty() && cause != "network") return rank;
+  }
+  return -1;
+}
+
+ViewTuning WithoutShares(ViewTuning tuning) {
+  tuning.exchange.shares.clear();
+  return tuning;
+}
+
+// What holds for a job at this moment.
+struct Findings {
+  bool takes_tuning = false;
+  Rank straggler = -1;
+  std::optional<LinkFacts> link;
+  std::optional<ViewTuning> for_link;  // other settings than the present ones
+  bool needs_advice = false;
+};
+
+Findings Examine(const Job& job) {
+  Findings found;
+  found.takes_tuning = std::ranges::all_of(
+      job.members, [](const JobMember& member) { return member.worker.takes_tuning; });
+  found.straggler = FirstStraggler(job);
+  found.link = MeasuredLinks(job);
+  if (!found.link.has_value()) return found;
+  const LinkFacts& link = *found.link;
+  const ViewTuning present = WithoutShares(job.tuning);
+  if (present != ViewTuning()) {
+    if (!StillFits(job.spec, link, present)) found.for_link = FitToLink(job.spec, link);
+  } else if (IsLinkBound(job.spec.exchange, link)) {
+    const ViewTuning fit =
+        found.takes_tuning && IsTunable(job.spec) ? FitToLink(job.spec, link) : present;
+    if (fit != present) found.for_link = fit;
+    found.needs_advice = fit == present && found.straggler < 0 && !job.watch.advised;
+  }
+  return found;
+}
+
+TuningWatch Watched(const Job& job, const Findings& found, absl::Time now) {
+  const auto track = [&](bool holds, absl::Time* since) {
+    *since = holds ? std::min(*since, now) : absl::InfiniteFuture();
+  };
+  TuningWatch watch = job.watch;
+  track(job.tuning.exchange.no_wait() && found.straggler < 0 && HaveEqualSpeeds(job),
+        &watch.calm_since);
+  track(found.for_link.has_value(), &watch.misfit_since);
+  track(found.needs_advice, &watch.link_bound_since);
+  return watch;
+}
+
+// The next tuning, and a note for each reason; no notes: it stays.
+struct TuningChange {
+  ViewTuning tuning;
+  std::vector<JobNote> notes;
+};
+
+TuningChange NextTuning(const Job& job, const Findings& found, absl::Time now) {
+  TuningChange next = {job.tuning, {}};
+  const auto note = [&](const char* reason, std::string message, std::string worker_id = "") {
+    next.notes.push_back({now, false, reason, std::move(message), std::move(worker_id)});
+  };
+  // The first tuning does not wait: each second without it is costly.
+  if (found.for_link.has_value() && (WithoutShares(job.tuning) == ViewTuning() ||
+                                     now >= job.watch.misfit_since + kLinkChangeTime)) {
+    next.tuning = *found.for_link;
+    next.tuning.exchange.shares = job.tuning.exchange.shares;
+    note("ExchangeTuned", TunedMessage(job.spec, *found.link, *found.for_link));
+  }
+  std::vector<int64_t>& shares = next.tuning.exchange.shares;
+  const absl::Duration calm = kCalmTime * (1 << std::min(job.watch.returns, kMaxCalmDoublings));
+  if (shares.empty()) {
+    const bool tolerates =
+        found.straggler >= 0 && MayStopWaiting(job.spec) && job.spec.workers.stragglers != "evict";
+    if (tolerates || next.tuning.hides_latency) shares = MeasuredShares(job, found.straggler >= 0);
+    if (tolerates) {
+      note("NoWait", NoWaitMessage(job, found.straggler, shares),
+           job.members[found.straggler].worker.worker_id);
+    }
+  } else if (!next.tuning.hides_latency && now >= job.watch.calm_since + calm) {
+    shares.clear();
+    note("LockStep", absl::StrCat("the workers have been equally fast for ",
+                                  absl::ToInt64Seconds(calm), " s, and return to lock step"));
+  } else if (const std::optional<Rebalancing> rebalancing = Rebalance(job)) {
+    shares = rebalancing->shares;
+    note("Rebalanced", RebalancedMessage(job, *rebalancing));
+  }
+  return next;
+}
+
+Decision RetuneJob(const ClusterState& state, const Job& job, absl::Time now) {
+  const Findings found = Examine(job);
+  Decision decision;
+  TuningWatch watch = Watched(job, found, now);
+  if (now >= watch.link_bound_since + kLinkBoundTime) {
+    watch.advised = true;
+    Record(job, {now, true, "LinkBound", LinkBoundMessage(job, *found.link), ""}, &decision);
+  }
+  if (watch != job.watch) {
+    decision.events.emplace_back(event::TuningWatched{job.id, watch});
+    return decision;
+  }
+  if (!found.takes_tuning || !MayChangeView(state, job, now)) return {};
+  TuningChange next = NextTuning(job, found, now);
+  if (next.notes.empty()) return {};
+  Regrouping how;
+  how.change = ViewChange::kTuned;
+  how.tuning = std::move(next.tuning);
+  how.note = next.notes.front().reason;
+  how.message = next.notes.front().message;
+  how.worker_id = next.notes.front().worker_id;
+  decision = Regroup(state, job, how, now);
+  if (next.notes.size() > 1) Record(job, next.notes.back(), &decision);
+  return decision;
+}
+
+}  // namespace
+
+Decision Retune(const ClusterState& state, absl::Time now) {
+  for (const auto& [number, job] : state.jobs) {
+    if (!IsProgressDue(state, job, now) || !AreAllMeasured(job)) continue;
+    Decision decision = RetuneJob(state, job, now);
+    if (!decision.events.empty()) return decision;
+  }
+  return {};
+}
+
+}  // namespace gg

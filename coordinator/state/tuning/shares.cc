@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "coordinator/state/tuning/shares.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstddef>
+#include <numeric>
+
+namespace gg {
+namespace {
+
+constexpr double kSpeedSeconds = 5;
+// New shares look back over so many of a member's longest freeze, to see more than one.
+constexpr double kFreezesPerWindow = 5;
+constexpr double kMinMeasuredSeconds = 2;  // of own time, for speeds to be more than noise
+constexpr double kEqualSpeeds = 0.85;      // the slowest, of the fastest
+constexpr double kPaceSeconds = 1;         // for the time that is left
+
+// The drift that is tolerated: a part of the job's duration, within bounds.
+constexpr double kDriftOfDuration = 0.02;
+constexpr double kMinDriftSeconds = 1.5;
+constexpr double kMaxDriftSeconds = 10;
+// Recent speeds explain the drift if they miss the shares by so much. A smaller error is measured
+// better over the whole view.
+constexpr double kChangedSpeeds = 0.2;
+
+double MeanOf(const std::vector<double>& values) {
+  return std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size());
+}
+
+double SpreadOf(const std::vector<double>& values) {
+  return std::ranges::max(values) - std::ranges::min(values);
+}
+
+}  // namespace
+
+std::vector<int64_t> SharesOf(const std::vector<double>& speeds) {
+  const double fastest = std::ranges::max(speeds);
+  std::vector<int64_t> shares;
+  shares.reserve(speeds.size());
+  for (const double speed : speeds) {
+    shares.push_back(
+        std::max<int64_t>(1, std::llround(speed / fastest * ExchangeTuning::kFullShare)));
+  }
+  return shares;
+}
+
+ViewTuning CarriedTuning(const Job& job, const std::vector<WorkerInfo>& members) {
+  if (!std::ranges::all_of(members, &WorkerInfo::takes_tuning)) return {};
+  ViewTuning tuning = job.tuning;
+  if (!tuning.exchange.no_wait() || members.empty()) return tuning;
+  if (members.size() == 1) {
+    tuning.exchange.shares.clear();
+    tuning.hides_latency = false;
+    return tuning;
+  }
+  const std::vector<int64_t>& before = job.tuning.exchange.shares;
+  std::vector<double> shares, known;
+  for (const WorkerInfo& member : members) {
+    const Rank rank = RankOf(job, member.worker_id);
+    const bool stays = rank >= 0 && static_cast<size_t>(rank) < before.size();
+    shares.push_back(stays ? static_cast<double>(before[rank]) : 0);
+    if (stays) known.push_back(shares.back());
+  }
+  std::ranges::replace(shares, 0.0, std::max(1.0, UpperMedian(known)));
+  tuning.exchange.shares = SharesOf(shares);
+  return tuning;
+}
+
+std::vector<int64_t> MeasuredShares(const Job& job, bool has_straggler) {
+  const bool known =
+      has_straggler || std::ranges::all_of(job.members, [](const JobMember& member) {
+        return RecentSteps(member.pace, kSpeedSeconds).own_seconds >= kMinMeasuredSeconds;
+      });
+  std::vector<double> speeds;
+  for (const JobMember& member : job.members)
+    speeds.push_back(known ? RecentSpeed(member.pace, kSpeedSeconds) : 1);
+  return SharesOf(speeds);
+}
+
+bool HaveEqualSpeeds(const Job& job) {
+  std::vector<double> steps;
+  for (const JobMember& member : job.members)
+    steps.push_back(RecentSteps(member.pace, kSpeedSeconds).own_step());
+  return std::ranges::min(steps) >= kEqualSpeeds * std::ranges::max(steps);
+}
+
+double SecondsLeft(const Job& job) {
+  const std::vector<int64_t>& shares = job.tuning.exchange.shares;
+  const double mean_share = shares.empty() ? 0 : MeanOf({shares.begin(), shares.end()});
+  double longest = 0;
+  for (size_t rank = 0; rank < job.members.size(); ++rank) {
+    const JobMember& member = job.members[rank];
+    double steps =
+        static_cast<double>(job.progress.total_steps) - static_cast<double>(member.progress.step);
+    if (!shares.empty()) steps *= static_cast<double>(shares[rank]) / mean_share;
+    longest = std::max(longest, steps * RecentSteps(member.pace, kPaceSeconds).whole_step());
+  }
+  return longest;
+}
+
+std::optional<Rebalancing> Rebalance(const Job& job) {
+  // Positions gained in this view, and positions per second: in this view, and lately.
+  std::vector<double> gained, rates, recent_rates;
+  std::vector<double> speeds, recent_speeds;
+  double longest_report = 0;
+  for (size_t rank = 0; rank < job.members.size(); ++rank) {
+    const JobMember& member = job.members[rank];
+    const MemberPace& pace = member.pace;
+    const double seconds = absl::ToDoubleSeconds(pace.measured_at - pace.entered->time);
+    if (!(seconds > 0) || member.progress.step <= pace.entered->step) return std::nullopt;
+    const auto share = static_cast<double>(job.tuning.exchange.shares[rank]);
+    const double longest = LongestReport(pace);
+    longest_report = std::max(longest_report, longest);
+    gained.push_back(static_cast<double>(member.progress.step - pace.entered->step));
+    rates.push_back(gained.back() / seconds);
+    speeds.push_back(rates.back() * share);
+    recent_speeds.push_back(
+        RecentSpeed(pace, std::max(kSpeedSeconds, kFreezesPerWindow * longest)));
+    recent_rates.push_back(recent_speeds.back() / share);
+  }
+  const double rate = MeanOf(rates);
+  const double drift = SpreadOf(gained) / rate;
+  const double duration = static_cast<double>(job.progress.total_steps) / rate;
+  // With the right share, a member still swings by the length of its freezes or steps.
+  if (drift <= std::clamp(kDriftOfDuration * duration, kMinDriftSeconds, kMaxDriftSeconds) +
+                   longest_report) {
+    return std::nullopt;
+  }
+  const bool changed = SpreadOf(recent_rates) >= kChangedSpeeds * UpperMedian(recent_rates);
+  return Rebalancing{drift, SharesOf(changed ? recent_speeds : speeds)};
+}
+
+}  // namespace gg
