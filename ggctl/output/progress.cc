@@ -107,20 +107,24 @@ bool Trains(v1::JobState state) {
   return state == v1::JOB_STATE_RUNNING || state == v1::JOB_STATE_COMPLETING;
 }
 
-// The events about a job's data, each once. They change what the result means, so they must not
-// wait for `ggctl describe`.
-class DataWarnings {
+// These change what the result means or how long it takes, so they must not wait for
+// `ggctl describe`.
+constexpr absl::string_view kUrgentReasons[] = {
+    "ResumeChanged", "BadRecord",  "DataWarning", "Straggler",     "StragglerRecovered",
+    "NoWait",        "Rebalanced", "LockStep",    "ExchangeTuned", "LinkBound"};
+
+// Those events of a job, each once.
+class UrgentEvents {
  public:
   // Whole lines; "" if nothing is new.
   std::string Take(const v1::Job& job) {
     std::string lines;
     std::set<std::string> present;
     for (const v1::JobEvent& event : job.events()) {
-      if (event.reason() != "ResumeChanged" && event.reason() != "BadRecord" &&
-          event.reason() != "DataWarning")
-        continue;
+      if (std::ranges::count(kUrgentReasons, event.reason()) == 0) continue;
       const std::string line =
-          absl::StrCat("warning: ", event.reason(), ": ", Printable(event.message()), "\n");
+          absl::StrCat(event.type() == "Normal" ? "note: " : "warning: ", event.reason(), ": ",
+                       Printable(event.message()), "\n");
       if (present.insert(line).second && !shown_.contains(line)) lines += line;
     }
     shown_ = std::move(present);
@@ -159,7 +163,7 @@ class PlainView : public ProgressView {
 
  private:
   std::ostream* const err_;
-  DataWarnings warnings_;
+  UrgentEvents warnings_;
   v1::JobState state_ = v1::JOB_STATE_UNSPECIFIED;
   std::string reason_;
   int64_t epoch_ = 0;
@@ -227,7 +231,7 @@ class TerminalView : public ProgressView {
   const Terminal terminal_;
   std::ostream* const err_;
   PlainView plain_;
-  DataWarnings warnings_;
+  UrgentEvents warnings_;
   v1::Job job_;
   bool seen_ = false;
   int lines_ = 0;  // of the frame on the screen

@@ -86,6 +86,19 @@ std::string ShortAddress(absl::string_view address) {
   return std::string(address);
 }
 
+std::string TuningText(const v1::ExchangeTuning& tuning) {
+  const bool no_wait = !tuning.shares().empty();
+  std::string text =
+      no_wait ? absl::StrCat("no-wait (shares ", absl::StrJoin(tuning.shares(), " "), ")")
+              : "lock step";
+  if (!tuning.overlap().empty()) absl::StrAppend(&text, ", overlap ", tuning.overlap());
+  if (!tuning.encoding().empty()) absl::StrAppend(&text, ", encoding ", tuning.encoding());
+  if (tuning.fragments() > 0) absl::StrAppend(&text, ", fragments ", tuning.fragments());
+  if (tuning.period() > 0) absl::StrAppend(&text, ", period ", tuning.period());
+  if (no_wait || tuning.ring_paused()) absl::StrAppend(&text, ", sample ring paused");
+  return Printable(text);
+}
+
 Rows JobTable(const std::vector<v1::Job>& jobs, bool wide) {
   std::vector<std::string> head = {"NAME", "STATE", "WORKERS", "EPOCH", "STEP", "LOSS", "ACCURACY"};
   if (wide)

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What ggctl shows of a job's tuning.
+#include "ggctl/output/tables.h"
+#include "gtest/gtest.h"
+#include "proto/codec/job_spec_codec.h"
+#include "proto/json/documents.h"
+
+namespace gg {
+namespace {
+
+TEST(TuningViews, TheLineNamesWhatDepartsFromTheSpec) {
+  EXPECT_EQ(TuningText(ToProto(ExchangeTuning{.encoding = "int8", .fragments = 2})),
+            "lock step, encoding int8, fragments 2");
+  EXPECT_EQ(TuningText(ToProto(ExchangeTuning{.shares = {64, 13}})),
+            "no-wait (shares 64 13), sample ring paused");
+}
+
+TEST(TuningViews, JsonHasTheEffectiveValues) {
+  gossipgrad::v1::Job job;
+  *job.mutable_spec() = ToProto(JobSpec());
+  EXPECT_FALSE(JobToJson(job)["status"].contains("tuning"));
+  *job.mutable_tuning() = ToProto(ExchangeTuning{.shares = {64, 13}, .encoding = "int8"});
+  EXPECT_EQ(JobToJson(job)["status"]["tuning"].dump(),
+            R"({"mode":"no-wait","shares":[64,13],"overlap":"layerwise","encoding":"int8",)"
+            R"("fragments":1,"period":1,"ring_paused":true})");
+}
+
+}  // namespace
+}  // namespace gg
