@@ -94,6 +94,8 @@ class ProbeReceiver {
     }
   }
 
+  Rank from() const { return from_; }
+
  private:
   struct Body {
     std::vector<uint8_t> sink;  // lent while `pending`
@@ -174,6 +176,7 @@ class ProbeHistory {
   void AddDelays(absl::Time now, absl::Duration out, absl::Duration back) {
     delays_.push_back({now, out, back});
     while (delays_.size() > kMinDelays && now - delays_.front().at > kDelayAge) delays_.pop_front();
+    if (delays_.size() == 1) return;  // the first marker may have waited for the connection
     // By direction, so that the two queues need not be empty at the same time.
     for (const Delays& each : delays_) {
       out = std::min(out, each.out);
@@ -308,6 +311,33 @@ class ProbeSender {
   absl::Time paid_until_ = absl::InfinitePast();  // when the bodies so far are within kLinkShare
 };
 
+// The rate at which a count of bytes has grown in the last one to two seconds.
+class ThroughputMeter {
+ public:
+  void Add(absl::Time now, uint64_t bytes) {
+    // Only whole messages are counted, so an interval must begin and end with a large one.
+    if (bytes < last_ + kLarge) return;
+    last_ = bytes;
+    if (now - newer_.at >= absl::Seconds(1)) older_ = std::exchange(newer_, {now, bytes});
+    const Mark& since = older_.at == absl::InfinitePast() ? newer_ : older_;
+    if (now - since.at < absl::Milliseconds(250)) return;
+    bytes_per_second_ =
+        static_cast<double>(bytes - since.bytes) / absl::ToDoubleSeconds(now - since.at);
+  }
+  double bytes_per_second() const { return bytes_per_second_; }
+
+ private:
+  struct Mark {
+    absl::Time at = absl::InfinitePast();
+    uint64_t bytes = 0;
+  };
+  static constexpr uint64_t kLarge = 4096;
+
+  Mark older_, newer_;
+  uint64_t last_ = 0;
+  double bytes_per_second_ = 0;
+};
+
 }  // namespace link_probe
 
 struct LinkProbe::State {
@@ -317,18 +347,18 @@ struct LinkProbe::State {
         sender(port, (group.self() + 1) % group.view().size(), model_bytes) {}
 
   // Without the lock, since DescribePeer waits for the transport's thread.
-  bool NextIsRemote() {
-    if (!remote.has_value()) {
-      const std::string path = port.group->DescribePeer(sender.to());
-      remote = !absl::StrContains(path, "shared memory") && !absl::StrContains(path, "unix socket");
-    }
-    return *remote;
+  bool IsRemote(Rank peer) const {
+    const std::string path = port.group->DescribePeer(peer);
+    return !absl::StrContains(path, "shared memory") && !absl::StrContains(path, "unix socket");
   }
 
   link_probe::ProbePort port;
   link_probe::ProbeReceiver receiver;
   link_probe::ProbeSender sender;
-  std::optional<bool> remote;  // of the training thread
+  // Of the training thread.
+  link_probe::ThroughputMeter received;
+  std::optional<bool> next_is_remote;
+  bool alone_on_host = false;  // so all that it receives has crossed the link
 };
 
 LinkProbe::LinkProbe(PeerGroup& group, Clock& clock, size_t model_bytes)
@@ -343,16 +373,26 @@ LinkProbe::~LinkProbe() {
 }
 
 void LinkProbe::Poll(bool wanted) {
-  wanted = wanted && state_->NextIsRemote();
-  MutexLock lock(&state_->port.mu);
-  state_->receiver.Listen();
-  state_->sender.Poll(wanted);
+  State& state = *state_;
+  if (wanted && !state.next_is_remote.has_value()) {
+    state.next_is_remote = state.IsRemote(state.sender.to());
+    state.alone_on_host = *state.next_is_remote && state.IsRemote(state.receiver.from());
+  }
+  state.received.Add(state.port.clock.Now(), state.port.group->stats().received_bytes);
+  MutexLock lock(&state.port.mu);
+  state.receiver.Listen();
+  state.sender.Poll(wanted && state.next_is_remote.value_or(false));
 }
 
 LinkEstimate LinkProbe::estimate() const {
   MutexLock lock(&state_->port.mu);
-  const LinkEstimate& estimate = state_->sender.estimate();
-  return estimate.bytes_per_second > 0 ? estimate : LinkEstimate();
+  LinkEstimate estimate = state_->sender.estimate();
+  if (estimate.bytes_per_second == 0) return {};
+  if (state_->alone_on_host) {
+    estimate.bytes_per_second =
+        std::max(estimate.bytes_per_second, state_->received.bytes_per_second());
+  }
+  return estimate;
 }
 
 }  // namespace gg

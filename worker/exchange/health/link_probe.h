@@ -8,6 +8,9 @@
 // take 2% of the link in the long run. Nothing is sent to a next rank on the same host: ranks of one
 // host are neighbours, so the last of them measures the host's link.
 //
+// The rate errs on the low side: a body that shares the link with the exchange's connections gets
+// half of it or less. For a worker alone on its host, it is at least what the group has received.
+//
 // A lost or corrupt message loses its measurement only. A peer that never answers gets one body and
 // eight markers. Memory: up to 6 MiB, from the first body on.
 // Thread-safety: for the training thread.

@@ -32,10 +32,11 @@ class DescribedGroup final : public PeerGroup {
   }
   void CancelRecv(Rank from, Tag tag) override { group_->CancelRecv(from, tag); }
   void Expire(Channel channel, uint64_t step) override { group_->Expire(channel, step); }
-  PeerStats stats() const override { return {}; }
+  PeerStats stats() const override { return {.received_bytes = received_bytes}; }
   std::string DescribePeer(Rank /*peer*/) const override { return path; }
 
   std::string path = "grpc over tcp";
+  uint64_t received_bytes = 0;
 
  private:
   std::unique_ptr<PeerGroup> group_;
@@ -69,6 +70,7 @@ class LinkProbeTest : public testing::Test {
     const auto body = [&] {
       for (const absl::Time end = clock_.Now() + time; clock_.Now() < end;) {
         for (const Rank rank : {0, 1}) Enqueue(rank, exchanged);
+        first_.received_bytes += exchanged + beside_;
         sender_->Poll(wanted);
         if (receiver_) receiver_->Poll(false);
         clock_.Compute(std::min(step, end - clock_.Now()));
@@ -85,6 +87,7 @@ class LinkProbeTest : public testing::Test {
   std::function<SimFate::Kind(int)> fate_ = [](int) { return SimFate::kArrives; };
   std::array<absl::Time, 2> free_at_ = {absl::InfinitePast(), absl::InfinitePast()};
   int messages_ = 0;
+  size_t beside_ = 0;  // bytes per step that arrive over other connections
   size_t last_bytes_ = 0;
   double sent_bytes_ = 0;
   LinkEstimate at_end_;
@@ -98,6 +101,15 @@ class LinkProbeTest : public testing::Test {
 
 TEST_F(LinkProbeTest, MeasuresASaturatedLinkSoon) {
   Train(absl::Milliseconds(400), absl::Seconds(kLenetBytes / rate_), kLenetBytes);
+  ExpectRate();
+}
+
+TEST_F(LinkProbeTest, TheLinkIsAtLeastAsFastAsWhatArrives) {
+  beside_ = 500'000;
+  Train(absl::Milliseconds(400));
+  EXPECT_NEAR(at_end_.bytes_per_second, 200 * kMbit, kMbit);
+  beside_ = 10'000;
+  Train(absl::Seconds(3));
   ExpectRate();
 }
 
