@@ -2,6 +2,7 @@
 """Judges the ledger of a job again, from the folder that scripts/chaos has kept of it. Prints JSON, with the index of each sample that
 nobody is known to have read. Exit codes: 0 every sample is accounted for, 1 not, 2 the command line is wrong."""
 import argparse
+import dataclasses
 import json
 import pathlib
 import sys
@@ -15,6 +16,12 @@ JOB_FILE = "ledger-job.json"
 def ledger_of(folder):
     job = ledger.Job(**json.loads((folder / JOB_FILE).read_text()))
     return ledger.Ledger({log.stem: logs.records(log) for log in sorted(folder.glob("w*.log"))}, job)
+
+
+def judge(folder, job):
+    """ledger_of, with the job noted for a later audit."""
+    (folder / JOB_FILE).write_text(json.dumps(dataclasses.asdict(job)))
+    return ledger_of(folder)
 
 
 def main():

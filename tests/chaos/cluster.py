@@ -14,6 +14,7 @@ import machines
 import processes  # of bench/shaped: children that end with us, whatever ends us
 
 LEASE_SECONDS = 2
+SHORT_TIMEOUTS = ("--lease-seconds", LEASE_SECONDS, "--heartbeat-seconds", 0.3, "--settle-seconds", 0.5)
 JOB = "apiVersion: gossipgrad.dev/v1\nkind: TrainingJob\nmetadata:\n  name: chaos\nspec: {}\n"
 ENDED_IN_ORDER = (0, 128 + signal.SIGTERM)
 
@@ -134,14 +135,13 @@ class Cluster:
     def log_of(self, name):
         return self.folder / f"{name}.log"
 
-    def start_coordinator(self, fail_points=""):
+    def start_coordinator(self, fail_points="", timeouts=SHORT_TIMEOUTS):
         """Also one that takes the place, port and store of one that is gone. `fail_points`: as core/fail_points.h reads them."""
         port_file = self.folder / "coordinator.json"
         port_file.unlink(missing_ok=True)
         address = self.address or f"{self._host('coordinator')}:0"
         self.coordinator = self._start("gg-coordinator", "coordinator", fail_points, "--listen", address, "--http-listen", "127.0.0.1:0",
-                                       "--store", self.folder / "store.db", "--lease-seconds", LEASE_SECONDS, "--heartbeat-seconds", 0.3,
-                                       "--settle-seconds", 0.5)
+                                       "--store", self.folder / "store.db", *timeouts)
         deadline = time.monotonic() + 20 * self.programs.slow
         while not port_file.exists():
             if not self.coordinator.runs() or time.monotonic() > deadline:
@@ -191,11 +191,13 @@ class Cluster:
                    *map(str, arguments)]
         return processes.output(command, 30 * self.programs.slow)
 
-    def submit(self, settings):
-        """The one job."""
-        file = self.folder / "job.yaml"
-        file.write_text(JOB)
-        code, _, error = self.ggctl("submit", "-f", file, *(word for name, value in settings.items() for word in ("--set", f"{name}={value}")))
+    def submit(self, settings, file=None):
+        """The one job. `file`: what the settings change, instead of the defaults."""
+        if file is None:
+            file = self.folder / "job.yaml"
+            file.write_text(JOB)
+        changes = (word for name, value in settings.items() for word in ("--set", f"{name}={value}"))
+        code, _, error = self.ggctl("submit", "-f", file, "--name", "chaos", *changes)
         if code != 0:
             raise Broken(f"the job was not accepted: {error}")
 

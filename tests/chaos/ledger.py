@@ -23,7 +23,7 @@ CAUSES = (ONCE, FILLER, GONE, APART, RESTART, RING_TWICE, RING_UNREAD, LEFT, UNT
 
 @dataclasses.dataclass
 class Job:
-    """All workers have batches of one size, and none leaves steps out."""
+    """All workers have batches of one size."""
     samples: int
     epochs: int
     batch: int
@@ -54,15 +54,33 @@ class Ledger:
         self._require(not samples, place, epoch, f"{len(samples)} samples {what}, such as {samples.indices()[:3]}")
 
     def _due(self, stay, reading):
-        """How many samples it reads, fillers included: all members take equally many steps, and no more than are needed."""
-        return -(-(self.job.samples - len(reading.known)) // (self.job.batch * stay.size)) * self.job.batch
+        """How many samples it reads, fillers included: no more steps than are needed. In lock step all members take equally many;
+        with shares, each takes those of its own part, and at least one."""
+        left, batch = self.job.samples - len(reading.known), self.job.batch
+        if stay.shares and left:
+            return max(1, -(-len(reading.part) // batch)) * batch
+        return -(-left // (batch * stay.size)) * batch
+
+    def _part_sizes(self, stay, reading):
+        """(least, most)"""
+        left = self.job.samples - len(reading.known)
+        if not stay.shares:
+            share = left // stay.size + (stay.rank < left % stay.size)
+            return share, share
+        share, rest = divmod(left * stay.shares[stay.rank], sum(stay.shares))
+        # Those whose share rounds to nothing may get a sample from the others.
+        starved = sum(0 < left * each < sum(stay.shares) for each in stay.shares)
+        return max(0, share - starved), share + bool(rest)
+
+    def _rings(self, stay):
+        return self.job.ring and stay.size > 1 and not stay.ring_paused
 
     def _complete(self, stay, reading):
         return reading.told and len(reading.read) + len(reading.fillers) == self._due(stay, reading)
 
     def _on_ring(self, stay, before):
         """Its readings before that epoch in which samples travelled."""
-        if stay is None or not self.job.ring or stay.size == 1:
+        if stay is None or not self._rings(stay):
             return []
         return [reading for epoch, reading in stay.readings.items() if epoch < before and not reading.known]
 
@@ -86,16 +104,18 @@ class Ledger:
             self._check_reading(stay, epoch, reading)
             if stay.finished or epoch != epochs[-1]:
                 self._require(self._complete(stay, reading), stay, epoch, "it went on, and had not taken the steps that were due")
-            if not reading.known:
+            if not reading.known and not stay.shares:  # with shares, each epoch may be dealt again
                 if held is not None:
                     self._none(reading.part ^ held, stay, epoch, "have come or gone without a trade")
                 held = reading.part + reading.taken - reading.given
 
     def _check_reading(self, stay, epoch, reading):
-        share, rest = divmod(self.job.samples - len(reading.known), stay.size)
-        share += stay.rank < rest
-        self._require(len(reading.part) == share, stay, epoch, f"its part has {len(reading.part)} samples, not {share}")
-        room = self._due(stay, reading) - share
+        least, most = self._part_sizes(stay, reading)
+        share = least if least == most else f"{least} to {most}"
+        self._require(least <= len(reading.part) <= most, stay, epoch, f"its part has {len(reading.part)} samples, not {share}")
+        if stay.ring_paused:
+            self._none(reading.given + reading.taken, stay, epoch, "have travelled while the ring was paused")
+        room = self._due(stay, reading) - len(reading.part)
         self._require(len(reading.fillers) <= room, stay, epoch, f"{len(reading.fillers)} fillers, where its batches have room for {room}")
         self._require((len(reading.read) + len(reading.fillers)) % self.job.batch == 0, stay, epoch, "it has read no whole batches")
         foreign, missed = reading.read - reading.part, reading.part - reading.read
@@ -209,6 +229,6 @@ class Ledger:
     def _past(self, stay, epoch):
         def closes(later, reading):
             came_round = not reading.known and self._settled(stay, min(later + 1, self.job.epochs))  # the last does not wait for it
-            return not self.job.ring or stay.size == 1 or came_round or later >= epoch + EPOCHS_LEFT_OPEN
+            return not self._rings(stay) or came_round or later >= epoch + EPOCHS_LEFT_OPEN
 
         return any(later >= epoch and self._complete(stay, reading) and closes(later, reading) for later, reading in stay.readings.items())

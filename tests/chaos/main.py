@@ -59,8 +59,8 @@ def parse():
     parser.add_argument("--tls", action="store_true", help="every connection with mutual TLS, from an authority that is made for the job")
     parser.add_argument("--absences", type=int, metavar="N", help="instead of all that: kills the coordinator of one job N times for some "
                         "seconds, and says what that does to the duration of a step")
-    parser.add_argument("--straggler", type=setting, nargs="*", metavar="FIELD=VALUE", help="instead of all that: what one worker of eight "
-                        "that is five times slower costs the others, in a job with these fields; FOLDER in a value is a temporary one")
+    parser.add_argument("--straggler", type=setting, nargs="*", metavar="FIELD=VALUE", help="instead of all that: checks a job with one "
+                        "worker of eight five times slower, and with these fields; FOLDER in a value is a temporary one")
     parser.add_argument("--keep", action="store_true", help="the logs of all jobs, also of those without a finding")
     parser.add_argument("--bin-dir", type=pathlib.Path, default=ROOT / "build/release/bin", help="programs to use; given, nothing is built")
     parser.add_argument("-o", dest="output", choices=["table", "json"], default="table")

@@ -30,12 +30,15 @@ class Worker:
 
 @dataclasses.dataclass(eq=False)
 class Stay:
-    """Of one worker in one section. `key`: (view, section). `first`: the epoch that it began with. `readings`: by epoch."""
+    """Of one worker in one section. `key`: (view, section). `first`: the epoch that it began with. `readings`: by epoch.
+    `shares`: by rank, of a view without waits; else none. `ring_paused`: the view keeps samples with their workers."""
     worker: Worker
     key: tuple
     rank: int
     size: int
     first: int
+    shares: tuple
+    ring_paused: bool
     readings: dict = dataclasses.field(default_factory=dict)
     troubled: bool = False
     finished: bool = False
@@ -65,6 +68,9 @@ def sections(records_of):
                 worker = Worker(name)
             if message in ("job assigned", "job continues with other members"):
                 view, rank, size = (int(record[field]) for field in ("view", "rank", "workers"))
+                tuning = dict(word.partition("=")[::2] for word in record.get("tuning", "").split())
+                shares = tuple(map(int, tuning["shares"].split(","))) if "shares" in tuning else ()
+                ring_paused = bool(shares) or tuning.get("ring") == "paused"
                 if rank >= 0:  # else it is to join a later one
                     members[view].append(worker)
             elif message == "job running":
@@ -73,7 +79,7 @@ def sections(records_of):
                 pairs = (each.split(":") for each in record["epochs"].split())
                 worker.restored[view] = {int(epoch): Bag.parse(text) for epoch, text in pairs}
             elif message == "samples open":
-                stay = Stay(worker, (view, int(record["section"])), rank, size, int(record["epoch"]))
+                stay = Stay(worker, (view, int(record["section"])), rank, size, int(record["epoch"]), shares, ring_paused)
                 stays[stay.key][rank] = stay
                 worker.stays.append(stay)
             elif message == "samples dealt":

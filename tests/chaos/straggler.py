@@ -1,58 +1,51 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a worker that is five times slower costs the others: one job with equal workers, and the same with a slow one, epoch by epoch.
-Steps sleep instead of computing, so that eight workers on a few cores are not each other's stragglers."""
+"""A job with one worker that is five times slower: it must be named, and every sample must be read. scripts/bench stragglers measures
+the cost. Steps sleep instead of computing, so that eight workers on a few cores are not each other's stragglers."""
 import json
 import shutil
 import time
 
+import audit
 import cluster as clusters
-import logs
+import ledger
 import trial
 
 WORKERS, SLOW_WORKER, FACTOR = 8, 3, 5
 STEP_MILLISECONDS, STEPS, BATCH = 50, 300, 8
 SETTINGS = {
     "data.format": "synthetic", "data.shape": "[1,8,8]", "data.train_samples": WORKERS * STEPS * BATCH, "data.test_samples": 80,
-    "model.name": "mlp", "model.hidden": "[32]", "train.epochs": 4, "train.batch_size": BATCH, "exchange.adaptive_deadline": "true",
+    "data.exchange": "ring", "model.name": "mlp", "model.hidden": "[32]", "train.epochs": 4, "train.batch_size": BATCH,
     "workers.min": WORKERS, "workers.max": WORKERS, "workers.threads": 1}
-
-
-def _epoch_seconds(log):
-    """From the beginning of each epoch to that of the next, or to the end of the job: meetings for checkpoints count."""
-    begun = {}
-    for record in logs.records(log):
-        if record["message"] in ("samples dealt", "job finished"):
-            begun.setdefault(record.get("epoch"), logs.moment(record["time"]))
-    moments = list(begun.values())
-    return [round(end - begin, 2) for begin, end in zip(moments, moments[1:])]
-
-
-def _train(args, folder, factor):
-    """(seconds of each epoch for a healthy worker, who was named as a straggler)"""
-    folder.mkdir()
-    with clusters.Cluster(folder, args.programs, folder / "cache") as cluster:
-        cluster.start_coordinator()
-        for number in range(WORKERS):
-            cluster.add_worker(f"step=sleep({STEP_MILLISECONDS * (factor if number == SLOW_WORKER else 1)})")
-        cluster.submit({**SETTINGS, **{name: value.replace("FOLDER", str(folder)) for name, value in args.straggler}})
-        while (status := cluster.job() or {}).get("state") not in trial.OVER:
-            time.sleep(2)
-    if status["state"] != "Succeeded":
-        raise clusters.Broken(f"{status['state']}: {status['reason']}; logs: {folder}")
-    return _epoch_seconds(cluster.log_of("w0")), [event["message"] for event in status["events"] if event["reason"] == "Straggler"]
 
 
 def run(args, folder):
     """The exit code."""
-    alike, _ = _train(args, folder / "alike", 1)
-    slowed, named = _train(args, folder / "slowed", FACTOR)
-    if not args.keep:
-        shutil.rmtree(folder)
-    lost = [round(100 * (1 - before / after), 1) for before, after in zip(alike, slowed)]
+    settings = {**SETTINGS, **{name: value.replace("FOLDER", str(folder)) for name, value in args.straggler}}
+    job = ledger.Job(*(int(settings[name]) for name in ("data.train_samples", "train.epochs", "train.batch_size")),
+                     settings["data.exchange"] == "ring")
+    seconds = trial.PATIENCE + job.epochs * job.samples / (job.batch * WORKERS) * FACTOR * STEP_MILLISECONDS / 1000
+    with clusters.Cluster(folder, args.programs, folder / "cache") as cluster:
+        cluster.start_coordinator()
+        for number in range(WORKERS):
+            cluster.add_worker(f"step=sleep({STEP_MILLISECONDS * (FACTOR if number == SLOW_WORKER else 1)})")
+        cluster.submit(settings)
+        deadline = time.monotonic() + seconds * args.programs.slow
+        while (status := cluster.job() or {}).get("state") not in trial.OVER and time.monotonic() < deadline:
+            time.sleep(1)
+    if status.get("state") != "Succeeded":
+        raise clusters.Broken(f"{status.get('state')}, not Succeeded: {status.get('reason')}; logs: {folder}")
+    found = audit.judge(folder, job)
+    problems = found.problems + [f"epoch {epoch}: {len(samples)} samples are {cause}" for epoch, cause, samples in found.unread]
+    named = [event for event in status["events"] if event["reason"] == "Straggler"]
+    if f"w{SLOW_WORKER}" not in (event["worker"] for event in named):
+        problems.append(f"w{SLOW_WORKER} was not named as a straggler")
+    messages = [event["message"] for event in named]
     if args.output == "json":
-        print(json.dumps({"epoch_seconds": {"alike": alike, "slowed": slowed}, "percent_of_pace_lost": lost, "named": named}, indent=2))
-        return 0
-    for epoch, (before, after, percent) in enumerate(zip(alike, slowed, lost), 1):
-        print(f"Epoch {epoch}: {after} s instead of {before} s, {percent} % of the pace lost")
-    print(*named or ["Nobody was named as a straggler"], sep="\n")
-    return 0
+        print(json.dumps({"named": messages, "samples": found.totals, "problems": problems, "logs": str(folder)}, indent=2))
+    else:
+        print(*messages, *(f"{count} samples {cause}" for cause, count in found.totals.items()), *problems[:10], sep="\n")
+        if problems or args.keep:
+            print(f"Logs: {folder}")
+    if not (problems or args.keep):
+        shutil.rmtree(folder)
+    return int(bool(problems))

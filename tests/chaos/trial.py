@@ -152,8 +152,7 @@ class Trial:
         """When no log grows any more."""
         plan, outcome = self.plan, self.outcome
         job = ledger.Job(plan.samples, plan.epochs, plan.settings["train.batch_size"], plan.settings["data.exchange"] == "ring")
-        (self.folder / audit.JOB_FILE).write_text(json.dumps(dataclasses.asdict(job)))
-        found = audit.ledger_of(self.folder)
+        found = audit.judge(self.folder, job)
         outcome.samples = found.totals
         outcome.problems += found.problems[:3] + ([f"and {len(found.problems) - 3} more"] if len(found.problems) > 3 else [])
         for cause, count in found.totals.items():
