@@ -3,6 +3,7 @@
 add_subdirectory(data)
 add_subdirectory(engine)
 add_subdirectory(kernels)
+add_subdirectory(shaped)
 if(TARGET gg_worker_transport_grpc)
   add_subdirectory(collectives)
   add_subdirectory(link)

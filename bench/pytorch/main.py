@@ -24,6 +24,7 @@ import page  # type: ignore[import-not-found]
 import provenance  # type: ignore[import-not-found]
 
 STOPPING = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
+PAGE = runs.ROOT / "docs/benchmarks/pytorch.md"
 QUICK_PARTS = ("loopback", "shaped", "overhead")
 VERSIONS = """
 import importlib.metadata, json
@@ -51,6 +52,7 @@ def parse() -> argparse.Namespace:
     add("--text", type=Path, default=Path("/usr/share/doc/python3.11/html/_sources"), help="a file or a directory")
     add("--peer-python", metavar="PY", help="a Python with bench/pytorch/requirements.txt; default: install one")
     add("--out", type=Path, help="JSON file that gets each finished part; default: build/bench/pytorch[-quick].json")
+    add("--record", action="store_true", help="replace the table of each finished part in docs/benchmarks/pytorch.md")
     add("-o", "--output", choices=("table", "json"), default="table")
     options = parser.parse_args()
     if options.rounds < 1:
@@ -105,6 +107,8 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
         tables.add_speedups(rows)
         report[part] = {"source": entry, "rows": rows}
         save(options.out, part, report[part])
+        if options.record:
+            page.update(PAGE, "pytorch", {part: f"{tables.markdown(part, rows)}\n\n{provenance.in_words([entry])}"})
         if options.output == "table":
             print(tables.markdown(part, rows), end="\n\n", flush=True)
     print(provenance.in_words([entry]) if options.output == "table" else json.dumps(report, indent=1))

@@ -17,6 +17,7 @@ Figures = dict[str, float]
 Row = dict[str, Any]  # "method", and either figures or "failed"
 
 MBIT = 200
+FAST_MBIT = 10_000  # no bottleneck, but unlike loopback a link per worker, whose bytes the kernel counts
 SLOWDOWN = 5
 
 
@@ -29,13 +30,9 @@ class Method:
 
 
 OURS = Method("GossipGraD, defaults", "gossipgrad", "AccumAdamW")
-TUNED = dataclasses.replace(
-    OURS, name="GossipGraD, int8 and adaptive deadline", exchange={"encoding": "int8", "adaptive_deadline": True}
-)
 DDP = Method("DDP", "ddp")
 METHODS = {
     "ours": OURS,
-    "ours-tuned": TUNED,
     "ddp": DDP,
     "ddp-fp16": Method("DDP, fp16 hook", "ddp-fp16"),
     "decent-dp": Method("Decent-DP", "decent-dp", "AccumAdamW"),
@@ -45,6 +42,21 @@ QUALITY = (
     DDP,
     Method("GossipGraD, AdamW", "gossipgrad"),
     dataclasses.replace(OURS, name="GossipGraD, AccumAdamW"),
+)
+OUTER = (
+    DDP,
+    Method("DiLoCo", "gossipgrad", exchange={"algorithm": "local-sgd", "period": 50, "outer_optimizer": "nesterov"}),
+    Method(
+        "NoLoCo",
+        "gossipgrad",
+        exchange={
+            "schedule": "random",
+            "period": 50,
+            "outer_optimizer": "heavy-ball",
+            "outer_learning_rate": 0.7,
+            "outer_momentum": 0.5,
+        },
+    ),
 )
 
 
@@ -116,8 +128,8 @@ class Benchmark:
 
     def _time_to_loss(self, mbit: int, method: Method, seed: int) -> Figures:
         target = self._train(DDP, 0, seed, curve=True)[1][-1] + self._sizes.margin
-        # Only an adaptive deadline makes the arithmetic depend on the speed of the link.
-        whole = not mbit or bool(method.exchange.get("adaptive_deadline"))
+        # Only the tuning of our exchange makes the arithmetic depend on the speed of the link.
+        whole = not mbit or method.library == "gossipgrad"
         events, losses = self._train(method, mbit if whole else 0, seed, curve=True)
         steps = figures.steps_to(target, self._marks, losses)
         step = figures.step_seconds(events) if whole else self._step_seconds(method, mbit, seed)
@@ -168,6 +180,16 @@ class Benchmark:
             return {"loss": loss, "above_ddp": loss - ddp}
 
         return self._rows(QUALITY, self._sizes.seeds, measure)
+
+    def outer(self) -> list[Row]:
+        def measure(method: Method, seed: int) -> Figures:
+            recipe = self._recipe(method, self._marks[-1], seed=seed, snapshots=self._marks[-1:])
+            with runs.started(self._programs, recipe, method.exchange, FAST_MBIT) as run:
+                loss = run.losses()[-1]
+                sent = statistics.mean(run.hosts.sent_bytes(slot + 1) for slot in range(WORKERS))
+            return {"loss": loss, "sent_mb": sent / 1e6}
+
+        return self._rows(OUTER, self._rounds, measure)
 
     def overhead(self) -> list[Row]:
         def measure(method: Method, seed: int) -> Figures:

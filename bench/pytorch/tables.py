@@ -36,6 +36,14 @@ PARTS = {
         "Final validation loss",
         (("by seed", "by_seed", "s"), ("median", "loss", ".3f"), ("above DDP, median", "above_ddp", "+.3f")),
     ),
+    "outer": (
+        "Outer optimizers",
+        (
+            ("final loss", "loss", ".3f"),
+            ("MB sent per worker", "sent_mb", ".1f"),
+            ("times fewer bytes", "saving", ".1f"),
+        ),
+    ),
     "overhead": (
         "Cost of joining, with one worker",
         (("ms alone", "alone_ms", ".2f"), ("ms joined", "joined_ms", ".2f"), ("cost, %", "cost_percent", "+.1f")),
@@ -44,11 +52,13 @@ PARTS = {
 
 
 def add_speedups(rows: list[Row]) -> None:
-    """Above 1 is faster than DDP."""
+    """Above 1 is better than DDP."""
     ddp = next((row for row in rows if row["method"] == DDP.name), {})
     for row in rows:
         if row.get("seconds") and "seconds" in ddp:
             row["speedup"] = ddp["seconds"] / row["seconds"]
+        if row.get("sent_mb") and "sent_mb" in ddp:
+            row["saving"] = ddp["sent_mb"] / row["sent_mb"]
         if "pace" in row and ddp.get("pace"):
             row["speedup"] = row["pace"] / ddp["pace"]
 

@@ -22,8 +22,11 @@ def problem(python):
     return "" if done.returncode == 0 else done.stderr.strip().splitlines()[-1]
 
 
-def run(net, python, spec, more, timeout):
-    """What rank 0 prints as JSON, or a reason why there is nothing."""
+def run(net, python, engine, model, batch, steps, methods, timeout):
+    """({method of ddp_peer.py: seconds per step}, ""), or None and a reason. `engine`: the path of gg-bench-engine."""
+    code, network, error = processes.output([str(engine), "describe", "--model", model, "--input", "1,28,28"], 60)
+    if code != 0:
+        return None, error.strip()
     environment = dict(os.environ, OMP_NUM_THREADS="1", GLOO_SOCKET_IFNAME="eth0")
     world = net.hosts - 1
     peer = pathlib.Path(__file__).with_name("ddp_peer.py")
@@ -33,9 +36,8 @@ def run(net, python, spec, more, timeout):
         try:
             for rank in range(world):
                 command = [*net.inside(rank + 1), python, str(peer), "--rank", str(rank), "--world", str(world),
-                           "--master", f"{net.address(1)}:{PORT}", "--spec", json.dumps(spec), "--out", str(out)]
-                for name, value in more.items():
-                    command += [f"--{name}", str(value)]
+                           "--master", f"{net.address(1)}:{PORT}", "--network", network, "--batch", str(batch), "--steps", str(steps),
+                           "--methods", ",".join(methods), "--out", str(out)]
                 children.append(processes.start(command, pathlib.Path(folder) / f"{rank}.log", env=environment))
             deadline = time.monotonic() + timeout
             while any(child.poll() is None for child in children):

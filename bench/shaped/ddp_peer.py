@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One rank of PyTorch DistributedDataParallel with the model, data and rates of a job. Started by ddp.py.
-
-With --steps it times steps, first without any communication (the floor), then with; with --epochs it trains until the test
-accuracy reaches --target. The clock stands still while it evaluates, as it does in the job's own results.
-"""
+"""One rank of PyTorch: times steps of a network on random images of Fashion-MNIST's size, under each method in turn. Started by ddp.py."""
 import argparse
 import json
 import pathlib
@@ -13,105 +9,51 @@ import time
 import torch
 import torch.distributed as dist
 from torch import nn
+from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook
+from torch.distributed.algorithms.model_averaging.averagers import PeriodicModelAverager
 
-sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
-import torch_job  # noqa: E402
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "engine"))
+import network  # noqa: E402
 
-WARM_UP_STEPS = 5
-
-
-def lenet():
-    """model/zoo/lenet.cc"""
-    return nn.Sequential(nn.Conv2d(1, 20, 5), nn.MaxPool2d(2), nn.Conv2d(20, 50, 5), nn.MaxPool2d(2), nn.Flatten(), nn.Linear(800, 500),
-                         nn.ReLU(), nn.Linear(500, 10))
+WARM_UP_STEPS = 2  # DDP rebuilds its buckets in the second
+PERIOD = 8  # the default of local-sgd
 
 
-class Peer:
-    def __init__(self, args):
-        self.args = args
-        self.spec = json.loads(args.spec)
-        self.data = self.spec["data"]
-        torch.manual_seed(self.spec["train"]["seed"])
-        self.model = nn.parallel.DistributedDataParallel(lenet())
-        optimizer = self.spec["optimizer"]
-        self.optimizer = torch.optim.SGD(self.model.parameters(), lr=0, momentum=optimizer["momentum"],
-                                         weight_decay=optimizer["weight_decay"])
-        images, labels = torch_job.load(self.data, "train")
-        self.images, self.labels = images[args.rank::args.world], labels[args.rank::args.world]
-        self.batch = self.spec["train"]["batch_size"]
-        self.steps_per_epoch = -(-(-(-len(images) // args.world)) // self.batch)
-        self.batches = torch_job.Batches(len(self.images), self.batch, self.steps_per_epoch, self.spec["train"]["seed"] * 1000 + args.rank)
-
-    def step(self, step, total):
-        chosen = self.batches.at(step)
-        for group in self.optimizer.param_groups:
-            group["lr"] = torch_job.rate_at(self.spec["learning_rate"], step, self.steps_per_epoch, total, self.args.world)
-        self.optimizer.zero_grad()
-        loss = nn.functional.cross_entropy(self.model(torch_job.pixels(self.images[chosen], self.data)), self.labels[chosen])
-        loss.backward()
-        self.optimizer.step()
-
-    def timed(self, steps):
-        for step in range(WARM_UP_STEPS):
-            self.step(step, steps)
-        dist.barrier()
-        begin = time.monotonic()
-        for step in range(steps):
-            self.step(step, steps)
-        seconds = torch.tensor([time.monotonic() - begin])
-        dist.all_reduce(seconds, op=dist.ReduceOp.MAX)
-        return seconds.item() / steps
-
-    def time_steps(self):
-        steps = self.args.steps
-        with self.model.no_sync():
-            floor = self.timed(steps)
-        step = self.timed(steps)
-        return {"step_seconds": step, "floor_seconds": floor, "exposed": max(0.0, 1 - floor / step),
-                "samples_per_second": self.batch * self.args.world / step}
-
-    def accuracy(self, images, labels):
-        self.model.eval()
-        correct = torch_job.correct(self.model.module, images, labels, self.data)
-        self.model.train()
-        counts = torch.tensor([correct, len(images)])
-        dist.all_reduce(counts)
-        return counts[0].item() / counts[1].item()
-
-    def train(self):
-        images, labels = torch_job.load(self.data, "t10k")
-        images, labels = images[self.args.rank::self.args.world], labels[self.args.rank::self.args.world]
-        total = self.steps_per_epoch * self.args.epochs
-        seconds, reached, accuracy = 0.0, None, 0.0
-        for epoch in range(1, self.args.epochs + 1):
+def step_seconds(args, method):
+    """`method`: none, ddp, ddp-fp16 or periodic."""
+    model = network.Network(json.loads(args.network)).to(memory_format=torch.channels_last)
+    if method in ("ddp", "ddp-fp16"):
+        model = nn.parallel.DistributedDataParallel(model, gradient_as_bucket_view=True, broadcast_buffers=False)
+    if method == "ddp-fp16":
+        model.register_comm_hook(None, fp16_compress_hook)
+    averager = PeriodicModelAverager(PERIOD) if method == "periodic" else None
+    optimizer = torch.optim.SGD(model.parameters(), lr=0.001, momentum=0.9, weight_decay=0.0005)
+    images, labels = torch.randn(args.batch, 1, 28, 28), torch.randint(10, (args.batch,))
+    for step in range(-WARM_UP_STEPS, args.steps):
+        if step == 0:
             dist.barrier()
             begin = time.monotonic()
-            for step in range((epoch - 1) * self.steps_per_epoch, epoch * self.steps_per_epoch):
-                self.step(step, total)
-            dist.barrier()
-            seconds += time.monotonic() - begin
-            accuracy = self.accuracy(images, labels)
-            if accuracy >= self.args.target:
-                reached = {"epochs": epoch, "seconds": seconds}
-                break
-        return {"reached": reached, "accuracy": accuracy}
+        optimizer.zero_grad()
+        model(images, labels).backward()
+        optimizer.step()
+        if averager:
+            averager.average_parameters(model.parameters())
+    seconds = torch.tensor([time.monotonic() - begin])
+    dist.all_reduce(seconds, op=dist.ReduceOp.MAX)
+    return seconds.item() / args.steps
 
 
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("--rank", type=int, required=True)
-    parser.add_argument("--world", type=int, required=True)
-    parser.add_argument("--master", required=True)
-    parser.add_argument("--spec", required=True)
-    parser.add_argument("--out", required=True)
-    parser.add_argument("--steps", type=int)
-    parser.add_argument("--epochs", type=int)
-    parser.add_argument("--target", type=float, default=0.88)
+    for name in ("rank", "world", "batch", "steps"):
+        parser.add_argument(f"--{name}", type=int, required=True)
+    for name in ("master", "network", "methods", "out"):
+        parser.add_argument(f"--{name}", required=True)
     args = parser.parse_args()
     torch.set_num_threads(1)
+    torch.manual_seed(args.rank)
     dist.init_process_group("gloo", init_method=f"tcp://{args.master}", rank=args.rank, world_size=args.world)
-    peer = Peer(args)
-    result = peer.time_steps() if args.steps else peer.train()
+    result = {method: step_seconds(args, method) for method in args.methods.split(",")}
     if args.rank == 0:
         pathlib.Path(args.out).write_text(json.dumps(result))
     dist.barrier()

@@ -5,9 +5,9 @@
   scripts/bench shaped --equal-load [--quick] [--rates 100,200,500] [--workers 2,4,8] [--algorithms a,b] [--record] [-o table|json]
 
 tbf limits each worker's link to the rate in both directions; the coordinator's link is not limited. The daemons are the real ones,
-with one compute thread each, and the job is handed in by ggctl. PyTorch DistributedDataParallel (gloo, CPU, the same model, batch
-and rates, one thread each) runs over the same links in the same rounds. `none` is the floor: the same steps without exchange. Then,
-at one rate, gossip-grad and PyTorch train to a test accuracy. The sample ring is off, because PyTorch has none.
+with one compute thread each, and the job is handed in by ggctl. PyTorch DistributedDataParallel (gloo, CPU, the same model and
+batch, one thread each) runs over the same links in the same rounds. `none` is the floor: the same steps without exchange.
+The sample ring is off, because PyTorch has none.
 
 More workers share the same cores, so that the floor grows with them. With --equal-load the largest number of workers runs all the time,
 divided into jobs of each size (4 jobs of 2, 2 of 4, 1 of 8): computing takes the same for all, and the rest is the exchange's.
@@ -44,7 +44,6 @@ STEPS = 100
 EQUAL_LOAD_STEPS = 30  # with the other defaults about ten minutes on two cores
 STOPPING = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 LONGEST_TIMING = 600  # seconds
-LONGEST_TRAINING = 7200
 
 
 def numbers(text):
@@ -66,15 +65,10 @@ def parse(words=None):
                         help="default: allreduce,allreduce-layerwise,reduce-scatter,cocod,gosgd,gossip-grad; with --equal-load "
                              "gossip-grad,allreduce,allreduce-layerwise")
     parser.add_argument("--steps", type=int, help=f"steps of one timing; default {STEPS}, with --equal-load {EQUAL_LOAD_STEPS}")
-    parser.add_argument("--rounds", type=int, default=3, help="timings of each method, interleaved; medians count; 0 = leave them out")
-    parser.add_argument("--target", type=float, default=0.88)
-    parser.add_argument("--target-rate", type=int, default=200, help="Mbit/s")
-    parser.add_argument("--target-workers", type=int, default=4)
-    parser.add_argument("--target-epochs", type=int, default=10, help="at most; 0 = leave the training out")
-    parser.add_argument("--target-seeds", type=int, default=3, help="trainings of each; the whole epochs that each needs vary")
+    parser.add_argument("--rounds", type=int, default=3, help="timings of each method, interleaved; medians count")
     parser.add_argument("--peer-python", help="a Python with torch and numpy; none = no peer; default /usr/bin/python3, with --equal-load none")
     parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "build/release/bin", help="folder of the binaries")
-    parser.add_argument("--quick", action="store_true", help="one rate, two workers, one round, few steps, no training")
+    parser.add_argument("--quick", action="store_true", help="one rate, two workers, one round, few steps")
     parser.add_argument("--record", action="store_true",
                         help="replace the results of the same kind in docs/benchmarks/shaped.json, and write the tables")
     parser.add_argument("--tables-only", action="store_true",
@@ -87,15 +81,15 @@ def parse(words=None):
             parser.error("--equal-load has no peer: PyTorch does not tell what it did while all jobs ran")
         if any(args.room % workers for workers in args.workers):
             parser.error(f"--equal-load: {args.room} workers cannot be divided into jobs of each of --workers")
-        args.peer_python, args.target_epochs = "none", 0
+        args.peer_python = "none"
     args.peer_python = args.peer_python or "/usr/bin/python3"
     args.steps = (EQUAL_LOAD_STEPS if args.equal_load else STEPS) if args.steps is None else args.steps
     args.algorithms = args.algorithms or (EQUAL_LOAD_METHODS if args.equal_load else METHODS)
     if args.quick:
-        args.rates, args.workers, args.rounds, args.steps, args.target_epochs = args.rates[:1], args.workers[:1], 1, 30, 0
-    if min(args.steps, args.target_seeds) < 1 or min(args.rounds, args.target_epochs) < 0:
-        parser.error("--steps and --target-seeds must be above zero, --rounds and --target-epochs not below")
-    if max([*args.workers, args.target_workers]) > 200:
+        args.rates, args.workers, args.rounds, args.steps = args.rates[:1], args.workers[:1], 1, 30
+    if min(args.steps, args.rounds) < 1:
+        parser.error("--steps and --rounds must be above zero")
+    if max(args.workers) > 200:
         parser.error("at most 200 workers")
     if args.peer_python != "none" and not args.tables_only:
         why = ddp.problem(args.peer_python)
@@ -135,6 +129,16 @@ def time_ours(args, running, workers, method):
             "samples_per_second": result["samples_per_second"], "sent_bytes_per_step": result["sent_bytes_per_step"]}, ""
 
 
+def time_peer(args, spec, star, workers):
+    batch = spec["train"]["batch_size"]
+    seconds, reason = ddp.run(star, args.peer_python, args.bin / "gg-bench-engine", spec["model"]["name"], batch, args.steps, ["none", "ddp"],
+                              LONGEST_TIMING)
+    if seconds is None:
+        return None, reason
+    floor, step = seconds["none"], seconds["ddp"]
+    return {"step_seconds": step, "floor_seconds": floor, "exposed": max(0.0, 1 - floor / step), "samples_per_second": batch * workers / step}, ""
+
+
 def methods_of(args):
     return [FLOOR] + [method for method in args.algorithms if method != FLOOR]
 
@@ -143,7 +147,7 @@ def time_at(args, spec, star, running, workers, mbit):
     """One row for each method: medians over the rounds, in which all methods take turns."""
     timers = {(workers, mbit, method): functools.partial(time_ours, args, running, workers, method) for method in methods_of(args)}
     if args.peer_python != "none":
-        timers[workers, mbit, PEER] = functools.partial(ddp.run, star, args.peer_python, spec, {"steps": args.steps}, LONGEST_TIMING)
+        timers[workers, mbit, PEER] = functools.partial(time_peer, args, spec, star, workers)
     taken = turns.take(args.rounds, timers, say)
     floor = turns.median(taken[workers, mbit, FLOOR][0], "step_seconds")
     return [{"workers": workers, "mbit": mbit, "method": method, "step_seconds": turns.median(timings, "step_seconds"),
@@ -172,60 +176,6 @@ def measure_equal_load(args):
     return rows
 
 
-def first_at(curve, target):
-    return next((point for point in curve if (point["test_accuracy"] or 0) >= target), None)
-
-
-def train_ours(args, running, method, seed):
-    settings = {**common(args.target_workers), "exchange.algorithm": method, "train.epochs": args.target_epochs,
-                "train.evaluate_every_epochs": 1, "train.seed": seed}
-    status, reason = running.run(args.job, settings, LONGEST_TRAINING)
-    row = {"seed": seed, "method": method, "seconds": None, "epochs": None, "accuracy": None, "reason": reason}
-    if status is None:
-        return row
-    curve = status["progress"]["curve"]
-    point = first_at(curve, args.target)
-    if point is None:
-        return {**row, "accuracy": curve[-1]["test_accuracy"], "reason": "not reached"}
-    return {**row, "accuracy": point["test_accuracy"], "seconds": point["seconds"], "epochs": point["epoch"]}
-
-
-def train_peer(args, spec, star, seed):
-    seeded = {**spec, "train": {**spec["train"], "seed": seed}}
-    result, reason = ddp.run(star, args.peer_python, seeded, {"epochs": args.target_epochs, "target": args.target}, LONGEST_TRAINING)
-    row = {"seed": seed, "method": PEER, "seconds": None, "epochs": None, "accuracy": None, "reason": reason}
-    if result is None:
-        return row
-    row["accuracy"] = result["accuracy"]
-    if result["reached"] is None:
-        return {**row, "reason": "not reached"}
-    return {**row, **result["reached"]}
-
-
-def train_to_target(args, spec):
-    with net.Net(args.target_workers + 1) as star, cluster.Cluster(star, args.bin) as running:
-        star.shape_all(args.target_rate)
-        rows = []
-        for seed in range(1, args.target_seeds + 1):
-            rows.append(train_ours(args, running, tables.OURS, seed))
-            if args.peer_python != "none":
-                rows.append(train_peer(args, spec, star, seed))
-            for row in rows[-2 if args.peer_python != "none" else -1:]:
-                say(f"seed {seed}: {row['method']} to {args.target:g}: {row['seconds']} s, {row['epochs']} epochs")
-
-    def total(method, key):
-        values = [row[key] for row in rows if row["method"] == method]
-        return sum(values) if values and all(values) else None
-
-    ours, peer = total(tables.OURS, "seconds"), total(PEER, "seconds")
-    factor = epoch_factor = None
-    if ours and peer:
-        factor = peer / ours
-        epoch_factor = factor * total(tables.OURS, "epochs") / total(PEER, "epochs")
-    return {"target": args.target, "workers": args.target_workers, "mbit": args.target_rate, "rows": rows, "factor": factor,
-            "epoch_factor": epoch_factor}
-
-
 def sections():
     """{table: Markdown} of the recorded results; empty for a kind that has none."""
     return {**dict.fromkeys(tables.NAMES, ""), **tables.sections(json.loads(RECORD.read_text()))}
@@ -247,13 +197,8 @@ def record(report):
 def measure(args, source):
     """{kind: results}, and the provenance of each kind under "sources"."""
     spec = spec_of(args)
-    report = {}
-    if args.rounds > 0:
-        kind, rows = ("equal_load", measure_equal_load(args)) if args.equal_load else ("steps", measure_steps(args, spec))
-        report[kind] = rows
-    if args.target_epochs > 0:
-        report["training"] = train_to_target(args, spec)
-    return {"sources": dict.fromkeys(report, source.entry(provenance.command_line("shaped"))), **report}
+    kind, rows = ("equal_load", measure_equal_load(args)) if args.equal_load else ("steps", measure_steps(args, spec))
+    return {"sources": {kind: source.entry(provenance.command_line("shaped"))}, kind: rows}
 
 
 def stop(number, _):
@@ -288,7 +233,7 @@ def main():
     print(json.dumps(report, indent=1) if args.output == "json" else "\n\n".join(tables.sections(report).values()))
     if args.record:
         record(report)
-    rows = [*report.get("steps", []), *report.get("equal_load", []), *report.get("training", {"rows": []})["rows"]]
+    rows = [*report.get("steps", []), *report.get("equal_load", [])]
     return 1 if any(row["reason"] for row in rows) else 0
 
 

@@ -5,8 +5,10 @@ Everything is named gg-shaped-PID-..., and what a killed run left is removed by 
 """
 import contextlib
 import ctypes
+import fcntl
 import os
 import re
+import struct
 import subprocess
 
 import processes
@@ -19,6 +21,10 @@ BURST_SECONDS = 0.004
 QUEUE_MS = 100
 LEAST_BURST = 64_000  # one packet as TCP hands it down
 CLONE_NEWNET = 0x40000000
+# linux/if_tun.h
+TUNSETIFF, TUNSETOFFLOAD = 0x400454CA, 0x400454D0
+IFF_TAP, IFF_NO_PI, IFF_VNET_HDR = 0x2, 0x1000, 0x4000
+TUN_F_CSUM, TUN_F_TSO4 = 0x1, 0x2
 
 
 class Unavailable(Exception):
@@ -56,10 +62,12 @@ def enter(namespace):
 
 
 class Net:
-    """with Net(3) as net: hosts 0, 1, 2, of which `net.inside(i)` is the beginning of a command line in host i."""
+    """with Net(3) as net: hosts 0, 1, 2, of which `net.inside(i)` is the beginning of a command line in host i.
+    With `round_trip_ms` between any two hosts but the first, their packets pass through `delay_line`, the path of gg-bench-delay."""
 
-    def __init__(self, hosts):
-        self.hosts = hosts
+    def __init__(self, hosts, round_trip_ms=0, delay_line=None):
+        self.hosts, self.round_trip_ms, self.delay_line = hosts, round_trip_ms, delay_line
+        self.taps, self.children = [], []
         self.made = []
 
     def name(self, host):
@@ -88,6 +96,22 @@ class Net:
         tool("ip", "-n", name, "link", "set", "lo", "up")
         return name
 
+    def make_tap(self, host, device):
+        try:
+            with self.within(host):
+                self.taps.append(os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK))
+                fcntl.ioctl(self.taps[-1], TUNSETIFF, struct.pack("16sH22x", device.encode(), IFF_TAP | IFF_NO_PI | IFF_VNET_HDR))
+                fcntl.ioctl(self.taps[-1], TUNSETOFFLOAD, TUN_F_CSUM | TUN_F_TSO4)
+        except OSError as error:
+            raise Unavailable(f"a link with a delay needs /dev/net/tun: {error}") from None
+
+    def start_delay_line(self):
+        microseconds = round(self.round_trip_ms * 1000 / 4)  # a round trip passes two links twice
+        try:
+            self.children.append(processes.start([str(self.delay_line), str(microseconds), *map(str, self.taps)], pass_fds=self.taps))
+        except OSError as error:
+            raise Unavailable(f"cannot start the delay line: {error}; build gg-bench-delay") from None
+
     def __enter__(self):
         try:
             remove_abandoned()
@@ -97,10 +121,16 @@ class Net:
             for host in range(self.hosts):
                 name = self.make(host)
                 # Both ends are made where they belong: nothing ever appears in the machine's own namespace.
-                tool("ip", "-n", bridge, "link", "add", f"to{host}", "type", "veth", "peer", "name", "eth0", "netns", name)
+                if self.round_trip_ms and host > 0:
+                    self.make_tap(host, "eth0")
+                    self.make_tap(None, f"to{host}")
+                else:
+                    tool("ip", "-n", bridge, "link", "add", f"to{host}", "type", "veth", "peer", "name", "eth0", "netns", name)
                 tool("ip", "-n", bridge, "link", "set", f"to{host}", "master", "br0", "up")
                 tool("ip", "-n", name, "address", "add", f"{self.address(host)}/24", "dev", "eth0")
                 tool("ip", "-n", name, "link", "set", "eth0", "up")
+            if self.taps:
+                self.start_delay_line()
         except BaseException:
             self.remove()
             raise
@@ -110,6 +140,9 @@ class Net:
         self.remove()
 
     def remove(self):
+        processes.end(self.children)
+        while self.taps:
+            os.close(self.taps.pop())
         while self.made:
             subprocess.run(["ip", "netns", "del", self.made.pop()], capture_output=True)
 
@@ -119,6 +152,10 @@ class Net:
         for namespace, device in ((self.name(host), "eth0"), (self.name(None), f"to{host}")):
             tool("tc", "-n", namespace, "qdisc", "replace", "dev", device, "root", "tbf", "rate", f"{mbit}mbit", "burst", str(burst),
                  "latency", f"{QUEUE_MS}ms")
+
+    def sent_bytes(self, host):
+        """All that the host has sent over its link, with headers."""
+        return int(tool(*self.inside(host), "cat", "/sys/class/net/eth0/statistics/tx_bytes"))
 
     def shape_all(self, mbit):
         """The links of all hosts but the first."""

@@ -4,7 +4,7 @@ import provenance
 
 OURS = "gossip-grad"
 PEER = "pytorch-ddp"  # with a floor of its own
-NAMES = ("equal-load", "steps", "training")  # of the tables in the page
+NAMES = ("equal-load", "steps")  # of the tables in the page
 
 
 def cell(value, factor, digits):
@@ -86,53 +86,15 @@ def beside_peer(rows):
     return "\n".join(lines)
 
 
-def parts(rows, training):
-    """What the factor of the training is made of, as the steps at its rate and number of workers say; "" where one is missing."""
-    steps_there = {row["method"]: row for row in rows if (row["workers"], row["mbit"]) == (training["workers"], training["mbit"])}
-    ours, peer = steps_there.get(OURS), steps_there.get(PEER)
-    if training["factor"] is None or not ours or not peer or None in map(milliseconds_above_floor, (ours, peer)):
-        return ""
-    step, floor, peer_step, peer_floor = (1e3 * row[key] for row in (ours, peer) for key in ("step_seconds", "floor_seconds"))
-    as_fast = peer_step - peer_floor + floor
-    epochs = {method: sum(row["epochs"] for row in training["rows"] if row["method"] == method) for method in (OURS, PEER)}
-    factors = {"exchange": as_fast / step, "computing": peer_step / as_fast, "epochs": epochs[PEER] / epochs[OURS]}
-    return "\n".join([
-        f"| cause | factor | from step times (ms) with {training['workers']} workers at {training['mbit']} Mbit/s, and the epochs of all seeds |",
-        "| --- | --- | --- |",
-        f"| exchange | {factors['exchange']:.2f} | {as_fast:.2f} / {step:.2f}: a {PEER} step with the compute time of {OURS} "
-        f"({peer_step:.2f} - {peer_floor:.2f} + {floor:.2f}), divided by a {OURS} step |",
-        f"| compute | {factors['computing']:.2f} | {peer_step:.2f} / {as_fast:.2f}: a {PEER} step, divided by the same step with the compute time of {OURS} |",
-        f"| epochs | {factors['epochs']:.2f} | {epochs[PEER]} / {epochs[OURS]} |",
-        f"| total | {factors['exchange'] * factors['computing'] * factors['epochs']:.2f} "
-        f"| steps were timed separately; the training runs gave {training['factor']:.2f} |"])
-
-
 def sections(report):
     """{name: Markdown} of what was measured."""
     def section(kind, *blocks):
         return "\n\n".join(filter(None, (*blocks, provenance.in_words([report["sources"][kind]]))))
 
     result = {}
-    rows, trained, loaded = (report.get(kind) for kind in ("steps", "training", "equal_load"))
+    rows, loaded = report.get("steps"), report.get("equal_load")
     if rows:
         result["steps"] = section("steps", steps(rows), beside_peer(rows))
     if loaded:
         result["equal-load"] = section("equal_load", equal_load(loaded))
-    if trained:
-        result["training"] = section("training", target(trained), parts(rows or [], trained))
     return result
-
-
-def target(result):
-    lines = [f"Time to {100 * result['target']:g}% on {result['workers']} workers at {result['mbit']} Mbit/s:", "",
-             "| seed | method | seconds | epochs | seconds per epoch | accuracy reached % | error |",
-             "| --- | --- | --- | --- | --- | --- | --- |"]
-    for row in result["rows"]:
-        each = row["seconds"] / row["epochs"] if row["seconds"] and row["epochs"] else None
-        lines.append(f"| {row['seed']} | {row['method']} | {cell(row['seconds'], 1, 1)} | {row['epochs'] or '-'} | {cell(each, 1, 1)} "
-                     f"| {cell(row['accuracy'], 100, 2)} | {row['reason']} |")
-    if result["factor"] is not None:
-        methods = list(dict.fromkeys(row["method"] for row in result["rows"]))
-        lines += ["", f"{methods[1]} takes {result['factor']:.2f} times as long as {methods[0]} (all seeds together), "
-                  f"{result['epoch_factor']:.2f} times as long per epoch."]
-    return "\n".join(lines)

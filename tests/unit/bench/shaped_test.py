@@ -24,28 +24,6 @@ def step(method, milliseconds, floor, workers=4, mbit=200):
             "exposed": 0.5, "sent_bytes_per_step": 10.0, "reason": ""}
 
 
-def training(factor=3.0):
-    rows = [{"method": method, "seed": 1, "epochs": epochs} for method, epochs in ((tables.OURS, 2), (tables.PEER, 3))]
-    return {"workers": 4, "mbit": 200, "factor": factor, "rows": rows}
-
-
-class Parts(unittest.TestCase):
-    # 60 - 30 + 10 = 40 ms: twice the exchange, 1.5 times the step by computing, 1.5 times the epochs.
-    ROWS = [step(tables.OURS, 20, 10), step(tables.PEER, 60, 30), step(tables.OURS, 1, 1, workers=2), step(tables.PEER, 9, 1, mbit=100)]
-
-    def test_TheyAreThoseOfTheTrainingsRateAndWorkers(self):
-        lines = tables.parts(self.ROWS, training(4.6)).splitlines()[2:]
-        self.assertEqual([line.split(" | ")[:2] for line in lines],
-                         [["| exchange", "2.00"], ["| compute", "1.50"], ["| epochs", "1.50"], ["| total", "4.50"]])
-        self.assertIn("60.00 - 30.00 + 10.00", lines[0])
-        self.assertIn("4.60", lines[3])
-
-    def test_NothingIsSaidOfWhatWasNotMeasured(self):
-        self.assertEqual(tables.parts(self.ROWS, training(None)), "")
-        self.assertEqual(tables.parts(self.ROWS[:1], training()), "")
-        self.assertEqual(tables.parts([self.ROWS[0], {**self.ROWS[1], "floor_seconds": None}], training()), "")
-
-
 class BesidePeer(unittest.TestCase):
     def test_StepsAndWhatIsAboveEachFloorByWorkers(self):
         rows = [step(tables.OURS, 20, 10, workers=4), step(tables.OURS, 19, 12, workers=2), step(tables.PEER, 60, 30, workers=4),
@@ -162,7 +140,7 @@ class CommandLine(unittest.TestCase):
 
     def test_AtEqualLoadNothingElseIsMeasuredAndQuickKeepsTheLoad(self):
         args = main.parse(["--equal-load", "--quick"])
-        self.assertEqual((args.workers, args.room, args.peer_python, args.target_epochs), ([2], 8, "none", 0))
+        self.assertEqual((args.workers, args.room, args.peer_python), ([2], 8, "none"))
 
 
 class Stopping(unittest.TestCase):
@@ -179,16 +157,16 @@ class Documents(unittest.TestCase):
     def test_WhatWasNotMeasuredStaysInTheRecord(self):
         with tempfile.TemporaryDirectory() as folder, mock.patch.object(main, "RECORD", pathlib.Path(folder) / "shaped.json"), \
                 mock.patch.object(main, "write_tables"):
-            main.RECORD.write_text(json.dumps({"sources": {"steps": "a", "equal_load": "b"}, "steps": [1], "training": {"rows": []}, "equal_load": [2]}))
+            main.RECORD.write_text(json.dumps({"sources": {"steps": "a", "equal_load": "b"}, "steps": [1], "equal_load": [2]}))
             main.record({"sources": {"equal_load": "c"}, "equal_load": [3]})
             self.assertEqual(json.loads(main.RECORD.read_text()),
-                             {"sources": {"steps": "a", "equal_load": "c"}, "steps": [1], "training": {"rows": []}, "equal_load": [3]})
+                             {"sources": {"steps": "a", "equal_load": "c"}, "steps": [1], "equal_load": [3]})
 
     def test_EveryTableIsWhatTheRecordSays(self):
         self.assertEqual(main.PAGE.read_text(), page.with_tables(main.PAGE, "shaped", main.sections()), "write them by: scripts/bench tables")
 
     def test_WhatWasLeftOutHasNoSection(self):
-        self.assertEqual(tables.sections({"steps": [], "training": None}), {})
+        self.assertEqual(tables.sections({"steps": [], "equal_load": None}), {})
         source = {"command": "c", "version": "1.0-aaa", "date": "2026-01-02", "machine": "a CPU"}
         self.assertEqual(list(tables.sections({"sources": {"steps": source}, "steps": [step("none", 1, 1)]})), ["steps"])
 

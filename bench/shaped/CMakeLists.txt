@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+add_executable(gg-bench-delay delay_line.cc)
