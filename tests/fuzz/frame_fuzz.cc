@@ -45,6 +45,7 @@ int FuzzOne(const uint8_t* data, size_t size) {
   Expect(frame.channel() == static_cast<uint32_t>(header.channel) && frame.step() == header.step);
   Expect(frame.message_bytes() == header.message_bytes && frame.offset() == header.offset);
   Expect(frame.checksum() == header.checksum && frame.chunk().size() == header.chunk_bytes);
+  Expect(frame.ring_bytes() == header.ring_bytes);
   Expect(frame.has_hello() == reader.hello().has_value());
   std::vector<uint8_t> chunk(header.chunk_bytes + 1, 0xA5);
   reader.ReadChunk(chunk.data()).IgnoreError();
@@ -53,6 +54,7 @@ int FuzzOne(const uint8_t* data, size_t size) {
   Expect(chunk.back() == 0xA5);
 
   FrameHeader sound = header;
+  sound.ring_bytes = 0;  // there is no ring to read from
   sound.checksum = ChunkChecksum(chunk.data(), header.chunk_bytes);
   grpc::ByteBuffer again = EncodeChunk(sound, grpc::Slice(chunk.data(), header.chunk_bytes));
   FrameReader second(&again);

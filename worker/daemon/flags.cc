@@ -85,7 +85,7 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
   std::string log_format = "text", log_level = "info", pin = "auto", polling = "adaptive";
   bool version = false, metrics_markdown = false;
   std::vector<std::string> topology;
-  std::string wrapper;
+  std::string wrapper, shared_memory = "auto";
   CLI::App app(
       "Trains one replica of a job: registers with the coordinator, waits for a job and exchanges "
       "updates with its partners.",
@@ -112,6 +112,10 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
       ->capture_default_str();
   app.add_option("--device", flags.device,
                  "auto, reference, onednn or cuda; a device set in the job takes precedence")
+      ->capture_default_str();
+  app.add_option("--shared-memory", shared_memory,
+                 "auto = exchange through shared memory with workers of the same host, network "
+                 "namespace and user; off = use only sockets")
       ->capture_default_str();
   app.add_option("--rdma", flags.rdma.port,
                  "RDMA port for the exchange: DEVICE, DEVICE:PORT or a pattern such as mlx5_* (all "
@@ -233,6 +237,11 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
   for (const std::string& label : topology) {
     GG_RETURN_IF_ERROR(Annotate(AddTopologyLabel(label, flags.topology), "--topology"));
   }
+  if (shared_memory != "auto" && shared_memory != "off") {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--shared-memory: expected auto or off, got '", shared_memory, "'"));
+  }
+  flags.shared_memory = shared_memory == "auto";
   GG_ASSIGN_OR_RETURN(flags.rdma.polling, ParsePolling(polling));
   GG_RETURN_IF_ERROR(Annotate(Place(pin, flags), "--pin"));
   GG_RETURN_IF_ERROR(Check(flags));

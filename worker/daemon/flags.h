@@ -29,6 +29,7 @@ struct WorkerFlags {
   Placement placement;  // of their CPUs and memory
   std::string device = "auto";
   RdmaWish rdma;
+  bool shared_memory = true;
   std::string job_files;                        // JobParts::files
   std::vector<std::string> data_urls;           // JobParts::data_urls
   std::string port_file;                        // "" = none

@@ -261,6 +261,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     options.base.join_grace = kJoinGrace;
     options.listen = flags_.listen;
     options.advertise_host = flags_.advertise_host;
+    options.shared_memory = flags_.shared_memory;
     options.tls = tls_;
     options.keyring = keyring_;
     GG_ASSIGN_OR_RETURN(transport_, MakeGrpcTransport(options));
@@ -312,6 +313,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     options.saved_jobs = [this] { return SavedJobs(saved_models_); };
     auto& hello = options.registration;
     hello.set_awaits_ready(true);
+    hello.set_takes_tuning(true);
     hello.set_runs_scripts(flags_.allow_scripts);
     hello.set_software_version(std::string(SoftwareVersion()));
     hello.set_worker_id(flags_.worker_id);

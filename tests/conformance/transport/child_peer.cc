@@ -12,7 +12,7 @@ extern char** environ;
 
 namespace gg {
 
-ChildPeer::ChildPeer(bool unix_socket) {
+ChildPeer::ChildPeer(std::string path) {
   int in[2], out[2];
   if (pipe2(in, O_CLOEXEC) != 0) return;
   if (pipe2(out, O_CLOEXEC) != 0) {
@@ -24,7 +24,7 @@ ChildPeer::ChildPeer(bool unix_socket) {
   posix_spawn_file_actions_init(&actions);
   posix_spawn_file_actions_adddup2(&actions, in[0], 0);
   posix_spawn_file_actions_adddup2(&actions, out[1], 1);
-  std::string program = GG_PEER_PROCESS, path = unix_socket ? "unix" : "tcp";
+  std::string program = GG_PEER_PROCESS;
   char* arguments[] = {program.data(), path.data(), nullptr};
   if (posix_spawn(&pid_, program.c_str(), &actions, nullptr, arguments, environ) != 0) pid_ = -1;
   posix_spawn_file_actions_destroy(&actions);

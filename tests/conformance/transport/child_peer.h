@@ -11,8 +11,8 @@ namespace gg {
 
 class ChildPeer {
  public:
-  explicit ChildPeer(bool unix_socket);
-  ~ChildPeer();  // kills it
+  explicit ChildPeer(std::string path);  // "tcp", "unix" or "shm"
+  ~ChildPeer();                          // kills it
 
   const std::string& address() const { return address_; }  // empty: it did not start
   void TellAddress(const std::string& rank0);

@@ -7,6 +7,7 @@
 
 #include "absl/strings/match.h"
 #include "tests/conformance/transport/child_peer.h"
+#include "tests/conformance/transport/ring_traces.h"
 #include "tests/conformance/transport/transport_suite.h"
 #include "worker/transport/grpc/grpc_transport.h"
 
@@ -15,13 +16,14 @@ namespace {
 
 using absl::StatusCode;
 
-class GrpcProcess : public ::testing::TestWithParam<bool> {
+class GrpcProcess : public ::testing::TestWithParam<std::string> {
  protected:
   void SetUp() override { Start({}); }
 
   void Start(GrpcTransportOptions options) {
     group_.reset();
-    options.same_host_unix_socket = GetParam();
+    options.same_host_unix_socket = GetParam() != "tcp";
+    options.shared_memory = GetParam() == "shm";
     options.base.unexpected_bytes = 1 << 20;
     transport_ = *MakeGrpcTransport(options);
     StartChild(1);
@@ -61,6 +63,20 @@ TEST_P(GrpcProcess, AKilledPeerEndsWhatWaitsForIt) {
   EXPECT_EQ(status.code(), StatusCode::kUnavailable);
   EXPECT_TRUE(absl::StrContains(status.message(), "rank 1 (worker-1)")) << status;
   EXPECT_EQ(buffer_, std::vector<uint8_t>(buffer_.size(), 7)) << "a torn message was delivered";
+}
+
+TEST_P(GrpcProcess, AKilledPeerLeavesNoSharedMemoryBehind) {
+  group_->Connect(1);
+  ASSERT_EQ(Recv(0).Wait(), absl::OkStatus());
+  const int rings = GetParam() == "shm" ? 2 : 0;
+  ASSERT_TRUE(Soon([&] { return FindRingTraces().mappings == rings; }));
+  const std::vector<uint8_t> big(300 << 20);  // the peer dies with the ring towards it full
+  Op send([&](Done done) { group_->Send(1, Exchange(0), big, std::move(done)); });
+  for (uint64_t step = 1; step < 20; ++step) ASSERT_EQ(Recv(step).Wait(), absl::OkStatus());
+  child_->KillAndReap();
+  EXPECT_EQ(send.Wait().code(), StatusCode::kUnavailable);
+  // The group is still open.
+  EXPECT_TRUE(Soon([] { return FindRingTraces() == RingTraces{}; }));
 }
 
 TEST_P(GrpcProcess, AKilledPeerEndsSendsThatItDoesNotTake) {
@@ -137,9 +153,8 @@ TEST_P(GrpcProcess, ProxiesOfTheEnvironmentAreNotAsked) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(Grpc, GrpcProcess, ::testing::Bool(), [](const auto& param_info) {
-  return std::string(param_info.param ? "unix" : "tcp");
-});
+INSTANTIATE_TEST_SUITE_P(Grpc, GrpcProcess, ::testing::Values("tcp", "unix", "shm"),
+                         [](const auto& param_info) { return param_info.param; });
 
 }  // namespace
 }  // namespace gg

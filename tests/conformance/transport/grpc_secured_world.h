@@ -24,13 +24,15 @@ inline constexpr char kViewSecret[] = "what only the coordinator has";
 
 class SecuredWorld final : public TransportWorld {
  public:
-  explicit SecuredWorld(bool unix_socket) : unix_socket_(unix_socket) {}
+  explicit SecuredWorld(bool unix_socket, bool shared_memory = false)
+      : unix_socket_(unix_socket), shared_memory_(shared_memory) {}
 
   std::unique_ptr<Transport> Make(const TransportOptions& options) override {
     const std::string name = absl::StrCat("host-", names_.size());
     GrpcTransportOptions grpc_options;
     grpc_options.base = options;
     grpc_options.same_host_unix_socket = unix_socket_;
+    grpc_options.shared_memory = shared_memory_;
     auto keyring = std::make_shared<ViewKeyring>();
     grpc_options.keyring = keyring;
     auto tls = Tls::Open(authority_.Issue(Role::kWorker, name), {Role::kWorker});
@@ -82,7 +84,7 @@ class SecuredWorld final : public TransportWorld {
     const std::unique_ptr<Transport> transport_;
   };
 
-  const bool unix_socket_;
+  const bool unix_socket_, shared_memory_;
   const TestAuthority authority_;
   std::map<std::string, std::string> names_;  // in certificates, by address
 };

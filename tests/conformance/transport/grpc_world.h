@@ -12,19 +12,21 @@ namespace gg {
 
 class GrpcWorld final : public TransportWorld {
  public:
-  explicit GrpcWorld(bool unix_socket) : unix_socket_(unix_socket) {}
+  explicit GrpcWorld(bool unix_socket, bool shared_memory = false)
+      : unix_socket_(unix_socket), shared_memory_(shared_memory) {}
 
   std::unique_ptr<Transport> Make(const TransportOptions& options) override {
     GrpcTransportOptions grpc_options;
     grpc_options.base = options;
     grpc_options.same_host_unix_socket = unix_socket_;
+    grpc_options.shared_memory = shared_memory_;
     auto transport = MakeGrpcTransport(grpc_options);
     EXPECT_TRUE(transport.ok()) << transport.status();
     return transport.ok() ? *std::move(transport) : nullptr;
   }
 
  private:
-  const bool unix_socket_;
+  const bool unix_socket_, shared_memory_;
 };
 
 }  // namespace gg

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A peer that a test can kill: rank 1 of a view of two on a gRPC transport. Writes its address as a
 // line, reads the address of rank 0 as a line, then sends 1 MB messages (exchange, step 0, 1, 2,
-// ...) until it dies. Usage: peer_process unix|tcp
+// ...) until it dies. Usage: peer_process shm|unix|tcp
 #include <sys/prctl.h>
 
 #include <csignal>
@@ -19,6 +19,7 @@ int main(int argc, char** argv) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   gg::GrpcTransportOptions options;
   options.same_host_unix_socket = argc < 2 || absl::string_view(argv[1]) != "tcp";
+  options.shared_memory = argc < 2 || absl::string_view(argv[1]) == "shm";
   auto transport = gg::MakeGrpcTransport(options);
   if (!transport.ok()) {
     std::cerr << transport.status() << std::endl;

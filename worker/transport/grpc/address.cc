@@ -35,6 +35,7 @@ std::string UriOf(const addrinfo& info) {
 std::string GrpcAddress::ToString() const {
   std::string text = absl::StrCat("grpc:", JoinHostPort(host, port));
   if (!unix_name.empty()) absl::StrAppend(&text, ";unix=", unix_name);
+  if (shared_memory) absl::StrAppend(&text, ";shm");
   if (!host_id.empty()) absl::StrAppend(&text, ";host=", host_id);
   return text;
 }
@@ -52,6 +53,7 @@ absl::StatusOr<GrpcAddress> ParseGrpcAddress(absl::string_view text) {
   address.host = std::move(target->host);
   address.port = target->port;
   for (absl::string_view part : parts) {
+    if (part == "shm") address.shared_memory = true;
     if (absl::ConsumePrefix(&part, "unix=")) address.unix_name = std::string(part);
     if (absl::ConsumePrefix(&part, "host=")) address.host_id = std::string(part);
   }
@@ -82,6 +84,7 @@ absl::StatusOr<std::vector<DialTarget>> ResolveTargets(const GrpcAddress& peer,
     std::memcpy(&target.address, &local, sizeof(local));
     target.length = offsetof(sockaddr_un, sun_path) + 1 + peer.unix_name.size();
     target.text = "unix socket";
+    target.shared_memory = peer.shared_memory;
     targets.push_back(std::move(target));
   }
   addrinfo hints = {};

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How a worker is reached over gRPC: "grpc:10.0.0.7:4712;unix=gossipgrad-...;host=<boot>+<network
+// How a worker is reached over gRPC: "grpc:10.0.0.7:4712;unix=gossipgrad-...;shm;host=<boot>+<network
 // namespace>". The Unix socket (an abstract name) is for those whose host= is the same: abstract
-// names belong to a network namespace.
+// names belong to a network namespace. With shm, streams over it can get a shared ring.
 //
 // Thread-safety: pure functions; ResolveTargets may block in the resolver for names, never for IP
 // addresses.
@@ -25,6 +25,7 @@ struct GrpcAddress {
   int port = 0;
   std::string unix_name;  // abstract socket, "" = none
   std::string host_id;    // "" = unknown
+  bool shared_memory = false;
   std::string ToString() const;
 };
 
@@ -40,6 +41,7 @@ struct DialTarget {
   socklen_t length = 0;
   std::string text;  // "unix socket", "tcp 127.0.0.1:4712"
   std::string uri;   // for gRPC to connect by itself, "ipv4:127.0.0.1:4712"; "" for a Unix socket
+  bool shared_memory = false;  // a Unix socket of a peer that offers it
 };
 
 // Best first. kUnavailable: the name is not known.

@@ -2,6 +2,7 @@
 #include "worker/transport/grpc/frame.h"
 
 #include <google/protobuf/wire_format_lite.h>
+#include <grpc/slice.h>
 #include <xxhash.h>
 #if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
 #include <xxh_x86dispatch.h>  // the same functions with the widest vectors that this CPU has
@@ -32,6 +33,7 @@ constexpr uint32_t kBlock = Key(4, WireFormatLite::WIRETYPE_VARINT);
 constexpr uint32_t kMessageBytes = Key(5, WireFormatLite::WIRETYPE_VARINT);
 constexpr uint32_t kOffset = Key(6, WireFormatLite::WIRETYPE_VARINT);
 constexpr uint32_t kChecksum = Key(7, WireFormatLite::WIRETYPE_FIXED64);
+constexpr uint32_t kRingBytes = Key(8, WireFormatLite::WIRETYPE_VARINT);
 constexpr uint32_t kChunk = Key(15, WireFormatLite::WIRETYPE_LENGTH_DELIMITED);
 constexpr uint32_t kMaxHelloBytes = 4096;
 // What is copied is hashed next, and shall still be in the first-level cache then.
@@ -47,10 +49,42 @@ absl::Status Malformed(absl::string_view what) {
   return absl::InvalidArgumentError(absl::StrCat("malformed frame: ", what));
 }
 
+// Copies pieces of a chunk and hashes them.
+class HashingCopier {
+ public:
+  // `into` may be null: nothing is copied.
+  explicit HashingCopier(uint8_t* into) : into_(into) { XXH3_64bits_reset(hash_.get()); }
+
+  void Add(const uint8_t* data, uint64_t bytes) {
+    for (uint64_t at = 0; at < bytes; at += kPiece) {
+      const uint64_t size = std::min(kPiece, bytes - at);
+      if (into_ != nullptr) {
+        std::memcpy(into_, data + at, size);
+        into_ += size;
+      }
+      XXH3_64bits_update(hash_.get(), data + at, size);
+    }
+  }
+  uint64_t checksum() const { return XXH3_64bits_digest(hash_.get()); }
+
+ private:
+  uint8_t* into_;
+  const std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> hash_{XXH3_createState(),
+                                                                       &XXH3_freeState};
+};
+
 }  // namespace
 
 uint64_t ChunkChecksum(const uint8_t* data, size_t bytes) {
   return XXH3_64bits(data, bytes);
+}
+
+grpc::Slice CopyChunk(const uint8_t* data, size_t bytes, uint64_t* checksum) {
+  grpc_slice copy = grpc_slice_malloc(bytes);
+  HashingCopier copier(GRPC_SLICE_START_PTR(copy));
+  copier.Add(data, bytes);
+  *checksum = copier.checksum();
+  return grpc::Slice(copy, grpc::Slice::STEAL_REF);
 }
 
 grpc::ByteBuffer EncodeHello(const gossipgrad::v1::Hello& hello) {
@@ -61,7 +95,7 @@ grpc::ByteBuffer EncodeHello(const gossipgrad::v1::Hello& hello) {
 }
 
 grpc::ByteBuffer EncodeChunk(const FrameHeader& header, const grpc::Slice& chunk) {
-  uint8_t bytes[96];  // seven fields of at most 11 bytes
+  uint8_t bytes[96];  // eight fields of at most 11 bytes
   uint8_t* end = PutVarint(kChannel, header.channel, bytes);
   end = PutVarint(kStep, header.step, end);
   end = PutVarint(kBlock, header.block, end);
@@ -69,6 +103,7 @@ grpc::ByteBuffer EncodeChunk(const FrameHeader& header, const grpc::Slice& chunk
   end = PutVarint(kOffset, header.offset, end);
   end = CodedOutputStream::WriteTagToArray(kChecksum, end);
   end = CodedOutputStream::WriteLittleEndian64ToArray(header.checksum, end);
+  end = PutVarint(kRingBytes, header.ring_bytes, end);
   if (header.chunk_bytes > 0) {
     end = CodedOutputStream::WriteTagToArray(kChunk, end);
     end = CodedOutputStream::WriteVarint64ToArray(header.chunk_bytes, end);
@@ -85,6 +120,9 @@ absl::Status FrameReader::ReadHeader() {
   GG_RETURN_IF_ERROR(ReadFields());
   const uint64_t rest = total_bytes_ - in_.CurrentPosition();
   if (header_.chunk_bytes != rest) return Malformed("the chunk is not the last field");
+  if (header_.chunk_bytes > 0 && header_.ring_bytes > 0) {
+    return Malformed("a chunk both in the frame and in the ring");
+  }
   if (header_.chunk_bytes > kMaxChunkBytes) {
     return Malformed(absl::StrCat("a chunk of ", header_.chunk_bytes, " bytes, at most ",
                                   kMaxChunkBytes, " are allowed"));
@@ -124,6 +162,9 @@ absl::Status FrameReader::ReadFields() {
       case kChecksum:
         ok = in_.ReadLittleEndian64(&header_.checksum);
         break;
+      case kRingBytes:
+        ok = in_.ReadVarint64(&header_.ring_bytes);
+        break;
       case kChunk:
         if (!in_.ReadVarint64(&header_.chunk_bytes)) return Malformed("the chunk's length");
         return absl::OkStatus();
@@ -134,29 +175,34 @@ absl::Status FrameReader::ReadFields() {
   }
 }
 
-absl::Status FrameReader::ReadChunk(uint8_t* into) {
-  GG_RETURN_IF_ERROR(FailAt(FailPoint::kMessageRead));
-  struct Free {
-    void operator()(XXH3_state_t* state) const { XXH3_freeState(state); }
-  };
-  const std::unique_ptr<XXH3_state_t, Free> hash(XXH3_createState());
-  XXH3_64bits_reset(hash.get());
+absl::StatusOr<uint64_t> FrameReader::CopyOut(uint8_t* into) {
+  HashingCopier copier(into);
   uint64_t left = header_.chunk_bytes;
   while (left > 0) {
     const void* piece = nullptr;
     int size = 0;
     if (!in_.GetDirectBufferPointer(&piece, &size)) return Malformed("cut off");
-    size = static_cast<int>(std::min<uint64_t>({static_cast<uint64_t>(size), left, kPiece}));
-    if (into != nullptr) {
-      std::memcpy(into, piece, size);
-      into += size;
-    }
-    XXH3_64bits_update(hash.get(), piece, size);
+    size = static_cast<int>(std::min(static_cast<uint64_t>(size), left));
+    copier.Add(static_cast<const uint8_t*>(piece), size);
     if (!in_.Skip(size)) return Malformed("cut off");
     left -= size;
   }
-  if (XXH3_64bits_digest(hash.get()) != header_.checksum ||
-      !FailAt(FailPoint::kMessageCheck).ok()) {
+  return copier.checksum();
+}
+
+absl::Status FrameReader::ReadChunk(uint8_t* into, SharedRing* ring) {
+  // Even a chunk that fails has to be taken from the ring, or all later ones would be misplaced.
+  const absl::Status injected = FailAt(FailPoint::kMessageRead);
+  bool intact = true;
+  if (header_.ring_bytes > 0) {
+    if (ring == nullptr) return Malformed("a chunk in a ring that this stream does not have");
+    GG_RETURN_IF_ERROR(ring->Read(into, header_.ring_bytes));
+  } else {
+    GG_ASSIGN_OR_RETURN(const uint64_t checksum, CopyOut(into));
+    intact = checksum == header_.checksum;
+  }
+  GG_RETURN_IF_ERROR(injected);
+  if (!intact || !FailAt(FailPoint::kMessageCheck).ok()) {
     return absl::DataLossError(absl::StrCat("checksum differs in the chunk at offset ",
                                             header_.offset, " of ", header_.message_bytes,
                                             " bytes: damaged between sender and receiver"));

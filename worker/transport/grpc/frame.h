@@ -17,7 +17,9 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "gossipgrad/v1/peer.pb.h"
+#include "worker/transport/grpc/shared_ring.h"
 
 namespace gg {
 
@@ -35,10 +37,14 @@ struct FrameHeader {
   uint64_t message_bytes = 0;
   uint64_t offset = 0;
   uint64_t checksum = 0;
-  uint64_t chunk_bytes = 0;
+  uint64_t chunk_bytes = 0;  // in the frame
+  uint64_t ring_bytes = 0;   // in the stream's shared ring instead
+  uint64_t payload_bytes() const { return chunk_bytes + ring_bytes; }
 };
 
 uint64_t ChunkChecksum(const uint8_t* data, size_t bytes);
+// A copy of the chunk, hashed on the way: sets `checksum` to its ChunkChecksum.
+grpc::Slice CopyChunk(const uint8_t* data, size_t bytes, uint64_t* checksum);
 
 grpc::ByteBuffer EncodeHello(const gossipgrad::v1::Hello& hello);
 // `chunk` holds header.chunk_bytes bytes and is not copied.
@@ -54,10 +60,13 @@ class FrameReader {
   const FrameHeader& header() const { return header_; }
   const std::optional<gossipgrad::v1::Hello>& hello() const { return hello_; }
   // Copies the chunk to `into` (null: nowhere) and checks it: kDataLoss when the checksum differs.
-  absl::Status ReadChunk(uint8_t* into);
+  // `ring` is the stream's, if it has one. kInvalidArgument: the chunk cannot be in it.
+  absl::Status ReadChunk(uint8_t* into, SharedRing* ring = nullptr);
 
  private:
   absl::Status ReadFields();
+  // The checksum of the chunk in the frame.
+  absl::StatusOr<uint64_t> CopyOut(uint8_t* into);
 
   grpc::ProtoBufferReader source_;
   google::protobuf::io::CodedInputStream in_;

@@ -63,6 +63,7 @@ class GrpcTransport final : public Transport, public InStreamHost, public WireHo
                                    .connect_timeout = options_.connect_timeout,
                                    .silence = options_.silence,
                                    .chunk_bytes = options_.base.chunk_bytes,
+                                   .shared_memory = options_.shared_memory,
                                    .secured = std::move(secured),
                                    .secrets = {}};
     if (options_.tls != nullptr) {
@@ -99,6 +100,7 @@ class GrpcTransport final : public Transport, public InStreamHost, public WireHo
   CqLoop* loop() override { return &loop_; }
   grpc::AsyncGenericService* service() override { return listener_->service(); }
   absl::Duration join_grace() const override { return options_.base.join_grace; }
+  bool shared_memory() const override { return listener_->address().shared_memory; }
   void Accepted() override { RequestCall(); }
   void CountStale(absl::string_view job_id) override { groups_.CountStale(job_id); }
 

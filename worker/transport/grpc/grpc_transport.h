@@ -2,7 +2,7 @@
 //
 // Links over gRPC streams: one long-lived stream per directed pair, arena memory sent as slices
 // without copying, one progress thread. Peers on the same host are reached over a Unix socket,
-// which they find out by themselves.
+// which they find out by themselves, and large chunks to them go through shared memory beside it.
 //
 // Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_WORKER_TRANSPORT_GRPC_GRPC_TRANSPORT_H_
@@ -26,6 +26,8 @@ struct GrpcTransportOptions {
   // wildcard).
   std::string advertise_host;
   bool same_host_unix_socket = true;
+  // Beside the Unix socket, for the pairs in which both ends have it and run as one user.
+  bool shared_memory = true;
   absl::Duration connect_timeout = absl::Seconds(10);
   // A peer that answers nothing for so long is lost. One that is only slow answers.
   absl::Duration silence = absl::Seconds(90);

@@ -53,6 +53,7 @@ GrpcWire::GrpcWire(CqLoop* loop, OutStreamSet* streams, WireHost* host, GroupSta
                                                    .connect_timeout = options.connect_timeout,
                                                    .silence = options.silence,
                                                    .chunk_bytes = options.chunk_bytes,
+                                                   .shared_memory = options.shared_memory,
                                                    .secured = secured_,
                                                    .identity = std::move(identity)},
                                   [this, peer](const absl::Status& why) { LinkDown(peer, why); });

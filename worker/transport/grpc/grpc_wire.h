@@ -37,6 +37,7 @@ class GrpcWire final : public Wire, public InStreamOwner {
     std::vector<absl::StatusOr<std::vector<DialTarget>>> targets;  // by rank
     absl::Duration connect_timeout, silence;
     uint64_t chunk_bytes;
+    bool shared_memory;
     std::shared_ptr<SecuredChannels> secured;  // null: links are not, and there are no secrets
     ViewSecrets secrets;
   };

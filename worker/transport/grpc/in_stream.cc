@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "security/grpc/tls.h"
+#include "worker/transport/grpc/ring_socket.h"
 
 namespace gg {
 namespace {
@@ -18,6 +19,11 @@ absl::Status BadFrame(absl::string_view what) {
   return absl::InvalidArgumentError(absl::StrCat("bad frame: ", what));
 }
 
+grpc::ByteBuffer EncodeAnswer(const gossipgrad::v1::StreamClosed& answer) {
+  const grpc::Slice slice(answer.SerializeAsString());
+  return grpc::ByteBuffer(&slice, 1);
+}
+
 }  // namespace
 
 InStream::InStream(InStreamHost* host)
@@ -25,6 +31,7 @@ InStream::InStream(InStreamHost* host)
       call_(&context_),
       call_event_([this](bool ok) { OnCall(ok); }),
       read_event_([this](bool ok) { OnRead(ok); }),
+      write_event_([this](bool ok) { OnWritten(ok); }),
       finish_event_([this](bool ok) { OnFinished(ok); }),
       done_event_([this](bool ok) { OnDone(ok); }) {}
 
@@ -46,7 +53,6 @@ void InStream::OnCall(bool ok) {
   host_->Accepted();
   if (context_.method() != kExchangeMethod) {
     state_ = State::kClosed;
-    finishing_ = true;
     ++operations_;
     call_.Finish(grpc::Status(grpc::StatusCode::UNIMPLEMENTED,
                               absl::StrCat("no method ", context_.method())),
@@ -112,7 +118,48 @@ void InStream::Seat() {
   peer_ = hello_.from_rank();
   state_ = State::kBound;
   owner_->Bind(this, peer_);
+  if (hello_.ring_socket() != 0) AnswerRingRequest();
   Resume();
+}
+
+void InStream::AnswerRingRequest() {
+  absl::StatusOr<std::unique_ptr<SharedRing>> ring =
+      host_->shared_memory()
+          ? RingSocket::Deliver(hello_.ring_socket(),
+                                SharedRing::BytesFor(owner_->group()->view.size()))
+          : absl::UnavailableError("the peer has it turned off");
+  gossipgrad::v1::RingUpdate update;
+  if (ring.ok()) {
+    ring_ = *std::move(ring);
+    update.set_delivered(ring_->id());
+  } else {
+    update.set_declined(std::string(ring.status().message()));
+  }
+  Write(update);
+}
+
+void InStream::ReportFreed() {
+  if (ring_ == nullptr || writing_) return;
+  const std::optional<uint64_t> freed = ring_->TakeFreed();
+  if (!freed) return;
+  gossipgrad::v1::RingUpdate update;
+  update.set_freed(*freed);
+  Write(update);
+}
+
+void InStream::Write(const gossipgrad::v1::RingUpdate& update) {
+  gossipgrad::v1::StreamClosed answer;
+  *answer.mutable_ring() = update;
+  writing_ = true;
+  ++operations_;
+  call_.Write(EncodeAnswer(answer), &write_event_);
+}
+
+void InStream::OnWritten(bool ok) {
+  --operations_;
+  writing_ = false;
+  if (state_ == State::kClosed) return Finish();
+  if (ok) ReportFreed();  // else the call is over, which Read or OnDone finds out
 }
 
 void InStream::Resume() {
@@ -126,11 +173,11 @@ absl::Status InStream::CheckFrame() const {
   const FrameHeader& h = frame_->header();
   if (h.channel < 1 || h.channel > 4) return BadFrame(absl::StrCat("channel ", h.channel));
   if (h.block > UINT32_MAX) return BadFrame(absl::StrCat("block ", h.block));
-  if (h.offset > h.message_bytes || h.chunk_bytes > h.message_bytes - h.offset) {
-    return BadFrame(absl::StrCat("bytes ", h.offset, " to ", h.offset + h.chunk_bytes,
+  if (h.offset > h.message_bytes || h.payload_bytes() > h.message_bytes - h.offset) {
+    return BadFrame(absl::StrCat("bytes ", h.offset, " to ", h.offset + h.payload_bytes(),
                                  " of a message of ", h.message_bytes));
   }
-  if (h.chunk_bytes == 0 && h.message_bytes > 0) return BadFrame("an empty chunk");
+  if (h.payload_bytes() == 0 && h.message_bytes > 0) return BadFrame("an empty chunk");
   return absl::OkStatus();
 }
 
@@ -154,7 +201,7 @@ absl::Status InStream::TakeMessage() {
                                  arrival_->received(), " of ", DescribeTag(arrival_->tag()),
                                  " is due"));
   }
-  const absl::Status read = frame_->ReadChunk(TagMatcher::Destination(arrival_));
+  const absl::Status read = frame_->ReadChunk(TagMatcher::Destination(arrival_), ring_.get());
   if (absl::IsDataLoss(read) && tag.channel != Channel::kPair) {
     // That message alone: with the stream would go all that is under way in both directions. Two ends that agree on another transport
     // begin anew with a new stream instead, both of them.
@@ -164,8 +211,9 @@ absl::Status InStream::TakeMessage() {
     AbortArrival(read);
     return read;
   }
-  const uint64_t bytes = h.chunk_bytes;
+  const uint64_t bytes = h.payload_bytes();
   frame_.reset();
+  ReportFreed();
   TagMatcher::Advance(arrival_, bytes);
   if (arrival_->received() == arrival_->bytes()) {
     matcher().Commit(std::exchange(arrival_, nullptr));
@@ -207,16 +255,17 @@ void InStream::Close(absl::StatusCode code, absl::string_view reason) {
   state_ = State::kClosed;
   owner_ = nullptr;
   frame_.reset();
+  ring_.reset();
   if (timer_) host_->loop()->CancelTimer(*std::exchange(timer_, std::nullopt));
-  if (finishing_) return;
-  finishing_ = true;
+  closed_.set_code(static_cast<int>(code));
+  closed_.set_reason(std::string(reason));
+  if (!writing_) Finish();
+}
+
+void InStream::Finish() {
   ++operations_;
-  if (code == absl::StatusCode::kOk) return call_.Finish(grpc::Status::OK, &finish_event_);
-  gossipgrad::v1::StreamClosed closed;
-  closed.set_code(static_cast<int>(code));
-  closed.set_reason(std::string(reason));
-  const grpc::Slice slice(closed.SerializeAsString());
-  call_.WriteAndFinish(grpc::ByteBuffer(&slice, 1), grpc::WriteOptions(), grpc::Status::OK,
+  if (closed_.code() == 0) return call_.Finish(grpc::Status::OK, &finish_event_);
+  call_.WriteAndFinish(EncodeAnswer(closed_), grpc::WriteOptions(), grpc::Status::OK,
                        &finish_event_);
 }
 

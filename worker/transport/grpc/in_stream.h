@@ -2,7 +2,8 @@
 //
 // The receiving half of a link: one Exchange call of a peer. The first frame says who speaks; until
 // this end has joined that view the call is parked, not read, which holds the peer back. What
-// breaks the rules of peer.proto is refused with a reason, and costs nobody but its sender.
+// breaks the rules of peer.proto is refused with a reason, and costs nobody but its sender. A
+// sender on this host that asks for a shared ring gets one when its Hello has been accepted.
 //
 // Thread-safety: the loop's thread only.
 #ifndef GOSSIPGRAD_WORKER_TRANSPORT_GRPC_IN_STREAM_H_
@@ -41,6 +42,7 @@ class InStreamHost {
   virtual CqLoop* loop() = 0;
   virtual grpc::AsyncGenericService* service() = 0;
   virtual absl::Duration join_grace() const = 0;
+  virtual bool shared_memory() const = 0;  // whether senders may have a ring
   // A call has come: another one may.
   virtual void Accepted() = 0;
   // Which group a stream with this Hello belongs to. `caller`: the name in the certificate of its connection, "" = none.
@@ -69,6 +71,7 @@ class InStream {
 
   void OnCall(bool ok);
   void OnRead(bool ok);
+  void OnWritten(bool ok);
   void OnFinished(bool ok);
   void OnDone(bool ok);
   // Refuses the stream unless the timer is cancelled before.
@@ -78,6 +81,10 @@ class InStream {
   void Seat();                 // from Hello to its group
   absl::Status TakeMessage();  // the frame in the buffer
   absl::Status CheckFrame() const;
+  void AnswerRingRequest();
+  void ReportFreed();  // if the sender has to know, and no write is under way
+  void Write(const gossipgrad::v1::RingUpdate& update);
+  void Finish();  // once no write is under way
   void Refuse(const absl::Status& why);
   void End(const absl::Status& why);
   void LeaveOwner(const absl::Status& why);
@@ -95,10 +102,12 @@ class InStream {
   InStreamOwner* owner_ = nullptr;
   Rank peer_ = -1;
   TagMatcher::Arrival* arrival_ = nullptr;  // a message of which some chunks are still to come
-  bool reading_ = false, held_ = false, finishing_ = false, called_ = false;
+  std::unique_ptr<SharedRing> ring_;
+  gossipgrad::v1::StreamClosed closed_;  // what Finish tells the peer
+  bool reading_ = false, writing_ = false, held_ = false, called_ = false;
   std::optional<Loop::TimerId> timer_;  // a Hello, or a join, is due
   int operations_ = 0;
-  CqEvent call_event_, read_event_, finish_event_, done_event_;
+  CqEvent call_event_, read_event_, write_event_, finish_event_, done_event_;
 };
 
 }  // namespace gg

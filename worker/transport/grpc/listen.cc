@@ -75,6 +75,7 @@ absl::StatusOr<std::unique_ptr<Listener>> Listener::Make(const GrpcTransportOpti
   if (options.same_host_unix_socket) {
     // Not encrypted: what goes through it stays in the kernel. Tokens say who speaks.
     made->address_.unix_name = MakeUnixName();
+    made->address_.shared_memory = options.shared_memory;
     builder.AddListeningPort(absl::StrCat("unix-abstract:", made->address_.unix_name),
                              grpc::InsecureServerCredentials(), &bound);
   }

@@ -89,6 +89,12 @@ bool OutLink::IsStranger() const {
   return options_.secured != nullptr && is_unix && !socket_->PeerIsSameUser();
 }
 
+absl::Status OutLink::MayShareMemory() const {
+  if (!options_.shared_memory) return absl::UnavailableError("it is turned off");
+  if ((*options_.targets)[target_].shared_memory) return absl::OkStatus();
+  return absl::UnavailableError("the peer has it turned off, or is of an older release");
+}
+
 void OutLink::AttemptFailed(const absl::Status& why) {
   socket_.reset();
   if (++target_ < options_.targets->size()) return Attempt();
@@ -120,6 +126,7 @@ void OutLink::Connected() {
                             },
                         .gone = [loop = loop_, streams = streams_](
                                     OutStream* gone) { streams->Remove(loop, gone); }});
+  if (MayShareMemory().ok()) stream->AskForRing();
   if (absl::Status status = stream->Start(); !status.ok()) return AttemptFailed(status);
   was_connected_ = true;
   backoff_ = absl::ZeroDuration();
@@ -168,12 +175,23 @@ void OutLink::Schedule(absl::Duration delay, void (OutLink::*next)()) {
 }
 
 std::string OutLink::Describe() const {
-  if (stream_ != nullptr) return absl::StrCat("grpc over ", stream_->target(), ", connected");
   if (!options_.targets.ok()) return absl::StrCat("grpc, ", options_.targets.status().message());
-  const std::string path = absl::StrCat("grpc over ", (*options_.targets)[target_].text);
-  if (dialing_) return absl::StrCat(path, ", connecting");
-  if (!last_error_.ok()) return absl::StrCat(path, ", not connected: ", last_error_.message());
-  return path;  // kept by readers for longer than "not used yet" is true
+  const DialTarget& target = (*options_.targets)[target_];
+  absl::Status shared = MayShareMemory();
+  if (stream_ != nullptr) shared.Update(stream_->ring_status());
+  std::string text = absl::StrCat("grpc over ", shared.ok() ? "shared memory" : target.text);
+  // No state before the first use: readers keep the text for longer than "not used yet" is true.
+  if (stream_ != nullptr) {
+    absl::StrAppend(&text, ", connected");
+  } else if (dialing_) {
+    absl::StrAppend(&text, ", connecting");
+  } else if (!last_error_.ok()) {
+    absl::StrAppend(&text, ", not connected: ", last_error_.message());
+  }
+  if (!shared.ok() && target.address.ss_family == AF_UNIX) {
+    absl::StrAppend(&text, ", without shared memory: ", shared.message());
+  }
+  return text;
 }
 
 }  // namespace gg

@@ -41,6 +41,7 @@ class OutLink {
     gossipgrad::v1::Hello hello;
     absl::Duration connect_timeout, silence;
     uint64_t chunk_bytes;
+    bool shared_memory;                        // this end may use it
     std::shared_ptr<SecuredChannels> secured;  // null: the link is not
     std::string identity;                      // name in the peer's certificate
   };
@@ -62,6 +63,8 @@ class OutLink {
   void Attempt();
   void PollConnect();
   bool IsStranger() const;  // the socket leads to another user, who might pose as the peer
+  // OK, or why the target at hand is not asked for a shared ring.
+  absl::Status MayShareMemory() const;
   void AttemptFailed(const absl::Status& why);
   void Connected();
   void Down(const absl::Status& why);

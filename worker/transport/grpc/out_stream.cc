@@ -21,6 +21,9 @@ namespace {
 // to find, is what it sees instead.
 Mutex lease_mu;
 
+// Smaller messages stay in their frames, so a pair that sends no others touches no page of its ring.
+constexpr uint64_t kMinRingMessageBytes = 16 << 10;
+
 }  // namespace
 
 // One message and the memory it was lent. gRPC may keep a slice after the operation that carried it
@@ -96,6 +99,14 @@ OutStream::OutStream(CqLoop* loop, std::string peer, Socket socket,
 
 OutStream::~OutStream() = default;
 
+void OutStream::AskForRing() {
+  absl::StatusOr<std::unique_ptr<RingSocket>> socket = RingSocket::Listen();
+  ring_status_ = socket.status();
+  if (!socket.ok()) return;
+  ring_socket_ = *std::move(socket);
+  hello_.set_ring_socket(ring_socket_->name());
+}
+
 absl::Status OutStream::Start() {
   if (secured_ != nullptr) {
     socket_.Close();
@@ -115,8 +126,7 @@ absl::Status OutStream::Start() {
 void OutStream::OnStarted(bool ok) {
   --operations_;
   started_ = true;
-  ++operations_;
-  call_->Read(&read_buffer_, &read_event_);
+  ReadNext();
   if (!ok) {
     write_failed_ = true;
   } else {
@@ -141,12 +151,22 @@ void OutStream::WriteNext() {
   header.block = lease.tag().block;
   header.message_bytes = lease.bytes();
   header.offset = offset_;
-  header.chunk_bytes = std::min(chunk_bytes_, lease.bytes() - offset_);
-  header.checksum = ChunkChecksum(lease.data() + offset_, header.chunk_bytes);
-  const grpc::ByteBuffer frame = EncodeChunk(
-      header, secured_ != nullptr ? grpc::Slice(lease.data() + offset_, header.chunk_bytes)
-                                  : lease.Slice(offset_, header.chunk_bytes));
-  offset_ += header.chunk_bytes;
+  const uint8_t* const data = lease.data() + offset_;
+  const uint64_t bytes = std::min(chunk_bytes_, lease.bytes() - offset_);
+  grpc::Slice chunk;
+  if (ring_ != nullptr && lease.bytes() >= kMinRingMessageBytes) {
+    header.ring_bytes = std::min(bytes, ring_->max_chunk_bytes());
+    if (!ring_->Write(data, header.ring_bytes)) return;  // until the peer has freed some
+  } else if (secured_ != nullptr) {
+    header.chunk_bytes = bytes;
+    chunk = CopyChunk(data, bytes, &header.checksum);
+  } else {
+    header.chunk_bytes = bytes;
+    header.checksum = ChunkChecksum(data, bytes);
+    chunk = lease.Slice(offset_, bytes);
+  }
+  const grpc::ByteBuffer frame = EncodeChunk(header, chunk);
+  offset_ += header.payload_bytes();
   in_message_ = true;
   writing_ = true;
   ++operations_;
@@ -168,17 +188,43 @@ void OutStream::OnWritten(bool ok) {
   WriteNext();
 }
 
+void OutStream::ReadNext() {
+  ++operations_;
+  call_->Read(&read_buffer_, &read_event_);
+}
+
 void OutStream::OnRead(bool ok) {
   --operations_;
-  gossipgrad::v1::StreamClosed closed;
+  gossipgrad::v1::StreamClosed answer;
   if (ok) {
     grpc::ProtoBufferReader reader(&read_buffer_);
-    if (closed.ParseFromZeroCopyStream(&reader)) {
-      refusal_ =
-          absl::UnavailableError(absl::StrCat("the peer closed the stream: ", closed.reason()));
-    }
+    ok = answer.ParseFromZeroCopyStream(&reader);
   }
-  FinishCall();
+  if (!ok) return FinishCall();
+  if (!answer.has_ring()) {
+    refusal_ =
+        absl::UnavailableError(absl::StrCat("the peer closed the stream: ", answer.reason()));
+    return FinishCall();
+  }
+  if (const absl::Status status = OnRingUpdate(answer.ring()); !status.ok()) {
+    refusal_ = absl::UnavailableError(absl::StrCat("bad ring update: ", status.message()));
+    Abort();
+    return FinishCall();
+  }
+  ReadNext();
+  if (!writing_) WriteNext();
+}
+
+absl::Status OutStream::OnRingUpdate(const gossipgrad::v1::RingUpdate& update) {
+  if (ring_ != nullptr && update.has_freed()) return ring_->Free(update.freed());
+  const std::unique_ptr<RingSocket> socket = std::move(ring_socket_);
+  if (socket == nullptr || update.has_freed()) return absl::InvalidArgumentError("none is due");
+  absl::StatusOr<std::unique_ptr<SharedRing>> ring =
+      update.has_delivered() ? socket->Take(update.delivered())
+                             : absl::UnavailableError(update.declined());
+  ring_status_ = ring.status();
+  if (ring.ok()) ring_ = *std::move(ring);
+  return absl::OkStatus();
 }
 
 void OutStream::FinishCall() {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The sending half of a link: one connection, one Exchange call on it, messages cut into chunks
-// that stay where they are. It lives from a connected Socket until gRPC has returned every
-// operation, which may be after its owner let go.
+// that stay where they are or, towards the same host, are copied into a shared ring. It lives from a
+// connected Socket until gRPC has returned every operation, which may be after its owner let go.
 //
 // Thread-safety: the loop's thread only.
 #ifndef GOSSIPGRAD_WORKER_TRANSPORT_GRPC_OUT_STREAM_H_
@@ -22,6 +22,7 @@
 #include "worker/transport/group.h"
 #include "worker/transport/grpc/cq_loop.h"
 #include "worker/transport/grpc/frame.h"
+#include "worker/transport/grpc/ring_socket.h"
 #include "worker/transport/grpc/socket.h"
 
 namespace gg {
@@ -41,6 +42,8 @@ class OutStream {
             gossipgrad::v1::Hello hello, uint64_t chunk_bytes, Events events);
   ~OutStream();
 
+  // Before Start. Until the peer has answered, and if it has no ring, all chunks go in frames.
+  void AskForRing();
   // An error: the connection was lost at once; neither event will run.
   absl::Status Start();
   void Send(OutgoingMessage message);
@@ -50,6 +53,8 @@ class OutStream {
   // Drops the connection.
   void Abort();
   const std::string& target() const { return socket_.target(); }
+  // Not OK: why asking for a ring has failed.
+  const absl::Status& ring_status() const { return ring_status_; }
 
  private:
   class Lease;
@@ -58,6 +63,9 @@ class OutStream {
   void OnWritten(bool ok);
   void OnRead(bool ok);
   void OnFinished(bool ok);
+  void ReadNext();
+  // An error ends the stream.
+  absl::Status OnRingUpdate(const gossipgrad::v1::RingUpdate& update);
   void WriteNext();
   void CloseWhenIdle();
   void FinishCall();
@@ -68,7 +76,7 @@ class OutStream {
   const std::string peer_;
   Socket socket_;
   const std::shared_ptr<grpc::Channel> secured_;
-  const gossipgrad::v1::Hello hello_;
+  gossipgrad::v1::Hello hello_;
   const uint64_t chunk_bytes_;
   Events events_;
 
@@ -79,6 +87,10 @@ class OutStream {
   grpc::ByteBuffer read_buffer_;
   grpc::Status final_status_;
   absl::Status refusal_;  // what the peer said in a StreamClosed
+
+  std::unique_ptr<RingSocket> ring_socket_;  // until the peer has answered
+  std::unique_ptr<SharedRing> ring_;
+  absl::Status ring_status_;
 
   std::deque<Lease*> messages_;  // the first is being written
   uint64_t offset_ = 0;          // bytes of the first that have been handed to gRPC

@@ -137,6 +137,14 @@ TEST(WorkerFlags, RdmaGoesByTheAddressThatOthersUse) {
       HasSubstr("adaptive, busy or events"));
 }
 
+TEST(WorkerFlags, SharedMemoryIsUsedUnlessTurnedOff) {
+  EXPECT_TRUE(Parse({"--coordinator", "[::1]:1"})->shared_memory);
+  EXPECT_FALSE(Parse({"--coordinator", "[::1]:1", "--shared-memory", "off"})->shared_memory);
+  EXPECT_THAT(
+      std::string(Parse({"--coordinator", "[::1]:1", "--shared-memory", "no"}).status().message()),
+      HasSubstr("auto or off"));
+}
+
 TEST(WorkerFlags, MistakesAreNamed) {
   const auto message = [](std::vector<const char*> arguments) {
     const auto flags = Parse(std::move(arguments));

@@ -21,6 +21,17 @@ TEST(GrpcAddressTest, SurvivesTheWayThroughText) {
   EXPECT_EQ(v6->ToString(), "grpc:[::1]:80");
 }
 
+TEST(GrpcAddressTest, SharedMemoryIsForTheUnixSocketOfAPeerThatOffersIt) {
+  const std::string text = "grpc:127.0.0.1:4712;unix=name;shm;host=boot+1";
+  const GrpcAddress peer = *ParseGrpcAddress(text);
+  EXPECT_EQ(peer.ToString(), text);
+  EXPECT_TRUE(ResolveTargets(peer, "boot+1")->front().shared_memory);
+  EXPECT_FALSE(ResolveTargets(peer, "boot+1")->back().shared_memory);
+  EXPECT_FALSE(ResolveTargets(peer, "boot+2")->front().shared_memory);  // another namespace
+  const GrpcAddress older = *ParseGrpcAddress("grpc:127.0.0.1:4712;unix=name;host=boot+1");
+  EXPECT_FALSE(ResolveTargets(older, "boot+1")->front().shared_memory);
+}
+
 TEST(GrpcAddressTest, RefusesWhatIsNone) {
   for (absl::string_view bad :
        {"", "grpc:", "inproc://3", "grpc:host", "grpc:host:", "grpc::80", "grpc:host:-1",

@@ -129,6 +129,17 @@ TEST(FrameTest, EmptyMessagesAndHellosCarryNoChunk) {
   EXPECT_EQ(second.header().channel, 0u);
 }
 
+TEST(FrameTest, ACopiedChunkHasTheChecksumOfTheOriginal) {
+  for (const size_t bytes : {0, 1, 241, 16 << 10, 100'003, 1 << 20}) {
+    std::vector<uint8_t> data(bytes);
+    for (size_t i = 0; i < bytes; ++i) data[i] = static_cast<uint8_t>(i % 251);
+    uint64_t checksum = 0;
+    const grpc::Slice copy = CopyChunk(data.data(), bytes, &checksum);
+    EXPECT_EQ(std::vector<uint8_t>(copy.begin(), copy.end()), data) << bytes;
+    EXPECT_EQ(checksum, ChunkChecksum(data.data(), bytes)) << bytes;
+  }
+}
+
 TEST(FrameTest, UnknownFieldsAreSkipped) {
   Frame frame;
   frame.set_channel(1);
