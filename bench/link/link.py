@@ -19,8 +19,9 @@ import provenance  # noqa: E402
 
 RECORD = ROOT / "docs/benchmarks/link.json"
 PAGE = RECORD.with_suffix(".md")
-OWN = ["grpc-tcp", "grpc-tls", "grpc-unix", "raw-tcp"]
-MPI = "openmpi-tcp"
+OWN = ["grpc-shm", "grpc-unix", "grpc-tcp", "grpc-tls", "raw-tcp"]
+# By the byte transfer layer that each is limited to; vader is shared memory.
+MPI = {"openmpi-shm": "vader", "openmpi-tcp": "tcp"}
 # Our transport, writes alone through the same code, and perftest: our messages up to 16 KiB go by SEND, larger ones by WRITE.
 VERBS, RAW_VERBS = "verbs", "raw-verbs"
 PERFTESTS = {"ib-write": "write", "ib-send": "send"}
@@ -28,11 +29,12 @@ FIGURES = ["gb_per_second", "messages_per_second", "cpu_seconds_per_gb", "latenc
 
 
 def command(args, transport, size, seconds):
-    if transport != MPI:
+    if transport not in MPI:
         own = [os.path.join(args.bin, "gg-bench-link"), "--transport", transport, "--bytes", str(size), "--seconds", str(seconds)]
         return own + (["--device", args.device] if transport in [VERBS, RAW_VERBS] else []) + (["--stream-only"] if args.stream_only else [])
-    return ["mpirun", "--allow-run-as-root", "--oversubscribe", "-n", "2", "-mca", "btl", "tcp,self", "-mca", "btl_tcp_if_include", "lo",
-            "-mca", "btl_base_warn_component_unused", "0", os.path.join(args.bin, "gg-bench-link-mpi"), str(size), str(seconds)]
+    return ["mpirun", "--allow-run-as-root", "--oversubscribe", "-n", "2", "-mca", "pml", "ob1", "-mca", "btl", f"{MPI[transport]},self",
+            "-mca", "btl_tcp_if_include", "lo", "-mca", "btl_base_warn_component_unused", "0",
+            os.path.join(args.bin, "gg-bench-link-mpi"), str(size), str(seconds)]
 
 
 def measure(args, transport, size, seconds):
@@ -62,7 +64,7 @@ def find_transports(args):
     """What can be measured here; what cannot is told."""
     found = list(OWN)
     if shutil.which("mpirun") and os.path.exists(os.path.join(args.bin, "gg-bench-link-mpi")):
-        found.append(MPI)
+        found += MPI
     else:
         print("bench link: OpenMPI is not installed, measured without it", file=sys.stderr)
     if args.device is None:

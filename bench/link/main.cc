@@ -85,7 +85,9 @@ std::unique_ptr<Side> MakeSide(const Job& job, bool near, const Handshake& hands
   if (job.transport == "verbs") return MakeVerbsSide(near, job.device, job.polling, handshake);
   if (job.transport == "raw-verbs") return MakeRawVerbsSide(near, job.device, handshake);
   if (job.transport == "grpc-tls") return MakeSecuredGrpcSide(near, job.authority, handshake);
-  return MakeGrpcSide(near, job.transport == "grpc-unix", handshake);
+  if (job.transport == "grpc-tcp") return MakeGrpcSide(near, GrpcPath::kTcp, handshake);
+  if (job.transport == "grpc-unix") return MakeGrpcSide(near, GrpcPath::kUnixSocket, handshake);
+  return MakeGrpcSide(near, GrpcPath::kSharedMemory, handshake);
 }
 
 // The far side does what the near one says: "s count", "p count" or "q".
@@ -124,6 +126,9 @@ int RunNear(const Job& job, const Pipe& to_near, const Pipe& to_far, pid_t far) 
         2, static_cast<uint64_t>(static_cast<double>(count) * job.seconds / took));
   };
   const uint64_t streamed = fit('s');
+  if (job.transport == "grpc-shm" && side->Describe() != "grpc over shared memory, connected") {
+    Fail(absl::StrCat("grpc-shm would measure ", side->Describe()));
+  }
   const double cpu_before = cpu();
   const double seconds = run('s', streamed);
   const double cpu_seconds = cpu() - cpu_before;
@@ -147,8 +152,8 @@ int Main(int argc, char** argv) {
   CLI::App app("Measures one link between two processes of this host.", "gg-bench-link");
   app.add_option("--transport", job.transport, "What to measure")
       ->required()
-      ->check(
-          CLI::IsMember({"grpc-tcp", "grpc-unix", "grpc-tls", "raw-tcp", "verbs", "raw-verbs"}));
+      ->check(CLI::IsMember(
+          {"grpc-shm", "grpc-tcp", "grpc-unix", "grpc-tls", "raw-tcp", "verbs", "raw-verbs"}));
   app.add_option("--device", job.device, "RDMA device, or a pattern of them; for verbs");
   const std::map<std::string, Polling> pollings = {
       {"adaptive", Polling::kAdaptive}, {"busy", Polling::kBusy}, {"events", Polling::kEvents}};

@@ -89,7 +89,7 @@ int main(int argc, char** argv) {
   if (rank == 0) {
     const double gigabytes = 1e-9 * bytes * static_cast<double>(streamed);
     std::printf(
-        "{\"transport\": \"openmpi-tcp\", \"bytes\": %d, \"gb_per_second\": %.4f, "
+        "{\"transport\": \"openmpi\", \"bytes\": %d, \"gb_per_second\": %.4f, "
         "\"cpu_seconds_per_gb\": %.4f, \"latency_us\": %.2f}\n",
         bytes, gigabytes / took, cpu / gigabytes, latency * 1e6);
   }

@@ -23,6 +23,8 @@ class Side {
   virtual void Stream(uint64_t bytes, uint64_t count) = 0;
   // `count` messages of `bytes` go there and back.
   virtual void PingPong(uint64_t bytes, uint64_t count) = 0;
+  // As PeerGroup::DescribePeer, where there is one.
+  virtual std::string Describe() const { return ""; }
 };
 
 // Tells the other process one line, and reads one of its. Only for the start.
@@ -31,9 +33,11 @@ struct Handshake {
   std::function<std::string()> hear;
 };
 
+enum class GrpcPath { kTcp, kUnixSocket, kSharedMemory };
+
 // Both sides make the same calls in the same order; `near` says which one this is. Failures end the
 // process.
-std::unique_ptr<Side> MakeGrpcSide(bool near, bool unix_socket, const Handshake& handshake);
+std::unique_ptr<Side> MakeGrpcSide(bool near, GrpcPath path, const Handshake& handshake);
 // With TLS over TCP. `folder` holds an authority for both sides (security/authority.h).
 std::unique_ptr<Side> MakeSecuredGrpcSide(bool near, const std::string& folder,
                                           const Handshake& handshake);

@@ -39,6 +39,8 @@ class TransportSide final : public Side {
     group_ = Take(transport_->Join(kJob, view, near ? 0 : 1));
   }
 
+  std::string Describe() const override { return group_->DescribePeer(peer_); }
+
   void Stream(uint64_t bytes, uint64_t count) override {
     Prepare(bytes, count);
     for (uint64_t i = 0; i < std::min(kWindow, count); ++i) near_ ? SendNext() : RecvNext();
@@ -146,16 +148,17 @@ class TransportSide final : public Side {
   std::unique_ptr<PreparedMemory> prepared_;  // of buffer_
 };
 
-std::unique_ptr<Transport> MakeGrpc(bool unix_socket) {
+std::unique_ptr<Transport> MakeGrpc(GrpcPath path) {
   GrpcTransportOptions options;
-  options.same_host_unix_socket = unix_socket;
+  options.same_host_unix_socket = path != GrpcPath::kTcp;
+  options.shared_memory = path == GrpcPath::kSharedMemory;
   return Take(MakeGrpcTransport(options));
 }
 
 }  // namespace
 
-std::unique_ptr<Side> MakeGrpcSide(bool near, bool unix_socket, const Handshake& handshake) {
-  return std::make_unique<TransportSide>(near, nullptr, MakeGrpc(unix_socket), "", handshake);
+std::unique_ptr<Side> MakeGrpcSide(bool near, GrpcPath path, const Handshake& handshake) {
+  return std::make_unique<TransportSide>(near, nullptr, MakeGrpc(path), "", handshake);
 }
 
 std::unique_ptr<Side> MakeSecuredGrpcSide(bool near, const std::string& folder,
@@ -181,7 +184,7 @@ std::unique_ptr<Side> MakeVerbsSide(bool near, const std::string& device,
                                     VerbsTransportOptions::Polling polling,
                                     const Handshake& handshake) {
   const BenchPort port = FindBenchPort(device);
-  std::unique_ptr<Transport> base = MakeGrpc(false);
+  std::unique_ptr<Transport> base = MakeGrpc(GrpcPath::kTcp);
   auto transport = Take(
       MakeVerbsTransport(*base, {.verbs = port.verbs, .ports = port.ports, .polling = polling}));
   return std::make_unique<TransportSide>(near, std::move(base), std::move(transport),
