@@ -182,6 +182,7 @@ struct Decider {
   Decision operator()(const input::WorkerIncident& in) const {
     return OfMember(in, [&](const Job& job, Rank rank) {
       if (in.reason == "unmet") return OnUnmet(state, job, rank, in, now);
+      if (in.reason == "lock-step") return KeepInLockStep(job, in.detail, now);
       Decision decision = MeetAgain(state, job, rank, in, now);
       return decision.events.empty() ? OnIncident(job, rank, in, now) : decision;
     });

@@ -102,6 +102,11 @@ bool NeedsTuningWorkers(const JobSpec& spec) {
          (exchange.algorithm == "gossip-grad" && exchange.period > 1);
 }
 
+JobSpec SpecFor(const WorkerInfo& worker, JobSpec spec) {
+  spec.exchange.adaptive_deadline &= worker.takes_tuning;
+  return spec;
+}
+
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec) {
   return (worker.runs_scripts || !spec.runs_script()) &&
          (worker.takes_tuning || !NeedsTuningWorkers(spec));

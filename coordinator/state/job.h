@@ -382,6 +382,7 @@ struct TuningWatch {
   absl::Time misfit_since = absl::InfiniteFuture();      // the links call for other settings
   absl::Time link_bound_since = absl::InfiniteFuture();  // and the coordinator cannot help it
   bool advised = false;                                  // the job has had its LinkBound event
+  bool needs_lock_step = false;  // its script has said so, and says so again in a no-wait view
   friend bool operator==(const TuningWatch&, const TuningWatch&) = default;
 };
 
@@ -457,6 +458,8 @@ std::vector<Rank> WithModel(const Job& job, Rank without);
 bool NeedsTuningWorkers(const JobSpec& spec);
 // Script jobs run only on workers that allow them, and no job on a worker that is too old for it.
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec);
+// The job as `worker` is to run it: adaptive_deadline means something else to an earlier release.
+JobSpec SpecFor(const WorkerInfo& worker, JobSpec spec);
 // The worker as the other members see it. Its host's name is the label "host", unless it has one.
 Member MemberOf(const WorkerInfo& worker);
 

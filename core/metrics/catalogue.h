@@ -71,8 +71,8 @@ namespace gg {
   X(kJobRestarts, "gossipgrad_job_restarts_total", "", "coordinator",                                                \
     "Times that a job restarted automatically from a checkpoint. The job's events give the reasons.")                  \
   X(kLeasesExpired, "gossipgrad_leases_expired_total", "", "coordinator", "Workers declared lost because their lease expired.") \
-  X(kViewChanges, "gossipgrad_view_changes_total", "change=lost|joined|left|evicted|renewed", "coordinator",          \
-    "Membership changes of running jobs. lost: a worker died, failed or let its lease expire. joined: a worker was added. left: a worker shut down cleanly, was no longer needed or had already finished. evicted: a persistent straggler was removed. renewed: the same workers continued after diverged replicas were restored from another worker, or after an aborted collective.") \
+  X(kViewChanges, "gossipgrad_view_changes_total", "change=lost|joined|left|evicted|renewed|tuned", "coordinator",    \
+    "Membership changes of running jobs. lost: a worker died, failed or let its lease expire. joined: a worker was added. left: a worker shut down cleanly, was no longer needed or had already finished. evicted: a persistent straggler was removed. renewed: the same workers continued after diverged replicas were restored from another worker, or after an aborted collective. tuned: the same workers continued with other shares or exchange settings.") \
   X(kStragglers, "gossipgrad_stragglers_total", "cause=data|compute|network", "coordinator",                          \
     "Persistent stragglers found in running jobs, by the phase that slowed them down.")                     \
   X(kGrpcHandled, "grpc_server_handled_total", "grpc_service,grpc_method,grpc_code", "coordinator",                  \

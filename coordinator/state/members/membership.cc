@@ -151,7 +151,8 @@ void ComeBack(const ClusterState& state, const Job& job, const input::WorkerRegi
   }
   const bool knows = in.job_id == job.id && in.view >= job.first_view;
   if (job.state == JobState::kStarting) {
-    if (!knows || in.view > job.view) tell(command::Assign{job.id, job.spec, ViewOf(job), rank});
+    if (!knows || in.view > job.view)
+      tell(command::Assign{job.id, SpecFor(in.info, job.spec), ViewOf(job), rank});
   } else if (!knows) {
     // What it has to say of its job, that it is done or has failed, may still be on its way.
     joined->due = now + state.options.lease;

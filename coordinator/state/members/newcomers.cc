@@ -148,7 +148,8 @@ Decision Invite(const ClusterState& state, const Job& job, const Worker& worker,
   decision.job_id = job.id;
   decision.events.emplace_back(event::NewcomerAssigned{job.id, worker.info, now});
   Tell(state, worker.info.worker_id,
-       command::Assign{job.id, job.spec, ViewOf(job), -1, /*joins=*/true}, &decision);
+       command::Assign{job.id, SpecFor(worker.info, job.spec), ViewOf(job), -1, /*joins=*/true},
+       &decision);
   decision.log.push_back(
       absl::StrCat(Describe(job), ": ", Introduce(worker.info), " prepares to join"));
   return decision;

@@ -152,7 +152,8 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
   }
   for (size_t rank = 0; rank < size; ++rank) {
     decision.commands.push_back({idle[rank]->session, idle[rank]->info.worker_id,
-                                 command::Assign{job.id, job.spec, view, static_cast<Rank>(rank)}});
+                                 command::Assign{job.id, SpecFor(idle[rank]->info, job.spec), view,
+                                                 static_cast<Rank>(rank)}});
   }
   std::string without_rdma = WhyNobodyHasRdma(job.spec, assigned.members);
   decision.events.push_back(std::move(assigned));

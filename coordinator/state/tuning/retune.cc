@@ -99,6 +99,13 @@ ViewTuning WithoutShares(ViewTuning tuning) {
   return tuning;
 }
 
+// The spec that tunings are chosen for.
+JobSpec SpecToTune(const Job& job) {
+  JobSpec spec = job.spec;
+  spec.exchange.adaptive_deadline &= !job.watch.needs_lock_step;
+  return spec;
+}
+
 // What holds for a job at this moment.
 struct Findings {
   bool takes_tuning = false;
@@ -117,11 +124,11 @@ Findings Examine(const Job& job) {
   if (!found.link.has_value()) return found;
   const LinkFacts& link = *found.link;
   const ViewTuning present = WithoutShares(job.tuning);
+  const JobSpec spec = SpecToTune(job);
   if (present != ViewTuning()) {
-    if (!StillFits(job.spec, link, present)) found.for_link = FitToLink(job.spec, link);
+    if (!StillFits(spec, link, present)) found.for_link = FitToLink(spec, link);
   } else if (IsLinkBound(job.spec.exchange, link)) {
-    const ViewTuning fit =
-        found.takes_tuning && IsTunable(job.spec) ? FitToLink(job.spec, link) : present;
+    const ViewTuning fit = found.takes_tuning && IsTunable(spec) ? FitToLink(spec, link) : present;
     if (fit != present) found.for_link = fit;
     found.needs_advice = fit == present && found.straggler < 0 && !job.watch.advised;
   }
@@ -161,13 +168,17 @@ TuningChange NextTuning(const Job& job, const Findings& found, absl::Time now) {
   std::vector<int64_t>& shares = next.tuning.exchange.shares;
   const absl::Duration calm = kCalmTime * (1 << std::min(job.watch.returns, kMaxCalmDoublings));
   if (shares.empty()) {
-    const bool tolerates =
-        found.straggler >= 0 && MayStopWaiting(job.spec) && job.spec.workers.stragglers != "evict";
+    const bool tolerates = found.straggler >= 0 && MayStopWaiting(SpecToTune(job)) &&
+                           job.spec.workers.stragglers != "evict";
     if (tolerates || next.tuning.hides_latency) shares = MeasuredShares(job, found.straggler >= 0);
     if (tolerates) {
       note("NoWait", NoWaitMessage(job, found.straggler, shares),
            job.members[found.straggler].worker.worker_id);
     }
+  } else if (job.watch.needs_lock_step) {
+    shares.clear();
+    next.tuning.hides_latency = false;
+    note("LockStep", "the workers return to lock step, which their script needs");
   } else if (!next.tuning.hides_latency && now >= job.watch.calm_since + calm) {
     shares.clear();
     note("LockStep", absl::StrCat("the workers have been equally fast for ",
@@ -206,6 +217,16 @@ Decision RetuneJob(const ClusterState& state, const Job& job, absl::Time now) {
 }
 
 }  // namespace
+
+Decision KeepInLockStep(const Job& job, const std::string& why, absl::Time now) {
+  Decision decision;
+  if (job.watch.needs_lock_step) return decision;
+  TuningWatch watch = job.watch;
+  watch.needs_lock_step = true;
+  decision.events.emplace_back(event::TuningWatched{job.id, watch});
+  Record(job, {now, false, "LockStepNeeded", why, ""}, &decision);
+  return decision;
+}
 
 Decision Retune(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {

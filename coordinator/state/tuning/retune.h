@@ -6,6 +6,8 @@
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_RETUNE_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_TUNING_RETUNE_H_
 
+#include <string>
+
 #include "absl/time/time.h"
 #include "coordinator/state/decide.h"
 
@@ -13,6 +15,8 @@ namespace gg {
 
 // Part of Tick. Also gives a link-bound job that cannot be tuned its one piece of advice.
 Decision Retune(const ClusterState& state, absl::Time now);
+// The job's script cannot do without lock step, as `why` says. Retune then ends a no-wait view.
+Decision KeepInLockStep(const Job& job, const std::string& why, absl::Time now);
 
 }  // namespace gg
 

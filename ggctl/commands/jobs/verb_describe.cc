@@ -51,6 +51,7 @@ std::string Describe(const v1::Job& job, bool wide) {
     absl::StrAppend(&out, "Command:   ", ScriptCommandText(job.spec().script().command()), "\n");
   if (job.restarts() > 0)
     absl::StrAppend(&out, "Restarts:  ", job.restarts(), " from checkpoints\n");
+  if (job.has_tuning()) absl::StrAppend(&out, "Tuning:    ", TuningText(job.tuning()), "\n");
   if (job.progress().step() > 0) absl::StrAppend(&out, "Progress:  ", RenderLine(job), "\n");
   absl::StrAppend(&out, "Spec:\n", Indented(JsonToYaml(SpecToJson(FromProto(job.spec())))));
 

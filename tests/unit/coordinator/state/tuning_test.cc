@@ -225,6 +225,23 @@ TEST_F(TuningTest, ASlowWorkerGetsItsShareAndThenTheFullOneAgain) {
   EXPECT_EQ(job().interruptions, 0);
 }
 
+TEST_F(TuningTest, AScriptThatNeedsLockStepGetsItForGood) {
+  StartWithStraggler();
+  ASSERT_TRUE(tuning().no_wait());
+  for (int i = 0; i < 2; ++i) {
+    input::WorkerIncident incident;
+    incident.from = From(workers_[0]);
+    incident.about = About();
+    incident.reason = "lock-step";
+    incident.detail = "it averages";
+    Feed(incident);
+    Train(10);
+    EXPECT_FALSE(tuning().no_wait());
+  }
+  EXPECT_EQ(views_, 2);
+  EXPECT_THAT(Notes("LockStepNeeded"), ElementsAre("it averages"));
+}
+
 TEST_F(TuningTest, TheCalmTimeBeforeLockStepDoubles) {
   StartWithStraggler();
   for (const double calm : {60, 120}) {
