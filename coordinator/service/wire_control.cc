@@ -161,6 +161,7 @@ v1::CoordinatorMessage ToWire(const command::NewView& body) {
   view->set_rank(body.rank);
   view->set_renew_model(body.renew_model);
   if (body.tuning != ExchangeTuning()) *view->mutable_tuning() = ToProto(body.tuning);
+  if (body.reopen_epoch.has_value()) view->set_reopen_epoch(*body.reopen_epoch);
   return message;
 }
 

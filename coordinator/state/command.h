@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_COORDINATOR_STATE_COMMAND_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -39,6 +40,7 @@ struct NewView {
   Rank rank = 0;
   bool renew_model = false;  // its own is of no use
   ExchangeTuning tuning = {};
+  std::optional<uint64_t> reopen_epoch = std::nullopt;  // as on the wire
 };
 struct Stop {
   std::string job_id;

@@ -122,8 +122,8 @@ std::vector<Field> ClusterFields() {
           "Maximum age of a message in steps. sgp waits for a message at this age; the other "
           "algorithms reject older ones. 0 = 1 for sgp, no limit for the others. "
           "gossip-grad applies it only outside lock step: a model that is more than this many "
-          "steps behind its partner's takes the partner's values instead of averaging, and 0 = "
-          "128 x fragments x period."),
+          "steps (times `fragments` and `period`) behind its partner's loses its updates and takes "
+          "the partner's values, and 0 = 128."),
       Float("spec.exchange.norm_limit", GG_REF(exchange.norm_limit), "", From(0, 1e12),
             "Reject received weights whose norm exceeds this multiple of the local norm. 0 = no "
             "limit."),

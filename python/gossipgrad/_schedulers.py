@@ -52,6 +52,7 @@ class Schedulers:
         self._optimizers = optimizers
         self._untracked = [o for o in optimizers if not any(getattr(t, "optimizer", None) is o for t in tracked)]
         self._all: list[Any] | None = None
+        self._steps_seen = 0
         nested = {id(part) for item in tracked for part in _nested(item)}
         self._watched = [
             _Watched(item)
@@ -68,6 +69,7 @@ class Schedulers:
             self._saved = copy.deepcopy(([watched.scheduler.state_dict() for watched in self._watched], groups))
 
     def end_step(self) -> None:
+        self._steps_seen += 1
         for watched in self._watched:
             watched.end_step()
 
@@ -78,6 +80,8 @@ class Schedulers:
     def move(self, steps: int) -> int:
         """Moves the per-step schedulers on, or back by at most their last step. Returns how far."""
         if steps >= 0:
+            if self._steps_seen < 2:  # it is not known yet which ones the script steps
+                return 0
             for _ in range(steps):
                 for watched in self._watched:
                     for _ in range(watched.per_step()):

@@ -68,9 +68,10 @@ class Ledger:
             share = left // stay.size + (stay.rank < left % stay.size)
             return share, share
         share, rest = divmod(left * stay.shares[stay.rank], sum(stay.shares))
-        # Those whose share rounds to nothing may get a sample from the others.
-        starved = sum(0 < left * each < sum(stay.shares) for each in stay.shares)
-        return max(0, share - starved), share + bool(rest)
+        # The others give to those whose share is below a batch, or in the rest of an epoch below a sample.
+        least = 1 if reading.known else min(self.job.batch, left // stay.size)
+        starved = sum(0 < left * each < least * sum(stay.shares) for each in stay.shares)
+        return max(0, share - least * starved), max(least, share + bool(rest))
 
     def _rings(self, stay):
         return self.job.ring and stay.size > 1 and not stay.ring_paused

@@ -77,6 +77,25 @@ class Stragglers(ClusterTest):
             cluster.ggctl("resume", "small")
             self.assertTrue(wait_for(lambda: self.events(cluster, "Resumed"), "the resumed job", every=0.2))
 
+    def test_the_others_go_back_for_the_samples_that_a_lost_straggler_had_left(self):
+        with Daemons(3, "--lease-seconds", "300", worker_flags=[("--log-level", "debug")] * 3) as cluster:
+            def logged(message):
+                lines = cluster.log_of("w0").read_text().split("\n")[:-1]
+                return [int(json.loads(line)["epoch"]) for line in lines if f'"{message}"' in line]
+
+            self.submit(cluster)
+            slow = cluster.process_of["w1"]
+            with slowed(slow):
+                wait_for(lambda: logged("samples open")[1:], "a view without lock step", every=0.1)
+            slow.send_signal(signal.SIGSTOP)
+            stopped_in = max(int(json.loads(line)["epoch"]) for line in cluster.log_of("w1").read_text().split("\n")[:-1]
+                             if '"samples dealt"' in line)
+            wait_for(lambda: max(logged("samples dealt")) > stopped_in + 2, "epochs without it", 30, every=0.1)
+            views = len(logged("samples open"))
+            slow.kill()
+            wait_for(lambda: logged("samples open")[views:], "a view without it", every=0.1)
+            self.assertLessEqual(logged("samples open")[views], stopped_in)
+
     def test_it_is_named_but_waited_for_where_the_job_asks_for_lock_step(self):
         for setting in ("exchange.adaptive_deadline=false", "train.deterministic=true"):
             with self.subTest(setting), Daemons(3, "--lease-seconds", "30") as cluster:

@@ -14,6 +14,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "absl/time/time.h"
 #include "core/checkpoint_id.h"
 #include "core/ids.h"
 #include "worker/checkpoint/manifest.h"
@@ -42,7 +43,9 @@ std::string PathOfFile(const StoredCheckpoint& checkpoint, const CheckpointManif
 
 // Of the checkpoints before `next`, all that are older than the newest `keep` in which there is a replica, but for the newest of which the
 // folder has every replica, or else the most: a nearly full disk may take only parts of all later ones. What cannot be deleted stays.
-void DeleteOldCheckpoints(const std::string& run_folder, const CheckpointId& next, int64_t keep);
+// So does an incomplete one of the same view that was written to within `lag`: a slower worker may still add its replica.
+void DeleteOldCheckpoints(const std::string& run_folder, const CheckpointId& next, int64_t keep,
+                          absl::Duration lag = absl::ZeroDuration());
 
 }  // namespace gg
 

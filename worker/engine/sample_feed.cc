@@ -36,7 +36,9 @@ absl::Status SampleFeed::MakeWhole(uint64_t epoch) {
   std::vector<SampleId> samples =
       in_order ? IdsIn(ProportionalShard(data.size(), options_.batches, rank))
                : Deal(IdsIn({0, data.size()}), weights(), rank,
-                      {options_.source.seed, options_.turn, epoch});
+                      {options_.source.seed, options_.turn, epoch},
+                      // Or a tiny share would fill every batch with the same few samples.
+                      options_.shares.empty() ? 1 : options_.source.batch_size);
   GG_ASSIGN_OR_RETURN(std::unique_ptr<Shard> whole,
                       MakeShard(std::move(samples), options_.memory_bytes, options_.ring_group));
   MutexLock lock(&mu_);

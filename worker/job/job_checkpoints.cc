@@ -20,6 +20,9 @@ namespace {
 
 namespace fs = std::filesystem;
 
+// Out of lock step, new shares are due long before a member is so far behind.
+constexpr absl::Duration kMaxMemberLag = absl::Seconds(30);
+
 constexpr absl::string_view kResumeFrom = "spec.checkpoint.resume_from";
 
 // Who has no replica of its own number takes another: in a shared folder there are enough, in one of its own it is the one that there is.
@@ -223,8 +226,9 @@ void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
   manifest.state = state;
   auto write = [this, id, place, manifest = std::move(manifest), copy = *std::move(copy)] {
     const absl::Time begin = parts_.clock->Now();
-    // The one before is whole on all workers: they would not have begun this one else.
-    DeleteOldCheckpoints(RunFolder(), id, spec_.checkpoint.keep - 1);
+    // In lock step the one before is whole on all workers: they would not have begun this one else.
+    DeleteOldCheckpoints(RunFolder(), id, spec_.checkpoint.keep - 1,
+                         place.no_wait ? kMaxMemberLag : absl::ZeroDuration());
     const absl::StatusOr<uint64_t> bytes = WriteReplica(RunFolder(), id, manifest, copy);
     Tell(id, manifest.state, place, bytes.value_or(0),
          absl::ToDoubleSeconds(parts_.clock->Now() - begin), bytes.status());

@@ -34,6 +34,7 @@ struct ReplicaPlace {
   int workers = 1;
   uint64_t steps_per_epoch = 1;
   uint64_t total_steps = 0;
+  bool no_wait = false;  // the members write each checkpoint at different times
 };
 
 // What the run begins with on one worker.

@@ -24,13 +24,14 @@ JobRecovery::JobRecovery(const JobParts& parts, const gossipgrad::v1::Assign& as
   }
 }
 
-void JobRecovery::OnTraining(const TrainingPlan& plan) {
+void JobRecovery::OnTraining(const TrainingPlan& plan, bool no_wait) {
   const JobView& here = membership_.here();
   place_ = {.view = here.view.number,
             .rank = here.rank,
             .workers = here.view.size(),
             .steps_per_epoch = plan.steps_per_epoch,
-            .total_steps = plan.total_steps};
+            .total_steps = plan.total_steps,
+            .no_wait = no_wait};
   // From here on a saved model is out of date.
   if (!std::exchange(trained_, true)) DeleteSavedModel(parts_.saved_models, assign_.job_id());
 }

@@ -27,7 +27,7 @@ class JobRecovery {
   bool trained() const { return trained_; }
 
   // The replica is about to be trained in the present view.
-  void OnTraining(const TrainingPlan& plan);
+  void OnTraining(const TrainingPlan& plan, bool no_wait);
 
   // These put a stored replica into the workload. No value: it continues with what it has.
   using Resumed = absl::StatusOr<std::optional<TrainingState>>;

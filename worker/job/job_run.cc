@@ -26,6 +26,7 @@ constexpr absl::Duration kLinger = absl::Seconds(15);
 
 // Members come into a new view when they have finished their step or evaluation.
 constexpr absl::Duration kMinRendezvousTimeout = absl::Minutes(2);
+constexpr int kSlowestEvaluation = 10;  // times this worker's longest
 
 uint64_t FingerprintOfSchedule(const JobSpec& spec, const View& view) {
   if (!IsUsed(spec.exchange, "spec.exchange.schedule")) return 0;
@@ -154,7 +155,7 @@ JobRun::Next JobRun::Start() {
 }
 
 JobRun::Next JobRun::Train() {
-  recovery_->OnTraining(plan_);
+  recovery_->OnTraining(plan_, tuning_.no_wait());
   if (here().group != nullptr) {
     barrier_.emplace(here(), orders_, *parts_.clock,
                      absl::Seconds(spec_.exchange.deadline_seconds));
@@ -202,6 +203,11 @@ JobRun::Next JobRun::AwaitView() {
     return order.status();
   }
   if (order->renew_model()) carried_->standing.has_model = {false};
+  // A script's members keep an epoch open until they have heard that all are past it.
+  if (Standing& own = carried_->standing;
+      order->has_reopen_epoch() && !spec_.runs_script() && own.epoch != Standing::kNoEpoch) {
+    own.epoch = std::min(own.epoch, std::max(own.closed, order->reopen_epoch()));
+  }
   GG_ASSIGN_OR_RETURN(View view, FromProto(order->view()));
   GG_RETURN_IF_ERROR(Enter(std::move(view), order->rank()));
   tuning_ = FromProto(order->tuning());
@@ -229,7 +235,9 @@ JobRun::Next JobRun::Rendezvous() {
   Standing own = carried_->standing;
   if (!recovery_->trained() && here().samples != nullptr) here().samples->OnRestored(own);
   absl::Duration timeout =
-      std::max(kMinRendezvousTimeout, absl::Seconds(spec_.exchange.collective_seconds));
+      std::max({kMinRendezvousTimeout, absl::Seconds(spec_.exchange.collective_seconds),
+                spec_.runs_script() ? absl::Seconds(spec_.script.step_timeout_seconds)
+                                    : kSlowestEvaluation * carried_->evaluation});
   if (occasion_ == Occasion::kCheckpoint) {
     ++own.checkpoints;
     own.writing = recovery_->checkpoints().writing();

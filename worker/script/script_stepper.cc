@@ -70,7 +70,7 @@ class ScriptStepper final : public Stepper {
                              absl::MakeConstSpan(shard_).first(ledger_->Distinct(epoch, rank)));
     }
     share_ = {ledger_->Steps(epoch), (shard_.size() + batch_size_ - 1) / batch_size_};
-    if (no_wait_ && !deals_) {
+    if (no_wait_ && !deals_ && !TakesAllSteps(view_.rank)) {
       const auto own = static_cast<uint64_t>(view_.tuning.shares[static_cast<size_t>(view_.rank)]);
       constexpr auto kFull = static_cast<uint64_t>(ExchangeTuning::kFullShare);
       share_.own_steps = (share_.steps * own + kFull - 1) / kFull;
@@ -224,6 +224,11 @@ class ScriptStepper final : public Stepper {
     if (meetings_.has_value()) meetings_->Reach(step, place);
   }
 
+  // Of bare steps. Measured shares are never equal, and only a slow worker is to skip numbers.
+  bool TakesAllSteps(Rank rank) const {
+    return 5 * view_.tuning.shares[static_cast<size_t>(rank)] >= 4 * ExchangeTuning::kFullShare;
+  }
+
   bool IsLastStep() const { return next_ == c_.plan.total_steps; }
 
   std::optional<uint64_t> AnnouncedStop() const {
@@ -237,7 +242,7 @@ class ScriptStepper final : public Stepper {
     marks[static_cast<size_t>(view_.rank)] = mark_;
     uint64_t furthest = 0;
     for (size_t rank = 0; rank < marks.size(); ++rank) {
-      if (view_.tuning.shares[rank] < ExchangeTuning::kFullShare) continue;
+      if (!TakesAllSteps(static_cast<Rank>(rank))) continue;
       furthest = std::max(furthest, marks[rank]);
     }
     return std::min(furthest, ReadMark(parts_.declared->epochs, 0));

@@ -20,6 +20,8 @@ namespace {
 // The curve of a resumed run has only the newest epochs where there are more.
 constexpr size_t kMaxEpochsKept = 1000;
 
+constexpr absl::Duration kNoWaitFinalTimeout = absl::Minutes(30);
+
 // From this share of a step spent waiting, the link may be the reason.
 constexpr double kProbeWaitShare = 0.1;
 // A job that may be tuned probes during its first steps, so that a slow link costs few of them.
@@ -387,8 +389,13 @@ Trainer::Exit Trainer::Complete() {
       averaging_ = true;
     }
     GG_RETURN_IF_EXIT(Requested());
+    // Out of lock step, a slow member is silent for as long as it evaluates.
+    const absl::Duration timeout =
+        view_.tuning.no_wait()
+            ? std::max(kNoWaitFinalTimeout, absl::Seconds(view_.spec.script.step_timeout_seconds))
+            : kFinalTimeout;
     const absl::StatusOr<double> distance =
-        exchange_->AverageReplicas(view_.clock->Now() + kFinalTimeout);
+        exchange_->AverageReplicas(view_.clock->Now() + timeout);
     if (!distance.ok())
       return Annotate(NoteDivergence(distance.status()), "final average of the replicas");
     result_.squared_distance = *distance * *distance;

@@ -137,7 +137,8 @@ bool Fits(const ClusterState& state, const Job& job, const Worker& worker) {
   }
   const std::vector<WorkerInfo> together = Together(state, job, info);
   return together.size() <= static_cast<size_t>(job.spec.workers.max) &&
-         RankOf(job, info.worker_id) < 0 && MayRun(info, job.spec) &&
+         RankOf(job, info.worker_id) < 0 &&
+         std::ranges::all_of(together, [&](const WorkerInfo& w) { return MayRun(w, job.spec); }) &&
          info.transport == job.members.front().worker.transport &&
          CheckNewMembers(job.spec, together).ok();
 }

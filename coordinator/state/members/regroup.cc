@@ -2,6 +2,7 @@
 #include "coordinator/state/members/regroup.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -70,6 +71,21 @@ Decision GoOnWithLargestSide(const ClusterState& state, const Job& job, absl::Ti
   return decision;
 }
 
+// Without the sample ring nothing tells workers that one of them has not finished an epoch.
+std::optional<uint64_t> EpochToReopen(const Job& job, const Regrouping& how) {
+  std::optional<uint64_t> oldest;
+  if (!job.tuning.exchange.no_wait() && !job.tuning.exchange.ring_paused) return oldest;
+  for (const Rank rank : Remaining(job, -1)) {
+    if (FindLeaver(how, rank) == nullptr) continue;
+    const JobMember& member = job.members[rank];
+    // A report from an earlier view may be ahead of where this one began.
+    const bool known = member.pace.entered.has_value() && member.progress.epoch >= 0;
+    const auto epoch = known ? static_cast<uint64_t>(std::min(member.progress.epoch, 1e15)) : 0;
+    oldest = std::min(oldest.value_or(epoch), epoch);
+  }
+  return oldest;
+}
+
 }  // namespace
 
 Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& how, absl::Time now) {
@@ -101,10 +117,12 @@ Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& ho
   const Job after = JobAfter(state, job, decision.events);
   if (size == 0) return Then(decision, Conclude(state, after, now));
   const View view = ViewOf(after);
+  const std::optional<uint64_t> reopen = EpochToReopen(job, how);
   for (Rank rank = 0; rank < view.size(); ++rank) {
     const std::string& id = view.members[rank].worker_id;
     const bool renew = std::find(how.renewed.begin(), how.renewed.end(), id) != how.renewed.end();
-    Tell(state, id, command::NewView{job.id, view, rank, renew, after.tuning.exchange}, &decision);
+    Tell(state, id, command::NewView{job.id, view, rank, renew, after.tuning.exchange, reopen},
+         &decision);
   }
   return decision;
 }

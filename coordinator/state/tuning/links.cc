@@ -24,12 +24,17 @@ constexpr double kBoundStepShare = 0.25;
 constexpr double kTransferStepShare = 0.8;  // that the bytes of one step may take
 // In lock step the receiver admits a message first; then it travels one way.
 constexpr double kLockStepRoundTrips = 1.5;
+// TCP's window, not the link, limits a message that takes fewer round trips.
+constexpr double kWindowRoundTrips = 2;
+// The exchange keeps up if workers in lock step wait less, or the link carries so much of it.
+constexpr double kHiddenWaitShare = 0.1;
+constexpr double kCarriedShare = 0.7;
 constexpr double kRingLinkShare = 0.1;
 constexpr double kRingRoundTripSteps = 0.5;
 // The values of fragments and of period that are tried.
 constexpr int64_t kDivisors[] = {2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64};
 // Settings stay while they would be chosen for a link that is so many times as slow.
-constexpr double kLinkMargins[] = {0.8, 0.9, 1, 1.12, 1.25};
+constexpr double kLinkMargins[] = {0.8, 0.9, 1, 1.12, 1.25, 1.4};
 
 double BytesPerValue(const ExchangeSpec& exchange) {
   if (exchange.encoding == "bf16" || exchange.encoding == "fp16") return 2;
@@ -120,6 +125,23 @@ bool RingIsTooCostly(const JobSpec& spec, const LinkFacts& link) {
          link.round_trip_seconds > kRingRoundTripSteps * link.step_seconds;
 }
 
+// Probes share the link with the exchange and read low. What the job achieves is a lower bound.
+void RaiseToAchieved(const Job& job, LinkFacts& link) {
+  const ExchangeSpec present = WithSettings(job.spec.exchange, job.tuning.exchange);
+  const double bytes = TransferSeconds(present, link) * link.bytes_per_second;
+  const double whole = link.step_seconds + link.wait_seconds;
+  link.no_wait = job.tuning.exchange.no_wait();
+  link.keeps_up = link.no_wait ? link.bytes_per_second * whole >= kCarriedShare * bytes
+                               : link.wait_seconds < kHiddenWaitShare * whole;
+  if (link.keeps_up) {
+    link.bytes_per_second =
+        std::max(link.bytes_per_second, bytes / kTransferStepShare / link.step_seconds);
+  } else if (!link.no_wait) {
+    const double sending = std::max(whole - link.round_trip_seconds, whole / 2);
+    link.bytes_per_second = std::max(link.bytes_per_second, bytes / sending);
+  }
+}
+
 }  // namespace
 
 std::optional<LinkFacts> MeasuredLinks(const Job& job) {
@@ -138,7 +160,7 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
       link.parameters = static_cast<double>(member.prepared->parameter_count);
     const bool is_remote = member.worker.host != job.members[(rank + 1) % size].worker.host;
     remote += is_remote ? 1 : 0;
-    if (pace.link_bytes_per_second == 0) continue;
+    if (pace.link_bytes_per_second == 0 || pace.link_round_trip_seconds == 0) continue;
     remote_measured += is_remote ? 1 : 0;
     if (++measured == 1 || pace.link_bytes_per_second < link.bytes_per_second)
       link.bytes_per_second = pace.link_bytes_per_second;
@@ -150,6 +172,7 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
   link.step_seconds = UpperMedian(steps);
   link.wait_seconds = UpperMedian(waits);
   link.workers = static_cast<int>(size);
+  RaiseToAchieved(job, link);
   return link;
 }
 
@@ -167,8 +190,10 @@ bool LinkMatters(const ExchangeSpec& exchange, const LinkFacts& link) {
 }
 
 bool IsLinkBound(const ExchangeSpec& exchange, const LinkFacts& link) {
-  return link.wait_seconds >= kBoundWaitShare * (link.step_seconds + link.wait_seconds) &&
-         LinkMatters(exchange, link);
+  const bool suffers =
+      link.no_wait ? !link.keeps_up
+                   : link.wait_seconds >= kBoundWaitShare * (link.step_seconds + link.wait_seconds);
+  return suffers && LinkMatters(exchange, link);
 }
 
 ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link) {
@@ -176,14 +201,21 @@ ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link) {
   if (!LinkMatters(exchange, link)) return {};
   ViewTuning tuning;
   ExchangeTuning& settings = tuning.exchange;
+  const FreeFields free = FreeFieldsOf(exchange);
+  const bool may_hide_latency = free.overlap && MayStopWaiting(spec);
   for (const ExchangeTuning& rung : Ladder(exchange)) {
     settings = rung;
-    if (BytesFit(WithSettings(exchange, settings), link)) break;
+    const ExchangeSpec tuned = WithSettings(exchange, settings);
+    const bool compressed = !free.encoding || tuned.encoding == "int8";
+    const double message = TransferSeconds(tuned, link) * StepsPerExchange(tuned, link.workers);
+    if (BytesFit(tuned, link) || (may_hide_latency && compressed &&
+                                  message <= kWindowRoundTrips * link.round_trip_seconds)) {
+      break;
+    }
   }
   settings.ring_paused = RingIsTooCostly(spec, link);
   if (LatencyFits(WithSettings(exchange, settings), link)) return tuning;
-  const FreeFields free = FreeFieldsOf(exchange);
-  if (free.overlap && MayStopWaiting(spec)) {
+  if (may_hide_latency) {
     tuning.hides_latency = true;
   } else if (free.period) {
     // A period saves the bytes too, so the whole model can travel at once.

@@ -12,13 +12,15 @@
 namespace gg {
 
 struct LinkFacts {
-  double bytes_per_second = 0;    // of the slowest link
+  double bytes_per_second = 0;    // of the slowest link; a lower bound
   double round_trip_seconds = 0;  // of the longest
   double step_seconds = 0;        // the members' median own time
   double wait_seconds = 0;        // per step, likewise
   double ring_bytes_per_step = 0;
   double parameters = 0;
   int workers = 0;
+  bool no_wait = false;
+  bool keeps_up = false;  // the link carries the present exchange in time
 };
 
 // Empty until enough members have measured their link. Every member has measured steps.
@@ -28,7 +30,7 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job);
 double TransferSeconds(const ExchangeSpec& exchange, const LinkFacts& link);
 // Whether the link is slow enough to explain waiting, with `exchange` and the sample ring.
 bool LinkMatters(const ExchangeSpec& exchange, const LinkFacts& link);
-// Whether workers wait, and the link explains it. Busy cores alone never do.
+// Whether workers wait, or out of lock step exchange too seldom, and the link explains it. Busy cores alone never do.
 bool IsLinkBound(const ExchangeSpec& exchange, const LinkFacts& link);
 
 // For a job with IsTunable(spec). The result has no shares, and is empty if the spec will do or

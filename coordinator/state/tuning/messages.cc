@@ -33,7 +33,8 @@ std::string SharesText(const Job& job, const std::vector<int64_t>& shares) {
 
 std::string LinkText(const ExchangeSpec& exchange, const LinkFacts& link) {
   return absl::StrFormat(
-      "the slowest link carries %.0f Mbit/s with a round trip of %.1f ms, so the job's exchange "
+      "the slowest link carries about %.0f Mbit/s with a round trip of %.1f ms, so the job's "
+      "exchange "
       "needs %.1f ms for a step that computes in %.1f ms",
       link.bytes_per_second * 8e-6, link.round_trip_seconds * 1e3,
       TransferSeconds(exchange, link) * 1e3, link.step_seconds * 1e3);
@@ -118,6 +119,7 @@ std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewT
   absl::StrAppendFormat(&text, ". With %s it needs %.1f ms, %s", absl::StrJoin(parts, ", "),
                         seconds * 1e3,
                         seconds <= link.step_seconds ? "which fits into a step"
+                        : chosen.hides_latency       ? "while the steps continue"
                                                      : "the least that the job's settings allow");
   if (chosen.hides_latency) absl::StrAppend(&text, "; the run is no longer bit-reproducible");
   return text;

@@ -130,7 +130,8 @@ Findings Examine(const Job& job) {
   } else if (IsLinkBound(job.spec.exchange, link)) {
     const ViewTuning fit = found.takes_tuning && IsTunable(spec) ? FitToLink(spec, link) : present;
     if (fit != present) found.for_link = fit;
-    found.needs_advice = fit == present && found.straggler < 0 && !job.watch.advised;
+    found.needs_advice =
+        fit == present && found.straggler < 0 && !link.no_wait && !job.watch.advised;
   }
   return found;
 }

@@ -24,10 +24,9 @@ class NoWaitGossip final : public PushMethod {
         schedule_(std::move(schedule)),
         fragments_(std::move(fragments)),
         period_(static_cast<uint64_t>(std::max<int64_t>(1, context_.spec.period))),
-        bound_(context_.spec.staleness_bound > 0
-                   ? static_cast<double>(context_.spec.staleness_bound)
-                   : kDefaultBound * static_cast<double>(fragments_.size()) *
-                         static_cast<double>(period_)),
+        bound_(static_cast<double>(context_.spec.staleness_bound > 0 ? context_.spec.staleness_bound
+                                                                     : kDefaultBound) *
+               static_cast<double>(fragments_.size()) * static_cast<double>(period_)),
         versions_(fragments_.size()),
         due_(static_cast<uint64_t>(context_.rank % 2) * period_) {}
 
@@ -39,8 +38,8 @@ class NoWaitGossip final : public PushMethod {
  private:
   // A note's weight is the version of the values, or in a kDifference the change of version.
   enum Message : uint64_t { kValues = kFirstKind, kDifference, kNewerValues, kNoChange };
-  static constexpr int kBuffers = 8;            // fragments in each direction
-  static constexpr double kDefaultBound = 128;  // exchanges of one fragment
+  static constexpr int kBuffers = 8;             // fragments in each direction
+  static constexpr int64_t kDefaultBound = 128;  // exchanges of one fragment
   // Each open request pulls by half of the same distance, so a third would overshoot.
   static constexpr size_t kOpenPerFragment = 2;
   static constexpr int kPartnersTried = 8;

@@ -16,7 +16,9 @@ namespace {
 
 enum Kind : uint64_t { kDone = 1, kAsk, kAlive };
 
-constexpr int kAsksPerPatience = 8;
+absl::Duration AskInterval(absl::Duration timeout) {
+  return std::min(timeout / 8, absl::Seconds(15));
+}
 
 }  // namespace
 
@@ -212,8 +214,7 @@ absl::Status PushMethod::Ended(Rank rank, absl::Duration patience) {
   const absl::Duration deadline = absl::Seconds(context_.spec.deadline_seconds);
   const bool told = peer.told && peer.told_knowingly && outbox_->UnderWay(rank) == 0;
   // Two questions and an answer that is late.
-  const absl::Duration left_after =
-      std::min(deadline + 2 * patience / kAsksPerPatience, patience / 2);
+  const absl::Duration left_after = std::min(deadline + 2 * AskInterval(patience), patience / 2);
   // Not of an earlier end, when the run went on after it.
   if (peer.done_at == step_ && told && (peer.knows || now >= peer.heard + left_after)) {
     if (peer.received >= peer.promised) return absl::OkStatus();
@@ -238,7 +239,7 @@ absl::Status PushMethod::Ended(Rank rank, absl::Duration patience) {
 absl::Status PushMethod::Quiesce(absl::Duration patience) {
   const absl::Time begun = context_.clock->Now();
   for (Peer& peer : peers_) peer.heard = peer.done_since = begun;
-  const absl::Duration between = patience / kAsksPerPatience;
+  const absl::Duration between = AskInterval(patience);
   absl::Time ask_at = begun + between;
   for (;;) {
     GG_RETURN_IF_ERROR(Attend());

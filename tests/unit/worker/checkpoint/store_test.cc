@@ -191,6 +191,18 @@ TEST_F(Store, OldOnesAreDeletedAndNothingElse) {
   EXPECT_TRUE(fs::exists(fs::path(folder_) / "notes"));
 }
 
+TEST_F(Store, OnesThatASlowerWorkerMayCompleteStayForAWhile) {
+  CheckpointManifest manifest = Manifest();
+  manifest.replica = 0;
+  manifest.workers = 2;
+  for (uint64_t number = 1; number <= 4; ++number)
+    ASSERT_TRUE(WriteReplica(folder_, {number, 1}, manifest, SnapshotOf(Copy())).ok());
+  DeleteOldCheckpoints(folder_, {5, 1}, 1, absl::Hours(1));
+  EXPECT_EQ(ListCheckpoints(folder_).size(), 4u);
+  DeleteOldCheckpoints(folder_, {5, 2}, 1, absl::Hours(1));  // nobody writes for that view any more
+  EXPECT_EQ(ListCheckpoints(folder_).size(), 1u);
+}
+
 TEST_F(Store, OnesWithoutAllReplicasDoNotPushOutAWholeOne) {
   const ReplicaCopy copy = Copy();
   const auto write = [&](uint64_t number, Rank replica, int workers) {
