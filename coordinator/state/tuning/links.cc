@@ -24,8 +24,8 @@ constexpr double kBoundStepShare = 0.25;
 constexpr double kTransferStepShare = 0.8;  // that the bytes of one step may take
 // In lock step the receiver admits a message first; then it travels one way.
 constexpr double kLockStepRoundTrips = 1.5;
-// TCP's window, not the link, limits a message that takes fewer round trips.
-constexpr double kWindowRoundTrips = 2;
+// TCP's window, not the link, limits a message that takes no more round trips.
+constexpr double kWindowRoundTrips = 1;
 // The exchange keeps up if workers in lock step wait less, or the link carries so much of it.
 constexpr double kHiddenWaitShare = 0.1;
 constexpr double kCarriedShare = 0.7;
