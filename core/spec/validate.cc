@@ -161,9 +161,14 @@ class Checker {
     if (std::find(field.choices.begin(), field.choices.end(), value) != field.choices.end()) return;
     const std::vector<std::string> choices(field.choices.begin(), field.choices.end());
     const std::string near = Nearest(value, choices);
+    std::string hint = near.empty() ? "" : absl::StrCat("did you mean \"", near, "\"?");
+    for (const absl::string_view recipe : {"diloco", "noloco", "slowmo"}) {
+      if (absl::StrContains(absl::AsciiStrToLower(value), recipe))
+        hint = "that method takes several fields: see docs/algorithms/outer-optimizers.md";
+    }
     Add(field.path,
         absl::StrCat("must be one of ", absl::StrJoin(choices, ", "), ", got \"", value, "\""),
-        near.empty() ? "" : absl::StrCat("did you mean \"", near, "\"?"));
+        hint);
   }
 
   // A line break or a tab in a path is a slip: a YAML block, or "data\new" in double quotes.

@@ -88,9 +88,9 @@ std::string ShortAddress(absl::string_view address) {
 
 std::string TuningText(const v1::ExchangeTuning& tuning) {
   const bool no_wait = !tuning.shares().empty();
-  std::string text =
-      no_wait ? absl::StrCat("no-wait (shares ", absl::StrJoin(tuning.shares(), " "), ")")
-              : "lock step";
+  std::string text = no_wait ? absl::StrCat("no-wait (shares of the samples by rank: ",
+                                            absl::StrJoin(tuning.shares(), " "), ")")
+                             : "lock step";
   if (!tuning.overlap().empty()) absl::StrAppend(&text, ", overlap ", tuning.overlap());
   if (!tuning.encoding().empty()) absl::StrAppend(&text, ", encoding ", tuning.encoding());
   if (tuning.fragments() > 0) absl::StrAppend(&text, ", fragments ", tuning.fragments());

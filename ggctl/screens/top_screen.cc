@@ -334,6 +334,7 @@ std::vector<std::string> TopScreen::DrawJob(const TopStyle& style) const {
   Append(StepBars(data_.history, style), &lines);
   if (data_.history.workers_size() > 1)
     lines.push_back(Named("slow", SlowText(data_.history), style));
+  if (job.has_tuning()) lines.push_back(Named("tuning", TuningText(job.tuning()), style));
   if (job.state() == v1::JOB_STATE_RUNNING) Append(PartnerLines(job, style), &lines);
   if (job.workers_size() > 0) {
     lines.emplace_back();

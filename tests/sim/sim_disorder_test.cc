@@ -36,7 +36,7 @@ class Disorder : public testing::TestWithParam<Rule> {
     scenario.spec.overlap = GetParam().overlap;
     scenario.spec.bucket_bytes = 400;
     scenario.spec.deadline_seconds = 30;
-    scenario.spec.period = 2;
+    if (scenario.spec.algorithm != "gossip-grad") scenario.spec.period = 2;
     scenario.spec.asynchronous = false;  // easgd
     scenario.network.max_delay = absl::Milliseconds(40);
     scenario.compute = [](Rank r, uint64_t step) {

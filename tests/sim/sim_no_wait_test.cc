@@ -111,15 +111,21 @@ TEST(NoWaitGossipSim, AModelBeyondTheStalenessBoundIsReplacedAndPullsNobodyBack)
       return absl::Milliseconds(rank == 3 && step == 0 ? 2000 : 10);
     };
     SimCluster cluster(scenario);
-    SetApart(cluster, 4);
+    const auto set = [&](int workers, float value) {
+      for (Rank r = 0; r < workers; ++r) {
+        for (const size_t i : cluster.worker(r).ParameterOffsets()) {
+          cluster.worker(r).arena().weights()[i] = value;
+        }
+      }
+    };
+    set(4, 1);
+    // What the others learn while it is frozen.
+    cluster.clock().After(absl::Seconds(1), [&] { set(3, 5); });
     ASSERT_TRUE(cluster.Run().ok());
-    if (bound == 1000) {
-      EXPECT_LT(FurthestFrom(2.5, cluster, 4), 1e-5);
-      continue;
-    }
-    // The others' mean is 2, and all of the frozen worker's 4 would make it 2.5.
-    EXPECT_LT(FurthestFrom(2, cluster, 4), 0.25);
-    EXPECT_GT(cluster.worker(3).metrics().counter(CounterId::kGossipSkipped, "stale"), 0);
+    const bool replaced = bound == 20;
+    EXPECT_LT(FurthestFrom(replaced ? 5 : 4, cluster, 4), 1e-5);
+    EXPECT_EQ(cluster.worker(3).metrics().counter(CounterId::kGossipSkipped, "stale") > 0,
+              replaced);
   }
 }
 

@@ -92,6 +92,7 @@ Trainer::Trainer(TrainerContext context, TrainingPlan plan)
       phases_(*view_.clock, c_.carried.phases),
       meter_(*view_.clock, *view_.reporter, plan_.total_steps, batch_, exchange_seed_, c_.paused),
       state_(c_.carried) {
+  state_.exchange.met.reset();  // its ranks are those of the last view
   state_.standing.batches = {batch_};
   if (!resumed()) state_.standing.has_model = {true};
   // A replica that was trained apart keeps its origin until it has been merged.
@@ -311,7 +312,8 @@ void Trainer::ProbeLink(double ring_bytes) {
   const TrainProgress& last = meter_.last();
   const bool waits = last.step_wait_seconds > kProbeWaitShare * last.step_seconds;
   // A tuned job hardly waits, and must still notice a link that changes.
-  const bool follows = numbers_.done() <= kProbeSteps || view_.tuning != ExchangeTuning();
+  const bool follows =
+      (!resumed() && numbers_.done() <= kProbeSteps) || view_.tuning != ExchangeTuning();
   probe_->Poll(waits || (follows && IsTunable(view_.spec)));
   meter_.SetLink(probe_->estimate(), ring_bytes);
 }

@@ -197,8 +197,9 @@ void JobApplier::operator()(const event::JobCheckpointed& e) const {
     job->futile_restarts = 0;
     if (IsReached(*job, e.checkpoint)) job->pause->checkpoint = e.checkpoint;
   } else {
-    // The one before may become whole when one worker is ahead.
-    Learn(e.checkpoint, keep + 1, &unfinished);
+    // Earlier ones may become whole when a worker is ahead: by many, out of lock step.
+    constexpr size_t kMaxAhead = 128;
+    Learn(e.checkpoint, keep + (job->tuning.exchange.no_wait() ? kMaxAhead : 1), &unfinished);
   }
   if (unfinished.empty()) state->unfinished_checkpoints.erase(job->id);
   // The end of a job carries what is shown of it but for this.

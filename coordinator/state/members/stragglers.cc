@@ -10,6 +10,7 @@
 #include "coordinator/state/lifecycle/ending.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/regroup.h"
+#include "core/spec/exchange_rules.h"
 
 namespace gg {
 namespace {
@@ -39,6 +40,11 @@ double Whole(const ProgressReport& report) {
 }
 
 std::string Tale(const Job& job, Rank rank, const Slowness& slow) {
+  if (const double freeze = LastFreeze(job.members[rank].pace); freeze > 0) {
+    return absl::StrFormat("%s is slow: it stood still for about %.1f s while the others ran%s",
+                           Describe(job, rank), freeze,
+                           slow.cause == "data" ? ", loading data" : "");
+  }
   return absl::StrFormat(
       "%s is slow: %s takes %.1f times as long as on the other workers (%.3f s per step, against "
       "%.3f s)",
@@ -47,6 +53,17 @@ std::string Tale(const Job& job, Rank rank, const Slowness& slow) {
       : slow.cause == "compute" ? "computing"
                                 : "exchanging",
       slow.factor, slow.seconds, slow.others);
+}
+
+// "" unless the job would leave lock step, and cannot.
+std::string WhyItIsWaitedFor(const Job& job) {
+  if (!MayStopWaiting(job.spec) || job.spec.workers.stragglers == "evict") return "";
+  for (const JobMember& member : job.members) {
+    if (member.worker.takes_tuning) continue;
+    return absl::StrCat("; the others wait for it until worker ", member.worker.worker_id,
+                        " is upgraded");
+  }
+  return "";
 }
 
 // Slow by the time that it has lost, if at least half of the others have lost none meanwhile.
@@ -85,7 +102,7 @@ Decision JudgeMember(const ClusterState& state, const Job& job, Rank rank, absl:
   const bool is_news = !named || (member.slow_cause == "network" && slow.cause != "network");
   if (!slow.cause.empty() && is_news) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, slow.cause, true});
-    tell(true, "Straggler", Tale(job, rank, slow));
+    tell(true, "Straggler", Tale(job, rank, slow) + WhyItIsWaitedFor(job));
   } else if (named && lately.cause.empty() && HasRecovered(member.pace)) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, ""});
     tell(false, "StragglerRecovered",

@@ -116,6 +116,14 @@ double LongestReport(const MemberPace& pace) {
   return longest;
 }
 
+double LastFreeze(const MemberPace& pace) {
+  if (pace.reports.size() < 2) return 0;
+  const StepTotals& last = pace.reports.back();
+  const double lost = last.own_seconds - last.steps * pace.reports.rbegin()[1].own_step();
+  // Reports of steps that are merely slow are short, or have one step.
+  return last.steps > 1 && lost >= kFreezeSeconds ? lost : 0;
+}
+
 double RecentSpeed(const MemberPace& pace, double seconds) {
   if (pace.reports.empty()) return 0;
   const StepTotals window = RecentSteps(pace, seconds);

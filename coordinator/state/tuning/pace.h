@@ -72,6 +72,8 @@ bool HasRecovered(const MemberPace& pace);
 StepTotals RecentSteps(const MemberPace& pace, double seconds);
 // The longest own time between two of the recent reports: a freeze, or a long step.
 double LongestReport(const MemberPace& pace);
+// Of the newest report, if that holds a freeze: about how long it was; else 0.
+double LastFreeze(const MemberPace& pace);
 // Steps per own second over the last `seconds`, or since a lasting change in them; 0 = not known.
 double RecentSpeed(const MemberPace& pace, double seconds);
 

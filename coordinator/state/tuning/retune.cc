@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/regroup.h"
+#include "coordinator/state/recovery/known_checkpoints.h"
 #include "coordinator/state/tuning/links.h"
 #include "coordinator/state/tuning/messages.h"
 #include "coordinator/state/tuning/shares.h"
@@ -22,7 +23,7 @@ namespace {
 constexpr absl::Duration kMaxReportAge = absl::Milliseconds(500);
 constexpr double kMaxReportAgeSteps = 2;
 // Between two tuning views: so many times as long as the last one took, within bounds.
-constexpr int kViewCostsPerGap = 20;
+constexpr int kViewCostsPerGap = 10;
 constexpr absl::Duration kMinViewGap = absl::Seconds(3);
 constexpr absl::Duration kMaxViewGap = absl::Minutes(2);
 // A view pays only if training lasts longer than both.
@@ -75,7 +76,8 @@ bool IsJoinUnderWay(const Job& job, absl::Time now) {
 }
 
 bool MayChangeView(const ClusterState& state, const Job& job, absl::Time now) {
-  if (job.complaint.has_value() || job.pause.has_value() || IsJoinUnderWay(job, now)) return false;
+  const bool pauses = job.pause.has_value() && job.pause->checkpoint.has_value();
+  if (job.complaint.has_value() || pauses || IsJoinUnderWay(job, now)) return false;
   const absl::Duration cost = ViewCost(job);
   return now >=
              job.watch.tuned_at + std::clamp(kViewCostsPerGap * cost, kMinViewGap, kMaxViewGap) &&
@@ -97,6 +99,16 @@ Rank FirstStraggler(const Job& job) {
 ViewTuning WithoutShares(ViewTuning tuning) {
   tuning.exchange.shares.clear();
   return tuning;
+}
+
+// A pause needs a checkpoint of all members. Those that are several apart may never write the same.
+bool PauseNeedsLockStep(const ClusterState& state, const Job& job) {
+  if (!job.pause.has_value()) return false;
+  if (!job.tuning.exchange.no_wait()) return true;
+  const auto unfinished = state.unfinished_checkpoints.find(job.id);
+  const auto of_view = [&](const JobCheckpoint& c) { return IdOf(c.name).view == job.view; };
+  return unfinished != state.unfinished_checkpoints.end() &&
+         std::ranges::count_if(unfinished->second, of_view) > 1;
 }
 
 // The spec that tunings are chosen for.
@@ -154,16 +166,26 @@ struct TuningChange {
   std::vector<JobNote> notes;
 };
 
-TuningChange NextTuning(const Job& job, const Findings& found, absl::Time now) {
+TuningChange NextTuning(const ClusterState& state, const Job& job, const Findings& found,
+                        absl::Time now) {
   TuningChange next = {job.tuning, {}};
   const auto note = [&](const char* reason, std::string message, std::string worker_id = "") {
     next.notes.push_back({now, false, reason, std::move(message), std::move(worker_id)});
   };
+  if (PauseNeedsLockStep(state, job)) {
+    next.tuning.exchange.shares.clear();
+    next.tuning.hides_latency = false;
+    if (job.tuning.exchange.no_wait())
+      note("LockStep", "the workers return to lock step, to pause at one checkpoint");
+    return next;
+  }
   // The first tuning does not wait: each second without it is costly.
   if (found.for_link.has_value() && (WithoutShares(job.tuning) == ViewTuning() ||
                                      now >= job.watch.misfit_since + kLinkChangeTime)) {
     next.tuning = *found.for_link;
-    next.tuning.exchange.shares = job.tuning.exchange.shares;
+    const bool needless =
+        job.tuning.hides_latency && !next.tuning.hides_latency && found.straggler < 0;
+    if (!needless) next.tuning.exchange.shares = job.tuning.exchange.shares;
     note("ExchangeTuned", TunedMessage(job.spec, *found.link, *found.for_link));
   }
   std::vector<int64_t>& shares = next.tuning.exchange.shares;
@@ -204,7 +226,7 @@ Decision RetuneJob(const ClusterState& state, const Job& job, absl::Time now) {
     return decision;
   }
   if (!found.takes_tuning || !MayChangeView(state, job, now)) return {};
-  TuningChange next = NextTuning(job, found, now);
+  TuningChange next = NextTuning(state, job, found, now);
   if (next.notes.empty()) return {};
   Regrouping how;
   how.change = ViewChange::kTuned;

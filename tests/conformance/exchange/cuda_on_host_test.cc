@@ -69,7 +69,7 @@ class ExchangeOnCuda : public testing::TestWithParam<std::tuple<Case, int>> {
     spec.encoding = param().encoding;
     spec.schedule = param().schedule;
     spec.topk_share = 0.2;
-    spec.period = 3;
+    if (spec.algorithm != "gossip-grad") spec.period = 3;
     spec.asynchronous = param().nobody_waits;
     spec.average_every = param().algorithm == "none" ? 5 : 0;
     return spec;

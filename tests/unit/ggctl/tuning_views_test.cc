@@ -13,7 +13,7 @@ TEST(TuningViews, TheLineNamesWhatDepartsFromTheSpec) {
   EXPECT_EQ(TuningText(ToProto(ExchangeTuning{.encoding = "int8", .fragments = 2})),
             "lock step, encoding int8, fragments 2");
   EXPECT_EQ(TuningText(ToProto(ExchangeTuning{.shares = {64, 13}})),
-            "no-wait (shares 64 13), sample ring paused");
+            "no-wait (shares of the samples by rank: 64 13), sample ring paused");
 }
 
 TEST(TuningViews, JsonHasTheEffectiveValues) {

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/spec/averages.h"
 #include "core/status.h"
 #include "worker/exchange/algorithms/push_method.h"
 #include "worker/exchange/messaging/fragments.h"
@@ -23,7 +24,7 @@ class NoWaitGossip final : public PushMethod {
       : PushMethod(std::move(context), "gossip-grad", fragments.front().count, kBuffers, format),
         schedule_(std::move(schedule)),
         fragments_(std::move(fragments)),
-        period_(static_cast<uint64_t>(std::max<int64_t>(1, context_.spec.period))),
+        period_(static_cast<uint64_t>(PeriodOf(context_.spec, context_.size))),
         bound_(static_cast<double>(context_.spec.staleness_bound > 0 ? context_.spec.staleness_bound
                                                                      : kDefaultBound) *
                static_cast<double>(fragments_.size()) * static_cast<double>(period_)),

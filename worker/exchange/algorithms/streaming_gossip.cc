@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/rng.h"
+#include "core/spec/averages.h"
 #include "core/status.h"
 #include "worker/exchange/algorithms/partner_exchange.h"
 #include "worker/exchange/average/outer_optimizer.h"
@@ -176,7 +177,7 @@ class StreamingGossip final : public ExchangeStrategy {
 
 bool NeedsStreamingGossip(const ExchangeSpec& spec) {
   return spec.algorithm == "gossip-grad" &&
-         (spec.fragments > 1 || spec.period > 1 || OuterStepFollowsGossip(spec));
+         (spec.fragments > 1 || PeriodOf(spec, /*workers=*/2) > 1 || OuterStepFollowsGossip(spec));
 }
 
 uint64_t FirstStreamedExchange(uint64_t seed, uint64_t fragments, const PartnerSchedule& schedule) {

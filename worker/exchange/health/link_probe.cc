@@ -349,7 +349,8 @@ struct LinkProbe::State {
   // Without the lock, since DescribePeer waits for the transport's thread.
   bool IsRemote(Rank peer) const {
     const std::string path = port.group->DescribePeer(peer);
-    return !absl::StrContains(path, "shared memory") && !absl::StrContains(path, "unix socket");
+    const auto says = [&](const char* local) { return absl::StrContains(path, local); };
+    return std::ranges::none_of(std::array{"shared memory", "unix socket", "inproc"}, says);
   }
 
   link_probe::ProbePort port;

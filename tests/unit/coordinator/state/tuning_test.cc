@@ -15,6 +15,7 @@
 #include "coordinator/state/decide.h"
 #include "coordinator/state/tuning/links.h"
 #include "coordinator/state/tuning/shares.h"
+#include "core/checkpoint_id.h"
 #include "core/rng.h"
 #include "core/spec/exchange_rules.h"
 #include "gmock/gmock.h"
@@ -240,6 +241,22 @@ TEST_F(TuningTest, AScriptThatNeedsLockStepGetsItForGood) {
   }
   EXPECT_EQ(views_, 2);
   EXPECT_THAT(Notes("LockStepNeeded"), ElementsAre("it averages"));
+}
+
+TEST_F(TuningTest, APauseEndsNoWaitOnlyIfMembersAreCheckpointsApart) {
+  spec_.checkpoint.folder = "/checkpoints";
+  StartWithStraggler();
+  Feed(input::PauseJob{"job", ""});
+  for (const uint64_t number : {1u, 2u}) {
+    EXPECT_TRUE(tuning().no_wait());
+    Feed(input::WorkerCheckpointed{
+        From(workers_[0]),
+        About(),
+        {.name = NameOf(CheckpointId{number, job().view}), .workers = 4, .error = ""}});
+    Train(10);
+  }
+  EXPECT_FALSE(tuning().no_wait());
+  EXPECT_THAT(Notes("LockStep"), ElementsAre(HasSubstr("to pause")));
 }
 
 TEST_F(TuningTest, TheCalmTimeBeforeLockStepDoubles) {

@@ -86,14 +86,20 @@ items:
         overlap: layerwise
         average_every: 0
         deadline_seconds: 5.0
-        adaptive_deadline: false
+        adaptive_deadline: true
         bucket_bytes: 1048576
         period: 0
+        fragments: 1
         local_from_epoch: 0.0
+        outer_optimizer: none
+        outer_learning_rate: 0.7
+        outer_momentum: 0.9
         collective: auto
         collective_seconds: 60.0
         encoding: fp32
         topk_share: 0.01
+        tune: none
+        tune_except: []
         push_probability: 0.1
         elastic_beta: 0.9
         asynchronous: true

@@ -61,8 +61,8 @@ class ViewChange : public ::testing::TestWithParam<Method> {
   static void Adjust(JobSpec& spec) {
     // What has come by then does not come; nothing else waits for so long.
     spec.exchange.deadline_seconds = 2;
-    spec.exchange.period = 3;
     GetParam().set(spec);
+    if (spec.exchange.algorithm != "gossip-grad") spec.exchange.period = 3;
   }
 };
 
@@ -158,6 +158,17 @@ TEST(TunedViews, DivideTheSamplesByShareAndReadEachOncePerEpoch) {
   const auto& slow = static_cast<ReadingNetwork&>(*workers[2]->network);
   EXPECT_EQ(fast.steps.back() + 1, 5u * 19u);
   EXPECT_EQ(slow.steps.back() + 1, 5u * 5u);
+}
+
+TEST(TunedViews, ReportNoPartnerOfALargerView) {
+  ViewJob job = ReadingJob();
+  job.changes = {{.after_steps = 20, .dies = 0, .tuning = {.shares = {64, 16, 64}}}};
+  const auto workers = RunViews(job);
+  ASSERT_FALSE(HasFailure());
+  for (const size_t number : {1u, 2u, 3u}) {
+    EXPECT_TRUE(workers[number]->finished) << workers[number]->status;
+    EXPECT_FALSE(workers[number]->recorder.progress.back().pairing.has_value());
+  }
 }
 
 TEST(TunedViews, LeaveNoSampleUnreadWhenSharesChangeAndLockStepReturns) {
