@@ -9,7 +9,9 @@ namespace {
 
 constexpr double kStragglerExcessSeconds = 1;
 constexpr double kMaxExcessSeconds = 2;  // so that a recovery shows soon
-constexpr double kStrainSeconds = 0.5;   // an excess that is more than noise
+// Slow steps count from this part of the limit on, or one just beyond it would take long to name.
+constexpr double kAllowedOfLimit = 2.0 / 3;
+constexpr double kStrainSeconds = 0.5;  // an excess that is more than noise
 // A witness has reported at most this long before the suspect, and had no strain for this long.
 constexpr absl::Duration kWitnessLag = absl::Milliseconds(500);
 constexpr absl::Duration kWitnessCalm = absl::Seconds(2);
@@ -79,8 +81,9 @@ void AddSteps(const StepTotals& report, double limit, absl::Time now, MemberPace
 
   if (!(limit > 0)) return;
   const double before = pace->excess_seconds;
+  const double allowed = report.own_step() > limit ? kAllowedOfLimit * limit : limit;
   pace->excess_seconds =
-      std::clamp(before + report.own_seconds - report.steps * limit, 0.0, kMaxExcessSeconds);
+      std::clamp(before + report.own_seconds - report.steps * allowed, 0.0, kMaxExcessSeconds);
   if (before == 0) pace->in_excess = {};
   pace->in_excess.Add(report);
   if (std::max(before, pace->excess_seconds) >= kStrainSeconds) pace->strained_at = now;
