@@ -320,7 +320,7 @@ TEST_F(TuningTest, EvictionWaitsTenSecondsInLockStep) {
 }
 
 TEST_F(TuningTest, NoViewIsMadeInTheLastMoments) {
-  total_steps_ = 535;
+  total_steps_ = 526;
   StartWithStraggler();
   EXPECT_THAT(Notes("Straggler"), SizeIs(1));
   EXPECT_EQ(views_, 0);
