@@ -43,15 +43,16 @@ QUALITY = (
     Method("GossipGraD, AdamW", "gossipgrad"),
     dataclasses.replace(OURS, name="GossipGraD, AccumAdamW"),
 )
+SELDOM = {"period": 20, "encoding": "int8"}
 OUTER = (
     DDP,
-    Method("DiLoCo", "gossipgrad", exchange={"algorithm": "local-sgd", "period": 50, "outer_optimizer": "nesterov"}),
+    Method("DiLoCo", "gossipgrad", exchange={"algorithm": "local-sgd", "outer_optimizer": "nesterov", **SELDOM}),
     Method(
         "NoLoCo",
         "gossipgrad",
         exchange={
             "schedule": "random",
-            "period": 50,
+            **SELDOM,
             "outer_optimizer": "heavy-ball",
             "outer_learning_rate": 0.7,
             "outer_momentum": 0.5,

@@ -26,6 +26,7 @@ constexpr absl::Duration kNoWaitFinalTimeout = absl::Minutes(30);
 constexpr double kProbeWaitShare = 0.1;
 // A job that may be tuned probes during its first steps, so that a slow link costs few of them.
 constexpr uint64_t kProbeSteps = 8;
+constexpr absl::Duration kAdviceProbeTime = absl::Seconds(5), kAdviceInterval = absl::Minutes(1);
 
 absl::Status CheckShares(const ViewContext& view) {
   const std::vector<int64_t>& shares = view.tuning.shares;
@@ -314,7 +315,10 @@ void Trainer::ProbeLink(double ring_bytes) {
   // A tuned job hardly waits, and must still notice a link that changes.
   const bool follows =
       (!resumed() && numbers_.done() <= kProbeSteps) || view_.tuning != ExchangeTuning();
-  probe_->Poll(waits || (follows && IsTunable(view_.spec)));
+  // Any other job needs only enough for its one piece of advice, and may be sparing bytes.
+  const bool advises = view_.spec.exchange.outer_optimizer == "none" &&
+                       phases_.wall() % kAdviceInterval < kAdviceProbeTime;
+  probe_->Poll(IsTunable(view_.spec) ? waits || follows : waits && advises);
   meter_.SetLink(probe_->estimate(), ring_bytes);
 }
 
