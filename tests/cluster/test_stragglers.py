@@ -40,7 +40,8 @@ class Stragglers(ClusterTest):
 
     def submit(self, cluster, *settings):
         settings = ("workers.min=3", "workers.max=3", *settings)
-        cluster.ggctl("submit", "-f", self.job(samples=24000, epochs=100000), *(word for s in settings for word in ("--set", s)))
+        words = [word for setting in settings for word in ("--set", setting)]
+        cluster.ggctl("submit", "-f", self.job(samples=24000, epochs=100000), *words)
         cluster.ggctl("wait", "small", "--for", "step>50")
 
     def shares(self, cluster):
@@ -57,7 +58,7 @@ class Stragglers(ClusterTest):
                 self.assertEqual(self.status(cluster)["tuning"]["mode"], "no-wait")
                 self.assertLess(min(shares), 32)
                 self.assertIn("w1", self.events(cluster, "Straggler")[0])
-            wait_for(lambda: min(self.shares(cluster), default=64) > 32, "a fair share for the recovered worker", every=0.2)
+            wait_for(lambda: min(self.shares(cluster), default=64) > 32, "a fair share for it", every=0.2)
 
     def test_the_others_train_through_epochs_and_checkpoints_while_it_is_frozen(self):
         with Daemons(3, "--lease-seconds", "300") as cluster:
@@ -79,8 +80,8 @@ class Stragglers(ClusterTest):
 
     def test_the_others_go_back_for_the_samples_that_a_lost_straggler_had_left(self):
         with Daemons(3, "--lease-seconds", "300", worker_flags=[("--log-level", "debug")] * 3) as cluster:
-            def logged(message):
-                lines = cluster.log_of("w0").read_text().split("\n")[:-1]
+            def logged(message, worker="w0"):
+                lines = cluster.log_of(worker).read_text().split("\n")[:-1]
                 return [int(json.loads(line)["epoch"]) for line in lines if f'"{message}"' in line]
 
             self.submit(cluster)
@@ -88,8 +89,7 @@ class Stragglers(ClusterTest):
             with slowed(slow):
                 wait_for(lambda: logged("samples open")[1:], "a view without lock step", every=0.1)
             slow.send_signal(signal.SIGSTOP)
-            stopped_in = max(int(json.loads(line)["epoch"]) for line in cluster.log_of("w1").read_text().split("\n")[:-1]
-                             if '"samples dealt"' in line)
+            stopped_in = max(logged("samples dealt", "w1"))
             wait_for(lambda: max(logged("samples dealt")) > stopped_in + 2, "epochs without it", 30, every=0.1)
             views = len(logged("samples open"))
             slow.kill()
