@@ -74,7 +74,7 @@ absl::StatusOr<Standing> Muster::Run(Standing own, absl::Time deadline) {
         return absl::OkStatus();
       }));
 
-  bounds.first = std::max(bounds.first, bounds.closed);
+  first_epoch_ = bounds.first = std::max(bounds.first, bounds.closed);
   own.epoch = std::max(own.epoch, bounds.closed);
   StandingForm form{.samples = samples_, .size = size};
   if (bounds.first != Standing::kNoEpoch) {

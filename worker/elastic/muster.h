@@ -30,6 +30,11 @@ class Muster {
   // missing; kFailedPrecondition: it trains on other data; kDataLoss: it sent nonsense; or the status of Abort.
   absl::StatusOr<Standing> Run(Standing own, absl::Time deadline);
 
+  // The epoch that the view begins with, or Standing::kNoEpoch while Run has not learnt it. The
+  // caller lowers its own standing to it whatever Run returned: the others may have begun the view
+  // and count on this member for a part of every epoch from there.
+  uint64_t first_epoch() const { return first_epoch_; }
+
   // Ends Run with `why` (not OK), also one that has not begun. The first reason counts.
   void Abort(absl::Status why) { among_all_.Abort(std::move(why)); }
 
@@ -37,6 +42,7 @@ class Muster {
   PeerGroup& group_;
   const int64_t samples_;
   Dissemination among_all_;
+  uint64_t first_epoch_ = Standing::kNoEpoch;
 };
 
 }  // namespace gg

@@ -66,13 +66,14 @@ absl::StatusOr<gossipgrad::v1::NewView> JobMembership::AwaitView(const absl::Sta
   return absl::Status(why.code(), absl::StrCat(why.message(), "; ", order.status().message()));
 }
 
-absl::StatusOr<Standing> JobMembership::Rendezvous(const Standing& own, int64_t samples,
+absl::StatusOr<Standing> JobMembership::Rendezvous(Standing& own, int64_t samples,
                                                    absl::Duration timeout) {
   absl::StatusOr<Standing> all = own;
   if (here_->group != nullptr) {
     Muster muster(*here_->group, *parts_.clock, samples);
     const auto interruptible = Interruptible(muster);
     all = muster.Run(own, parts_.clock->Now() + timeout);
+    own.epoch = std::min(own.epoch, muster.first_epoch());
   }
   if (all.ok()) left_.clear();
   return all;

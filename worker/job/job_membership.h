@@ -50,8 +50,9 @@ class JobMembership {
   // next view.
   absl::StatusOr<gossipgrad::v1::NewView> AwaitView(const absl::Status& why);
 
-  // Merges the members' progress; `samples` are those of an epoch.
-  absl::StatusOr<Standing> Rendezvous(const Standing& own, int64_t samples, absl::Duration timeout);
+  // Merges the members' progress; `samples` are those of an epoch. Even on failure, it may lower
+  // `own.epoch` (Muster::first_epoch).
+  absl::StatusOr<Standing> Rendezvous(Standing& own, int64_t samples, absl::Duration timeout);
   absl::Status MergeOffers(CheckpointOffers& offers);
   // Samples per second, by rank.
   absl::StatusOr<std::vector<float>> ShareSpeeds(Device& device, double own);

@@ -244,6 +244,7 @@ JobRun::Next JobRun::Rendezvous() {
     timeout = kCheckpointPatience;
   }
   absl::StatusOr<Standing> all = membership_.Rendezvous(own, workload_->samples(), timeout);
+  carried_->standing.epoch = own.epoch;
   if (!all.ok()) return broken(all.status());
   if (workload_->starts_unequal() && all->epoch == 0 &&
       all->SamplesRead(workload_->samples()) == 0 &&

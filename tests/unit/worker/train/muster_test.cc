@@ -146,6 +146,7 @@ TEST(Muster, WhoReturnsDoesNotTakeTheOthersBackToEpochsThatTheyHaveClosed) {
     const auto all = muster.Run(own[static_cast<size_t>(r)], RealClock().Now() + kPatience);
     ASSERT_TRUE(all.ok()) << all.status();
     EXPECT_EQ(all->epoch, 3u);
+    EXPECT_EQ(muster.first_epoch(), 3u);
     EXPECT_EQ(all->read, own[1].read);
   });
 }

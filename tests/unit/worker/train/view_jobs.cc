@@ -88,6 +88,7 @@ void RunMember(ViewRun& run, Rank rank, ViewWorker& worker) {
     Muster muster(*worker.group, RealClock(), job.data.train->size());
     auto standing = muster.Run(worker.carried.standing, RealClock().Now() + kPatience);
     EXPECT_TRUE(standing.ok()) << standing.status();
+    worker.carried.standing.epoch = std::min(worker.carried.standing.epoch, muster.first_epoch());
     if (standing.ok()) context.view.standing = *std::move(standing);
     context.carried = std::move(worker.carried);
   }
