@@ -10,9 +10,9 @@ if(NOT COMMAND gg_library)
 endif()
 
 gg_library(kernels
-  SRCS checked_kernel.cc checks.cc device.cc host_buffer.cc host_view.cc kernel_checks.cc kernel_trial.cc tensor.cc
+  SRCS checked_kernel.cc checks.cc choice_file.cc device.cc host_buffer.cc host_view.cc kernel_checks.cc kernel_trial.cc tensor.cc
   DEPS core model
-  ABSL function_ref memory status statusor strings span)
+  ABSL function_ref memory status statusor strings span time)
 
 # Arithmetic is optimised in every build type, or tests of real networks would take minutes; the sanitizers see it
 # as the rest. No contraction to fused multiply-add: a result must not depend on which vector width runs it. Without

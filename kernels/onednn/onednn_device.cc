@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "kernels/onednn/ops/moves.h"
 #include "kernels/onednn/ops/prepare.h"
+#include "kernels/onednn/ops/tuning/choice_identity.h"
 #include "kernels/onednn/ops/tuning/choices.h"
 #include "kernels/reference/cpu_device.h"
 
@@ -20,8 +21,8 @@ class OneDnnDevice : public CpuDevice {
         choices_(options.deterministic,
                  options.choices_file.empty()
                      ? nullptr
-                     : std::make_unique<onednn::ChoiceFile>(
-                           options.choices_file, onednn::ChoiceIdentity(context_.threads))) {}
+                     : std::make_unique<ChoiceFile>(options.choices_file,
+                                                    onednn::ChoiceIdentity(context_.threads))) {}
 
   absl::string_view name() const override { return "onednn"; }
   int compute_threads() const override { return context_.threads; }

@@ -2,7 +2,7 @@
 gg_alone(batch_norm.cc lane_pool.cc linear.cc normalization.cc pool.cc passes/product_passes.cc samples_convolution.cc softmax.cc)
 gg_hot_sources(passes/channel_loops.cc passes/loops.cc samples_convolution.cc passes/moving.cc)
 set(sources
-  batch_norm.cc passes/channel_loops.cc channel_view.cc tuning/choice_file.cc tuning/choices.cc convolution.cc elementwise.cc fused.cc gate.cc
+  batch_norm.cc passes/channel_loops.cc channel_view.cc tuning/choice_identity.cc tuning/choices.cc convolution.cc elementwise.cc fused.cc gate.cc
   lane_pool.cc layout.cc linear.cc passes/loops.cc matmul.cc moves.cc passes/moving.cc normalization.cc pool.cc prepare.cc passes/product_passes.cc program.cc samples_convolution.cc softmax.cc tuning/trial_memory.cc passes/winograd_passes.cc)
 gg_one_thread_in_tsan(${sources})
 gg_library(kernels/onednn/ops

@@ -20,9 +20,9 @@
 #include "absl/status/statusor.h"
 #include "absl/types/span.h"
 #include "core/sync.h"
+#include "kernels/choice_file.h"
 #include "kernels/kernel_trial.h"
 #include "kernels/onednn/ops/environment.h"
-#include "kernels/onednn/ops/tuning/choice_file.h"
 
 namespace gg::onednn {
 

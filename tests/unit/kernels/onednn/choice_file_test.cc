@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "kernels/onednn/ops/tuning/choice_file.h"
+#include "kernels/choice_file.h"
 
 #include <fcntl.h>
 #include <sys/file.h>

@@ -1,55 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "kernels/onednn/ops/tuning/choice_file.h"
+#include "kernels/choice_file.h"
 
 #include <fcntl.h>
 #include <sys/file.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <fstream>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "absl/strings/strip.h"
 #include "core/clock.h"
-#include "dnnl.hpp"
 
-namespace gg::onednn {
+namespace gg {
 namespace {
-
-// Counts up when the ways of an op, or their order, change: choices are numbers of ways.
-constexpr int kWays = 7;
 
 constexpr absl::Duration kPoll = absl::Milliseconds(20);
 
-std::string ProcessorName() {
-  std::ifstream info("/proc/cpuinfo");
-  std::string line;
-  while (std::getline(info, line)) {
-    if (absl::StartsWith(line, "model name")) {
-      const size_t colon = line.find(':');
-      if (colon != std::string::npos) {
-        return std::string(absl::StripAsciiWhitespace(line.substr(colon + 1)));
-      }
-    }
-  }
-  return "unknown processor";
-}
-
 }  // namespace
-
-std::string ChoiceIdentity(int threads) {
-  const dnnl_version_t* version = dnnl_version();
-  const std::string identity =
-      absl::StrCat(ProcessorName(), ", isa ", static_cast<int>(dnnl::get_effective_cpu_isa()),
-                   ", oneDNN ", version->major, ".", version->minor, ".", version->patch, ", ways ",
-                   kWays, ", threads ", threads);
-  return absl::StrReplaceAll(identity, {{"\t", " "}, {"\n", " "}});
-}
 
 ChoiceFile::ChoiceFile(std::string path, std::string identity)
     : path_(std::move(path)), identity_(std::move(identity)) {}
@@ -146,4 +116,4 @@ void ChoiceFile::Add(absl::string_view key, size_t choice) {
   }
 }
 
-}  // namespace gg::onednn
+}  // namespace gg

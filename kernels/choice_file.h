@@ -7,8 +7,8 @@
 // lines that make no sense are passed over. Of two answers to one key the last counts: whoever adds one under the lock has looked, and
 // found none or one that cannot be.
 // Thread-safety: thread-safe; processes take turns by a lock on the file.
-#ifndef GOSSIPGRAD_KERNELS_ONEDNN_OPS_TUNING_CHOICE_FILE_H_
-#define GOSSIPGRAD_KERNELS_ONEDNN_OPS_TUNING_CHOICE_FILE_H_
+#ifndef GOSSIPGRAD_KERNELS_CHOICE_FILE_H_
+#define GOSSIPGRAD_KERNELS_CHOICE_FILE_H_
 
 #include <sys/types.h>
 
@@ -22,7 +22,7 @@
 #include "absl/time/time.h"
 #include "core/sync.h"
 
-namespace gg::onednn {
+namespace gg {
 
 class ChoiceFile {
  public:
@@ -54,9 +54,6 @@ class ChoiceFile {
   std::map<std::string, size_t> known_ ABSL_GUARDED_BY(mu_);
 };
 
-// Processor, instruction set, version of oneDNN and of our own ways to compute, and `threads`.
-std::string ChoiceIdentity(int threads);
+}  // namespace gg
 
-}  // namespace gg::onednn
-
-#endif  // GOSSIPGRAD_KERNELS_ONEDNN_OPS_TUNING_CHOICE_FILE_H_
+#endif  // GOSSIPGRAD_KERNELS_CHOICE_FILE_H_
