@@ -4,9 +4,8 @@ option(GG_BUILD_TESTS "Build the tests" ON)
 set(GG_SANITIZE "" CACHE STRING "Sanitizers, comma separated: 'address,undefined' or 'thread'")
 option(GG_TSAN_GRPC "Let ThreadSanitizer see also what uses gRPC and protobuf" OFF)
 set(GG_WITH_ONEDNN AUTO CACHE STRING "CPU device on oneDNN: AUTO, ON or OFF")
-set(GG_WITH_CUDA AUTO CACHE STRING "NVIDIA device: AUTO (where nvcc and cuDNN's headers are), ON or OFF")
-# Cubins for these, and PTX of the last for what comes after it. Each makes the build of the kernels that much longer.
-set(GG_CUDA_ARCHITECTURES "80-real;90" CACHE STRING "GPUs to compile for, as CMAKE_CUDA_ARCHITECTURES")
+set(GG_WITH_CUDA AUTO CACHE STRING "NVIDIA device: AUTO (where CUDA 12 or later and cuDNN 9 are), ON or OFF")
+set(GG_CUDA_ARCHITECTURES auto CACHE STRING "GPUs to compile for: auto, native, all-major, all, or a list such as 80-real;90")
 option(GG_WERROR "Treat warnings as errors; scripts/test and the developer presets turn it on" OFF)
 option(GG_PRECOMPILE "Precompile third-party headers for control code and tests" ${CMAKE_UNITY_BUILD})
 

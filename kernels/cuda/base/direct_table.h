@@ -31,6 +31,7 @@ RuntimeTable LinkedRuntime();
 DirectTable LinkedDirectTable(const std::vector<std::shared_ptr<SharedLibrary>>& opened);
 
 // Buffers may outlive the result, not `libraries`. Errors: of the runtime, when it is asked for what this GPU can do.
+// If the GPU neither orders cards' writes nor can flush them, the result's Allocate returns kUnimplemented.
 absl::StatusOr<std::unique_ptr<DirectMemory>> MakeGpuPages(
     std::shared_ptr<const Libraries> libraries, const DirectTable& table);
 

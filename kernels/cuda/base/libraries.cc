@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kernels/cuda/base/libraries.h"
 
+#include <array>
+
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "kernels/cuda/base/direct_table.h"
@@ -46,8 +48,23 @@ absl::Status NoGpu(absl::string_view reason) {
   return absl::UnavailableError(absl::StrCat("no NVIDIA GPU: ", reason));
 }
 
-std::string VersionText(int version) {
-  return absl::StrCat(version / 1000, ".", version % 1000 / 10);
+absl::StatusOr<std::shared_ptr<const Libraries>> OpenForGpu(int index, DriverTable& driver) {
+  auto libraries = std::make_shared<Libraries>();
+  GG_RETURN_IF_ERROR(OpenDriver("libcuda.so.1", driver, libraries->opened));
+  GG_RETURN_IF_ERROR(CheckGpu(driver));
+  GG_ASSIGN_OR_RETURN(const GpuTraits gpu, ReadGpuTraits(driver, index));
+  GG_RETURN_IF_ERROR(CheckKernelCode(gpu, BuiltKernelCode()));
+  libraries->runtime = LinkedRuntime();
+  GG_RETURN_IF_ERROR(OpenCublas(absl::StrCat("libcublas.so.", CUBLAS_VER_MAJOR), libraries->cublas,
+                                libraries->opened));
+  GG_RETURN_IF_ERROR(
+      OpenCudnn(absl::StrCat("libcudnn.so.", CUDNN_MAJOR), libraries->cudnn, libraries->opened));
+  GG_ASSIGN_OR_RETURN(const CudnnRelease cudnn, ReadCudnnRelease(*libraries->opened.back()));
+  GG_RETURN_IF_ERROR(CheckCudnnRelease(gpu, cudnn, CUDART_VERSION));
+  libraries->compute_capability = gpu.compute_capability;
+  libraries->gpu_name = gpu.name;
+  libraries->cudnn_version = cudnn.version;
+  return libraries;
 }
 
 }  // namespace
@@ -96,26 +113,54 @@ absl::Status CheckGpu(const DriverTable& driver) {
   if (const CUresult result = driver.cuDriverGetVersion(&version); result != CUDA_SUCCESS) {
     return NoGpu(absl::StrCat("cuDriverGetVersion says ", NameOf(driver, result)));
   }
-  // A driver runs programs of all minor versions of its major version.
+  // A driver runs machine code of all minor versions of its major version.
   if (version / 1000 < CUDART_VERSION / 1000) {
-    return absl::UnavailableError(absl::StrCat("device cuda: the NVIDIA driver is made for CUDA ",
-                                               VersionText(version), ", this program for ",
-                                               VersionText(CUDART_VERSION), ": update the driver"));
+    return absl::UnavailableError(absl::StrCat(
+        "device cuda: the NVIDIA driver is made for CUDA ", CudaVersionText(version),
+        ", this program for ", CudaVersionText(CUDART_VERSION), ": update the driver"));
   }
   return absl::OkStatus();
 }
 
+absl::StatusOr<GpuTraits> ReadGpuTraits(const DriverTable& driver, int index) {
+  CUdevice gpu = 0;
+  std::array<char, 256> name = {};
+  int major = 0, minor = 0, version = 0;
+  // The elements of a braced list are evaluated in order.
+  for (const CUresult result :
+       {driver.cuDeviceGet(&gpu, index),
+        driver.cuDeviceGetName(name.data(), static_cast<int>(name.size()) - 1, gpu),
+        driver.cuDeviceGetAttribute(&major, CU_DEVICE_ATTRIBUTE_COMPUTE_CAPABILITY_MAJOR, gpu),
+        driver.cuDeviceGetAttribute(&minor, CU_DEVICE_ATTRIBUTE_COMPUTE_CAPABILITY_MINOR, gpu),
+        driver.cuDriverGetVersion(&version)}) {
+    if (result != CUDA_SUCCESS) {
+      return NoGpu(absl::StrCat("about GPU ", index, " the driver says ", NameOf(driver, result)));
+    }
+  }
+  return GpuTraits{name.data(), 10 * major + minor, version};
+}
+
+absl::StatusOr<CudnnRelease> ReadCudnnRelease(const SharedLibrary& cudnn) {
+  decltype(&::cudnnGetVersion) version = nullptr;
+  decltype(&::cudnnGetCudartVersion) toolkit = nullptr;
+  GG_RETURN_IF_ERROR(cudnn.Resolve("cudnnGetVersion", version));
+  GG_RETURN_IF_ERROR(cudnn.Resolve("cudnnGetCudartVersion", toolkit));
+  return CudnnRelease{static_cast<int>(version()), static_cast<int>(toolkit())};
+}
+
 absl::StatusOr<std::shared_ptr<const Libraries>> OpenLibraries() {
-  auto libraries = std::make_shared<Libraries>();
   DriverTable driver;
-  GG_RETURN_IF_ERROR(OpenDriver("libcuda.so.1", driver, libraries->opened));
-  GG_RETURN_IF_ERROR(CheckGpu(driver));
-  libraries->runtime = LinkedRuntime();
-  GG_RETURN_IF_ERROR(OpenCublas(absl::StrCat("libcublas.so.", CUBLAS_VER_MAJOR), libraries->cublas,
-                                libraries->opened));
-  GG_RETURN_IF_ERROR(
-      OpenCudnn(absl::StrCat("libcudnn.so.", CUDNN_MAJOR), libraries->cudnn, libraries->opened));
-  return libraries;
+  return OpenForGpu(0, driver);
+}
+
+absl::Status CheckVisibleGpus() {
+  DriverTable driver;
+  int count = 1;
+  for (int index = 0; index < count; ++index) {
+    GG_ASSIGN_OR_RETURN(const auto libraries, OpenForGpu(index, driver));
+    driver.cuDeviceGetCount(&count);  // CheckGpu has seen it succeed
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace gg::cuda

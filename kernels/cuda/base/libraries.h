@@ -19,6 +19,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "kernels/cuda/base/compatibility.h"
 #include "kernels/cuda/base/shared_library.h"
 
 namespace gg::cuda {
@@ -26,7 +27,8 @@ namespace gg::cuda {
 // Each list names a library's functions once: as members of its table, and to look them up.
 // clang-format off
 #define GG_CUDA_DRIVER_FUNCTIONS(X) \
-  X(cuInit) X(cuGetErrorName) X(cuGetErrorString) X(cuDriverGetVersion) X(cuDeviceGetCount)
+  X(cuInit) X(cuGetErrorName) X(cuGetErrorString) X(cuDriverGetVersion) X(cuDeviceGetCount) \
+  X(cuDeviceGet) X(cuDeviceGetAttribute) X(cuDeviceGetName)
 
 #define GG_CUDA_RUNTIME_FUNCTIONS(X) \
   X(cudaFree) X(cudaFreeHost) X(cudaMemGetInfo) X(cudaMemsetAsync) X(cudaMemcpyAsync) \
@@ -85,11 +87,16 @@ struct Libraries {
   CublasTable cublas;
   CudnnTable cudnn;
   std::vector<std::shared_ptr<SharedLibrary>> opened = {};  // kept open
+  int compute_capability = 0;                               // of the GPU: 75 for 7.5
+  std::string gpu_name = {};                                // "NVIDIA H200"
+  int cudnn_version = 0;                                    // as loaded: 91002 for 9.10.2
 };
 
 // kUnavailable: no driver, no GPU ("no NVIDIA GPU: cuInit says ..."), a driver that is older than this build, or a library
-// that is missing or too old; says which, and what to install.
+// that is missing or too old, or a GPU that the kernels or cuDNN do not support; says which, and what to install.
 absl::StatusOr<std::shared_ptr<const Libraries>> OpenLibraries();
+// Whether OpenLibraries would succeed with each visible GPU as the first. Takes no GPU memory.
+absl::Status CheckVisibleGpus();
 
 // The parts of OpenLibraries, under the names that the loader is asked for.
 absl::Status OpenDriver(const std::string& name, DriverTable& table,
@@ -100,6 +107,9 @@ absl::Status OpenCudnn(const std::string& name, CudnnTable& table,
                        std::vector<std::shared_ptr<SharedLibrary>>& opened);
 // What the driver says of this machine; kUnavailable as for OpenLibraries.
 absl::Status CheckGpu(const DriverTable& driver);
+// Of the visible GPU with that index, after CheckGpu.
+absl::StatusOr<GpuTraits> ReadGpuTraits(const DriverTable& driver, int index);
+absl::StatusOr<CudnnRelease> ReadCudnnRelease(const SharedLibrary& cudnn);
 
 }  // namespace gg::cuda
 

@@ -9,7 +9,8 @@
 namespace gg::cuda {
 
 absl::StatusOr<std::shared_ptr<SharedLibrary>> SharedLibrary::Open(const std::string& name) {
-  void* const handle = dlopen(name.c_str(), RTLD_NOW | RTLD_LOCAL);
+  // It stays loaded: NVIDIA's libraries leave threads and exit handlers behind.
+  void* const handle = dlopen(name.c_str(), RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
   if (handle == nullptr) {
     const char* const reason = dlerror();
     return absl::UnavailableError(

@@ -2,6 +2,7 @@
 #include "tests/support/cuda_on_host/gpu.h"
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
@@ -23,6 +24,7 @@ namespace {
 // So long, at least, the host runs ahead of work that nobody asks for.
 constexpr std::chrono::milliseconds kLag{1};
 
+std::atomic<int> compute_capability = 90;
 alignas(8) thread_local bool in_host_function = false;
 
 struct Queue;
@@ -286,6 +288,14 @@ cudaError_t AllocateGpuMemory(void** pointer, size_t bytes) {
   if (const cudaError_t error = Forbid(); error != cudaSuccess) return error;
   *pointer = TheGpu().memory().Allocate(bytes);
   return *pointer == nullptr ? cudaErrorMemoryAllocation : cudaSuccess;
+}
+
+void SetComputeCapability(int capability) {
+  compute_capability = capability;
+}
+
+int ComputeCapability() {
+  return compute_capability;
 }
 
 GpuMemory& TheGpuMemory() {

@@ -21,6 +21,10 @@ namespace gg::cuda_on_host {
 
 class GpuMemory;
 
+// The GPU's generation, 75 for 7.5; 90 at first. Set it before making a device.
+void SetComputeCapability(int capability);
+int ComputeCapability();
+
 // Streams; a null one stands for the default stream, whose work runs at once.
 cudaError_t MakeStream(cudaStream_t* stream);
 // What is queued is done first.

@@ -143,6 +143,9 @@ std::shared_ptr<const cuda::Libraries> AllLibraries() {
   libraries->runtime = Runtime();
   libraries->cublas = Cublas();
   libraries->cudnn = Cudnn();
+  libraries->compute_capability = ComputeCapability();
+  libraries->gpu_name = "NVIDIA Test";
+  libraries->cudnn_version = CUDNN_VERSION;
   return libraries;
 }
 
