@@ -27,6 +27,7 @@ endfunction()
 
 add_subdirectory(reference/ops)
 add_subdirectory(reference)
+add_subdirectory(check)
 if(GG_HAVE_ONEDNN)
   add_subdirectory(onednn)
 endif()

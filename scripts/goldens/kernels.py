@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The cases of tests/conformance/kernel/cases*.cc, which have the same names: one file for each family of ops. Tensors: y; dx0,
+"""The cases of kernels/check/cases*.cc, which have the same names: one file for each family of ops. Tensors: y; dx0,
 dx1, ... of the loss sum(dy * y); dNAME of the parameter NAME; NAME of a buffer after the step; inference where it differs from
 y."""
 import math

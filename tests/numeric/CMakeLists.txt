@@ -4,9 +4,9 @@ if(NOT GG_BUILD_TESTS)
 endif()
 gg_alone(network_gradient_test.cc optimizer_goldens_test.cc precision_test.cc)
 # They make and compare hundreds of millions of weights.
-set_source_files_properties(../support/fill.cc ../support/golden.cc PROPERTIES COMPILE_OPTIONS -O3 SKIP_UNITY_BUILD_INCLUSION TRUE)
+set_source_files_properties(../../kernels/check/fill.cc ../support/golden.cc PROPERTIES COMPILE_OPTIONS -O3 SKIP_UNITY_BUILD_INCLUSION TRUE)
 gg_test(numeric_test
-  SRCS golden.cc golden_graph.cc ../support/fill.cc ../support/golden.cc network_goldens_test.cc optimizer_goldens_test.cc
+  SRCS golden.cc golden_graph.cc ../../kernels/check/fill.cc ../support/golden.cc network_goldens_test.cc optimizer_goldens_test.cc
        network_gradient_test.cc precision_test.cc
   DEPS core core/spec kernels kernels/registry model model/ops model/zoo worker/nn worker/nn/models worker/nn/plan worker/optim
   LABELS numeric TURNS)
@@ -21,7 +21,7 @@ if(GG_SANITIZE)  # they see the reference device's loops over these networks in 
   set(devices ENV "GTEST_FILTER=-*/reference")
 endif()
 gg_test(numeric_zoo_goldens_test
-  SRCS golden.cc golden_graph.cc ../support/fill.cc ../support/golden.cc zoo_goldens_test.cc
+  SRCS golden.cc golden_graph.cc ../../kernels/check/fill.cc ../support/golden.cc zoo_goldens_test.cc
   DEPS core core/spec kernels kernels/registry model model/ops model/zoo worker/nn worker/nn/plan
   LABELS numeric TURNS TIMEOUT 600 ${devices})
 target_compile_definitions(numeric_zoo_goldens_test PRIVATE GG_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/testdata")

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "kernels/check/fill.h"
 #include "kernels/device.h"
-#include "tests/support/fill.h"
 #include "tests/support/golden.h"
 
 namespace gg {

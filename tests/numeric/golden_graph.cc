@@ -7,8 +7,8 @@
 
 #include "absl/strings/match.h"
 #include "core/status.h"
+#include "kernels/check/fill.h"
 #include "model/ops/elementwise.h"
-#include "tests/support/fill.h"
 #include "worker/nn/plan/planned_network.h"
 
 namespace gg {

@@ -9,7 +9,7 @@
 #include <sstream>
 #include <utility>
 
-#include "tests/support/fill.h"
+#include "kernels/check/fill.h"
 
 namespace gg {
 namespace {
@@ -62,16 +62,6 @@ double ErrorAgainst(const GoldenTensor& want, ConstFlat got, double least_scale)
   for (size_t i = 0; i < got.size(); ++i) projection += static_cast<double>(got[i]) * check[i];
   const double norm = std::max(want.norm, least_scale);
   Raise(error, std::abs(projection - want.projection) / norm);
-  return error;
-}
-
-double ErrorAgainst(ConstFlat want, ConstFlat got) {
-  if (got.size() != want.size()) return kInfinity;
-  double scale = kLeastScale, error = 0;
-  for (const float v : want) scale = std::max(scale, static_cast<double>(std::abs(v)));
-  for (size_t i = 0; i < got.size(); ++i) {
-    Raise(error, std::abs(static_cast<double>(got[i]) - want[i]) / scale);
-  }
   return error;
 }
 

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "kernels/check/error.h"
 #include "kernels/device.h"
 
 namespace gg {
@@ -29,9 +30,7 @@ std::map<std::string, GoldenCase> ReadGoldens(const std::string& path);
 // The largest difference, and that of the projection in proportion to the norm, whichever is worse; both relative to the
 // largest wanted value, at least `least_scale`: what is smaller is lost against the terms of its own sum. Infinite where a
 // value is NaN or the size differs.
-inline constexpr double kLeastScale = 0.1;
 double ErrorAgainst(const GoldenTensor& want, ConstFlat got, double least_scale = kLeastScale);
-double ErrorAgainst(ConstFlat want, ConstFlat got);
 
 }  // namespace gg
 

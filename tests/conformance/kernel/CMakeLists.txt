@@ -3,10 +3,8 @@ if(NOT GG_BUILD_TESTS)
   return()
 endif()
 # What the tests and the table share.
-add_library(kernel_cases STATIC
-  cases.cc cases_elements.cc cases_products.cc cases_rows.cc compare.cc kernel_run.cc loss_run.cc
-  ../../support/fill.cc ../../support/golden.cc)
-gg_link(kernel_cases PUBLIC "core;model;model/ops;kernels" "" "memory;status;statusor;strings;span")
+add_library(kernel_cases STATIC compare.cc ../../support/golden.cc)
+gg_link(kernel_cases PUBLIC "core;model;model/ops;kernels;kernels/check" "" "memory;status;statusor;strings;span")
 target_compile_options(kernel_cases PRIVATE -O1)
 target_compile_definitions(kernel_cases PRIVATE GG_KERNEL_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/testdata")
 
@@ -19,7 +17,7 @@ gg_link(kernel_suite PRIVATE "core;model;model/ops;kernels" "gtest" "memory;stat
 gg_test_code(kernel_suite)
 
 gg_test(conformance_kernel_test
-  SRCS $<TARGET_OBJECTS:kernel_suite> ../device/cpu_devices.cc reference_test.cc
+  SRCS $<TARGET_OBJECTS:kernel_suite> ../device/cpu_devices.cc device_check_test.cc reference_test.cc
   DEPS core kernels kernels/reference kernels/registry
   LABELS conformance TURNS TIMEOUT 600)
 target_link_libraries(conformance_kernel_test PRIVATE kernel_cases)

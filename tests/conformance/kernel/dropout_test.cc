@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Dropout draws from the job's random stream: which elements are left out is part of what a run repeats.
+#include "kernels/check/kernel_run.h"
 #include "tests/conformance/device/devices.h"
 #include "tests/conformance/kernel/compare.h"
-#include "tests/conformance/kernel/kernel_run.h"
 
 namespace gg::kernel_test {
 namespace {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <cmath>
 
+#include "kernels/check/kernel_run.h"
 #include "model/ops/convolution.h"
 #include "model/ops/linear.h"
 #include "model/ops/normalization.h"
@@ -8,7 +9,6 @@
 #include "model/ops/window.h"
 #include "tests/conformance/device/devices.h"
 #include "tests/conformance/kernel/compare.h"
-#include "tests/conformance/kernel/kernel_run.h"
 
 namespace gg::kernel_test {
 namespace {

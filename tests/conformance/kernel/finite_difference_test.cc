@@ -7,10 +7,10 @@
 #include <numeric>
 
 #include "gtest/gtest.h"
+#include "kernels/check/fill.h"
+#include "kernels/check/kernel_run.h"
 #include "model/ops/elementwise.h"
 #include "model/ops/pooling.h"
-#include "tests/conformance/kernel/kernel_run.h"
-#include "tests/support/fill.h"
 
 namespace gg::kernel_test {
 namespace {

@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "kernels/check/cases.h"
+#include "kernels/check/kernel_run.h"
 #include "kernels/device.h"
-#include "tests/conformance/kernel/cases.h"
 #include "tests/conformance/kernel/compare.h"
-#include "tests/conformance/kernel/kernel_run.h"
 
 namespace gg::kernel_test {
 

@@ -2,12 +2,12 @@
 #include <cmath>
 #include <limits>
 
+#include "kernels/check/fill.h"
+#include "kernels/check/kernel_run.h"
+#include "kernels/check/loss_run.h"
 #include "model/graph.h"
 #include "tests/conformance/device/devices.h"
 #include "tests/conformance/kernel/compare.h"
-#include "tests/conformance/kernel/kernel_run.h"
-#include "tests/conformance/kernel/loss_run.h"
-#include "tests/support/fill.h"
 
 namespace gg::kernel_test {
 namespace {

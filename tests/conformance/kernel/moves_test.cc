@@ -6,9 +6,9 @@
 #include <cstring>
 #include <limits>
 
+#include "kernels/check/fill.h"
 #include "tests/conformance/device/devices.h"
 #include "tests/conformance/kernel/compare.h"
-#include "tests/support/fill.h"
 
 namespace gg::kernel_test {
 namespace {

@@ -2,9 +2,9 @@
 //
 // What only the kernels of kernels/reference/ops promise.
 #include "gtest/gtest.h"
+#include "kernels/check/kernel_run.h"
 #include "kernels/reference/cpu_device.h"
 #include "kernels/reference/reference_device.h"
-#include "tests/conformance/kernel/kernel_run.h"
 
 namespace gg::kernel_test {
 namespace {

@@ -13,10 +13,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kernels/check/loss_run.h"
 #include "model/loss.h"
 #include "tests/conformance/device/devices.h"
 #include "tests/conformance/kernel/compare.h"
-#include "tests/conformance/kernel/loss_run.h"
 
 namespace gg::kernel_test {
 namespace {

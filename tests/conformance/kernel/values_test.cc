@@ -6,13 +6,13 @@
 #include <cmath>
 #include <limits>
 
+#include "kernels/check/kernel_run.h"
 #include "model/ops/elementwise.h"
 #include "model/ops/normalization.h"
 #include "model/ops/pooling.h"
 #include "model/ops/window.h"
 #include "tests/conformance/device/devices.h"
 #include "tests/conformance/kernel/compare.h"
-#include "tests/conformance/kernel/kernel_run.h"
 
 namespace gg::kernel_test {
 namespace {

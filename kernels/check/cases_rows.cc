@@ -3,11 +3,11 @@
 // What works on windows, rows and channels: pooling, normalisation, softmax, reductions.
 #include <utility>
 
+#include "kernels/check/cases.h"
 #include "model/ops/normalization.h"
 #include "model/ops/pooling.h"
 #include "model/ops/reductions.h"
 #include "model/ops/window.h"
-#include "tests/conformance/kernel/cases.h"
 
 namespace gg::kernel_test {
 

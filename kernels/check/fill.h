@@ -2,8 +2,8 @@
 //
 // Inputs of golden cases: the same numbers as `fill` of scripts/goldens/tensors.py makes, so that files need not hold them.
 // Thread-safety: pure functions.
-#ifndef GOSSIPGRAD_TESTS_SUPPORT_FILL_H_
-#define GOSSIPGRAD_TESTS_SUPPORT_FILL_H_
+#ifndef GOSSIPGRAD_KERNELS_CHECK_FILL_H_
+#define GOSSIPGRAD_KERNELS_CHECK_FILL_H_
 
 #include <cstddef>
 #include <vector>
@@ -20,4 +20,4 @@ std::vector<float> Filled(absl::string_view name, size_t count, float bound = 1.
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_TESTS_SUPPORT_FILL_H_
+#endif  // GOSSIPGRAD_KERNELS_CHECK_FILL_H_

@@ -4,9 +4,9 @@
 #include <limits>
 #include <utility>
 
+#include "kernels/check/cases.h"
 #include "model/ops/elementwise.h"
 #include "model/ops/shape_ops.h"
-#include "tests/conformance/kernel/cases.h"
 
 namespace gg::kernel_test {
 namespace {

@@ -2,17 +2,17 @@
 //
 // The losses under test, run as a planner would, and how far a device is from the truth (compare.h).
 // Thread-safety: pure functions.
-#ifndef GOSSIPGRAD_TESTS_CONFORMANCE_KERNEL_LOSS_RUN_H_
-#define GOSSIPGRAD_TESTS_CONFORMANCE_KERNEL_LOSS_RUN_H_
+#ifndef GOSSIPGRAD_KERNELS_CHECK_LOSS_RUN_H_
+#define GOSSIPGRAD_KERNELS_CHECK_LOSS_RUN_H_
 
 #include <cstdint>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "kernels/check/compare.h"
 #include "kernels/kernel.h"
 #include "model/graph.h"
-#include "tests/conformance/kernel/compare.h"
 
 namespace gg::kernel_test {
 
@@ -36,16 +36,25 @@ absl::StatusOr<LossStep> RunLoss(Device& device, const LossRequest& request, con
                                  const std::vector<int32_t>& labels, float scale = 1,
                                  const Tensor& float_targets = {});
 
-// Those of testdata/loss.golden.
+// Those of tests/conformance/kernel/testdata/loss.golden.
 struct LossCase {
   std::string name;
   model::Loss loss;
   model::Shape shape;
 };
 std::vector<LossCase> LossCases();
-absl::StatusOr<std::vector<TensorError>> CompareLoss(Device& device, DataType precision,
-                                                     const LossCase& c);
+Tensor LogitValues(const LossCase& c);
+
+struct LossOutputs {
+  Tensor mean;  // one value
+  Tensor gradient;
+};
+absl::StatusOr<LossOutputs> RunLossCase(Device& device, DataType precision, const LossCase& c,
+                                        const Tensor& logits);
+absl::StatusOr<std::vector<TensorError>> CompareLossWithReference(Device& device,
+                                                                  DataType precision,
+                                                                  const LossCase& c);
 
 }  // namespace gg::kernel_test
 
-#endif  // GOSSIPGRAD_TESTS_CONFORMANCE_KERNEL_LOSS_RUN_H_
+#endif  // GOSSIPGRAD_KERNELS_CHECK_LOSS_RUN_H_

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <utility>
 
+#include "kernels/check/cases.h"
+#include "kernels/check/fill.h"
 #include "model/ops/convolution.h"
 #include "model/ops/linear.h"
 #include "model/ops/tensors.h"
 #include "model/ops/window.h"
-#include "tests/conformance/kernel/cases.h"
-#include "tests/support/fill.h"
 
 namespace gg::kernel_test {
 namespace {

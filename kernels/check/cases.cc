@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/conformance/kernel/cases.h"
+#include "kernels/check/cases.h"
 
-#include "tests/support/fill.h"
+#include "kernels/check/fill.h"
 
 namespace gg::kernel_test {
 

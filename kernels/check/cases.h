@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The ops under test, each with many shapes. A case has the name and the numbers of its namesake in
-// scripts/goldens/kernels.py, whose answers lie in testdata/<family>.golden.
+// scripts/goldens/kernels.py, whose answers lie in tests/conformance/kernel/testdata.
 // Thread-safety: pure functions.
-#ifndef GOSSIPGRAD_TESTS_CONFORMANCE_KERNEL_CASES_H_
-#define GOSSIPGRAD_TESTS_CONFORMANCE_KERNEL_CASES_H_
+#ifndef GOSSIPGRAD_KERNELS_CHECK_CASES_H_
+#define GOSSIPGRAD_KERNELS_CHECK_CASES_H_
 
 #include <cstdint>
 #include <memory>
@@ -49,4 +49,4 @@ const std::vector<Case>& AllCases();
 
 }  // namespace gg::kernel_test
 
-#endif  // GOSSIPGRAD_TESTS_CONFORMANCE_KERNEL_CASES_H_
+#endif  // GOSSIPGRAD_KERNELS_CHECK_CASES_H_

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/conformance/kernel/loss_run.h"
+#include "kernels/check/loss_run.h"
 
 #include <cmath>
 #include <cstring>
@@ -7,7 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
-#include "tests/support/fill.h"
+#include "kernels/check/fill.h"
+#include "kernels/reference/reference_device.h"
 
 namespace gg::kernel_test {
 
@@ -60,37 +61,32 @@ std::vector<LossCase> LossCases() {
   return cases;
 }
 
-absl::StatusOr<std::vector<TensorError>> CompareLoss(Device& device, DataType precision,
-                                                     const LossCase& c) {
+Tensor LogitValues(const LossCase& c) {
+  return Filled("x0", static_cast<size_t>(model::Elements(c.shape)), 4);
+}
+
+absl::StatusOr<LossOutputs> RunLossCase(Device& device, DataType precision, const LossCase& c,
+                                        const Tensor& logits) {
+  const LossRequest request = {
+      .loss = c.loss, .logits = {.shape = c.shape, .type = precision}, .classes = c.shape[1]};
+  GG_ASSIGN_OR_RETURN(LossStep step,
+                      RunLoss(device, request, logits, Labels(c.shape[0], c.shape[1])));
+  return LossOutputs{{static_cast<float>(step.loss.loss_sum / static_cast<double>(c.shape[0]))},
+                     std::move(step.gradient)};
+}
+
+absl::StatusOr<std::vector<TensorError>> CompareLossWithReference(Device& device,
+                                                                  DataType precision,
+                                                                  const LossCase& c) {
+  const auto reference = MakeReferenceDevice();
   Values values;
-  values.inputs = {Filled("x0", static_cast<size_t>(model::Elements(c.shape)), 4)};
-  GG_ASSIGN_OR_RETURN(values, Rounded(device, values, precision));
-  const auto run = [&](Device& on, DataType type) {
-    return RunLoss(
-        on, {.loss = c.loss, .logits = {.shape = c.shape, .type = type}, .classes = c.shape[1]},
-        values.inputs[0], Labels(c.shape[0], c.shape[1]));
-  };
-  const auto mean = [&](const LossStep& step) {
-    return Tensor{static_cast<float>(step.loss.loss_sum / static_cast<double>(c.shape[0]))};
-  };
-  GG_ASSIGN_OR_RETURN(const LossStep got, run(device, precision));
-  const auto against = [&](const auto& loss, const auto& gradient) {
-    return std::vector<TensorError>{{"loss", ErrorAgainst(loss, mean(got))},
-                                    {"dx0", ErrorAgainst(gradient, got.gradient)}};
-  };
-  if (precision == DataType::kFloat32) {
-    const std::string name = "loss";  // for GCC 13, which suspects a reference into a temporary
-    const auto& family = GoldenFamily(name);
-    const auto golden = family.find(c.name);
-    if (golden == family.end()) {
-      return absl::NotFoundError(
-          absl::StrCat("no golden case loss.", c.name, ": run scripts/goldens-pytorch"));
-    }
-    return against(golden->second.at("loss"), golden->second.at("dx0"));
-  }
-  GG_ASSIGN_OR_RETURN(auto reference, MakeDevice("reference", {}));
-  GG_ASSIGN_OR_RETURN(const LossStep want, run(*reference, DataType::kFloat32));
-  return against(mean(want), want.gradient);
+  values.inputs = {LogitValues(c)};
+  GG_ASSIGN_OR_RETURN(values, Rounded(*reference, values, precision));
+  GG_ASSIGN_OR_RETURN(const LossOutputs got, RunLossCase(device, precision, c, values.inputs[0]));
+  GG_ASSIGN_OR_RETURN(const LossOutputs want,
+                      RunLossCase(*reference, DataType::kFloat32, c, values.inputs[0]));
+  return std::vector<TensorError>{{"loss", ErrorAgainst(want.mean, got.mean)},
+                                  {"dx0", ErrorAgainst(want.gradient, got.gradient)}};
 }
 
 }  // namespace gg::kernel_test

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/support/fill.h"
+#include "kernels/check/fill.h"
 
 #include <cstdint>
 

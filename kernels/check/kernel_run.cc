@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "tests/conformance/kernel/kernel_run.h"
+#include "kernels/check/kernel_run.h"
 
 #include <algorithm>
 #include <cstring>
