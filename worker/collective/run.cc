@@ -65,6 +65,25 @@ std::shared_ptr<CollectiveRun> CollectiveRun::Start(
   return run;
 }
 
+void CollectiveRun::EndWith(absl::AnyInvocable<bool(ConstFlat)> check) {
+  MutexLock lock(&monitor_.mu);
+  check_ = std::move(check);
+  ++left_;
+}
+
+void CollectiveRun::Check(absl::AnyInvocable<bool(ConstFlat)> check) {
+  const bool result = check(values());
+  MutexLock lock(&monitor_.mu);
+  passed_ = result;
+  left_ = 0;
+  monitor_.changed.NotifyAll();
+}
+
+bool CollectiveRun::passed() const {
+  MutexLock lock(&monitor_.mu);
+  return passed_;
+}
+
 Tag CollectiveRun::TagOf(const CollectivePiece& piece) const {
   return {Channel::kCollective, number_,
           program_->lockstep() ? piece.block / kPiecesPerPhase : piece.block};
@@ -92,6 +111,7 @@ Flat CollectiveRun::LandingOf(int piece) {
 void CollectiveRun::Drain() {
   for (bool mine = false;; mine = true) {
     int post = -1, add = -1;
+    absl::AnyInvocable<bool(ConstFlat)> check;
     {
       MutexLock lock(&monitor_.mu);
       if (!mine && std::exchange(draining_, true)) return;
@@ -111,6 +131,8 @@ void CollectiveRun::Drain() {
         const int piece = ready_.back();
         ready_.pop_back();
         (pieces[piece].kind == CollectivePiece::kAdd ? add : post) = piece;
+      } else if (left_ == 1 && check_ != nullptr) {
+        check = std::exchange(check_, nullptr);
       } else {
         draining_ = false;
         return;
@@ -126,6 +148,7 @@ void CollectiveRun::Drain() {
     }
     if (post >= 0) Post(post);
     if (add >= 0) Add(add);
+    if (check != nullptr) Check(std::move(check));
   }
 }
 

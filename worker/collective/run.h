@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -57,9 +58,13 @@ class CollectiveRun : public std::enable_shared_from_this<CollectiveRun> {
                                              Clock& clock,
                                              std::shared_ptr<const CollectiveProgram> program,
                                              uint64_t number, CollectiveMemory memory);
+  // Before Begin and Await. The run ends with `check` of its values, on the thread that finishes
+  // them; passed() is the result.
+  void EndWith(absl::AnyInvocable<bool(ConstFlat)> check);
+  bool passed() const;
   // Once, when the values are there. Does not call a device that has memory of its own.
   void Begin() { Drain(); }
-  // Both.
+  // Make and Begin.
   static std::shared_ptr<CollectiveRun> Start(Device& device, std::shared_ptr<FloatLink> link,
                                               Clock& clock,
                                               std::shared_ptr<const CollectiveProgram> program,
@@ -96,6 +101,7 @@ class CollectiveRun : public std::enable_shared_from_this<CollectiveRun> {
   void Drain();
   void Post(int piece);
   void Add(int piece);
+  void Check(absl::AnyInvocable<bool(ConstFlat)> check);
   absl::Status AddTo(Flat sum, ConstFlat arrived);
   // Equal values at several ranks have to be rounded alike.
   FloatLink::Draw DrawOf() const;
@@ -123,7 +129,9 @@ class CollectiveRun : public std::enable_shared_from_this<CollectiveRun> {
   std::vector<int> landing_ ABSL_GUARDED_BY(monitor_.mu);  // slot of a piece, -1: none
   std::vector<int> free_slots_ ABSL_GUARDED_BY(monitor_.mu);
   size_t next_add_ ABSL_GUARDED_BY(monitor_.mu) = 0;  // the next kAdd that wants a slot
-  size_t left_ ABSL_GUARDED_BY(monitor_.mu);
+  size_t left_ ABSL_GUARDED_BY(monitor_.mu);          // pieces, and the check
+  absl::AnyInvocable<bool(ConstFlat)> check_ ABSL_GUARDED_BY(monitor_.mu);  // null once it runs
+  bool passed_ ABSL_GUARDED_BY(monitor_.mu) = false;
   int posted_ ABSL_GUARDED_BY(monitor_.mu) = 0;  // pieces that the transport has
   CollectiveTraffic traffic_ ABSL_GUARDED_BY(monitor_.mu);
   bool draining_ ABSL_GUARDED_BY(monitor_.mu) = false;

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_alone(algorithms/gosgd.cc algorithms/pull_method.cc algorithms/push_method.cc)
 gg_library(worker/exchange
-  SRCS rule.cc schedule_of.cc stats.cc
+  SRCS norm.cc rule.cc schedule_of.cc stats.cc
        algorithms/ad_psgd.cc algorithms/allreduce.cc algorithms/cocod.cc algorithms/d_psgd.cc algorithms/easgd.cc
        algorithms/elastic_model.cc algorithms/gosgd.cc algorithms/gossip_grad.cc algorithms/grouped.cc
        algorithms/local_sgd.cc algorithms/local_steps.cc algorithms/no_wait_gossip.cc algorithms/none.cc algorithms/partner_exchange.cc

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_library(worker/wire
-  SRCS encoding.cc float_link.cc half.cc int8.cc message_buffer.cc prepared_buffer.cc topk.cc
+  SRCS encoding.cc float_link.cc half.cc host_queue.cc int8.cc message_buffer.cc prepared_buffer.cc topk.cc
   DEPS core kernels worker/transport
-  ABSL any_invocable core_headers memory status statusor strings)
+  ABSL any_invocable core_headers memory status statusor strings time)
 # Else the compiler keeps a branch around the one addition of the loop to fp16, and makes no vector code.
 if(TARGET gg_worker_wire)
   set_source_files_properties(half.cc PROPERTIES COMPILE_OPTIONS -fno-trapping-math)

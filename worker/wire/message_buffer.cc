@@ -6,6 +6,7 @@
 #include "absl/memory/memory.h"
 #include "core/status.h"
 #include "kernels/direct_memory.h"
+#include "worker/wire/host_queue.h"
 
 namespace gg {
 
@@ -21,10 +22,9 @@ class MessageBuffer::Twin final : public DeviceTwin {
   absl::StatusOr<int> Export() override { return direct_.Export(pages()); }
 
   void CopyToHost(size_t offset, size_t bytes, Done done) override {
-    // Run by whichever comes first: the stream, or the error that keeps it from coming there.
-    const auto once = std::make_shared<Done>(std::move(done));
-    const absl::Status status = Copy(offset, bytes, [once] { (*once)(absl::OkStatus()); });
-    if (!status.ok()) (*once)(status);
+    absl::StatusOr<std::shared_ptr<Event>> copied = Copy(offset, bytes);
+    if (!copied.ok()) return done(copied.status());
+    copies_.Post(*std::move(copied), std::move(done));
   }
 
   Flat floats() const { return pages_->floats().first(shared_.size()); }
@@ -33,7 +33,7 @@ class MessageBuffer::Twin final : public DeviceTwin {
  private:
   Bytes pages() const { return {static_cast<uint8_t*>(pages_->data()), pages_->bytes()}; }
 
-  absl::Status Copy(size_t offset, size_t bytes, absl::AnyInvocable<void()> then) {
+  absl::StatusOr<std::shared_ptr<Event>> Copy(size_t offset, size_t bytes) {
     // Hardly any message needs it, so it is made for the first one.
     if (stream_ == nullptr) {
       GG_ASSIGN_OR_RETURN(stream_, device_.MakeStream());
@@ -41,14 +41,15 @@ class MessageBuffer::Twin final : public DeviceTwin {
     GG_RETURN_IF_ERROR(device_.CopyBytes(*stream_, pages().data() + offset,
                                          reinterpret_cast<uint8_t*>(shared_.data()) + offset,
                                          bytes));
-    return device_.RunOnHost(*stream_, std::move(then));
+    return stream_->Record();
   }
 
   Device& device_;
   DirectMemory& direct_;
   const Flat shared_;
   std::unique_ptr<Buffer> pages_;
-  std::unique_ptr<Stream> stream_;  // last: its end waits for its copies
+  std::unique_ptr<Stream> stream_;
+  HostQueue copies_;  // last: its end waits for them
 };
 
 MessageBuffer::MessageBuffer() = default;

@@ -5,7 +5,7 @@
 // the two: in the twin when it goes over RDMA, or comes so, and then it never touches the host's memory. For other peers, and for a device whose
 // memory is the host's, everything is as without a twin.
 //
-//   sending:    device writes Outgoing(to); when that is done (Device::RunOnHost) values() is given to Send; after its Done it is free
+//   sending:    device writes Outgoing(to); when that is done (host_queue.h) values() is given to Send; after its Done it is free
 //   receiving:  Recv gets Expect(); after its Done(OK), Arrive(), then the device reads values()
 //
 // Why that order is enough for the cards: kernels/direct_memory.h.

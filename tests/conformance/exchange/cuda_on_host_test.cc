@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "gtest/gtest.h"
+#include "tests/conformance/exchange/watched_gpu.h"
 #include "tests/support/cuda_on_host/gpu.h"
 #include "tests/support/inproc_peers.h"
 #include "tests/support/mailbox_values.h"
@@ -79,9 +80,14 @@ class ExchangeOnCuda : public testing::TestWithParam<std::tuple<Case, int>> {
   static std::vector<std::vector<float>> Run(const std::string& device) {
     SimModel model;
     model.buffer_floats = 6;
-    if (device == "cuda") model.device = [] { return MakeDevice("cuda", {}).value(); };
+    if (device == "cuda") model.device = WatchedGpu::Make;
     ThreadCluster cluster(model, Spec(), size());
+    WatchedGpu::host_functions = 0;
     cluster.Train(0, kSteps);
+    // Only pushes need host functions, to pass a buffer on.
+    if (!param().nobody_waits && param().algorithm != "sgp") {
+      EXPECT_EQ(WatchedGpu::host_functions, 0);
+    }
     std::vector<std::vector<float>> found;
     for (Rank r = 0; r < size(); ++r) {
       found.push_back(cluster.worker(r).Weights());

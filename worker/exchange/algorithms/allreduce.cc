@@ -25,7 +25,9 @@ class AllReduce final : public NeedsAll {
 
   absl::Status Build() {
     std::vector<AverageLane> lanes;
-    for (const ExchangeUnit& unit : plan_.units) lanes.push_back({.floats = unit.count});
+    for (const ExchangeUnit& unit : plan_.units) {
+      lanes.push_back({.floats = unit.count, .checked = true});
+    }
     GG_ASSIGN_OR_RETURN(averager_, Averager::Create(context_, lanes));
     return absl::OkStatus();
   }
@@ -91,9 +93,11 @@ class AllReduce final : public NeedsAll {
     if (!mean.ok()) {
       return Annotate(mean.status(), absl::StrCat(name(), " of step ", open_step_[unit]));
     }
-    const ConstFlat own = Gradients(unit);
-    const absl::Status finite = CheckMean(context_, *mean, {&own, 1}, "gradients");
-    if (!finite.ok()) return Annotate(finite, absl::StrCat(name(), " of step ", open_step_[unit]));
+    if (!averager_->Finite(unit)) {
+      const ConstFlat own = Gradients(unit);
+      return Annotate(CheckMean(context_, *mean, {&own, 1}, "gradients"),
+                      absl::StrCat(name(), " of step ", open_step_[unit]));
+    }
     GG_RETURN_IF_ERROR(context_.device->Copy(*context_.stream, *mean, Gradients(unit)));
     const ExchangeUnit& u = plan_.units[unit];
     for (BlockIndex b = u.first; b < u.first + u.blocks; ++b) {

@@ -98,7 +98,6 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
     }
     lanes.front().floats += news_floats();
     GG_ASSIGN_OR_RETURN(averager_, Averager::Create(group_, lanes));
-    GG_ASSIGN_OR_RETURN(news_, group_.device->AllocateShared(news_floats() * sizeof(float)));
     if (!group_.device->uses_host_memory()) {
       size_t floats = 0;
       for (const ConstFlat part : Replica()) floats += part.size();
@@ -138,12 +137,12 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
   absl::Status GradientReady(BlockIndex block) override {
     const int unit = plan_.unit_of_block[block];
     if (++ready_[unit] < plan_.units[unit].blocks) return absl::OkStatus();
-    std::vector<ConstFlat> parts = {Gradients(unit)};
+    absl::AnyInvocable<void(Flat)> news;
     if (unit == 0) {
-      GG_RETURN_IF_ERROR(WriteNews());
-      parts.push_back(News());
+      GG_ASSIGN_OR_RETURN(news, NewsWriter());
     }
-    GG_RETURN_IF_ERROR(averager_->Start(unit, step_, parts, stats_));
+    const ConstFlat gradients = Gradients(unit);
+    GG_RETURN_IF_ERROR(averager_->Start(unit, step_, {&gradients, 1}, stats_, std::move(news)));
     while (next_ <= unit && averager_->finished(next_)) GG_RETURN_IF_ERROR(Deliver());
     return absl::OkStatus();
   }
@@ -201,7 +200,6 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
 
   // First the hashes of all members, then the rounds that they have left out.
   size_t news_floats() const { return 2 * static_cast<size_t>(group_.size); }
-  Flat News() { return news_->floats().subspan(0, news_floats()); }
 
   // What has to be equal in the group.
   std::vector<ConstFlat> Replica() const {
@@ -210,8 +208,8 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
     return parts;
   }
 
-  // In the stream's order; the host hashes, whatever the device, so that members with different ones agree.
-  absl::Status WriteNews() {
+  // For Averager::Start. The host hashes, whatever the device, so that members with different ones agree.
+  absl::StatusOr<absl::AnyInvocable<void(Flat)>> NewsWriter() {
     std::vector<ConstFlat> parts = Replica();
     size_t at = 0;
     for (ConstFlat& part : parts) {
@@ -221,13 +219,13 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
       at += part.size();
       part = copy;
     }
-    return group_.device->RunOnHost(*group_.stream,
-                                    [parts, news = News(), rank = group_.rank, size = group_.size,
-                                     left_out = inner_->stragglers().skipped_rounds()] {
-                                      std::fill(news.begin(), news.end(), 0.0f);
-                                      news[rank] = static_cast<float>(HashOf(parts) % kNewsRange);
-                                      news[size + rank] = static_cast<float>(left_out % kNewsRange);
-                                    });
+    return absl::AnyInvocable<void(Flat)>(
+        [parts, rank = group_.rank, size = group_.size,
+         left_out = inner_->stragglers().skipped_rounds()](Flat news) {
+          std::fill(news.begin(), news.end(), 0.0f);
+          news[rank] = static_cast<float>(HashOf(parts) % kNewsRange);
+          news[size + rank] = static_cast<float>(left_out % kNewsRange);
+        });
   }
 
   // The same on all members: they have the same bits.
@@ -301,11 +299,10 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
   absl::AnyInvocable<absl::Status(BlockIndex, uint64_t step)> update_;
   absl::AnyInvocable<void(const PartnerIncident&)> on_incident_;
   const UnitPlan plan_;
-  std::vector<int> ready_;  // gradients of each unit that are there
-  int next_ = 0;            // the first unit whose mean has not gone to the inner method
-  std::unique_ptr<Buffer> news_;
+  std::vector<int> ready_;           // gradients of each unit that are there
+  int next_ = 0;                     // the first unit whose mean has not gone to the inner method
   std::unique_ptr<Buffer> replica_;  // for the host; null where it reaches the replica itself
-  std::unique_ptr<Averager> averager_;
+  std::unique_ptr<Averager> averager_;  // ends before replica_, which its helper thread reads
   PartnerWatch watch_;
   ReplicaAverage average_, heal_;
   std::unique_ptr<ExchangeStrategy> inner_;

@@ -19,6 +19,10 @@ PartnerExchange::PartnerExchange(ExchangeContext& context, PartnerMessages messa
       exchanges_(messages_.floats.size()),
       own_norms_(messages_.floats.size()) {}
 
+PartnerExchange::~PartnerExchange() {
+  if (inflight_ != nullptr) inflight_->Close();
+}
+
 absl::StatusOr<std::unique_ptr<PartnerExchange>> PartnerExchange::Create(ExchangeContext& context,
                                                                          PartnerMessages messages) {
   std::unique_ptr<PartnerExchange> exchange(new PartnerExchange(context, std::move(messages)));
@@ -69,6 +73,7 @@ void PartnerExchange::Expect(int unit, const Partners& partners) {
 
 absl::Status PartnerExchange::Share(int unit, const Partners& partners,
                                     absl::Span<const ConstFlat> parts, bool by_difference) {
+  GG_RETURN_IF_ERROR(KeepRest(unit));
   const absl::Time start = context_.clock->Now();
   exchanges_[unit] = {.open = true,
                       .snapshot = false,
@@ -102,10 +107,7 @@ absl::Status PartnerExchange::Share(int unit, const Partners& partners,
   const absl::Time copying = context_.clock->Now();
   GG_RETURN_IF_ERROR(Fill(unit, parts, message));
   exchanges_[unit].snapshot = true;
-  if (to >= 0) {
-    GG_RETURN_IF_ERROR(inflight_->Send(unit, round(), to));
-    GG_RETURN_IF_ERROR(KeepRest(unit, message));
-  }
+  if (to >= 0) GG_RETURN_IF_ERROR(inflight_->Send(unit, round(), to));
   stats_.mixed += context_.clock->Now() - copying;
   if (to < 0) return absl::OkStatus();
   const size_t bytes = inflight_->WireBytes(unit);
@@ -130,8 +132,11 @@ absl::Status PartnerExchange::Fill(int unit, absl::Span<const ConstFlat> parts, 
   return absl::OkStatus();
 }
 
-absl::Status PartnerExchange::KeepRest(int unit, ConstFlat sent) {
-  if (rests_.empty()) return absl::OkStatus();
+absl::Status PartnerExchange::KeepRest(int unit) {
+  const UnitExchange& last = exchanges_[unit];
+  if (rests_.empty() || !last.snapshot || last.partners.send_to < 0) return absl::OkStatus();
+  GG_RETURN_IF_ERROR(inflight_->AwaitEncoded(unit, last.round));
+  const ConstFlat sent = Sent(unit, last);
   const Flat rest = rests_[unit]->floats().subspan(0, sent.size());
   return context_.device->Axpby(*context_.stream, -1, sent, 1, rest);
 }
@@ -172,36 +177,21 @@ absl::StatusOr<Flat> PartnerExchange::Collect(int unit, const UnitExchange& exch
     watch_.Missed(partner, exchange.step, unit, arrived, stats_);
     return Flat();
   }
-  const Flat received = inflight_->Received(unit);
   CountTraffic(context_, "received", partner, 1, inflight_->WireBytes(unit));
-  GG_ASSIGN_OR_RETURN(const bool acceptable, Acceptable(unit, exchange, received, age));
-  if (!acceptable) return Flat();
+  if (!Acceptable(unit, exchange, age)) return Flat();
   if (by_difference && !exchange.snapshot) {
     // Nothing of ours to take the difference to; the reason was counted when it was held back.
     ++stats_.exchanges_skipped;
     return Flat();
   }
-  return received;
+  if (by_difference) GG_RETURN_IF_ERROR(inflight_->AwaitEncoded(unit, exchange.round));
+  return inflight_->Received(unit);
 }
 
-absl::StatusOr<double> PartnerExchange::NormOnDevice(ConstFlat received) {
-  if (norm_stream_ == nullptr) {
-    GG_ASSIGN_OR_RETURN(norm_stream_, context_.device->MakeStream());
-  }
-  return NormOf(*context_.device, *norm_stream_, {&received, 1});
-}
-
-absl::StatusOr<bool> PartnerExchange::Acceptable(int unit, const UnitExchange& exchange,
-                                                 ConstFlat received, uint64_t age) {
+bool PartnerExchange::Acceptable(int unit, const UnitExchange& exchange, uint64_t age) {
   const Rank partner = exchange.partners.recv_from;
-  absl::StatusOr<double> norm = 0;
-  const auto norm_of_message = [&] {
-    if (!inflight_->ReceivedOnDevice(unit)) return NormOf({&received, 1});
-    norm = NormOnDevice(received);
-    return norm.value_or(0);
-  };
-  const Verdict verdict = guard_.Check(partner, norm_of_message, own_norms_[unit], age);
-  GG_RETURN_IF_ERROR(norm.status());
+  const auto norm = [&] { return inflight_->ReceivedNorm(unit); };
+  const Verdict verdict = guard_.Check(partner, norm, own_norms_[unit], age);
   if (verdict == Verdict::kTake) return true;
   watch_.Refused(partner, exchange.step, unit, verdict, guard_, stats_);
   return false;

@@ -53,6 +53,7 @@ class PartnerExchange {
   // Keeps pointers of `context`, which must outlive this. kResourceExhausted: no memory.
   static absl::StatusOr<std::unique_ptr<PartnerExchange>> Create(ExchangeContext& context,
                                                                  PartnerMessages messages);
+  ~PartnerExchange();
 
   // Finds the round of this step. The status of Abort.
   absl::Status BeginStep(uint64_t step) { return BeginRound(step, step); }
@@ -107,13 +108,11 @@ class PartnerExchange {
 
   // Fills the unit's message; with topk, together with what earlier ones have left out.
   absl::Status Fill(int unit, absl::Span<const ConstFlat> parts, Flat message);
-  // Keeps what the message of the unit, that has been sent, leaves out.
-  absl::Status KeepRest(int unit, ConstFlat sent);
-  // Whether what the partner sent may be let near the model; else it is counted. An error is the device's.
-  absl::StatusOr<bool> Acceptable(int unit, const UnitExchange& exchange, ConstFlat received,
-                                  uint64_t age);
-  // Of a message that the host cannot read. The device computes it beside all other work, and the host waits for that alone.
-  absl::StatusOr<double> NormOnDevice(ConstFlat received);
+  // Keeps what the unit's latest message has left out. Before its next one, so that nobody waits
+  // for the encoding.
+  absl::Status KeepRest(int unit);
+  // Whether what the partner sent may be let near the model; else it is counted.
+  bool Acceptable(int unit, const UnitExchange& exchange, uint64_t age);
 
   ExchangeContext& context_;
   const PartnerMessages messages_;
@@ -121,7 +120,6 @@ class PartnerExchange {
   ReceiptGuard guard_;
   Rounds rounds_;
   std::shared_ptr<Inflight> inflight_;
-  std::unique_ptr<Stream> norm_stream_;  // null: not needed so far
   std::vector<UnitExchange> exchanges_;
   std::vector<double> own_norms_;               // of each unit, a few rounds old; for the guard
   std::vector<std::unique_ptr<Buffer>> rests_;  // topk: what each unit has not sent yet

@@ -123,7 +123,8 @@ absl::StatusOr<bool> PushMethod::Acceptable(const Inbox::Arrival& arrival, Const
     GG_ASSIGN_OR_RETURN(norm.value, NormOf(*context_.device, *context_.stream, {&own, 1}));
   }
   const ConstFlat body = arrival.body;
-  const Verdict verdict = guard_.Check(arrival.from, {&body, 1}, scale * norm.value, age);
+  const auto body_norm = [&] { return arrival.norm ? *arrival.norm : NormOf({&body, 1}); };
+  const Verdict verdict = guard_.Check(arrival.from, body_norm, scale * norm.value, age);
   if (verdict == Verdict::kTake) return true;
   watch_.Refused(arrival.from, step_, 0, verdict, guard_, stats_);
   return false;

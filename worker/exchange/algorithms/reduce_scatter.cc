@@ -9,7 +9,6 @@
 #include "core/status.h"
 #include "worker/exchange/average/needs_all.h"
 #include "worker/exchange/collective_numbers.h"
-#include "worker/exchange/finite.h"
 #include "worker/exchange/messaging/units.h"
 
 namespace gg {
@@ -37,6 +36,7 @@ class ReduceScatter final : public NeedsAll {
     }
     const size_t buffers = context_.arena->buffers().size();
     if (buffers > 0) lanes.push_back({CollectiveOp::kAllReduce, buffers, /*exact=*/true});
+    for (AverageLane& lane : lanes) lane.checked = true;
     GG_ASSIGN_OR_RETURN(averager_, Averager::Create(context_, lanes));
     return absl::OkStatus();
   }
@@ -104,13 +104,12 @@ class ReduceScatter final : public NeedsAll {
     if (!result.ok()) {
       return Annotate(result.status(), absl::StrCat("reduce-scatter of step ", open_step_));
     }
-    const Flat part = result->subspan(range.begin, range.size());
-    if (!AllFinite(part)) {
+    if (!averager_->Finite(lane)) {
       return absl::DataLossError(
           absl::StrCat("reduce-scatter of step ", open_step_,
                        ": the result is not finite, because at least one worker's part is not"));
     }
-    return part;
+    return result->subspan(range.begin, range.size());
   }
 
   // Begins the all-gathers that can begin without waiting.

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "worker/exchange/collective_numbers.h"
+#include "worker/exchange/finite.h"
 #include "worker/exchange/messaging/traffic.h"
 #include "worker/exchange/rule.h"
 
@@ -50,6 +51,10 @@ absl::StatusOr<std::unique_ptr<Averager>> Averager::Create(const ExchangeContext
     GG_ASSIGN_OR_RETURN(lane.program,
                         CompileCollective(wanted.op, algorithm, context.size, context.rank,
                                           wanted.floats, kPieceFloats, grain));
+    if (wanted.checked) {
+      lane.checked = wanted.op == CollectiveOp::kReduceScatter ? lane.program->OwnStrip()
+                                                               : Range{0, wanted.floats};
+    }
     for (const CollectivePiece& piece : lane.program->pieces) {
       const bool sent = piece.kind == CollectivePiece::kSend;
       Lane::Traffic& traffic = (sent ? lane.sent : lane.received)[piece.peer];
@@ -65,7 +70,7 @@ absl::StatusOr<std::unique_ptr<Averager>> Averager::Create(const ExchangeContext
 }
 
 absl::Status Averager::Start(int index, uint64_t step, absl::Span<const ConstFlat> parts,
-                             ExchangeStats& stats) {
+                             ExchangeStats& stats, absl::AnyInvocable<void(Flat)> append) {
   Lane& lane = lanes_[index];
   if (!lane.memory) {
     return absl::FailedPreconditionError(
@@ -85,8 +90,24 @@ absl::Status Averager::Start(int index, uint64_t step, absl::Span<const ConstFla
   lane.run = CollectiveRun::Make(*context_.device, lane.link, *context_.clock, lane.program,
                                  (step + 1) * kCollectivesPerStep + static_cast<uint64_t>(index),
                                  *std::exchange(lane.memory, std::nullopt));
-  GG_RETURN_IF_ERROR(
-      context_.device->RunOnHost(*context_.stream, [run = lane.run] { run->Begin(); }));
+  auto begin = [run = lane.run, at, scale,
+                append = std::move(append)](const absl::Status& filled) mutable {
+    if (!filled.ok()) return run->Abort(Annotate(filled, "writing the values of an average"));
+    if (append != nullptr) {
+      const Flat rest = run->values().subspan(at);
+      append(rest);
+      for (float& value : rest) value *= scale;
+    }
+    run->Begin();
+  };
+  if (context_.device->uses_host_memory()) {
+    begin(absl::OkStatus());
+  } else {
+    lane.run->EndWith([range = lane.checked](ConstFlat result) {
+      return AllFinite(result.subspan(range.begin, range.size()));
+    });
+    GG_RETURN_IF_ERROR(starts_.PostAfter(*context_.stream, std::move(begin)).status());
+  }
   stats.mixed += context_.clock->Now() - start;
   Count(lane, stats);
   absl::Status aborted;
@@ -131,12 +152,19 @@ absl::StatusOr<Flat> Averager::Await(int index, absl::Time deadline, ExchangeSta
     return status;
   }
   ++stats.exchanges_done;
+  lane.finite = run->passed();
   lane.memory = run->TakeMemory();
   for (const auto& [peer, traffic] : lane.received) {
     CountTraffic(context_, "received", peer, traffic.messages, traffic.bytes);
   }
   context_.metrics->Add(CounterId::kGossipExchanges, 1, "ok");
   return lane.memory->values->floats().subspan(0, lane.program->count);
+}
+
+bool Averager::Finite(int index) const {
+  const Lane& lane = lanes_[index];
+  if (!context_.device->uses_host_memory()) return lane.finite;
+  return AllFinite(lane.memory->values->floats().subspan(lane.checked.begin, lane.checked.size()));
 }
 
 Range Averager::OwnStrip(int lane) const {

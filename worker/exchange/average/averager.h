@@ -17,6 +17,7 @@
 #include <optional>
 #include <vector>
 
+#include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -24,13 +25,15 @@
 #include "core/sync.h"
 #include "worker/collective/run.h"
 #include "worker/exchange/exchange.h"
+#include "worker/wire/host_queue.h"
 
 namespace gg {
 
 struct AverageLane {
   CollectiveOp op = CollectiveOp::kAllReduce;
   size_t floats = 0;
-  bool exact = false;  // travels in fp32, whatever spec.encoding says
+  bool exact = false;    // travels in fp32, whatever spec.encoding says
+  bool checked = false;  // Averager::Finite will be asked
 };
 
 class Averager {
@@ -43,9 +46,10 @@ class Averager {
 
   // Begins the lane's collective of `step` with what `parts` hold, one behind the other: the mean
   // of them (reduce-scatter: our strip of the mean; all-gather: everybody's strip of their parts,
-  // undivided). The lane must be idle.
+  // undivided). The lane must be idle. `append`, if any, writes the lane's floats behind the
+  // parts. The host calls it, on any thread, once the stream has finished what it holds now.
   absl::Status Start(int lane, uint64_t step, absl::Span<const ConstFlat> parts,
-                     ExchangeStats& stats);
+                     ExchangeStats& stats, absl::AnyInvocable<void(Flat)> append = nullptr);
   bool busy(int lane) const { return lanes_[lane].run != nullptr; }
   // Whether Await would not wait. False for an idle lane.
   bool finished(int lane) const;
@@ -53,6 +57,9 @@ class Averager {
   // kUnavailable name the missing rank, and no later collective of this averager can succeed; or the
   // status of Abort.
   absl::StatusOr<Flat> Await(int lane, absl::Time deadline, ExchangeStats& stats);
+  // Whether the result of a `checked` lane is finite (reduce-scatter: our strip). On a device with
+  // memory of its own, the thread that finished the collective has found out.
+  bool Finite(int lane) const;
 
   // This worker's part of a reduce-scatter or all-gather lane.
   Range OwnStrip(int lane) const;
@@ -70,6 +77,8 @@ class Averager {
     std::map<Rank, Traffic> sent, received;  // on the wire, by one collective and peer
     std::optional<CollectiveMemory> memory;  // here while the lane is idle
     std::shared_ptr<CollectiveRun> run;
+    Range checked;  // of the result
+    bool finite = false;
   };
 
   explicit Averager(const ExchangeContext& context) : context_(context) {}
@@ -80,6 +89,7 @@ class Averager {
   Mutex mu_;
   absl::Status aborted_ ABSL_GUARDED_BY(mu_);
   std::vector<std::weak_ptr<CollectiveRun>> under_way_ ABSL_GUARDED_BY(mu_);  // by lane
+  HostQueue starts_;  // begins collectives where the device has memory of its own
 };
 
 }  // namespace gg

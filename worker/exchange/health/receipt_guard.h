@@ -17,19 +17,12 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "absl/status/statusor.h"
-#include "absl/types/span.h"
 #include "worker/exchange/exchange.h"
+#include "worker/exchange/norm.h"
 
 namespace gg {
 
 enum class Verdict { kTake, kNonFinite, kNorm, kStale, kQuarantine };
-
-// Euclidean norm of all parts together; NaN or infinite when a value is. In double, where the squares of finite
-// floats cannot overflow.
-double NormOf(absl::Span<const ConstFlat> parts);
-// The same of floats that the host may not reach; it waits for the device.
-absl::StatusOr<double> NormOf(Device& device, Stream& stream, absl::Span<const ConstFlat> parts);
 
 class ReceiptGuard {
  public:
@@ -43,8 +36,6 @@ class ReceiptGuard {
   // Whether a message of `peer` may be used. `norm` is that of the message, asked for where it matters. `own_norm` is the norm of the same parts of our own, of some
   // steps ago if need be; 0 where there is nothing to compare with (gradients). `age`: our step minus the sender's.
   Verdict Check(Rank peer, absl::FunctionRef<double()> norm, double own_norm, uint64_t age);
-  // The same of the message's `parts`, which the host reads.
-  Verdict Check(Rank peer, absl::Span<const ConstFlat> parts, double own_norm, uint64_t age);
 
   // Of the last Check, when it refused: half a sentence about the message, and what it means for its sender.
   const std::string& why() const { return why_; }

@@ -5,6 +5,7 @@
 #include <bit>
 
 #include "absl/strings/str_cat.h"
+#include "worker/exchange/norm.h"
 
 namespace gg {
 
@@ -43,6 +44,7 @@ std::vector<Inbox::Arrival> Inbox::Take() {
     arrival.note = in->note;
     arrival.status = in->status;
     arrival.handle = in.get();
+    arrival.norm = in->norm;
     if (in->status.ok() && in->buffer != nullptr) {
       arrival.body = in->buffer->floats().subspan(0, in->floats);
     }
@@ -271,13 +273,17 @@ void Inbox::PostBodies(bool may_allocate) {
       if (!may_allocate || !AllocateSpare()) return;
       continue;
     }
-    box_->link_->Recv(next->from, Mailbox::BodyTag(next->body_number), into,
-                      [self = shared_from_this(), next](absl::Status status) {
-                        MutexLock lock(&self->mu_);
-                        next->done = true;
-                        next->status = std::move(status);
-                        self->box_->Wake();
-                      });
+    box_->link_->Recv(
+        next->from, Mailbox::BodyTag(next->body_number), into,
+        [self = shared_from_this(), next, body = ConstFlat(into)](absl::Status status) {
+          std::optional<double> norm;
+          if (status.ok() && !self->box_->device_.uses_host_memory()) norm = NormOf({&body, 1});
+          MutexLock lock(&self->mu_);
+          next->norm = norm;
+          next->done = true;
+          next->status = std::move(status);
+          self->box_->Wake();
+        });
   }
 }
 

@@ -15,6 +15,7 @@
 #include <deque>
 #include <list>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -36,6 +37,8 @@ class Inbox : public std::enable_shared_from_this<Inbox> {
     Flat body;            // until Release
     absl::Status status;  // not OK: the body did not come (lost, damaged, larger than max_floats)
     const void* handle = nullptr;
+    // Of the body, taken on arrival where the training thread has a device to keep busy.
+    std::optional<double> norm = std::nullopt;
   };
   // What has come since the last call, and expects more. Those of one peer are in order, except
   // that a note alone may overtake bodies: a body waits for the one before it, until that has come
@@ -75,6 +78,7 @@ class Inbox : public std::enable_shared_from_this<Inbox> {
     uint64_t body_number = 0;
     bool posted = false, done = false, taken = false;
     std::unique_ptr<Buffer> buffer;
+    std::optional<double> norm;
     absl::Status status;
   };
   struct Peer {

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "worker/exchange/norm.h"
 
 namespace gg {
 namespace {
@@ -159,8 +160,10 @@ bool Inflight::PostRecv(int unit, uint64_t step, Rank from) {
     MutexLock lock(&monitor_.mu);
     if (slot.state != RecvState::kIdle) return false;
   }
-  // What goes wrong with the device, the next call of it says too.
-  if (!Turn(slot).ok()) return false;
+  if (absl::Status turned = Turn(slot); !turned.ok()) {
+    Abort(std::move(turned));
+    return false;
+  }
   {
     MutexLock lock(&monitor_.mu);
     slot.state = RecvState::kPosted;
@@ -176,6 +179,7 @@ bool Inflight::PostRecv(int unit, uint64_t step, Rank from) {
 
 absl::Status Inflight::Turn(RecvSlot& slot) {
   if (slot.other == nullptr) return absl::OkStatus();
+  GG_RETURN_IF_ERROR(AwaitTask(incoming_, slot.measured));
   // Of a message ago: it has been there since the last loss.
   if (slot.other_read != nullptr) GG_RETURN_IF_ERROR(slot.other_read->Wait());
   GG_ASSIGN_OR_RETURN(slot.other_read, stream_.Record());
@@ -207,10 +211,36 @@ void Inflight::OnReceived(int unit, absl::Status status) {
     RecvSlot& slot = units_[unit].recv;
     // Whatever came for a receive that was given up is not looked at.
     slot.state = slot.state == RecvState::kAbandoned ? RecvState::kIdle : RecvState::kDone;
+    if (slot.state == RecvState::kDone && status.ok() && !device_.uses_host_memory()) {
+      slot.measured = incoming_.Post(nullptr, [this, &slot](const absl::Status&) {
+        const absl::Status measured = Measure(slot);
+        if (!measured.ok()) Abort(Annotate(measured, "reading a message that has arrived"));
+      });
+    }
     slot.result = std::move(status);
     monitor_.changed.NotifyAll();
   }
   Admit();
+}
+
+absl::Status Inflight::Measure(RecvSlot& slot) {
+  GG_RETURN_IF_ERROR(slot.buffer->Arrive());
+  const ConstFlat values = slot.buffer->values();
+  if (!slot.buffer->on_device()) {
+    slot.norm = NormOf({&values, 1});
+    return absl::OkStatus();
+  }
+  if (norm_stream_ == nullptr) {
+    GG_ASSIGN_OR_RETURN(norm_stream_, device_.MakeStream());
+  }
+  GG_ASSIGN_OR_RETURN(slot.norm, NormOf(device_, *norm_stream_, {&values, 1}));
+  return absl::OkStatus();
+}
+
+absl::Status Inflight::AwaitTask(HostQueue& queue, HostQueue::Ticket ticket) {
+  if (ticket == 0) return absl::OkStatus();
+  Abort(queue.Await(ticket));
+  return aborted();
 }
 
 absl::Status Inflight::Await(int unit, uint64_t step, absl::Time deadline) {
@@ -230,7 +260,7 @@ absl::Status Inflight::Await(int unit, uint64_t step, absl::Time deadline) {
     done = slot.state == RecvState::kDone;
     if (done) slot.state = RecvState::kIdle;
   }
-  if (done) return slot.result.ok() ? slot.buffer->Arrive() : std::move(slot.result);
+  if (done) return slot.result.ok() ? AwaitTask(incoming_, slot.measured) : std::move(slot.result);
   GiveUp(unit);
   return absl::DeadlineExceededError("nothing had arrived");
 }
@@ -257,6 +287,11 @@ Flat Inflight::Received(int unit) {
   return units_[unit].recv.buffer->values();
 }
 
+double Inflight::ReceivedNorm(int unit) {
+  const ConstFlat values = Received(unit);
+  return device_.uses_host_memory() ? NormOf({&values, 1}) : units_[unit].recv.norm;
+}
+
 Inflight::SendSlot& Inflight::SlotOf(int unit, uint64_t step) {
   Unit& u = units_[unit];
   // The latest or the one before it; an older buffer may still have the number of a step that was
@@ -266,6 +301,10 @@ Inflight::SendSlot& Inflight::SlotOf(int unit, uint64_t step) {
     if (slot.step == step) return slot;
   }
   return u.send[u.latest];
+}
+
+absl::Status Inflight::AwaitEncoded(int unit, uint64_t step) {
+  return link_->exact() ? absl::OkStatus() : AwaitTask(outgoing_, SlotOf(unit, step).encoded);
 }
 
 Flat Inflight::Sent(int unit, uint64_t step) {
@@ -338,9 +377,12 @@ absl::Status Inflight::Send(int unit, uint64_t step, Rank to) {
     OnFilled(unit, slot, step, values);
     return absl::OkStatus();
   }
-  return device_.RunOnHost(stream_, [self = shared_from_this(), unit, slot, step, values] {
-    self->OnFilled(unit, slot, step, values);
-  });
+  const auto fill = [this, unit, slot, step, values](const absl::Status& filled) {
+    if (!filled.ok()) return Abort(Annotate(filled, "writing a message"));
+    OnFilled(unit, slot, step, values);
+  };
+  GG_ASSIGN_OR_RETURN(units_[unit].send[slot].encoded, outgoing_.PostAfter(stream_, fill));
+  return absl::OkStatus();
 }
 
 void Inflight::OnFilled(int unit, size_t slot, uint64_t round, Flat values) {
@@ -389,6 +431,12 @@ void Inflight::Abort(absl::Status why) {
 absl::Status Inflight::aborted() {
   MutexLock lock(&monitor_.mu);
   return aborted_;
+}
+
+void Inflight::Close() {
+  outgoing_.Close();
+  incoming_.Close();
+  norm_stream_ = nullptr;
 }
 
 }  // namespace gg

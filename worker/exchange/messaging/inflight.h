@@ -20,6 +20,10 @@
 // there, and where the device may still read what came last, the next message of the unit goes into another buffer. They lie in the device's
 // own memory where a message goes and comes without the host (worker/wire/message_buffer.h).
 //
+// On a device with memory of its own, passes over messages run on two helper threads, so that they
+// hold up neither the stream nor the caller: one encodes and sends, the other takes the norms of what
+// arrives. An error of the device there aborts this object.
+//
 // Buffers are lent to the transport; they and this object live until the last Done has run, hence
 // shared ownership.
 //
@@ -41,6 +45,7 @@
 #include "kernels/device.h"
 #include "worker/transport/transport.h"
 #include "worker/wire/float_link.h"
+#include "worker/wire/host_queue.h"
 
 namespace gg {
 
@@ -80,8 +85,8 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   // error, or the status given to Abort.
   absl::Status Await(int unit, uint64_t step, absl::Time deadline);
   Flat Received(int unit);
-  // Whether it is for the device alone.
-  bool ReceivedOnDevice(int unit) const { return units_[unit].recv.buffer->on_device(); }
+  // Its Euclidean norm.
+  double ReceivedNorm(int unit);
   // Waits until Await would not, and returns true, or until `enough` is; that is asked anew after Wake.
   bool Ended(int unit, uint64_t step, absl::Time deadline, absl::FunctionRef<bool()> enough);
   // From any thread.
@@ -102,6 +107,9 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   absl::StatusOr<Flat> Outgoing(int unit, uint64_t step, Rank to, absl::Time deadline);
   // What Outgoing of (unit, step) gave, as the stream will have filled it. An error is the device's.
   absl::Status Send(int unit, uint64_t step, Rank to);
+  // Waits until Sent may be given to the device: at once, unless a helper thread is still to encode
+  // it. An error is the status of Abort.
+  absl::Status AwaitEncoded(int unit, uint64_t step);
   // What was sent at `step`, as the partner decodes it, unchanged until the second Outgoing of the unit after that.
   Flat Sent(int unit, uint64_t step);
   // Of the unit's message.
@@ -119,6 +127,8 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   // From any thread. The first status stays.
   void Abort(absl::Status why);
   absl::Status aborted();
+  // The owner's last call, while device and group still exist: ends the helper threads.
+  void Close();
 
  private:
   enum class RecvState { kIdle, kPosted, kAbandoned, kDone };
@@ -132,11 +142,14 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
     uint64_t step = 0;
     Rank from = -1;
     absl::Status result;
+    HostQueue::Ticket measured = 0;  // of incoming_; `buffer` and `norm` are its task's until then
+    double norm = 0;
   };
   struct SendSlot {
     std::unique_ptr<MessageBuffer> buffer;
     uint64_t step = 0;
-    Rank holder = -1;  // whom a Send under way goes to; -1: the buffer is free
+    Rank holder = -1;               // whom a Send under way goes to; -1: the buffer is free
+    HostQueue::Ticket encoded = 0;  // of outgoing_
   };
   struct Held {
     int unit = 0;
@@ -183,6 +196,10 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   // What is filled and released.
   void SendReleased();
   void OnReceived(int unit, absl::Status status);
+  // On the thread of incoming_.
+  absl::Status Measure(RecvSlot& slot);
+  // Waits for a helper's task. An error is the status of Abort.
+  absl::Status AwaitTask(HostQueue& queue, HostQueue::Ticket ticket);
   void OnSent(int unit, size_t slot, absl::Status status);
 
   Device& device_;
@@ -198,6 +215,9 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   std::vector<Held> held_ ABSL_GUARDED_BY(monitor_.mu);
   std::vector<Admission> admissions_ ABSL_GUARDED_BY(monitor_.mu);  // not sent yet
   absl::Status aborted_ ABSL_GUARDED_BY(monitor_.mu);
+  std::unique_ptr<Stream> norm_stream_;  // of incoming_; null: not needed so far
+  // Two, so that no norm waits behind a message that the stream has not filled yet.
+  HostQueue outgoing_, incoming_;
 };
 
 }  // namespace gg

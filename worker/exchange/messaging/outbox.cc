@@ -46,10 +46,10 @@ absl::Status PushOutbox::Round(Rank to, size_t floats) {
     body_number = peers_[to].next_body;
   }
   const Flat body = peers_[to].offered->floats().subspan(0, floats);
-  return box_->device_.RunOnHost(box_->stream_,
-                                 [link = box_->link_, tag = Mailbox::BodyTag(body_number), body] {
-                                   link->Round(tag, body, FloatLink::Draw::kOwn);
-                                 });
+  // No helper thread: the caller's next work on the device reads the result.
+  GG_RETURN_IF_ERROR(box_->stream_.Synchronize());
+  box_->link_->Round(Mailbox::BodyTag(body_number), body, FloatLink::Draw::kOwn);
+  return absl::OkStatus();
 }
 
 absl::Status PushOutbox::Push(Rank to, const PushNote& note, size_t floats) {

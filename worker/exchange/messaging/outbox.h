@@ -31,7 +31,7 @@ class PushOutbox : public std::enable_shared_from_this<PushOutbox> {
   // or all together hold as many as they may. An error is that of the device, out of memory.
   absl::StatusOr<Flat> Outgoing(Rank to);
   // What the last Outgoing(to) gave becomes what `to` will decode of it, its first `floats`: for
-  // methods in which both ends must count with the same.
+  // methods in which both ends must count with the same. With an encoding it waits for the stream.
   absl::Status Round(Rank to, size_t floats);
   // Sends what the last Outgoing(to) gave, its first `floats`.
   absl::Status Push(Rank to, const PushNote& note, size_t floats);

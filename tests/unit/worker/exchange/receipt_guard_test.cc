@@ -24,7 +24,12 @@ class ReceiptGuardTest : public testing::Test {
   Verdict Check(ReceiptGuard& guard, const std::vector<float>& values, double own = 0,
                 uint64_t age = 0, Rank peer = 1) {
     const ConstFlat part = values;
-    return guard.Check(peer, {&part, 1}, own, age);
+    return guard.Check(
+        peer,
+        [&] {
+          return NormOf({&part, 1});
+        },
+        own, age);
   }
   double gauge() const { return sink_.gauge(GaugeId::kGossipQuarantined); }
 
