@@ -41,8 +41,9 @@ constexpr StatusText kStatusTexts[] = {
     {WorkStatus::kRemoteOperation, StatusCode::kUnavailable, "remote operation error",
      "the peer's device could not do it"},
     {WorkStatus::kRetriesExceeded, StatusCode::kUnavailable, "transport retry counter exceeded",
-     "the peer does not answer: it has ended or closed the connection, a cable or port is down, or "
-     "a switch or firewall drops RDMA (RoCE v2: UDP port 4791)"},
+     "the peer does not answer: it has ended or closed the connection, a cable or port is down, "
+     "a switch or firewall drops RDMA (RoCE v2: UDP port 4791), or --rdma-pkey or "
+     "--rdma-traffic-class does not fit the fabric"},
     {WorkStatus::kReceiverNotReady, StatusCode::kUnavailable,
      "receiver-not-ready retry counter exceeded", "the peer has no buffer posted for it"},
     {WorkStatus::kRemoteAborted, StatusCode::kUnavailable, "remote aborted",

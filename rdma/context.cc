@@ -26,6 +26,7 @@ DeviceEvent EventOf(const ibv_async_event& event) {
       return of_port(Kind::kPortUp);
     case IBV_EVENT_GID_CHANGE:
     case IBV_EVENT_LID_CHANGE:
+    case IBV_EVENT_PKEY_CHANGE:
       return of_port(Kind::kAddressesChanged);
     case IBV_EVENT_DEVICE_FATAL:
       out.kind = Kind::kDeviceFailed;
@@ -71,6 +72,13 @@ absl::StatusOr<std::shared_ptr<Context>> Context::Open(std::shared_ptr<const Ver
 Context::~Context() {
   if (domain_ != nullptr) verbs_->dealloc_pd(domain_);
   verbs_->close_device(context_);
+}
+
+absl::StatusOr<DeviceDescription> Context::Describe() const {
+  DeviceDescription description;
+  description.name = device_;
+  GG_RETURN_IF_ERROR(DescribeOpened(*verbs_, context_, description));
+  return description;
 }
 
 int Context::events_fd() const {

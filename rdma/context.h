@@ -26,7 +26,7 @@ struct DeviceEvent {
   enum class Kind {
     kPortDown,
     kPortUp,
-    kAddressesChanged,  // GIDs or LID: connections may have to be made anew
+    kAddressesChanged,  // GIDs, LID or partition keys: connections may have to be made anew
     kDeviceFailed,      // everything of it is to be closed
     kQueuePairFailed,
     kQueueOverrun,  // a completion queue was too short: its completions are lost
@@ -51,6 +51,9 @@ class Context {
 
   const std::string& device() const { return device_; }
   const DeviceLimits& limits() const { return limits_; }
+
+  // The device's ports and addresses as they are at this moment.
+  absl::StatusOr<DeviceDescription> Describe() const;
 
   // Readable (poll) while there are events. Never blocks.
   int events_fd() const;

@@ -23,6 +23,9 @@ absl::Status ForEachDevice(const VerbsTable& verbs,
 absl::StatusOr<ibv_context*> OpenDevice(const VerbsTable& verbs, ibv_device* device,
                                         absl::string_view name);
 absl::StatusOr<ibv_device_attr> QueryDevice(const VerbsTable& verbs, ibv_context* context);
+// Fills in all but name and problem.
+absl::Status DescribeOpened(const VerbsTable& verbs, ibv_context* context,
+                            DeviceDescription& description);
 DeviceLimits LimitsOf(const ibv_device_attr& attributes);
 // Makes reads of `fd` return at once.
 absl::Status SetNonBlocking(int fd);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "rdma/devices.h"
 
+#include <arpa/inet.h>
 #include <fcntl.h>
 
 #include <algorithm>
@@ -38,7 +39,21 @@ absl::StatusOr<PortDescription> DescribePort(const VerbsTable& verbs, ibv_contex
   port.lid = attributes.lid;
   port.mtu_bytes = 128 << std::clamp<int>(attributes.active_mtu, IBV_MTU_256, IBV_MTU_4096);
   port.longest_message_bytes = attributes.max_msg_sz;
+  if (port.link == Link::kEthernet) return port;
+  port.needs_grh = (attributes.flags & IBV_QPF_GRH_REQUIRED) != 0;
+  port.pkeys.clear();
+  for (int index = 0; index < attributes.pkey_tbl_len; ++index) {
+    __be16 key = 0;
+    port.pkeys.push_back(verbs.query_pkey(context, number, index, &key) == 0 ? ntohs(key) : 0);
+  }
   return port;
+}
+
+// The index alone proves nothing, because every namespace numbers its own interfaces.
+bool IsOwn(const Gid& gid, uint32_t interface, const std::vector<InterfaceAddress>& addresses) {
+  return std::ranges::any_of(addresses, [&](const InterfaceAddress& own) {
+    return own.address.address == gid && (interface == 0 || own.interface == interface);
+  });
 }
 
 absl::Status DescribeGids(const VerbsTable& verbs, ibv_context* context,
@@ -49,6 +64,7 @@ absl::Status DescribeGids(const VerbsTable& verbs, ibv_context* context,
   const ssize_t count =
       verbs.query_gid_table(context, entries.data(), entries.size(), 0, sizeof(ibv_gid_entry));
   if (count < 0) return VerbsError(static_cast<int>(count), "query of the GIDs");
+  GG_ASSIGN_OR_RETURN(const auto addresses, verbs.interface_addresses(context));
   for (ssize_t i = 0; i < count; ++i) {
     for (PortDescription& port : ports) {
       if (static_cast<uint32_t>(port.number) != entries[i].port_num) continue;
@@ -56,23 +72,32 @@ absl::Status DescribeGids(const VerbsTable& verbs, ibv_context* context,
       gid.index = static_cast<int>(entries[i].gid_index);
       std::copy_n(entries[i].gid.raw, gid.gid.size(), gid.gid.begin());
       gid.kind = KindOf(entries[i].gid_type);
+      // The driver derives a link-local GID from the MAC, whether or not the interface has it.
+      gid.own = port.link != Link::kEthernet || IsLinkLocal(gid.gid) ||
+                IsOwn(gid.gid, entries[i].ndev_ifindex, addresses);
     }
   }
   return absl::OkStatus();
 }
 
+}  // namespace
+
 absl::Status DescribeOpened(const VerbsTable& verbs, ibv_context* context,
                             DeviceDescription& description) {
   GG_ASSIGN_OR_RETURN(const ibv_device_attr attributes, QueryDevice(verbs, context));
   description.limits = LimitsOf(attributes);
+  description.vendor = attributes.vendor_id;
+  if (description.vendor == kEfaVendor) {
+    return absl::UnimplementedError(
+        "AWS EFA is not supported, because it has no reliable connections (RC): use "
+        "workers.transport auto or grpc, which exchange over TCP; gg-worker --rdma off skips EFA");
+  }
   for (int number = 1; number <= attributes.phys_port_cnt; ++number) {
     GG_ASSIGN_OR_RETURN(auto port, DescribePort(verbs, context, static_cast<uint8_t>(number)));
     description.ports.push_back(std::move(port));
   }
   return DescribeGids(verbs, context, description.ports);
 }
-
-}  // namespace
 
 absl::Status VerbsError(int error, absl::string_view what) {
   return absl::ErrnoToStatus(error == 0 ? EIO : std::abs(error), what);

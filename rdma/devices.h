@@ -23,6 +23,9 @@ struct GidEntry {
   int index = 0;  // in the port's table
   Gid gid{};
   Kind kind = Kind::kRoceV2;
+  // False: no interface of this network namespace has this RoCE address. A shared adapter also
+  // lists the addresses of the host and of other containers.
+  bool own = true;
 };
 
 struct PortDescription {
@@ -33,7 +36,12 @@ struct PortDescription {
   int mtu_bytes = 1024;  // 256, 512, 1024, 2048 or 4096
   uint32_t longest_message_bytes = 1 << 30;
   std::vector<GidEntry> gids = {};
+  bool needs_grh = false;  // InfiniBand: every packet needs a global route header, as with SR-IOV
+  // InfiniBand's partition keys by index; the top bit means full membership, the rest 0 = unused.
+  std::vector<uint16_t> pkeys = {0xffff};
 };
+
+constexpr uint32_t kEfaVendor = 0x1d0f;  // Amazon's PCI ID
 
 struct DeviceLimits {
   int queue_pairs = 0;
@@ -44,9 +52,10 @@ struct DeviceLimits {
 
 struct DeviceDescription {
   std::string name;     // "mlx5_0"
-  std::string problem;  // why it cannot be opened; "" when it can
+  std::string problem;  // why it cannot be opened or used; "" when it can
   DeviceLimits limits;
   std::vector<PortDescription> ports;
+  uint32_t vendor = 0;
 };
 
 // All devices, also those that cannot be opened. Errors: as of the call that fails for all of them.

@@ -9,13 +9,17 @@
 namespace gg::rdma {
 namespace {
 
-constexpr uint8_t kEndpointVersion = 1;
+constexpr uint8_t kNeedsGrhBit = 0x80;
 constexpr uint32_t kMax24 = (1 << 24) - 1;
 constexpr uint16_t kFirstMulticastLid = 0xc000;
 constexpr int kSmallestMtuPower = 8, kLargestMtuPower = 12;
 
 absl::Status Malformed(absl::string_view what) {
   return absl::InvalidArgumentError(absl::StrCat("malformed RDMA endpoint: ", what));
+}
+
+int VersionOf(const Endpoint& endpoint) {
+  return endpoint.link == Link::kInfiniBand && !IsZero(endpoint.gid) ? 2 : 1;
 }
 
 absl::Status CheckEndpoint(const Endpoint& endpoint) {
@@ -34,7 +38,7 @@ absl::Status CheckEndpoint(const Endpoint& endpoint) {
   if (endpoint.link != Link::kInfiniBand) {
     return Malformed(absl::StrCat("link ", static_cast<int>(endpoint.link)));
   }
-  if (!IsZero(endpoint.gid)) return Malformed("a GID beside a LID");
+  if (endpoint.gid[0] == 0xff) return Malformed("no unicast GID");
   return endpoint.lid == 0 || endpoint.lid >= kFirstMulticastLid
              ? Malformed(absl::StrCat("LID ", endpoint.lid))
              : absl::OkStatus();
@@ -47,13 +51,16 @@ std::string Endpoint::ToString() const {
                       link == Link::kEthernet ? GidText(gid) : absl::StrCat("LID ", lid));
 }
 
-std::string EncodeEndpoint(const Endpoint& endpoint) {
+std::string EncodeEndpoint(Endpoint endpoint, int max_version) {
+  if (VersionOf(endpoint) > max_version) endpoint.gid = {};
+  const int version = VersionOf(endpoint);
+  const int grh = version == 2 && endpoint.needs_grh ? kNeedsGrhBit : 0;
   std::string out(kEndpointBytes, '\0');
   auto* at = reinterpret_cast<uint8_t*>(out.data());
-  PutLittleEndian(at, kEndpointVersion, 1);
+  PutLittleEndian(at, version, 1);
   PutLittleEndian(at, endpoint.queue_pair, 4);
   PutLittleEndian(at, endpoint.first_packet, 4);
-  PutLittleEndian(at, static_cast<uint8_t>(endpoint.link), 1);
+  PutLittleEndian(at, static_cast<uint8_t>(endpoint.link) | grh, 1);
   PutLittleEndian(at, endpoint.lid, 2);
   at = std::copy(endpoint.gid.begin(), endpoint.gid.end(), at);
   PutLittleEndian(at, __builtin_ctz(endpoint.mtu_bytes), 1);
@@ -62,7 +69,7 @@ std::string EncodeEndpoint(const Endpoint& endpoint) {
 
 absl::StatusOr<Endpoint> DecodeEndpoint(absl::Span<const uint8_t> bytes) {
   if (bytes.empty()) return Malformed("no bytes");
-  if (bytes[0] != kEndpointVersion) {
+  if (bytes[0] == 0 || bytes[0] > kEndpointVersion) {
     return Malformed(absl::StrCat("version ", bytes[0], ", this program knows ", kEndpointVersion));
   }
   if (bytes.size() != kEndpointBytes) {
@@ -72,7 +79,9 @@ absl::StatusOr<Endpoint> DecodeEndpoint(absl::Span<const uint8_t> bytes) {
   Endpoint endpoint;
   endpoint.queue_pair = static_cast<uint32_t>(TakeLittleEndian(at, 4));
   endpoint.first_packet = static_cast<uint32_t>(TakeLittleEndian(at, 4));
-  endpoint.link = static_cast<Link>(TakeLittleEndian(at, 1));
+  const uint64_t link = TakeLittleEndian(at, 1);
+  endpoint.needs_grh = bytes[0] == 2 && (link & kNeedsGrhBit) != 0;
+  endpoint.link = static_cast<Link>(endpoint.needs_grh ? link ^ kNeedsGrhBit : link);
   endpoint.lid = static_cast<uint16_t>(TakeLittleEndian(at, 2));
   std::copy_n(at, endpoint.gid.size(), endpoint.gid.begin());
   at += endpoint.gid.size();
@@ -82,6 +91,9 @@ absl::StatusOr<Endpoint> DecodeEndpoint(absl::Span<const uint8_t> bytes) {
   }
   endpoint.mtu_bytes = 1 << mtu_power;
   if (const absl::Status status = CheckEndpoint(endpoint); !status.ok()) return status;
+  if (bytes[0] != VersionOf(endpoint)) {
+    return Malformed("a GID beside a LID requires version 2, and version 2 requires both");
+  }
   return endpoint;
 }
 
@@ -93,6 +105,10 @@ absl::Status CheckReachable(const Endpoint& local, const Endpoint& remote) {
     return absl::FailedPreconditionError(
         absl::StrCat("one end has an IPv4 address, the other IPv6: ", GidText(local.gid), ", ",
                      GidText(remote.gid)));
+  }
+  if (local.needs_grh && IsZero(remote.gid)) {
+    return absl::FailedPreconditionError(
+        "one end needs a global route header, and the other sent no GID: upgrade it");
   }
   return absl::OkStatus();
 }

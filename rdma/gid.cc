@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
+#include <net/if.h>
 #include <netinet/in.h>
 
 #include <algorithm>
@@ -12,6 +13,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "core/status.h"
 
 namespace gg::rdma {
 namespace {
@@ -81,23 +83,41 @@ bool IsLinkLocal(const Gid& gid) {
   return gid[0] == 0xfe && (gid[1] & 0xc0) == 0x80;
 }
 
+uint16_t FloatingLid(const Gid& gid) {
+  return static_cast<uint16_t>(gid[4] << 8 | gid[5]);
+}
+
+bool SameInfiniBandSubnet(const Gid& a, const Gid& b) {
+  return std::equal(a.begin(), a.begin() + 4, b.begin()) && a[6] == b[6] && a[7] == b[7];
+}
+
 bool InSubnet(const Gid& gid, const DataAddress& subnet) {
   const int bytes = subnet.prefix_bits / 8, bits = subnet.prefix_bits % 8;
   if (!std::equal(gid.begin(), gid.begin() + bytes, subnet.address.begin())) return false;
   return bits == 0 || ((gid[bytes] ^ subnet.address[bytes]) >> (8 - bits)) == 0;
 }
 
-absl::StatusOr<DataAddress> FindDataAddress(absl::string_view address) {
-  const absl::StatusOr<Gid> wanted = ParseAddress(address);
-  if (!wanted.ok()) return wanted.status();
+absl::StatusOr<std::vector<InterfaceAddress>> ReadInterfaceAddresses() {
   ifaddrs* first = nullptr;
   if (getifaddrs(&first) != 0) {
     return absl::ErrnoToStatus(errno, "cannot read the network interfaces");
   }
   const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owner(first, &freeifaddrs);
+  std::vector<InterfaceAddress> addresses;
   for (const ifaddrs* i = first; i != nullptr; i = i->ifa_next) {
-    if (FromSocketAddress(i->ifa_addr) != *wanted) continue;
-    return DataAddress{*wanted, BitsOfMask(i->ifa_netmask, IsIpv4(*wanted))};
+    const std::optional<Gid> gid = FromSocketAddress(i->ifa_addr);
+    if (!gid.has_value()) continue;
+    addresses.push_back(
+        {if_nametoindex(i->ifa_name), {*gid, BitsOfMask(i->ifa_netmask, IsIpv4(*gid))}});
+  }
+  return addresses;
+}
+
+absl::StatusOr<DataAddress> FindDataAddress(absl::string_view address) {
+  GG_ASSIGN_OR_RETURN(const Gid wanted, ParseAddress(address));
+  GG_ASSIGN_OR_RETURN(const std::vector<InterfaceAddress> addresses, ReadInterfaceAddresses());
+  for (const InterfaceAddress& own : addresses) {
+    if (own.address.address == wanted) return own.address;
   }
   return absl::NotFoundError(
       absl::StrCat("no network interface of this machine has the address ", address));

@@ -24,7 +24,7 @@ constexpr uint8_t kHopLimit = 64;
 // The smallest n with 4.096 us * 2^n >= timeout; 0 would mean "wait for ever".
 uint8_t TimeoutCode(absl::Duration timeout) {
   uint8_t code = 1;
-  while (code < 31 && absl::Nanoseconds(4096) * (int64_t{1} << code) < timeout) ++code;
+  while (code < 31 && AckTimeoutOf(code) < timeout) ++code;
   return code;
 }
 
@@ -64,6 +64,12 @@ ibv_wr_opcode OpcodeOf(SendWork::Kind kind) {
   return IBV_WR_SEND;
 }
 
+// An end without a GID is taken to be in the same subnet.
+bool CrossesRouter(const Endpoint& local, const Endpoint& remote) {
+  return local.link == Link::kInfiniBand && !IsZero(local.gid) && !IsZero(remote.gid) &&
+         !SameInfiniBandSubnet(local.gid, remote.gid);
+}
+
 // What modify_qp says when the kernel finds no way to the peer.
 absl::string_view ConnectAdvice(int error) {
   switch (std::abs(error)) {
@@ -73,8 +79,8 @@ absl::string_view ConnectAdvice(int error) {
       return ": no route to its address: check ip route, and whether it answers ping";
     case EINVAL:
     case ENODATA:
-      return ": this port may have lost its address (GID) since the program started: check ip "
-             "address, and restart the program";
+    case ENODEV:
+      return ": this port may have lost its address (GID): check ip address and --rdma-gid-index";
     default:
       return "";
   }
@@ -91,16 +97,19 @@ QueuePair::QueuePair(std::shared_ptr<Context> context, std::shared_ptr<Completio
       pair_(pair),
       port_(port.port.number),
       gid_index_(port.gid.index),
+      pkey_index_(port.pkey_index),
+      traffic_class_(static_cast<uint8_t>(port.wish.fabric.traffic_class.value_or(0))),
+      service_level_(static_cast<uint8_t>(port.wish.fabric.service_level.value_or(0))),
       longest_message_bytes_(port.port.longest_message_bytes),
       options_(options) {
   local_.queue_pair = pair->qp_num;
   local_.first_packet = options.first_packet;
   local_.link = port.port.link;
   local_.mtu_bytes = port.port.mtu_bytes;
-  if (local_.link == Link::kEthernet) {
-    local_.gid = port.gid.gid;
-  } else {
+  local_.gid = port.gid.gid;
+  if (local_.link == Link::kInfiniBand) {
     local_.lid = port.port.lid;
+    local_.needs_grh = port.port.needs_grh;
   }
 }
 
@@ -140,6 +149,7 @@ absl::Status QueuePair::Initialise() {
   ibv_qp_attr attributes{};
   attributes.qp_state = IBV_QPS_INIT;
   attributes.port_num = static_cast<uint8_t>(port_);
+  attributes.pkey_index = static_cast<uint16_t>(pkey_index_);
   attributes.qp_access_flags = IBV_ACCESS_REMOTE_WRITE;
   const int error = context_->verbs().modify_qp(
       pair_, &attributes, IBV_QP_STATE | IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS);
@@ -166,13 +176,16 @@ absl::Status QueuePair::ReadyToReceive(const Endpoint& remote) {
   attributes.max_dest_rd_atomic = 1;
   attributes.min_rnr_timer = kReceiverNotReadyTimer;
   attributes.ah_attr.port_num = static_cast<uint8_t>(port_);
-  if (remote.link == Link::kEthernet) {
+  attributes.ah_attr.sl = service_level_;
+  const bool routed = CrossesRouter(local_, remote);
+  const uint16_t floating_lid = routed ? FloatingLid(remote.gid) : 0;
+  attributes.ah_attr.dlid = floating_lid != 0 ? floating_lid : remote.lid;
+  if (remote.link == Link::kEthernet || routed || local_.needs_grh || remote.needs_grh) {
     attributes.ah_attr.is_global = 1;
     std::copy(remote.gid.begin(), remote.gid.end(), attributes.ah_attr.grh.dgid.raw);
     attributes.ah_attr.grh.sgid_index = static_cast<uint8_t>(gid_index_);
     attributes.ah_attr.grh.hop_limit = kHopLimit;
-  } else {
-    attributes.ah_attr.dlid = remote.lid;
+    attributes.ah_attr.grh.traffic_class = traffic_class_;
   }
   const int error = context_->verbs().modify_qp(
       pair_, &attributes,

@@ -72,7 +72,8 @@ struct SendWork {
 
 class QueuePair {
  public:
-  // `port` of the device of `context`. kInvalidArgument: a value of `options` out of its range; kResourceExhausted: deeper than
+  // `port` of the device of `context`; it also gives partition, traffic class and service level.
+  // kInvalidArgument: a value of `options` out of its range; kResourceExhausted: deeper than
   // the device has.
   static absl::StatusOr<std::unique_ptr<QueuePair>> Make(std::shared_ptr<Context> context,
                                                          const ChosenPort& port,
@@ -113,7 +114,8 @@ class QueuePair {
   const std::shared_ptr<Context> context_;
   const std::shared_ptr<CompletionQueue> sends_, receives_;
   ibv_qp* const pair_;
-  const int port_, gid_index_;
+  const int port_, gid_index_, pkey_index_;
+  const uint8_t traffic_class_, service_level_;
   const uint32_t longest_message_bytes_;
   const QueuePairOptions options_;
   Endpoint local_;

@@ -10,6 +10,10 @@
 #include <infiniband/verbs.h>
 
 #include <functional>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "rdma/gid.h"
 
 namespace gg::rdma {
 
@@ -18,7 +22,7 @@ namespace gg::rdma {
 #define GG_VERBS_FUNCTIONS(X) \
   X(free_device_list, "IBVERBS_1.1") X(get_device_name, "IBVERBS_1.1") \
   X(open_device, "IBVERBS_1.1") X(close_device, "IBVERBS_1.1") X(query_device, "IBVERBS_1.1") \
-  X(get_async_event, "IBVERBS_1.1") X(ack_async_event, "IBVERBS_1.1") \
+  X(get_async_event, "IBVERBS_1.1") X(ack_async_event, "IBVERBS_1.1") X(query_pkey, "IBVERBS_1.1") \
   X(alloc_pd, "IBVERBS_1.1") X(dealloc_pd, "IBVERBS_1.1") X(reg_mr_iova2, "IBVERBS_1.8") X(dereg_mr, "IBVERBS_1.1") \
   X(create_comp_channel, "IBVERBS_1.0") X(destroy_comp_channel, "IBVERBS_1.0") \
   X(create_cq, "IBVERBS_1.1") X(destroy_cq, "IBVERBS_1.1") \
@@ -43,6 +47,9 @@ struct VerbsTable {
   int (*query_port)(ibv_context* context, uint8_t port, ibv_port_attr* attributes) = nullptr;
   ssize_t (*query_gid_table)(ibv_context* context, ibv_gid_entry* entries, size_t most,
                              uint32_t flags, size_t entry_bytes) = nullptr;
+  // Not of libibverbs, but a fake's GIDs need fake interfaces.
+  absl::StatusOr<std::vector<InterfaceAddress>> (*interface_addresses)(ibv_context* context) =
+      [](ibv_context* /*context*/) { return ReadInterfaceAddresses(); };
 };
 
 }  // namespace gg::rdma

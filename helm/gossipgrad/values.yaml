@@ -328,6 +328,21 @@ worker:
     # -- gg-worker --rdma: a device, device:port, a pattern, or auto
     # @schema {pattern: '^[A-Za-z0-9_*?.-]+(:[0-9]+)?$'}
     device: "mlx5_*"
+    # -- Entry of the GID table, like NCCL_IB_GID_INDEX; -1 = the Pod's own address
+    # @schema {minimum: -1, maximum: 255}
+    gidIndex: -1
+    # -- InfiniBand partition key (not its index); 0 = the first with full membership
+    # @schema {minimum: 0, maximum: 65535}
+    pkey: 0
+    # -- Traffic class, like NCCL_IB_TC
+    # @schema {minimum: 0, maximum: 255}
+    trafficClass: 0
+    # -- Service level, like NCCL_IB_SL
+    # @schema {minimum: 0, maximum: 15}
+    serviceLevel: 0
+    # -- Resend a packet after 4.096 us * 2^N, like NCCL_IB_TIMEOUT; 0 = the worker's default
+    # @schema {minimum: 0, maximum: 31}
+    ackTimeout: 0
   # For the controllers job and jobset.
   job:
     # -- Training jobs to run before the workers exit

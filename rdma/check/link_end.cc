@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <sched.h>
 
+#include <algorithm>
 #include <array>
 #include <string>
 #include <utility>
@@ -42,6 +43,10 @@ absl::Status LinkEnd::Prepare(std::shared_ptr<Context> context, const ChosenPort
   QueuePairOptions options{.sends = kBlocks, .receives = kReceives};
   options.ack_timeout =
       patience_ / (2 * (options.retries + 1));  // so that the device tells of a dead link first
+  if (const std::optional<int> exponent = port.wish.fabric.ack_timeout; exponent.has_value()) {
+    options.ack_timeout = AckTimeoutOf(*exponent);
+    patience_ = std::max(patience_, 2 * (options.retries + 1) * options.ack_timeout);
+  }
   GG_ASSIGN_OR_RETURN(pair_, QueuePair::Make(context, port, sends_, receives_, options));
   for (int i = 0; i < kReceives; ++i) GG_RETURN_IF_ERROR(pair_->PostReceive(0, nullptr));
   return absl::OkStatus();
@@ -49,9 +54,11 @@ absl::Status LinkEnd::Prepare(std::shared_ptr<Context> context, const ChosenPort
 
 absl::StatusOr<uint64_t> LinkEnd::Meet(SideLine& line, uint64_t note) {
   const absl::Time deadline = RealClock().Now() + patience_;
-  const std::string own = absl::StrCat(kGreeting, EncodeEndpoint(pair_->local()),
+  // Every release reads this greeting. The key's unused upper half offers a newer endpoint.
+  const uint64_t key_and_version = region_->remote_key() | uint64_t{kEndpointVersion} << 32;
+  const std::string own = absl::StrCat(kGreeting, EncodeEndpoint(pair_->local(), 1),
                                        WordBytes(reinterpret_cast<uint64_t>(memory_.data())),
-                                       WordBytes(region_->remote_key()), WordBytes(note));
+                                       WordBytes(key_and_version), WordBytes(note));
   line_fd_ = line.fd();
   GG_RETURN_IF_ERROR(line.Write(own, deadline));
   GG_ASSIGN_OR_RETURN(const std::string text, line.Read(own.size(), deadline));
@@ -60,13 +67,19 @@ absl::StatusOr<uint64_t> LinkEnd::Meet(SideLine& line, uint64_t note) {
     return absl::FailedPreconditionError(
         "the other end is not a compatible version of `ggctl doctor rdma`");
   }
-  GG_ASSIGN_OR_RETURN(
-      const Endpoint remote,
-      DecodeEndpoint({reinterpret_cast<const uint8_t*>(rest.data()), kEndpointBytes}));
+  std::string endpoint(rest.substr(0, kEndpointBytes));
   rest.remove_prefix(kEndpointBytes);
   remote_address_ = TakeWord(rest);
-  remote_key_ = static_cast<uint32_t>(TakeWord(rest));
+  const uint64_t other_key = TakeWord(rest);
+  remote_key_ = static_cast<uint32_t>(other_key);
   const uint64_t other_note = TakeWord(rest);
+  if (other_key >> 32 >= kEndpointVersion) {
+    GG_RETURN_IF_ERROR(line.Write(EncodeEndpoint(pair_->local()), deadline));
+    GG_ASSIGN_OR_RETURN(endpoint, line.Read(kEndpointBytes, deadline));
+  }
+  GG_ASSIGN_OR_RETURN(
+      const Endpoint remote,
+      DecodeEndpoint({reinterpret_cast<const uint8_t*>(endpoint.data()), endpoint.size()}));
   const absl::Status connected = pair_->Connect(remote);
   // Packets that come before the other end is ready are lost, and waited for: each says when it is, or that it will never be.
   GG_RETURN_IF_ERROR(line.Write(connected.ok() ? "+" : "-", deadline));

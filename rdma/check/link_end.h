@@ -52,7 +52,7 @@ class LinkEnd {
   absl::Status FinishOne();
 
   const size_t block_bytes_;
-  const absl::Duration patience_;
+  absl::Duration patience_;
   std::vector<uint8_t> memory_;
   std::shared_ptr<CompletionChannel> channel_;
   std::shared_ptr<CompletionQueue> sends_, receives_;

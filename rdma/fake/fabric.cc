@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "rdma/fake/state.h"
 
@@ -20,6 +21,15 @@ DeviceDescription FakeDevice(absl::string_view name, absl::string_view address) 
                      .completions = kSoftRoceCompletions,
                      .segments = 32},
           .ports = {port}};
+}
+
+DeviceDescription FakeInfiniBand(absl::string_view name, uint16_t lid, absl::string_view gid) {
+  DeviceDescription device = FakeDevice(name, gid);
+  PortDescription& port = device.ports.front();
+  port.link = Link::kInfiniBand;
+  port.lid = lid;
+  port.gids = {{.index = 0, .gid = ParseAddress(gid).value(), .kind = GidEntry::Kind::kInfiniBand}};
+  return device;
 }
 
 FakeFabric::FakeFabric(std::vector<DeviceDescription> devices, FakeFabricOptions options,
@@ -46,6 +56,18 @@ void FakeFabric::SetPortActive(absl::string_view name, int number, bool active) 
   ibv_async_event event{};
   event.element.port_num = number;
   event.event_type = active ? IBV_EVENT_PORT_ACTIVE : IBV_EVENT_PORT_ERR;
+  for (ContextObject* context : state_->contexts) {
+    if (context->owner == &device) state_->TellEvent(*context, event);
+  }
+}
+
+void FakeFabric::SetGids(absl::string_view name, int number, std::vector<GidEntry> gids) {
+  MutexLock lock(&state_->monitor.mu);
+  DeviceObject& device = *state_->FindDevice(name);
+  device.description.ports.at(number - 1).gids = std::move(gids);
+  ibv_async_event event{};
+  event.element.port_num = number;
+  event.event_type = IBV_EVENT_GID_CHANGE;
   for (ContextObject* context : state_->contexts) {
     if (context->owner == &device) state_->TellEvent(*context, event);
   }
@@ -78,6 +100,11 @@ uint64_t FakeFabric::sent_bytes(absl::string_view name) const {
 size_t FakeFabric::longest_inline_bytes(absl::string_view name) const {
   MutexLock lock(&state_->monitor.mu);
   return state_->FindDevice(name)->longest_inline_bytes;
+}
+
+int FakeFabric::ack_timeout(absl::string_view name) const {
+  MutexLock lock(&state_->monitor.mu);
+  return state_->FindDevice(name)->ack_timeout;
 }
 
 int FakeFabric::live_objects() const {

@@ -7,7 +7,13 @@
 //  * after an error the completion says nothing but id, status and queue pair;
 //  * completions of a queue pair that was destroyed stay to be polled;
 //  * what an unfinished request reads must stay as it is until it completes (with a `longest_delay`, it is read late);
-//  * with relaxed ordering, what was written is there from the next completion on, and the last write is seen first.
+//  * with relaxed ordering, what was written is there from the next completion on, and the last write is seen first;
+//  * RoCE, and InfiniBand ports with `needs_grh`, refuse a route and drop a packet without a global route header;
+//  * a packet reaches another InfiniBand subnet only with that header and the floating LID of its destination;
+//  * a packet of another partition, or between two limited members, is dropped;
+//  * the GID table lists addresses of other network namespaces, whose interface indexes collide with this one's, and
+//    they cannot be used; a connection whose own GID has gone sends nothing;
+//  * a device of kEfaVendor has no link layer and no reliable connections.
 //
 // Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_RDMA_FAKE_FABRIC_H_
@@ -15,6 +21,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,6 +37,9 @@ class FabricState;
 
 // An Ethernet device "rxe0" with one active port, which has a link-local address and `address`, and Soft-RoCE's limits.
 DeviceDescription FakeDevice(absl::string_view name, absl::string_view address);
+
+// An InfiniBand device with one active port, whose GID 0 is `gid`.
+DeviceDescription FakeInfiniBand(absl::string_view name, uint16_t lid, absl::string_view gid);
 
 // Memory of this process that is not the host's, as a GPU has it.
 class FakeGpuMemory {
@@ -51,6 +61,8 @@ struct FakeFabricOptions {
   bool takes_dma_buf = true;
   bool takes_peer_memory = false;    // nvidia_peermem is loaded
   uint32_t most_inline_bytes = 400;  // a queue pair that asks for more is refused
+  // If set, the switches drop packets of any other traffic class or service level.
+  std::optional<int> traffic_class = std::nullopt, service_level = std::nullopt;
 };
 
 class FakeFabric {
@@ -71,6 +83,8 @@ class FakeFabric {
   void FailSend(uint64_t nth, WorkStatus status);
   // A cable pulled or put back: an event to all who have opened the device; nothing passes meanwhile.
   void SetPortActive(absl::string_view device, int port, bool active);
+  // Replaces a port's GID table, with an event.
+  void SetGids(absl::string_view device, int port, std::vector<GidEntry> gids);
   // As if the machine had lost its power: the peers of its queue pairs get no answer, and no news.
   void Vanish(absl::string_view device);
   // As its driver gives it up: an event, everything that is posted comes back, and it answers no more.
@@ -82,6 +96,8 @@ class FakeFabric {
   uint64_t sent_bytes(absl::string_view device) const;
   // Of the requests that they have posted inline.
   size_t longest_inline_bytes(absl::string_view device) const;
+  // The exponent of the timeout that the last of them was connected with.
+  int ack_timeout(absl::string_view device) const;
 
  private:
   const std::shared_ptr<FabricState> state_;

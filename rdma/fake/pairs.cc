@@ -10,15 +10,22 @@
 namespace gg::rdma {
 namespace {
 
-bool HasGid(const PortDescription& port, const ibv_ah_attr& route) {
-  return route.is_global == 0 ||
-         std::any_of(port.gids.begin(), port.gids.end(),
-                     [&](const GidEntry& entry) { return entry.index == route.grh.sgid_index; });
+// Returns 0 or the kernel's error, and binds the pair to its source GID.
+int CheckRoute(PairObject& pair, const ibv_ah_attr& route) {
+  const PortDescription& port = pair.owner()->owner->description.ports[pair.route.port_num - 1];
+  if (route.sl > 15) return EINVAL;
+  if (route.is_global == 0) return port.link == Link::kEthernet || port.needs_grh ? EINVAL : 0;
+  const auto source = std::ranges::find(port.gids, int{route.grh.sgid_index}, &GidEntry::index);
+  if (source == port.gids.end()) return EINVAL;
+  pair.source = source->gid;
+  return source->own ? 0 : ENODEV;
 }
 
 ibv_qp* CreatePair(ibv_pd* domain, ibv_qp_init_attr* attributes) {
-  const DeviceLimits& limits =
-      static_cast<ContextObject*>(domain->context)->owner->description.limits;
+  const DeviceDescription& device =
+      static_cast<ContextObject*>(domain->context)->owner->description;
+  if (device.vendor == kEfaVendor) return Refuse<ibv_qp>(EOPNOTSUPP);
+  const DeviceLimits& limits = device.limits;
   const ibv_qp_cap& cap = attributes->cap;
   const uint32_t depth = limits.queue_depth, segments = limits.segments;
   if (attributes->qp_type != IBV_QPT_RC || std::max(cap.max_send_wr, cap.max_recv_wr) > depth ||
@@ -70,6 +77,7 @@ void TakeRoute(PairObject& pair, const ibv_qp_attr& given) {
   ibv_qp_attr& route = pair.route;
   if (given.qp_state == IBV_QPS_INIT) {
     route.port_num = given.port_num;
+    route.pkey_index = given.pkey_index;
   } else if (given.qp_state == IBV_QPS_RTR) {
     route.ah_attr = given.ah_attr;
     route.dest_qp_num = given.dest_qp_num;
@@ -78,6 +86,7 @@ void TakeRoute(PairObject& pair, const ibv_qp_attr& given) {
   } else {
     route.sq_psn = given.sq_psn;
     route.timeout = given.timeout;
+    pair.owner()->owner->ack_timeout = given.timeout;
     route.retry_cnt = given.retry_cnt;
     route.rnr_retry = given.rnr_retry;
   }
@@ -96,15 +105,14 @@ int ModifyPair(ibv_qp* qp, ibv_qp_attr* attributes, int mask) {
   for (const Transition& transition : kTransitions) {
     if (transition.from != pair.now || transition.to != attributes->qp_state) continue;
     if ((mask & ~IBV_QP_STATE) != transition.needs) return EINVAL;
-    const size_t ports = pair.owner()->owner->description.ports.size();
+    const auto& ports = pair.owner()->owner->description.ports;
     if (transition.to == IBV_QPS_INIT &&
-        (attributes->port_num == 0 || attributes->port_num > ports)) {
+        (attributes->port_num == 0 || attributes->port_num > ports.size() ||
+         attributes->pkey_index >= ports[attributes->port_num - 1].pkeys.size())) {
       return EINVAL;
     }
-    if (transition.to == IBV_QPS_RTR &&
-        !HasGid(pair.owner()->owner->description.ports[pair.route.port_num - 1],
-                attributes->ah_attr)) {
-      return EINVAL;
+    if (transition.to == IBV_QPS_RTR) {
+      if (const int error = CheckRoute(pair, attributes->ah_attr); error != 0) return error;
     }
     TakeRoute(pair, *attributes);
     pair.now = qp->state = attributes->qp_state;

@@ -23,15 +23,41 @@ absl::Duration NotReadyTimer(int code) {
   return absl::Microseconds(code % 2 == 0 ? 10 : 15) * (int64_t{1} << (code / 2));
 }
 
-bool HasAddress(const PortDescription& port, const ibv_ah_attr& route) {
-  if (route.is_global == 0) return port.lid == route.dlid;
-  return std::any_of(port.gids.begin(), port.gids.end(), [&](const GidEntry& entry) {
-    return std::equal(entry.gid.begin(), entry.gid.end(), route.grh.dgid.raw);
+bool HasGid(const PortDescription& port, const uint8_t* gid) {
+  return std::ranges::any_of(port.gids, [&](const GidEntry& entry) {
+    return std::equal(entry.gid.begin(), entry.gid.end(), gid);
   });
+}
+
+// The prefix of GID 0, which has no floating LID in it.
+bool OnOneSubnet(const PortDescription& a, const PortDescription& b) {
+  return a.gids.empty() || b.gids.empty() ||
+         std::memcmp(a.gids.front().gid.data(), b.gids.front().gid.data(), 8) == 0;
 }
 
 const PortDescription& PortOf(const PairObject& pair) {
   return pair.owner()->owner->description.ports[pair.route.port_num - 1];
+}
+
+// Whether a packet of `from` gets through the fabric, and the port of `to` accepts it.
+bool Arrives(const PairObject& from, const PairObject& to, const FakeFabricOptions& options) {
+  const PortDescription &source = PortOf(from), &target = PortOf(to);
+  const ibv_ah_attr& route = from.route.ah_attr;
+  const uint8_t* const gid = route.grh.dgid.raw;
+  const bool global = route.is_global != 0;
+  if (source.link != target.link || options.service_level.value_or(route.sl) != route.sl) {
+    return false;
+  }
+  if (global &&
+      (!HasGid(source, from.source.data()) || !HasGid(target, gid) ||
+       options.traffic_class.value_or(route.grh.traffic_class) != route.grh.traffic_class)) {
+    return false;
+  }
+  if (target.link == Link::kEthernet) return true;
+  const int ours = source.pkeys[from.route.pkey_index], theirs = target.pkeys[to.route.pkey_index];
+  if (((ours ^ theirs) & 0x7fff) != 0 || ((ours | theirs) & 0x8000) == 0) return false;
+  if (OnOneSubnet(source, target)) return route.dlid == target.lid && (global || !target.needs_grh);
+  return global && route.grh.hop_limit > 1 && route.dlid == (gid[4] << 8 | gid[5]);
 }
 
 bool IsOnline(const PairObject& pair) {
@@ -129,7 +155,8 @@ PairObject* FabricState::PeerOf(const PairObject& pair) {
   const bool listens = peer->now == IBV_QPS_RTR || peer->now == IBV_QPS_RTS;
   if (!listens || peer->route.dest_qp_num != pair.qp_num || !IsOnline(*peer)) return nullptr;
   if (peer->route.rq_psn != pair.route.sq_psn) return nullptr;
-  return HasAddress(PortOf(*peer), pair.route.ah_attr) ? peer : nullptr;
+  // The acknowledgement must find its way back.
+  return Arrives(pair, *peer, options) && Arrives(*peer, pair, options) ? peer : nullptr;
 }
 
 void FabricState::Attempt(PairObject& pair) {

@@ -30,6 +30,7 @@ struct DeviceObject : ibv_device {
   bool vanished = false;
   uint64_t sent_bytes = 0;
   size_t longest_inline_bytes = 0;
+  int ack_timeout = 0;
   // Written with relaxed ordering, and not to be seen before the next completion.
   struct Write {
     uint8_t* to;
@@ -94,6 +95,7 @@ struct PairObject : ibv_qp {
   ibv_qp_state now = IBV_QPS_RESET;  // `state` belongs to the caller's side
   ibv_qp_cap cap{};
   ibv_qp_attr route{};  // what modify_qp was given
+  Gid source{};         // at the route's GID index when it was given
   std::deque<SendRequest> sends;
   std::deque<ReceiveRequest> receives;
   int send_places = 0, receive_places = 0;  // taken: posted and not polled

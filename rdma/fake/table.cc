@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Verbs' functions over the fake's objects, but those of queue pairs. Errors are returned as the real ones are: a number, or null with errno.
+#include <arpa/inet.h>
 #include <fcntl.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -53,6 +54,7 @@ int CloseFakeDevice(ibv_context* context) {
 int QueryFakeDevice(ibv_context* context, ibv_device_attr* attributes) {
   const DeviceDescription& device = static_cast<ContextObject*>(context)->owner->description;
   *attributes = {};
+  attributes->vendor_id = device.vendor;
   attributes->max_qp = device.limits.queue_pairs;
   attributes->max_qp_wr = device.limits.queue_depth;
   attributes->max_cqe = device.limits.completions;
@@ -73,12 +75,42 @@ int QueryFakePort(ibv_context* context, uint8_t number, ibv_port_attr* attribute
   attributes->lid = port.lid;
   attributes->link_layer =
       port.link == Link::kEthernet ? IBV_LINK_LAYER_ETHERNET : IBV_LINK_LAYER_INFINIBAND;
+  if (static_cast<ContextObject*>(context)->owner->description.vendor == kEfaVendor) {
+    attributes->link_layer = IBV_LINK_LAYER_UNSPECIFIED;
+  }
+  attributes->flags = port.needs_grh ? IBV_QPF_GRH_REQUIRED : 0;
+  attributes->pkey_tbl_len = static_cast<uint16_t>(port.pkeys.size());
   return 0;
+}
+
+int QueryFakePkey(ibv_context* context, uint8_t number, int index, __be16* key) {
+  const auto& ports = static_cast<ContextObject*>(context)->owner->description.ports;
+  if (number == 0 || number > ports.size() || index >= std::ssize(ports[number - 1].pkeys))
+    return -1;
+  *key = htons(ports[number - 1].pkeys[index]);
+  return 0;
+}
+
+uint32_t InterfaceOf(const GidEntry& gid) {
+  return 2 + gid.index;
+}
+
+// The interface index of a foreign GID exists here too, with another address.
+absl::StatusOr<std::vector<InterfaceAddress>> FakeInterfaceAddresses(ibv_context* context) {
+  MutexLock lock(&FabricOf(context).monitor.mu);
+  std::vector<InterfaceAddress> addresses;
+  for (const auto& port : static_cast<ContextObject*>(context)->owner->description.ports) {
+    for (const GidEntry& gid : port.gids) {
+      addresses.push_back({InterfaceOf(gid), {gid.own ? gid.gid : Gid{}}});
+    }
+  }
+  return addresses;
 }
 
 ssize_t QueryFakeGids(ibv_context* context, ibv_gid_entry* entries, size_t most, uint32_t /*flags*/,
                       size_t entry_bytes) {
   if (entry_bytes != sizeof(ibv_gid_entry) || most * entry_bytes > 0xffff) return -EINVAL;
+  MutexLock lock(&FabricOf(context).monitor.mu);
   size_t count = 0;
   for (const PortDescription& port :
        static_cast<ContextObject*>(context)->owner->description.ports) {
@@ -89,6 +121,7 @@ ssize_t QueryFakeGids(ibv_context* context, ibv_gid_entry* entries, size_t most,
       std::copy(gid.gid.begin(), gid.gid.end(), entry.gid.raw);
       entry.gid_index = gid.index;
       entry.port_num = port.number;
+      entry.ndev_ifindex = port.link == Link::kEthernet ? InterfaceOf(gid) : 0;
       entry.gid_type = gid.kind == GidEntry::Kind::kRoceV2   ? IBV_GID_TYPE_ROCE_V2
                        : gid.kind == GidEntry::Kind::kRoceV1 ? IBV_GID_TYPE_ROCE_V1
                                                              : IBV_GID_TYPE_IB;
@@ -309,6 +342,8 @@ VerbsTable MakeFakeTable(const std::shared_ptr<FabricState>& state) {
   table.close_device = &CloseFakeDevice;
   table.query_device = &QueryFakeDevice;
   table.query_port = &QueryFakePort;
+  table.query_pkey = &QueryFakePkey;
+  table.interface_addresses = &FakeInterfaceAddresses;
   table.query_gid_table = &QueryFakeGids;
   table.get_async_event = &GetAsyncEvent;
   table.ack_async_event = &AckAsyncEvent;

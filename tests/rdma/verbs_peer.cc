@@ -145,6 +145,7 @@ class Peer {
   static constexpr absl::Duration kRetryAfter = absl::Seconds(3);
 
   void Note(const PairChange& change) {
+    if (change.failed_again) return;
     if (change.way == PairChange::Way::kBase) {
       left_ = true;
       std::printf("left verbs: %s\n", change.reason.c_str());

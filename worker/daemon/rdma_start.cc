@@ -32,7 +32,7 @@ WorkerRdma StartRdma(const absl::StatusOr<std::shared_ptr<const rdma::VerbsTable
                      const rdma::Memlock& memlock, Transport& base, const RdmaWish& wish,
                      VerbsTransportOptions options) {
   const bool named = wish.port != "auto";
-  rdma::PortWish port;
+  rdma::PortWish port{.fabric = wish.fabric};
   if (named) port.port = wish.port;
   if (const auto address = rdma::FindHostAddress(wish.host); address.ok()) {
     port.data_address = *address;
@@ -48,6 +48,7 @@ WorkerRdma StartRdma(const absl::StatusOr<std::shared_ptr<const rdma::VerbsTable
   options.ports = rdma::ChoosePorts(survey.devices, port).value();
   options.relaxed_ordering = wish.relaxed_ordering;
   options.polling = wish.polling;
+  if (wish.fabric.ack_timeout) options.ack_timeout = rdma::AckTimeoutOf(*wish.fabric.ack_timeout);
   auto transport = MakeVerbsTransport(base, options);
   if (!transport.ok()) return Without(transport.status().message(), true);
   WorkerRdma made;

@@ -23,6 +23,7 @@ struct RdmaWish {
   VerbsTransportOptions::Polling polling = VerbsTransportOptions::Polling::kAdaptive;
   bool relaxed_ordering = false;
   std::string host = "";  // by which other workers reach this one
+  rdma::FabricSettings fabric = {};
 };
 
 struct WorkerRdma {

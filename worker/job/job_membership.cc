@@ -42,8 +42,7 @@ absl::Status JobMembership::Enter(View view, Rank rank) {
   }
   view_number_ = view.number;
   const auto enforce = [this] {
-    if (absl::Status rdma = pairs_.Check(parts_.clock->Now()); !rdma.ok())
-      orders_.Fail(job_id_, std::move(rdma));
+    if (absl::Status rdma = pairs_.Check(); !rdma.ok()) orders_.Fail(job_id_, std::move(rdma));
   };
   GG_ASSIGN_OR_RETURN(here_,
                       EnterView(parts_, job_id_, spec_, std::move(view), rank, pairs_, enforce));

@@ -24,8 +24,7 @@ JobRunner::~JobRunner() {
 
 void JobRunner::PairChanged(const PairChange& change) {
   pairs_.Changed(change, parts_.clock->Now());
-  if (absl::Status rdma = pairs_.Check(parts_.clock->Now()); !rdma.ok())
-    orders_.Fail(change.job_id, std::move(rdma));
+  if (absl::Status rdma = pairs_.Check(); !rdma.ok()) orders_.Fail(change.job_id, std::move(rdma));
 }
 
 void JobRunner::Serve() {

@@ -20,18 +20,12 @@ PairWays::PairWays(const View& view) {
   for (const Member& member : view.members) ids_.push_back(member.worker_id);
 }
 
-void PairWays::Changed(Rank peer, bool rdma, const std::string& reason, absl::Time now,
+void PairWays::Changed(Rank peer, bool rdma, const std::string& reason,
                        const std::string& missing_ports) {
   MutexLock lock(&mu_);
   const bool first = !ways_.contains(peer);
   Way& way = ways_[peer];
   const bool was_rdma = std::exchange(way.rdma, rdma);
-  way.reason = reason;
-  if (first) {
-    way.since = absl::InfinitePast();
-  } else if (was_rdma != rdma) {
-    way.since = now;
-  }
   const bool had_missing = std::exchange(way.ports_missing, !missing_ports.empty());
   if (!rdma && (first || was_rdma)) ++lost_;
   if (way.ports_missing && !had_missing) ++ports_lost_;
@@ -72,16 +66,6 @@ PairWays::Counts PairWays::counts() const {
   Counts counts{.lost = lost_, .ports_lost = ports_lost_};
   for (const auto& [peer, way] : ways_) ++(way.rdma ? counts.rdma : counts.without);
   return counts;
-}
-
-std::string PairWays::WithoutSince(absl::Time time) const {
-  MutexLock lock(&mu_);
-  for (const auto& [peer, way] : ways_) {
-    if (!way.rdma && way.since <= time) {
-      return absl::StrCat(ids_[static_cast<size_t>(peer)], ": ", way.reason);
-    }
-  }
-  return "";
 }
 
 }  // namespace gg

@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "absl/time/time.h"
 #include "core/ids.h"
 #include "core/sync.h"
 
@@ -24,9 +23,9 @@ class PairWays {
  public:
   explicit PairWays(const View& view);
 
-  // Messages to `peer` take another way from `now` on; `reason` and `missing_ports` as the transport says them (PairChange). A
+  // Messages to `peer` take another way from now on; `reason` and `missing_ports` as the transport says them (PairChange). A
   // peer's first way over RDMA is no news, unless ports are missing.
-  void Changed(Rank peer, bool rdma, const std::string& reason, absl::Time now,
+  void Changed(Rank peer, bool rdma, const std::string& reason,
                const std::string& missing_ports = "");
 
   enum class Kind {
@@ -45,9 +44,6 @@ class PairWays {
   // "verbs", "verbs, but not with worker-c, worker-d"; "" where it is with nobody, or nothing has been heard yet.
   std::string Summary() const;
 
-  // A peer that has been without RDMA since before `time`, or never had any, with the reason: "worker-c: the port is down"; "" = none.
-  std::string WithoutSince(absl::Time time) const;
-
   struct Counts {
     int rdma = 0, without = 0;  // peers now
     uint64_t lost = 0;          // times that a peer was without RDMA from then on
@@ -58,8 +54,6 @@ class PairWays {
  private:
   struct Way {
     bool rdma = true;
-    std::string reason;
-    absl::Time since;
     bool ports_missing = false;
     std::set<std::pair<Kind, std::string>> told;
   };

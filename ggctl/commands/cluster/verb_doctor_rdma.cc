@@ -24,6 +24,7 @@ struct DoctorOptions {
   std::string port, host, listen, connect, output;
   uint64_t memory_mib = 64;
   std::string wait = "1m";
+  rdma::FabricSettings fabric;
 };
 
 // The other end of the test of two machines.
@@ -49,7 +50,7 @@ absl::StatusOr<rdma::LinkFigures> TestWithOther(Session& session, const DoctorOp
 ExitCode Examine(Session& session, const DoctorOptions& options) {
   const absl::StatusOr<absl::Duration> wait = ParseTimeOption("--wait", options.wait, "1m");
   if (!wait.ok()) return session.Fail(wait.status());
-  rdma::PortWish wish{.port = options.port};
+  rdma::PortWish wish{.port = options.port, .fabric = options.fabric};
   if (!options.host.empty()) {
     const auto address = rdma::FindHostAddress(options.host);
     if (!address.ok()) {
@@ -93,6 +94,12 @@ Action AddDoctorRdma(CLI::App& app) {
   app.add_option("--host", options->host,
                  "Host name or address that other workers use to reach this machine")
       ->check(RefuseEmpty);
+  for (const rdma::FabricFlag& flag : rdma::kFabricFlags) {
+    app.add_option(flag.name, options->fabric.*flag.value,
+                   absl::StrCat("As for gg-worker: ", flag.help))
+        ->check(RefuseEmpty)
+        ->check(CLI::Range(flag.min, flag.max));
+  }
   app.add_option("--memory", options->memory_mib, "MiB that a worker will register")
       ->capture_default_str()
       ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 30));

@@ -43,12 +43,22 @@ bool IsChosen(const rdma::Survey& survey, const std::string& device,
          survey.port->port.number == port.number;
 }
 
+// The partition key that a worker would use; "" on Ethernet.
+std::string PkeyText(const rdma::ChosenPort& chosen) {
+  const std::vector<uint16_t>& keys = chosen.port.pkeys;
+  if (chosen.port.link == rdma::Link::kEthernet || keys.empty()) return "";
+  return absl::StrFormat("0x%04x", keys[chosen.pkey_index]);
+}
+
 std::vector<std::vector<std::string>> PortRows(const rdma::Survey& survey) {
   std::vector<std::vector<std::string>> rows = {
       {"PORT", "LINK", "STATE", "MTU", "GID", "ADDRESS", "KIND", "USED"}};
   for (const rdma::DeviceDescription& device : survey.devices) {
-    if (!device.problem.empty())
-      rows.push_back({device.name, "", device.problem, "", "", "", "", ""});
+    // The reason follows the table.
+    if (!device.problem.empty()) {
+      rows.push_back({device.name, device.vendor == rdma::kEfaVendor ? "efa" : "", "unusable", "",
+                      "", "", "", "no"});
+    }
     for (const rdma::PortDescription& port : device.ports) {
       const bool chosen = IsChosen(survey, device.name, port);
       const std::vector<std::string> head = {PortName(device.name, port), LinkName(port.link),
@@ -59,12 +69,15 @@ std::vector<std::vector<std::string>> PortRows(const rdma::Survey& survey) {
         rows.back().insert(rows.back().end(), tail.begin(), tail.end());
       };
       const bool infiniband = port.link == rdma::Link::kInfiniBand;
-      if (infiniband)
-        add({"", absl::StrCat("LID ", port.lid), "InfiniBand", chosen ? "yes" : "no"});
-      if (infiniband) continue;
-      if (port.gids.empty()) add({"", "", "", "no"});
+      if (infiniband) {
+        add({"", absl::StrCat("LID ", port.lid),
+             port.needs_grh ? "InfiniBand, needs GRH" : "InfiniBand", chosen ? "yes" : "no"});
+      } else if (port.gids.empty()) {
+        add({"", "", "", "no"});
+      }
       for (const GidEntry& gid : port.gids) {
-        add({absl::StrCat(gid.index), GidText(gid.gid), KindName(gid.kind),
+        add({absl::StrCat(gid.index), GidText(gid.gid),
+             absl::StrCat(KindName(gid.kind), gid.own ? "" : ", other namespace"),
              chosen && survey.port->gid.index == gid.index ? "yes" : "no"});
       }
     }
@@ -84,21 +97,27 @@ std::string MemoryText(const RdmaView& view) {
 Json PortToJson(const rdma::PortDescription& port) {
   Json gids = Json::array();
   for (const GidEntry& gid : port.gids) {
-    gids.push_back(
-        {{"index", gid.index}, {"address", GidText(gid.gid)}, {"kind", KindName(gid.kind)}});
+    gids.push_back({{"index", gid.index},
+                    {"address", GidText(gid.gid)},
+                    {"kind", KindName(gid.kind)},
+                    {"own", gid.own}});
   }
-  return {{"number", port.number}, {"link", LinkName(port.link)}, {"active", port.active},
-          {"lid", port.lid},       {"mtu_bytes", port.mtu_bytes}, {"gids", std::move(gids)}};
+  return {{"number", port.number},       {"link", LinkName(port.link)},
+          {"active", port.active},       {"lid", port.lid},
+          {"mtu_bytes", port.mtu_bytes}, {"gids", std::move(gids)},
+          {"needs_grh", port.needs_grh}};
 }
 
 Json ChoiceToJson(const rdma::Survey& survey) {
   if (!survey.port.ok()) return nullptr;
   const rdma::ChosenPort& port = *survey.port;
-  const bool ethernet = port.port.link == rdma::Link::kEthernet;
+  const bool has_gid = !rdma::IsZero(port.gid.gid);
+  const std::string pkey = PkeyText(port);
   return {{"device", port.device},
           {"port", port.port.number},
-          {"gid", ethernet ? Json(port.gid.index) : Json(nullptr)},
-          {"address", ethernet ? Json(GidText(port.gid.gid)) : Json(nullptr)},
+          {"gid", has_gid ? Json(port.gid.index) : Json(nullptr)},
+          {"address", has_gid ? Json(GidText(port.gid.gid)) : Json(nullptr)},
+          {"pkey", pkey.empty() ? Json(nullptr) : Json(pkey)},
           {"passed_over", port.passed_over}};
 }
 
@@ -154,6 +173,9 @@ std::string RdmaToText(const RdmaView& view) {
   if (view.gpu.has_value()) absl::StrAppend(&text, "GPU:      ", GpuText(*view.gpu), "\n");
   if (!view.survey.devices.empty()) absl::StrAppend(&text, "\n", Table(PortRows(view.survey)));
   if (view.survey.port.ok()) {
+    if (const std::string pkey = PkeyText(*view.survey.port); !pkey.empty()) {
+      absl::StrAppend(&text, "partition key: ", pkey, "\n");
+    }
     for (const std::string& other : view.survey.port->passed_over) {
       absl::StrAppend(&text, "not used: ", Printable(other), "\n");
     }

@@ -17,7 +17,15 @@ coordinator:
 worker:
   replicas: null
   gpu: {enabled: true}
-  rdma: {mode: shared, resourceName: rdma/rdma_shared_device_a, networks: [rdma-net]}
+  rdma:
+    mode: shared
+    resourceName: rdma/rdma_shared_device_a
+    networks: [rdma-net]
+    gidIndex: 0
+    pkey: 0x8001
+    trafficClass: 106
+    serviceLevel: 3
+    ackTimeout: 20
   topology: {rack: a7}
   persistence: {enabled: true, storageClass: fast}
   data: {existingClaim: datasets, urls: ["https://data.example.com/shards/"]}

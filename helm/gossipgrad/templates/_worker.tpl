@@ -25,6 +25,23 @@
 - --threads={{ int $worker.threads }}
 - --pin={{ $worker.pin }}
 - {{ printf "--rdma=%s" (ternary "off" $worker.rdma.device (eq $worker.rdma.mode "none")) | quote }}
+{{- if ne $worker.rdma.mode "none" }}
+{{- if ge (int $worker.rdma.gidIndex) 0 }}
+- --rdma-gid-index={{ int $worker.rdma.gidIndex }}
+{{- end }}
+{{- with $worker.rdma.pkey }}
+- --rdma-pkey={{ printf "0x%04x" (int .) }}
+{{- end }}
+{{- with $worker.rdma.trafficClass }}
+- --rdma-traffic-class={{ int . }}
+{{- end }}
+{{- with $worker.rdma.serviceLevel }}
+- --rdma-service-level={{ int . }}
+{{- end }}
+{{- with $worker.rdma.ackTimeout }}
+- --rdma-ack-timeout={{ int . }}
+{{- end }}
+{{- end }}
 - --cache-dir=/tmp/gossipgrad
 - --job-files=/var/lib/gossipgrad
 {{- if $worker.allowScripts }}

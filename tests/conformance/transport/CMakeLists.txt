@@ -29,7 +29,7 @@ if(TARGET gg_worker_transport_verbs)
     ABSL strings time
     LABELS verbs TIMEOUT 300)
   gg_test(conformance_transport_verbs_faults_test
-    SRCS verbs_breaks_test.cc verbs_memory_test.cc verbs_peers_test.cc verbs_rails_test.cc verbs_twins_test.cc verbs_faults.cc transport_suite.cc
+    SRCS verbs_breaks_test.cc verbs_fabrics_test.cc verbs_memory_test.cc verbs_peers_test.cc verbs_rails_test.cc verbs_twins_test.cc verbs_faults.cc transport_suite.cc
     DEPS core worker/transport worker/transport/inproc worker/transport/verbs rdma rdma/fake SUPPORT rdma
     ABSL strings time
     LABELS conformance TIMEOUT 300)

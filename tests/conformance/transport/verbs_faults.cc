@@ -26,7 +26,11 @@ void VerbsFaults::MakeFabric(int ends, absl::Duration longest_delay, int rails) 
     }
   }
   fabric_options_.longest_delay = longest_delay;
-  fabric_ = std::make_unique<rdma::FakeFabric>(described, fabric_options_);
+  MakeFabric(std::move(described));
+}
+
+void VerbsFaults::MakeFabric(std::vector<rdma::DeviceDescription> devices) {
+  fabric_ = std::make_unique<rdma::FakeFabric>(std::move(devices), fabric_options_);
   UseVerbs(fabric_->verbs());
 }
 
@@ -36,7 +40,11 @@ void VerbsFaults::UseVerbs(std::shared_ptr<const rdma::VerbsTable> verbs) {
   options_.retry_after = absl::Hours(1);
   options_.changed = [this](const PairChange& change) {
     MutexLock lock(&mu_);
-    changes_.push_back(change);
+    if (change.failed_again) {
+      ++failed_retries_;
+    } else {
+      changes_.push_back(change);
+    }
   };
   options_.request_failed = [this](rdma::WorkStatus status) {
     MutexLock lock(&mu_);
@@ -46,10 +54,11 @@ void VerbsFaults::UseVerbs(std::shared_ptr<const rdma::VerbsTable> verbs) {
 
 std::unique_ptr<Transport> VerbsFaults::MakeVerbs(Transport& base, size_t end) {
   const auto devices = rdma::DescribeDevices(*options_.verbs);
-  options_.ports =
-      fabric_ == nullptr
-          ? std::vector{rdma::AnyPort(*options_.verbs)}
-          : rdma::ChoosePorts(devices.value(), {.port = absl::StrCat("fake", end, "*")}).value();
+  options_.ports = fabric_ == nullptr
+                       ? std::vector{rdma::AnyPort(*options_.verbs)}
+                       : rdma::ChoosePorts(devices.value(), {.port = absl::StrCat("fake", end, "*"),
+                                                             .fabric = settings_})
+                             .value();
   for (rdma::ChosenPort& port : options_.ports) {
     if (change_port_ != nullptr) change_port_(port);
   }

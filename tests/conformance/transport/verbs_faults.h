@@ -9,6 +9,7 @@
 
 #include <gmock/gmock.h>
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <string>
@@ -45,6 +46,8 @@ class VerbsFaults : public ::testing::Test {
 
   // A device "fake0" for each end, and with more `rails` "fake0-1" and so on.
   void MakeFabric(int ends, absl::Duration longest_delay = absl::ZeroDuration(), int rails = 1);
+  // The same with these devices, named likewise.
+  void MakeFabric(std::vector<rdma::DeviceDescription> devices);
   // In its place: the devices of `verbs`. Without a fabric all ends share the first port.
   void UseVerbs(std::shared_ptr<const rdma::VerbsTable> verbs);
   void AddEnd(bool with_device = true);
@@ -75,12 +78,14 @@ class VerbsFaults : public ::testing::Test {
   std::unique_ptr<rdma::FakeFabric> fabric_;
   const std::unique_ptr<InprocNetwork> network_ = MakeInprocNetwork();
   VerbsTransportOptions options_;
+  rdma::FabricSettings settings_;  // of the ends that are added next
   absl::Duration ack_timeout_ = absl::Milliseconds(4);
   std::function<void(rdma::ChosenPort&)> change_port_ =
       nullptr;  // what a transport is told wrongly of its port
   View view_;
   Mutex mu_;
   std::vector<PairChange> changes_ ABSL_GUARDED_BY(mu_);
+  std::atomic<int> failed_retries_ = 0;                        // which are not in `changes_`
   std::vector<rdma::WorkStatus> failed_ ABSL_GUARDED_BY(mu_);  // requests, at either end
   std::vector<End> ends_;  // last: nothing runs any more when the rest goes
 

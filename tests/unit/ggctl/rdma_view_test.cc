@@ -79,6 +79,22 @@ TEST(RdmaView, EachProblemHasItsRemedy) {
   EXPECT_THAT(RdmaToText(other), Not(HasSubstr("can use RDMA")));
 }
 
+TEST(RdmaView, PartitionsNamespacesAndEfaAreShown) {
+  rdma::DeviceDescription efa = rdma::FakeInfiniBand("rdmap0", 0, "fe80::1");
+  efa.vendor = rdma::kEfaVendor;
+  rdma::DeviceDescription shared = rdma::FakeDevice("mlx5_0", "10.0.0.1");
+  shared.ports[0].gids[1].own = false;
+  rdma::DeviceDescription function = rdma::FakeInfiniBand("mlx5_1", 7, "fe80::7");
+  function.ports[0].needs_grh = true;
+  function.ports[0].pkeys = {0x7fff, 0x8001};
+  const RdmaView view = ViewOf(rdma::FakeFabric({efa, shared, function}), "*");
+  for (const char* part : {"not used: rdmap0: AWS EFA is not supported", "RoCE v2, other namespace",
+                           "needs GRH", "partition key: 0x8001"}) {
+    EXPECT_THAT(RdmaToText(view), HasSubstr(part));
+  }
+  EXPECT_EQ(RdmaToJson(view)["choice"]["pkey"], "0x8001");
+}
+
 TEST(DoctorRdma, OfThisMachine) {
   const Result result = Ggctl({"doctor", "rdma", "--port", "no-such-device", "-o", "json"});
   EXPECT_EQ(result.code, 78);
@@ -91,6 +107,7 @@ TEST(DoctorRdma, Mistakes) {
   const std::vector<std::string> verb = {"doctor", "rdma"};
   ExpectRefused(verb, {{"--host", "192.0.2.1"}, "--host: no network interface"});
   ExpectRefused(verb, {{"--listen", "a:1", "--connect", "b:1"}, "excludes"});
+  ExpectRefused(verb, {{"--rdma-service-level", "16"}, "--rdma-service-level"});
   ExpectRefused(verb, {{"--wait", "soon"}, "--wait"});
   ExpectRefused(verb, {{"--port", ""}, "is empty"});
 }

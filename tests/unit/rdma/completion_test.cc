@@ -15,9 +15,9 @@ TEST(Completion, ErrorsSayWhatWithWhomAndWhatToDo) {
   EXPECT_EQ(gone.message(),
             "block 3 to rank 2 (worker-c): transport retry counter exceeded (verbs status 12, "
             "vendor's 0x81): the peer does not "
-            "answer: it has ended or closed the connection, a cable or port is down, or a switch "
+            "answer: it has ended or closed the connection, a cable or port is down, a switch "
             "or firewall drops RDMA (RoCE v2: "
-            "UDP port 4791)");
+            "UDP port 4791), or --rdma-pkey or --rdma-traffic-class does not fit the fabric");
   EXPECT_EQ(CompletionError({.status = WorkStatus::kFlushed}, "x").code(),
             absl::StatusCode::kCancelled);
   EXPECT_EQ(CompletionError({.status = WorkStatus::kRemoteAccess}, "x").code(),

@@ -33,6 +33,25 @@ TEST(Endpoint, TheFormIsFixed) {
   EXPECT_EQ(EncodeEndpoint(kEthernet), want);
 }
 
+TEST(Endpoint, OnlyAnInfiniBandGidNeedsVersion2) {
+  Endpoint global = kInfiniBand;
+  global.gid = ParseAddress("fe80::7").value();
+  global.needs_grh = true;
+  const std::string bytes = EncodeEndpoint(global);
+  EXPECT_EQ(
+      bytes,
+      std::string("\x02\x02\0\0\0\0\0\0\0\x82\xff\xbf\xfe\x80\0\0\0\0\0\0\0\0\0\0\0\0\0\x07\x08",
+                  29));
+  EXPECT_EQ(Decode(bytes).value(), global);
+  EXPECT_EQ(EncodeEndpoint(global, 1), EncodeEndpoint(kInfiniBand));
+  EXPECT_EQ(EncodeEndpoint(kInfiniBand)[0], 1);
+  EXPECT_FALSE(Decode('\x01' + bytes.substr(1)).ok());
+  for (const Endpoint& plain : {kEthernet, kInfiniBand}) {
+    EXPECT_FALSE(Decode('\x02' + EncodeEndpoint(plain).substr(1)).ok());
+  }
+  EXPECT_EQ(CheckReachable(global, kInfiniBand).code(), absl::StatusCode::kFailedPrecondition);
+}
+
 TEST(Endpoint, OtherLengthsAndVersionsAreRefused) {
   const std::string bytes = EncodeEndpoint(kEthernet);
   for (size_t length = 0; length < bytes.size(); ++length) {
@@ -40,9 +59,9 @@ TEST(Endpoint, OtherLengthsAndVersionsAreRefused) {
   }
   EXPECT_FALSE(Decode(bytes + '\0').ok());
   std::string newer = bytes;
-  newer[0] = 2;
+  newer[0] = 3;
   EXPECT_EQ(Decode(newer).status().message(),
-            "malformed RDMA endpoint: version 2, this program knows 1");
+            "malformed RDMA endpoint: version 3, this program knows 2");
 }
 
 TEST(Endpoint, ValuesThatNoDeviceHasAreRefused) {

@@ -2,6 +2,10 @@
 #include "rdma/gid.h"
 
 #include <gtest/gtest.h>
+#include <net/if.h>
+
+#include <algorithm>
+#include <vector>
 
 namespace gg::rdma {
 namespace {
@@ -33,6 +37,13 @@ TEST(Gid, TheSubnetOfAnAddressComesFromItsInterface) {
   ASSERT_TRUE(loopback.ok()) << loopback.status();
   EXPECT_EQ(loopback->prefix_bits, 96 + 8);
   EXPECT_EQ(FindDataAddress("192.0.2.1").status().code(), absl::StatusCode::kNotFound);
+}
+
+TEST(Gid, TheLoopbackAddressIsListedWithItsInterface) {
+  const std::vector<InterfaceAddress> addresses = ReadInterfaceAddresses().value();
+  EXPECT_TRUE(std::ranges::any_of(addresses, [](const InterfaceAddress& own) {
+    return GidText(own.address.address) == "127.0.0.1" && own.interface == if_nametoindex("lo");
+  }));
 }
 
 }  // namespace

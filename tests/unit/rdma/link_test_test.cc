@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
+#include "rdma/check/link_end.h"
 #include "rdma/fake/fabric.h"
 
 namespace gg::rdma {
@@ -56,6 +57,34 @@ TEST_F(LinkTest, TwoMachinesOverTcp) {
   ASSERT_TRUE(figures.ok()) << figures.status();
   ASSERT_TRUE(answered.ok()) << answered.status();
   EXPECT_EQ(answered->latency_seconds, figures->latency_seconds);
+}
+
+TEST_F(LinkTest, UsesTheFabricsSettings) {
+  DeviceDescription device = FakeInfiniBand("mlx5_0", 7, "fe80::7");
+  device.ports[0].needs_grh = true;
+  device.ports[0].pkeys = {0x7fff, 0x8001};
+  const FakeFabric fabric({device}, {.traffic_class = 8, .service_level = 2});
+  const ChosenPort port =
+      ChoosePort(DescribeDevices(*fabric.verbs()).value(),
+                 {.fabric = {.traffic_class = 8, .service_level = 2, .ack_timeout = 10}})
+          .value();
+  EXPECT_EQ(TestLoopback(fabric.verbs(), port, kShort).status(), absl::OkStatus());
+  EXPECT_EQ(fabric.ack_timeout("mlx5_0"), 10);
+}
+
+TEST_F(LinkTest, AnEndThatNamesNoVersionGetsOneEndpointOfVersion1) {
+  const FakeFabric fabric({FakeInfiniBand("mlx5_0", 7, "fe80::7")});
+  const ChosenPort port = ChoosePort(DescribeDevices(*fabric.verbs()).value(), {}).value();
+  auto lines = SideLine::Pair().value();
+  const std::string greeting = absl::StrCat(
+      "GG-RDMA1", EncodeEndpoint({.queue_pair = 99, .link = Link::kInfiniBand, .lid = 8}),
+      WordBytes(0), WordBytes(1), WordBytes(5));
+  ASSERT_TRUE(lines.second.Write(greeting + "+", Soon()).ok());
+  const auto end = LinkEnd::Open(fabric.verbs(), port, 64, absl::Seconds(10)).value();
+  EXPECT_EQ(end->Meet(lines.first, 0).value_or(0), 5);
+  const std::string answer = lines.second.Read(greeting.size() + 1, Soon()).value();
+  EXPECT_EQ(answer[8], 1);
+  EXPECT_EQ(answer.back(), '+');
 }
 
 TEST_F(LinkTest, SaysWhatTheDeviceSaid) {

@@ -95,6 +95,49 @@ TEST(PortChoice, SetsOfGids) {
   }
 }
 
+TEST(PortChoice, AddressesOfOtherNamespacesNeedTheirIndex) {
+  DeviceDescription shared =
+      Ethernet("a", {{"10.0.0.1", Kind::kRoceV2}, {"10.0.0.5", Kind::kRoceV2}});
+  shared.ports[0].gids[0].own = false;
+  EXPECT_EQ(Taken({shared}, Named("a")), "a:1 10.0.0.5 at 1");
+  EXPECT_EQ(Taken({shared}, {.fabric = {.gid_index = 0}}), "a:1 10.0.0.1 at 0");
+  EXPECT_THAT(Taken({shared}, {.fabric = {.gid_index = 2}}), HasSubstr("no GID at index 2"));
+  shared.ports[0].gids[1].own = false;
+  EXPECT_THAT(Taken({shared}, Named("a")), HasSubstr("belong to other network namespaces"));
+}
+
+TEST(PortChoice, AnAddressIsKeptUnlessItIsGoneOrTheDataAddressReturns) {
+  const auto port = [](const std::vector<const char*>& addresses) {
+    std::vector<GidRow> rows;
+    rows.reserve(addresses.size());
+    for (const char* address : addresses) rows.push_back({address, Kind::kRoceV2});
+    return Ethernet("a", rows);
+  };
+  ChosenPort chosen = ChoosePort({port({"10.0.0.1"})}, Address("10.0.0.1")).value();
+  const auto again = [&](const std::vector<const char*>& addresses) {
+    chosen = ChooseAgain(port(addresses), chosen).value();
+    return absl::StrCat(GidText(chosen.gid.gid), " at ", chosen.gid.index);
+  };
+  EXPECT_EQ(again({"10.9.0.1"}), "10.9.0.1 at 0");
+  EXPECT_EQ(again({"10.8.0.1", "10.9.0.1"}), "10.9.0.1 at 1");
+  EXPECT_EQ(again({"10.8.0.1", "10.9.0.1", "10.0.0.1"}), "10.0.0.1 at 2");
+  EXPECT_EQ(ChooseAgain(port({"fd00::1"}), chosen).status().code(), absl::StatusCode::kUnavailable);
+}
+
+TEST(PortChoice, PartitionKeys) {
+  DeviceDescription device = InfiniBand("a", 7);
+  device.ports[0].pkeys = {0x7fff, 0x8000, 0x0001, 0x8001, 0x0002};
+  const auto index = [&](std::optional<int> key) {
+    return ChoosePort({device}, {.fabric = {.pkey = key}}).value().pkey_index;
+  };
+  EXPECT_EQ(index(std::nullopt), 3);
+  EXPECT_EQ(index(0x0001), 3);
+  EXPECT_EQ(index(0x8002), 4);
+  EXPECT_EQ(index(0xffff), 0);
+  EXPECT_THAT(Taken({device}, {.fabric = {.pkey = 3}}),
+              HasSubstr("0x0003 (--rdma-pkey); its keys: 0x7fff at index 0, 0x0001 at index 2"));
+}
+
 TEST(PortChoice, AmongDevices) {
   const std::vector<DeviceDescription> devices = {InfiniBand("mlx5_0", 7), InfiniBand("mlx5_1", 8),
                                                   Ethernet("mlx5_2", {{"10.0.0.9", Kind::kRoceV2}}),

@@ -14,7 +14,10 @@ namespace {
 
 constexpr size_t kFrameAlignment = 64;
 // A device ends what the peer does not acknowledge by itself; one that says nothing for so long has stopped.
-constexpr absl::Duration kSilence = absl::Seconds(20);
+absl::Duration SilenceLimit(const VerbsTransportOptions& options) {
+  // Seven attempts, and a device may take several times the timeout for each.
+  return std::max(absl::Seconds(20), 7 * 4 * options.ack_timeout);
+}
 // What is posted comes back at once, unless the device has failed.
 constexpr absl::Duration kDrainLimit = absl::Seconds(2);
 constexpr uint32_t kSendId = ~uint32_t{0};  // lower half of an id; a receive has its buffer there
@@ -130,12 +133,14 @@ void Connection::PostWork(const rdma::SendWork& work, const Sent& sent) {
 }
 
 void Connection::Watch() {
-  watch_ = loop_->After(std::max(last_sent_ + kSilence - loop_->Now(), absl::Seconds(1)), [this] {
+  const absl::Duration limit = SilenceLimit(device_->options());
+  const absl::Duration left = std::max(last_sent_ + limit - loop_->Now(), absl::Seconds(1));
+  watch_ = loop_->After(left, [this, limit] {
     watch_.reset();
     if (sent_.empty() || !broken_.ok()) return;
-    if (loop_->Now() >= last_sent_ + kSilence) {
+    if (loop_->Now() >= last_sent_ + limit) {
       return Fail(absl::UnavailableError(
-          absl::StrCat("the device has not ended a request for ", absl::FormatDuration(kSilence))));
+          absl::StrCat("the device has not ended a request for ", absl::FormatDuration(limit))));
     }
     Watch();
   });

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
+#include "rdma/endpoint.h"
 #include "worker/transport/tag_matcher.h"
 
 namespace gg::verbs {
@@ -22,6 +23,10 @@ absl::Status WithoutTag(const absl::Status& status, Tag tag) {
   const size_t at = message.find(prefix);
   return at == message.npos ? status
                             : absl::Status(status.code(), message.substr(at + prefix.size()));
+}
+
+int CommonEndpointVersion(const Record& record) {
+  return static_cast<int>(std::clamp<uint64_t>(record.offset, 1, rdma::kEndpointVersion));
 }
 
 }  // namespace
@@ -85,7 +90,8 @@ void ControlLine::Want() {
   uint32_t session = 0;
   while (session == 0) session = Rng(seed_++, "verbs session", peer_).NextU32();
   Begin(session);
-  SendTagged(kGreeting, {{.kind = Record::Kind::kBegin, .number = session}});
+  SendTagged(kGreeting,
+             {{.kind = Record::Kind::kBegin, .number = session, .offset = rdma::kEndpointVersion}});
 }
 
 void ControlLine::Begin(uint32_t session) {
@@ -117,7 +123,8 @@ void ControlLine::OnGreeting(uint32_t /*session*/, const absl::StatusOr<LineReco
     heard ? owner_->OnLost(absl::UnavailableError("the peer has restarted")) : owner_->OnUnheard();
   }
   Begin(session);
-  Send({{.kind = Record::Kind::kJoined}});
+  endpoint_version_ = CommonEndpointVersion(record);
+  Send({{.kind = Record::Kind::kJoined, .offset = rdma::kEndpointVersion}});
   joined_ = true;
   reunite_ = false;
   owner_->OnSession();
@@ -130,6 +137,7 @@ void ControlLine::OnRecord(uint32_t session, const absl::StatusOr<LineRecord>& l
   Receive({Channel::kPair, received_ + kAhead, session}, &ControlLine::OnRecord);
   if (line->record.kind != Record::Kind::kJoined) return owner_->OnLine(*line);
   if (joined_) return;
+  endpoint_version_ = CommonEndpointVersion(line->record);
   joined_ = true;
   reunite_ = false;
   owner_->OnSession();

@@ -69,6 +69,8 @@ uint32_t Device::Add(Connection* connection) {
 
 absl::Status Device::CheckRoom(const ConnectionOwner& asking) {
   if (!down_.ok()) return down_;
+  if (!address_.ok()) RefreshAddress();  // a query may have failed, and then no event follows
+  if (!address_.ok()) return address_;
   const auto most = static_cast<size_t>(options_.connections);
   size_t used = 0;  // those that are being closed make room
   ConnectionOwner* idle = nullptr;
@@ -174,6 +176,9 @@ void Device::Handle(const rdma::DeviceEvent& event) {
       return;
     case Kind::kPortUp:
       if (this_port && !failed_) down_ = absl::OkStatus();
+      [[fallthrough]];
+    case Kind::kAddressesChanged:
+      if (this_port && down_.ok()) RefreshAddress();
       return;
     case Kind::kDeviceFailed:
     case Kind::kQueueOverrun:
@@ -186,10 +191,29 @@ void Device::Handle(const rdma::DeviceEvent& event) {
         }
       }
       return;
-    case Kind::kAddressesChanged:  // a connection that is hurt by it fails by itself
     case Kind::kOther:
       return;
   }
+}
+
+void Device::RefreshAddress() {
+  const absl::StatusOr<rdma::DeviceDescription> device = context_->Describe();
+  const absl::StatusOr<rdma::ChosenPort> port =
+      device.ok() ? rdma::ChooseAgain(*device, port_) : device.status();
+  address_ = port.status();
+  absl::Status why = address_;
+  if (port.ok()) {
+    if (port->gid.gid != port_.gid.gid || port->gid.index != port_.gid.index ||
+        port->port.lid != port_.port.lid || port->pkey_index != port_.pkey_index) {
+      why = absl::UnavailableError(absl::StrCat("the address of ", name(), " has changed"));
+    }
+    // Not all of it: other threads read the name.
+    port_.port = port->port;
+    port_.gid = port->gid;
+    port_.pkey_index = port->pkey_index;
+  }
+  if (why.ok()) return;
+  for (const auto& [serial, connection] : connections_) connection->Fail(why);
 }
 
 void Device::GoDown(absl::Status why) {

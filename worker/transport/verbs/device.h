@@ -56,8 +56,8 @@ class Device final : public CompletionSource {
   int sends_depth() const { return depths_.sends; }
   int buffers() const { return buffers_; }  // that a connection has posted
 
-  // kUnavailable: port or device are down.
-  const absl::Status& state() const { return down_; }
+  // kUnavailable: port or device are down, or the port has no usable address.
+  const absl::Status& state() const { return down_.ok() ? address_ : down_; }
   // Likewise; kResourceExhausted: as many connections as there may be are busy. Closes the one that was idle for longest where that
   // makes room for `asking`. One that was made ahead is closed last, and never for another such one.
   absl::Status CheckRoom(const ConnectionOwner& asking);
@@ -80,11 +80,13 @@ class Device final : public CompletionSource {
       : options_(options), port_(port), buffers_(2 * kCredits + (rails + 1) * kPlaces) {}
   absl::Status Start();
   void Handle(const rdma::DeviceEvent& event);
+  // Reads the port's addresses again, and ends all connections if the one in use has changed.
+  void RefreshAddress();
   // Ends all connections, and for good those to come, until `down_` is OK again.
   void GoDown(absl::Status why);
 
   const VerbsTransportOptions options_;
-  const rdma::ChosenPort port_;
+  rdma::ChosenPort port_;
   const int buffers_;
   std::shared_ptr<rdma::Context> context_;
   std::shared_ptr<rdma::CompletionChannel> channel_;
@@ -96,7 +98,7 @@ class Device final : public CompletionSource {
   TwinTable twins_;
   std::map<uint32_t, Connection*> connections_;
   uint32_t last_serial_ = 0;
-  absl::Status down_;
+  absl::Status down_, address_;
   bool failed_ = false;  // for good
   bool told_not_registered_ = false;
 };

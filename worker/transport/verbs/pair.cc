@@ -69,19 +69,20 @@ PeerStats Pair::carried() const {
 void Pair::Report(PairChange::Way way, const std::string& reason,
                   const std::string& missing_ports) {
   by_base_ = way == PairChange::Way::kBase;
-  // Other reasons for the same way are no news; other devices are.
+  // Other devices are news. Another reason for the base is only a failed retry.
   const std::string devices = by_base_ ? "" : reason;
   const bool as_before = reported_ == way && reported_devices_ == devices;
   reported_ = way;
   reported_devices_ = devices;
-  if (as_before || options().changed == nullptr) return;
+  if (options().changed == nullptr || (as_before && !by_base_)) return;
   options().changed({.job_id = group_->job_id,
                      .view = group_->view.number,
                      .peer = peer_,
                      .way = way,
                      .reason = reason,
                      .section = group_->view.section,
-                     .missing_ports = missing_ports});
+                     .missing_ports = missing_ports,
+                     .failed_again = as_before});
 }
 
 // --- sessions ---
@@ -203,7 +204,7 @@ void Pair::Ask() {
     if (const absl::Status status = MakeBundle(std::nullopt); !status.ok()) {
       return Leave(status, !ahead_);  // the first message is to try it again
     }
-    Tell(Kind::kOffer, bundle_->Endpoints(), ahead_);
+    Tell(Kind::kOffer, bundle_->Endpoints(line_.endpoint_version()), ahead_);
   } else {
     Tell(Kind::kWish, "", ahead_);
   }
@@ -218,6 +219,7 @@ absl::Status Pair::MakeBundle(std::optional<absl::string_view> offered) {
   GG_ASSIGN_OR_RETURN(bundle_, Bundle::Make(devices_, loop_, this, [&](int rail) {
                         return common(rail) && rests_.Find(rail, loop_->Now()) == nullptr;
                       }));
+  delivered_ = false;
   left_out_.clear();
   for (const auto& device : devices_) {
     if (common(device->rail()) && bundle_->OnRail(device->rail()) == nullptr) {
@@ -250,7 +252,7 @@ void Pair::OnOffer(const LineRecord& line) {
     return Leave(status, !ahead_);
   }
   if (!ConnectTo(line.text)) return;
-  Tell(Kind::kAccept, bundle_->Endpoints());
+  Tell(Kind::kAccept, bundle_->Endpoints(line_.endpoint_version()));
   state_ = State::kAnswered;
   AwaitAnswer();
 }
@@ -275,10 +277,21 @@ void Pair::UseBundle() {
     absl::StrAppend(&missing, missing.empty() ? "" : ", ", device->name(), ": ", why);
   }
   reason_ = missing.empty() ? "" : absl::StrCat("without ", missing);
-  Report(PairChange::Way::kVerbs,
-         absl::StrCat(bundle_->DeviceNames(), reason_.empty() ? "" : ", ", reason_), missing);
+  missing_ports_ = std::move(missing);
+  by_base_ = false;
+  if (delivered_) ReportBundle();
   AwaitOtherRail();
   outbox_.Pump();
+}
+
+void Pair::OnDelivery() {
+  if (!std::exchange(delivered_, true) && state_ == State::kOpen) ReportBundle();
+}
+
+void Pair::ReportBundle() {
+  Report(PairChange::Way::kVerbs,
+         absl::StrCat(bundle_->DeviceNames(), reason_.empty() ? "" : ", ", reason_),
+         missing_ports_);
 }
 
 void Pair::AwaitOtherRail() {
@@ -344,7 +357,13 @@ void Pair::Settle() {
   }
 }
 
+void Pair::OnSent(uint64_t number, uint64_t bytes) {
+  OnDelivery();
+  outbox_.OnSent(number, bytes);
+}
+
 void Pair::OnRecord(const Record& record, ConstBytes payload, int buffer) {
+  OnDelivery();
   ahead_ = false;
   absl::Status status;
   switch (record.kind) {

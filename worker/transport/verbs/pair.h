@@ -58,7 +58,7 @@ class Pair final : public ControlLine::Owner, public ConnectionOwner {
   // ConnectionOwner
   void OnRecord(const Record& record, ConstBytes payload, int buffer) override;
   void OnPlaceWritten(int rail, uint32_t number) override;
-  void OnSent(uint64_t number, uint64_t bytes) override { outbox_.OnSent(number, bytes); }
+  void OnSent(uint64_t number, uint64_t bytes) override;
   void OnRoom() override { outbox_.Pump(); }
   void OnBroken(int rail, const absl::Status& why) override;
   void OnDrained() override;
@@ -83,6 +83,10 @@ class Pair final : public ControlLine::Owner, public ConnectionOwner {
   void OnAccept(const LineRecord& line);
   void OnClosed(const LineRecord& line);
   void UseBundle();
+  // A bundle is reported only once a packet has passed: connecting sends none, so it also succeeds
+  // on a fabric that drops everything.
+  void OnDelivery();
+  void ReportBundle();
   // Tries a rail again that the bundle was made without, when it had its rest.
   void AwaitOtherRail();
   // Ends what there is of a connection, tells the peer, and keeps to the base for a while if `bar`.
@@ -110,6 +114,8 @@ class Pair final : public ControlLine::Owner, public ConnectionOwner {
   bool bar_ = false;                     // after draining
   bool ahead_ = false;                   // connected, or to be, for messages that are still to come
   std::string reason_;                   // why there is no connection
+  std::string missing_ports_;            // of the bundle, as in PairChange
+  bool delivered_ = false;               // a packet of the bundle has passed
   std::deque<Loop::Task> held_;
   std::optional<Loop::TimerId> timer_;
   std::optional<PairChange::Way> reported_;

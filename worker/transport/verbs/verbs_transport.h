@@ -41,6 +41,8 @@ struct PairChange {
   // Ports of this worker that kVerbs does without although both have them, each with the reason: "mlx5_1: the port of mlx5_1 is
   // down". "": all are used.
   std::string missing_ports = "";
+  // The way stays kBase, because a retry has failed. A pair retries only when it has a message.
+  bool failed_again = false;
 };
 
 struct VerbsTransportOptions {

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <vector>
 
 #include "rdma/fake/fabric.h"
 #include "worker/transport/inproc/inproc_transport.h"
@@ -41,6 +42,25 @@ TEST_F(RdmaStart, ThePortsOfAPatternAreUsedTogether) {
       {rdma::FakeDevice("rxe0", "10.0.0.1"), rdma::FakeDevice("rxe1", "10.0.1.1")});
   EXPECT_EQ(Start(fabric, "rxe*").text, "rxe0:1, rxe1:1, ethernet 10.0.0.1");
   EXPECT_EQ(Start(fabric, "rxe1").text, "rxe1:1, ethernet 10.0.1.1");
+}
+
+TEST_F(RdmaStart, TheFabricsSettingsCount) {
+  const rdma::FakeFabric fabric({rdma::FakeDevice("rxe0", "10.0.0.1")});
+  EXPECT_EQ(StartRdma(fabric.verbs(), kFree, *base_, {.fabric = {.gid_index = 0}}, {}).address,
+            "ethernet fe80::1");
+}
+
+TEST_F(RdmaStart, EfaIsExplainedWhateverTheNumberOfDevices) {
+  std::vector<rdma::DeviceDescription> devices;
+  for (int i = 0; i < 32; ++i) {
+    devices.push_back(rdma::FakeInfiniBand("rdmap" + std::to_string(i), 0, "fe80::1"));
+    devices.back().vendor = rdma::kEfaVendor;
+  }
+  const rdma::FakeFabric fabric(devices);
+  const WorkerRdma made = StartRdma(fabric.verbs(), kFree, *base_, {.host = "192.0.2.1"}, {});
+  EXPECT_TRUE(made.surprising);
+  EXPECT_THAT(made.address, HasSubstr("and 30 more: AWS EFA is not supported"));
+  EXPECT_EQ(made.address, made.text);  // nothing is cut off
 }
 
 TEST_F(RdmaStart, WithoutItAWorkerStartsAllTheSame) {
