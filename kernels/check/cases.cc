@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kernels/check/cases.h"
 
+#include "absl/strings/str_cat.h"
 #include "kernels/check/fill.h"
 
 namespace gg::kernel_test {
@@ -19,7 +20,7 @@ std::vector<float> InputValues(const Case& c, size_t i) {
   const CaseInput& input = c.inputs[i];
   const auto count = static_cast<size_t>(model::Elements(input.shape));
   if (input.whole_below == 0) {
-    return Filled("x" + std::to_string(i), count, input.bound, input.centre);
+    return Filled(absl::StrCat("x", i), count, input.bound, input.centre);
   }
   std::vector<float> values;
   for (size_t e = 0; e < count; ++e) {

@@ -19,7 +19,7 @@ std::vector<NamedTensor> Named(const model::OpDesc& desc, const StepResult& step
     tensors.push_back({absl::StrCat("dx", i), step.input_gradients[i]});
   }
   for (size_t i = 0; i < step.parameter_gradients.size(); ++i) {
-    tensors.push_back({"d" + desc.parameters[i].name, step.parameter_gradients[i]});
+    tensors.push_back({absl::StrCat("d", desc.parameters[i].name), step.parameter_gradients[i]});
   }
   for (size_t i = 0; i < step.buffers.size(); ++i) {
     tensors.push_back({desc.buffers[i].name, step.buffers[i]});
