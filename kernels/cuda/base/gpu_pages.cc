@@ -33,10 +33,16 @@ class WholePages final : public Buffer {
 
 class GpuPages final : public DirectMemory {
  public:
-  GpuPages(std::shared_ptr<const Libraries> libraries, const DirectTable& table, bool ordered)
-      : libraries_(std::move(libraries)), table_(table), ordered_(ordered) {}
+  GpuPages(std::shared_ptr<const Libraries> libraries, const DirectTable& table, bool ordered,
+           bool can_flush)
+      : libraries_(std::move(libraries)), table_(table), ordered_(ordered), can_flush_(can_flush) {}
 
   absl::StatusOr<std::unique_ptr<Buffer>> Allocate(size_t bytes) override {
+    if (!ordered_ && !can_flush_) {
+      return absl::UnimplementedError(
+          "this GPU neither orders GPUDirect RDMA writes nor can flush them, so messages use "
+          "pinned host memory");
+    }
     const size_t whole = (bytes + kPage - 1) / kPage * kPage;
     GG_ASSIGN_OR_RETURN(auto around, AllocateOnGpu(libraries_->runtime, whole + kPage));
     return std::make_unique<WholePages>(std::move(around), whole);
@@ -74,6 +80,7 @@ class GpuPages final : public DirectMemory {
   const std::shared_ptr<const Libraries> libraries_;
   const DirectTable table_;
   const bool ordered_;  // the GPU itself takes what cards write before the news of it
+  const bool can_flush_;
 };
 
 }  // namespace
@@ -90,12 +97,15 @@ DirectTable LinkedDirectTable(const std::vector<std::shared_ptr<SharedLibrary>>&
 
 absl::StatusOr<std::unique_ptr<DirectMemory>> MakeGpuPages(
     std::shared_ptr<const Libraries> libraries, const DirectTable& table) {
-  int gpu = 0, ordering = 0;
+  int gpu = 0, ordering = 0, flushes = 0;
   GG_CUDA_CALL(table.cudaGetDevice, &gpu);
   GG_CUDA_CALL(table.cudaDeviceGetAttribute, &ordering, cudaDevAttrGPUDirectRDMAWritesOrdering,
                gpu);
+  GG_CUDA_CALL(table.cudaDeviceGetAttribute, &flushes, cudaDevAttrGPUDirectRDMAFlushWritesOptions,
+               gpu);
   return std::make_unique<GpuPages>(std::move(libraries), table,
-                                    ordering >= cudaGPUDirectRDMAWritesOrderingOwner);
+                                    ordering >= cudaGPUDirectRDMAWritesOrderingOwner,
+                                    (flushes & cudaFlushGPUDirectRDMAWritesOptionHost) != 0);
 }
 
 absl::StatusOr<std::unique_ptr<DirectMemory>> OpenGpuPages() {

@@ -97,6 +97,10 @@ cuda::DirectTable Direct() {
     return cudaSuccess;
   };
   table.cudaDeviceGetAttribute = [](int* value, cudaDeviceAttr attribute, int) {
+    if (attribute == cudaDevAttrGPUDirectRDMAFlushWritesOptions) {
+      *value = cudaFlushGPUDirectRDMAWritesOptionHost;
+      return cudaSuccess;
+    }
     if (attribute != cudaDevAttrGPUDirectRDMAWritesOrdering) return cudaErrorInvalidValue;
     *value = cudaGPUDirectRDMAWritesOrderingNone;
     return cudaSuccess;
