@@ -14,6 +14,9 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "platform/nvidia.h"
+#ifdef GG_HAVE_CUDA
+#include "kernels/cuda/base/libraries.h"
+#endif
 
 namespace gg {
 namespace {
@@ -100,6 +103,24 @@ Check CheckGpus(const GpuFacts& facts) {
   return {"gpu", Verdict::kWarning, absl::StrCat(found, "but the driver shows none"),
           facts.shown.ok() ? "this user or container lacks permission: check /dev/nvidia*"
                            : std::string(facts.shown.status().message())};
+}
+
+std::optional<absl::Status> ReadCudaSupport() {
+  const absl::StatusOr<GpuList> shown = ListGpus();
+  if (!shown.ok() || shown->gpus.empty() || !HasNvidiaDriver()) return std::nullopt;
+#ifdef GG_HAVE_CUDA
+  return cuda::CheckVisibleGpus();
+#else
+  return absl::UnavailableError(
+      "this build has no CUDA: use the CUDA image, or build with GG_WITH_CUDA=ON (docs/cuda.md)");
+#endif
+}
+
+Check CheckCudaSupport(const absl::Status& support) {
+  if (support.ok()) return Fine("cuda", "the kernels and cuDNN support every visible GPU");
+  // No failure: scripts bring their own libraries, and CPU jobs need none.
+  return {"cuda", Verdict::kWarning, "jobs with device cuda would fail",
+          std::string(support.message())};
 }
 
 }  // namespace gg

@@ -5,6 +5,8 @@
 #ifndef GOSSIPGRAD_GGCTL_DOCTOR_GPU_H_
 #define GOSSIPGRAD_GGCTL_DOCTOR_GPU_H_
 
+#include <optional>
+
 #include "absl/status/statusor.h"
 #include "ggctl/doctor/check.h"
 #include "platform/nvml.h"
@@ -18,6 +20,11 @@ struct GpuFacts {
 };
 GpuFacts ReadGpus();
 Check CheckGpus(const GpuFacts& facts);
+
+// Whether device cuda accepts each visible GPU: its generation, the driver, cuBLAS and cuDNN. Null
+// if the driver shows no GPU. It starts CUDA, which can take seconds.
+std::optional<absl::Status> ReadCudaSupport();
+Check CheckCudaSupport(const absl::Status& support);
 
 }  // namespace gg
 

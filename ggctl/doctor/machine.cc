@@ -178,6 +178,13 @@ std::vector<MachineCheck> MachineChecks(const std::string& coordinator,
       {Silent("clock", "the kernel"), [] { return std::vector<Check>{CheckClock(ReadClock())}; }},
       {Silent("gpu", "the driver of the GPU"),
        [] { return std::vector<Check>{CheckGpus(ReadGpus())}; }},
+      {{"cuda", Verdict::kWarning, "CUDA did not start in time, so it was not checked",
+        "raise --wait"},
+       [] {
+         const std::optional<absl::Status> support = ReadCudaSupport();
+         return support.has_value() ? std::vector<Check>{CheckCudaSupport(*support)}
+                                    : std::vector<Check>{};
+       }},
       {Silent("rdma", "an RDMA device"),
        [] {
          return CheckRdma(rdma::TakeSurvey(rdma::OpenVerbsLibrary(rdma::kVerbsLibrary),

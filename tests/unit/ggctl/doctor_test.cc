@@ -164,6 +164,12 @@ TEST(DoctorGpu, NamesWhatTheDriverShowsAndWhatIsWrongWithIt) {
   ExpectTrouble(CheckGpus(facts), Verdict::kWarning, "libcuda.so.1 is missing", "compute,utility");
 }
 
+TEST(DoctorGpu, PassesOnWhyDeviceCudaRefusesAGpu) {
+  ExpectFine(CheckCudaSupport(absl::OkStatus()), "every visible GPU");
+  ExpectTrouble(CheckCudaSupport(absl::UnavailableError("no kernels for it: build them")),
+                Verdict::kWarning, "device cuda would fail", "build them");
+}
+
 TEST(DoctorMachine, WhatHangsIsNamedAndNotWaitedFor) {
   const auto never = std::make_shared<Monitor>();
   const Check silent = {"disk", Verdict::kFailed, "no answer from /gone", "look there"};

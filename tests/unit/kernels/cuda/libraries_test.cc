@@ -3,6 +3,10 @@
 // What a machine without an NVIDIA GPU, or with half of NVIDIA's software, is told.
 #include "kernels/cuda/base/libraries.h"
 
+#include <dlfcn.h>
+
+#include <cstdio>
+
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
@@ -51,7 +55,11 @@ TEST(CudaLibraries, TheInstalledCudnnHasAllFunctions) {
     GTEST_SKIP() << library.status();
   Opened opened;
   CudnnTable cudnn;
-  EXPECT_EQ(OpenCudnn(name, cudnn, opened), absl::OkStatus());
+  ASSERT_EQ(OpenCudnn(name, cudnn, opened), absl::OkStatus());
+  const CudnnRelease release = ReadCudnnRelease(*opened.back()).value();
+  EXPECT_EQ(release.version / 10000, CUDNN_MAJOR);
+  EXPECT_EQ(CheckCudnnRelease({"H200", 90, CUDART_VERSION}, release, CUDART_VERSION),
+            absl::OkStatus());
 }
 
 TEST(CudaLibraries, AFunctionThatIsThereIsFound) {
@@ -104,6 +112,66 @@ TEST(CudaLibraries, AnOlderDriverIsToldFromNoGpu) {
   // Of the same major version, older or newer: runs.
   EXPECT_TRUE(CheckGpu(Driver<CUDA_SUCCESS, 1, CUDART_VERSION / 1000 * 1000>()).ok());
   EXPECT_TRUE(CheckGpu(Driver<CUDA_SUCCESS, 1, CUDART_VERSION + 1000>()).ok());
+}
+
+TEST(CudaLibraries, TheDriverTellsTheGenerationOfEachGpu) {
+  DriverTable driver = Driver<CUDA_SUCCESS, 2, 12040>();
+  driver.cuDeviceGet = [](CUdevice* gpu, int index) {
+    *gpu = index;
+    return index < 2 ? CUDA_SUCCESS : CUDA_ERROR_INVALID_DEVICE;
+  };
+  driver.cuDeviceGetName = [](char* name, int size, CUdevice gpu) {
+    std::snprintf(name, static_cast<size_t>(size), "model %d", gpu);
+    return CUDA_SUCCESS;
+  };
+  driver.cuDeviceGetAttribute = [](int* value, CUdevice_attribute attribute, CUdevice gpu) {
+    *value = attribute == CU_DEVICE_ATTRIBUTE_COMPUTE_CAPABILITY_MAJOR ? 6 + gpu : 5;
+    return CUDA_SUCCESS;
+  };
+  const GpuTraits gpu = ReadGpuTraits(driver, 1).value();
+  EXPECT_EQ(gpu.name, "model 1");
+  EXPECT_EQ(gpu.compute_capability, 75);
+  EXPECT_EQ(gpu.driver, 12040);
+  ExpectUnavailable(ReadGpuTraits(driver, 2).status(), {"GPU 2"});
+}
+
+TEST(CudaLibraries, AGpuWithoutKernelsIsToldHowToBuildThem) {
+  const KernelCode code = {.toolkit = 13000, .machine = {80}, .ptx = {90}};
+  ExpectUnavailable(
+      CheckKernelCode({"Tesla P100", 60, 13000}, code),
+      {"Tesla P100 (compute capability 6.0)", "CUDA 12, cuDNN 9.10", "ARCHITECTURES=60"});
+  ExpectUnavailable(CheckKernelCode({"T4", 75, 13000}, code),
+                    {"build with -DGG_CUDA_ARCHITECTURES=75"});
+  for (const int capability : {80, 89, 90, 120}) {
+    EXPECT_EQ(CheckKernelCode({"GPU", capability, 13000}, code), absl::OkStatus());
+  }
+  for (const int capability : {80, 90}) {
+    EXPECT_FALSE(
+        CheckKernelCode({"GPU", capability, 13000}, {.toolkit = 13000, .machine = {86}}).ok());
+  }
+}
+
+TEST(CudaLibraries, OnlyPtxNeedsADriverAsNewAsTheToolkit) {
+  const KernelCode code = {.toolkit = 12090, .machine = {80}, .ptx = {50}};
+  EXPECT_EQ(CheckKernelCode({"A100", 80, 12040}, code), absl::OkStatus());
+  ExpectUnavailable(CheckKernelCode({"T4", 75, 12040}, code),
+                    {"PTX of CUDA 12.9", "CUDA 12.4", "update the driver", "ARCHITECTURES=75"});
+  EXPECT_EQ(CheckKernelCode({"T4", 75, 12090}, code), absl::OkStatus());
+}
+
+TEST(CudaLibraries, CudnnMustFitTheGpuAndTheToolkit) {
+  const GpuTraits pascal = {"Tesla P100", 60, 12090}, turing = {"T4", 75, 12090};
+  EXPECT_EQ(CheckCudnnRelease(pascal, {91002, 12090}, 12040), absl::OkStatus());
+  EXPECT_EQ(CheckCudnnRelease(turing, {91100, 12090}, 12040), absl::OkStatus());
+  ExpectUnavailable(CheckCudnnRelease(pascal, {91100, 12090}, 12040),
+                    {"cuDNN 9.11 does not support Tesla P100", "cuDNN 9.10"});
+  ExpectUnavailable(CheckCudnnRelease(turing, {91900, 13010}, 12040),
+                    {"cuDNN 9.19 is made for CUDA 13", "cuDNN for CUDA 12"});
+}
+
+TEST(CudaLibraries, ALibraryStaysLoaded) {
+  ASSERT_TRUE(SharedLibrary::Open(GG_NVML_ON_HOST).ok());
+  EXPECT_NE(dlopen(GG_NVML_ON_HOST, RTLD_NOW | RTLD_NOLOAD), nullptr);
 }
 
 TEST(CudaLibraries, ErrorsHaveTheirCodes) {
