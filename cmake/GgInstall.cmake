@@ -14,9 +14,10 @@ install(TARGETS ${programs} DESTINATION "${bin}")
 install(PROGRAMS ggctl/kubectl-gg ggctl/kubectl_complete-gg DESTINATION "${bin}")
 install(DIRECTORY examples DESTINATION "${share}/gossipgrad" USE_SOURCE_PERMISSIONS PATTERN __pycache__ EXCLUDE)
 install(PROGRAMS scripts/images-to-idx DESTINATION "${share}/gossipgrad/scripts")
-install(FILES deploy/systemd/coordinator.env deploy/systemd/worker.env DESTINATION "${share}/gossipgrad/examples/systemd")
+install(FILES deploy/systemd/coordinator.env deploy/systemd/worker.env deploy/systemd/worker-gpu.env
+        DESTINATION "${share}/gossipgrad/examples/systemd")
 install(FILES deploy/slurm/gossipgrad.sbatch DESTINATION "${share}/gossipgrad/examples/slurm")
-install(FILES deploy/systemd/gossipgrad-coordinator.service deploy/systemd/gossipgrad-worker.service
+install(FILES deploy/systemd/gossipgrad-coordinator.service deploy/systemd/gossipgrad-worker.service deploy/systemd/gossipgrad-worker@.service
         DESTINATION "${prefix}lib/systemd/system")
 install(FILES deploy/systemd/gossipgrad.sysusers DESTINATION "${prefix}lib/sysusers.d" RENAME gossipgrad.conf)
 install(FILES LICENSE DESTINATION "${share}/doc/gossipgrad" RENAME copyright)
@@ -39,6 +40,14 @@ if(SKBUILD)
                 set(licenses_dir [[${share}/doc/gossipgrad/licenses]])")
   install(SCRIPT cmake/bundle_libraries.cmake)
   return()
+endif()
+
+# Some Kubernetes clusters mount the driver here and rely on LD_LIBRARY_PATH, which the loader ignores once the image's
+# gg-worker gains its file capability. DT_RPATH still counts then, also for what the driver opens.
+if(GG_HAVE_CUDA)
+  foreach(program ggctl gg-worker)
+    target_link_options(${program} PRIVATE LINKER:--disable-new-dtags,-rpath,/usr/local/nvidia/lib64)
+  endforeach()
 endif()
 
 # Not in the system's site-packages, which the virtual environments that have torch do not see.

@@ -35,8 +35,17 @@ constexpr unsigned kLongestText = 96;
   X(nvmlDeviceGetMemoryInfo, int(void*, Memory*))                           \
   X(nvmlDeviceGetTemperature, int(void*, int, unsigned*))                   \
   X(nvmlDeviceGetTotalEnergyConsumption, int(void*, unsigned long long*))   \
+  X(nvmlDeviceGetUUID, int(void*, char*, unsigned))                         \
+  X(nvmlDeviceGetMigMode, int(void*, unsigned*, unsigned*))                 \
+  X(nvmlDeviceGetMaxMigDeviceCount, int(void*, unsigned*))                  \
+  X(nvmlDeviceGetMigDeviceHandleByIndex, int(void*, unsigned, void**))      \
   X(nvmlDeviceGetDeviceHandleFromMigDeviceHandle, int(void*, void**))
 // clang-format on
+
+template <typename Function, typename... Arguments>
+bool Answers(Function* function, Arguments... arguments) {
+  return function != nullptr && function(arguments...) == kSuccess;
+}
 
 }  // namespace
 
@@ -115,6 +124,26 @@ class Nvml {
     return readings;
   }
 
+  std::string UuidOf(void* device) const {
+    std::array<char, kLongestText> text = {};
+    return Answers(nvmlDeviceGetUUID, device, text.data(), kLongestText) ? text.data() : "";
+  }
+
+  std::optional<std::vector<std::string>> InstancesOf(void* device) const {
+    unsigned enabled = 0, pending = 0, slots = 0;
+    if (!Answers(nvmlDeviceGetMigMode, device, &enabled, &pending) || enabled == 0 ||
+        !Answers(nvmlDeviceGetMaxMigDeviceCount, device, &slots)) {
+      return std::nullopt;
+    }
+    std::vector<std::string> uuids;
+    for (unsigned slot = 0; slot < slots; ++slot) {
+      void* instance = nullptr;
+      if (!Answers(nvmlDeviceGetMigDeviceHandleByIndex, device, slot, &instance)) continue;
+      if (std::string uuid = UuidOf(instance); !uuid.empty()) uuids.push_back(std::move(uuid));
+    }
+    return uuids;
+  }
+
   // Those of NVML.
   struct Utilization {
     unsigned gpu, memory;  // percent
@@ -172,6 +201,8 @@ absl::StatusOr<GpuList> ListGpus(const std::string& library) {
     if (nvml->nvmlDeviceGetName(device, text.data(), kLongestText) == kSuccess) {
       gpu.name = text.data();
     }
+    gpu.uuid = nvml->UuidOf(device);
+    gpu.instances = nvml->InstancesOf(device);
     absl::StatusOr<GpuReadings> now = nvml->Read(device, /*whole=*/nullptr);
     gpu.working = now.status();
     if (now.ok()) gpu.now = *now;

@@ -58,6 +58,9 @@ struct GpuModel {
   std::string name;  // "NVIDIA H100 80GB HBM3"
   GpuReadings now = {};
   absl::Status working = absl::OkStatus();  // or what the driver says is wrong with it
+  std::string uuid = {};                    // "GPU-..."; empty if the driver does not tell
+  // With MIG on, the UUIDs of its instances, "MIG-...": only they can compute.
+  std::optional<std::vector<std::string>> instances = {};
 };
 
 struct GpuList {

@@ -8,9 +8,11 @@ ARG BUILD_IMAGE=debian:12-slim
 # As in cpu.Dockerfile.
 ARG PROGRAMS=source
 
+# cuDNN opens NVRTC for the kernels that it compiles at run time.
 FROM ${BUILD_IMAGE} AS libraries
 RUN --mount=type=bind,source=deploy/images,target=/setup/images --mount=type=secret,id=certificates \
-    /setup/images/install-nvidia /usr/local/cuda nvidia-cublas==13.1.0.3 nvidia-cudnn-cu13==9.19.0.56
+    /setup/images/install-nvidia /usr/local/cuda nvidia-cublas==13.1.0.3 nvidia-cudnn-cu13==9.19.0.56 \
+    nvidia-cuda-nvrtc==13.0.88
 
 FROM libraries AS source
 WORKDIR /src

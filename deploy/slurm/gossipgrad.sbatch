@@ -52,6 +52,12 @@ if [ -n "$script" ]; then  # the GPU is the script's
 elif [[ -n ${SLURM_GPUS_PER_TASK:-}${SLURM_GPUS_PER_NODE:-}${SLURM_GPUS:-} && " ${flags[*]}" != *" --device"* ]]; then
   flags+=(--device cuda)
 fi
+node_gpus=${SLURM_GPUS_PER_NODE:-${SLURM_GPUS_ON_NODE:-}}
+node_gpus=${node_gpus##*:}  # it may start with a type
+if [[ -z ${SLURM_GPUS_PER_TASK:-} && $node_gpus =~ ^[1-9][0-9]*$ && $((node_gpus * SLURM_JOB_NUM_NODES)) != "$tasks" ]]; then
+  echo "note: $tasks worker(s) on $SLURM_JOB_NUM_NODES node(s) with $node_gpus GPU(s) each, so GPUs are shared or idle;" \
+    "for one worker per GPU, pass --ntasks-per-node $node_gpus" >&2
+fi
 
 # Others of the cluster's users can reach these ports: who has no certificate of this run does not get in.
 if [ ! -e "$run/certs/admin/tls.crt" ]; then
@@ -70,10 +76,14 @@ done
 port=$(sed -nE 's/.*"grpc": *"[^"]*:([0-9]+)".*/\1/p' "$run/addresses.json")
 
 # Each worker publishes the address by which its node reaches the first one. It uses the first GPU that it sees, so where
-# Slurm shows all tasks of a node the same GPUs (--gres, --gpus-per-node), each keeps another.
+# Slurm shows all tasks of a node the same GPUs (--gres, --gpus-per-node), each keeps another. Where Slurm manages no GPUs,
+# the node lists them; a script then sees all, and picks one by its local rank.
 # shellcheck disable=SC2016  # for the shells of the tasks
 worker='
   address=$(ip -o route get "$SLURM_LAUNCH_NODE_IPADDR" | sed -nE "s/.* src ([^ ]+).*/\1/p")
+  if [[ ! -v CUDA_VISIBLE_DEVICES && " $* " != *" --allow-scripts "* ]] && count=$(nvidia-smi -L 2>/dev/null | grep -c ^GPU); then
+    export CUDA_VISIBLE_DEVICES=$((SLURM_LOCALID % count))
+  fi
   IFS=, read -ra gpus <<<"$CUDA_VISIBLE_DEVICES"
   [ "${#gpus[@]}" -lt 2 ] || CUDA_VISIBLE_DEVICES=${gpus[SLURM_LOCALID % ${#gpus[@]}]}
   export GOSSIPGRAD_LOCAL_RANK=$SLURM_LOCALID

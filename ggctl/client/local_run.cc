@@ -3,6 +3,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -26,6 +27,7 @@
 #include "ggctl/output/output.h"
 #include "ggctl/output/progress.h"
 #include "ggctl/output/shell_word.h"
+#include "platform/nvidia.h"
 #include "proto/codec/job_spec_codec.h"
 
 namespace gg {
@@ -95,6 +97,27 @@ void TellHowToGoOn(Session& session, const JobSpec& spec, const std::string& job
   }
 }
 
+// Empty where there are none to hand out: then the workers say what is missing.
+std::vector<std::string> GpusForWorkers(Session& session, const JobSpec& spec) {
+  // A script sees all GPUs and picks one by its local rank, as under torchrun.
+  if (spec.workers.device != "cuda" || spec.runs_script()) return {};
+  auto gpus = VisibleGpus(std::getenv(kVisibleGpusVariable));
+  if (!gpus.ok()) {
+    if (spec.workers.max > 1) {
+      session.Warn(
+          absl::StrCat("all workers use the first GPU unless CUDA_VISIBLE_DEVICES lists others: ",
+                       gpus.status().message()));
+    }
+    return {};
+  }
+  if (!gpus->empty() && std::cmp_less(gpus->size(), spec.workers.max)) {
+    session.Warn(absl::StrCat(spec.workers.max, " workers share ", gpus->size(),
+                              gpus->size() == 1 ? " GPU" : " GPUs",
+                              ", which is slower than one worker per GPU"));
+  }
+  return *std::move(gpus);
+}
+
 class Run {
  public:
   Run(Session& session, const JobSpec& spec, const LocalRunOptions& options, Signals* signals)
@@ -132,6 +155,7 @@ class Run {
     // Between processes of one machine it is no faster: only where the job is there to try it.
     if (spec_.workers.transport == "rdma") cluster_options.rdma = "*";
     cluster_options.threads = static_cast<int>(spec_.workers.threads);
+    cluster_options.gpus = GpusForWorkers(session_, spec_);
     cluster_options.scripts = spec_.runs_script();
     auto prepared = LocalCluster::Prepare(cluster_options, &signals_);
     if (!prepared.ok()) {

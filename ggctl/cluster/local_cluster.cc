@@ -19,6 +19,7 @@
 #include "platform/cpu_list.h"
 #include "platform/cpu_quota.h"
 #include "platform/host.h"
+#include "platform/nvidia.h"
 #include "platform/placement.h"
 #include "platform/topology.h"
 #include "security/authority.h"
@@ -211,6 +212,10 @@ absl::Status LocalCluster::StartWorkers() {
     } else {
       // Waiting OpenMP threads that spin would take the CPU from the other workers of this machine.
       environment = {"OMP_WAIT_POLICY=passive", absl::StrCat("OMP_NUM_THREADS=", threads_)};
+    }
+    if (!options_.gpus.empty()) {
+      const std::string& gpu = options_.gpus[static_cast<size_t>(i) % options_.gpus.size()];
+      environment.push_back(absl::StrCat(kVisibleGpusVariable, "=", gpu));
     }
     GG_RETURN_IF_ERROR(StartProcess(name, std::move(argv), std::move(environment)));
   }

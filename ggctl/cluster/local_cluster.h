@@ -33,6 +33,8 @@ struct LocalClusterOptions {
   int threads = 0;  // compute threads of a worker; 0 = its share of the cores this process may use
   // Labels of all workers, in order, by the name of the label; each has one per worker.
   std::map<std::string, std::vector<std::string>> topology;
+  // Values of CUDA_VISIBLE_DEVICES that the workers get in turn; empty: they inherit ours.
+  std::vector<std::string> gpus;
   std::string rdma = "off";  // as gg-worker --rdma
   // Workers run scripts and log JSON. What the scripts leave running ends with the cluster.
   bool scripts = false;

@@ -131,6 +131,11 @@ class OnSlurm(DeployTest):
                 self.assertEqual([(words[0], words[-2:]) for words in given], [("cpus=2", ["--device", "cuda"])] * 2)
                 self.assertEqual(sorted(words[1] for words in given), ["gpu=n1/0", "gpu=n1/1"])
 
+    def test_more_workers_than_gpus_share_them_with_a_note(self):
+        given = self.given_to_workers("--nodes=1", "--ntasks-per-node=3", "--gpus-per-node=2", SCRIPT)
+        self.assertEqual(sorted(words[1] for words in given), ["gpu=n1/0", "gpu=n1/0", "gpu=n1/1"])
+        self.assertIn("pass --ntasks-per-node 2", next(self.folder.glob("gossipgrad-*.log")).read_text())
+
     def test_each_task_runs_the_script_with_a_gpu_of_its_own(self):
         """The script never joins, so the job fails, once both have started; tests/python trains real scripts."""
         script = ('echo "$GOSSIPGRAD_LOCAL_RANK $CUDA_VISIBLE_DEVICES" >"ran-$SLURM_JOB_ID-$SLURM_PROCID"; '

@@ -21,6 +21,12 @@ class Confinement(DeployTest):
         unit = (ROOT / "deploy/systemd/gossipgrad-worker.service").read_text()
         self.assertNotRegex(unit, r"(?m)^(ProtectClock|PrivateDevices|DeviceAllow|DevicePolicy)=")
 
+    def test_the_template_is_the_worker_unit_with_a_gpu(self):
+        plain, template = ({line for line in (ROOT / "deploy/systemd" / name).read_text().splitlines() if not line.startswith("#")}
+                           for name in ("gossipgrad-worker.service", "gossipgrad-worker@.service"))
+        self.assertEqual({re.match(r" *([\w-]+)", line)[1] for line in plain ^ template},
+                         {"Description", "EnvironmentFile", "Environment", "gg-worker"})
+
 
 class UnderSystemd(DeployTest):
     def setUp(self):
@@ -45,7 +51,7 @@ class UnderSystemd(DeployTest):
         """/etc/gossipgrad: the files of deploy/systemd, with only their two placeholders filled in, and certificates."""
         etc = self.folder / "etc"
         etc.mkdir()
-        for name in ("coordinator.env", "worker.env"):
+        for name in ("coordinator.env", "worker.env", "worker-gpu.env"):
             text = (ROOT / "deploy/systemd" / name).read_text()
             (etc / name).write_text(text.replace("coordinator.example", "127.0.0.1").replace("ADDRESS", "127.0.0.1"))
         self.run_to_end("ggctl", "certs", "init", etc / "tls")
@@ -130,6 +136,17 @@ class UnderSystemd(DeployTest):
                 wait_for(lambda unit=unit: self.show(unit, "NRestarts") == "1" and self.show(unit, "ActiveState") == "active",
                          f"the {unit} to be started again")
         self.submit("second")
+
+    def test_each_instance_of_the_template_shows_its_scripts_one_gpu(self):
+        """The scripts never join, so their job fails once both have written down what they see."""
+        self.inside("sh", "-ec", "cd /etc/gossipgrad; echo CUDA_VISIBLE_DEVICES=4,6 >>worker-gpu.env; "
+                    "for n in 0 1; do echo GPU_FLAGS=--allow-scripts >worker-gpu-$n.env; done; "
+                    "systemctl stop gossipgrad-worker; systemctl start gossipgrad-worker@0 gossipgrad-worker@1")
+        script = 'touch "gpu-$CUDA_VISIBLE_DEVICES"; until [ "$(ls gpu-* | wc -l)" = 2 ]; do sleep 0.1; done'
+        self.run_to_end("nsenter", f"--target={self.systemd}", "--net", "ggctl", "--server", self.server, "submit", "--name=gpus", "--wait",
+                        "--timeout=60", "--set=workers.min=2", "--set=workers.max=2", "--set=script.directory=/var/lib/gossipgrad/worker",
+                        "--", "sh", "-c", script, check=False)
+        self.assertEqual(self.inside("sh", "-c", "cd /var/lib/gossipgrad/worker; echo gpu-*").stdout.split(), ["gpu-4", "gpu-6"])
 
     def test_orders_to_end_are_no_failure(self):
         wait_for(lambda: "worker starts" in self.log("worker"), "the worker")

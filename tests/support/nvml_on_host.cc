@@ -21,7 +21,7 @@ enum : int {
 constexpr unsigned long long kMemory = 80ull << 30;
 
 // What handles point to.
-int whole_gpu, part_of_it;
+int whole_gpu, part_of_it, second_gpu;
 
 bool Is(const char* word) {
   const char* const words = std::getenv(gg::kGpuWords);
@@ -31,7 +31,7 @@ bool Is(const char* word) {
 // What a function answers that takes whole GPUs, or parts as well.
 int Of(const void* device, bool parts) {
   if (Is("lost")) return kLost;
-  if (device == &whole_gpu) return kSuccess;
+  if (device == &whole_gpu || device == &second_gpu) return kSuccess;
   return device == &part_of_it && parts ? kSuccess : kInvalid;
 }
 
@@ -68,12 +68,30 @@ int nvmlSystemGetDriverVersion(char* version, unsigned size) {
   return Put("580.65.06", version, size);
 }
 int nvmlDeviceGetCount_v2(unsigned* count) {
-  *count = 1;
+  *count = Is("two") ? 2 : 1;
   return kSuccess;
 }
 int nvmlDeviceGetHandleByIndex_v2(unsigned index, void** device) {
-  *device = &whole_gpu;
-  return index == 0 ? Of(&whole_gpu, false) : kInvalid;
+  *device = index == 0 ? &whole_gpu : &second_gpu;
+  return index < (Is("two") ? 2u : 1u) ? Of(*device, false) : kInvalid;
+}
+int nvmlDeviceGetUUID(void* device, char* uuid, unsigned size) {
+  if (device == &second_gpu) return Put("GPU-22222222", uuid, size);
+  const std::string kind = device == &part_of_it ? "MIG-" : "GPU-";
+  return Put((kind + gg::kGpuOnHostUuid).c_str(), uuid, size);
+}
+int nvmlDeviceGetMigMode(void* device, unsigned* current, unsigned* pending) {
+  *current = *pending = Is("part") ? 1 : 0;
+  return device == &whole_gpu ? kSuccess : kNotSupported;
+}
+int nvmlDeviceGetMaxMigDeviceCount(void* device, unsigned* count) {
+  *count = device == &whole_gpu ? 7 : 0;
+  return kSuccess;
+}
+// Slots may be empty, also the first ones.
+int nvmlDeviceGetMigDeviceHandleByIndex(void* device, unsigned index, void** part) {
+  *part = &part_of_it;
+  return device == &whole_gpu && Is("part") && index == 2 ? kSuccess : kNotFound;
 }
 int nvmlDeviceGetHandleByUUID(const char* uuid, void** device) {
   if (Is("lost")) return kLost;

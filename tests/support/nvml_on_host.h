@@ -5,6 +5,7 @@
 //   idle    nothing runs on it           full    its memory is
 //   part    it is a part of a GPU (MIG)  old     it cannot tell what energy it takes
 //   lost    it has fallen off the bus    broken  the driver was updated and not loaded anew
+//   two     a second GPU, never divided, stands beside it
 // Thread-safety: as the environment's.
 #ifndef GOSSIPGRAD_TESTS_SUPPORT_NVML_ON_HOST_H_
 #define GOSSIPGRAD_TESTS_SUPPORT_NVML_ON_HOST_H_

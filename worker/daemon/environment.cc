@@ -11,7 +11,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "core/status.h"
 #include "platform/affinity.h"
+#include "platform/nvidia.h"
 
 // OpenMP's library (omp.h), where device onednn brings it along.
 extern "C" {
@@ -35,6 +37,12 @@ void EnsureOpenMpEnvironment(int threads, char** argv) {
   if (length <= 0) return;
   path[length] = '\0';
   execv(path, argv);
+}
+
+absl::Status KeepOnlyGpu(const std::string& wish) {
+  GG_ASSIGN_OR_RETURN(const std::string gpu, ChooseGpu(wish, getenv(kVisibleGpusVariable)));
+  setenv(kVisibleGpusVariable, gpu.c_str(), /*overwrite=*/1);
+  return absl::OkStatus();
 }
 
 void KeepGrpcThreadsApart() {

@@ -8,6 +8,8 @@
 #include <map>
 #include <string>
 
+#include "absl/status/status.h"
+
 namespace gg {
 
 // OpenMP reads its environment when its library is loaded, before main(). When the variables are
@@ -16,6 +18,10 @@ namespace gg {
 // starts this program anew with the same arguments and process id. Returns when nothing is to be
 // done, or when that is not possible.
 void EnsureOpenMpEnvironment(int threads, char** argv);
+
+// Hides all GPUs but `wish` (see ChooseGpu) from this process and its children. After the last
+// exec, which would choose again among what is left.
+absl::Status KeepOnlyGpu(const std::string& wish);
 
 // Each thread that waits for gRPC waits for its own connections alone, unless GRPC_POLL_STRATEGY says otherwise. By default one of them waits
 // for all: the one that listens to the coordinator then takes in what other workers send, and hands it on. Before gRPC begins.

@@ -19,6 +19,7 @@
 #include "platform/flags/empty_values.h"
 #include "platform/host.h"
 #include "platform/listen.h"
+#include "platform/nvidia.h"
 #include "platform/placed_thread.h"
 #include "platform/topology.h"
 #include "telemetry/build_version.h"
@@ -113,6 +114,9 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
   app.add_option("--device", flags.device,
                  "auto, reference, onednn or cuda; a device set in the job takes precedence")
       ->capture_default_str();
+  app.add_option("--gpu", flags.gpu,
+                 "the only GPU that this worker and its scripts see: a position among the visible "
+                 "GPUs, from 0, or a UUID; implies --device cuda unless scripts are allowed");
   app.add_option("--shared-memory", shared_memory,
                  "auto = exchange through shared memory with workers of the same host, network "
                  "namespace and user; off = use only sockets")
@@ -129,6 +133,10 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
   app.add_flag(
       "--rdma-relaxed-ordering", flags.rdma.relaxed_ordering,
       "let the RDMA device write to memory in any order, which is faster on some machines");
+  for (const rdma::FabricFlag& flag : rdma::kFabricFlags) {
+    app.add_option(flag.name, flags.rdma.fabric.*flag.value, flag.help)
+        ->check(CLI::Range(flag.min, flag.max));
+  }
   app.add_option("--cache-dir", flags.cache_folder,
                  "directory that caches kernel autotuning results, data set indexes and fetched "
                  "shards; empty = no cache")
@@ -188,6 +196,8 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
   app.add_option("--fail-points", flags.fail_points,
                  "for tests: inject faults, such as file.write=2*return(resource_exhausted)")
       ->envname("GOSSIPGRAD_FAIL_POINTS");
+  app.add_option("--self-test", flags.self_test,
+                 "for `ggctl doctor --self-test`: run this part of it, print the result and exit");
   app.add_flag("--version", version, "print the version");
   app.add_flag("--print-metrics-markdown", metrics_markdown,
                "print the metrics reference as Markdown");
@@ -210,6 +220,10 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
     return flags;
   }
   GG_RETURN_IF_ERROR(RefuseEmptyValues(app, {"--cache-dir", "--script-wrapper"}));
+  if (!flags.self_test.empty()) {
+    GG_RETURN_IF_ERROR(Place("off", flags));
+    return flags;
+  }
   if (flags.coordinator.empty()) {
     return absl::InvalidArgumentError("--coordinator HOST:PORT is required");
   }
@@ -227,6 +241,14 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
   if (flags.script_fd >= 0) {
     flags.allow_scripts = true;
     flags.jobs = 1;
+  }
+  if (!flags.gpu.empty()) {
+    if (!NamesGpu(flags.gpu)) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("--gpu: expected one number, GPU-UUID or MIG-UUID, got '", flags.gpu, "'"));
+    }
+    // Device cuda would take memory from a script.
+    if (app.count("--device") == 0 && !flags.allow_scripts) flags.device = "cuda";
   }
   GG_ASSIGN_OR_RETURN(flags.log_format, ParseLogFormat(log_format));
   GG_ASSIGN_OR_RETURN(flags.log_level, ParseLogLevel(log_level));

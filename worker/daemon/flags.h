@@ -28,6 +28,7 @@ struct WorkerFlags {
   int threads = 0;      // > 0 after ParseWorkerFlags
   Placement placement;  // of their CPUs and memory
   std::string device = "auto";
+  std::string gpu;  // for ChooseGpu; "" = leave the visible GPUs as they are
   RdmaWish rdma;
   bool shared_memory = true;
   std::string job_files;                        // JobParts::files
@@ -47,6 +48,7 @@ struct WorkerFlags {
   std::string tls;  // folder with this process's certificate; "" = connections are not secured
   Insecure insecure;
   std::string fail_points;  // core/fail_points.h
+  std::string self_test;    // the part to run instead of the daemon (self_test/self_test.h)
 
   // Set instead of everything else: print this and exit with 0.
   std::string print_and_exit;

@@ -136,6 +136,7 @@ int Coordinator(int argc, char** argv, const sigset_t& set) {
 int Worker(int argc, char** argv, const sigset_t& set) {
   const std::string id = Flag(argc, argv, "--worker-id");
   std::cerr << id << " speaks" << std::endl;
+  std::ofstream(Env("GG_FAKE_PIDS") + "." + id) << Env("CUDA_VISIBLE_DEVICES");
   if (const std::string places = Env("GG_FAKE_PLACES"); !places.empty()) {
     std::ofstream(places, std::ios::app) << id + " " + Flag(argc, argv, "--topology") + "\n";
   }

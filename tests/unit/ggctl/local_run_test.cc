@@ -10,9 +10,11 @@
 #include <iterator>
 #include <nlohmann/json.hpp>
 #include <set>
+#include <sstream>
 #include <string>
 #include <vector>
 
+#include "ggctl/client/local_run.h"
 #include "ggctl/cluster/local_cluster.h"
 #include "ggctl/cluster/temp_folder.h"
 #include "ggctl/jobfile/environment.h"
@@ -93,6 +95,27 @@ class LocalRunTest : public ::testing::Test {
     return result_.code;
   }
 
+  // The CUDA_VISIBLE_DEVICES of two workers. Not through the command line, which needs a driver.
+  std::vector<std::string> GpusOfWorkers(const char* visible) {
+    setenv("GG_FAKE_SCENARIO", "succeed", 1);
+    setenv("CUDA_VISIBLE_DEVICES", visible, 1);
+    std::ostringstream said;
+    Session session;
+    session.out = session.err = &said;
+    JobSpec spec;
+    spec.workers.min = spec.workers.max = 2;
+    spec.workers.device = "cuda";
+    LocalRunOptions options;
+    options.bin_folder = folder_.string();
+    EXPECT_EQ(LocalRun(session, spec, options), ExitCode::kOk) << said.str();
+    unsetenv("CUDA_VISIBLE_DEVICES");
+    result_.err = said.str();
+    std::vector<std::string> gpus(2);
+    std::ifstream(folder_ / "pids.worker-0") >> gpus[0];
+    std::ifstream(folder_ / "pids.worker-1") >> gpus[1];
+    return gpus;
+  }
+
   std::filesystem::path folder_;
   std::string old_temp_;
   Result result_ = {};  // of the last call
@@ -131,6 +154,16 @@ TEST_F(LocalRunTest, AScriptNeedsNoJobFileAndLeavesNoProcess) {
   int count = 0;
   for (pid_t pid = 0; orphans >> pid; ++count) EXPECT_NE(kill(pid, 0), 0) << pid << " is left";
   EXPECT_EQ(count, 2);
+}
+
+TEST_F(LocalRunTest, EachWorkerGetsAGpuOfItsOwn) {
+  EXPECT_THAT(GpusOfWorkers("4,MIG-b,1"), ElementsAre("4", "MIG-b"));
+  EXPECT_THAT(result_.err, Not(HasSubstr("workers share")));
+}
+
+TEST_F(LocalRunTest, WorkersThatShareAGpuAreToldOf) {
+  EXPECT_THAT(GpusOfWorkers("GPU-a"), ElementsAre("GPU-a", "GPU-a"));
+  EXPECT_THAT(result_.err, HasSubstr("2 workers share 1 GPU,"));
 }
 
 TEST_F(LocalRunTest, PrintsAShortTable) {

@@ -89,6 +89,20 @@ TEST(WorkerFlags, EveryFlagIsRead) {
   EXPECT_EQ(flags->log_level, LogLevel::kDebug);
 }
 
+TEST(WorkerFlags, AGpuImpliesDeviceCudaUnlessItIsForScripts) {
+  const auto flags = Parse({"--coordinator", "[::1]:1", "--gpu", "1"});
+  ASSERT_TRUE(flags.ok()) << flags.status();
+  EXPECT_EQ(flags->gpu, "1");
+  EXPECT_EQ(flags->device, "cuda");
+  EXPECT_EQ(Parse({"--coordinator", "[::1]:1", "--gpu", "MIG-a", "--allow-scripts"})->device,
+            "auto");
+  EXPECT_EQ(Parse({"--coordinator", "[::1]:1", "--gpu", "0", "--device", "auto"})->device, "auto");
+  for (const char* wrong : {"0,1", "GPU-a,GPU-b", "all", ""}) {
+    EXPECT_THAT(std::string(Parse({"--coordinator", "[::1]:1", "--gpu", wrong}).status().message()),
+                HasSubstr("--gpu"));
+  }
+}
+
 TEST(WorkerFlags, PinnedThreadsAreAsManyAsTheirCpus) {
   const std::string cpu = absl::StrCat(Affinity().front());
   const auto flags = Parse({"--coordinator", "[::1]:1", "--pin", cpu.c_str()});
@@ -135,6 +149,27 @@ TEST(WorkerFlags, RdmaGoesByTheAddressThatOthersUse) {
       std::string(
           Parse({"--coordinator", "[::1]:1", "--rdma-polling", "often"}).status().message()),
       HasSubstr("adaptive, busy or events"));
+}
+
+TEST(WorkerFlags, TheFabricsSettings) {
+  const auto flags =
+      Parse({"--coordinator", "[::1]:1", "--rdma-gid-index=0", "--rdma-pkey=0x8001",
+             "--rdma-traffic-class=106", "--rdma-service-level=3", "--rdma-ack-timeout=20"});
+  ASSERT_TRUE(flags.ok()) << flags.status();
+  const rdma::FabricSettings& fabric = flags->rdma.fabric;
+  EXPECT_EQ(fabric.gid_index, 0);
+  EXPECT_EQ(fabric.pkey, 0x8001);
+  EXPECT_EQ(fabric.traffic_class, 106);
+  EXPECT_EQ(fabric.service_level, 3);
+  EXPECT_EQ(fabric.ack_timeout, 20);
+  for (const rdma::FabricFlag& flag : rdma::kFabricFlags) {
+    for (const std::string& wrong : {absl::StrCat(flag.max + 1), std::string("x"), std::string()}) {
+      EXPECT_THAT(
+          std::string(
+              Parse({"--coordinator", "[::1]:1", flag.name, wrong.c_str()}).status().message()),
+          HasSubstr(flag.name));
+    }
+  }
 }
 
 TEST(WorkerFlags, SharedMemoryIsUsedUnlessTurnedOff) {
