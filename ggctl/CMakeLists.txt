@@ -19,6 +19,7 @@ gg_library(ggctl
        commands/files/verb_checkpoint.cc commands/verb_completion.cc commands/cluster/verb_config.cc commands/cluster/verb_debug_bundle.cc commands/jobs/verb_init.cc commands/verb_man.cc commands/jobs/verb_metrics.cc commands/jobs/verb_report.cc commands/jobs/verb_top.cc commands/jobs/verb_wait.cc output/views/worker_pace.cc client/file_lock.cc commands/job_option.cc
        client/follow_logs.cc output/json_path.cc client/kubectl.cc output/list_printer.cc client/submission.cc commands/jobs/verb_diff.cc commands/cluster/verb_port_forward.cc commands/jobs/verb_restart.cc output/out_file.cc output/pager.cc commands/cluster/verb_admin.cc
        commands/files/verb_data_convert.cc commands/files/verb_data_inspect.cc client/script_console.cc checks/script_checks.cc
+       self_test/part.cc self_test/part_process.cc self_test/self_test.cc self_test/self_test_report.cc
   DEPS core core/spec core/schedule model model/onnx model/safetensors model/zoo platform platform/flags proto proto/codec proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web worker/checkpoint worker/data worker/data/image worker/data/formats ggctl/data ggctl/jobfile ggctl/cluster ggctl/doctor ggctl/report ${gpu}
   EXT grpc json cli11
   ABSL status statusor strings str_format time span cord)

@@ -92,6 +92,7 @@ class CommandLine {
         ->check(CLI::IsMember({"auto", "always", "never"}))
         ->capture_default_str();
     for (const Verb& verb : Verbs()) Add(verb);
+    app_.set_version_flag("--version", "ggctl " GG_VERSION, "Print the version of ggctl and exit");
   }
 
   int Run(std::vector<std::string> arguments, std::ostream& out, std::ostream& err) {
@@ -110,6 +111,9 @@ class CommandLine {
       app_.parse(reversed);
     } catch (const CLI::CallForHelp&) {
       out << Help(Deepest(&app_)) << std::flush;
+      return Written(session, 0);
+    } catch (const CLI::CallForVersion& version) {
+      out << version.what() << "\n";
       return Written(session, 0);
     } catch (const CLI::ParseError& e) {
       return Usage(session, e.what());

@@ -19,6 +19,7 @@
 #include "platform/file_limit.h"
 #include "worker/daemon/environment.h"
 #include "worker/daemon/flags.h"
+#include "worker/daemon/self_test/self_test.h"
 #include "worker/daemon/worker_daemon.h"
 
 namespace {
@@ -54,12 +55,22 @@ int Main(int argc, char** argv) {
   gg::KeepGrpcThreadsApart();
   if (flags->allow_scripts && flags->script_fd < 0) gg::ForbidInspection();
   signal(SIGCHLD, SIG_DFL);  // if it were ignored, a script's exit status would be lost
+  signal(SIGPIPE, SIG_IGN);
+  if (!flags->self_test.empty()) {
+    return gg::RunSelfTestPart(flags->self_test, flags->device, flags->threads);
+  }
 
   // Blocked before the first thread starts, hence in all of them: one thread waits for them in
   // order.
-  signal(SIGPIPE, SIG_IGN);
   const sigset_t signals = WaitedSignals();
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+
+  if (!flags->gpu.empty()) {  // the driver may start threads
+    if (const absl::Status kept = gg::KeepOnlyGpu(flags->gpu); !kept.ok()) {
+      std::fprintf(stderr, "gg-worker: --gpu: %s\n", std::string(kept.message()).c_str());
+      return gg::kExitNoDevice;
+    }
+  }
 
   int exit_code = gg::kExitBug;
   absl::StatusOr<std::unique_ptr<gg::WorkerDaemon>> daemon =

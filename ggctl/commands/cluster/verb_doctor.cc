@@ -11,10 +11,12 @@
 #include "ggctl/cluster/temp_folder.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/doctor/machine.h"
+#include "ggctl/input/job_input.h"
 #include "ggctl/input/option_checks.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/output.h"
 #include "ggctl/output/views/doctor_view.h"
+#include "ggctl/self_test/self_test.h"
 #include "platform/host.h"
 
 namespace gg {
@@ -23,7 +25,34 @@ namespace {
 struct Options {
   std::vector<std::string> folders;
   std::string wait = "3s", output;
+  bool self_test = false;
+  std::string report_file, bin_folder, part_timeout = "3m";
 };
+
+ExitCode StartSelfTest(Session& session, const Options& options) {
+  const auto timeout = ParseTimeOption("--part-timeout", options.part_timeout, "3m");
+  if (!timeout.ok()) return session.Fail(timeout.status());
+  if (*timeout <= absl::ZeroDuration()) {
+    return session.Fail(ExitCode::kUsage, "--part-timeout: expected more than 0s");
+  }
+  if (!session.connection.ok()) return session.Fail(session.connection);
+  std::vector<std::string> doctor = {"--wait", options.wait, "--request-timeout",
+                                     absl::FormatDuration(session.request_timeout)};
+  const auto pass = [&](const char* option, const std::string& value) {
+    if (!value.empty()) doctor.insert(doctor.end(), {option, value});
+  };
+  for (const std::string& folder : options.folders) pass("--folder", folder);
+  pass("--config", session.contexts_file);
+  if (session.server_named) {
+    pass("--server", session.server);
+    pass("--tls", session.tls);
+  }
+  return SelfTest(session, {.bin_folder = options.bin_folder,
+                            .report_file = options.report_file,
+                            .output = options.output,
+                            .part_timeout = *timeout,
+                            .doctor_arguments = std::move(doctor)});
+}
 
 ExitCode Examine(Session& session, const Options& options) {
   absl::Duration wait;
@@ -32,6 +61,7 @@ ExitCode Examine(Session& session, const Options& options) {
     return session.Fail(ExitCode::kUsage,
                         absl::StrCat("--wait: expected 100ms to 30s, got \"", options.wait, "\""));
   }
+  if (options.self_test) return StartSelfTest(session, options);
   const absl::StatusOr<std::string> temporary = TempFolder::Parent();
   if (!temporary.ok()) return session.Fail(temporary.status());
   std::vector<std::string> folders = {*temporary};
@@ -68,6 +98,19 @@ Action AddDoctor(CLI::App& app) {
   app.add_option("--wait", options->wait,
                  "Timeout for each check and for each connection between two workers")
       ->capture_default_str();
+  CLI::Option* const self_test = app.add_flag("--self-test", options->self_test,
+                                              "Also test this machine's devices and links "
+                                              "(kernels, a short training, bandwidth), and write "
+                                              "a report to attach to a bug");
+  app.add_option("--report", options->report_file,
+                 "File for the self-test's report; default: gossipgrad-self-test-TIME.json")
+      ->check(RefuseEmpty)
+      ->needs(self_test);
+  app.add_option("--part-timeout", options->part_timeout, "Timeout for each part of the self-test")
+      ->capture_default_str()
+      ->needs(self_test);
+  AddBinDirOption(app, &options->bin_folder);
+  app.get_option("--bin-dir")->needs(self_test);
   AddOutput(app, &options->output, {kJsonForm, kYamlForm});
   return [options](Session& session) { return Examine(session, *options); };
 }

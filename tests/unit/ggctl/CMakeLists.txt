@@ -22,7 +22,7 @@ target_compile_definitions(ggctl_test PRIVATE
 
 gg_test(ggctl_release_skew_test SRCS release_skew_test.cc DEPS core ABSL strings LABELS unit TURNS)
 
-gg_test(ggctl_doctor_test SRCS doctor_test.cc
+gg_test(ggctl_doctor_test SRCS doctor_test.cc self_test_test.cc
         DEPS core platform proto proto/codec ggctl ggctl/doctor EXT grpc json ABSL status strings time LABELS unit TURNS ENV GGCTL_CONFIG=/nonexistent)
 target_compile_definitions(ggctl_doctor_test PRIVATE GG_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/testdata")
 
