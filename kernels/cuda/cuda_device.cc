@@ -11,6 +11,7 @@
 #include "kernels/cuda/base/first_gpu.h"
 #include "kernels/cuda/base/memory.h"
 #include "kernels/cuda/base/stream.h"
+#include "kernels/cuda/ops/cudnn/convolution_tuner.h"
 #include "kernels/cuda/ops/loss.h"
 #include "kernels/cuda/ops/loss_scale.h"
 #include "kernels/cuda/ops/moves.h"
@@ -36,6 +37,7 @@ class CudaDevice final : public Device, public HasDirectMemory, public HasGpuUui
         uuid_(std::move(uuid)),
         preparation_(std::move(preparation)),
         choices_{.deterministic = options.deterministic, .tf32 = options.tf32},
+        tuner_(shared_->libraries, choices_, options.choices_file),
         capture_(options.capture) {}
 
   absl::string_view name() const override { return "cuda"; }
@@ -136,13 +138,26 @@ class CudaDevice final : public Device, public HasDirectMemory, public HasGpuUui
   }
 
   absl::StatusOr<std::unique_ptr<Kernel>> Prepare(const KernelRequest& request) override {
+    if (!Supports(request.precision)) {
+      const cuda::Libraries& gpu = *shared_->libraries;
+      return absl::UnimplementedError(absl::StrCat(
+          request.precision == DataType::kFloat32 ? "tf32" : "bf16",
+          " needs compute capability 8.0, and ", gpu.gpu_name, " has ", gpu.compute_capability / 10,
+          ".", gpu.compute_capability % 10, ": use fp16 or fp32"));
+    }
     MutexLock lock(&mutex_);
-    return cuda::MakeKernel(request, {shared_, choices_, *preparation_, known_});
+    return cuda::MakeKernel(request, {shared_, choices_, *preparation_, tuner_});
   }
   bool CanFuse(const model::Op& op, const model::Op& activation) const override {
     return cuda::CanFuse(op, activation);
   }
-  bool Supports(DataType) const override { return true; }
+  // With DeviceOptions::tf32, fp32 stands for TF32.
+  bool Supports(DataType precision) const override {
+    constexpr int kAmpere = 80;
+    const bool needs_ampere =
+        precision == DataType::kBfloat16 || (precision == DataType::kFloat32 && choices_.tf32);
+    return !needs_ampere || shared_->libraries->compute_capability >= kAmpere;
+  }
   absl::StatusOr<std::unique_ptr<TensorMove>> PrepareReorder(const TensorDesc& from,
                                                              const TensorDesc& to) override {
     return cuda::MakeReorder(from, to);
@@ -174,8 +189,8 @@ class CudaDevice final : public Device, public HasDirectMemory, public HasGpuUui
   const std::string uuid_;
   Mutex mutex_;  // one preparation at a time: others would disturb its timing
   const std::unique_ptr<cuda::CudaStream> preparation_ ABSL_PT_GUARDED_BY(mutex_);
-  cuda::KnownWays known_ ABSL_GUARDED_BY(mutex_);
   const cuda::Choices choices_;
+  cuda::ConvolutionTuner tuner_ ABSL_GUARDED_BY(mutex_);
   const bool capture_;
 };
 

@@ -36,7 +36,7 @@ if(GG_HAVE_CUDA)
     DEPS core core/spec kernels kernels/registry model model/zoo worker/nn worker/nn/plan worker/optim
     LABELS gpu)
   gg_test(numeric_network_cuda_on_host_test
-    SRCS capture_test.cc loss_scaling_test.cc network_device_test.cc
+    SRCS capture_test.cc cuda_plan_test.cc loss_scaling_test.cc network_device_test.cc
     DEPS core core/spec kernels model model/zoo worker/nn worker/nn/plan worker/optim
     LABELS numeric TURNS TIMEOUT 600)
   target_link_libraries(numeric_network_cuda_on_host_test PRIVATE cuda_on_host)

@@ -94,7 +94,8 @@ TEST(CaptureTest, ACapturedStepHasTheSameBits) {
                         {"resnet20", {3, 8, 8}}};
   for (const Case& c : cases) {
     SCOPED_TRACE(c.network);
-    auto plain = MakeDevice("cuda", {}), capturing = MakeDevice("cuda", {.capture = true});
+    auto plain = MakeDevice("cuda", {.deterministic = true});
+    auto capturing = MakeDevice("cuda", {.deterministic = true, .capture = true});
     if (absl::IsUnavailable(plain.status())) GTEST_SKIP() << plain.status();
     ASSERT_TRUE(plain.ok() && capturing.ok()) << plain.status() << capturing.status();
     const Outcome want = Train(c, **plain), got = Train(c, **capturing);

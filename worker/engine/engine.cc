@@ -56,9 +56,11 @@ DataType PrecisionOf(const TrainSpec& spec) {
 absl::Status CheckPrecision(const TrainSpec& spec, const Device& device) {
   const bool rounds = spec.precision != "tf32" || device.name() == "cuda";
   if (rounds && device.Supports(PrecisionOf(spec))) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("spec.train.precision: device ", std::string(device.name()),
-                   " does not compute in ", spec.precision, " on this CPU: use fp32"));
+  return absl::InvalidArgumentError(absl::StrCat(
+      "spec.train.precision: device ", std::string(device.name()), " does not compute in ",
+      spec.precision,
+      device.name() == "cuda" ? " on this GPU (it needs compute capability 8.0): use fp16 or fp32"
+                              : " on this CPU: use fp32"));
 }
 
 absl::StatusOr<std::unique_ptr<Engine>> Engine::Make(EngineOptions options) {

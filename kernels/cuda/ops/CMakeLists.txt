@@ -9,11 +9,11 @@ gg_batch(kernels kernels.cu ${kernels})
 gg_library(kernels/cuda/ops
   SRCS
     ${kernels}
-    cudnn/convolution.cc cudnn/convolution_ways.cc cuda_kernel.cc cudnn/cudnn_activation.cc cudnn/cudnn_batch_norm.cc cudnn/cudnn_lrn.cc cudnn/cudnn_ops.cc
+    channels_last.cc cudnn/convolution.cc cudnn/convolution_tuner.cc cuda_kernel.cc cudnn/cudnn_activation.cc cudnn/cudnn_batch_norm.cc cudnn/cudnn_lrn.cc cudnn/cudnn_ops.cc
     cudnn/cudnn_pooling.cc cudnn/descriptors.cc identity.cc linear.cc matmul.cc prepare.cc products.cc
   DEPS core model model/ops kernels kernels/reference/ops kernels/cuda/base
   EXT cuda
-  ABSL status statusor strings span)
+  ABSL status statusor strings span cleanup time)
 # No contraction to fused multiply-add: weights that are mixed on different devices have the same bits.
 target_compile_options(gg_kernels_cuda_ops PRIVATE
   "$<$<COMPILE_LANGUAGE:CUDA>:--extended-lambda;--expt-relaxed-constexpr;-fmad=false>")

@@ -105,9 +105,7 @@ class BatchNormKernel final : public CudaKernel {
  public:
   explicit BatchNormKernel(const CudaRequest& made_from)
       : CudaKernel(made_from), options_(As<model::BatchNorm>(made_from).options) {
-    images_.batch = input_shape()[0];
-    images_.channels = input_shape()[1];
-    images_.spatial = input_elements() / images_.planes();
+    images_ = ImagesOf(input_shape(), channels_last());
     KeepInput(0);
     if (training()) {
       traits_.state_bytes = channels() * sizeof(ChannelStatistics);

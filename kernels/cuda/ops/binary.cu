@@ -95,11 +95,13 @@ class BinaryKernel final : public CudaKernel {
 
 template <typename T>
 MadeKernel MakeBinaryOf(const CudaRequest& made_from) {
-  const model::Shape& out = made_from.desc.outputs[0];
   const auto& inputs = made_from.request.inputs;
+  const bool last = made_from.channels_last;
+  const model::Shape out = StoredShape(made_from.desc.outputs[0], last);
   const reference::Walk<3> walk(
-      out, {reference::BroadcastStrides(inputs[0].shape, out),
-            reference::BroadcastStrides(inputs[1].shape, out), reference::DenseStrides(out)});
+      out, {reference::BroadcastStrides(StoredShape(inputs[0].shape, last), out),
+            reference::BroadcastStrides(StoredShape(inputs[1].shape, last), out),
+            reference::DenseStrides(out)});
   GG_RETURN_IF_ERROR(CheckDimensions(walk));
   return reference::WithBinary(
       As<model::Binary>(made_from).options,

@@ -14,6 +14,7 @@
 #include "kernels/cuda/base/launch.h"
 #include "kernels/cuda/ops/column_sums.h"
 #include "kernels/host_device.h"
+#include "model/op.h"
 
 namespace gg::cuda {
 
@@ -23,12 +24,23 @@ struct Images {
   // A team for each plane (one channel of one image) where a plane has work for one.
   bool by_plane() const { return spatial >= 16; }
   int64_t planes() const { return batch * channels; }
-  int64_t parts() const { return by_plane() ? batch : ColumnParts(batch * spatial, channels); }
+  // A team adds up a channel's parts, so there may be many.
+  int64_t parts() const {
+    return by_plane() ? batch : ColumnParts(batch * spatial, channels, 4096);
+  }
   size_t scratch_bytes() const { return static_cast<size_t>(parts() * channels) * sizeof(Pair); }
   GG_HOST_DEVICE int64_t ElementOf(int64_t channel, int64_t j) const {
+    if (spatial == 1) return j * channels + channel;  // without divisions
     return (j / spatial * channels + channel) * spatial + j % spatial;
   }
 };
+
+// Of `shape` (N, C, ...). In channels-last order every pixel counts as a sample of one pixel.
+inline Images ImagesOf(const model::Shape& shape, bool channels_last) {
+  const int64_t pixels = model::Elements(shape) / (shape[0] * shape[1]);
+  return channels_last ? Images{shape[0] * pixels, shape[1], 1}
+                       : Images{shape[0], shape[1], pixels};
+}
 
 // fn(channel, place of the element) for all elements.
 template <typename Fn>

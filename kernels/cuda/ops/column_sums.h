@@ -16,11 +16,11 @@
 namespace gg::cuda {
 
 // Threads for each column: enough rows for each, and not more threads than fill a GPU.
-inline int64_t ColumnParts(int64_t rows, int64_t columns) {
+inline int64_t ColumnParts(int64_t rows, int64_t columns, int64_t max_parts = 512) {
   constexpr int64_t kRowsEach = 16, kMostThreads = int64_t{1} << 18;
   const int64_t useful = (rows + kRowsEach - 1) / kRowsEach;
   return std::clamp<int64_t>(std::min(useful, kMostThreads / std::max<int64_t>(columns, 1)), 1,
-                             512);
+                             max_parts);
 }
 // Of the scratch.
 inline size_t ColumnSumsBytes(int64_t rows, int64_t columns) {

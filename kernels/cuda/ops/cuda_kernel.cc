@@ -7,10 +7,22 @@
 
 namespace gg::cuda {
 
+bool UsesTensorCores(const CudaRequest& made_from) {
+  constexpr int kVolta = 70;
+  return made_from.shared->libraries->compute_capability >= kVolta &&
+         (made_from.choices.tf32 || made_from.request.precision != DataType::kFloat32);
+}
+
 CudaKernel::CudaKernel(const CudaRequest& made_from)
-    : CheckedKernel(made_from.request, made_from.desc), shared_(made_from.shared) {
-  for (TensorDesc& input : traits_.inputs) input.type = precision();
-  for (TensorDesc& output : traits_.outputs) output.type = precision();
+    : CheckedKernel(made_from.request, made_from.desc),
+      shared_(made_from.shared),
+      channels_last_(made_from.channels_last) {
+  for (auto* tensors : {&traits_.inputs, &traits_.outputs}) {
+    for (TensorDesc& tensor : *tensors) {
+      tensor.type = precision();
+      if (channels_last_) tensor = InChannelsLast(tensor);
+    }
+  }
   traits_.implementation = "cuda";
   if (!made_from.refusal.empty()) {
     absl::StrAppend(&traits_.implementation, ", cuDNN refused (", made_from.refusal, ")");

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the kernels of this folder have in common: dense tensors of the request's precision, one output, checked memory.
+// What the kernels of this folder have in common: tensors of the request's precision, one output, checked memory.
 // Thread-safety: see kernels/kernel.h.
 #ifndef GOSSIPGRAD_KERNELS_CUDA_OPS_CUDA_KERNEL_H_
 #define GOSSIPGRAD_KERNELS_CUDA_OPS_CUDA_KERNEL_H_
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <string>
 
@@ -16,6 +15,7 @@
 #include "absl/strings/string_view.h"
 #include "kernels/checked_kernel.h"
 #include "kernels/cuda/base/stream.h"
+#include "kernels/cuda/ops/channels_last.h"
 #include "kernels/kernel.h"
 #include "kernels/reference/ops/half.h"
 #include "model/op.h"
@@ -34,21 +34,22 @@ struct Choices {
   bool tf32 = false;  // fp32 products round their factors to 10 bits of mantissa
 };
 
-// How cuDNN computes one convolution; see convolution.cc.
-struct ConvolutionWays;
-// By description of the convolution. Those of a device, which timed each of them once.
-using KnownWays = std::map<std::string, std::shared_ptr<const ConvolutionWays>>;
+class ConvolutionTuner;  // cudnn/convolution_tuner.h
 
-// What a kernel is made from. `request` and `desc` are copied; `preparation` and `known` are used while it is made.
+// What a kernel is made from. `request` and `desc` are copied; `preparation` and `tuner` are used while it is made.
 struct CudaRequest {
   const KernelRequest& request;
   const model::OpDesc& desc;
   std::shared_ptr<Shared> shared;
   Choices choices;
   CudaStream& preparation;
-  KnownWays& known;
+  ConvolutionTuner& tuner;
+  bool channels_last = false;      // the kernel's images have that layout (channels_last.h)
   absl::string_view refusal = {};  // why cuDNN has not taken it, if it was asked (cudnn_ops.h)
 };
+
+// Whether the request's convolutions run on tensor cores, and so in channels-last order.
+bool UsesTensorCores(const CudaRequest& made_from);
 
 template <typename T>
 inline constexpr DataType kTypeOf = DataType::kFloat32;
@@ -59,7 +60,7 @@ inline constexpr DataType kTypeOf<Float16> = DataType::kFloat16;
 
 class CudaKernel : public CheckedKernel {
  protected:
-  // Inputs and outputs are wanted in the precision.
+  // Inputs and outputs are wanted in the precision, and in the layout of `made_from`.
   explicit CudaKernel(const CudaRequest& made_from);
 
   // As those of CheckedKernel.
@@ -69,6 +70,7 @@ class CudaKernel : public CheckedKernel {
   const Libraries& libraries() const { return *shared_->libraries; }
   const std::shared_ptr<Shared>& shared() const { return shared_; }
   DataType precision() const { return request().precision; }
+  bool channels_last() const { return channels_last_; }
 
   // T is the type of the precision.
   template <typename T>
@@ -101,6 +103,7 @@ class CudaKernel : public CheckedKernel {
   absl::Status ZeroGradientsOn(Stream& stream, const KernelMemory& memory) final;
 
   const std::shared_ptr<Shared> shared_;
+  const bool channels_last_;
 };
 
 // The op of a request whose kind says that it is an Op.

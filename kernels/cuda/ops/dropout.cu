@@ -28,6 +28,24 @@ absl::Status Drop(cudaStream_t stream, const RngStreams& numbers, uint64_t step,
   });
 }
 
+// The same for channels-last images, whose numbers follow the dense order. A thread draws a block
+// for one element, so that neighbouring threads still touch neighbouring memory.
+template <typename T>
+absl::Status DropChannelsLast(cudaStream_t stream, const RngStreams& numbers, uint64_t step,
+                              const uint64_t* step_at, float probability, float scale,
+                              const model::Shape& shape, const T* x, uint8_t* kept, T* y) {
+  const RngStreams streams = numbers;
+  const int64_t channels = shape[1], pixels = shape[2] * shape[3];
+  return ForEach(stream, model::Elements(shape), [=] GG_KERNEL(int64_t i) {
+    const int64_t within = i % (channels * pixels);
+    const auto dense =
+        static_cast<uint64_t>(i - within + within % channels * pixels + within / channels);
+    const RngStream drawn_from = streams.At(step_at == nullptr ? step : *step_at);
+    kept[i] = RngStream::Uniform(drawn_from.Block(dense / 4)[dense % 4]) < probability ? 0 : 1;
+    FromFloat(ToFloat(x[i]) * (kept[i] != 0 ? scale : 0.0f), y[i]);
+  });
+}
+
 template <typename T>
 absl::Status MultiplyKept(cudaStream_t stream, float scale, int64_t n, const uint8_t* kept,
                           const T* dy, T* dx) {
@@ -53,6 +71,10 @@ class DropoutKernel final : public CudaKernel {
     const T* x = Input<T>(m);
     T* y = Output<T>(m);
     if (pass == Pass::kInfer) return Copy(stream, x, y, traits_.outputs[0].bytes());
+    if (channels_last()) {
+      return DropChannelsLast(stream.raw(), streams_, m.step, m.step_at, probability_, scale_,
+                              output_shape(), x, static_cast<uint8_t*>(m.state), y);
+    }
     return Drop(stream.raw(), streams_, m.step, m.step_at, probability_, scale_, output_elements(),
                 x, static_cast<uint8_t*>(m.state), y);
   }

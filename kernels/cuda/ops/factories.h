@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_KERNELS_CUDA_OPS_FACTORIES_H_
 
 #include "kernels/cuda/ops/cuda_kernel.h"
+#include "model/ops/reductions.h"
 
 namespace gg::cuda {
 
@@ -30,6 +31,12 @@ MadeKernel MakeSlice(const CudaRequest& made_from);
 MadeKernel MakeSoftmax(const CudaRequest& made_from);
 MadeKernel MakeTranspose(const CudaRequest& made_from);
 MadeKernel MakeUnary(const CudaRequest& made_from);
+
+// An identity between two layouts, for a transposition that the change of layout undoes.
+MadeKernel MakeIdentityBetween(const CudaRequest& made_from, const TensorDesc& from,
+                               const TensorDesc& to);
+// The shape of a reduction's output, with its reduced dimensions as ones.
+model::Shape KeptShape(const model::ReduceOptions& options, model::Shape in);
 
 }  // namespace gg::cuda
 

@@ -11,6 +11,11 @@ class IdentityKernel final : public CudaKernel {
     traits_.identity = true;
     traits_.forward_in_place = traits_.backward_in_place = true;
   }
+  IdentityKernel(const CudaRequest& made_from, const TensorDesc& from, const TensorDesc& to)
+      : IdentityKernel(made_from) {
+    traits_.inputs = {from};
+    traits_.outputs = {to};
+  }
 
  protected:
   absl::Status Compute(CudaStream&, const KernelMemory&, Pass) override { return NotCalled(); }
@@ -27,6 +32,11 @@ class IdentityKernel final : public CudaKernel {
 
 MadeKernel MakeIdentity(const CudaRequest& made_from) {
   return std::make_unique<IdentityKernel>(made_from);
+}
+
+MadeKernel MakeIdentityBetween(const CudaRequest& made_from, const TensorDesc& from,
+                               const TensorDesc& to) {
+  return std::make_unique<IdentityKernel>(made_from, from, to);
 }
 
 }  // namespace gg::cuda

@@ -8,6 +8,7 @@
 
 #include "core/status.h"
 #include "kernels/cuda/base/launch.h"
+#include "kernels/cuda/ops/channels.h"
 #include "kernels/cuda/ops/factories.h"
 #include "model/ops/normalization.h"
 
@@ -67,7 +68,7 @@ class LrnKernel final : public CudaKernel {
     const model::LrnOptions& options = As<model::Lrn>(made_from).options;
     lrn_ = {.elements = input_elements(),
             .channels = input_shape()[1],
-            .spatial = input_elements() / (input_shape()[0] * input_shape()[1]),
+            .spatial = ImagesOf(input_shape(), channels_last()).spatial,
             .size = options.size,
             .alpha = options.alpha,
             .beta = options.beta,

@@ -18,6 +18,7 @@ namespace gg::cuda {
 // of the image that lie behind the padded one's end are left out.
 struct Padding {
   int64_t planes;
+  int64_t depth;  // elements of a pixel: 1, or the channels where they come last
   int64_t image[2], padded[2], before[2];
 };
 

@@ -22,6 +22,17 @@ struct Pooling {
   PoolWindow window;
   int64_t planes;
   bool count_include_pad;
+  int64_t step;  // elements from one pixel to the next: 1, or the channels where they come last
+
+  // Element i of a tensor with planes of `pixels`: its pixel, and the number of its plane.
+  GG_HOST_DEVICE int64_t PixelOf(int64_t i, int64_t pixels) const { return i / step % pixels; }
+  GG_HOST_DEVICE int64_t PlaneOf(int64_t i, int64_t pixels) const {
+    return i / (step * pixels) * step + i % step;
+  }
+  // The place of a plane's first pixel.
+  GG_HOST_DEVICE int64_t Start(int64_t plane, int64_t pixels) const {
+    return plane / step * step * pixels + plane % step;
+  }
 
   int64_t outputs() const { return planes * window.out_plane(); }
   int64_t inputs() const { return planes * window.in_plane(); }
@@ -77,14 +88,14 @@ absl::Status MaxPoolForward(cudaStream_t stream, const Pooling& pooling, const T
                             uint32_t* winners) {
   const Pooling p = pooling;
   return ForEach(stream, p.outputs(), [=] GG_KERNEL(int64_t out) {
-    const int64_t pixel = out % p.window.out_plane();
-    const T* x = x0 + out / p.window.out_plane() * p.window.in_plane();
+    const int64_t pixel = p.PixelOf(out, p.window.out_plane());
+    const T* x = x0 + p.Start(p.PlaneOf(out, p.window.out_plane()), p.window.in_plane());
     const Taps down = p.window.TapsOf(0, pixel / p.window.out[1]);
     const Taps right = p.window.TapsOf(1, pixel % p.window.out[1]);
     float best = -INFINITY;
     int64_t winner = down.begin * p.window.in[1] + right.begin;
     p.ForTaps(down, right, [&](int64_t at) {
-      const float value = ToFloat(x[at]);
+      const float value = ToFloat(x[at * p.step]);
       if (value > best || (value != value && best == best)) {
         best = value;
         winner = at;
@@ -100,12 +111,13 @@ absl::Status MaxPoolBackward(cudaStream_t stream, const Pooling& pooling, const 
                              const T* dy0, T* dx) {
   const Pooling p = pooling;
   return ForEach(stream, p.inputs(), [=] GG_KERNEL(int64_t in) {
-    const int64_t pixel = in % p.window.in_plane(), plane = in / p.window.in_plane();
-    const uint32_t* winners = winners0 + plane * p.window.out_plane();
-    const T* dy = dy0 + plane * p.window.out_plane();
+    const int64_t pixel = p.PixelOf(in, p.window.in_plane());
+    const int64_t start = p.Start(p.PlaneOf(in, p.window.in_plane()), p.window.out_plane());
+    const uint32_t* winners = winners0 + start;
+    const T* dy = dy0 + start;
     float sum = 0;
     p.ForWindowsOver(pixel, [&](int64_t row, int64_t col) {
-      const int64_t out = row * p.window.out[1] + col;
+      const int64_t out = (row * p.window.out[1] + col) * p.step;
       if (winners[out] == pixel) sum += ToFloat(dy[out]);
     });
     FromFloat(sum, dx[in]);
@@ -119,15 +131,15 @@ absl::Status MeanPoolForward(cudaStream_t stream, const Pooling& pooling, const 
   if (p.window.out_plane() == 1) {
     return ForTeams(
         stream, p.planes, p.window.in_plane(), [=] GG_KERNEL(const Team& team, int64_t plane) {
-          const T* x = x0 + plane * p.window.in_plane();
+          const T* x = x0 + p.Start(plane, p.window.in_plane());
           const Taps down = p.window.TapsOf(0, 0), right = p.window.TapsOf(1, 0);
           const int64_t dh = p.window.dilation[0], dw = p.window.dilation[1];
           const int64_t rows = down.end <= down.begin ? 0 : (down.end - down.begin + dh - 1) / dh;
           const int64_t columns =
               right.end <= right.begin ? 0 : (right.end - right.begin + dw - 1) / dw;
           const double sum = team.Sum(rows * columns, [&](int64_t i) -> double {
-            return ToFloat(x[(down.begin + i / columns * dh) * p.window.in[1] + right.begin +
-                             i % columns * dw]);
+            const int64_t row = down.begin + i / columns * dh, col = right.begin + i % columns * dw;
+            return ToFloat(x[(row * p.window.in[1] + col) * p.step]);
           });
           team.Each(1, [&](int64_t) {
             FromFloat(static_cast<float>(sum / p.Divisor(down, right)), y[plane]);
@@ -135,12 +147,12 @@ absl::Status MeanPoolForward(cudaStream_t stream, const Pooling& pooling, const 
         });
   }
   return ForEach(stream, p.outputs(), [=] GG_KERNEL(int64_t out) {
-    const int64_t pixel = out % p.window.out_plane();
-    const T* x = x0 + out / p.window.out_plane() * p.window.in_plane();
+    const int64_t pixel = p.PixelOf(out, p.window.out_plane());
+    const T* x = x0 + p.Start(p.PlaneOf(out, p.window.out_plane()), p.window.in_plane());
     const Taps down = p.window.TapsOf(0, pixel / p.window.out[1]);
     const Taps right = p.window.TapsOf(1, pixel % p.window.out[1]);
     double sum = 0;
-    p.ForTaps(down, right, [&](int64_t at) { sum += ToFloat(x[at]); });
+    p.ForTaps(down, right, [&](int64_t at) { sum += ToFloat(x[at * p.step]); });
     FromFloat(static_cast<float>(sum / p.Divisor(down, right)), y[out]);
   });
 }
@@ -149,12 +161,14 @@ template <typename T>
 absl::Status MeanPoolBackward(cudaStream_t stream, const Pooling& pooling, const T* dy0, T* dx) {
   const Pooling p = pooling;
   return ForEach(stream, p.inputs(), [=] GG_KERNEL(int64_t in) {
-    const int64_t pixel = in % p.window.in_plane(), plane = in / p.window.in_plane();
-    const T* dy = dy0 + plane * p.window.out_plane();
+    const int64_t pixel = p.PixelOf(in, p.window.in_plane());
+    const int64_t start = p.Start(p.PlaneOf(in, p.window.in_plane()), p.window.out_plane());
+    const T* dy = dy0 + start;
     float sum = 0;
     p.ForWindowsOver(pixel, [&](int64_t row, int64_t col) {
       const Taps down = p.window.TapsOf(0, row), right = p.window.TapsOf(1, col);
-      sum += static_cast<float>(ToFloat(dy[row * p.window.out[1] + col]) / p.Divisor(down, right));
+      sum += static_cast<float>(ToFloat(dy[(row * p.window.out[1] + col) * p.step]) /
+                                p.Divisor(down, right));
     });
     FromFloat(sum, dx[in]);
   });
@@ -168,7 +182,8 @@ class PoolKernel final : public CudaKernel {
         max_(As<model::Pool>(made_from).options.kind == model::PoolOptions::kMax),
         pooling_{PoolWindow(As<model::Pool>(made_from).options, input_shape(), output_shape()),
                  input_shape()[0] * input_shape()[1],
-                 As<model::Pool>(made_from).options.count_include_pad} {
+                 As<model::Pool>(made_from).options.count_include_pad,
+                 channels_last() ? input_shape()[1] : 1} {
     if (training() && max_) {
       traits_.state_bytes = static_cast<size_t>(output_elements()) * sizeof(uint32_t);
     }

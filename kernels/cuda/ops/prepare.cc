@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "kernels/cuda/ops/prepare.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "kernels/cuda/ops/cudnn/cudnn_ops.h"
@@ -11,35 +13,67 @@
 namespace gg::cuda {
 namespace {
 
+// Each of these rules says whether an op computes in channels-last order.
+bool Never(const CudaRequest&) {
+  return false;
+}
+
+bool AsAnyInput(const CudaRequest& made_from) {
+  const auto& inputs = made_from.request.inputs;
+  return std::any_of(inputs.begin(), inputs.end(), [](const auto& x) { return !x.dense(); });
+}
+
+// Tensors of fewer dimensions are dense, so their order must not matter.
+bool AsBroadcastInputs(const CudaRequest& made_from) {
+  const auto& inputs = made_from.request.inputs;
+  return AsAnyInput(made_from) && std::all_of(inputs.begin(), inputs.end(), [](const auto& x) {
+           return x.shape.size() == 4 || (x.shape.size() < 4 && !OrderMatters(x.shape));
+         });
+}
+
+bool AsReducedInput(const CudaRequest& made_from) {
+  const model::ReduceOptions& options = As<model::Reduce>(made_from).options;
+  return AsAnyInput(made_from) &&
+         (options.keep || !OrderMatters(KeptShape(options, made_from.request.inputs[0].shape)));
+}
+
+// Values by channel are expanded in order to be combined with a convolution's output.
+bool AsExpandedInput(const CudaRequest& made_from) {
+  const TensorDesc& x = made_from.request.inputs[0];
+  if (x.shape.size() != 4 || made_from.desc.outputs[0].size() != 4) return false;
+  return !x.dense() || (UsesTensorCores(made_from) && x.shape[2] * x.shape[3] == 1);
+}
+
 struct Row {
   absl::string_view kind;  // model::Op::kind()
   Factory make;
+  bool (*channels_last)(const CudaRequest&) = Never;
   const CudnnOp* cudnn = nullptr;  // tried before `make`
 };
 
 constexpr Row kTable[] = {
-    {"batch_norm", MakeBatchNorm, &kCudnnBatchNorm},
-    {"binary", MakeBinary},
-    {"concat", MakeConcat},
+    {"batch_norm", MakeBatchNorm, AsAnyInput, &kCudnnBatchNorm},
+    {"binary", MakeBinary, AsBroadcastInputs},
+    {"concat", MakeConcat, AsAnyInput},
     {"constant", MakeConstant},
-    {"convolution", MakeConvolution},
-    {"dropout", MakeDropout},
+    {"convolution", MakeConvolution, UsesTensorCores},
+    {"dropout", MakeDropout, AsAnyInput},
     {"embedding", MakeEmbedding},
-    {"expand", MakeExpand},
+    {"expand", MakeExpand, AsExpandedInput},
     {"flatten", MakeIdentity},
     {"layer_norm", MakeLayerNorm},
     {"linear", MakeLinear},
-    {"lrn", MakeLrn, &kCudnnLrn},
+    {"lrn", MakeLrn, AsAnyInput, &kCudnnLrn},
     {"matmul", MakeMatMul},
-    {"pad", MakePad},
+    {"pad", MakePad, AsAnyInput},
     {"parameter", MakeParameter},
-    {"pool", MakePool, &kCudnnPool},
-    {"reduce", MakeReduce},
+    {"pool", MakePool, AsAnyInput, &kCudnnPool},
+    {"reduce", MakeReduce, AsReducedInput},
     {"reshape", MakeIdentity},
-    {"slice", MakeSlice},
+    {"slice", MakeSlice, AsAnyInput},
     {"softmax", MakeSoftmax},
     {"transpose", MakeTranspose},
-    {"unary", MakeUnary, &kCudnnActivation},
+    {"unary", MakeUnary, AsAnyInput, &kCudnnActivation},
 };
 
 }  // namespace
@@ -60,8 +94,9 @@ absl::StatusOr<std::unique_ptr<Kernel>> MakeKernel(const KernelRequest& request,
   }
   for (const Row& row : kTable) {
     if (row.kind != request.op->kind()) continue;
-    const CudaRequest made_from = {
-        request, desc, workshop.shared, workshop.choices, workshop.stream, workshop.known};
+    CudaRequest made_from = {request,         desc,          workshop.shared, workshop.choices,
+                             workshop.stream, workshop.tuner};
+    made_from.channels_last = row.channels_last(made_from);
     return row.cudnn == nullptr ? row.make(made_from)
                                 : ByCudnnOrOwn(made_from, *row.cudnn, row.make);
   }

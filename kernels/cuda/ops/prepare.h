@@ -18,7 +18,7 @@ struct Workshop {
   std::shared_ptr<Shared> shared;
   Choices choices;
   CudaStream& stream;  // used while a kernel is made
-  KnownWays& known;
+  ConvolutionTuner& tuner;
 };
 
 // As Device::CanFuse.

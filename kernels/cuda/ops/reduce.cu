@@ -63,7 +63,10 @@ template <typename T>
 class ExpandKernel final : public CudaKernel {
  public:
   ExpandKernel(const CudaRequest& made_from, const ManyAndFew& of)
-      : CudaKernel(made_from), of_(of) {}
+      : CudaKernel(made_from), of_(of) {
+    // It is never read, so any layout and type will do.
+    if (request().inputs.size() > 1) traits_.inputs[1] = request().inputs[1];
+  }
 
  protected:
   absl::Status Compute(CudaStream& stream, const KernelMemory& m, Pass) override {
@@ -82,17 +85,19 @@ class ExpandKernel final : public CudaKernel {
   const ManyAndFew of_;
 };
 
+model::Shape KeptShape(const model::ReduceOptions& options, model::Shape in) {
+  for (const int64_t axis : options.axes) {
+    in[static_cast<size_t>(axis < 0 ? axis + static_cast<int64_t>(in.size()) : axis)] = 1;
+  }
+  return in;
+}
+
 MadeKernel MakeReduce(const CudaRequest& made_from) {
   const model::ReduceOptions& options = As<model::Reduce>(made_from).options;
-  const model::Shape& in = made_from.request.inputs[0].shape;
-  model::Shape kept = in;  // the output with its reduced dimensions
-  int64_t count = 1;
-  for (const int64_t axis : options.axes) {
-    int64_t& size =
-        kept[static_cast<size_t>(axis < 0 ? axis + static_cast<int64_t>(in.size()) : axis)];
-    count *= size;
-    size = 1;
-  }
+  const model::Shape& shape = made_from.request.inputs[0].shape;
+  const model::Shape in = StoredShape(shape, made_from.channels_last);
+  const model::Shape kept = StoredShape(KeptShape(options, shape), made_from.channels_last);
+  const int64_t count = model::Elements(in) / model::Elements(kept);
   const reference::Walk<2> walk(
       in, {reference::DenseStrides(in), reference::BroadcastStrides(kept, in)});
   GG_RETURN_IF_ERROR(CheckDimensions(walk));
@@ -102,7 +107,8 @@ MadeKernel MakeReduce(const CudaRequest& made_from) {
 }
 
 MadeKernel MakeExpand(const CudaRequest& made_from) {
-  const model::Shape &in = made_from.request.inputs[0].shape, &out = made_from.desc.outputs[0];
+  const model::Shape in = StoredShape(made_from.request.inputs[0].shape, made_from.channels_last);
+  const model::Shape out = StoredShape(made_from.desc.outputs[0], made_from.channels_last);
   const reference::Walk<2> walk(
       out, {reference::DenseStrides(out), reference::BroadcastStrides(in, out)});
   GG_RETURN_IF_ERROR(CheckDimensions(walk));

@@ -91,30 +91,51 @@ MadeKernel MakePlacement(const CudaRequest& made_from,
 }
 
 MadeKernel MakeTranspose(const CudaRequest& made_from) {
-  return MakePlacement(made_from,
-                       reference::PlacementsOfTranspose(As<model::Transpose>(made_from).options,
-                                                        made_from.request.inputs[0].shape,
-                                                        made_from.desc.outputs[0]));
+  const model::TransposeOptions& options = As<model::Transpose>(made_from).options;
+  const TensorDesc in = {made_from.request.inputs[0].shape, made_from.request.precision};
+  const TensorDesc out = {made_from.desc.outputs[0], in.type};
+  // Models such as ConvNeXt move the channels to the end and back between their convolutions.
+  if (!made_from.request.inputs[0].dense() &&
+      options.permutation == std::vector<int64_t>{0, 2, 3, 1}) {
+    return MakeIdentityBetween(made_from, InChannelsLast(in), out);
+  }
+  if (UsesTensorCores(made_from) && options.permutation == std::vector<int64_t>{0, 3, 1, 2}) {
+    return MakeIdentityBetween(made_from, in, InChannelsLast(out));
+  }
+  return MakePlacement(made_from, reference::PlacementsOfTranspose(options, in.shape, out.shape));
 }
 
 MadeKernel MakeConcat(const CudaRequest& made_from) {
-  return MakePlacement(made_from, reference::PlacementsOfConcat(
-                                      As<model::Concat>(made_from).options,
-                                      made_from.request.inputs, made_from.desc.outputs[0]));
+  const bool last = made_from.channels_last;
+  std::vector<TensorDesc> inputs;
+  for (const TensorDesc& input : made_from.request.inputs)
+    inputs.push_back({StoredShape(input.shape, last)});
+  const model::ConcatOptions options = {
+      StoredAxis(As<model::Concat>(made_from).options.axis, last)};
+  return MakePlacement(
+      made_from,
+      reference::PlacementsOfConcat(options, inputs, StoredShape(made_from.desc.outputs[0], last)));
 }
 
 MadeKernel MakeSlice(const CudaRequest& made_from) {
-  return MakePlacement(made_from, reference::PlacementsOfSlice(As<model::Slice>(made_from).options,
-                                                               made_from.request.inputs[0].shape,
-                                                               made_from.desc.outputs[0]));
+  const bool last = made_from.channels_last;
+  model::SliceOptions options = As<model::Slice>(made_from).options;
+  options.axis = StoredAxis(options.axis, last);
+  return MakePlacement(made_from, reference::PlacementsOfSlice(
+                                      options, StoredShape(made_from.request.inputs[0].shape, last),
+                                      StoredShape(made_from.desc.outputs[0], last)));
 }
 
 MadeKernel MakePad(const CudaRequest& made_from) {
-  const model::PadOptions& options = As<model::Pad>(made_from).options;
-  return MakePlacement(made_from,
-                       reference::PlacementsOfPad(options, made_from.request.inputs[0].shape,
-                                                  made_from.desc.outputs[0]),
-                       static_cast<float>(options.value));
+  const bool last = made_from.channels_last;
+  model::PadOptions options = As<model::Pad>(made_from).options;
+  options.before = StoredShape(options.before, last);
+  options.after = StoredShape(options.after, last);
+  return MakePlacement(
+      made_from,
+      reference::PlacementsOfPad(options, StoredShape(made_from.request.inputs[0].shape, last),
+                                 StoredShape(made_from.desc.outputs[0], last)),
+      static_cast<float>(options.value));
 }
 
 }  // namespace gg::cuda

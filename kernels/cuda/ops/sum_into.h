@@ -28,8 +28,10 @@ absl::Status SumInto(cudaStream_t stream, const Reduction<N>& reduction, double 
                      Value value) {
   const Places<N> kept = reduction.kept, summed = reduction.summed;
   const int64_t count = summed.elements;
-  // Threads that are neighbours read neighbours.
-  if (reduction.kept_is_innermost) {
+  // Threads that are neighbours read neighbours. But a few long sums, such as those over the pixels
+  // of channels-last images, would leave most of the GPU idle with one thread each.
+  constexpr int64_t kLongSum = 512, kEnoughThreads = 1 << 16;
+  if (reduction.kept_is_innermost && (count < kLongSum || kept.elements >= kEnoughThreads)) {
     return ForEach(stream, kept.elements, [=] GG_KERNEL(int64_t j) {
       const auto first = kept[j];
       double sum = 0;

@@ -35,7 +35,8 @@ std::string SettingName(const testing::TestParamInfo<Setting>& info) {
 }
 
 void KernelTest::SetUp() {
-  auto device = MakeDevice(GetParam().device, {});
+  // Only then does cuDNN keep to algorithms that give the same bits each time.
+  auto device = MakeDevice(GetParam().device, {.deterministic = GetParam().device == "cuda"});
   if (absl::IsUnavailable(device.status())) GTEST_SKIP() << device.status();
   ASSERT_TRUE(device.ok()) << device.status();
   device_ = *std::move(device);

@@ -55,6 +55,7 @@ cublasStatus_t Gemm(cublasHandle_t handle, cublasOperation_t op_a, cublasOperati
   if (compute != CUBLAS_COMPUTE_32F && !(tf32 && ta == DataType::kFloat32)) {
     return CUBLAS_STATUS_NOT_SUPPORTED;
   }
+  if (ta == DataType::kBfloat16 && ComputeCapability() < 80) return CUBLAS_STATUS_NOT_SUPPORTED;
   if (m < 0 || n < 0 || k < 0 || lda < (op_a == CUBLAS_OP_N ? m : k) ||
       ldb < (op_b == CUBLAS_OP_N ? k : n) || ldc < m) {
     return CUBLAS_STATUS_INVALID_VALUE;

@@ -49,8 +49,8 @@ bool BatchNormFits(cudnnBatchNormMode_t mode, const Tensor& x, const Tensor& y,
 void NormalizeChannel(const Tensor& t, int64_t channel, const void* x, double mean, double inverse,
                       const void* scale, const void* bias, void* y) {
   ForChannel(t, channel, [&](int64_t i) {
-    const double normal = (Get(t.type, x, i) - mean) * inverse;
-    Set(t.type, y, i, static_cast<float>(Floats(scale)[channel] * normal + Floats(bias)[channel]));
+    const double normal = (t.Read(x, i) - mean) * inverse;
+    t.Write(y, i, static_cast<float>(Floats(scale)[channel] * normal + Floats(bias)[channel]));
   });
 }
 
@@ -93,9 +93,9 @@ cudnnStatus_t BatchNormTraining(cudnnHandle_t handle, cudnnBatchNormMode_t mode,
       running = static_cast<float>(running * (1 - factor) + now * factor);
     };
     for (int64_t c = 0; c < t.sizes[1]; ++c) {
-      const double mean = ChannelSum(t, c, [&](int64_t i) { return Get(t.type, x, i); }) / m;
+      const double mean = ChannelSum(t, c, [&](int64_t i) { return t.Read(x, i); }) / m;
       const double squares =
-          ChannelSum(t, c, [&](int64_t i) { return std::pow(Get(t.type, x, i) - mean, 2); });
+          ChannelSum(t, c, [&](int64_t i) { return std::pow(t.Read(x, i) - mean, 2); });
       follow(Floats(running_mean)[c], mean);
       follow(Floats(running_variance)[c], squares / (m - 1));
       Floats(saved_mean)[c] = static_cast<float>(mean);
@@ -127,15 +127,15 @@ cudnnStatus_t BatchNormBackward(cudnnHandle_t handle, cudnnBatchNormMode_t mode,
     for (int64_t c = 0; c < t.sizes[1]; ++c) {
       const double mean = Floats(saved_mean)[c], inverse = Floats(saved_inverse)[c];
       const double gamma = Floats(scale)[c];
-      const auto centred = [&](int64_t i) { return Get(t.type, x, i) - mean; };
-      const auto gradient = [&](int64_t i) -> double { return Get(t.type, dy, i); };
+      const auto centred = [&](int64_t i) { return t.Read(x, i) - mean; };
+      const auto gradient = [&](int64_t i) -> double { return t.Read(dy, i); };
       const double plain = ChannelSum(t, c, gradient);
       const double weighted = ChannelSum(t, c, [&](int64_t i) { return gradient(i) * centred(i); });
       const double dvariance = -0.5 * gamma * weighted * std::pow(inverse, 3);
       const double dmean = -gamma * plain * inverse;
       ForChannel(t, c, [&](int64_t i) {
         const double shared = (2 * dvariance * centred(i) + dmean) / ChannelSize(t);
-        Set(t.type, dx, i, static_cast<float>(gamma * gradient(i) * inverse + shared));
+        t.Write(dx, i, static_cast<float>(gamma * gradient(i) * inverse + shared));
       });
       Floats(dscale)[c] = static_cast<float>(weighted * inverse);
       Floats(dbias)[c] = static_cast<float>(plain);
@@ -159,7 +159,7 @@ struct Response {
   // y = x / Base^beta.
   double Base(const Tensor& t, const void* x, int64_t i) const {
     double squares = 0;
-    ForWindow(t, i, [&](int64_t j) { squares += std::pow(Get(t.type, x, j), 2); });
+    ForWindow(t, i, [&](int64_t j) { squares += std::pow(t.Read(x, j), 2); });
     return k + alpha * squares / static_cast<double>(n);
   }
 };
@@ -190,7 +190,7 @@ cudnnStatus_t ResponseForward(cudnnHandle_t handle, cudnnLRNDescriptor_t lrn_of,
   if (t.type != DataType::kFloat32) return CUDNN_STATUS_NOT_SUPPORTED;
   Enqueue(StreamOf(handle), [=] {
     for (int64_t i = 0; i < t.elements(); ++i) {
-      Floats(y)[i] = static_cast<float>(Floats(x)[i] / std::pow(lrn.Base(t, x, i), lrn.beta));
+      t.Write(y, i, static_cast<float>(t.Read(x, i) / std::pow(lrn.Base(t, x, i), lrn.beta)));
     }
   });
   return CUDNN_STATUS_SUCCESS;
@@ -212,12 +212,12 @@ cudnnStatus_t ResponseBackward(cudnnHandle_t handle, cudnnLRNDescriptor_t lrn_of
   Enqueue(StreamOf(handle), [=] {
     std::vector<double> sums(static_cast<size_t>(t.elements()));
     for (int64_t i = 0; i < t.elements(); ++i) {
-      const double base = lrn.Base(t, x, i), gradient = Floats(dy)[i];
+      const double base = lrn.Base(t, x, i), gradient = t.Read(dy, i);
       sums[static_cast<size_t>(i)] += gradient / std::pow(base, lrn.beta);
-      const double dbase = -lrn.beta * gradient * Floats(y)[i] / base;
+      const double dbase = -lrn.beta * gradient * t.Read(y, i) / base;
       lrn.ForWindow(t, i, [&](int64_t j) {
         sums[static_cast<size_t>(j)] +=
-            dbase * lrn.alpha * 2 * Floats(x)[j] / static_cast<double>(lrn.n);
+            dbase * lrn.alpha * 2 * t.Read(x, j) / static_cast<double>(lrn.n);
       });
     }
     Store(sums, t, dx);

@@ -19,13 +19,21 @@
 
 namespace gg::cuda_on_host {
 
-// Dense NCHW.
+// Packed, NCHW or NHWC. Elements are numbered in the order (N, C, H, W), whatever the format.
 struct Tensor {
   DataType type;
   std::array<int64_t, 4> sizes;
+  bool nhwc = false;
 
   int64_t plane() const { return sizes[2] * sizes[3]; }
   int64_t elements() const { return sizes[0] * sizes[1] * plane(); }
+  int64_t Place(int64_t i) const {
+    if (!nhwc) return i;
+    const int64_t within = i % (sizes[1] * plane());
+    return i - within + within % plane() * sizes[1] + within / plane();
+  }
+  float Read(const void* data, int64_t i) const { return Get(type, data, Place(i)); }
+  void Write(void* data, int64_t i, float value) const { Set(type, data, Place(i), value); }
   bool operator==(const Tensor&) const = default;
 };
 
@@ -34,6 +42,9 @@ inline cudaStream_t& StreamOf(cudnnHandle_t handle) {
   return *reinterpret_cast<cudaStream_t*>(handle);
 }
 inline Tensor& TensorOf(cudnnTensorDescriptor_t descriptor) {
+  return *reinterpret_cast<Tensor*>(descriptor);
+}
+inline Tensor& TensorOf(cudnnFilterDescriptor_t descriptor) {
   return *reinterpret_cast<Tensor*>(descriptor);
 }
 
@@ -61,12 +72,14 @@ bool AllThere(Pointers... pointers) {
 // to = sums, where nothing is kept of it.
 inline void Store(const std::vector<double>& sums, const Tensor& tensor, void* to) {
   for (size_t i = 0; i < sums.size(); ++i) {
-    Set(tensor.type, to, static_cast<int64_t>(i), static_cast<float>(sums[i]));
+    tensor.Write(to, static_cast<int64_t>(i), static_cast<float>(sums[i]));
   }
 }
 
 // Each puts the functions of its file into the table.
 void AddActivations(cuda::CudnnTable& table);
+void AddConvolutions(cuda::CudnnTable& table,
+                     bool computes);  // else they only check their arguments
 void AddNormalizations(cuda::CudnnTable& table);
 void AddPooling(cuda::CudnnTable& table);
 

@@ -45,7 +45,8 @@ cudnnStatus_t SetPool(cudnnPoolingDescriptor_t pool, cudnnPoolingMode_t mode,
 
 // The same planes, and no window without a pixel, of which cuDNN promises nothing.
 bool PoolFits(const Pool& pool, const Tensor& x, const Tensor& y) {
-  if (x.type != y.type || x.sizes[0] != y.sizes[0] || x.sizes[1] != y.sizes[1]) return false;
+  if (x.type != y.type || x.nhwc != y.nhwc || x.sizes[0] != y.sizes[0] || x.sizes[1] != y.sizes[1])
+    return false;
   for (size_t d = 0; d < 2; ++d) {
     const int64_t last = (y.sizes[2 + d] - 1) * pool.stride[d] - pool.pad[d];
     if (pool.pad[d] >= pool.window[d] || last >= x.sizes[2 + d]) return false;
@@ -84,14 +85,13 @@ cudnnStatus_t PoolForward(cudnnHandle_t handle, const cudnnPoolingDescriptor_t p
       double sum = 0, largest = -std::numeric_limits<double>::infinity();
       bool has_nan = false;
       for (const int64_t i : inside) {
-        const double value = Get(in.type, x, i);
+        const double value = in.Read(x, i);
         sum += value;
         largest = std::fmax(largest, value);
         has_nan = has_nan || std::isnan(value);
       }
       if (has_nan && pool.passes_nan) largest = std::numeric_limits<double>::quiet_NaN();
-      Set(out.type, y, at,
-          static_cast<float>(pool.maximum() ? largest : sum / pool.Divisor(inside)));
+      out.Write(y, at, static_cast<float>(pool.maximum() ? largest : sum / pool.Divisor(inside)));
     });
   });
   return CUDNN_STATUS_SUCCESS;
@@ -111,11 +111,11 @@ cudnnStatus_t PoolBackward(cudnnHandle_t handle, const cudnnPoolingDescriptor_t 
   Enqueue(StreamOf(handle), [=] {
     std::vector<double> sums(static_cast<size_t>(in.elements()));
     ForWindows(pool, in, out, [&](int64_t at, const std::vector<int64_t>& inside) {
-      const double gradient = Get(out.type, dy, at);
+      const double gradient = out.Read(dy, at);
       for (const int64_t i : inside) {
         if (!pool.maximum()) {
           sums[static_cast<size_t>(i)] += gradient / pool.Divisor(inside);
-        } else if (Get(in.type, x, i) == Get(out.type, y, at)) {
+        } else if (in.Read(x, i) == out.Read(y, at)) {
           sums[static_cast<size_t>(i)] += gradient;
           return;
         }

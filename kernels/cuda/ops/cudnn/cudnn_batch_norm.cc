@@ -88,8 +88,8 @@ bool BatchNormSuits(const CudaRequest& made_from) {
 MadeKernel MakeCudnnBatchNorm(const CudaRequest& made_from) {
   const CudnnTable& cudnn = made_from.shared->libraries->cudnn;
   const model::Shape& shape = made_from.request.inputs[0].shape;
-  GG_ASSIGN_OR_RETURN(auto images,
-                      DescribeTensor(cudnn, made_from.request.precision, AsImages(shape)));
+  GG_ASSIGN_OR_RETURN(auto images, DescribeTensor(cudnn, made_from.request.precision,
+                                                  AsImages(shape), made_from.channels_last));
   GG_ASSIGN_OR_RETURN(auto channels,
                       DescribeTensor(cudnn, DataType::kFloat32, {1, shape[1], 1, 1}));
   return std::make_unique<CudnnBatchNormKernel>(made_from, std::move(images), std::move(channels));

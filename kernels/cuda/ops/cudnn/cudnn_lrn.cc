@@ -65,7 +65,8 @@ MadeKernel MakeCudnnLrn(const CudaRequest& made_from) {
   GG_CUDA_CALL(cudnn.cudnnSetLRNDescriptor, lrn.get(), static_cast<unsigned>(options.size),
                options.alpha, options.beta, options.bias);
   GG_ASSIGN_OR_RETURN(auto images, DescribeTensor(cudnn, made_from.request.precision,
-                                                  AsImages(made_from.request.inputs[0].shape)));
+                                                  AsImages(made_from.request.inputs[0].shape),
+                                                  made_from.channels_last));
   return std::make_unique<CudnnLrnKernel>(made_from, std::move(lrn), std::move(images));
 }
 

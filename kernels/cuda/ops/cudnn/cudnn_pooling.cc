@@ -97,9 +97,11 @@ MadeKernel MakeCudnnPool(const CudaRequest& made_from) {
                static_cast<int>(w.pad_before[0]), static_cast<int>(w.pad_before[1]),
                static_cast<int>(w.stride[0]), static_cast<int>(w.stride[1]));
   GG_ASSIGN_OR_RETURN(of.x,
-                      DescribeTensor(cudnn, request.precision, AsImages(request.inputs[0].shape)));
-  GG_ASSIGN_OR_RETURN(
-      of.y, DescribeTensor(cudnn, request.precision, AsImages(made_from.desc.outputs[0])));
+                      DescribeTensor(cudnn, request.precision, AsImages(request.inputs[0].shape),
+                                     made_from.channels_last));
+  GG_ASSIGN_OR_RETURN(of.y,
+                      DescribeTensor(cudnn, request.precision, AsImages(made_from.desc.outputs[0]),
+                                     made_from.channels_last));
   return std::make_unique<CudnnPoolKernel>(made_from, std::move(of));
 }
 

@@ -32,12 +32,13 @@ std::array<int64_t, 4> AsImages(absl::Span<const int64_t> shape) {
 }
 
 absl::StatusOr<TensorDescriptor> DescribeTensor(const CudnnTable& cudnn, DataType type,
-                                                const std::array<int64_t, 4>& sizes) {
+                                                const std::array<int64_t, 4>& sizes,
+                                                bool channels_last) {
   GG_ASSIGN_OR_RETURN(auto tensor, TensorDescriptor::Make(cudnn.cudnnCreateTensorDescriptor,
                                                           cudnn.cudnnDestroyTensorDescriptor));
-  GG_CUDA_CALL(cudnn.cudnnSetTensor4dDescriptor, tensor.get(), CUDNN_TENSOR_NCHW, CudnnType(type),
-               static_cast<int>(sizes[0]), static_cast<int>(sizes[1]), static_cast<int>(sizes[2]),
-               static_cast<int>(sizes[3]));
+  GG_CUDA_CALL(cudnn.cudnnSetTensor4dDescriptor, tensor.get(), CudnnFormat(channels_last),
+               CudnnType(type), static_cast<int>(sizes[0]), static_cast<int>(sizes[1]),
+               static_cast<int>(sizes[2]), static_cast<int>(sizes[3]));
   return tensor;
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What all calls of cuDNN have in common: descriptors that end with their owner, those of dense tensors, the factors of a call.
+// What all calls of cuDNN have in common: descriptors that end with their owner, those of tensors, the factors of a call.
 // Thread-safety: values; pure functions. Errors: those of cuDNN (base/errors.h).
 #ifndef GOSSIPGRAD_KERNELS_CUDA_OPS_CUDNN_DESCRIPTORS_H_
 #define GOSSIPGRAD_KERNELS_CUDA_OPS_CUDNN_DESCRIPTORS_H_
@@ -53,13 +53,17 @@ class Descriptor {
 using TensorDescriptor = Descriptor<cudnnTensorDescriptor_t>;
 
 cudnnDataType_t CudnnType(DataType type);
+inline cudnnTensorFormat_t CudnnFormat(bool channels_last) {
+  return channels_last ? CUDNN_TENSOR_NHWC : CUDNN_TENSOR_NCHW;
+}
 // Whether a tensor has less than 2^31 elements: cuDNN counts them in an int.
 bool FitsCudnn(absl::Span<const int64_t> sizes);
 // (N, C, H, W) of a shape of at least two dimensions; H is the product of all between C and the last, and what is missing is 1.
 std::array<int64_t, 4> AsImages(absl::Span<const int64_t> shape);
-// Dense (N, C, H, W), which fits.
+// (N, C, H, W), which fits.
 absl::StatusOr<TensorDescriptor> DescribeTensor(const CudnnTable& cudnn, DataType type,
-                                                const std::array<int64_t, 4>& sizes);
+                                                const std::array<int64_t, 4>& sizes,
+                                                bool channels_last = false);
 
 }  // namespace gg::cuda
 
