@@ -96,7 +96,8 @@ class SelfTest(ClusterTest):
     def test_each_gpu_is_tested(self):
         programs = self.programs({CPU_PARTS: SKIP, "*self-test?fp32*|*self-test?tf32*|*self-test?bf16*": SKIP,
                                   "--coordinator*": 'set -- "$@" --device reference',  # the stand-in has no auto
-                                  "*self-test?fp16*": f'echo "$CUDA_VISIBLE_DEVICES" >> "{self.folder}/seen"'}, GPU_WORKER)
+                                  "*self-test?fp16*": f'echo "$CUDA_VISIBLE_DEVICES" >> "{self.folder}/seen"'},
+                                 GPU_WORKER)
         parts = self.parts(self.begin(*programs, env=self.gpu("two")), 0)
         self.assertEqual({name for name, part in parts.items() if "cuda" in name and part["result"] == "passed"
                           and "rdma" not in name},

@@ -70,7 +70,9 @@ TEST(DeviceCheckTest, NamesExactlyTheOperatorsThatAreWrong) {
   }
   ASSERT_EQ(failed, (std::set<std::string>{"adam", "lrn", "pool", "softmax"}));
   EXPECT_EQ(results.at("lrn").failures.front(), "five: launch failed");
-  EXPECT_NEAR(results.at("pool").error, 1e-3, 5e-4);
+  // Relative to the largest element, which need not be the wrong one.
+  EXPECT_GT(results.at("pool").error, results.at("pool").tolerance);
+  EXPECT_LT(results.at("pool").error, 1.001e-3);
   EXPECT_TRUE(results.at("pool").worst.ends_with("tensor dx0")) << results.at("pool").worst;
   EXPECT_TRUE(std::isinf(results.at("softmax").error));
 }
