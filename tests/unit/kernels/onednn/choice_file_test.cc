@@ -19,6 +19,7 @@
 #include "absl/strings/str_split.h"
 #include "core/status.h"
 #include "gtest/gtest.h"
+#include "kernels/check/kernel_run.h"
 #include "kernels/device.h"
 #include "kernels/onednn/base/slivers.h"
 #include "kernels/onednn/base/winograd.h"
@@ -26,7 +27,6 @@
 #include "model/ops/elementwise.h"
 #include "model/ops/linear.h"
 #include "tests/conformance/kernel/compare.h"
-#include "tests/conformance/kernel/kernel_run.h"
 #include "tests/support/test_files.h"
 
 namespace gg::onednn {
