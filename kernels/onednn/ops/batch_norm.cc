@@ -17,6 +17,7 @@
 #include "kernels/onednn/ops/fused.h"
 #include "kernels/onednn/ops/passes/channel_loops.h"
 #include "kernels/onednn/ops/program.h"
+#include "kernels/onednn/ops/rows/row_norm.h"
 #include "model/ops/elementwise.h"
 
 namespace gg::onednn {
@@ -341,8 +342,13 @@ PreparedKernel PrepareBatchNorm(const Environment& env, const Request& request,
     }
     traits.backward_in_place = true;
     // The sums of gradients need a place for dz where nobody wants dx or the addend's.
-    norm.AddTraining(*kernel, WantsGradient(asked, 0) ? Place{Place::kInputGradient, 0}
-                                                      : kernel->backward.Scratch(tensor.bytes()));
+    const Place dx = WantsGradient(asked, 0) ? Place{Place::kInputGradient, 0}
+                                             : kernel->backward.Scratch(tensor.bytes());
+    if (IsFloatChannelsLast(tensor)) {
+      AddRowNorm(*kernel, env.context, op.options, ending, dx);
+    } else {
+      norm.AddTraining(*kernel, dx);
+    }
     norm.AddInference(kernel->infer);
   }
   kernel->Seal();

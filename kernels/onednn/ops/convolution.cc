@@ -17,6 +17,8 @@
 #include "kernels/onednn/ops/passes/product_passes.h"
 #include "kernels/onednn/ops/passes/winograd_passes.h"
 #include "kernels/onednn/ops/program.h"
+#include "kernels/onednn/ops/rows/direct_passes.h"
+#include "kernels/onednn/ops/rows/group_convolution.h"
 #include "kernels/onednn/ops/samples_convolution.h"
 #include "kernels/onednn/ops/tuning/choices.h"
 
@@ -28,11 +30,20 @@ constexpr Algorithm kAlgorithms[] = {Algorithm::convolution_direct,
 // The ways after those. oneDNN's Winograd is for 3x3 filters with AVX-512, and gone since version 3.
 constexpr size_t kOwnWinograd = std::size(kAlgorithms), kOwnLargeWinograd = kOwnWinograd + 1,
                  kOwnProduct = kOwnLargeWinograd + 1, kOwnNarrowWinograd = kOwnProduct + 1,
-                 kWayCount = kOwnNarrowWinograd + 1;
+                 kDirectGemm = kOwnNarrowWinograd + 1, kWayCount = kDirectGemm + 1;
 
 const char* WinogradName(size_t way) {
   if (way == kOwnNarrowWinograd) return "own winograd, few channels";
   return way == kOwnWinograd ? "own winograd" : "own winograd, large tiles";
+}
+
+// Whether it is a linear layer over the pixels of a channels-last input.
+bool IsLinearOverPixels(const Request& request, const model::Convolution& op) {
+  const TensorDesc& x = request.x();
+  const model::Window &window = op.options.window, pixel;
+  return request.kernel.precision == DataType::kFloat32 && op.options.groups == 1 &&
+         window.kernel == pixel.kernel && window.stride == pixel.stride &&
+         window.pad == pixel.pad && (IsFloatChannelsLast(x) || x.shape[2] * x.shape[3] == 1);
 }
 
 // A convolution in one layout, each pass in any of the ways.
@@ -61,8 +72,12 @@ class Builder {
         WinogradOf(env_.context, op, shape_.x, shape_.y, Tiles::kLarger);
     narrow_ = NarrowWinogradOf(env_.context, op, shape_.x, shape_.y);
     product_ = ProductPasses::OfConvolution(env_.context, op, shape_.x, shape_.y);
+    if (format == Format::kChannelsLast && IsLinearOverPixels(request, op)) {
+      direct_ = {&env_.context, model::Elements(x_shape_) / x_shape_[1], x_shape_[1], y_shape_[1]};
+    }
   }
 
+  bool has_direct_gemm() const { return direct_.has_value(); }
   bool has_own_loops() const { return Can(kOwnWinograd) || Can(kOwnProduct); }
   bool SameLayouts(const Builder& other) const {
     return SameLayout(shape_.x, other.shape_.x) && SameLayout(shape_.y, other.shape_.y);
@@ -101,6 +116,7 @@ class Builder {
  private:
   // Of an own way.
   bool Can(size_t way) const {
+    if (way == kDirectGemm) return direct_.has_value();
     if (way == kOwnNarrowWinograd) return narrow_ != nullptr;
     return way == kOwnProduct ? product_.has_value() : winograds_[way] != nullptr;
   }
@@ -164,6 +180,10 @@ class Builder {
       AddWinogradForward(kernel, env_.context, narrow_, fused_);
       return Note(kernel, "forward", WinogradName(way));
     }
+    if (way == kDirectGemm) {
+      direct_->AddForward(kernel, fused_);
+      return Note(kernel, "forward", kDirectName);
+    }
     if (way == kOwnProduct) {
       product_->AddForward(kernel, fused_);
       return Note(kernel, "forward", kProductName);
@@ -196,6 +216,10 @@ class Builder {
       AddWinogradBackwardData(kernel.backward, winograds_[way], dy);
       return Note(kernel, "backward data", WinogradName(way));
     }
+    if (way == kDirectGemm) {
+      direct_->AddBackwardData(kernel, dy);
+      return Note(kernel, "backward data", kDirectName);
+    }
     if (way == kOwnProduct) {
       product_->AddBackwardData(kernel, dy);
       return Note(kernel, "backward data", kProductName);
@@ -221,6 +245,10 @@ class Builder {
     if (way == kOwnNarrowWinograd) {
       AddWinogradBackwardParameters(kernel.backward, narrow_, dy);
       return Note(kernel, "backward weights", WinogradName(way));
+    }
+    if (way == kDirectGemm) {
+      direct_->AddBackwardParameters(kernel, dy);
+      return Note(kernel, "backward weights", kDirectName);
     }
     if (way == kOwnProduct) {
       GG_RETURN_IF_ERROR(product_->AddBackwardParameters(kernel, dy, bias_));
@@ -259,6 +287,7 @@ class Builder {
   std::array<SharedWinograd, kWayCount> winograds_;  // by way
   SharedNarrowWinograd narrow_;
   std::optional<ProductPasses> product_;
+  std::optional<DirectPasses> direct_;
 };
 
 PreparedKernel PrepareIn(Format format, const Environment& env, const Request& request,
@@ -273,7 +302,8 @@ PreparedKernel PrepareIn(Format format, const Environment& env, const Request& r
   // The passes do not see the layout that the input comes in.
   KernelRequest named = request.kernel;
   named.inputs[0].layout = nullptr;
-  const std::string key = absl::StrCat(KeyOf(named), " in format ", static_cast<int>(format));
+  const std::string key = absl::StrCat(KeyOf(named), " in format ", static_cast<int>(format),
+                                       builder.has_direct_gemm() ? " as rows" : "");
   GG_ASSIGN_OR_RETURN(const Ways ways,
                       FastestWays(env, key, request, kWayCount,
                                   [&](const Ways& some) { return builder.Build(some); }));
@@ -286,6 +316,10 @@ PreparedKernel PrepareExactly(const Environment& env, const Request& request,
   if (request.kernel.precision == DataType::kBfloat16 &&
       request.x().shape[3] < op.options.window.stride[1]) {
     return absl::UnavailableError("convolution: not in bf16 for images narrower than the stride");
+  }
+  if (auto kernel = PrepareGroupConvolution(env.context, request, op, AllDirectLoops().front());
+      kernel.ok()) {
+    return kernel;
   }
   std::vector<KernelMaker> makers;
   if (PrefersSamples(request, op)) {

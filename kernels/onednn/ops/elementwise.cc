@@ -13,6 +13,8 @@
 #include "kernels/onednn/ops/layout.h"
 #include "kernels/onednn/ops/passes/loops.h"
 #include "kernels/onednn/ops/program.h"
+#include "kernels/onednn/ops/rows/broadcast.h"
+#include "kernels/onednn/ops/rows/row_loops.h"
 
 namespace gg::onednn {
 namespace {
@@ -31,8 +33,6 @@ std::optional<EltwiseShape> FunctionOf(const model::UnaryOptions& options, const
       return EltwiseShape{Algorithm::eltwise_gelu_erf, x};
     case Kind::kGeluTanh:
       return EltwiseShape{Algorithm::eltwise_gelu_tanh, x};
-    case Kind::kSilu:
-      return EltwiseShape{Algorithm::eltwise_swish, x, 1.0f};
     case Kind::kAffine:
       return EltwiseShape{Algorithm::eltwise_linear, x, a, b};
     default:
@@ -106,6 +106,33 @@ PreparedKernel PrepareEnding(const Environment& env, const Request& request, con
   return kernel;
 }
 
+// In fp32.
+PreparedKernel PrepareGelu(const Environment& env, const Request& request, bool tanh,
+                           const Desc& desc) {
+  auto kernel = InLayout(env, request, desc, "vector loops");
+  KernelTraits& traits = kernel->edit_traits();
+  traits.keeps_input[0] = request.kernel.training;
+  traits.backward_in_place = true;
+  const int64_t n = ElementsOf(traits.inputs[0]).count;
+  kernel->forward.Add([&context = env.context, n, tanh](const KernelMemory& m) {
+    context.ForRanges(n, [&](int64_t begin, int64_t end) {
+      rows::Gelu(end - begin, tanh, Find<float>(m, kX) + begin, Find<float>(m, kY) + begin);
+    });
+    return absl::OkStatus();
+  });
+  kernel->backward.Add(
+      [&context = env.context, n, tanh](const KernelMemory& m) {
+        context.ForRanges(n, [&](int64_t begin, int64_t end) {
+          rows::GeluBackward(end - begin, tanh, Find<float>(m, kX) + begin,
+                             Find<float>(m, kDy) + begin, Find<float>(m, kDx) + begin);
+        });
+        return absl::OkStatus();
+      },
+      kDx);
+  kernel->Seal();
+  return kernel;
+}
+
 // In a layout without fill: its zeros would become something else.
 PreparedKernel PreparePower(const Environment& env, const Request& request, int quarters,
                             const Desc& desc) {
@@ -172,6 +199,11 @@ PreparedKernel PrepareUnary(const Environment& env, const Request& request,
       return PrepareFromOutput(env, request, function, desc);
     }
     if (const auto function = EndingOf(op)) return PrepareEnding(env, request, *function, desc);
+    const bool tanh = op.options.kind == model::UnaryOptions::kGeluTanh;
+    if ((tanh || op.options.kind == model::UnaryOptions::kGelu) &&
+        request.x().type == DataType::kFloat32) {
+      return PrepareGelu(env, request, tanh, desc);
+    }
     const auto shape = FunctionOf(op.options, desc);
     if (!shape.has_value()) {
       return absl::UnavailableError(absl::StrCat("unary: oneDNN has no ", op.Text()));
@@ -188,10 +220,14 @@ PreparedKernel PrepareBinary(const Environment& env, const Request& request,
   const bool adds = op.options.kind == model::BinaryOptions::kAdd,
              multiplies = op.options.kind == model::BinaryOptions::kMultiply;
   if (const auto gate = GateOf(a.shape, b.shape); multiplies && gate.has_value()) {
+    if (IsFloatChannelsLast(request.kernel.inputs[1 - *gate])) {
+      if (auto kernel = PrepareBroadcast(env, request, op); kernel.ok()) return kernel;
+    }
     return PrepareGate(env, request, *gate);
   }
-  if ((!adds && !multiplies) || a.shape != b.shape || !fuses) {
-    return absl::UnavailableError("binary: loops of this device add and multiply equal shapes");
+  if (a.shape != b.shape) return PrepareBroadcast(env, request, op);
+  if ((!adds && !multiplies) || !fuses) {
+    return absl::UnavailableError("binary: loops of this device add and multiply");
   }
   // Where the two lie differently, it is in the layout that somebody has chosen.
   const TensorDesc tensor = a.dense() ? b : a;

@@ -7,18 +7,19 @@
 
 #include <cstdint>
 
+#include "kernels/onednn/ops/rows/exponential.h"
 #include "kernels/reference/ops/functions.h"
 
 namespace gg::onednn {
 
 // y = f(z). Of zero all of them make zero, so that what fills up a layout stays as it is.
 struct Ending {
-  enum Kind { kNone, kRelu, kClip, kHardSwish } kind = kNone;
+  enum Kind { kNone, kRelu, kClip, kHardSwish, kSilu } kind = kNone;
   float low = 0, high = 0;  // of kClip, low <= 0 <= high
 
   // What f'(z) follows from: y, or z itself.
   bool reads_output() const { return kind == kRelu; }
-  bool reads_input() const { return kind == kClip || kind == kHardSwish; }
+  bool reads_input() const { return kind == kClip || kind == kHardSwish || kind == kSilu; }
 };
 
 namespace ending {
@@ -63,6 +64,14 @@ struct HardSwished {
     return dy * slope;
   }
 };
+struct Swished {
+  static constexpr Reads kReads = Reads::kInput;
+  [[gnu::always_inline]] float Value(float z) const { return z * Logistic(z); }
+  [[gnu::always_inline]] float Back(float dy, float z) const {
+    const float s = Logistic(z);
+    return dy * s * (1.0f + z * (1.0f - s));
+  }
+};
 
 }  // namespace ending
 
@@ -78,6 +87,8 @@ void WithFunction(const Ending& f, const Fn& fn) {
       return fn(ending::Clipped{f.low, f.high});
     case Ending::kHardSwish:
       return fn(ending::HardSwished{});
+    case Ending::kSilu:
+      return fn(ending::Swished{});
   }
 }
 

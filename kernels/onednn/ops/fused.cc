@@ -62,6 +62,8 @@ std::optional<Ending> EndingOf(const model::Op& activation) {
       return Ending{Ending::kClip, static_cast<float>(options.a), static_cast<float>(options.b)};
     case model::UnaryOptions::kHardSwish:
       return Ending{Ending::kHardSwish};
+    case model::UnaryOptions::kSilu:
+      return Ending{Ending::kSilu};
     default:
       return std::nullopt;
   }

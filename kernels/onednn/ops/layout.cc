@@ -150,6 +150,10 @@ Format FormatOf(const Desc& desc) {
   return dimension == 0 && size == kSamples ? Format::kSamplesInnermost : Format::kOther;
 }
 
+bool IsFloatChannelsLast(const TensorDesc& tensor) {
+  return tensor.type == DataType::kFloat32 && FormatOf(DescOf(tensor)) == Format::kChannelsLast;
+}
+
 bool DnnLayout::Equals(const Layout& other) const {
   const auto* layout = dynamic_cast<const DnnLayout*>(&other);
   return layout != nullptr && SameLayout(desc_, layout->desc_);

@@ -43,6 +43,8 @@ TensorDesc TensorOf(const Desc& desc, const model::Shape& shape, DataType type);
 // The same bytes mean the same.
 bool SameLayout(const Desc& a, const Desc& b);
 Format FormatOf(const Desc& desc);
+// What the kernels of ops/rows are for.
+bool IsFloatChannelsLast(const TensorDesc& tensor);
 
 }  // namespace gg::onednn
 

@@ -16,6 +16,7 @@
 #include "kernels/onednn/ops/packed_weights.h"
 #include "kernels/onednn/ops/passes/product_passes.h"
 #include "kernels/onednn/ops/program.h"
+#include "kernels/onednn/ops/rows/direct_passes.h"
 #include "kernels/onednn/ops/tuning/choices.h"
 
 namespace gg::onednn {
@@ -26,10 +27,11 @@ constexpr Place kX{Place::kInput, 0}, kY{Place::kOutput, 0}, kDx{Place::kInputGr
 
 // kPlain: weights as they lie in the arena, where their type allows. kPacked: as the product prefers. kGemm: plain weights and oneDNN's
 // older code for products, which is faster where the result is much larger than the factors (gradients of wide layers). It takes
-// working memory with each call. kBlas: OpenBLAS, in fp32. kOwn: base/product.h.
-enum class Way { kPlain, kPacked, kGemm, kInnerProduct, kBlas, kOwn };
-constexpr Way kWays[] = {Way::kPlain,        Way::kPacked, Way::kGemm,
-                         Way::kInnerProduct, Way::kBlas,   Way::kOwn};
+// working memory with each call. kBlas: OpenBLAS, in fp32. kOwn: base/product.h. kDirect:
+// rows/direct_passes.h, for layers over tokens or pixels.
+enum class Way { kPlain, kPacked, kGemm, kInnerProduct, kBlas, kOwn, kDirect };
+constexpr Way kWays[] = {Way::kPlain, Way::kPacked, Way::kGemm,  Way::kInnerProduct,
+                         Way::kBlas,  Way::kOwn,    Way::kDirect};
 
 absl::string_view ImplementationOf(Way way) {
   return way == Way::kGemm ? "gemm:" : "";
@@ -51,11 +53,16 @@ class Builder {
         y_(DenseDesc({rows_, out_}, type_)),
         b_(DenseDesc({out_}, DataType::kFloat32)),
         dw_(DenseDesc({out_, in_}, DataType::kFloat32)),
-        own_(ProductPasses::OfLinear(env_.context, rows_, in_, out_, type_)) {}
+        own_(ProductPasses::OfLinear(env_.context, rows_, in_, out_, type_)),
+        direct_{&env_.context, rows_, in_, out_} {}
 
   PreparedKernel Build(const Ways& ways) {
     if (!own_.has_value() && ways.Has(static_cast<size_t>(Way::kOwn))) {
       return absl::UnavailableError("linear: the custom GEMM needs AVX-512");
+    }
+    if (ways.Has(static_cast<size_t>(Way::kDirect)) &&
+        (type_ != DataType::kFloat32 || request_.x().shape.size() < 3)) {
+      return absl::UnavailableError("linear: the direct GEMM is for sequences in fp32");
     }
     auto kernel = std::make_unique<ProgramKernel>(env_.context, request_.kernel, request_.desc);
     KernelTraits& traits = kernel->edit_traits();
@@ -95,7 +102,8 @@ class Builder {
                    const char* implementation) {
     std::string& text = kernel.edit_traits().implementation;
     constexpr absl::string_view kNames[] = {"plain product", "packed product", "plain product",
-                                            "inner product", "plain product",  "plain product"};
+                                            "inner product", "plain product",  "plain product",
+                                            "plain product"};
     absl::StrAppend(&text, text.empty() ? "" : "; ", pass, " ", kNames[static_cast<int>(way)], " ",
                     implementation);
   }
@@ -112,6 +120,11 @@ class Builder {
   }
 
   absl::Status AddForward(ProgramKernel& kernel, Way way) {
+    if (way == Way::kDirect) {
+      Note(kernel, "forward", way, kDirectName);
+      direct_.AddForward(kernel, fused_);
+      return absl::OkStatus();
+    }
     if (way == Way::kOwn) {
       Note(kernel, "forward", way, kProductName);
       own_->AddForward(kernel, fused_);
@@ -166,6 +179,11 @@ class Builder {
   }
 
   absl::Status AddData(ProgramKernel& kernel, Way way, Place dy) {
+    if (way == Way::kDirect) {
+      Note(kernel, "backward data", way, kDirectName);
+      direct_.AddBackwardData(kernel, dy);
+      return absl::OkStatus();
+    }
     if (way == Way::kOwn) {
       Note(kernel, "backward data", way, kProductName);
       own_->AddBackwardData(kernel, dy);
@@ -208,6 +226,11 @@ class Builder {
 
   // Sums of bf16 products are fp32.
   absl::Status AddParameters(ProgramKernel& kernel, Way way, Place dy) {
+    if (way == Way::kDirect) {
+      Note(kernel, "backward weights", way, kDirectName);
+      direct_.AddBackwardParameters(kernel, dy);
+      return absl::OkStatus();
+    }
     if (way == Way::kOwn) {
       Note(kernel, "backward weights", way, kProductName);
       return own_->AddBackwardParameters(kernel, dy, bias_);
@@ -264,6 +287,7 @@ class Builder {
   const bool bias_;
   const Desc x_, y_, b_, dw_;
   const std::optional<ProductPasses> own_;
+  const DirectPasses direct_;
 };
 
 PreparedKernel PrepareExactly(const Environment& env, const Request& request) {

@@ -13,6 +13,8 @@
 #include "kernels/onednn/ops/normalization.h"
 #include "kernels/onednn/ops/passes/moving.h"
 #include "kernels/onednn/ops/pool.h"
+#include "kernels/onednn/ops/rows/attention.h"
+#include "kernels/onednn/ops/rows/broadcast.h"
 #include "kernels/onednn/ops/softmax.h"
 #include "kernels/onednn/ops/tuning/choices.h"
 
@@ -30,6 +32,7 @@ PreparedKernel As(const Environment& environment, const Request& request) {
 }
 
 constexpr Row kTable[] = {
+    {"attention", As<model::Attention, PrepareAttention>},
     {"batch_norm", As<model::BatchNorm, PrepareBatchNorm>},
     {"binary", As<model::Binary, PrepareBinary>},
     {"concat", As<model::Concat, PrepareConcat>},
@@ -41,8 +44,10 @@ constexpr Row kTable[] = {
     {"lrn", As<model::Lrn, PrepareLrn>},
     {"matmul", As<model::MatMul, PrepareMatMul>},
     {"pool", As<model::Pool, PreparePool>},
+    {"reduce", As<model::Reduce, PrepareReduce>},
     {"reshape", PrepareIdentity},
     {"softmax", As<model::Softmax, PrepareSoftmax>},
+    {"transpose", As<model::Transpose, PrepareTranspose>},
     {"unary", As<model::Unary, PrepareUnary>},
 };
 

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "model/fit.h"
+#include "worker/nn/plan/attention.h"
 #include "worker/nn/plan/fusion.h"
 #include "worker/nn/plan/live.h"
 #include "worker/nn/plan/order.h"
@@ -26,6 +27,7 @@ class Lowering {
   absl::StatusOr<Program> Run(std::vector<model::Shape> shapes) {
     shapes_ = std::move(shapes);
     program_.training = options_.training;
+    for (const model::Node& node : graph_.nodes) program_.ops.push_back(node.op);
     program_.input = AddTensor(graph_.input, {.shape = shapes_[graph_.input]});
     for (const Unit& unit : Fuse(graph_, shapes_, live_, device_)) {
       std::string name = graph_.nodes[unit.node].name;
@@ -199,7 +201,8 @@ absl::StatusOr<Program> MakeProgram(Device& device, const model::Graph& graph,
   GG_RETURN_IF_ERROR(model::InferShapes(graph, options.batch).status());
   const model::Graph ordered = MaximumFirst(graph, device);
   GG_ASSIGN_OR_RETURN(std::vector<model::Shape> shapes, model::InferShapes(ordered, options.batch));
-  return Lowering(device, ordered, options).Run(std::move(shapes));
+  const model::Graph fused = FuseAttention(ordered, shapes, device, options.precision);
+  return Lowering(device, fused, options).Run(std::move(shapes));
 }
 
 }  // namespace gg::plan

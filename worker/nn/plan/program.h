@@ -3,7 +3,7 @@
 // A graph as kernels of one device in the order in which they run: activations fused, layouts agreed on, reorders put in,
 // losses prepared. What is not in it is where anything lies (memory.h) and how gradients flow (backward.h).
 //
-// Ownership: the kernels refer to the ops of the graph and to the device; both must outlive the program.
+// Ownership: the kernels refer to the device, which must outlive the program.
 // Thread-safety: thread-compatible.
 #ifndef GOSSIPGRAD_WORKER_NN_PLAN_PROGRAM_H_
 #define GOSSIPGRAD_WORKER_NN_PLAN_PROGRAM_H_
@@ -54,6 +54,7 @@ struct HeadLoss {
 
 struct Program {
   bool training;
+  std::vector<std::shared_ptr<const model::Op>> ops = {};  // with those that passes have made
   std::vector<Tensor> tensors;
   TensorId input;                     // dense fp32
   std::vector<Operation> operations;  // those whose traits say identity do not run

@@ -13,6 +13,7 @@ using ending::Clipped;
 using ending::HardSwished;
 using ending::Rectified;
 using ending::Same;
+using ending::Swished;
 using reference::Bfloat16;
 using reference::Reads;
 
@@ -77,12 +78,13 @@ template <bool kAdds, typename T, typename F>
   for (int64_t r = 0; r < rows.count; ++r) {
     const int64_t at = r * rows.stride;
     GG_INDEPENDENT for (int64_t j = 0; j < rows.width; ++j) {
-      SetElements(y[at + j], [=](int i) {
-        const int64_t lane = j + i * kSecond;
-        float z = (ElementOf(x[at + j], i) - n.mean[lane]) * n.scale[lane] + n.shift[lane];
-        if constexpr (kAdds) z += ElementOf(addend[at + j], i);
-        return f.Value(z);
-      });
+      SetElements(
+          y[at + j], [=](int i) __attribute__((always_inline)) {
+            const int64_t lane = j + i * kSecond;
+            float z = (ElementOf(x[at + j], i) - n.mean[lane]) * n.scale[lane] + n.shift[lane];
+            if constexpr (kAdds) z += ElementOf(addend[at + j], i);
+            return f.Value(z);
+          });
     }
   }
 }
@@ -95,17 +97,18 @@ template <bool kAdds, typename T, typename F>
     const int64_t at = r * rows.stride;
     GG_INDEPENDENT for (int64_t j = 0; j < rows.width; ++j) {
       T unwanted;
-      SetElements(kAdds ? dz[at + j] : unwanted, [=](int i) {
-        const int64_t lane = j + i * kSecond;
-        const float centred = ElementOf(x[at + j], i) - n.mean[lane];
-        float v = centred * n.scale[lane] + n.shift[lane];
-        if constexpr (kAdds && F::kReads == Reads::kOutput) v = ElementOf(known[at + j], i);
-        if constexpr (kAdds && F::kReads == Reads::kInput) v += ElementOf(known[at + j], i);
-        const float d = f.Back(ElementOf(dy[at + j], i), v);
-        sums[lane] += d;
-        products[lane] += d * centred;
-        return d;
-      });
+      SetElements(
+          kAdds ? dz[at + j] : unwanted, [=](int i) __attribute__((always_inline)) {
+            const int64_t lane = j + i * kSecond;
+            const float centred = ElementOf(x[at + j], i) - n.mean[lane];
+            float v = centred * n.scale[lane] + n.shift[lane];
+            if constexpr (kAdds && F::kReads == Reads::kOutput) v = ElementOf(known[at + j], i);
+            if constexpr (kAdds && F::kReads == Reads::kInput) v += ElementOf(known[at + j], i);
+            const float d = f.Back(ElementOf(dy[at + j], i), v);
+            sums[lane] += d;
+            products[lane] += d * centred;
+            return d;
+          });
     }
   }
 }
@@ -117,12 +120,14 @@ template <typename T, typename F>
   for (int64_t r = 0; r < rows.count; ++r) {
     const int64_t at = r * rows.stride;
     GG_INDEPENDENT for (int64_t j = 0; j < rows.width; ++j) {
-      SetElements(dx[at + j], [=](int i) {
-        const int64_t lane = j + i * kSecond;
-        const float centred = ElementOf(x[at + j], i) - n.mean[lane];
-        const float d = f.Back(ElementOf(dy[at + j], i), centred * n.scale[lane] + n.shift[lane]);
-        return of_dz[lane] * d + of_x[lane] * centred + constant[lane];
-      });
+      SetElements(
+          dx[at + j], [=](int i) __attribute__((always_inline)) {
+            const int64_t lane = j + i * kSecond;
+            const float centred = ElementOf(x[at + j], i) - n.mean[lane];
+            const float d =
+                f.Back(ElementOf(dy[at + j], i), centred * n.scale[lane] + n.shift[lane]);
+            return of_dz[lane] * d + of_x[lane] * centred + constant[lane];
+          });
     }
   }
 }
@@ -156,12 +161,13 @@ template <typename T, typename F>
                   const float* constant, const T* x, const T* dy, T* dx) {                  \
     BackwardRows(rows, n, f, of_dz, of_x, constant, x, dy, dx);                             \
   }
-#define GG_CHANNELS(T)    \
-  GG_MOMENTS(T)           \
-  GG_NORMAL(T, Same)      \
-  GG_NORMAL(T, Rectified) \
-  GG_NORMAL(T, Clipped)   \
-  GG_NORMAL(T, HardSwished)
+#define GG_CHANNELS(T)      \
+  GG_MOMENTS(T)             \
+  GG_NORMAL(T, Same)        \
+  GG_NORMAL(T, Rectified)   \
+  GG_NORMAL(T, Clipped)     \
+  GG_NORMAL(T, HardSwished) \
+  GG_NORMAL(T, Swished)
 
 GG_CHANNELS(float)
 GG_CHANNELS(Bfloat16)

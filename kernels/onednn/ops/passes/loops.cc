@@ -27,8 +27,9 @@ constexpr int kMostPower = 4;
 }
 
 // Clones are made of plain functions only: one of each for each type.
-#define GG_EACH(to, value) \
-  GG_INDEPENDENT for (int64_t w = 0; w < n; ++w) SetElements(to[w], [=](int i) { return value; })
+#define GG_EACH(to, value)                                    \
+  GG_INDEPENDENT for (int64_t w = 0; w < n; ++w) SetElements( \
+      to[w], [=](int i) __attribute__((always_inline)) { return value; })
 #define GG_ELEMENTWISE(T)                                                           \
   GG_VECTOR_CLONES                                                                  \
   void AddRange(int64_t n, const T* a, const T* b, T* y) {                          \
@@ -52,12 +53,13 @@ constexpr int kMostPower = 4;
   void ApplyBackwardRange(int64_t n, F f, const T* v, const T* dy, T* dx) { \
     GG_EACH(dx, f.Back(ElementOf(dy[w], i), ElementOf(v[w], i)));           \
   }
-#define GG_LOOPS(T)               \
-  GG_ELEMENTWISE(T)               \
-  GG_ENDING(T, ending::Same)      \
-  GG_ENDING(T, ending::Rectified) \
-  GG_ENDING(T, ending::Clipped)   \
-  GG_ENDING(T, ending::HardSwished)
+#define GG_LOOPS(T)                 \
+  GG_ELEMENTWISE(T)                 \
+  GG_ENDING(T, ending::Same)        \
+  GG_ENDING(T, ending::Rectified)   \
+  GG_ENDING(T, ending::Clipped)     \
+  GG_ENDING(T, ending::HardSwished) \
+  GG_ENDING(T, ending::Swished)
 
 GG_LOOPS(float)
 GG_LOOPS(Bfloat16)
@@ -168,6 +170,7 @@ std::optional<int> QuartersOf(double exponent) {
 }
 
 void Power(const Context& context, Elements n, int quarters, const void* x, void* y) {
+  if (quarters == 8) return Multiply(context, n, x, x, y);  // the same bits, without the roots
   ForType</*kPairs=*/false>(
       context, n,
       [quarters](int64_t count, auto* from, auto* to) { PowerRange(count, quarters, from, to); }, x,

@@ -10,6 +10,7 @@
 #include "kernels/onednn/base/batch_kernels.h"
 #include "kernels/onednn/ops/layout.h"
 #include "kernels/onednn/ops/program.h"
+#include "kernels/reference/ops/walk.h"
 
 namespace gg::onednn {
 namespace {
@@ -99,6 +100,25 @@ PreparedKernel PrepareIdentity(const Environment& env, const Request& request) {
   const TensorDesc& x = request.x();
   return Identity(env, request, {.shape = x.shape, .type = x.type},
                   {.shape = request.y(), .type = x.type});
+}
+
+PreparedKernel PrepareTranspose(const Environment& env, const Request& request,
+                                const model::Transpose& op) {
+  const model::Shape &x = request.x().shape, &y = request.y();
+  const DataType type = request.x().type;
+  const std::vector<int64_t>& permutation = op.options.permutation;
+  if (x.empty() || x.size() > DNNL_MAX_NDIMS) {
+    return absl::UnavailableError("transpose: oneDNN has no tensors of this rank");
+  }
+  if (permutation == std::vector<int64_t>{0, 3, 1, 2}) {
+    return Identity(env, request, {.shape = x, .type = type},
+                    TensorOf(DescOf(y, type, Format::kChannelsLast), y, type));
+  }
+  const reference::Strides dense = reference::DenseStrides(y);
+  Dims strides(x.size());
+  for (size_t d = 0; d < x.size(); ++d) strides[static_cast<size_t>(permutation[d])] = dense[d];
+  return Identity(env, request, TensorOf(Desc(x, TypeOf(type), strides), x, type),
+                  {.shape = y, .type = type});
 }
 
 PreparedKernel PrepareDropout(const Environment& env, const Request& request,

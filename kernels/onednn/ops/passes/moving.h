@@ -14,6 +14,10 @@ namespace gg::onednn {
 
 // reshape, flatten: dense in, dense out.
 PreparedKernel PrepareIdentity(const Environment& environment, const Request& request);
+// An identity between two layouts, so that only a reorder before it, if any, moves values. Between
+// (N, C, H, W) and (N, H, W, C) the images are channels last; otherwise the output is dense.
+PreparedKernel PrepareTranspose(const Environment& environment, const Request& request,
+                                const model::Transpose& op);
 // kUnavailable where it drops: the random stream goes by the dense order of elements.
 PreparedKernel PrepareDropout(const Environment& environment, const Request& request,
                               const model::Dropout& op);

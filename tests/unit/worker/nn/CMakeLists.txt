@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_test(worker_nn_test
   SRCS param_arena_test.cc models_test.cc hooks_test.cc evaluate_test.cc dropout_test.cc batch_norm_test.cc
-       fallback_test.cc loss_test.cc step_memory_test.cc
+       fallback_test.cc blocks_test.cc loss_test.cc step_memory_test.cc
   DEPS core core/spec kernels kernels/reference kernels/registry model model/ops model/zoo worker/nn worker/nn/models worker/nn/plan
   LABELS unit TURNS)
 # Its own binary: it replaces the allocation functions of the whole program.
