@@ -108,9 +108,8 @@ Json Attributes(const model::Op& op) {
 
 }  // namespace
 
-absl::StatusOr<Json> Describe(const model::Graph& graph) {
+absl::StatusOr<int64_t> TrainingMultiplyAdds(const model::Graph& graph) {
   GG_ASSIGN_OR_RETURN(const std::vector<model::Shape> shapes, model::InferShapes(graph, 1));
-  Json nodes = Json::array(), heads = Json::array();
   int64_t multiply_adds = 0;
   std::set<model::ValueId> trained;  // depends on a parameter
   for (const model::Node& node : graph.nodes) {
@@ -126,6 +125,19 @@ absl::StatusOr<Json> Describe(const model::Graph& graph) {
     if (parameter_gradient || data_gradient) {
       trained.insert(node.outputs.begin(), node.outputs.end());
     }
+  }
+  return multiply_adds;
+}
+
+absl::StatusOr<Json> Describe(const model::Graph& graph) {
+  GG_ASSIGN_OR_RETURN(const std::vector<model::Shape> shapes, model::InferShapes(graph, 1));
+  GG_ASSIGN_OR_RETURN(const int64_t multiply_adds, TrainingMultiplyAdds(graph));
+  Json nodes = Json::array(), heads = Json::array();
+  for (const model::Node& node : graph.nodes) {
+    std::vector<model::Shape> inputs;
+    for (const model::ValueId input : node.inputs)
+      inputs.push_back(shapes[static_cast<size_t>(input)]);
+    GG_ASSIGN_OR_RETURN(const model::OpDesc desc, node.op->Describe(inputs));
     const Json attributes = Attributes(*node.op);
     if (attributes.is_null()) {
       return absl::UnimplementedError(

@@ -17,6 +17,9 @@ namespace gg::bench {
 // kUnimplemented: an op or a loss that is not known here; it is named.
 absl::StatusOr<nlohmann::json> Describe(const model::Graph& graph);
 
+// Of the forward and backward passes over one sample.
+absl::StatusOr<int64_t> TrainingMultiplyAdds(const model::Graph& graph);
+
 }  // namespace gg::bench
 
 #endif  // GOSSIPGRAD_BENCH_ENGINE_DESCRIBE_H_

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Training steps per second of the zoo's networks, here and in PyTorch, in turns. Called by scripts/bench engine.
+"""Training steps per second of the zoo's networks and some of timm's, here and in PyTorch, in turns. Called by scripts/bench engine.
 
 For each setting every configuration of PyTorch is tried for a moment; the fastest two then take turns with ours, and the better
 of them is the peer. Ratios are medians over the turns."""
@@ -12,6 +12,7 @@ import pathlib
 import signal
 import statistics
 import sys
+import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(1, str(ROOT / "bench"))  # what benchmarks share
@@ -45,7 +46,7 @@ def try_peers(args, description, batch, threads, precision, stack):
     """The two fastest sides, running, and what each configuration did at first sight."""
     kept, seen = [], {}
     by = figure_of(threads)
-    for peer in args.peers:
+    for peer in args.timm_peers if "timm" in description else args.peers:
         for configuration in peer.configurations(len(description["shape"]) == 3, args.compile):
             try:
                 side = stack.enter_context(peer.start(configuration, description, batch, threads, precision))
@@ -63,13 +64,22 @@ def try_peers(args, description, batch, threads, precision, stack):
     return [side for _, side in kept], seen
 
 
+def prepare(args, network, stack):
+    """Our name of the model, the peers' description of it, and the batch."""
+    if not settings.is_timm(network):
+        return network, args.ours.ask("describe", "--model", network), settings.NETWORKS[network]["batch"]
+    description = {"timm": network.removeprefix(settings.TIMM_PREFIX), "shape": settings.TIMM_SHAPE, "classes": settings.TIMM_CLASSES}
+    path = os.path.join(stack.enter_context(tempfile.TemporaryDirectory()), "model.onnx")
+    args.timm_peers[0].export(description, path)
+    return path, {**description, **args.ours.ask("work", "--model", path)}, settings.TIMM_BATCH
+
+
 def compare(args, network, threads, precision, ceiling):
-    batch = settings.NETWORKS[network]["batch"]
-    description = args.ours.ask("describe", "--model", network)
-    say(f"{network}, batch {batch}, {threads} threads, {precision}")
     with contextlib.ExitStack() as stack:
+        model, description, batch = prepare(args, network, stack)
+        say(f"{network}, batch {batch}, {threads} threads, {precision}")
         peers, seen = try_peers(args, description, batch, threads, precision, stack)
-        ours = stack.enter_context(args.ours.start(network, batch, threads, precision))
+        ours = stack.enter_context(args.ours.start(model, batch, threads, precision))
         rates = {side.name: [] for side in [ours, *peers]}
         for _ in range(args.rounds):
             for side in [ours, *peers]:
@@ -125,10 +135,10 @@ def memory(args, precision):
     return row
 
 
-def names(known):
+def names(known, timm_too=False):
     def parse(text):
         chosen = text.split(",")
-        unknown = [name for name in chosen if name not in known]
+        unknown = [name for name in chosen if name not in known and not (timm_too and settings.is_timm(name))]
         if unknown:
             raise argparse.ArgumentTypeError(f"unknown {', '.join(unknown)}: known are {', '.join(known)}")
         return chosen
@@ -139,7 +149,8 @@ def parse_arguments():
     parser = argparse.ArgumentParser(prog="scripts/bench engine", description="Training steps per second, here and in PyTorch.")
     parser.add_argument("--bin", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--quick", action="store_true", help=f"{', '.join(settings.QUICK)}; fewer and shorter turns; no memory")
-    parser.add_argument("--networks", type=names(settings.NETWORKS), help="default: all of the zoo")
+    parser.add_argument("--networks", type=names([*settings.NETWORKS, "timm"], timm_too=True),
+                        help="of the zoo, timm/NAME, or timm for our five of those; default: the zoo, and timm if a peer has it")
     parser.add_argument("--threads", type=lambda text: [int(n) for n in text.split(",")], default=[1, 2])
     parser.add_argument("--precisions", type=names(["fp32", "bf16"]), default=["fp32", "bf16"])
     parser.add_argument("--peer-python", action="append", help="a Python that has torch; may be repeated; none: ours alone")
@@ -152,7 +163,6 @@ def parse_arguments():
     parser.add_argument("--tables-only", action="store_true", help="measure nothing: the tables of what is recorded into the page")
     parser.add_argument("-o", "--output", choices=["table", "json"], default="table")
     args = parser.parse_args()
-    args.networks = args.networks or (settings.QUICK if args.quick else list(settings.NETWORKS))
     args.rounds = args.rounds or (3 if args.quick else 5)
     args.seconds = args.seconds or (0.5 if args.quick else 1.5)
     args.out = RECORD if args.record else args.out
@@ -160,6 +170,11 @@ def parse_arguments():
         return args
     args.ours = Ours(os.path.join(args.bin, "gg-bench-engine"))
     args.peers = [Peer(python) for python in (args.peer_python or [sys.executable]) if python != "none"]
+    args.timm_peers = [peer for peer in args.peers if peer.has_timm]
+    usual = settings.QUICK if args.quick else [*settings.NETWORKS, *(["timm"] if args.timm_peers else [])]
+    args.networks = [network for name in args.networks or usual for network in (settings.TIMM if name == "timm" else [name])]
+    if any(map(settings.is_timm, args.networks)) and not args.timm_peers:
+        parser.error("timm's models need a --peer-python with the packages timm and onnx")
     return args
 
 
@@ -169,7 +184,7 @@ def measured(row, network, threads, precision):
 
 def measure(args, source):
     """The report; kept after each row, so that a run can be taken up again."""
-    report = {"benchmark": "engine", "sources": [], "ceilings": [], "results": [], "skipped": [], "memory": []}
+    report = {"benchmark": "engine", "sources": [], "ceilings": [], "results": [], "skipped": [], "memory": [], "timm": [], "timm_sources": []}
     if args.out and args.out.exists():
         report.update(json.loads(args.out.read_text()))
 
@@ -181,10 +196,13 @@ def measure(args, source):
         """In the place of the row with these names."""
         report[part] = [old for old in report[part] if any(old.get(name) != value for name, value in named.items())]
         report[part].append({**named, **row})
-        if part in ("results", "memory"):
-            report["sources"] = provenance.with_entry(report["sources"], source.entry(provenance.command_line("engine")))
+        if part in ("results", "memory", "timm"):
+            sources = "timm_sources" if part == "timm" else "sources"
+            report[sources] = provenance.with_entry(report[sources], source.entry(provenance.command_line("engine")))
         keep()
 
+    # The tables of peak FLOP/s and memory belong to the zoo's rows, which may be of another machine than timm's.
+    zoo = not all(map(settings.is_timm, args.networks))
     for precision in args.precisions:
         report["skipped"] = [row for row in report["skipped"] if row["precision"] != precision]
         for threads in args.threads:
@@ -194,14 +212,16 @@ def measure(args, source):
                 say(f"{precision}: {reason}")
                 put("skipped", {"reason": str(reason)}, precision=precision)
                 break
-            put("ceilings", ceiling, threads=threads, precision=precision)
+            if zoo:
+                put("ceilings", ceiling, threads=threads, precision=precision)
             for network in args.networks:
-                if not args.again and any(measured(row, network, threads, precision) for row in report["results"]):
+                part = "timm" if settings.is_timm(network) else "results"
+                if not args.again and any(measured(row, network, threads, precision) for row in report[part]):
                     continue
                 row = compare(args, network, threads, precision, ceiling)
-                put("results", {**row, "rounds": args.rounds, "seconds": args.seconds, "load": os.getloadavg()[0]},
+                put(part, {**row, "ceiling": ceiling, "rounds": args.rounds, "seconds": args.seconds, "load": os.getloadavg()[0]},
                     network=network, threads=threads, precision=precision)
-        if not args.quick and not any(row["precision"] == precision for row in report["skipped"]):
+        if zoo and not args.quick and not any(row["precision"] == precision for row in report["skipped"]):
             if args.again or not any(row["precision"] == precision for row in report["memory"]):
                 put("memory", memory(args, precision), precision=precision)
     return report
@@ -227,7 +247,7 @@ def main():
         sys.exit(f"bench engine: the program in {args.bin} changed while it was measured: start again, from a checkout that stays as it is")
     if args.record:
         write_tables()
-    print(json.dumps(report, indent=1) if args.output == "json" else "\n\n".join(tables.sections(report).values()))
+    print(json.dumps(report, indent=1) if args.output == "json" else tables.text(report))
 
 
 if __name__ == "__main__":

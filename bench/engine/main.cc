@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // gg-bench-engine: one side of scripts/bench engine.
 //   describe  the network as JSON, for the other side to build the same
+//   work      the multiply-adds of a training step on one sample, as JSON
 //   ceiling   what products and convolutions reach by themselves, as JSON; exit status 77 where the device does not compute in
 //             this precision here
 //   serve     prepares a network and says so; then each line "run SECONDS" on stdin is answered by a line of JSON with the
@@ -84,6 +85,11 @@ absl::Status Run(const std::string& what, const TrainingOptions& options) {
     return absl::OkStatus();
   }
   GG_ASSIGN_OR_RETURN(const model::Graph graph, MakeGraph(options.model, options.input));
+  if (what == "work") {
+    GG_ASSIGN_OR_RETURN(const int64_t multiply_adds, TrainingMultiplyAdds(graph));
+    Answer({{"multiply_adds", multiply_adds}});
+    return absl::OkStatus();
+  }
   GG_ASSIGN_OR_RETURN(const Json json, Describe(graph));
   Answer(json);
   return absl::OkStatus();
@@ -95,8 +101,8 @@ int Main(int argc, char** argv) {
   CLI::App app("Training steps of a network");
   app.add_option("what", what)
       ->required()
-      ->check(CLI::IsMember({"describe", "ceiling", "serve", "plan"}));
-  app.add_option("--model", options.model, "of the zoo");
+      ->check(CLI::IsMember({"describe", "work", "ceiling", "serve", "plan"}));
+  app.add_option("--model", options.model, "of the zoo, or an ONNX file");
   app.add_option("--input", options.input, "channels,height,width; default: the model's usual")
       ->delimiter(',');
   app.add_option("--device", options.device)->capture_default_str();

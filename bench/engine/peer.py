@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """PyTorch's side of scripts/bench engine, with the protocol of `gg-bench-engine serve`. Started by engine.py, which gives it the
-environment: threads, the allocator's thresholds, huge pages."""
+environment: threads, the allocator's thresholds, huge pages. `peer.py export FILE` writes a model of timm as ONNX instead."""
 import argparse
 import contextlib
 import json
+import pathlib
 import resource
 import sys
 import time
@@ -22,11 +23,37 @@ def answer(**row):
     print(json.dumps(row), flush=True)
 
 
+def timm_model(description):
+    """With random weights, in training mode."""
+    import timm  # only these models need it
+    name, options = description["timm"], {"num_classes": description["classes"]}
+    if timm.get_pretrained_cfg_value(name, "fixed_input_size"):
+        options["img_size"] = description["shape"][-1]
+    return timm.create_model(name, **options).train()
+
+
+class WithLoss(torch.nn.Module):
+    def __init__(self, model):
+        super().__init__()
+        self.model = model
+
+    def forward(self, x, labels):
+        return torch.nn.functional.cross_entropy(self.model(x), labels)
+
+
+def export(description, path):
+    """As docs/own-model.md tells users to."""
+    sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[2] / "python"))
+    import gossipgrad
+    torch.manual_seed(1)
+    gossipgrad.export_onnx(timm_model(description), torch.zeros(2, *description["shape"]), path)
+
+
 class Training:
     def __init__(self, description, args):
         torch.manual_seed(1)
         self.autocast = (lambda: torch.autocast("cpu", dtype=torch.bfloat16)) if args.precision == "bf16" else contextlib.nullcontext
-        self.network = Network(description).train()
+        self.network = (WithLoss(timm_model(description)) if "timm" in description else Network(description)).train()
         self.x = torch.randn(args.batch, *description["shape"])
         self.labels = torch.randint(description["classes"], (args.batch,))
         if args.channels_last and self.x.dim() == 4:
@@ -58,6 +85,9 @@ class Training:
 
 
 def main():
+    if sys.argv[1:2] == ["export"]:
+        export(json.load(sys.stdin), sys.argv[2])
+        return
     parser = argparse.ArgumentParser()
     parser.add_argument("--batch", type=int, required=True)
     parser.add_argument("--threads", type=int, required=True)

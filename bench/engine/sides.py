@@ -112,11 +112,12 @@ class Peer:
 
     def __init__(self, python):
         self.python = python
-        code = "import json,torch; print(json.dumps([torch.__version__, torch.backends.mkldnn.is_available()]))"
+        code = ("import importlib.util,json,torch; print(json.dumps([torch.__version__, torch.backends.mkldnn.is_available(), "
+                "all(map(importlib.util.find_spec, ['timm', 'onnx']))]))")
         done = subprocess.run([python, "-c", code], capture_output=True, text=True, env=environment(1), check=False, timeout=300)
         if done.returncode != 0:
             sys.exit(f"bench engine: {python} has no PyTorch: {(done.stderr.strip().splitlines() or ['?'])[-1]}")
-        version, self.has_mkldnn = json.loads(done.stdout.strip().splitlines()[-1])
+        version, self.has_mkldnn, self.has_timm = json.loads(done.stdout.strip().splitlines()[-1])
         self.version = version.split("+")[0]
         self.modern = int(self.version.split(".")[0]) >= 2
 
@@ -129,6 +130,12 @@ class Peer:
         if compile_too and self.modern:
             rows += [(f"torch {self.version} compiled{name}", options + fast + ["--compile"], True) for name, options in layouts]
         return rows
+
+    def export(self, description, path):
+        done = subprocess.run([self.python, str(PEER), "export", path], input=json.dumps(description), capture_output=True, text=True,
+                              env=environment(1), check=False, timeout=READY_SECONDS)
+        if done.returncode != 0:
+            raise Failed(f"{description['timm']} was not exported: {(done.stderr.strip().splitlines() or ['?'])[-1]}")
 
     def start(self, configuration, description, batch, threads, precision):
         name, options, tuned = configuration

@@ -27,8 +27,8 @@ def geometric_mean(values):
 def steps(report):
     lines = ["| model | batch | threads | precision | steps/s | PyTorch steps/s | speedup | target met | speedup over default | % of peak |",
              "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |"]
-    order = {name: place for place, name in enumerate(settings.NETWORKS)}
-    for row in sorted(report["results"], key=lambda r: (order[r["network"]], r["precision"] == "bf16", r["threads"])):
+    order = {name: place for place, name in enumerate([*settings.NETWORKS, *settings.TIMM])}
+    for row in sorted(report["results"], key=lambda r: (order.get(r["network"], len(order)), r["network"], r["precision"] == "bf16", r["threads"])):
         lines.append(f"| {row['network']} | {row['batch']} | {row['threads']} | {row['precision']} | {rate(row['ours'])} | {rate(row['peer'])} "
                      f"| {figure(row['ratio'])} | {verdict(row)} | {figure(row.get('over_default'))} | {100 * row['share_of_ceiling']:.0f} |")
     return "\n".join([*lines, "", *skipped(report), provenance.in_words(report["sources"])])
@@ -64,6 +64,19 @@ def memory(report):
                               f"| {m.get('configuration', '-')} |" for m in report["memory"]])
 
 
+def timm(report):
+    """The summary and the step times of timm's models."""
+    rows = {"results": report.get("timm"), "sources": report.get("timm_sources")}
+    return f"{means(rows)}\n\n{steps(rows)}" if rows["results"] else ""
+
+
 def sections(report):
     """{name of the table: Markdown}, in the order of the page."""
-    return {"summary": means(report), "steps": steps(report), "ceilings": ceilings(report), "memory": memory(report)}
+    return {"summary": means(report), "timm": timm(report), "steps": steps(report), "ceilings": ceilings(report), "memory": memory(report)}
+
+
+def text(report):
+    """The tables that have rows."""
+    parts = {"summary": "results", "steps": "results"}
+    shown = [table for name, table in sections(report).items() if report.get(parts.get(name, name))]
+    return "\n\n".join(shown if report["results"] else [*skipped(report), *shown])

@@ -7,9 +7,11 @@
 #include <cmath>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
 #include "core/status.h"
+#include "model/onnx/reader.h"
 #include "model/zoo/zoo.h"
 #include "worker/nn/plan/planned_network.h"
 
@@ -36,6 +38,10 @@ double CpuSeconds(const rusage& usage) {
 
 absl::StatusOr<model::Graph> MakeGraph(const std::string& model,
                                        const std::vector<int64_t>& input) {
+  if (absl::EndsWith(model, ".onnx")) {
+    GG_ASSIGN_OR_RETURN(model::OnnxModel read, model::ReadOnnxFile(model, {.input = input}));
+    return std::move(read.graph);
+  }
   model::ZooOptions options;
   for (const model::ZooEntry& entry : model::Zoo()) {
     if (entry.name != model) continue;

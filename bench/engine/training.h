@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A network of the zoo that takes training steps over random data: forward, losses, backward, and SGD with momentum block by
+// A network that takes training steps over random data: forward, losses, backward, and SGD with momentum block by
 // block, as soon as a block's gradient is there.
 // Thread-safety: thread-compatible.
 #ifndef GOSSIPGRAD_BENCH_ENGINE_TRAINING_H_
@@ -27,7 +27,7 @@ struct TrainingOptions {
   DataType precision = DataType::kFloat32;
 };
 
-// Of the zoo, for images of `input` or the model's usual ones. kInvalidArgument: there is none of that name, or not for these.
+// Of the zoo or of a file NAME.onnx, for images of `input` or the model's usual ones. kInvalidArgument: there is none of that name, or not for these.
 absl::StatusOr<model::Graph> MakeGraph(const std::string& model, const std::vector<int64_t>& input);
 
 struct Turn {
