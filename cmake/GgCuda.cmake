@@ -25,6 +25,10 @@ endfunction()
 # compute capabilities such as 75. Sets <out>_FLAGS for nvcc, <out>_MACHINE and <out>_PTX to the capabilities that get each
 # kind of code, and <out>_OBSTACLE as above.
 function(gg_cuda_code out wanted supported local)
+  if(supported STREQUAL "")
+    set(${out}_OBSTACLE "the CUDA compiler does not answer --list-gpu-arch: set -DCMAKE_CUDA_COMPILER to an nvcc" PARENT_SCOPE)
+    return()
+  endif()
   list(SORT supported COMPARE NATURAL)
   list(GET supported 0 oldest)
   set(machine "")

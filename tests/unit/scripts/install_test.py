@@ -91,3 +91,4 @@ class CudaToolkit(unittest.TestCase):
         self.assertEqual(self.plan("all-major", cuda13), "75;80;90;100;120|75|")
         self.assertEqual(self.plan("80-real;90;100-virtual", cuda13), "80;90|90;100|")
         self.assertIn("has '60', but this nvcc compiles for 75, 80", self.plan("60", cuda13))
+        self.assertRegex(self.plan("auto", ""), r"^\|\|.*--list-gpu-arch")
