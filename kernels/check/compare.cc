@@ -99,9 +99,10 @@ absl::StatusOr<std::vector<TensorError>> CompareWithReference(Device& device, Da
   const auto reference = MakeReferenceDevice();
   // Not by `device`: if it lost the values, both sides would agree on zeros.
   GG_ASSIGN_OR_RETURN(const Values values, Rounded(*reference, ValuesOf(c), precision));
-  GG_ASSIGN_OR_RETURN(
-      const CaseOutputs got,
-      RunCase(device, c, {.precision = precision, .inputs = std::move(inputs)}, values));
+  // As in a model, whose parameters are aligned to a float only.
+  const RunOptions options = {
+      .precision = precision, .inputs = std::move(inputs), .parameters_off = 1};
+  GG_ASSIGN_OR_RETURN(const CaseOutputs got, RunCase(device, c, options, values));
   GG_ASSIGN_OR_RETURN(const CaseOutputs want, RunCase(*reference, c, {}, values));
   std::vector<TensorError> errors = CompareSteps(c, want.step, got.step);
   if (!want.inference.empty()) {

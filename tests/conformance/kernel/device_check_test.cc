@@ -4,6 +4,7 @@
 #include "kernels/check/device_check.h"
 
 #include <cmath>
+#include <cstdint>
 #include <set>
 #include <utility>
 
@@ -38,6 +39,27 @@ class WrongBackward final : public Kernel {
   const float factor_;
 };
 
+// Counts on 16-byte loads of its first parameter, as a GPU's library may.
+class NeedsAlignment final : public Kernel {
+ public:
+  explicit NeedsAlignment(std::unique_ptr<Kernel> right) : right_(std::move(right)) {
+    traits_ = right_->traits();
+  }
+  absl::Status Forward(Stream& stream, const KernelMemory& memory) override {
+    if (!memory.parameters.empty() &&
+        reinterpret_cast<uintptr_t>(memory.parameters[0].data()) % 16 != 0) {
+      return absl::InternalError("misaligned address");
+    }
+    return right_->Forward(stream, memory);
+  }
+  absl::Status Backward(Stream& stream, const KernelMemory& memory) override {
+    return right_->Backward(stream, memory);
+  }
+
+ private:
+  const std::unique_ptr<Kernel> right_;
+};
+
 class FaultyDevice final : public CpuDevice {
  public:
   absl::string_view name() const override { return "faulty"; }
@@ -50,6 +72,9 @@ class FaultyDevice final : public CpuDevice {
     }
     if (dynamic_cast<const model::Softmax*>(request.op)) {
       return std::make_unique<WrongBackward>(std::move(kernel), NAN);
+    }
+    if (dynamic_cast<const model::LayerNorm*>(request.op)) {
+      return std::make_unique<NeedsAlignment>(std::move(kernel));
     }
     return kernel;
   }
@@ -68,7 +93,8 @@ TEST(DeviceCheckTest, NamesExactlyTheOperatorsThatAreWrong) {
   for (const auto& [name, result] : results) {
     if (!result.failures.empty()) failed.insert(name);
   }
-  ASSERT_EQ(failed, (std::set<std::string>{"adam", "lrn", "pool", "softmax"}));
+  ASSERT_EQ(failed, (std::set<std::string>{"adam", "layer_norm", "lrn", "pool", "softmax"}));
+  EXPECT_TRUE(results.at("layer_norm").failures.front().ends_with("misaligned address"));
   EXPECT_EQ(results.at("lrn").failures.front(), "five: launch failed");
   // Relative to the largest element, which need not be the wrong one.
   EXPECT_GT(results.at("pool").error, results.at("pool").tolerance);
