@@ -42,7 +42,8 @@ absl::StatusOr<Json> KernelsPart(const std::string& name, int threads, DataType 
   }
   GG_RETURN_IF_ERROR(device.status());
   if (!(*device)->Supports(precision)) {
-    return Outcome("skipped", absl::StrCat("this hardware has no ", ToString(precision)));
+    return Outcome("skipped",
+                   absl::StrCat("this hardware has no ", tf32 ? "tf32" : ToString(precision)));
   }
   const auto results = kernel_test::CheckDevice(
       **device, precision, tf32,
