@@ -262,6 +262,14 @@ class CommandLine {
     for (auto& [app, action] : actions_) {
       if (!app->parsed()) continue;
       if (!extras.empty()) return UnknownArgument(session, app, extras.front());
+      // `doctor --self-test rdma`: a command's options mean nothing to the one below it.
+      if (const CLI::App* const parent = app->get_parent(); parent != &app_) {
+        for (const CLI::Option* option : parent->get_options()) {
+          if (option->count() == 0) continue;
+          return Usage(session, absl::StrCat(option->get_name(), " is an option of `",
+                                             FullName(parent), "`, not of `", FullName(app), "`"));
+        }
+      }
       return static_cast<int>(action(session));
     }
     // No verb, or a group without its second word.

@@ -110,6 +110,7 @@ TEST(DoctorRdma, Mistakes) {
   ExpectRefused(verb, {{"--rdma-service-level", "16"}, "--rdma-service-level"});
   ExpectRefused(verb, {{"--wait", "soon"}, "--wait"});
   ExpectRefused(verb, {{"--port", ""}, "is empty"});
+  ExpectRefused(verb, {{"--self-test"}, "is an option of `ggctl doctor`"});
 }
 
 }  // namespace

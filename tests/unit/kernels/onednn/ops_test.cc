@@ -15,12 +15,12 @@
 #include "core/rng.h"
 #include "core/status.h"
 #include "gtest/gtest.h"
+#include "kernels/check/kernel_run.h"
 #include "kernels/onednn/ops/layout.h"
 #include "kernels/onednn/ops/prepare.h"
 #include "kernels/tensor.h"
 #include "model/ops/convolution.h"
 #include "model/ops/tensors.h"
-#include "tests/conformance/kernel/kernel_run.h"
 #include "tests/unit/kernels/onednn/op_cases.h"
 
 namespace gg {
