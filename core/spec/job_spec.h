@@ -105,7 +105,7 @@ struct LearningRateSpec {
 
 struct ExchangeSpec {
   // gossip-grad | allreduce | allreduce-layerwise | reduce-scatter | periodic-average | local-sgd |
-  // cocod | d-psgd | ad-psgd | sgp | gosgd | easgd | none
+  // cocod | d-psgd | ad-psgd | sgp | gosgd | easgd | hybrid | none
   std::string algorithm = "gossip-grad";
   // dissemination | hypercube | ring | exponential | random | hierarchical | graph
   std::string schedule = "dissemination";
@@ -140,6 +140,7 @@ struct ExchangeSpec {
   std::string outer_optimizer = "none";       // none | nesterov | heavy-ball: behind each average
   double outer_learning_rate = 0.7;
   double outer_momentum = 0.9;
+  int64_t group_size = 0;  // hybrid: workers that split the linear layers; 0 = by the formula
   friend bool operator==(const ExchangeSpec&, const ExchangeSpec&) = default;
 };
 
@@ -195,6 +196,7 @@ struct CheckpointSpec {
   int64_t keep = 3;          // the newest
   std::string resume_from;   // folder of checkpoints that the job begins with; "" = anew
   int64_t restarts = 3;  // times that the job begins again from its newest when workers are gone
+  int64_t replicas = 0;  // workers that write theirs; 0 = all
   friend bool operator==(const CheckpointSpec&, const CheckpointSpec&) = default;
 };
 

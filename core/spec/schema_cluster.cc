@@ -87,6 +87,9 @@ std::vector<Field> ClusterFields() {
             "average."),
       Float("spec.exchange.outer_momentum", GG_REF(exchange.outer_momentum), "", HalfOpen(0, 1),
             "Momentum of the outer optimizer. DiLoCo uses 0.9, NoLoCo 0.5."),
+      Int("spec.exchange.group_size", GG_REF(exchange.group_size), "workers", From(0, 4096),
+          "Workers that split the linear layers among them. 0 = the size that sends the fewest "
+          "bytes."),
       Choice("spec.exchange.collective", GG_REF(exchange.collective),
              {"auto", "ring", "halving-doubling", "recursive-doubling"},
              "Collective algorithm for sums over all workers or over a group. auto: chosen by "
@@ -226,6 +229,9 @@ std::vector<Field> ClusterFields() {
       Int("spec.checkpoint.restarts", GG_REF(checkpoint.restarts), "", From(0, 1000000),
           "How many times the job may restart from its newest checkpoint when too few workers "
           "remain. A new checkpoint resets the count. Used with `folder` only."),
+      Int("spec.checkpoint.replicas", GG_REF(checkpoint.replicas), "workers", From(0, 1000000),
+          "How many workers write their replica, so that a checkpoint's size does not grow with "
+          "the job. 0 = all."),
 
       Words("spec.script.command", GG_REF(script.command),
             "The program and its arguments: `[python, train.py, --epochs, 3]`. A single string is "

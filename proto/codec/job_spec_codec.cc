@@ -81,6 +81,7 @@ namespace v1 = gossipgrad::v1;
   X(outer_optimizer)             \
   X(outer_learning_rate)         \
   X(outer_momentum)              \
+  X(group_size)                  \
   X(staleness_bound) X(norm_limit) X(quarantine_after) X(proportional_batches) X(adaptive_deadline)
 #define GG_TRAIN_FIELDS(X, L) \
   X(epochs)                   \
@@ -95,7 +96,7 @@ namespace v1 = gossipgrad::v1;
   X(transport)                  \
   X(start_timeout_seconds) X(lost) X(min_left) X(stragglers) X(straggler_factor) X(partition)
 #define GG_CHECKPOINT_FIELDS(X, L) \
-  X(folder) X(every_epochs) X(every_steps) X(keep) X(resume_from) X(restarts)
+  X(folder) X(every_epochs) X(every_steps) X(keep) X(resume_from) X(restarts) X(replicas)
 #define GG_SCRIPT_FIELDS(X, L) L(command) X(directory) X(step_timeout_seconds)
 
 #define GG_WRITE_ONE(field) to->set_##field(from.field);
