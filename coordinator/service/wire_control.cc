@@ -146,8 +146,8 @@ v1::CoordinatorMessage ToWire(const command::Assign& body) {
   v1::CoordinatorMessage message;
   v1::Assign* assign = message.mutable_assign();
   assign->set_job_id(body.job_id);
-  *assign->mutable_spec() = ToProto(body.spec);
-  *assign->mutable_view() = ToProto(body.view);
+  *assign->mutable_spec() = ToProto(*body.spec);
+  *assign->mutable_view() = ToProto(*body.view);
   assign->set_rank(body.rank);
   assign->set_joins(body.joins);
   return message;
@@ -157,10 +157,10 @@ v1::CoordinatorMessage ToWire(const command::NewView& body) {
   v1::CoordinatorMessage message;
   v1::NewView* view = message.mutable_new_view();
   view->set_job_id(body.job_id);
-  *view->mutable_view() = ToProto(body.view);
+  *view->mutable_view() = ToProto(*body.view);
   view->set_rank(body.rank);
   view->set_renew_model(body.renew_model);
-  if (body.tuning != ExchangeTuning()) *view->mutable_tuning() = ToProto(body.tuning);
+  if (*body.tuning != ExchangeTuning()) *view->mutable_tuning() = ToProto(*body.tuning);
   if (body.reopen_epoch.has_value()) view->set_reopen_epoch(*body.reopen_epoch);
   return message;
 }

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What a decision tells the shell to do, after its events are durable. All of it is addressed to a
-// control stream. Thread-safety: values.
+// control stream. The commands about one view share one View, spec and tuning, which are never
+// null. Thread-safety: values.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_COMMAND_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_COMMAND_H_
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <variant>
@@ -24,8 +26,8 @@ struct Welcome {
 struct Ready {};
 struct Assign {
   std::string job_id;
-  JobSpec spec;
-  View view;
+  std::shared_ptr<const JobSpec> spec;
+  std::shared_ptr<const View> view;
   Rank rank = 0;       // -1 = joins
   bool joins = false;  // the job runs in `view` without this worker
 };
@@ -36,10 +38,10 @@ struct Begin {
 };
 struct NewView {
   std::string job_id;
-  View view;
+  std::shared_ptr<const View> view;
   Rank rank = 0;
   bool renew_model = false;  // its own is of no use
-  ExchangeTuning tuning = {};
+  std::shared_ptr<const ExchangeTuning> tuning = std::make_shared<ExchangeTuning>();
   std::optional<uint64_t> reopen_epoch = std::nullopt;  // as on the wire
 };
 struct Stop {

@@ -102,9 +102,9 @@ bool NeedsTuningWorkers(const JobSpec& spec) {
          (exchange.algorithm == "gossip-grad" && exchange.period > 1);
 }
 
-JobSpec SpecFor(const WorkerInfo& worker, JobSpec spec) {
+std::shared_ptr<const JobSpec> SpecFor(const WorkerInfo& worker, JobSpec spec) {
   spec.exchange.adaptive_deadline &= worker.takes_tuning;
-  return spec;
+  return std::make_shared<const JobSpec>(std::move(spec));
 }
 
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec) {
@@ -118,13 +118,13 @@ Member MemberOf(const WorkerInfo& worker) {
   return member;
 }
 
-View ViewOf(const Job& job) {
+std::shared_ptr<const View> ViewOf(const Job& job) {
   View view;
   view.number = job.view;
   for (Rank rank = 0; rank < job.view_size; ++rank) {
     view.members.push_back(MemberOf(job.members[rank].worker));
   }
-  return view;
+  return std::make_shared<const View>(std::move(view));
 }
 
 Rank RankOf(const Job& job, absl::string_view worker_id) {

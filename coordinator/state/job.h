@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -444,7 +445,7 @@ std::string Describe(const Job& job, Rank rank);
 // "1 worker", "4 workers".
 std::string CountWorkers(size_t count);
 // Ids, addresses and the number of a job's membership.
-View ViewOf(const Job& job);
+std::shared_ptr<const View> ViewOf(const Job& job);
 // Place in Job::members; -1 = none.
 Rank RankOf(const Job& job, absl::string_view worker_id);
 // With fewer it does not start; with fewer left it does not go on.
@@ -459,7 +460,7 @@ bool NeedsTuningWorkers(const JobSpec& spec);
 // Script jobs run only on workers that allow them, and no job on a worker that is too old for it.
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec);
 // The job as `worker` is to run it: adaptive_deadline means something else to an earlier release.
-JobSpec SpecFor(const WorkerInfo& worker, JobSpec spec);
+std::shared_ptr<const JobSpec> SpecFor(const WorkerInfo& worker, JobSpec spec);
 // The worker as the other members see it. Its host's name is the label "host", unless it has one.
 Member MemberOf(const WorkerInfo& worker);
 

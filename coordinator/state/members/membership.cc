@@ -157,7 +157,8 @@ void ComeBack(const ClusterState& state, const Job& job, const input::WorkerRegi
     // What it has to say of its job, that it is done or has failed, may still be on its way.
     joined->due = now + state.options.lease;
   } else if (rank >= 0 && in.view < job.view) {
-    tell(command::NewView{job.id, ViewOf(job), rank, /*renew_model=*/false, job.tuning.exchange});
+    tell(command::NewView{job.id, ViewOf(job), rank, /*renew_model=*/false,
+                          std::make_shared<const ExchangeTuning>(job.tuning.exchange)});
   } else if (rank >= 0 && in.view == job.view && job.members[rank].progress.step == 0) {
     tell(command::Begin{job.id, job.view, job.contiguous_shards});
   }

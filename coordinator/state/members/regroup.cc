@@ -116,12 +116,13 @@ Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& ho
   decision.events.push_back(std::move(regrouped));
   const Job after = JobAfter(state, job, decision.events);
   if (size == 0) return Then(decision, Conclude(state, after, now));
-  const View view = ViewOf(after);
+  const auto view = ViewOf(after);
+  const auto tuning = std::make_shared<const ExchangeTuning>(after.tuning.exchange);
   const std::optional<uint64_t> reopen = EpochToReopen(job, how);
-  for (Rank rank = 0; rank < view.size(); ++rank) {
-    const std::string& id = view.members[rank].worker_id;
+  for (Rank rank = 0; rank < view->size(); ++rank) {
+    const std::string& id = view->members[rank].worker_id;
     const bool renew = std::find(how.renewed.begin(), how.renewed.end(), id) != how.renewed.end();
-    Tell(state, id, command::NewView{job.id, view, rank, renew, after.tuning.exchange, reopen},
+    Tell(state, id, command::NewView{job.id, view, rank, renew, tuning, reopen},
          &decision);
   }
   return decision;

@@ -150,9 +150,10 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
     ending.reason = std::string(fit.status.message());
     return EndJob(state, job, ending, now);
   }
+  const auto shared = std::make_shared<const View>(view);
   for (size_t rank = 0; rank < size; ++rank) {
     decision.commands.push_back({idle[rank]->session, idle[rank]->info.worker_id,
-                                 command::Assign{job.id, SpecFor(idle[rank]->info, job.spec), view,
+                                 command::Assign{job.id, SpecFor(idle[rank]->info, job.spec), shared,
                                                  static_cast<Rank>(rank)}});
   }
   std::string without_rdma = WhyNobodyHasRdma(job.spec, assigned.members);

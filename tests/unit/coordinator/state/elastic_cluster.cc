@@ -151,20 +151,20 @@ void ElasticCluster::Say(Input input, Peer* peer) {
 void ElasticCluster::Obey(const Command& command, Peer* peer) {
   if (const auto* assign = std::get_if<command::Assign>(&command.body)) {
     peer->job_id = assign->job_id;
-    peer->view = assign->view.number;
+    peer->view = assign->view->number;
     peer->prepared = peer->trains = false;
     peer->step = 0;
-    peer->workers = static_cast<int>(assign->view.members.size());
+    peer->workers = static_cast<int>(assign->view->members.size());
     peer->awaited.clear();
   } else if (const auto* begin = std::get_if<command::Begin>(&command.body)) {
     if (peer->job_id == begin->job_id && peer->view == begin->view) peer->trains = true;
   } else if (const auto* next = std::get_if<command::NewView>(&command.body)) {
-    if (peer->job_id != next->job_id || next->view.number <= peer->view) return;
-    peer->view = next->view.number;
+    if (peer->job_id != next->job_id || next->view->number <= peer->view) return;
+    peer->view = next->view->number;
     peer->trains = true;
-    peer->workers = static_cast<int>(next->view.members.size());
+    peer->workers = static_cast<int>(next->view->members.size());
     peer->awaited.clear();
-    for (const Member& member : next->view.members) peer->awaited.push_back(member.worker_id);
+    for (const Member& member : next->view->members) peer->awaited.push_back(member.worker_id);
   } else if (const auto* stop = std::get_if<command::Stop>(&command.body)) {
     if (peer->job_id != stop->job_id) return;
     peer->job_id.clear();

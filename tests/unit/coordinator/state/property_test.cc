@@ -89,10 +89,10 @@ class RandomCluster {
       EXPECT_NE(command.session, 0u);
       const auto* assign = std::get_if<command::Assign>(&command.body);
       if (assign != nullptr && !assign->joins) {
-        EXPECT_EQ(assign->view.members.at(assign->rank).worker_id, command.worker_id);
+        EXPECT_EQ(assign->view->members.at(assign->rank).worker_id, command.worker_id);
       }
       if (const auto* next = std::get_if<command::NewView>(&command.body)) {
-        EXPECT_EQ(next->view.members.at(next->rank).worker_id, command.worker_id);
+        EXPECT_EQ(next->view->members.at(next->rank).worker_id, command.worker_id);
       }
     }
     return !decision.events.empty();

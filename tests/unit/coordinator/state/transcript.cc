@@ -61,16 +61,16 @@ std::string Show(const Command& command) {
   if (std::holds_alternative<command::Ready>(command.body)) return to + "Ready\n";
   if (const auto* assign = std::get_if<command::Assign>(&command.body)) {
     std::vector<std::string> members;
-    for (const Member& member : assign->view.members) members.push_back(member.worker_id);
+    for (const Member& member : assign->view->members) members.push_back(member.worker_id);
     return absl::StrCat(to, "Assign ", assign->job_id,
                         assign->joins ? " joins" : absl::StrCat(" rank ", assign->rank, " of"),
-                        " view ", assign->view.number, " [", absl::StrJoin(members, " "), "]\n");
+                        " view ", assign->view->number, " [", absl::StrJoin(members, " "), "]\n");
   }
   if (const auto* next = std::get_if<command::NewView>(&command.body)) {
     std::vector<std::string> members;
-    for (const Member& member : next->view.members) members.push_back(member.worker_id);
+    for (const Member& member : next->view->members) members.push_back(member.worker_id);
     return absl::StrCat(to, "NewView ", next->job_id, " rank ", next->rank, " of view ",
-                        next->view.number, " [", absl::StrJoin(members, " "), "]",
+                        next->view->number, " [", absl::StrJoin(members, " "), "]",
                         next->renew_model ? " with another's model" : "", "\n");
   }
   if (const auto* begin = std::get_if<command::Begin>(&command.body)) {

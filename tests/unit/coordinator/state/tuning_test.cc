@@ -215,7 +215,7 @@ TEST_F(TuningTest, ASlowWorkerGetsItsShareAndThenTheFullOneAgain) {
   EXPECT_THAT(Notes("NoWait"), ElementsAre(AllOf(HasSubstr("w4"), HasSubstr("bit-reproducible"))));
   EXPECT_THAT(tuning().shares, ElementsAre(Ge(61), Ge(61), Ge(61), AllOf(Ge(12), Le(14))));
   ASSERT_THAT(sent_, SizeIs(4));
-  for (const command::NewView& view : sent_) EXPECT_EQ(view.tuning, tuning());
+  for (const command::NewView& view : sent_) EXPECT_EQ(*view.tuning, tuning());
   Train(20);
   EXPECT_EQ(views_, 1);
   workers_[3].step_seconds = 0.02;
@@ -363,7 +363,7 @@ TEST_F(TuningTest, SharesFollowTheirWorkers) {
   EXPECT_THAT(tuning().shares, ElementsAre(Ge(61), Ge(61), AllOf(Ge(slow), Le(slow + 1))));
   AddWorker();
   Prepare(workers_.back());
-  EXPECT_THAT(sent_.back().tuning.shares, ElementsAre(Ge(61), Ge(61), Le(slow + 1), Ge(61)));
+  EXPECT_THAT(sent_.back().tuning->shares, ElementsAre(Ge(61), Ge(61), Le(slow + 1), Ge(61)));
 
   const WorkerInfo straggler = job().members[2].worker;
   EXPECT_EQ(CarriedTuning(job(), {straggler}), ViewTuning());
@@ -382,7 +382,7 @@ TEST_F(TuningTest, ARestartedCoordinatorSendsTheSameTuning) {
   sent_.clear();
   Register(workers_[0], true, job().view - 1);
   ASSERT_THAT(sent_, SizeIs(1));
-  EXPECT_EQ(sent_[0].tuning, before);
+  EXPECT_EQ(*sent_[0].tuning, before);
   Apply(event::JobPutBack{"j", now_, "all are gone", "", /*restarts=*/true}, &state_);
   EXPECT_EQ(tuning(), ExchangeTuning());
 }
