@@ -16,10 +16,8 @@ using model::Window;
 
 void AddConvolutions(std::vector<Case>& cases) {
   const auto add = [&](const char* name, model::Shape in, model::ConvolutionOptions options) {
-    cases.push_back({"convolution",
-                     name,
-                     std::make_shared<model::Convolution>(std::move(options)),
-                     {{std::move(in)}}});
+    cases.push_back(
+        {"convolution", name, std::make_shared<model::Convolution>(options), {{std::move(in)}}});
   };
   add("plain", {2, 3, 7, 6}, {.out_channels = 4, .window = Square(3)});
   add("one_by_one", {3, 5, 4, 4}, {.out_channels = 6});
