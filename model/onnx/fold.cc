@@ -203,6 +203,31 @@ Folded FoldUnary(Call& call, FoldInputs inputs) {
   return One(FloatTensor(in.shape, std::move(values)));
 }
 
+// Before opset 11 the bounds are attributes.
+Folded FoldClip(Call& call, FoldInputs inputs) {
+  Tensor out = *inputs[0];
+  for (const size_t i : {size_t{1}, size_t{2}}) {
+    const char* name = i == 1 ? "min" : "max";
+    Tensor bound;
+    if (i < inputs.size() && inputs[i] != nullptr) {
+      bound = *inputs[i];
+    } else if (call.HasAttribute(name)) {
+      GG_ASSIGN_OR_RETURN(const double value, call.Float(name, 0));
+      bound = FloatTensor({}, {static_cast<float>(value)});
+    } else {
+      continue;
+    }
+    GG_ASSIGN_OR_RETURN(const Pairs pairs, PairUp(out, bound));
+    const BinaryFunction& f = *FindBinary(i == 1 ? "Max" : "Min");
+    out = out.is_float()
+              ? FloatTensor(pairs.shape,
+                            Zip<float>(pairs, *RowMajor(out), *RowMajor(bound), f.floats))
+              : IntegerTensor(pairs.shape,
+                              Zip<int64_t>(pairs, *out.integers, *bound.integers, f.integers));
+  }
+  return One(std::move(out));
+}
+
 Folded FoldNot(Call& call, FoldInputs inputs) {
   const Tensor& in = *inputs[0];
   if (in.is_float()) return Refuse("of real numbers");
@@ -356,6 +381,7 @@ using Function = Folded (*)(Call&, FoldInputs);
 Function FindFunction(absl::string_view op) {
   static const auto& functions = *new absl::flat_hash_map<absl::string_view, Function>{
       {"Cast", FoldCast},
+      {"Clip", FoldClip},
       {"Concat", FoldConcat},
       {"ConstantOfShape", FoldConstantOfShape},
       {"Expand", FoldExpand},

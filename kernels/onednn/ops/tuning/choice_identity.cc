@@ -13,7 +13,7 @@ namespace gg::onednn {
 namespace {
 
 // Counts up when the ways of an op, or their order, change: choices are numbers of ways.
-constexpr int kWays = 7;
+constexpr int kWays = 8;
 
 std::string ProcessorName() {
   std::ifstream info("/proc/cpuinfo");

@@ -56,6 +56,16 @@ TEST(OperatorValues, ACausalMaskHidesWhatComesLater) {
   EXPECT_EQ(ConstantsOf(m), (std::vector<std::vector<float>>{{0, kNever, 0, 0}, {1, 0, 1, 1}}));
 }
 
+// As in the padding of timm's tf_* models, which is computed from shapes.
+TEST(OperatorValues, AClipOfConstantsIsFolded) {
+  ModelMaker m({2});
+  m.Floats("val_1", {2}, {-1, 3});
+  m.Floats("val_2", {}, {0});
+  m.Node("Clip", {"val_1", "val_2"}, {"clipped"});
+  m.Node("Add", {"x", "clipped"}, {"y"});
+  EXPECT_EQ(ConstantsOf(m), (std::vector<std::vector<float>>{{0, 3}}));
+}
+
 TEST(OperatorValues, TrianglesBeginAtTheirDiagonal) {
   ModelMaker m({2, 2, 3});
   m.Weight("val_1", {2, 2, 3}, 1);
