@@ -3,16 +3,20 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "core/status.h"
 #include "core/utf8.h"
+#include "proto/json/brief_job.h"
 #include "proto/json/documents.h"
 #include "proto/json/text.h"
 #include "proto/json/values.h"
@@ -79,9 +83,84 @@ HttpReply DocumentOr(const absl::StatusOr<Json>& json) {
   return Problem(HttpCodeOf(json.status()), json.status().message());
 }
 
+// As it was sent; nothing when it is not there.
+std::optional<absl::string_view> ParameterIn(absl::string_view query, absl::string_view name) {
+  for (absl::string_view part : absl::StrSplit(query, '&')) {
+    if (absl::ConsumePrefix(&part, name) && absl::ConsumePrefix(&part, "=")) return part;
+  }
+  return std::nullopt;
+}
+
+absl::StatusOr<std::optional<uint64_t>> NumberIn(absl::string_view query, absl::string_view name) {
+  const std::optional<absl::string_view> text = ParameterIn(query, name);
+  if (!text.has_value()) return std::nullopt;
+  uint64_t value = 0;
+  if (absl::SimpleAtoi(*text, &value)) return value;
+  return absl::InvalidArgumentError(absl::StrCat(name, " must be a whole number"));
+}
+
+// Undoes the URL encoding of a form's value.
+std::string FormDecoded(absl::string_view text) {
+  const auto is_hex = [&](size_t at) {
+    return at < text.size() && absl::ascii_isxdigit(static_cast<unsigned char>(text[at]));
+  };
+  std::string out;
+  for (size_t i = 0; i < text.size(); ++i) {
+    int byte = text[i] == '+' ? ' ' : text[i];
+    if (byte == '%' && is_hex(i + 1) && is_hex(i + 2) &&
+        absl::SimpleHexAtoi(text.substr(i + 1, 2), &byte)) {
+      i += 2;
+    }
+    out += static_cast<char>(byte);
+  }
+  return out;
+}
+
+// Leaves `request` alone if the query has none of limit, offset, match and order.
+template <typename Request>
+absl::Status ReadWorkerQuery(absl::string_view query, Request* request) {
+  GG_ASSIGN_OR_RETURN(const std::optional<uint64_t> limit, NumberIn(query, "limit"));
+  GG_ASSIGN_OR_RETURN(const std::optional<uint64_t> offset, NumberIn(query, "offset"));
+  const auto match = ParameterIn(query, "match"), order = ParameterIn(query, "order");
+  if (!limit && !offset && !match && !order) return absl::OkStatus();
+  if (order.has_value() && *order != "worst")
+    return absl::InvalidArgumentError("order must be worst, or absent");
+  const auto clamped = [](std::optional<uint64_t> number) {
+    return static_cast<uint32_t>(std::min<uint64_t>(number.value_or(0), UINT32_MAX));
+  };
+  v1::WorkerQuery& workers = *request->mutable_workers();
+  workers.set_limit(clamped(limit));
+  workers.set_offset(clamped(offset));
+  workers.set_match(ValidUtf8(FormDecoded(match.value_or(""))));
+  workers.set_worst_first(order.has_value());
+  return absl::OkStatus();
+}
+
+template <typename Response>
+Json WithWorkerCounts(const Response& response, Json json) {
+  if (!response.has_counts()) return json;
+  const auto& states = response.counts().states();
+  json["worker_counts"] = {
+      {"matching", response.counts().matching()},
+      {"states", std::map<std::string, uint32_t>(states.begin(), states.end())}};
+  return json;
+}
+
+absl::StatusOr<v1::Job> CompleteJob(ClusterView& view, const std::string& name) {
+  v1::GetJobRequest request;
+  request.set_name(name);
+  GG_ASSIGN_OR_RETURN(v1::GetJobResponse response, view.FindJob(request));
+  return std::move(*response.mutable_job());
+}
+
 // In the order of `ggctl get jobs`.
-absl::StatusOr<Json> JobsDocument(ClusterView& view) {
-  absl::StatusOr<std::vector<v1::Job>> jobs = view.Jobs();
+absl::StatusOr<Json> JobsDocument(ClusterView& view, absl::string_view query) {
+  GG_ASSIGN_OR_RETURN(const std::optional<uint64_t> brief, NumberIn(query, "brief"));
+  absl::StatusOr<std::vector<v1::Job>> jobs = view.BriefJobs();
+  if (brief.value_or(0) == 0) {
+    jobs =
+        CompleteJobs(std::move(jobs), [&](const std::string& id) { return CompleteJob(view, id); });
+  }
   if (!jobs.ok()) return jobs.status();
   std::stable_sort(jobs->begin(), jobs->end(), [](const v1::Job& a, const v1::Job& b) {
     return ToTime(a.created()) < ToTime(b.created());
@@ -91,17 +170,30 @@ absl::StatusOr<Json> JobsDocument(ClusterView& view) {
   return ListToJson("JobList", std::move(items));
 }
 
-// In the order of `ggctl get workers`.
-absl::StatusOr<Json> WorkersDocument(ClusterView& view) {
-  absl::StatusOr<std::vector<v1::WorkerStatus>> workers = view.Workers();
-  if (!workers.ok()) return workers.status();
-  std::stable_sort(workers->begin(), workers->end(),
-                   [](const v1::WorkerStatus& a, const v1::WorkerStatus& b) {
-                     return NaturalLess(a.worker_id(), b.worker_id());
-                   });
+absl::StatusOr<Json> JobDocument(ClusterView& view, const std::string& name,
+                                 absl::string_view query) {
+  v1::GetJobRequest request;
+  request.set_name(name);
+  GG_RETURN_IF_ERROR(ReadWorkerQuery(query, &request));
+  GG_ASSIGN_OR_RETURN(const v1::GetJobResponse response, view.FindJob(request));
+  return WithWorkerCounts(response, JobToJson(WithoutEnvValues(response.job())));
+}
+
+// In the order of `ggctl get workers`, unless the coordinator has answered a query.
+absl::StatusOr<Json> WorkersDocument(ClusterView& view, absl::string_view query) {
+  v1::ListWorkersRequest request;
+  GG_RETURN_IF_ERROR(ReadWorkerQuery(query, &request));
+  GG_ASSIGN_OR_RETURN(v1::ListWorkersResponse response, view.Workers(request));
+  if (!response.has_counts()) {
+    std::sort(response.mutable_workers()->pointer_begin(),
+              response.mutable_workers()->pointer_end(),
+              [](const v1::WorkerStatus* a, const v1::WorkerStatus* b) {
+                return NaturalLess(a->worker_id(), b->worker_id());
+              });
+  }
   std::vector<Json> items;
-  for (const v1::WorkerStatus& worker : *workers) items.push_back(WorkerToJson(worker));
-  return ListToJson("WorkerList", std::move(items));
+  for (const v1::WorkerStatus& worker : response.workers()) items.push_back(WorkerToJson(worker));
+  return WithWorkerCounts(response, ListToJson("WorkerList", std::move(items)));
 }
 
 absl::StatusOr<Json> ServerDocument(ClusterView& view) {
@@ -117,23 +209,12 @@ absl::StatusOr<Json> ServerDocument(ClusterView& view) {
               {"not_ready", ready ? Json(nullptr) : Json(info->not_ready())}};
 }
 
-// A whole number of the query; nothing when it is not there.
-absl::StatusOr<std::optional<uint64_t>> NumberIn(absl::string_view query, absl::string_view name) {
-  for (absl::string_view part : absl::StrSplit(query, '&')) {
-    uint64_t value = 0;
-    if (!absl::ConsumePrefix(&part, name) || !absl::ConsumePrefix(&part, "=")) continue;
-    if (absl::SimpleAtoi(part, &value)) return value;
-    return absl::InvalidArgumentError(absl::StrCat(name, " must be a whole number"));
-  }
-  return std::nullopt;
-}
-
 absl::StatusOr<Json> PartnersDocument(ClusterView& view, const std::string& name,
                                       const std::string& query) {
   const auto from = NumberIn(query, "from"), steps = NumberIn(query, "steps");
   if (!from.ok()) return from.status();
   if (!steps.ok()) return steps.status();
-  const absl::StatusOr<v1::Job> job = view.FindJob(name);
+  const absl::StatusOr<v1::Job> job = CompleteJob(view, name);
   if (!job.ok()) return job.status();
   return PartnersToJson(*job, *from, steps->value_or(1));
 }
@@ -141,10 +222,7 @@ absl::StatusOr<Json> PartnersDocument(ClusterView& view, const std::string& name
 absl::StatusOr<Json> OfJob(ClusterView& view, absl::string_view path, const std::string& query) {
   const std::vector<std::string> parts = absl::StrSplit(path, '/');
   const std::string& name = parts[0];
-  if (parts.size() == 1) {
-    const absl::StatusOr<v1::Job> job = view.FindJob(name);
-    return job.ok() ? absl::StatusOr<Json>(JobToJson(WithoutEnvValues(*job))) : job.status();
-  }
+  if (parts.size() == 1) return JobDocument(view, name, query);
   if (parts.size() == 2 && parts[1] == "history") {
     const absl::StatusOr<v1::JobHistory> history = view.History(name);
     return history.ok() ? absl::StatusOr<Json>(HistoryToJson(*history)) : history.status();
@@ -154,8 +232,8 @@ absl::StatusOr<Json> OfJob(ClusterView& view, absl::string_view path, const std:
 }
 
 HttpReply AnswerApi(absl::string_view path, const std::string& query, ClusterView& view) {
-  if (path == "jobs") return DocumentOr(JobsDocument(view));
-  if (path == "workers") return DocumentOr(WorkersDocument(view));
+  if (path == "jobs") return DocumentOr(JobsDocument(view, query));
+  if (path == "workers") return DocumentOr(WorkersDocument(view, query));
   if (path == "server") return DocumentOr(ServerDocument(view));
   if (absl::ConsumePrefix(&path, "jobs/")) return DocumentOr(OfJob(view, path, query));
   return Problem(404, absl::StrCat("there is no ", kApi, path,

@@ -16,10 +16,12 @@ namespace gg {
 class ClusterView {
  public:
   virtual ~ClusterView() = default;
-  virtual absl::StatusOr<std::vector<gossipgrad::v1::Job>> Jobs() = 0;
-  virtual absl::StatusOr<gossipgrad::v1::Job> FindJob(const std::string& name) = 0;  // or id
+  virtual absl::StatusOr<std::vector<gossipgrad::v1::Job>> BriefJobs() = 0;
+  virtual absl::StatusOr<gossipgrad::v1::GetJobResponse> FindJob(
+      const gossipgrad::v1::GetJobRequest& request) = 0;
   virtual absl::StatusOr<gossipgrad::v1::JobHistory> History(const std::string& job) = 0;
-  virtual absl::StatusOr<std::vector<gossipgrad::v1::WorkerStatus>> Workers() = 0;
+  virtual absl::StatusOr<gossipgrad::v1::ListWorkersResponse> Workers(
+      const gossipgrad::v1::ListWorkersRequest& request) = 0;
   virtual absl::StatusOr<gossipgrad::v1::GetServerInfoResponse> Server() = 0;
 };
 

@@ -11,6 +11,7 @@
 #include "coordinator/service/wire.h"
 #include "coordinator/state/lifecycle/results.h"
 #include "core/spec/model_rules.h"
+#include "proto/json/brief_job.h"
 
 namespace gg {
 namespace {
@@ -107,8 +108,10 @@ void Gauges::UpdateJobs(const ClusterState& state, absl::Time now) {
       sink_->Set(GaugeId::kJobQueueWait, QueueWait(*job, now), name);
     }
     if (!changed) continue;
-    it->second = {job->number, job->revision};
+    it->second.number = job->number;
+    it->second.revision = job->revision;
     ShowJob(*job);
+    ShowPace(*job, &it->second.scored);
   }
 }
 
@@ -144,10 +147,9 @@ void Gauges::ShowJob(const Job& job) {
   } else {
     sink_->Forget(GaugeId::kConsensusDistance, name);
   }
-  ShowPace(job);
 }
 
-void Gauges::ShowPace(const Job& job) {
+void Gauges::ShowPace(const Job& job, std::set<std::string>* scored) {
   std::vector<std::pair<absl::string_view, double>> times;
   std::vector<double> sorted;
   if (job.state == JobState::kRunning) {
@@ -162,9 +164,19 @@ void Gauges::ShowPace(const Job& job) {
   const double median = sorted.empty() ? 0 : Median(std::move(sorted));
   if (!(median > 0)) {
     sink_->Forget(GaugeId::kStragglerScore, job.spec.name);
+    scored->clear();
     return;
   }
+  if (times.size() > kMaxWorkersInFull) {
+    std::ranges::nth_element(times, times.begin() + kMaxWorkersInFull,
+                             [](const auto& a, const auto& b) { return a.second > b.second; });
+    times.resize(kMaxWorkersInFull);
+    for (const auto& [worker, time] : times) scored->erase(std::string(worker));
+    for (const std::string& worker : std::exchange(*scored, {}))
+      sink_->Forget(GaugeId::kStragglerScore, {job.spec.name, worker});
+  }
   for (const auto& [worker, time] : times) {
+    scored->emplace(worker);
     sink_->Set(GaugeId::kStragglerScore, time / median, {job.spec.name, worker});
   }
 }

@@ -6,13 +6,15 @@
 //     the last distances that the workers measured to their partners.
 //   straggler_score  t_i / median_j t_j with t_i = (1 - r_i) / v_i: v_i the worker's samples per
 //     second, r_i the share of its time that it waited for partners. Waiting is taken out because
-//     partners of a slow worker are slowed down by it, and the culprit is wanted.
+//     partners of a slow worker are slowed down by it, and the culprit is wanted. Only the 64
+//     highest scores of a job have a series.
 // Thread-safety: owned by the loop thread.
 #ifndef GOSSIPGRAD_COORDINATOR_SERVICE_GAUGES_H_
 #define GOSSIPGRAD_COORDINATOR_SERVICE_GAUGES_H_
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 
 #include "absl/strings/string_view.h"
@@ -35,10 +37,11 @@ class Gauges {
   struct Shown {
     uint64_t number = 0;
     uint64_t revision = 0;
+    std::set<std::string> scored;  // workers that have a straggler score
   };
   void UpdateJobs(const ClusterState& state, absl::Time now);
   void ShowJob(const Job& job);
-  void ShowPace(const Job& job);
+  void ShowPace(const Job& job, std::set<std::string>* scored);
   void ForgetJob(const std::string& name);
   void UpdateWorkers(const ClusterState& state, absl::Time now);
 

@@ -113,7 +113,7 @@ grpc::ServerUnaryReactor* JobServiceImpl::GetJob(grpc::CallbackServerContext* co
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
   const bool posted = loop_->Ask([reactor, request, response](const ClusterState& state) {
     const Job* job = FindJob(state, request->name());
-    if (job != nullptr) *response->mutable_job() = JobToWire(state, *job, History::kWith);
+    if (job != nullptr) *response = AnswerGetJob(state, *job, *request);
     Finish(reactor, job != nullptr ? absl::OkStatus() : NoSuchJob(request->name()));
   });
   if (!posted) FinishNotServing(reactor);
@@ -135,12 +135,13 @@ grpc::ServerUnaryReactor* JobServiceImpl::GetHistory(grpc::CallbackServerContext
 }
 
 grpc::ServerUnaryReactor* JobServiceImpl::ListJobs(grpc::CallbackServerContext* context,
-                                                   const v1::ListJobsRequest*,
+                                                   const v1::ListJobsRequest* request,
                                                    v1::ListJobsResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  const bool posted = loop_->Ask([reactor, response](const ClusterState& state) {
+  const bool posted = loop_->Ask([reactor, request, response](const ClusterState& state) {
     for (const auto& [number, job] : state.jobs) {
-      *response->add_jobs() = JobToWire(state, job, History::kWithout);
+      *response->add_jobs() = request->brief() ? BriefJobToWire(state, job, History::kWithout)
+                                               : JobToWire(state, job, History::kWithout);
     }
     Finish(reactor, absl::OkStatus());
   });
@@ -229,9 +230,8 @@ grpc::ServerUnaryReactor* JobServiceImpl::DrainWorker(grpc::CallbackServerContex
       [reactor, response, id = request->worker_id()](const Decision& decision,
                                                      const ClusterState& state) {
         response->mutable_worker()->set_worker_id(id);  // of one that is taken back and not there
-        for (v1::WorkerStatus& worker : WorkersToWire(state)) {
-          if (worker.worker_id() == id) *response->mutable_worker() = std::move(worker);
-        }
+        if (const auto worker = state.workers.find(id); worker != state.workers.end())
+          *response->mutable_worker() = WorkerToWire(state, worker->second);
         Finish(reactor, decision.status);
       });
   if (!posted) FinishNotServing(reactor);
@@ -240,17 +240,15 @@ grpc::ServerUnaryReactor* JobServiceImpl::DrainWorker(grpc::CallbackServerContex
 
 grpc::ServerWriteReactor<v1::WatchJobResponse>* JobServiceImpl::WatchJob(
     grpc::CallbackServerContext* context, const v1::WatchJobRequest* request) {
-  return OpenWatch(loop_, request->name(), CallerName(*context->auth_context()));
+  return OpenWatch(loop_, *request, CallerName(*context->auth_context()));
 }
 
 grpc::ServerUnaryReactor* JobServiceImpl::ListWorkers(grpc::CallbackServerContext* context,
-                                                      const v1::ListWorkersRequest*,
+                                                      const v1::ListWorkersRequest* request,
                                                       v1::ListWorkersResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-  const bool posted = loop_->Ask([reactor, response](const ClusterState& state) {
-    for (v1::WorkerStatus& worker : WorkersToWire(state)) {
-      *response->add_workers() = std::move(worker);
-    }
+  const bool posted = loop_->Ask([reactor, request, response](const ClusterState& state) {
+    *response = AnswerListWorkers(state, *request);
     Finish(reactor, absl::OkStatus());
   });
   if (!posted) FinishNotServing(reactor);

@@ -26,18 +26,18 @@ class LocalView final : public ClusterView {
     stub_ = v1::JobService::NewStub(server->InProcessChannel(arguments));
   }
 
-  absl::StatusOr<std::vector<v1::Job>> Jobs() override {
+  absl::StatusOr<std::vector<v1::Job>> BriefJobs() override {
+    v1::ListJobsRequest request;
+    request.set_brief(true);
     v1::ListJobsResponse response;
-    GG_RETURN_IF_ERROR(Call(&v1::JobService::Stub::ListJobs, v1::ListJobsRequest(), &response));
+    GG_RETURN_IF_ERROR(Call(&v1::JobService::Stub::ListJobs, request, &response));
     return std::vector<v1::Job>(response.jobs().begin(), response.jobs().end());
   }
 
-  absl::StatusOr<v1::Job> FindJob(const std::string& name) override {
-    v1::GetJobRequest request;
-    request.set_name(name);
+  absl::StatusOr<v1::GetJobResponse> FindJob(const v1::GetJobRequest& request) override {
     v1::GetJobResponse response;
     GG_RETURN_IF_ERROR(Call(&v1::JobService::Stub::GetJob, request, &response));
-    return std::move(*response.mutable_job());
+    return response;
   }
 
   absl::StatusOr<v1::JobHistory> History(const std::string& job) override {
@@ -48,11 +48,10 @@ class LocalView final : public ClusterView {
     return std::move(*response.mutable_history());
   }
 
-  absl::StatusOr<std::vector<v1::WorkerStatus>> Workers() override {
+  absl::StatusOr<v1::ListWorkersResponse> Workers(const v1::ListWorkersRequest& request) override {
     v1::ListWorkersResponse response;
-    GG_RETURN_IF_ERROR(
-        Call(&v1::JobService::Stub::ListWorkers, v1::ListWorkersRequest(), &response));
-    return std::vector<v1::WorkerStatus>(response.workers().begin(), response.workers().end());
+    GG_RETURN_IF_ERROR(Call(&v1::JobService::Stub::ListWorkers, request, &response));
+    return response;
   }
 
   absl::StatusOr<v1::GetServerInfoResponse> Server() override {

@@ -23,39 +23,32 @@ constexpr absl::Duration kSilence = absl::Seconds(10);  // then a worker will no
 constexpr size_t kAskedAtOnce = 8;
 constexpr size_t kMostAnswers = 96;
 
-// All whose log may tell of the job, each once.
-std::vector<WorkerInfo> WorkersOf(const Job& job) {
-  std::vector<WorkerInfo> workers;
-  const auto add = [&](const WorkerInfo& info) {
-    const bool known = std::any_of(workers.begin(), workers.end(), [&](const WorkerInfo& other) {
-      return other.worker_id == info.worker_id;
-    });
-    if (!known) workers.push_back(info);
-  };
-  for (const JobMember& member : job.members) add(member.worker);
-  for (const auto& [id, newcomer] : job.newcomers) add(newcomer.member.worker);
-  for (const JobMember& member : job.gone) add(member.worker);
-  for (const WorkerInfo& info : job.former) add(info);
+// All whose log may tell of the job, or all that are registered. An id may occur twice.
+std::vector<const WorkerInfo*> WorkersOf(const ClusterState& state, const Job* job) {
+  std::vector<const WorkerInfo*> workers;
+  if (job == nullptr) {
+    for (const auto& [id, worker] : state.workers) workers.push_back(&worker.info);
+    return workers;
+  }
+  for (const JobMember& member : job->members) workers.push_back(&member.worker);
+  for (const auto& [id, newcomer] : job->newcomers) workers.push_back(&newcomer.member.worker);
+  for (const JobMember& member : job->gone) workers.push_back(&member.worker);
+  for (const WorkerInfo& info : job->former) workers.push_back(&info);
   return workers;
 }
 
-std::vector<WorkerInfo> Wanted(const ClusterState& state, const v1::ReadLogsRequest& request,
-                               const Job* job) {
-  std::vector<WorkerInfo> all;
-  if (job != nullptr) all = WorkersOf(*job);
-  if (job == nullptr || request.worker_ids_size() > 0) {
-    for (const auto& [id, worker] : state.workers) all.push_back(worker.info);
+// Only the id if the worker is unknown.
+WorkerInfo LogWorkerNamed(const ClusterState& state, const Job* job, const std::string& id) {
+  const auto worker = state.workers.find(id);
+  if (worker != state.workers.end()) return worker->second.info;
+  if (job != nullptr) {
+    for (const WorkerInfo* info : WorkersOf(state, job)) {
+      if (info->worker_id == id) return *info;
+    }
   }
-  if (request.worker_ids_size() == 0) return all;
-  std::vector<WorkerInfo> named;
-  for (const std::string& id : request.worker_ids()) {
-    const auto found = std::find_if(all.begin(), all.end(),
-                                    [&](const WorkerInfo& info) { return info.worker_id == id; });
-    WorkerInfo& info = named.emplace_back();
-    info.worker_id = id;
-    if (found != all.end()) info = *found;
-  }
-  return named;
+  WorkerInfo unknown;
+  unknown.worker_id = id;
+  return unknown;
 }
 
 v1::ReadLogsResponse Problem(const std::string& worker_id, std::string what) {
@@ -93,12 +86,14 @@ LogCall::LogCall(LogDesk* desk, CoordinatorLoop* loop, uint64_t number, v1::Read
            WriteQueue<v1::ReadLogsResponse>::Keep::kAll, 2 * kMostAnswers) {}
 
 void LogCall::Look() {
+  if (look_queued_.exchange(true)) return;
   const bool asked =
       loop_->Ask([call = shared_from_this()](const ClusterState& state) { call->LookAt(state); });
   if (!asked) End(absl::UnavailableError("the coordinator is not serving, or overloaded"));
 }
 
 void LogCall::LookAt(const ClusterState& state) {
+  look_queued_ = false;
   Worklist work;
   std::optional<absl::Status> end;
   {
@@ -112,8 +107,11 @@ void LogCall::LookAt(const ClusterState& state) {
     } else {
       // Who follows a job is done with it.
       const bool over = !request_.query().follow() || (job != nullptr && IsFinal(job->state));
-      for (const WorkerInfo& info : Wanted(state, request_, job))
-        LookAtWorker(state, info, over, &work);
+      if (request_.query().follow() || sources_.empty()) FindSources(state, job, &work);
+      work.busy = Busy();
+      for (Source* source : order_) {
+        if (!source->ended && !LookAtWorker(state, *source, over, &work)) break;
+      }
       if (over && AllEnded()) end = absl::OkStatus();
     }
     alarm_ = std::make_unique<grpc::Alarm>();
@@ -128,13 +126,48 @@ void LogCall::LookAt(const ClusterState& state) {
   if (end.has_value()) End(*end);
 }
 
-void LogCall::LookAtWorker(const ClusterState& state, const WorkerInfo& info, bool over,
-                           Worklist* out) {
+void LogCall::FindSources(const ClusterState& state, const Job* job, Worklist* out) {
+  if (request_.worker_ids_size() > 0) {
+    for (const std::string& id : request_.worker_ids()) AddSource(LogWorkerNamed(state, job, id));
+    return;
+  }
+  const size_t limit = request_.max_workers();
+  const size_t present =
+      job == nullptr ? state.workers.size() : std::max(job->members.size(), job->former.size());
+  if (limit == 0 || present <= limit) {
+    for (const WorkerInfo* info : WorkersOf(state, job)) AddSource(*info);
+    return;
+  }
+  if (std::exchange(told_omitted_, true)) return;
+  const auto add = [&](const WorkerInfo& info) {
+    if (sources_.size() < limit) AddSource(info);
+  };
+  const std::vector<const WorkerInfo*> all = WorkersOf(state, job);
+  add(*all.front());  // scripts print on rank 0
+  for (const std::string& id : WorstWorkerIds(state, job, limit))
+    add(LogWorkerNamed(state, job, id));
+  for (const WorkerInfo* info : all) add(*info);  // a paused job has only former members
+  out->problems.emplace_back().set_workers_omitted(
+      static_cast<uint32_t>(present - std::min(present, sources_.size())));
+}
+
+void LogCall::AddSource(const WorkerInfo& info) {
+  const auto [it, is_new] = sources_.try_emplace(info.worker_id);
+  if (!is_new) return;
+  it->second.info = info;
+  order_.push_back(&it->second);
+}
+
+bool LogCall::LookAtWorker(const ClusterState& state, Source& source, bool over, Worklist* out) {
+  // Problems cannot be dropped as lines are, and there may be one for each worker.
+  if (out->problems.size() >= kMostAnswers / 2 ||
+      out_.waiting() + out->problems.size() > kMostAnswers + kMostAnswers / 2) {
+    return false;
+  }
+  const WorkerInfo& info = source.info;
   const auto worker = state.workers.find(info.worker_id);
   const uint64_t session = worker == state.workers.end() ? 0 : worker->second.session;
   const absl::Time now = absl::Now();
-  Source& source = sources_[info.worker_id];
-  if (source.ended) return;
   if (session == 0) {
     // One that is known may come back, as all do after a restart of the coordinator.
     const bool may_return = !over && worker != state.workers.end();
@@ -143,8 +176,11 @@ void LogCall::LookAtWorker(const ClusterState& state, const WorkerInfo& info, bo
     source.session = 0;
     source.ended = over;  // one that is followed may come back
   } else if (source.session != session) {
-    const bool follows = request_.query().follow();
-    if (!follows && (Busy() >= kAskedAtOnce || out_.waiting() > kMostAnswers / 2)) return;
+    if (source.session == 0 && !request_.query().follow()) {
+      if (out->busy >= kAskedAtOnce || out_.waiting() > kMostAnswers / 2) return false;
+      ++out->busy;
+    }
+    source.info = worker->second.info;  // it may have come back as another process
     source.session = session;
     source.missing = source.stopping = false;
     source.heard = now;
@@ -160,6 +196,7 @@ void LogCall::LookAtWorker(const ClusterState& state, const WorkerInfo& info, bo
     source.ended = true;
     out->problems.push_back(Problem(info.worker_id, "it does not answer"));
   }
+  return true;
 }
 
 v1::CoordinatorMessage LogCall::Question(const Source& source) const {
@@ -230,14 +267,12 @@ void LogCall::OnDone() {
 }
 
 bool LogCall::AllEnded() const {
-  return std::all_of(sources_.begin(), sources_.end(),
-                     [](const auto& source) { return source.second.ended; });
+  return std::ranges::all_of(order_, &Source::ended);
 }
 
 size_t LogCall::Busy() const {
-  return static_cast<size_t>(std::count_if(
-      sources_.begin(), sources_.end(),
-      [](const auto& source) { return !source.second.ended && source.second.session != 0; }));
+  return static_cast<size_t>(std::ranges::count_if(
+      order_, [](const Source* source) { return !source->ended && source->session != 0; }));
 }
 
 }  // namespace gg

@@ -9,6 +9,7 @@
 #include <grpcpp/alarm.h>
 #include <grpcpp/grpcpp.h>
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -45,6 +46,7 @@ class LogCall final : public grpc::ServerWriteReactor<gossipgrad::v1::ReadLogsRe
  private:
   // A worker whose lines are wanted.
   struct Source {
+    WorkerInfo info;
     uint64_t session = 0;                // that it was asked over; 0 = it was not
     absl::Time heard;                    // or asked
     google::protobuf::Timestamp newest;  // of its lines so far
@@ -56,10 +58,16 @@ class LogCall final : public grpc::ServerWriteReactor<gossipgrad::v1::ReadLogsRe
   struct Worklist {
     std::vector<CoordinatorLoop::Letter> letters;
     std::vector<gossipgrad::v1::ReadLogsResponse> problems;
+    size_t busy = 0;  // sources that were asked and have not ended
   };
 
   void LookAt(const ClusterState& state);
-  void LookAtWorker(const ClusterState& state, const WorkerInfo& info, bool over, Worklist* out)
+  // Adds the wanted workers to the sources. `job` is null for the whole cluster.
+  void FindSources(const ClusterState& state, const Job* job, Worklist* out)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  void AddSource(const WorkerInfo& info) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // False: the call has enough under way, and the next sources must wait too.
+  bool LookAtWorker(const ClusterState& state, Source& source, bool over, Worklist* out)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   gossipgrad::v1::CoordinatorMessage Question(const Source& source) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
@@ -74,6 +82,9 @@ class LogCall final : public grpc::ServerWriteReactor<gossipgrad::v1::ReadLogsRe
   Mutex mu_;
   std::string job_id_ ABSL_GUARDED_BY(mu_);  // once it has been looked up; "" = any
   std::map<std::string, Source> sources_ ABSL_GUARDED_BY(mu_);
+  std::vector<Source*> order_ ABSL_GUARDED_BY(mu_);  // of sources_, as they were found
+  bool told_omitted_ ABSL_GUARDED_BY(mu_) = false;
+  std::atomic<bool> look_queued_ = false;
   bool ended_ ABSL_GUARDED_BY(mu_) = false;
   std::unique_ptr<grpc::Alarm> alarm_ ABSL_GUARDED_BY(mu_);
 };

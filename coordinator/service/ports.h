@@ -17,6 +17,7 @@ class WorkerPort {
   virtual ~WorkerPort() = default;
   virtual void Send(gossipgrad::v1::CoordinatorMessage message) = 0;
   virtual void HangUp(const absl::Status& why) = 0;
+  virtual bool sending() { return false; }  // a message has not left this process yet
 };
 
 // One WatchJob call.
@@ -25,7 +26,8 @@ class WatchPort {
   virtual ~WatchPort() = default;
   virtual void Show(gossipgrad::v1::WatchJobResponse response) = 0;
   virtual void End(const absl::Status& status) = 0;
-  virtual bool gone() = 0;  // the client has left
+  virtual bool gone() = 0;                      // the client has left
+  virtual bool brief() const { return false; }  // as in WatchJobRequest
 };
 
 }  // namespace gg

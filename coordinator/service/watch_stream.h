@@ -13,9 +13,9 @@
 
 namespace gg {
 
-grpc::ServerWriteReactor<gossipgrad::v1::WatchJobResponse>* OpenWatch(CoordinatorLoop* loop,
-                                                                      const std::string& name,
-                                                                      const std::string& caller);
+grpc::ServerWriteReactor<gossipgrad::v1::WatchJobResponse>* OpenWatch(
+    CoordinatorLoop* loop, const gossipgrad::v1::WatchJobRequest& request,
+    const std::string& caller);
 
 }  // namespace gg
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/service/wire.h"
@@ -7,6 +8,8 @@
 #include "coordinator/store/job_codec.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
+#include "proto/json/brief_job.h"
+#include "proto/json/worker_selection.h"
 
 namespace gg {
 namespace {
@@ -73,6 +76,12 @@ void SetDrained(const ClusterState& state, v1::WorkerStatus* to) {
   to->set_drained(state.drained.contains(to->worker_id()));
 }
 
+std::string ShownReason(const JobMember& member) {
+  return member.reason.empty() && !member.slow_cause.empty()
+             ? absl::StrCat("slow: ", member.slow_cause)
+             : member.reason;
+}
+
 // Rank -1: it is no member, not yet or no more.
 void SetMember(const Job& job, const JobMember& member, Rank rank, v1::WorkerStatus* to) {
   SetIdentity(member.worker, to);
@@ -89,9 +98,7 @@ void SetMember(const Job& job, const JobMember& member, Rank rank, v1::WorkerSta
   to->set_skipped_exchanges(member.finished.has_value() ? member.finished->skipped_exchanges
                                                         : member.progress.skipped_exchanges);
   if (!member.transport.empty()) to->set_transport(member.transport);
-  to->set_reason(member.reason.empty() && !member.slow_cause.empty()
-                     ? absl::StrCat("slow: ", member.slow_cause)
-                     : member.reason);
+  to->set_reason(ShownReason(member));
   to->set_job(job.spec.name);
 }
 
@@ -114,9 +121,66 @@ const JobMember* FindStanding(const Job* job, const std::string& worker_id, Rank
   return newcomer == job->newcomers.end() ? nullptr : &newcomer->second.member;
 }
 
-}  // namespace
+// `worker`: its registration for this job, or null.
+WorkerRow MemberRow(const Job& job, const JobMember& member, bool has_rank, const Worker* worker) {
+  const bool absent = worker != nullptr && worker->session == 0;
+  return {.name = member.worker.worker_id,
+          .host = member.worker.host,
+          .state = absent ? kAbsent : Name(member.phase),
+          .job = job.spec.name,
+          .reason = absent ? worker->absence : ShownReason(member),
+          .has_rank = has_rank,
+          .samples_per_second = member.progress.samples_per_second,
+          .comm_wait_ratio = member.progress.comm_wait_ratio};
+}
 
-v1::Job JobToWire(const ClusterState& state, const Job& job, History history) {
+// The members in rank order, then the former ones.
+std::vector<WorkerRow> JobRows(const ClusterState& state, const Job& job) {
+  std::vector<WorkerRow> rows;
+  rows.reserve(job.members.size() + job.gone.size());
+  for (const JobMember& member : job.members) {
+    const auto worker = state.workers.find(member.worker.worker_id);
+    const bool registered = worker != state.workers.end() && worker->second.job_id == job.id;
+    rows.push_back(MemberRow(job, member, true, registered ? &worker->second : nullptr));
+  }
+  for (const JobMember& member : job.gone) rows.push_back(MemberRow(job, member, false, nullptr));
+  return rows;
+}
+
+std::vector<WorkerRow> ClusterRows(const ClusterState& state) {
+  std::vector<WorkerRow> rows;
+  rows.reserve(state.workers.size());
+  for (const auto& [id, worker] : state.workers) {
+    const Job* const job = FindJobById(state, worker.job_id);
+    Rank rank = -1;
+    if (const JobMember* const member = FindStanding(job, id, &rank); member != nullptr) {
+      rows.push_back(MemberRow(*job, *member, rank >= 0, &worker));
+      continue;
+    }
+    WorkerRow& row = rows.emplace_back();
+    row.name = id;
+    row.host = worker.info.host;
+    row.state = "idle";
+  }
+  return rows;
+}
+
+// `place` is an index into JobRows.
+void AddJobWorker(const ClusterState& state, const Job& job, size_t place, v1::Job* out) {
+  v1::WorkerStatus* const worker = out->add_workers();
+  if (place >= job.members.size()) {
+    SetMember(job, job.gone[place - job.members.size()], -1, worker);
+    return;
+  }
+  SetMember(job, job.members[place], static_cast<Rank>(place), worker);
+  SetPresence(state, job, worker);
+  SetDrained(state, worker);
+}
+
+enum class JobDetail { kBrief, kFull };
+
+v1::Job JobWithoutWorkers(const ClusterState& state, const Job& job, History history,
+                          JobDetail detail) {
   v1::Job out;
   out.set_id(job.id);
   *out.mutable_spec() = ToProto(job.spec);
@@ -127,13 +191,6 @@ v1::Job JobToWire(const ClusterState& state, const Job& job, History history) {
   SetTime(job.started, &v1::Job::mutable_started, &out);
   SetTime(job.finished, &v1::Job::mutable_finished, &out);
   *out.mutable_progress() = ToProto(job.progress);
-  for (Rank rank = 0; rank < static_cast<Rank>(job.members.size()); ++rank) {
-    v1::WorkerStatus* member = out.add_workers();
-    SetMember(job, job.members[rank], rank, member);
-    SetPresence(state, job, member);
-    SetDrained(state, member);
-  }
-  for (const JobMember& member : job.gone) SetMember(job, member, -1, out.add_workers());
   if (job.result.has_value()) *out.mutable_result() = ToProto(*job.result);
   AddConditions(job, &out);
   AddPaused(job, &out);
@@ -147,14 +204,99 @@ v1::Job JobToWire(const ClusterState& state, const Job& job, History history) {
   } else if (out.has_result()) {
     out.mutable_result()->clear_class_names();  // up to 1 MiB for each job of a list
   }
-  for (const JobCheckpoint& checkpoint : KnownCheckpoints(state, job)) {
-    *out.add_checkpoints() = ToProto(checkpoint);
+  if (detail == JobDetail::kFull || history == History::kWith) {
+    for (const JobCheckpoint& checkpoint : KnownCheckpoints(state, job))
+      *out.add_checkpoints() = ToProto(checkpoint);
   }
   out.set_restarts(static_cast<uint32_t>(job.restarts));
   out.set_view(job.view);
   if (job.tuning.exchange != ExchangeTuning()) *out.mutable_tuning() = ToProto(job.tuning.exchange);
   out.set_revision(job.revision);
+  if (detail == JobDetail::kBrief) {
+    if (out.has_result()) out.mutable_result()->clear_replica_accuracy();
+    out.clear_tuning();  // without its shares it would mean lock step
+  }
   return out;
+}
+
+}  // namespace
+
+v1::Job JobToWire(const ClusterState& state, const Job& job, History history) {
+  v1::Job out = JobWithoutWorkers(state, job, history, JobDetail::kFull);
+  for (size_t place = 0; place < job.members.size() + job.gone.size(); ++place)
+    AddJobWorker(state, job, place, &out);
+  return out;
+}
+
+v1::Job BriefJobToWire(const ClusterState& state, const Job& job, History history) {
+  if (job.members.size() <= kMaxWorkersInFull) return JobToWire(state, job, history);
+  v1::Job out = JobWithoutWorkers(state, job, history, JobDetail::kBrief);
+  SetOmittedMembers(job.members.size(), &out);
+  return out;
+}
+
+v1::GetJobResponse AnswerGetJob(const ClusterState& state, const Job& job,
+                                const v1::GetJobRequest& request) {
+  v1::GetJobResponse response;
+  v1::Job& out = *response.mutable_job();
+  if (!request.has_workers()) {
+    out = request.brief() ? BriefJobToWire(state, job, History::kWith)
+                          : JobToWire(state, job, History::kWith);
+    return response;
+  }
+  out = JobWithoutWorkers(state, job, History::kWith, JobDetail::kFull);
+  size_t omitted = job.members.size();
+  for (const size_t place : SelectWorkers(JobRows(state, job), request.workers(),
+                                          WorkerListOrder::kAsGiven, response.mutable_counts())) {
+    AddJobWorker(state, job, place, &out);
+    if (place < job.members.size()) --omitted;
+  }
+  SetOmittedMembers(omitted, &out);
+  return response;
+}
+
+v1::ListWorkersResponse AnswerListWorkers(const ClusterState& state,
+                                          const v1::ListWorkersRequest& request) {
+  v1::ListWorkersResponse response;
+  if (!request.has_workers()) {
+    for (v1::WorkerStatus& worker : WorkersToWire(state))
+      *response.add_workers() = std::move(worker);
+    return response;
+  }
+  const std::vector<WorkerRow> rows = ClusterRows(state);
+  for (const size_t place : SelectWorkers(rows, request.workers(), WorkerListOrder::kByName,
+                                          response.mutable_counts())) {
+    *response.add_workers() = WorkerToWire(state, state.workers.at(std::string(rows[place].name)));
+  }
+  return response;
+}
+
+std::vector<std::string> WorstWorkerIds(const ClusterState& state, const Job* job, size_t count) {
+  const std::vector<WorkerRow> rows = job == nullptr ? ClusterRows(state) : JobRows(state, *job);
+  std::vector<std::string> ids;
+  for (const size_t place :
+       SelectWorkers(rows, WorstWorkersQuery(count), WorkerListOrder::kAsGiven, nullptr)) {
+    ids.emplace_back(rows[place].name);
+  }
+  return ids;
+}
+
+v1::WorkerStatus WorkerToWire(const ClusterState& state, const Worker& worker) {
+  v1::WorkerStatus status;
+  const Job* job = FindJobById(state, worker.job_id);
+  Rank rank = -1;
+  const JobMember* const member = FindStanding(job, worker.info.worker_id, &rank);
+  if (member != nullptr) {
+    SetMember(*job, *member, rank, &status);
+    SetPresence(state, *job, &status);
+  } else {
+    SetIdentity(worker.info, &status);
+    status.set_state("idle");
+    status.set_rank(-1);
+  }
+  *status.mutable_last_heartbeat() = ToProto(worker.last_heartbeat);
+  SetDrained(state, &status);
+  return status;
 }
 
 absl::string_view StateOf(const ClusterState& state, const Worker& worker) {
@@ -171,22 +313,8 @@ std::vector<v1::WorkerStatus> WorkersToWire(const ClusterState& state) {
   std::sort(workers.begin(), workers.end(),
             [](const Worker* a, const Worker* b) { return a->order < b->order; });
   std::vector<v1::WorkerStatus> out;
-  for (const Worker* worker : workers) {
-    v1::WorkerStatus& status = out.emplace_back();
-    const Job* job = FindJobById(state, worker->job_id);
-    Rank rank = -1;
-    const JobMember* const member = FindStanding(job, worker->info.worker_id, &rank);
-    if (member != nullptr) {
-      SetMember(*job, *member, rank, &status);
-      SetPresence(state, *job, &status);
-    } else {
-      SetIdentity(worker->info, &status);
-      status.set_state("idle");
-      status.set_rank(-1);
-    }
-    *status.mutable_last_heartbeat() = ToProto(worker->last_heartbeat);
-    SetDrained(state, &status);
-  }
+  out.reserve(workers.size());
+  for (const Worker* worker : workers) out.push_back(WorkerToWire(state, *worker));
   return out;
 }
 

@@ -266,9 +266,24 @@ absl::StatusOr<v1::Job> JobClient::Get(const std::string& name) {
   return CallForJob(&v1::JobService::Stub::GetJob, request);
 }
 
+absl::StatusOr<v1::GetJobResponse> JobClient::Get(const v1::GetJobRequest& request) {
+  v1::GetJobResponse response;
+  GG_RETURN_IF_ERROR(Call(&v1::JobService::Stub::GetJob, request, &response));
+  return response;
+}
+
+absl::StatusOr<v1::Job> JobClient::GetBrief(const std::string& name) {
+  v1::GetJobRequest request;
+  request.set_name(name);
+  request.set_brief(true);
+  return CallForJob(&v1::JobService::Stub::GetJob, request);
+}
+
 absl::StatusOr<std::vector<v1::Job>> JobClient::List() {
+  v1::ListJobsRequest request;
+  request.set_brief(true);
   v1::ListJobsResponse response;
-  GG_RETURN_IF_ERROR(Call(&v1::JobService::Stub::ListJobs, v1::ListJobsRequest(), &response));
+  GG_RETURN_IF_ERROR(Call(&v1::JobService::Stub::ListJobs, request, &response));
   return std::vector<v1::Job>(response.jobs().begin(), response.jobs().end());
 }
 
@@ -358,9 +373,16 @@ absl::StatusOr<v1::WorkerStatus> JobClient::Drain(const std::string& worker_id, 
 }
 
 absl::StatusOr<std::vector<v1::WorkerStatus>> JobClient::ListWorkers() {
-  v1::ListWorkersResponse response;
-  GG_RETURN_IF_ERROR(Call(&v1::JobService::Stub::ListWorkers, v1::ListWorkersRequest(), &response));
+  GG_ASSIGN_OR_RETURN(const v1::ListWorkersResponse response,
+                      ListWorkers(v1::ListWorkersRequest()));
   return std::vector<v1::WorkerStatus>(response.workers().begin(), response.workers().end());
+}
+
+absl::StatusOr<v1::ListWorkersResponse> JobClient::ListWorkers(
+    const v1::ListWorkersRequest& request) {
+  v1::ListWorkersResponse response;
+  GG_RETURN_IF_ERROR(Call(&v1::JobService::Stub::ListWorkers, request, &response));
+  return response;
 }
 
 absl::StatusOr<v1::GetServerInfoResponse> JobClient::ServerInfo() {

@@ -39,6 +39,9 @@ class JobClient {
   absl::StatusOr<gossipgrad::v1::Job> Submit(const JobSpec& spec, const std::string& request_id,
                                              bool validate_only);
   absl::StatusOr<gossipgrad::v1::Job> Get(const std::string& name);
+  absl::StatusOr<gossipgrad::v1::GetJobResponse> Get(const gossipgrad::v1::GetJobRequest& request);
+  // These two return large jobs without their workers (proto/json/brief_job.h).
+  absl::StatusOr<gossipgrad::v1::Job> GetBrief(const std::string& name);
   absl::StatusOr<std::vector<gossipgrad::v1::Job>> List();
   // kUnimplemented: the coordinator is of a release that keeps none.
   absl::StatusOr<gossipgrad::v1::JobHistory> History(const std::string& name);
@@ -60,6 +63,8 @@ class JobClient {
   absl::StatusOr<gossipgrad::v1::WorkerStatus> Drain(const std::string& worker_id, bool take_back,
                                                      const std::string& reason);
   absl::StatusOr<std::vector<gossipgrad::v1::WorkerStatus>> ListWorkers();
+  absl::StatusOr<gossipgrad::v1::ListWorkersResponse> ListWorkers(
+      const gossipgrad::v1::ListWorkersRequest& request);
   absl::StatusOr<gossipgrad::v1::GetServerInfoResponse> ServerInfo();
   // What the coordinator shows. kFailedPrecondition: the connection is not secured.
   absl::StatusOr<Certificate> ServerCertificate();

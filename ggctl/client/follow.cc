@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 #include <memory>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -21,6 +22,7 @@
 #include "ggctl/output/shell_word.h"
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/script_job.h"
+#include "proto/json/brief_job.h"
 
 namespace gg {
 
@@ -116,7 +118,7 @@ bool IsPausing(const v1::Job& job) {
 
 ExitCode FollowJob(Session& session, Signals* signals, JobClient* client, std::string name,
                    const FollowOptions& options, v1::Job* last) {
-  JobFollower follower(client, name);
+  JobFollower follower(client, name, /*brief=*/true);
   const auto view = MakeProgressView(session.err_terminal, session.err);
   const absl::Time deadline = absl::Now() + options.timeout;
   bool told_silent = false;
@@ -131,6 +133,10 @@ ExitCode FollowJob(Session& session, Signals* signals, JobClient* client, std::s
       if (options.progress) view->Update(*last, now);
       if (options.until && !IsFinal(last->state()) && options.until(*last)) {
         view->Finish();
+        if (OmittedMembers(*last) == 0) return ExitCode::kOk;
+        auto complete = client->Get(last->id());  // the caller may print it
+        if (!complete.ok()) return session.FailForJob(client, name, complete.status());
+        *last = *std::move(complete);
         return ExitCode::kOk;
       }
     } else if (options.progress) {
@@ -173,10 +179,17 @@ OutcomeRows SummaryRows(const v1::Job& job) {
   const v1::JobResult& r = job.result();
   OutcomeRows rows = {{"state", StateName(job.state())}};
   if (!job.reason().empty()) rows.emplace_back("reason", Printable(job.reason()));
-  for (const v1::WorkerStatus* worker : LostWorkers(job)) {
+  constexpr size_t kMaxLostOfLargeJob = 5;
+  const std::vector<const v1::WorkerStatus*> lost = LostWorkers(job);
+  const size_t shown = CountMembers(job) + lost.size() <= kMaxWorkersInFull
+                           ? lost.size()
+                           : std::min(lost.size(), kMaxLostOfLargeJob);
+  for (const v1::WorkerStatus* worker : std::span(lost).first(shown)) {
     rows.emplace_back(
         "without", absl::StrCat(Printable(worker->worker_id()), ": ", Printable(worker->reason())));
   }
+  if (shown < lost.size())
+    rows.emplace_back("without", absl::StrCat(lost.size() - shown, " more workers"));
   if (job.has_result()) {
     rows.emplace_back("trained", absl::StrCat(Thousands(static_cast<double>(r.steps())), " steps, ",
                                               absl::StrFormat("%.4g", r.epochs()), " epochs in ",

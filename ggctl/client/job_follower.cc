@@ -26,8 +26,10 @@ constexpr absl::Duration kCutAfter = absl::Seconds(3);
 
 }  // namespace
 
-JobFollower::JobFollower(const JobClient* client, std::string name)
-    : client_(client->server(), client->timeout(), client->tls()), name_(std::move(name)) {
+JobFollower::JobFollower(const JobClient* client, std::string name, bool brief)
+    : client_(client->server(), client->timeout(), client->tls()),
+      name_(std::move(name)),
+      brief_(brief) {
   thread_ = std::thread([this] { Run(); });
   prober_ = std::thread([this] { Probe(); });
 }
@@ -97,7 +99,7 @@ void JobFollower::Run() {
 absl::Status JobFollower::WatchOnce(bool* got_any, bool* final) {
   // A watch has no deadline of its own; this call, which waits a little for a connection, settles
   // whether somebody is there, and paces the attempts.
-  GG_RETURN_IF_ERROR(client_.Get(name_).status());
+  GG_RETURN_IF_ERROR(client_.GetBrief(name_).status());
   grpc::ClientContext context;
   const JobClient::RunningCall running(&client_, &context);
   if (!running.started()) return absl::CancelledError("closed");
@@ -109,6 +111,7 @@ absl::Status JobFollower::WatchOnce(bool* got_any, bool* final) {
   }
   v1::WatchJobRequest request;
   request.set_name(name_);
+  request.set_brief(brief_);
   const auto reader = client_.stub().WatchJob(&context, request);
   v1::WatchJobResponse response;
   while (reader->Read(&response)) {

@@ -26,7 +26,8 @@ namespace gg {
 class JobFollower {
  public:
   // Watches job `name` (name or id) on the server of `client`, over a client of its own.
-  JobFollower(const JobClient* client, std::string name);
+  // `brief` as in WatchJobRequest.
+  JobFollower(const JobClient* client, std::string name, bool brief = false);
   ~JobFollower();  // ends the watch
   JobFollower(const JobFollower&) = delete;
   JobFollower& operator=(const JobFollower&) = delete;
@@ -56,6 +57,7 @@ class JobFollower {
 
   JobClient client_;
   const std::string name_;
+  const bool brief_;
   WakeUp news_;
   mutable Mutex mu_;
   CondVar changed_;

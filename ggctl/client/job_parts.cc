@@ -78,7 +78,7 @@ absl::StatusOr<Listing> JobPartsList::Look(JobClient& client,
       continue;
     }
     // A list of jobs comes without them.
-    const auto job = client.Get(listed.id());
+    const auto job = client.GetBrief(listed.id());
     if (absl::IsNotFound(job.status())) continue;  // deleted meanwhile
     if (!job.ok()) return job.status();
     std::vector<Json> own;

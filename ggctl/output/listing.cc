@@ -103,6 +103,7 @@ ExitCode ShowList(Session& session, const ListForm& form, const LookAtList& look
   const absl::StatusOr<Listing> listing = look(client);
   if (!listing.ok()) return session.Fail(listing.status());
   printer->PrintWhole(session, *listing);
+  if (!listing->note.empty()) session.Hint(listing->note);
   return ExitCode::kOk;
 }
 

@@ -42,6 +42,7 @@ struct Listing {
   };
   std::vector<Entry> entries;
   bool is_one = false;  // it was named: templates begin at it, not at the list
+  std::string note;     // a hint below the whole list; "" = none
   // The text for people: the entries at these places, in this order.
   std::function<Rows(const std::vector<size_t>& places, bool wide)> table;
 };

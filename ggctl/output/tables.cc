@@ -16,6 +16,7 @@
 #include "ggctl/output/format.h"
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/script_job.h"
+#include "proto/json/brief_job.h"
 
 namespace gg {
 
@@ -88,9 +89,13 @@ std::string ShortAddress(absl::string_view address) {
 
 std::string TuningText(const v1::ExchangeTuning& tuning) {
   const bool no_wait = !tuning.shares().empty();
-  std::string text = no_wait ? absl::StrCat("no-wait (shares of the samples by rank: ",
-                                            absl::StrJoin(tuning.shares(), " "), ")")
-                             : "lock step";
+  std::string shares = absl::StrCat("by rank: ", absl::StrJoin(tuning.shares(), " "));
+  if (static_cast<size_t>(tuning.shares_size()) > kMaxWorkersInFull) {
+    const auto [low, high] = std::minmax_element(tuning.shares().begin(), tuning.shares().end());
+    shares = absl::StrCat("from ", *low, " to ", *high);
+  }
+  std::string text =
+      no_wait ? absl::StrCat("no-wait (shares of the samples ", shares, ")") : "lock step";
   if (!tuning.overlap().empty()) absl::StrAppend(&text, ", overlap ", tuning.overlap());
   if (!tuning.encoding().empty()) absl::StrAppend(&text, ", encoding ", tuning.encoding());
   if (tuning.fragments() > 0) absl::StrAppend(&text, ", fragments ", tuning.fragments());

@@ -5,13 +5,29 @@
 
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "core/status.h"
 #include "ggctl/output/views/job_metrics.h"
+#include "proto/json/brief_job.h"
+#include "proto/json/worker_selection.h"
 
 namespace gg {
 
 namespace {
 
 constexpr absl::Duration kAskEvery = absl::Seconds(1);
+constexpr size_t kMaxTopWorkers = 128;
+
+// A large job comes with its worst workers only.
+absl::StatusOr<gossipgrad::v1::Job> ReadTopJob(JobClient* client, const std::string& name) {
+  auto brief = client->GetBrief(name);
+  if (!brief.ok() || OmittedMembers(*brief) == 0) return brief;
+  if (OmittedMembers(*brief) <= kMaxTopWorkers) return client->Get(name);
+  gossipgrad::v1::GetJobRequest request;
+  request.set_name(name);
+  *request.mutable_workers() = WorstWorkersQuery(kMaxTopWorkers);
+  GG_ASSIGN_OR_RETURN(gossipgrad::v1::GetJobResponse response, client->Get(request));
+  return std::move(*response.mutable_job());
+}
 
 }  // namespace
 
@@ -24,7 +40,7 @@ TopData ReadTopData(JobClient* client, const std::string& name) {
     if (jobs.ok()) data.jobs = *std::move(jobs);
     return data;
   }
-  auto job = client->Get(name);
+  auto job = ReadTopJob(client, name);
   data.status = job.status();
   if (!job.ok()) return data;
   data.job = *std::move(job);

@@ -19,6 +19,7 @@
 #include "ggctl/output/views/partner_text.h"
 #include "ggctl/output/views/script_job.h"
 #include "ggctl/output/views/worker_pace.h"
+#include "proto/json/brief_job.h"
 
 namespace gg {
 
@@ -181,7 +182,10 @@ std::string SlowText(const v1::JobHistory& history) {
     slow.push_back(absl::StrFormat("%s (%.1f times the median, while %s)", worker.worker_id,
                                    worker.factor, worker.reason));
   }
-  return slow.empty() ? "nobody" : Listed(slow);
+  return absl::StrCat(slow.empty() ? "nobody" : Listed(slow),
+                      history.workers_left_out() > 0
+                          ? absl::StrCat(", relative to the slowest ", history.workers_size())
+                          : "");
 }
 
 // Broken at spaces.
@@ -264,7 +268,9 @@ std::string TopScreen::KeysText() const {
   return job_.empty() ? absl::StrCat("q quit  up/down choose  Enter open  s order: ",
                                      kJobOrders[job_order_].name)
                       : absl::StrCat("q quit  up/down scroll  Esc all jobs  s order: ",
-                                     kWorkerOrders[worker_order_].name);
+                                     worker_order_ == 0 && OmittedMembers(data_.job) > 0
+                                         ? "worst"
+                                         : kWorkerOrders[worker_order_].name);
 }
 
 std::vector<std::string> TopScreen::Draw(const TopStyle& style) const {
@@ -335,7 +341,15 @@ std::vector<std::string> TopScreen::DrawJob(const TopStyle& style) const {
   if (data_.history.workers_size() > 1)
     lines.push_back(Named("slow", SlowText(data_.history), style));
   if (job.has_tuning()) lines.push_back(Named("tuning", TuningText(job.tuning()), style));
-  if (job.state() == v1::JOB_STATE_RUNNING) Append(PartnerLines(job, style), &lines);
+  if (OmittedMembers(job) > 0) {
+    lines.push_back(Named(
+        "workers",
+        absl::StrCat("the ", job.workers_size(), " unhealthy or slowest; all: ggctl describe job ",
+                     job.spec().name(), " --all"),
+        style));
+  } else if (job.state() == v1::JOB_STATE_RUNNING) {
+    Append(PartnerLines(job, style), &lines);
+  }
   if (job.workers_size() > 0) {
     lines.emplace_back();
     const int room = style.height - 2 - static_cast<int>(lines.size());
@@ -348,11 +362,12 @@ std::vector<std::string> TopScreen::DrawJob(const TopStyle& style) const {
 std::vector<std::string> TopScreen::DrawWorkers(const TopStyle& style, int room) const {
   v1::Job job = data_.job;
   const auto before = kWorkerOrders[worker_order_].before;
+  const bool as_sent = worker_order_ == 0 && OmittedMembers(job) > 0;
   // Who is no member any more stands last in every order.
   std::stable_sort(job.mutable_workers()->begin(), job.mutable_workers()->end(),
                    [&](const v1::WorkerStatus& a, const v1::WorkerStatus& b) {
                      if ((a.rank() < 0) != (b.rank() < 0)) return b.rank() < 0;
-                     return before(a, b);
+                     return !as_sent && before(a, b);
                    });
   const std::vector<std::string> table =
       FittingTable(MemberTable(job, /*wide=*/true),

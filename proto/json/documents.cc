@@ -11,6 +11,7 @@
 #include "core/spec/exchange_rules.h"
 #include "core/spec/model_rules.h"
 #include "proto/codec/job_spec_codec.h"
+#include "proto/json/brief_job.h"
 #include "proto/json/spec/api_version.h"
 #include "proto/json/spec/spec_json.h"
 #include "proto/json/text.h"
@@ -204,6 +205,7 @@ Json JobToJson(const v1::Job& job) {
   }
   for (const v1::WorkerStatus& worker : job.workers()) workers.push_back(WorkerToJson(worker));
   for (const v1::Condition& c : job.conditions()) {
+    if (c.type() == kMembersOmitted) continue;
     conditions.push_back({{"type", c.type()},
                           {"status", c.status()},
                           {"reason", c.reason()},
@@ -222,6 +224,7 @@ Json JobToJson(const v1::Job& job) {
   status["restarts"] = job.restarts();
   status["checkpoints"] = std::move(checkpoints);
   status["workers"] = std::move(workers);
+  if (const size_t omitted = OmittedMembers(job); omitted > 0) status["members_omitted"] = omitted;
   status["conditions"] = std::move(conditions);
   status["events"] = std::move(events);
   json["status"] = std::move(status);

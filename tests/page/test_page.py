@@ -198,6 +198,50 @@ class Views(PageTest):
         expect(partners.locator("svg")).to_be_hidden()
         expect(partners.get_by_role("row", name="worker-7 worker-8 worker-6")).to_be_visible()  # sends to, receives from
 
+    def test_ten_thousand_workers_come_in_pages(self):
+        size = 10000
+        names = [f"worker-{i}" for i in range(size)]
+        like = self.cluster.job(JOB)["status"]["workers"][0]
+        self.cluster.answers[f"/api/v1/jobs/{JOB}/partners"].update(
+            workers=names, steps=[{"step": 0, "pairs": [[rank, (rank + 1) % size] for rank in range(size)]}])
+        partner_queries = []
+
+        def answer(path, query):
+            code, document = self.cluster(path, query)
+            if path.endswith("/partners"):
+                partner_queries.append(query)
+            if path not in ("/api/v1/workers", f"/api/v1/jobs/{JOB}"):
+                return code, document
+            ranks = [rank for rank in range(size) if query.get("match", "") in names[rank]][::-1 if "order" in query else 1]
+            rows = [{**like, "name": names[rank], "rank": rank} for rank in ranks[int(query["offset"]):][:int(query["limit"])]]
+            document = {**document, "worker_counts": {"matching": len(ranks), "states": {"running": size}}}
+            if path.endswith("workers"):
+                return code, {**document, "items": rows}
+            return code, {**document, "status": {**document["status"], "workers": rows, "members_omitted": size - len(rows)}}
+
+        self.server.answer = answer
+        job_page = self.open_job()
+        expect(job_page.get_by_text("10000/")).to_be_visible()
+        for page in (job_page, self.open("#/workers")):
+            pager = page.get_by_role("group", name="Pages of workers")
+            first = page.locator(".scroll.card tbody th").first
+            expect(page.get_by_text("10,000 workers: 10,000 running")).to_be_visible()
+            pager.get_by_role("button", name="Next").click()
+            expect(pager).to_contain_text("101–200 of 10,000")
+            expect(first).to_have_text("worker-100")
+            pager.get_by_role("checkbox").check()
+            expect(first).to_have_text("worker-9999")
+            pager.get_by_role("searchbox").fill("nobody")
+            expect(pager).to_contain_text("No match")
+            pager.get_by_role("searchbox").fill("er-4242")
+            expect(first).to_have_text("worker-4242")
+        partners = job_page.get_by_role("region", name="Partners", exact=True)
+        partners.get_by_role("searchbox").fill("er-777")
+        expect(partners.get_by_role("row", name="worker-777 worker-778 worker-776")).to_be_visible()
+        self.assertEqual(partner_queries, [{"steps": "1"}])
+        with job_page.expect_response(lambda response: "/partners" in response.url):
+            partners.get_by_role("button", name="Update").click()
+
     def test_numbers_are_written_as_ggctl_does(self):
         written = self.open().evaluate("""async () => {
           const f = await import('./format.js');

@@ -8,7 +8,7 @@ const OVER = new Set(['Succeeded', 'Failed', 'Cancelled']);
 
 export const isOver = (job) => OVER.has(job.status.state);
 export const trains = (job) => ['Running', 'Completing'].includes(job.status.state);
-export const members = (job) => job.status.workers.filter((worker) => worker.rank !== null);
+export const countMembers = (job) => job.status.workers.filter((worker) => worker.rank !== null).length + (job.status.members_omitted ?? 0);
 
 /** 0..100; null while it is not known. */
 export function percentDone(job) {

@@ -4,7 +4,7 @@
 
 import {h, keepChildren, set, setText, show} from './dom.js';
 import {count, duration, epochs, exposed, fixed, percent, plain, secondsSince, steps} from './format.js';
-import {drawBar, drawState, isOver, members, percentDone, trains} from './job_state.js';
+import {countMembers, drawBar, drawState, isOver, percentDone, trains} from './job_state.js';
 import {countsSteps, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
 
 const STALLED_AFTER_MS = 10000;
@@ -76,7 +76,7 @@ function newestNumbers(job) {
     ['Exposed communication', percent(exposed(run)), 'Share of step time spent waiting for partners', 'whole run'],
     ...(runsScript(job) ? [] :
       [['Sample ring wait', percent(run.ring_wait_ratio), 'Share of step time spent waiting for samples from a neighbour', 'whole run']]),
-    ['Workers', `${members(job).length}/${job.spec.workers.max}`],
+    ['Workers', `${countMembers(job)}/${job.spec.workers.max}`],
   ];
 }
 
@@ -134,7 +134,7 @@ export class JobSummary {
     const stalled = trains(job) && !isOver(job) && now - this.advanced.at >= STALLED_AFTER_MS;
     show(this.stalled, stalled);
     if (!stalled) return;
-    const hint = runsScript(job) ? 'The script may be evaluating or saving.' : `${count(members(job).length, 'worker')}: the table below shows which is behind.`;
+    const hint = runsScript(job) ? 'The script may be evaluating or saving.' : `${count(countMembers(job), 'worker')}: the table below shows which is behind.`;
     setText(this.stalled, `No step for ${duration((now - this.advanced.at) / 1000)}. ${hint}`);
   }
 }

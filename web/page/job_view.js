@@ -6,9 +6,10 @@ import {ask, jobPath} from './api.js';
 import {h, setText, show} from './dom.js';
 import {JobCharts} from './job_charts.js';
 import {Checkpoints, Events, Outcome, Settings} from './job_details.js';
-import {isOver, members, percentDone} from './job_state.js';
+import {countMembers, isOver, percentDone} from './job_state.js';
 import {JobSummary} from './job_summary.js';
-import {PartnerGraph, roundLength} from './partner_graph.js';
+import {Pager, statesText} from './pager.js';
+import {PartnerGraph, stepsToShow} from './partner_graph.js';
 import {countsSteps, runsScript} from './script.js';
 import {Table} from './table.js';
 import {workerColumns} from './worker_columns.js';
@@ -16,20 +17,23 @@ import {workerColumns} from './worker_columns.js';
 const PAUSE_MS = 1000;
 const PAUSE_OVER_MS = 5000;
 const HISTORY_MS = 3000;
+const LARGE_HISTORY_MS = 15000;  // with all 64 workers that it can have, a history may exceed a megabyte
 // A long history of many workers takes a while to make and to send: no more than a tenth of the time goes into it.
 const HISTORY_SHARE = 0.1;
 
 export class JobView {
-  constructor(name) {
+  constructor(name, refreshNow) {
     this.name = name;
     this.summary = new JobSummary(name);
-    this.partners = new PartnerGraph();
+    this.partners = new PartnerGraph(refreshNow);
+    this.pager = new Pager({label: 'Pages of workers', onChange: refreshNow});
+    this.states = h('span');
     this.charts = new JobCharts(this.partners.element);
     this.workers = new Table({
       caption: 'Workers of this job', key: (worker) => worker.name,
       columns: workerColumns('rank', 'name', 'state', 'step', 'loss', 'speed', 'steps', 'exposed', 'ring', 'skipped', 'host', 'transport', 'device', 'heartbeat', 'reason')});
     this.members = h('section', {'aria-label': 'Workers'}, h('h2', {}, 'Workers'),
-      h('p', {class: 'note'}, "Each worker's own figures, from its latest report."), this.workers.element);
+      h('p', {class: 'note'}, "Each worker's own figures, from its latest report.", this.states), this.pager.element, this.workers.element);
     this.workers.element.classList.add('card');
     this.outcome = new Outcome();
     this.events = new Events();
@@ -52,7 +56,8 @@ export class JobView {
 
   async refresh(signal) {
     const path = jobPath(this.name);
-    const [job, refusal] = await ask(path, signal);
+    const {query} = this.pager;
+    const [job, refusal] = await ask(`${path}?${query}`, signal);
     this.job = job;
     show(this.missing, job === null);
     show(this.body, job !== null);
@@ -61,13 +66,16 @@ export class JobView {
     this.summary.update(job);
     const begun = job.status.started !== null || (job.status.progress?.step ?? 0) > 0 || job.status.checkpoints.length > 0;
     show(this.charts.element, begun);
-    show(this.members, job.status.workers.length > 0);
+    const total = this.pager.updateFrom(job.worker_counts, job.status.workers);
+    show(this.members, total > 0);
+    setText(this.states, total > job.status.workers.length ? ` ${statesText(job.worker_counts.states)}.` : '');
     this.workers.update(job.status.workers, workerColumns(countsSteps(job) ? 'speed' : 'steps', ...(runsScript(job) ? ['ring'] : [])));
     this.outcome.update(job);
     this.events.update(job.status.events);
     this.checkpoints.update(job.status.checkpoints);
     this.settings.update(job.spec);
     if (begun) await Promise.all([this.refreshHistory(path, job, signal), this.refreshPartners(path, job, signal)]);
+    if (query !== this.pager.query) return 0;
     return isOver(job) ? PAUSE_OVER_MS : PAUSE_MS;
   }
 
@@ -79,15 +87,15 @@ export class JobView {
     const [history, refusal] = await ask(`${path}/history`, signal);
     this.charts.update(history ?? {points: [], workers: []}, refusal ?? (over ? 'No history was kept for this job.' : 'Curves appear after the first few steps.'),
       job);
-    this.historyDue = began + Math.max(HISTORY_MS, (performance.now() - began) / HISTORY_SHARE);
+    this.historyDue = began + Math.max(history?.workers_left_out > 0 ? LARGE_HISTORY_MS : HISTORY_MS, (performance.now() - began) / HISTORY_SHARE);
     if (over) this.finalHistoryOf = job.metadata.id;
   }
 
   async refreshPartners(path, job, signal) {
-    const shown = members(job).length > 0 && !isOver(job);
+    const shown = countMembers(job) > 0 && !isOver(job);
     show(this.partners.element, shown);
     if (!shown || !this.partners.wantsMore) return;
-    const steps = roundLength(members(job).length);
+    const steps = stepsToShow(countMembers(job));
     const [partners, refusal] = await ask(`${path}/partners?steps=${steps}`, signal);
     this.partners.update(partners ?? {workers: [], steps: [], note: refusal});
   }

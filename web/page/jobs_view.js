@@ -5,7 +5,7 @@
 import {get} from './api.js';
 import {h, set, setText, show} from './dom.js';
 import {count, duration, epochs, fixed, percent, plain, secondsSince, thousands} from './format.js';
-import {accuracyOf, drawBar, drawState, isOver, members, percentDone, trains} from './job_state.js';
+import {accuracyOf, countMembers, drawBar, drawState, isOver, percentDone, trains} from './job_state.js';
 import {countsSteps, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
 import {Table} from './table.js';
 
@@ -64,7 +64,7 @@ const COLUMNS = [
     text: (row) => fixed(begun(row.job) ? progressOf(row).loss : null), number: true, minor: true},
   {title: 'Samples/s', value: (row) => (begun(row.job) ? progressOf(row).samples_per_second : null),
     text: rateText, number: true, minor: true},
-  {title: 'Workers', value: ({job}) => members(job).length, text: ({job}) => `${members(job).length}/${job.spec.workers.max}`, number: true, minor: true},
+  {title: 'Workers', value: ({job}) => countMembers(job), text: ({job}) => `${countMembers(job)}/${job.spec.workers.max}`, number: true, minor: true},
   {title: 'Age', value: ({job}) => secondsSince(job.metadata.created), text: ({job}) => duration(secondsSince(job.metadata.created)), number: true, minor: true},
 ];
 
@@ -85,7 +85,7 @@ export class JobsView {
   }
 
   async refresh(signal) {
-    const jobs = (await get('jobs', signal)).items;
+    const jobs = (await get('jobs?brief=1', signal)).items;
     // The document has the oldest first.
     const rows = jobs.map((job) => ({job, address: addressOf(job, jobs)})).reverse();
     rows.sort((a, b) => urgency(a.job) - urgency(b.job));

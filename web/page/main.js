@@ -19,14 +19,16 @@ let current = new AbortController();
 let serverDue = 0;
 let awaySince = null;
 
+const refreshNow = () => bell.dispatchEvent(new Event('ring'));
+
 function viewAt(address) {
   const [, kind, name] = address.match(/^#\/(\w+)(?:\/([^/]+))?/) ?? [];
-  if (kind === 'workers') return new WorkersView();
+  if (kind === 'workers') return new WorkersView(refreshNow);
   if (kind !== 'jobs' || !name) return new JobsView();
   try {
-    return new JobView(decodeURIComponent(name));
+    return new JobView(decodeURIComponent(name), refreshNow);
   } catch {  // a broken escape
-    return new JobView(name);
+    return new JobView(name, refreshNow);
   }
 }
 
@@ -78,7 +80,7 @@ function route(event) {
 }
 
 offerTheme($('theme'));
-$('retry').addEventListener('click', () => bell.dispatchEvent(new Event('ring')));
+$('retry').addEventListener('click', refreshNow);
 // The address says which view is shown: the link must not change it.
 $('skip').addEventListener('click', (event) => {
   event.preventDefault();

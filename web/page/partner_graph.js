@@ -5,9 +5,12 @@
 
 import {h, set, setText, show, svg} from './dom.js';
 import {thousands} from './format.js';
+import {Pager} from './pager.js';
 import {Table} from './table.js';
 
 const MOST_DRAWN = 64;  // workers: more are a table
+const MAX_LIVE = 256;   // workers: the partners of more are fetched on request
+const PAGE_ROWS = 12;
 const STEP_MS = 1800;
 const FRAME_MS = 33;     // the processor may be the one that trains
 const TRAVEL = 0.7;     // share of a step's time in which things travel
@@ -39,10 +42,16 @@ function arrowHead(way) {
   return `M${text([x0 + 7 * dx, y0 + 7 * dy])}L${text([x0 - 4 * dy, y0 + 4 * dx])}L${text([x0 + 4 * dy, y0 - 4 * dx])}Z`;
 }
 
-export const roundLength = (workers) => Math.max(1, Math.ceil(Math.log2(workers)));
+/** One round for the picture, one step for the table. */
+export const stepsToShow = (workers) => (workers > MOST_DRAWN ? 1 : Math.max(1, Math.ceil(Math.log2(workers))));
 
 export class PartnerGraph {
-  constructor() {
+  constructor(refreshNow) {
+    this.pager = new Pager({label: 'Pages of partners', size: PAGE_ROWS, ranks: false, onChange: () => this.drawTable()});
+    this.reload = h('button', {type: 'button', class: 'small', hidden: true, onclick: () => {
+      this.held = false;
+      refreshNow();
+    }}, 'Update');
     this.playing = !calm.matches;
     this.said = h('span', {class: 'readout'});
     this.button = h('button', {type: 'button', class: 'small', onclick: () => this.play(!this.playing)});
@@ -58,11 +67,11 @@ export class PartnerGraph {
         {title: 'Worker', value: (row) => row.name, head: true},
         {title: 'Sends to', value: (row) => row.to ?? 'nobody'},
         {title: 'Receives from', value: (row) => row.from ?? 'nobody'}]});
-    this.details = h('details', {ontoggle: () => this.drawTable()}, h('summary', {}, 'As a table'), this.table.element);
+    this.details = h('details', {ontoggle: () => this.drawTable()}, h('summary', {}, 'As a table'), this.pager.element, this.table.element);
     this.legend = h('p', {class: 'legend'}, h('span', {class: 'key models'}, 'models'), h('span', {class: 'key samples'}, 'samples on the ring'));
     this.note = h('p', {class: 'note'});
     this.element = h('section', {class: 'card graph', 'aria-label': 'Partners'},
-      h('div', {class: 'caption'}, h('h3', {}, 'Partners'), this.said, this.button), this.picture, this.legend, this.note, this.details);
+      h('div', {class: 'caption'}, h('h3', {}, 'Partners'), this.said, this.button, this.reload), this.picture, this.legend, this.note, this.details);
     this.label();
     calm.addEventListener('change', () => this.play(!calm.matches));
     new IntersectionObserver(([entry]) => {
@@ -73,7 +82,7 @@ export class PartnerGraph {
 
   /** Whether it has shown all that it knows, so that the job's present round should be asked for. */
   get wantsMore() {
-    return !this.coming && (!this.drawn || this.index >= this.steps.length - 1);
+    return !this.held && !this.coming && (!this.drawn || this.index >= this.steps.length - 1);
   }
 
   /** An answer of jobs/NAME/partners; what travels arrives before it is shown. */
@@ -92,6 +101,8 @@ export class PartnerGraph {
     show(this.legend, drawn);
     show(this.button, drawn);
     show(this.details, answer.steps.length > 0);
+    this.held = size > MAX_LIVE;
+    show(this.reload, this.held);
     if (size > MOST_DRAWN) this.details.open = true;
     setText(this.note, answer.note ?? (answer.steps.length > 0 ? '' : size < 2 ? 'A single worker has no partners.' : 'With this method workers have no partners.'));
     if (drawn && !same) this.drawWorkers();
@@ -141,7 +152,15 @@ export class PartnerGraph {
     if (!step || !this.details.open) return;
     const to = new Map(step.pairs);
     const from = new Map(step.pairs.map(([sender, receiver]) => [receiver, sender]));
-    this.table.update(this.workers.map((name, rank) => ({rank, name, to: this.workers[to.get(rank)], from: this.workers[from.get(rank)]})));
+    let rows = this.workers.map((name, rank) => ({rank, name, to: this.workers[to.get(rank)], from: this.workers[from.get(rank)]}));
+    if (rows.length > MOST_DRAWN) {
+      rows = rows.filter(({name}) => name.toLowerCase().includes(this.pager.match.toLowerCase()));
+      this.pager.update(rows.length, this.workers.length);
+      rows = rows.slice(this.pager.offset, this.pager.offset + PAGE_ROWS);
+    } else {
+      show(this.pager.element, false);
+    }
+    this.table.update(rows);
   }
 
   animate() {

@@ -3,7 +3,7 @@
 // What a script job shows in place of model, data and accuracy, as ggctl/output/views/script_job.h does.
 
 import {plain, thousands} from './format.js';
-import {members} from './job_state.js';
+import {countMembers} from './job_state.js';
 
 const MAX_NAMES = 32;
 const FIRST_NAMES = ['loss', 'val_loss'];
@@ -36,5 +36,5 @@ export function loggedValue({logged = {}}, name) {
 
 /** The job's samples per second; where samples are not known, one worker's steps per second. */
 export function throughputText(job, samplesPerSecond) {
-  return countsSteps(job) ? plain(samplesPerSecond / Math.max(1, members(job).length), 3) : thousands(samplesPerSecond);
+  return countsSteps(job) ? plain(samplesPerSecond / Math.max(1, countMembers(job)), 3) : thousands(samplesPerSecond);
 }

@@ -18,9 +18,9 @@ export function stragglerChart({points, workers, workers_left_out: left}) {
     {name, y: medians.map((middle, i) => (seconds[i] == null || !middle ? null : seconds[i] / middle))}));
   const recent = Math.max(3, Math.ceil(points.length / 10));
   const slow = series.map(({name, y}) => ({name, ratio: median(y.slice(-recent))})).filter(({ratio}) => ratio >= SLOW).sort((a, b) => b.ratio - a.ratio);
-  const note = (slow.length === 0 ? 'No recent stragglers.' :
+  const note = (slow.length === 0 ? `No recent stragglers${left > 0 ? ' relative to these workers' : ''}.` :
     `Recent stragglers: ${slow.slice(0, 4).map(({name, ratio}) => `${name} (${ratio.toFixed(1)}×)`).join(', ')}${slow.length > 4 ? ` and ${slow.length - 4} more` : ''}.`) +
     (left > 0 ? ` ${count(left, 'worker')} that ${left === 1 ? 'is' : 'are'} faster than these not shown.` : '');
-  return {kind: 'heat', title: 'Stragglers', explain: 'Step time without waits, divided by the median of all workers',
+  return {kind: 'heat', title: 'Stragglers', explain: `Step time without waits, divided by the median of ${left > 0 ? 'the workers shown' : 'all workers'}`,
     unit: 'Step time relative to the median', series, note};
 }

@@ -4,21 +4,21 @@
 
 import {get} from './api.js';
 import {h, setText, show} from './dom.js';
-import {count} from './format.js';
+import {Pager, statesText} from './pager.js';
 import {Table} from './table.js';
 import {workerColumns} from './worker_columns.js';
 
 const PAUSE_MS = 2000;
 
-/** "8 workers: 5 running, 3 idle" */
-function summary(workers) {
-  const states = new Map();
-  for (const {state} of workers) states.set(state, (states.get(state) ?? 0) + 1);
-  return `${count(workers.length, 'worker')}: ${[...states].map(([state, number]) => `${number} ${state}`).join(', ')}`;
+function countStates(workers) {
+  const states = {};
+  for (const {state} of workers) states[state] = (states[state] ?? 0) + 1;
+  return states;
 }
 
 export class WorkersView {
-  constructor() {
+  constructor(refreshNow) {
+    this.pager = new Pager({label: 'Pages of workers', onChange: refreshNow});
     this.title = 'Workers';
     this.count = h('p', {class: 'subtitle'});
     this.table = new Table({
@@ -31,16 +31,18 @@ export class WorkersView {
       h('pre', {tabindex: 0}, 'gg-worker --coordinator HOST:7070 --tls DIR'),
       h('p', {}, 'If a worker does not appear here, find out why with:'),
       h('pre', {tabindex: 0}, 'ggctl doctor --server HOST:7070 --tls DIR'));
-    this.element = h('div', {}, h('h1', {tabindex: -1}, 'Workers'), this.count, this.table.element, this.empty);
+    this.element = h('div', {}, h('h1', {tabindex: -1}, 'Workers'), this.count, this.pager.element, this.table.element, this.empty);
     show(this.table.element, false);
   }
 
   async refresh(signal) {
-    const workers = (await get('workers', signal)).items;
-    setText(this.count, workers.length > 0 ? summary(workers) : '');
-    show(this.table.element, workers.length > 0);
-    show(this.empty, workers.length === 0);
+    const {query} = this.pager;
+    const {items: workers, worker_counts: counts} = await get(`workers?${query}`, signal);
+    const total = this.pager.updateFrom(counts, workers);
+    setText(this.count, total > 0 ? statesText(total > workers.length ? counts.states : countStates(workers)) : '');
+    show(this.table.element, total > 0);
+    show(this.empty, total === 0);
     this.table.update(workers);
-    return PAUSE_MS;
+    return query === this.pager.query ? PAUSE_MS : 0;
   }
 }

@@ -38,7 +38,8 @@ namespace v1 = gossipgrad::v1;
 
 namespace {
 
-constexpr size_t kMostJobs = 20;  // the newest; one that is named is always there
+constexpr size_t kMostJobs = 20;             // the newest; one that is named is always there
+constexpr size_t kMaxScheduleWorkers = 256;  // that `schedule explain` accepts
 constexpr size_t kMostFactBytes = 1 << 20;
 constexpr int64_t kMostArchiveBytes = int64_t{1} << 32;
 constexpr char kMostLines[] = "2000";  // of each worker's log
@@ -82,7 +83,7 @@ std::vector<BundleFile> FilesOfJob(const v1::Job& job) {
   const v1::ExchangeSpec& exchange = job.spec().exchange();
   // A graph lies in a file of the workers, and groups are formed by their labels.
   if (exchange.schedule() != "graph" && exchange.schedule() != "hierarchical" &&
-      !job.workers().empty()) {
+      CountMembers(job) > 0 && CountMembers(job) <= kMaxScheduleWorkers) {
     // That of the present rounds, which is another one after each checkpoint and change of members.
     const uint64_t seed =
         job.progress().has_pairing() ? job.progress().pairing().seed() : job.spec().train().seed();

@@ -29,13 +29,15 @@ constexpr char kDefaultListen[] = "127.0.0.1:7072";
 class ClientView final : public ClusterView {
  public:
   explicit ClientView(JobClient* client) : client_(client) {}
-  absl::StatusOr<std::vector<v1::Job>> Jobs() override { return client_->List(); }
-  absl::StatusOr<v1::Job> FindJob(const std::string& name) override { return client_->Get(name); }
+  absl::StatusOr<std::vector<v1::Job>> BriefJobs() override { return client_->List(); }
+  absl::StatusOr<v1::GetJobResponse> FindJob(const v1::GetJobRequest& request) override {
+    return client_->Get(request);
+  }
   absl::StatusOr<v1::JobHistory> History(const std::string& job) override {
     return client_->History(job);
   }
-  absl::StatusOr<std::vector<v1::WorkerStatus>> Workers() override {
-    return client_->ListWorkers();
+  absl::StatusOr<v1::ListWorkersResponse> Workers(const v1::ListWorkersRequest& request) override {
+    return client_->ListWorkers(request);
   }
   absl::StatusOr<v1::GetServerInfoResponse> Server() override { return client_->ServerInfo(); }
 

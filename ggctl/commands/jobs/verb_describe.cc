@@ -17,6 +17,7 @@
 #include "ggctl/output/pager.h"
 #include "ggctl/output/progress.h"
 #include "ggctl/output/tables.h"
+#include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/script_job.h"
 #include "proto/codec/job_spec_codec.h"
 
@@ -40,7 +41,7 @@ std::string OrNone(const std::string& text) {
   return text.empty() ? "<none>" : Printable(text);
 }
 
-std::string Describe(const v1::Job& job, bool wide) {
+std::string Describe(v1::Job job, bool wide, bool all) {
   std::string out = absl::StrCat(
       "Name:      ", OrNone(job.spec().name()), "\nId:        ", OrNone(job.id()),
       "\nState:     ", StateName(job.state()), "\nReason:    ", OrNone(job.reason()),
@@ -67,7 +68,9 @@ std::string Describe(const v1::Job& job, bool wide) {
     absl::StrAppend(&out, "Conditions:\n", Indented(Table(rows)));
   }
   if (job.workers_size() > 0) {
+    const std::string selection = all ? "" : KeepWorstWorkers(&job);
     absl::StrAppend(&out, "Workers:\n", Indented(Table(MemberTable(job, wide))));
+    if (!selection.empty()) absl::StrAppend(&out, "  ", selection, "; --all shows all\n");
   }
   if (job.checkpoints_size() > 0) {
     std::vector<std::vector<std::string>> rows = {
@@ -94,12 +97,14 @@ std::string Describe(const v1::Job& job, bool wide) {
 Action AddDescribe(CLI::App& app) {
   struct Options {
     std::string kind, name, output;
+    bool all = false;
   };
   auto options = std::make_shared<Options>();
   app.add_option("kind", options->kind, "job, or job/NAME as a single argument")
       ->required()
       ->check(RefuseNoName);
   app.add_option("name", options->name, "Job name or id")->check(RefuseNoName);
+  app.add_flag("--all", options->all, "List every worker of a job that has more than 64");
   AddOutput(app, &options->output,
             {{"wide", "more detail per worker, and time by phase"}, kJsonForm, kYamlForm});
   return [options](Session& session) {
@@ -120,7 +125,8 @@ Action AddDescribe(CLI::App& app) {
     if (IsDocument(options->output)) {
       WriteDocument(session, JobToJson(WithoutEnvValues(*job)), options->output);
     } else {
-      PrintPaged(session, Describe(WithoutEnvValues(*job), options->output == "wide"));
+      PrintPaged(session,
+                 Describe(WithoutEnvValues(*job), options->output == "wide", options->all));
     }
     return ExitCode::kOk;
   };

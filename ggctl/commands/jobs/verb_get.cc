@@ -19,6 +19,7 @@
 #include "ggctl/output/listing.h"
 #include "ggctl/output/tables.h"
 #include "ggctl/output/views/job_workers.h"
+#include "proto/json/brief_job.h"
 
 namespace gg {
 
@@ -32,7 +33,15 @@ struct GetOptions {
   std::string state;
   std::string selector;
   ListForm form;
+  size_t limit = 0;  // workers; 0 = not given
+  bool all = false;
 };
+
+// Whether the output reads more of a job than its table shows.
+bool UsesDocuments(const ListForm& form) {
+  return !form.sort_by.empty() ||
+         !(form.output.empty() || form.output == "wide" || form.output == "name");
+}
 
 // As proto/gossipgrad/v1/job.proto has them.
 const std::vector<std::string>& WorkerStates() {
@@ -62,12 +71,18 @@ std::vector<Item> Picked(const std::vector<Item>& items, const std::vector<size_
 }
 
 // Those that the options select.
-absl::StatusOr<std::vector<v1::Job>> SelectedJobs(JobClient& client, const GetOptions& options) {
+absl::StatusOr<std::vector<v1::Job>> SelectedJobs(JobClient& client, const GetOptions& options,
+                                                  bool complete) {
   GG_ASSIGN_OR_RETURN(const LabelSelector selector, LabelSelector::Parse(options.selector));
   GG_RETURN_IF_ERROR(CheckState(options.state, JobStateNames()));
   std::vector<v1::Job> jobs;
   if (options.names.empty()) {
     GG_ASSIGN_OR_RETURN(jobs, client.List());
+    if (complete) {
+      GG_ASSIGN_OR_RETURN(jobs, CompleteJobs(std::move(jobs), [&](const std::string& id) {
+                            return client.Get(id);
+                          }));
+    }
     // As they were submitted: the newest is the last, next to the prompt.
     std::stable_sort(jobs.begin(), jobs.end(), [](const v1::Job& a, const v1::Job& b) {
       return ToTime(a.created()) < ToTime(b.created());
@@ -75,7 +90,7 @@ absl::StatusOr<std::vector<v1::Job>> SelectedJobs(JobClient& client, const GetOp
   }
   for (const std::string& given : options.names) {
     const std::string name = BareName(given);
-    auto job = client.Get(name);
+    auto job = complete ? client.Get(name) : client.GetBrief(name);
     if (!job.ok()) return AboutJob(&client, name, job.status());
     jobs.push_back(*std::move(job));
   }
@@ -86,7 +101,8 @@ absl::StatusOr<std::vector<v1::Job>> SelectedJobs(JobClient& client, const GetOp
 }
 
 absl::StatusOr<Listing> LookAtJobs(JobClient& client, const GetOptions& options) {
-  GG_ASSIGN_OR_RETURN(std::vector<v1::Job> jobs, SelectedJobs(client, options));
+  GG_ASSIGN_OR_RETURN(std::vector<v1::Job> jobs,
+                      SelectedJobs(client, options, UsesDocuments(options.form)));
   Listing listing;
   listing.kind = "JobList";
   listing.things = "jobs";
@@ -138,16 +154,30 @@ absl::StatusOr<std::vector<v1::WorkerStatus>> SelectedWorkers(JobClient& client,
   return workers;
 }
 
-absl::StatusOr<Listing> LookAtWorkers(JobClient& client, const GetOptions& options) {
+absl::StatusOr<Listing> LookAtWorkers(JobClient& client, const GetOptions& options,
+                                      bool on_terminal) {
   GG_ASSIGN_OR_RETURN(std::vector<v1::WorkerStatus> workers, SelectedWorkers(client, options));
   Listing listing;
+  // Programs read pipes and documents, and get every worker unless they ask for fewer.
+  const bool too_many = on_terminal && workers.size() > kMaxWorkersInFull && !options.all &&
+                        options.names.empty() && !options.form.watch &&
+                        !UsesDocuments(options.form) && options.form.output != "name";
+  if (options.limit > 0 || too_many) {
+    std::vector<v1::WorkerStatus> worst =
+        WorstWorkers(workers, options.limit > 0 ? options.limit : kWorstWorkersShown);
+    if (worst.size() < workers.size())
+      listing.note = absl::StrCat(ShownWorkersText(workers, worst.size()), "; --all shows all");
+    workers = std::move(worst);
+  }
+  const bool documents = UsesDocuments(options.form);
   listing.kind = "WorkerList";
   listing.things = "workers";
   listing.is_one = options.names.size() == 1 && workers.size() == 1;
   for (const v1::WorkerStatus& worker : workers) {
     const std::string state = absl::StrCat(worker.state(), worker.drained() ? " drained " : " ",
                                            worker.rank(), " ", worker.job());
-    listing.entries.push_back({absl::StrCat("worker/", worker.worker_id()), WorkerToJson(worker),
+    listing.entries.push_back({absl::StrCat("worker/", worker.worker_id()),
+                               documents ? WorkerToJson(worker) : nlohmann::ordered_json(),
                                worker.worker_id(), state});
   }
   listing.table = [workers = std::move(workers)](const std::vector<size_t>& places, bool wide) {
@@ -159,19 +189,24 @@ absl::StatusOr<Listing> LookAtWorkers(JobClient& client, const GetOptions& optio
 LookAtList LookAtParts(const GetOptions& options, const JobPart& part) {
   return [options, list = std::make_shared<JobPartsList>(part)](
              JobClient& client) -> absl::StatusOr<Listing> {
-    GG_ASSIGN_OR_RETURN(const std::vector<v1::Job> jobs, SelectedJobs(client, options));
+    GG_ASSIGN_OR_RETURN(const std::vector<v1::Job> jobs,
+                        SelectedJobs(client, options, /*complete=*/false));
     return list->Look(client, jobs);
   };
 }
 
 // Null: there are no such things.
-LookAtList LookAt(const GetOptions& options) {
+LookAtList LookAt(const GetOptions& options, bool on_terminal) {
   const std::string& kind = options.kind;
   const auto is = [&](const std::string& plural) {
     return kind == plural || absl::StrCat(kind, "s") == plural;
   };
   if (is("jobs")) return [options](JobClient& client) { return LookAtJobs(client, options); };
-  if (is("workers")) return [options](JobClient& client) { return LookAtWorkers(client, options); };
+  if (is("workers")) {
+    return [options, on_terminal](JobClient& client) {
+      return LookAtWorkers(client, options, on_terminal);
+    };
+  }
   if (is("events")) return LookAtParts(options, kEventsOfJobs);
   if (is("checkpoints")) return LookAtParts(options, kCheckpointsOfJobs);
   return nullptr;
@@ -192,10 +227,19 @@ Action AddGet(CLI::App& app) {
   app.add_option(
       "-l,--selector", options->selector,
       "Select jobs by label (team=vision,tier!=test,owner,!old) or workers by topology (rack=3)");
+  auto* limit = app.add_option("--limit", options->limit,
+                               "Only this many workers, unhealthy and slowest first")
+                    ->check(CLI::Range(1, 1'000'000));
+  app.add_flag("--all", options->all,
+               "List every worker on a terminal, even if there are more than 64")
+      ->excludes(limit);
   AddListForm(app, &options->form);
   return [options](Session& session) {
     SplitKind(&options->kind, &options->names);
-    if (const LookAtList look = LookAt(*options); look != nullptr)
+    if (options->limit > 0 && (options->form.watch || !absl::StartsWith(options->kind, "worker")))
+      return session.Fail(ExitCode::kUsage,
+                          "--limit applies only to `ggctl get workers` without --watch");
+    if (const LookAtList look = LookAt(*options, session.out_terminal.is_terminal); look != nullptr)
       return ShowList(session, options->form, look);
     const std::vector<std::string> known = {"jobs", "workers", "events", "checkpoints"};
     const std::string near = Nearest(options->kind, known);

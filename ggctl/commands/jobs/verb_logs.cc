@@ -16,6 +16,7 @@
 #include "ggctl/output/output.h"
 #include "ggctl/output/views/log_view.h"
 #include "proto/codec/view_codec.h"
+#include "proto/json/brief_job.h"
 
 namespace gg {
 
@@ -33,6 +34,7 @@ struct LogsOptions {
   std::vector<std::string> workers;
   std::string since, output;
   std::optional<uint32_t> tail;
+  uint32_t max_workers = kMaxWorkersInFull;
   bool all = false, follow = false, times = false, prefix = false, events = false;
   bool previous = false;
 };
@@ -44,6 +46,7 @@ absl::StatusOr<v1::ReadLogsRequest> RequestOf(const LogsOptions& options) {
   }
   v1::ReadLogsRequest request;
   request.set_job(BareName(options.job));
+  request.set_max_workers(options.max_workers);
   for (const std::string& worker : options.workers)
     request.add_worker_ids(BareName(worker, "worker"));
   v1::LogQuery& query = *request.mutable_query();
@@ -66,6 +69,11 @@ LogStyle StyleOf(const Session& session, const LogsOptions& options, bool severa
 }
 
 void TellProblem(Session& session, const v1::ReadLogsResponse& response) {
+  if (response.workers_omitted() > 0) {
+    session.Warn(absl::StrCat("the lines of ", Thousands(response.workers_omitted()),
+                              " more workers are omitted; see --worker and --max-workers of "
+                              "`ggctl logs`"));
+  }
   if (!response.problem().empty())
     session.Warn(absl::StrCat("worker/", response.worker_id(), ": ", response.problem()));
 }
@@ -83,7 +91,7 @@ ExitCode ShowMerged(Session& session, JobClient& client, const LogsOptions& opti
   });
   if (!status.ok()) return session.FailForJob(&client, request.job(), status);
   if (options.events) {
-    const auto job = client.Get(request.job());
+    const auto job = client.GetBrief(request.job());
     if (!job.ok()) return session.FailForJob(&client, request.job(), job.status());
     std::vector<WorkerLine> events = EventLines(*job);
     std::move(events.begin(), events.end(), std::back_inserter(lines));
@@ -130,7 +138,7 @@ ExitCode Follow(Session& session, JobClient& client, const LogsOptions& options,
 
 // Id of the job of the same name before that one: `restart` makes a new job each time.
 absl::StatusOr<std::string> JobBefore(JobClient& client, const std::string& name) {
-  const absl::StatusOr<v1::Job> job = client.Get(name);
+  const absl::StatusOr<v1::Job> job = client.GetBrief(name);
   if (!job.ok()) return AboutJob(&client, name, job.status());
   GG_ASSIGN_OR_RETURN(const std::vector<v1::Job> all, client.List());  // oldest first
   std::string before;
@@ -150,6 +158,7 @@ ExitCode FollowLogs(Session& session, JobClient& client, const v1::Job& job) {
   options.follow = true;
   v1::ReadLogsRequest request;
   request.set_job(job.id());
+  request.set_max_workers(options.max_workers);
   request.mutable_query()->set_follow(true);
   *request.mutable_query()->mutable_since() = job.created();
   return Follow(session, client, options, request);
@@ -167,6 +176,9 @@ Action AddLogs(CLI::App& app) {
       app.add_flag("-f,--follow", options->follow, "Stream new lines until the job finishes");
   app.add_option("--since", options->since, "Only lines newer than this, for example 10m");
   app.add_option("--tail", options->tail, "Only the last N lines of each worker");
+  app.add_option("--max-workers", options->max_workers,
+                 "Of more workers, read only the first, the unhealthy and the slowest; 0 = all")
+      ->capture_default_str();
   app.add_flag("--timestamps", options->times, "Show the time of each line");
   app.add_flag("--prefix", options->prefix,
                "Prefix each line with the worker's name (always on for several workers)");

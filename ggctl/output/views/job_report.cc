@@ -176,7 +176,7 @@ void AddStragglers(const JobReport& report, const std::vector<Chart::Mark>& even
   std::string text = slow.empty() ? "No persistent stragglers."
                                   : absl::StrCat("Persistent stragglers: ", Listed(slow), ".");
   if (const uint32_t left = report.history.workers_left_out(); left > 0)
-    absl::StrAppend(&text, " ", left, " faster workers are not shown.");
+    absl::StrAppend(&text, " ", left, " faster workers are not shown, nor in the median.");
   page.Paragraph(text);
   page.Charts({*chart});
 }
@@ -197,8 +197,9 @@ void AddEvents(const v1::Job& job, const std::vector<std::string>& labels, Page&
   page.Table(rows, /*words=*/true);
 }
 
-void AddWorkers(const v1::Job& job, Page& page) {
+void AddWorkers(v1::Job job, Page& page) {
   if (job.workers_size() == 0) return;
+  const std::string selection = KeepWorstWorkers(&job);
   Rows rows = ColumnsOf(MemberTable(job, /*wide=*/true),
                         {"NAME", "RANK", "STATE", "STEP", "LOSS", "SAMPLES/S", "STEPS/S", "EXPOSED",
                          "RING-WAIT", "SKIPPED", "HOST", "TRANSPORT", "DEVICE"});
@@ -221,6 +222,7 @@ void AddWorkers(const v1::Job& job, Page& page) {
   }
   page.Heading("Workers");
   page.Paragraph("Each worker's own figures, from its latest report.");
+  if (!selection.empty()) page.Paragraph(absl::StrCat(selection, "."));
   page.Table(rows);
   for (const v1::WorkerStatus& worker : job.workers()) {
     if (!worker.reason().empty())

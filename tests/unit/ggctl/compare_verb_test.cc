@@ -58,7 +58,7 @@ TEST(CompareVerbTest, NumbersHaveBounds) {
     EXPECT_THAT(MistakesOf("none", {"--target", target}), HasSubstr("--target")) << target;
   for (const char* seeds : {"0", "-1", "1001", "99999999999999999999", "1.5", "x", ""})
     EXPECT_THAT(MistakesOf("none", {"--seeds", seeds}), HasSubstr("--seeds")) << seeds;
-  for (const char* workers : {"0", "-1", "257", "4097", "99999999999999999999", "1.5", "x", ""})
+  for (const char* workers : {"0", "-1", "257", "10001", "99999999999999999999", "1.5", "x", ""})
     EXPECT_THAT(MistakesOf("none", {"--workers", workers}), HasSubstr("--workers")) << workers;
   EXPECT_THAT(MistakesOf("none", {"--workers", "257"}),
               HasSubstr("--workers 257: error: spec.workers.max: must be at most 256 when all "

@@ -28,18 +28,25 @@ class FakeView final : public ClusterView {
       job.mutable_created()->set_seconds(name == std::string("new") ? 200 : 100);
     }
   }
-  absl::StatusOr<std::vector<v1::Job>> Jobs() override {
+  absl::StatusOr<std::vector<v1::Job>> BriefJobs() override {
     if (!down.ok()) return down;
     return jobs;
   }
-  absl::StatusOr<v1::Job> FindJob(const std::string& name) override {
+  absl::StatusOr<v1::GetJobResponse> FindJob(const v1::GetJobRequest& request) override {
+    const auto job = Named(request.name());
+    if (!job.ok()) return job.status();
+    v1::GetJobResponse response;
+    *response.mutable_job() = *job;
+    return response;
+  }
+  absl::StatusOr<v1::Job> Named(const std::string& name) const {
     for (const v1::Job& job : jobs) {
       if (job.spec().name() == name || job.id() == name) return job;
     }
     return absl::NotFoundError("no job has the name or id " + name);
   }
   absl::StatusOr<v1::JobHistory> History(const std::string& job) override {
-    const auto found = FindJob(job);
+    const auto found = Named(job);
     if (!found.ok()) return found.status();
     v1::JobHistory history;
     history.set_job_id(found->id());
@@ -55,11 +62,13 @@ class FakeView final : public ClusterView {
     track->add_data_seconds(-1);
     return history;
   }
-  absl::StatusOr<std::vector<v1::WorkerStatus>> Workers() override {
-    std::vector<v1::WorkerStatus> workers(2);
-    workers[0].set_worker_id("w10");
-    workers[1].set_worker_id("w2");
-    return workers;
+  absl::StatusOr<v1::ListWorkersResponse> Workers(const v1::ListWorkersRequest& request) override {
+    asked = request.workers();
+    v1::ListWorkersResponse response;
+    response.add_workers()->set_worker_id("w10");
+    response.add_workers()->set_worker_id("w2");
+    if (request.has_workers()) response.mutable_counts()->set_matching(7);
+    return response;
   }
   absl::StatusOr<v1::GetServerInfoResponse> Server() override {
     v1::GetServerInfoResponse info;
@@ -68,6 +77,7 @@ class FakeView final : public ClusterView {
     return info;
   }
   std::vector<v1::Job> jobs;
+  v1::WorkerQuery asked;
   absl::Status down;
   std::string not_ready;
 };
@@ -89,6 +99,21 @@ class AnswerTest : public testing::Test {
   }
   FakeView view_;
 };
+
+TEST_F(AnswerTest, AQuerySelectsAPageOfWorkers) {
+  const Json page =
+      Read("/api/v1/workers", "limit=2&offset=99999999999&match=a+b%3A%ff%4&order=worst");
+  EXPECT_EQ(view_.asked.limit(), 2u);
+  EXPECT_EQ(view_.asked.offset(), UINT32_MAX);
+  EXPECT_THAT(view_.asked.match(), testing::AllOf(testing::StartsWith("a b:"),
+                                                  testing::EndsWith("%4"), Not(HasSubstr("\xff"))));
+  EXPECT_TRUE(view_.asked.worst_first());
+  EXPECT_EQ(page["items"][0]["name"], "w10");  // in the coordinator's order
+  EXPECT_EQ(page["worker_counts"]["matching"], 7);
+  EXPECT_FALSE(Read("/api/v1/workers").contains("worker_counts"));
+  EXPECT_EQ(Get("/api/v1/workers", "limit=-1").code, 400);
+  EXPECT_EQ(Get("/api/v1/jobs/new", "order=best").code, 400);
+}
 
 TEST_F(AnswerTest, ThePageAndItsFilesAreInTheProgram) {
   const HttpReply page = Get("/");

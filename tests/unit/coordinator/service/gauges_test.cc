@@ -5,6 +5,7 @@
 #include <cmath>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "coordinator/state/event.h"
 #include "gmock/gmock.h"
@@ -200,6 +201,23 @@ TEST_F(GaugesTest, AStragglerIsWhoIsSlowByItselfAndNotWhoWaitsForIt) {
   Show(job);
   Update();
   EXPECT_THAT(sink_.Of("gossipgrad_straggler_score"), IsEmpty());
+}
+
+TEST_F(GaugesTest, OnlyTheSlowestOfALargeJobHaveAScore) {
+  Job job = MakeJob(1, "lenet", JobState::kRunning);
+  for (const bool reversed : {false, true}) {
+    std::vector<JobMember> members;
+    for (int i = 0; i < 1000; ++i)
+      members.push_back(Member(absl::StrCat("w", i), reversed ? 1000 - i : 1 + i, 0, -1));
+    job.members = members;
+    ++job.revision;
+    Show(job);
+    Update();
+    EXPECT_EQ(sink_.Of("gossipgrad_straggler_score").size(), 64u);
+    EXPECT_NEAR(At(reversed ? "gossipgrad_straggler_score{lenet,w999}"
+                            : "gossipgrad_straggler_score{lenet,w0}"),
+                500.5, 0.01);
+  }
 }
 
 TEST_F(GaugesTest, ConsensusIsEstimatedFromPartnersAndExactAtTheEnd) {

@@ -94,6 +94,7 @@ items:
         outer_optimizer: none
         outer_learning_rate: 0.7
         outer_momentum: 0.9
+        group_size: 0
         collective: auto
         collective_seconds: 60.0
         encoding: fp32
@@ -137,6 +138,7 @@ items:
         keep: 3
         resume_from: ""
         restarts: 3
+        replicas: 0
     status:
       state: Succeeded
       reason: ""
