@@ -27,13 +27,20 @@ std::vector<Partners> Hierarchical::Table(uint64_t step) const {
   const std::vector<Partners> groups = between_->Table(step);
   std::vector<Partners> table(size());
   for (Rank rank = 0; rank < size(); ++rank) {
-    const Partners& partners = groups[grouping_.group_of[rank]];
-    const auto member = [&](Rank group) {
-      return group < 0 ? -1 : grouping_.groups[group][grouping_.place_of[rank]];
-    };
-    table[rank] = {member(partners.send_to), member(partners.recv_from)};
+    table[rank] = MembersOf(groups[grouping_.group_of[rank]], rank);
   }
   return table;
+}
+
+Partners Hierarchical::At(Rank self, uint64_t step) const {
+  return MembersOf(between_->At(grouping_.group_of[self], step), self);
+}
+
+Partners Hierarchical::MembersOf(const Partners& groups, Rank self) const {
+  const auto member = [&](Rank group) {
+    return group < 0 ? -1 : grouping_.groups[group][grouping_.place_of[self]];
+  };
+  return {member(groups.send_to), member(groups.recv_from)};
 }
 
 std::vector<Rank> Hierarchical::GroupOf(Rank self) const {

@@ -29,9 +29,13 @@ class Hierarchical final : public PartnerSchedule {
   int round_length() const override;
   std::vector<Rank> Rotation(uint64_t step) const override;  // group after group
   std::vector<Partners> Table(uint64_t step) const override;
+  Partners At(Rank self, uint64_t step) const override;
   std::vector<Rank> GroupOf(Rank self) const override;
 
  private:
+  // The members of `groups` that have the place of `self` in theirs.
+  Partners MembersOf(const Partners& groups, Rank self) const;
+
   const Grouping grouping_;
   const std::unique_ptr<PartnerSchedule> between_;
 };

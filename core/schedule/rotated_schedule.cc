@@ -50,11 +50,27 @@ std::vector<Partners> RotatedSchedule::Table(uint64_t step) const {
   if (stages_.empty()) return table;
   const std::vector<Rank> ranks = Rotation(step);
   const auto rank_at = [&](int position) { return position < 0 ? -1 : ranks[position]; };
-  const Stage& stage = stages_[step % round_length_ % stages_.size()];
+  const Stage& stage = StageOf(step);
   for (int v = 0; v < size_; ++v) {
     table[ranks[v]] = {rank_at(stage[v].send_to), rank_at(stage[v].recv_from)};
   }
   return table;
+}
+
+Partners RotatedSchedule::At(Rank self, uint64_t step) const {
+  if (stages_.empty()) return {};
+  const uint64_t round = rotate_ ? step / round_length_ : 0;
+  MutexLock lock(&mu_);
+  Permutation& now = recent_[round % 2];
+  if (now.ranks.empty() || now.round != round) {
+    now.round = round;
+    now.ranks = Rotation(step);
+    now.positions.resize(now.ranks.size());
+    for (int v = 0; v < size_; ++v) now.positions[now.ranks[v]] = v;
+  }
+  const auto rank_at = [&now](int position) { return position < 0 ? -1 : now.ranks[position]; };
+  const Partners& positions = StageOf(step)[now.positions[self]];
+  return {rank_at(positions.send_to), rank_at(positions.recv_from)};
 }
 
 }  // namespace gg

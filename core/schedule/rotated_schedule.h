@@ -3,16 +3,18 @@
 // Stages of partners among positions, gone through again and again, under a permutation of ranks that
 // changes from round to round.
 //
-// Thread-safety: immutable.
+// Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_CORE_SCHEDULE_ROTATED_SCHEDULE_H_
 #define GOSSIPGRAD_CORE_SCHEDULE_ROTATED_SCHEDULE_H_
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <vector>
 
 #include "core/schedule/schedule.h"
 #include "core/schedule/topology.h"
+#include "core/sync.h"
 
 namespace gg {
 
@@ -32,14 +34,28 @@ class RotatedSchedule final : public PartnerSchedule {
   int round_length() const override { return round_length_; }
   std::vector<Rank> Rotation(uint64_t step) const override;
   std::vector<Partners> Table(uint64_t step) const override;
+  // Constant time, but for one permutation per round.
+  Partners At(Rank self, uint64_t step) const override;
 
  private:
+  struct Permutation {
+    uint64_t round = 0;
+    std::vector<Rank> ranks;     // by position; empty: none yet
+    std::vector<int> positions;  // by rank
+  };
+  const Stage& StageOf(uint64_t step) const {
+    return stages_[step % round_length_ % stages_.size()];
+  }
+
   const absl::string_view name_;
   const int size_;
   const uint64_t seed_;
   const bool rotate_;
   const std::vector<Stage> stages_;
   const int round_length_;
+  mutable Mutex mu_;
+  // Of an even and an odd round, since workers look ahead.
+  mutable std::array<Permutation, 2> recent_ ABSL_GUARDED_BY(mu_);
 };
 
 }  // namespace gg

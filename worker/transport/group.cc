@@ -7,10 +7,15 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "worker/transport/link_bound.h"
 #include "worker/transport/member_name.h"
 
 namespace gg {
 namespace {
+
+// Few enough not to push the links in use out, even if a Recv stands for every peer.
+constexpr absl::Duration kProbeInterval = absl::Milliseconds(250);
+constexpr size_t kProbesAtOnce = 4;
 
 absl::Status Closed() {
   return absl::CancelledError("the group was closed");
@@ -20,10 +25,19 @@ absl::Status Closed() {
 
 GroupState::GroupState(absl::string_view job, const View& the_view, Rank own,
                        const TransportOptions& options)
-    : job_id(job), view(the_view), self(own), from(the_view.members.size()) {
+    : job_id(job),
+      view(the_view),
+      self(own),
+      large(IsLargeView(the_view.size())),
+      from(the_view.members.size()) {
+  const auto peers = static_cast<uint64_t>(LinkBound(view.size()));
+  if (large && options.unexpected_bytes <= UINT64_MAX / peers) {
+    matching.unexpected_bytes = peers * options.unexpected_bytes;
+  }
   for (Rank peer = 0; peer < view.size(); ++peer) {
     if (peer == self) continue;
-    from[peer] = std::make_unique<TagMatcher>(PeerName(peer), options.unexpected_bytes, &counters);
+    from[peer] = std::make_unique<TagMatcher>(PeerName(peer), options.unexpected_bytes, &counters,
+                                              &matching, peer);
   }
 }
 
@@ -33,13 +47,17 @@ std::string GroupState::PeerName(Rank peer) const {
 
 Group::Group(Loop* loop, std::unique_ptr<GroupState> state, std::unique_ptr<Wire> wire)
     : loop_(loop), state_(std::move(state)), wire_(std::move(wire)), sending_(state_->view.size()) {
-  loop_->RunSync([this] { wire_->Open(); });
+  loop_->RunSync([this] {
+    wire_->Open();
+    if (state_->large) ProbeAwaited();
+  });
 }
 
 Group::~Group() {
   Enter();
   loop_->Post([this] {
     closing_ = true;
+    if (probe_timer_) loop_->CancelTimer(*probe_timer_);
     Enter();  // the wire's closing
     wire_->Close([this] { Leave(); });
     for (auto& matcher : state_->from) {
@@ -100,7 +118,7 @@ void Group::Do(Operation* operation) {
     case Operation::Kind::kCancelRecv:
       if (!closing_ && CheckPeer(peer, "CancelRecv", tag).ok()) {
         state_->from[peer]->Cancel(tag);
-        wire_->Resume(peer);
+        Resume(peer);
       }
       break;
     case Operation::Kind::kExpire:
@@ -172,12 +190,23 @@ void Group::DoRecv(Operation* operation) {
   state_->from[from]->Post(operation->tag, operation->into, [this, operation](absl::Status status) {
     End(operation, std::move(status));
   });
-  if (!closing_) wire_->Resume(from);
+  if (!closing_) Resume(from);
   Leave();
 }
 
 void Group::Connect(Rank peer) {
   Begin({.kind = Operation::Kind::kConnect, .peer = peer, .from = {}, .into = {}, .done = nullptr});
+}
+
+bool Group::Watch(const PeerWatcher& watcher) {
+  if (!state_->large) return false;
+  loop_->RunSync([&] {
+    state_->matching.watchers.push_back(watcher);
+    for (const auto& matcher : state_->from) {
+      if (matcher != nullptr) matcher->Replay(watcher);
+    }
+  });
+  return true;
 }
 
 void Group::CancelRecv(Rank from, Tag tag) {
@@ -198,11 +227,41 @@ void Group::Expire(Channel channel, uint64_t step) {
 }
 
 void Group::DoExpire(Channel channel, uint64_t step) {
-  for (Rank peer = 0; peer < state_->view.size() && !closing_; ++peer) {
-    if (peer == state_->self) continue;
+  SharedMatching& matching = state_->matching;
+  uint64_t& first = matching.first_live_step[channel];
+  first = std::max(first, step);
+  // By index: resuming may add to the list.
+  for (size_t i = 0; i < matching.active.size() && !closing_; ++i) {
+    const Rank peer = matching.active[i];
     state_->from[peer]->Expire(channel, step);
-    wire_->Resume(peer);
+    Resume(peer);
   }
+  if (state_->large) RetireIdleMatchers();
+}
+
+void Group::Resume(Rank from) {
+  wire_->Resume(from);
+  for (const Rank peer : std::exchange(state_->matching.crowded_out, {})) wire_->Resume(peer);
+}
+
+void Group::RetireIdleMatchers() {
+  std::erase_if(state_->matching.active,
+                [this](Rank peer) { return state_->from[peer]->Retire(); });
+}
+
+void Group::ProbeAwaited() {
+  RetireIdleMatchers();
+  std::vector<Rank> awaited = state_->matching.active;
+  std::erase_if(awaited, [this](Rank peer) { return !state_->from[peer]->awaited(); });
+  std::sort(awaited.begin(), awaited.end());
+  std::rotate(awaited.begin(), std::upper_bound(awaited.begin(), awaited.end(), last_probed_),
+              awaited.end());
+  awaited.resize(std::min(awaited.size(), kProbesAtOnce));
+  for (const Rank peer : awaited) {
+    last_probed_ = peer;
+    wire_->Probe(peer);
+  }
+  probe_timer_ = loop_->After(kProbeInterval, [this] { ProbeAwaited(); });
 }
 
 std::string Group::DescribePeer(Rank peer) const {

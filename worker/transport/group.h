@@ -12,6 +12,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -39,7 +40,9 @@ struct GroupState {
   const std::string job_id;
   const View view;
   const Rank self;
+  const bool large;  // IsLargeView
   TrafficCounters counters;
+  SharedMatching matching;
   std::vector<std::unique_ptr<TagMatcher>> from;  // by rank; null for self
 };
 
@@ -57,6 +60,9 @@ class Wire {
   virtual void Send(Rank to, OutgoingMessage message) = 0;
   // As PeerGroup has it; nothing where there are no connections.
   virtual void Connect(Rank to) { (void)to; }
+  // In a large view, now and then while a Recv waits for `from`: if closing an idle connection has
+  // left nothing that would show the peer's death, makes one.
+  virtual void Probe(Rank from) { (void)from; }
   // The matcher of `from` has changed: a message that it had no room for may fit now.
   virtual void Resume(Rank from) = 0;
   // Ends all Sends with kCancelled and detaches from the group; `closed` runs when nothing of it
@@ -76,6 +82,7 @@ class Group final : public PeerGroup {
   void Send(Rank to, Tag tag, ConstBytes from, Done done) override;
   void Recv(Rank from, Tag tag, Bytes into, Done done) override;
   void Connect(Rank peer) override;
+  bool Watch(const PeerWatcher& watcher) override;
   void CancelRecv(Rank from, Tag tag) override;
   void Expire(Channel channel, uint64_t step) override;
   PeerStats stats() const override { return state_->counters.Read(); }
@@ -102,6 +109,11 @@ class Group final : public PeerGroup {
   void DoSend(Operation* operation);
   void DoRecv(Operation* operation);
   void DoExpire(Channel channel, uint64_t step);
+  // The matcher of `from` has changed.
+  void Resume(Rank from);
+  void RetireIdleMatchers();
+  // Probes a few of the awaited peers, in turn, and sets the timer for the next ones.
+  void ProbeAwaited();
   void OnSent(Operation* operation, absl::Status status);
   // Runs and destroys its Done, if there is one, and only then counts it as over.
   void End(Operation* operation, absl::Status status);
@@ -114,7 +126,10 @@ class Group final : public PeerGroup {
   const std::unique_ptr<Wire> wire_;
   // Loop's thread: tags of the Sends under way, by rank, in order.
   std::vector<std::vector<Tag>> sending_;
-  bool closing_ = false;  // loop's thread
+  // Loop's thread.
+  bool closing_ = false;
+  std::optional<Loop::TimerId> probe_timer_;
+  Rank last_probed_ = -1;
   Monitor monitor_;
   uint64_t open_ ABSL_GUARDED_BY(monitor_.mu) = 0;  // operations, and what Enter has counted
   std::deque<Operation> operations_

@@ -2,6 +2,7 @@
 #include "worker/transport/sub_group.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -60,6 +61,24 @@ void SubGroup::Send(Rank to, Tag tag, ConstBytes from, Done done) {
 
 void SubGroup::Recv(Rank from, Tag tag, Bytes into, Done done) {
   whole_.Recv(InWhole(from), InWhole(tag), into, Keep(std::move(done)));
+}
+
+bool SubGroup::Watch(const PeerWatcher& watcher) {
+  const auto ranks = std::make_shared<std::map<Rank, Rank>>();  // by those in the whole group
+  for (Rank rank = 0; rank < view_.size(); ++rank) ranks->emplace(members_[rank], rank);
+  // The watcher may call this sub-group, which therefore lives meanwhile.
+  const auto waiting = [weak = weak_from_this(), ranks, tell = watcher.waiting](Rank from,
+                                                                                Tag tag) {
+    const auto self = weak.lock();
+    const auto it = ranks->find(from);
+    if (self && it != ranks->end() && tag.channel != Channel::kCollective) tell(it->second, tag);
+  };
+  const auto presence = [weak = weak_from_this(), ranks, tell = watcher.presence](
+                            Rank peer, const absl::Status& status) {
+    const auto self = weak.lock();
+    if (const auto it = ranks->find(peer); self && it != ranks->end()) tell(it->second, status);
+  };
+  return whole_.Watch({.waiting = waiting, .presence = presence});
 }
 
 void SubGroup::CancelRecv(Rank from, Tag tag) {

@@ -42,6 +42,7 @@ class SubGroup final : public PeerGroup, public std::enable_shared_from_this<Sub
   void Send(Rank to, Tag tag, ConstBytes from, Done done) override;
   void Recv(Rank from, Tag tag, Bytes into, Done done) override;
   void Connect(Rank peer) override { whole_.Connect(InWhole(peer)); }
+  bool Watch(const PeerWatcher& watcher) override;  // hears nothing of collectives
   void CancelRecv(Rank from, Tag tag) override;
   void Expire(Channel channel, uint64_t step) override;
   std::unique_ptr<PreparedMemory> Prepare(Bytes memory) override { return whole_.Prepare(memory); }

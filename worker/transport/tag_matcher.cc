@@ -43,16 +43,61 @@ std::string DescribeTag(const Tag& tag) {
   return absl::StrCat(ChannelName(tag.channel), " step ", tag.step, " block ", tag.block);
 }
 
-TagMatcher::TagMatcher(std::string peer, size_t unexpected_bytes, TrafficCounters* counters)
-    : peer_(std::move(peer)), unexpected_bytes_(unexpected_bytes), counters_(counters) {}
+TagMatcher::TagMatcher(std::string peer, size_t unexpected_bytes, TrafficCounters* counters,
+                       SharedMatching* shared, Rank rank)
+    : peer_(std::move(peer)),
+      unexpected_bytes_(unexpected_bytes),
+      counters_(counters),
+      shared_(shared),
+      rank_(rank) {}
+
+void TagMatcher::Activate() {
+  if (shared_ == nullptr || std::exchange(active_, true)) return;
+  shared_->active.push_back(rank_);
+  for (const auto& [channel, step] : shared_->first_live_step) Expire(channel, step);
+}
+
+bool TagMatcher::Retire() {
+  if (holds_back_ || !posted_.empty() || !waiting_.empty() || !arriving_.empty()) return false;
+  active_ = false;
+  spare_.clear();
+  spare_arrivals_.clear();
+  return true;
+}
 
 bool TagMatcher::IsExpired(const Tag& tag) const {
   const auto it = first_live_step_.find(tag.channel);
   return it != first_live_step_.end() && tag.step < it->second;
 }
 
+bool TagMatcher::HasRoom(uint64_t bytes) {
+  if (bytes > unexpected_bytes_ || unexpected_used_ + Cost(bytes) > unexpected_bytes_) return false;
+  if (shared_ == nullptr || shared_->unexpected_used + Cost(bytes) <= shared_->unexpected_bytes) {
+    return true;
+  }
+  shared_->crowded_out.insert(rank_);
+  return false;
+}
+
+void TagMatcher::Reserve(uint64_t bytes) {
+  unexpected_used_ += Cost(bytes);
+  if (shared_ != nullptr) shared_->unexpected_used += Cost(bytes);
+}
+
 void TagMatcher::Release(const Stored& stored) {
   unexpected_used_ -= Cost(stored.bytes);
+  if (shared_ != nullptr) shared_->unexpected_used -= Cost(stored.bytes);
+}
+
+void TagMatcher::Keep(Tag tag, Stored stored) {
+  waiting_.emplace(tag, std::move(stored));
+  if (shared_ == nullptr) return;
+  for (const PeerWatcher& watcher : shared_->watchers) watcher.waiting(rank_, tag);
+}
+
+void TagMatcher::Replay(const PeerWatcher& watcher) const {
+  for (const auto& [tag, stored] : waiting_) watcher.waiting(rank_, tag);
+  if (!lost_.ok()) watcher.presence(rank_, lost_);
 }
 
 void TagMatcher::FinishOk(Posted posted) {
@@ -78,6 +123,7 @@ TagMatcher::Arrival* TagMatcher::FindArriving(const Tag& tag) const {
 
 void TagMatcher::Post(Tag tag, Bytes into, Done done) {
   if (!ended_.ok()) return done(ended_);
+  Activate();
   if (IsExpired(tag)) {
     return done(absl::CancelledError(
         absl::StrCat("Recv of ", DescribeTag(tag), " from ", peer_, ": that step is over")));
@@ -206,6 +252,13 @@ void TagMatcher::SetLost(absl::Status why) {
   };
   for (const auto& arrival : arriving_) EndRecv(*arrival, lost_status(arrival->tag_));
   for (auto& [tag, posted] : std::exchange(posted_, {})) posted.done(lost_status(tag));
+  if (shared_ == nullptr || !ended_.ok()) return;
+  for (const PeerWatcher& watcher : shared_->watchers) watcher.presence(rank_, lost_);
+}
+
+void TagMatcher::SetPresent() {
+  if (std::exchange(lost_, absl::OkStatus()).ok() || shared_ == nullptr || !ended_.ok()) return;
+  for (const PeerWatcher& watcher : shared_->watchers) watcher.presence(rank_, lost_);
 }
 
 void TagMatcher::End(const absl::Status& why) {
@@ -214,16 +267,13 @@ void TagMatcher::End(const absl::Status& why) {
     DropStored(*arrival);
     EndRecv(*arrival, why);
   }
-  waiting_.clear();
-  unexpected_used_ = 0;
+  for (const auto& [tag, stored] : std::exchange(waiting_, {})) Release(stored);
   for (auto& [tag, posted] : std::exchange(posted_, {})) posted.done(why);
 }
 
 TagMatcher::Arrival* TagMatcher::Begin(Tag tag, uint64_t bytes, Room room) {
-  const auto fits = [&] {
-    return room == Room::kAlways ||
-           (bytes <= unexpected_bytes_ && unexpected_used_ + Cost(bytes) <= unexpected_bytes_);
-  };
+  Activate();
+  holds_back_ = false;
   std::optional<Posted> posted;
   std::optional<Stored> stored;
   const Arrival* const same = FindArriving(tag);
@@ -236,11 +286,12 @@ TagMatcher::Arrival* TagMatcher::Begin(Tag tag, uint64_t bytes, Room room) {
       const uint64_t expected = posted->into.size();
       std::exchange(posted, std::nullopt)->done(SizeMismatch(tag, bytes, expected));
     }
-  } else if (fits()) {
-    unexpected_used_ += Cost(bytes);
+  } else if (room == Room::kAlways || HasRoom(bytes)) {
+    Reserve(bytes);
     stored = Stored{.data = std::unique_ptr<uint8_t[]>(bytes > 0 ? new uint8_t[bytes] : nullptr),
                     .bytes = bytes};
   } else {
+    holds_back_ = true;
     return nullptr;
   }
   std::unique_ptr<Arrival> arrival;
@@ -278,8 +329,8 @@ void TagMatcher::Spoil(Arrival* arrival, const absl::Status& why) {
   DropStored(*arrival);
   EndRecv(*arrival, damage);
   if (!to_be_read) return;
-  unexpected_used_ += Cost(0);
-  waiting_.emplace(arrival->tag_, Stored{.data = nullptr, .bytes = 0, .damage = damage});
+  Reserve(0);
+  Keep(arrival->tag_, Stored{.data = nullptr, .bytes = 0, .damage = damage});
 }
 
 void TagMatcher::Restart(Arrival* arrival) {
@@ -299,7 +350,7 @@ void TagMatcher::Commit(Arrival* arrival) {
   Arrival arrived = TakeOut(arrival);
   const bool kept = arrived.stored_ && !arrived.dropped_;
   if (!arrived.posted_) {
-    if (kept) waiting_.emplace(arrived.tag_, *std::move(arrived.stored_));
+    if (kept) Keep(arrived.tag_, *std::move(arrived.stored_));
     return;
   }
   if (!arrived.verdict_.ok()) return arrived.posted_->done(arrived.verdict_);

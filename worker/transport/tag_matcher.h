@@ -27,10 +27,23 @@ namespace gg {
 
 std::string DescribeTag(const Tag& tag);  // "exchange step 7 block 3"
 
+// What the matchers of one group have in common.
+struct SharedMatching {
+  uint64_t unexpected_bytes = UINT64_MAX;  // of all peers together
+  uint64_t unexpected_used = 0;
+  // A matcher that becomes active expires up to here, so that Expire is for the active ones alone.
+  std::map<Channel, uint64_t> first_live_step;
+  std::vector<Rank> active;    // peers whose matcher may hold something
+  std::set<Rank> crowded_out;  // held back by the total: to be resumed when any peer frees room
+  std::vector<PeerWatcher> watchers;
+};
+
 class TagMatcher {
  public:
-  // `peer` is what errors call the peer: "rank 2 (worker-c)". `counters` outlives this.
-  TagMatcher(std::string peer, size_t unexpected_bytes, TrafficCounters* counters);
+  // `peer` is what errors call the peer: "rank 2 (worker-c)". `counters` outlives this, and so does
+  // `shared`, which knows the peer as `rank`; null: the matcher stands alone.
+  TagMatcher(std::string peer, size_t unexpected_bytes, TrafficCounters* counters,
+             SharedMatching* shared = nullptr, Rank rank = -1);
   ~TagMatcher();
   TagMatcher(const TagMatcher&) = delete;
   TagMatcher& operator=(const TagMatcher&) = delete;
@@ -43,9 +56,14 @@ class TagMatcher {
   void Expire(Channel channel, uint64_t step);
   // Pending and later Recvs end with `why` until SetPresent(); messages that wait stay to be read.
   void SetLost(absl::Status why);
-  void SetPresent() { lost_ = absl::OkStatus(); }
+  void SetPresent();
   // Everything ends with `why`, now and later.
   void End(const absl::Status& why);
+  // Tells a new watcher what it has missed.
+  void Replay(const PeerWatcher& watcher) const;
+  // True: it holds nothing and has freed its spare memory; the caller takes it off the active list.
+  bool Retire();
+  bool awaited() const { return !posted_.empty(); }  // a Recv waits for its message to begin
 
   // What comes from the wire. Begin: null = no room: nothing has changed, the peer is to be held
   // back and Begin to be called again after the next Post, Cancel, Expire or End. Otherwise the
@@ -82,7 +100,11 @@ class TagMatcher {
     absl::Status damage = absl::OkStatus();  // else all that is left of it
   };
   bool IsExpired(const Tag& tag) const;
+  void Activate();
+  bool HasRoom(uint64_t bytes);
+  void Reserve(uint64_t bytes);
   void Release(const Stored& stored);
+  void Keep(Tag tag, Stored stored);  // until its Recv
   void Put(Tag tag, Posted posted);
   Posted TakeOut(std::map<Tag, Posted>::iterator it);
   void FinishOk(Posted posted);
@@ -98,6 +120,10 @@ class TagMatcher {
   const std::string peer_;
   const uint64_t unexpected_bytes_;
   TrafficCounters* const counters_;
+  SharedMatching* const shared_;
+  const Rank rank_;
+  bool active_ = false;
+  bool holds_back_ = false;  // the last Begin found no room
   std::map<Tag, Posted> posted_;
   std::vector<std::map<Tag, Posted>::node_type> spare_;  // of posted_, to be used again
   std::map<Tag, Stored> waiting_;

@@ -12,8 +12,8 @@
 //  * Memory is lent from the call until its Done: the sender's may not be changed, the receiver's not
 //    be read.
 //  * Tags match exactly. A message may arrive before its Recv is posted: it waits, up to
-//    TransportOptions::unexpected_bytes per peer; beyond that the peer is held back (its Sends stay
-//    pending), nothing is lost.
+//    TransportOptions::unexpected_bytes per peer and LinkBound times that in all; beyond that the
+//    peer is held back (its Sends stay pending), nothing is lost.
 //  * Two messages with the same tag between the same two ranks are an error of the caller
 //    (kAlreadyExists).
 //  * Messages to one peer on one channel arrive in the order they were sent; different peers are
@@ -23,6 +23,9 @@
 //    kInvalidArgument.
 //  * Messages of another job or view are dropped and counted, never delivered.
 //  * The loss of a peer ends that peer's operations with kUnavailable, others go on.
+//  * In a large view (link_bound.h) idle connections are closed, and opened again when they are
+//    needed. None of the above changes, but a loss is then found by the next Send or Connect, or
+//    while a Recv waits.
 //
 // Send's Done(OK) means that the memory is free again, not that the peer has read it.
 //
@@ -32,6 +35,7 @@
 
 #include <compare>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -108,6 +112,14 @@ class PreparedMemory {
   virtual bool ReceivedInTwin() const { return false; }
 };
 
+// See PeerGroup::Watch. Both run under the rules of a Done, any number of times, until the group is destroyed.
+struct PeerWatcher {
+  // A message has arrived, whole or corrupt, and no Recv is posted for it.
+  std::function<void(Rank from, Tag tag)> waiting;
+  // Not OK: the peer is lost. OK: it is back.
+  std::function<void(Rank peer, const absl::Status& status)> presence;
+};
+
 // One process's end of one view. Destroying it ends all its operations with kCancelled before it
 // returns.
 class PeerGroup {
@@ -125,6 +137,13 @@ class PeerGroup {
   // for it. Where there is room for one; a peer that is not reached is found out now, as by a Send. Ranks that are no peers are left
   // out.
   virtual void Connect(Rank peer) { (void)peer; }
+
+  // For messages that any peer may send at any time, in place of a Recv posted for each peer. `watcher` also hears of the messages
+  // that wait already, and of the peers that are lost. False: the view is small, or the group cannot do it; post those Recvs.
+  virtual bool Watch(const PeerWatcher& watcher) {
+    (void)watcher;
+    return false;
+  }
 
   // Gives up a pending Recv: its Done runs soon with kCancelled, or with what it was about to run
   // with. A message that arrives for it later is dropped. Nothing happens when no such Recv is

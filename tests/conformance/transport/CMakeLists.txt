@@ -3,7 +3,7 @@ if(NOT GG_BUILD_TESTS OR NOT TARGET gg_worker_transport_inproc)  # a build of ot
   return()
 endif()
 # The suite is compiled once and linked with the transport of each program.
-add_library(transport_suite OBJECT transport_suite.cc delivery_test.cc lifecycle_test.cc matching_test.cc)
+add_library(transport_suite OBJECT transport_suite.cc delivery_test.cc large_view_test.cc lifecycle_test.cc matching_test.cc)
 gg_link(transport_suite PRIVATE "core;worker/transport" "gtest" "strings;time")
 gg_test_code(transport_suite)
 set(suite $<TARGET_OBJECTS:transport_suite>)
@@ -64,7 +64,7 @@ gg_test(conformance_transport_grpc_hostile_test
 # Without the search for leaks: 576 bytes are lost for some TLS connections, allocated by gRPC 1.51 in its own poller
 # (grpc_slice_buffer_add_indexed). Whether the way in which the transport ends its connections has a part in that is not known.
 gg_test(conformance_transport_grpc_secured_test
-  SRCS grpc_secured_instance.cc grpc_secured_attack_test.cc grpc_shared_memory_test.cc ${suite}
+  SRCS grpc_idle_links_test.cc grpc_secured_instance.cc grpc_secured_attack_test.cc grpc_shared_memory_test.cc ${suite}
   DEPS core platform proto security security/grpc worker/transport worker/transport/grpc
   ABSL strings time ENV ASAN_OPTIONS=detect_leaks=0
   LABELS conformance TIMEOUT 300)

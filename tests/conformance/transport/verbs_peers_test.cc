@@ -73,6 +73,24 @@ TEST_F(VerbsFaults, FewConnectionsServeManyPeers) {
   }
 }
 
+TEST_F(VerbsFaults, ConnectionsThatComeAndGoRegisterNoMemory) {
+  MakeFabric(5);
+  options_.connections = 2;
+  for (int i = 0; i < 5; ++i) AddEnd();
+  JoinAll();
+  fabric_->RefuseRegistrationsAfter(0);
+  const std::vector<uint8_t> data = Pattern(1, 8);
+  for (uint64_t step = 0; step < 12; ++step) {
+    const Rank peer = 1 + static_cast<Rank>(step % 4);
+    std::vector<uint8_t> got(8);
+    Op recv = Recv(peer, 0, Exchange(step), got), send = Send(0, peer, Exchange(step), data);
+    ASSERT_EQ(send.Wait(), absl::OkStatus());
+    ASSERT_EQ(recv.Wait(), absl::OkStatus());
+    EXPECT_TRUE(got == data);
+  }
+  EXPECT_EQ(ends_[0].group->stats().rdma_sent_messages, 12u);
+}
+
 // Whatever two ends agree on goes over the base: a first message that needs none of it waits for nothing.
 TEST_F(VerbsFaults, TheFirstMessageAfterConnectNeedsNothingToBeAgreedOn) {
   for (const Rank asks : {0, 1}) {

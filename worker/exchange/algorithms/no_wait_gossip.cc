@@ -13,6 +13,7 @@
 #include "worker/exchange/messaging/fragments.h"
 #include "worker/exchange/messaging/open_requests.h"
 #include "worker/exchange/rule.h"
+#include "worker/transport/link_bound.h"
 
 namespace gg {
 namespace {
@@ -65,14 +66,19 @@ class NoWaitGossip final : public PushMethod {
       return absl::OkStatus();
     }
     for (int tried = 0; tried < kPartnersTried; ++tried) {
-      // One round more after each cycle, so that no fragment keeps meeting the same distance.
-      const uint64_t round = tries_ / fragments_.size() + tries_ % fragments_.size();
+      const Rank to = NextPartner();
       ++tries_;
-      const Rank to = schedule_->At(context_.rank, round).send_to;
       if (to < 0 || requests_.open(to) || !watch_.WorthWaiting(to) || HasEnded(to)) continue;
+      if (IsLargeView(context_.size)) context_.group->Connect(NextPartner());
       return Ask(to);
     }
     return absl::OkStatus();
+  }
+
+  Rank NextPartner() const {
+    // One round more after each cycle, so that no fragment keeps meeting the same distance.
+    const uint64_t round = tries_ / fragments_.size() + tries_ % fragments_.size();
+    return schedule_->At(context_.rank, round).send_to;
   }
 
   absl::Status Ask(Rank to) {

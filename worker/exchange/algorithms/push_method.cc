@@ -9,6 +9,7 @@
 #include "core/rng.h"
 #include "core/status.h"
 #include "worker/exchange/messaging/traffic.h"
+#include "worker/transport/link_bound.h"
 #include "worker/transport/member_name.h"
 
 namespace gg {
@@ -242,6 +243,8 @@ absl::Status PushMethod::Quiesce(absl::Duration patience) {
   for (Peer& peer : peers_) peer.heard = peer.done_since = begun;
   const absl::Duration between = AskInterval(patience);
   absl::Time ask_at = begun + between;
+  // Or all would connect to the same worker at once.
+  const Rank first = IsLargeView(context_.size) ? context_.rank : 0;
   for (;;) {
     GG_RETURN_IF_ERROR(Attend());
     const absl::Time now = context_.clock->Now();
@@ -249,7 +252,8 @@ absl::Status PushMethod::Quiesce(absl::Duration patience) {
     if (ask) ask_at = now + between;
     const bool open = AnythingOpen();
     bool over = !open;
-    for (Rank r = 0; r < context_.size; ++r) {
+    for (int i = 0; i < context_.size; ++i) {
+      const Rank r = (first + i) % context_.size;
       if (r == context_.rank) continue;
       if (!open) TellDone(r);
       const absl::Status ended = Ended(r, patience);

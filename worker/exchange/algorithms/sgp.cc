@@ -16,6 +16,7 @@
 #include "worker/exchange/health/partners_ahead.h"
 #include "worker/exchange/health/rounds.h"
 #include "worker/exchange/rule.h"
+#include "worker/transport/link_bound.h"
 
 namespace gg {
 namespace {
@@ -35,7 +36,8 @@ class Sgp final : public PushMethod {
  public:
   Sgp(ExchangeContext context, size_t floats, Overlap overlap, WireFormat format,
       std::unique_ptr<PartnerSchedule> schedule)
-      : PushMethod(std::move(context), "sgp", floats, /*pool=*/0, format),
+      : PushMethod(std::move(context), "sgp", floats,
+                   Mailbox::kHeldPerPeer * LinkBound(schedule->size()), format),
         overlapped_(overlap == Overlap::kStep),
         bound_(context_.spec.staleness_bound > 0
                    ? static_cast<uint64_t>(context_.spec.staleness_bound)

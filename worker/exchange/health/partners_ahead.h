@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The partners of one worker, round after round, with connections that are made a round ahead: so the first message to a partner does not
-// wait for the two to meet.
+// wait for the two to meet. In a large view, where most rounds need new connections, they are made two rounds ahead.
 // Thread-safety: thread-compatible.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_HEALTH_PARTNERS_AHEAD_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_HEALTH_PARTNERS_AHEAD_H_
@@ -25,6 +25,7 @@ class PartnersAhead {
 
  private:
   void Look(uint64_t round);
+  void Connect(const Partners& partners);
 
   const PartnerSchedule& schedule_;
   const Rank self_;

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 #include <bit>
+#include <map>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "worker/exchange/norm.h"
@@ -11,10 +13,38 @@ namespace gg {
 
 std::shared_ptr<Inbox> Inbox::Create(std::shared_ptr<Mailbox> mailbox) {
   std::shared_ptr<Inbox> inbox(new Inbox(std::move(mailbox)));
+  if (inbox->Watch()) return inbox;
+  inbox->watched_ = false;
   for (Rank from = 0; from < inbox->box_->size_; ++from) {
     if (from != inbox->group_.self()) inbox->Expect(from);
   }
   return inbox;
+}
+
+bool Inbox::Watch() {
+  const auto waiting = [weak = weak_from_this()](Rank from, Tag tag) {
+    if (const auto self = weak.lock()) self->OnWaiting(from, tag);
+  };
+  const auto presence = [weak = weak_from_this()](Rank peer, const absl::Status& status) {
+    if (const auto self = weak.lock()) self->OnPresence(peer, status);
+  };
+  return group_.Watch({.waiting = waiting, .presence = presence});
+}
+
+void Inbox::OnWaiting(Rank from, Tag tag) {
+  const uint64_t number = tag.step - RoundNotes::kFirst;
+  if (tag.step < RoundNotes::kFirst || tag != Mailbox::NoteTag(number)) return;
+  const auto slot = std::make_shared<NoteSlot>();
+  slot->number = number;
+  group_.Recv(from, tag, Bytes(reinterpret_cast<uint8_t*>(slot->words.data()), sizeof(slot->words)),
+              [self = shared_from_this(), from, slot](absl::Status status) {
+                self->OnNote(from, *slot, std::move(status));
+              });
+}
+
+void Inbox::OnPresence(Rank peer, const absl::Status& status) {
+  MutexLock lock(&mu_);
+  if (std::exchange(peers_[peer].lost, !status.ok()) == status.ok()) box_->Wake();
 }
 
 bool Inbox::Reachable(Rank peer) {
@@ -24,20 +54,29 @@ bool Inbox::Reachable(Rank peer) {
 
 std::vector<Inbox::Arrival> Inbox::Take() {
   box_->Set(box_->news_, false);
-  for (Rank from = 0; from < static_cast<Rank>(peers_.size()); ++from) {
-    if (from == group_.self()) continue;
-    LookForLoss(from);
-    CancelOvertaken(from);
-    Expect(from);
+  if (watched_) {
+    std::set<Rank> senders;
+    {
+      MutexLock lock(&mu_);
+      for (const auto& in : inbound_) senders.insert(in->from);
+    }
+    for (const Rank from : senders) CancelOvertaken(from);
+  } else {
+    for (Rank from = 0; from < static_cast<Rank>(peers_.size()); ++from) {
+      if (from == group_.self()) continue;
+      LookForLoss(from);
+      CancelOvertaken(from);
+      Expect(from);
+    }
   }
   PostBodies();
   std::vector<Arrival> arrivals;
   MutexLock lock(&mu_);
   // Bodies of a peer end in any order: another thread may still be handing an earlier one over.
-  std::vector<bool> open(peers_.size(), false);
+  std::set<Rank> open;
   for (const std::shared_ptr<Inbound>& in : inbound_) {
-    if (in->posted && !in->done) open[in->from] = true;
-    if (!in->done || in->taken || (in->posted && open[in->from])) continue;
+    if (in->posted && !in->done) open.insert(in->from);
+    if (!in->done || in->taken || (in->posted && open.contains(in->from))) continue;
     in->taken = true;
     Arrival& arrival = arrivals.emplace_back();
     arrival.from = in->from;
@@ -92,18 +131,17 @@ void Inbox::LookForLoss(Rank from) {
   peer.rewind |= broken;
 }
 
-void Inbox::OnNote(Rank from, int index, absl::Status status) {
+void Inbox::OnNote(Rank from, NoteSlot& slot, absl::Status status) {
   const bool came = status.ok();
   {
     MutexLock lock(&mu_);
     Peer& peer = peers_[from];
-    NoteSlot& slot = peer.slots[index];
     const bool damaged = absl::IsDataLoss(status);
     peer.damaged |= damaged;
     const bool news = came || damaged || (absl::IsUnavailable(status) && !peer.lost);
     if (came) {
       peer.latest = std::max(peer.latest, slot.number + 1);
-      peer.lost = false;
+      if (!watched_) peer.lost = false;
       peer.window = kWindow;
       ReadNoteLocked(from, slot);
       slot.state = State::kFree;
@@ -207,15 +245,15 @@ bool Inbox::Rewound(Rank from) {
 }
 
 void Inbox::Expect(Rank from) {
-  if (!Rewound(from)) return;
+  if (watched_ || !Rewound(from)) return;
   Peer& peer = peers_[from];
+  auto next = peer.slots.begin();
   for (int i = 0;; ++i) {
     NoteSlot* slot = nullptr;
     {
       MutexLock lock(&mu_);
       if (i >= peer.window) return;
-      if (i == static_cast<int>(peer.slots.size())) peer.slots.emplace_back();
-      slot = &peer.slots[i];
+      slot = next == peer.slots.end() ? &peer.slots.emplace_back() : &*next++;
       // While the peer is lost, one shows whether it is back.
       if (slot->state != State::kFree) continue;
       if (peer.lost && i > 0) continue;
@@ -224,8 +262,8 @@ void Inbox::Expect(Rank from) {
     }
     const Bytes bytes(reinterpret_cast<uint8_t*>(slot->words.data()), sizeof(slot->words));
     group_.Recv(from, Mailbox::NoteTag(slot->number), bytes,
-                [self = shared_from_this(), from, i](absl::Status status) {
-                  self->OnNote(from, i, std::move(status));
+                [self = shared_from_this(), from, slot](absl::Status status) {
+                  self->OnNote(from, *slot, std::move(status));
                 });
   }
 }
@@ -250,7 +288,7 @@ void Inbox::PostBodies(bool may_allocate) {
     {
       MutexLock lock(&mu_);
       if (receiving_ >= box_->pool_) return;
-      std::vector<int> held(peers_.size(), 0);
+      std::map<Rank, int> held;
       for (const auto& in : inbound_) {
         if (in->buffer != nullptr) {
           ++held[in->from];

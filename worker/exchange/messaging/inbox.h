@@ -7,12 +7,12 @@
 // kWindow notes are expected, so that a broken connection may swallow kWindow - 1 and cut nobody
 // off; what kHeldPerPeer later notes have overtaken is given up. After a loss the peer is expected
 // again as soon as the transport allows, from the last number on, which it may not know has arrived.
+// In a large view no note is expected: each is read when the transport tells of it (PeerGroup::Watch).
 //
 // Thread-safety: for the training thread.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_MESSAGING_INBOX_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_MESSAGING_INBOX_H_
 
-#include <deque>
 #include <list>
 #include <memory>
 #include <optional>
@@ -88,14 +88,17 @@ class Inbox : public std::enable_shared_from_this<Inbox> {
     uint64_t next_expected = 0;
     uint64_t latest = 0;  // 1 + number of the last note that came
     int window = kWindow;
-    std::deque<NoteSlot> slots;  // receives write into them: they stay where they are
+    std::list<NoteSlot> slots;  // receives write into them: they stay where they are
   };
 
   explicit Inbox(std::shared_ptr<Mailbox> mailbox)
       : box_(std::move(mailbox)), group_(box_->link().group()), peers_(box_->size_) {}
 
   void LookForLoss(Rank from);
-  void OnNote(Rank from, int index, absl::Status status);
+  bool Watch();  // false: the group cannot
+  void OnWaiting(Rank from, Tag tag);
+  void OnPresence(Rank peer, const absl::Status& status);
+  void OnNote(Rank from, NoteSlot& slot, absl::Status status);
   void ReadNoteLocked(Rank from, const NoteSlot& slot) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Begins the window of a peer that was lost anew, with the last number once more: the peer may not
   // know that it came. False while receives of the old window are still to end.
@@ -110,6 +113,7 @@ class Inbox : public std::enable_shared_from_this<Inbox> {
 
   const std::shared_ptr<Mailbox> box_;
   PeerGroup& group_;
+  bool watched_ = true;  // until Create has found otherwise
   Mutex mu_;
   // States guarded by mu_; words and buffers belong to whom the state says.
   std::vector<Peer> peers_;

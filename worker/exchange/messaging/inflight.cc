@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "worker/exchange/norm.h"
+#include "worker/transport/link_bound.h"
 
 namespace gg {
 namespace {
@@ -354,6 +355,8 @@ absl::StatusOr<Flat> Inflight::Outgoing(int unit, uint64_t step, Rank to, absl::
       u.send[slot].step = step;
       return u.send[slot].buffer->Outgoing(to);
     }
+    const int max_buffers = 2 + kHeldPerPeer * LinkBound(link_->group().view().size());
+    if (to >= 0 && std::ssize(u.send) >= max_buffers) return Flat();
   }
   SendSlot added;
   GG_ASSIGN_OR_RETURN(added.buffer, Allocate(u.floats));

@@ -4,7 +4,8 @@
 // send buffers that are taken from a list, so that a peer that takes nothing holds none that
 // another peer's message needs. A unit has two send buffers, of which the latest keeps its snapshot
 // for one step more, and gets another one only when all are held: at most
-// 2 + kHeldPerPeer x (peers that have ever held one at the same time), which is 2 p for p workers.
+// 2 + kHeldPerPeer x (peers that have ever held one at the same time), counting no more
+// than LinkBound peers: beyond that many stuck ones, messages to the others are skipped too.
 // They are used again, so that a run in which the transport keeps up allocates nothing.
 //
 // Messages travel in `format` (worker/wire). What was sent is afterwards what the partner decodes, so

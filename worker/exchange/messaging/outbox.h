@@ -11,7 +11,7 @@
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_MESSAGING_OUTBOX_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_MESSAGING_OUTBOX_H_
 
-#include <deque>
+#include <list>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -65,9 +65,9 @@ class PushOutbox : public std::enable_shared_from_this<PushOutbox> {
   struct Peer {
     bool announcing = false;  // a note is under way
     uint64_t next_note = 0, next_body = 0;
-    int bodies = 0;  // lent, or given by Outgoing
-    std::deque<std::shared_ptr<Outbound>> queue;
-    std::unique_ptr<Buffer> offered;  // by Outgoing
+    int bodies = 0;                              // lent, or given by Outgoing
+    std::list<std::shared_ptr<Outbound>> queue;  // an empty one takes no memory
+    std::unique_ptr<Buffer> offered;             // by Outgoing
   };
 
   void Announce(Rank to);

@@ -50,19 +50,19 @@ void RoundNotes::OnSent(Rank to, const absl::Status& status) {
 
 std::vector<RoundNote> RoundNotes::Take() {
   std::vector<RoundNote> notes;
-  for (Rank from = 0; from < static_cast<Rank>(peers_.size()); ++from) {
-    if (from == group_.self()) continue;
-    {
-      MutexLock lock(&mu_);
+  {
+    MutexLock lock(&mu_);
+    for (const Rank from : std::exchange(heard_, {})) {
       const std::optional<RoundNote> heard = std::exchange(peer(from).heard, std::nullopt);
       if (heard) notes.push_back(*heard);
     }
-    Listen(from);
   }
+  Listen();
   return notes;
 }
 
 void RoundNotes::Listen() {
+  if (Watched()) return;
   for (Rank from = 0; from < static_cast<Rank>(peers_.size()); ++from) {
     if (from != group_.self()) Listen(from);
   }
@@ -73,7 +73,7 @@ void RoundNotes::MarkIdle(RoundPlace done, bool announce) {
   std::vector<std::pair<Rank, uint64_t>> asked;  // with the round that the question carries
   {
     MutexLock lock(&mu_);
-    for (Rank rank = 0; rank < static_cast<Rank>(peers_.size()); ++rank) {
+    for (const Rank rank : heard_) {
       const std::optional<RoundNote>& heard = peer(rank).heard;
       if (heard && heard->question) asked.emplace_back(rank, heard->place.round);
     }
@@ -91,7 +91,7 @@ void RoundNotes::MarkIdle(RoundPlace done, bool announce) {
                                       [&](const auto& question) { return question.first == rank; });
       if (answer && p.heard) p.heard->question = false;
       if (!answer && !(announce && p.aside)) continue;
-      p.told_aside = true;
+      told_aside_.insert(rank);
       concerned.push_back(rank);
     }
   }
@@ -99,14 +99,11 @@ void RoundNotes::MarkIdle(RoundPlace done, bool announce) {
 }
 
 std::vector<Rank> RoundNotes::StepIn(RoundPlace done) {
-  std::vector<Rank> told;
   MutexLock lock(&mu_);
   done_ = done;
   aside_ = false;
-  for (Rank rank = 0; rank < static_cast<Rank>(peers_.size()); ++rank) {
-    if (std::exchange(peer(rank).told_aside, false)) told.push_back(rank);
-  }
-  return told;
+  const std::set<Rank> told = std::exchange(told_aside_, {});
+  return {told.begin(), told.end()};
 }
 
 RoundNotes::Said RoundNotes::AboutRound(Rank rank, uint64_t round) const {
@@ -128,6 +125,7 @@ void RoundNotes::Close() {
 }
 
 void RoundNotes::Listen(Rank from) {
+  if (Watched()) return;
   Peer& p = peer(from);
   for (int i = 0; i < kWindow; ++i) {
     Arrival& arrival = p.arrivals[static_cast<size_t>(i)];
@@ -147,14 +145,32 @@ void RoundNotes::Listen(Rank from) {
   }
 }
 
+bool RoundNotes::Watched() {
+  absl::call_once(watch_once_, [this] {
+    const auto waiting = [weak = weak_from_this()](Rank from, Tag tag) {
+      if (const auto self = weak.lock()) self->OnWaiting(from, tag);
+    };
+    watched_ = group_.Watch({.waiting = waiting, .presence = [](Rank, const absl::Status&) {}});
+  });
+  return watched_;
+}
+
+void RoundNotes::OnWaiting(Rank from, Tag tag) {
+  if (tag.step < kFirst || tag != TagOf(tag.step - kFirst)) return;
+  {
+    MutexLock lock(&mu_);
+    if (closed_) return;
+  }
+  const auto words = std::make_shared<Words>();
+  group_.Recv(from, tag, Bytes(reinterpret_cast<uint8_t*>(words->data()), sizeof(Words)),
+              [self = shared_from_this(), from, words](const absl::Status& status) {
+                if (status.ok()) self->Hear(from, *words);
+              });
+}
+
 void RoundNotes::OnNote(Rank from, int index, const absl::Status& status) {
-  std::optional<RoundNote::Kind> answer;
-  RoundPlace done;
   std::vector<uint64_t> swallowed;
-  // Outside of the lock; the words are ours until the arrival is expected again.
-  const Words& words = peer(from).arrivals[static_cast<size_t>(index)].words;
-  const bool too_early = status.ok() && AskedTooEarly(from, words);
-  const uint64_t awaited = too_early ? words[1] + 1 : 0;
+  Words words;
   {
     MutexLock lock(&mu_);
     Peer& p = peer(from);
@@ -162,18 +178,30 @@ void RoundNotes::OnNote(Rank from, int index, const absl::Status& status) {
     arrival.state = absl::IsUnavailable(status) ? State::kAgain : State::kFree;
     // Damaged, given up, or the end of the group: Take expects another one.
     if (!status.ok() || closed_) return;
+    words = arrival.words;
     // Notes keep their order: what an arrival has overtaken will not come.
     for (const Arrival& other : p.arrivals) {
       if (other.state == State::kPosted && other.number < arrival.number) {
         swallowed.push_back(other.number);
       }
     }
-    answer = ReadLocked(from, arrival.words, too_early);
-    done = done_.value_or(RoundPlace());
   }
   for (const uint64_t number : swallowed) group_.CancelRecv(from, TagOf(number));
   Listen(from);
-  if (too_early && awaited_) awaited_(from, awaited);
+  Hear(from, words);
+}
+
+void RoundNotes::Hear(Rank from, const Words& words) {
+  const bool too_early = AskedTooEarly(from, words);  // outside of the lock
+  std::optional<RoundNote::Kind> answer;
+  RoundPlace done;
+  {
+    MutexLock lock(&mu_);
+    if (closed_) return;
+    answer = ReadLocked(from, words, too_early);
+    done = done_.value_or(RoundPlace());
+  }
+  if (too_early && awaited_) awaited_(from, words[1] + 1);
   if (answer) Tell(from, done, *answer);
   if (woken_) woken_();
 }
@@ -205,6 +233,7 @@ std::optional<RoundNote::Kind> RoundNotes::ReadLocked(Rank from, const Words& wo
   p.aside = kind == RoundNote::kAside;
   p.done = std::max(p.done.value_or(0), round);
   if (!p.heard) p.heard.emplace();
+  heard_.insert(from);
   RoundNote& heard = *p.heard;
   heard.from = from;
   heard.place = {std::max(heard.place.round, round), met_at, left_out};
@@ -215,7 +244,7 @@ std::optional<RoundNote::Kind> RoundNotes::ReadLocked(Rank from, const Words& wo
     return std::nullopt;
   }
   if (aside_) {
-    p.told_aside = true;
+    told_aside_.insert(from);
     return RoundNote::kAside;
   }
   if (done_ && round < done_->round) return RoundNote::kAnswer;

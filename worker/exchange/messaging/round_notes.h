@@ -18,6 +18,7 @@
 // most, and the latest one waits for it; kWindow are expected, so that up to kWindow - 1 that a broken
 // connection swallowed cut nobody off. A peer whose connection has broken is listened to again at each step, and when it is asked: who
 // waited for its messages to do so would not hear one that is in another round. Memory: (kWindow + 2) x 32 bytes per peer.
+// In a large view no note is expected: each is read when the transport tells of it (PeerGroup::Watch).
 //
 // Thread-safety: thread-safe. Lives until the last Done has run, hence shared ownership; after Close
 // no callback calls the group.
@@ -29,8 +30,10 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
+#include "absl/base/call_once.h"
 #include "absl/status/status.h"
 #include "core/ids.h"
 #include "core/sync.h"
@@ -121,7 +124,6 @@ class RoundNotes : public std::enable_shared_from_this<RoundNotes> {
     std::optional<RoundNote> heard;  // since the last Take
     bool aside = false;              // by its last note
     std::optional<uint64_t> done;    // the latest round it has told of
-    bool told_aside = false;
     bool sending = false;
     uint64_t next_sent = 0;
     Words outgoing{};
@@ -130,7 +132,11 @@ class RoundNotes : public std::enable_shared_from_this<RoundNotes> {
 
   RoundNotes(PeerGroup& group, int size) : group_(group), peers_(static_cast<size_t>(size)) {}
   Peer& peer(Rank rank) { return peers_[static_cast<size_t>(rank)]; }
+  // Whether the transport tells of notes, which the first call asks it to.
+  bool Watched();
+  void OnWaiting(Rank from, Tag tag);
   void OnNote(Rank from, int index, const absl::Status& status);
+  void Hear(Rank from, const Words& words);
   // The last round, `done` or one of the two before it, of which nothing is held back for the peer.
   uint64_t SentUpTo(Rank to, uint64_t done) const;
   bool AskedTooEarly(Rank from, const Words& question) const;
@@ -145,8 +151,12 @@ class RoundNotes : public std::enable_shared_from_this<RoundNotes> {
   std::function<void()> woken_;
   std::function<bool(Rank, uint64_t)> held_back_;
   std::function<void(Rank, uint64_t)> awaited_;
+  absl::once_flag watch_once_;
+  bool watched_ = false;
   mutable Mutex mu_;
   std::vector<Peer> peers_;  // guarded by mu_; words belong to whom the state says
+  std::set<Rank> heard_ ABSL_GUARDED_BY(mu_);  // whose Peer::heard is set
+  std::set<Rank> told_aside_ ABSL_GUARDED_BY(mu_);
   std::optional<RoundPlace> done_ ABSL_GUARDED_BY(mu_);  // what is told
   bool aside_ ABSL_GUARDED_BY(mu_) = false;
   bool closed_ ABSL_GUARDED_BY(mu_) = false;

@@ -34,6 +34,7 @@ constexpr uint32_t kMessageBytes = Key(5, WireFormatLite::WIRETYPE_VARINT);
 constexpr uint32_t kOffset = Key(6, WireFormatLite::WIRETYPE_VARINT);
 constexpr uint32_t kChecksum = Key(7, WireFormatLite::WIRETYPE_FIXED64);
 constexpr uint32_t kRingBytes = Key(8, WireFormatLite::WIRETYPE_VARINT);
+constexpr uint32_t kIdleKey = Key(9, WireFormatLite::WIRETYPE_VARINT);
 constexpr uint32_t kChunk = Key(15, WireFormatLite::WIRETYPE_LENGTH_DELIMITED);
 constexpr uint32_t kMaxHelloBytes = 4096;
 // What is copied is hashed next, and shall still be in the first-level cache then.
@@ -90,6 +91,13 @@ grpc::Slice CopyChunk(const uint8_t* data, size_t bytes, uint64_t* checksum) {
 grpc::ByteBuffer EncodeHello(const gossipgrad::v1::Hello& hello) {
   gossipgrad::v1::Frame frame;
   *frame.mutable_hello() = hello;
+  const grpc::Slice slice(frame.SerializeAsString());
+  return grpc::ByteBuffer(&slice, 1);
+}
+
+grpc::ByteBuffer EncodeIdle() {
+  gossipgrad::v1::Frame frame;
+  frame.set_idle(true);
   const grpc::Slice slice(frame.SerializeAsString());
   return grpc::ByteBuffer(&slice, 1);
 }
@@ -165,6 +173,12 @@ absl::Status FrameReader::ReadFields() {
       case kRingBytes:
         ok = in_.ReadVarint64(&header_.ring_bytes);
         break;
+      case kIdleKey: {
+        uint64_t idle = 0;
+        ok = in_.ReadVarint64(&idle);
+        header_.idle = idle != 0;
+        break;
+      }
       case kChunk:
         if (!in_.ReadVarint64(&header_.chunk_bytes)) return Malformed("the chunk's length");
         return absl::OkStatus();

@@ -39,6 +39,7 @@ struct FrameHeader {
   uint64_t checksum = 0;
   uint64_t chunk_bytes = 0;  // in the frame
   uint64_t ring_bytes = 0;   // in the stream's shared ring instead
+  bool idle = false;         // the last frame of a stream whose sender stays
   uint64_t payload_bytes() const { return chunk_bytes + ring_bytes; }
 };
 
@@ -47,6 +48,7 @@ uint64_t ChunkChecksum(const uint8_t* data, size_t bytes);
 grpc::Slice CopyChunk(const uint8_t* data, size_t bytes, uint64_t* checksum);
 
 grpc::ByteBuffer EncodeHello(const gossipgrad::v1::Hello& hello);
+grpc::ByteBuffer EncodeIdle();
 // `chunk` holds header.chunk_bytes bytes and is not copied.
 grpc::ByteBuffer EncodeChunk(const FrameHeader& header, const grpc::Slice& chunk);
 

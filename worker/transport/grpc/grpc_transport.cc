@@ -14,7 +14,6 @@
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
 #include "core/status.h"
-#include "security/view_token.h"
 #include "worker/transport/group_name.h"
 #include "worker/transport/grpc/address.h"
 #include "worker/transport/grpc/channel_args.h"
@@ -64,6 +63,7 @@ class GrpcTransport final : public Transport, public InStreamHost, public WireHo
                                    .silence = options_.silence,
                                    .chunk_bytes = options_.base.chunk_bytes,
                                    .shared_memory = options_.shared_memory,
+                                   .close_idle_links = options_.close_idle_links,
                                    .secured = std::move(secured),
                                    .secrets = {}};
     if (options_.tls != nullptr) {
@@ -151,9 +151,7 @@ class GrpcTransport final : public Transport, public InStreamHost, public WireHo
     GG_ASSIGN_OR_RETURN(ViewSecrets secrets,
                         options_.keyring->Find(JobOfGroup(job_id), view.number));
     const size_t size = view.members.size();
-    if (secrets.identities.size() == size && secrets.keys.size() == size * kPairKeyBytes) {
-      return secrets;
-    }
+    if (secrets.AreFor(size)) return secrets;
     return absl::FailedPreconditionError(absl::StrCat("the keys that came for view ", view.number,
                                                       " of job ", job_id, " are not for ", size,
                                                       " members"));

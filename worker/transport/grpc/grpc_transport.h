@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Links over gRPC streams: one long-lived stream per directed pair, arena memory sent as slices
+// Links over gRPC streams: one stream per directed pair, arena memory sent as slices
 // without copying, one progress thread. Peers on the same host are reached over a Unix socket,
 // which they find out by themselves, and large chunks to them go through shared memory beside it.
 //
@@ -28,6 +28,8 @@ struct GrpcTransportOptions {
   bool same_host_unix_socket = true;
   // Beside the Unix socket, for the pairs in which both ends have it and run as one user.
   bool shared_memory = true;
+  // In large views (link_bound.h), for the pairs in which both ends have it.
+  bool close_idle_links = true;
   absl::Duration connect_timeout = absl::Seconds(10);
   // A peer that answers nothing for so long is lost. One that is only slow answers.
   absl::Duration silence = absl::Seconds(90);

@@ -117,12 +117,17 @@ void InStream::Seat() {
   owner_ = *owner;
   peer_ = hello_.from_rank();
   state_ = State::kBound;
+  closes_idle_ = hello_.closes_idle() && owner_->closes_idle();
+  last_used_ = host_->loop()->Now();
   owner_->Bind(this, peer_);
-  if (hello_.ring_socket() != 0) AnswerRingRequest();
+  gossipgrad::v1::StreamClosed answer;
+  if (hello_.ring_socket() != 0) *answer.mutable_ring() = AnswerRingRequest();
+  if (closes_idle_) answer.set_idle(gossipgrad::v1::IDLE_UPDATE_ALLOWED);
+  if (answer.has_ring() || closes_idle_) Write(answer);
   Resume();
 }
 
-void InStream::AnswerRingRequest() {
+gossipgrad::v1::RingUpdate InStream::AnswerRingRequest() {
   absl::StatusOr<std::unique_ptr<SharedRing>> ring =
       host_->shared_memory()
           ? RingSocket::Deliver(hello_.ring_socket(),
@@ -135,21 +140,25 @@ void InStream::AnswerRingRequest() {
   } else {
     update.set_declined(std::string(ring.status().message()));
   }
-  Write(update);
+  return update;
 }
 
-void InStream::ReportFreed() {
-  if (ring_ == nullptr || writing_) return;
-  const std::optional<uint64_t> freed = ring_->TakeFreed();
-  if (!freed) return;
-  gossipgrad::v1::RingUpdate update;
-  update.set_freed(*freed);
-  Write(update);
+void InStream::AskToClose() {
+  close_wanted_ = true;
+  Report();
 }
 
-void InStream::Write(const gossipgrad::v1::RingUpdate& update) {
+void InStream::Report() {
+  if (writing_) return;
+  const std::optional<uint64_t> freed = ring_ != nullptr ? ring_->TakeFreed() : std::nullopt;
+  if (!freed && !close_wanted_) return;
   gossipgrad::v1::StreamClosed answer;
-  *answer.mutable_ring() = update;
+  if (freed) answer.mutable_ring()->set_freed(*freed);
+  if (std::exchange(close_wanted_, false)) answer.set_idle(gossipgrad::v1::IDLE_UPDATE_WANTED);
+  Write(answer);
+}
+
+void InStream::Write(const gossipgrad::v1::StreamClosed& answer) {
   writing_ = true;
   ++operations_;
   call_.Write(EncodeAnswer(answer), &write_event_);
@@ -159,7 +168,7 @@ void InStream::OnWritten(bool ok) {
   --operations_;
   writing_ = false;
   if (state_ == State::kClosed) return Finish();
-  if (ok) ReportFreed();  // else the call is over, which Read or OnDone finds out
+  if (ok) Report();  // else the call is over, which Read or OnDone finds out
 }
 
 void InStream::Resume() {
@@ -181,9 +190,21 @@ absl::Status InStream::CheckFrame() const {
   return absl::OkStatus();
 }
 
+absl::Status InStream::TakeIdle() {
+  if (!closes_idle_) return BadFrame("the end of an idle stream, which was not agreed on");
+  if (arrival_ != nullptr || frame_->header().channel != 0) {
+    return BadFrame("the end of an idle stream, within a message");
+  }
+  owner_->UnbindIdle(this, peer_);
+  Close(absl::StatusCode::kOk, "");
+  return absl::OkStatus();
+}
+
 absl::Status InStream::TakeMessage() {
   const FrameHeader& h = frame_->header();
   held_ = false;
+  if (h.idle) return TakeIdle();
+  if (closes_idle_) last_used_ = host_->loop()->Now();
   if (h.channel == 0) {  // a Hello alone
     frame_.reset();
     return absl::OkStatus();
@@ -213,7 +234,7 @@ absl::Status InStream::TakeMessage() {
   }
   const uint64_t bytes = h.payload_bytes();
   frame_.reset();
-  ReportFreed();
+  Report();
   TagMatcher::Advance(arrival_, bytes);
   if (arrival_->received() == arrival_->bytes()) {
     matcher().Commit(std::exchange(arrival_, nullptr));

@@ -33,6 +33,10 @@ class InStreamOwner {
   virtual void Bind(InStream* stream, Rank peer) = 0;
   // It does not any more. `why` is kUnavailable.
   virtual void Unbind(InStream* stream, Rank peer, const absl::Status& why) = 0;
+  // Whether senders may close idle streams.
+  virtual bool closes_idle() const = 0;
+  // The sender has closed the stream as idle, and stays.
+  virtual void UnbindIdle(InStream* stream, Rank peer) = 0;
 };
 
 // All streams of one transport.
@@ -66,6 +70,11 @@ class InStream {
   void Close(absl::StatusCode code, absl::string_view reason);
   void Abort() { context_.TryCancel(); }
 
+  // Whether its sender closes idle streams, and can be asked to.
+  bool closes_idle() const { return closes_idle_; }
+  void AskToClose();
+  absl::Time last_used() const { return last_used_; }
+
  private:
   enum class State { kHello, kParked, kBound, kClosed };
 
@@ -81,9 +90,10 @@ class InStream {
   void Seat();                 // from Hello to its group
   absl::Status TakeMessage();  // the frame in the buffer
   absl::Status CheckFrame() const;
-  void AnswerRingRequest();
-  void ReportFreed();  // if the sender has to know, and no write is under way
-  void Write(const gossipgrad::v1::RingUpdate& update);
+  absl::Status TakeIdle();
+  gossipgrad::v1::RingUpdate AnswerRingRequest();
+  void Report();  // what the sender has to know, if no write is under way
+  void Write(const gossipgrad::v1::StreamClosed& answer);
   void Finish();  // once no write is under way
   void Refuse(const absl::Status& why);
   void End(const absl::Status& why);
@@ -105,6 +115,9 @@ class InStream {
   std::unique_ptr<SharedRing> ring_;
   gossipgrad::v1::StreamClosed closed_;  // what Finish tells the peer
   bool reading_ = false, writing_ = false, held_ = false, called_ = false;
+  bool closes_idle_ = false;
+  bool close_wanted_ = false;  // and the sender has not been told yet
+  absl::Time last_used_;
   std::optional<Loop::TimerId> timer_;  // a Hello, or a join, is due
   int operations_ = 0;
   CqEvent call_event_, read_event_, write_event_, finish_event_, done_event_;

@@ -32,20 +32,33 @@ void OutStreamSet::AbortAll() {
   for (const auto& stream : streams_) stream->Abort();
 }
 
-OutLink::OutLink(CqLoop* loop, OutStreamSet* streams, Options options,
-                 absl::AnyInvocable<void(const absl::Status&)> down)
-    : loop_(loop), streams_(streams), options_(std::move(options)), down_(std::move(down)) {}
+OutLink::OutLink(CqLoop* loop, OutStreamSet* streams, Options options, Events events)
+    : loop_(loop), streams_(streams), options_(std::move(options)), events_(std::move(events)) {}
 
 OutLink::~OutLink() = default;
 
 void OutLink::Send(OutgoingMessage message) {
-  if (stream_ != nullptr) return stream_->Send(std::move(message));
+  if (stream_ != nullptr && !stream_->closing()) return stream_->Send(std::move(message));
   waiting_.push_back(std::move(message));
-  if (!dialing_) Dial();
+  if (!has_socket()) Dial();
 }
 
 void OutLink::Connect() {
-  if (stream_ == nullptr && !dialing_) Dial();
+  reopen_ = stream_ != nullptr && stream_->closing();
+  if (!has_socket()) Dial();
+}
+
+void OutLink::CloseIfIdle() {
+  if (stream_ != nullptr && stream_->may_close_now()) stream_->CloseIdle();
+}
+
+void OutLink::OnClosed() {
+  stream_ = nullptr;
+  // The next connection gets the patience of a first one: nothing says that the peer is gone.
+  was_connected_ = false;
+  last_error_ = absl::OkStatus();
+  if (std::exchange(reopen_, false) || !waiting_.empty()) Dial();
+  events_.closed();
 }
 
 void OutLink::Dial() {
@@ -114,7 +127,9 @@ void OutLink::Connected() {
   std::shared_ptr<grpc::Channel> secured;
   if (const std::string& uri = (*options_.targets)[target_].uri;
       options_.secured != nullptr && !uri.empty()) {
-    secured = options_.secured->To(uri, options_.identity);
+    // A connection that is to end with its stream must not be kept for later views.
+    secured = options_.hello.closes_idle() ? options_.secured->Make(uri, options_.identity)
+                                           : options_.secured->To(uri, options_.identity);
   }
   auto stream = std::make_unique<OutStream>(
       loop_, options_.peer_name, std::move(*std::exchange(socket_, std::nullopt)),
@@ -124,6 +139,9 @@ void OutLink::Connected() {
                               stream_ = nullptr;
                               Down(why);
                             },
+                        .closed = [this] { OnClosed(); },
+                        .allowed = [this] { events_.up(); },
+                        .idle = [this] { events_.idle(); },
                         .gone = [loop = loop_, streams = streams_](
                                     OutStream* gone) { streams->Remove(loop, gone); }});
   if (MayShareMemory().ok()) stream->AskForRing();
@@ -138,7 +156,7 @@ void OutLink::Connected() {
 void OutLink::Down(const absl::Status& why) {
   last_error_ = why;
   FailWaiting(why);
-  down_(why);
+  events_.down(why);
 }
 
 void OutLink::FailWaiting(const absl::Status& why) {
@@ -157,6 +175,7 @@ void OutLink::StopDialing() {
 void OutLink::Reset(const absl::Status& why) {
   if (stream_ == nullptr) return;  // what is being dialled now is newer than the loss
   last_error_ = why;
+  FailWaiting(why);  // behind a stream that is being closed
   OutStream* stream = std::exchange(stream_, nullptr);
   stream->Detach(why);
   stream->Abort();

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Sends to one peer: connects when there is something to send, or soon will be, waits for a peer that is not up yet,
-// fails fast for one that was up and is not any more.
+// fails fast for one that was up and is not any more. While an idle stream is being closed, messages wait: the next stream
+// begins when the peer has read the last one to its end, which keeps their order.
 //
 // Thread-safety: the loop's thread only.
 #ifndef GOSSIPGRAD_WORKER_TRANSPORT_GRPC_OUT_LINK_H_
@@ -45,9 +46,15 @@ class OutLink {
     std::shared_ptr<SecuredChannels> secured;  // null: the link is not
     std::string identity;                      // name in the peer's certificate
   };
-  // `down` runs when a stream broke or no connection could be made.
-  OutLink(CqLoop* loop, OutStreamSet* streams, Options options,
-          absl::AnyInvocable<void(const absl::Status&)> down);
+  // None of them may destroy the link.
+  struct Events {
+    // A stream broke, or no connection could be made.
+    absl::AnyInvocable<void(const absl::Status&)> down;
+    // Only with Hello.closes_idle: the peer has accepted a stream; the link has become idle; it was
+    // closed as idle.
+    absl::AnyInvocable<void()> up, idle, closed;
+  };
+  OutLink(CqLoop* loop, OutStreamSet* streams, Options options, Events events);
   ~OutLink();  // after Close
 
   void Send(OutgoingMessage message);
@@ -58,6 +65,13 @@ class OutLink {
   void Close(const absl::Status& why);
   std::string Describe() const;
 
+  // Whether it has a stream that the peer allows to close; CloseIfIdle does unless it is in use.
+  bool may_close() const { return stream_ != nullptr && stream_->may_close(); }
+  void CloseIfIdle();
+  bool has_socket() const { return stream_ != nullptr || dialing_; }
+  // It has nothing to remember: a new link would do the same.
+  bool unused() const { return !has_socket() && last_error_.ok(); }
+
  private:
   void Dial();
   void Attempt();
@@ -67,6 +81,7 @@ class OutLink {
   absl::Status MayShareMemory() const;
   void AttemptFailed(const absl::Status& why);
   void Connected();
+  void OnClosed();
   void Down(const absl::Status& why);
   void FailWaiting(const absl::Status& why);
   void StopDialing();
@@ -75,11 +90,12 @@ class OutLink {
   CqLoop* const loop_;
   OutStreamSet* const streams_;
   const Options options_;
-  absl::AnyInvocable<void(const absl::Status&)> down_;
+  Events events_;
 
   OutStream* stream_ = nullptr;  // owned by streams_
   std::deque<OutgoingMessage> waiting_;
   bool dialing_ = false, was_connected_ = false;
+  bool reopen_ = false;           // Connect came while the stream was being closed
   std::optional<Socket> socket_;  // while it connects
   size_t target_ = 0;             // index of the one being tried, or that stood last
   absl::Time dialed_at_, give_up_, retry_at_ = absl::InfinitePast();

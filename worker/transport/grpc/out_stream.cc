@@ -141,9 +141,24 @@ void OutStream::Send(OutgoingMessage message) {
   if (started_ && !writing_) WriteNext();
 }
 
+void OutStream::CloseIdle() {
+  closing_ = true;
+  if (!writing_) WriteNext();
+}
+
+void OutStream::OnNothingToWrite() {
+  if (detached_) return CloseWhenIdle();
+  closing_ |= close_wanted_;
+  if (may_close()) return events_.idle();
+  if (!closing_ || std::exchange(idle_written_, true)) return;
+  writing_ = true;
+  ++operations_;
+  call_->Write(EncodeIdle(), &write_event_);
+}
+
 void OutStream::WriteNext() {
   if (write_failed_ || finishing_ || half_closed_) return;
-  if (messages_.empty()) return CloseWhenIdle();
+  if (messages_.empty()) return OnNothingToWrite();
   Lease& lease = *messages_.front();
   FrameHeader header;
   header.channel = static_cast<uint64_t>(lease.tag().channel);
@@ -201,18 +216,27 @@ void OutStream::OnRead(bool ok) {
     ok = answer.ParseFromZeroCopyStream(&reader);
   }
   if (!ok) return FinishCall();
-  if (!answer.has_ring()) {
+  if (!answer.has_ring() && answer.idle() == gossipgrad::v1::IDLE_UPDATE_UNSPECIFIED) {
     refusal_ =
         absl::UnavailableError(absl::StrCat("the peer closed the stream: ", answer.reason()));
     return FinishCall();
   }
-  if (const absl::Status status = OnRingUpdate(answer.ring()); !status.ok()) {
+  const absl::Status status = answer.has_ring() ? OnRingUpdate(answer.ring()) : absl::OkStatus();
+  if (!status.ok()) {
     refusal_ = absl::UnavailableError(absl::StrCat("bad ring update: ", status.message()));
     Abort();
     return FinishCall();
   }
+  OnIdleUpdate(answer.idle());
   ReadNext();
   if (!writing_) WriteNext();
+}
+
+void OutStream::OnIdleUpdate(gossipgrad::v1::IdleUpdate update) {
+  if (update == gossipgrad::v1::IDLE_UPDATE_UNSPECIFIED || !hello_.closes_idle() || detached_)
+    return;
+  close_wanted_ |= update == gossipgrad::v1::IDLE_UPDATE_WANTED;
+  if (!std::exchange(close_allowed_, true)) events_.allowed();
 }
 
 absl::Status OutStream::OnRingUpdate(const gossipgrad::v1::RingUpdate& update) {
@@ -236,6 +260,11 @@ void OutStream::FinishCall() {
 void OutStream::OnFinished(bool) {
   --operations_;
   finished_ = true;
+  if (idle_written_ && refusal_.ok() && final_status_.ok()) {
+    socket_.Shutdown();
+    if (!detached_) events_.closed();
+    return MaybeGone();
+  }
   absl::Status why = refusal_;
   if (why.ok()) {
     why = absl::UnavailableError(absl::StrCat(

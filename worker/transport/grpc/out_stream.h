@@ -29,10 +29,13 @@ namespace gg {
 
 class OutStream {
  public:
-  // `broken` runs at most once, with the reason; never after Detach(). `gone` runs when gRPC has
-  // returned everything: the stream may be destroyed, though not inside the call.
+  // One of `broken`, with the reason, and `closed`, the end of CloseIdle, runs at most once. `allowed`:
+  // the peer has said that it is in the view and knows CloseIdle. `idle`: may_close_now() has come to
+  // hold. None of these runs after Detach(). `gone` runs when gRPC has returned everything:
+  // the stream may be destroyed, though not inside the call.
   struct Events {
     absl::AnyInvocable<void(const absl::Status&)> broken;
+    absl::AnyInvocable<void()> closed, allowed, idle;
     absl::AnyInvocable<void(OutStream*)> gone;
   };
   // `peer` is what errors call the peer. `secured` is a connection with TLS, which gRPC makes by itself only: `socket` has shown that
@@ -47,6 +50,12 @@ class OutStream {
   // An error: the connection was lost at once; neither event will run.
   absl::Status Start();
   void Send(OutgoingMessage message);
+  // Ends the stream so that the peer reads all of it and takes nobody for lost. Only if
+  // may_close_now(); no Send may follow.
+  void CloseIdle();
+  bool closing() const { return closing_; }
+  bool may_close() const { return close_allowed_ && !closing_; }
+  bool may_close_now() const { return may_close() && messages_.empty(); }
   // Lets go: messages not wholly written end with `why`. What was written still reaches the peer,
   // unless a message was cut: then the connection is dropped.
   void Detach(const absl::Status& why);
@@ -66,7 +75,9 @@ class OutStream {
   void ReadNext();
   // An error ends the stream.
   absl::Status OnRingUpdate(const gossipgrad::v1::RingUpdate& update);
+  void OnIdleUpdate(gossipgrad::v1::IdleUpdate update);
   void WriteNext();
+  void OnNothingToWrite();
   void CloseWhenIdle();
   void FinishCall();
   void FailMessages(const absl::Status& why);
@@ -97,6 +108,8 @@ class OutStream {
   bool in_message_ = false;      // something of the first has been handed to gRPC
   bool started_ = false, writing_ = false, write_failed_ = false, finishing_ = false;
   bool detached_ = false, half_closed_ = false, finished_ = false;
+  bool close_allowed_ = false, close_wanted_ = false;  // by the peer
+  bool closing_ = false, idle_written_ = false;
   int operations_ = 0;
   CqEvent start_event_, write_event_, read_event_, finish_event_;
 };

@@ -11,10 +11,15 @@ std::shared_ptr<grpc::Channel> SecuredChannels::To(const std::string& uri,
                                                    const std::string& identity) {
   std::shared_ptr<grpc::Channel>& channel = channels_[{uri, identity}];
   if (channel == nullptr || channel->GetState(/*try_to_connect=*/false) != GRPC_CHANNEL_READY) {
-    channel = grpc::CreateCustomChannel(uri, tls_->ForClient(Role::kWorker, identity),
-                                        SecuredLinkChannelArguments(connect_timeout_, silence_));
+    channel = Make(uri, identity);
   }
   return channel;
+}
+
+std::shared_ptr<grpc::Channel> SecuredChannels::Make(const std::string& uri,
+                                                     const std::string& identity) const {
+  return grpc::CreateCustomChannel(uri, tls_->ForClient(Role::kWorker, identity),
+                                   SecuredLinkChannelArguments(connect_timeout_, silence_));
 }
 
 void SecuredChannels::KeepOnly(const std::set<std::string>& uris) {

@@ -28,6 +28,8 @@ class SecuredChannels {
 
   // To the worker with the certificate of `identity` at `uri` (DialTarget::uri): the connection that stands, or a new one.
   std::shared_ptr<grpc::Channel> To(const std::string& uri, const std::string& identity);
+  // Likewise, but always a new one, which ends with its last user.
+  std::shared_ptr<grpc::Channel> Make(const std::string& uri, const std::string& identity) const;
   // A view has begun that has no other members. Who comes back later gets a new connection: the old one may be dead without a word.
   void KeepOnly(const std::set<std::string>& uris);
 

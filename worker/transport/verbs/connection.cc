@@ -12,7 +12,6 @@
 namespace gg::verbs {
 namespace {
 
-constexpr size_t kFrameAlignment = 64;
 // A device ends what the peer does not acknowledge by itself; one that says nothing for so long has stopped.
 absl::Duration SilenceLimit(const VerbsTransportOptions& options) {
   // Seven attempts, and a device may take several times the timeout for each.
@@ -22,19 +21,12 @@ absl::Duration SilenceLimit(const VerbsTransportOptions& options) {
 constexpr absl::Duration kDrainLimit = absl::Seconds(2);
 constexpr uint32_t kSendId = ~uint32_t{0};  // lower half of an id; a receive has its buffer there
 
-size_t FrameBytes(size_t eager_bytes) {
-  return (kRecordBytes + eager_bytes + kFrameAlignment - 1) / kFrameAlignment * kFrameAlignment;
-}
-
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Connection>> Connection::Make(Device* device, Loop* loop,
                                                              ConnectionOwner* owner) {
   GG_RETURN_IF_ERROR(device->CheckRoom(*owner));
-  const size_t bytes =
-      (device->buffers() + Device::kCredits) * FrameBytes(device->options().eager_bytes);
-  GG_ASSIGN_OR_RETURN(RegisteredBlock block,
-                      RegisteredBlock::Make(device->context(), bytes, rdma::Access::kLocal));
+  GG_ASSIGN_OR_RETURN(RegisteredBlock block, device->TakeBlock());
   GG_ASSIGN_OR_RETURN(std::unique_ptr<rdma::QueuePair> pair, device->MakeQueuePair());
   auto connection =
       absl::WrapUnique(new Connection(device, loop, owner, std::move(block), std::move(pair)));
@@ -47,7 +39,7 @@ Connection::Connection(Device* device, Loop* loop, ConnectionOwner* owner, Regis
     : device_(device),
       loop_(loop),
       owner_(owner),
-      frame_bytes_(FrameBytes(device->options().eager_bytes)),
+      frame_bytes_(device->frame_bytes()),
       block_(std::move(block)),
       pair_(std::move(pair)),
       serial_(device->Add(this)),
@@ -66,6 +58,7 @@ Connection::~Connection() {
       device_->sending().Give(sent.slot);
     }
   }
+  device_->GiveBlock(std::move(block_));
 }
 
 void Connection::Later(void (Connection::*then)()) {

@@ -34,9 +34,32 @@ int CommonEndpointVersion(const Record& record) {
 ControlLine::ControlLine(Loop* loop, PeerGroup* base, Rank peer, uint64_t seed, Owner* owner)
     : loop_(loop), base_(base), peer_(peer), owner_(owner), seed_(seed), pause_(kFirstPause) {}
 
-void ControlLine::Open() {
+void ControlLine::Open(bool watched) {
+  watched_ = watched;
+  greeting_ = true;
+  ExpectGreeting();
+}
+
+void ControlLine::ExpectGreeting() {
+  if (watched_) return;
   Receive(kGreeting, &ControlLine::OnGreeting);
   greeting_ = true;
+}
+
+void ControlLine::ExpectRecord(uint64_t step) {
+  if (!watched_) Receive({Channel::kPair, step, session_}, &ControlLine::OnRecord);
+}
+
+void ControlLine::OnWaiting(Tag tag) {
+  if (tag.channel != Channel::kPair || (tag.step & kPayloads) != 0) return;
+  Receive(tag, tag == kGreeting ? &ControlLine::OnGreeting : &ControlLine::OnRecord);
+}
+
+void ControlLine::OnPresence(const absl::Status& status) {
+  loop_->Post([this, status] {
+    greeting_ = status.ok();
+    if (!status.ok()) Lose(status);
+  });
 }
 
 void ControlLine::Close() {
@@ -63,7 +86,7 @@ void ControlLine::Receive(Tag tag, Handler then) {
   auto bytes = std::make_shared<std::array<uint8_t, kLineBytes>>();
   base_->Recv(
       peer_, tag, absl::MakeSpan(*bytes),
-      [this, session = session_, tag, then, bytes](const absl::Status& status) {
+      [this, session = tag.block, tag, then, bytes](const absl::Status& status) {
         loop_->Post([this, session, then,
                      line = status.ok() ? DecodeLine(*bytes)
                                         : absl::StatusOr<LineRecord>(WithoutTag(status, tag))] {
@@ -97,15 +120,13 @@ void ControlLine::Want() {
 void ControlLine::Begin(uint32_t session) {
   session_ = session;
   sent_ = received_ = 0;
-  for (uint64_t step = 1; step <= kAhead; ++step) {
-    Receive({Channel::kPair, step, session}, &ControlLine::OnRecord);
-  }
+  for (uint64_t step = 1; step <= kAhead; ++step) ExpectRecord(step);
 }
 
 void ControlLine::OnGreeting(uint32_t /*session*/, const absl::StatusOr<LineRecord>& line) {
-  greeting_ = false;
+  if (!watched_) greeting_ = false;
   if (!line.ok()) return Lose(line.status());
-  Open();
+  ExpectGreeting();
   const Record& record = line->record;
   if (begins()) {
     if (record.kind != Record::Kind::kCall) return;
@@ -131,10 +152,10 @@ void ControlLine::OnGreeting(uint32_t /*session*/, const absl::StatusOr<LineReco
 }
 
 void ControlLine::OnRecord(uint32_t session, const absl::StatusOr<LineRecord>& line) {
-  if (session != session_) return;
+  if (session == 0 || session != session_) return;
   if (!line.ok()) return Lose(line.status());
   ++received_;
-  Receive({Channel::kPair, received_ + kAhead, session}, &ControlLine::OnRecord);
+  ExpectRecord(received_ + kAhead);
   if (line->record.kind != Record::Kind::kJoined) return owner_->OnLine(*line);
   if (joined_) return;
   endpoint_version_ = CommonEndpointVersion(line->record);
@@ -145,7 +166,8 @@ void ControlLine::OnRecord(uint32_t session, const absl::StatusOr<LineRecord>& l
 
 void ControlLine::EndSession() {
   // Where the base has lost the peer these have ended already.
-  for (uint64_t step = received_ + 1; session_ != 0 && step <= received_ + kAhead; ++step) {
+  for (uint64_t step = received_ + 1; !watched_ && session_ != 0 && step <= received_ + kAhead;
+       ++step) {
     base_->CancelRecv(peer_, {Channel::kPair, step, session_});
   }
   if (joined_) {
@@ -175,7 +197,7 @@ void ControlLine::AskAgainLater() {
 
 void ControlLine::AskAgain() {
   if (!greeting_) {
-    Open();  // ends at once as long as the base has not heard of the peer again
+    ExpectGreeting();  // ends at once as long as the base has not heard of the peer again
   } else if (reunite_ && session_ == 0) {
     Want();
   }

@@ -38,7 +38,11 @@ class ControlLine {
   // `base` outlives the line, and its last Done, which becomes a task of `loop`, comes before the line is destroyed.
   // `seed`: for the numbers of sessions; no two runs of a worker have the same.
   ControlLine(Loop* loop, PeerGroup* base, Rank peer, uint64_t seed, Owner* owner);
-  void Open();
+  // `watched`: the base tells of what arrives (PeerGroup::Watch), through the two calls below, and no Recv stands.
+  void Open(bool watched);
+  // On a thread of the base.
+  void OnWaiting(Tag tag);
+  void OnPresence(const absl::Status& status);
   // Nothing comes from it any more.
   void Close();
 
@@ -64,7 +68,9 @@ class ControlLine {
 
   bool begins() const { return base_->self() < peer_; }
   void SendTagged(Tag tag, const LineRecord& line);
-  void Receive(Tag tag, Handler then);
+  void Receive(Tag tag, Handler then);  // any thread
+  void ExpectGreeting();
+  void ExpectRecord(uint64_t step);
   void OnGreeting(uint32_t session, const absl::StatusOr<LineRecord>& line);
   void OnRecord(uint32_t session, const absl::StatusOr<LineRecord>& line);
   void Begin(uint32_t session);
@@ -77,15 +83,15 @@ class ControlLine {
   const Rank peer_;
   Owner* const owner_;
   uint64_t seed_;
-  bool closed_ = false;
+  bool closed_ = false, watched_ = false;
   uint32_t session_ = 0;  // 0: none
   bool joined_ = false;   // the peer knows it
   int endpoint_version_ = 1;
   uint32_t last_lost_ = 0;
   uint64_t sent_ = 0, received_ = 0;  // records of the session
-  bool greeting_ = false;             // a Recv of one is pending
-  bool telling_ = false;              // a Send of one is
-  bool want_again_ = false;           // was asked for meanwhile
+  bool greeting_ = false;    // a Recv of one is pending; if watched: the base has not lost the peer
+  bool telling_ = false;     // a Send of one is
+  bool want_again_ = false;  // was asked for meanwhile
   bool reunite_ = false;  // a session was lost, and is to be replaced as soon as the peer is there
   absl::Duration pause_;
   std::optional<Loop::TimerId> timer_;

@@ -17,6 +17,7 @@ namespace {
 constexpr size_t kLargestSlot = 256 << 10;  // so that copying one and sending another overlap
 // A record and a small message. Each place of a queue of sends grows with it.
 constexpr uint32_t kWantedInlineBytes = 128;
+constexpr size_t kFrameAlignment = 64;
 
 }  // namespace
 
@@ -107,6 +108,32 @@ absl::StatusOr<std::unique_ptr<rdma::QueuePair>> Device::MakeQueuePair() {
   // No attribute of a device says how much it takes inline: one has to try.
   if (auto pair = make(kWantedInlineBytes); pair.ok()) return pair;
   return make(kRecordBytes);
+}
+
+size_t Device::frame_bytes() const {
+  return (kRecordBytes + options_.eager_bytes + kFrameAlignment - 1) / kFrameAlignment *
+         kFrameAlignment;
+}
+
+absl::StatusOr<RegisteredBlock> Device::MakeBlock() const {
+  return RegisteredBlock::Make(context_, (buffers_ + kCredits) * frame_bytes(),
+                               rdma::Access::kLocal);
+}
+
+void Device::AddToPool(RegisteredBlock block) {
+  ++pool_size_;
+  pool_.push_back(std::move(block));
+}
+
+absl::StatusOr<RegisteredBlock> Device::TakeBlock() {
+  if (pool_.empty()) return MakeBlock();
+  RegisteredBlock block = std::move(pool_.back());
+  pool_.pop_back();
+  return block;
+}
+
+void Device::GiveBlock(RegisteredBlock block) {
+  if (pool_.size() < pool_size_) pool_.push_back(std::move(block));
 }
 
 void Device::TellNotRegistered(const absl::Status& why) {

@@ -10,7 +10,7 @@
 //    at the writer, on the first connection, and its immediate at the one who asked, on that of its rail.
 // So 2 C + (R + 1) P buffers are enough at each end. Sends are counted where they are posted (connection.h).
 //
-// Thread-safety: the loop's thread only, but for Open and context().
+// Thread-safety: the loop's thread only, but for Open, context() and MakeBlock.
 #ifndef GOSSIPGRAD_WORKER_TRANSPORT_VERBS_DEVICE_H_
 #define GOSSIPGRAD_WORKER_TRANSPORT_VERBS_DEVICE_H_
 
@@ -62,6 +62,15 @@ class Device final : public CompletionSource {
   // makes room for `asking`. One that was made ahead is closed last, and never for another such one.
   absl::Status CheckRoom(const ConnectionOwner& asking);
   absl::StatusOr<std::unique_ptr<rdma::QueuePair>> MakeQueuePair();
+  // The buffers of one connection, newly registered.
+  absl::StatusOr<RegisteredBlock> MakeBlock() const;
+  size_t frame_bytes() const;  // of each of them
+  // Where connections come and go, their blocks are pooled, since registering one would hold up all messages. The pool takes as many as
+  // it was given by AddToPool; TakeBlock makes one when it is empty.
+  size_t pool_size() const { return pool_size_; }
+  void AddToPool(RegisteredBlock block);
+  absl::StatusOr<RegisteredBlock> TakeBlock();
+  void GiveBlock(RegisteredBlock block);  // no queue pair uses it any more
   // For Connection: the upper half of the ids of its work requests.
   uint32_t Add(Connection* connection);
   void Remove(uint32_t serial) { connections_.erase(serial); }
@@ -94,6 +103,8 @@ class Device final : public CompletionSource {
   rdma::QueueDepths depths_;
   size_t longest_write_ = 0;
   std::unique_ptr<SlotPool> sending_, receiving_;
+  std::vector<RegisteredBlock> pool_;
+  size_t pool_size_ = 0;
   RegionTable regions_;
   TwinTable twins_;
   std::map<uint32_t, Connection*> connections_;

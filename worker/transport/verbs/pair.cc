@@ -36,7 +36,12 @@ void Pair::Send(OutgoingMessage message) {
   }
 }
 
+void Pair::Probe() {
+  if (group_->large && line_.in_session()) base_->Connect(peer_);
+}
+
 void Pair::Connect() {
+  Probe();
   if (!outbox_.empty()) return;
   ahead_ = true;
   Advance();

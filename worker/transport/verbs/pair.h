@@ -33,9 +33,11 @@ class Pair final : public ControlLine::Owner, public ConnectionOwner {
        uint64_t seed);
   ~Pair() override;
 
-  void Open() { line_.Open(); }
+  ControlLine& line() { return line_; }  // for the wire to open, and to tell of the base
   void Send(OutgoingMessage message);
   void Connect();  // before there is a message
+  // Opens the base's connection again if it was closed as idle: it is what shows the peer's death.
+  void Probe();
   void Resume() { inbox_.Pump(); }
   // The device touches nothing of it any more, and nothing is agreed on.
   void Close();

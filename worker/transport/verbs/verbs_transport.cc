@@ -107,6 +107,10 @@ class VerbsGroup final : public PeerGroup {
     Of(from).Recv(from, tag, into, std::move(done));
   }
   void Connect(Rank peer) override { Of(peer).Connect(peer); }
+  bool Watch(const PeerWatcher& watcher) override {
+    // The plain one first: it may be unable to where the other is able.
+    return (plain_.group == nullptr || plain_.group->Watch(watcher)) && group_->Watch(watcher);
+  }
   void CancelRecv(Rank from, Tag tag) override { Of(from).CancelRecv(from, tag); }
   void Expire(Channel channel, uint64_t step) override {
     group_->Expire(channel, step);
@@ -264,6 +268,7 @@ class VerbsTransport final : public Transport {
       GG_ASSIGN_OR_RETURN(plain.group, base_.Join(job_id, view, self));
       TellPlain(job_id, view, plain.reasons);
     }
+    if (std::count(paired.begin(), paired.end(), true) > options().connections) FillPools();
     auto state = std::make_unique<GroupState>(job_id, view, self, options().base);
     const PeerGroup* const pairs = pairs_base.get();
     auto wire = std::make_unique<VerbsWire>(&devices_, &loop_, std::move(pairs_base), state.get(),
@@ -277,6 +282,19 @@ class VerbsTransport final : public Transport {
 
  private:
   const VerbsTransportOptions& options() const { return devices_.front()->options(); }
+  // On the joining thread, as far as memory may be locked. A few more than may be open, for those that are being closed.
+  void FillPools() {
+    const size_t wanted = static_cast<size_t>(options().connections) * 9 / 8 + 1;
+    for (const auto& device : devices_) {
+      size_t size = 0;
+      loop_.RunSync([&] { size = device->pool_size(); });
+      for (; size < wanted; ++size) {
+        absl::StatusOr<verbs::RegisteredBlock> block = device->MakeBlock();
+        if (!block.ok()) break;
+        loop_.RunSync([&] { device->AddToPool(*std::move(block)); });
+      }
+    }
+  }
   void TellPlain(absl::string_view job_id, const View& view,
                  const std::vector<std::string>& reasons) {
     const auto& changed = options().changed;

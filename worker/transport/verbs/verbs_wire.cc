@@ -15,9 +15,20 @@ VerbsWire::VerbsWire(const Devices* devices, Loop* loop, std::unique_ptr<PeerGro
 }
 
 void VerbsWire::Open() {
+  const auto waiting = [this](Rank from, Tag tag) {
+    if (pairs_[from] != nullptr) pairs_[from]->line().OnWaiting(tag);
+  };
+  const auto presence = [this](Rank peer, const absl::Status& status) {
+    if (pairs_[peer] != nullptr) pairs_[peer]->line().OnPresence(status);
+  };
+  const bool watched = base_ != nullptr && base_->Watch({.waiting = waiting, .presence = presence});
   for (const auto& pair : pairs_) {
-    if (pair != nullptr) pair->Open();
+    if (pair != nullptr) pair->line().Open(watched);
   }
+}
+
+void VerbsWire::Probe(Rank from) {
+  if (pairs_[from] != nullptr) pairs_[from]->Probe();
 }
 
 void VerbsWire::Resume(Rank from) {

@@ -24,6 +24,7 @@ class VerbsWire final : public Wire {
   void Open() override;
   void Send(Rank to, OutgoingMessage message) override { pairs_[to]->Send(std::move(message)); }
   void Connect(Rank to) override { pairs_[to]->Connect(); }
+  void Probe(Rank from) override;
   void Resume(Rank from) override;
   void Close(Loop::Task closed) override;
   std::string Describe(Rank peer) const override { return pairs_[peer]->Describe(); }

@@ -61,6 +61,50 @@ class MailboxSim {
   std::vector<std::function<void()>> bodies_;
 };
 
+TEST(Mailbox, InALargeViewPushesNotesAndLossesAreHeardWithoutStandingReceives) {
+  constexpr int kSize = 24;
+  const auto device = MakeReferenceDevice();
+  const auto stream = device->MakeStream().value();
+  const auto network = MakeInprocNetwork();
+  std::vector<std::unique_ptr<Transport>> transports;
+  View view;
+  view.number = 1;
+  for (Rank r = 0; r < kSize; ++r) {
+    transports.push_back(network->MakeTransport({}));
+    view.members.push_back({absl::StrCat("w", r), transports.back()->local_address()});
+  }
+  const auto ours = transports[0]->Join("job", view, 0).value();
+  auto theirs = transports[7]->Join("job", view, 7).value();
+  const auto box_of = [&](PeerGroup& group) {
+    return MailEnds{
+        std::make_shared<Mailbox>(*device, *stream, group, RealClock(), kSize, kFloats)};
+  };
+  const absl::Time deadline = RealClock().Now() + absl::Seconds(60);
+  MailEnds receiver = box_of(*ours);
+  const auto heard = RoundNotes::Create(*ours, kSize);
+  heard->OnNews([mailbox = receiver.mailbox] { mailbox->Wake(); });
+  {
+    MailEnds sender = box_of(*theirs);
+    // Before the receiver listens.
+    RoundNotes::Create(*theirs, kSize)->Tell(0, {.round = 5}, RoundNote::kQuestion);
+    ASSERT_TRUE(Push(sender, 0, 1) && Push(sender, 0, 2));
+    Strings values;
+    std::vector<RoundNote> notes;
+    for (;;) {
+      for (const std::string& value : TakeValues(receiver)) values.push_back(value);
+      for (const RoundNote& note : heard->Take()) notes.push_back(note);
+      if (values.size() >= 2 && !notes.empty()) break;
+      ASSERT_TRUE(receiver.mailbox->Await(deadline).ok());
+    }
+    EXPECT_EQ(values, (Strings{"1", "2"}));
+    EXPECT_TRUE(notes.size() == 1 && notes[0].from == 7 && notes[0].place.round == 5);
+  }
+  EXPECT_TRUE(receiver.in->Reachable(7));
+  theirs.reset();
+  EXPECT_FALSE(receiver.in->Reachable(7));
+  heard->Close();
+}
+
 TEST(Mailbox, PushesComeWholeAndInOrder) {
   for (const bool rendezvous : {false, true}) {
     MailboxSim sim(2, {.max_delay = absl::Milliseconds(5), .rendezvous = rendezvous});

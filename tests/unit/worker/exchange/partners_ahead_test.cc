@@ -50,5 +50,18 @@ TEST(PartnersAhead, EveryPartnerIsConnectedToBeforeItsRound) {
   }
 }
 
+TEST(PartnersAhead, ALargeViewConnectsTwoRoundsAheadToThePartnersOfTheTable) {
+  const auto schedule = MakeSchedule("dissemination", {.size = 100, .seed = 3}).value();
+  ConnectedGroup group;
+  PartnersAhead ahead(*schedule, 2, group);
+  for (uint64_t round = 0; round < 40; ++round) {
+    group.asked.clear();
+    EXPECT_EQ(ahead.Of(round), schedule->Table(round)[2]);
+    const Partners later = schedule->Table(round + 2)[2];
+    EXPECT_GT(std::ranges::count(group.asked, later.send_to), 0) << round;
+    EXPECT_GT(std::ranges::count(group.asked, later.recv_from), 0) << round;
+  }
+}
+
 }  // namespace
 }  // namespace gg

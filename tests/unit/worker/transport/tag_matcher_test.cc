@@ -386,5 +386,27 @@ TEST_F(TagMatcherTest, EndIsFinal) {
   EXPECT_TRUE(Arrive(T(3), {1}));
 }
 
+TEST(SharedMatching, BoundsAllPeersTogetherAndExpiresForThoseThatWereIdle) {
+  TrafficCounters counters;
+  SharedMatching shared;
+  shared.unexpected_bytes = 1500;
+  TagMatcher one("one", 1000, &counters, &shared, 1), two("two", 1000, &counters, &shared, 2);
+  const Tag early{Channel::kExchange, 1, 0}, late{Channel::kExchange, 5, 0};
+  one.Commit(one.Begin(early, 1000));
+  EXPECT_EQ(two.Begin(late, 1000), nullptr);
+  EXPECT_EQ(shared.crowded_out, std::set<Rank>{2});
+  EXPECT_FALSE(one.Retire() || two.Retire());
+  one.Expire(Channel::kExchange, 2);
+  TagMatcher::Arrival* const arrival = two.Begin(late, 1000);
+  ASSERT_NE(arrival, nullptr);
+  two.Commit(arrival);
+
+  ASSERT_TRUE(one.Retire());
+  shared.first_live_step[Channel::kExchange] = 6;
+  absl::Status status;
+  one.Post(late, {}, [&status](absl::Status ended) { status = std::move(ended); });
+  EXPECT_TRUE(absl::IsCancelled(status)) << status;
+}
+
 }  // namespace
 }  // namespace gg

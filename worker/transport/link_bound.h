@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// How many peers a worker keeps connections and buffers for.
+//
+// Thread-safety: pure functions.
+#ifndef GOSSIPGRAD_WORKER_TRANSPORT_LINK_BOUND_H_
+#define GOSSIPGRAD_WORKER_TRANSPORT_LINK_BOUND_H_
+
+#include <algorithm>
+#include <bit>
+
+namespace gg {
+
+// 2 ceil(log2 members) + 8: both partners of every step of a round, or all those of a collective,
+// with room for the neighbours on the sample ring and for connections made ahead.
+constexpr int LinkBound(int members) {
+  const auto highest_rank = static_cast<unsigned>(std::max(members, 1) - 1);
+  return 2 * (32 - std::countl_zero(highest_rank)) + 8;
+}
+
+// Whether a member has more peers than that: from 20 members on.
+constexpr bool IsLargeView(int members) {
+  return members - 1 > LinkBound(members);
+}
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_TRANSPORT_LINK_BOUND_H_
