@@ -47,8 +47,9 @@ int64_t MostSteps(const JobSpec& spec) {
 void WarnOfCheckpoints(const JobSpec& spec, const FieldPaths& written,
                        std::vector<FieldError>& out) {
   if (!spec.checkpoint.folder.empty()) return;
-  for (const char* path : {"spec.checkpoint.every_epochs", "spec.checkpoint.every_steps",
-                           "spec.checkpoint.keep", "spec.checkpoint.restarts"}) {
+  for (const char* path :
+       {"spec.checkpoint.every_epochs", "spec.checkpoint.every_steps", "spec.checkpoint.keep",
+        "spec.checkpoint.restarts", "spec.checkpoint.replicas"}) {
     const Field& field = *FindField(path);
     if (GetField(field, spec) == DefaultValue(field) && !written.contains(path)) continue;
     out.push_back({path, "has no effect: without a directory no checkpoints are written",

@@ -43,6 +43,24 @@ class Restarts(ClusterTest):
     def test_all_workers_told_to_end_write_what_they_have(self):
         self.lose_all(signal.SIGTERM)
 
+    def test_one_replica_is_enough_to_pause_and_to_resume(self):
+        with Daemons(3, "--settle-seconds", "0.5") as cluster:
+            cluster.ggctl("submit", "-f", self.job(samples=9600, epochs=100000), "--set", "workers.min=3",
+                          "--set", "workers.max=3", "--set", f"checkpoint.folder={self.folder}",
+                          "--set", "checkpoint.replicas=1")
+            wait_for(lambda: self.status(cluster)["checkpoints"], "a checkpoint")
+            cluster.ggctl("pause", "small", "--wait")
+            paused = self.status(cluster)
+            self.assertEqual(paused["state"], "Paused")
+            self.assertEqual({path.name for path in self.folder.glob("*/*/*.json")}, {"replica-0000.json"})
+            cluster.ggctl("checkpoint", "export", "small", "--out", str(self.folder / "model.safetensors"))
+            cluster.ggctl("resume", "small")
+            wait_for(lambda: self.status(cluster)["progress"]["epoch"] > paused["progress"]["epoch"] + 2, "more epochs")
+            reasons = [event["reason"] for event in self.status(cluster)["events"]]
+            self.assertIn("Resumed", reasons)
+            self.assertNotIn("CheckpointsPassedOver", reasons)
+            cluster.ggctl("cancel", "small")
+
 
 class Interrupted(ClusterTest):
 

@@ -24,7 +24,7 @@ using Json = nlohmann::json;
 
 constexpr uint64_t kVersion = 1;
 constexpr int64_t kMostSamples = int64_t{1} << 40;
-constexpr int kMostWorkers = 4096;  // as spec.workers.max has it
+constexpr int kMostWorkers = 1 << 20;  // above any spec.workers.max
 
 std::string Hex(uint64_t value) {
   return absl::StrCat(absl::Hex(value, absl::kZeroPad16));
@@ -295,6 +295,7 @@ std::string Seal(const Json& content) {
 std::string WriteManifest(const CheckpointManifest& manifest) {
   Json json = ToJson(manifest);
   json["version"] = kVersion;
+  if (manifest.writers > 0) json["writers"] = manifest.writers;
   json["data_fingerprint"] = Hex(manifest.data_fingerprint);
   json["files"] = HashesToJson(manifest.files);
   if (manifest.recipe.has_value()) {
@@ -339,6 +340,8 @@ absl::StatusOr<CheckpointManifest> ReadManifest(absl::string_view text) {
   if (manifest.samples > kMostSamples) problem.Set("samples");
   if (manifest.workers < 1 || manifest.workers > kMostWorkers) problem.Set("workers");
   if (manifest.replica >= manifest.workers) problem.Set("replica");
+  Take(json, problem).IfPresent("writers", manifest.writers);
+  if (manifest.writers > manifest.workers) problem.Set("writers");
   TakeFiles(json, problem, manifest.files);
   if (json.contains("recipe")) {
     Recipe& recipe = manifest.recipe.emplace();

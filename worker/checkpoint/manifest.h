@@ -29,7 +29,9 @@ struct CheckpointFile {
 struct CheckpointManifest {
   std::string job;  // its name
   Rank replica = 0;
-  int workers = 1;                // of the view that the replica is of
+  int workers = 1;  // of the view that the replica is of
+  // Above 0: only so many of the workers write, and each replica is enough to resume from.
+  int writers = 0;
   double epochs = 0;              // that it has done, with fraction
   uint64_t data_fingerprint = 0;  // of what it was trained on
   int64_t samples = 0;            // of the training set

@@ -6,7 +6,6 @@
 #ifndef GOSSIPGRAD_WORKER_CHECKPOINT_OFFERS_H_
 #define GOSSIPGRAD_WORKER_CHECKPOINT_OFFERS_H_
 
-#include <bitset>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -23,7 +22,12 @@ class CheckpointOffers {
  public:
   static constexpr size_t kMost = 8;  // the newest checkpoints; older ones are left out
 
+  // `members`: of the view. Offers that are merged must be of one view.
+  explicit CheckpointOffers(int members = 1);
+
   void Add(const CheckpointId& id, int workers, Rank replica);
+  // A replica that stands for those of all `workers`.
+  void AddAll(const CheckpointId& id, int workers);
   // Somebody trains already: the others get the model from there.
   void SetTrained() { trained_ = true; }
   bool trained() const { return trained_; }
@@ -35,7 +39,7 @@ class CheckpointOffers {
   std::optional<CheckpointId> Choice() const;
   int WorkersOf(const CheckpointId& id) const;  // of a checkpoint that was offered
 
-  // Always equally many bytes.
+  // Equally many bytes on all members.
   std::vector<uint8_t> Write() const;
   // kDataLoss: no such message.
   absl::Status MergeWritten(const std::vector<uint8_t>& bytes);
@@ -43,14 +47,15 @@ class CheckpointOffers {
   friend bool operator==(const CheckpointOffers&, const CheckpointOffers&) = default;
 
  private:
-  static constexpr size_t kMostWorkers = 4096;
   struct Offer {
     uint64_t workers = 0;
-    std::bitset<kMostWorkers> replicas;
+    std::vector<uint64_t> replicas;  // a bit for each, in words_ words
     friend bool operator==(const Offer&, const Offer&) = default;
   };
+  Offer& OfferOf(const CheckpointId& id, uint64_t workers);
   void DropOld();
 
+  size_t words_;  // replicas beyond these are read by no member, and do not count
   std::map<CheckpointId, Offer> offers_;
   bool trained_ = false;
 };

@@ -108,7 +108,9 @@ absl::StatusOr<CheckpointManifest> ManifestOf(const StoredCheckpoint& checkpoint
 
 bool HasAllReplicas(const StoredCheckpoint& checkpoint) {
   const auto manifest = ManifestOf(checkpoint, checkpoint.replicas.front());
-  return manifest.ok() && checkpoint.replicas.size() >= static_cast<size_t>(manifest->workers);
+  if (!manifest.ok()) return false;
+  const int writers = manifest->writers > 0 ? manifest->writers : manifest->workers;
+  return std::ssize(checkpoint.replicas) >= writers;
 }
 
 // Of `newest_first`, the one to fall back on. A folder of one worker's own never has all replicas: there it is the newest with any.

@@ -121,27 +121,40 @@ std::optional<Learnt> Standing::PartedAt() const {
   return parted;
 }
 
-double Standing::SamplesSinceParting(Rank rank) const {
-  const auto self = static_cast<size_t>(rank);
-  if (!has_model[self]) return 0;
+std::vector<double> Standing::SamplesSinceParting() const {
   const Learnt parted = PartedAt().value_or(Learnt());
-  double of_group = 0, there = 0;
+  struct Group {
+    double read = 0, there = 0;
+  };
+  std::map<uint64_t, Group> groups;  // by the view that they come from
   for (size_t r = 0; r < from.size(); ++r) {
-    if (!has_model[r] || from[r] != from[self]) continue;
-    of_group += Since(parted.group, learnt[r].group);
-    ++there;
+    if (!has_model[r]) continue;
+    Group& group = groups[from[r]];
+    group.read += Since(parted.group, learnt[r].group);
+    ++group.there;
   }
-  // Each of them says what the whole group has read.
-  return std::max(Since(parted.own, learnt[self].own), of_group / there / there);
+  std::vector<double> samples(from.size());
+  for (size_t r = 0; r < from.size(); ++r) {
+    if (!has_model[r]) continue;
+    // Each of them says what the whole group has read.
+    const Group& group = groups[from[r]];
+    samples[r] = std::max(Since(parted.own, learnt[r].own), group.read / group.there / group.there);
+  }
+  return samples;
+}
+
+double Standing::SamplesSinceParting(Rank rank) const {
+  return SamplesSinceParting()[static_cast<size_t>(rank)];
 }
 
 Learnt Standing::LearntByAll() const {
   const std::optional<Learnt> parted = PartedAt();
+  const std::vector<double> since = parted ? SamplesSinceParting() : std::vector<double>();
   double own = 0, group = 0, there = 0;
   for (size_t r = 0; r < learnt.size(); ++r) {
     if (!has_model[r]) continue;
     ++there;
-    own += parted ? SamplesSinceParting(static_cast<Rank>(r)) : static_cast<double>(learnt[r].own);
+    own += parted ? since[r] : static_cast<double>(learnt[r].own);
     group += static_cast<double>(learnt[r].group);
   }
   if (there == 0) return {};

@@ -92,6 +92,7 @@ struct Standing {
   friend bool operator==(const Standing&, const Standing&) = default;
 
  private:
+  std::vector<double> SamplesSinceParting() const;  // by rank
   // What the replicas have learnt when this view has begun.
   Learnt LearntByAll() const;
   void ForgetOldViews();

@@ -10,6 +10,14 @@
 #include "worker/exchange/finite.h"
 
 namespace gg {
+namespace {
+
+// Part of the protocol. Up to this size of a view, members serve all joining workers themselves.
+constexpr int kMaxDirectView = 64;
+// Above it, nobody serves more than this many.
+constexpr size_t kHandoverFanOut = 4;
+
+}  // namespace
 
 double WeightInView(const Standing& standing, Rank rank) {
   int64_t sum = 0;
@@ -46,10 +54,16 @@ ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing, ExtraSta
         standing.has_model[static_cast<size_t>(r)] && (!one_source || members.empty());
     (serves ? members : joining).push_back(r);
   }
+  // The members serve the first `direct`; each joining worker serves the next few that are left.
+  const size_t direct =
+      context_.size <= kMaxDirectView ? joining.size() : members.size() * kHandoverFanOut;
+  const auto relay_of = [&](size_t i) { return (i - direct) / kHandoverFanOut; };
   for (size_t i = 0; i < joining.size() && !members.empty(); ++i) {
-    const Rank member = members[i % members.size()];
-    if (joining[i] == context_.rank) source_ = member;
-    if (member == context_.rank) served_.push_back(joining[i]);
+    const Rank source = i < direct ? members[i % members.size()] : joining[relay_of(i)];
+    if (source == context_.rank) served_.push_back(joining[i]);
+    if (joining[i] != context_.rank) continue;
+    source_ = source;
+    for (size_t at = i; at >= direct; at = relay_of(at)) ++hops_;
   }
 }
 
@@ -67,7 +81,7 @@ absl::Status ViewEntry::Run() {
     }
   }
   std::optional<std::string> extra;
-  if (extra_.get && !served_.empty()) {
+  if (extra_.get && source_ < 0 && !served_.empty()) {
     GG_ASSIGN_OR_RETURN(extra, extra_.get());
   }
   const absl::Duration timeout = absl::Seconds(context_.spec.collective_seconds);
@@ -82,7 +96,10 @@ absl::Status ViewEntry::Run() {
   if (source_ < 0)
     return offer_.Begin(*context_.device, *context_.stream, parts, served_, std::move(extra));
   std::string received;
-  GG_RETURN_IF_ERROR(fetch_.Run(source_, timeout, parts, extra_.set ? &received : nullptr));
+  GG_RETURN_IF_ERROR(fetch_.Run(source_, hops_ * timeout, parts, extra_.set ? &received : nullptr));
+  if (extra_.set && !served_.empty()) extra = received;
+  GG_RETURN_IF_ERROR(
+      offer_.Begin(*context_.device, *context_.stream, parts, served_, std::move(extra)));
   return extra_.set ? extra_.set(std::move(received)) : absl::OkStatus();
 }
 

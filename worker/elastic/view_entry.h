@@ -3,8 +3,9 @@
 // What comes before the first step in a view that a running job goes on in: the replicas become what their method begins with. Where
 // it begins with equal ones, or a member was interrupted in a step, that is the exact average of the replicas that have the model, each
 // weighted by its batches, and newcomers get it as all do. Else everybody begins with its own at once, and a newcomer gets a copy of
-// that of one member. So does a member whose own is of no use any more. Where members have trained apart from each other there is an
-// average first, too, in which each replica counts by what its group has read since (Standing::SamplesSinceParting).
+// that of one member. So does a member whose own is of no use any more. In a large view, joining workers pass their copy on.
+// Where members have trained apart from each other there is an average first, too, in which each
+// replica counts by what its group has read since (Standing::SamplesSinceParting).
 // Thread-safety: thread-compatible, except Abort.
 #ifndef GOSSIPGRAD_WORKER_ELASTIC_VIEW_ENTRY_H_
 #define GOSSIPGRAD_WORKER_ELASTIC_VIEW_ENTRY_H_
@@ -59,7 +60,8 @@ class ViewEntry {
   const bool average_first_;
   std::optional<double> share_;  // of this replica in an average of some that were trained apart
   double merged_distance_ = -1;
-  Rank source_ = -1;          // the member that serves this worker, if it joins
+  Rank source_ = -1;          // who serves this worker, if it joins
+  int hops_ = 1;              // from a member to this worker
   std::vector<Rank> served_;  // the joining workers that this one serves
   const bool joining_;
   ReplicaAverage average_;

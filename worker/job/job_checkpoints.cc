@@ -142,7 +142,7 @@ absl::Status JobCheckpoints::Check(Workload& workload, JobReporter& reporter) {
 }
 
 CheckpointOffers JobCheckpoints::Offers(Rank rank, int size, JobReporter& reporter) {
-  CheckpointOffers offers;
+  CheckpointOffers offers(size);
   candidates_.clear();
   for (const StoredCheckpoint& checkpoint : Found()) {
     if (candidates_.size() == CheckpointOffers::kMost) break;
@@ -157,8 +157,15 @@ CheckpointOffers JobCheckpoints::Offers(Rank rank, int size, JobReporter& report
         continue;
       }
       if (IsOfOtherData(*manifest)) continue;
-      offers.Add(checkpoint.id, manifest->workers, replica);
-      if (replica == own) candidates_[checkpoint.id] = {checkpoint, *std::move(manifest)};
+      const bool stands_for_all = manifest->writers > 0;
+      if (stands_for_all) {
+        offers.AddAll(checkpoint.id, manifest->workers);
+      } else {
+        offers.Add(checkpoint.id, manifest->workers, replica);
+      }
+      // It may be the only valid one, so its reader must be ready to take it.
+      if (replica == own || (stands_for_all && !candidates_.contains(checkpoint.id)))
+        candidates_[checkpoint.id] = {checkpoint, *std::move(manifest)};
     }
   }
   return offers;
@@ -211,6 +218,7 @@ absl::StatusOr<TakenReplica> JobCheckpoints::Take(const CheckpointId& id, const 
 void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
                           Workload& workload) {
   const CheckpointId id{state.standing.checkpoints, place.view};
+  if (!place.writes) return Tell(id, state, place, 0, 0, absl::OkStatus());
   absl::StatusOr<ReplicaSnapshot> copy = workload.Snapshot();
   if (copy.ok()) {
     copy = WithOuterState(*std::move(copy), workload.device(), workload.stream(), workload.arena());
@@ -220,6 +228,7 @@ void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
   manifest.job = spec_.name;
   manifest.replica = place.rank;
   manifest.workers = place.workers;
+  manifest.writers = place.writers;
   manifest.epochs = static_cast<double>(state.step) / static_cast<double>(place.steps_per_epoch);
   manifest.data_fingerprint = data_fingerprint_;
   manifest.samples = workload.samples();
@@ -256,7 +265,9 @@ void JobCheckpoints::Tell(const CheckpointId& id, const TrainingState& state,
   out.set_bytes(bytes);
   out.set_seconds(seconds);
   if (!status.ok()) out.set_error(std::string(status.message()));
-  parts_.metrics->Add(CounterId::kCheckpoints, 1, status.ok() ? "written" : "failed");
+  if (place.writes)
+    parts_.metrics->Add(CounterId::kCheckpoints, 1, status.ok() ? "written" : "failed");
+  // On all members: the time of a former writer must not look overdue.
   if (status.ok()) {
     parts_.metrics->Set(GaugeId::kCheckpointTime,
                         absl::ToDoubleSeconds(parts_.clock->Now() - absl::UnixEpoch()));
@@ -264,6 +275,7 @@ void JobCheckpoints::Tell(const CheckpointId& id, const TrainingState& state,
     parts_.metrics->Set(GaugeId::kCheckpointBytes, static_cast<double>(bytes));
   }
   parts_.send(std::move(message));
+  if (!place.writes) return;
   const LogFields fields = {{"job", job_id_},
                             {"checkpoint", NameOf(id)},
                             {"seconds", absl::StrCat(seconds)},

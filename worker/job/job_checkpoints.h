@@ -35,6 +35,8 @@ struct ReplicaPlace {
   uint64_t steps_per_epoch = 1;
   uint64_t total_steps = 0;
   bool no_wait = false;  // the members write each checkpoint at different times
+  int writers = 0;       // how many of the members write; 0: all
+  bool writes = true;    // whether this one does
 };
 
 // What the run begins with on one worker.
@@ -71,7 +73,8 @@ class JobCheckpoints {
   // Whether the last one is still being written.
   bool writing() const { return writer_.busy(); }
   // Copies the replica and returns; the rest is done while it trains on. Its number is that of state.standing.checkpoints. Trouble is
-  // told to the coordinator and costs nothing but this checkpoint.
+  // told to the coordinator and costs nothing but this checkpoint. A member that does not write reports
+  // zero bytes, since the coordinator waits for all.
   void Save(const TrainingState& state, const ReplicaPlace& place, Workload& workload);
   // One is due, and the one before is not written yet.
   void LeaveOut(const TrainingState& state, const ReplicaPlace& place);

@@ -2,12 +2,21 @@
 #include "worker/job/job_recovery.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "worker/checkpoint/writers.h"
 
 namespace gg {
+namespace {
+
+// How long a writer waits after its last step for the others to end theirs. Well below the time that
+// they wait for it in the final average.
+constexpr absl::Duration kLastEpochTimeout = absl::Seconds(30);
+
+}  // namespace
 
 JobRecovery::JobRecovery(const JobParts& parts, const gossipgrad::v1::Assign& assign,
                          const JobSpec& spec, Workload& workload, JobMembership& membership,
@@ -24,16 +33,52 @@ JobRecovery::JobRecovery(const JobParts& parts, const gossipgrad::v1::Assign& as
   }
 }
 
+void JobRecovery::OnRendezvous(const Standing& all) {
+  if (spec_.checkpoint.replicas == 0) return;
+  epochs_ended_ = all.epoch;
+  read_ = all.read;
+}
+
 void JobRecovery::OnTraining(const TrainingPlan& plan, bool no_wait) {
-  const JobView& here = membership_.here();
+  JobView& here = membership_.here();
   place_ = {.view = here.view.number,
             .rank = here.rank,
             .workers = here.view.size(),
             .steps_per_epoch = plan.steps_per_epoch,
             .total_steps = plan.total_steps,
             .no_wait = no_wait};
+  const int64_t replicas = spec_.checkpoint.replicas;
+  if (checkpoints_.writes() && replicas > 0 && replicas < here.view.size()) {
+    place_.writers = static_cast<int>(replicas);
+    place_.writes =
+        std::ranges::binary_search(CheckpointWriters(here.view, place_.writers), here.rank);
+  }
+  // The members of a script job tell each other their progress anyway.
+  if (place_.writers > 0 && !spec_.runs_script()) {
+    here.epochs = std::make_unique<EpochBarrier>(*here.group, epochs_ended_);
+    here.reporter->ListenToEpochs(
+        [barrier = here.epochs.get(), steps = plan.steps_per_epoch](const EpochSummary& epoch) {
+          barrier->Arrive(epoch.step / steps);
+        });
+  }
   // From here on a saved model is out of date.
   if (!std::exchange(trained_, true)) DeleteSavedModel(parts_.saved_models, assign_.job_id());
+}
+
+void JobRecovery::OnTrainingEnded() {
+  if (const auto& barrier = membership_.here().epochs) epochs_ended_ = barrier->passed();
+}
+
+TrainingState JobRecovery::ForAllMembers(TrainingState own) const {
+  if (place_.writers == 0 || spec_.runs_script()) return own;
+  own.standing.epoch = epochs_ended_;
+  for (const auto& [epoch, samples] : read_) {
+    const auto [mine, inserted] = own.standing.read.try_emplace(epoch, samples);
+    if (!inserted) mine->second.Merge(samples);
+  }
+  // A resumed run ends these again. Summaries count from 1.
+  std::erase_if(own.epochs, [&](const EpochSummary& epoch) { return epoch.epoch > epochs_ended_; });
+  return own;
 }
 
 JobRecovery::Resumed JobRecovery::ResumeSavedModel(const TrainingPlan& plan) {
@@ -55,7 +100,7 @@ JobRecovery::Resumed JobRecovery::ResumeSavedModel(const TrainingPlan& plan) {
 JobRecovery::Resumed JobRecovery::ResumeCheckpoint(const TrainingPlan& plan) {
   if (!checkpoints_.resumes()) return std::nullopt;
   JobView& here = membership_.here();
-  CheckpointOffers offers;
+  CheckpointOffers offers(here.view.size());
   if (trained_) {
     offers.SetTrained();
   } else if (!assign_.joins()) {
@@ -93,10 +138,16 @@ void JobRecovery::SaveAtRendezvous(TrainingState state, const Standing& all) {
 }
 
 void JobRecovery::SaveInPassing(const TrainingState& state) {
+  if (!place_.writes) return checkpoints_.Save(state, place_, workload_);
   // After the last step there is nothing to train meanwhile.
-  if (state.step >= place_.total_steps) checkpoints_.Finish();
+  const bool last = state.step >= place_.total_steps;
+  if (last) checkpoints_.Finish();
   if (checkpoints_.writing()) return checkpoints_.LeaveOut(state, place_);
-  checkpoints_.Save(state, place_, workload_);
+  if (const auto& barrier = membership_.here().epochs) {
+    if (last) barrier->Await(*parts_.clock, parts_.clock->Now() + kLastEpochTimeout);
+    epochs_ended_ = barrier->passed();
+  }
+  checkpoints_.Save(ForAllMembers(state), place_, workload_);
 }
 
 void JobRecovery::SaveLast(TrainingState state, bool for_successor) {
@@ -106,7 +157,7 @@ void JobRecovery::SaveLast(TrainingState state, bool for_successor) {
   if (!target.writes()) return;
   target.Finish();
   ++state.standing.checkpoints;
-  target.Save(state, place_, workload_);
+  target.Save(ForAllMembers(std::move(state)), place_, workload_);
   target.Finish();
 }
 

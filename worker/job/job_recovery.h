@@ -6,7 +6,9 @@
 #ifndef GOSSIPGRAD_WORKER_JOB_JOB_RECOVERY_H_
 #define GOSSIPGRAD_WORKER_JOB_JOB_RECOVERY_H_
 
+#include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -26,8 +28,12 @@ class JobRecovery {
   JobCheckpoints& checkpoints() { return checkpoints_; }
   bool trained() const { return trained_; }
 
+  // A rendezvous has found `all`, which the next training begins with.
+  void OnRendezvous(const Standing& all);
   // The replica is about to be trained in the present view.
   void OnTraining(const TrainingPlan& plan, bool no_wait);
+  // That training is over; the view is still the present one.
+  void OnTrainingEnded();
 
   // These put a stored replica into the workload. No value: it continues with what it has.
   using Resumed = absl::StatusOr<std::optional<TrainingState>>;
@@ -46,6 +52,9 @@ class JobRecovery {
  private:
   Resumed Resume(JobCheckpoints& source, const CheckpointOffers& offers, const CheckpointId& id,
                  const TrainingPlan& plan);
+  // What to store without a rendezvous. Where some members write nothing, `own` must not count an
+  // epoch as over that one of them is still in.
+  TrainingState ForAllMembers(TrainingState own) const;
 
   const JobParts& parts_;
   const gossipgrad::v1::Assign& assign_;
@@ -56,6 +65,10 @@ class JobRecovery {
   std::optional<SavedModel> saved_;  // empty: the model is never saved
   bool trained_ = false;
   ReplicaPlace place_;  // where it was trained last
+  // Kept with checkpoint.replicas only: the epochs that all members have ended, and what the last
+  // rendezvous found to be read of later ones.
+  uint64_t epochs_ended_ = 0;
+  std::map<uint64_t, SampleSet> read_;
 };
 
 }  // namespace gg

@@ -36,6 +36,11 @@ class JobReporter final : public Reporter {
  public:
   explicit JobReporter(JobReporterParts parts) : p_(std::move(parts)) {}
 
+  // `listener` hears of each epoch that is reported from now on, on the reporting thread.
+  void ListenToEpochs(std::function<void(const EpochSummary&)> listener) {
+    epoch_listener_ = std::move(listener);
+  }
+
   void OnProgress(const TrainProgress& progress) override;
   void OnEpoch(const EpochSummary& epoch) override;
   void OnIncident(const PartnerIncident& incident) override;
@@ -78,6 +83,7 @@ class JobReporter final : public Reporter {
                     const std::string& detail);
 
   const JobReporterParts p_;
+  std::function<void(const EpochSummary&)> epoch_listener_;
   // Counted so far.
   struct Traffic {
     uint64_t plain = 0, rdma = 0;

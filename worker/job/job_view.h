@@ -15,6 +15,7 @@
 #include "core/clock.h"
 #include "core/ids.h"
 #include "core/spec/job_spec.h"
+#include "worker/elastic/epoch_barrier.h"
 #include "worker/job/job_parts.h"
 #include "worker/job/job_reporter.h"
 #include "worker/job/pair_watch.h"
@@ -27,6 +28,9 @@ struct JobView {
   View view;
   Rank rank = 0;
   std::unique_ptr<PeerGroup> group;  // null in a view of one
+  // Null unless only some members write checkpoints. It lasts as long as the links, since slower
+  // members need this one's messages after it has ended its training.
+  std::unique_ptr<EpochBarrier> epochs;
   std::unique_ptr<JobReporter> reporter;
   std::unique_ptr<SampleLog> samples;  // null: nobody asks
 };

@@ -193,6 +193,8 @@ TEST(Warnings, TellOfCheckpointsWithoutAFolder) {
   ASSERT_THAT(Warnings(spec, {"spec.checkpoint.keep"}), SizeIs(2));  // the default, but asked for
   EXPECT_EQ(Warnings(spec)[0].path, "spec.checkpoint.every_steps");
   EXPECT_THAT(Warnings(spec)[0].suggestion, HasSubstr("spec.checkpoint.folder"));
+  spec.checkpoint.replicas = 2;
+  EXPECT_EQ(Warnings(spec).back().path, "spec.checkpoint.replicas");
   spec.checkpoint.folder = "runs";
   EXPECT_THAT(Warnings(spec, {"spec.checkpoint.keep"}), IsEmpty());
 }

@@ -99,6 +99,17 @@ TEST(Manifest, NeedsNoRecipe) {
   EXPECT_EQ(ReadManifest(WriteManifest(released)).value().recipe, std::nullopt);
 }
 
+TEST(Manifest, NamesTheWritersOnlyWhereNotAllWrite) {
+  CheckpointManifest manifest = Full();
+  EXPECT_THAT(WriteManifest(manifest), ::testing::Not(HasSubstr("writers")));
+  manifest.writers = 2;
+  EXPECT_EQ(ReadManifest(WriteManifest(manifest)).value().writers, 2);
+  manifest.writers = 4;
+  EXPECT_THAT(ReadManifest(WriteManifest(manifest)).status().message(), HasSubstr("writers"));
+  manifest.workers = 10000;
+  EXPECT_EQ(ReadManifest(WriteManifest(manifest)).value().workers, 10000);
+}
+
 TEST(Manifest, DamageAnywhereIsFound) {
   const std::string text = WriteManifest(Full());
   for (size_t at = 0; at < text.size(); ++at) {

@@ -6,6 +6,7 @@
 #include "absl/types/span.h"
 #include "core/rng.h"
 #include "gtest/gtest.h"
+#include "worker/checkpoint/writers.h"
 
 namespace gg {
 namespace {
@@ -54,6 +55,39 @@ TEST(CheckpointOffers, MergeInAnyOrderAndAsOftenAsOneLikes) {
     ASSERT_EQ(forth, back);
     ASSERT_TRUE(back.trained());
   }
+}
+
+TEST(CheckpointOffers, OneReplicaThatStandsForAllIsComplete) {
+  CheckpointOffers all = Of({{{2, 1}, {0, 1, 2}}}, 3);
+  all.AddAll({3, 2}, 10000);
+  CheckpointOffers heard;
+  ASSERT_TRUE(heard.MergeWritten(all.Write()).ok());
+  EXPECT_EQ(heard.Choice(), (CheckpointId{3, 2}));
+  EXPECT_EQ(heard.WorkersOf({3, 2}), 10000);
+}
+
+TEST(CheckpointOffers, ALargeViewMissesItsLastReplica) {
+  constexpr int kMembers = 10000;
+  CheckpointOffers own(kMembers), heard(kMembers);
+  own.AddAll({1, 1}, kMembers);
+  for (Rank r = 0; r + 1 < kMembers; ++r) own.Add({2, 1}, kMembers, r);
+  ASSERT_TRUE(heard.MergeWritten(own.Write()).ok());
+  EXPECT_EQ(heard.Choice(), (CheckpointId{1, 1}));
+  heard.Add({2, 1}, kMembers, kMembers - 1);
+  EXPECT_EQ(heard.Choice(), (CheckpointId{2, 1}));
+}
+
+TEST(CheckpointOffers, HaveTheLengthThatReleasedWorkersExpect) {
+  for (const int members : {2, 4096}) EXPECT_EQ(CheckpointOffers(members).Write().size(), 4312u);
+}
+
+TEST(CheckpointWriters, AreSpreadOverHosts) {
+  View view;
+  for (const char* host : {"a", "a", "a", "b", "b", "c"})
+    view.members.push_back({"w", "", {{"host", host}}});
+  EXPECT_EQ(CheckpointWriters(view, 2), (std::vector<Rank>{0, 3}));
+  EXPECT_EQ(CheckpointWriters(view, 5), (std::vector<Rank>{0, 1, 3, 4, 5}));
+  EXPECT_EQ(CheckpointWriters(view, 9).size(), 6u);
 }
 
 TEST(CheckpointOffers, NonsenseIsRefused) {

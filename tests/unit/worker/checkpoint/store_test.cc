@@ -225,6 +225,20 @@ TEST_F(Store, OnesWithoutAllReplicasDoNotPushOutAWholeOne) {
   EXPECT_THAT(numbers(), ElementsAre(5, 4));
 }
 
+TEST_F(Store, OneWithTheReplicasOfAllItsWritersIsComplete) {
+  const ReplicaCopy copy = Copy();
+  for (const Rank replica : {0, 1})
+    ASSERT_TRUE(WriteReplica(folder_, {1, 1}, Manifest(replica, 2), SnapshotOf(copy)).ok());
+  CheckpointManifest one_of_many = Manifest(0, 100);
+  one_of_many.writers = 1;
+  for (const uint64_t number : {2, 3})
+    ASSERT_TRUE(WriteReplica(folder_, {number, 1}, one_of_many, SnapshotOf(copy)).ok());
+  DeleteOldCheckpoints(folder_, {4, 1}, 1, absl::Hours(1));
+  const std::vector<StoredCheckpoint> left = ListCheckpoints(folder_);
+  ASSERT_EQ(left.size(), 1u);
+  EXPECT_EQ(left[0].id.number, 3u);
+}
+
 TEST_F(Store, AFolderOfOneWorkersOwnKeepsNoMoreThanIsAskedFor) {
   // Others have joined after the first, and their replicas are elsewhere.
   for (const uint64_t number : {1, 2, 3, 4}) {

@@ -4,7 +4,7 @@ gg_test(worker_daemon_test SRCS cache_folder_test.cc fingerprint_test.cc flags_t
         DEPS rdma rdma/fake model model/onnx model/ops model/safetensors model/zoo worker/daemon worker/transport/inproc LABELS unit)
 gg_use_nvml_on_host(worker_daemon_test)
 # Apart, because it trains so many jobs.
-gg_test(worker_daemon_checkpoints_test SRCS job_checkpoints_test.cc
+gg_test(worker_daemon_checkpoints_test SRCS checkpoint_replicas_test.cc job_checkpoints_test.cc
         DEPS worker/checkpoint worker/daemon worker/transport/inproc LABELS unit TIMEOUT 300)
 gg_test(worker_daemon_environment_test SRCS environment_test.cc
         DEPS kernels kernels/registry platform worker/daemon ENV OMP_PROC_BIND=close LABELS unit)

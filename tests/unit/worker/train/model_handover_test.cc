@@ -4,10 +4,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <functional>
 #include <limits>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -304,6 +306,64 @@ TEST_P(ExtraStateHandover, WithoutItNoMessageIsAdded) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Averages, ExtraStateHandover, ::testing::Bool());
+
+// Only rank 7 has the model. Returns how many workers the busiest one has served.
+size_t SpreadFromOneMember(int size) {
+  constexpr Rank kMember = 7;
+  const auto count = static_cast<size_t>(size);
+  Standing standing;
+  standing.has_model.assign(count, false);
+  standing.has_model[kMember] = true;
+  standing.batches.assign(count, 8);
+  standing.from.assign(count, 0);
+  standing.learnt.resize(count);
+  std::vector<Replica> replicas;
+  replicas.reserve(count);
+  std::vector<std::string> states(count);
+  states[kMember] = "optimizer";
+  SimClock clock;
+  SimNetwork network(clock, size, {});
+  std::map<Rank, std::set<Rank>> served;
+  network.on_send = [&](Rank from, Rank to, const Tag&, ConstBytes bytes) {
+    if (!bytes.empty()) served[from].insert(to);
+  };
+  std::vector<std::unique_ptr<PeerGroup>> groups;
+  std::vector<std::unique_ptr<ViewEntry>> entries;
+  std::vector<std::function<void()>> bodies;
+  for (Rank r = 0; r < size; ++r) {
+    const Replica& replica = replicas.emplace_back(30, static_cast<float>(r));
+    ExchangeContext context;
+    context.device = replica.device.get();
+    context.stream = replica.stream.get();
+    context.arena = replica.arena.get();
+    context.group = groups.emplace_back(network.Join(r)).get();
+    context.size = size;
+    context.rank = r;
+    context.clock = &clock;
+    std::string* const state = &states[static_cast<size_t>(r)];
+    const ExtraState extra = {.get = [state] { return *state; },
+                              .set =
+                                  [state](std::string received) {
+                                    *state = std::move(received);
+                                    return absl::OkStatus();
+                                  }};
+    entries.push_back(std::make_unique<ViewEntry>(std::move(context), standing, extra));
+    bodies.emplace_back(
+        [entry = entries.back().get()] { EXPECT_EQ(entry->Run(), absl::OkStatus()); });
+  }
+  EXPECT_TRUE(clock.Run(std::move(bodies)).ok());
+  for (const Replica& replica : replicas)
+    EXPECT_EQ(replica.Values(), Replica(30, kMember).Values());
+  EXPECT_THAT(states, ::testing::Each("optimizer"));
+  size_t most = 0;
+  for (const auto& [from, to] : served) most = std::max(most, to.size());
+  return most;
+}
+
+TEST(ModelHandover, JoiningWorkersPassItOnInALargeViewOnly) {
+  EXPECT_EQ(SpreadFromOneMember(64), 63u) << "as released workers expect";
+  EXPECT_EQ(SpreadFromOneMember(100), 4u);
+}
 
 }  // namespace
 }  // namespace gg
