@@ -101,6 +101,7 @@ export class PartnerGraph {
     show(this.legend, drawn);
     show(this.button, drawn);
     show(this.details, answer.steps.length > 0);
+    this.element.classList.toggle('wide', size > MOST_DRAWN && answer.steps.length > 0);
     this.held = size > MAX_LIVE;
     show(this.reload, this.held);
     if (size > MOST_DRAWN) this.details.open = true;
