@@ -1,9 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "coordinator/state/cluster_state.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 
 namespace gg {
+
+absl::Duration LeaseOf(const ClusterState& state, const Worker& worker) {
+  return worker.lease > absl::ZeroDuration() ? worker.lease : state.options.lease;
+}
+
+absl::Duration HeartbeatFor(const ClusterOptions& options, absl::Duration lease) {
+  if (lease == options.lease) return options.heartbeat;
+  return options.heartbeat * absl::FDivDuration(lease, options.lease);
+}
+
+bool IsSuspect(const ClusterState& state, const Worker& worker, absl::Time now) {
+  return worker.session == 0 ||
+         now - worker.last_heartbeat > 1.5 * HeartbeatFor(state.options, LeaseOf(state, worker));
+}
+
+std::vector<const Worker*> RemainingWorkers(const ClusterState& state, const Job& job) {
+  std::vector<const Worker*> workers;
+  for (const Rank rank : Remaining(job, -1)) {
+    const auto worker = state.workers.find(job.members[rank].worker.worker_id);
+    if (worker != state.workers.end()) workers.push_back(&worker->second);
+  }
+  return workers;
+}
+
+absl::Duration LongestLease(const ClusterState& state, const Job& job) {
+  absl::Duration longest = state.options.lease;
+  for (const Worker* const worker : RemainingWorkers(state, job))
+    longest = std::max(longest, worker->lease);
+  return longest;
+}
 
 const Job* FindJobById(const ClusterState& state, absl::string_view id) {
   const auto number = state.job_number.find(std::string(id));
@@ -24,8 +56,11 @@ absl::Status NoSuchJob(absl::string_view name_or_id) {
 }
 
 bool IsProgressDue(const ClusterState& state, const Job& job, absl::Time now) {
+  // Judging and adding up the reports takes a bounded share of the time.
+  const absl::Duration for_size =
+      absl::Microseconds(100) * (IsLarge(job) ? std::ssize(job.members) : 0);
   return job.progress_due && !IsFinal(job.state) &&
-         now - job.progress.last_updated >= state.options.progress_interval;
+         now - job.progress.last_updated >= std::max(state.options.progress_interval, for_size);
 }
 
 }  // namespace gg

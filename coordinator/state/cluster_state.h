@@ -19,7 +19,7 @@
 
 namespace gg {
 
-// Constant for the life of a coordinator.
+// Set by the shell, which may lengthen `lease` and `heartbeat` as the cluster grows.
 struct ClusterOptions {
   absl::Duration lease = absl::Seconds(3);  // a worker silent for longer is lost
   absl::Duration heartbeat = absl::Seconds(0.5);
@@ -49,6 +49,7 @@ struct Worker {
   WorkerInfo info;
   uint64_t session = 0;  // of its control stream; 0 = absent, it has none
   uint64_t order = 0;    // of registration
+  absl::Duration lease;  // as in input::WorkerRegistered; read it with LeaseOf
   absl::Time last_heartbeat = absl::InfinitePast();
   absl::Time last_report = absl::InfinitePast();  // about its job; a heartbeat is none
   std::string job_id;                             // "" = idle
@@ -89,8 +90,23 @@ struct ClusterState {
   uint64_t last_view = 0;
   uint64_t last_order = 0;
   absl::Time last_registration = absl::InfinitePast();
+  absl::Time last_sweep = absl::InfinitePast();  // of a large cluster (event::ClusterSwept)
   friend bool operator==(const ClusterState&, const ClusterState&) = default;
 };
+
+inline bool IsLarge(const ClusterState& state) {
+  return state.workers.size() > kMaxSmallSize;
+}
+
+absl::Duration LeaseOf(const ClusterState& state, const Worker& worker);
+// The time between two heartbeats of a worker with this lease, which grows in proportion.
+absl::Duration HeartbeatFor(const ClusterOptions& options, absl::Duration lease);
+// Whether the worker has no stream, or its heartbeat is overdue.
+bool IsSuspect(const ClusterState& state, const Worker& worker, absl::Time now);
+// The registered workers of the job's remaining members.
+std::vector<const Worker*> RemainingWorkers(const ClusterState& state, const Job& job);
+// Within this time each of them is heard or lost.
+absl::Duration LongestLease(const ClusterState& state, const Job& job);
 
 // By id, else the newest job of that name. Null when there is none.
 const Job* FindJob(const ClusterState& state, absl::string_view name_or_id);

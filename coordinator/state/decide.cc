@@ -20,6 +20,7 @@
 #include "coordinator/state/members/scaling.h"
 #include "coordinator/state/members/sickness.h"
 #include "coordinator/state/members/stragglers.h"
+#include "coordinator/state/policy/worker_lost.h"
 #include "coordinator/state/recovery/checkpoints.h"
 #include "coordinator/state/scheduling/placement.h"
 #include "coordinator/state/tuning/retune.h"
@@ -66,9 +67,9 @@ Decision OnProgress(const Job& job, Rank rank, const input::WorkerProgress& in, 
   if (!Trains(job.state) || job.members[rank].phase == MemberPhase::kFinished) return decision;
   decision.events.push_back(
       event::MemberProgressed{job.id, rank, report, in.transport, now, in.about.view});
-  if (job.state != JobState::kRunning || !report.completing) return decision;
-  for (Rank r = 0; r < static_cast<Rank>(job.members.size()); ++r) {
-    if (r != rank && job.members[r].phase < MemberPhase::kFinishing) return decision;
+  if (job.state != JobState::kRunning || !report.completing ||
+      !OthersReached(job, rank, MemberPhase::kFinishing)) {
+    return decision;
   }
   decision.events.push_back(event::JobAdvanced{job.id, now, JobState::kCompleting});
   decision.log.push_back(absl::StrCat(Describe(job), " COMPLETING"));
@@ -135,10 +136,20 @@ Decision ShowProgress(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
     if (!IsProgressDue(state, job, now)) continue;
     event::MembersReached reached{job.id, now, {}, Summarise(job, now)};
-    for (const JobMember& member : job.members) reached.members.push_back(member.progress);
+    // A megabyte each second is too much for what members tell again after a restart.
+    if (!IsLarge(job)) {
+      for (const JobMember& member : job.members) reached.members.push_back(member.progress);
+    }
     decision.events.push_back(std::move(reached));
   }
   return decision;
+}
+
+// A sweep looks at all workers, and every message is followed by a Tick. So a large cluster pauses
+// between sweeps, in proportion to their cost: for 0.2 s with 10,000 workers.
+bool IsSweepDue(const ClusterState& state, absl::Time now) {
+  return !IsLarge(state) ||
+         now >= state.last_sweep + absl::Microseconds(20) * std::ssize(state.workers);
 }
 
 struct Decider {
@@ -229,7 +240,9 @@ struct Decider {
   }
   Decision operator()(const input::Tick& in) const {
     Decision decision = ExtendLeases(state, in.stalled, now);
+    if (!IsSweepDue(state, now)) return decision;
     if (decision.events.empty()) decision = ExpireLease(state, now);
+    if (decision.events.empty()) decision = RegroupGathered(state, now);
     if (decision.events.empty()) decision = ConcludeNext(state, now);
     if (decision.events.empty()) decision = HandOver(state, now);
     if (decision.events.empty()) decision = FailUnexplained(state, now);
@@ -249,6 +262,8 @@ struct Decider {
     if (decision.events.empty()) decision = JudgePace(state, now);
     if (decision.events.empty()) decision = Retune(state, now);
     if (decision.events.empty()) decision = ShowProgress(state, now);
+    if (decision.events.empty() && IsLarge(state))
+      decision.events.emplace_back(event::ClusterSwept{now});
     return decision;
   }
   Decision operator()(const input::Recovered&) const { return Recover(state, now); }

@@ -37,6 +37,7 @@ struct JobAssigned {  // PENDING -> STARTING
   absl::Time time;
   uint64_t view = 0;
   std::vector<WorkerInfo> members;  // in rank order
+  SharedView shared = {};           // not stored
   friend bool operator==(const JobAssigned&, const JobAssigned&) = default;
 };
 // STARTING -> PENDING: nothing is lost yet. RUNNING, COMPLETING -> PENDING: to go on from a checkpoint.
@@ -91,7 +92,7 @@ struct JobRegrouped {  // RUNNING, COMPLETING -> RUNNING: the job goes on with o
   absl::Time time;
   ViewChange change = ViewChange::kLost;
   uint64_t view = 0;
-  // Of the new view in rank order. None: all who are left have finished, and there is no new view.
+  // Of the new view in rank order, after the `kept` ones.
   std::vector<WorkerInfo> members;
   std::vector<Departure> gone;
   std::vector<std::string> renewed = {};  // members that get the model of another, by id
@@ -99,6 +100,12 @@ struct JobRegrouped {  // RUNNING, COMPLETING -> RUNNING: the job goes on with o
   std::string message;
   std::string worker_id;  // whom it is about; "" = several
   ViewTuning tuning = {};
+  // Unless 0, the view begins with so many members that are not listed: those of the view before
+  // that have not finished and are not `gone`.
+  uint32_t kept = 0;
+  SharedView shared = {};  // not stored
+  // 0: all who are left have finished, and there is no new view.
+  size_t size() const { return kept + members.size(); }
   friend bool operator==(const JobRegrouped&, const JobRegrouped&) = default;
 };
 struct JobScaled {
@@ -128,7 +135,7 @@ struct MemberFinished {
 struct MembersReached {
   std::string job_id;
   absl::Time time;
-  std::vector<ProgressReport> members;  // in the order of Job::members
+  std::vector<ProgressReport> members;  // in the order of Job::members; none of a large job
   std::optional<JobProgress> progress;  // none in stores of earlier releases
   friend bool operator==(const MembersReached&, const MembersReached&) = default;
 };
@@ -141,7 +148,8 @@ struct JobOrigin {
       passed_over;  // newer checkpoints, of which they have found none that is sound
   friend bool operator==(const JobOrigin&, const JobOrigin&) = default;
 };
-// Durable once the checkpoint is whole. Takes the place of what was known of it.
+// Durable once the checkpoint is whole. Takes the place of what was known of it, but until then
+// `written_by` adds to the writers that are known.
 struct JobCheckpointed {
   std::string job_id;
   JobCheckpoint checkpoint;
@@ -185,7 +193,8 @@ struct WorkerJoined {
   absl::Time due = absl::InfiniteFuture();  // Worker::due
   uint64_t view = 0;                        // that it says it is in
   bool awaits_ready = false;
-  std::set<std::string> saved_jobs = {};  // as in input::WorkerRegistered
+  std::set<std::string> saved_jobs = {};        // as in input::WorkerRegistered
+  absl::Duration lease = absl::ZeroDuration();  // likewise
   friend bool operator==(const WorkerJoined&, const WorkerJoined&) = default;
 };
 struct WorkerReadied {
@@ -232,6 +241,16 @@ struct LeasesExtended {
   absl::Time time;
   std::string job_id = "";  // of its workers alone; "" = of all
   friend bool operator==(const LeasesExtended&, const LeasesExtended&) = default;
+};
+struct ClusterSwept {  // Tick has found nothing more to do in a large cluster
+  absl::Time time;
+  friend bool operator==(const ClusterSwept&, const ClusterSwept&) = default;
+};
+struct LossGathered {  // adds to Job::gathered
+  std::string job_id;
+  absl::Time time;
+  std::optional<WorkerLoss> loss;  // none: a member has finished in an earlier view
+  friend bool operator==(const LossGathered&, const LossGathered&) = default;
 };
 struct MemberPrepared {
   std::string job_id;
@@ -333,7 +352,7 @@ using Event = std::variant<
     event::MemberProgressed, event::MemberPaced, event::MemberSickened, event::MemberEpochEnded,
     event::ModelAsked, event::MemberComplained, event::NewcomerAssigned, event::MemberReturned,
     event::NewcomerPrepared, event::NewcomerGone, event::JobNoted, event::WorkerReadied,
-    event::DepartureAnnounced, event::TuningWatched>;
+    event::DepartureAnnounced, event::TuningWatched, event::ClusterSwept, event::LossGathered>;
 
 bool IsDurable(const Event& event);
 

@@ -141,7 +141,8 @@ struct WorkerDisconnected {
 };
 
 // Time passed. The shell repeats it until a decision has no events: each one takes care of one
-// thing. `stalled` is how long the shell itself could not listen before this tick: silence of that
+// thing. A large cluster ignores ticks that follow each other closely, so the shell may send one
+// after every message. `stalled` is how long the shell itself could not listen before this tick: silence of that
 // time is not held against the workers.
 struct Tick {
   absl::Duration stalled = absl::ZeroDuration();

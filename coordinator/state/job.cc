@@ -2,8 +2,10 @@
 #include "coordinator/state/job.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 
 namespace gg {
 
@@ -82,6 +84,29 @@ absl::string_view Name(ViewChange change) {
   return "unknown";
 }
 
+absl::Duration CrowdAllowance(size_t workers) {
+  return absl::Milliseconds(10) * static_cast<int64_t>(workers - std::min(workers, kMaxSmallSize));
+}
+
+absl::Duration StartTimeout(const JobSpec& spec, size_t workers) {
+  constexpr absl::Duration kLongest = absl::Hours(24);  // that a valid spec can have
+  return std::min(absl::Seconds(spec.workers.start_timeout_seconds) + CrowdAllowance(workers),
+                  kLongest);
+}
+
+bool IsUnsettled(const Job& job) {
+  return job.complaint.has_value() || job.gathered.has_value();
+}
+
+std::string ListSome(const Job& job, const std::vector<std::string>& parts,
+                     absl::string_view separator) {
+  constexpr int kNamed = 5;
+  if (parts.size() <= (IsLarge(job) ? size_t{kNamed} : kMaxSmallSize))
+    return absl::StrJoin(parts, separator);
+  return absl::StrCat(absl::StrJoin(parts.begin(), parts.begin() + kNamed, separator), separator,
+                      "and ", parts.size() - kNamed, " more");
+}
+
 std::string Describe(const Job& job) {
   return absl::StrCat("job ", job.spec.name, " (", job.id, ")");
 }
@@ -102,9 +127,12 @@ bool NeedsTuningWorkers(const JobSpec& spec) {
          (exchange.algorithm == "gossip-grad" && exchange.period > 1);
 }
 
-std::shared_ptr<const JobSpec> SpecFor(const WorkerInfo& worker, JobSpec spec) {
-  spec.exchange.adaptive_deadline &= worker.takes_tuning;
-  return std::make_shared<const JobSpec>(std::move(spec));
+WorkerSpecs::WorkerSpecs(JobSpec spec, size_t workers) {
+  if (workers > kMaxSmallSize)
+    spec.workers.start_timeout_seconds = absl::ToDoubleSeconds(StartTimeout(spec, workers));
+  current_ = std::make_shared<const JobSpec>(spec);
+  spec.exchange.adaptive_deadline = false;
+  earlier_ = std::make_shared<const JobSpec>(std::move(spec));
 }
 
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec) {
@@ -118,16 +146,20 @@ Member MemberOf(const WorkerInfo& worker) {
   return member;
 }
 
-std::shared_ptr<const View> ViewOf(const Job& job) {
-  View view;
-  view.number = job.view;
-  for (Rank rank = 0; rank < job.view_size; ++rank) {
-    view.members.push_back(MemberOf(job.members[rank].worker));
-  }
-  return std::make_shared<const View>(std::move(view));
+SharedView ShareView(uint64_t number, const std::vector<const WorkerInfo*>& members,
+                     const ExchangeTuning& tuning) {
+  auto view = std::make_shared<View>();
+  view->number = number;
+  view->members.reserve(members.size());
+  for (const WorkerInfo* const member : members) view->members.push_back(MemberOf(*member));
+  return {std::move(view), std::make_shared<const ExchangeTuning>(tuning)};
 }
 
 Rank RankOf(const Job& job, absl::string_view worker_id) {
+  if (IsLarge(job) && !job.index.ranks.empty()) {
+    const auto found = job.index.ranks.find(std::string(worker_id));
+    return found == job.index.ranks.end() ? -1 : found->second;
+  }
   for (Rank rank = 0; rank < static_cast<Rank>(job.members.size()); ++rank) {
     if (job.members[rank].worker.worker_id == worker_id) return rank;
   }
@@ -142,21 +174,41 @@ size_t LeastLeft(const JobSpec& spec) {
   return static_cast<size_t>(std::max<int64_t>(spec.workers.min_left, 1));
 }
 
+bool IsRemaining(const Job& job, Rank rank) {
+  return rank >= 0 && rank < job.view_size && !job.members[rank].finished.has_value() &&
+         job.members[rank].reason.empty();
+}
+
+bool HasModel(const Job& job, Rank rank) {
+  return IsRemaining(job, rank) && job.members[rank].joined == absl::InfiniteFuture();
+}
+
 std::vector<Rank> Remaining(const Job& job, Rank without) {
   std::vector<Rank> ranks;
   for (Rank rank = 0; rank < job.view_size; ++rank) {
-    const JobMember& member = job.members[rank];
-    if (rank != without && !member.finished.has_value() && member.reason.empty())
-      ranks.push_back(rank);
+    if (rank != without && IsRemaining(job, rank)) ranks.push_back(rank);
   }
   return ranks;
 }
 
 std::vector<Rank> WithModel(const Job& job, Rank without) {
   std::vector<Rank> ranks = Remaining(job, without);
-  std::erase_if(ranks,
-                [&](Rank rank) { return job.members[rank].joined != absl::InfiniteFuture(); });
+  std::erase_if(ranks, [&](Rank rank) { return !HasModel(job, rank); });
   return ranks;
+}
+
+size_t CountRemaining(const Job& job, Rank without) {
+  return static_cast<size_t>(job.index.remaining - (IsRemaining(job, without) ? 1 : 0));
+}
+
+size_t CountWithModel(const Job& job, Rank without) {
+  return static_cast<size_t>(job.index.with_model - (HasModel(job, without) ? 1 : 0));
+}
+
+bool OthersReached(const Job& job, Rank rank, MemberPhase phase) {
+  int behind = job.members[rank].phase < phase ? -1 : 0;
+  for (const auto& [other, count] : job.index.in_phase) behind += other < phase ? count : 0;
+  return behind == 0;
 }
 
 }  // namespace gg

@@ -13,6 +13,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -73,6 +74,7 @@ struct WorkerInfo {
   std::string identity = "";                    // name in its certificate; "" = it has none
   bool runs_scripts = false;
   bool takes_tuning = false;  // it follows a view's tuning, and knows what NeedsTuningWorkers names
+  bool takes_tickets = false;  // in place of pair keys (security/view_ticket.h)
   friend bool operator==(const WorkerInfo&, const WorkerInfo&) = default;
 };
 
@@ -205,7 +207,8 @@ struct JobCheckpoint {
 struct JobMember {
   WorkerInfo worker;
   MemberPhase phase = MemberPhase::kPreparing;
-  std::string reason;  // why failed or lost; while the job runs: why this member has given it up
+  std::string reason;    // why failed or lost; while the job runs: why this member has given it up
+  bool dropped = false;  // it is among Job::gathered
   std::optional<PreparedReport> prepared;
   uint64_t prepared_view = 0;  // that `prepared` is about
   ProgressReport progress;
@@ -387,6 +390,64 @@ struct TuningWatch {
   friend bool operator==(const TuningWatch&, const TuningWatch&) = default;
 };
 
+struct WorkerLoss {
+  enum class Way {
+    kLost,
+    kLeft,    // said that it was leaving
+    kFailed,  // gave up the job and is there still
+  };
+  Rank rank = 0;  // of a member that has not finished
+  Way way = Way::kLost;
+  std::string how;                                         // "its control stream closed"
+  absl::StatusCode code = absl::StatusCode::kUnavailable;  // of the job, if it ends of this
+  bool saves = false;  // it saves the model for its successor if it has the last copy
+  MemberPhase phase() const {
+    return way == Way::kFailed ? MemberPhase::kFailed : MemberPhase::kLost;
+  }
+  friend bool operator==(const WorkerLoss&, const WorkerLoss&) = default;
+};
+
+// Members that a large job's next view will be without (policy/worker_lost.h).
+struct GatheredLosses {
+  absl::Time first, last;
+  std::vector<WorkerLoss> losses = {};  // none: members have finished in an earlier view
+  friend bool operator==(const GatheredLosses&, const GatheredLosses&) = default;
+};
+
+// The present view as commands carry it. It repeats other fields, so comparisons ignore it.
+struct SharedView {
+  std::shared_ptr<const View> view;
+  std::shared_ptr<const ExchangeTuning> tuning;
+  friend bool operator==(const SharedView&, const SharedView&) { return true; }
+};
+
+// Follows from Job::members, so that a worker's message needs no scan of them. Kept by Apply().
+struct MemberIndex {
+  std::unordered_map<std::string, Rank> ranks;   // by worker_id
+  std::unordered_map<std::string, Rank> former;  // likewise, in Job::former
+  std::map<MemberPhase, int> in_phase;
+  int remaining = 0;   // as Remaining()
+  int with_model = 0;  // as WithModel()
+  int finished = 0;
+  friend bool operator==(const MemberIndex&, const MemberIndex&) = default;
+};
+
+// Notes of one reason that follow each other closely.
+struct NoteBurst {
+  absl::Time since = absl::InfinitePast();
+  int count = 0;
+  friend bool operator==(const NoteBurst&, const NoteBurst&) = default;
+};
+
+// What a large job remembers where a small one looks at all members. Volatile.
+struct JobDigest {
+  absl::Time heard = absl::InfinitePast();  // the last message of a remaining member
+  uint64_t unmet_view = 0;                  // the newest Worker::unmet_view
+  double typical_step = 0;                  // median of MemberPace::typical_step; 0 = not known
+  std::map<std::string, NoteBurst> bursts;  // by JobNote::reason
+  friend bool operator==(const JobDigest&, const JobDigest&) = default;
+};
+
 struct Job {
   std::string id;
   uint64_t number = 0;  // order of submission
@@ -410,6 +471,10 @@ struct Job {
   // Those of the view in rank order, `view_size` of them; then those who had finished when it was made.
   std::vector<JobMember> members;
   Rank view_size = 0;
+  MemberIndex index;
+  SharedView shared;  // while it holds workers
+  JobDigest digest;
+  std::optional<GatheredLosses> gathered;
   ViewTuning tuning;  // of the present view, or the last of a job that is over
   TuningWatch watch;
   std::map<std::string, Newcomer> newcomers;  // by worker_id
@@ -438,14 +503,30 @@ struct Job {
   friend bool operator==(const Job&, const Job&) = default;
 };
 
+// A job or cluster with more workers than this is large: it takes changes in batches, which delays
+// each a little. A small one reacts to each at once.
+inline constexpr size_t kMaxSmallSize = 64;
+inline bool IsLarge(const Job& job) {
+  return job.members.size() > kMaxSmallSize;
+}
+// Added to a timeout within which so many workers must all reach the one coordinator.
+absl::Duration CrowdAllowance(size_t workers);
+// spec.workers.start_timeout_seconds, with that allowance.
+absl::Duration StartTimeout(const JobSpec& spec, size_t workers);
+// A complaint awaits its explanation, or losses their view. Other changes of view wait meanwhile.
+bool IsUnsettled(const Job& job);
+
+// Joins `parts` for a message about `job`. In a large job, all but the first few are only counted.
+std::string ListSome(const Job& job, const std::vector<std::string>& parts,
+                     absl::string_view separator);
 // "job lenet (j-0123456789ab)": how the log names a job.
 std::string Describe(const Job& job);
 // "worker w3 (rank 2, host nid07, pid 4711)": how every message names a member.
 std::string Describe(const Job& job, Rank rank);
 // "1 worker", "4 workers".
 std::string CountWorkers(size_t count);
-// Ids, addresses and the number of a job's membership.
-std::shared_ptr<const View> ViewOf(const Job& job);
+SharedView ShareView(uint64_t number, const std::vector<const WorkerInfo*>& members,
+                     const ExchangeTuning& tuning);
 // Place in Job::members; -1 = none.
 Rank RankOf(const Job& job, absl::string_view worker_id);
 // With fewer it does not start; with fewer left it does not go on.
@@ -455,12 +536,29 @@ size_t LeastLeft(const JobSpec& spec);
 std::vector<Rank> Remaining(const Job& job, Rank without);
 // Those of them that have the model. From one of them the others get it.
 std::vector<Rank> WithModel(const Job& job, Rank without);
+// The same of one member, and their numbers, in constant time.
+bool IsRemaining(const Job& job, Rank rank);
+bool HasModel(const Job& job, Rank rank);
+size_t CountRemaining(const Job& job, Rank without);
+size_t CountWithModel(const Job& job, Rank without);
+// Whether every member but `rank` has reached `phase` or a later one.
+bool OthersReached(const Job& job, Rank rank, MemberPhase phase);
 // Whether the job has fields that a worker without `takes_tuning` would silently ignore.
 bool NeedsTuningWorkers(const JobSpec& spec);
 // Script jobs run only on workers that allow them, and no job on a worker that is too old for it.
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec);
-// The job as `worker` is to run it: adaptive_deadline means something else to an earlier release.
-std::shared_ptr<const JobSpec> SpecFor(const WorkerInfo& worker, JobSpec spec);
+// The job as its workers are to run it, with the start timeout for their number.
+class WorkerSpecs {
+ public:
+  WorkerSpecs(JobSpec spec, size_t workers);
+  // adaptive_deadline means something else to an earlier release.
+  const std::shared_ptr<const JobSpec>& For(const WorkerInfo& worker) const {
+    return worker.takes_tuning ? current_ : earlier_;
+  }
+
+ private:
+  std::shared_ptr<const JobSpec> current_, earlier_;
+};
 // The worker as the other members see it. Its host's name is the label "host", unless it has one.
 Member MemberOf(const WorkerInfo& worker);
 

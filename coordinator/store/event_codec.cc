@@ -25,7 +25,7 @@ namespace v1 = gossipgrad::v1;
 // clang-format off
 #define GG_WORKER_FIELDS(X) \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) X(device) \
-  X(cpu_threads) X(rdma) X(identity) X(runs_scripts) X(takes_tuning)
+  X(cpu_threads) X(rdma) X(identity) X(runs_scripts) X(takes_tuning) X(takes_tickets)
 #define GG_MEMBER_FIELDS(X) \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio)
@@ -144,7 +144,8 @@ struct Encoder {
     to->set_state(static_cast<v1::JobState>(e.state));
   }
   void operator()(const event::JobRegrouped& e) const {
-    pb::Regrouped* to = out->mutable_regrouped();
+    pb::Regrouped* to = e.kept > 0 ? out->mutable_regrouped_by_change() : out->mutable_regrouped();
+    to->set_kept(e.kept);
     to->set_job_id(e.job_id);
     *to->mutable_time() = ToProto(e.time);
     to->set_tuned(e.change == ViewChange::kTuned);
@@ -257,13 +258,14 @@ absl::StatusOr<Event> ReadRegrouped(const pb::Regrouped& from) {
   e.tuning = {FromProto(from.tuning()), from.hides_latency()};
   const std::vector<int64_t>& shares = e.tuning.exchange.shares;
   const auto is_share = [](int64_t n) { return n >= 1 && n <= ExchangeTuning::kFullShare; };
-  if (!shares.empty() && from.members_size() > 0 &&
-      (std::ssize(shares) != from.members_size() || !std::ranges::all_of(shares, is_share))) {
+  e.kept = from.kept();
+  for (const pb::Worker& member : from.members()) e.members.push_back(ReadWorker(member));
+  if (!shares.empty() && e.size() > 0 &&
+      (shares.size() != e.size() || !std::ranges::all_of(shares, is_share))) {
     return absl::DataLossError(
         absl::StrCat("the shares of view ", from.view(), " do not fit its members"));
   }
   e.view = from.view();
-  for (const pb::Worker& member : from.members()) e.members.push_back(ReadWorker(member));
   for (const pb::Departure& gone : from.gone()) {
     e.gone.push_back({gone.worker_id(), ReadEnd(gone.end())});
   }
@@ -379,6 +381,8 @@ absl::StatusOr<Event> DecodeEvent(absl::string_view bytes) {
           {stored.origin().passed_over().begin(), stored.origin().passed_over().end()}};
     case pb::StoredEvent::kRegrouped:
       return ReadRegrouped(stored.regrouped());
+    case pb::StoredEvent::kRegroupedByChange:
+      return ReadRegrouped(stored.regrouped_by_change());
     case pb::StoredEvent::kScaled:
       return event::JobScaled{stored.scaled().job_id(), FromProto(stored.scaled().time()),
                               stored.scaled().min(), stored.scaled().max()};

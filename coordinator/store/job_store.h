@@ -41,7 +41,8 @@ class JobStore {
   virtual ~JobStore() = default;
 
   // All of the events or none; durable when OK: they survive the death of the process and of the
-  // machine; MembersReached by itself need not survive that of the machine. JobForgotten drops the job's earlier events and earlier JobForgotten events,
+  // machine; MembersReached by itself need not survive that of the machine, nor MemberFinished from rank 64 on.
+  // JobForgotten drops the job's earlier events and earlier JobForgotten events,
   // MembersReached the job's earlier one.
   // kInvalidArgument: a volatile event. kUnavailable, kResourceExhausted (disk full): nothing was
   // written, try again. kDataLoss: the store is damaged.

@@ -20,22 +20,21 @@ namespace {
 class MemoryStore final : public JobStore {
  public:
   absl::Status Append(absl::Span<const Event> events) override {
-    std::vector<Row> rows = rows_;
-    std::vector<std::string> forgotten;
+    std::vector<Row> added;
     for (const Event& event : events) {
-      Row row{std::string(JobIdOf(event)), KindOf(event), ""};
-      GG_ASSIGN_OR_RETURN(row.bytes, EncodeEvent(event));
+      GG_ASSIGN_OR_RETURN(std::string bytes, EncodeEvent(event));
+      added.push_back({std::string(JobIdOf(event)), KindOf(event), std::move(bytes)});
+    }
+    for (Row& row : added) {
       if (row.kind != EventKind::kOther) {
-        std::erase_if(rows, [&](const Row& r) {
+        std::erase_if(rows_, [&](const Row& r) {
           const bool same_job = r.job_id == row.job_id, same_kind = r.kind == row.kind;
           return row.kind == EventKind::kForgotten ? same_job || same_kind : same_job && same_kind;
         });
       }
-      if (row.kind == EventKind::kForgotten) forgotten.push_back(row.job_id);
-      rows.push_back(std::move(row));
+      if (row.kind == EventKind::kForgotten) histories_.erase(row.job_id);
+      rows_.push_back(std::move(row));
     }
-    rows_ = std::move(rows);
-    for (const std::string& job_id : forgotten) histories_.erase(job_id);
     return absl::OkStatus();
   }
 

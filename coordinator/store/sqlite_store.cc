@@ -99,10 +99,13 @@ class SqliteStore final : public JobStore {
       return absl::OkStatus();
     };
     const bool waits = std::any_of(events.begin(), events.end(), [](const Event& event) {
+      const auto* const finished = std::get_if<event::MemberFinished>(&event);
+      if (finished != nullptr) return finished->rank < static_cast<Rank>(kMaxSmallSize);
       return KindOf(event) != EventKind::kReached;
     });
     if (waits) return InTransaction(write);
     // Several times a second, and workers tell it again: that is not worth the wait for the disk.
+    // Nor can the loop wait for thousands that finish at once. The job's end syncs them all.
     GG_RETURN_IF_ERROR(Run("PRAGMA synchronous=NORMAL"));
     const absl::Status written = InTransaction(write);
     GG_RETURN_IF_ERROR(Run("PRAGMA synchronous=FULL"));

@@ -3,8 +3,10 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
@@ -25,6 +27,35 @@ void FreeWorkers(const Job& job, ClusterState* state) {
   for (const auto& [id, newcomer] : job.newcomers) FreeWorker(job.id, id, state);
 }
 
+void ForgetLiveFacts(Job* job) {
+  job->shared = {};
+  job->digest = {};
+  job->gathered.reset();
+}
+
+// Thousands of workers that report the same must not push all else out of a job's history: after
+// a few notes of one reason, one more counts the rest.
+void AddOrCountNote(const ClusterOptions& options, JobNote note, Job* job) {
+  constexpr int kListed = 3;
+  constexpr absl::Duration kBurstTime = absl::Minutes(1);
+  constexpr absl::string_view kMore = " more of this kind, the last: ";
+  NoteBurst& burst = job->digest.bursts[note.reason];
+  if (note.time > burst.since + kBurstTime) burst = {note.time, 0};
+  if (++burst.count > kListed) {
+    note.message = absl::StrCat(burst.count - kListed, kMore, note.message);
+    note.worker_id.clear();
+    for (JobNote& old : job->notes) {
+      if (old.time < burst.since || old.reason != note.reason ||
+          !absl::StrContains(old.message, kMore))
+        continue;
+      old.message = std::move(note.message);
+      ++job->revision;
+      return;
+    }
+  }
+  AddNote(options, std::move(note), job);
+}
+
 // Nothing of its present start is left.
 void TakeWorkersAway(absl::Time now, Job* job, ClusterState* state) {
   FreeWorkers(*job, state);
@@ -35,9 +66,14 @@ void TakeWorkersAway(absl::Time now, Job* job, ClusterState* state) {
   job->view_size = 0;
   job->tuning = {};
   job->watch = {.advised = job->watch.advised};
-  if (!job->members.empty()) job->former.clear();
+  if (!job->members.empty()) {
+    job->former.clear();
+    job->index.former = std::exchange(job->index.ranks, {});
+  }
   for (JobMember& member : job->members) job->former.push_back(std::move(member.worker));
   job->members.clear();
+  IndexMembers(job);
+  ForgetLiveFacts(job);
   job->newcomers.clear();
   job->gone.clear();
   job->resting.clear();
@@ -106,6 +142,8 @@ void JobApplier::operator()(const event::JobAssigned& e) const {
   job->view_size = static_cast<Rank>(e.members.size());
   job->reason = absl::StrCat("preparing on ", CountWorkers(e.members.size()));
   job->begun_epoch = 0;
+  job->digest.heard = e.time;
+  job->members.reserve(e.members.size());
   for (const WorkerInfo& info : e.members) {
     JobMember member;
     member.worker = info;
@@ -117,6 +155,8 @@ void JobApplier::operator()(const event::JobAssigned& e) const {
       worker->second.job_id = e.job_id;
     }
   }
+  IndexMembers(job);
+  SetSharedView(e.shared, job);
   AddNote(state->options,
           {e.time, false, "Assigned",
            absl::StrCat("view ", e.view, " of ", CountWorkers(e.members.size())), ""},
@@ -158,6 +198,7 @@ void JobApplier::operator()(const event::JobAdvanced& e) const {
     for (auto& [id, worker] : state->workers) worker.saved_jobs.erase(job->id);
     job->reason = absl::StrCat("training on ", CountWorkers(job->members.size()));
     for (JobMember& member : job->members) member.phase = MemberPhase::kRunning;
+    IndexMembers(job);
     AddNote(state->options, {e.time, false, "Running", "all workers are prepared", ""}, job);
   } else {
     job->reason = job->spec.runs_script() ? "training is done; waiting for the script to exit"
@@ -199,7 +240,15 @@ void JobApplier::operator()(const event::JobCheckpointed& e) const {
   } else {
     // Earlier ones may become whole when a worker is ahead: by many, out of lock step.
     constexpr size_t kMaxAhead = 128;
-    Learn(e.checkpoint, keep + (job->tuning.exchange.no_wait() ? kMaxAhead : 1), &unfinished);
+    const auto known = std::ranges::find(unfinished, e.checkpoint.name, &JobCheckpoint::name);
+    if (known == unfinished.end()) {
+      Learn(e.checkpoint, keep + (job->tuning.exchange.no_wait() ? kMaxAhead : 1), &unfinished);
+    } else {
+      std::set<std::string> writers = std::move(known->written_by);
+      writers.insert(e.checkpoint.written_by.begin(), e.checkpoint.written_by.end());
+      *known = e.checkpoint;
+      known->written_by = std::move(writers);
+    }
   }
   if (unfinished.empty()) state->unfinished_checkpoints.erase(job->id);
   // The end of a job carries what is shown of it but for this.
@@ -255,7 +304,10 @@ void JobApplier::operator()(const event::JobScaled& e) const {
 }
 
 void JobApplier::operator()(const event::JobNoted& e) const {
-  if (Job* job = FindToChange(state, e.job_id)) AddNote(state->options, e.note, job);
+  Job* job = FindToChange(state, e.job_id);
+  if (job == nullptr) return;
+  const bool crowded = IsLarge(*job) || job->newcomers.size() > kMaxSmallSize;
+  (crowded ? AddOrCountNote : AddNote)(state->options, e.note, job);
 }
 
 void JobApplier::operator()(const event::JobEnded& e) const {
@@ -285,6 +337,8 @@ void JobApplier::operator()(const event::JobEnded& e) const {
     member.worker = std::move(worker);
     if (i < e.members.size()) SetEnd(e.members[i], &member);
   }
+  IndexMembers(job);
+  ForgetLiveFacts(job);
   const JobMember* const culprit = FindMember(state, e.job_id, e.culprit);
   AddNote(state->options,
           {e.time, e.state != JobState::kSucceeded, e.note, e.reason,

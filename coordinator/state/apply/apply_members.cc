@@ -2,6 +2,8 @@
 #include "coordinator/state/apply/apply_members.h"
 
 #include <algorithm>
+#include <bit>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -15,19 +17,15 @@ namespace {
 // as long as they try, and seldom is another one soon: 5 minutes at once.
 void SendToRest(const std::string& worker_id, bool reached, absl::Time now, Job* job) {
   constexpr absl::Duration kFirst = absl::Seconds(10), kLongest = absl::Minutes(5);
-  std::erase_if(job->resting,
-                [&](const auto& entry) { return entry.second.until + kLongest < now; });
-  Rest& rest = job->resting[worker_id];
+  const auto is_over = [&](const auto& entry) { return entry.second.until + kLongest < now; };
+  // Only each time that their number doubles, since thousands may leave at once.
+  if (std::has_single_bit(job->resting.size())) std::erase_if(job->resting, is_over);
+  const auto entry = job->resting.try_emplace(worker_id).first;
+  Rest& rest = entry->second;
+  if (is_over(*entry)) rest.times = 0;
   if (!reached) rest.times = std::max(rest.times, 5);
   rest.until = now + std::min(kFirst * (1 << std::min(rest.times, 5)), kLongest);
   ++rest.times;
-}
-
-JobMember* FindById(const std::string& worker_id, std::vector<JobMember>* members) {
-  const auto member = std::find_if(members->begin(), members->end(), [&](const JobMember& m) {
-    return m.worker.worker_id == worker_id;
-  });
-  return member == members->end() ? nullptr : &*member;
 }
 
 // A worker that becomes a member. A restarted coordinator knows of it what the event says.
@@ -74,34 +72,68 @@ void SetTuning(const event::JobRegrouped& e, Job* job) {
 
 // Keeps the job's curve when the last witness of its early epochs leaves.
 void InheritEpochs(const JobMember& leaver, std::vector<JobMember>* members) {
-  if (members->empty() || !std::ranges::all_of(*members, &JobMember::midway)) return;
   for (const auto& report : leaver.epochs) {
     const auto has_it = [&](const JobMember& m) { return m.epochs.contains(report.first); };
     if (std::ranges::none_of(*members, has_it)) members->front().epochs.insert(report);
   }
 }
 
+// `before` are the members that Job::index is about.
+JobMember* FindBefore(const Job& job, const std::string& id, std::vector<JobMember>* before) {
+  const auto rank = job.index.ranks.find(id);
+  return rank == job.index.ranks.end() ? nullptr : &(*before)[rank->second];
+}
+
+// Makes the members of the new view, of `before` and of newcomers.
+void SeatMembers(const event::JobRegrouped& e, std::vector<JobMember>* before, Job* job) {
+  job->members.reserve(before->size() + e.members.size());
+  std::set<absl::string_view> gone;
+  for (const event::Departure& departure : e.gone) gone.insert(departure.worker_id);
+  for (Rank rank = 0; e.kept > 0 && rank < job->view_size; ++rank) {
+    JobMember& member = (*before)[rank];
+    if (!member.finished.has_value() && !gone.contains(member.worker.worker_id))
+      job->members.push_back(std::move(member));
+  }
+  for (const WorkerInfo& info : e.members) {
+    JobMember* const known = FindBefore(*job, info.worker_id, before);
+    job->members.push_back(known != nullptr ? std::move(*known) : TakeNewcomer(info, e.time, job));
+    job->members.back().worker = info;
+  }
+  const std::set<absl::string_view> renewed(e.renewed.begin(), e.renewed.end());
+  for (JobMember& member : job->members) {
+    member.phase = MemberPhase::kRunning;
+    ForgetView(&member);
+    if (renewed.contains(member.worker.worker_id)) ++member.renewals;
+  }
+  job->view_size = static_cast<Rank>(job->members.size());
+}
+
 }  // namespace
+
+void MembersApplier::operator()(const event::LossGathered& e) const {
+  Job* job = FindToChange(state, e.job_id);
+  if (job == nullptr) return;
+  if (!job->gathered.has_value()) job->gathered = GatheredLosses{e.time, e.time};
+  job->gathered->last = e.time;
+  if (!e.loss.has_value()) return;
+  job->gathered->losses.push_back(*e.loss);
+  const MemberChange change(job, e.loss->rank);
+  job->members[e.loss->rank].reason = e.loss->how;
+  job->members[e.loss->rank].dropped = true;
+  ++job->revision;
+}
 
 void MembersApplier::operator()(const event::JobRegrouped& e) const {
   Job* job = FindToChange(state, e.job_id);
   if (job == nullptr) return;
   std::vector<JobMember> before = std::exchange(job->members, {});
-  for (const WorkerInfo& info : e.members) {
-    JobMember* const known = FindById(info.worker_id, &before);
-    JobMember& member = job->members.emplace_back(
-        known != nullptr ? std::move(*known) : TakeNewcomer(info, e.time, job));
-    member.worker = info;
-    member.phase = MemberPhase::kRunning;
-    ForgetView(&member);
-    if (std::find(e.renewed.begin(), e.renewed.end(), info.worker_id) != e.renewed.end())
-      ++member.renewals;
-  }
-  job->view_size = static_cast<Rank>(e.members.size());
+  SeatMembers(e, &before, job);
+  const bool all_midway =
+      !job->members.empty() && std::ranges::all_of(job->members, &JobMember::midway);
   for (const event::Departure& departure : e.gone) {
-    JobMember* const member = FindById(departure.worker_id, &before);
+    JobMember* const member = FindBefore(*job, departure.worker_id, &before);
     if (member == nullptr) continue;
-    InheritEpochs(*member, &job->members);
+    if (all_midway) InheritEpochs(*member, &job->members);
     JobMember& gone = job->gone.emplace_back();
     gone.worker = member->worker;
     SetEnd(departure.end, &gone);
@@ -112,18 +144,23 @@ void MembersApplier::operator()(const event::JobRegrouped& e) const {
       SendToRest(departure.worker_id, !unreached, e.time, job);
     FreeWorker(job->id, departure.worker_id, state);
   }
-  while (job->gone.size() > state->options.notes_max) job->gone.erase(job->gone.begin());
+  const auto kept =
+      static_cast<std::ptrdiff_t>(std::min(job->gone.size(), state->options.notes_max));
+  job->gone.erase(job->gone.begin(), job->gone.end() - kept);
   for (JobMember& member : before) {
     if (!member.finished.has_value()) continue;
     member.progress.pairing.reset();
     job->members.push_back(std::move(member));
   }
-  if (!e.members.empty()) {
+  IndexMembers(job);
+  job->gathered.reset();
+  if (e.size() > 0) {
     state->last_view = std::max(state->last_view, e.view);
     job->view = e.view;
     SetTuning(e, job);
+    SetSharedView(e.shared, job);
     job->state = JobState::kRunning;
-    job->reason = absl::StrCat("training on ", CountWorkers(e.members.size()));
+    job->reason = absl::StrCat("training on ", CountWorkers(e.size()));
     job->progress.pairing.reset();
   }
   if (e.change == ViewChange::kRenewed && e.renewed.empty()) ++job->interruptions;

@@ -14,6 +14,7 @@ struct MembersApplier {
   ClusterState* state;
 
   void operator()(const event::JobRegrouped& e) const;
+  void operator()(const event::LossGathered& e) const;
   void operator()(const event::NewcomerAssigned& e) const;
   void operator()(const event::MemberReturned& e) const;
   void operator()(const event::NewcomerPrepared& e) const;

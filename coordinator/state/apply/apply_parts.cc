@@ -2,8 +2,49 @@
 #include "coordinator/state/apply/apply_parts.h"
 
 #include <utility>
+#include <vector>
 
 namespace gg {
+namespace {
+
+void Tally(Rank rank, int sign, Job* job) {
+  MemberIndex& index = job->index;
+  const JobMember& member = job->members[rank];
+  index.in_phase[member.phase] += sign;
+  if (IsRemaining(*job, rank)) index.remaining += sign;
+  if (HasModel(*job, rank)) index.with_model += sign;
+  if (member.finished.has_value()) index.finished += sign;
+}
+
+}  // namespace
+
+void IndexMembers(Job* job) {
+  MemberIndex index;
+  index.former = std::move(job->index.former);
+  index.ranks.reserve(job->members.size());
+  job->index = std::move(index);
+  for (Rank rank = 0; rank < static_cast<Rank>(job->members.size()); ++rank) {
+    job->index.ranks.emplace(job->members[rank].worker.worker_id, rank);
+    Tally(rank, 1, job);
+  }
+}
+
+MemberChange::MemberChange(Job* job, Rank rank) : job_(job), rank_(rank) {
+  Tally(rank_, -1, job_);
+}
+
+MemberChange::~MemberChange() {
+  Tally(rank_, 1, job_);
+}
+
+void SetSharedView(const SharedView& decided, Job* job) {
+  job->shared = decided;
+  if (decided.view != nullptr) return;
+  std::vector<const WorkerInfo*> members;
+  members.reserve(static_cast<size_t>(job->view_size));
+  for (Rank rank = 0; rank < job->view_size; ++rank) members.push_back(&job->members[rank].worker);
+  job->shared = ShareView(job->view, members, job->tuning.exchange);
+}
 
 Job* FindToChange(ClusterState* state, const std::string& id) {
   const auto number = state->job_number.find(id);

@@ -32,9 +32,11 @@ void NotePace(const event::MemberProgressed& e, Job* job) {
   if (report.measured_steps == 0 || !IsMeasured(report.step_seconds) || repeated) return;
   const double steps = report.measured_steps;
   const auto total = [&](double seconds) { return IsMeasured(seconds) ? steps * seconds : 0; };
+  const double typical =
+      IsLarge(*job) ? job->digest.typical_step : TypicalStepOfOthers(*job, e.rank);
   AddSteps({steps, total(report.step_seconds), total(report.step_data_seconds),
             total(report.step_wait_seconds)},
-           job->spec.workers.straggler_factor * TypicalStepOfOthers(*job, e.rank), e.time, &pace);
+           job->spec.workers.straggler_factor * typical, e.time, &pace);
 }
 
 }  // namespace
@@ -42,6 +44,7 @@ void NotePace(const event::MemberProgressed& e, Job* job) {
 void ReportApplier::operator()(const event::MemberPrepared& e) const {
   JobMember* member = FindMember(state, e.job_id, e.rank);
   if (member == nullptr) return;
+  const MemberChange change(FindToChange(state, e.job_id), e.rank);
   if (member->phase == MemberPhase::kPreparing) member->phase = MemberPhase::kReady;
   member->prepared = e.report;
   member->prepared_view = e.view;
@@ -53,6 +56,7 @@ void ReportApplier::operator()(const event::MemberProgressed& e) const {
   JobMember* member = FindMember(state, e.job_id, e.rank);
   if (member == nullptr) return;
   NotePace(e, FindToChange(state, e.job_id));
+  const MemberChange change(FindToChange(state, e.job_id), e.rank);
   member->progress = e.report;
   member->heard_since_epoch = std::min(member->heard_since_epoch, e.report.epoch);
   if (e.report.step > 0 || e.report.completing) member->joined = absl::InfiniteFuture();
@@ -91,6 +95,7 @@ void ReportApplier::operator()(const event::MemberEpochEnded& e) const {
 void ReportApplier::operator()(const event::MemberFinished& e) const {
   JobMember* member = FindMember(state, e.job_id, e.rank);
   if (member == nullptr) return;
+  const MemberChange change(FindToChange(state, e.job_id), e.rank);
   member->phase = MemberPhase::kFinished;
   member->finished = e.report;
   member->epochs = e.epochs;
@@ -112,6 +117,7 @@ void ReportApplier::operator()(const event::MembersReached& e) const {
     job->progress = *e.progress;
   }
   ++job->revision;
+  if (IsLarge(*job)) job->digest.typical_step = TypicalStepOfOthers(*job, -1);
   for (size_t i = 0; i < std::min(e.members.size(), job->members.size()); ++i) {
     if (!job->members[i].finished.has_value()) job->members[i].progress = e.members[i];
   }
@@ -127,8 +133,9 @@ void ReportApplier::operator()(const event::ModelAsked& e) const {
 void ReportApplier::operator()(const event::MemberComplained& e) const {
   JobMember* member = FindMember(state, e.job_id, e.complaint.rank);
   if (member == nullptr) return;
-  member->reason = e.complaint.message;
   Job* job = FindToChange(state, e.job_id);
+  const MemberChange change(job, e.complaint.rank);
+  member->reason = e.complaint.message;
   if (!job->complaint.has_value()) job->complaint = e.complaint;
   ++job->revision;
 }

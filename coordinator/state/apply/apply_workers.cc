@@ -8,6 +8,15 @@
 #include "coordinator/state/apply/apply_parts.h"
 
 namespace gg {
+namespace {
+
+void NoteHeard(const Worker& worker, ClusterState* state) {
+  Job* const job = FindToChange(state, worker.job_id);
+  if (job != nullptr && IsRemaining(*job, RankOf(*job, worker.info.worker_id)))
+    job->digest.heard = worker.last_heartbeat;
+}
+
+}  // namespace
 
 void WorkerApplier::operator()(const event::WorkerJoined& e) const {
   if (IsForgotten(state->last_view, e.view)) state->last_view = e.view + kForgottenViews;
@@ -15,6 +24,7 @@ void WorkerApplier::operator()(const event::WorkerJoined& e) const {
   Worker worker;
   worker.info = e.info;
   worker.session = e.session;
+  worker.lease = e.lease;
   worker.last_heartbeat = worker.last_report = e.time;
   worker.job_id = e.job_id;
   worker.due = e.due;
@@ -27,6 +37,7 @@ void WorkerApplier::operator()(const event::WorkerJoined& e) const {
   worker.order = e.job_id.empty() || is_new ? ++state->last_order : place.order;
   if (e.job_id.empty()) state->last_registration = e.time;
   place = std::move(worker);
+  NoteHeard(place, state);
   // What has waited for this stream is old.
   if (JobMember* const member = FindMember(state, e.job_id, e.info.worker_id))
     member->heard_since_epoch = std::numeric_limits<double>::infinity();
@@ -61,6 +72,8 @@ void WorkerApplier::operator()(const event::WorkerAbsent& e) const {
     worker.order = ++state->last_order;
     worker.last_heartbeat = e.time;
     if (JobMember* const member = FindMember(state, e.job_id, e.info.worker_id)) {
+      Job* const job = FindToChange(state, e.job_id);
+      const MemberChange change(job, RankOf(*job, e.info.worker_id));
       member->midway = true;
       member->joined = absl::InfiniteFuture();
       member->heard_since_epoch = std::numeric_limits<double>::infinity();
@@ -70,6 +83,7 @@ void WorkerApplier::operator()(const event::WorkerAbsent& e) const {
       if (job->pause.has_value()) job->pause->checkpoint.reset();
       // The store has every interruption, but not the progress between them.
       job->interruptions = 0;
+      job->digest.heard = e.time;
       job->watch.tuned_view = 0;  // how long that view took is not known any more
     }
   }
@@ -80,7 +94,7 @@ void WorkerApplier::operator()(const event::WorkerAbsent& e) const {
   worker.due_if_missed = e.due_if_missed;
   worker.absence = e.why;
   // What was said long before has nothing to do with it.
-  if (worker.missed + state->options.lease < e.time) worker.missed = absl::InfinitePast();
+  if (worker.missed + LeaseOf(*state, worker) < e.time) worker.missed = absl::InfinitePast();
 }
 
 void WorkerApplier::operator()(const event::WorkerMissed& e) const {
@@ -96,26 +110,33 @@ void WorkerApplier::operator()(const event::WorkerUnmet& e) const {
   if (worker == state->workers.end()) return;
   worker->second.unmet_view = e.view;
   worker->second.unmet_since = e.time;
+  if (Job* const job = FindToChange(state, worker->second.job_id)) job->digest.unmet_view = e.view;
 }
 
 void WorkerApplier::operator()(const event::WorkerHeard& e) const {
   const auto worker = state->workers.find(e.worker_id);
   if (worker == state->workers.end()) return;
   worker->second.last_heartbeat = e.time;
+  NoteHeard(worker->second, state);
   if (!e.of_job) return;
   worker->second.last_report = e.time;
   worker->second.due = absl::InfiniteFuture();
 }
 
 void WorkerApplier::operator()(const event::LeasesExtended& e) const {
-  const absl::Time until = e.time + state->options.lease;
   for (auto& [id, worker] : state->workers) {
     if (!e.job_id.empty() && worker.job_id != e.job_id) continue;
+    const absl::Time until = e.time + LeaseOf(*state, worker);
     worker.last_heartbeat = worker.last_report = e.time;
+    NoteHeard(worker, state);
     worker.unmet_since = e.time;  // a new lease is no sign of life
     worker.due = std::max(worker.due, until);
     worker.due_if_missed = std::max(worker.due_if_missed, until);
   }
+}
+
+void WorkerApplier::operator()(const event::ClusterSwept& e) const {
+  state->last_sweep = e.time;
 }
 
 }  // namespace gg

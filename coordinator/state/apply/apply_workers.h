@@ -22,6 +22,7 @@ struct WorkerApplier {
   void operator()(const event::WorkerUnmet& e) const;
   void operator()(const event::WorkerHeard& e) const;
   void operator()(const event::LeasesExtended& e) const;
+  void operator()(const event::ClusterSwept& e) const;
 };
 
 }  // namespace gg

@@ -68,6 +68,12 @@ void Seal(const Job& job, const Culprit& culprit, event::JobEnded* ended) {
       end.phase = MemberPhase::kStopped;
     }
   }
+  if (!job.gathered.has_value()) return;
+  for (const WorkerLoss& loss : job.gathered->losses) {
+    if (job.members[loss.rank].finished.has_value()) continue;
+    ended->members[loss.rank].phase = loss.phase();
+    ended->members[loss.rank].reason = loss.how;
+  }
 }
 
 }  // namespace gg

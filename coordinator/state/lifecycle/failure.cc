@@ -69,15 +69,16 @@ Decision OnFailed(const ClusterState& state, const Job& job, Rank rank,
   if (!Trains(job.state) || (IsTheUsersToMend(in.code) && !newcomer))
     return FailJob(state, job, loss, now);
   // Those who have finished are not who is missing.
-  const bool is_last = Remaining(job, rank).empty() &&
-                       std::any_of(job.members.begin(), job.members.end(),
-                                   [](const JobMember& m) { return m.finished.has_value(); });
+  const bool is_last = CountRemaining(job, rank) == 0 && job.index.finished > 0;
   if (!BlamesAnother(job, in.code) || is_last) return LoseWorker(state, job, loss, now);
   Decision decision;
   decision.events.push_back(event::MemberComplained{job.id, {rank, now, in.code, message}});
   // Whom it means it does not say. Of the others one without a stream is the one.
-  for (const Rank other : Remaining(job, rank)) {
-    decision.events.push_back(event::WorkerMissed{job.members[other].worker.worker_id, now});
+  // All members of a large job may complain, so only the first complaint marks them.
+  if (!IsLarge(job) || !job.complaint.has_value()) {
+    for (const Rank other : Remaining(job, rank)) {
+      decision.events.push_back(event::WorkerMissed{job.members[other].worker.worker_id, now});
+    }
   }
   const JobMember& member = job.members[rank];
   Record(job,
@@ -90,9 +91,9 @@ Decision OnFailed(const ClusterState& state, const Job& job, Rank rank,
 
 Decision FailUnexplained(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
-    if (!job.complaint.has_value() || IsFinal(job.state)) continue;
+    if (!job.complaint.has_value() || job.gathered.has_value() || IsFinal(job.state)) continue;
     const Complaint& complaint = *job.complaint;
-    if (now - complaint.time <= state.options.lease) continue;
+    if (now - complaint.time <= LongestLease(state, job)) continue;
     // Whether one who is absent comes back is known soon.
     if (std::any_of(job.members.begin(), job.members.end(),
                     [&](const JobMember& member) { return IsAbsent(state, member); })) {

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "coordinator/state/lifecycle/agreement.h"
 #include "coordinator/state/lifecycle/ending.h"
 #include "coordinator/state/lifecycle/final_model.h"
@@ -15,14 +14,6 @@
 
 namespace gg {
 namespace {
-
-// Every member but `rank` has reached `phase` or a later one.
-bool OthersReached(const Job& job, Rank rank, MemberPhase phase) {
-  for (Rank r = 0; r < static_cast<Rank>(job.members.size()); ++r) {
-    if (r != rank && job.members[r].phase < phase) return false;
-  }
-  return true;
-}
 
 Decision Forget(const ClusterState& state, const Job& job, absl::string_view why) {
   Decision decision;
@@ -37,7 +28,7 @@ std::string NotPrepared(const Job& job) {
   for (Rank r = 0; r < static_cast<Rank>(job.members.size()); ++r) {
     if (job.members[r].phase == MemberPhase::kPreparing) names.push_back(Describe(job, r));
   }
-  return absl::StrJoin(names, ", ");
+  return ListSome(job, names, ", ");
 }
 
 // Bounded, because the coordinator keeps a report for each.
@@ -201,12 +192,16 @@ Decision OnFinished(const ClusterState& state, const Job& job, Rank rank,
   const bool all = OthersReached(job, rank, MemberPhase::kFinished);
   if (!all && in.about.view != job.view) {
     // It was done before it heard of the present view, in which the others wait for it now.
+    if (IsLarge(job) && CountWithModel(job, rank) > 0) {
+      decision.events.emplace_back(event::LossGathered{job.id, now, std::nullopt});
+      return decision;
+    }
     Regrouping how;
     how.change = ViewChange::kLeft;
     how.note = "FinishedBefore";
     how.message = absl::StrCat(Describe(job, rank), " had finished in view ", in.about.view);
     how.worker_id = member.worker.worker_id;
-    if (WithModel(job, rank).empty()) {
+    if (CountWithModel(job, rank) == 0) {
       for (const Rank joiner : Remaining(job, rank)) {
         how.leavers.push_back({joiner, MemberPhase::kStopped, "the job finished before it joined"});
         Tell(state, job.members[joiner].worker.worker_id,
@@ -218,14 +213,15 @@ Decision OnFinished(const ClusterState& state, const Job& job, Rank rank,
   if (job.state == JobState::kRunning && OthersReached(job, rank, MemberPhase::kFinishing)) {
     decision.events.push_back(event::JobAdvanced{job.id, now, JobState::kCompleting});
   }
-  if (!all) return decision;
+  // The next Tick concludes a large job, which saves a copy of it with all its reports.
+  if (!all || IsLarge(job)) return decision;
   return Then(decision, Conclude(state, JobAfter(state, job, decision.events), now));
 }
 
 Decision FailOverdueStart(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
     if (job.state != JobState::kStarting) continue;
-    const absl::Duration timeout = absl::Seconds(job.spec.workers.start_timeout_seconds);
+    const absl::Duration timeout = StartTimeout(job.spec, job.members.size());
     if (now - job.started < timeout) continue;
     Ending ending;
     ending.failure = absl::StatusCode::kDeadlineExceeded;
@@ -272,19 +268,20 @@ Decision Recover(const ClusterState& state, absl::Time now) {
       decision.log.push_back(absl::StrCat(name, " PENDING: ", kWhy));
       return decision;
     }
+    const absl::Duration crowd = CrowdAllowance(job.members.size());
     for (const JobMember& member : job.members) {
       // Of those who have finished the ones that may have to write the model.
       const bool done = member.finished.has_value() && !member.finished->keeps_model;
       if (done || state.workers.contains(member.worker.worker_id)) continue;
       // A worker may need a while to find the coordinator, whatever its partners say.
       decision.events.push_back(
-          event::WorkerAbsent{member.worker, job.id, now, now + state.options.comeback,
-                              now + 2 * state.options.lease, std::string(kWhy)});
+          event::WorkerAbsent{member.worker, job.id, now, now + state.options.comeback + crowd,
+                              now + 2 * state.options.lease + crowd, std::string(kWhy)});
     }
     if (decision.events.empty()) continue;
     decision.log.push_back(absl::StrCat(name, " continues: ", CountWorkers(decision.events.size()),
                                         " may come back within ",
-                                        absl::FormatDuration(state.options.comeback)));
+                                        absl::FormatDuration(state.options.comeback + crowd)));
     return decision;
   }
   return {};

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "coordinator/state/lifecycle/orders.h"
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -12,6 +14,20 @@ Decision Then(const Decision& first, Decision second) {
   second.log.insert(second.log.begin(), first.log.begin(), first.log.end());
   second.commands.insert(second.commands.begin(), first.commands.begin(), first.commands.end());
   return second;
+}
+
+void Append(Decision next, Decision* batch) {
+  std::ranges::move(next.events, std::back_inserter(batch->events));
+  std::ranges::move(next.commands, std::back_inserter(batch->commands));
+  std::ranges::move(next.log, std::back_inserter(batch->log));
+  if (!next.job_id.empty()) batch->job_id = std::move(next.job_id);
+}
+
+bool AddToBatch(const ClusterState& state, Decision next, Decision* batch) {
+  if (next.events.empty()) return true;
+  const bool alone = !IsLarge(state) || std::ranges::any_of(next.events, IsDurable);
+  if (!alone || batch->events.empty()) Append(std::move(next), batch);
+  return !alone;
 }
 
 Decision Refusal(absl::Status status) {

@@ -15,6 +15,14 @@ namespace gg {
 // Both as one, `second` about the state after `first`.
 Decision Then(const Decision& first, Decision second);
 
+// Appends `next`, which is about the same state as `*batch`.
+void Append(Decision next, Decision* batch);
+
+// For a part of Tick that may find the same to do for thousands of workers. A large cluster does it
+// in one decision, unless it is durable: that changes what the others were decided by. Returns
+// whether the batch takes more. What it does not take, the next Tick finds again.
+bool AddToBatch(const ClusterState& state, Decision next, Decision* batch);
+
 // A request that is not granted.
 Decision Refusal(absl::Status status);
 

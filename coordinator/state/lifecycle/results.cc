@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <iterator>
 #include <limits>
 #include <optional>
 #include <set>
@@ -130,11 +131,21 @@ std::set<uint32_t> ReportedEpochs(const Job& job) {
   return epochs;
 }
 
+// The last epoch before `end` that any member has reported.
+std::optional<uint32_t> EpochBefore(const Job& job, uint32_t end) {
+  std::optional<uint32_t> last;
+  for (const JobMember& member : job.members) {
+    const auto next = member.epochs.lower_bound(end);
+    if (next != member.epochs.begin()) last = std::max(last.value_or(0), std::prev(next)->first);
+  }
+  return last;
+}
+
 // Of the last epoch that every member has evaluated; without test figures if there is none.
 EpochPoint LastEvaluation(const Job& job) {
   if (job.spec.runs_script()) return {};
-  const std::set<uint32_t> epochs = ReportedEpochs(job);
-  for (auto epoch = epochs.rbegin(); epoch != epochs.rend(); ++epoch) {
+  for (auto epoch = EpochBefore(job, std::numeric_limits<uint32_t>::max()); epoch.has_value();
+       epoch = EpochBefore(job, *epoch)) {
     const std::optional<EpochPoint> point = PointOf(job, *epoch);
     if (point.has_value() && (point->test_accuracy >= 0 || !(point->test_loss < 0))) return *point;
   }

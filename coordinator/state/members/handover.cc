@@ -2,7 +2,9 @@
 #include "coordinator/state/members/handover.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "coordinator/state/lifecycle/orders.h"
@@ -17,22 +19,27 @@ namespace {
 constexpr absl::Duration kJoinTimeout = absl::Minutes(2);
 
 bool HasJoiner(const Job& job) {
-  return !job.newcomers.empty() || WithModel(job, -1).size() < Remaining(job, -1).size();
+  return !job.newcomers.empty() || CountWithModel(job, -1) < CountRemaining(job, -1);
 }
 
-// Whether `rank` has the model, and too few of the others that are connected have it.
-bool IsNeeded(const ClusterState& state, const Job& job, Rank rank) {
-  if (!Trains(job.state) || std::ranges::count(WithModel(job, -1), rank) == 0) return false;
-  const auto connected = std::ranges::count_if(WithModel(job, rank), [&](Rank other) {
-    const auto worker = state.workers.find(job.members[other].worker.worker_id);
+size_t CountConnectedWithModel(const ClusterState& state, const Job& job) {
+  return static_cast<size_t>(std::ranges::count_if(WithModel(job, -1), [&](Rank rank) {
+    const auto worker = state.workers.find(job.members[rank].worker.worker_id);
     return worker != state.workers.end() && worker->second.session != 0;
-  });
-  return static_cast<size_t>(connected) < LeastLeft(job.spec);
+  }));
+}
+
+Decision InviteAnyone(const ClusterState& state, const Job& job, absl::Time now) {
+  std::vector<const Worker*> idle;
+  for (const auto& [id, worker] : state.workers) {
+    if (worker.job_id.empty()) idle.push_back(&worker);
+  }
+  return Invite(state, job, std::move(idle), now);
 }
 
 // Whether the job can do without `rank` soon: a worker joins or reconnects, or `rank` finishes.
 bool IsWorthWaiting(const Job& job, Rank rank) {
-  return HasJoiner(job) || WithModel(job, rank).size() >= LeastLeft(job.spec) ||
+  return HasJoiner(job) || CountWithModel(job, rank) >= LeastLeft(job.spec) ||
          job.members[rank].phase == MemberPhase::kFinishing;
 }
 
@@ -49,16 +56,22 @@ bool DelaysReadiness(const ClusterState& state, const Job& job, const Worker& wo
 }  // namespace
 
 Decision HandOver(const ClusterState& state, absl::Time now) {
+  Decision batch;
+  std::map<const Job*, size_t> connected;  // members with the model that `batch` does not let go
+  const Job* without_joiner = nullptr;     // nobody can be invited to it
   for (const auto& [id, worker] : state.workers) {
     if (!worker.departing.has_value() || worker.session == 0) continue;
     const Job* const job = FindJobById(state, worker.job_id);
     const Rank rank = job == nullptr ? -1 : RankOf(*job, id);
-    const bool needed = job != nullptr && IsNeeded(state, *job, rank);
-    if (needed && !HasJoiner(*job)) {
-      for (const auto& [other_id, other] : state.workers) {
-        Decision invited = Invite(state, *job, other, now);
-        if (!invited.events.empty()) return invited;
-      }
+    const bool has_model = job != nullptr && Trains(job->state) && HasModel(*job, rank);
+    if (has_model && !connected.contains(job))
+      connected[job] = CountConnectedWithModel(state, *job);
+    const bool needed = has_model && connected[job] <= LeastLeft(job->spec);
+    if (needed && !batch.events.empty()) continue;  // the next Tick sees who is left
+    if (needed && !HasJoiner(*job) && job != without_joiner) {
+      Decision invited = InviteAnyone(state, *job, now);
+      if (!invited.events.empty()) return invited;
+      without_joiner = job;
     }
     if (needed && IsWorthWaiting(*job, rank)) continue;
     Decision decision = Leave(state, worker, worker.departing->reason, now);
@@ -67,9 +80,10 @@ Decision HandOver(const ClusterState& state, absl::Time now) {
                        .reason = worker.departing->reason,
                        .save = needed && DependsOnSavedModel(*job, rank)},
          &decision);
-    return decision;
+    if (!AddToBatch(state, std::move(decision), &batch)) break;
+    if (has_model) --connected[job];
   }
-  return {};
+  return batch;
 }
 
 Decision DeclareReady(const ClusterState& state, absl::Time now) {
@@ -79,9 +93,8 @@ Decision DeclareReady(const ClusterState& state, absl::Time now) {
     const absl::Duration waited = now - *worker.awaits_ready;
     bool delayed = false;
     for (const auto& [number, job] : state.jobs) {
-      delayed = delayed ||
-                (waited < absl::Seconds(job.spec.workers.start_timeout_seconds) + kJoinTimeout &&
-                 DelaysReadiness(state, job, worker));
+      delayed = delayed || (waited < StartTimeout(job.spec, job.members.size()) + kJoinTimeout &&
+                            DelaysReadiness(state, job, worker));
     }
     if (delayed) continue;
     decision.events.emplace_back(event::WorkerReadied{id});

@@ -2,6 +2,7 @@
 #include "coordinator/state/members/membership.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -48,50 +49,63 @@ absl::Duration SilenceOfAll(const ClusterState& state, const Worker& worker, abs
   const Job* job = FindJobById(state, worker.job_id);
   if (job == nullptr || !Trains(job->state)) return absl::ZeroDuration();
   absl::Time heard = worker.last_heartbeat;
-  for (const Rank rank : Remaining(*job, -1)) {
-    const auto member = state.workers.find(job->members[rank].worker.worker_id);
-    if (member != state.workers.end()) heard = std::max(heard, member->second.last_heartbeat);
-  }
+  if (IsLarge(*job)) return now - std::max(heard, job->digest.heard);
+  for (const Worker* const member : RemainingWorkers(state, *job))
+    heard = std::max(heard, member->last_heartbeat);
   return now - heard;
 }
 
 // Then nobody could go on without the worker, and it may well be the way to them all: they are waited for as after a restart of the
 // coordinator. Half a lease, for not all are silent from the same moment on.
 bool AreAllSilent(const ClusterState& state, const Worker& worker, absl::Time now) {
-  return SilenceOfAll(state, worker, now) > state.options.lease / 2;
+  return SilenceOfAll(state, worker, now) > LeaseOf(state, worker) / 2;
 }
 
 // Whether heartbeats were missed. Half a lease may be no more than the time between two.
-bool MissesHeartbeats(const ClusterOptions& options, absl::Duration silence) {
-  return silence > std::max(options.lease / 2, 1.5 * options.heartbeat);
+bool MissesHeartbeats(const ClusterOptions& options, absl::Duration lease, absl::Duration silence) {
+  return silence > std::max(lease / 2, 1.5 * HeartbeatFor(options, lease));
+}
+
+absl::Duration StallTimeout(const ClusterState& state, const Job& job, const Worker& worker) {
+  return 2 * LeaseOf(state, worker) + CrowdAllowance(job.members.size());
 }
 
 // Whether half of the members at least are here, could go on by themselves, and have only sent heartbeats for two leases. Those who wait
 // for an absent one in a muster or a roll call do not know who is missing, and what they had told of it may have died with a coordinator.
-bool HoldsOthersUp(const ClusterState& state, const Worker& absent, absl::Time now) {
-  const absl::Duration patience = 2 * state.options.lease;
+bool IsStalled(const ClusterState& state, const Job& job) {
+  const std::vector<Rank> with_model = WithModel(job, -1);
+  size_t waiting = 0;
+  for (const Rank rank : with_model) {
+    const auto member = state.workers.find(job.members[rank].worker.worker_id);
+    if (member == state.workers.end() || member->second.session == 0) continue;
+    const Worker& worker = member->second;
+    if (worker.last_heartbeat - worker.last_report <= StallTimeout(state, job, worker))
+      return false;
+    ++waiting;
+  }
+  return waiting >= LeastLeft(job.spec) && 2 * waiting >= with_model.size();
+}
+
+using StalledJobs = std::map<const Job*, bool>;  // IsStalled, once for all absent members
+
+bool HoldsOthersUp(const ClusterState& state, const Worker& absent, absl::Time now,
+                   StalledJobs* stalled) {
   const Job* job = FindJobById(state, absent.job_id);
   if (job == nullptr || job->spec.workers.lost != "continue" ||
-      now - absent.last_heartbeat <= patience) {
+      now - absent.last_heartbeat <= StallTimeout(state, *job, absent)) {
     return false;
   }
   // After its steps a script may evaluate or save for long, and its worker reports nothing.
   if (job->spec.runs_script() && job->state == JobState::kCompleting) return false;
-  const std::vector<Rank> members = Remaining(*job, -1);
-  if (std::ranges::count(members, RankOf(*job, absent.info.worker_id)) == 0) return false;
-  const std::vector<Rank> with_model = WithModel(*job, -1);
-  size_t waiting = 0;
-  for (const Rank rank : with_model) {
-    const auto member = state.workers.find(job->members[rank].worker.worker_id);
-    if (member == state.workers.end() || member->second.session == 0) continue;
-    if (member->second.last_heartbeat - member->second.last_report <= patience) return false;
-    ++waiting;
-  }
-  return waiting >= LeastLeft(job->spec) && 2 * waiting >= with_model.size();
+  if (!IsRemaining(*job, RankOf(*job, absent.info.worker_id))) return false;
+  const auto [known, is_new] = stalled->try_emplace(job);
+  if (is_new) known->second = IsStalled(state, *job);
+  return known->second;
 }
 
 // Why the worker counts as lost by now; "" = it does not.
-std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time now) {
+std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time now,
+                    StalledJobs* stalled) {
   const ClusterOptions& options = state.options;
   const absl::Duration silent = now - worker.last_heartbeat;
   const auto all_may_come_back = [&] {
@@ -101,7 +115,7 @@ std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time 
     if (worker.missed != absl::InfinitePast() && now >= worker.due_if_missed) {
       return absl::StrCat(worker.absence, ", and a partner cannot reach it either");
     }
-    if (HoldsOthersUp(state, worker, now))
+    if (HoldsOthersUp(state, worker, now, stalled))
       return absl::StrCat(worker.absence, ", and the others are blocked on it");
     if (now <= worker.due) return "";
     // A proxy that restarts closes all streams too. With checkpoints it costs little to take that for the death of all.
@@ -109,14 +123,15 @@ std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time 
       return "";
     return absl::StrCat(worker.absence, ", and it has not come back");
   }
-  if (silent <= options.lease || all_may_come_back()) return "";
+  const absl::Duration lease = LeaseOf(state, worker);
+  if (silent <= lease || all_may_come_back()) return "";
   return absl::StrFormat("no heartbeat for %.1f s (lease %.1f s)", absl::ToDoubleSeconds(silent),
-                         absl::ToDoubleSeconds(options.lease));
+                         absl::ToDoubleSeconds(lease));
 }
 
 // Why the worker may not have the id, which `holder` has; OK where it may.
-absl::Status CheckHolder(const ClusterOptions& options, const WorkerInfo& worker,
-                         const Worker& holder, absl::Time now) {
+absl::Status CheckHolder(const ClusterState& state, const WorkerInfo& worker, const Worker& holder,
+                         absl::Time now) {
   const WorkerInfo& known = holder.info;
   // Who holds one worker's certificate cannot take the place of another.
   if (!known.identity.empty() && known.identity != worker.identity) {
@@ -128,7 +143,7 @@ absl::Status CheckHolder(const ClusterOptions& options, const WorkerInfo& worker
   // Whoever is here and heartbeating stays: a mistaken start must not cost a job. A process that is gone gives its id free when
   // its stream ends, one that is frozen or without power when it has missed heartbeats.
   if (known.incarnation != worker.incarnation && holder.session != 0 &&
-      !MissesHeartbeats(options, now - holder.last_heartbeat)) {
+      !MissesHeartbeats(state.options, LeaseOf(state, holder), now - holder.last_heartbeat)) {
     return absl::AlreadyExistsError(
         absl::StrCat("worker ", worker.worker_id, " is already registered: host ", known.host,
                      ", pid ", known.pid, "; stop that process or give this one (host ",
@@ -152,13 +167,13 @@ void ComeBack(const ClusterState& state, const Job& job, const input::WorkerRegi
   const bool knows = in.job_id == job.id && in.view >= job.first_view;
   if (job.state == JobState::kStarting) {
     if (!knows || in.view > job.view)
-      tell(command::Assign{job.id, SpecFor(in.info, job.spec), ViewOf(job), rank});
+      tell(command::Assign{job.id, WorkerSpecs(job.spec, job.members.size()).For(in.info),
+                           job.shared.view, rank});
   } else if (!knows) {
     // What it has to say of its job, that it is done or has failed, may still be on its way.
-    joined->due = now + state.options.lease;
+    joined->due = now + std::max(state.options.lease, in.lease);
   } else if (rank >= 0 && in.view < job.view) {
-    tell(command::NewView{job.id, ViewOf(job), rank, /*renew_model=*/false,
-                          std::make_shared<const ExchangeTuning>(job.tuning.exchange)});
+    tell(command::NewView{job.id, job.shared.view, rank, /*renew_model=*/false, job.shared.tuning});
   } else if (rank >= 0 && in.view == job.view && job.members[rank].progress.step == 0) {
     tell(command::Begin{job.id, job.view, job.contiguous_shards});
   }
@@ -190,18 +205,21 @@ std::string WhyNotIn(const ClusterState& state, const std::string& job_id) {
 void HearAgain(const ClusterState& state, const Worker& worker, absl::Time now,
                Decision* decision) {
   const absl::Duration silence = SilenceOfAll(state, worker, now);
-  if (!MissesHeartbeats(state.options, silence)) return;
-  // Those without a stream are known to be away, and have their own time to come back, unless that is about over.
+  if (!MissesHeartbeats(state.options, std::min(state.options.lease, LeaseOf(state, worker)),
+                        silence))
+    return;
   const Job& job = *FindJobById(state, worker.job_id);
-  const std::vector<Rank> members = Remaining(job, -1);
-  const bool somebody_waits = std::any_of(members.begin(), members.end(), [&](Rank rank) {
-    const auto member = state.workers.find(job.members[rank].worker.worker_id);
-    return member != state.workers.end() &&
-           (member->second.session != 0 || member->second.due < now + state.options.lease / 2);
+  const std::vector<const Worker*> members = RemainingWorkers(state, job);
+  absl::Duration lease = LeaseOf(state, worker);  // the shortest
+  for (const Worker* const member : members) lease = std::min(lease, LeaseOf(state, *member));
+  if (!MissesHeartbeats(state.options, lease, silence)) return;
+  // Those without a stream are known to be away, and have their own time to come back, unless that is about over.
+  const bool somebody_waits = std::ranges::any_of(members, [&](const Worker* member) {
+    return member->session != 0 || member->due < now + lease / 2;
   });
   if (!somebody_waits) return;
   decision->events.push_back(event::LeasesExtended{now, job.id});
-  if (silence <= state.options.lease) return;
+  if (silence <= lease) return;
   Record(job,
          {now, true, "HeardAgain",
           absl::StrFormat("none of its workers had sent a heartbeat for %.1f s",
@@ -223,8 +241,7 @@ Decision Register(const ClusterState& state, const input::WorkerRegistered& in, 
   }
   const auto old = state.workers.find(info.worker_id);
   if (old != state.workers.end()) {
-    if (const absl::Status holder = CheckHolder(state.options, info, old->second, now);
-        !holder.ok()) {
+    if (const absl::Status holder = CheckHolder(state, info, old->second, now); !holder.ok()) {
       decision.commands.push_back({in.session, info.worker_id, command::HangUp{holder}});
       decision.log.push_back(absl::StrCat("refused: ", holder.message()));
       return decision;
@@ -256,6 +273,7 @@ Decision Register(const ClusterState& state, const input::WorkerRegistered& in, 
   decision.commands.push_back({in.session, info.worker_id, std::move(welcome)});
   event::WorkerJoined joined = {info, in.session, now};
   joined.view = in.view;
+  joined.lease = in.lease;
   joined.awaits_ready = in.awaits_ready;
   joined.saved_jobs = in.saved_jobs;
   const Job* const other = job == nullptr ? FindJobById(state, in.job_id) : nullptr;
@@ -294,8 +312,9 @@ Decision Disconnect(const ClusterState& state, const Worker& worker, const std::
   if (worker.job_id.empty()) return Remove(state, worker, Way::kLost, how, now);
   Decision decision;
   // A connection that gives up after a long silence says no more than the silence.
-  const absl::Duration patience =
-      AreAllSilent(state, worker, now) ? state.options.comeback : state.options.lease;
+  const absl::Duration patience = AreAllSilent(state, worker, now)
+                                      ? std::max(state.options.comeback, worker.lease)
+                                      : LeaseOf(state, worker);
   decision.events.push_back(event::WorkerAbsent{worker.info, worker.job_id, now,
                                                 worker.last_heartbeat + patience, now, how});
   decision.log.push_back(absl::StrCat("worker ", worker.info.worker_id, " is absent: ", how));
@@ -303,17 +322,21 @@ Decision Disconnect(const ClusterState& state, const Worker& worker, const std::
 }
 
 Decision ExpireLease(const ClusterState& state, absl::Time now) {
+  Decision batch;
+  StalledJobs stalled;
   for (const auto& [id, worker] : state.workers) {
-    if (const std::string why = WhyLost(state, worker, now); !why.empty()) {
-      Decision decision = Remove(state, worker, Way::kLost, why, now);
+    Decision decision;
+    if (const std::string why = WhyLost(state, worker, now, &stalled); !why.empty()) {
+      decision = Remove(state, worker, Way::kLost, why, now);
       Tell(state, id, command::HangUp{absl::DeadlineExceededError(why)}, &decision);
-      return decision;
+    } else if (worker.session != 0 && now > worker.due) {
+      decision = LeaveJob(state, worker, Way::kLost, "it came back without the job", now);
+    } else {
+      continue;
     }
-    if (worker.session != 0 && now > worker.due) {
-      return LeaveJob(state, worker, Way::kLost, "it came back without the job", now);
-    }
+    if (!AddToBatch(state, std::move(decision), &batch)) break;
   }
-  return {};
+  return batch;
 }
 
 Decision ExtendLeases(const ClusterState& state, absl::Duration stalled, absl::Time now) {

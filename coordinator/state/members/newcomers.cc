@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "coordinator/state/lifecycle/agreement.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/regroup.h"
@@ -16,6 +15,9 @@
 namespace gg {
 namespace {
 
+// A large job admits nobody while more become ready at shorter intervals, until `settle` is over.
+constexpr absl::Duration kJoinQuietTime = absl::Milliseconds(500);
+
 std::string Introduce(const WorkerInfo& worker) {
   return absl::StrCat("worker ", worker.worker_id, " (host ", worker.host, ", pid ", worker.pid,
                       ")");
@@ -23,7 +25,7 @@ std::string Introduce(const WorkerInfo& worker) {
 
 // Nobody is about to finish, and no complaint waits for its explanation.
 bool IsInFullSwing(const Job& job) {
-  return job.state == JobState::kRunning && !job.complaint.has_value() &&
+  return job.state == JobState::kRunning && !IsUnsettled(job) &&
          std::all_of(job.members.begin(), job.members.end(),
                      [](const JobMember& member) { return member.phase == MemberPhase::kRunning; });
 }
@@ -46,14 +48,13 @@ bool IsDeparting(const ClusterState& state, const WorkerInfo& info) {
 
 // A handover may interrupt the final evaluation, which can outlast the grace period.
 bool IsHandingOver(const ClusterState& state, const Job& job) {
-  return !job.complaint.has_value() && std::ranges::any_of(WithModel(job, -1), [&](Rank rank) {
+  return !IsUnsettled(job) && std::ranges::any_of(WithModel(job, -1), [&](Rank rank) {
     return IsDeparting(state, job.members[rank].worker);
   });
 }
 
-// The job's members, but for those that are to leave when others have joined; all who prepare to join it; and `more`.
-std::vector<WorkerInfo> Together(const ClusterState& state, const Job& job,
-                                 const WorkerInfo& more) {
+// The job's members, but for those that are to leave when others have joined; and all who prepare to join it.
+std::vector<WorkerInfo> Together(const ClusterState& state, const Job& job) {
   std::vector<WorkerInfo> workers;
   for (const Rank rank : Remaining(job, -1)) {
     const WorkerInfo& worker = job.members[rank].worker;
@@ -61,7 +62,6 @@ std::vector<WorkerInfo> Together(const ClusterState& state, const Job& job,
       workers.push_back(worker);
   }
   for (const auto& [id, newcomer] : job.newcomers) workers.push_back(newcomer.member.worker);
-  workers.push_back(more);
   return workers;
 }
 
@@ -85,6 +85,52 @@ const PreparedReport* PreparedOf(const Job& job) {
     if (member.prepared.has_value()) return &*member.prepared;
   }
   return nullptr;
+}
+
+bool HasRoom(const Job& job) {
+  return CountRemaining(job, -1) + job.newcomers.size() < static_cast<size_t>(job.spec.workers.max);
+}
+
+// Whether the worker could join, whoever else does.
+bool Suits(const ClusterState& state, const Job& job, const Worker& worker) {
+  const WorkerInfo& info = worker.info;
+  return worker.job_id.empty() && !worker.departing.has_value() &&
+         !state.drained.contains(info.worker_id) && Trains(job.state) &&
+         CountWithModel(job, -1) > 0 && RankOf(job, info.worker_id) < 0 && MayRun(info, job.spec) &&
+         info.transport == job.members.front().worker.transport;
+}
+
+// Those of `suited` that the job takes next: the first that fits, or all at once if that makes the
+// job large.
+std::vector<const Worker*> ChooseJoiners(const ClusterState& state, const Job& job,
+                                         std::vector<const Worker*> suited) {
+  if (suited.empty()) return {};
+  std::vector<WorkerInfo> together = Together(state, job);
+  const size_t present = together.size();
+  const auto max = static_cast<size_t>(job.spec.workers.max);
+  if (present >= max ||
+      !std::ranges::all_of(together, [&](const WorkerInfo& w) { return MayRun(w, job.spec); })) {
+    return {};
+  }
+  if (std::min(present + suited.size(), max) <= kMaxSmallSize) {
+    for (const Worker* const worker : suited) {
+      together.push_back(worker->info);
+      if (CheckNewMembers(job.spec, together).ok()) return {worker};
+      together.pop_back();
+    }
+    return {};
+  }
+  // One without the job's label or kind of RDMA must not keep the others out.
+  std::erase_if(suited, [&](const Worker* worker) {
+    return !CheckMembers(job.spec, {job.members.front().worker, worker->info}).status.ok();
+  });
+  suited.resize(std::min(suited.size(), max - present));
+  for (const Worker* const worker : suited) together.push_back(worker->info);
+  while (!suited.empty() && !CheckNewMembers(job.spec, together).ok()) {
+    suited.resize(suited.size() / 2);
+    together.resize(present + suited.size());
+  }
+  return suited;
 }
 
 }  // namespace
@@ -115,12 +161,15 @@ bool MayReturn(const ClusterState& state, const Job& job, const input::WorkerReg
     return member.worker.worker_id == id && member.phase == MemberPhase::kLost &&
            member.worker.incarnation == in.info.incarnation;
   });
-  return lost && job.state == JobState::kRunning && !IsNearEnd(job) &&
-         !state.drained.contains(id) && in.view >= job.first_view && in.view < job.view &&
-         RankOf(job, id) < 0 &&
-         Remaining(job, -1).size() + job.newcomers.size() <
-             static_cast<size_t>(job.spec.workers.max) &&
-         CheckNewMembers(job.spec, Together(state, job, in.info)).ok();
+  if (!lost || job.state != JobState::kRunning || IsNearEnd(job) || state.drained.contains(id) ||
+      in.view < job.first_view || in.view >= job.view || RankOf(job, id) >= 0 || !HasRoom(job)) {
+    return false;
+  }
+  // It has fitted before, and a check for each that returns would cost too much.
+  if (IsLarge(job)) return true;
+  std::vector<WorkerInfo> together = Together(state, job);
+  together.push_back(in.info);
+  return CheckNewMembers(job.spec, together).ok();
 }
 
 bool HasLost(const Job& job, const std::string& worker_id) {
@@ -130,79 +179,89 @@ bool HasLost(const Job& job, const std::string& worker_id) {
 }
 
 bool Fits(const ClusterState& state, const Job& job, const Worker& worker) {
-  const WorkerInfo& info = worker.info;
-  if (!worker.job_id.empty() || worker.departing.has_value() ||
-      state.drained.contains(info.worker_id) || !Trains(job.state) || WithModel(job, -1).empty()) {
-    return false;
-  }
-  const std::vector<WorkerInfo> together = Together(state, job, info);
-  return together.size() <= static_cast<size_t>(job.spec.workers.max) &&
-         RankOf(job, info.worker_id) < 0 &&
-         std::ranges::all_of(together, [&](const WorkerInfo& w) { return MayRun(w, job.spec); }) &&
-         info.transport == job.members.front().worker.transport &&
-         CheckNewMembers(job.spec, together).ok();
+  return Suits(state, job, worker) &&
+         (IsLarge(job) ? HasRoom(job) : !ChooseJoiners(state, job, {&worker}).empty());
 }
 
-Decision Invite(const ClusterState& state, const Job& job, const Worker& worker, absl::Time now) {
+Decision Invite(const ClusterState& state, const Job& job, std::vector<const Worker*> workers,
+                absl::Time now) {
+  std::erase_if(workers, [&](const Worker* worker) {
+    return !Suits(state, job, *worker) || IsResting(job, worker->info.worker_id, now);
+  });
+  workers = ChooseJoiners(state, job, std::move(workers));
   Decision decision;
-  if (IsResting(job, worker.info.worker_id, now) || !Fits(state, job, worker)) return decision;
+  if (workers.empty()) return decision;
   decision.job_id = job.id;
-  decision.events.emplace_back(event::NewcomerAssigned{job.id, worker.info, now});
-  Tell(state, worker.info.worker_id,
-       command::Assign{job.id, SpecFor(worker.info, job.spec), ViewOf(job), -1, /*joins=*/true},
-       &decision);
-  decision.log.push_back(
-      absl::StrCat(Describe(job), ": ", Introduce(worker.info), " prepares to join"));
+  const WorkerSpecs specs(job.spec, job.members.size() + job.newcomers.size() + workers.size());
+  std::vector<std::string> names;
+  for (const Worker* const worker : workers) {
+    decision.events.emplace_back(event::NewcomerAssigned{job.id, worker->info, now});
+    Tell(state, worker->info.worker_id,
+         command::Assign{job.id, specs.For(worker->info), job.shared.view, -1, /*joins=*/true},
+         &decision);
+    names.push_back(Introduce(worker->info));
+  }
+  decision.log.push_back(absl::StrCat(Describe(job), ": ", ListSome(job, names, ", "),
+                                      names.size() == 1 ? " prepares" : " prepare", " to join"));
   return decision;
 }
 
 Decision DismissOverdue(const ClusterState& state, absl::Time now) {
+  Decision batch;
   for (const auto& [number, job] : state.jobs) {
-    const absl::Duration timeout = absl::Seconds(job.spec.workers.start_timeout_seconds);
+    const absl::Duration timeout =
+        StartTimeout(job.spec, job.members.size() + job.newcomers.size());
     for (const auto& [id, newcomer] : job.newcomers) {
       if (newcomer.member.phase != MemberPhase::kPreparing || now - newcomer.since < timeout)
         continue;
-      return DismissAndTell(
-          state, job, id, absl::StrCat("not prepared within ", absl::FormatDuration(timeout)), now);
+      const std::string why = absl::StrCat("not prepared within ", absl::FormatDuration(timeout));
+      if (!AddToBatch(state, DismissAndTell(state, job, id, why, now), &batch)) return batch;
     }
   }
-  return {};
+  return batch;
 }
 
 Decision EvictUnreachable(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
-    if (job.state != JobState::kRunning) continue;
+    if (job.state != JobState::kRunning || job.gathered.has_value() || CountWithModel(job, -1) == 0)
+      continue;
+    std::vector<Leaver> leavers;
     for (const Rank rank : Remaining(job, -1)) {
+      if (HasModel(job, rank)) continue;
       const JobMember& member = job.members[rank];
       const auto worker = state.workers.find(member.worker.worker_id);
       // Without a stream its lease decides.
-      if (WithModel(job, rank).empty() || worker == state.workers.end() ||
-          worker->second.session == 0 || worker->second.missed < member.joined) {
+      if (worker == state.workers.end() || worker->second.session == 0 ||
+          worker->second.missed < member.joined) {
         continue;
       }
       const std::string& address = member.worker.address;
-      return Evict(
-          state, job, rank,
-          absl::StrCat(Introduce(member.worker), " has to leave: the others cannot reach it at ",
-                       address.substr(0, address.find(';')), "; `ggctl doctor --server` says more"),
-          now);
+      leavers.push_back(
+          {rank, MemberPhase::kStopped,
+           absl::StrCat(Introduce(member.worker), " has to leave: the others cannot reach it at ",
+                        address.substr(0, address.find(';')),
+                        "; `ggctl doctor --server` says more")});
+      if (!IsLarge(job)) break;
     }
+    if (!leavers.empty()) return Evict(state, job, leavers, now);
   }
   return {};
 }
 
 Decision Admit(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
+    if (job.newcomers.empty()) continue;
     const PreparedReport* const prepared = PreparedOf(job);
-    if (job.newcomers.empty() || prepared == nullptr ||
-        !(IsInFullSwing(job) || IsHandingOver(state, job)) || !CanShareModel(state, job)) {
+    if (prepared == nullptr || !(IsInFullSwing(job) || IsHandingOver(state, job)) ||
+        !CanShareModel(state, job)) {
       continue;
     }
     Regrouping how;
     std::vector<std::string> names;
     // Who is ready waits a little for others: each new view costs every member a moment.
     bool more = false;
-    absl::Time first = now;
+    absl::Time first = now, last = absl::InfinitePast();
+    Decision dismissed;
     for (const auto& [id, newcomer] : job.newcomers) {
       const auto worker = state.workers.find(id);
       if (newcomer.returns && IsResting(job, id, now)) continue;
@@ -213,17 +272,24 @@ Decision Admit(const ClusterState& state, absl::Time now) {
       }
       const std::string difference =
           newcomer.returns ? "" : Difference(job, *prepared, *newcomer.member.prepared);
-      if (!difference.empty()) return DismissAndTell(state, job, id, difference, now);
+      if (!difference.empty()) {
+        if (AddToBatch(state, DismissAndTell(state, job, id, difference, now), &dismissed))
+          continue;
+        break;
+      }
       how.newcomers.push_back(newcomer.member.worker);
       names.push_back(
           absl::StrCat(Introduce(newcomer.member.worker),
                        newcomer.returns ? ", with the progress it made on its own," : ""));
       first = std::min(first, newcomer.since);
+      last = std::max(last, newcomer.since);
     }
+    if (!dismissed.events.empty()) return dismissed;
+    more = more || (IsLarge(job) && now < last + kJoinQuietTime);
     if (names.empty() || (more && now - first < state.options.settle)) continue;
     how.change = ViewChange::kJoined;
     how.note = "WorkerJoined";
-    how.message = absl::StrCat(absl::StrJoin(names, ", "), names.size() == 1 ? " joins" : " join");
+    how.message = absl::StrCat(ListSome(job, names, ", "), names.size() == 1 ? " joins" : " join");
     if (names.size() == 1) how.worker_id = how.newcomers.front().worker_id;
     return Regroup(state, job, how, now);
   }
@@ -235,10 +301,8 @@ Decision Recruit(const ClusterState& state, absl::Time now) {
   if (spare.empty()) return {};
   for (const auto& [number, job] : state.jobs) {
     if (!IsInFullSwing(job) || (IsNearEnd(job) && !HasLostMembers(job))) continue;
-    for (const Worker* worker : spare) {
-      Decision decision = Invite(state, job, *worker, now);
-      if (!decision.events.empty()) return decision;
-    }
+    Decision decision = Invite(state, job, spare, now);
+    if (!decision.events.empty()) return decision;
   }
   return {};
 }
@@ -246,12 +310,14 @@ Decision Recruit(const ClusterState& state, absl::Time now) {
 Decision RecruitSuccessor(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
     if (!Trains(job.state)) continue;
+    std::vector<const Worker*> successors;
     for (const JobMember& gone : job.gone) {
       const auto worker = state.workers.find(gone.worker.worker_id);
       if (gone.phase != MemberPhase::kLost || worker == state.workers.end()) continue;
-      Decision decision = Invite(state, job, worker->second, now);
-      if (!decision.events.empty()) return decision;
+      successors.push_back(&worker->second);
     }
+    Decision decision = Invite(state, job, std::move(successors), now);
+    if (!decision.events.empty()) return decision;
   }
   return {};
 }

@@ -8,6 +8,7 @@
 #define GOSSIPGRAD_COORDINATOR_STATE_MEMBERS_NEWCOMERS_H_
 
 #include <string>
+#include <vector>
 
 #include "absl/time/time.h"
 #include "coordinator/state/decide.h"
@@ -29,8 +30,10 @@ bool MayReturn(const ClusterState& state, const Job& job, const input::WorkerReg
 bool HasLost(const Job& job, const std::string& worker_id);
 // Whether `worker` is idle and `job` has room for it, at once or after its rest.
 bool Fits(const ClusterState& state, const Job& job, const Worker& worker);
-// Lets `worker` prepare to join `job`. No events: it does not fit, or rests.
-Decision Invite(const ClusterState& state, const Job& job, const Worker& worker, absl::Time now);
+// Lets the first of `workers` that fits and does not rest prepare to join `job`; in a large job all
+// of them. No events: there is none.
+Decision Invite(const ClusterState& state, const Job& job, std::vector<const Worker*> workers,
+                absl::Time now);
 
 // Parts of Tick; each returns an empty decision when there is nothing to do.
 Decision Recruit(const ClusterState& state, absl::Time now);

@@ -3,10 +3,10 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "coordinator/state/lifecycle/ending.h"
 #include "coordinator/state/lifecycle/final_model.h"
 #include "coordinator/state/lifecycle/orders.h"
@@ -21,18 +21,15 @@ constexpr int kMostMeetings = 20;
 // Links that are broken in so many new views in a row stay broken.
 constexpr int kMeetingsBeforeParting = 2;
 
-const Leaver* FindLeaver(const Regrouping& how, Rank rank) {
-  const auto leaver = std::find_if(how.leavers.begin(), how.leavers.end(),
-                                   [&](const Leaver& l) { return l.rank == rank; });
-  return leaver == how.leavers.end() ? nullptr : &*leaver;
-}
+// By rank; null for one that stays.
+using LeaverTable = std::vector<const Leaver*>;
 
 // Members of the old view who are in the new one neither as members nor as finished: the leavers, and who has given up.
-std::vector<event::Departure> Departures(const Job& job, const Regrouping& how) {
+std::vector<event::Departure> Departures(const Job& job, const LeaverTable& leavers) {
   std::vector<event::Departure> gone;
   for (Rank rank = 0; rank < job.view_size; ++rank) {
     const JobMember& member = job.members[rank];
-    const Leaver* const leaver = FindLeaver(how, rank);
+    const Leaver* const leaver = leavers[rank];
     const bool gave_up = !member.reason.empty();
     if (member.finished.has_value() || (leaver == nullptr && !gave_up)) continue;
     event::Departure& departure = gone.emplace_back();
@@ -63,7 +60,7 @@ Decision GoOnWithLargestSide(const ClusterState& state, const Job& job, absl::Ti
   if (ids.empty()) return {};
   how.change = ViewChange::kEvicted;
   how.note = kPartitioned;
-  how.message = absl::StrCat("the network is still partitioned: ", absl::StrJoin(ids, ", "),
+  how.message = absl::StrCat("the network is still partitioned: ", ListSome(job, ids, ", "),
                              " must leave; `ggctl doctor --server` says more");
   if (ids.size() == 1) how.worker_id = ids.front();
   Decision decision = Regroup(state, job, how, now);
@@ -72,11 +69,11 @@ Decision GoOnWithLargestSide(const ClusterState& state, const Job& job, absl::Ti
 }
 
 // Without the sample ring nothing tells workers that one of them has not finished an epoch.
-std::optional<uint64_t> EpochToReopen(const Job& job, const Regrouping& how) {
+std::optional<uint64_t> EpochToReopen(const Job& job, const LeaverTable& leavers) {
   std::optional<uint64_t> oldest;
   if (!job.tuning.exchange.no_wait() && !job.tuning.exchange.ring_paused) return oldest;
   for (const Rank rank : Remaining(job, -1)) {
-    if (FindLeaver(how, rank) == nullptr) continue;
+    if (leavers[rank] == nullptr) continue;
     const JobMember& member = job.members[rank];
     // A report from an earlier view may be ahead of where this one began.
     const bool known = member.pace.entered.has_value() && member.progress.epoch >= 0;
@@ -95,16 +92,20 @@ Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& ho
   regrouped.change = how.change;
   regrouped.note = how.note;
   regrouped.worker_id = how.worker_id;
+  LeaverTable leavers(job.members.size());
+  for (const Leaver& leaver : how.leavers) leavers[leaver.rank] = &leaver;
+  std::vector<const WorkerInfo*> members;
   for (const Rank rank : Remaining(job, -1)) {
-    if (FindLeaver(how, rank) == nullptr) {
-      regrouped.members.push_back(job.members[rank].worker);
-    }
+    if (leavers[rank] == nullptr) members.push_back(&job.members[rank].worker);
   }
-  regrouped.members.insert(regrouped.members.end(), how.newcomers.begin(), how.newcomers.end());
-  regrouped.gone = Departures(job, how);
+  // Listing all would write megabytes to the store for each view.
+  if (members.size() > kMaxSmallSize) regrouped.kept = static_cast<uint32_t>(members.size());
+  for (const WorkerInfo& newcomer : how.newcomers) members.push_back(&newcomer);
+  const size_t size = members.size();
+  for (size_t i = regrouped.kept; i < size; ++i) regrouped.members.push_back(*members[i]);
+  regrouped.gone = Departures(job, leavers);
   regrouped.renewed = how.renewed;
-  regrouped.tuning = how.tuning.has_value() ? *how.tuning : CarriedTuning(job, regrouped.members);
-  const size_t size = regrouped.members.size();
+  regrouped.tuning = how.tuning.has_value() ? *how.tuning : CarriedTuning(job, members);
   regrouped.view = size == 0 ? job.view : state.last_view + 1;
   regrouped.message =
       size == 0 ? absl::StrCat(how.message, "; all others have finished")
@@ -113,40 +114,49 @@ Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& ho
   Decision decision;
   decision.job_id = job.id;
   decision.log.push_back(absl::StrCat(Describe(job), ": ", regrouped.message));
+  const SharedView shared = ShareView(regrouped.view, members, regrouped.tuning.exchange);
+  regrouped.shared = shared;
   decision.events.push_back(std::move(regrouped));
-  const Job after = JobAfter(state, job, decision.events);
-  if (size == 0) return Then(decision, Conclude(state, after, now));
-  const auto view = ViewOf(after);
-  const auto tuning = std::make_shared<const ExchangeTuning>(after.tuning.exchange);
-  const std::optional<uint64_t> reopen = EpochToReopen(job, how);
-  for (Rank rank = 0; rank < view->size(); ++rank) {
-    const std::string& id = view->members[rank].worker_id;
-    const bool renew = std::find(how.renewed.begin(), how.renewed.end(), id) != how.renewed.end();
-    Tell(state, id, command::NewView{job.id, view, rank, renew, tuning, reopen},
+  if (size == 0) return Then(decision, Conclude(state, JobAfter(state, job, decision.events), now));
+  const std::optional<uint64_t> reopen = EpochToReopen(job, leavers);
+  const std::set<absl::string_view> renewed(how.renewed.begin(), how.renewed.end());
+  decision.commands.reserve(size);
+  for (Rank rank = 0; rank < shared.view->size(); ++rank) {
+    const std::string& id = members[rank]->worker_id;
+    Tell(state, id,
+         command::NewView{job.id, shared.view, rank, renewed.contains(id), shared.tuning, reopen},
          &decision);
   }
   return decision;
 }
 
-Decision Evict(const ClusterState& state, const Job& job, Rank rank, const std::string& why,
+Decision Evict(const ClusterState& state, const Job& job, const std::vector<Leaver>& leavers,
                absl::Time now) {
   Regrouping how;
   how.change = ViewChange::kEvicted;
-  how.leavers = {{rank, MemberPhase::kStopped, why}};
+  how.leavers = leavers;
   how.note = "WorkerEvicted";
-  how.message = why;
-  how.worker_id = job.members[rank].worker.worker_id;
+  std::vector<std::string> reasons;
+  reasons.reserve(leavers.size());
+  for (const Leaver& leaver : leavers) reasons.push_back(leaver.reason);
+  how.message = ListSome(job, reasons, "; ");
+  if (leavers.size() == 1) how.worker_id = job.members[leavers.front().rank].worker.worker_id;
   Decision decision = Regroup(state, job, how, now);
-  Tell(state, how.worker_id, command::Stop{job.id, why}, &decision);
+  for (const Leaver& leaver : leavers) {
+    Tell(state, job.members[leaver.rank].worker.worker_id, command::Stop{job.id, leaver.reason},
+         &decision);
+  }
   return decision;
 }
 
 Decision MeetAgain(const ClusterState& state, const Job& job, Rank rank,
                    const input::WorkerIncident& in, absl::Time now) {
   if (in.reason != "interrupted" || in.about.view != job.view || !Trains(job.state) ||
-      Remaining(job, -1).size() < 2) {
+      CountRemaining(job, -1) < 2 || job.gathered.has_value()) {
     return {};
   }
+  // Each member says it, and each search for sides would look at them all.
+  if (IsLarge(job) && job.interruptions >= kMostMeetings) return {};
   if (job.interruptions >= kMeetingsBeforeParting) {
     Decision parted = GoOnWithLargestSide(state, job, now);
     if (!parted.events.empty()) return parted;

@@ -35,8 +35,8 @@ struct Regrouping {
 // `job` is RUNNING or COMPLETING, and somebody goes on or has finished.
 Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& how, absl::Time now);
 
-// `rank`, which is there, has to leave, and is told `why`. Somebody else must go on.
-Decision Evict(const ClusterState& state, const Job& job, Rank rank, const std::string& why,
+// `leavers`, which are there, have to leave, and are told why. Somebody else must go on.
+Decision Evict(const ClusterState& state, const Job& job, const std::vector<Leaver>& leavers,
                absl::Time now);
 
 // What all members have to do together has been broken off although nobody is gone, for instance by a damaged message: they begin a new

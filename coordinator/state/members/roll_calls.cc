@@ -39,7 +39,9 @@ Decision OnUnmet(const ClusterState& state, const Job& job, Rank rank,
   Decision decision;
   if (in.about.view != job.view) return decision;
   decision.events.push_back(event::WorkerUnmet{in.from.worker_id, now, job.view});
-  if (UnmetSince(state, job) != absl::InfiniteFuture()) return decision;
+  const bool known = IsLarge(job) ? job.digest.unmet_view == job.view
+                                  : UnmetSince(state, job) != absl::InfiniteFuture();
+  if (known) return decision;
   Record(job,
          {now, true, "CheckpointsSuspended",
           absl::StrCat(Describe(job, rank), " keeps training without checkpoints: ", in.detail),
@@ -50,7 +52,8 @@ Decision OnUnmet(const ClusterState& state, const Job& job, Rank rank,
 
 Decision RegroupUnmet(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
-    if (job.state != JobState::kRunning || job.complaint.has_value()) continue;
+    if (job.state != JobState::kRunning || IsUnsettled(job) || job.digest.unmet_view != job.view)
+      continue;
     // What is read at first may have waited for a coordinator that stood still.
     if (!AreAllHeardAfter(state, job, UnmetSince(state, job) + state.options.heartbeat)) continue;
     Regrouping how;

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/newcomers.h"
 #include "coordinator/state/members/regroup.h"
@@ -21,11 +20,11 @@ std::vector<std::pair<Rank, std::string>> NotWanted(const ClusterState& state, c
   std::vector<Rank> members = Remaining(job, -1);
   std::vector<std::pair<Rank, std::string>> leavers;
   const auto may_leave = [&] { return members.size() > LeastLeft(job.spec); };
-  for (Rank rank = job.view_size - 1; rank >= 0 && may_leave(); --rank) {
-    const auto member = std::find(members.begin(), members.end(), rank);
+  for (size_t i = members.size(); i > 0 && !state.drained.empty() && may_leave(); --i) {
+    const Rank rank = members[i - 1];
     const auto drained = state.drained.find(job.members[rank].worker.worker_id);
-    if (member == members.end() || drained == state.drained.end()) continue;
-    members.erase(member);
+    if (drained == state.drained.end()) continue;
+    members.erase(members.begin() + static_cast<std::ptrdiff_t>(i - 1));
     leavers.emplace_back(rank, drained->second);
   }
   while (members.size() > static_cast<size_t>(job.spec.workers.max) && may_leave()) {
@@ -75,9 +74,9 @@ Decision Drain(const ClusterState& state, const input::DrainWorker& in, absl::Ti
 
 Decision ReleaseMembers(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
-    if (job.state != JobState::kRunning || job.complaint.has_value()) continue;
+    if (job.state != JobState::kRunning || IsUnsettled(job)) continue;
     // A newcomer gets the model from those who are there.
-    if (WithModel(job, -1).size() < Remaining(job, -1).size()) continue;
+    if (CountWithModel(job, -1) < CountRemaining(job, -1)) continue;
     for (const auto& [id, newcomer] : job.newcomers) {
       const auto drained = state.drained.find(id);
       if (drained != state.drained.end()) {
@@ -95,7 +94,7 @@ Decision ReleaseMembers(const ClusterState& state, absl::Time now) {
     if (names.size() > 1) how.worker_id.clear();
     how.change = ViewChange::kLeft;
     how.note = "WorkerReleased";
-    how.message = absl::StrJoin(names, ", ");
+    how.message = ListSome(job, names, ", ");
     Decision decision = Regroup(state, job, how, now);
     for (const Leaver& leaver : how.leavers) {
       Tell(state, job.members[leaver.rank].worker.worker_id, command::Stop{job.id, leaver.reason},

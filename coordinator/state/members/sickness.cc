@@ -22,7 +22,8 @@ constexpr int kMostRenewals = 3;
 
 // Refused by most of the others, and by two at least: of two workers that refuse each other nobody knows which one is sick.
 bool IsRefused(const Job& job, const JobMember& member) {
-  const size_t others = Remaining(job, -1).size() - 1;
+  // In a large job a member meets few of the others.
+  const size_t others = std::min(CountRemaining(job, -1), kMaxSmallSize) - 1;
   return member.refused_by.size() >= 2 && 2 * member.refused_by.size() > others;
 }
 
@@ -52,7 +53,7 @@ std::vector<Event> SignsOfSickness(const Job& job, Rank rank, const input::Worke
 
 Decision RenewModels(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
-    if (!Trains(job.state)) continue;
+    if (!Trains(job.state) || job.gathered.has_value()) continue;
     const std::vector<Rank> members = Remaining(job, -1);
     std::vector<Rank> sick;
     absl::Time first = absl::InfiniteFuture();
@@ -88,7 +89,7 @@ Decision RenewModels(const ClusterState& state, absl::Time now) {
     }
     how.note = "ModelRenewed";
     how.message =
-        absl::StrCat(absl::StrJoin(tales, "; "), sick.size() == 1 ? "; it gets" : "; they get",
+        absl::StrCat(ListSome(job, tales, "; "), sick.size() == 1 ? "; it gets" : "; they get",
                      " another worker's model");
     if (sick.size() == 1) how.worker_id = how.renewed.front();
     return Regroup(state, job, how, now);

@@ -46,33 +46,45 @@ std::optional<std::vector<Rank>> LargerOfTwo(const std::vector<Rank>& ranks,
   return sides[sides[1].size() > sides[0].size() ? 1 : 0];
 }
 
-// Who has the most broken links; of equals who is missed most, then the last.
-Rank WorstConnected(const BrokenLinks& broken) {
-  std::map<Rank, int> links, missed;
+// Takes out who has the most broken links, until none is left; of equals who is missed most, then
+// the last.
+std::set<Rank> WorstConnected(const BrokenLinks& broken) {
+  std::map<Rank, std::set<Rank>> misses, missed_by;
   for (const auto& [from, to] : broken) {
-    ++links[from];
-    ++links[to];
-    ++missed[to];
+    misses[from].insert(to);
+    missed_by[to].insert(from);
   }
-  std::tuple<int, int, Rank> worst = {0, 0, 0};
-  for (const auto& [rank, count] : links) {
-    worst = std::max(worst, std::make_tuple(count, missed[rank], rank));
+  const auto badness = [&](Rank rank) {
+    return std::make_tuple(misses[rank].size() + missed_by[rank].size(), missed_by[rank].size(),
+                           rank);
+  };
+  std::set<std::tuple<size_t, size_t, Rank>> order;
+  for (const auto& [from, to] : broken) order.insert({badness(from), badness(to)});
+  std::set<Rank> out;
+  while (!order.empty() && std::get<0>(*order.rbegin()) > 0) {
+    const Rank worst = std::get<2>(*order.rbegin());
+    order.erase(badness(worst));
+    out.insert(worst);
+    const auto unlink = [&](Rank other, std::set<Rank>* links) {
+      if (other == worst) return;
+      order.erase(badness(other));
+      links->erase(worst);
+      order.insert(badness(other));
+    };
+    for (const Rank other : misses[worst]) unlink(other, &missed_by[other]);
+    for (const Rank other : missed_by[worst]) unlink(other, &misses[other]);
   }
-  return std::get<2>(worst);
+  return out;
 }
 
 }  // namespace
 
 std::vector<Rank> LargestSide(const Job& job) {
   std::vector<Rank> ranks = Remaining(job, -1);
-  BrokenLinks broken = BrokenAmong(job, ranks);
+  const BrokenLinks broken = BrokenAmong(job, ranks);
   if (auto side = LargerOfTwo(ranks, broken); side.has_value()) return *std::move(side);
-  while (!broken.empty()) {
-    const Rank out = WorstConnected(broken);
-    std::erase(ranks, out);
-    std::erase_if(broken,
-                  [&](const auto& link) { return link.first == out || link.second == out; });
-  }
+  const std::set<Rank> out = WorstConnected(broken);
+  std::erase_if(ranks, [&](Rank rank) { return out.contains(rank); });
   return ranks;
 }
 

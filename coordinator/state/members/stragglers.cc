@@ -2,12 +2,12 @@
 #include "coordinator/state/members/stragglers.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "coordinator/state/lifecycle/ending.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/regroup.h"
 #include "core/spec/exchange_rules.h"
@@ -21,22 +21,49 @@ constexpr int kPatienceSteps = 5;
 // Of the factor: who has been called slow is not so any more below this.
 constexpr double kRecovered = 0.8;
 
-// Of the others who report; 0 = nobody does.
-template <typename Value>
-double MedianOfOthers(const Job& job, Rank rank, Value value) {
-  std::vector<double> values;
-  for (const Rank other : Remaining(job, -1)) {
-    const ProgressReport& report = job.members[other].progress;
-    if (other != rank && report.step_seconds > 0) values.push_back(value(report));
-  }
-  return UpperMedian(std::move(values));
-}
+struct Slowness {
+  std::string cause;               // data | compute | network; "" = it is not slow
+  double factor = 1;               // times the median of the others
+  double seconds = 0, others = 0;  // of a step: what `cause` is about
+};
 
 double Own(const ProgressReport& report) {
   return report.step_seconds;
 }
 double Whole(const ProgressReport& report) {
   return report.step_seconds + report.step_wait_seconds;
+}
+
+// The remaining members' figures, sorted once so that each is compared with the others in O(log p).
+struct SortedPaces {
+  std::vector<double> own, whole, typical;  // the positive ones
+  std::vector<absl::Time> witness_after, witness_until;
+  std::string why_waited_for;
+};
+
+// The upper median of `sorted` without a member's `own` value; 0 = there are no others.
+double MedianWithout(const std::vector<double>& sorted, double own) {
+  const bool among = own > 0;
+  if (sorted.size() <= (among ? 1U : 0U)) return 0;
+  const size_t middle = (sorted.size() - (among ? 1 : 0)) / 2;
+  return sorted[among && own <= sorted[middle] ? middle + 1 : middle];
+}
+
+// `limit`: the factor from which on a member is slow.
+Slowness SlownessOf(const ProgressReport& report, const SortedPaces& all, double limit) {
+  if (!(report.step_seconds > 0)) return {};
+  const auto against = [](const std::vector<double>& sorted, double value) -> Slowness {
+    const double others = MedianWithout(sorted, value);
+    return {"", others > 0 ? value / others : 1, value, others};
+  };
+  Slowness slow = against(all.own, Own(report));
+  if (slow.factor >= limit) {
+    slow.cause = 2 * report.step_data_seconds >= report.step_seconds ? "data" : "compute";
+    return slow;
+  }
+  slow = against(all.whole, Whole(report));
+  if (slow.factor >= limit) slow.cause = "network";
+  return slow;
 }
 
 std::string Tale(const Job& job, Rank rank, const Slowness& slow) {
@@ -66,35 +93,59 @@ std::string WhyItIsWaitedFor(const Job& job) {
   return "";
 }
 
+SortedPaces SortPaces(const Job& job) {
+  SortedPaces all;
+  for (const Rank rank : Remaining(job, -1)) {
+    const JobMember& member = job.members[rank];
+    if (Own(member.progress) > 0) {
+      all.own.push_back(Own(member.progress));
+      if (Whole(member.progress) > 0) all.whole.push_back(Whole(member.progress));
+    }
+    if (member.pace.typical_step > 0) all.typical.push_back(member.pace.typical_step);
+    const WitnessSpan span = WitnessSpanOf(member.pace);
+    if (span.after >= span.until) continue;
+    all.witness_after.push_back(span.after);
+    all.witness_until.push_back(span.until);
+  }
+  for (auto* const values : {&all.own, &all.whole, &all.typical}) std::ranges::sort(*values);
+  for (auto* const times : {&all.witness_after, &all.witness_until})
+    std::sort(times->begin(), times->end());
+  all.why_waited_for = WhyItIsWaitedFor(job);
+  return all;
+}
+
 // Slow by the time that it has lost, if at least half of the others have lost none meanwhile.
-Slowness SlownessByExcess(const Job& job, Rank rank) {
+Slowness SlownessByExcess(const Job& job, Rank rank, const SortedPaces& all) {
   const MemberPace& pace = job.members[rank].pace;
   if (!HasExcess(pace)) return {};
-  const std::vector<Rank> others = Remaining(job, rank);
-  const auto witnesses = std::ranges::count_if(
-      others, [&](Rank other) { return IsWitness(job.members[other].pace, pace); });
-  const double typical = TypicalStepOfOthers(job, rank);
-  if (2 * static_cast<size_t>(witnesses) < others.size() || typical == 0) return {};
+  const auto earlier = [&](const std::vector<absl::Time>& times) {
+    return std::lower_bound(times.begin(), times.end(), pace.measured_at) - times.begin();
+  };
+  const bool itself = WitnessSpanOf(pace).after < pace.measured_at;
+  const auto witnesses = earlier(all.witness_after) - earlier(all.witness_until) - (itself ? 1 : 0);
+  const double typical = MedianWithout(all.typical, pace.typical_step);
+  if (2 * static_cast<size_t>(witnesses) < CountRemaining(job, rank) || typical == 0) return {};
   const StepTotals& slow = pace.in_excess;
   return {2 * slow.data_seconds >= slow.own_seconds ? "data" : "compute", slow.own_step() / typical,
           slow.own_step(), typical};
 }
 
-Decision JudgeMember(const ClusterState& state, const Job& job, Rank rank, absl::Time now) {
+// Adds the member to `evicted` if it has to leave.
+Decision JudgeMember(const Job& job, Rank rank, const SortedPaces& all, absl::Time now,
+                     std::vector<Leaver>* evicted) {
   const JobMember& member = job.members[rank];
   if (member.worker.takes_tuning && member.progress.measured_steps == 0) return {};  // start-up
   const bool named = !member.slow_cause.empty();
   const bool persistent = named && now >= member.slow_since + kPatience;
-  const Slowness lately =
-      SlownessOf(job, rank, job.spec.workers.straggler_factor * (persistent ? kRecovered : 1));
+  const Slowness lately = SlownessOf(
+      member.progress, all, job.spec.workers.straggler_factor * (persistent ? kRecovered : 1));
   const absl::Time since =
       lately.cause.empty() ? absl::InfiniteFuture() : std::min(member.slow_since, now);
   const absl::Duration step = absl::Seconds(Whole(member.progress));
   const bool for_long = now >= since + std::max(kPatience, kPatienceSteps * step);
-  const Slowness slow = for_long ? lately : SlownessByExcess(job, rank);
+  const Slowness slow = for_long ? lately : SlownessByExcess(job, rank, all);
 
   Decision decision;
-  decision.job_id = job.id;
   const auto tell = [&](bool warning, const char* word, const std::string& line) {
     Record(job, {now, warning, word, line, member.worker.worker_id}, &decision);
   };
@@ -102,7 +153,7 @@ Decision JudgeMember(const ClusterState& state, const Job& job, Rank rank, absl:
   const bool is_news = !named || (member.slow_cause == "network" && slow.cause != "network");
   if (!slow.cause.empty() && is_news) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, slow.cause, true});
-    tell(true, "Straggler", Tale(job, rank, slow) + WhyItIsWaitedFor(job));
+    tell(true, "Straggler", Tale(job, rank, slow) + all.why_waited_for);
   } else if (named && lately.cause.empty() && HasRecovered(member.pace)) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, ""});
     tell(false, "StragglerRecovered",
@@ -110,33 +161,29 @@ Decision JudgeMember(const ClusterState& state, const Job& job, Rank rank, absl:
   } else if (since != member.slow_since) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, member.slow_cause});
   }
-  if (!for_long || job.spec.workers.stragglers != "evict" ||
-      Remaining(job, rank).size() < LeastLeft(job.spec) || WithModel(job, rank).empty()) {
-    return decision;
+  if (for_long && job.spec.workers.stragglers == "evict" &&
+      CountRemaining(job, rank) >= LeastLeft(job.spec) + evicted->size() &&
+      CountWithModel(job, rank) > evicted->size()) {
+    evicted->push_back({rank, MemberPhase::kStopped, Tale(job, rank, slow)});
   }
-  return Then(decision, Evict(state, JobAfter(state, job, decision.events), rank,
-                              Tale(job, rank, slow), now));
+  return decision;
+}
+
+// One member of a small job, all of a large one.
+Decision JudgeJob(const ClusterState& state, const Job& job, absl::Time now) {
+  const SortedPaces all = SortPaces(job);
+  Decision decision;
+  decision.job_id = job.id;
+  std::vector<Leaver> evicted;
+  for (const Rank rank : Remaining(job, -1)) {
+    Append(JudgeMember(job, rank, all, now, &evicted), &decision);
+    if (!IsLarge(job) && !(decision.events.empty() && evicted.empty())) break;
+  }
+  if (!evicted.empty()) Append(Evict(state, job, evicted, now), &decision);
+  return decision;
 }
 
 }  // namespace
-
-Slowness SlownessOf(const Job& job, Rank rank, double limit) {
-  const ProgressReport& report = job.members[rank].progress;
-  if (!(report.step_seconds > 0)) return {};
-  const auto against_others = [&](auto value) -> Slowness {
-    const double others = MedianOfOthers(job, rank, value);
-    const double factor = others > 0 ? value(report) / others : 1;
-    return {"", factor, value(report), others};
-  };
-  Slowness slow = against_others(Own);
-  if (slow.factor >= limit) {
-    slow.cause = 2 * report.step_data_seconds >= report.step_seconds ? "data" : "compute";
-    return slow;
-  }
-  slow = against_others(Whole);
-  if (slow.factor >= limit) slow.cause = "network";
-  return slow;
-}
 
 double TypicalStepOfOthers(const Job& job, Rank rank) {
   std::vector<double> steps;
@@ -149,12 +196,10 @@ double TypicalStepOfOthers(const Job& job, Rank rank) {
 
 Decision JudgePace(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
-    if (job.state != JobState::kRunning || job.complaint.has_value()) continue;
+    if (job.state != JobState::kRunning || IsUnsettled(job)) continue;
     if (!IsProgressDue(state, job, now)) continue;
-    for (const Rank rank : Remaining(job, -1)) {
-      Decision decision = JudgeMember(state, job, rank, now);
-      if (!decision.events.empty()) return decision;
-    }
+    Decision decision = JudgeJob(state, job, now);
+    if (!decision.events.empty()) return decision;
   }
   return {};
 }

@@ -8,20 +8,10 @@
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_MEMBERS_STRAGGLERS_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_MEMBERS_STRAGGLERS_H_
 
-#include <string>
-
 #include "absl/time/time.h"
 #include "coordinator/state/decide.h"
 
 namespace gg {
-
-struct Slowness {
-  std::string cause;               // data | compute | network; "" = it is not slow
-  double factor = 1;               // times the median of the others
-  double seconds = 0, others = 0;  // of a step: what `cause` is about
-};
-// `limit`: the factor from which on a member is slow.
-Slowness SlownessOf(const Job& job, Rank rank, double limit);
 
 // The median of the other members' smoothed own step, in seconds; 0 = not known.
 double TypicalStepOfOthers(const Job& job, Rank rank);

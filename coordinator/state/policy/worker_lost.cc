@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/state/lifecycle/job_life.h"
@@ -17,6 +18,9 @@ using Way = WorkerLoss::Way;
 
 // So often a job whose workers get lost while they prepare is placed anew.
 constexpr int kPutBackMax = 3;
+// Losses are gathered until none has come for the first time, or for the second in all.
+constexpr absl::Duration kLossQuietTime = absl::Milliseconds(250);
+constexpr absl::Duration kMaxLossGathering = absl::Seconds(2);
 
 std::string Tale(const Job& job, const WorkerLoss& loss) {
   return absl::StrCat(Describe(job, loss.rank),
@@ -32,10 +36,6 @@ std::string NoteOf(const WorkerLoss& loss) {
                                     : "WorkerLost";
 }
 
-MemberPhase PhaseOf(const WorkerLoss& loss) {
-  return loss.way == Way::kFailed ? MemberPhase::kFailed : MemberPhase::kLost;
-}
-
 // `because`: why the others do not go on, "" = the job does not want it.
 Decision End(const ClusterState& state, const Job& job, const WorkerLoss& loss,
              const std::string& because, absl::Time now) {
@@ -43,7 +43,7 @@ Decision End(const ClusterState& state, const Job& job, const WorkerLoss& loss,
   ending.state = JobState::kFailed;
   ending.failure = loss.code;
   ending.culprit = loss.rank;
-  ending.culprit_phase = PhaseOf(loss);
+  ending.culprit_phase = loss.phase();
   ending.culprit_reason = loss.how;
   ending.but_not = loss.rank;
   ending.note = NoteOf(loss);
@@ -97,23 +97,15 @@ Decision BeginAgain(const ClusterState& state, const Job& job, const WorkerLoss&
   return End(state, job, loss, why, now);
 }
 
-Decision GoOn(const ClusterState& state, const Job& job, const WorkerLoss& loss, absl::Time now) {
-  if (job.state == JobState::kStarting) {
-    // That ends by itself: each time there is one worker less to try.
-    const bool newly_unfit =
-        loss.way == Way::kFailed && !job.unfit.contains(job.members[loss.rank].worker.worker_id);
-    if (newly_unfit || loss.way == Way::kLeft || job.put_back < kPutBackMax)
-      return PutBack(state, job, loss, now);
-    return End(state, job, loss,
-               absl::StrCat("the job failed to start for the ", kPutBackMax + 1, "th time"), now);
-  }
-  if (loss.saves && DependsOnSavedModel(job, loss.rank))
-    return AwaitSavedModel(state, job, loss, now);
-  const size_t finished = static_cast<size_t>(
-      std::count_if(job.members.begin(), job.members.end(),
-                    [](const JobMember& member) { return member.finished.has_value(); }));
-  const size_t left = Remaining(job, loss.rank).size() + finished;
-  if (left > 0 && finished == 0 && WithModel(job, loss.rank).empty()) {
+// `losses`: one, or those that were gathered and no longer count as remaining.
+Decision ContinueWithout(const ClusterState& state, const Job& job,
+                         const std::vector<WorkerLoss>& losses, absl::Time now) {
+  // One that was lost outright gives the view its name, and lets the job restart.
+  const auto outright = std::ranges::find(losses, Way::kLost, &WorkerLoss::way);
+  const WorkerLoss& loss = outright != losses.end() ? *outright : losses.front();
+  const auto finished = static_cast<size_t>(job.index.finished);
+  const size_t left = CountRemaining(job, loss.rank) + finished;
+  if (left > 0 && finished == 0 && CountWithModel(job, loss.rank) == 0) {
     return BeginAgain(state, job, loss, "no remaining worker has the model", now);
   }
   const size_t least = LeastLeft(job.spec);
@@ -126,11 +118,45 @@ Decision GoOn(const ClusterState& state, const Job& job, const WorkerLoss& loss,
   }
   Regrouping how;
   how.change = loss.way == Way::kLeft ? ViewChange::kLeft : ViewChange::kLost;
-  how.leavers = {{loss.rank, PhaseOf(loss), loss.how}};
   how.note = NoteOf(loss);
-  how.message = Tale(job, loss);
-  how.worker_id = job.members[loss.rank].worker.worker_id;
+  std::vector<std::string> tales;
+  for (const WorkerLoss& one : losses) {
+    how.leavers.push_back({one.rank, one.phase(), one.how});
+    tales.push_back(Tale(job, one));
+  }
+  how.message = ListSome(job, tales, "; ");
+  if (losses.size() == 1) how.worker_id = job.members[loss.rank].worker.worker_id;
   return Regroup(state, job, how, now);
+}
+
+Decision GoOn(const ClusterState& state, const Job& job, const WorkerLoss& loss, absl::Time now) {
+  if (job.state == JobState::kStarting) {
+    // That ends by itself: each time there is one worker less to try.
+    const bool newly_unfit =
+        loss.way == Way::kFailed && !job.unfit.contains(job.members[loss.rank].worker.worker_id);
+    if (newly_unfit || loss.way == Way::kLeft || job.put_back < kPutBackMax)
+      return PutBack(state, job, loss, now);
+    return End(state, job, loss,
+               absl::StrCat("the job failed to start for the ", kPutBackMax + 1, "th time"), now);
+  }
+  if (loss.saves && DependsOnSavedModel(job, loss.rank))
+    return AwaitSavedModel(state, job, loss, now);
+  if (!IsLarge(job)) return ContinueWithout(state, job, {loss}, now);
+  Decision decision;
+  decision.job_id = job.id;
+  decision.events.emplace_back(event::LossGathered{job.id, now, loss});
+  return decision;
+}
+
+bool MayLoseMore(const ClusterState& state, const Job& job, absl::Time now) {
+  const GatheredLosses& gathered = *job.gathered;
+  if (now < std::min(gathered.last + kLossQuietTime, gathered.first + kMaxLossGathering))
+    return true;
+  const auto is_suspect = [&](const Worker* worker) {
+    return worker->last_heartbeat <= gathered.last && IsSuspect(state, *worker, now);
+  };
+  return std::ranges::any_of(RemainingWorkers(state, job), is_suspect) &&
+         now <= gathered.first + LongestLease(state, job) + kLossQuietTime;
 }
 
 struct Entry {
@@ -150,9 +176,8 @@ std::string AtStep(const JobMember& member) {
 
 bool DependsOnSavedModel(const Job& job, Rank rank) {
   // It resumes on one worker, which min_left must allow.
-  return Trains(job.state) && LeastLeft(job.spec) == 1 && WithModel(job, rank).empty() &&
-         std::ranges::none_of(job.members,
-                              [](const JobMember& m) { return m.finished.has_value(); });
+  return Trains(job.state) && LeastLeft(job.spec) == 1 && CountWithModel(job, rank) == 0 &&
+         job.index.finished == 0;
 }
 
 Decision FailJob(const ClusterState& state, const Job& job, const WorkerLoss& loss,
@@ -162,9 +187,27 @@ Decision FailJob(const ClusterState& state, const Job& job, const WorkerLoss& lo
 
 Decision LoseWorker(const ClusterState& state, const Job& job, const WorkerLoss& loss,
                     absl::Time now) {
+  if (job.members[loss.rank].dropped) return {};
   const WorkerLostPolicy policy = FindWorkerLostPolicy(job.spec.workers.lost);
   // A name of a newer release, from its store.
   return (policy != nullptr ? policy : FailJob)(state, job, loss, now);
+}
+
+Decision RegroupGathered(const ClusterState& state, absl::Time now) {
+  for (const auto& [number, job] : state.jobs) {
+    if (!job.gathered.has_value() || MayLoseMore(state, job, now)) continue;
+    std::vector<WorkerLoss> losses = job.gathered->losses;
+    std::erase_if(losses, [&all = job.members](const WorkerLoss& loss) {
+      return all[loss.rank].finished.has_value();
+    });
+    if (!losses.empty()) return ContinueWithout(state, job, losses, now);
+    Regrouping how;
+    how.change = ViewChange::kLeft;
+    how.note = "FinishedBefore";
+    how.message = "some workers had finished in an earlier view";
+    return Regroup(state, job, how, now);
+  }
+  return {};
 }
 
 WorkerLostPolicy FindWorkerLostPolicy(absl::string_view name) {

@@ -14,19 +14,6 @@
 
 namespace gg {
 
-struct WorkerLoss {
-  enum class Way {
-    kLost,
-    kLeft,    // said that it was leaving
-    kFailed,  // gave up the job and is there still
-  };
-  Rank rank = 0;  // of a member that has not finished
-  Way way = Way::kLost;
-  std::string how;                                         // "its control stream closed"
-  absl::StatusCode code = absl::StatusCode::kUnavailable;  // of the job, if it ends of this
-  bool saves = false;  // it saves the model for its successor if it has the last copy
-};
-
 // " at step 7"; "" before the member has told this coordinator how far it is, also one that runs since the coordinator restarted.
 std::string AtStep(const JobMember& member);
 
@@ -43,6 +30,11 @@ Decision FailJob(const ClusterState& state, const Job& job, const WorkerLoss& lo
 // The policy that the job asks for.
 Decision LoseWorker(const ClusterState& state, const Job& job, const WorkerLoss& loss,
                     absl::Time now);
+
+// Part of Tick. A large job that continues gathers its losses, because a view costs every member a
+// moment. It gets one view without them all when no more have come for a short while, and every
+// member that has been silent since is heard or lost: a view with a dead member is of no use.
+Decision RegroupGathered(const ClusterState& state, absl::Time now);
 
 // Null when there is no policy of that name.
 WorkerLostPolicy FindWorkerLostPolicy(absl::string_view name);

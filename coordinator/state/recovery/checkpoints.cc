@@ -30,17 +30,24 @@ Decision Count(const ClusterState& state, const Job& job, const input::WorkerChe
   const CheckpointReport& report = in.report;
   if (IsOutdated(job, report.name)) return {};
   const JobCheckpoint* const known = FindCheckpoint(state, job, report.name);
-  JobCheckpoint checkpoint = known != nullptr ? *known
-                                              : JobCheckpoint{.name = report.name,
-                                                              .step = report.step,
-                                                              .epoch = report.epoch,
-                                                              .time = now,
-                                                              .workers = report.workers};
   // A message may come twice.
-  if (checkpoint.whole() || !checkpoint.written_by.insert(in.from.worker_id).second) return {};
-  ++checkpoint.replicas;
-  checkpoint.bytes += report.bytes;
-  if (checkpoint.whole()) checkpoint.written_by.clear();
+  if (known != nullptr && (known->whole() || known->written_by.contains(in.from.worker_id)))
+    return {};
+  const JobCheckpoint first = {.name = report.name,
+                               .step = report.step,
+                               .epoch = report.epoch,
+                               .time = now,
+                               .workers = report.workers};
+  const JobCheckpoint& before = known != nullptr ? *known : first;
+  if (before.whole()) return {};
+  JobCheckpoint checkpoint = {.name = before.name,
+                              .step = before.step,
+                              .epoch = before.epoch,
+                              .time = before.time,
+                              .workers = before.workers,
+                              .replicas = before.replicas + 1,
+                              .bytes = before.bytes + report.bytes};
+  if (!checkpoint.whole()) checkpoint.written_by = {in.from.worker_id};
   Decision decision;
   decision.events.push_back(event::JobCheckpointed{job.id, std::move(checkpoint)});
   return decision;
@@ -48,9 +55,7 @@ Decision Count(const ClusterState& state, const Job& job, const input::WorkerChe
 
 // Also in an earlier start.
 bool WasMember(const Job& job, const std::string& worker_id) {
-  return RankOf(job, worker_id) >= 0 ||
-         std::any_of(job.former.begin(), job.former.end(),
-                     [&](const WorkerInfo& worker) { return worker.worker_id == worker_id; });
+  return RankOf(job, worker_id) >= 0 || job.index.former.contains(worker_id);
 }
 
 }  // namespace

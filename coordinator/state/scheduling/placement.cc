@@ -27,12 +27,13 @@ void SortByOrder(Group* group) {
             [](const Worker* a, const Worker* b) { return a->order < b->order; });
 }
 
-std::map<std::string, Group> IdleByTransport(const ClusterState& state) {
+std::map<std::string, Group> IdleByTransport(const ClusterState& state, absl::Time now) {
   std::map<std::string, Group> idle;
   for (const auto& [id, worker] : state.workers) {
-    if (worker.job_id.empty() && !state.drained.contains(id)) {
-      idle[worker.info.transport].push_back(&worker);
-    }
+    if (!worker.job_id.empty() || state.drained.contains(id)) continue;
+    // When many die at once, each would cost a job one of its few attempts to start.
+    if (IsLarge(state) && now - worker.last_heartbeat > LeaseOf(state, worker) / 2) continue;
+    idle[worker.info.transport].push_back(&worker);
   }
   for (auto& [transport, group] : idle) SortByOrder(&group);
   return idle;
@@ -104,10 +105,27 @@ struct Claims {
   }
 };
 
+// Of the registered workers, counted once for all waiting jobs.
+struct Census {
+  size_t busy = 0, run_scripts = 0, old = 0;
+  Group with_saved_models;
+
+  explicit Census(const ClusterState& state) {
+    for (const auto& [id, worker] : state.workers) {
+      busy += worker.job_id.empty() ? 0 : 1;
+      run_scripts += worker.info.runs_scripts ? 1 : 0;
+      old += worker.info.takes_tuning ? 0 : 1;
+      if (!worker.saved_jobs.empty()) with_saved_models.push_back(&worker);
+    }
+  }
+};
+
 // A worker that can resume the job from its saved model, an idle one if possible; or null.
-const Worker* WithSavedModel(const ClusterState& state, const Job& job) {
+const Worker* WithSavedModel(const ClusterState& state, const Census& census, const Job& job) {
   const Worker* found = nullptr;
-  for (const auto& [id, worker] : state.workers) {
+  for (const Worker* const holder : census.with_saved_models) {
+    const Worker& worker = *holder;
+    const std::string& id = worker.info.worker_id;
     if (!worker.saved_jobs.contains(job.id) || state.drained.contains(id) ||
         job.unfit.contains(id) || !MayRun(worker.info, job.spec))
       continue;
@@ -118,8 +136,10 @@ const Worker* WithSavedModel(const ClusterState& state, const Job& job) {
 }
 
 // The worker that has, or may still bring, the job's saved model; "" = none.
-std::string AwaitedWorker(const ClusterState& state, const Job& job, absl::Time now) {
-  if (const Worker* const holder = WithSavedModel(state, job)) return holder->info.worker_id;
+std::string AwaitedWorker(const ClusterState& state, const Census& census, const Job& job,
+                          absl::Time now) {
+  if (const Worker* const holder = WithSavedModel(state, census, job))
+    return holder->info.worker_id;
   const bool may_come =
       !state.workers.contains(job.saved_by) && now < job.waits_since + kSuccessorTimeout;
   return may_come ? job.saved_by : "";
@@ -133,12 +153,10 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
   assigned.time = now;
   assigned.view = state.last_view + 1;
   const size_t size = std::min(idle.size(), static_cast<size_t>(job.spec.workers.max));
-  View view;
-  view.number = assigned.view;
+  std::vector<const WorkerInfo*> members;
   for (size_t rank = 0; rank < size; ++rank) {
-    const WorkerInfo& info = idle[rank]->info;
-    assigned.members.push_back(info);
-    view.members.push_back(MemberOf(info));
+    assigned.members.push_back(idle[rank]->info);
+    members.push_back(&idle[rank]->info);
   }
   // A job that resumes has been down to one worker before.
   const bool resumes = idle.front()->saved_jobs.contains(job.id);
@@ -150,11 +168,12 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
     ending.reason = std::string(fit.status.message());
     return EndJob(state, job, ending, now);
   }
-  const auto shared = std::make_shared<const View>(view);
+  assigned.shared = ShareView(assigned.view, members, {});
+  const WorkerSpecs specs(job.spec, size);
   for (size_t rank = 0; rank < size; ++rank) {
     decision.commands.push_back({idle[rank]->session, idle[rank]->info.worker_id,
-                                 command::Assign{job.id, SpecFor(idle[rank]->info, job.spec), shared,
-                                                 static_cast<Rank>(rank)}});
+                                 command::Assign{job.id, specs.For(idle[rank]->info),
+                                                 assigned.shared.view, static_cast<Rank>(rank)}});
   }
   std::string without_rdma = WhyNobodyHasRdma(job.spec, assigned.members);
   decision.events.push_back(std::move(assigned));
@@ -175,8 +194,8 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
                       ": they are one group, in which every step is an all-reduce"));
   }
   if (!without_rdma.empty()) note(false, "NoRdma", std::move(without_rdma));
-  decision.log.push_back(
-      absl::StrCat(Describe(job), " STARTING on ", CountWorkers(size), " as view ", view.number));
+  decision.log.push_back(absl::StrCat(Describe(job), " STARTING on ", CountWorkers(size),
+                                      " as view ", state.last_view + 1));
   return decision;
 }
 
@@ -192,29 +211,25 @@ std::string TooFew(const std::map<std::string, size_t>& registered, const Job& j
 }
 
 // "" unless workers that refuse scripts may be why the job waits.
-std::string NeedsScriptWorkers(const ClusterState& state, const Job& job) {
-  const auto able = static_cast<size_t>(std::ranges::count_if(
-      state.workers, [](const auto& w) { return w.second.info.runs_scripts; }));
+std::string NeedsScriptWorkers(const ClusterState& state, const Census& census, const Job& job) {
+  const auto able = census.run_scripts;
   if (!job.spec.runs_script() || able == state.workers.size()) return "";
   return absl::StrCat("; a script job needs workers started with `gg-worker --allow-scripts` (",
                       able, " of ", state.workers.size(), " registered)");
 }
 
 // "" unless workers of an earlier release may be why the job waits.
-std::string NeedsNewerWorkers(const ClusterState& state, const Job& job) {
-  const auto old = std::ranges::count_if(state.workers,
-                                         [](const auto& w) { return !w.second.info.takes_tuning; });
+std::string NeedsNewerWorkers(const ClusterState& state, const Census& census, const Job& job) {
+  const auto old = census.old;
   if (!NeedsTuningWorkers(job.spec) || old == 0) return "";
   return absl::StrCat("; ", old, " of ", state.workers.size(),
                       " registered workers are too old for spec.exchange.fragments, period with "
                       "gossip-grad or outer_optimizer: upgrade them");
 }
 
-std::string Explain(const ClusterState& state, const Job& job, const std::string& transport,
-                    size_t idle) {
+std::string Explain(const ClusterState& state, const Census& census, const Job& job,
+                    const std::string& transport, size_t idle) {
   const WorkersSpec& want = job.spec.workers;
-  const size_t busy = std::count_if(state.workers.begin(), state.workers.end(),
-                                    [](const auto& w) { return !w.second.job_id.empty(); });
   const std::string over = absl::StrCat(
       "transport ", transport.empty() || DemandsRdma(job.spec) ? want.transport : transport);
   if (idle >= LeastToStart(job.spec)) {
@@ -223,7 +238,7 @@ std::string Explain(const ClusterState& state, const Job& job, const std::string
                         absl::FormatDuration(state.options.settle));
   }
   return absl::StrCat("waiting for workers: ", idle, " idle, ", want.min, " needed (", over, "), ",
-                      busy, " busy with other jobs");
+                      census.busy, " busy with other jobs");
 }
 
 }  // namespace
@@ -231,7 +246,7 @@ std::string Explain(const ClusterState& state, const Job& job, const std::string
 std::vector<const Worker*> Spare(const ClusterState& state, absl::Time now) {
   const Claims claims(state, now);
   Group spare;
-  for (auto& [transport, idle] : IdleByTransport(state)) {
+  for (auto& [transport, idle] : IdleByTransport(state, now)) {
     for (const auto& [number, job] : state.jobs) {
       if (job.state == JobState::kPending && claims.Holds(job, transport)) Claims::Take(job, &idle);
     }
@@ -242,15 +257,18 @@ std::vector<const Worker*> Spare(const ClusterState& state, absl::Time now) {
 }
 
 Decision Place(const ClusterState& state, absl::Time now) {
-  const std::map<std::string, Group> idle = IdleByTransport(state);
+  const auto waits = [](const auto& entry) { return entry.second.state == JobState::kPending; };
+  if (std::ranges::none_of(state.jobs, waits)) return {};
+  const Census census(state);
+  const std::map<std::string, Group> idle = IdleByTransport(state, now);
   const Claims claims(state, now);
   std::vector<const Job*> waiting;
   Decision explained;
   for (const auto& [number, job] : state.jobs) {
     if (job.state != JobState::kPending) continue;
-    if (const std::string awaited = AwaitedWorker(state, job, now); !awaited.empty()) {
+    if (const std::string awaited = AwaitedWorker(state, census, job, now); !awaited.empty()) {
       // Alone, so that it needs no agreement on the model: the others join.
-      const Worker* const holder = WithSavedModel(state, job);
+      const Worker* const holder = WithSavedModel(state, census, job);
       if (holder != nullptr && holder->job_id.empty()) return Start(state, job, {holder}, now);
       const std::string reason =
           absl::StrCat("waiting for worker ", awaited, " and the model that it saved");
@@ -285,10 +303,11 @@ Decision Place(const ClusterState& state, absl::Time now) {
     std::string reason =
         !best.has_value() && behind != nullptr
             ? absl::StrCat("queued behind job ", behind->spec.name, " (", behind->id, ")")
-            : Explain(state, job, best.has_value() ? best->first : "", count);
+            : Explain(state, census, job, best.has_value() ? best->first : "", count);
     if (claims.settled) absl::StrAppend(&reason, TooFew(claims.RegisteredFor(job), job));
     if (!enough)
-      absl::StrAppend(&reason, NeedsScriptWorkers(state, job), NeedsNewerWorkers(state, job));
+      absl::StrAppend(&reason, NeedsScriptWorkers(state, census, job),
+                      NeedsNewerWorkers(state, census, job));
     if (reason != job.reason) explained.events.push_back(event::PendingExplained{job.id, reason});
     waiting.push_back(&job);
   }

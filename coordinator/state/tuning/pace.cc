@@ -93,9 +93,8 @@ bool HasExcess(const MemberPace& pace) {
   return pace.excess_seconds >= kStragglerExcessSeconds;
 }
 
-bool IsWitness(const MemberPace& other, const MemberPace& suspect) {
-  return other.measured_at + kWitnessLag >= suspect.measured_at &&
-         other.strained_at + kWitnessCalm < suspect.measured_at;
+WitnessSpan WitnessSpanOf(const MemberPace& pace) {
+  return {pace.strained_at + kWitnessCalm, pace.measured_at + kWitnessLag};
 }
 
 bool HasRecovered(const MemberPace& pace) {

@@ -62,9 +62,12 @@ void AddSteps(const StepTotals& report, double limit, absl::Time now, MemberPace
 
 // Whether the member has lost enough time to be a straggler, unless the others have lost it too.
 bool HasExcess(const MemberPace& pace);
-// Whether `other` ran normally while `suspect` lost its time. A pause that all share, such as a
-// script's evaluation, has no witness.
-bool IsWitness(const MemberPace& other, const MemberPace& suspect);
+// A member has run normally while a suspect lost its time if the suspect's `measured_at` is in
+// (after, until]. A pause that all share, such as a script's evaluation, has no such witness.
+struct WitnessSpan {
+  absl::Time after, until;
+};
+WitnessSpan WitnessSpanOf(const MemberPace& pace);
 // Whether a straggler has been without excess for long enough; longer at each relapse.
 bool HasRecovered(const MemberPace& pace);
 

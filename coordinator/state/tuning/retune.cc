@@ -56,16 +56,21 @@ absl::Duration ViewCost(const Job& job) {
   return cost;
 }
 
-bool IsReadyForView(const ClusterState& state, const JobMember& member, absl::Time now) {
+bool IsReadyForView(const ClusterState& state, const Job& job, const JobMember& member,
+                    absl::Time now) {
   const auto worker = state.workers.find(member.worker.worker_id);
   if (worker == state.workers.end() || worker->second.session == 0 ||
       worker->second.departing.has_value() || !member.sickness.empty()) {
     return false;
   }
   const MemberPace& pace = member.pace;
-  const double step = RecentSteps(pace, 0).whole_step();
+  double interval = RecentSteps(pace, 0).whole_step();
+  // Members of a large job report only every few seconds.
+  if (IsLarge(job)) {
+    for (const StepTotals& report : pace.reports) interval = std::max(interval, report.seconds());
+  }
   return now - pace.measured_at <=
-         std::max(kMaxReportAge, absl::Seconds(kMaxReportAgeSteps * step));
+         std::max(kMaxReportAge, absl::Seconds(kMaxReportAgeSteps * interval));
 }
 
 bool IsJoinUnderWay(const Job& job, absl::Time now) {
@@ -77,13 +82,13 @@ bool IsJoinUnderWay(const Job& job, absl::Time now) {
 
 bool MayChangeView(const ClusterState& state, const Job& job, absl::Time now) {
   const bool pauses = job.pause.has_value() && job.pause->checkpoint.has_value();
-  if (job.complaint.has_value() || pauses || IsJoinUnderWay(job, now)) return false;
+  if (IsUnsettled(job) || pauses || IsJoinUnderWay(job, now)) return false;
   const absl::Duration cost = ViewCost(job);
   return now >=
              job.watch.tuned_at + std::clamp(kViewCostsPerGap * cost, kMinViewGap, kMaxViewGap) &&
          absl::Seconds(SecondsLeft(job)) > std::max(kMinTimeLeft, kViewCostsLeft * cost) &&
          std::ranges::all_of(job.members, [&](const JobMember& member) {
-           return IsReadyForView(state, member, now);
+           return IsReadyForView(state, job, member, now);
          });
 }
 

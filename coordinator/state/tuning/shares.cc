@@ -45,7 +45,7 @@ std::vector<int64_t> SharesOf(const std::vector<double>& speeds) {
   return shares;
 }
 
-ViewTuning CarriedTuning(const Job& job, const std::vector<WorkerInfo>& members) {
+ViewTuning CarriedTuning(const Job& job, const std::vector<const WorkerInfo*>& members) {
   if (!std::ranges::all_of(members, &WorkerInfo::takes_tuning)) return {};
   ViewTuning tuning = job.tuning;
   if (!tuning.exchange.no_wait() || members.empty()) return tuning;
@@ -56,8 +56,8 @@ ViewTuning CarriedTuning(const Job& job, const std::vector<WorkerInfo>& members)
   }
   const std::vector<int64_t>& before = job.tuning.exchange.shares;
   std::vector<double> shares, known;
-  for (const WorkerInfo& member : members) {
-    const Rank rank = RankOf(job, member.worker_id);
+  for (const WorkerInfo* const member : members) {
+    const Rank rank = RankOf(job, member->worker_id);
     const bool stays = rank >= 0 && static_cast<size_t>(rank) < before.size();
     shares.push_back(stays ? static_cast<double>(before[rank]) : 0);
     if (stays) known.push_back(shares.back());

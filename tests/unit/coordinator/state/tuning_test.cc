@@ -366,8 +366,9 @@ TEST_F(TuningTest, SharesFollowTheirWorkers) {
   EXPECT_THAT(sent_.back().tuning->shares, ElementsAre(Ge(61), Ge(61), Le(slow + 1), Ge(61)));
 
   const WorkerInfo straggler = job().members[2].worker;
-  EXPECT_EQ(CarriedTuning(job(), {straggler}), ViewTuning());
-  EXPECT_EQ(CarriedTuning(job(), {straggler, WorkerInfo()}), ViewTuning());
+  EXPECT_EQ(CarriedTuning(job(), {&straggler}), ViewTuning());
+  const WorkerInfo old;
+  EXPECT_EQ(CarriedTuning(job(), {&straggler, &old}), ViewTuning());
   EXPECT_THAT(SharesOf({1, 1000}), ElementsAre(1, 64));
 }
 

@@ -56,6 +56,19 @@ TEST(EventCodecTest, ATuningIsKeptInAnEventThatEarlierReleasesRead) {
   EXPECT_EQ(DecodeEvent(*EncodeEvent(tuned)).status().code(), absl::StatusCode::kDataLoss);
 }
 
+TEST(EventCodecTest, AViewAsAChangeIsAnEventThatEarlierReleasesRefuse) {
+  event::JobRegrouped joined;
+  joined.kept = 2;
+  joined.members.resize(1);
+  joined.tuning.exchange.shares = {64, 13, 20};
+  EXPECT_EQ(std::get<event::JobRegrouped>(*DecodeEvent(*EncodeEvent(joined))), joined);
+  gossipgrad::store::StoredEvent stored;
+  ASSERT_TRUE(stored.ParseFromString(*EncodeEvent(joined)));
+  EXPECT_FALSE(stored.has_regrouped());
+  joined.kept = 3;
+  EXPECT_EQ(DecodeEvent(*EncodeEvent(joined)).status().code(), absl::StatusCode::kDataLoss);
+}
+
 TEST(EventCodecTest, WhatScriptsPrepareAndLogIsKept) {
   const event::JobAdvanced running = {"j-1", absl::UnixEpoch(), JobState::kRunning, false, 9, true};
   EXPECT_EQ(std::get<event::JobAdvanced>(*DecodeEvent(*EncodeEvent(running))), running);
