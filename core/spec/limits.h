@@ -12,6 +12,8 @@
 
 namespace gg::limits {
 
+// Of one job: what docs/benchmarks/scale.md has measured.
+inline constexpr int kMaxWorkers = 10000;
 inline constexpr size_t kMostPathBytes = 4096;
 // What a worker holds in memory of a synthetic set, a byte a value (kMostSplitBytes of its readers), and of an mlp, four
 // bytes a weight.

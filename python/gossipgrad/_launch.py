@@ -36,7 +36,7 @@ if TYPE_CHECKING or __package__:
 else:  # the supervisor, which must not wait for torch to load
     Error = RuntimeError
 
-_MAX_WORKERS = 4096  # the limit of workers.max
+_MAX_WORKERS = 10000  # the limit of workers.max
 _PROGRAM_SECONDS = 60  # for a program to start, answer or exit
 _POLL_SECONDS = 0.05
 _STATUS_SECONDS = 2  # between two questions to the coordinator

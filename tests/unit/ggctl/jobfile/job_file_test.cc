@@ -333,7 +333,7 @@ TEST(JobFile, BadOverridesAreShownAsTheUserWroteThem) {
             "--set train.batch_size=0: error: spec.train.batch_size: must satisfy 1 <= value <= "
             "1048576, got 0\n"
             "       = the default is 64; `ggctl explain spec.train.batch_size` says more\n"
-            "--workers 0: error: spec.workers.min: must satisfy 1 <= value <= 4096, got 0\n"
+            "--workers 0: error: spec.workers.min: must satisfy 1 <= value <= 10000, got 0\n"
             "       = the default is 1; `ggctl explain spec.workers.min` says more\n");
 }
 
