@@ -143,6 +143,29 @@ void CheckReduceScatter(const JobSpec& spec, std::vector<FieldError>& out) {
   }
 }
 
+void CheckHybrid(const JobSpec& spec, std::vector<FieldError>& out) {
+  if (spec.exchange.algorithm != "hybrid") return;
+  constexpr const char* kInstead = ", or exchange algorithm allreduce-layerwise";
+  if (spec.workers.device == "cuda") {
+    out.push_back({"spec.workers.device", "hybrid splits layers only on CPUs, not on cuda",
+                   absl::StrCat("use device auto", kInstead)});
+  }
+  if (spec.train.precision == "bf16" || spec.train.precision == "fp16") {
+    out.push_back({"spec.train.precision",
+                   absl::StrCat("hybrid splits layers only in fp32, not in ", spec.train.precision),
+                   absl::StrCat("use precision fp32", kInstead)});
+  }
+  const int64_t size = spec.exchange.group_size;
+  const WorkersSpec& workers = spec.workers;
+  if (size > 0 && SizesAreKnown(workers) && workers.max / size * size < workers.min) {
+    out.push_back(
+        {"spec.exchange.group_size",
+         absl::StrCat(size, " divides no number of workers that the job may start with (min ",
+                      workers.min, ", max ", workers.max, ")"),
+         "use a divisor, or 0 for the size that sends the fewest bytes"});
+  }
+}
+
 void CheckFragments(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
   constexpr const char* kPath = "spec.exchange.fragments";
   if (exchange.fragments <= 1) return;
@@ -304,6 +327,7 @@ std::vector<FieldError> ExchangeErrors(const JobSpec& spec) {
   CheckSchedule(spec, out);
   CheckProportionalBatches(spec, out);
   CheckReduceScatter(spec, out);
+  CheckHybrid(spec, out);
   CheckFragments(spec.exchange, out);
   CheckOuterOptimizer(spec.exchange, out);
   CheckTuneExcept(spec.exchange, out);
@@ -312,6 +336,7 @@ std::vector<FieldError> ExchangeErrors(const JobSpec& spec) {
 
 bool SendsDuringBackward(const ExchangeSpec& exchange) {
   return exchange.algorithm == "allreduce-layerwise" || exchange.algorithm == "reduce-scatter" ||
+         exchange.algorithm == "hybrid" ||
          (exchange.algorithm == "gossip-grad" && exchange.overlap == "layerwise" &&
           exchange.fragments <= 1 && PeriodOf(exchange, /*workers=*/2) == 1);
 }

@@ -65,7 +65,7 @@ std::vector<Entry> MakeTable() {
   const Names gossip = {"gossip-grad"};
   const Names partners = {"gossip-grad", "sgp"};
   const Names streaming = {"gossip-grad", "local-sgd"};
-  const Names steady = {"allreduce",        "allreduce-layerwise", "reduce-scatter",
+  const Names steady = {"allreduce",        "allreduce-layerwise", "reduce-scatter", "hybrid",
                         "periodic-average", "local-sgd",           "cocod"};
   // Of those with partners, sgp is refused (exchange_rules.h).
   const Use grouped = by(gossip, {is(kSchedule, "hierarchical")});
@@ -81,13 +81,14 @@ std::vector<Entry> MakeTable() {
       // A pairing at random has no positions to rotate.
       {"spec.exchange.rotate", {by(partners, {is_not(kSchedule, "random")})}},
       {kPayload,
-       {by(AllBut({"allreduce", "allreduce-layerwise", "reduce-scatter", "periodic-average",
-                   "cocod", "none"}))}},
+       {by(AllBut({"allreduce", "allreduce-layerwise", "reduce-scatter", "hybrid",
+                   "periodic-average", "cocod", "none"}))}},
       {kOverlap, {by(partners), by({"local-sgd"}, {is_not(kFragments, "1")})}},
       {"spec.exchange.average_every", {by(AllBut(steady))}},
       {kAdaptive, {by(gossip)}},
       {"spec.exchange.bucket_bytes",
-       {by({"gossip-grad", "allreduce-layerwise", "reduce-scatter", "d-psgd"})}},
+       {by({"gossip-grad", "allreduce-layerwise", "reduce-scatter", "hybrid", "d-psgd"})}},
+      {"spec.exchange.group_size", {by({"hybrid"})}},
       {"spec.exchange.period",
        {by({"periodic-average", "local-sgd", "cocod", "easgd"}),
         by(gossip, {is_not(kPayload, "gradients"), is_not(kSchedule, "hierarchical")})}},

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "core/spec/exchange_rules.h"
@@ -40,12 +41,20 @@ bool NeedsWholeLayers(const OptimizerSpec& optimizer) {
 std::vector<FieldError> OptimizerErrors(const JobSpec& spec) {
   std::vector<FieldError> out;
   const ExchangeSpec& exchange = spec.exchange;
-  if (NeedsWholeLayers(spec.optimizer) && exchange.algorithm == "reduce-scatter") {
+  const bool hybrid = exchange.algorithm == "hybrid";
+  if (NeedsWholeLayers(spec.optimizer) && (hybrid || exchange.algorithm == "reduce-scatter")) {
     out.push_back({"spec.optimizer.name",
-                   absl::StrCat(spec.optimizer.name,
-                                " needs the norms of whole layers, but with reduce-scatter a "
-                                "worker has only a slice of the gradient"),
+                   absl::StrCat(spec.optimizer.name, " needs the norms of whole layers, but with ",
+                                exchange.algorithm, " a worker has only a slice of the gradient"),
                    "use exchange algorithm allreduce-layerwise, or another optimizer"});
+  }
+  for (const auto& [path, limit] :
+       {std::pair("spec.optimizer.clip_norm", spec.optimizer.clip_norm),
+        std::pair("spec.optimizer.clip_value", spec.optimizer.clip_value)}) {
+    if (!hybrid || limit <= 0) continue;
+    out.push_back(
+        {path, "clips each worker's own gradient, which hybrid never computes for a split layer",
+         "use exchange algorithm allreduce-layerwise, or remove it"});
   }
   if (HasSecondMoment(spec.optimizer) && exchange.algorithm == "periodic-average" &&
       exchange.encoding != "fp32") {

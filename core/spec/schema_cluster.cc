@@ -2,6 +2,7 @@
 // The part of the field table about the run and its workers: data only.
 #include <vector>
 
+#include "core/spec/limits.h"
 #include "core/spec/schema_fields.h"
 #include "core/spec/schema_table.h"
 
@@ -11,12 +12,14 @@ std::vector<Field> ClusterFields() {
   return {
       Choice(
           "spec.exchange.algorithm", GG_REF(exchange.algorithm),
-          {"gossip-grad", "allreduce", "allreduce-layerwise", "reduce-scatter", "periodic-average",
-           "local-sgd", "cocod", "d-psgd", "ad-psgd", "sgp", "gosgd", "easgd", "none"},
+          {"gossip-grad", "allreduce", "allreduce-layerwise", "reduce-scatter", "hybrid",
+           "periodic-average", "local-sgd", "cocod", "d-psgd", "ad-psgd", "sgp", "gosgd", "easgd",
+           "none"},
           "How workers synchronize their replicas. gossip-grad: each worker exchanges with one "
           "partner per step. allreduce: every step uses the mean gradient of all workers; "
           "allreduce-layerwise: the same, layer by layer during back-propagation. reduce-scatter: "
-          "each worker updates one slice of the weights and sends it to all. periodic-average, "
+          "each worker updates one slice of the weights and sends it to all. hybrid: allreduce with "
+          "linear layers split across groups of `group_size` workers. periodic-average, "
           "local-sgd: models are averaged every `period` steps. cocod: the same, overlapped with "
           "the next steps. d-psgd: each step averages with both ring neighbours. sgp: each step "
           "pushes half of the model's push-sum weight to one partner. ad-psgd: pairs average when "
@@ -87,7 +90,8 @@ std::vector<Field> ClusterFields() {
             "average."),
       Float("spec.exchange.outer_momentum", GG_REF(exchange.outer_momentum), "", HalfOpen(0, 1),
             "Momentum of the outer optimizer. DiLoCo uses 0.9, NoLoCo 0.5."),
-      Int("spec.exchange.group_size", GG_REF(exchange.group_size), "workers", From(0, 4096),
+      Int("spec.exchange.group_size", GG_REF(exchange.group_size), "workers",
+          From(0, limits::kMaxWorkers),
           "Workers that split the linear layers among them. 0 = the size that sends the fewest "
           "bytes."),
       Choice("spec.exchange.collective", GG_REF(exchange.collective),
@@ -174,9 +178,9 @@ std::vector<Field> ClusterFields() {
            "bit-identical and the host does less work, which helps models with many small layers. "
            "Used by device cuda only."),
 
-      Int("spec.workers.min", GG_REF(workers.min), "workers", From(1, 4096),
+      Int("spec.workers.min", GG_REF(workers.min), "workers", From(1, limits::kMaxWorkers),
           "The job waits until this many workers are available."),
-      Int("spec.workers.max", GG_REF(workers.max), "workers", From(1, 4096),
+      Int("spec.workers.max", GG_REF(workers.max), "workers", From(1, limits::kMaxWorkers),
           "The job takes idle workers up to this number, even while it runs. Before starting with "
           "fewer, it waits briefly for more. `ggctl local run` always starts this many."),
       Int("spec.workers.threads", GG_REF(workers.threads), "threads", From(0, 1024),
@@ -193,11 +197,13 @@ std::vector<Field> ClusterFields() {
              "cannot use it. grpc: gRPC only."),
       Float("spec.workers.start_timeout_seconds", GG_REF(workers.start_timeout_seconds), "seconds",
             From(0.1, 86400),
-            "Time allowed for the assigned workers to load the data and build the model."),
+            "Time allowed for the assigned workers to load the data and build the model. "
+            "A job gets 10 ms more for each worker beyond 64."),
       Choice("spec.workers.lost", GG_REF(workers.lost), {"continue", "fail"},
              "What happens when the job loses a worker. continue: the others keep training and "
              "take over its samples. fail: the job fails."),
-      Int("spec.workers.min_left", GG_REF(workers.min_left), "workers", From(1, 4096),
+      Int("spec.workers.min_left", GG_REF(workers.min_left), "workers",
+          From(1, limits::kMaxWorkers),
           "The job fails if fewer workers remain. Used by lost: continue only."),
       Choice("spec.workers.stragglers", GG_REF(workers.stragglers), {"report", "evict"},
              "What happens to a straggler. report: an event names it and the cause, and it stays "
@@ -231,7 +237,8 @@ std::vector<Field> ClusterFields() {
           "remain. A new checkpoint resets the count. Used with `folder` only."),
       Int("spec.checkpoint.replicas", GG_REF(checkpoint.replicas), "workers", From(0, 1000000),
           "How many workers write their replica, so that a checkpoint's size does not grow with "
-          "the job. 0 = all."),
+          "the job. They are spread over hosts. A resumed job has only their models, and may "
+          "repeat part of an epoch. 0 = all. Used with `folder` only."),
 
       Words("spec.script.command", GG_REF(script.command),
             "The program and its arguments: `[python, train.py, --epochs, 3]`. A single string is "

@@ -50,6 +50,8 @@ struct RefusedAlgorithm {
 constexpr RefusedAlgorithm kRefusedAlgorithms[] = {
     {"reduce-scatter", "it updates slices of the weights, and optimizer.step() updates them all",
      "allreduce"},
+    {"hybrid", "it splits layers of the built-in engine, and a script computes its own",
+     "allreduce"},
     {"allreduce-layerwise",
      "it sends layers during back-propagation, and a script hands over all gradients at once",
      "allreduce"},

@@ -11,6 +11,7 @@ from gg_cluster import BIN, SLOW, ClusterTest
 # What a method needs for a job of a few steps to learn as the others do. With its own period cocod learns or does not, by the order in which
 # messages come (docs/algorithms/collective.md#cocod).
 SETTINGS = {"cocod": ["exchange.period=2"], "gosgd": ["exchange.push_probability=0.5"], "none": ["exchange.final_average=false"]}
+SETTINGS["hybrid"] = ["exchange.group_size=1"]  # one group of three cannot lose a worker; test_hybrid.py splits layers
 
 
 def methods():

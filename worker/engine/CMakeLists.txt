@@ -5,6 +5,6 @@ gg_library(worker/engine
        step_loop.cc updater.cc
   DEPS core core/spec core/metrics kernels model model/onnx model/safetensors worker/arena worker/samples worker/nn
        worker/nn/models worker/optim worker/data worker/data/formats worker/trade worker/transport worker/exchange
-       worker/train worker/engine/state
+       worker/train worker/hybrid worker/engine/state
   ABSL status statusor strings span time function_ref
   PRIVATE_EXT xxhash)

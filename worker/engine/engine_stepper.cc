@@ -14,6 +14,7 @@
 #include "worker/engine/sample_feed.h"
 #include "worker/engine/step_loop.h"
 #include "worker/engine/updater.h"
+#include "worker/hybrid/hybrid_exchange.h"
 
 namespace gg {
 namespace {
@@ -90,7 +91,35 @@ class EngineStepper final : public Stepper {
 
   void Serve(ExchangeContext& exchange) override { updater_->Serve(exchange); }
 
+  absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(
+      ExchangeContext exchange) override {
+    if (view_.spec.exchange.algorithm != "hybrid") return MakeExchange(std::move(exchange));
+    if (!parts_.device->uses_host_memory()) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "spec.exchange.algorithm: hybrid splits layers only on CPUs, not on device ",
+          std::string(parts_.device->name()), ": use allreduce-layerwise or reduce-scatter"));
+    }
+    HybridLayout layout =
+        ChooseHybridLayout(*parts_.network, view_.size, view_.spec.exchange.group_size);
+    if (view_.size > 1) groups_ = layout.note;
+    if (layout.split.empty()) return MakeExchange(std::move(exchange));
+    GG_ASSIGN_OR_RETURN(
+        std::unique_ptr<HybridExchange> hybrid,
+        MakeHybridExchange(std::move(exchange), std::move(layout), *parts_.network, *c_.phases));
+    hybrid_ = hybrid.get();
+    return hybrid;
+  }
+
+  absl::Status GatherState() override {
+    return hybrid_ == nullptr ? absl::OkStatus() : hybrid_->GatherState();
+  }
+
+  WholeParts GatherOnLeaving(bool continues) override {
+    return hybrid_ == nullptr ? WholeParts() : hybrid_->GatherOnLeaving(continues);
+  }
+
   absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch, ExchangeStrategy& exchange) override {
+    ReportGroups();
     GG_ASSIGN_OR_RETURN(const uint64_t steps, feed_->Begin(epoch));
     const uint64_t begin = (epoch + 1) * c_.plan.steps_per_epoch - steps;
     if (steps == 0 || begin >= c_.plan.total_steps) return EpochShare{steps};
@@ -228,6 +257,17 @@ class EngineStepper final : public Stepper {
     }
   }
 
+  // Once for all checkpoint intervals and views that have the same.
+  void ReportGroups() {
+    if (std::exchange(c_.state->groups, groups_) == groups_ || groups_.empty()) return;
+    if (view_.rank > 0) return;
+    view_.reporter->OnIncident({.step = c_.state->step,
+                                .partner = view_.rank,
+                                .worker_id = "",
+                                .reason = "groups",
+                                .detail = groups_});
+  }
+
   void ShowAccuracy(const Score& score) {
     if (!c_.plan.regression) view_.metrics->Set(GaugeId::kTestAccuracy, score.accuracy());
   }
@@ -242,6 +282,8 @@ class EngineStepper final : public Stepper {
   std::unique_ptr<Updater> updater_;
   std::unique_ptr<SampleFeed> feed_;
   std::optional<StepLoop> loop_;
+  HybridExchange* hybrid_ = nullptr;  // the trainer's; null: no layer is split
+  std::string groups_;                // HybridLayout::note
   OpenEpochs open_;
   SampleSet* read_ = nullptr;  // of the present epoch
   Score own_score_;            // of this replica on the whole test set

@@ -109,6 +109,7 @@ void JobReporter::TellPairing(const TrainProgress& progress, gossipgrad::v1::Pro
 }
 
 void JobReporter::OnEpoch(const EpochSummary& epoch) {
+  if (epoch_listener_) epoch_listener_(epoch);
   WorkerMessage message;
   auto& out = *message.mutable_epoch();
   out.set_job_id(p_.job_id);
@@ -241,7 +242,8 @@ void JobReporter::OnResumeChanged(uint64_t step, const std::string& detail) {
 
 void JobReporter::OnIncident(const PartnerIncident& incident) {
   SendIncident(incident.step, incident.worker_id, incident.reason, incident.detail);
-  if (incident.reason == "lock-step") return p_.log->Info(incident.detail, {{"job", p_.job_id}});
+  if (incident.reason == "lock-step" || incident.reason == "groups")
+    return p_.log->Info(incident.detail, {{"job", p_.job_id}});
   p_.log->Warning("exchange skipped", {{"job", p_.job_id},
                                        {"step", absl::StrCat(incident.step)},
                                        {"partner", incident.worker_id},

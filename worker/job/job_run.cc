@@ -28,6 +28,9 @@ constexpr absl::Duration kLinger = absl::Seconds(15);
 constexpr absl::Duration kMinRendezvousTimeout = absl::Minutes(2);
 constexpr int kSlowestEvaluation = 10;  // times this worker's longest
 
+constexpr absl::string_view kSlicesLost =
+    "every group of exchange algorithm hybrid has lost a worker, and with it slices of the model";
+
 uint64_t FingerprintOfSchedule(const JobSpec& spec, const View& view) {
   if (!IsUsed(spec.exchange, "spec.exchange.schedule")) return 0;
   const auto schedule = ScheduleOf(spec.exchange, spec.train.seed, view.size(), &view);
@@ -164,6 +167,7 @@ JobRun::Next JobRun::Train() {
     return [this, interrupt](auto... why) {
       (trainer_.get()->*interrupt)(std::move(why)...);
       if (barrier_.has_value()) barrier_->Abort(absl::AbortedError("the view is over"));
+      if (here().epochs != nullptr) here().epochs->StopWaiting();
     };
   };
   JobInterrupt interrupt{.stop = and_barrier(&Trainer::Stop),
@@ -174,6 +178,7 @@ JobRun::Next JobRun::Train() {
   orders_.SetInterrupt(std::move(interrupt));
   absl::StatusOr<TrainingOutcome> outcome = trainer_->Run();
   orders_.SetInterrupt({});
+  recovery_->OnTrainingEnded();
   barrier_.reset();
   trainer_.reset();
   GG_RETURN_IF_ERROR(outcome.status());
@@ -227,9 +232,14 @@ JobRun::Next JobRun::Rendezvous() {
   const auto broken = [this](const absl::Status& status) {
     return AfterBrokenTalk(Annotate(status, "rendezvous with the other members"));
   };
+  const bool lost_slices = occasion_ == Occasion::kSlicesLost;
+  if (lost_slices) occasion_ = Occasion::kNewView;
   if (occasion_ == Occasion::kNewView) {
     JobRecovery::Resumed resumed = recovery_->ResumeCheckpoint(plan_);
     if (!resumed.ok()) return broken(resumed.status());
+    // With this code the coordinator starts the job again, as spec.checkpoint.restarts allows.
+    if (lost_slices && !resumed->has_value())
+      return absl::UnavailableError(absl::StrCat(kSlicesLost, ", and no member has a checkpoint"));
     if (resumed->has_value()) carried_ = *std::move(resumed);
   }
   Standing own = carried_->standing;
@@ -251,6 +261,8 @@ JobRun::Next JobRun::Rendezvous() {
       std::ranges::count(all->has_model, true) == 0) {
     all->has_model.front() = true;  // the run begins with the initial weights of rank 0
   }
+  if (spec_.exchange.algorithm == "hybrid" && std::ranges::count(all->has_model, true) == 0)
+    return ReturnToCheckpoint();
   // The first member with a replica speaks for all; rank 0 may have none.
   const auto first =
       std::find(all->has_model.begin(), all->has_model.end(), true) - all->has_model.begin();
@@ -266,6 +278,7 @@ JobRun::Next JobRun::Rendezvous() {
     if (const absl::Status output = workload_->CheckOutput(); !output.ok())
       here().reporter->OnModelTrouble(output);
   }
+  recovery_->OnRendezvous(*all);
   GG_RETURN_IF_ERROR(MakeTrainer({}, *std::move(all)));
   if (occasion_ == Occasion::kNewView) {
     if (!plan_.note.empty()) parts_.log->Warning(plan_.note, {{"job", job_id_}});
@@ -314,6 +327,21 @@ JobRun::Next JobRun::NextInterval(Occasion occasion) {
   return JobState::kRendezvous;
 }
 
+JobRun::Next JobRun::ReturnToCheckpoint() {
+  if (!recovery_->checkpoints().writes()) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        kSlicesLost,
+        ": set spec.checkpoint.folder, or a spec.exchange.group_size that leaves several groups"));
+  }
+  if (here().rank == 0) {
+    here().reporter->OnResumeChanged(
+        carried_->step, absl::StrCat(kSlicesLost, ": the job returns to its newest checkpoint"));
+  }
+  recovery_->checkpoints().Finish();
+  MakeRecovery();  // as of a worker that has not trained
+  return NextInterval(Occasion::kSlicesLost);
+}
+
 JobRun::Next JobRun::AfterBrokenTalk(absl::Status status) {
   if (!IsMembershipChange(status)) return status;
   trainer_.reset();
@@ -336,9 +364,6 @@ absl::Status JobRun::Enter(View view, Rank rank) {
 
 absl::Status JobRun::MakeWorkload() {
   const int members = assign_.view().members_size();
-  const auto unbind = [this] {
-    if (placed_.has_value()) placed_->Leave();
-  };
   GG_ASSIGN_OR_RETURN(
       workload_,
       parts_.make_workload(
@@ -355,9 +380,17 @@ absl::Status JobRun::MakeWorkload() {
                  if (assign_.rank() == 0) here().reporter->OnDataWarning(text);
                },
            .bind_thread = [this] { placed_.emplace(parts_.compute.PlacementFor(spec_.workers)); },
-           .on_thread_start = unbind}));
-  recovery_.emplace(parts_, assign_, spec_, *workload_, membership_, unbind);
+           .on_thread_start = [this] { UnbindThread(); }}));
+  MakeRecovery();
   return absl::OkStatus();
+}
+
+void JobRun::MakeRecovery() {
+  recovery_.emplace(parts_, assign_, spec_, *workload_, membership_, [this] { UnbindThread(); });
+}
+
+void JobRun::UnbindThread() {
+  if (placed_.has_value()) placed_->Leave();
 }
 
 absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Standing> standing) {

@@ -57,9 +57,11 @@ class JobRun {
   Next Finish();
   Next Stop();
 
-  enum class Occasion { kNewView, kCheckpoint, kResume };  // of a rendezvous
+  enum class Occasion { kNewView, kCheckpoint, kResume, kSlicesLost };  // of a rendezvous
   // A rendezvous in the next checkpoint interval of the same view.
   Next NextInterval(Occasion occasion);
+  // No member has a whole model, as all of them know.
+  Next ReturnToCheckpoint();
   // A talk with the others has ended with `status`: kAwaitingView if another view can help.
   Next AfterBrokenTalk(absl::Status status);
 
@@ -69,6 +71,8 @@ class JobRun {
   JobView& here() { return membership_.here(); }
   absl::Status Enter(View view, Rank rank);
   absl::Status MakeWorkload();
+  void MakeRecovery();
+  void UnbindThread();
   absl::Status MakeTrainer(std::vector<int64_t> batches = {},
                            std::optional<Standing> standing = {});
   absl::Status UseProportionalBatches();

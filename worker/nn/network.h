@@ -44,6 +44,18 @@ struct NetworkOptions {
   DataType precision = DataType::kFloat32;
 };
 
+// A linear layer for which another kernel may stand in during training. Its input and output are
+// dense fp32, and no other node uses its parameters.
+struct LinearLayer {
+  std::string name;
+  int operation = 0;                      // identifies it in its network
+  int64_t rows = 0;                       // of a batch: samples times tokens
+  int64_t inputs = 0, outputs = 0;        // features
+  const model::Op* activation = nullptr;  // fused with it; the network's
+  bool input_gradient = true;             // Backward computes it
+  std::vector<TensorInfo> parameters;     // weight (outputs, inputs), then the bias if it has one
+};
+
 using BlockNeeded = absl::FunctionRef<absl::Status(BlockIndex)>;
 using GradientReady = absl::FunctionRef<absl::Status(BlockIndex)>;
 
@@ -66,6 +78,12 @@ class Network {
   virtual absl::Status Backward(GradientReady ready) = 0;
   // From the next Forward on, gradients are multiplied by *scale, in memory of the device; null: by 1.
   virtual void ScaleLoss(const float* scale) = 0;
+
+  // In the order of the forward pass.
+  virtual std::vector<LinearLayer> LinearLayers() const { return {}; }
+  // Forward and Backward call `kernel` for one of them, which is borrowed and gets no tensor of
+  // the forward pass in its Backward; null: the layer's own. Evaluate always uses that.
+  virtual void TrainWith(const LinearLayer& /*layer*/, Kernel* /*kernel*/) {}
 
   // Inference on targets.labels.size() samples, any number; no dropout, no hooks, gradients untouched.
   virtual absl::StatusOr<LossResult> Evaluate(ConstFlat x, Targets targets) = 0;

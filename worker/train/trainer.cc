@@ -135,7 +135,7 @@ absl::Status Trainer::Build() {
     view_.reporter->OnIncident(incident);
   };
   stepper_->Serve(exchange);
-  GG_ASSIGN_OR_RETURN(exchange_, MakeExchange(std::move(exchange)));
+  GG_ASSIGN_OR_RETURN(exchange_, stepper_->MakeStrategy(std::move(exchange)));
   return absl::OkStatus();
 }
 
@@ -159,7 +159,11 @@ absl::StatusOr<TrainingOutcome> Trainer::Run() {
   const Exit ended = Train();
   stepper_->UpdateState();
   // Whatever a stop request broke, it is the reason.
-  GG_RETURN_IF_ERROR(Requested().status());
+  if (absl::Status stop = Requested().status(); !stop.ok()) {
+    // The others may continue, and need what only this worker has.
+    if (!ended.ok() || ended->has_value()) stepper_->GatherOnLeaving(/*continues=*/false);
+    return stop;
+  }
   if (!ended.ok()) {
     if (!diverged_ && !IsMembershipChange(ended.status())) return ended.status();
     return Leave(diverged_ ? Kind::kDiverged : Kind::kViewChanged, ended.status());
@@ -432,9 +436,15 @@ absl::StatusOr<TrainingOutcome> Trainer::Leave(Kind kind, absl::Status cause) {
   const absl::Status settled = meets || !needs_.everybody ? Consolidate() : absl::OkStatus();
   if (!settled.ok() && !IsMembershipChange(settled)) return settled;
   if (!settled.ok() && meets) kind = Kind::kViewChanged;
-  // The parts of the optimizer's state that others held are gone with them.
-  GG_RETURN_IF_ERROR(UpdateState(!needs_.state_in_parts || (meets && settled.ok())));
-  if (kind == Kind::kDiverged) state_.standing.has_model = {false};
+  WholeParts whole;
+  if (!meets || !settled.ok()) {
+    whole = stepper_->GatherOnLeaving(/*continues=*/kind != Kind::kDiverged);
+    // The parts of the optimizer's state that others held are gone with them.
+    if (needs_.state_in_parts) whole.optimizer_state = false;
+  }
+  // Without the weights, this worker gets the optimizer's state of another with that one's model.
+  GG_RETURN_IF_ERROR(UpdateState(whole.optimizer_state || !whole.weights));
+  if (kind == Kind::kDiverged || !whole.weights) state_.standing.has_model = {false};
   state_.standing.Learn(state_.samples - c_.carried.samples, OthersMet());
   return TrainingOutcome{
       .kind = overruled(kind), .state = std::move(state_), .cause = std::move(cause)};
@@ -458,7 +468,7 @@ absl::Status Trainer::Settle() {
 
 absl::Status Trainer::Consolidate() {
   GG_RETURN_IF_ERROR(Settle());
-  if (!needs_.state_in_parts) return absl::OkStatus();
+  if (!needs_.state_in_parts) return stepper_->GatherState();
   const absl::Duration timeout = absl::Seconds(view_.spec.exchange.collective_seconds);
   return exchange_->AverageReplicas(view_.clock->Now() + timeout).status();
 }

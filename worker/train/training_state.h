@@ -7,6 +7,7 @@
 #define GOSSIPGRAD_WORKER_TRAIN_TRAINING_STATE_H_
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "absl/time/time.h"
@@ -33,6 +34,7 @@ struct TrainingState {
   double epoch_loss = 0;
   uint64_t epoch_steps = 0;
   std::vector<EpochSummary> epochs = {};  // that are over, the newest at most
+  std::string groups = {};                // what the user was last told of the groups of hybrid
 };
 
 }  // namespace gg

@@ -5,7 +5,7 @@
 //
 // The trainer calls a stepper in this order, and may leave the view between any two calls:
 //
-//   Serve; for each epoch { BeginEpoch; Step...; EndEpoch; [Evaluate]; CloseEpoch };
+//   Serve; MakeStrategy; for each epoch { BeginEpoch; Step...; EndEpoch; [Evaluate]; CloseEpoch };
 //   EndTraining; Finish; Release
 //
 // An epoch with no steps left gets only BeginEpoch and CloseEpoch. Steps are positions
@@ -21,6 +21,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -95,12 +96,27 @@ struct StepOutcome {
   double ring_bytes = 0;  // that the sample ring has sent per step, while it ran
 };
 
+// What of a replica is up to date, where the members have split the model among them.
+struct WholeParts {
+  bool weights = true;
+  bool optimizer_state = true;
+};
+
 class Stepper {
  public:
   virtual ~Stepper() = default;
 
   // Gives the exchange its calls to the optimizer.
   virtual void Serve(ExchangeContext& exchange) = 0;
+  // After Serve. A workload that splits its model makes an exchange of its own.
+  virtual absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(ExchangeContext exchange) {
+    return MakeExchange(std::move(exchange));
+  }
+  // Of such a workload, for a checkpoint, after the exchange has settled; all members call it.
+  virtual absl::Status GatherState() { return absl::OkStatus(); }
+  // Likewise, but the members may not all be there. Once, when this worker leaves the view or, unless
+  // it `continues`, the job.
+  virtual WholeParts GatherOnLeaving(bool /*continues*/) { return {}; }
 
   // `exchange` is the same for all epochs, and is destroyed before the stepper.
   virtual absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch, ExchangeStrategy& exchange) = 0;

@@ -111,6 +111,8 @@ constexpr Algorithm kAlgorithms[] = {
     {"allreduce", MakeUnlessAlone<MakeFlatAllReduce>},
     {"allreduce-layerwise", MakeUnlessAlone<MakeLayerwiseAllReduce>},
     {"reduce-scatter", MakeUnlessAlone<MakeReduceScatter>},
+    // Where no layer is split; else the workload makes the exchange (worker/hybrid).
+    {"hybrid", MakeUnlessAlone<MakeLayerwiseAllReduce>},
     {"periodic-average", MakeUnlessAlone<MakePeriodicAverage>},
     {"local-sgd", MakeLocal},
     {"cocod", MakeUnlessAlone<MakeCocod>},

@@ -2,6 +2,7 @@
 #include "worker/nn/plan/planned_network.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -11,6 +12,7 @@
 #include "model/fit.h"
 #include "worker/nn/plan/backward.h"
 #include "worker/nn/plan/binding.h"
+#include "worker/nn/plan/linear_layers.h"
 #include "worker/nn/plan/parameters.h"
 #include "worker/nn/plan/plan_text.h"
 #include "worker/nn/plan/program.h"
@@ -138,6 +140,23 @@ class PlannedNetwork : public Network {
   }
 
   void ScaleLoss(const float* scale) override { loss_scale_ = scale; }
+
+  std::vector<LinearLayer> LinearLayers() const override {
+    return FindLinearLayers(training_.program, training_.backward, parameters_);
+  }
+
+  void TrainWith(const LinearLayer& layer, Kernel* kernel) override {
+    Kernel* const own = training_.program.operations[layer.operation].kernel.get();
+    Kernel*& present = stand_ins_.try_emplace(own, own).first->second;
+    Kernel* const next = kernel == nullptr ? own : kernel;
+    for (BoundCall& call : training_.bound.forward) {
+      if (call.kernel == present) call.kernel = next;
+    }
+    for (BoundStep& step : training_.bound.backward) {
+      if (step.call.kernel == present) step.call.kernel = next;
+    }
+    present = next;
+  }
 
   absl::StatusOr<LossResult> Evaluate(ConstFlat x, Targets targets) override {
     ready_for_backward_ = false;
@@ -320,6 +339,7 @@ class PlannedNetwork : public Network {
   uint64_t step_ = 0;                         // of the last Forward
   std::unique_ptr<Buffer> step_on_device_;    // a copy of it; null: nothing is captured
   std::optional<Replay> replay_;              // since there is a stream
+  std::map<Kernel*, Kernel*> stand_ins_;      // by a layer's own kernel: the one that is called
   int64_t multiply_adds_ = 0;
   bool ready_for_backward_ = false;
 };

@@ -82,6 +82,7 @@ class Lowering {
     Operation operation{.name = name,
                         .node = unit.node,
                         .op = node.op.get(),
+                        .activation = request.activation,
                         .kernel = std::move(kernel),
                         .parameters = node.parameters,
                         .buffers = node.buffers};

@@ -37,7 +37,8 @@ struct Operation {
   std::string name;  // of its node, with those fused with it: "conv1+relu1"; "reorder of conv1"
   // Index into Graph::nodes; of a reorder that of the node that it is for, one past the last where that is a loss.
   int node;
-  const model::Op* op = nullptr;  // the graph's; null: a reorder
+  const model::Op* op = nullptr;          // the graph's; null: a reorder
+  const model::Op* activation = nullptr;  // fused with it
   std::unique_ptr<Kernel> kernel;
   std::vector<TensorId> inputs = {}, outputs = {};
   std::vector<model::ParameterId> parameters = {};

@@ -279,6 +279,27 @@ TEST(ExchangeRules, RefusesAPayloadThatNoWorkerTakes) {
   }
 }
 
+TEST(ExchangeRules, HybridRefusesWhatItCannotComputeAsAllReduceDoes) {
+  const auto refused = [](void (*change)(JobSpec&)) {
+    JobSpec spec = GoodSpec();
+    spec.exchange.algorithm = "hybrid";
+    spec.workers.min = 5;
+    spec.workers.max = 7;
+    change(spec);
+    std::string paths;
+    for (const FieldError& error : Validate(spec)) paths += error.path;
+    return paths;
+  };
+  EXPECT_EQ(refused([](JobSpec& s) { s.exchange.group_size = 3; }), "");
+  EXPECT_EQ(refused([](JobSpec& s) { s.exchange.group_size = 4; }), "spec.exchange.group_size");
+  EXPECT_EQ(refused([](JobSpec& s) { s.exchange.group_size = 8; }), "spec.exchange.group_size");
+  EXPECT_EQ(refused([](JobSpec& s) { s.workers.device = "cuda"; }), "spec.workers.device");
+  EXPECT_EQ(refused([](JobSpec& s) { s.train.precision = "bf16"; }), "spec.train.precision");
+  EXPECT_EQ(refused([](JobSpec& s) { s.optimizer.name = "lars"; }), "spec.optimizer.name");
+  EXPECT_EQ(refused([](JobSpec& s) { s.optimizer.clip_norm = 1; }), "spec.optimizer.clip_norm");
+  EXPECT_EQ(refused([](JobSpec& s) { s.optimizer.clip_value = 1; }), "spec.optimizer.clip_value");
+}
+
 TEST(ExchangeRules, ReduceScatterNeedsACollectiveThatHasOne) {
   JobSpec spec = GoodSpec();
   spec.exchange.algorithm = "reduce-scatter";

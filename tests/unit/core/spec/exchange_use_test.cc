@@ -59,6 +59,7 @@ TEST(ExchangeUse, ASettingThatTheMethodDoesNotReadIsWarnedOf) {
        "weights-momentum",
        {"gossip-grad", "local-sgd", "d-psgd", "sgp", "gosgd", "ad-psgd", "easgd"}},
       {"period", "3", periodic},
+      {"group_size", "2", {"hybrid"}},
       {"local_from_epoch", "2", {"local-sgd"}},
       {"push_probability", "0.5", {"gosgd"}},
       {"elastic_beta", "0.5", {"easgd"}},

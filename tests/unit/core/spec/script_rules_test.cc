@@ -51,6 +51,7 @@ TEST(ScriptRules, EachMistakeGivesOneErrorWithARemedy) {
   const std::pair<std::vector<std::string>, const char*> cases[] = {
       {{"exchange.algorithm=reduce-scatter"}, "updates them all; use allreduce"},
       {{"exchange.algorithm=allreduce-layerwise"}, "cannot use allreduce-layerwise"},
+      {{"exchange.algorithm=hybrid"}, "computes its own; use allreduce"},
       {{"exchange.algorithm=periodic-average"}, "use local-sgd"},
       {{"exchange.payload=weights-momentum"}, "cannot use weights-momentum"},
       {{"exchange.algorithm=sgp", "exchange.schedule=hierarchical"}, "use dissemination"},

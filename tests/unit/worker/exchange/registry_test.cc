@@ -24,8 +24,8 @@ TEST(MakeExchange, UnknownNamesListWhatIsPossible) {
   spec.algorithm = "gosip";
   EXPECT_EQ(Make(spec).message(),
             "unknown exchange algorithm 'gosip': use one of gossip-grad, allreduce, "
-            "allreduce-layerwise, reduce-scatter, periodic-average, local-sgd, cocod, d-psgd, sgp, "
-            "gosgd, ad-psgd, easgd, none");
+            "allreduce-layerwise, reduce-scatter, hybrid, periodic-average, local-sgd, cocod, "
+            "d-psgd, sgp, gosgd, ad-psgd, easgd, none");
   spec = ExchangeSpec();
   spec.payload = "weight";
   EXPECT_EQ(Make(spec).message(),
@@ -57,8 +57,8 @@ TEST(ViewNeedsOf, SaysWhoCannotDoWithoutAnybody) {
     spec.asynchronous = asynchronous;
     return ViewNeedsOf(spec);
   };
-  for (const char* name : {"allreduce", "allreduce-layerwise", "reduce-scatter", "periodic-average",
-                           "local-sgd", "cocod"}) {
+  for (const char* name : {"allreduce", "allreduce-layerwise", "reduce-scatter", "hybrid",
+                           "periodic-average", "local-sgd", "cocod"}) {
     EXPECT_TRUE(needs(name).everybody && needs(name).equal_replicas) << name;
     EXPECT_EQ(needs(name).state_in_parts, std::string(name) == "reduce-scatter") << name;
   }

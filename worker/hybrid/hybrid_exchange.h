@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Synchronous SGD with linear layers split across groups of workers (docs/algorithms/hybrid.md).
+//
+// While it lives, the network trains those layers with the kernels of split_linear.h. Gradients of
+// slices are averaged between the groups and all others among all workers, bucket by bucket as in
+// allreduce-layerwise. Every worker keeps the whole arena, but once it has updated its own slices,
+// those of the others are stale in it. Settle() gathers their weights, GatherState() their
+// optimizer state, and GatherOnLeaving() both.
+//
+// Source: Das et al., "Distributed Deep Learning Using Synchronous Stochastic Gradient Descent",
+// arXiv 1602.06709.
+// Thread-safety: as ExchangeStrategy.
+#ifndef GOSSIPGRAD_WORKER_HYBRID_HYBRID_EXCHANGE_H_
+#define GOSSIPGRAD_WORKER_HYBRID_HYBRID_EXCHANGE_H_
+
+#include <memory>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "worker/exchange/average/needs_all.h"
+#include "worker/hybrid/hybrid_layout.h"
+#include "worker/nn/network.h"
+#include "worker/train/phase_timer.h"
+#include "worker/train/workload.h"
+
+namespace gg {
+
+class HybridExchange : public NeedsAll {
+ public:
+  using NeedsAll::NeedsAll;
+
+  // After Settle(); all members call it. Errors as for a step.
+  virtual absl::Status GatherState() = 0;
+
+  // Once, where a view ends otherwise than by agreement; works after Abort, and cannot be aborted.
+  // Breaks off the step on the other members of the group, which then call it too. Slices travel if
+  // one of them `continues`, and not otherwise.
+  virtual WholeParts GatherOnLeaving(bool continues) = 0;
+};
+
+// layout.split is not empty, context.device uses host memory and update_range is set. `network` and
+// `phases` must outlive the exchange. Errors: no memory; the device refuses a slice.
+absl::StatusOr<std::unique_ptr<HybridExchange>> MakeHybridExchange(ExchangeContext context,
+                                                                   HybridLayout layout,
+                                                                   Network& network,
+                                                                   PhaseTimer& phases);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_HYBRID_HYBRID_EXCHANGE_H_
