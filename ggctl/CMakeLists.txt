@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(compare/compare_plan.cc commands/jobs/verb_compare.cc commands/files/verb_model.cc commands/files/verb_model_export.cc commands/files/verb_schedule.cc)
+gg_alone(compare/compare_plan.cc commands/files/verb_simulate.cc output/views/simulation_view.cc commands/jobs/verb_compare.cc commands/files/verb_model.cc commands/files/verb_model_export.cc commands/files/verb_schedule.cc)
 add_subdirectory(jobfile)
 add_subdirectory(cluster)
 add_subdirectory(report)
 add_subdirectory(doctor)
 add_subdirectory(data)
+add_subdirectory(simulator)
 set(gpu)
 if(GG_HAVE_CUDA)
   set(gpu kernels kernels/cuda/base)
@@ -18,9 +19,9 @@ gg_library(ggctl
        output/cells.cc commands/completion.cc client/contexts.cc screens/full_screen.cc output/views/job_charts.cc input/job_checkpoints.cc output/views/job_condition.cc output/views/job_metrics.cc client/job_parts.cc output/views/job_report.cc output/json_columns.cc output/listing.cc commands/man_page.cc input/new_job.cc output/views/partner_text.cc output/views/tensorboard.cc screens/top_feed.cc screens/top_screen.cc
        commands/files/verb_checkpoint.cc commands/verb_completion.cc commands/cluster/verb_config.cc commands/cluster/verb_debug_bundle.cc commands/jobs/verb_init.cc commands/verb_man.cc commands/jobs/verb_metrics.cc commands/jobs/verb_report.cc commands/jobs/verb_top.cc commands/jobs/verb_wait.cc output/views/worker_pace.cc client/file_lock.cc commands/job_option.cc
        client/follow_logs.cc output/json_path.cc client/kubectl.cc output/list_printer.cc client/submission.cc commands/jobs/verb_diff.cc commands/cluster/verb_port_forward.cc commands/jobs/verb_restart.cc output/out_file.cc output/pager.cc commands/cluster/verb_admin.cc
-       commands/files/verb_data_convert.cc commands/files/verb_data_inspect.cc client/script_console.cc checks/script_checks.cc
+       commands/files/verb_simulate.cc output/views/simulation_view.cc commands/files/verb_data_convert.cc commands/files/verb_data_inspect.cc client/script_console.cc checks/script_checks.cc
        self_test/part.cc self_test/part_process.cc self_test/self_test.cc self_test/self_test_report.cc
-  DEPS core core/spec core/schedule model model/onnx model/safetensors model/zoo platform platform/flags proto proto/codec proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web worker/checkpoint worker/data worker/data/image worker/data/formats ggctl/data ggctl/jobfile ggctl/cluster ggctl/doctor ggctl/report ${gpu}
+  DEPS core core/spec core/schedule model model/onnx model/safetensors model/zoo platform platform/flags proto proto/codec proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web worker/checkpoint worker/data worker/data/image worker/data/formats ggctl/data ggctl/jobfile ggctl/cluster ggctl/doctor ggctl/report ggctl/simulator ${gpu}
   EXT grpc json cli11
   ABSL status statusor strings str_format time span cord)
 set_property(SOURCE checks/gpu_probe.cc PROPERTY COMPILE_DEFINITIONS $<$<BOOL:${GG_HAVE_CUDA}>:GG_HAVE_CUDA>)

@@ -54,6 +54,7 @@ Action AddLocalRun(CLI::App& app);
 Action AddDoctorRdma(CLI::App& app);
 Action AddDoctor(CLI::App& app);
 Action AddCompare(CLI::App& app);
+Action AddSimulate(CLI::App& app);
 Action AddTop(CLI::App& app);
 Action AddUi(CLI::App& app);
 Action AddPortForward(CLI::App& app);

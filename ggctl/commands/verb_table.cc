@@ -9,6 +9,8 @@ absl::Span<const Verb> Verbs() {
        /*takes_command=*/true},
       {"compare", "Train a job with several methods in turn and compare the results", AddCompare,
        /*takes_command=*/true},
+      {"simulate", "Predict the speed of each method on a cluster that a file describes",
+       AddSimulate},
       {"init", "Write a starter job file for the data on this machine", AddInit,
        /*takes_command=*/true},
       {"validate", "Check a job file and report all its problems", AddValidate,
