@@ -11,14 +11,14 @@
 
 namespace gg {
 
-// 2 ceil(log2 members) + 8: both partners of every step of a round, or all those of a collective,
-// with room for the neighbours on the sample ring and for connections made ahead.
+// 2 ceil(log2 members) + 2, and at least 16: both partners of every step of a round, or all those of
+// a collective, and the neighbours on the sample ring.
 constexpr int LinkBound(int members) {
   const auto highest_rank = static_cast<unsigned>(std::max(members, 1) - 1);
-  return 2 * (32 - std::countl_zero(highest_rank)) + 8;
+  return std::max(16, 2 * (32 - std::countl_zero(highest_rank)) + 2);
 }
 
-// Whether a member has more peers than that: from 20 members on.
+// Whether a member has more peers than that: from 18 members on.
 constexpr bool IsLargeView(int members) {
   return members - 1 > LinkBound(members);
 }

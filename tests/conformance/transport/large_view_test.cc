@@ -12,8 +12,8 @@
 namespace gg {
 namespace {
 
-constexpr int kLargeView = 22;
-static_assert(IsLargeView(kLargeView) && !IsLargeView(19) && IsLargeView(20));
+constexpr int kLargeView = 20;
+static_assert(IsLargeView(kLargeView) && !IsLargeView(17) && IsLargeView(18));
 
 // What a watcher has heard.
 struct WatcherLog {

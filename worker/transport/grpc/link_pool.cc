@@ -9,8 +9,10 @@
 namespace gg {
 namespace {
 
-constexpr absl::Duration kYoungLink = absl::Seconds(1);
-constexpr absl::Duration kQueuePoll = absl::Milliseconds(100);  // links grow old without an event
+constexpr size_t kLinksInTransit = 4;  // beyond the bound: being opened or closed
+constexpr absl::Duration kQueueTimeout = absl::Seconds(2);
+constexpr size_t kShortQueue = 8;
+constexpr absl::Duration kShortQueueTimeout = absl::Milliseconds(20);
 
 }  // namespace
 
@@ -52,25 +54,28 @@ OutLink* LinkPool::Use(Rank to) {
     return it->second.link.get();
   }
   if (queue_.empty() && HasRoom()) return Add(to);
+  if (queue_.empty()) queue_moved_ = loop_->Now();
   if (queued_.try_emplace(to).second) queue_.push_back(to);
-  TidyAfter(kQueuePoll);
+  TidySoon();
   return nullptr;
 }
 
 OutLink* LinkPool::Add(Rank to) {
   Entry& entry = links_[to];
-  entry = {.link = make_(to), .made = loop_->Now(), .last_use = ++uses_};
+  entry = {.link = make_(to), .made = loop_->Now(), .counts = true, .last_use = ++uses_};
   return entry.link.get();
 }
 
 bool LinkPool::HasRoom() const {
   if (bound_ == 0) return true;
-  const absl::Time since = loop_->Now() - kYoungLink;
-  size_t young = 0;
+  const absl::Time recently = loop_->Now() - kQueueTimeout;
+  size_t open = 0;
   for (const auto& [to, entry] : links_) {
-    if (entry.made > since && entry.link->has_socket()) ++young;
+    const OutLink& link = *entry.link;
+    const bool temporary = link.may_close() || link.closing() || entry.made > recently;
+    if (entry.counts && link.has_socket() && temporary) ++open;
   }
-  return young < 2 * bound_;
+  return open < bound_ + kLinksInTransit;
 }
 
 void LinkPool::TidyAfter(absl::Duration delay) {
@@ -88,18 +93,26 @@ void LinkPool::TidyAfter(absl::Duration delay) {
 }
 
 void LinkPool::CloseLeastUsed() {
-  if (links_.size() <= bound_) return;
+  // Fewer stay while others wait, so that the queue moves faster.
+  const size_t kept = queue_.empty() ? bound_ : bound_ - std::min(bound_, kLinksInTransit);
+  if (links_.size() <= kept) return;
   std::vector<const Entry*> open;
   for (const auto& [to, entry] : links_) {
     if (entry.link->may_close()) open.push_back(&entry);
   }
   std::sort(open.begin(), open.end(),
             [](const Entry* a, const Entry* b) { return a->last_use > b->last_use; });
-  for (size_t i = bound_; i < open.size(); ++i) open[i]->link->CloseIfIdle();
+  for (size_t i = kept; i < open.size(); ++i) open[i]->link->CloseIfIdle();
 }
 
 void LinkPool::AdmitQueued() {
-  while (!queue_.empty() && HasRoom()) {
+  const absl::Time now = loop_->Now();
+  if (!queue_.empty() && !HasRoom() && now >= queue_moved_ + kQueueTimeout) {
+    for (auto& [to, entry] : links_) entry.counts = false;
+  }
+  const bool overdue = queue_.size() <= kShortQueue && now >= queue_moved_ + kShortQueueTimeout;
+  while (!queue_.empty() && (overdue || HasRoom())) {
+    queue_moved_ = now;
     const Rank to = queue_.front();
     queue_.pop_front();
     auto queued = queued_.extract(to);
@@ -107,7 +120,9 @@ void LinkPool::AdmitQueued() {
     if (queued.mapped().empty()) link->Connect();
     for (OutgoingMessage& message : queued.mapped()) link->Send(std::move(message));
   }
-  if (!queue_.empty()) TidyAfter(kQueuePoll);
+  if (queue_.empty()) return;
+  TidyAfter(queue_moved_ + (queue_.size() <= kShortQueue ? kShortQueueTimeout : kQueueTimeout) -
+            now);
 }
 
 }  // namespace gg

@@ -5,8 +5,10 @@
 // that do not allow it stay open, and do not count.
 //
 // A message to every peer must not open a connection to every peer. So a new link waits for its
-// turn while twice the bound are open and less than a second old. Older ones do not count, so that
-// peers that are stuck hold up nobody for long.
+// turn while a few more than the bound are open. If no turn comes for two seconds, those that are
+// open stop counting, so that peers that are stuck hold up nobody for long. So does a link whose
+// peer has not allowed closing by then. A short queue is the partners of the next steps rather than
+// such a burst, and waits only for a moment.
 //
 // Thread-safety: the loop's thread only.
 #ifndef GOSSIPGRAD_WORKER_TRANSPORT_GRPC_LINK_POOL_H_
@@ -48,6 +50,7 @@ class LinkPool {
   struct Entry {
     std::unique_ptr<OutLink> link;
     absl::Time made;
+    bool counts = true;  // against the room for new links
     uint64_t last_use = 0;
   };
 
@@ -66,6 +69,7 @@ class LinkPool {
   uint64_t uses_ = 0;
   std::deque<Rank> queue_;
   std::map<Rank, std::vector<OutgoingMessage>> queued_;  // an entry for each of queue_
+  absl::Time queue_moved_;                               // or began
   std::optional<Loop::TimerId> timer_;
 };
 

@@ -44,7 +44,7 @@ void OutLink::Send(OutgoingMessage message) {
 }
 
 void OutLink::Connect() {
-  reopen_ = stream_ != nullptr && stream_->closing();
+  reopen_ = closing();
   if (!has_socket()) Dial();
 }
 

@@ -68,6 +68,7 @@ class OutLink {
   // Whether it has a stream that the peer allows to close; CloseIfIdle does unless it is in use.
   bool may_close() const { return stream_ != nullptr && stream_->may_close(); }
   void CloseIfIdle();
+  bool closing() const { return stream_ != nullptr && stream_->closing(); }
   bool has_socket() const { return stream_ != nullptr || dialing_; }
   // It has nothing to remember: a new link would do the same.
   bool unused() const { return !has_socket() && last_error_.ok(); }
