@@ -9,9 +9,14 @@
 
 namespace gg {
 
-std::string Mac(absl::string_view key, std::initializer_list<absl::string_view> texts) {
+std::string JoinWithLengths(std::initializer_list<absl::string_view> texts) {
   std::string message;
   for (const absl::string_view text : texts) absl::StrAppend(&message, text.size(), ":", text);
+  return message;
+}
+
+std::string Mac(absl::string_view key, std::initializer_list<absl::string_view> texts) {
+  const std::string message = JoinWithLengths(texts);
   std::string mac(kMacBytes, '\0');
   unsigned int size = kMacBytes;
   HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),

@@ -15,6 +15,9 @@ namespace gg {
 
 inline constexpr size_t kMacBytes = 32;
 
+// No two lists of texts give the same bytes.
+std::string JoinWithLengths(std::initializer_list<absl::string_view> texts);
+
 std::string Mac(absl::string_view key, std::initializer_list<absl::string_view> texts);
 // Takes as long for a near miss as for nonsense.
 bool SameMac(absl::string_view a, absl::string_view b);

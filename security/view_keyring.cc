@@ -13,6 +13,22 @@ constexpr size_t kMostViews = 8;
 
 }  // namespace
 
+bool ViewSecrets::AreFor(size_t members) const {
+  return identities.size() == members &&
+         (ticket.has_value() || keys.size() == members * kPairKeyBytes);
+}
+
+std::string ViewSecrets::TokenFor(const Greeting& greeting) const {
+  return ticket.has_value() ? MakeTicketToken(*ticket, greeting)
+                            : MakeToken(keys, greeting.to_rank, greeting);
+}
+
+absl::Status ViewSecrets::Check(const Greeting& greeting, absl::string_view token) const {
+  if (!ticket.has_value()) return CheckToken(keys, greeting, token);
+  return IsTicketToken(ticket->issuer, greeting, token) ? absl::OkStatus()
+                                                        : RefuseToken(greeting, token);
+}
+
 void ViewKeyring::Learn(absl::string_view job_id, uint64_t view, ViewSecrets secrets) {
   MutexLock lock(&mu_);
   std::erase_if(entries_, [&](const Entry& e) { return e.job_id == job_id && e.view == view; });

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,12 +16,20 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "core/sync.h"
+#include "security/view_ticket.h"
 
 namespace gg {
 
 struct ViewSecrets {
-  std::string keys;                     // as KeysOfMember
-  std::vector<std::string> identities;  // names in the members' certificates, by rank
+  std::string keys;                                 // as KeysOfMember
+  std::vector<std::string> identities;              // names in the members' certificates, by rank
+  std::optional<ViewTicket> ticket = std::nullopt;  // in place of `keys`
+
+  bool AreFor(size_t members) const;
+  // For a stream that this member opens.
+  std::string TokenFor(const Greeting& greeting) const;
+  // Of a stream to this member. Errors as CheckToken.
+  absl::Status Check(const Greeting& greeting, absl::string_view token) const;
 };
 
 class ViewKeyring {

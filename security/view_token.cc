@@ -32,6 +32,10 @@ std::string MakeToken(absl::string_view keys, int peer, const Greeting& greeting
 absl::Status CheckToken(absl::string_view keys, const Greeting& greeting, absl::string_view token) {
   const std::string due = MakeToken(keys, greeting.from_rank, greeting);
   if (!due.empty() && SameMac(due, token)) return absl::OkStatus();
+  return RefuseToken(greeting, token);
+}
+
+absl::Status RefuseToken(const Greeting& greeting, absl::string_view token) {
   return absl::PermissionDeniedError(absl::StrCat(
       token.empty() ? "no token" : "another worker's token", " for rank ", greeting.from_rank, " (",
       greeting.worker_id, ") in view ", greeting.view, " of job ", greeting.job_id));

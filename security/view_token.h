@@ -38,6 +38,8 @@ std::string MakeToken(absl::string_view keys, int peer, const Greeting& greeting
 
 // kPermissionDenied says who was refused, and nothing of the token.
 absl::Status CheckToken(absl::string_view keys, const Greeting& greeting, absl::string_view token);
+// That error.
+absl::Status RefuseToken(const Greeting& greeting, absl::string_view token);
 
 }  // namespace gg
 

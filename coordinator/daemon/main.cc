@@ -2,8 +2,10 @@
 //
 // gg-coordinator: the composition root.
 #include <signal.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <exception>
 #include <memory>
@@ -23,6 +25,7 @@
 #include "platform/host.h"
 #include "security/grpc/tls.h"
 #include "security/tls_files.h"
+#include "security/tls_memory.h"
 #include "telemetry/build_version.h"
 #include "telemetry/grpc/grpc_log.h"
 #include "telemetry/http_server.h"
@@ -62,10 +65,19 @@ absl::Status Secure(const Flags& flags, Logger& log, ServerOptions* options) {
   return absl::OkStatus();
 }
 
+// gRPC stops listening when it runs out of files, so workers are refused before that.
+size_t WorkersThatFit(size_t wanted) {
+  constexpr rlim_t kOtherFiles = 256;  // clients, the page, the store
+  rlimit files = {};
+  if (getrlimit(RLIMIT_NOFILE, &files) != 0) return wanted;
+  return std::min<size_t>(wanted, files.rlim_cur - std::min(kOtherFiles, files.rlim_cur / 2));
+}
+
 ServerOptions MakeServerOptions(const Flags& flags, Logger& log) {
   ServerOptions options;
   options.listen = flags.listen;
   options.software_version = std::string(SoftwareVersion());
+  options.loop.streams_max = WorkersThatFit(options.loop.streams_max);
   options.loop.entropy = UniqueBits();
   options.loop.coordinator_id =
       absl::StrCat("c-", absl::Hex(UniqueBits() & 0xffffffffffff, absl::kZeroPad12));
@@ -100,6 +112,7 @@ int Serve(const Flags& flags) {
   }
   const sigset_t signals = BlockSignals();
   RaiseFileLimit();
+  ShrinkIdleTlsConnections();
   const std::unique_ptr<PrometheusSink> metrics = PrometheusSink::Make(MetricSide::kCoordinator);
   LoggerOptions log_options;
   log_options.component = "gg-coordinator";

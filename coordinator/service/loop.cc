@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "coordinator/service/view_secrets.h"
 #include "coordinator/service/wire.h"
 #include "core/status.h"
 
@@ -16,6 +15,8 @@ namespace v1 = gossipgrad::v1;
 
 constexpr char kGoingDown[] = "the coordinator is shutting down";
 constexpr char kNotServing[] = "the coordinator is not serving";
+// A tick looks at every worker, so a large cluster cannot have one after every message.
+constexpr absl::Duration kTickGapPerWorker = absl::Microseconds(25);
 
 // A disk that is full keeps its own code: it is no sign of an unreachable coordinator.
 absl::Status CannotWrite(const JobStore& store, const absl::Status& cause) {
@@ -67,7 +68,10 @@ CoordinatorLoop::CoordinatorLoop(LoopOptions options, std::unique_ptr<JobStore> 
       state_(Empty(options_.cluster)),
       gauges_(metrics),
       histories_(store_.get(), [this](absl::string_view line) { options_.log(true, line); }),
-      ids_(options_.entropy, "coordinator/job-id") {}
+      ids_(options_.entropy, "coordinator/job-id"),
+      report_rate_(options_.cluster),
+      views_(options_.view_secret),
+      sessions_(options_.coordinator_id, report_rate_.grant(), clock) {}
 
 CoordinatorLoop::~CoordinatorLoop() {
   Stop();
@@ -87,6 +91,8 @@ absl::Status CoordinatorLoop::Open() {
   const absl::Time now = Advance(clock_->Now());
   while (!Handle(input::Recovered{}, now).events.empty()) {
   }
+  FitReportRate(now);
+  views_.Recall(state_);
   if (!backlog_.empty()) {
     return absl::FailedPreconditionError(store_ok_.message());
   }
@@ -123,6 +129,14 @@ bool CoordinatorLoop::Post(Input input, Done done) {
   });
 }
 
+bool CoordinatorLoop::Register(input::WorkerRegistered registered, ViewRecipient recipient) {
+  return Enqueue([this, registered = std::move(registered),
+                  recipient = std::move(recipient)](absl::Time now) mutable {
+    sessions_.SetRecipient(registered.session, std::move(recipient));
+    Handle(std::move(registered), now);
+  });
+}
+
 bool CoordinatorLoop::Submit(input::SubmitJob submit, Done done) {
   return Enqueue(
       [this, submit = std::move(submit), done = std::move(done)](absl::Time now) mutable {
@@ -145,10 +159,7 @@ bool CoordinatorLoop::AskHistory(std::string name, GotHistory done) {
 
 bool CoordinatorLoop::Send(std::vector<Letter> letters) {
   return Enqueue([this, letters = std::move(letters)](absl::Time) mutable {
-    for (Letter& letter : letters) {
-      const auto session = sessions_.find(letter.session);
-      if (session != sessions_.end()) session->second.port->Send(std::move(letter.message));
-    }
+    for (Letter& letter : letters) sessions_.Send(letter.session, std::move(letter.message));
   });
 }
 
@@ -157,24 +168,25 @@ uint64_t CoordinatorLoop::OpenSession(std::shared_ptr<WorkerPort> port) {
   const bool queued = Enqueue([this, session, port = std::move(port)](absl::Time now) mutable {
     if (sessions_.size() >= options_.streams_max) {
       port->HangUp(absl::ResourceExhaustedError(
-          absl::StrCat("the coordinator serves ", options_.streams_max, " workers at most")));
+          absl::StrCat("the coordinator serves ", options_.streams_max,
+                       " workers at most; each needs one of its open files (ulimit -n)")));
       return;
     }
-    sessions_[session] = {std::move(port), now, false};
+    sessions_.Open(session, std::move(port), now);
   });
   return queued ? session : 0;
 }
 
 void CoordinatorLoop::CloseSession(uint64_t session) {
-  // A full queue must not keep a dead stream for ever: DropSilentSessions and the lease take care
+  // A full queue must not keep a dead stream for ever: DropUnregistered and the lease take care
   // of it then.
-  Enqueue([this, session](absl::Time) { sessions_.erase(session); });
+  Enqueue([this, session](absl::Time) { sessions_.Close(session); });
 }
 
 absl::Status CoordinatorLoop::MayWatch(const std::string& caller) const {
-  if (watchers_.size() >= options_.streams_max) {
+  if (watchers_.size() >= options_.watchers_max) {
     return absl::ResourceExhaustedError(
-        absl::StrCat("the coordinator serves ", options_.streams_max, " watchers at most"));
+        absl::StrCat("the coordinator serves ", options_.watchers_max, " watchers at most"));
   }
   const auto own = std::count_if(watchers_.begin(), watchers_.end(),
                                  [&](const Watcher& w) { return w.caller == caller; });
@@ -227,7 +239,7 @@ void CoordinatorLoop::Serve() {
           monitor_,
           [this]()
               ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) { return stopping_ || !queue_.empty(); },
-          last_round_ + options_.tick);
+          std::min(last_round_ + options_.tick, next_flush_));
       items.swap(queue_);
       stopping = stopping_;
       if (stopping) closed_ = true;  // what came until here still runs
@@ -241,18 +253,39 @@ void CoordinatorLoop::Serve() {
 
 void CoordinatorLoop::GoRound(std::deque<Item> items) {
   const absl::Time began = clock_->Now();
-  const absl::Duration stalled = began - last_round_ - options_.tick;
+  stalled_ = std::max(stalled_, began - last_round_ - options_.tick);
   for (Item& item : items) item.work(Advance(item.arrived));
   if (!store_ok_.ok()) ProbeStore();
-  const absl::Time now = Advance(clock_->Now());
-  input::Tick tick{std::max(stalled, absl::ZeroDuration())};
+  // Not the present: what workers have said since `began` is still in the queue.
+  const absl::Time now = Advance(began);
+  const auto workers = static_cast<int64_t>(state_.workers.size());
+  if (workers <= kMaxPlainMembers || now - last_tick_ >= workers * kTickGapPerWorker) Tick(now);
+  next_flush_ = sessions_.Flush();
+  last_round_ = now;
+  last_round_ms_.store(absl::ToUnixMillis(clock_->Now()), std::memory_order_relaxed);
+}
+
+void CoordinatorLoop::Tick(absl::Time now) {
+  last_tick_ = now;
+  FitReportRate(now);
+  input::Tick tick{std::exchange(stalled_, absl::ZeroDuration())};
   while (!Handle(tick, now).events.empty()) tick.stalled = absl::ZeroDuration();
-  DropSilentSessions(now);
+  sessions_.DropUnregistered(now, options_.register_timeout);
+  views_.ForgetEnded(state_);
   ShowWatchers(now);
   histories_.KeepDue(now);
   gauges_.Update(state_, store_->Bytes(), now);
-  last_round_ = now;
-  last_round_ms_.store(absl::ToUnixMillis(now), std::memory_order_relaxed);
+}
+
+void CoordinatorLoop::FitReportRate(absl::Time now) {
+  const size_t workers = state_.workers.size();
+  if (report_rate_.Update(workers, now)) {
+    const Grant grant = report_rate_.grant();
+    sessions_.SetGrant(grant);
+    options_.log(false, absl::StrCat("with ", workers, " workers the lease is ",
+                                     absl::FormatDuration(grant.lease)));
+  }
+  state_.options = report_rate_.options();
 }
 
 absl::Time CoordinatorLoop::Advance(absl::Time time) {
@@ -346,59 +379,16 @@ void CoordinatorLoop::NoteStore(const absl::Status& status) {
 }
 
 void CoordinatorLoop::Carry(const Command& command) {
-  const auto session = sessions_.find(command.session);
-  if (session == sessions_.end()) return;
-  WorkerPort& port = *session->second.port;
-  if (const auto* welcome = std::get_if<command::Welcome>(&command.body)) {
-    session->second.registered = true;
-    v1::CoordinatorMessage message;
-    v1::Registered* registered = message.mutable_registered();
-    registered->set_coordinator_id(options_.coordinator_id);
-    registered->set_lease_seconds(absl::ToDoubleSeconds(options_.cluster.lease));
-    registered->set_heartbeat_seconds(absl::ToDoubleSeconds(options_.cluster.heartbeat));
-    registered->set_supports_handover(true);
-    for (const std::string& id : welcome->ended_jobs) registered->add_ended_jobs(id);
-    port.Send(std::move(message));
-  } else if (std::holds_alternative<command::Ready>(command.body)) {
-    v1::CoordinatorMessage message;
-    message.mutable_ready();
-    port.Send(std::move(message));
-  } else if (const auto* assign = std::get_if<command::Assign>(&command.body)) {
-    v1::CoordinatorMessage message = ToWire(*assign);
-    Secure(assign->job_id, assign->rank, message.mutable_assign()->mutable_view());
-    port.Send(std::move(message));
-  } else if (const auto* begin = std::get_if<command::Begin>(&command.body)) {
-    port.Send(ToWire(*begin));
+  const auto carry_view = [&](const auto& order) {
+    const Job* const job = FindJobById(state_, order.job_id);
+    if (job != nullptr) sessions_.Carry(command, views_.Of(*job, *order.view));
+  };
+  if (const auto* assign = std::get_if<command::Assign>(&command.body)) {
+    carry_view(*assign);
   } else if (const auto* view = std::get_if<command::NewView>(&command.body)) {
-    v1::CoordinatorMessage message = ToWire(*view);
-    Secure(view->job_id, view->rank, message.mutable_new_view()->mutable_view());
-    port.Send(std::move(message));
-  } else if (const auto* stop = std::get_if<command::Stop>(&command.body)) {
-    port.Send(ToWire(*stop));
-  } else if (const auto* write = std::get_if<command::WriteModel>(&command.body)) {
-    port.Send(ToWire(*write));
-  } else if (const auto* hang_up = std::get_if<command::HangUp>(&command.body)) {
-    port.HangUp(hang_up->why);
-    sessions_.erase(session);
-  }
-}
-
-void CoordinatorLoop::Secure(const std::string& job_id, Rank rank, v1::View* view) const {
-  const Job* const job = FindJobById(state_, job_id);
-  if (!options_.view_secret.empty() && job != nullptr) {
-    AddSecrets(options_.view_secret, *job, rank, view);
-  }
-}
-
-void CoordinatorLoop::DropSilentSessions(absl::Time now) {
-  for (auto it = sessions_.begin(); it != sessions_.end();) {
-    if (it->second.registered || now - it->second.opened < options_.register_timeout) {
-      ++it;
-      continue;
-    }
-    it->second.port->HangUp(absl::DeadlineExceededError(
-        absl::StrCat("no Register within ", absl::FormatDuration(options_.register_timeout))));
-    it = sessions_.erase(it);
+    carry_view(*view);
+  } else {
+    sessions_.Carry(command, nullptr);
   }
 }
 
@@ -412,10 +402,16 @@ void CoordinatorLoop::ShowWatchers(absl::Time now) {
       return true;
     }
     const bool final = IsFinal(job->state);
-    const bool due = final || now - watcher.shown >= options_.watch_interval;
+    const bool brief = watcher.port->brief() && !final;
+    // Who wants all members of a large job gets them less often, at a bounded cost per second.
+    constexpr int64_t kMembersPerInterval = 500;
+    const int64_t intervals =
+        brief ? 1 : 1 + static_cast<int64_t>(job->members.size()) / kMembersPerInterval;
+    const bool due = final || now - watcher.shown >= options_.watch_interval * intervals;
     if (job->revision == watcher.revision || !due) return false;
     v1::WatchJobResponse response;
-    *response.mutable_job() = JobToWire(state_, *job, History::kWith);
+    *response.mutable_job() = brief ? BriefJobToWire(state_, *job, History::kWith)
+                                    : JobToWire(state_, *job, History::kWith);
     watcher.port->Show(std::move(response));
     watcher.revision = job->revision;
     watcher.shown = now;
@@ -425,10 +421,7 @@ void CoordinatorLoop::ShowWatchers(absl::Time now) {
 }
 
 void CoordinatorLoop::SayGoodbye() {
-  for (auto& [number, session] : sessions_) {
-    session.port->HangUp(absl::UnavailableError(kGoingDown));
-  }
-  sessions_.clear();
+  sessions_.HangUpAll(absl::UnavailableError(kGoingDown));
   for (Watcher& watcher : watchers_) watcher.port->End(absl::UnavailableError(kGoingDown));
   watchers_.clear();
 }

@@ -11,7 +11,6 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <string>
 #include <thread>
@@ -26,6 +25,9 @@
 #include "coordinator/service/gauges.h"
 #include "coordinator/service/histories.h"
 #include "coordinator/service/ports.h"
+#include "coordinator/service/report_rate.h"
+#include "coordinator/service/sessions.h"
+#include "coordinator/service/wire_view.h"
 #include "coordinator/state/decide.h"
 #include "coordinator/store/job_store.h"
 #include "core/clock.h"
@@ -42,9 +44,10 @@ struct LoopOptions {
   absl::Duration watch_interval = absl::Milliseconds(200);  // between two messages to one watcher
   absl::Duration register_timeout = absl::Seconds(10);      // from opening a stream to Register
   absl::Duration probe_interval = absl::Seconds(1);  // between two looks at a store that failed
-  size_t queue_max = 20000;                          // closures; more are refused
-  size_t streams_max = 4096;                         // worker streams, and as many watchers
-  size_t watches_of_one_caller = 64;                 // of those who have a certificate
+  size_t queue_max = 200'000;                        // closures; more are refused
+  size_t streams_max = 16'384;                       // of workers
+  size_t watchers_max = 4096;
+  size_t watches_of_one_caller = 64;  // of those who have a certificate
   // What the keys of views are made of (security/view_token.h); "" = connections are not secured.
   std::string view_secret;
   // One line of log; must not block for long.
@@ -75,6 +78,8 @@ class CoordinatorLoop {
 
   // False: stopped or overloaded; the callback will not run.
   bool Post(Input input, Done done = nullptr);
+  // Post, for a worker that says how it reads views.
+  bool Register(input::WorkerRegistered registered, ViewRecipient recipient);
   // `submit.job_id` is made here.
   bool Submit(input::SubmitJob submit, Done done);
   bool Ask(Query query);
@@ -111,11 +116,6 @@ class CoordinatorLoop {
     absl::Time arrived;
     Work work;
   };
-  struct Session {
-    std::shared_ptr<WorkerPort> port;
-    absl::Time opened;
-    bool registered = false;
-  };
   struct Watcher {
     std::shared_ptr<WatchPort> port;
     std::string job_id;
@@ -136,11 +136,11 @@ class CoordinatorLoop {
   // One line of log and a change of readiness when the store fails or works again.
   void NoteStore(const absl::Status& status);
   void Carry(const Command& command);
-  // Adds what only the member of `rank` may know.
-  void Secure(const std::string& job_id, Rank rank, gossipgrad::v1::View* view) const;
+  void FitReportRate(absl::Time now);
+  // What looks at every worker.
+  void Tick(absl::Time now);
   absl::Status MayWatch(const std::string& caller) const;
   void ShowWatchers(absl::Time now);
-  void DropSilentSessions(absl::Time now);
   void SayGoodbye();
   void SetReady(const absl::Status& ready);
   absl::Time Advance(absl::Time time);
@@ -171,7 +171,12 @@ class CoordinatorLoop {
   Rng ids_;
   absl::Time now_ = absl::InfinitePast();
   absl::Time last_round_ = absl::InfinitePast();
-  std::map<uint64_t, Session> sessions_;
+  absl::Time last_tick_ = absl::InfinitePast();
+  absl::Duration stalled_;  // the longest since the last tick
+  absl::Time next_flush_ = absl::InfiniteFuture();
+  ReportRate report_rate_;
+  WireViews views_;
+  Sessions sessions_;
   std::vector<Watcher> watchers_;
   std::vector<Event> backlog_;  // decided, applied, not yet in the store
 

@@ -24,6 +24,8 @@ constexpr int kStreamsPerConnection = 1024;
 constexpr size_t kMaxBufferedBytes = 1 << 30;  // of all connections together
 constexpr int kHandshakeMs = 10'000;           // a connection that does not say who it is ends then
 constexpr int kIdleMs = 300'000;               // one without a call, then
+constexpr int kTlsRecordBytes = 2048;
+constexpr int kFirstReadBytes = 512;
 
 // The serving status that the health service shows; the loop thread may speak before the server is
 // there.
@@ -56,6 +58,11 @@ void LimitCallers(grpc::ServerBuilder* builder) {
   builder->AddChannelArgument(GRPC_ARG_MAX_CONCURRENT_STREAMS, kStreamsPerConnection);
   builder->AddChannelArgument(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, kHandshakeMs);
   builder->AddChannelArgument(GRPC_ARG_MAX_CONNECTION_IDLE_MS, kIdleMs);
+  // Callers send little, and probing their bandwidth would cost a ping for each report.
+  builder->AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, 0);
+  // Every connection holds a buffer of each size. That for reading grows with the traffic.
+  builder->AddChannelArgument(GRPC_ARG_TSI_MAX_FRAME_SIZE, kTlsRecordBytes);
+  builder->AddChannelArgument(GRPC_ARG_TCP_READ_CHUNK_SIZE, kFirstReadBytes);
 }
 
 class Server final : public CoordinatorServer {

@@ -24,12 +24,21 @@ namespace gg {
 
 enum class History { kWith, kWithout };
 gossipgrad::v1::Job JobToWire(const ClusterState& state, const Job& job, History history);
+// The brief form of job_service.proto: no work per member for a large job.
+gossipgrad::v1::Job BriefJobToWire(const ClusterState& state, const Job& job, History history);
+gossipgrad::v1::GetJobResponse AnswerGetJob(const ClusterState& state, const Job& job,
+                                            const gossipgrad::v1::GetJobRequest& request);
+gossipgrad::v1::ListWorkersResponse AnswerListWorkers(
+    const ClusterState& state, const gossipgrad::v1::ListWorkersRequest& request);
+gossipgrad::v1::WorkerStatus WorkerToWire(const ClusterState& state, const Worker& worker);
+// Ids of the `count` worst members of `job`, or of all registered workers if it is null.
+std::vector<std::string> WorstWorkerIds(const ClusterState& state, const Job* job, size_t count);
 // All registered workers, in the order of their registration.
 std::vector<gossipgrad::v1::WorkerStatus> WorkersToWire(const ClusterState& state);
 // "idle", "absent" while its stream is broken, else the phase in its job.
 absl::string_view StateOf(const ClusterState& state, const Worker& worker);
 
-// Welcome and HangUp are not here: they need the loop's knowledge.
+// Without the view, which wire_view.h adds. Welcome and HangUp are not here: see sessions.h.
 gossipgrad::v1::CoordinatorMessage ToWire(const command::Assign& body);
 gossipgrad::v1::CoordinatorMessage ToWire(const command::Begin& body);
 gossipgrad::v1::CoordinatorMessage ToWire(const command::NewView& body);

@@ -7,6 +7,7 @@
 #include "coordinator/store/fields.h"
 #include "coordinator/store/job_codec.h"
 #include "coordinator/store/report_codec.h"
+#include "core/spec/limits.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
 
@@ -31,7 +32,6 @@ namespace v1 = gossipgrad::v1;
 // clang-format on
 
 constexpr size_t kMaxText = 1024;
-constexpr uint32_t kMaxWorkers = 4096;  // as spec.workers.max has it
 // gRPC drops an answer whose trailing metadata (percent-encoded message and base64 details) exceed
 // 8 KB.
 constexpr size_t kMaxStatusMessage = 1000;
@@ -110,15 +110,15 @@ absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Sp
     }
     case v1::WorkerMessage::kCheckpointed: {
       const v1::Checkpointed& part = message.checkpointed();
-      return input::WorkerCheckpointed{
-          from,
-          AboutOf(part),
-          {.name = Clip(part.name(), kMaxText),
-           .step = part.step(),
-           .epoch = part.epoch(),
-           .bytes = part.bytes(),
-           .workers = static_cast<int>(std::clamp<uint32_t>(part.workers(), 1, kMaxWorkers)),
-           .error = Clip(part.error(), kMaxText)}};
+      return input::WorkerCheckpointed{from,
+                                       AboutOf(part),
+                                       {.name = Clip(part.name(), kMaxText),
+                                        .step = part.step(),
+                                        .epoch = part.epoch(),
+                                        .bytes = part.bytes(),
+                                        .workers = static_cast<int>(std::clamp<uint32_t>(
+                                            part.workers(), 1, limits::kMaxWorkers)),
+                                        .error = Clip(part.error(), kMaxText)}};
     }
     case v1::WorkerMessage::kOrigin: {
       const v1::Origin& origin = message.origin();
@@ -147,7 +147,6 @@ v1::CoordinatorMessage ToWire(const command::Assign& body) {
   v1::Assign* assign = message.mutable_assign();
   assign->set_job_id(body.job_id);
   *assign->mutable_spec() = ToProto(*body.spec);
-  *assign->mutable_view() = ToProto(*body.view);
   assign->set_rank(body.rank);
   assign->set_joins(body.joins);
   return message;
@@ -157,7 +156,6 @@ v1::CoordinatorMessage ToWire(const command::NewView& body) {
   v1::CoordinatorMessage message;
   v1::NewView* view = message.mutable_new_view();
   view->set_job_id(body.job_id);
-  *view->mutable_view() = ToProto(*body.view);
   view->set_rank(body.rank);
   view->set_renew_model(body.renew_model);
   if (*body.tuning != ExchangeTuning()) *view->mutable_tuning() = ToProto(*body.tuning);

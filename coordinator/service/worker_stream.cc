@@ -53,6 +53,7 @@ class WorkerStream final
 
   void Send(v1::CoordinatorMessage message) override { out_.Push(std::move(message)); }
   void HangUp(const absl::Status& why) override { out_.Close(ToGrpc(why)); }
+  bool sending() override { return out_.writing(); }
 
   void OnReadDone(bool ok) override {
     if (!ok) {
@@ -112,7 +113,10 @@ class WorkerStream final
     }
     input::WorkerRegistered registered = FromWire(message, session);
     registered.info.identity = CallerName(*context_->auth_context());
-    if (!loop_->Post(std::move(registered))) {
+    registered.info.takes_tickets = message.public_key().size() == kPublicKeyBytes;
+    ViewRecipient recipient{message.takes_packed_views(), message.view_checksum(),
+                            registered.info.takes_tickets ? message.public_key() : ""};
+    if (!loop_->Register(std::move(registered), std::move(recipient))) {
       return absl::UnavailableError("the coordinator is not serving, or overloaded");
     }
     return absl::OkStatus();

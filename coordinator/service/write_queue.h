@@ -72,6 +72,7 @@ class WriteQueue {
     {
       MutexLock lock(&mu_);
       writing_ = false;
+      current_ = Message();  // it may be large, and the next may be long in coming
       if (!ok) {  // the stream is broken: nothing will get through any more
         waiting_.clear();
         if (!closing_) {
@@ -86,6 +87,11 @@ class WriteQueue {
   size_t waiting() {
     MutexLock lock(&mu_);
     return waiting_.size();
+  }
+
+  bool writing() {
+    MutexLock lock(&mu_);
+    return writing_;
   }
 
   bool closing() {

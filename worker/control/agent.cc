@@ -14,10 +14,12 @@
 #include "core/status.h"
 #include "gossipgrad/v1/worker_control.grpc.pb.h"
 #include "proto/codec/version.h"
+#include "proto/codec/view_packing.h"
 #include "security/grpc/connection_trouble.h"
-#include "security/grpc/tls.h"
+#include "worker/control/control_channel.h"
 #include "worker/control/job_record.h"
 #include "worker/control/outbox.h"
+#include "worker/control/report_pacer.h"
 
 namespace gg {
 namespace {
@@ -28,9 +30,8 @@ using gossipgrad::v1::WorkerMessage;
 using ControlStream = grpc::ClientReaderWriter<WorkerMessage, CoordinatorMessage>;
 
 constexpr absl::Duration kConnectTimeout = absl::Seconds(5);
-// A coordinator that is frozen or cut off without a word is noticed after both together.
-constexpr int kKeepaliveMs = 3000;
-constexpr int kKeepaliveTimeoutMs = 3000;
+// A coordinator with thousands of workers that reconnect gets so many report intervals more.
+constexpr int kSlackIntervals = 4;
 
 // A worker that only waits to tell its result costs little, and hours of work are in that.
 constexpr int kResultTimeouts = 100;
@@ -72,6 +73,7 @@ class StreamAgent final : public Agent {
         outbox_(clock),
         backoff_(options_.backoff, options_.registration.incarnation()) {
     options_.registration.set_protocol_version(kProtocolVersion);
+    options_.registration.set_takes_packed_views(true);
     metrics_.Set(GaugeId::kCoordinatorConnected, 0);
     thread_ = std::thread([this] { Run(); });
   }
@@ -183,8 +185,10 @@ class StreamAgent final : public Agent {
         }
       }
       const absl::Time give_up = away_since + patience.duration;
-      if (!Pause(std::min(clock_.Now() + backoff_.Next(lease_ends - clock_.Now()), give_up)))
-        return;
+      absl::Duration pause = backoff_.Next(lease_ends - clock_.Now());
+      // Thousands of workers must not all shake hands at once.
+      if (was_registered || clock_.Now() > lease_ends) pause += backoff_.Within(report_interval_);
+      if (!Pause(std::min(clock_.Now() + pause, give_up))) return;
       if (clock_.Now() >= give_up) {
         return handler_.OnGivenUp(absl::UnavailableError(
             absl::StrCat(absl::IsAlreadyExists(why) ? "refused for " : "not reachable for ",
@@ -204,8 +208,8 @@ class StreamAgent final : public Agent {
 
   // Waits for the connection, in pieces so that End() gets through. When it cannot be made, the
   // stream's own error says why; only silence is an error here.
-  absl::Status WaitForConnection(grpc::Channel& channel) {
-    const absl::Time deadline = clock_.Now() + std::min(kConnectTimeout, options_.timeout);
+  absl::Status WaitForConnection(grpc::Channel& channel, absl::Duration slack) {
+    const absl::Time deadline = clock_.Now() + std::min(kConnectTimeout + slack, options_.timeout);
     while (!ending()) {
       const grpc_connectivity_state state = channel.GetState(/*try_to_connect=*/true);
       if (state == GRPC_CHANNEL_READY || state == GRPC_CHANNEL_TRANSIENT_FAILURE) {
@@ -220,21 +224,9 @@ class StreamAgent final : public Agent {
 
   // From connecting to the end of the stream. Never OK.
   absl::Status OneStream(bool& was_registered) {
-    grpc::ChannelArguments arguments;
-    arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-    // Each attempt really connects, instead of sharing another channel's back-off.
-    arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-    // Without keepalive pings, gRPC notices neither a frozen coordinator nor a cut network.
-    arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
-    arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveTimeoutMs);
-    arguments.SetInt(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
-    arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
-    const auto channel = grpc::CreateCustomChannel(
-        options_.coordinator,
-        options_.tls == nullptr ? grpc::InsecureChannelCredentials()
-                                : options_.tls->ForClient(Role::kCoordinator, ""),
-        arguments);
-    if (absl::Status status = WaitForConnection(*channel); !status.ok()) return status;
+    const absl::Duration slack = kSlackIntervals * report_interval_;
+    const auto channel = MakeControlChannel(options_.coordinator, options_.tls.get(), slack);
+    GG_RETURN_IF_ERROR(WaitForConnection(*channel, slack));
     const auto stub = WorkerControl::NewStub(channel);
     grpc::ClientContext context;
     {
@@ -244,21 +236,40 @@ class StreamAgent final : public Agent {
       outbox_.Resume();
     }
     const std::unique_ptr<ControlStream> stream = stub->Connect(&context);
-    std::thread writer([&] { Write(*stream, context); });
+    std::thread writer(
+        [&, checksum = members_.checksum] { Write(*stream, context, checksum, slack); });
     CoordinatorMessage message;
-    while (stream->Read(&message)) Handle(message, was_registered);
+    absl::Status readable;
+    while (stream->Read(&message)) {
+      if (readable.ok()) readable = Unpack(message);
+      readable.ok() ? Handle(message, was_registered) : context.TryCancel();
+    }
     {
       MutexLock lock(&monitor_.mu);
       context_ = nullptr;
       registered_ = false;
-      heartbeat_ = absl::ZeroDuration();
       outbox_.Interrupt();
       monitor_.changed.NotifyAll();
     }
     metrics_.Set(GaugeId::kCoordinatorConnected, 0);
     writer.join();
     const absl::Status end = FromGrpc(stream->Finish());
+    if (!readable.ok()) return absl::UnavailableError(readable.message());
     return end.ok() ? absl::UnavailableError("it ended the control stream") : end;
+  }
+
+  // Gives a packed view its members. After an error, the next stream brings the whole view.
+  absl::Status Unpack(CoordinatorMessage& order) {
+    if (order.assign().view().packed().empty() && order.new_view().view().packed().empty()) {
+      return absl::OkStatus();
+    }
+    gossipgrad::v1::View& view = order.has_assign() ? *order.mutable_assign()->mutable_view()
+                                                    : *order.mutable_new_view()->mutable_view();
+    const MemberList known = std::exchange(members_, {});
+    GG_ASSIGN_OR_RETURN(members_, UnpackMembers(known, view.packed()));
+    *view.mutable_members() = members_.members;
+    view.clear_packed();
+    return absl::OkStatus();
   }
 
   void Handle(const CoordinatorMessage& message, bool& was_registered) {
@@ -268,14 +279,16 @@ class StreamAgent final : public Agent {
     }
     switch (message.body_case()) {
       case CoordinatorMessage::kRegistered: {
-        const double seconds = message.registered().heartbeat_seconds();
+        report_interval_ = ReportInterval(message.registered());
         {
           MutexLock lock(&monitor_.mu);
           registered_ = true;
-          heartbeat_ = absl::Seconds(std::clamp(seconds, 0.05, 60.0));
+          granted_ = message.registered();
           monitor_.changed.NotifyAll();
         }
-        sure_lease_ = absl::Seconds(message.registered().lease_seconds() - seconds);
+        sure_lease_ =
+            absl::Seconds(message.registered().lease_seconds()) -
+            std::max(report_interval_, absl::Seconds(message.registered().heartbeat_seconds()));
         was_registered = true;
         metrics_.Set(GaugeId::kCoordinatorConnected, 1);
         return handler_.OnRegistered(message.registered());
@@ -302,9 +315,11 @@ class StreamAgent final : public Agent {
   }
 
   // Registers, then sends heartbeats and what the outbox holds until the stream ends.
-  void Write(ControlStream& stream, grpc::ClientContext& context) {
+  void Write(ControlStream& stream, grpc::ClientContext& context, uint64_t view_checksum,
+             absl::Duration slack) {
     WorkerMessage hello;
     *hello.mutable_register_() = options_.registration;
+    hello.mutable_register_()->set_view_checksum(view_checksum);
     if (options_.saved_jobs) {
       for (const std::string& id : options_.saved_jobs())
         hello.mutable_register_()->add_saved_jobs(id);
@@ -315,7 +330,6 @@ class StreamAgent final : public Agent {
       hello.mutable_register_()->set_view(job_.view());
     }
     if (!stream.Write(hello)) return;
-    absl::Duration heartbeat;
     std::vector<WorkerMessage> again;
     {
       MutexLock lock(&monitor_.mu);
@@ -324,45 +338,49 @@ class StreamAgent final : public Agent {
           [this]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
             return registered_ || context_ == nullptr || ending_;
           },
-          clock_.Now() + options_.answer_timeout);
+          clock_.Now() + options_.answer_timeout + slack);
       if (!registered_) {
         if (!answered) context.TryCancel();
         return;
       }
-      heartbeat = heartbeat_;
       again = job_.Again();
     }
     // Before what has waited: that is newer.
     for (const WorkerMessage& report : again) {
       if (!stream.Write(report)) return;
     }
-    uint64_t sequence = 0;
-    for (absl::Time next_beat = clock_.Now();;) {
-      if (clock_.Now() >= next_beat) {
-        WorkerMessage beat;
-        beat.mutable_heartbeat()->set_sequence(++sequence);
-        if (!stream.Write(beat)) return;
-        next_beat = clock_.Now() + heartbeat;
+    for (ReportPacer pacer;;) {
+      {
+        MutexLock lock(&monitor_.mu);
+        pacer.Follow(granted_);
       }
-      std::optional<WorkerMessage> message = outbox_.Take(next_beat);
-      if (!message.has_value()) {
+      if (clock_.Now() >= pacer.due() && !stream.Write(pacer.Beat(clock_.Now()))) return;
+      std::optional<WorkerMessage> said = outbox_.Take(pacer.due());
+      if (!said.has_value()) {
         MutexLock lock(&monitor_.mu);
         if (context_ == nullptr || ending_) return;
         continue;
       }
-      const bool leaving = message->has_leaving();
-      if (!stream.Write(*message)) {
-        if (!leaving) outbox_.PutBack(*std::move(message));
-        return;
+      if (!WriteReports(stream, pacer.Say(*std::move(said)))) return;
+    }
+  }
+
+  // False: the stream takes nothing more. All but the last report are Progress, which job_ keeps.
+  bool WriteReports(ControlStream& stream, std::vector<WorkerMessage> reports) {
+    for (const WorkerMessage& report : reports) {
+      if (!stream.Write(report)) {
+        if (!reports.back().has_leaving()) outbox_.PutBack(std::move(reports.back()));
+        return false;
       }
-      if (leaving) stream.WritesDone();
+      if (report.has_leaving()) stream.WritesDone();
       MutexLock lock(&monitor_.mu);
-      job_.Written(*message);
-      if (leaving) {
+      job_.Written(report);
+      if (report.has_leaving()) {
         left_ = true;
-        return;
+        return false;
       }
     }
+    return true;
   }
 
   AgentOptions options_;  // constant after construction
@@ -370,14 +388,16 @@ class StreamAgent final : public Agent {
   Clock& clock_;
   MetricSink& metrics_;
   Outbox outbox_;
-  Backoff backoff_;            // owned by thread_
-  absl::Duration sure_lease_;  // what is left of it just before a heartbeat; of Run's thread
+  Backoff backoff_;                 // owned by thread_
+  absl::Duration sure_lease_;       // what is left of it just before a heartbeat; of Run's thread
+  absl::Duration report_interval_;  // as last granted; likewise
+  MemberList members_;              // of the last packed view; likewise
 
   mutable Monitor monitor_;
   bool ending_ ABSL_GUARDED_BY(monitor_.mu) = false;
   bool registered_ ABSL_GUARDED_BY(monitor_.mu) = false;
   bool left_ ABSL_GUARDED_BY(monitor_.mu) = false;  // the good-bye is written
-  absl::Duration heartbeat_ ABSL_GUARDED_BY(monitor_.mu);
+  gossipgrad::v1::Registered granted_ ABSL_GUARDED_BY(monitor_.mu);
   JobRecord job_ ABSL_GUARDED_BY(monitor_.mu);
   grpc::ClientContext* context_ ABSL_GUARDED_BY(monitor_.mu) = nullptr;  // of the standing stream
   std::thread thread_;

@@ -27,10 +27,11 @@ namespace gg {
 class Tls;
 
 // What the coordinator orders. Must not block: the stream is not read meanwhile. May call
-// Agent::Send.
+// Agent::Send. Views arrive with their members, however they were packed.
 class ControlHandler {
  public:
   virtual ~ControlHandler() = default;
+  // Also on a standing stream, when the lease changes.
   virtual void OnRegistered(const gossipgrad::v1::Registered& registered) = 0;
   virtual void OnReady() {}
   virtual void OnAssign(const gossipgrad::v1::Assign& assign) = 0;

@@ -33,6 +33,9 @@ class Backoff {
     return full * (1.0 - options_.jitter * static_cast<double>(rng_.Uniform()));
   }
 
+  // A random part of `span`.
+  absl::Duration Within(absl::Duration span) { return span * static_cast<double>(rng_.Uniform()); }
+
   void Reset() { next_ = options_.initial; }  // after a success
 
  private:

@@ -108,6 +108,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
         return Annotate(tls.status(), "--tls");
       }
       tls_ = *std::move(tls);
+      // Without one, its views have pair keys.
+      if (auto key = SigningKey::Generate(); key.ok()) signing_key_ = *std::move(key);
     }
     const std::string choices_file = ChoicesFile();
     auto device =
@@ -314,6 +316,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     auto& hello = options.registration;
     hello.set_awaits_ready(true);
     hello.set_takes_tuning(true);
+    if (signing_key_.has_value()) hello.set_public_key(signing_key_->public_key());
     hello.set_runs_scripts(flags_.allow_scripts);
     hello.set_software_version(std::string(SoftwareVersion()));
     hello.set_worker_id(flags_.worker_id);
@@ -355,6 +358,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   void LearnKeys(const std::string& job_id, const gossipgrad::v1::View& view) {
     ViewSecrets secrets{.keys = view.key(), .identities = {}};
     for (const auto& member : view.members()) secrets.identities.push_back(member.identity());
+    if (signing_key_.has_value() && !view.ticket().empty()) {
+      secrets.ticket = ViewTicket{*signing_key_, view.ticket(), view.issuer()};
+    }
     keyring_->Learn(job_id, view.number(), std::move(secrets));
   }
 
@@ -403,7 +409,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   std::unique_ptr<Logger> log_;
   std::unique_ptr<GrpcLog> grpc_log_;
   std::unique_ptr<GpuWatch> gpu_;
-  std::shared_ptr<const Tls> tls_;  // null: connections are not secured
+  std::shared_ptr<const Tls> tls_;         // null: connections are not secured
+  std::optional<SigningKey> signing_key_;  // for tickets
   const std::shared_ptr<ViewKeyring> keyring_ = std::make_shared<ViewKeyring>();
   std::unique_ptr<Transport> transport_;
   WorkerRdma rdma_;

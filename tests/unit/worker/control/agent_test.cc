@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 
+#include "proto/codec/view_packing.h"
 #include "security/grpc/tls.h"
 #include "tests/support/test_authority.h"
 #include "tests/unit/worker/control/fake_coordinator.h"
@@ -121,6 +122,36 @@ TEST(Agent, HeartbeatsKeepComingWithGrowingNumbers) {
     EXPECT_GT(beat->heartbeat().sequence(), last);
     last = beat->heartbeat().sequence();
   }
+}
+
+TEST(Agent, AsksForTheWholeViewWhenItLacksTheBaseOfAChange) {
+  FakeCoordinator coordinator;
+  RecordingHandler handler;
+  auto agent =
+      Agent::Start(OptionsFor(coordinator.address()), handler, RealClock(), NullMetricSink());
+  const auto next_checksum = [&] {
+    const auto hello = coordinator.Expect([](const WorkerMessage& m) { return m.has_register_(); });
+    EXPECT_TRUE(hello.has_value() && hello->register_().takes_packed_views());
+    EXPECT_TRUE(coordinator.Expect(IsHeartbeat).has_value());
+    return hello.value_or(WorkerMessage()).register_().view_checksum();
+  };
+  const auto list_of = [](const char* id) {
+    WireMembers members;
+    members.Add()->set_worker_id(id);
+    return MakeMemberList(std::move(members));
+  };
+  EXPECT_EQ(next_checksum(), 0U);
+  EXPECT_EQ(handler.Next(), "registered fake");
+  gossipgrad::v1::CoordinatorMessage order;
+  order.mutable_new_view()->set_job_id("j1");
+  order.mutable_new_view()->mutable_view()->set_packed(PackMembers({}, list_of("a")));
+  ASSERT_TRUE(coordinator.Order(order));
+  EXPECT_EQ(handler.Next(), "new view j1");
+  coordinator.Cut();
+  EXPECT_EQ(next_checksum(), list_of("a").checksum);
+  order.mutable_new_view()->mutable_view()->set_packed(PackMembers(list_of("b"), list_of("c")));
+  ASSERT_TRUE(coordinator.Order(order));
+  EXPECT_EQ(next_checksum(), 0U);
 }
 
 TEST(Agent, WaitsForACoordinatorThatStartsLater) {
