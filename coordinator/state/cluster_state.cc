@@ -7,18 +7,8 @@
 
 namespace gg {
 
-absl::Duration LeaseOf(const ClusterState& state, const Worker& worker) {
-  return worker.lease > absl::ZeroDuration() ? worker.lease : state.options.lease;
-}
-
-absl::Duration HeartbeatFor(const ClusterOptions& options, absl::Duration lease) {
-  if (lease == options.lease) return options.heartbeat;
-  return options.heartbeat * absl::FDivDuration(lease, options.lease);
-}
-
 bool IsSuspect(const ClusterState& state, const Worker& worker, absl::Time now) {
-  return worker.session == 0 ||
-         now - worker.last_heartbeat > 1.5 * HeartbeatFor(state.options, LeaseOf(state, worker));
+  return worker.session == 0 || now - worker.last_heartbeat > 1.5 * state.options.heartbeat;
 }
 
 std::vector<const Worker*> RemainingWorkers(const ClusterState& state, const Job& job) {
@@ -28,13 +18,6 @@ std::vector<const Worker*> RemainingWorkers(const ClusterState& state, const Job
     if (worker != state.workers.end()) workers.push_back(&worker->second);
   }
   return workers;
-}
-
-absl::Duration LongestLease(const ClusterState& state, const Job& job) {
-  absl::Duration longest = state.options.lease;
-  for (const Worker* const worker : RemainingWorkers(state, job))
-    longest = std::max(longest, worker->lease);
-  return longest;
 }
 
 const Job* FindJobById(const ClusterState& state, absl::string_view id) {

@@ -49,7 +49,6 @@ struct Worker {
   WorkerInfo info;
   uint64_t session = 0;  // of its control stream; 0 = absent, it has none
   uint64_t order = 0;    // of registration
-  absl::Duration lease;  // as in input::WorkerRegistered; read it with LeaseOf
   absl::Time last_heartbeat = absl::InfinitePast();
   absl::Time last_report = absl::InfinitePast();  // about its job; a heartbeat is none
   std::string job_id;                             // "" = idle
@@ -98,15 +97,10 @@ inline bool IsLarge(const ClusterState& state) {
   return state.workers.size() > kMaxSmallSize;
 }
 
-absl::Duration LeaseOf(const ClusterState& state, const Worker& worker);
-// The time between two heartbeats of a worker with this lease, which grows in proportion.
-absl::Duration HeartbeatFor(const ClusterOptions& options, absl::Duration lease);
 // Whether the worker has no stream, or its heartbeat is overdue.
 bool IsSuspect(const ClusterState& state, const Worker& worker, absl::Time now);
 // The registered workers of the job's remaining members.
 std::vector<const Worker*> RemainingWorkers(const ClusterState& state, const Job& job);
-// Within this time each of them is heard or lost.
-absl::Duration LongestLease(const ClusterState& state, const Job& job);
 
 // By id, else the newest job of that name. Null when there is none.
 const Job* FindJob(const ClusterState& state, absl::string_view name_or_id);

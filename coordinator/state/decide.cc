@@ -93,6 +93,7 @@ constexpr IncidentKind kIncidentKinds[] = {
     {"merged", "ModelMerged", false},
     {"interrupted", "Interrupted"},
     {"resumed", "Resumed", false},
+    {"groups", "HybridGroups", false},
     {"resized", "Resized"},
     {"resume", "ResumeChanged"},
     {"checkpoint", "CheckpointTrouble"},

@@ -193,8 +193,7 @@ struct WorkerJoined {
   absl::Time due = absl::InfiniteFuture();  // Worker::due
   uint64_t view = 0;                        // that it says it is in
   bool awaits_ready = false;
-  std::set<std::string> saved_jobs = {};        // as in input::WorkerRegistered
-  absl::Duration lease = absl::ZeroDuration();  // likewise
+  std::set<std::string> saved_jobs = {};  // as in input::WorkerRegistered
   friend bool operator==(const WorkerJoined&, const WorkerJoined&) = default;
 };
 struct WorkerReadied {

@@ -72,8 +72,6 @@ struct WorkerRegistered {
   uint64_t view = 0;        // of that job, the newest that it knows
   bool awaits_ready = false;
   std::set<std::string> saved_jobs = {};  // ids of the jobs whose saved model it can read
-  // Granted to this stream; 0 = ClusterOptions::lease. Any message renews it.
-  absl::Duration lease = absl::ZeroDuration();
 };
 struct WorkerHeartbeat {
   Speaker from;

@@ -110,8 +110,8 @@ bool Trains(v1::JobState state) {
 // These change what the result means or how long it takes, so they must not wait for
 // `ggctl describe`.
 constexpr absl::string_view kUrgentReasons[] = {
-    "ResumeChanged", "BadRecord",  "DataWarning", "Straggler",     "StragglerRecovered",
-    "NoWait",        "Rebalanced", "LockStep",    "ExchangeTuned", "LinkBound"};
+    "ResumeChanged", "BadRecord", "DataWarning",   "Straggler", "StragglerRecovered", "NoWait",
+    "Rebalanced",    "LockStep",  "ExchangeTuned", "LinkBound", "HybridGroups"};
 
 // Those events of a job, each once.
 class UrgentEvents {

@@ -24,7 +24,6 @@ void WorkerApplier::operator()(const event::WorkerJoined& e) const {
   Worker worker;
   worker.info = e.info;
   worker.session = e.session;
-  worker.lease = e.lease;
   worker.last_heartbeat = worker.last_report = e.time;
   worker.job_id = e.job_id;
   worker.due = e.due;
@@ -94,7 +93,7 @@ void WorkerApplier::operator()(const event::WorkerAbsent& e) const {
   worker.due_if_missed = e.due_if_missed;
   worker.absence = e.why;
   // What was said long before has nothing to do with it.
-  if (worker.missed + LeaseOf(*state, worker) < e.time) worker.missed = absl::InfinitePast();
+  if (worker.missed + state->options.lease < e.time) worker.missed = absl::InfinitePast();
 }
 
 void WorkerApplier::operator()(const event::WorkerMissed& e) const {
@@ -126,7 +125,7 @@ void WorkerApplier::operator()(const event::WorkerHeard& e) const {
 void WorkerApplier::operator()(const event::LeasesExtended& e) const {
   for (auto& [id, worker] : state->workers) {
     if (!e.job_id.empty() && worker.job_id != e.job_id) continue;
-    const absl::Time until = e.time + LeaseOf(*state, worker);
+    const absl::Time until = e.time + state->options.lease;
     worker.last_heartbeat = worker.last_report = e.time;
     NoteHeard(worker, state);
     worker.unmet_since = e.time;  // a new lease is no sign of life

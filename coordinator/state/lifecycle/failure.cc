@@ -93,7 +93,7 @@ Decision FailUnexplained(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
     if (!job.complaint.has_value() || job.gathered.has_value() || IsFinal(job.state)) continue;
     const Complaint& complaint = *job.complaint;
-    if (now - complaint.time <= LongestLease(state, job)) continue;
+    if (now - complaint.time <= state.options.lease) continue;
     // Whether one who is absent comes back is known soon.
     if (std::any_of(job.members.begin(), job.members.end(),
                     [&](const JobMember& member) { return IsAbsent(state, member); })) {

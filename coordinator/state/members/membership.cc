@@ -58,16 +58,16 @@ absl::Duration SilenceOfAll(const ClusterState& state, const Worker& worker, abs
 // Then nobody could go on without the worker, and it may well be the way to them all: they are waited for as after a restart of the
 // coordinator. Half a lease, for not all are silent from the same moment on.
 bool AreAllSilent(const ClusterState& state, const Worker& worker, absl::Time now) {
-  return SilenceOfAll(state, worker, now) > LeaseOf(state, worker) / 2;
+  return SilenceOfAll(state, worker, now) > state.options.lease / 2;
 }
 
 // Whether heartbeats were missed. Half a lease may be no more than the time between two.
-bool MissesHeartbeats(const ClusterOptions& options, absl::Duration lease, absl::Duration silence) {
-  return silence > std::max(lease / 2, 1.5 * HeartbeatFor(options, lease));
+bool MissesHeartbeats(const ClusterOptions& options, absl::Duration silence) {
+  return silence > std::max(options.lease / 2, 1.5 * options.heartbeat);
 }
 
-absl::Duration StallTimeout(const ClusterState& state, const Job& job, const Worker& worker) {
-  return 2 * LeaseOf(state, worker) + CrowdAllowance(job.members.size());
+absl::Duration StallTimeout(const ClusterState& state, const Job& job) {
+  return 2 * state.options.lease + CrowdAllowance(job.members.size());
 }
 
 // Whether half of the members at least are here, could go on by themselves, and have only sent heartbeats for two leases. Those who wait
@@ -79,8 +79,7 @@ bool IsStalled(const ClusterState& state, const Job& job) {
     const auto member = state.workers.find(job.members[rank].worker.worker_id);
     if (member == state.workers.end() || member->second.session == 0) continue;
     const Worker& worker = member->second;
-    if (worker.last_heartbeat - worker.last_report <= StallTimeout(state, job, worker))
-      return false;
+    if (worker.last_heartbeat - worker.last_report <= StallTimeout(state, job)) return false;
     ++waiting;
   }
   return waiting >= LeastLeft(job.spec) && 2 * waiting >= with_model.size();
@@ -92,7 +91,7 @@ bool HoldsOthersUp(const ClusterState& state, const Worker& absent, absl::Time n
                    StalledJobs* stalled) {
   const Job* job = FindJobById(state, absent.job_id);
   if (job == nullptr || job->spec.workers.lost != "continue" ||
-      now - absent.last_heartbeat <= StallTimeout(state, *job, absent)) {
+      now - absent.last_heartbeat <= StallTimeout(state, *job)) {
     return false;
   }
   // After its steps a script may evaluate or save for long, and its worker reports nothing.
@@ -123,7 +122,7 @@ std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time 
       return "";
     return absl::StrCat(worker.absence, ", and it has not come back");
   }
-  const absl::Duration lease = LeaseOf(state, worker);
+  const absl::Duration lease = state.options.lease;
   if (silent <= lease || all_may_come_back()) return "";
   return absl::StrFormat("no heartbeat for %.1f s (lease %.1f s)", absl::ToDoubleSeconds(silent),
                          absl::ToDoubleSeconds(lease));
@@ -143,7 +142,7 @@ absl::Status CheckHolder(const ClusterState& state, const WorkerInfo& worker, co
   // Whoever is here and heartbeating stays: a mistaken start must not cost a job. A process that is gone gives its id free when
   // its stream ends, one that is frozen or without power when it has missed heartbeats.
   if (known.incarnation != worker.incarnation && holder.session != 0 &&
-      !MissesHeartbeats(state.options, LeaseOf(state, holder), now - holder.last_heartbeat)) {
+      !MissesHeartbeats(state.options, now - holder.last_heartbeat)) {
     return absl::AlreadyExistsError(
         absl::StrCat("worker ", worker.worker_id, " is already registered: host ", known.host,
                      ", pid ", known.pid, "; stop that process or give this one (host ",
@@ -171,7 +170,7 @@ void ComeBack(const ClusterState& state, const Job& job, const input::WorkerRegi
                            job.shared.view, rank});
   } else if (!knows) {
     // What it has to say of its job, that it is done or has failed, may still be on its way.
-    joined->due = now + std::max(state.options.lease, in.lease);
+    joined->due = now + state.options.lease;
   } else if (rank >= 0 && in.view < job.view) {
     tell(command::NewView{job.id, job.shared.view, rank, /*renew_model=*/false, job.shared.tuning});
   } else if (rank >= 0 && in.view == job.view && job.members[rank].progress.step == 0) {
@@ -205,14 +204,10 @@ std::string WhyNotIn(const ClusterState& state, const std::string& job_id) {
 void HearAgain(const ClusterState& state, const Worker& worker, absl::Time now,
                Decision* decision) {
   const absl::Duration silence = SilenceOfAll(state, worker, now);
-  if (!MissesHeartbeats(state.options, std::min(state.options.lease, LeaseOf(state, worker)),
-                        silence))
-    return;
+  if (!MissesHeartbeats(state.options, silence)) return;
   const Job& job = *FindJobById(state, worker.job_id);
   const std::vector<const Worker*> members = RemainingWorkers(state, job);
-  absl::Duration lease = LeaseOf(state, worker);  // the shortest
-  for (const Worker* const member : members) lease = std::min(lease, LeaseOf(state, *member));
-  if (!MissesHeartbeats(state.options, lease, silence)) return;
+  const absl::Duration lease = state.options.lease;
   // Those without a stream are known to be away, and have their own time to come back, unless that is about over.
   const bool somebody_waits = std::ranges::any_of(members, [&](const Worker* member) {
     return member->session != 0 || member->due < now + lease / 2;
@@ -273,7 +268,6 @@ Decision Register(const ClusterState& state, const input::WorkerRegistered& in, 
   decision.commands.push_back({in.session, info.worker_id, std::move(welcome)});
   event::WorkerJoined joined = {info, in.session, now};
   joined.view = in.view;
-  joined.lease = in.lease;
   joined.awaits_ready = in.awaits_ready;
   joined.saved_jobs = in.saved_jobs;
   const Job* const other = job == nullptr ? FindJobById(state, in.job_id) : nullptr;
@@ -312,9 +306,8 @@ Decision Disconnect(const ClusterState& state, const Worker& worker, const std::
   if (worker.job_id.empty()) return Remove(state, worker, Way::kLost, how, now);
   Decision decision;
   // A connection that gives up after a long silence says no more than the silence.
-  const absl::Duration patience = AreAllSilent(state, worker, now)
-                                      ? std::max(state.options.comeback, worker.lease)
-                                      : LeaseOf(state, worker);
+  const absl::Duration patience =
+      AreAllSilent(state, worker, now) ? state.options.comeback : state.options.lease;
   decision.events.push_back(event::WorkerAbsent{worker.info, worker.job_id, now,
                                                 worker.last_heartbeat + patience, now, how});
   decision.log.push_back(absl::StrCat("worker ", worker.info.worker_id, " is absent: ", how));

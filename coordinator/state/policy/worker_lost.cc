@@ -156,7 +156,7 @@ bool MayLoseMore(const ClusterState& state, const Job& job, absl::Time now) {
     return worker->last_heartbeat <= gathered.last && IsSuspect(state, *worker, now);
   };
   return std::ranges::any_of(RemainingWorkers(state, job), is_suspect) &&
-         now <= gathered.first + LongestLease(state, job) + kLossQuietTime;
+         now <= gathered.first + state.options.lease + kLossQuietTime;
 }
 
 struct Entry {

@@ -32,7 +32,7 @@ std::map<std::string, Group> IdleByTransport(const ClusterState& state, absl::Ti
   for (const auto& [id, worker] : state.workers) {
     if (!worker.job_id.empty() || state.drained.contains(id)) continue;
     // When many die at once, each would cost a job one of its few attempts to start.
-    if (IsLarge(state) && now - worker.last_heartbeat > LeaseOf(state, worker) / 2) continue;
+    if (IsLarge(state) && now - worker.last_heartbeat > state.options.lease / 2) continue;
     idle[worker.info.transport].push_back(&worker);
   }
   for (auto& [transport, group] : idle) SortByOrder(&group);

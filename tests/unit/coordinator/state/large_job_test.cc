@@ -30,7 +30,6 @@ class LargeJobTest : public testing::Test {
   static constexpr int64_t kSlicesPerReport = 80;  // 4 s
   struct Modelled {
     input::Speaker from;
-    int64_t slowdown = 1;  // of its heartbeats, and the factor of its lease
     bool alive = true;
     double step_seconds = 0.1;
     uint64_t step = 0;
@@ -70,13 +69,11 @@ class LargeJobTest : public testing::Test {
     in.info.takes_tuning = true;
     in.job_id = view > 0 ? "j" : "";
     in.view = view;
-    in.lease = worker.slowdown * state_.options.lease;
     Feed(in);
   }
-  void AddWorkers(size_t count, int64_t slowdowns = 1) {
+  void AddWorkers(size_t count) {
     for (size_t i = 0; i < count; ++i) {
-      workers_.push_back({{absl::StrCat("gossipgrad-worker-", workers_.size()), 0},
-                          1 + static_cast<int64_t>(i) % slowdowns});
+      workers_.push_back({{absl::StrCat("gossipgrad-worker-", workers_.size()), 0}});
       Register(workers_.back());
     }
   }
@@ -85,10 +82,14 @@ class LargeJobTest : public testing::Test {
     report.total_steps = 100000;
     Feed(input::WorkerPrepared{worker.from, About(), report});
   }
-  void Start(size_t count, int64_t slowdowns = 1) {
+  void Start(size_t count, int64_t slowdown = 1) {
+    // As the shell lengthens them for a large cluster.
+    slowdown_ = slowdown;
+    state_.options.lease *= slowdown;
+    state_.options.heartbeat *= slowdown;
     spec_.workers.min = static_cast<int64_t>(count);
     spec_.workers.max = std::max(spec_.workers.max, spec_.workers.min);
-    AddWorkers(count, slowdowns);
+    AddWorkers(count);
     Feed(input::SubmitJob{"j", "", spec_});
     Pass(2.5);
     ASSERT_EQ(job().state, JobState::kStarting);
@@ -110,7 +111,7 @@ class LargeJobTest : public testing::Test {
       for (Modelled& worker : workers_) {
         turn += 7;
         if (!worker.alive) continue;
-        if (turn % (10 * worker.slowdown) == 0) Feed(input::WorkerHeartbeat{worker.from});
+        if (turn % (10 * slowdown_) == 0) Feed(input::WorkerHeartbeat{worker.from});
         if (turn % kSlicesPerReport == 0 && Trains(job().state) &&
             RankOf(job(), worker.from.worker_id) >= 0) {
           Report(worker);
@@ -123,7 +124,9 @@ class LargeJobTest : public testing::Test {
     if (worker.alive) Feed(input::WorkerFinished{worker.from, about, FinishedReport()});
   }
   void Restart() {
+    const ClusterOptions options = state_.options;
     state_ = {};
+    state_.options = options;
     for (const Event& event : stored_) Apply(event, &state_);
     Feed(input::Recovered{});
   }
@@ -136,6 +139,7 @@ class LargeJobTest : public testing::Test {
   }
 
   ClusterState state_;
+  int64_t slowdown_ = 1;
   JobSpec spec_;
   std::vector<Modelled> workers_;
   std::vector<Event> stored_;
@@ -147,7 +151,7 @@ class LargeJobTest : public testing::Test {
 };
 
 TEST_F(LargeJobTest, TenThousandWorkersRunAJobWithFewViewsNotesAndSweeps) {
-  Start(10000, /*slowdowns=*/4);
+  Start(10000, /*slowdown=*/4);
   EXPECT_THAT(assigned_views_, SizeIs(1));
   ASSERT_THAT(specs_, SizeIs(1));
   EXPECT_DOUBLE_EQ((*specs_.begin())->workers.start_timeout_seconds, 159.36);
@@ -217,7 +221,7 @@ TEST_F(LargeJobTest, ALoneLossWaitsAQuarterOfASecond) {
 }
 
 TEST_F(LargeJobTest, AWorkerThatReconnectsWithinItsLeaseStays) {
-  Start(200, /*slowdowns=*/4);
+  Start(200, /*slowdown=*/4);
   Modelled& worker = workers_[3];
   Feed(input::WorkerHeartbeat{worker.from});
   Feed(input::WorkerDisconnected{worker.from, "closed"});
@@ -230,10 +234,10 @@ TEST_F(LargeJobTest, AWorkerThatReconnectsWithinItsLeaseStays) {
 }
 
 TEST_F(LargeJobTest, SilenceOfAllCostsNobodyItsPlace) {
-  Start(200, /*slowdowns=*/4);
-  now_ += absl::Seconds(5);
+  Start(200, /*slowdown=*/4);
+  now_ += absl::Seconds(20);
   Feed(input::Tick{});
-  Feed(input::WorkerHeartbeat{workers_[3].from});  // whose lease is far from over
+  Feed(input::WorkerHeartbeat{workers_[3].from});
   Pass(4);
   EXPECT_THAT(views_, IsEmpty());
 }
