@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // gg-coordinator: the composition root.
+#include <grpcpp/grpcpp.h>
 #include <signal.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <exception>
 #include <memory>
 #include <string>
@@ -100,6 +102,14 @@ sigset_t BlockSignals() {
   return set;
 }
 
+// With this experiment, gRPC 1.51 ignores the server's size for reads and holds 8 KiB for each
+// connection. A version without it would log an error at the name. Call before threads start.
+void AllowSmallReadBuffers() {
+  if (grpc::Version().starts_with("1.51.")) {
+    setenv("GRPC_EXPERIMENTS", "-tcp_read_chunks", /*overwrite=*/0);
+  }
+}
+
 int ExitCode(const absl::Status& status) {
   return absl::IsUnavailable(status) ? kExitUnavailable : kExitStore;
 }
@@ -113,6 +123,7 @@ int Serve(const Flags& flags) {
   const sigset_t signals = BlockSignals();
   RaiseFileLimit();
   ShrinkIdleTlsConnections();
+  AllowSmallReadBuffers();
   const std::unique_ptr<PrometheusSink> metrics = PrometheusSink::Make(MetricSide::kCoordinator);
   LoggerOptions log_options;
   log_options.component = "gg-coordinator";

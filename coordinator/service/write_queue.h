@@ -73,7 +73,7 @@ class WriteQueue {
       MutexLock lock(&mu_);
       writing_ = false;
       current_ = Message();  // it may be large, and the next may be long in coming
-      if (!ok) {  // the stream is broken: nothing will get through any more
+      if (!ok) {             // the stream is broken: nothing will get through any more
         waiting_.clear();
         if (!closing_) {
           CloseLocked(grpc::Status(grpc::StatusCode::CANCELLED, "the stream broke"));

@@ -8,6 +8,7 @@
 #include "core/status.h"
 #include "worker/exchange/average/outer_optimizer.h"
 #include "worker/exchange/finite.h"
+#include "worker/transport/address_marks.h"
 
 namespace gg {
 namespace {
@@ -55,8 +56,8 @@ ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing, ExtraSta
     (serves ? members : joining).push_back(r);
   }
   // The members serve the first `direct`; each joining worker serves the next few that are left.
-  const size_t direct =
-      context_.size <= kMaxDirectView ? joining.size() : members.size() * kHandoverFanOut;
+  const bool relays = context_.size > kMaxDirectView && AllRelay(context_.group->view());
+  const size_t direct = relays ? members.size() * kHandoverFanOut : joining.size();
   const auto relay_of = [&](size_t i) { return (i - direct) / kHandoverFanOut; };
   for (size_t i = 0; i < joining.size() && !members.empty(); ++i) {
     const Rank source = i < direct ? members[i % members.size()] : joining[relay_of(i)];

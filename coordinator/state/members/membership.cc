@@ -242,6 +242,18 @@ Decision Register(const ClusterState& state, const input::WorkerRegistered& in, 
       return decision;
     }
   }
+  // A lost worker can return only after a view has left it out.
+  if (const Job* const was = FindJobById(state, in.job_id);
+      was != nullptr && was->state == JobState::kRunning && was->gathered.has_value() &&
+      old == state.workers.end()) {
+    const Rank rank = RankOf(*was, info.worker_id);
+    if (rank >= 0 && was->members[static_cast<size_t>(rank)].dropped) {
+      decision.commands.push_back({in.session, "",
+                                   command::HangUp{absl::UnavailableError(
+                                       "the job's members are about to change: try again")}});
+      return decision;
+    }
+  }
   const Job* job = nullptr;
   if (old != state.workers.end() && old->second.info.incarnation != info.incarnation) {
     const std::string how = absl::StrCat("another process has its id now (pid ", info.pid, ")");

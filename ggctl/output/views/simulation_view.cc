@@ -54,8 +54,8 @@ std::string Recommendation(const Simulation& simulation) {
 std::string Subject(const simulator::Cluster& cluster) {
   const bool global = cluster.global_batch > 0;
   return absl::StrCat(cluster.model.name, ", ",
-                      Thousands(static_cast<double>(cluster.model.parameters)), " parameters in ",
-                      cluster.exchange.encoding, ", ",
+                      Thousands(static_cast<double>(cluster.model.parameters)),
+                      " parameters sent as ", cluster.exchange.encoding, ", ",
                       global ? cluster.global_batch : cluster.batch_size,
                       global ? " samples per step in all" : " samples per worker and step");
 }

@@ -37,7 +37,7 @@ INSTANTIATE_TEST_SUITE_P(
         Mistake{{"vlaidate", "-f", "x"}, "did you mean \"validate\"?"},
         Mistake{{"local"}, "ggctl local [OPTIONS]"},
         Mistake{{"local", "rnu"}, "did you mean \"run\"?"},
-        Mistake{{"frobnicate"}, "known: local, compare, init, validate"},
+        Mistake{{"frobnicate"}, "known: local, compare, simulate, init, validate"},
         Mistake{{"submit"}, "--filename is required"},
         Mistake{{"submit", "--wtch", "-f", "x"}, "did you mean --watch?"},
         Mistake{{"submit", "-f", "x", "--watch", "--wait"}, "excludes"},

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/transport/grpc/grpc_transport.h"
+#include "worker/transport/address_marks.h"
 
 #include <grpcpp/generic/async_generic_service.h>
 #include <grpcpp/security/server_credentials.h>
@@ -46,7 +47,9 @@ class GrpcTransport final : public Transport, public InStreamHost, public WireHo
   }
 
   absl::string_view name() const override { return "grpc"; }
-  std::string local_address() const override { return listener_->address().ToString(); }
+  std::string local_address() const override {
+    return absl::StrCat(listener_->address().ToString(), kRelayMark);
+  }
 
   absl::StatusOr<std::unique_ptr<PeerGroup>> Join(absl::string_view job_id, const View& view,
                                                   Rank self) override {

@@ -233,6 +233,23 @@ TEST_F(LargeJobTest, AWorkerThatReconnectsWithinItsLeaseStays) {
   EXPECT_EQ(job().view_size, 199);
 }
 
+TEST_F(LargeJobTest, AWorkerThatComesBackWhileLossesAreGatheredReturnsAfterTheView) {
+  Start(200);
+  Modelled& worker = workers_[3];
+  const uint64_t view = job().view;
+  worker.alive = false;
+  for (int i = 0; i < 100 && !job().gathered.has_value(); ++i) Pass(0.05);
+  ASSERT_TRUE(job().gathered.has_value());
+  Register(worker, view);
+  EXPECT_FALSE(state_.workers.contains(worker.from.worker_id));
+  Pass(1);
+  ASSERT_EQ(job().view_size, 199);
+  Register(worker, view);
+  worker.alive = true;
+  Pass(4);
+  EXPECT_EQ(job().view_size, 200);
+}
+
 TEST_F(LargeJobTest, SilenceOfAllCostsNobodyItsPlace) {
   Start(200, /*slowdown=*/4);
   now_ += absl::Seconds(20);

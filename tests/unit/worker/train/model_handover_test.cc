@@ -308,7 +308,7 @@ TEST_P(ExtraStateHandover, WithoutItNoMessageIsAdded) {
 INSTANTIATE_TEST_SUITE_P(Averages, ExtraStateHandover, ::testing::Bool());
 
 // Only rank 7 has the model. Returns how many workers the busiest one has served.
-size_t SpreadFromOneMember(int size) {
+size_t SpreadFromOneMember(int size, const std::string& last_address = "grpc:h:1;relay") {
   constexpr Rank kMember = 7;
   const auto count = static_cast<size_t>(size);
   Standing standing;
@@ -322,7 +322,11 @@ size_t SpreadFromOneMember(int size) {
   std::vector<std::string> states(count);
   states[kMember] = "optimizer";
   SimClock clock;
-  SimNetwork network(clock, size, {});
+  View view{1, {}};
+  for (Rank r = 0; r < size; ++r) {
+    view.members.push_back({std::to_string(r), r + 1 < size ? "grpc:h:1;relay" : last_address});
+  }
+  SimNetwork network(clock, view, {});
   std::map<Rank, std::set<Rank>> served;
   network.on_send = [&](Rank from, Rank to, const Tag&, ConstBytes bytes) {
     if (!bytes.empty()) served[from].insert(to);
@@ -363,6 +367,7 @@ size_t SpreadFromOneMember(int size) {
 TEST(ModelHandover, JoiningWorkersPassItOnInALargeViewOnly) {
   EXPECT_EQ(SpreadFromOneMember(64), 63u) << "as released workers expect";
   EXPECT_EQ(SpreadFromOneMember(100), 4u);
+  EXPECT_EQ(SpreadFromOneMember(100, "grpc:h:1"), 99u) << "with a member of an earlier release";
 }
 
 }  // namespace
