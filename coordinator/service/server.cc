@@ -24,7 +24,6 @@ constexpr int kStreamsPerConnection = 1024;
 constexpr size_t kMaxBufferedBytes = 1 << 30;  // of all connections together
 constexpr int kHandshakeMs = 10'000;           // a connection that does not say who it is ends then
 constexpr int kIdleMs = 300'000;               // one without a call, then
-constexpr int kTlsRecordBytes = 2048;
 constexpr int kFirstReadBytes = 512;
 
 // The serving status that the health service shows; the loop thread may speak before the server is
@@ -60,8 +59,8 @@ void LimitCallers(grpc::ServerBuilder* builder) {
   builder->AddChannelArgument(GRPC_ARG_MAX_CONNECTION_IDLE_MS, kIdleMs);
   // Callers send little, and probing their bandwidth would cost a ping for each report.
   builder->AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, 0);
-  // Every connection holds a buffer of each size. That for reading grows with the traffic.
-  builder->AddChannelArgument(GRPC_ARG_TSI_MAX_FRAME_SIZE, kTlsRecordBytes);
+  // Every connection holds a buffer for reading, which grows with the traffic. TLS records keep
+  // their size: with smaller ones, gRPC appends garbage to a write that is a whole number of them.
   builder->AddChannelArgument(GRPC_ARG_TCP_READ_CHUNK_SIZE, kFirstReadBytes);
 }
 

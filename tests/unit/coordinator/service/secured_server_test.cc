@@ -94,6 +94,24 @@ TEST_F(SecuredServer, NobodyGetsInWithoutACertificateOfTheCluster) {
   EXPECT_EQ(GetInfo(WithFiles(early, authority_.folder())).error_code(), StatusCode::UNAVAILABLE);
 }
 
+// With small TLS records, gRPC breaks a connection whose write is a whole number of them.
+TEST_F(SecuredServer, AnswersOfEverySizeArrive) {
+  StartWith(GateOptions{.requests_per_second = 10000, .burst = 10000});
+  const auto stub = v1::JobService::NewStub(As(Role::kSubmit, "sue"));
+  v1::SubmitJobRequest request;
+  *request.mutable_spec() = Spec("job");
+  request.set_validate_only(true);
+  for (size_t length = 1; length <= 2100; ++length) {
+    request.mutable_spec()->mutable_checkpoint()->set_folder("/" + std::string(length, 'x'));
+    grpc::ClientContext context;
+    SetDeadline(&context);
+    v1::SubmitJobResponse response;
+    const grpc::Status status = stub->SubmitJob(&context, request, &response);
+    ASSERT_TRUE(status.ok()) << length << ": " << status.error_message();
+    ASSERT_GT(response.ByteSizeLong(), length);
+  }
+}
+
 TEST_F(SecuredServer, ChannelzIsForAdministrators) {
   const auto ask = [this](Role role, const std::string& name) {
     grpc::ClientContext context;
