@@ -12,6 +12,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/synchronization/mutex.h"
 #include "bench/coordinator/simulated_worker.h"
 #include "bench/fail.h"
 #include "core/clock.h"
@@ -176,6 +177,8 @@ int Main(int argc, char** argv) {
 }  // namespace gg::bench
 
 int main(int argc, char** argv) {
+  // Its cost grows with the connections of a process, and a real worker has few.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   try {
     return gg::bench::Main(argc, argv);
   } catch (const std::exception& error) {

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/synchronization/mutex.h"
 #include "coordinator/daemon/flags.h"
 #include "coordinator/service/server.h"
 #include "coordinator/store/memory_store.h"
@@ -124,6 +125,8 @@ int Serve(const Flags& flags) {
   RaiseFileLimit();
   ShrinkIdleTlsConnections();
   AllowSmallReadBuffers();
+  // Debian's Abseil tracks the order of gRPC's locks, at a cost that grows with the connections.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   const std::unique_ptr<PrometheusSink> metrics = PrometheusSink::Make(MetricSide::kCoordinator);
   LoggerOptions log_options;
   log_options.component = "gg-coordinator";
