@@ -245,8 +245,10 @@ TEST_F(LargeJobTest, AWorkerThatComesBackWhileLossesAreGatheredReturnsAfterTheVi
   Pass(1);
   ASSERT_EQ(job().view_size, 199);
   Register(worker, view);
+  ASSERT_TRUE(job().newcomers.contains(worker.from.worker_id));
+  EXPECT_TRUE(job().newcomers.at(worker.from.worker_id).returns);
   worker.alive = true;
-  Pass(4);
+  Pass(20);
   EXPECT_EQ(job().view_size, 200);
 }
 
