@@ -233,8 +233,8 @@ absl::StatusOr<ChosenPort> ChooseAgain(DeviceDescription device, const ChosenPor
     std::erase_if(port->gids, [&](const GidEntry& entry) {
       return IsIpv4(entry.gid) != IsIpv4(before.gid.gid);
     });
-    std::ranges::stable_partition(
-        port->gids, [&](const GidEntry& entry) { return entry.gid == before.gid.gid; });
+    std::stable_partition(port->gids.begin(), port->gids.end(),
+                          [&](const GidEntry& entry) { return entry.gid == before.gid.gid; });
   }
   PortWish wish = before.wish;
   wish.port = name;

@@ -139,7 +139,7 @@ void LogCall::FindSources(const ClusterState& state, const Job* job, Worklist* o
     return;
   }
   if (std::exchange(told_omitted_, true)) return;
-  const auto add = [&](const WorkerInfo& info) {
+  const auto add = [&](const WorkerInfo& info) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
     if (sources_.size() < limit) AddSource(info);
   };
   const std::vector<const WorkerInfo*> all = WorkersOf(state, job);

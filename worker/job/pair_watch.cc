@@ -24,7 +24,8 @@ std::shared_ptr<PairWays> PairWatch::Watch(const std::string& job_id, const View
   }
   ids_.clear();
   for (const Member& member : view.members) ids_.push_back(member.worker_id);
-  std::erase_if(outages_, [&ids = ids_](const auto& outage) {
+  const auto& ids = ids_;
+  std::erase_if(outages_, [&ids](const auto& outage) {
     return std::ranges::find(ids, outage.first) == ids.end();
   });
   given_up_.clear();
