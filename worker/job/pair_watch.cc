@@ -24,9 +24,8 @@ std::shared_ptr<PairWays> PairWatch::Watch(const std::string& job_id, const View
   }
   ids_.clear();
   for (const Member& member : view.members) ids_.push_back(member.worker_id);
-  const auto& ids = ids_;
-  std::erase_if(outages_, [&ids](const auto& outage) {
-    return std::ranges::find(ids, outage.first) == ids.end();
+  std::erase_if(outages_, [&view](const auto& outage) {
+    return std::ranges::count(view.members, outage.first, &Member::worker_id) == 0;
   });
   given_up_.clear();
   job_id_ = job_id;
