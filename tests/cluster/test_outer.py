@@ -29,19 +29,21 @@ def tensors(path):
 
 
 class Resumes(ClusterTest):
-    """Two workers, four epochs of eight steps, and a checkpoint after each: more often than a period of 12 ends."""
+    """Two workers and four epochs of eight steps. Only the first and the last checkpoint of a run are certain: the
+    others are skipped while the disk is busy."""
 
     def train(self, name, *settings):
         """The final weights, and the warnings about the resume."""
         output = self.folder / f"{name}.safetensors"
         run = self.start("local", "run", "-f", self.job(samples=256, epochs=4), "--workers", 2,
                          *flags("train.deterministic=true", f"model.output={output}", "checkpoint.keep=9",
+                                "checkpoint.every_epochs=2",
                                 f"checkpoint.folder={self.folder / name}", *settings))
         self.assertEqual(run.finish(120), 0, run.stderr())
         return tensors(output), [line for line in run.stderr().splitlines() if "ResumeChanged" in line]
 
     def halfway(self, name):
-        checkpoint, = (self.folder / name).glob("*/checkpoint-000002-*")
+        checkpoint, = (self.folder / name).glob("*/checkpoint-000001-*")
         return checkpoint
 
     def test_a_resumed_run_equals_the_uninterrupted_one(self):
@@ -50,8 +52,17 @@ class Resumes(ClusterTest):
                 whole, _ = self.train(name, *recipe)
                 state = tensors(self.halfway(name) / "replica-0001.outer.safetensors")
                 self.assertTrue(any(state["momentum.fc1.weight"]), "no outer step was taken")
-                resumed = self.train(f"{name}-resumed", *recipe, f"checkpoint.resume_from={self.halfway(name)}")
-                self.assertEqual(resumed, (whole, []))
+                resumed, warnings = self.train(f"{name}-resumed", *recipe,
+                                               f"checkpoint.resume_from={self.halfway(name)}")
+                self.assertEqual(([key for key in whole if resumed[key] != whole[key]], warnings), ([], []))
+
+    def test_checkpoints_may_come_more_often_than_a_period_ends(self):
+        for name, recipe in RECIPES.items():
+            with self.subTest(name):
+                self.train(name, *recipe, "checkpoint.every_steps=5")
+                last = max((self.folder / name).glob("*/checkpoint-*"))
+                state = tensors(last / "replica-0001.outer.safetensors")
+                self.assertTrue(any(state["momentum.fc1.weight"]), "no outer step was taken")
 
     def test_a_resume_may_add_or_remove_the_optimizer(self):
         plain = DILOCO[:2]
@@ -67,7 +78,7 @@ class Resumes(ClusterTest):
         self.train("first", *DILOCO)
         self.train("frozen", *DILOCO, f"checkpoint.resume_from={self.halfway('first')}",
                    "optimizer.rate_factors.fc1.*=0")
-        last, = (self.folder / "frozen").glob("*/checkpoint-000004-*")
+        last, = (self.folder / "frozen").glob("*/checkpoint-000002-*")
         state = tensors(last / "replica-0000.outer.safetensors")
         self.assertEqual(set(memoryview(state["momentum.fc1.weight"]).cast("f")), {0})
         self.assertTrue(any(state["momentum.fc2.weight"]))
