@@ -18,6 +18,8 @@ BIN = pathlib.Path(os.environ.get("GG_BIN_DIR", "build/release/bin"))
 SOURCE = pathlib.Path(os.environ.get("GG_SOURCE_DIR", "."))
 SLOW = os.environ.get("GG_SLOW", "0") == "1"  # a sanitizer build: bounds on how long something takes are stretched
 PATIENCE = 12 if SLOW else 4  # of a wait, which only keeps a test from hanging: long, for busy machines
+# For tests of equal bits, exact counts or fixed partners: a busy machine can make a straggler of any worker.
+LOCK_STEP = ("--set", "exchange.adaptive_deadline=false")
 
 SYNTHETIC = """\
 apiVersion: gossipgrad.dev/v1

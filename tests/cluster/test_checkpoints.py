@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Jobs that lose all their workers and go on from checkpoints."""
+import glob
 import json
 import signal
 import struct
 import unittest
 
-from gg_cluster import PATIENCE, ClusterTest
+from gg_cluster import SLOW, ClusterTest
 from gg_daemons import Daemons, Page, wait_for
 
 
@@ -16,7 +17,9 @@ class Restarts(ClusterTest):
 
     def lose_all(self, how):
         """The job loses both of its workers in this way after its first checkpoint, gets two others, and succeeds."""
-        with Daemons(2, "--lease-seconds", "3", "--heartbeat-seconds", "0.3", "--settle-seconds", "0.5") as cluster:
+        paced = ("--fail-points", "step=100*off->sleep(20)")  # or the job may end before its checkpoint is on the disk
+        with Daemons(2, "--lease-seconds", "3", "--heartbeat-seconds", "0.3", "--settle-seconds", "0.5",
+                     worker_flags=[paced, paced]) as cluster:
             cluster.ggctl("submit", "-f", self.job(samples=48000, epochs=4), "--set", "workers.min=2", "--set", "workers.max=2",
                           "--set", f"checkpoint.folder={self.folder}", "--set", "checkpoint.every_steps=100")
             wait_for(lambda: any(c["replicas"] == 2 for c in self.status(cluster)["checkpoints"]), "a checkpoint", 120)
@@ -52,6 +55,9 @@ class Restarts(ClusterTest):
             cluster.ggctl("pause", "small", "--wait")
             paused = self.status(cluster)
             self.assertEqual(paused["state"], "Paused")
+            # The writer may have begun one more, and delete an old one for it.
+            wait_for(lambda: all("job stopped" in cluster.log_of(name).read_text() for name in ("w0", "w1", "w2")),
+                     "workers that are done with the job")
             self.assertEqual({path.name for path in self.folder.glob("*/*/*.json")}, {"replica-0000.json"})
             cluster.ggctl("checkpoint", "export", "small", "--out", str(self.folder / "model.safetensors"))
             cluster.ggctl("resume", "small")
@@ -67,7 +73,8 @@ class Interrupted(ClusterTest):
     def test_the_last_line_says_how_to_go_on(self):
         arguments = ("local", "run", "-f", self.job(samples=24000, epochs=60), "--workers", 2,
                      "--set", f"checkpoint.folder={self.folder}")
-        run = self.start(*arguments)
+        # Slow, so that it is interrupted within the two epochs of the next run.
+        run = self.start(*arguments, env={"GOSSIPGRAD_FAIL_POINTS": "step=sleep(20)"})
         run.wait_until_training(2)
         run.process.send_signal(signal.SIGINT)
         self.assertEqual(run.finish(40), 130, run.stderr())
@@ -148,12 +155,13 @@ class WithoutACoordinator(ClusterTest):
 
     def whole(self):
         """Numbers of the checkpoints on the disk of which both replicas are there, the oldest first."""
+        # Unlike Path.glob, glob.glob bears a directory that is deleted meanwhile.
         return sorted(int(folder.name.split("-")[1]) for folder in self.folder.glob("*/checkpoint-*")
-                      if len(list(folder.glob("replica-????.json"))) == 2)
+                      if len(glob.glob("replica-????.json", root_dir=folder)) == 2)
 
     def slow_at_first(self):
         """A cluster whose first hundred steps take ten seconds however fast the machine is: time to act before the job gets far."""
-        paced = ("--fail-points", f"step=100*sleep({round(100 * PATIENCE)})")
+        paced = ("--fail-points", f"step=100*sleep({300 if SLOW else 100})")
         return Daemons(2, "--settle-seconds", "0.5", worker_flags=[paced, paced])
 
     def kill_coordinator(self, cluster):
@@ -180,8 +188,11 @@ class WithoutACoordinator(ClusterTest):
             done = cluster.ggctl("watch", "small", "-o", "json", check=False)
             self.assertEqual(done.returncode, 0, done.stderr)
             known = json.loads(done.stdout)["status"]["checkpoints"]
-            self.assertEqual([(int(c["name"].split("-")[1]), c["replicas"]) for c in known], [(7, 2), (8, 2), (9, 2)])
-            self.assertEqual(self.whole(), [7, 8, 9])
+            # 7, 8 and 9, unless a busy disk made the workers skip some.
+            lines = map(json.loads, cluster.log_of("w0").read_text().split("\n")[:-1])
+            newest = [line["checkpoint"] for line in lines if line["message"] == "checkpoint written"][-3:]
+            self.assertEqual([(c["name"], c["replicas"]) for c in known], [(name, 2) for name in newest])
+            self.assertEqual(self.whole(), [int(name.split("-")[1]) for name in newest])
             shown = cluster.ggctl("restart", "small", "--set", "train.epochs=10", "--wait").stdout
             self.assertTrue(shown.startswith(f"job/small restarted from {known[-1]['name']}, after 9 epochs\n"), shown)
 

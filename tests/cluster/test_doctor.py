@@ -4,7 +4,7 @@ import json
 import signal
 import unittest
 
-from gg_cluster import ClusterTest
+from gg_cluster import LOCK_STEP, ClusterTest
 from gg_daemons import Daemons, wait_for
 from gg_machines import Machines, Network, why_not
 
@@ -30,7 +30,8 @@ def results(document):
 class OnOneMachine(ClusterTest):
     def test_a_healthy_cluster_that_trains_is_not_disturbed(self):
         with Daemons(3) as daemons:
-            daemons.ggctl("submit", "-f", self.job(samples=20000, epochs=3), "--set", "workers.min=3", "--set", "workers.max=3")
+            daemons.ggctl("submit", "-f", self.job(samples=20000, epochs=3), "--set", "workers.min=3", "--set", "workers.max=3",
+                          *LOCK_STEP)
             wait_for(lambda: json.loads(daemons.ggctl("get", "jobs", "-o", "json").stdout)["items"][0]["status"]["state"] == "Running",
                      "the job to run")
             _, document = examine(daemons, "20s")

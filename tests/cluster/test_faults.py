@@ -5,7 +5,7 @@ import os
 import signal
 import unittest
 
-from gg_cluster import BIN, ClusterTest, metrics_of, processes_with
+from gg_cluster import BIN, LOCK_STEP, ClusterTest, metrics_of, processes_with
 
 BOUND = 10  # seconds that the exit of ggctl is waited for, times PATIENCE
 NEEDS_ALL = ("--set", "workers.lost=fail")
@@ -114,7 +114,7 @@ class Frozen(ClusterTest):
     def test_others_step_on_while_one_worker_stands_still_and_all_meet_again(self):
         job = self.job("frozen", samples=48000, epochs=4)
         run = self.start("local", "run", "-f", job, "--workers", 3, "--set", "exchange.deadline_seconds=0.2", "--bin-dir",
-                         self.patient_programs(), "-o", "json")
+                         self.patient_programs(), "-o", "json", *LOCK_STEP)
         pids = run.wait_until_training(3)
         frozen, others = pids[1], [pids[0], pids[2]]
         os.kill(frozen, signal.SIGSTOP)

@@ -7,7 +7,7 @@ import signal
 import struct
 import unittest
 
-from gg_cluster import ClusterTest, steps_of
+from gg_cluster import BIN, ClusterTest, processes_with, steps_of
 
 
 def weights_of(path):
@@ -22,11 +22,24 @@ class Hybrid(ClusterTest):
         return ["-f", self.job(samples=samples, epochs=epochs), "--workers", workers,
                 *(word for pair in pairs for word in ("--set", pair))]
 
+    def programs_with_a_slow_worker(self, after):
+        """A --bin-dir whose worker-1 holds the job back after so many steps, so that it cannot end too early."""
+        folder = self.folder / "bin"
+        folder.mkdir()
+        (folder / "gg-coordinator").symlink_to(BIN.resolve() / "gg-coordinator")
+        slow = f'set -- "$@" --fail-points "step={after}*off->sleep(100)"'
+        (folder / "gg-worker").write_text(f'#!/bin/sh\ncase "$*" in *worker-id?worker-1*) {slow};; esac\n'
+                                          f'exec "{BIN.resolve() / "gg-worker"}" "$@"\n')
+        (folder / "gg-worker").chmod(0o755)
+        return folder
+
     def lose_one(self, workers, how, *settings, after=20):
         """The run, after one worker has got the signal in the middle of its only epoch."""
         samples = 16 * workers * (after + 280)
-        run = self.start("local", "run", "-o", "json", *self.arguments(workers, samples, 1, *settings))
-        victim = run.wait_until_training(workers)[1]
+        run = self.start("local", "run", "-o", "json", "--bin-dir", self.programs_with_a_slow_worker(after),
+                         *self.arguments(workers, samples, 1, *settings))
+        run.wait_until_training(workers)
+        victim, = (pid for pid, command in processes_with(run.token).items() if "--fail-points" in command)
         run.wait_for(lambda: steps_of(victim) >= after, "the first steps")
         os.kill(victim, how)
         return run

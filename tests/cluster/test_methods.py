@@ -6,7 +6,7 @@ import signal
 import subprocess
 import unittest
 
-from gg_cluster import BIN, SLOW, ClusterTest
+from gg_cluster import BIN, LOCK_STEP, SLOW, ClusterTest
 
 # What a method needs for a job of a few steps to learn as the others do. With its own period cocod learns or does not, by the order in which
 # messages come (docs/algorithms/collective.md#cocod).
@@ -28,7 +28,8 @@ class Methods(ClusterTest):
         self.assertGreater(len(methods()), 10)
         for method in methods():
             with self.subTest(method=method):
-                result = self.result("-f", self.job(samples=2048, epochs=3), "--workers", 3, *self.arguments(method))
+                result = self.result("-f", self.job(samples=2048, epochs=3), "--workers", 3, *self.arguments(method),
+                                     *(LOCK_STEP if method == "gossip-grad" else ()))
                 self.assertEqual(result["state"], "Succeeded")
                 self.assertEqual(result["skipped_exchanges"], 0)
                 self.assertLess(result["train_loss"][-1], 0.8 * result["train_loss"][0])

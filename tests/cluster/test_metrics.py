@@ -5,7 +5,7 @@ import math
 import subprocess
 import unittest
 
-from gg_cluster import BIN, PATIENCE, SLOW, ClusterTest
+from gg_cluster import BIN, LOCK_STEP, PATIENCE, SLOW, ClusterTest
 from gg_daemons import OPENMETRICS, Daemons, Page, wait_for
 
 STEPS = "gossipgrad_steps_total"
@@ -50,7 +50,7 @@ class Metrics(ClusterTest):
         # No evaluation, which is outside the loop; steps far shorter than what is measured.
         job = self.job("long", samples=20000, epochs=100000)
         with Daemons(2) as daemons:
-            self.submit(daemons, job, 2, "--set", "train.evaluate_every_epochs=0")
+            self.submit(daemons, job, 2, "--set", "train.evaluate_every_epochs=0", *LOCK_STEP)
             address = daemons.workers[0]
             wait_for(lambda: Page(address).has(STEPS, train_job="long") and Page(address).total(STEPS) > 10, "training")
             first, earliest_1, latest_1 = self.step_boundary(address)
@@ -72,7 +72,7 @@ class Metrics(ClusterTest):
         costs = {}
         for workers in (2, 4) if SLOW else (2, 3, 8):
             with Daemons(workers) as daemons:
-                self.submit(daemons, self.job(samples=2048), workers, "--watch")
+                self.submit(daemons, self.job(samples=2048), workers, "--watch", *LOCK_STEP)
                 for address in daemons.workers:
                     page = Page(address)  # the last values of a job outlive it
                     steps = page.total(STEPS, train_job="small")
@@ -105,7 +105,7 @@ class Metrics(ClusterTest):
 
     def test_the_worker_says_what_it_is_and_does(self):
         with Daemons(2) as daemons:
-            self.submit(daemons, self.job("small", samples=2048, epochs=2), 2, "--watch")
+            self.submit(daemons, self.job("small", samples=2048, epochs=2), 2, "--watch", *LOCK_STEP)
             page = Page(daemons.workers[1])
             self.assertEqual(page.total("gossipgrad_worker_info", worker="w1", transport="grpc"), 1)
             info = next(s for s in page.samples if s.name == "gossipgrad_worker_info")

@@ -119,7 +119,7 @@ class Operate(ClusterTest):
     def test_a_job_that_was_cancelled_is_restarted_from_its_checkpoint(self):
         with Daemons(1) as cluster:
             self.ggctl("config", "set-context", "test", "--server", cluster.grpc)
-            self.ggctl("submit", "-f", self.job("again", samples=16000, epochs=50), "--set", f"checkpoint.folder={self.folder}")
+            self.ggctl("submit", "-f", self.job("again", samples=16000, epochs=100000), "--set", f"checkpoint.folder={self.folder}")
             wait_for(lambda: self.ggctl("get", "checkpoints", "-o", "name"), "a checkpoint")
             self.ggctl("cancel", "again")
             # It may have been writing the next one.

@@ -6,7 +6,7 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from gg_cluster import BIN, PATIENCE, ClusterTest
+from gg_cluster import BIN, LOCK_STEP, PATIENCE, ClusterTest
 from gg_daemons import Daemons, wait_for
 from test_security import certs
 
@@ -43,7 +43,7 @@ class Served(ClusterTest):
 
     def test_the_page_and_its_documents_while_a_job_runs_and_after_a_crash(self):
         cluster = self.enterContext(Daemons(2))
-        cluster.ggctl("submit", "-f", self.long_job(), "--set", "workers.min=2", "--set", "workers.max=2")
+        cluster.ggctl("submit", "-f", self.long_job(), "--set", "workers.min=2", "--set", "workers.max=2", *LOCK_STEP)
         history = wait_for(lambda: (h := document(cluster.coordinator, "/api/v1/jobs/long/history"))["points"][5:] and h, "a history")
         last = history["points"][-1]
         self.assertEqual(last["workers"], 2)
@@ -78,11 +78,12 @@ class Served(ClusterTest):
     def test_partners_are_those_that_meet_also_after_a_checkpoint_and_a_loss(self):
         cluster = self.enterContext(Daemons(5, worker_flags=[("--log-level", "debug")] * 5))
         cluster.ggctl("submit", "-f", self.long_job(), "--set", "workers.min=5", "--set", "workers.max=5",
-                      "--set", f"checkpoint.folder={self.folder}", "--set", "checkpoint.every_steps=1000")
+                      "--set", f"checkpoint.folder={self.folder}", "--set", "checkpoint.every_steps=1000", *LOCK_STEP)
 
         def told(name):
             """The newest step of which a worker has logged whom it met."""
-            lines = [json.loads(line) for line in cluster.log_of(name).read_text().splitlines() if '"partners"' in line]
+            whole = cluster.log_of(name).read_text().split("\n")[:-1]
+            lines = [json.loads(line) for line in whole if '"partners"' in line]
             return lines[-1] if lines else None
 
         def expect_right_partners(names, after_view):

@@ -5,14 +5,15 @@ import shutil
 import signal
 import unittest
 
-from gg_cluster import ClusterTest
+from gg_cluster import LOCK_STEP, ClusterTest
 from gg_daemons import Daemons, wait_for
 
 
 class Pausing(ClusterTest):
 
     # Nobody is given up because this machine is slow: with a deadline missed the bits are others.
-    JOB = ("--set", "workers.min=2", "--set", "workers.max=2", "--set", "checkpoint.every_steps=50", "--set", "exchange.deadline_seconds=60")
+    JOB = ("--set", "workers.min=2", "--set", "workers.max=2", "--set", "checkpoint.every_steps=50", "--set", "exchange.deadline_seconds=60",
+           *LOCK_STEP)
 
     def status(self, cluster, name):
         return json.loads(cluster.ggctl("describe", "job", name, "-o", "json").stdout)["status"]
@@ -26,7 +27,9 @@ class Pausing(ClusterTest):
         cluster.ggctl("submit", "-f", self.job(name, samples=24000, epochs=2), *self.JOB, "--set", f"checkpoint.folder={self.folder}", *arguments)
 
     def test_a_paused_job_frees_its_workers_and_ends_with_the_bits_of_one_that_was_not(self):
-        with Daemons(2, "--settle-seconds", "0.5") as cluster:
+        # A job has 1500 steps. The second begins slowly, or it may end before a checkpoint is on the disk.
+        paced = ("--fail-points", "step=1500*off->400*sleep(25)")
+        with Daemons(2, "--settle-seconds", "0.5", worker_flags=[paced, paced]) as cluster:
             self.submit(cluster, "straight")
             straight = self.outcome(cluster, "straight")
             self.submit(cluster, "paused")
@@ -89,7 +92,8 @@ class Pausing(ClusterTest):
 
     def test_who_waits_for_a_pause_can_stop_waiting(self):
         with Daemons(1) as cluster:
-            cluster.ggctl("submit", "-f", self.long_job(), "--set", f"checkpoint.folder={self.folder}")
+            cluster.ggctl("submit", "-f", self.long_job(), "--set", f"checkpoint.folder={self.folder}",
+                          "--set", "checkpoint.every_epochs=900")  # so that the pause stays pending
             wait_for(lambda: self.status(cluster, "long")["progress"]["step"] > 0, "a job that trains")
             waiting = self.start("--server", cluster.grpc, "pause", "long", "--wait")
             wait_for(lambda: any(c["reason"] == "Pausing" for c in self.status(cluster, "long")["conditions"]), "a job that pauses")
@@ -104,6 +108,8 @@ class Pausing(ClusterTest):
             cluster.ggctl("submit", "-f", self.long_job(), "--set", f"checkpoint.folder={kept}", "--set", "checkpoint.every_steps=500")
             wait_for(lambda: self.status(cluster, "long")["progress"]["step"] > 0, "a job that trains")
             cluster.ggctl("pause", "long", "--wait")
+            # It may have been writing the next one.
+            wait_for(lambda: "job stopped" in cluster.log_of("w0").read_text(), "a worker that is done with the job")
             deleted = {checkpoint["name"] for checkpoint in self.status(cluster, "long")["checkpoints"]}
             self.assertTrue(deleted)
             shutil.rmtree(kept)

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import unittest
 
-from gg_cluster import SLOW, SOURCE, ClusterTest
+from gg_cluster import LOCK_STEP, SLOW, SOURCE, ClusterTest
 
 KEYS = {"state", "workers", "steps", "epochs", "test_accuracy", "replica_accuracy", "train_loss", "samples_per_second",
         "sent_bytes_per_step", "messages_per_step", "comm_wait_ratio", "consensus_distance", "skipped_exchanges",
@@ -39,7 +39,7 @@ class Runs(ClusterTest):
     def test_any_number_of_workers_finishes(self):
         for workers in (1, 2, 3, 5) if SLOW else (1, 2, 3, 5, 8, 16):
             with self.subTest(workers=workers):
-                result = self.result("-f", self.job(samples=1024, epochs=2), "--workers", workers)
+                result = self.result("-f", self.job(samples=1024, epochs=2), "--workers", workers, *LOCK_STEP)
                 self.assertLessEqual(KEYS, set(result))
                 self.assertEqual(result["state"], "Succeeded")
                 self.assertEqual(result["workers"], workers)
@@ -78,12 +78,12 @@ class Runs(ClusterTest):
     def test_messages_and_bytes_do_not_grow_with_workers(self):
         costs = {}
         for workers in (2, 4) if SLOW else (2, 4, 8, 16):
-            result = self.result("-f", self.job(samples=2048), "--workers", workers)
+            result = self.result("-f", self.job(samples=2048), "--workers", workers, *LOCK_STEP)
             costs[workers] = (result["messages_per_step"], result["sent_bytes_per_step"])
         self.assertEqual(len(set(costs.values())), 1, costs)
 
     def test_compare_runs_two_methods_on_the_same_data(self):
-        run = self.start("compare", "-f", self.job(samples=1024, epochs=3), "--workers", 2,
+        run = self.start("compare", "-f", self.job(samples=1024, epochs=3), "--workers", 2, *LOCK_STEP,
                          "--algorithms", "gossip-grad,allreduce:overlap=none", "--target", "0.2", "-o", "json")
         self.assertEqual(run.finish(120), 0, run.stderr())
         document = run.json()

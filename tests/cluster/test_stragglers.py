@@ -45,7 +45,18 @@ class Stragglers(ClusterTest):
         cluster.ggctl("wait", "small", "--for", "step>50")
 
     def shares(self, cluster):
-        return self.status(cluster).get("tuning", {}).get("shares", [])
+        """By worker; empty in lock step."""
+        status = self.status(cluster)
+        shares = status.get("tuning", {}).get("shares")
+        if not shares:
+            return {}
+        self.assertEqual(status["tuning"]["mode"], "no-wait")
+        return {worker["name"]: shares[worker["rank"]] for worker in status["workers"]}
+
+    def wait_until_named(self, cluster, worker):
+        """A busy machine may make a straggler of another one first."""
+        wait_for(lambda: any(worker in message for message in self.events(cluster, "Straggler")),
+                 "the straggler's name", every=0.2)
 
     def steps(self, cluster, worker):
         return Page(cluster.workers[worker]).total("gossipgrad_steps_total")
@@ -54,11 +65,9 @@ class Stragglers(ClusterTest):
         with Daemons(3, "--lease-seconds", "30") as cluster:
             self.submit(cluster)
             with slowed(cluster.process_of["w1"]):
-                shares = wait_for(lambda: self.shares(cluster), "unequal shares", every=0.2)
-                self.assertEqual(self.status(cluster)["tuning"]["mode"], "no-wait")
-                self.assertLess(min(shares), 32)
-                self.assertIn("w1", self.events(cluster, "Straggler")[0])
-            wait_for(lambda: min(self.shares(cluster), default=64) > 32, "a fair share for it", every=0.2)
+                self.wait_until_named(cluster, "w1")
+                wait_for(lambda: self.shares(cluster).get("w1", 64) < 32, "a small share for it", every=0.2)
+            wait_for(lambda: min(self.shares(cluster).values(), default=64) > 32, "a fair share for it", every=0.2)
 
     def test_the_others_train_through_epochs_and_checkpoints_while_it_is_frozen(self):
         with Daemons(3, "--lease-seconds", "300") as cluster:
@@ -87,21 +96,25 @@ class Stragglers(ClusterTest):
             self.submit(cluster)
             slow = cluster.process_of["w1"]
             with slowed(slow):
-                wait_for(lambda: logged("samples open")[1:], "a view without lock step", every=0.1)
+                wait_for(lambda: all(logged("samples open", worker)[1:] for worker in ("w0", "w1", "w2")),
+                         "a view without lock step", every=0.1)
             slow.send_signal(signal.SIGSTOP)
             stopped_in = max(logged("samples dealt", "w1"))
             wait_for(lambda: max(logged("samples dealt")) > stopped_in + 2, "epochs without it", 30, every=0.1)
+            # After the last of an epoch's 500 steps, the samples that it has left are those of the next.
+            step, = (worker["step"] for worker in self.status(cluster)["workers"] if worker["name"] == "w1")
+            unfinished = stopped_in + 1 if step == 500 * stopped_in else stopped_in
             views = len(logged("samples open"))
             slow.kill()
             wait_for(lambda: logged("samples open")[views:], "a view without it", every=0.1)
-            self.assertLessEqual(logged("samples open")[views], stopped_in)
+            self.assertLessEqual(logged("samples open")[views], unfinished)
 
     def test_it_is_named_but_waited_for_where_the_job_asks_for_lock_step(self):
         for setting in ("exchange.adaptive_deadline=false", "train.deterministic=true"):
             with self.subTest(setting), Daemons(3, "--lease-seconds", "30") as cluster:
                 self.submit(cluster, setting)
                 with slowed(cluster.process_of["w1"]):
-                    wait_for(lambda: self.events(cluster, "Straggler"), "the straggler's name", every=0.2)
+                    self.wait_until_named(cluster, "w1")
                     step = self.status(cluster)["progress"]["step"]
                     cluster.ggctl("wait", "small", "--for", f"step>{step + 200}")
                     self.assertNotIn("tuning", self.status(cluster))

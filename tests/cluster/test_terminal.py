@@ -12,6 +12,8 @@ from vt import TerminalProcess
 # A network on plain loops: some seconds of training on any machine, so that there are frames to see.
 SLOW_NETWORK = ("--set", "model.name=lenet", "--set", "workers.device=reference", "--set", "data.shape=[1,28,28]",
                 "--set", "data.test_samples=40")
+# A busy machine can make a straggler, whose warning would stand among the lines that are measured.
+NO_STRAGGLER = ("--set", "workers.straggler_factor=1000000")
 FACTS = ("loss ", "accuracy ", "samples/s", "exposed communication ", "ETA ")
 
 
@@ -70,7 +72,7 @@ class OnATerminal(ClusterTest):
         self.assertNotIn("paged:", piped)
 
     def test_forty_columns_wrap_nothing(self):
-        terminal = self.run_on_terminal(self.long_job(), columns=40)
+        terminal = self.run_on_terminal(self.long_job(), 40, None, *NO_STRAGGLER)
         self.wait_for_progress(terminal)
         for _ in range(20):
             terminal.read(0.1)
@@ -85,7 +87,7 @@ class OnATerminal(ClusterTest):
         self.finish(terminal, 130)
 
     def test_a_resized_window_gets_a_block_of_its_width(self):
-        terminal = self.run_on_terminal(self.long_job(), columns=120)
+        terminal = self.run_on_terminal(self.long_job(), 120, None, *NO_STRAGGLER)
         self.wait_for_progress(terminal)
         terminal.resize(60)
         drawn = len(terminal.raw)

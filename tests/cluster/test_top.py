@@ -5,7 +5,7 @@ import re
 import signal
 import unittest
 
-from gg_cluster import PATIENCE, ClusterTest
+from gg_cluster import LOCK_STEP, PATIENCE, ClusterTest
 from gg_daemons import Daemons
 from vt import TerminalProcess
 
@@ -15,7 +15,7 @@ class Top(ClusterTest):
         super().setUp()
         self.daemons = self.enterContext(Daemons(2))
         self.daemons.ggctl("submit", "-f", self.job("long", samples=20000, epochs=100000), "--set", "workers.min=2", "--set",
-                           "workers.max=2")
+                           "workers.max=2", *LOCK_STEP)
 
     def top(self, *arguments, columns=110, rows=30, **env):
         environment = {name: value for name, value in self.daemons.environment.items() if name not in ("COLUMNS", "LINES", "NO_COLOR")}

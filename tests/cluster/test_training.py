@@ -5,13 +5,13 @@ import statistics
 import unittest
 from unittest import mock
 
-from gg_cluster import SOURCE, ClusterTest
+from gg_cluster import LOCK_STEP, SOURCE, ClusterTest
 
 EXAMPLE = SOURCE / "examples" / "fashion-lenet.yaml"
 
 
 class Reproducible(ClusterTest):
-    SHORT = ("--set", "data.limit_train=4096", "--set", "data.limit_test=1000", "--set", "train.epochs=2")
+    SHORT = ("--set", "data.limit_train=4096", "--set", "data.limit_test=1000", "--set", "train.epochs=2", *LOCK_STEP)
 
     def twice(self, *arguments):
         first = self.result("-f", EXAMPLE, *self.SHORT, *arguments, seconds=200)
@@ -49,7 +49,7 @@ class Scaling(ClusterTest):
         for workers in (1, 2, 3, 5, 8, 16):
             with self.subTest(workers=workers):
                 result = self.result("-f", EXAMPLE, "--workers", workers, "--set", "data.limit_train=8192",
-                                     "--set", "data.limit_test=1000", "--set", "train.epochs=1", seconds=200)
+                                     "--set", "data.limit_test=1000", "--set", "train.epochs=1", *LOCK_STEP, seconds=200)
                 self.assertEqual(result["state"], "Succeeded")
                 if workers > 1:
                     costs.add((result["messages_per_step"], result["sent_bytes_per_step"]))

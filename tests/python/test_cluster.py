@@ -118,7 +118,8 @@ def test_a_kill_and_a_join_leave_no_sample_unread(tmp_path, algorithm):
 
 def test_a_worker_that_joins_while_the_others_stop_early_stops_too(tmp_path):
     with ScriptCluster(2) as cluster:
-        cluster.submit("job", witness(tmp_path, "--stop-when", tmp_path / "go"), 2)
+        cluster.submit("job", witness(tmp_path, "--stop-when", tmp_path / "go"), 2,
+                       exchange__adaptive_deadline="false")  # so that the next view is the join's
         wait_for(lambda: len(list(tmp_path.glob("waiting-*"))) == 2, "the end of the first epoch")
         view = cluster.status("job")["view"]
         cluster.start_worker(*cluster.flags)
@@ -140,7 +141,8 @@ def test_a_job_over_tls_pauses_and_resumes_with_its_state(tmp_path):
     with ScriptCluster(2, *tls["coordinator"], flags=tls["worker"]) as cluster:
         cluster.client = tls["admin"]
         cluster.submit("job", witness(out, "--samples", 1600, "--sleep", 0.02), 2, exchange__encoding="int8",
-                       checkpoint__folder=tmp_path, checkpoint__every_steps=70, exchange__adaptive_deadline="false")
+                       checkpoint__folder=tmp_path, checkpoint__every_steps=70, checkpoint__every_epochs=0,
+                       exchange__adaptive_deadline="false")
         cluster.wait_for_step("job", 1)
         cluster.ggctl("pause", "job", "--wait")
         wait_for(lambda: not cluster.script_of("w0") and not cluster.script_of("w1"), "the scripts to end")
