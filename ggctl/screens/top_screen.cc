@@ -30,7 +30,7 @@ namespace {
 constexpr int kNameColumns = 12;   // of what stands before a line of the job
 constexpr int kValueColumns = 10;  // of the newest value behind a curve
 constexpr int kMostBar = 40;
-constexpr int kMostPartnerLines = 3;
+constexpr int kMostWrappedLines = 3;
 constexpr int kLeastRecentPoints = 3;
 
 struct JobOrder {
@@ -48,6 +48,12 @@ constexpr JobOrder kJobOrders[] = {
      }},
 };
 
+// Without waits, as `describe` ranks workers: in lock step all have the same samples per second.
+double OwnSecondsPerSample(const v1::WorkerStatus& worker) {
+  const double seconds = (1 - worker.comm_wait_ratio()) / worker.samples_per_second();
+  return std::isfinite(seconds) ? seconds : 0;
+}
+
 struct WorkerOrder {
   const char* name;
   bool (*before)(const v1::WorkerStatus& a, const v1::WorkerStatus& b);
@@ -57,7 +63,7 @@ constexpr WorkerOrder kWorkerOrders[] = {
      [](const v1::WorkerStatus& a, const v1::WorkerStatus& b) { return a.rank() < b.rank(); }},
     {"slowest",
      [](const v1::WorkerStatus& a, const v1::WorkerStatus& b) {
-       return a.samples_per_second() < b.samples_per_second();
+       return OwnSecondsPerSample(a) > OwnSecondsPerSample(b);
      }},
     {"waiting",
      [](const v1::WorkerStatus& a, const v1::WorkerStatus& b) {
@@ -188,15 +194,16 @@ std::string SlowText(const v1::JobHistory& history) {
                           : "");
 }
 
-// Broken at spaces.
-std::vector<std::string> PartnerLines(const v1::Job& job, const TopStyle& style) {
-  std::vector<std::string> lines =
-      LinesOf(Wrapped(PartnersNow(job, style.utf8), kNameColumns, std::max(40, style.width - 1)));
-  if (lines.size() > kMostPartnerLines) {
-    lines.resize(kMostPartnerLines);
-    lines.back() = absl::StrCat(Fit(lines.back(), style.width - 5), " ...");
+// As Named, broken at spaces. `text` is not empty.
+std::vector<std::string> NamedLines(absl::string_view name, absl::string_view text,
+                                    const TopStyle& style) {
+  const int width = std::max(40, style.width - 1);
+  std::vector<std::string> lines = LinesOf(Wrapped(text, kNameColumns, width));
+  if (lines.size() > kMostWrappedLines) {
+    lines.resize(kMostWrappedLines);
+    lines.back() = LinesOf(Wrapped(lines.back(), kNameColumns, width - 4)).front() + " ...";
   }
-  lines[0] = absl::StrCat(Padded("partners", kNameColumns), lines[0].substr(kNameColumns));
+  lines[0] = absl::StrCat(Padded(name, kNameColumns), lines[0].substr(kNameColumns));
   for (std::string& line : lines) line = Fit(line, style.width - 1);
   return lines;
 }
@@ -339,7 +346,7 @@ std::vector<std::string> TopScreen::DrawJob(const TopStyle& style) const {
   Append(Curves(job, data_.history, style), &lines);
   Append(StepBars(data_.history, style), &lines);
   if (data_.history.workers_size() > 1)
-    lines.push_back(Named("slow", SlowText(data_.history), style));
+    Append(NamedLines("slow", SlowText(data_.history), style), &lines);
   if (job.has_tuning()) lines.push_back(Named("tuning", TuningText(job.tuning()), style));
   if (OmittedMembers(job) > 0) {
     lines.push_back(Named(
@@ -348,7 +355,7 @@ std::vector<std::string> TopScreen::DrawJob(const TopStyle& style) const {
                      job.spec().name(), " --all"),
         style));
   } else if (job.state() == v1::JOB_STATE_RUNNING) {
-    Append(PartnerLines(job, style), &lines);
+    Append(NamedLines("partners", PartnersNow(job, style.utf8), style), &lines);
   }
   if (job.workers_size() > 0) {
     lines.emplace_back();

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "core/log_text.h"
@@ -13,6 +14,13 @@ namespace gg {
 using gossipgrad::v1::WorkerMessage;
 
 namespace {
+
+// `why` is one error for all who are lost: it is quoted only for those whom it names (MemberName).
+std::string LossDetail(const std::string& worker_id, const absl::Status& why) {
+  return absl::StrContains(why.message(), absl::StrCat("(", worker_id, ")"))
+             ? std::string(why.message())
+             : "the connection to it is lost";
+}
 
 struct WayWords {
   const char *reason, *log;  // of the incident, and of the log's line
@@ -173,7 +181,7 @@ void JobReporter::OnDataWarning(const std::string& detail) {
 }
 
 void JobReporter::OnLoss(const std::string& worker_id, const absl::Status& why) {
-  SendIncident(step_, worker_id, "lost", std::string(why.message()));
+  SendIncident(step_, worker_id, "lost", LossDetail(worker_id, why));
   p_.log->Warning("a member of the job is lost, waiting for the coordinator's decision",
                   {{"job", p_.job_id},
                    {"step", absl::StrCat(step_)},
@@ -195,7 +203,9 @@ void JobReporter::OnInterruption(const absl::Status& why) {
 
 void JobReporter::OnUnmet(const std::vector<std::string>& lost, const absl::Status& why) {
   const std::string detail(why.message());
-  for (const std::string& worker_id : lost) SendIncident(step_, worker_id, "lost", detail);
+  for (const std::string& worker_id : lost) {
+    SendIncident(step_, worker_id, "lost", LossDetail(worker_id, why));
+  }
   SendIncident(step_, "", "unmet", detail);
   p_.log->Warning("training continues without checkpoints until the coordinator names the members",
                   {{"job", p_.job_id}, {"reason", detail}});

@@ -9,6 +9,7 @@
 
 #include "ggctl/output/cells.h"
 #include "ggctl/output/format.h"
+#include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/partner_text.h"
 #include "ggctl/screens/full_screen.h"
 #include "ggctl/screens/top_screen.h"
@@ -159,6 +160,30 @@ TEST(TopScreenTest, WorkersAreOrderedAndFitTheWindow) {
   EXPECT_THAT(screen.Draw(Window(100, 30)).back(), HasSubstr("order: slowest"));
   EXPECT_THAT(first(), HasSubstr("worker-0 ")) << "2560 samples per second";
   EXPECT_THAT(screen.Draw(Window(100, 30)), Contains(StartsWith("... and ")));
+}
+
+TEST(TopScreenTest, TheSlowestWorkerIsTheOneThatDescribeShowsFirst) {
+  v1::Job job = RunningJob("one");  // in lock step: the same samples per second
+  job.mutable_workers(0)->set_comm_wait_ratio(0.6);
+  job.mutable_workers(1)->set_comm_wait_ratio(0.1);
+  ASSERT_EQ(WorstWorkers({job.workers(0), job.workers(1)}, 1)[0].worker_id(), "worker-1");
+  TopScreen screen("j-one");
+  screen.Update(One(job, SmallHistory(2, 8)));
+  screen.Press(Key::kSort);
+  const std::vector<std::string> lines = screen.Draw(Window(100, 0));
+  EXPECT_THAT(lines[lines.size() - 2], StartsWith("1     worker-1 "));
+}
+
+TEST(TopScreenTest, TheLineOfSlowWorkersIsBrokenBetweenWords) {
+  v1::JobHistory history = SmallHistory(4, 8);
+  history.set_workers_left_out(100);
+  TopScreen screen("j-one");
+  screen.Update(One(RunningJob("one"), history));
+  EXPECT_THAT(
+      screen.Draw(Window(80, 30)),
+      AllOf(
+          Contains("slow        worker-3 (3.0 times the median, while computing), relative to the"),
+          Contains("            slowest 4")));
 }
 
 TEST(TopScreenTest, NothingIsWiderOrHigherThanTheWindow) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "worker/transport/member_name.h"
 
@@ -119,13 +120,15 @@ void PartnerWatch::Missed(Rank partner, uint64_t step, int unit, const absl::Sta
   const absl::Time now = context_.clock->Now();
   const SkipReason reason = ReasonOf(status);
   Skip(reason, stats);
+  // The other reasons for being late are whole sentences, and no time was waited for them.
+  const bool waited =
+      reason == SkipReason::kLate && absl::EndsWith(status.message(), "had arrived");
   Tell(partner, step, SkipReasonName(reason),
        absl::StrCat(
            "step ", step, " continued without bucket ", unit, " of ", Name(partner), ": ",
            status.message(),
-           reason == SkipReason::kLate
-               ? absl::StrCat(" within ", absl::FormatDuration(health_.Patience(partner, now)))
-               : ""));
+           waited ? absl::StrCat(" within ", absl::FormatDuration(health_.Patience(partner, now)))
+                  : ""));
   // A corrupt message costs no waiting, and its sender is alive.
   if (reason == SkipReason::kCorrupt) return;
   health_.Missed(partner, step, reason == SkipReason::kLost, now);

@@ -14,6 +14,7 @@
 #include "tests/support/test_files.h"
 #include "tests/unit/worker/daemon/job_worker.h"
 #include "worker/checkpoint/store.h"
+#include "worker/job/job_reporter.h"
 
 namespace gg {
 namespace {
@@ -276,6 +277,24 @@ TEST_F(ChangingJob, AMemberThatAllNeedIsReportedAsLost) {
   }
   GoOnAs(2);
   ExpectAllTrainIn(2);
+}
+
+TEST(ReportedLoss, QuotesNoErrorOfAnotherMember) {
+  const auto log =
+      MakeLogger({.component = "test", .write = [](absl::string_view) {}, .keep = nullptr});
+  std::vector<std::string> told;
+  JobReporterParts parts;
+  parts.log = log.get();
+  parts.send = [&](const WorkerMessage& message) {
+    told.push_back(message.incident().partner() + ": " + message.incident().detail());
+  };
+  JobReporter reporter(std::move(parts));
+  const absl::Status why = absl::UnavailableError("lost rank 2 (w12)");
+  reporter.OnLoss("w1", why);
+  reporter.OnLoss("w12", why);
+  reporter.OnUnmet({"w1", "w12"}, why);
+  const std::string other = "w1: the connection to it is lost", named = "w12: lost rank 2 (w12)";
+  EXPECT_THAT(told, ::testing::ElementsAre(other, named, other, named, ": lost rank 2 (w12)"));
 }
 
 TEST_F(ChangingJob, TheFirstOfThoseWhoAreLeftWritesTheModel) {

@@ -7,6 +7,7 @@
 
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
+#include "worker/exchange/health/partner_watch.h"
 #include "worker/exchange/messaging/round_notes.h"
 
 namespace gg {
@@ -58,6 +59,39 @@ TEST(Faults, ALatePartnerCostsOneDeadlineAndIsNamedOnce) {
   EXPECT_EQ(cluster.stats(0).waited, absl::Seconds(1));
   EXPECT_EQ(cluster.worker(0).metrics().counter(CounterId::kGossipSkipped, "late"), kUnits);
   EXPECT_EQ(cluster.worker(0).metrics().counter(CounterId::kGossipExchanges, "late"), kUnits);
+}
+
+// A view and nothing else.
+class ViewOnlyGroup final : public PeerGroup {
+ public:
+  const View& view() const override { return view_; }
+  Rank self() const override { return 0; }
+  void Send(Rank, Tag, ConstBytes, Done) override { ADD_FAILURE(); }
+  void Recv(Rank, Tag, Bytes, Done) override { ADD_FAILURE(); }
+  void CancelRecv(Rank, Tag) override {}
+  void Expire(Channel, uint64_t) override {}
+  PeerStats stats() const override { return {}; }
+  std::string DescribePeer(Rank) const override { return ""; }
+
+ private:
+  const View view_{1, {{"w0", ""}, {"w1", ""}}};
+};
+
+TEST(Faults, NoDeadlineIsNamedWhereNothingWasWaitedFor) {
+  ViewOnlyGroup group;
+  std::string detail;
+  ExchangeContext context;
+  context.group = &group;
+  context.size = 2;
+  context.clock = &RealClock();
+  context.metrics = &NullMetricSink();
+  context.on_incident = [&](const PartnerIncident& incident) { detail = incident.detail; };
+  ExchangeStats stats;
+  PartnerWatch(context).Missed(
+      1, 7, 0, absl::DeadlineExceededError("an earlier receive still holds the buffer"), stats);
+  EXPECT_EQ(detail,
+            "step 7 continued without bucket 0 of rank 1 (w1): an earlier receive still holds the "
+            "buffer");
 }
 
 TEST(Faults, ACorruptMessageIsNotMixed) {
