@@ -87,10 +87,17 @@ double Fabric::Latency(Rank from, Rank to) const {
 }
 
 void Fabric::Share(std::vector<Flow>& flows) const {
+  const auto inside = [&](const Flow& flow) {
+    return flow.to >= 0 && flow.from / per_host_ == flow.to / per_host_;
+  };
+  std::vector<int> sent_inside(workers_);
+  for (const Flow& flow : flows) {
+    if (inside(flow)) ++sent_inside[flow.from];
+  }
   for (Flow& flow : flows) {
     if (flow.to < 0) continue;
     flow.latency = Latency(flow.from, flow.to);
-    flow.seconds_per_byte = flow.from / per_host_ == flow.to / per_host_ ? inside_host_ : 0;
+    flow.seconds_per_byte = inside(flow) ? sent_inside[flow.from] * inside_host_ : 0;
   }
   for (const auto& [size, link] :
        {std::pair(per_host_, host_link_), std::pair(per_rack_, uplink_)}) {

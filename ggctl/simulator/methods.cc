@@ -32,6 +32,10 @@ Window LayerwiseWindow(const ProfileBlock& bucket) {
           .after_start = kForwardShare * bucket.work_before};
 }
 
+int64_t StragglersAmong(const Cluster& cluster, int workers) {
+  return cluster.straggler_count + std::llround(cluster.straggler_share * workers);
+}
+
 // Plays one method. Each public method is called at most once, and is followed by Finish().
 class MethodRun {
  public:
@@ -45,6 +49,7 @@ class MethodRun {
         batch_(cluster.global_batch > 0 ? (cluster.global_batch + workers - 1) / workers
                                         : cluster.batch_size),
         period_(static_cast<double>(std::max<int64_t>(1, PeriodOf(spec_, workers)))),
+        stragglers_(StragglersAmong(cluster, workers)),
         fabric_(cluster.network, workers) {
     out_.algorithm = spec_.algorithm;
     out_.workers = workers;
@@ -52,8 +57,6 @@ class MethodRun {
         static_cast<double>(cluster.global_batch > 0 ? cluster.global_batch : batch_ * workers);
     out_.compute_seconds = cluster.sample_seconds * out_.samples_per_step / workers;
     const double healthy = cluster.sample_seconds * static_cast<double>(batch_);
-    stragglers_ = std::min<int64_t>(
-        workers - 1, cluster.straggler_count + std::llround(cluster.straggler_share * workers));
     step_times_.assign(workers, healthy);
     std::fill_n(step_times_.begin(), stragglers_, healthy * cluster.straggler_slowdown);
     Rng(seed, "simulate/stragglers").Shuffle(absl::MakeSpan(step_times_));
@@ -81,8 +84,7 @@ class MethodRun {
     for (const ProfileBlock& block : model_.blocks) {
       if (block.dense) dense.layers.emplace_back(*block.dense).rows *= batch_;
     }
-    int wanted = static_cast<int>(std::min<int64_t>(cluster_.exchange.group_size, workers_));
-    while (wanted > 0 && workers_ % wanted != 0) --wanted;
+    const auto wanted = static_cast<int>(cluster_.exchange.group_size);
     const HybridGroups groups =
         wanted > 0 ? HybridGroupsOf(dense, workers_, wanted) : BestHybridGroups(dense, workers_);
     const int size = std::ranges::count(groups.split, true) > 0 ? groups.size : 1;
@@ -144,6 +146,9 @@ class MethodRun {
     if (MayStopWaiting(job_) && stragglers_ > 0 && 2 * stragglers_ <= workers_ &&
         cluster_.straggler_slowdown >= job_.workers.straggler_factor) {
       Rebalance();
+      // docs/protocols.md#no-wait-gossip
+      job_.exchange.average_every = 0;
+      if (spec_.encoding == "topk") job_.exchange.encoding = "int8";
       return RunFree(Fragment(model_.values()), 2, 1 / (2 * period_));
     }
     const bool blocking = spec_.overlap == "none";
@@ -203,9 +208,11 @@ class MethodRun {
     GG_ASSIGN_OR_RETURN(
         const CollectiveCost exact,
         fabric_.Cost({Collective::kAllReduce, 2 * model_.values() + model_.buffers, "ring"}));
-    if (spec_.average_every > 0 && IsUsed(spec_, "spec.exchange.average_every")) {
+    if (workers_ > 1 && spec_.average_every > 0 && IsUsed(spec_, "spec.exchange.average_every")) {
       const auto every = static_cast<double>(spec_.average_every);
-      out_.step_seconds += exact.seconds() / every;
+      // It waits for the slowest, also in a method that otherwise waits for nobody.
+      const double waiting = PlayCollectives(Compute(every), {{kBlocking, exact}});
+      out_.step_seconds = std::max(out_.step_seconds + exact.seconds() / every, waiting / every);
       Count(exact.bytes / every, exact.messages / every);
     }
     const FailureSpec& failures = cluster_.failures;
@@ -394,14 +401,14 @@ class MethodRun {
 
   const Cluster& cluster_;
   const ModelProfile& model_;
-  const JobSpec job_;
+  JobSpec job_;
   const ExchangeSpec& spec_;
   const int workers_;
   const uint64_t seed_;
   const int64_t batch_;  // of a worker
   const double period_;  // steps
+  const int64_t stragglers_;
   Fabric fabric_;
-  int64_t stragglers_ = 0;
   std::vector<double> step_times_;  // mean compute time, by rank
 
   std::vector<CollectiveTransfer> collectives_;
@@ -450,13 +457,24 @@ absl::StatusOr<Prediction> Predict(const Cluster& cluster, const std::string& al
     return absl::InvalidArgumentError(absl::StrCat("model.global_batch of ", cluster.global_batch,
                                                    " leaves workers without a sample"));
   }
+  if (StragglersAmong(cluster, workers) > workers) {
+    return absl::InvalidArgumentError(
+        "there are more stragglers than workers; lower stragglers.count or stragglers.share");
+  }
+  if (const int64_t size = cluster.exchange.group_size;
+      algorithm == "hybrid" && size > 0 && workers % size != 0) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("exchange.group_size ", size,
+                     " does not divide the number of workers; use a divisor, or 0 for the size "
+                     "that sends the fewest bytes"));
+  }
   JobSpec job;
   job.data.exchange = "none";
   job.exchange = cluster.exchange;
   job.exchange.algorithm = algorithm;
   // One file serves all methods, so the settings of one do not rule out the others.
   if (algorithm != "cocod") job.exchange.proportional_batches = false;
-  job.exchange.group_size = 0;  // fitted to the number of workers when it is played
+  job.exchange.group_size = 0;  // checked above, also beyond the size of a real job
   if (const std::vector<FieldError> errors = ExchangeErrors(job); !errors.empty()) {
     return absl::InvalidArgumentError(absl::StripPrefix(ToString(errors[0]), "spec."));
   }

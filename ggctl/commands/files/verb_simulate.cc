@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "ggctl/commands/seed_option.h"
@@ -28,6 +30,14 @@ struct SimulateOptions {
   uint64_t seed = 1;
   std::string output;
 };
+
+// The library would read "1,024" as 1 and the octal number 24.
+std::string RefuseLeadingZero(const std::string& count) {
+  if (count == "0" || !absl::StartsWith(absl::StripAsciiWhitespace(count), "0")) return "";
+  return absl::StrCat("\"", count,
+                      "\" begins with 0; commas separate numbers of workers, so write ",
+                      "1024, not 1,024");
+}
 
 ExitCode RunSimulate(Session& session, const SimulateOptions& options) {
   const std::vector<std::string> known = simulator::SimulatedAlgorithms();
@@ -83,6 +93,7 @@ Action AddSimulate(CLI::App& app) {
          "--workers", options->workers,
          "Numbers of workers, such as 8,64; default: powers of two up to the cluster's size")
       ->delimiter(',')
+      ->check(RefuseLeadingZero)
       ->check(CLI::Range(1, simulator::kMaxSimulatedWorkers));
   app.add_option(
          "--algorithms", options->algorithms,

@@ -94,6 +94,7 @@ std::vector<std::vector<std::string>> ResultRows(const Simulation& simulation) {
   for (const Prediction& result : simulation.results) {
     std::vector<std::string> notes;
     if (result.group_size > 1) notes.push_back(absl::StrCat("groups of ", result.group_size));
+    if (result.group_size == 1) notes.emplace_back("no layer split");
     if (result.saturated) notes.emplace_back("saturated");
     if (result.failure_share >= 0.001)
       notes.push_back(Percent(result.failure_share) + " in recovery");

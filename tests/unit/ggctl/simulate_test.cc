@@ -40,6 +40,15 @@ TEST(SimulateCommand, SweepsUpToTheClustersSize) {
               ::testing::EndsWith("speed, not accuracy.\n"));
 }
 
+TEST(SimulateCommand, SaysWhereHybridHasNoGroups) {
+  const std::string table =
+      OutputOf(Joined(kSimulate, {"--algorithms", "hybrid", "--set", "model.parameters=1M", "--set",
+                                  "exchange.group_size=8"}));
+  EXPECT_THAT(table, ::testing::HasSubstr("no layer split"));
+  EXPECT_THAT(table, ::testing::HasSubstr(
+                         "Skipped hybrid on 2, 4 workers: exchange.group_size 8 does not divide"));
+}
+
 TEST(SimulateCommand, NamesStayText) {
   const std::vector<std::string> named =
       Joined(kSimulate, {"--workers", "2", "--set", "name=<img src=x>\x1b[2J"});
@@ -54,6 +63,8 @@ TEST(SimulateCommand, MistakesAreRefused) {
            {{"--algorithms", "gosip-grad"}, "did you mean \"gossip-grad\"?"},
            {{"--workers", "0"}, "--workers"},
            {{"--workers", "2000000"}, "--workers"},
+           {{"--workers", "1,024"}, "write 1024, not 1,024"},
+           {{"--set", "stragglers.count=17"}, "more stragglers than workers"},
            {{"--set", "model.name=resnet81"}, "did you mean \"resnet18\"?"},
            {{"--set", "model.file=absent.onnx"}, "absent.onnx"},
            {{"--algorithms", "sgp", "--set", "exchange.encoding=topk"}, "cannot simulate sgp"}}) {

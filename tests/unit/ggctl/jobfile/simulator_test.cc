@@ -174,6 +174,7 @@ TEST(Simulator, StepTimesAreThoseWorkedOutByHand) {
       {"gossip-grad", {"workers_per_host=2", "exchange.schedule=hierarchical"}, 3},
       {"sgp", {"network.latency=100ms"}, 2.1},
       {"d-psgd", {}, 2},
+      {"d-psgd", {"workers_per_host=4", "network.host_bandwidth=4MB/s"}, 2},
   };
   for (const auto& [algorithm, sets, seconds] : cases) {
     EXPECT_NEAR(Step(algorithm, 4, sets), seconds, 1e-3)
@@ -215,7 +216,9 @@ TEST(Simulator, HybridSendsWhatItsFormulaSays) {
   EXPECT_NEAR(hybrid.bytes_per_step / groups.bytes(), 1, 1e-4);
   EXPECT_LT(hybrid.step_seconds, Predict(cluster, "allreduce-layerwise", 16, 1)->step_seconds / 2);
   cluster.exchange.group_size = 3;
-  EXPECT_EQ(Predict(cluster, "hybrid", 16, 1).value_or(hybrid).group_size, 2);
+  EXPECT_EQ(Predict(cluster, "hybrid", 12, 1).value_or(hybrid).group_size, 3);
+  EXPECT_THAT(Predict(cluster, "hybrid", 16, 1).status().ToString(), HasSubstr("does not divide"));
+  EXPECT_TRUE(Predict(cluster, "allreduce", 16, 1).ok());
 }
 
 TEST(Simulator, SpreadCostsMostWhereAllWait) {
@@ -238,6 +241,31 @@ TEST(Simulator, AStragglerSetsThePaceUnlessOthersTakeItsSamples) {
               {"exchange.adaptive_deadline=false", "exchange.proportional_batches=true"});
   EXPECT_NEAR(Step("gossip-grad", 4, sets), 4, 1e-3);
   EXPECT_NEAR(Step("cocod", 4, sets), 4 / 3.25, 1e-3);
+}
+
+TEST(Simulator, AllWorkersMayBeStragglersButNoMore) {
+  EXPECT_NEAR(Step("cocod", 4, {"stragglers.share=100%", "exchange.proportional_batches=true"}), 2,
+              1e-6);
+  EXPECT_THAT(Predict(Plain({"stragglers.count=3", "stragglers.share=50%"}), "cocod", 4, 1)
+                  .status()
+                  .ToString(),
+              HasSubstr("more stragglers than workers"));
+}
+
+TEST(Simulator, GossipThatStopsWaitingTakesNoAveragesAndSendsNoTopk) {
+  const Prediction result =
+      On("gossip-grad", 4,
+         {"stragglers.count=1", "stragglers.slowdown=4", "exchange.average_every=2",
+          "exchange.payload=gradients", "exchange.encoding=topk"});
+  EXPECT_NEAR(result.step_seconds, 4 / 3.25, 1e-6);
+  EXPECT_DOUBLE_EQ(result.bytes_per_step, EncodedBytes("int8", 1, 1'000'000));
+}
+
+TEST(Simulator, AnExactAverageWaitsForTheSlowest) {
+  const Sets sets = {"compute.spread=20%", "network.bandwidth=1TB/s", "exchange.average_every=1"};
+  for (const char* algorithm : {"gosgd", "gossip-grad"}) {
+    EXPECT_NEAR(Step(algorithm, 64, sets), Step("allreduce", 64, sets), 1e-3) << algorithm;
+  }
 }
 
 TEST(Simulator, EachMethodPaysItsOwnRecovery) {
