@@ -35,20 +35,22 @@ grpc::Status FakeCoordinator::Connect(grpc::ServerContext* context, Stream* stre
   if (!refuse_with.ok()) return refuse_with;
   WorkerMessage message;
   if (!stream->Read(&message)) return grpc::Status::OK;
-  Keep(message);
   CoordinatorMessage registered;
   registered.mutable_registered()->set_coordinator_id("fake");
   registered.mutable_registered()->set_heartbeat_seconds(0.05);
   registered.mutable_registered()->set_lease_seconds(5);
-  stream->Write(registered);
   {
+    // At once, so that an order that follows either message goes to this stream.
     MutexLock lock(&monitor_.mu);
+    received_.push_back(message);
+    stream->Write(registered);
     stream_ = stream;
     context_ = context;
     monitor_.changed.NotifyAll();
   }
   while (stream->Read(&message)) Keep(message);
   MutexLock lock(&monitor_.mu);
+  if (stream_ != stream) return grpc::Status::OK;  // the agent is back already
   stream_ = nullptr;
   context_ = nullptr;
   return grpc::Status::OK;
