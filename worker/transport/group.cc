@@ -251,9 +251,11 @@ void Group::RetireIdleMatchers() {
 
 void Group::ProbeAwaited() {
   RetireIdleMatchers();
-  std::vector<Rank> awaited = state_->matching.active;
-  std::erase_if(awaited, [this](Rank peer) { return !state_->from[peer]->awaited(); });
-  std::sort(awaited.begin(), awaited.end());
+  std::vector<Rank> awaited;
+  for (Rank peer = 0; peer < state_->view.size(); ++peer) {
+    if (peer == state_->self) continue;
+    if (!sending_[peer].empty() || state_->from[peer]->awaited()) awaited.push_back(peer);
+  }
   std::rotate(awaited.begin(), std::upper_bound(awaited.begin(), awaited.end(), last_probed_),
               awaited.end());
   awaited.resize(std::min(awaited.size(), kProbesAtOnce));

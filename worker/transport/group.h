@@ -60,8 +60,8 @@ class Wire {
   virtual void Send(Rank to, OutgoingMessage message) = 0;
   // As PeerGroup has it; nothing where there are no connections.
   virtual void Connect(Rank to) { (void)to; }
-  // In a large view, now and then while a Recv waits for `from`: if closing an idle connection has
-  // left nothing that would show the peer's death, makes one.
+  // In a large view, now and then while a Send or Recv waits for `from`: if closing an idle
+  // connection has left nothing that would show the peer's death, makes one.
   virtual void Probe(Rank from) { (void)from; }
   // The matcher of `from` has changed: a message that it had no room for may fit now.
   virtual void Resume(Rank from) = 0;

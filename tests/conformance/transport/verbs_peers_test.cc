@@ -2,12 +2,15 @@
 //
 // Peers over verbs that end, begin anew, are many, have no device, or say what makes no sense.
 #include <algorithm>
+#include <deque>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "core/rng.h"
 #include "rdma/endpoint.h"
 #include "tests/conformance/transport/verbs_faults.h"
+#include "worker/transport/link_bound.h"
+#include "worker/transport/verbs/control_line.h"
 #include "worker/transport/verbs/record.h"
 
 namespace gg {
@@ -157,6 +160,114 @@ TEST_F(VerbsFaults, MembersWithoutADeviceAreReachedOverTheBase) {
   EXPECT_EQ(std::count_if(changes.begin(), changes.end(),
                           [](const PairChange& change) { return change.peer == 2; }),
             2);
+}
+
+TEST_F(VerbsFaults, WhileAGroupEndsADoneMaySendToMembersWithAndWithoutADevice) {
+  MakeFabric(3);
+  AddEnd();
+  AddEnd();
+  AddEnd(false);
+  JoinAll();
+  PeerGroup* const group = ends_[0].group.get();
+  std::atomic<int> ended = 0;
+  for (const Rank from : {1, 2}) {
+    group->Recv(from, Exchange(1), {}, [&, from](const absl::Status&) {
+      const auto count = [&](const absl::Status&) { ++ended; };
+      group->Send(3 - from, Exchange(2), {}, count);
+      group->Recv(3 - from, Exchange(2), {}, count);
+    });
+  }
+  ends_[0].group.reset();
+  EXPECT_EQ(ended, 4);
+}
+
+// Rank 0 of a large view, whose base is watched. The test plays rank 1's end of their line.
+class VerbsWatchedLine : public VerbsFaults {
+ protected:
+  static constexpr Tag kGreetingTag{Channel::kPair, 0, 0};
+
+  void SetUp() override {
+    options_.base.unexpected_bytes = 1500;
+    MakeFabric(1);
+    AddEnd();
+    ends_[0].transport.reset();
+    ends_[0].base =
+        network_->MakeTransport(options_.base);  // without the wrapper, which cannot be watched
+    ends_[0].transport = MakeVerbsTransport(*ends_[0].base, options_).value();
+    while (!IsLargeView(static_cast<int>(ends_.size()))) AddEnd(false);
+    ends_[1].rdma = "ethernet 10.77.0.2";
+  }
+  void JoinView(uint64_t number) {
+    JoinAll(number);
+    peer_ = ends_[1].base->Join("job#rdma", view_, 1).value();
+  }
+  Record Hear(Tag tag) {
+    std::vector<uint8_t>& bytes = lent_.emplace_back(kLineBytes);
+    Op recv([&](Done done) { peer_->Recv(0, tag, absl::MakeSpan(bytes), std::move(done)); });
+    EXPECT_EQ(recv.Wait(), absl::OkStatus());
+    return DecodeLine(bytes).value().record;
+  }
+  void Say(Tag tag, const Record& record) {
+    const std::string line = EncodeLine({record});
+    peer_->Send(0, tag, lent_.emplace_back(line.begin(), line.end()), [](const absl::Status&) {});
+  }
+  uint32_t HearBegin() { return static_cast<uint32_t>(Hear(kGreetingTag).number); }
+  // Joins the session that rank 0 begins and refuses its connection: two records said, one heard.
+  uint32_t KeepToTheBase() {
+    const uint32_t session = HearBegin();
+    Say({Channel::kPair, 1, session}, {.kind = Record::Kind::kJoined});
+    const Record offer = Hear({Channel::kPair, 1, session});
+    Say({Channel::kPair, 2, session},
+        {.kind = Record::Kind::kClosed, .number = offer.number, .offset = 1});
+    return session;
+  }
+
+  std::deque<std::vector<uint8_t>> lent_;
+  std::unique_ptr<PeerGroup> peer_;
+};
+
+TEST_F(VerbsWatchedLine, TheLastRecordOfAPeerCountsBeforeItsLoss) {
+  for (uint64_t view = 1; view <= 20; ++view) {
+    JoinView(view);
+    Op send = Send(0, 1, Exchange(1), {});
+    const uint32_t session = KeepToTheBase();
+    ASSERT_EQ(Hear({Channel::kPair, 2, session}).kind, Record::Kind::kMessage);
+    Say({Channel::kPair, 3, session}, {.kind = Record::Kind::kHave});
+    peer_.reset();
+    ASSERT_EQ(send.Wait(), absl::OkStatus());
+  }
+}
+
+TEST_F(VerbsWatchedLine, AGreetingIsRepeatedWhenThePeerJoinsAnOlderSession) {
+  JoinView(1);
+  ends_[0].group->Connect(1);
+  const uint32_t older = HearBegin();
+  Say(kGreetingTag, {.kind = Record::Kind::kCall, .number = older});
+  const uint32_t newer = HearBegin();  // as if the base had dropped it
+  ASSERT_NE(newer, older);
+  Say({Channel::kPair, 1, older}, {.kind = Record::Kind::kJoined});
+  EXPECT_EQ(HearBegin(), newer);
+}
+
+TEST_F(VerbsWatchedLine, AMessageThatTheBaseHasCarriedMakesRoomForTheNext) {
+  JoinView(1);
+  ends_[0].group->Connect(1);
+  const uint32_t session = KeepToTheBase();
+  const std::vector<uint8_t>& data = lent_.emplace_back(Pattern(1, 1000));
+  // The second one first, so that it is known, and held back, when the first is asked for.
+  for (const uint64_t number : {1, 0}) {
+    Say({Channel::kPair, 4 - number, session}, {.kind = Record::Kind::kMessage,
+                                                .number = number,
+                                                .tag = Exchange(number),
+                                                .bytes = data.size()});
+  }
+  ASSERT_EQ(Hear({Channel::kPair, 2, session}).kind, Record::Kind::kPull);
+  std::vector<uint8_t> got(data.size());
+  Op recv = Recv(0, 1, Exchange(0), got);
+  peer_->Send(0, verbs::ControlLine::PayloadTag(session, 0), data, [](const absl::Status&) {});
+  ASSERT_EQ(recv.Wait(), absl::OkStatus());
+  EXPECT_TRUE(got == data);
+  EXPECT_EQ(Hear({Channel::kPair, 3, session}), (Record{.kind = Record::Kind::kPull, .number = 1}));
 }
 
 // A member that says anything at all on the pairs' own line: the worst that it can do is to end its own messages.

@@ -13,7 +13,8 @@ namespace gg::verbs {
 namespace {
 
 constexpr Tag kGreeting{Channel::kPair, 0, 0};
-constexpr uint64_t kAhead = 8;  // Recvs of records that are always pending
+constexpr Tag kFence{Channel::kPair, 0, 1};  // never sent
+constexpr uint64_t kAhead = 8;               // Recvs of records that are always pending
 constexpr absl::Duration kFirstPause = absl::Milliseconds(20), kLastPause = absl::Seconds(1);
 
 // Without what the base was asked to do: nobody above knows of that.
@@ -56,10 +57,14 @@ void ControlLine::OnWaiting(Tag tag) {
 }
 
 void ControlLine::OnPresence(const absl::Status& status) {
-  loop_->Post([this, status] {
-    greeting_ = status.ok();
-    if (!status.ok()) Lose(status);
+  // Through the base's queue, behind the Recvs of OnWaiting: a loss must not overtake the peer's last records.
+  base_->Recv(peer_, kFence, {}, [this, status](const absl::Status&) {
+    loop_->Post([this, status] {
+      greeting_ = status.ok();
+      if (!status.ok()) Lose(status);
+    });
   });
+  base_->CancelRecv(peer_, kFence);
 }
 
 void ControlLine::Close() {
@@ -106,15 +111,21 @@ void ControlLine::Want() {
     want_again_ = true;
     return;
   }
-  telling_ = true;
   if (!begins()) {
+    telling_ = true;
     return SendTagged(kGreeting, {{.kind = Record::Kind::kCall, .number = last_lost_}});
   }
   uint32_t session = 0;
   while (session == 0) session = Rng(seed_++, "verbs session", peer_).NextU32();
   Begin(session);
-  SendTagged(kGreeting,
-             {{.kind = Record::Kind::kBegin, .number = session, .offset = rdma::kEndpointVersion}});
+  TellBegin();
+}
+
+void ControlLine::TellBegin() {
+  telling_ = true;
+  SendTagged(
+      kGreeting,
+      {{.kind = Record::Kind::kBegin, .number = session_, .offset = rdma::kEndpointVersion}});
 }
 
 void ControlLine::Begin(uint32_t session) {
@@ -152,7 +163,13 @@ void ControlLine::OnGreeting(uint32_t /*session*/, const absl::StatusOr<LineReco
 }
 
 void ControlLine::OnRecord(uint32_t session, const absl::StatusOr<LineRecord>& line) {
-  if (session == 0 || session != session_) return;
+  if (session == 0 || session_ == 0) return;
+  if (session != session_) {
+    // The peer has joined an older session. Its base drops a greeting that comes while another one waits to be read.
+    const bool joins = line.ok() && line->record.kind == Record::Kind::kJoined;
+    if (joins && !joined_ && !telling_) TellBegin();
+    return;
+  }
   if (!line.ok()) return Lose(line.status());
   ++received_;
   ExpectRecord(received_ + kAhead);

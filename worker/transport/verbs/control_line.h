@@ -67,6 +67,7 @@ class ControlLine {
   using Handler = void (ControlLine::*)(uint32_t session, const absl::StatusOr<LineRecord>& line);
 
   bool begins() const { return base_->self() < peer_; }
+  void TellBegin();
   void SendTagged(Tag tag, const LineRecord& line);
   void Receive(Tag tag, Handler then);  // any thread
   void ExpectGreeting();

@@ -144,6 +144,7 @@ void Inbox::OnCarried(uint32_t session, uint64_t number, const absl::Status& sta
   }
   entry->complete = true;
   CommitInOrder();
+  Pump();  // what was set aside for it is free only now
 }
 
 Device* Inbox::IdlestDevice() const {

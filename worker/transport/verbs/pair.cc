@@ -37,7 +37,7 @@ void Pair::Send(OutgoingMessage message) {
 }
 
 void Pair::Probe() {
-  if (group_->large && line_.in_session()) base_->Connect(peer_);
+  if (group_->large && (line_.in_session() || !outbox_.empty())) base_->Connect(peer_);
 }
 
 void Pair::Connect() {

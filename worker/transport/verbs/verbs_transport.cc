@@ -82,8 +82,8 @@ class PreparedRegion final : public PreparedMemory {
 class VerbsGroup final : public PeerGroup {
  public:
   struct Plain {
-    std::unique_ptr<PeerGroup> group;  // null: there are no such members
     std::vector<std::string> reasons;  // by rank, "" where verbs can be used
+    std::unique_ptr<PeerGroup> group;  // null: there are no such members
   };
   VerbsGroup(const Devices* devices, GpuAccess* gpu, Loop* loop, std::unique_ptr<Group> group,
              const VerbsWire* wire, absl::string_view base, const PeerGroup* pairs_base,
@@ -93,9 +93,13 @@ class VerbsGroup final : public PeerGroup {
         loop_(loop),
         wire_(wire),
         base_(base),
-        plain_(std::move(plain)),
         pairs_base_(pairs_base),
-        group_(std::move(group)) {}
+        group_(std::move(group)),
+        plain_(std::move(plain)) {}
+  // A Done of either group may send to any peer. So the plain group ends first, and the other one takes all calls meanwhile.
+  ~VerbsGroup() override {
+    loop_->RunSync([this] { closing_ = true; });
+  }
 
   const View& view() const override { return group_->view(); }
   Rank self() const override { return group_->self(); }
@@ -203,7 +207,7 @@ class VerbsGroup final : public PeerGroup {
   bool IsPlain(Rank peer) const {
     return peer >= 0 && peer < view().size() && !plain_.reasons[peer].empty();
   }
-  PeerGroup& Of(Rank peer) { return IsPlain(peer) ? *plain_.group : *group_; }
+  PeerGroup& Of(Rank peer) { return !closing_ && IsPlain(peer) ? *plain_.group : *group_; }
   // The twin's device memory, which this allocates.
   absl::StatusOr<GpuAccess::Regions> Register(Twin& twin) {
     GG_ASSIGN_OR_RETURN(twin.device, twin.memory->Allocate());
@@ -225,9 +229,10 @@ class VerbsGroup final : public PeerGroup {
       std::make_shared<std::atomic<uint64_t>>(0);
   const VerbsWire* const wire_;   // of group_
   const absl::string_view base_;  // its name
-  const Plain plain_;
+  std::atomic<bool> closing_ = false;
   const PeerGroup* const pairs_base_;  // lives until group_ has ended; null: no pair uses verbs
   const std::unique_ptr<Group> group_;
+  const Plain plain_;
 };
 
 std::vector<verbs::CompletionSource*> SourcesOf(const Devices& devices) {
@@ -252,7 +257,7 @@ class VerbsTransport final : public Transport {
   absl::StatusOr<std::unique_ptr<PeerGroup>> Join(absl::string_view job_id, const View& view,
                                                   Rank self) override {
     GG_RETURN_IF_ERROR(CheckJoin(view, self, local_address()));
-    VerbsGroup::Plain plain{.group = nullptr, .reasons = std::vector<std::string>(view.size())};
+    VerbsGroup::Plain plain{.reasons = std::vector<std::string>(view.size()), .group = nullptr};
     std::vector<bool> paired(view.size());
     for (Rank peer = 0; peer < view.size(); ++peer) {
       if (peer == self) continue;

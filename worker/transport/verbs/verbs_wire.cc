@@ -27,6 +27,12 @@ void VerbsWire::Open() {
   }
 }
 
+void VerbsWire::Send(Rank to, OutgoingMessage message) {
+  // Messages to a member without verbs come here only while the group ends.
+  if (pairs_[to] == nullptr) return message.done(absl::CancelledError("the group was closed"));
+  pairs_[to]->Send(std::move(message));
+}
+
 void VerbsWire::Probe(Rank from) {
   if (pairs_[from] != nullptr) pairs_[from]->Probe();
 }

@@ -22,7 +22,7 @@ class VerbsWire final : public Wire {
             const std::vector<bool>& paired, uint64_t seed);
 
   void Open() override;
-  void Send(Rank to, OutgoingMessage message) override { pairs_[to]->Send(std::move(message)); }
+  void Send(Rank to, OutgoingMessage message) override;
   void Connect(Rank to) override { pairs_[to]->Connect(); }
   void Probe(Rank from) override;
   void Resume(Rank from) override;
