@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "coordinator/state/apply/apply_parts.h"
 
+#include <algorithm>
+#include <iterator>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -63,8 +66,14 @@ JobMember* FindMember(ClusterState* state, const std::string& id, const std::str
 }
 
 void AddNote(const ClusterOptions& options, JobNote note, Job* job) {
-  job->notes.push_back(std::move(note));
-  while (job->notes.size() > options.notes_max) job->notes.pop_front();
+  auto& notes = job->notes;
+  notes.push_back(std::move(note));
+  while (notes.size() > options.notes_max) {
+    // A flood of one kind, such as checkpoints that a slow disk skips, displaces only its own.
+    const std::string reason = notes.back().reason;
+    const bool floods = 2 * std::ranges::count(notes, reason, &JobNote::reason) > std::ssize(notes);
+    notes.erase(floods ? std::ranges::find(notes, reason, &JobNote::reason) : notes.begin());
+  }
   ++job->revision;
 }
 

@@ -343,6 +343,18 @@ TEST_F(LargeJobTest, StragglersAreEvictedTogether) {
   EXPECT_EQ(job().view_size, 190);
 }
 
+TEST_F(LargeJobTest, AFloodOfOneEventKeepsTheOthers) {
+  Start(4);
+  const JobNote first = job().notes.front();
+  for (int i = 1; i <= 300; ++i) {
+    const CheckpointReport report = {.name = absl::StrCat("checkpoint-", i), .error = "full"};
+    Feed(input::WorkerCheckpointed{workers_[0].from, About(), report});
+  }
+  EXPECT_THAT(job().notes, SizeIs(200));
+  EXPECT_EQ(job().notes.front(), first);
+  EXPECT_THAT(job().notes.back().message, HasSubstr("checkpoint-300"));
+}
+
 TEST_F(LargeJobTest, WithoutACleanSplitTheWorstConnectedLeave) {
   Start(200);
   for (size_t i = 0; i < 200; ++i) {
