@@ -25,7 +25,7 @@
 //  * The loss of a peer ends that peer's operations with kUnavailable, others go on.
 //  * In a large view (link_bound.h) idle connections are closed, and opened again when they are
 //    needed. None of the above changes, but a loss is then found by the next Send or Connect, or
-//    while a Recv waits.
+//    while a Send or Recv waits.
 //
 // Send's Done(OK) means that the memory is free again, not that the peer has read it.
 //

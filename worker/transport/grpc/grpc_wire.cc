@@ -14,8 +14,10 @@ namespace gg {
 namespace {
 
 // A peer may have sent its last message on a new stream just before it left, and the end of the link
-// to it may overtake that stream.
-constexpr absl::Duration kLastStreamGrace = absl::Milliseconds(500);
+// to it may overtake that stream. The grace is counted in slices, so that a pause of this process
+// uses up only one.
+constexpr absl::Duration kGraceSlice = absl::Milliseconds(250);
+constexpr int kGraceSlices = 8;
 
 Greeting GreetingOf(const gossipgrad::v1::Hello& hello, const std::string& identity) {
   return {hello.job_id(),  hello.view(),      hello.from_rank(),
@@ -186,7 +188,12 @@ void GrpcWire::Unbind(InStream* stream, Rank peer, const absl::Status& why) {
 void GrpcWire::LinkDown(Rank peer, const absl::Status& why) {
   if (streams_[peer] != nullptr || losses_.contains(peer)) return;
   if (!closes_idle()) return group_->from[peer]->SetLost(why);
-  losses_[peer] = loop_->After(kLastStreamGrace, [this, peer, why] {
+  LoseAfter(kGraceSlices, peer, why);
+}
+
+void GrpcWire::LoseAfter(int slices, Rank peer, const absl::Status& why) {
+  losses_[peer] = loop_->After(kGraceSlice, [this, slices, peer, why] {
+    if (slices > 1) return LoseAfter(slices - 1, peer, why);
     losses_.erase(peer);
     group_->from[peer]->SetLost(why);
   });

@@ -66,6 +66,7 @@ class GrpcWire final : public Wire, public InStreamOwner {
  private:
   std::unique_ptr<OutLink> MakeLink(Rank peer);
   void LinkDown(Rank peer, const absl::Status& why);
+  void LoseAfter(int slices, Rank peer, const absl::Status& why);
   void SetPresent(Rank peer);
   // Where many peers keep a link to this end, as to a server, asks the least active one to close it.
   void LimitStreams();
