@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from gossipgrad import Error, _launch
+from gossipgrad import Error, _launch, _programs
 
 SECONDS = 180
 TORCHRUN = [sys.executable, "-m", "torch.distributed.run", "--local-addr=127.0.0.1"]
@@ -112,7 +112,7 @@ class Machine:
         return log
 
     def ggctl(self, *arguments):
-        return self.ends(self.start(_launch._program("ggctl"), *arguments))
+        return self.ends(self.start(_programs.program("ggctl"), *arguments))
 
     def training(self, name):
         """The pid of that script, once it takes steps."""
@@ -167,7 +167,7 @@ def coordinator(machine):
     """The address of one that runs already."""
     addresses = machine.directory / "addresses.json"
     listen = ["--insecure", "--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", f"--port-file={addresses}"]
-    machine.start(_launch._program("gg-coordinator"), *listen, "--store=:memory:", "--settle-seconds=0.1")
+    machine.start(_programs.program("gg-coordinator"), *listen, "--store=:memory:", "--settle-seconds=0.1")
     return json.loads(wait_for(lambda: addresses.exists() and addresses.read_text(), "the coordinator"))["grpc"]
 
 
