@@ -106,6 +106,31 @@ absl::StatusOr<CheckpointManifest> ManifestOf(const StoredCheckpoint& checkpoint
   return manifest;
 }
 
+std::vector<Rank> ReplicasIn(const fs::path& folder) {
+  std::vector<Rank> replicas;
+  std::error_code error;
+  for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
+    const std::string name = at->path().filename().string();
+    absl::string_view number = name;
+    Rank replica = 0;
+    if (absl::ConsumePrefix(&number, "replica-") && absl::ConsumeSuffix(&number, kManifestEnd) &&
+        absl::SimpleAtoi(number, &replica) && FileOf(replica, kManifestEnd) == name) {
+      replicas.push_back(replica);
+    }
+  }
+  std::sort(replicas.begin(), replicas.end());
+  return replicas;
+}
+
+// Of a checkpoint that has lost its name. Manifests record the number, but not the view.
+CheckpointId IdInManifests(const StoredCheckpoint& checkpoint) {
+  for (const Rank replica : checkpoint.replicas) {
+    const auto manifest = ManifestOf(checkpoint, replica);
+    if (manifest.ok()) return {.number = manifest->state.standing.checkpoints};
+  }
+  return {};
+}
+
 bool HasAllReplicas(const StoredCheckpoint& checkpoint) {
   const auto manifest = ManifestOf(checkpoint, checkpoint.replicas.front());
   if (!manifest.ok()) return false;
@@ -146,25 +171,17 @@ std::vector<StoredCheckpoint> ListCheckpoints(const std::string& folder) {
   std::vector<StoredCheckpoint> found;
   const auto add = [&](const fs::path& path) {
     const std::optional<CheckpointId> id = ParseCheckpointName(path.filename().string());
-    if (!id.has_value()) return;
-    StoredCheckpoint checkpoint{*id, path.string(), {}};
-    std::error_code error;
-    for (fs::directory_iterator at(path, error), end; !error && at != end; at.increment(error)) {
-      const std::string name = at->path().filename().string();
-      absl::string_view number = name;
-      Rank replica = 0;
-      if (absl::ConsumePrefix(&number, "replica-") && absl::ConsumeSuffix(&number, kManifestEnd) &&
-          absl::SimpleAtoi(number, &replica) && FileOf(replica, kManifestEnd) == name) {
-        checkpoint.replicas.push_back(replica);
-      }
-    }
-    std::sort(checkpoint.replicas.begin(), checkpoint.replicas.end());
-    found.push_back(std::move(checkpoint));
+    if (id.has_value()) found.push_back({*id, path.string(), ReplicasIn(path)});
   };
   std::error_code error;
   fs::path given(folder);
   if (!given.has_filename()) given = given.parent_path();  // "runs/a/"
   add(given);
+  if (found.empty()) {
+    StoredCheckpoint renamed{{}, given.string(), ReplicasIn(given)};
+    renamed.id = IdInManifests(renamed);
+    if (!renamed.replicas.empty()) found.push_back(std::move(renamed));
+  }
   for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
     add(at->path());
   }

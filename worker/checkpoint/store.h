@@ -32,6 +32,8 @@ struct StoredCheckpoint {
   std::vector<Rank> replicas;  // ascending
 };
 // The newest first. `folder` is that of a run, or of one checkpoint; none where there are none, or no such folder.
+// `folder` itself may have any name: a renamed checkpoint has view 0. Inside a run's directory, a
+// renamed one is not listed, and so never deleted.
 std::vector<StoredCheckpoint> ListCheckpoints(const std::string& folder);
 
 // Reads every byte of its files.

@@ -112,6 +112,19 @@ TEST_F(Store, AReplicaComesBackWithEveryNumber) {
   for (int i = 0; i < 2; ++i) EXPECT_EQ(a.state(i), b.state(i));
 }
 
+TEST_F(Store, ARenamedCheckpointOpensByItsPathAndIsNeverDeleted) {
+  CheckpointManifest manifest = Manifest();
+  manifest.state.standing.checkpoints = 12;
+  ASSERT_TRUE(WriteReplica(folder_, {12, 3}, manifest, SnapshotOf(Copy())).ok());
+  fs::rename(folder_ + "/checkpoint-000012-view-3", folder_ + "/best");
+  EXPECT_THAT(ListCheckpoints(folder_), ::testing::IsEmpty());
+  DeleteOldCheckpoints(folder_, {13, 3}, 0);
+  const std::vector<StoredCheckpoint> found = ListCheckpoints(folder_ + "/best/");
+  ASSERT_EQ(found.size(), 1u);
+  EXPECT_EQ(NameOf(found[0].id), "checkpoint-000012-view-0");
+  EXPECT_TRUE(CheckReplica(found[0], 0).ok());
+}
+
 TEST_F(Store, OptimizerStateIsFoundByNameAndZeroWhereItIsMissing) {
   ReplicaCopy copy = Copy();
   ParamArena& arena = network_->arena();
