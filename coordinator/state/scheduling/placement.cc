@@ -2,6 +2,8 @@
 #include "coordinator/state/scheduling/placement.h"
 
 #include <algorithm>
+#include <cstdint>
+#include <limits>
 #include <map>
 #include <optional>
 #include <string>
@@ -9,6 +11,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "coordinator/state/lifecycle/job_life.h"
 #include "coordinator/state/scheduling/rdma_fit.h"
@@ -21,6 +24,25 @@ using Group = std::vector<const Worker*>;
 
 // Enough for a Pod and its volume to move to another node.
 constexpr absl::Duration kSuccessorTimeout = absl::Minutes(5);
+
+constexpr uint32_t kNoLauncherRank = std::numeric_limits<uint32_t>::max();
+
+uint32_t LauncherRank(const Worker* worker) {
+  const auto label = worker->info.topology.find("launcher-rank");
+  uint32_t rank = 0;
+  const bool has = label != worker->info.topology.end() && absl::SimpleAtoi(label->second, &rank);
+  return has ? rank : kNoLauncherRank;
+}
+
+// Puts workers with a launcher's rank first, in its order, and drops those above a missing rank.
+void OrderByLauncherRank(Group* group) {
+  std::ranges::stable_sort(*group, {}, LauncherRank);
+  uint32_t missing = 0;
+  for (const Worker* const worker : *group) missing += LauncherRank(worker) == missing ? 1 : 0;
+  std::erase_if(*group, [&](const Worker* worker) {
+    return LauncherRank(worker) > missing && LauncherRank(worker) != kNoLauncherRank;
+  });
+}
 
 void SortByOrder(Group* group) {
   std::sort(group->begin(), group->end(),
@@ -62,6 +84,7 @@ Group Usable(const ClusterState& state, const Job& job, Group idle, bool settled
   // Other jobs leave to script jobs what they can.
   std::stable_partition(idle.begin(), idle.end(),
                         [](const Worker* w) { return !w->info.runs_scripts; });
+  OrderByLauncherRank(&idle);
   Group usable = idle;
   std::erase_if(usable, [&](const Worker* w) { return job.unfit.contains(w->info.worker_id); });
   if (usable.size() < LeastToStart(job.spec)) usable = idle;
@@ -108,15 +131,20 @@ struct Claims {
 // Of the registered workers, counted once for all waiting jobs.
 struct Census {
   size_t busy = 0, run_scripts = 0, old = 0;
+  bool lacks_launcher_rank = false;  // among the idle ones
   Group with_saved_models;
 
   explicit Census(const ClusterState& state) {
+    Group idle;
     for (const auto& [id, worker] : state.workers) {
+      if (worker.job_id.empty()) idle.push_back(&worker);
       busy += worker.job_id.empty() ? 0 : 1;
       run_scripts += worker.info.runs_scripts ? 1 : 0;
       old += worker.info.takes_tuning ? 0 : 1;
       if (!worker.saved_jobs.empty()) with_saved_models.push_back(&worker);
     }
+    OrderByLauncherRank(&idle);
+    lacks_launcher_rank = idle.size() + busy < state.workers.size();
   }
 };
 
@@ -237,8 +265,10 @@ std::string Explain(const ClusterState& state, const Census& census, const Job& 
                         "): starts once no new worker has arrived for ",
                         absl::FormatDuration(state.options.settle));
   }
-  return absl::StrCat("waiting for workers: ", idle, " idle, ", want.min, " needed (", over, "), ",
-                      census.busy, " busy with other jobs");
+  return absl::StrCat(
+      "waiting for workers: ", idle, " idle, ", want.min, " needed (", over, "), ", census.busy,
+      " busy with other jobs",
+      census.lacks_launcher_rank ? "; others wait for a lower rank of their launcher" : "");
 }
 
 }  // namespace

@@ -5,6 +5,8 @@
 // earliest). A job that waits keeps later jobs away from the workers that it could use - unless fewer
 // than it needs are registered with that transport, busy ones included, and nobody new has come
 // within the settle window: then it may never start, and later jobs go first until enough are there.
+// Workers with the topology label launcher-rank come first, in its order, and only once all lower
+// ranks are idle too: the RANK of torchrun or srun is then the rank in the first view.
 // A job with groups (schedule hierarchical) whose members' labels do not form any ends in their place,
 // and one whose members are a single group is noted to be an all-reduce.
 // One that demands RDMA takes workers that have it; where there are not enough of them, or they have different kinds, it ends too.

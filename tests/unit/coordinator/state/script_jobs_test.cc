@@ -48,13 +48,19 @@ class ScriptJobTest : public testing::Test {
       for (uint64_t w = 1; w <= workers_; ++w) Feed(input::WorkerHeartbeat{From(w)});
     }
   }
-  void AddWorker(bool runs_scripts) {
+  void AddWorker(bool runs_scripts, const std::string& launcher_rank = "") {
     input::WorkerRegistered in;
     in.session = ++workers_;
     in.info.worker_id = From(workers_).worker_id;
     in.info.transport = "grpc";
     in.info.runs_scripts = runs_scripts;
+    if (!launcher_rank.empty()) in.info.topology["launcher-rank"] = launcher_rank;
     Feed(in);
+  }
+  std::vector<std::string> Members() const {
+    std::vector<std::string> ids;
+    for (const JobMember& member : job().members) ids.push_back(member.worker.worker_id);
+    return ids;
   }
   void SubmitJob(const std::string& name, bool script, int64_t min, int64_t max) {
     input::SubmitJob in;
@@ -114,6 +120,33 @@ TEST_F(ScriptJobTest, WaitsForWorkersThatAllowScriptsAndBlocksNoOthers) {
   EXPECT_EQ(job("lenet").members[0].worker.worker_id, "w1");
   AddWorker(true);
   EXPECT_EQ(job().state, JobState::kStarting);
+}
+
+TEST_F(ScriptJobTest, TheFirstViewHasTheLaunchersRanksAndWaitsForTheLowerOnes) {
+  SubmitJob("gpt", true, 2, 9);
+  for (const char* rank : {"2", "10", "1"}) AddWorker(true, rank);
+  Pass(10);
+  EXPECT_EQ(job().state, JobState::kPending);
+  EXPECT_THAT(job().reason, HasSubstr("wait for a lower rank of their launcher"));
+  AddWorker(true, "0");
+  Pass(3);
+  EXPECT_THAT(Members(), ElementsAre("w4", "w3", "w1"));
+}
+
+TEST_F(ScriptJobTest, SurvivorsKeepTheirOrderAndAJoiningRankZeroComesLast) {
+  SubmitJob("gpt", true, 3, 3);
+  for (const char* rank : {"2", "1", "0"}) AddWorker(true, rank);
+  for (const uint64_t w : {1U, 2U, 3U}) Feed(input::WorkerPrepared{From(w), About(), Plan()});
+  for (const uint64_t w : {1U, 2U, 3U}) Reach(w, 1, {});
+  for (int second = 0; second < 60 && Members().size() == 3; ++second) {
+    now_ += absl::Seconds(1);
+    for (const uint64_t w : {1U, 2U}) Feed(input::WorkerHeartbeat{From(w)});
+  }
+  ASSERT_THAT(Members(), ElementsAre("w2", "w1"));
+  for (const uint64_t w : {1U, 2U}) Feed(input::WorkerPrepared{From(w), About(), Plan()});
+  AddWorker(true, "0");
+  Feed(input::WorkerPrepared{From(4), About(), Plan()});
+  EXPECT_THAT(Members(), ElementsAre("w2", "w1", "w4"));
 }
 
 TEST_F(ScriptJobTest, OtherJobsPreferWorkersThatRefuseScripts) {
