@@ -167,9 +167,12 @@ class Run {
     view_->Finish();
     client_.reset();  // an open connection would hold up the coordinator's shutdown
     const bool keeps = !spec_.checkpoint.folder.empty();
-    cluster_->Stop(keeps     ? kStopGraceWithCheckpoint
-                   : silent_ ? kStopGraceAfterSilence
-                             : kStopGrace);
+    cluster_->Stop(interrupts_scripts_ ? SIGINT : SIGTERM,
+                   interrupts_scripts_ ? kScriptInterruptGrace + kStopGrace
+                   : keeps             ? kStopGraceWithCheckpoint
+                   : silent_           ? kStopGraceAfterSilence
+                                       : kStopGrace,
+                   [this] { script_.Show(outcome_.job); });
     script_.ShowRest(outcome_.job);
     if (code != ExitCode::kInterrupted) script_.ShowFailures(outcome_.job);
     if (!outcome_.culprit.empty() && code != ExitCode::kOk) ShowTail();
@@ -226,6 +229,7 @@ class Run {
       }
       script_.Show(outcome_.job);
       if (update.ended && update.status.ok()) return Ended();
+      interrupts_scripts_ = signal == SIGINT && spec_.runs_script();
       if (Signals::IsStop(signal)) return Interrupted();
       NoteDeaths();
       if (!cluster_->coordinator_runs()) return CoordinatorDied();
@@ -328,6 +332,7 @@ class Run {
     outcome_.state = "Cancelled";
     outcome_.reason = "interrupted";
     session_.Hint("interrupted: stopping all processes");
+    if (interrupts_scripts_) session_.Hint("waiting for the scripts; Ctrl-C again kills them");
     return ExitCode::kInterrupted;
   }
 
@@ -388,8 +393,9 @@ class Run {
   std::optional<JobClient> client_;
   RunOutcome outcome_;
   std::string culprit_log_, culprit_name_;
-  std::vector<std::string> dead_;  // processes that ended by themselves, not told yet
-  bool silent_ = false;            // the coordinator froze
+  std::vector<std::string> dead_;    // processes that ended by themselves, not told yet
+  bool silent_ = false;              // the coordinator froze
+  bool interrupts_scripts_ = false;  // Ctrl-C ends a script job
 };
 
 }  // namespace

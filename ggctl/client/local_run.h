@@ -3,7 +3,8 @@
 // One job on an embedded cluster, from the first process to the outcome. Whatever ends it (the
 // coordinator is killed, or a worker that the job needs, Ctrl-C, a start that fails), it returns within
 // about 10 seconds of it, with the culprit named and no process left. A worker that the others can do
-// without is only told of. Thread-safety: main thread, before any other thread exists.
+// without is only told of. After Ctrl-C, a script's handler may take up to kScriptInterruptGrace.
+// Thread-safety: main thread, before any other thread exists.
 #ifndef GOSSIPGRAD_GGCTL_CLIENT_LOCAL_RUN_H_
 #define GOSSIPGRAD_GGCTL_CLIENT_LOCAL_RUN_H_
 

@@ -30,6 +30,8 @@ namespace {
 constexpr char kCoordinator[] = "coordinator";
 constexpr char kUser[] = "user";
 constexpr absl::Duration kPortFilePoll = absl::Milliseconds(20);
+// `timeout` passes one interrupt on twice: to its child, and to its process group.
+constexpr absl::Duration kSameInterrupt = absl::Milliseconds(200);
 constexpr std::streamoff kTailBytes = 16 * 1024;
 
 // The address in a port file; "" while the file is not there or not whole yet.
@@ -207,7 +209,8 @@ absl::Status LocalCluster::StartWorkers() {
     std::vector<std::string> environment;
     if (options_.scripts) {
       // The script inherits the environment, so the user's OpenMP settings stay.
-      argv.insert(argv.end(), {"--allow-scripts", "--log-format", "json"});
+      argv.insert(argv.end(), {"--allow-scripts", "--log-format", "json", "--grace-seconds",
+                               absl::StrCat(absl::ToInt64Seconds(kScriptInterruptGrace))});
       environment = {absl::StrCat("GOSSIPGRAD_LOCAL_RANK=", i)};
     } else {
       // Waiting OpenMP threads that spin would take the CPU from the other workers of this machine.
@@ -252,23 +255,24 @@ void LocalCluster::SignalAll(int signal) {
   }
 }
 
-void LocalCluster::Stop(absl::Duration grace) {
-  SignalAll(SIGTERM);
+void LocalCluster::Stop(int signal, absl::Duration grace, absl::FunctionRef<void()> meanwhile) {
+  SignalAll(signal);
   SignalAll(SIGCONT);  // a stopped process would not see the other one
-  const absl::Time deadline = RealClock().Now() + grace;
+  const absl::Time begin = RealClock().Now(), deadline = begin + grace;
   bool killed = false;
   while (true) {
     Reap();
     if (!AnyRuns()) return;
+    meanwhile();
     const absl::Duration left = deadline - RealClock().Now();
     if (!killed && left <= absl::ZeroDuration()) {
       SignalAll(SIGKILL);
       killed = true;
     }
     // The upper bound covers a SIGCHLD that was merged with another one.
-    const int signal =
+    const int next =
         signals_->Wait(killed ? absl::Milliseconds(100) : std::min(left, absl::Milliseconds(100)));
-    if (!killed && Signals::IsStop(signal)) {
+    if (!killed && Signals::IsStop(next) && RealClock().Now() > begin + kSameInterrupt) {
       SignalAll(SIGKILL);
       killed = true;
     }

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -24,6 +25,9 @@
 #include "ggctl/cluster/temp_folder.h"
 
 namespace gg {
+
+// How long a script's handler may run after Ctrl-C.
+inline constexpr absl::Duration kScriptInterruptGrace = absl::Minutes(5);
 
 struct LocalClusterOptions {
   std::string bin_folder;  // holds gg-coordinator and gg-worker; "" = beside this executable
@@ -81,9 +85,9 @@ class LocalCluster {
   bool coordinator_runs() const;
   const std::vector<std::unique_ptr<LocalProcess>>& processes() const { return processes_; }
 
-  // SIGTERM to all, SIGKILL to those that are still there after `grace` or at a second interrupt.
-  // Returns when all are gone.
-  void Stop(absl::Duration grace);
+  // `signal` to all, SIGKILL to those that are still there after `grace` or at a second interrupt.
+  // Calls `meanwhile` ten times a second, and returns when all are gone.
+  void Stop(int signal, absl::Duration grace, absl::FunctionRef<void()> meanwhile);
 
  private:
   LocalCluster(const LocalClusterOptions& options, Signals* signals)

@@ -46,6 +46,9 @@ namespace {
 constexpr absl::Duration kGoodBye = absl::Milliseconds(500);
 constexpr absl::Duration kJobEnd = absl::Milliseconds(2000);
 
+// Of the grace period, at its end: for killing a script that has not exited.
+constexpr absl::Duration kScriptKill = absl::Milliseconds(500);
+
 // Of the grace period; the rest is for saving the model if the handover has not succeeded.
 constexpr double kHandoverShare = 2.0 / 3;
 
@@ -153,7 +156,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
         std::bind_front(MakeWorkloadOn, ScriptHost{.allowed = flags_.allow_scripts,
                                                    .wrapper = flags_.script_wrapper,
                                                    .environment = EnvironmentVariables(),
-                                                   .attached = attached_.get()});
+                                                   .attached = attached_.get(),
+                                                   .worker_signal = [this] { return Signal(); }});
     parts.interrupted = [this](const absl::Status& why) {
       if (attached_ != nullptr) attached_->Dismiss(std::string(why.message()));
     };
@@ -230,8 +234,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     const bool keeps = runner_->orders().keeps_state();
     const absl::Time now = RealClock().Now();
     if (!keeps) agent_->Leave(reason, now + kGoodBye);
+    const absl::Time deadline = keeps ? begin + flags_.grace : now + kGoodBye + kJobEnd;
     const bool ended =
-        runner_->Shutdown(reason, keeps ? begin + flags_.grace : now + kGoodBye + kJobEnd);
+        runner_->Shutdown(reason, std::max(deadline, Signal().deadline + kScriptKill));
     if (keeps) agent_->Leave(reason, RealClock().Now() + kGoodBye);
     if (!ended) {
       log_->Warning("the job did not stop in time: exiting anyway");
@@ -243,11 +248,21 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
 
   void RequestExit(int code, std::string reason) override {
     MutexLock lock(&monitor_.mu);
-    if (!exit_.has_value()) exit_.emplace(code, std::move(reason));
+    if (exit_.has_value()) return;
+    exit_.emplace(code, std::move(reason));
+    const int number = code - kExitSignal;
+    if (flags_.allow_scripts && flags_.script_fd < 0 && (number == SIGTERM || number == SIGINT)) {
+      signal_ = {number, RealClock().Now() + flags_.grace - kScriptKill};
+    }
     monitor_.changed.NotifyAll();
   }
 
  private:
+  WorkerSignal Signal() {
+    MutexLock lock(&monitor_.mu);
+    return signal_;
+  }
+
   // A worker without a cache is slower to start, and no reason not to.
   std::string ChoicesFile() const {
     if (flags_.cache_folder.empty()) return "";
@@ -427,6 +442,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
 
   Monitor monitor_;
   std::optional<std::pair<int, std::string>> exit_ ABSL_GUARDED_BY(monitor_.mu);
+  WorkerSignal signal_ ABSL_GUARDED_BY(monitor_.mu);  // only where this worker starts scripts
 };
 
 }  // namespace

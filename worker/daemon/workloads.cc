@@ -26,7 +26,8 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> ScriptFor(const ScriptHost& host,
                                                                           const std::string& line) {
                             log->Info(line, {{"job", job}, {"stream", std::string(stream)}});
                           },
-                      .on_thread_start = request.on_thread_start});
+                      .on_thread_start = request.on_thread_start,
+                      .worker_signal = host.worker_signal});
 }
 
 absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,

@@ -5,6 +5,7 @@
 #ifndef GOSSIPGRAD_WORKER_DAEMON_WORKLOADS_H_
 #define GOSSIPGRAD_WORKER_DAEMON_WORKLOADS_H_
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -12,6 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "worker/job/job_parts.h"
+#include "worker/script/process.h"
 
 namespace gg {
 
@@ -23,6 +25,7 @@ struct ScriptHost {
   std::vector<std::string> wrapper = {};
   std::map<std::string, std::string> environment = {};  // the worker's
   AttachedScript* attached = nullptr;  // takes the place of the job's command; outlives the jobs
+  std::function<WorkerSignal()> worker_signal = nullptr;  // as in ScriptLaunch
 };
 
 // For a worker that runs no scripts.

@@ -8,10 +8,26 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
 #include "core/clock.h"
 #include "core/utf8.h"
 
 namespace gg {
+namespace {
+
+// Python's last words after breakpoint() or input() do not say why the input is empty.
+std::string WithInputHint(const std::string& line) {
+  if (!absl::EndsWith(line, "bdb.BdbQuit") &&
+      !absl::EndsWith(line, "EOFError: EOF when reading a line")) {
+    return line;
+  }
+  return absl::StrCat(line,
+                      " (a job's script has no standard input: to use a debugger or input(), run "
+                      "the script alone, with plain `python`)");
+}
+
+}  // namespace
 
 void LineSplitter::Feed(absl::string_view bytes, absl::Time now) {
   for (const char byte : bytes) {
@@ -60,7 +76,8 @@ const std::string& ScriptOutput::Finish() {
 void ScriptOutput::Drain() {
   std::array<LineSplitter, 2> lines = {
       LineSplitter([this](const std::string& line) { sink_("stdout", line); }),
-      LineSplitter([this](const std::string& line) { sink_("stderr", last_error_ = line); })};
+      LineSplitter(
+          [this](const std::string& line) { sink_("stderr", last_error_ = WithInputHint(line)); })};
   std::array<pollfd, 3> polled = {
       {{pipes_[0].get(), POLLIN, 0}, {pipes_[1].get(), POLLIN, 0}, {wake_.get(), POLLIN, 0}}};
   std::string buffer(1 << 16, '\0');

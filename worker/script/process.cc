@@ -13,14 +13,17 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <cstring>
+#include <thread>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
 #include "worker/script/frames.h"
+#include "worker/script/link_server.h"
 
 namespace gg {
 namespace {
@@ -28,6 +31,11 @@ namespace {
 // Within what the daemon gives a job to end.
 constexpr absl::Duration kStopGrace = absl::Milliseconds(1500);
 constexpr absl::Duration kReapTimeout = absl::Seconds(5);
+constexpr absl::Duration kSignalPoll = absl::Milliseconds(50);
+// A supervisor signals the launcher and the worker one after the other.
+constexpr absl::Duration kSignalSkew = absl::Seconds(1);
+// Tells a script that the worker is ending. Programs ignore it by default.
+constexpr int kWorkerEndsSignal = SIGURG;
 // In the child, after the three standard descriptors.
 constexpr int kChildSocket = 3, kChildReport = 4, kChildDescriptors = 5;
 
@@ -44,7 +52,7 @@ struct CommandLine {
   std::vector<std::string> words, environment;
 };
 
-CommandLine CommandLineOf(const ScriptLaunch& launch) {
+CommandLine CommandLineOf(const ScriptLaunch& launch, const LinkServer& server) {
   std::map<std::string, std::string> variables = launch.environment;
   std::erase_if(variables, [](const auto& variable) { return IsWorkersOwn(variable.first); });
   variables.insert_or_assign("PYTHONUNBUFFERED", std::string("1"));
@@ -60,6 +68,7 @@ CommandLine CommandLineOf(const ScriptLaunch& launch) {
     }
   }
   variables["GOSSIPGRAD_FD"] = absl::StrCat(kChildSocket);
+  variables["GOSSIPGRAD_LINK"] = server.address();
   line.words.insert(line.words.end(), launch.spec.command.begin(), launch.spec.command.end());
   for (const auto& [name, value] : variables) {
     line.environment.push_back(absl::StrCat(name, "=", value));
@@ -109,8 +118,20 @@ struct ExecFailure {
 
 class ChildScript final : public ScriptProcess {
  public:
-  ChildScript(pid_t pid, Descriptor socket, std::unique_ptr<ScriptOutput> output)
-      : pid_(pid), socket_(std::move(socket)), output_(std::move(output)) {}
+  ChildScript(pid_t pid, Descriptor socket, std::unique_ptr<ScriptOutput> output,
+              std::unique_ptr<LinkServer> server, const ScriptLaunch& launch)
+      : pid_(pid),
+        socket_(std::move(socket)),
+        output_(std::move(output)),
+        server_(std::move(server)),
+        worker_signal_(launch.worker_signal ? launch.worker_signal : [] { return WorkerSignal(); }),
+        thread_([this, start = launch.on_thread_start] {
+          if (start) start();
+          while (serving_) {
+            server_->Serve(kSignalPoll);
+            AnnounceSignal();
+          }
+        }) {}
   ~ChildScript() override {
     if (!exit_.has_value()) EndGroup();
   }
@@ -123,7 +144,7 @@ class ChildScript final : public ScriptProcess {
     siginfo_t info{};
     const bool known =
         waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT) == 0;
-    if (known && info.si_pid == 0) return std::nullopt;
+    if ((known && info.si_pid == 0) || MayOutliveLauncher()) return std::nullopt;
     EndGroup();
     exit_ = ScriptExit{.last_error = output_->Finish()};
     if (known && info.si_code == CLD_EXITED) {
@@ -135,8 +156,17 @@ class ChildScript final : public ScriptProcess {
   }
 
   void Stop(absl::string_view reason) override {
+    if (exit_.has_value()) return;
+    StopServing();
+    AnnounceSignal();
+    const WorkerSignal signal = worker_signal_();
+    // Only now: a script's own handler must not cut a handover short.
+    if (signal.number == SIGTERM) SignalScript(SIGTERM);
     SendScriptStop(socket(), reason);
-    Within(kStopGrace, [this] { return Exited(false).has_value(); });
+    shutdown(socket(), SHUT_WR);  // which a script notices in the middle of a step
+    const auto exited = [this] { return Exited(false).has_value(); };
+    Within(kStopGrace, exited);
+    Within(signal.deadline - RealClock().Now(), exited);
   }
 
  private:
@@ -145,7 +175,33 @@ class ChildScript final : public ScriptProcess {
     while (!done() && RealClock().Now() < deadline) poll(nullptr, 0, 5);
   }
 
-  void EndGroup() const {
+  // Without the launcher, which may kill its child when it is signalled itself.
+  void SignalScript(int signal) const {
+    if (!server_->SignalJoined(signal)) kill(-pid_, signal);
+  }
+
+  void AnnounceSignal() {
+    const int number = worker_signal_().number;
+    if (number == 0 || std::exchange(announced_, true)) return;
+    SignalScript(kWorkerEndsSignal);
+    if (number == SIGINT) SignalScript(SIGINT);
+  }
+
+  // The command has ended. If the worker is ending too, the script still has a checkpoint to give.
+  bool MayOutliveLauncher() {
+    const absl::Time now = RealClock().Now();
+    launcher_ended_ = std::min(launcher_ended_, now);
+    return server_->JoinedRuns() &&
+           now < std::max(launcher_ended_ + kSignalSkew, worker_signal_().deadline);
+  }
+
+  void StopServing() {
+    if (serving_.exchange(false)) thread_.join();
+  }
+
+  void EndGroup() {
+    StopServing();
+    server_->SignalJoined(SIGKILL);  // torchrun gives it a session of its own
     kill(-pid_, SIGKILL);
     Within(kReapTimeout, [this] { return waitpid(pid_, nullptr, WNOHANG) != 0; });
   }
@@ -153,7 +209,13 @@ class ChildScript final : public ScriptProcess {
   const pid_t pid_;
   const Descriptor socket_;
   const std::unique_ptr<ScriptOutput> output_;
+  const std::unique_ptr<LinkServer> server_;
+  const std::function<WorkerSignal()> worker_signal_;
   std::optional<ScriptExit> exit_;
+  absl::Time launcher_ended_ = absl::InfiniteFuture();
+  bool announced_ = false;  // belongs to thread_ while that runs
+  std::atomic<bool> serving_ = true;
+  std::thread thread_;
 };
 
 struct Ends {
@@ -171,19 +233,22 @@ bool OpenEnds(Ends& ends, bool both_ways) {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& launch) {
-  CommandLine line = CommandLineOf(launch);
-  std::vector<char*> words = PointersTo(line.words), environment = PointersTo(line.environment);
+  const auto refused = [] {
+    return absl::ResourceExhaustedError(
+        absl::StrCat("cannot start the script: ", std::strerror(errno)));
+  };
   const Descriptor input(open("/dev/null", O_RDONLY | O_CLOEXEC));
   Descriptor wake(eventfd(0, EFD_CLOEXEC));
   Ends link, out, err, report;
   const bool opened = input.get() >= 0 && wake.get() >= 0 && OpenEnds(link, true) &&
                       OpenEnds(out, false) && OpenEnds(err, false) && OpenEnds(report, false);
+  std::unique_ptr<LinkServer> server = opened ? LinkServer::Make(link.script.get()) : nullptr;
+  if (server == nullptr) return refused();
+  CommandLine line = CommandLineOf(launch, *server);
+  std::vector<char*> words = PointersTo(line.words), environment = PointersTo(line.environment);
   const pid_t worker = getpid();
-  const pid_t pid = opened ? fork() : -1;
-  if (pid < 0) {
-    return absl::ResourceExhaustedError(
-        absl::StrCat("cannot start the script: ", std::strerror(errno)));
-  }
+  const pid_t pid = fork();
+  if (pid < 0) return refused();
   if (pid == 0) {
     BecomeScript(
         worker,
@@ -197,7 +262,8 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
   auto script = std::make_unique<ChildScript>(
       pid, std::move(link.worker),
       std::make_unique<ScriptOutput>(std::move(out.worker), std::move(err.worker), std::move(wake),
-                                     launch.sink, launch.on_thread_start));
+                                     launch.sink, launch.on_thread_start),
+      std::move(server), launch);
   if (failure.error == 0) return script;
   const std::string what =
       failure.in_directory != 0

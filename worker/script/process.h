@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "core/spec/job_spec.h"
 #include "worker/script/output.h"
 
@@ -36,17 +37,25 @@ class ScriptProcess {
   virtual void Stop(absl::string_view /*reason*/) {}
 };
 
+// A SIGTERM or SIGINT that ends the worker, and that its script is to get too.
+struct WorkerSignal {
+  int number = 0;                              // 0: none has come
+  absl::Time deadline = absl::InfinitePast();  // for the script to exit by itself
+};
+
 struct ScriptLaunch {
   ScriptSpec spec;
   std::vector<std::string> wrapper = {};                // words before the command
   std::map<std::string, std::string> environment = {};  // the worker's
   int threads = 1;
   ScriptLineSink sink = nullptr;
-  std::function<void()> on_thread_start = nullptr;  // as in ScriptOutput
+  std::function<void()> on_thread_start = nullptr;        // as in ScriptOutput
+  std::function<WorkerSignal()> worker_signal = nullptr;  // polled, from several threads
 };
 
 // Starts the script in a session of its own, on the calling thread's CPUs. It is killed when that
-// thread ends, and its whole process group when the result is destroyed.
+// thread ends, and its whole process group when the result is destroyed. The command may be a
+// launcher: signals then go to the process that has joined (docs/checkpoints.md#signals).
 // kInvalidArgument: no such program or directory. kResourceExhausted: the system refuses a process.
 absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& launch);
 
