@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import atexit
+import bdb
 import contextlib
 import os
 import socket
@@ -17,8 +18,10 @@ import torch
 from ._alone import Alone
 from ._errors import Error
 from ._job import Job
-from ._link import SocketLink
+from ._launch import attach
+from ._link import SocketLink, worker_socket
 from ._session import Session
+from ._signals import Signals
 
 _MAX_MESSAGE = 1000  # characters
 _joined = False  # a process has one worker; a second join() would otherwise train alone, unnoticed
@@ -47,18 +50,7 @@ def join(model: torch.nn.Module, optimizer: torch.optim.Optimizer | Sequence[tor
 
 
 def _connect() -> socket.socket | None:
-    descriptor = os.environ.pop("GOSSIPGRAD_FD", None)
-    if descriptor is None:
-        from ._launch import attach
-
-        return attach()
-    try:
-        return socket.socket(fileno=int(descriptor))
-    except (OSError, ValueError) as error:
-        raise Error(
-            f"GOSSIPGRAD_FD={descriptor} is not the worker's socket ({error}). "
-            "A program between gg-worker and Python must pass that descriptor on"
-        ) from None
+    return worker_socket() or attach()
 
 
 def _optimizers(model: object, optimizer: object) -> list[torch.optim.Optimizer]:
@@ -78,19 +70,38 @@ class _Ending:
         self.session: Session | None = None
         self._link = link
         self._reported = False
+        self._signals = Signals(link, self._trains, self._leave)
         self._previous, sys.excepthook = sys.excepthook, self._on_exception
         atexit.register(self._on_exit)
+
+    def _trains(self) -> bool:
+        return self.session is not None and bool(self.session.plan) and not self.session.done
+
+    def _leave(self) -> None:
+        if self.session is not None:
+            self.session.leave()
+
+    def _serve_ending_worker(self) -> None:
+        """Ends the present step, so that a signalled worker gets its checkpoint however the script exits."""
+        self._signals.drop_held()
+        if self.session is not None and self._signals.worker_ends and self._trains():
+            with contextlib.suppress(SystemExit, Error):
+                self.session.next()
 
     def _on_exception(self, kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
         # The cause of a DataLoader's exception is in its last line.
         lines = str(error).strip().splitlines()
         message = ": ".join([kind.__name__, *lines[:1], *lines[1:][-1:]])[:_MAX_MESSAGE] + _where(trace)
+        if kind is bdb.BdbQuit or lines == ["EOF when reading a line"]:
+            message += "; a job's script has no standard input: to use a debugger or input(), run the script alone"
         try:
             self._previous(kind, error, trace)
         finally:
+            self._serve_ending_worker()
             self._report(message)
 
     def _on_exit(self) -> None:
+        self._serve_ending_worker()
         session = self.session
         if self._reported or self._link.ended or session is None or session.done:
             return

@@ -9,29 +9,34 @@ from __future__ import annotations
 
 import atexit
 import contextlib
-import ctypes
 import dataclasses
 import datetime
 import ipaddress
 import json
 import os
-import select
 import shlex
-import shutil
-import signal
 import socket
 import struct
 import subprocess
 import sys
-import tempfile
-import time
 import uuid
-from collections.abc import Iterator
-from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ._errors import Error
-from ._programs import (Cluster, PROGRAM_SECONDS, allows_plain_network, any_port, die_with_parent, environment, ggctl, polls, program, readable, release, start_supervisor)
+from ._programs import (
+    PROGRAM_SECONDS,
+    Cluster,
+    allows_plain_network,
+    any_port,
+    die_with_parent,
+    environment,
+    ggctl,
+    polls,
+    program,
+    readable,
+    release,
+    start_supervisor,
+)
 
 _MAX_WORKERS = 10000  # the limit of workers.max
 _STATUS_SECONDS = 2  # between two questions to the coordinator
@@ -40,6 +45,7 @@ _EXIT_EXISTS, _EXIT_FAILED, _EXIT_CANCELLED = 5, 8, 9  # of ggctl
 
 # Rank 0 may be the server, which must stay for slower ranks and for a later init_process_group().
 _stores: list[Any] = []
+_workers: list[subprocess.Popen[bytes]] = []  # the one that attach() has started
 
 
 @dataclasses.dataclass(frozen=True)
@@ -80,7 +86,7 @@ def attach() -> socket.socket | None:
         )
     # Every rank finds its own mistakes before it waits for the others.
     program("gg-worker")
-    submit = _submit_arguments(None if named else ranks.size)
+    submit = _submit_arguments(ranks.size, elastic=bool(named))
     name = ggctl("submit", "--dry-run", "client", "-o", "name", *submit).stdout.strip().removeprefix("job/")
 
     supervisor = None
@@ -96,7 +102,7 @@ def attach() -> socket.socket | None:
             if submitted.returncode not in (0, _EXIT_EXISTS):
                 raise Error(f"cannot submit job {name} to {cluster.address}: {submitted.stderr.strip()}")
             _say(f"follow the job with: {shlex.join(['ggctl', *cluster.client_flags(), 'watch', name])}")
-        link, worker = _start_worker(cluster, "" if named else f"worker-{ranks.rank}")
+        link, worker = _start_worker(cluster, ranks, elastic=bool(named))
         try:
             _await_hello(link, worker, cluster, name, timeout)
         except BaseException:
@@ -115,7 +121,15 @@ def attach() -> socket.socket | None:
             _detach(link, worker, supervisor, cluster, name, timeout)
 
     atexit.register(detach)
+    _workers.append(worker)
     return link
+
+
+def signal_worker(number: int) -> bool:
+    """Passes a signal on to the worker that attach() has started. False if there is none."""
+    for worker in _workers:
+        worker.send_signal(number)
+    return bool(_workers)
 
 
 def _say(text: str) -> None:
@@ -146,15 +160,23 @@ def _ranks() -> _Ranks:
     return _Ranks(rank if size > 1 else 0, size, local_rank, local_size == size)
 
 
-def _submit_arguments(workers: int | None) -> list[str]:
-    """Of `ggctl submit`, for a job of so many workers; None = as many as come."""
+def _submit_arguments(ranks: int, elastic: bool) -> list[str]:
+    """Of `ggctl submit`, for a job that starts with the launcher's ranks. An elastic one takes all that come later."""
     file = os.environ.get("GOSSIPGRAD_JOB")
-    size = ["--set", f"workers.max={_MAX_WORKERS}"] if workers is None else ["--workers", str(workers)]
     settings = [word for setting in _words("GOSSIPGRAD_SET") for word in ("--set", setting)]
     # The command is only shown, but ggctl refuses control characters, and a first word that is empty or has "=".
     command = ["".join(letter if letter.isprintable() else "?" for letter in word) for word in sys.argv]
     command[0] = command[0].replace("=", "?") or "python"
-    return [*(["-f", file] if file else []), *size, *settings, "--", *command]
+
+    def arguments(*size: str) -> list[str]:
+        return [*(["-f", file] if file else []), *size, *settings, "--", *command]
+
+    if not elastic:
+        return arguments("--workers", str(ranks))
+    size = ["--set", f"workers.max={_MAX_WORKERS}"]
+    job = ggctl("submit", "--dry-run", "client", "-o", "json", *arguments(*size)).stdout
+    asked = json.loads(job)["spec"]["workers"]
+    return arguments(*size, "--set", f"workers.min={max(asked['min'], min(ranks, asked['max']))}")
 
 
 def _host(address: str) -> str:
@@ -267,12 +289,15 @@ def _follow(store: Any, ranks: _Ranks, master_ip: str, certs: str, timeout: int)
     return cluster
 
 
-def _start_worker(cluster: Cluster, worker_id: str) -> tuple[socket.socket, subprocess.Popen[bytes]]:
+def _start_worker(cluster: Cluster, ranks: _Ranks, elastic: bool) -> tuple[socket.socket, subprocess.Popen[bytes]]:
     defaults = {"--listen": any_port(_own_ip(cluster.address)), "--pin": "off", "--log-level": "warning"}
     defaults["--threads"] = "1"  # it only mixes vectors; the CPUs are the script's
-    if worker_id:
-        defaults["--worker-id"] = worker_id
     flags = _words("GOSSIPGRAD_WORKER_FLAGS")
+    if ranks.size > 1:
+        flags += ["--topology", f"launcher-rank={ranks.rank}"]  # the coordinator orders the first view by it
+    if not elastic:
+        defaults["--worker-id"] = f"worker-{ranks.rank}"
+        flags.append("--no-handover")  # no successor will come
     given = {flag.partition("=")[0] for flag in flags}
     flags += [f"{flag}={value}" for flag, value in defaults.items() if flag not in given]
     command = [program("gg-worker"), "--coordinator", cluster.address, *cluster.daemon_flags("worker"), *flags]

@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 import array
+import contextlib
+import fcntl
 import json
 import os
 import select
@@ -11,11 +13,22 @@ import socket
 import struct
 import time
 from dataclasses import dataclass, field
-from typing import Any, NoReturn, Protocol
+from typing import Any, Callable, NoReturn, Protocol
+
+from ._errors import Error
 
 VERSION = 1
 _SPIN_SECONDS = 0.0003
 _LENGTHS = struct.Struct("<IQ")
+_FETCH_SECONDS = 60
+_TAKEN = (
+    "another process has already joined this gg-worker, which serves one. Let the launcher start one process "
+    "(--nproc-per-node 1, --num_processes 1), and give the job more workers instead"
+)
+
+
+class Stopped(SystemExit):
+    """The job has ended here for a signal whose handler, the script's own, has returned."""
 
 
 @dataclass
@@ -31,6 +44,51 @@ class Link(Protocol):
     def receive(self) -> Frame: ...
 
 
+def worker_socket() -> socket.socket | None:
+    """The link to the worker that has started this process, or its launcher; None if no worker has. Raises Error."""
+    descriptor, address = os.environ.pop("GOSSIPGRAD_FD", None), os.environ.pop("GOSSIPGRAD_LINK", "")
+    if descriptor is None and not address:
+        return None
+    name, _, rest = address.partition(":")
+    secret, _, inode = rest.partition(":")
+    fetched = _fetch(name, secret) if name else None
+    try:
+        number = int(descriptor or "")
+        if inode and str(os.fstat(number).st_ino) != inode:
+            raise OSError("it was closed, and is another file now")
+        inherited = socket.socket(fileno=number)
+    except (OSError, ValueError) as error:
+        if fetched:
+            return fetched
+        raise Error(
+            f"GOSSIPGRAD_FD={descriptor} is not the worker's socket ({error}), and GOSSIPGRAD_LINK does not reach the "
+            "worker. A program between gg-worker and Python must pass that descriptor on, or stay in the worker's "
+            "network namespace"
+        ) from None
+    if fetched:
+        fetched.close()
+    try:
+        fcntl.lockf(inherited, fcntl.LOCK_EX | fcntl.LOCK_NB)  # for processes that could not ask the worker
+    except BlockingIOError:
+        inherited.close()
+        raise Error(_TAKEN) from None
+    return inherited
+
+
+def _fetch(name: str, secret: str) -> socket.socket | None:
+    """Asks the worker for the link (worker/script/link_server.h). None if a sandbox hides the worker."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as asking, contextlib.suppress(OSError):
+        asking.settimeout(_FETCH_SECONDS)
+        asking.bind("")  # any free name, for the answer
+        asking.connect("\0" + name)
+        asking.send(secret.encode())
+        _, descriptors, _, _ = socket.recv_fds(asking, 1, 1)
+        if not descriptors:
+            raise Error(_TAKEN)
+        return socket.socket(fileno=descriptors[0])
+    return None
+
+
 class SocketLink:
     """The link to gg-worker, which it owns. A `stop` or a closed socket raises SystemExit, then and ever after.
 
@@ -44,12 +102,22 @@ class SocketLink:
         self._readable = select.poll()
         self._readable.register(connection, select.POLLIN)
         self.ended: str | None = None  # why the link cannot be used any more
+        self.before_send: Callable[[], None] = lambda: None
+        self.on_end: Callable[[], None] = lambda: None  # may raise in place of SystemExit
 
     def close(self, reason: str) -> None:
         self.ended = self.ended or reason
         self._socket.close()
 
+    def hung_up(self) -> bool:
+        """Whether the worker will send no more than it has. Any thread may ask."""
+        poller = select.poll()
+        with contextlib.suppress(ValueError):  # closed here
+            poller.register(self._socket, select.POLLRDHUP)
+        return bool(poller.poll(0))
+
     def send(self, keys: dict[str, Any], blob: bytearray | None = None) -> None:
+        self.before_send()
         text = json.dumps(keys, allow_nan=False).encode()
         try:
             self._socket.sendall(_LENGTHS.pack(len(text), len(blob or b"")) + text, socket.MSG_NOSIGNAL)
@@ -57,7 +125,7 @@ class SocketLink:
                 self._socket.sendall(blob, socket.MSG_NOSIGNAL)
         except OSError:
             self.receive()  # the worker may have left a `stop` with its reason
-            self._exit()
+            self.end()
 
     def receive(self) -> Frame:
         descriptors = array.array("i")
@@ -72,12 +140,12 @@ class SocketLink:
             text_bytes, blob_bytes = _LENGTHS.unpack(first + self._read(_LENGTHS.size - len(first)))
             frame = Frame(json.loads(self._read(text_bytes)), self._read(blob_bytes))
         except OSError:
-            self._exit()
+            self.end()
         if descriptors:
             frame.descriptor = descriptors[0]
             os.set_inheritable(frame.descriptor, False)
         if frame.keys["op"] == "stop":
-            self._exit(f"the job is over on this worker: {frame.keys['reason']}")
+            self.end(f"the job is over on this worker: {frame.keys['reason']}")
         return frame
 
     def _read(self, count: int) -> bytearray:
@@ -90,7 +158,8 @@ class SocketLink:
             rest = rest[received:]
         return data
 
-    def _exit(self, reason: str = "gg-worker has gone; see its log") -> NoReturn:
+    def end(self, reason: str = "gg-worker has gone; see its log") -> NoReturn:
         self.close(reason)
+        self.on_end()
         # One line and no traceback, and `except Exception` in the script does not hold it up.
         raise SystemExit(f"gossipgrad: {self.ended}") from None

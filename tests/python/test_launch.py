@@ -57,7 +57,8 @@ for taken, _ in enumerate(job.steps(2000 if "hold" in sys.argv else 20)):
 job.finish()
 if "rank-1-lingers" in sys.argv and me == "1":
     time.sleep(3)
-note(f"done-{me}", json.dumps({"size": job.size, "local_rank": job.local_rank, "weight": model.weight.tolist()}))
+result = {"rank": job.rank, "size": job.size, "local_rank": job.local_rank, "weight": model.weight.tolist()}
+note(f"done-{me}", json.dumps(result))
 """
 
 
@@ -83,7 +84,7 @@ class Machine:
         (directory / "tmp").mkdir()
 
     def start(self, *command, **variables):
-        own = {"GG_TEST_MARK": self.mark, "TMPDIR": str(self.directory / "tmp"), "OMP_NUM_THREADS": "1"}
+        own = {"TEST_MARK": self.mark, "TMPDIR": str(self.directory / "tmp"), "OMP_NUM_THREADS": "1"}
         own |= {"PYTHONPATH": str(Path(_launch.__file__).parents[1]), "GLOO_SOCKET_IFNAME": "lo"}
         path = self.directory / f"{len(self.logs)}.log"
         with path.open("w") as log:
@@ -207,8 +208,23 @@ def test_a_mistake_is_named_before_anything_starts(variables, said, monkeypatch)
 def test_torchrun_trains_beside_a_process_group(words, machine):
     machine.ends(machine.torchrun(2, *words))
     machine.assert_trained_together(0, 1)
-    assert [machine.result(rank)["local_rank"] for rank in (0, 1)] == [0, 1]
+    assert [(machine.result(rank)["rank"], machine.result(rank)["local_rank"]) for rank in (0, 1)] == [(0, 0), (1, 1)]
     machine.assert_nothing_is_left()
+
+
+def test_a_named_coordinator_waits_for_all_ranks_and_keeps_their_order(machine, coordinator):
+    def ggctl(*arguments):
+        return json.loads(machine.ggctl("--server", coordinator, "get", *arguments, "-o", "json"))["items"]
+
+    tasks = machine.srun(3, started=[2], GOSSIPGRAD_COORDINATOR=coordinator)
+    wait_for(lambda: ggctl("workers"), "rank 2")
+    tasks += machine.srun(3, started=[0], GOSSIPGRAD_COORDINATOR=coordinator)
+    wait_for(lambda: len(ggctl("workers")) == 2, "rank 0")
+    tasks += machine.srun(3, started=[1], GOSSIPGRAD_COORDINATOR=coordinator)
+    for task in tasks:
+        machine.ends(task)
+    machine.assert_trained_together(0, 1, 2)
+    assert [machine.result(rank)["rank"] for rank in range(3)] == [0, 1, 2]
 
 
 def test_torchrun_restarts_scripts_that_failed(machine):
