@@ -19,7 +19,7 @@ from ._alone import Alone
 from ._errors import Error, warn
 from ._extras import Extras, Stateful
 from ._gradients import Gradients, refuse_sparse, scratch_floats
-from ._link import VERSION, Frame, Link
+from ._link import VERSION, Frame, Link, Stopped
 from ._logged import Logged, number
 from ._model import Model
 from ._replica import Replica
@@ -124,7 +124,14 @@ class Session:
 
     def finish(self) -> None:
         if not self.done:
-            self._end_step("finish", ("done",))
+            with contextlib.suppress(Stopped):  # the script has left its loop for a signal
+                self._end_step("finish", ("done",))
+
+    def leave(self) -> None:
+        """A signal has ended the job here. What the script does next, it does alone with its own weights."""
+        self._link, self.done = Alone(), True
+        if self._gradients:
+            self._gradients.armed = False
 
     def begin_batch(self, first: bool, last: bool) -> None:
         """Call just before the script gets a batch of the present step."""
