@@ -166,6 +166,7 @@ class ChildScript final : public ScriptProcess {
     shutdown(socket(), SHUT_WR);  // which a script notices in the middle of a step
     const auto exited = [this] { return Exited(false).has_value(); };
     Within(kStopGrace, exited);
+    if (signal.number != 0 && !exited()) SignalScript(kWorkerEndsSignal);  // wakes it, as below
     Within(signal.deadline - RealClock().Now(), exited);
   }
 
@@ -184,7 +185,13 @@ class ChildScript final : public ScriptProcess {
     const int number = worker_signal_().number;
     if (number == 0 || std::exchange(announced_, true)) return;
     SignalScript(kWorkerEndsSignal);
-    if (number == SIGINT) SignalScript(SIGINT);
+    if (number != SIGINT) return;
+    // A signal that follows another closely may go to any thread, and Python then handles it only
+    // when its main thread wakes up. The pauses avoid that, and the last signal wakes that thread.
+    for (const int next : {SIGINT, kWorkerEndsSignal}) {
+      poll(nullptr, 0, static_cast<int>(absl::ToInt64Milliseconds(kSignalPoll)));
+      SignalScript(next);
+    }
   }
 
   // The command has ended. If the worker is ending too, the script still has a checkpoint to give.
