@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
+#include "worker/transport/short_messages.h"
 
 namespace gg {
 
@@ -177,7 +178,7 @@ void SimNetwork::Ended(const Key& key, const absl::Status& status) {
 
 void SimNetwork::Give(const Key& key, Posted posted, const Stored& stored) {
   absl::Status status = stored.status;
-  if (status.ok() && stored.bytes.size() != posted.into.size()) {
+  if (status.ok() && !FitsRecv(std::get<2>(key), stored.bytes.size(), posted.into.size())) {
     status = absl::InvalidArgumentError("the message has another size");
   }
   if (status.ok()) {

@@ -160,7 +160,7 @@ void CollectiveRun::Post(int index) {
   switch (piece.kind) {
     case CollectivePiece::kSend:
       return link_->SendRounded(piece.peer, TagOf(piece), ValuesOf(piece.range), DrawOf(),
-                                std::move(done));
+                                std::move(done), memory_.kinds.From(piece.range.begin));
     case CollectivePiece::kStore:
       return link_->Recv(piece.peer, TagOf(piece), ValuesOf(piece.range), std::move(done));
     case CollectivePiece::kAdd:
@@ -187,7 +187,7 @@ void CollectiveRun::Add(int index) {
     // What is handed on in the next phase is rounded; so everybody rounds, and draws alike.
     Tag drawn = TagOf(piece);
     drawn.block += kPiecesPerPhase;
-    link_->Round(drawn, values, FloatLink::Draw::kCommon);
+    link_->Round(drawn, values, FloatLink::Draw::kCommon, memory_.kinds.From(piece.range.begin));
   }
   bool cancel = false;
   {

@@ -37,6 +37,7 @@ struct CollectiveMemory {
   std::unique_ptr<Buffer> values;  // program.count floats
   std::unique_ptr<Buffer> landing;
   std::unique_ptr<Stream> stream;  // of the additions; null: a plain loop does them
+  BlockKinds kinds = {};           // of `values`, for the encoding
 };
 
 // For runs over `link`. kResourceExhausted: no memory.

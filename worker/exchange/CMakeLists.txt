@@ -8,9 +8,10 @@ gg_library(worker/exchange
        algorithms/periodic_average.cc algorithms/pull_method.cc algorithms/push_method.cc
        algorithms/reduce_scatter.cc algorithms/registry.cc algorithms/sgp.cc algorithms/streaming_gossip.cc
        average/averager.cc average/mean_check.cc average/outer_optimizer.cc average/replica_average.cc
+       average/resting_weights.cc
        health/partner_watch.cc health/partners_ahead.cc health/link_probe.cc health/peer_health.cc
        health/receipt_guard.cc health/rounds.cc
-       messaging/inbox.cc messaging/inflight.cc messaging/outbox.cc messaging/round_notes.cc
+       messaging/block_kinds.cc messaging/inbox.cc messaging/inflight.cc messaging/outbox.cc messaging/round_notes.cc
        messaging/stream_order.cc messaging/traffic.cc messaging/units.cc
   DEPS core core/spec core/schedule core/metrics platform kernels worker/arena worker/transport worker/wire worker/collective
   ABSL any_invocable function_ref status statusor strings time)

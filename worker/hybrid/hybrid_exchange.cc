@@ -230,6 +230,7 @@ class Hybrid final : public HybridExchange {
         share.gradients.emplace_back(Gradients(range));
         lane.floats += range.size();
       }
+      lane.kinds = KindsOf(*context_.arena, {share.gradients.begin(), share.gradients.end()});
     }
     return lanes;
   }

@@ -25,6 +25,15 @@ inline bool AllRelay(const View& view) {
   });
 }
 
+// The worker reads and writes the messages of worker/wire/widening.h.
+inline constexpr absl::string_view kWidenMark = ";widen";
+
+inline bool AllWiden(const View& view) {
+  return std::ranges::all_of(view.members, [](const Member& member) {
+    return absl::StrContains(member.address, kWidenMark);
+  });
+}
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_WORKER_TRANSPORT_ADDRESS_MARKS_H_

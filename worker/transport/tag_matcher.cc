@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "worker/transport/short_messages.h"
 
 namespace gg {
 namespace {
@@ -138,12 +139,13 @@ void TagMatcher::Post(Tag tag, Bytes into, Done done) {
     waiting_.erase(it);
     Release(stored);
     if (!stored.damage.ok()) return done(stored.damage);
-    if (stored.bytes != into.size()) return done(SizeMismatch(tag, stored.bytes, into.size()));
+    if (!FitsRecv(tag, stored.bytes, into.size()))
+      return done(SizeMismatch(tag, stored.bytes, into.size()));
     Copy(into.data(), stored.data.get(), stored.bytes);
-    return FinishOk({into, std::move(done)});
+    return FinishOk({into.first(stored.bytes), std::move(done)});
   }
   if (arriving != nullptr) {
-    if (arriving->bytes_ != into.size()) {
+    if (!FitsRecv(tag, arriving->bytes_, into.size())) {
       DropStored(*arriving);
       return done(SizeMismatch(tag, arriving->bytes_, into.size()));
     }
@@ -153,7 +155,7 @@ void TagMatcher::Post(Tag tag, Bytes into, Done done) {
       Release(stored);
       Copy(into.data(), stored.data.get(), arriving->received_);
     }
-    arriving->posted_ = Posted{into, std::move(done)};
+    arriving->posted_ = Posted{into.first(arriving->bytes_), std::move(done)};
     return;
   }
   if (!lost_.ok()) return done(lost_);
@@ -282,7 +284,9 @@ TagMatcher::Arrival* TagMatcher::Begin(Tag tag, uint64_t bytes, Room room) {
     counters_->DroppedStale();  // a second message of a tag that waits counts here as well
   } else if (auto it = posted_.find(tag); it != posted_.end()) {
     posted = TakeOut(it);
-    if (posted->into.size() != bytes) {
+    if (FitsRecv(tag, bytes, posted->into.size())) {
+      posted->into = posted->into.first(bytes);
+    } else {
       const uint64_t expected = posted->into.size();
       std::exchange(posted, std::nullopt)->done(SizeMismatch(tag, bytes, expected));
     }

@@ -47,6 +47,7 @@ absl::string_view EncodingName(Encoding encoding);
 struct Dither {
   uint32_t first = 0;
   uint32_t second = 0;
+  uint32_t place = 0;  // of the first value in its message
 };
 
 // Values that share an exponent; a message that is cut elsewhere than at multiples of it does not

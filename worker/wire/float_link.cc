@@ -4,9 +4,46 @@
 #include <utility>
 
 #include "core/rng.h"
+#include "worker/transport/address_marks.h"
+#include "worker/transport/short_messages.h"
 #include "worker/wire/prepared_buffer.h"
 
 namespace gg {
+
+FloatLink::FloatLink(PeerGroup& group, WireFormat format)
+    : group_(group),
+      format_(format),
+      widens_(!exact() && format.encoding != Encoding::kTopk && AllWiden(group.view())) {}
+
+Tag FloatLink::OnWire(Tag tag) const {
+  if (widens_) tag.block |= kMayBeShort;
+  return tag;
+}
+
+std::unique_ptr<FloatLink::Wire> FloatLink::Encoded(Tag tag, ConstFlat values, Draw draw,
+                                                    const BlockKinds& kinds) {
+  std::unique_ptr<Wire> wire = Take(values.size());
+  const Bytes bytes = absl::MakeSpan(wire->bytes);
+  if (widens_) {
+    wire->used = EncodeWidened(format_, values, kinds, DitherOf(tag, draw), bytes);
+    wire->extra = wire->used - WireBytes(values.size());
+  } else {
+    Encode(format_, values, DitherOf(tag, draw), bytes);
+    wire->used = bytes.size();
+  }
+  return wire;
+}
+
+absl::Status FloatLink::Read(Wire& wire, Flat values) const {
+  if (!widens_) return Decode(format_, wire.bytes, values);
+  wire.extra = DecodeWidened(format_, wire.bytes, values) - WireBytes(values.size());
+  return absl::OkStatus();
+}
+
+std::map<Rank, FloatLink::ExtraBytes> FloatLink::TakeExtraBytes() {
+  MutexLock lock(&mu_);
+  return std::exchange(extra_, {});
+}
 
 std::shared_ptr<FloatLink> FloatLink::Create(PeerGroup& group, WireFormat format) {
   return std::shared_ptr<FloatLink>(new FloatLink(group, format));
@@ -25,31 +62,30 @@ absl::StatusOr<std::unique_ptr<MessageBuffer>> FloatLink::AllocateMessage(Device
                  : MessageBuffer::AllocateUnlent(device, values);
 }
 
-void FloatLink::Send(Rank to, Tag tag, ConstFlat values, Done done) {
+void FloatLink::Send(Rank to, Tag tag, ConstFlat values, Done done, const BlockKinds& kinds) {
   if (exact()) {
     return group_.Send(
         to, tag,
         ConstBytes(reinterpret_cast<const uint8_t*>(values.data()), values.size() * sizeof(float)),
         std::move(done));
   }
-  std::unique_ptr<Wire> wire = Take(WireBytes(values.size()));
-  Encode(format_, values, DitherOf(tag, Draw::kOwn), absl::MakeSpan(wire->bytes));
-  SendWire(to, tag, std::move(wire), std::move(done));
+  SendWire(to, tag, Encoded(tag, values, Draw::kOwn, kinds), std::move(done));
 }
 
-void FloatLink::SendRounded(Rank to, Tag tag, Flat values, Draw draw, Done done) {
-  SendKept(to, tag, values, RoundAndKeep(tag, values, draw), std::move(done));
+void FloatLink::SendRounded(Rank to, Tag tag, Flat values, Draw draw, Done done,
+                            const BlockKinds& kinds) {
+  SendKept(to, tag, values, RoundAndKeep(tag, values, draw, kinds), std::move(done));
 }
 
-void FloatLink::Round(Tag tag, Flat values, Draw draw) {
-  if (!exact()) GiveBack(RoundAndKeep(tag, values, draw));
+void FloatLink::Round(Tag tag, Flat values, Draw draw, const BlockKinds& kinds) {
+  if (!exact()) GiveBack(RoundAndKeep(tag, values, draw, kinds));
 }
 
-std::unique_ptr<FloatLink::Wire> FloatLink::RoundAndKeep(Tag tag, Flat values, Draw draw) {
+std::unique_ptr<FloatLink::Wire> FloatLink::RoundAndKeep(Tag tag, Flat values, Draw draw,
+                                                         const BlockKinds& kinds) {
   if (exact()) return nullptr;
-  std::unique_ptr<Wire> wire = Take(WireBytes(values.size()));
-  Encode(format_, values, DitherOf(tag, draw), absl::MakeSpan(wire->bytes));
-  Decode(format_, wire->bytes, values).IgnoreError();  // our own bytes
+  std::unique_ptr<Wire> wire = Encoded(tag, values, draw, kinds);
+  Read(*wire, values).IgnoreError();  // our own bytes
   return wire;
 }
 
@@ -65,20 +101,28 @@ void FloatLink::Recv(Rank from, Tag tag, Flat values, Done done) {
         from, tag, Bytes(reinterpret_cast<uint8_t*>(values.data()), values.size() * sizeof(float)),
         std::move(done));
   }
-  std::unique_ptr<Wire> wire = Take(WireBytes(values.size()));
+  std::unique_ptr<Wire> wire = Take(values.size());
   const Bytes into = absl::MakeSpan(wire->bytes);
-  group_.Recv(from, tag, into,
-              [self = shared_from_this(), wire = std::move(wire), values,
+  group_.Recv(from, OnWire(tag), into,
+              [self = shared_from_this(), wire = std::move(wire), values, from,
                done = std::move(done)](absl::Status status) mutable {
-                if (status.ok()) status = Decode(self->format_, wire->bytes, values);
+                if (status.ok()) status = self->Read(*wire, values);
+                if (status.ok() && self->widens_) {
+                  MutexLock lock(&self->mu_);
+                  self->extra_[from].received += wire->extra;
+                }
                 self->GiveBack(std::move(wire));
                 done(std::move(status));
               });
 }
 
 void FloatLink::SendWire(Rank to, Tag tag, std::unique_ptr<Wire> wire, Done done) {
-  const ConstBytes bytes = wire->bytes;
-  group_.Send(to, tag, bytes,
+  const ConstBytes bytes(wire->bytes.data(), wire->used);
+  if (widens_) {
+    MutexLock lock(&mu_);
+    extra_[to].sent += wire->extra;
+  }
+  group_.Send(to, OnWire(tag), bytes,
               [self = shared_from_this(), wire = std::move(wire),
                done = std::move(done)](absl::Status status) mutable {
                 self->GiveBack(std::move(wire));
@@ -95,7 +139,8 @@ Dither FloatLink::DitherOf(Tag tag, Draw draw) const {
   return {.first = of_step.NextU32(), .second = of_step.NextU32()};
 }
 
-std::unique_ptr<FloatLink::Wire> FloatLink::Take(size_t bytes) {
+std::unique_ptr<FloatLink::Wire> FloatLink::Take(size_t values) {
+  const size_t bytes = widens_ ? MaxWidenedBytes(values) : WireBytes(values);
   {
     MutexLock lock(&mu_);
     const auto it = free_.find(bytes);

@@ -5,6 +5,8 @@
 // link's own, so that the caller's values are free when Send returns, and decoded before Done runs,
 // on the transport's thread. The buffers are used again.
 //
+// If all members can, blocks that the encoding cannot carry travel in fp32 (widening.h).
+//
 // The rounding of a message is drawn from (seed, tag, sender), so that it does not depend on when
 // or in which order messages are sent.
 //
@@ -25,6 +27,7 @@
 #include "worker/transport/transport.h"
 #include "worker/wire/encoding.h"
 #include "worker/wire/message_buffer.h"
+#include "worker/wire/widening.h"
 
 namespace gg {
 
@@ -36,6 +39,13 @@ class FloatLink : public std::enable_shared_from_this<FloatLink> {
   const WireFormat& format() const { return format_; }
   // fp32: what is sent is what is received, and memory is lent as PeerGroup has it.
   bool exact() const { return format_.encoding == Encoding::kFp32; }
+  bool widens() const { return widens_; }
+  // By peer, the bytes beyond WireBytes that widened messages have had since the last call.
+  struct ExtraBytes {
+    size_t sent = 0, received = 0;
+  };
+  std::map<Rank, ExtraBytes> TakeExtraBytes();
+  // Of a message without widening.
   size_t WireBytes(size_t values) const { return gg::WireBytes(format_, values); }
 
   // Memory that the host and `device` reach, for values that are sent from and received into it again and again. As long as the
@@ -46,41 +56,49 @@ class FloatLink : public std::enable_shared_from_this<FloatLink> {
   absl::StatusOr<std::unique_ptr<MessageBuffer>> AllocateMessage(Device& device, size_t values);
 
   // As PeerGroup::Send and Recv. A Recv may also end with kDataLoss: the bytes are no message.
-  void Send(Rank to, Tag tag, ConstFlat values, Done done);
+  void Send(Rank to, Tag tag, ConstFlat values, Done done, const BlockKinds& kinds = {});
   void Recv(Rank from, Tag tag, Flat values, Done done);
-  void CancelRecv(Rank from, Tag tag) { group_.CancelRecv(from, tag); }
+  void CancelRecv(Rank from, Tag tag) { group_.CancelRecv(from, OnWire(tag)); }
 
   // Whose rounding: every sender draws its own, or all senders of this tag draw the same, so that
   // equal values stay equal.
   enum class Draw { kOwn, kCommon };
   // As Send, and `values` become what the receiver decodes.
-  void SendRounded(Rank to, Tag tag, Flat values, Draw draw, Done done);
+  void SendRounded(Rank to, Tag tag, Flat values, Draw draw, Done done,
+                   const BlockKinds& kinds = {});
   // The same without sending.
-  void Round(Tag tag, Flat values, Draw draw);
+  void Round(Tag tag, Flat values, Draw draw, const BlockKinds& kinds = {});
 
   // The bytes of one message, in a buffer of this link.
   struct Wire {
     std::vector<uint8_t> bytes;
+    size_t used = 0, extra = 0;  // of `bytes` by the message; of those, beyond WireBytes
     std::unique_ptr<PreparedMemory> prepared;  // ends before the memory does
   };
   // SendRounded in two halves, for a message that leaves later. Null in fp32, where `values` are
   // what is sent.
-  std::unique_ptr<Wire> RoundAndKeep(Tag tag, Flat values, Draw draw);
+  std::unique_ptr<Wire> RoundAndKeep(Tag tag, Flat values, Draw draw, const BlockKinds& kinds = {});
   void SendKept(Rank to, Tag tag, ConstFlat values, std::unique_ptr<Wire> kept, Done done);
 
   // For messages in which floats are not alone, and which are put together with Encode and Decode.
   Dither DitherOf(Tag tag, Draw draw) const;
 
  private:
-  FloatLink(PeerGroup& group, WireFormat format) : group_(group), format_(format) {}
-  std::unique_ptr<Wire> Take(size_t bytes);
+  FloatLink(PeerGroup& group, WireFormat format);
+  Tag OnWire(Tag tag) const;
+  std::unique_ptr<Wire> Encoded(Tag tag, ConstFlat values, Draw draw, const BlockKinds& kinds);
+  absl::Status Read(Wire& wire, Flat values) const;
+  // With room for any message of so many values.
+  std::unique_ptr<Wire> Take(size_t values);
   void GiveBack(std::unique_ptr<Wire> wire);
   // Sends `wire` and takes it back in the end.
   void SendWire(Rank to, Tag tag, std::unique_ptr<Wire> wire, Done done);
 
   PeerGroup& group_;
   const WireFormat format_;
+  const bool widens_;
   Mutex mu_;
+  std::map<Rank, ExtraBytes> extra_ ABSL_GUARDED_BY(mu_);
   std::multimap<size_t, std::unique_ptr<Wire>> free_ ABSL_GUARDED_BY(mu_);  // by size
 };
 

@@ -60,7 +60,7 @@ GG_INLINE void EncodeBlock(const float* __restrict values, size_t count, uint32_
   for (size_t i = 0; i < count; ++i) {
     // x + u rounded down, u uniform in [0, 1): the mean is x.
     const int32_t fixed = static_cast<int32_t>(values[i] * scale);
-    const int32_t up = Draw(place + static_cast<uint32_t>(i), dither);
+    const int32_t up = Draw(dither.place + place + static_cast<uint32_t>(i), dither);
     // More than 127 only above kMostExponent.
     rounded[i] = std::clamp((fixed + up) >> kFraction, -127, 127);
   }

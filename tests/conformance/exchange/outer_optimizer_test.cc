@@ -273,6 +273,38 @@ TEST(OuterOptimizer, BuffersAreOnlyAveragedAndEachValueTravelsOnceInAPeriod) {
   }
 }
 
+TEST(OuterOptimizer, WhatAScriptFreezesOrPrunesWithinAPeriodStays) {
+  for (const char* algorithm : {"local-sgd", "gossip-grad"}) {
+    const std::unique_ptr<Device> device = MakeReferenceDevice();
+    const std::unique_ptr<Stream> stream = device->MakeStream().value();
+    const auto floats = [&] { return device->Allocate(3 * sizeof(float)).value(); };
+    const auto arena = ParamArena::Adopt({{"frozen", {1}, 0, 1}, {"pruned", {2}, 1, 2}}, floats(),
+                                         floats(), floats());
+    ExchangeContext context;
+    context.spec = Recipe(algorithm, "nesterov");
+    context.device = device.get();
+    context.stream = stream.get();
+    context.arena = arena.get();
+    context.clock = &RealClock();
+    context.update = [](BlockIndex, uint64_t) { return absl::OkStatus(); };
+    const auto exchange = MakeExchange(std::move(context)).value();
+    const Flat x = arena->weights();
+    float frozen = 0;
+    for (uint64_t step = 0; step < 4 * kPeriod; ++step) {
+      ASSERT_EQ(exchange->BeginStep(step), absl::OkStatus());
+      ASSERT_EQ(exchange->BlockNeeded(0), absl::OkStatus());
+      if (step < kPeriod + 3) frozen = ++x[0];
+      if (step < kPeriod + 3) x[1] = step < kPeriod + 2 ? x[1] + 1 : 0;
+      ++x[2];
+      ASSERT_EQ(exchange->GradientReady(0), absl::OkStatus());
+      ASSERT_EQ(exchange->EndStep(step).status(), absl::OkStatus());
+    }
+    EXPECT_EQ(x[0], frozen);
+    EXPECT_EQ(x[1], 0);
+    EXPECT_EQ(x[2], arena->slow_weights()[2]);
+  }
+}
+
 TEST(OuterOptimizer, AfterAnAverageThatFailedTheOwnWeightsStandForIt) {
   ExchangeSpec spec = Recipe("none", "heavy-ball");
   spec.deadline_seconds = 0.01;

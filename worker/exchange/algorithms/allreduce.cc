@@ -26,7 +26,9 @@ class AllReduce final : public NeedsAll {
   absl::Status Build() {
     std::vector<AverageLane> lanes;
     for (const ExchangeUnit& unit : plan_.units) {
-      lanes.push_back({.floats = unit.count, .checked = true});
+      const ConstFlat gradients = context_.arena->gradients().subspan(unit.offset, unit.count);
+      lanes.push_back(
+          {.floats = unit.count, .checked = true, .kinds = KindsOf(*context_.arena, {gradients})});
     }
     GG_ASSIGN_OR_RETURN(averager_, Averager::Create(context_, lanes));
     return absl::OkStatus();

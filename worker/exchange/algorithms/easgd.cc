@@ -38,7 +38,10 @@ class SyncEasgd final : public NeedsAll {
 
   absl::Status Build() {
     const size_t floats = context_.arena->size();
-    GG_ASSIGN_OR_RETURN(averager_, Averager::Create(context_, {{.floats = floats}}));
+    const BlockKinds kinds =
+        KindsOf(*context_.arena, {context_.arena->weights()}, /*differences=*/true);
+    GG_ASSIGN_OR_RETURN(averager_,
+                        Averager::Create(context_, {{.floats = floats, .kinds = kinds}}));
     GG_ASSIGN_OR_RETURN(centre_, context_.device->Allocate(floats * sizeof(float)));
     GG_ASSIGN_OR_RETURN(stretch_, context_.device->Allocate(floats * sizeof(float)));
     return absl::OkStatus();

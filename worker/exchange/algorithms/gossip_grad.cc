@@ -74,16 +74,19 @@ absl::Status GossipGrad::BeginStep(uint64_t step) {
 }
 
 absl::Status GossipGrad::BlockNeeded(BlockIndex block) {
-  if (!is(Overlap::kLayerwise)) return absl::OkStatus();
-  const int unit = plan_.unit_of_block[block];
-  GG_RETURN_IF_ERROR(Close(unit));
-  link_->Expect(unit, partners_);
+  if (is(Overlap::kLayerwise)) {
+    const int unit = plan_.unit_of_block[block];
+    GG_RETURN_IF_ERROR(Close(unit));
+    link_->Expect(unit, partners_);
+  }
+  if (average_.Due(link_->round() + 1)) average_.resting().BeforeUpdate();
   return absl::OkStatus();
 }
 
 absl::Status GossipGrad::GradientReady(BlockIndex block) {
   const int unit = plan_.unit_of_block[block];
   if (!gradients()) GG_RETURN_IF_ERROR(context_.update(block, step_));
+  average_.resting().AfterUpdate();
   const bool complete = ++ready_[unit] == plan_.units[unit].blocks;
   if (!complete) return absl::OkStatus();
   if (is(Overlap::kLayerwise)) return Share(unit);

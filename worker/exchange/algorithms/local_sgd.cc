@@ -33,10 +33,13 @@ class LocalSgd final : public LocalSteps {
 
   absl::Status BeginStep(uint64_t step) override {
     GG_RETURN_IF_ERROR(LocalSteps::BeginStep(step));
-    return outer_.Begin();
+    GG_RETURN_IF_ERROR(outer_.Begin());
+    if (turns_.Due(context_.steps_before + step + 1)) outer_.resting().BeforeUpdate();
+    return absl::OkStatus();
   }
 
   absl::StatusOr<ExchangeStats> EndStep(uint64_t step) override {
+    outer_.resting().AfterUpdate();
     // The average with which a view begins ends a plain period, but is no outer step, and would
     // keep the later fragments from ever being due.
     const uint64_t before = outer_.enabled() || streams() ? context_.steps_before : 0;
@@ -104,8 +107,7 @@ class LocalSgd final : public LocalSteps {
 
   absl::Status StepOuter(int fragment) {
     if (!outer_.enabled()) return absl::OkStatus();
-    GG_RETURN_IF_ERROR(outer_.Step(turns_.fragment(fragment)));
-    return NoteCommonPoint(fragment);
+    return outer_.Step(turns_.fragment(fragment), [&] { return NoteCommonPoint(fragment); });
   }
 
   const FragmentTurns turns_;

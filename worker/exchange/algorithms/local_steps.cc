@@ -9,6 +9,7 @@
 #include "core/status.h"
 #include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/rule.h"
+#include "worker/transport/address_marks.h"
 
 namespace gg {
 
@@ -18,13 +19,22 @@ LocalSteps::LocalSteps(ExchangeContext context, std::string name, std::vector<La
       name_(std::move(name)),
       lanes_(std::move(lanes)) {}
 
+// A variance that is put together from a difference may be rounded below zero.
+size_t LocalSteps::PlainFloats(int lane) const {
+  const Flat last = lanes_[lane].parts.back();
+  return widens_ && last.data() == context_.arena->buffers().data() ? last.size() : 0;
+}
+
 absl::Status LocalSteps::Build() {
+  widens_ = AllWiden(context_.group->view());
   size_t floats = 0, largest = 0;
   std::vector<AverageLane> sizes;
   for (const Lane& lane : lanes_) {
     offsets_.push_back(floats);
     for (const Flat part : lane.parts) floats += part.size();
-    sizes.push_back({.floats = floats - offsets_.back()});
+    sizes.push_back({.floats = floats - offsets_.back(),
+                     .kinds = KindsOf(*context_.arena, {lane.parts.begin(), lane.parts.end()},
+                                      /*differences=*/true)});
     largest = std::max(largest, sizes.back().floats);
   }
   GG_ASSIGN_OR_RETURN(averager_, Averager::Create(context_, sizes));
@@ -60,6 +70,12 @@ absl::Status LocalSteps::StartAverage(absl::Span<const ConstFlat> parts, int lan
   begun_ = step_;
   if (last_mean_ == nullptr) return averager_->Start(lane, step_, parts, stats_);
   size_t at = 0;
+  for (const ConstFlat part : parts) at += part.size();
+  if (const size_t plain = PlainFloats(lane); plain > 0) {
+    GG_RETURN_IF_ERROR(context_.device->Fill(
+        *context_.stream, 0, last_mean_->floats().subspan(offsets_[lane] + at - plain, plain)));
+  }
+  at = 0;
   for (const ConstFlat part : parts) {
     const Flat into = difference_->floats().subspan(at, part.size());
     const ConstFlat last = last_mean_->floats().subspan(offsets_[lane] + at, part.size());

@@ -89,6 +89,7 @@ class NoWaitGossip final : public PushMethod {
     asked_ = number + 1;
     due_ = step_ + 2 * period_;  // two messages, as many per step as in lock step
     const Flat live = Live(number);
+    Describe(live);
     GG_RETURN_IF_ERROR(context_.device->Copy(*context_.stream, live, body.first(live.size())));
     GG_RETURN_IF_ERROR(Push(to, kValues, number, Version(number), live.size()));
     stats_.mixed += context_.clock->Now() - begun;
@@ -148,6 +149,7 @@ class NoWaitGossip final : public PushMethod {
       return absl::OkStatus();
     }
     body = body.first(own.size());
+    Describe(own);
     Device& device = *context_.device;
     Stream& stream = *context_.stream;
     // A request ages on its way; that is no staleness of its sender.

@@ -40,12 +40,16 @@ class NoExchange final : public ExchangeStrategy {
   absl::Status BeginStep(uint64_t step) override {
     step_ = step;
     GG_RETURN_IF_ERROR(outer_.Begin());
+    if (average_.Due(step + 1)) average_.resting().BeforeUpdate();
+    if (alone_ && alone_->Due(context_.steps_before + step + 1)) outer_.resting().BeforeUpdate();
     return average_.aborted();
   }
   absl::Status BlockNeeded(BlockIndex /*block*/) override { return absl::OkStatus(); }
   absl::Status GradientReady(BlockIndex block) override { return context_.update(block, step_); }
 
   absl::StatusOr<ExchangeStats> EndStep(uint64_t step) override {
+    average_.resting().AfterUpdate();
+    outer_.resting().AfterUpdate();
     ExchangeStats stats;
     steps_done_ = step + 1;
     if (average_.Due(steps_done_)) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/status.h"
+#include "worker/exchange/messaging/block_kinds.h"
 #include "worker/exchange/messaging/traffic.h"
 
 namespace gg {
@@ -17,6 +18,7 @@ PartnerExchange::PartnerExchange(ExchangeContext& context, PartnerMessages messa
       guard_(context),
       rounds_(*context.group, context.size, watch_),
       exchanges_(messages_.floats.size()),
+      described_(messages_.floats.size()),
       own_norms_(messages_.floats.size()) {}
 
 PartnerExchange::~PartnerExchange() {
@@ -73,6 +75,10 @@ void PartnerExchange::Expect(int unit, const Partners& partners) {
 
 absl::Status PartnerExchange::Share(int unit, const Partners& partners,
                                     absl::Span<const ConstFlat> parts, bool by_difference) {
+  if (inflight_->link().widens() && !described_[unit]) {
+    described_[unit] = true;
+    inflight_->Describe(unit, KindsOf(*context_.arena, {parts.begin(), parts.end()}));
+  }
   GG_RETURN_IF_ERROR(KeepRest(unit));
   const absl::Time start = context_.clock->Now();
   exchanges_[unit] = {.open = true,
@@ -231,6 +237,7 @@ void PartnerExchange::EndStep() {
 }
 
 ExchangeStats PartnerExchange::TakeStats() {
+  CountExtraBytes(context_, inflight_->link(), stats_);
   if (std::ssize(squared_distances_) == messages_.distance_units) {
     double sum = 0;
     for (const auto& [unit, squared] : squared_distances_) sum += squared;

@@ -121,6 +121,7 @@ class PartnerExchange {
   Rounds rounds_;
   std::shared_ptr<Inflight> inflight_;
   std::vector<UnitExchange> exchanges_;
+  std::vector<bool> described_;                 // by unit: inflight_ knows what it holds
   std::vector<double> own_norms_;               // of each unit, a few rounds old; for the guard
   std::vector<std::unique_ptr<Buffer>> rests_;  // topk: what each unit has not sent yet
   uint64_t step_ = 0;

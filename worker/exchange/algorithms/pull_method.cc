@@ -38,6 +38,7 @@ absl::Status PullMethod::Ask(Rank to) {
   const size_t floats = Asked(to).size();
   GG_ASSIGN_OR_RETURN(const Flat body, Outgoing(to));
   if (body.empty()) return absl::OkStatus();
+  Describe(Asked(to));
   const Flat sent = body.subspan(0, floats);
   GG_RETURN_IF_ERROR(FillRequest(to, sent));
   const uint64_t number = requests_.Open(to, step_, start);
@@ -97,6 +98,7 @@ absl::Status PullMethod::Answer(const Inbox::Arrival& request) {
     Tell(request.from, kRefusal, request.note.number);
     return absl::OkStatus();
   }
+  Describe(Asked(context_.rank));
   pull = pull.subspan(0, own.size());
   Device& device = *context_.device;
   Stream& stream = *context_.stream;

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
 #include "core/status.h"
+#include "worker/exchange/messaging/block_kinds.h"
 #include "worker/exchange/messaging/traffic.h"
 #include "worker/transport/link_bound.h"
 #include "worker/transport/member_name.h"
@@ -50,11 +51,13 @@ absl::StatusOr<ExchangeStats> PushMethod::EndStep(uint64_t step) {
   if (average_.Due(paces_done)) {
     GG_RETURN_IF_ERROR(average_.RunPeriodic(paces_done, watch_, stats_, Share()));
   }
+  CountExtraBytes(context_, mailbox_->link(), stats_);
   return std::exchange(stats_, ExchangeStats());
 }
 
 absl::StatusOr<ExchangeStats> PushMethod::Settle() {
   GG_RETURN_IF_ERROR(mailbox_->aborted());
+  CountExtraBytes(context_, mailbox_->link(), stats_);
   return std::exchange(stats_, ExchangeStats());
 }
 
@@ -78,6 +81,13 @@ Rank PushMethod::DrawPeer(Rng& rng) const {
   return other + (other >= context_.rank ? 1 : 0);
 }
 
+void PushMethod::Describe(ConstFlat weights) {
+  if (!mailbox_->link().widens() || weights.empty()) return;
+  const auto [known, added] = kinds_.try_emplace(weights.data());
+  if (added) known->second = KindsOf(*context_.arena, {weights});
+  outbox_->Describe(known->second);
+}
+
 absl::StatusOr<Flat> PushMethod::Outgoing(Rank to) {
   GG_ASSIGN_OR_RETURN(const Flat body, outbox_->Outgoing(to));
   if (body.empty() && !aborted()) watch_.SendHeldBack(to, step_, Pace(), 0);
@@ -86,6 +96,7 @@ absl::StatusOr<Flat> PushMethod::Outgoing(Rank to) {
 
 absl::Status PushMethod::Halve(Rank to, Flat message) {
   const Flat live = context_.arena->weights();
+  Describe(live);
   GG_RETURN_IF_ERROR(context_.device->Copy(*context_.stream, live, message));
   if (mailbox_->link().exact()) return absl::OkStatus();
   GG_RETURN_IF_ERROR(Round(to, message.size()));

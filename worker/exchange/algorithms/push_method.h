@@ -77,6 +77,8 @@ class PushMethod : public ExchangeStrategy {
     const std::optional<uint64_t>& done_at = peers_[rank].done_at;
     return done_at && step_ <= *done_at;
   }
+  // The next bodies are laid out as `weights`, a range of the arena's.
+  void Describe(ConstFlat weights);
   // Memory for a body; empty: the peer holds too many, and that is counted.
   absl::StatusOr<Flat> Outgoing(Rank to);
   // What the last Outgoing(to) gave becomes what `to` will decode.
@@ -145,7 +147,8 @@ class PushMethod : public ExchangeStrategy {
     double value = 0;  // of a few messages ago
     uint64_t uses = 0;
   };
-  std::map<const float*, Norm> own_norms_;  // by where the part of the model begins
+  std::map<const float*, Norm> own_norms_;    // by where the part of the model begins
+  std::map<const float*, BlockKinds> kinds_;  // likewise
   std::vector<Peer> peers_;
 };
 

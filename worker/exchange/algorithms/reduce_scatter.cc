@@ -29,6 +29,8 @@ class ReduceScatter final : public NeedsAll {
     std::vector<AverageLane> lanes;
     for (const ExchangeUnit& unit : plan_.units) {
       lanes.push_back({CollectiveOp::kReduceScatter, unit.count});
+      lanes.back().kinds =
+          KindsOf(*context_.arena, {context_.arena->gradients().subspan(unit.offset, unit.count)});
     }
     // Weights in fewer bits would swallow the small updates of each step.
     for (const ExchangeUnit& unit : plan_.units) {

@@ -79,18 +79,23 @@ class StreamingGossip final : public ExchangeStrategy {
     return at_once_ ? absl::OkStatus() : Share();
   }
 
-  absl::Status BlockNeeded(BlockIndex /*block*/) override { return absl::OkStatus(); }
+  absl::Status BlockNeeded(BlockIndex /*block*/) override {
+    if (noloco_ && due()) outer_.resting().BeforeUpdate();
+    if (average_.Due(Paced(step_ + 1))) average_.resting().BeforeUpdate();
+    return absl::OkStatus();
+  }
   absl::Status GradientReady(BlockIndex block) override { return context_.update(block, step_); }
 
   absl::StatusOr<ExchangeStats> EndStep(uint64_t step) override {
+    outer_.resting().AfterUpdate();
+    average_.resting().AfterUpdate();
     steps_done_ = step + 1;
     if (due() && at_once_) {
       GG_RETURN_IF_ERROR(Share());
       GG_RETURN_IF_ERROR(Close());
       if (noloco_) GG_RETURN_IF_ERROR(outer_.Step(fragments_[fragment_]));
     }
-    // With the skipped rounds, so that a worker that was away meets the others at later averages.
-    const uint64_t paced = steps_done_ + link_->rounds().skipped_rounds() * period_;
+    const uint64_t paced = Paced(steps_done_);
     if (average_.Due(paced)) {
       link_->watch().ResetBudget();
       GG_RETURN_IF_ERROR(Close());
@@ -122,6 +127,10 @@ class StreamingGossip final : public ExchangeStrategy {
   }
 
  private:
+  // With the skipped rounds, so that a worker that was away meets the others at later averages.
+  uint64_t Paced(uint64_t steps) const {
+    return steps + link_->rounds().skipped_rounds() * period_;
+  }
   bool due() const { return step_ % period_ == phase_; }
 
   absl::Status Share() {

@@ -38,8 +38,8 @@ absl::StatusOr<std::unique_ptr<Averager>> Averager::Create(const ExchangeContext
   GG_ASSIGN_OR_RETURN(const WireFormat encoded, ParseEncoding(context.spec, context.seed));
   const bool all_exact =
       std::all_of(lanes.begin(), lanes.end(), [](const AverageLane& lane) { return lane.exact; });
-  const size_t grain = all_exact ? 1 : BlockValues(encoded.encoding);
   const auto link = FloatLink::Create(*context.group, encoded);
+  const size_t grain = all_exact ? 1 : link->widens() ? kWideBlock : BlockValues(encoded.encoding);
   const auto exact_link = FloatLink::Create(*context.group, {});
   std::unique_ptr<Averager> averager(new Averager(context));
   for (const AverageLane& wanted : lanes) {
@@ -63,6 +63,7 @@ absl::StatusOr<std::unique_ptr<Averager>> Averager::Create(const ExchangeContext
     }
     GG_ASSIGN_OR_RETURN(lane.memory,
                         AllocateCollective(*context.device, *lane.link, *lane.program));
+    lane.memory->kinds = wanted.kinds;
   }
   MutexLock lock(&averager->mu_);
   averager->under_way_.resize(lanes.size());
@@ -152,6 +153,7 @@ absl::StatusOr<Flat> Averager::Await(int index, absl::Time deadline, ExchangeSta
     return status;
   }
   ++stats.exchanges_done;
+  CountExtraBytes(context_, *lane.link, stats);
   lane.finite = run->passed();
   lane.memory = run->TakeMemory();
   for (const auto& [peer, traffic] : lane.received) {

@@ -25,6 +25,7 @@
 #include "core/sync.h"
 #include "worker/collective/run.h"
 #include "worker/exchange/exchange.h"
+#include "worker/exchange/messaging/block_kinds.h"
 #include "worker/wire/host_queue.h"
 
 namespace gg {
@@ -32,8 +33,9 @@ namespace gg {
 struct AverageLane {
   CollectiveOp op = CollectiveOp::kAllReduce;
   size_t floats = 0;
-  bool exact = false;    // travels in fp32, whatever spec.encoding says
-  bool checked = false;  // Averager::Finite will be asked
+  bool exact = false;     // travels in fp32, whatever spec.encoding says
+  bool checked = false;   // Averager::Finite will be asked
+  BlockKinds kinds = {};  // of the floats (KindsOf)
 };
 
 class Averager {

@@ -22,7 +22,7 @@ absl::Status OuterOptimizer::Begin() {
   return context_.device->Copy(*context_.stream, arena.weights(), arena.slow_weights());
 }
 
-absl::Status OuterOptimizer::Step(Fragment fragment) {
+absl::Status OuterOptimizer::Step(Fragment fragment, absl::FunctionRef<absl::Status()> stepped) {
   if (!enabled()) return absl::OkStatus();
   ParamArena& arena = *context_.arena;
   if (!arena.has_outer_state()) {
@@ -37,12 +37,16 @@ absl::Status OuterOptimizer::Step(Fragment fragment) {
   const Flat u = fragment.Of(arena.outer_momentum());
   const auto r = static_cast<float>(context_.spec.outer_learning_rate);
   const auto b = static_cast<float>(context_.spec.outer_momentum);
+  resting_.Save(fragment);
   GG_RETURN_IF_ERROR(device.Axpby(stream, 1, y, -1, x));  // x holds d until the end
   GG_RETURN_IF_ERROR(device.Axpby(stream, 1, x, b, u));
   const bool nesterov = context_.spec.outer_optimizer == "nesterov";
   if (nesterov) GG_RETURN_IF_ERROR(device.Axpby(stream, b, u, 1, x));
   GG_RETURN_IF_ERROR(device.Axpby(stream, -r, nesterov ? x : u, 1, y));
-  return device.Copy(stream, y, x);
+  GG_RETURN_IF_ERROR(device.Copy(stream, y, x));
+  GG_RETURN_IF_ERROR(stepped());
+  resting_.Restore(fragment);
+  return absl::OkStatus();
 }
 
 }  // namespace gg

@@ -52,6 +52,9 @@ class ReplicaAverage {
   absl::Status RunPeriodic(uint64_t steps_done, PartnerWatch& watch, ExchangeStats& stats,
                            std::optional<double> share = std::nullopt);
 
+  // Of the outer step that follows a periodic average.
+  RestingWeights& resting() { return outer_.resting(); }
+
   // From any thread: ends the average under way and those to come.
   void Abort(const absl::Status& why) { mean_.Abort(why); }
   absl::Status aborted() { return mean_.aborted(); }

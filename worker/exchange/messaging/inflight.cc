@@ -390,7 +390,9 @@ absl::Status Inflight::Send(int unit, uint64_t step, Rank to) {
 
 void Inflight::OnFilled(int unit, size_t slot, uint64_t round, Flat values) {
   // Now, because the sender goes on with what the partner will decode.
-  auto encoded = link_->RoundAndKeep(TagOf(unit, round), values, FloatLink::Draw::kOwn);
+  // Partners draw alike, so that values on which they agree, such as frozen ones, do not move.
+  const auto draw = link_->widens() ? FloatLink::Draw::kCommon : FloatLink::Draw::kOwn;
+  auto encoded = link_->RoundAndKeep(TagOf(unit, round), values, draw, units_[unit].kinds);
   {
     MutexLock lock(&monitor_.mu);
     // Only a filled message leaves the list.

@@ -108,6 +108,9 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   absl::StatusOr<Flat> Outgoing(int unit, uint64_t step, Rank to, absl::Time deadline);
   // What Outgoing of (unit, step) gave, as the stream will have filled it. An error is the device's.
   absl::Status Send(int unit, uint64_t step, Rank to);
+  // What the unit's messages hold. Before its first Send.
+  void Describe(int unit, BlockKinds kinds) { units_[unit].kinds = std::move(kinds); }
+  FloatLink& link() { return *link_; }
   // Waits until Sent may be given to the device: at once, unless a helper thread is still to encode
   // it. An error is the status of Abort.
   absl::Status AwaitEncoded(int unit, uint64_t step);
@@ -168,6 +171,7 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   };
   struct Unit {
     size_t floats = 0;
+    BlockKinds kinds;
     RecvSlot recv;
     std::vector<SendSlot> send;
     size_t latest = 0;  // in `send`: what Outgoing gave last

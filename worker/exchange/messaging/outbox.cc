@@ -48,7 +48,7 @@ absl::Status PushOutbox::Round(Rank to, size_t floats) {
   const Flat body = peers_[to].offered->floats().subspan(0, floats);
   // No helper thread: the caller's next work on the device reads the result.
   GG_RETURN_IF_ERROR(box_->stream_.Synchronize());
-  box_->link_->Round(Mailbox::BodyTag(body_number), body, FloatLink::Draw::kOwn);
+  box_->link_->Round(Mailbox::BodyTag(body_number), body, FloatLink::Draw::kOwn, kinds_);
   return absl::OkStatus();
 }
 
@@ -56,6 +56,7 @@ absl::Status PushOutbox::Push(Rank to, const PushNote& note, size_t floats) {
   auto push = std::make_shared<Outbound>();
   push->note = note;
   push->floats = floats;
+  push->kinds = kinds_;
   push->filled = false;
   {
     MutexLock lock(&mu_);
@@ -124,11 +125,12 @@ void PushOutbox::OnAnnounced(Rank to, const std::shared_ptr<Outbound>& push,
   Peer& peer = peers_[to];
   if (status.ok() && push->floats > 0) {
     // Before the next note, so that bodies and notes keep one order.
-    box_->link_->Send(to, Mailbox::BodyTag(push->body_number),
-                      push->buffer->floats().subspan(0, push->floats),
-                      [self = shared_from_this(), to, push](absl::Status sent) {
-                        self->OnBodySent(to, push, std::move(sent));
-                      });
+    box_->link_->Send(
+        to, Mailbox::BodyTag(push->body_number), push->buffer->floats().subspan(0, push->floats),
+        [self = shared_from_this(), to, push](absl::Status sent) {
+          self->OnBodySent(to, push, std::move(sent));
+        },
+        push->kinds);
   }
   bool more = false;
   {

@@ -30,6 +30,8 @@ class PushOutbox : public std::enable_shared_from_this<PushOutbox> {
   // Memory for a body to `to`, of max_floats, to be filled and given to Push. Empty when the peer
   // or all together hold as many as they may. An error is that of the device, out of memory.
   absl::StatusOr<Flat> Outgoing(Rank to);
+  // What the bodies hold that are rounded or pushed from now on.
+  void Describe(BlockKinds kinds) { kinds_ = std::move(kinds); }
   // What the last Outgoing(to) gave becomes what `to` will decode of it, its first `floats`: for
   // methods in which both ends must count with the same. With an encoding it waits for the stream.
   absl::Status Round(Rank to, size_t floats);
@@ -57,6 +59,7 @@ class PushOutbox : public std::enable_shared_from_this<PushOutbox> {
   struct Outbound {
     PushNote note;
     size_t floats = 0;
+    BlockKinds kinds;
     uint64_t body_number = 0;
     Mailbox::Words words{};
     std::unique_ptr<Buffer> buffer;  // null: a note alone
@@ -82,6 +85,7 @@ class PushOutbox : public std::enable_shared_from_this<PushOutbox> {
   bool MayAnnounceLocked(Rank to) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
   const std::shared_ptr<Mailbox> box_;
+  BlockKinds kinds_;
   Mutex mu_;
   std::vector<Peer> peers_;               // guarded by mu_, except `offered`
   int sending_ ABSL_GUARDED_BY(mu_) = 0;  // buffers out of free_outgoing_

@@ -12,4 +12,12 @@ void CountTraffic(const ExchangeContext& context, absl::string_view direction, R
   context.metrics->Add(CounterId::kGossipBytes, static_cast<double>(bytes), {direction, transport});
 }
 
+void CountExtraBytes(const ExchangeContext& context, FloatLink& link, ExchangeStats& stats) {
+  for (const auto& [peer, extra] : link.TakeExtraBytes()) {
+    stats.bytes_sent += extra.sent;
+    CountTraffic(context, "sent", peer, 0, extra.sent);
+    CountTraffic(context, "received", peer, 0, extra.received);
+  }
+}
+
 }  // namespace gg
