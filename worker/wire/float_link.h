@@ -59,6 +59,8 @@ class FloatLink : public std::enable_shared_from_this<FloatLink> {
   void Send(Rank to, Tag tag, ConstFlat values, Done done, const BlockKinds& kinds = {});
   void Recv(Rank from, Tag tag, Flat values, Done done);
   void CancelRecv(Rank from, Tag tag) { group_.CancelRecv(from, OnWire(tag)); }
+  // The tag under which the group knows a message of this link.
+  Tag OnWire(Tag tag) const;
 
   // Whose rounding: every sender draws its own, or all senders of this tag draw the same, so that
   // equal values stay equal.
@@ -85,7 +87,6 @@ class FloatLink : public std::enable_shared_from_this<FloatLink> {
 
  private:
   FloatLink(PeerGroup& group, WireFormat format);
-  Tag OnWire(Tag tag) const;
   std::unique_ptr<Wire> Encoded(Tag tag, ConstFlat values, Draw draw, const BlockKinds& kinds);
   absl::Status Read(Wire& wire, Flat values) const;
   // With room for any message of so many values.

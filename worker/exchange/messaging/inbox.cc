@@ -189,7 +189,7 @@ void Inbox::CancelOvertaken(Rank from) {
     for (const auto& in : inbound_) {
       const bool open = in->from == from && in->posted && !in->done;
       if (open && in->number + Mailbox::kHeldPerPeer < latest)
-        over.push_back(Mailbox::BodyTag(in->body_number));
+        over.push_back(box_->link_->OnWire(Mailbox::BodyTag(in->body_number)));
     }
   }
   for (const Tag& tag : over) group_.CancelRecv(from, tag);
@@ -216,7 +216,8 @@ bool Inbox::GiveUp(Rank from) {
     for (const auto& in : inbound_) {
       if (in->from != from || in->taken) continue;
       any = true;
-      if (in->posted && !in->done) over.push_back(Mailbox::BodyTag(in->body_number));
+      if (in->posted && !in->done)
+        over.push_back(box_->link_->OnWire(Mailbox::BodyTag(in->body_number)));
     }
   }
   for (const Tag& tag : over) group_.CancelRecv(from, tag);
