@@ -207,6 +207,8 @@ struct ScriptSpec {
   std::string directory;  // where it runs; "" = where the worker does
   std::map<std::string, std::string> env = {};  // added to its environment
   double step_timeout_seconds = 1800;           // it counts as hung after so long without a request
+  bool use_job_seed = false;                    // train.seed takes the place of the script's seed
+  bool step_gaps = false;                       // job.steps() may skip and repeat numbers
   friend bool operator==(const ScriptSpec&, const ScriptSpec&) = default;
 };
 

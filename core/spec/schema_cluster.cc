@@ -256,6 +256,12 @@ std::vector<Field> ClusterFields() {
             From(0.1, 604800),
             "The script counts as hung after this long without finishing a step. Allow for "
             "compilation and evaluation."),
+      Bool("spec.script.use_job_seed", GG_REF(script.use_job_seed),
+           "`train.seed` decides the sample order and random numbers, instead of the script's own "
+           "seed. It is true if the job sets `train.seed`."),
+      Bool("spec.script.step_gaps", GG_REF(script.step_gaps),
+           "`job.steps()` may skip and repeat numbers, so that nobody waits for a straggler. It is "
+           "true if the job sets `exchange.adaptive_deadline` to true."),
   };
 }
 

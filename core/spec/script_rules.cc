@@ -176,6 +176,13 @@ void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec) {
   if (!written.contains("spec.exchange.tune")) spec->exchange.tune = "auto";
   if (!written.contains("spec.workers.start_timeout_seconds"))
     spec->workers.start_timeout_seconds = kScriptStartSeconds;
+  // Workers cannot tell a default from a choice, so these two record the choice.
+  if (!written.contains("spec.script.use_job_seed"))
+    spec->script.use_job_seed = written.contains("spec.train.seed");
+  if (!written.contains("spec.script.step_gaps")) {
+    spec->script.step_gaps =
+        written.contains("spec.exchange.adaptive_deadline") && spec->exchange.adaptive_deadline;
+  }
 }
 
 bool HasDefault(const JobSpec& spec, const Field& field) {
