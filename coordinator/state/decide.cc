@@ -132,6 +132,16 @@ Decision OnIncident(const Job& job, Rank rank, const input::WorkerIncident& in, 
   return decision;
 }
 
+// Several members often find the same fault in their script.
+Decision OnScriptWarning(const Job& job, const input::WorkerIncident& in, absl::Time now) {
+  Decision decision;
+  if (std::ranges::find(job.notes, in.detail, &JobNote::message) == job.notes.end()) {
+    decision.events.push_back(
+        event::JobNoted{job.id, {now, true, "ScriptWarning", in.detail, in.from.worker_id}});
+  }
+  return decision;
+}
+
 Decision ShowProgress(const ClusterState& state, absl::Time now) {
   Decision decision;
   for (const auto& [number, job] : state.jobs) {
@@ -195,6 +205,7 @@ struct Decider {
     return OfMember(in, [&](const Job& job, Rank rank) {
       if (in.reason == "unmet") return OnUnmet(state, job, rank, in, now);
       if (in.reason == "lock-step") return KeepInLockStep(job, in.detail, now);
+      if (in.reason == "script") return OnScriptWarning(job, in, now);
       Decision decision = MeetAgain(state, job, rank, in, now);
       return decision.events.empty() ? OnIncident(job, rank, in, now) : decision;
     });

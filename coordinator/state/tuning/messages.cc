@@ -95,6 +95,9 @@ std::string NoWaitMessage(const Job& job, Rank straggler, const std::vector<int6
   return absl::StrCat(
       Describe(job, straggler), " is slow, so workers no longer wait for each other and take ",
       SharesText(job, shares),
+      job.spec.runs_script() ? ". Step numbers are skipped or repeated from here on, so test "
+                               "job.every(n) instead of job.step % n"
+                             : "",
       ". The run is no longer bit-reproducible; spec.exchange.adaptive_deadline: false keeps lock "
       "step");
 }
