@@ -25,6 +25,8 @@ class Alone:
             self._answer = Frame({"op": "opened"})
         elif keys["op"] == "next":
             self._answer = next(self._steps, done)
+        elif keys["op"] == "gather":
+            self._answer = Frame({"op": "gathered", "rank": 0, "sizes": [len(blob or b"")]}, blob or bytearray())
         else:
             self._answer = done if keys["op"] == "finish" else Frame({"op": "ok"})
 
@@ -33,15 +35,19 @@ class Alone:
 
 
 def _steps(plan: dict[str, Any]) -> Iterator[Frame]:
-    samples = plan.get("samples")
-    per_epoch = -(-samples // plan["batch_size"]) if samples else -(-plan["steps"] // plan["epochs"])
-    total = per_epoch * plan["epochs"] if samples else plan["steps"]
-    for step in range(total):
+    samples, epochs = plan.get("samples", 0), plan["epochs"]
+    batch_size = plan.get("global_batch") or plan.get("batch_size", 1)
+    last_samples = plan.get("last_samples", samples)
+    per_epoch = -(-samples // batch_size) if samples else -(-plan["steps"] // epochs)
+    total = per_epoch * (epochs - 1) - (-last_samples // batch_size) if samples else plan["steps"]
+    same = {"steps_per_epoch": per_epoch, "total_steps": total, "batch_size": batch_size, "view": 0, **_MEMBERS}
+    for step in range(plan.get("start", 0) * (per_epoch if samples else 1), total):
         epoch, within = divmod(step, per_epoch)
-        if step and not within:
-            yield Frame({"op": "epoch_end", "epoch": epoch - 1})
-        frame = Frame({"op": "step", "step": step, "epoch": epoch, "total_steps": total, "view": 0, **_MEMBERS})
+        frame = Frame({"op": "step", "step": step, "epoch": epoch, **same})
         if samples and not within:
+            count = last_samples if epoch + 1 == epochs else samples
             frame.keys["deal"] = True
-            frame.blob = bytearray(struct.pack(f"<{samples}I", *range(samples)))
+            frame.blob = bytearray(struct.pack(f"<{count}I", *range(count)))
         yield frame
+        if plan.get("rounds") if step + 1 == total else within + 1 == per_epoch:
+            yield Frame({"op": "epoch_end", "epoch": epoch, **_MEMBERS})

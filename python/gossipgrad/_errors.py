@@ -21,6 +21,6 @@ def warn(message: str) -> None:
     warnings.warn(f"gossipgrad: {message}", stacklevel=level)
 
 
-def require_count(name: str, value: object) -> None:
-    if isinstance(value, bool) or not isinstance(value, int) or value < 1:
-        raise Error(f"{name} must be an int of at least 1, not {value!r}")
+def require_count(name: str, value: object, least: int = 1) -> None:
+    if isinstance(value, bool) or not isinstance(value, int) or value < least:
+        raise Error(f"{name} must be an int of at least {least}, not {value!r}")

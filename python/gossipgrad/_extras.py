@@ -13,6 +13,7 @@ from . import _safetensors
 from ._errors import Error
 from ._model import Model
 from ._replica import require_shapes
+from ._unmixed import Unmixed
 
 _KEY = "gossipgrad.extra.1"  # in the file's metadata; the number is the format's version
 
@@ -24,8 +25,8 @@ class Stateful(Protocol):
 
 
 class Extras:
-    def __init__(self, model: Model, tracked: Sequence[Stateful]) -> None:
-        self._model = model
+    def __init__(self, model: Model, tracked: Sequence[Stateful], unmixed: Unmixed) -> None:
+        self._model, self._unmixed = model, unmixed
         self._objects: list[Stateful] = [*tracked, *model.optimizers]
 
     def verify(self) -> None:
@@ -36,10 +37,10 @@ class Extras:
     def dump(self, loop: dict[str, Any]) -> bytearray:
         """`loop` is the package's own state, as JSON."""
         tensors: dict[str, torch.Tensor] = {}
-        state = {**self._pack(tensors), "loop": loop}
+        state = {**self._pack(tensors), **self._pack_unmixed(tensors), "loop": loop}
         return _safetensors.dump(tensors, {_KEY: json.dumps(state)})
 
-    def load(self, file: bytearray, check: bool) -> dict[str, Any]:
+    def load(self, file: bytearray, check: bool, joins: bool) -> dict[str, Any]:
         """Returns `loop`. Changes nothing if `check` is set, or if names, shapes or classes differ."""
         tensors, metadata = _safetensors.load(file)
         if _KEY not in metadata:
@@ -52,13 +53,20 @@ class Extras:
         )
         self._compare(saved, states)
         own_buffers, own_modules = self._model.other_buffers(), self._model.with_extra_state()
-        require_shapes("the model's buffers", buffers, own_buffers)
+        # Shapes are for load_state_dict() to judge, and a buffer may be None until the first forward pass.
+        for name in sorted(buffers.keys() ^ own_buffers.keys()):
+            if name in own_buffers or not self._unmixed.has_slot(name):
+                where = "this script" if name in own_buffers else "the saved state"
+                raise Error(f"the model's buffers: only {where} has {name}")
+        rest = _safetensors.unpack(saved.get("rest", ["dict", []]), tensors, device)
+        if "constants" in saved:
+            self._unmixed.require_constants(saved["constants"], rest)
+        frozen = {name: tensor for name, tensor in self._unmixed.frozen.items() if name in rest}
+        require_shapes("the frozen parameters", {name: rest[name] for name in frozen}, frozen)
         if modules.keys() != own_modules.keys():
             raise Error(f"the modules with extra state are {list(own_modules)} here, but {list(modules)} were saved")
         if not check:
-            with torch.no_grad():
-                for name, buffer in own_buffers.items():
-                    buffer.copy_(buffers[name])
+            self._load_unmixed(saved, {**buffers, **rest}, joins)
             for name, module in own_modules.items():
                 module.set_extra_state(modules[name])
             for index, item in enumerate(self._objects):
@@ -75,6 +83,22 @@ class Extras:
             "buffers": _safetensors.pack(self._model.other_buffers(), "buffers", tensors),
             "modules": _safetensors.pack(modules, "get_extra_state()", tensors),
         }
+
+    def _pack_unmixed(self, tensors: dict[str, torch.Tensor]) -> dict[str, Any]:
+        unmixed, persistent = self._unmixed, self._model.other_buffers()
+        rest = {name: buffer for name, buffer in unmixed.buffers().items() if name not in persistent}
+        rest.update(unmixed.changed_frozen())
+        rest.update({name: tensor for name, tensor in unmixed.frozen.items() if name in unmixed.unshared})
+        names = {"changed": sorted(unmixed.changed), "unshared": sorted(unmixed.unshared)}
+        return {"rest": _safetensors.pack(rest, "rest", tensors), "constants": unmixed.constants(), **names}
+
+    def _load_unmixed(self, saved: dict[str, Any], values: dict[str, torch.Tensor], joins: bool) -> None:
+        unmixed = self._unmixed
+        unmixed.changed.update(saved.get("changed", ()))
+        unmixed.unshared.update(saved.get("unshared", ()))
+        # Like load_state_dict(), a resume leaves alone the buffers that the script computes from its settings.
+        varying = unmixed.changed | unmixed.unshared
+        unmixed.load({n: value for n, value in values.items() if joins or n in varying or unmixed.is_persistent(n)})
 
     def _classes(self) -> list[str]:
         return [type(item).__name__ for item in self._objects]

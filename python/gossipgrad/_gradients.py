@@ -13,6 +13,7 @@ from typing import Any
 
 import torch
 
+from ._checks import Sample
 from ._errors import Error
 from ._replica import Replica, views
 
@@ -55,11 +56,14 @@ class Gradients:
         self._flags = torch.frombuffer(memory, dtype=torch.float32, count=count, offset=opened["scratch"])
         self.armed = False  # the script works on the last batch of a step
         self._queued = self._exchanged = self._abandoned = self._in_closure = False
+        self._sample = Sample(self._shared.values())
+        self.own: float | None = None  # the sum of a sample of this step's own gradients; None if it had none
         weight: Any  # torch has no types for this method
         for weight in self._weights.values():
             weight.register_post_accumulate_grad_hook(self._on_gradient)
 
     def begin_step(self) -> None:
+        self.own = None
         self._queued = self._exchanged = self._abandoned = self._in_closure = False
 
     def before_optimizer(self, has_closure: bool) -> None:
@@ -110,6 +114,7 @@ class Gradients:
                 self._shared[name].copy_(value)
             overflow = not all(math.isfinite(self._shared[name].sum()) for name in own)
             self._write(own, overflow)
+            self.own = float(self._sample.read().sum())
             if not self._update():
                 # The script may still clip and unscale its own gradients; the optimizer will not get them.
                 self._abandoned = True

@@ -6,13 +6,14 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
-from typing import Any, SupportsFloat
+from typing import Any, SupportsFloat, TypeVar
 
 from ._errors import Error, require_count
 from ._extras import Stateful
-from ._loader import Loader
+from ._loader import Length, Loader
 from ._session import Session
 
+_Value = TypeVar("_Value")
 _ONE_LOOP = "a job has one job.loader() or one job.steps(). To validate, use a plain DataLoader"
 
 
@@ -26,7 +27,12 @@ class Job:
     @property
     def rank(self) -> int:
         """From 0. It changes when workers come and go."""
-        return self._session.rank
+        return self._session.ask_rank()
+
+    @property
+    def is_writer(self) -> bool:
+        """True on one worker, which logs and saves. If that worker is lost, it becomes true on another."""
+        return self._session.ask_rank() == 0
 
     @property
     def size(self) -> int:
@@ -41,24 +47,35 @@ class Job:
     @property
     def seed(self) -> int:
         """For the script's own generators. It differs by worker, also from those before a join or a resume."""
-        return self._session.seed
+        return self._session.seed()
 
     @property
     def step(self) -> int:
-        """The job's position, from 0. While the job has a straggler, numbers may repeat or be skipped."""
-        return self._session.step
+        """The job's position, from 0. In rounds it counts global batches and never goes back.
+
+        With a loader or `gaps`, numbers may repeat or be skipped: test job.every(n) instead of `job.step % n`.
+        """
+        return self._session.clock.step
+
+    @property
+    def local_step(self) -> int:
+        """The steps that this replica has taken, also before it was handed to this worker."""
+        return self._session.clock.local_step
 
     @property
     def progress(self) -> float:
         """The share of the job that was done before the present step, from 0 to 1, whatever the number of workers."""
-        return self._session.progress
+        return self._session.clock.progress
 
     def loader(
         self,
         dataset: Any,
         batch_size: int = 1,
         *,
-        epochs: int = 1,
+        epochs: int | None = None,
+        steps: int | None = None,
+        round_steps: int | None = None,
+        global_batch: int | None = None,
         shuffle: bool = True,
         drop_last: bool = False,
         accumulate: int = 1,
@@ -67,41 +84,66 @@ class Job:
         """Takes the place of DataLoader and DistributedSampler.
 
         `batch_size` is per worker, and a step is `accumulate` batches. With `drop_last`, all batches are full.
+        With `global_batch`, a step is as many batches as it takes for all workers to read that many samples.
+        The job lasts `epochs` (1 by default) or `steps`. One of job.rounds() lasts `round_steps`; by default an epoch,
+        or a tenth of `steps`.
         """
-        if self._loader is not None or self._session.plan:
+        if self._loader is not None or self._session.clock.plan:
             raise Error(_ONE_LOOP)
-        self._loader = Loader(
-            self._session, dataset, batch_size, epochs, shuffle, drop_last, accumulate, dataloader_kwargs
-        )
+        length = Length(epochs, steps, round_steps, batch_size, accumulate, global_batch)
+        self._loader = Loader(self._session, dataset, length, shuffle, drop_last, dataloader_kwargs)
         return self._loader
 
-    def epochs(self) -> Iterator[int]:
-        """Yields rising epoch numbers. A joining or resumed worker starts where the job is."""
+    def epochs(self, start: int = 0) -> Iterator[int]:
+        """Yields rising epoch numbers from `start`. A joining or resumed worker starts where the job is."""
+        return self._own_loader("epochs").epochs(start)
+
+    def rounds(self, start: int = 0) -> Iterator[int]:
+        """As epochs(), but after each loop over the loader all workers hold the mean model and the same job.step."""
+        return self._own_loader("rounds").rounds(start)
+
+    def _own_loader(self, method: str) -> Loader:
         if self._loader is None:
-            raise Error("call job.loader(dataset, batch_size=, epochs=) before job.epochs(), or use job.steps(n)")
-        return self._loader.epochs()
+            raise Error(f"call job.loader(dataset, batch_size=, epochs=) before job.{method}(), or use job.steps(n)")
+        return self._loader
 
-    def steps(self, n: int, epochs: int = 10) -> Iterator[int]:
-        """Yields step numbers below `n`, for a script that draws its own batches.
+    def steps(self, n: int, epochs: int = 10, *, start: int = 0, gaps: bool = False) -> Iterator[int]:
+        """Yields each step number from `start` to below `n` once, for a script that draws its own batches.
 
-        A straggler skips numbers, but not the last one. `epochs` only sets the intervals of reports and checkpoints.
+        With `gaps`, nobody waits for a straggler, which skips numbers, but not the last one. `epochs` only sets the
+        intervals of reports and checkpoints.
         """
         require_count("the number of steps", n)
         require_count("epochs", epochs)
+        require_count("start", start, 0)
         session = self._session
-        if self._loader is not None or session.plan:
+        if self._loader is not None or session.clock.plan:
             raise Error(_ONE_LOOP)
         per_epoch = -(-n // epochs)
-        session.open({"steps": n, "epochs": -(-n // per_epoch)}, n)  # no epoch is empty
+        session.open({"steps": n, "epochs": -(-n // per_epoch)}, n, 0, min(start, n), gaps)  # no epoch is empty
         while not session.done:
             if session.next().keys["op"] == "step":
-                session.progress = session.step / n
                 session.begin_batch(first=True, last=True)
-                yield session.step
+                yield session.clock.step
+        session.finish()
+
+    def every(self, n: int) -> bool:
+        """True in the one step, or at the one end of a round, in which job.step reaches or passes a multiple of `n`."""
+        require_count("n", n)
+        return self._session.clock.every(n)
+
+    def gather(self, value: _Value) -> list[_Value]:
+        """Returns the values of all workers by rank: numbers, strings, small tensors, or plain containers of them."""
+        return self._session.gather(value, "gather")
+
+    def agree(self, value: _Value) -> _Value:
+        """Returns the writer's value on all workers, so that they decide alike. All must call it, as for gather()."""
+        values: list[_Value] = self._session.gather(value, "agree")
+        return values[0]
 
     def track(self, *objects: Stateful) -> None:
         """Adds the state of schedulers, scalers and the like to checkpoints, and hands it to joining workers."""
-        if self._session.plan:
+        if self._session.clock.plan:
             raise Error("call job.track() before the training loop: a joining worker gets its state when that begins")
         for item in objects:
             if not (hasattr(item, "state_dict") and hasattr(item, "load_state_dict")):
@@ -125,6 +167,6 @@ class Job:
 
     def finish(self) -> None:
         """Ends training, early if the loop was left. The model then has the final weights."""
-        if not self._session.plan:
+        if not self._session.clock.plan:
             raise Error("job.finish() came before any loop over job.loader() or job.steps()")
         self._session.finish()

@@ -20,6 +20,7 @@ from ._errors import Error
 from ._job import Job
 from ._launch import attach
 from ._link import SocketLink, worker_socket
+from ._restart import restart, resumed_link
 from ._session import Session
 from ._signals import Signals
 
@@ -27,10 +28,13 @@ _MAX_MESSAGE = 1000  # characters
 _joined = False  # a process has one worker; a second join() would otherwise train alone, unnoticed
 
 
-def join(model: torch.nn.Module, optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer]) -> Job:
+def join(
+    model: torch.nn.Module, optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer], *, reseed: bool = True
+) -> Job:
     """Joins the job that this script was started for. Started alone, the script trains alone.
 
-    The model is not wrapped. Its parameters must be final when the training loop begins.
+    The model gets the parameters and buffers of rank 0, and is not wrapped. Its parameters must be final when the
+    training loop begins. With `reseed=False`, the random generators stay as the script has seeded them.
     """
     global _joined
     if _joined:
@@ -39,13 +43,13 @@ def join(model: torch.nn.Module, optimizer: torch.optim.Optimizer | Sequence[tor
         )
     connection = _connect()
     if connection is None:
-        return Job(Session(Alone(), model, _optimizers(model, optimizer)))
+        return Job(Session(Alone(), model, _optimizers(model, optimizer), reseed))
     _joined = True
     link = SocketLink(connection)
     # A DataLoader's processes must not keep the socket open when the script is gone.
     os.register_at_fork(after_in_child=lambda: link.close("a forked process cannot use its parent's job"))
     ending = _Ending(link)
-    ending.session = Session(link, model, _optimizers(model, optimizer))
+    ending.session = Session(resumed_link(link), model, _optimizers(model, optimizer), reseed)
     return Job(ending.session)
 
 
@@ -75,7 +79,7 @@ class _Ending:
         atexit.register(self._on_exit)
 
     def _trains(self) -> bool:
-        return self.session is not None and bool(self.session.plan) and not self.session.done
+        return self.session is not None and bool(self.session.clock.plan) and not self.session.done
 
     def _leave(self) -> None:
         if self.session is not None:
@@ -98,20 +102,30 @@ class _Ending:
             self._previous(kind, error, trace)
         finally:
             self._serve_ending_worker()
+            session = None if self._link.ended or not isinstance(error, Exception) else self.session
+            if session and session.promoted and session.clock.plan:
+                restart(self._link, session.replay, session.state, message)
+            self._save_last_checkpoint()
             self._report(message)
+
+    def _save_last_checkpoint(self) -> None:
+        if self.session is not None and self.session.done and not self._link.ended:
+            with contextlib.suppress(SystemExit, Error):
+                self.session.finish()
 
     def _on_exit(self) -> None:
         self._serve_ending_worker()
+        self._save_last_checkpoint()
         session = self.session
         if self._reported or self._link.ended or session is None or session.done:
             return
-        if session.step + 1 == session.total_steps:  # it left the loop in the last step
+        if session.clock.in_last_step:  # it left the loop in the last step
             with contextlib.suppress(SystemExit):
                 session.finish()
             return
-        if session.total_steps:
+        if session.clock.plan and session.state.begun:
             message = (
-                f"the script exited in step {session.step} of {session.total_steps}; "
+                f"the script exited in step {session.clock.step} of {session.clock.planned}; "
                 "to stop early, leave the loop and call job.finish()"
             )
         else:

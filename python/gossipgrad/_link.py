@@ -17,7 +17,7 @@ from typing import Any, Callable, NoReturn, Protocol
 
 from ._errors import Error
 
-VERSION = 1
+VERSION = 2
 _SPIN_SECONDS = 0.0003
 _LENGTHS = struct.Struct("<IQ")
 _FETCH_SECONDS = 60
@@ -108,6 +108,9 @@ class SocketLink:
     def close(self, reason: str) -> None:
         self.ended = self.ended or reason
         self._socket.close()
+
+    def fileno(self) -> int:
+        return self._socket.fileno()
 
     def hung_up(self) -> bool:
         """Whether the worker will send no more than it has. Any thread may ask."""

@@ -45,7 +45,7 @@ class Model:
         self.weights = {name: p for name, p in self._parameters.items() if p.requires_grad and p.numel()}
         if not self.weights:
             raise Error("the model has no parameter with requires_grad=True")
-        self._frozen = {name: p for name, p in self._parameters.items() if name not in self.weights and p.numel()}
+        self.frozen = {name: p for name, p in self._parameters.items() if name not in self.weights and p.numel()}
         self._owners = {
             plain(f"{prefix}.{key}" if prefix else key): (layer, key)
             for prefix, layer in module.named_modules()
@@ -69,7 +69,7 @@ class Model:
         for name, (layer, key) in self._owners.items():
             if getattr(layer, key) is not self.statistics[name]:
                 raise _replaced(name)
-        for name, parameter in self._frozen.items():
+        for name, parameter in self.frozen.items():
             if parameter.requires_grad:
                 raise Error(
                     f"{name} was unfrozen after training began, and frozen parameters are not exchanged. "
@@ -85,13 +85,13 @@ class Model:
                             "Pass all modules to gossipgrad.join() in one torch.nn.ModuleDict"
                         )
 
-    def checksum(self) -> str:
-        """Covers what must be equal on all workers but does not travel."""
+    def checksum(self, frozen: bool) -> str:
+        """Covers the layouts, which must agree since workers mix memory, and on request the frozen parameters."""
         digest = hashlib.sha256()
-        for name, parameter in self._frozen.items():
+        for name, parameter in self.frozen.items() if frozen else ():
             digest.update(_safetensors.dump(_storable({name: parameter})))
         for name, weight in self.weights.items():
-            if not weight.is_contiguous():  # workers mix memory, so their layouts must agree
+            if not weight.is_contiguous():
                 digest.update(f"{name}{weight.stride()}".encode())
         return digest.hexdigest()
 
@@ -111,7 +111,7 @@ class Model:
     def _refuse_overlaps(self) -> None:
         """Moving two parameters on the same memory would untie them."""
         spans = []
-        for name, p in {**self.weights, **self._frozen}.items():
+        for name, p in {**self.weights, **self.frozen}.items():
             if p.is_meta:
                 raise Error(f"{name} is on the meta device: load the model before the training loop")
             if p.layout == torch.strided and p.data_ptr():

@@ -14,6 +14,7 @@ import torch
 
 from . import _safetensors, _staging
 from ._errors import Error
+from ._masters import Masters
 from ._model import Model
 
 _VERIFY_EVERY = 16  # requests, after as many first ones: a walk through the model costs 1 % of a small step
@@ -38,10 +39,11 @@ def require_shapes(what: str, saved: Mapping[str, torch.Tensor], own: Mapping[st
 
 
 class Replica:
-    def __init__(self, model: Model) -> None:
+    def __init__(self, model: Model, mixes_statistics: bool = True) -> None:
         self.model = model
+        self.masters = Masters(model)
         self.staging = _staging.Staging()
-        self._tensors: dict[str, torch.Tensor] = {**model.weights, **model.statistics}
+        self._tensors: dict[str, torch.Tensor] = {**model.weights, **(model.statistics if mixes_statistics else {})}
         self._shared: dict[str, torch.Tensor] = {}  # empty in a script that runs alone
         self._mirrored: dict[str, torch.Tensor] = {}
         self._places: dict[str, object] = {}
@@ -64,6 +66,9 @@ class Replica:
             else:
                 self._mirrored[name] = tensor
             self._places[name] = self._place(name)
+
+    def shared_weights(self) -> list[torch.Tensor]:
+        return [self._shared[name] for name in self.model.weights]
 
     def _place(self, name: str) -> object:
         tensor = self._tensors[name]
@@ -94,6 +99,9 @@ class Replica:
                 else:
                     # Keep what adopt() rounded away, or mixing by less than one 16-bit step would be lost.
                     shared.sub_(shared.to(value.dtype)).nan_to_num_(0.0, 0.0, 0.0).add_(value)
+            for name, master in self.masters.tensors().items():
+                if master.element_size() > self._tensors[name].element_size():
+                    self._shared[name].copy_(master)
 
     def adopt(self) -> None:
         """Call after the worker may have written the memory."""
@@ -102,6 +110,8 @@ class Replica:
         if self._mirrored:
             with torch.no_grad():
                 self.staging.upload(self._mirrored, self._shared)
+        for name, master in self.masters.tensors().items():
+            master.detach().copy_(self._shared[name])
         # Neither autograd nor autocast's cache sees a write by another process.
         for tensor in self._tensors.values():
             torch.autograd.graph.increment_version(tensor)
@@ -120,11 +130,14 @@ class Replica:
             self.adopt()
 
     def dump(self) -> bytearray:
-        return _safetensors.dump(self._shared or self._tensors)
+        return _safetensors.dump(self._stored())
 
     def load(self, file: bytearray, check: bool) -> None:
         saved, _ = _safetensors.load(file)
-        require_shapes("the model", saved, self._tensors)
+        require_shapes("the model", saved, self._stored())
         if not check:
-            for name, tensor in (self._shared or self._tensors).items():
+            for name, tensor in self._stored().items():
                 tensor.detach().copy_(saved[name])
+
+    def _stored(self) -> dict[str, torch.Tensor]:
+        return {**self.model.weights, **self.model.statistics, **self._shared}

@@ -73,6 +73,18 @@ def load(file: bytearray) -> tuple[dict[str, torch.Tensor], dict[str, str]]:
     return tensors, metadata
 
 
+def dumps(value: Any, path: str = "the value") -> bytearray:
+    """One file for anything that pack() takes."""
+    tensors: dict[str, torch.Tensor] = {}
+    return dump(tensors, {"value": json.dumps(pack(value, path, tensors))})
+
+
+def loads(file: bytearray) -> Any:
+    """Undoes dumps(). Tensors are on the CPU."""
+    tensors, metadata = load(file)
+    return unpack(json.loads(metadata["value"]), tensors, torch.device("cpu"))
+
+
 def pack(value: Any, path: str, tensors: dict[str, torch.Tensor]) -> Any:
     """Returns `value` as JSON, in which every list is [tag, ...]. Its tensors go to `tensors`, uncopied."""
     if type(value).__module__ == "numpy" and getattr(value, "ndim", None) == 0:

@@ -5,11 +5,12 @@ from __future__ import annotations
 
 import copy
 import gc
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from types import ModuleType
 from typing import Any
 
 import torch
-from torch.optim.lr_scheduler import CosineAnnealingLR, LRScheduler, OneCycleLR, ReduceLROnPlateau
+from torch.optim.lr_scheduler import CosineAnnealingLR, LambdaLR, LRScheduler, OneCycleLR, ReduceLROnPlateau
 
 from ._errors import warn
 
@@ -18,6 +19,24 @@ _SCHEDULED = ("lr", "momentum", "betas")  # what schedulers write into an optimi
 
 def _nested(scheduler: object) -> list[Any]:
     return [item for part in getattr(scheduler, "_schedulers", ()) for item in (part, *_nested(part))]
+
+
+def schedulers_in(item: object, depth: int = 3) -> list[Any]:
+    """The item if it is a scheduler, or else those that it wraps."""
+    if isinstance(item, (LRScheduler, ReduceLROnPlateau)):
+        return [item]
+    if depth == 0 or isinstance(item, (torch.nn.Module, torch.optim.Optimizer, type)):
+        return []
+    parts = item if isinstance(item, (list, tuple)) else (item if isinstance(item, dict) else _fields(item)).values()
+    return list({id(found): found for part in parts for found in schedulers_in(part, depth - 1)}.values())
+
+
+def _fields(item: object) -> dict[str, Any]:
+    return {} if isinstance(item, ModuleType) else dict(getattr(item, "__dict__", {}))
+
+
+def _stretched(function: Callable[[int], float], ratio: float) -> Callable[[int], float]:
+    return lambda step: function(int(step * ratio))
 
 
 class _Watched:
@@ -48,11 +67,17 @@ class _Watched:
 
 
 class Schedulers:
-    def __init__(self, optimizers: Sequence[torch.optim.Optimizer], tracked: Sequence[object]) -> None:
+    def __init__(self, optimizers: Sequence[torch.optim.Optimizer], objects: Sequence[object], planned: int) -> None:
         self._optimizers = optimizers
+        self.planned = planned  # steps, for the size that the schedulers were made for
+        self.taken = 0  # steps that they have seen, also on the workers that their state came from
+        self.sized_by_loader = False  # the script has asked for len(loader) before the loop
+        tracked = [*objects, *(found for item in objects for found in schedulers_in(item) if found is not item)]
+        tracked = list({id(item): item for item in tracked}.values())
         self._untracked = [o for o in optimizers if not any(getattr(t, "optimizer", None) is o for t in tracked)]
         self._all: list[Any] | None = None
         self._steps_seen = 0
+        self._held = False
         nested = {id(part) for item in tracked for part in _nested(item)}
         self._watched = [
             _Watched(item)
@@ -61,7 +86,25 @@ class Schedulers:
         ]
         self._saved: tuple[list[Any], list[dict[str, Any]]] | None = None  # states and groups before the last step
 
-    def begin_step(self, may_repeat: bool) -> None:
+    def resume(self, planned: int, taken: int, ratio: float) -> None:
+        """Call when their state is loaded. This process has planned `ratio` times as many steps as that state."""
+        self.planned, self.taken, self._saved = planned, taken, None
+        parts = [part for watched in self._watched for part in (watched.scheduler, *_nested(watched.scheduler))]
+        for scheduler in parts if ratio != 1 else ():
+            if not isinstance(scheduler, LambdaLR) or scheduler.last_epoch < taken // 2:
+                continue
+            # Its functions are no part of its state, and may count in this process's steps. The last rate tells.
+            step, function, base = scheduler.last_epoch, scheduler.lr_lambdas[0], float(scheduler.base_lrs[0])
+            rate = float(scheduler.get_last_lr()[0])
+            as_is, stretched = (abs(base * f(step) - rate) for f in (function, _stretched(function, ratio)))
+            if stretched < as_is or (stretched == as_is and self.sized_by_loader):
+                scheduler.lr_lambdas = [_stretched(each, ratio) for each in scheduler.lr_lambdas]
+
+    def begin_step(self, position: int, may_repeat: bool, own_steps: int) -> None:
+        """Moves the per-step schedulers to `position`. Untracked ones have seen `own_steps`."""
+        self.taken += self._move(position - self.taken) + 1
+        if max(self.taken - 1, own_steps) >= self.planned:
+            self._hold()
         for watched in self._watched:
             watched.begin_step()
         if may_repeat:
@@ -77,7 +120,7 @@ class Schedulers:
         """Call when something else may change the learning rate, which undoing the step would lose."""
         self._saved = None
 
-    def move(self, steps: int) -> int:
+    def _move(self, steps: int) -> int:
         """Moves the per-step schedulers on, or back by at most their last step. Returns how far."""
         if steps >= 0:
             if self._steps_seen < 2:  # it is not known yet which ones the script steps
@@ -111,17 +154,12 @@ class Schedulers:
                 "the loop"
             )
 
-    def hold(self) -> None:
+    def _hold(self) -> None:
         """Call before each step beyond the planned number. OneCycleLR would raise, and a cosine would climb again."""
         if self._all is None:
             # An optimizer does not know its schedulers, and this finds the nested and untracked ones too.
             found: list[Any] = [item for item in gc.get_objects() if issubclass(type(item), LRScheduler)]
             self._all = [item for item in found if getattr(item, "optimizer", None) in self._optimizers]
-            if any(isinstance(item, (OneCycleLR, CosineAnnealingLR)) for item in self._all):
-                warn(
-                    "the job takes more steps than planned, as after the loss of a worker. OneCycleLR and "
-                    "CosineAnnealingLR stay at their last learning rate; a schedule based on job.progress would stretch"
-                )
         for scheduler in self._all:
             if isinstance(scheduler, OneCycleLR):
                 last = scheduler.total_steps - 1
@@ -132,3 +170,9 @@ class Schedulers:
             if scheduler.last_epoch == last + 1:
                 scheduler.last_epoch = last - 1
                 scheduler.step()
+                if not self._held:
+                    self._held = True
+                    warn(
+                        f"the job takes more steps than planned, and {type(scheduler).__name__} stays at its last "
+                        "learning rate. A tracked schedule stretches when workers are lost"
+                    )

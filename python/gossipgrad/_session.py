@@ -1,43 +1,37 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The script's side of docs/formats/script-protocol.md: its requests, and where the job stands."""
+"""The script's side of docs/formats/script-protocol.md: its requests, in their order."""
 
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import mmap
-import os
-import random
-import sys
 from collections.abc import Iterator, Sequence
+from itertools import accumulate
 from typing import Any
 
 import torch
 
-from . import _safetensors
+from . import _safetensors, _start
 from ._alone import Alone
+from ._clock import Clock
 from ._errors import Error, warn
-from ._extras import Extras, Stateful
+from ._extras import Stateful
+from ._gather import Gathers
 from ._gradients import Gradients, refuse_sparse, scratch_floats
 from ._link import VERSION, Frame, Link, Stopped
 from ._logged import Logged, number
 from ._model import Model
-from ._replica import Replica
-from ._schedulers import Schedulers
-
-
-def _seed(*parts: object) -> int:
-    """31 bits, which every library takes."""
-    return int.from_bytes(hashlib.sha256(repr(parts).encode()).digest()[:4], "little") >> 1
+from ._restart import Replay
+from ._seeds import Seeds, derive
+from ._state import State
 
 
 class Session:
-    # Set by open().
-    _replica: Replica
-    _extras: Extras
-    _schedulers: Schedulers
+    state: State  # set by open()
 
-    def __init__(self, link: Link, module: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer]) -> None:
+    def __init__(
+        self, link: Link, module: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer], reseed: bool = True
+    ) -> None:
         self._link = link
         self._module = module
         self._optimizers = optimizers
@@ -49,66 +43,113 @@ class Session:
             )
         self.tracked: list[Stateful] = []
         self.logged = Logged()
+        self.clock = Clock()
         self.rank: int = hello["rank"]
         self.size: int = hello["size"]
-        self.job_seed = int(hello["seed"])
-        self.seed = _seed(self.job_seed, self.rank, hello.get("view", 0))
-        self.plan: dict[str, int] = {}  # the keys of `open` that say how long the job is; empty before
-        self.step = 0
-        self.total_steps = 0
-        self.epoch = 0  # of the script's present loop over the loader, or its next one
-        self.progress = 0.0
-        self.no_wait = False  # in the present step
-        self.done = False
-        self._planned = 0  # steps, for the size that the schedulers were made for
-        self._taken = 0  # steps that the schedulers have seen, also on the workers that their state came from
-        self._planned_per_epoch = 0  # with a loader
-        self._position = 0  # of the present step, in planned steps
-        self._left_lock_step = False  # from then on the schedulers follow the position
-        self._begun = False
-        self._in_step = False
+        self.replicas: int = hello.get("replicas", 1)  # the size that rounds are planned for
+        self.done = self.asked_length = False
+        self._alone = isinstance(link, Alone)
+        self._seeds = Seeds(int(hello["seed"]), hello.get("use_seed", False))
+        self._seed: int | None = None
+        self._reseeds, self._seeded_by_rank = reseed, False
+        self._gathers = Gathers(self._gather)
+        self._why_alone = ""  # the reason of the last `alone`
+        self._warned: set[str] = set()
+        self._warnings: list[str] = []  # that the worker has not got yet
+        self._ended_epoch: int | None = None  # since the last step
+        self._in_step = self._averaging = self._verified = self._closed = False
         self._in_body = False  # the script has got a batch or the number of the present step
-        self._averaging = False
-        self._verified = False
+        self._last_of_step = True  # that batch is the step's last
+        self._asked_rank_early = self._asked_rank_late = False  # before the loop; since it began
         self._gradients: Gradients | None = None
+        self.replay = Replay(hello)
+        self._unshared = self._broadcast(_start.tensors_of(module))
+        if "restarted" in hello:
+            self.warn(
+                f"rank 0 was lost, and the script of its successor failed with {hello['restarted']}. It was started "
+                "again from the top as rank 0, with its model and tracked objects, and repeats its last step. To avoid "
+                "that, let the worker that finds job.is_writer true open its logs then"
+            )
 
-    def open(self, plan: dict[str, int], planned_steps: int) -> None:
+    @property
+    def promoted(self) -> bool:
+        """This worker has succeeded rank 0, after the script had been told another rank for its set-up."""
+        return self.rank == 0 and self._hello["rank"] != 0 and self._asked_rank_early
+
+    def ask_rank(self) -> int:
+        self._asked_rank_early |= not self.clock.plan
+        self._asked_rank_late |= bool(self.clock.plan)
+        return self.rank
+
+    def seed(self) -> int:
+        if self._seed is None:
+            self._seed = derive(self._seeds.base(), self._hello["rank"], self._hello.get("view", 0))
+        return self._seed
+
+    def warn(self, message: str) -> None:
+        """Once, here and as an event of the job."""
+        if message not in self._warned:
+            self._warned.add(message)
+            self._warnings.append(message)
+            warn(message)
+
+    def open(self, plan: dict[str, Any], steps: int, per_epoch: int, start: int, gaps: bool = False) -> None:
+        """`steps` and `per_epoch` are the planned ones. `start` counts epochs if there is a `per_epoch`, else steps."""
         model = Model(self._module, self._optimizers)
-        self._replica = Replica(model)
-        self._extras = Extras(model, self.tracked)
-        self._schedulers = Schedulers(self._optimizers, self.tracked)
-        self._extras.verify()
-        alone, sync = isinstance(self._link, Alone), self._hello["sync"]
-        if not alone:
-            self._replica.require_float32_range()
-        if sync == "gradients":
+        # The script may have loaded something since join(). The worker hands over the trained weights.
+        tensors = {name: t for name, t in _start.tensors_of(self._module).items() if name not in model.weights}
+        self._unshared |= self._broadcast(tensors)
+        self.seed()
+        own = (self._seeds.base(), start)
+        members = (self._meets() and self._gathers.plain(own)) or [own]
+        self._seeded_by_rank = len({seed for seed, _ in members}) == self.size
+        self.clock.open(plan, steps, per_epoch)
+        self.state = state = State(model, self.tracked, self.clock, self._hello, self._unshared)
+        state.order_seed, start = members[0]
+        state.schedulers.taken = start * (per_epoch or 1)
+        state.schedulers.sized_by_loader = self.asked_length
+        state.extras.verify()
+        gradients = self._hello["sync"] == "gradients"
+        if not self._alone:
+            state.replica.require_float32_range()
+        if gradients:
             refuse_sparse(self._module)
-        self.plan, self._planned = plan, planned_steps
-        self._planned_per_epoch = planned_steps // plan["epochs"] if "samples" in plan else 0
         opened = self._request(
             "open",
             ("opened",),
             version=VERSION,
             weights=[{"name": name, "shape": list(t.shape)} for name, t in model.weights.items()],
             buffers=[{"name": name, "shape": list(t.shape)} for name, t in model.statistics.items()],
-            scratch=scratch_floats(len(model.weights)) if sync == "gradients" else 0,
-            checksum="" if alone else model.checksum(),
+            unmixed_buffers=state.unmixed.has_buffers,
+            scratch=scratch_floats(len(model.weights)) if gradients else 0,
+            layout=model.checksum(frozen=False),
+            checksum="" if self._alone or self._hello.get("joins") else model.checksum(frozen=True),
+            start=start,
+            gaps=gaps,
             **plan,
         )
-        if alone:
-            return
-        if opened.descriptor is None:
-            raise Error("the shared memory did not arrive from gg-worker; the script may have too many open files")
-        try:
-            memory = mmap.mmap(opened.descriptor, opened.keys["bytes"])
-        finally:
-            os.close(opened.descriptor)
-        self._replica.share(memory, opened.keys["weights"], opened.keys["buffers"])
-        if sync == "gradients":
-            self._gradients = Gradients(self._replica, memory, opened.keys, self._update)
+        if not self._alone:
+            self._share(opened, gradients)
+        if self._gradients or "global_batch" in plan:
             compiler: Any = torch.compiler
             for optimizer in self._optimizers:
                 optimizer.register_step_pre_hook(compiler.disable(self._before_optimizer))
+
+    def _meets(self) -> bool:
+        """Whether there are other workers that are at their start too."""
+        return self.size > 1 and not self._hello.get("joins")
+
+    def _broadcast(self, tensors: dict[str, torch.Tensor]) -> set[str]:
+        return _start.broadcast(tensors, self.rank, self._gathers.plain) if self._meets() else set()
+
+    def _share(self, opened: Frame, gradients: bool) -> None:
+        if opened.descriptor is None:
+            raise Error("the shared memory did not arrive from gg-worker; the script may have too many open files")
+        memory = mmap.mmap(opened.descriptor, opened.keys["bytes"])
+        self.state.replica.share(memory, opened.keys["weights"], opened.keys["buffers"])
+        self.state.watch(self.warn)
+        if gradients:
+            self._gradients = Gradients(self.state.replica, memory, opened.keys, self._update)
 
     def next(self) -> Frame:
         """Ends the present step. Returns `step`, `epoch_end` or `done`."""
@@ -116,16 +157,27 @@ class Session:
             self._gradients.require_backward()
         if self._in_step and not self._verified:  # only now has the optimizer a state
             self._verified = True
-            self._extras.verify()
+            self.state.extras.verify()
         answer = self._end_step("next", ("step", "epoch_end", "done"))
         if answer.keys["op"] == "step":
             self._begin_step(answer.keys)
+        elif answer.keys["op"] == "epoch_end":
+            self._ended_epoch = answer.keys["epoch"]
+            if self.clock.in_rounds:
+                self.clock.end_round(answer.keys["epoch"])
+                self._gathers.end_round(answer.keys["epoch"])
         return answer
 
     def finish(self) -> None:
-        if not self.done:
-            with contextlib.suppress(Stopped):  # the script has left its loop for a signal
+        """The worker saves the last checkpoint now."""
+        if self._closed:
+            return
+        with contextlib.suppress(Stopped):  # the script has left its loop for a signal
+            if self.done:
+                self._request("finish", ("done",))
+            else:
                 self._end_step("finish", ("done",))
+        self._closed = True
 
     def leave(self) -> None:
         """A signal has ended the job here. What the script does next, it does alone with its own weights."""
@@ -137,32 +189,46 @@ class Session:
         """Call just before the script gets a batch of the present step."""
         if first:
             if self.size > 1:
-                self._schedulers.warn_if_untracked()
-            if self._left_lock_step:
-                self._taken += self._schedulers.move(self._position - self._taken)
-            if self._taken >= self._planned:
-                self._schedulers.hold()
-            self._schedulers.begin_step(may_repeat=self._left_lock_step)
-            self._taken += 1
+                self.state.schedulers.warn_if_untracked()
+            self.state.schedulers.begin_step(self.clock.position, self.clock.disturbed, self.clock.local_step)
             self._in_body = True
+        self._last_of_step = last
         if self._gradients:
             self._gradients.armed = last
 
     def end_epoch(self) -> None:
         """Call when the script's loop over the loader has run to its end."""
-        self._schedulers.keep_last_step()
+        self.state.schedulers.keep_last_step()
         if not self.done:
-            self.epoch += 1
+            self.state.epoch += 1
 
     def send_logged(self) -> None:
         self._request("log", ("ok",), logged=self.logged.take())
 
+    def gather(self, value: Any, method: str) -> list[Any]:
+        if self.clock.between_rounds and not self.done:
+            return self._gathers.between_rounds(value, first_only=method == "agree")
+        values = self._gathers.plain(value)
+        if values is None:
+            self.warn(f"job.{method}() has only this worker's own value: {self._why_alone}")
+        return values or [value]
+
+    def _gather(self, file: bytearray) -> list[Any] | None:
+        answer = self._request("gather", ("gathered", "alone"), file, in_step=self._in_body)
+        if answer.keys["op"] == "alone":
+            self._why_alone = answer.keys["reason"]
+            return None
+        sizes = answer.keys["sizes"]
+        self._set_members(answer.keys["rank"], len(sizes))
+        parts = [answer.blob[end - size : end] for size, end in zip(sizes, accumulate(sizes))]
+        return [_safetensors.loads(part) if part else None for part in parts]
+
     @contextlib.contextmanager
     def averaged(self) -> Iterator[None]:
-        if self.done or self._averaging or not self._begun:
+        if self.done or self._averaging or not self.clock.plan or not self.state.begun or self.clock.between_rounds:
             yield
             return
-        with self._replica.restored():
+        with self.state.replica.restored():
             answer = self._exchange("average", ("ok", "alone"), in_step=self._in_body).keys
             if answer["op"] == "alone":
                 warn(f"job.averaged() has this worker's own weights, not the mean: {answer['reason']}")
@@ -173,62 +239,98 @@ class Session:
                 self._averaging = False
 
     def _end_step(self, op: str, answers: tuple[str, ...]) -> Frame:
-        if self._in_body:
-            self._schedulers.end_step()
+        state, stepped = self.state, self._in_body
+        self._require_own_weights()
+        if stepped:
+            state.schedulers.end_step()
+            self.clock.local_step += 1
+            if not self._gradients and not self._alone:
+                state.replica.masters.end_step()
         self._in_step = self._in_body = False
+        self._last_of_step = True
         if self._gradients:
             self._gradients.armed = False
-        rate = number(float(self._optimizers[0].param_groups[0].get("lr") or 0.0))
-        answer = self._exchange(op, answers, logged=self.logged.take(), learning_rate=rate)
-        if answer.keys["op"] != "epoch_end":
-            self.rank, self.size = answer.keys["rank"], answer.keys["size"]
+        keys = {"learning_rate": number(float(self._optimizers[0].param_groups[0].get("lr") or 0.0))}
+        state.replica.publish()
+        due = state.due(stepped, self._ended_epoch, self.rank == 0) if state.begun and not self._alone else []
+        if stepped and self.size > 1:
+            own = self._gradients.own if self._gradients else None
+            state.checks.end_step(own is not None, own or 0.0)
+        answer = self._request(op, answers, self._gathers.settled(), logged=self.logged.take(), due=due, **keys)
+        state.replica.adopt()
+        self._set_members(answer.keys["rank"], answer.keys["size"])
         if answer.keys["op"] == "done":
-            self._replica.verify()
-            self.done, self.progress = True, 1.0
+            self._end_training()
         return answer
 
+    def _set_members(self, rank: int, size: int) -> None:
+        if rank == 0 and self.rank != 0 and self.clock.plan and not self.done:
+            self.state.tracked.take_over()
+        self.rank, self.size = rank, size
+
+    def _end_training(self) -> None:
+        self.state.replica.verify()
+        self.done = self.state.final = True
+        self.clock.progress = 1.0
+        if self.promoted and not self._asked_rank_late:
+            self.warn(
+                "rank 0 was lost, and the script has asked for its rank only before the loop. Whatever it left to "
+                "rank 0 then, such as logging or saving, has not run since. Test job.is_writer each time instead"
+            )
+        if self._warnings:
+            self.send_logged()
+
     def _begin_step(self, keys: dict[str, Any]) -> None:
-        self.step, self.total_steps = keys["step"], keys["total_steps"]
-        self.no_wait = keys.get("no_wait", False)
-        self._left_lock_step |= self.no_wait
-        self._position = self.step
-        if self._left_lock_step and self._planned_per_epoch:  # the number of workers may have changed
-            self._position = self.step * self._planned_per_epoch // keys["steps_per_epoch"]
+        state, clock = self.state, self.clock
+        clock.begin_step(keys)
         self._in_step = True
         if self._gradients:
             self._gradients.begin_step()
-        if not self._begun and (self.size > 1 or self.step > 0 or keys.get("resumed")):
-            seed = _seed(self.job_seed, self.rank, keys["view"], self.step)
-            torch.manual_seed(seed)
-            random.seed(seed + 1)  # all three are Mersenne Twisters
-            if "numpy" in sys.modules:
-                sys.modules["numpy"].random.seed(seed + 2)
-        self._begun = True
+        if self.size > 1:
+            state.checks.begin_step()
+            comparable = self._ended_epoch is not None and not clock.disturbed
+            state.tracked.begin_step(keys["epoch"], comparable, has_epochs=clock.per_epoch > 0)
+        self._ended_epoch = None
+        fresh = not state.inherited and not self._hello.get("joins") and (keys["step"] == 0 or self.size > 1)
+        if not state.begun and self._reseeds and (self.size > 1 or not fresh or self._hello.get("use_seed")):
+            self._seeds.separate((self.rank, keys["view"], keys["step"]), keep_torch=fresh and self._seeded_by_rank)
+        state.begun = True
 
     def _before_optimizer(self, _: object, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        if not self._last_of_step and "global_batch" in self.clock.plan and not self.done:
+            raise Error(
+                "optimizer.step() came before the last batch of a step. With global_batch=, a step may be several "
+                "batches: divide the loss by loader.batches_in_step, and step only `if loader.is_last_of_step`"
+            )
         if self._gradients and not self.done:
             self._gradients.before_optimizer(any(map(callable, [*args[1:], kwargs.get("closure")])))
 
     def _update(self) -> bool:
         return bool(self._exchange("update", ("ok", "abandoned")).keys["op"] == "ok")
 
-    def _exchange(self, op: str, answers: tuple[str, ...], **keys: Any) -> Frame:
-        """A request during which the worker may read and write the weights."""
+    def _require_own_weights(self) -> None:
         if self._averaging:
             raise Error("the script trains or finishes inside `with job.averaged()`, whose changes are undone on exit")
-        self._replica.publish()
+
+    def _exchange(self, op: str, answers: tuple[str, ...], **keys: Any) -> Frame:
+        """A request during which the worker may read and write the weights."""
+        self._require_own_weights()
+        self.state.replica.publish()
         answer = self._request(op, answers, **keys)
-        self._replica.adopt()
+        self.state.replica.adopt()
         return answer
 
-    def _request(self, op: str, answers: tuple[str, ...], **keys: Any) -> Frame:
-        self._link.send({"op": op, **keys})
+    def _request(self, op: str, answers: tuple[str, ...], blob: bytearray | None = None, **keys: Any) -> Frame:
+        if self._warnings:
+            keys["warnings"], self._warnings = self._warnings, []
+        self._link.send({"op": op, **keys}, blob)
         while True:
             frame = self._link.receive()
             if frame.keys["op"] in answers:
+                self.replay.note(op, frame)
                 return frame
             if frame.keys["op"] == "get_state":
-                self._link.send({"op": "state"}, self._get_state(frame.keys["what"]))
+                self._link.send({"op": "state"}, self.state.get(frame.keys["what"]))
             elif frame.keys["op"] == "set_state":
                 self._link.send(self._set_state(frame.keys["what"], frame.blob, frame.keys.get("check", False)))
             else:
@@ -236,31 +338,14 @@ class Session:
                     f"gg-worker answered `{op}` with {frame.keys}: install it and this package from one release"
                 )
 
-    def _get_state(self, what: str) -> bytearray:
-        self._replica.verify()
-        if what == "model":
-            return self._replica.dump()
-        if what == "whole":
-            self._replica.adopt()
-            return _safetensors.dump(self._replica.model.whole())
-        loop = {"epoch": self.epoch, "progress": self.progress, "planned": self._planned, "taken": self._taken}
-        pace = {"planned_per_epoch": self._planned_per_epoch, "left_lock_step": self._left_lock_step}
-        return self._extras.dump({**loop, **pace, "plan": self.plan})
-
     def _set_state(self, what: str, file: bytearray, check: bool) -> dict[str, Any]:
         try:
-            if what == "model":
-                self._replica.load(file, check)
-            else:
-                loop = self._extras.load(file, check)
-                if not check:
-                    self._planned, self._taken = loop["planned"], loop["taken"]
-                    self._planned_per_epoch = loop.get("planned_per_epoch", self._planned_per_epoch)
-                    self._left_lock_step = loop.get("left_lock_step", False)
-                    self._schedulers.keep_last_step()
-                    if loop["plan"] == self.plan:  # a resumed job may have been given more epochs
-                        self.progress = loop["progress"]
-                        self.epoch = self.epoch if self._begun else loop["epoch"]
+            differing = self.state.set(what, file, check)
         except Exception as error:  # load_state_dict() is the user's code
             return {"op": "refused", "message": str(error) if isinstance(error, Error) else repr(error)}
+        if differing:
+            self.warn(
+                f"the frozen parameter {differing[0]} has changed on some workers, but not on rank 0, so the final "
+                "models differ. Change it on rank 0 too"
+            )
         return {"op": "state"}

@@ -46,13 +46,13 @@ class Worker:
     runs before that answer.
     """
 
-    def __init__(self, rank=0, size=1, sync="none", group=None, on=None, start=(0, 0), view=0, version=1):
+    def __init__(self, rank=0, size=1, sync="none", group=None, on=None, start=(0, 0), view=0, version=2):
         self.rank, self.size, self.sync, self.group, self.view = rank, size, sync, group, view
         self.on = on or {}
         self.epoch, self.step = start
         self.version = version
         self.requests, self.unread = [], []
-        self.resumed = self.deal = False
+        self.deal = False
         self.update_answer = "ok"
         self.failure = None
         self.socket, self.script_socket = socket.socketpair()
@@ -89,7 +89,6 @@ class Worker:
         self._send("set_state", blob, what=what, check=check)
         keys, _ = self._receive()
         assert keys["op"] in ("state", "refused")
-        self.resumed |= keys["op"] == "state" and not check
         return keys.get("message")
 
     def new_view(self, size):
@@ -134,10 +133,14 @@ class Worker:
             self._train()
             self._event("done")
             self._mix(self.weights)
-            self._send("done", rank=self.rank, size=self.size)
+            keys = {"op": "finish"}
             while True:
-                assert self._receive()[0].keys() == {"op", "logged"}
-                self._send("ok")
+                if keys["op"] == "finish":
+                    self._send("done", rank=self.rank, size=self.size)
+                else:
+                    assert keys.keys() - {"warnings"} == {"op", "logged"}
+                    self._send("ok")
+                keys = self._receive()[0]
         except (Gone, ConnectionError, threading.BrokenBarrierError):
             pass
         except BaseException as failure:
@@ -150,9 +153,12 @@ class Worker:
         self._send(
             "hello", version=self.version, rank=self.rank, size=self.size, view=self.view, sync=self.sync, **hello
         )
-        self.plan = plan = self._receive()[0]
+        while (plan := self._receive()[0])["op"] == "gather":
+            self._send("alone", reason="the others are pretended")
+        self.plan = plan
         length = {"samples", "batch_size"} if "samples" in plan else {"steps"}
-        assert plan.keys() == {"op", "version", "weights", "buffers", "scratch", "checksum", "epochs"} | length
+        tensors = {"weights", "buffers", "unmixed_buffers", "scratch", "layout", "checksum"}
+        assert plan.keys() == {"op", "version", "epochs", "start", "gaps", *tensors} | length
         int(plan["checksum"], 16)
         end = 0
 
@@ -192,7 +198,7 @@ class Worker:
         while True:
             keys, _ = self._receive()
             if keys["op"] in ("next", "finish"):
-                assert keys.keys() == {"op", "logged", "learning_rate"}
+                assert keys.keys() - {"warnings"} == {"op", "logged", "learning_rate", "due"}
                 return keys["op"] == "next"
             if keys["op"] == "update":
                 assert may_update
@@ -220,20 +226,21 @@ class Worker:
                 self.step += 1
             if not more or self.epoch + 1 == plan["epochs"]:
                 return
-            self._send("epoch_end", epoch=self.epoch)
+            self._send("epoch_end", epoch=self.epoch, rank=self.rank, size=self.size)
             self.epoch += 1
             more = self._wants_more(False)
 
     def _step(self):
         if self.sync == "none":
             self._mix(self.weights)
-        keys, blob = {"resumed": self.resumed, "steps_per_epoch": self.per_epoch, "total_steps": self.total}, b""
+        keys, blob = {"steps_per_epoch": self.per_epoch, "total_steps": self.total}, b""
+        keys["batch_size"] = self.plan.get("batch_size", 1)
         if self.unread and self.deal:
             count = -(-len(self.unread) // self.size) * self.size
             mine = (self.unread * self.size)[self.rank : count : self.size]
             keys["deal"], blob = True, struct.pack(f"<{len(mine)}I", *mine)
         del self.unread[: self.plan.get("batch_size", 0) * self.size]
-        self.resumed = self.deal = False
+        self.deal = False
         self._send(
             "step", blob, step=self.step, epoch=self.epoch, rank=self.rank, size=self.size, view=self.view, **keys
         )
@@ -251,12 +258,12 @@ class NoWaitWorker(Worker):
         for index, step in enumerate(self.positions):
             epoch = step // self.per_epoch
             if epoch > self.epoch:
-                self._send("epoch_end", epoch=self.epoch)
+                self._send("epoch_end", epoch=self.epoch, rank=self.rank, size=self.size)
                 self._wants_more(False)
             self.epoch = epoch
             self._event(index)
             keys = {"steps_per_epoch": self.per_epoch, "total_steps": self.total, "no_wait": index >= self.locked}
-            members = {"rank": self.rank, "size": self.size, "view": self.view}
+            members = {"rank": self.rank, "size": self.size, "view": self.view, "batch_size": 1}
             self._send("step", struct.pack("<I", 0), step=step, epoch=epoch, deal=True, **keys, **members)
             self._wants_more(True)
 

@@ -29,7 +29,8 @@ def read(worker, samples, **options):
 @pytest.mark.parametrize("shuffle", [True, False])
 @pytest.mark.parametrize("rank", range(3))
 def test_workers_see_the_batches_of_ddp(rank, shuffle):
-    sampler = DistributedSampler(range(23), 3, rank, shuffle, seed=1)
+    torch.manual_seed(7)
+    sampler = DistributedSampler(range(23), 3, rank, shuffle, seed=7)
     for epoch, batches in read(Worker(rank, 3), range(23), batch_size=3, epochs=2, shuffle=shuffle).items():
         sampler.set_epoch(epoch)
         assert batches == [batch.tolist() for batch in DataLoader(range(23), 3, sampler=sampler)]
@@ -146,8 +147,9 @@ def test_logged_numbers():
             job.log(loss=torch.ones(1, requires_grad=True), odd=float("nan"))
             job.log(loss=2)
         job.log(accuracy=0.5)
-    assert worker.requests[-2:] == [
-        {"op": "next", "logged": {"loss": 1.5, "odd": "nan"}, "learning_rate": 0.1},
+    assert worker.requests[-3:] == [
+        {"op": "next", "logged": {"loss": 1.5, "odd": "nan"}, "learning_rate": 0.1, "due": []},
+        {"op": "finish"},
         {"op": "log", "logged": {"accuracy": 0.5}},
     ]
 

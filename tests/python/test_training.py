@@ -48,7 +48,7 @@ def test_one_worker_equals_the_plain_script_bit_for_bit(sync, options):
         return model, torch.optim.AdamW(model.parameters(), 0.01, **options)
 
     plain, optimizer = make()
-    sampler = DistributedSampler(DATA, 1, 0, seed=1)
+    sampler = DistributedSampler(DATA, 1, 0, seed=torch.initial_seed())
     for epoch in range(3):
         sampler.set_epoch(epoch)
         for x, _ in DataLoader(DATA, 4, sampler=sampler):
@@ -444,4 +444,5 @@ def test_cuda_tensors_go_through_pinned_memory_on_a_side_stream(sync, monkeypatc
     with StrictCuda(monkeypatch) as cuda:
         mirrored = train()
     assert_equal(mirrored, on_cpu)
-    assert cuda.copies > 0 and len(cuda.pinned) == 8 and not cuda.queue
+    # The two running statistics do not travel with allreduce's gradients.
+    assert cuda.copies > 0 and len(cuda.pinned) == (6 if sync == "gradients" else 8) and not cuda.queue

@@ -45,6 +45,8 @@ absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,
                              .rank = request.rank,
                              .size = request.size,
                              .view = request.view,
+                             .joins = request.joins,
+                             .group = request.group,
                              .may_continue = request.may_continue},
                             std::move(process));
 }

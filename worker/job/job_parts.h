@@ -32,7 +32,10 @@ struct WorkloadRequest {
   Device& device;
   Rank rank = 0;  // in the first view; a joining worker takes the number of members
   int size = 1;
-  uint64_t view = 0;  // the number of the one that it was assigned with
+  uint64_t view = 0;   // the number of the one that it was assigned with
+  bool joins = false;  // a job that is running
+  PeerGroup* group =
+      nullptr;  // of the first view, until the workload is made; null: alone, or joins
   std::function<absl::Status()> may_continue;
   std::function<void(const std::string&)> warn;  // an event of the job; for rank 0, while preparing
   // Binds the calling thread to the job's CPUs and memory: call once, before the model is made.

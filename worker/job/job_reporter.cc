@@ -254,6 +254,7 @@ void JobReporter::OnIncident(const PartnerIncident& incident) {
   SendIncident(incident.step, incident.worker_id, incident.reason, incident.detail);
   if (incident.reason == "lock-step" || incident.reason == "groups")
     return p_.log->Info(incident.detail, {{"job", p_.job_id}});
+  if (incident.reason == "script") return p_.log->Warning(incident.detail, {{"job", p_.job_id}});
   p_.log->Warning("exchange skipped", {{"job", p_.job_id},
                                        {"step", absl::StrCat(incident.step)},
                                        {"partner", incident.worker_id},

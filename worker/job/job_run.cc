@@ -150,8 +150,11 @@ JobRun::Next JobRun::Start() {
   JobRecovery::Resumed resumed = recovery_->ResumeSavedModel(announced);
   if (resumed.ok() && !resumed->has_value()) resumed = recovery_->ResumeCheckpoint(announced);
   if (!resumed.ok()) return AfterBrokenTalk(resumed.status());
-  const bool needs_first_model = workload_->starts_unequal() && here().group != nullptr;
-  if (!resumed->has_value() && !needs_first_model) return JobState::kTraining;
+  Standing start;
+  workload_->SkipToStart(start);
+  const bool needs_rendezvous =
+      workload_->starts_unequal() && (here().group != nullptr || start != Standing());
+  if (!resumed->has_value() && !needs_rendezvous) return JobState::kTraining;
   trainer_.reset();
   carried_ = std::move(*resumed).value_or(Untrained());
   return NextInterval(Occasion::kResume);
@@ -260,6 +263,7 @@ JobRun::Next JobRun::Rendezvous() {
       all->SamplesRead(workload_->samples()) == 0 &&
       std::ranges::count(all->has_model, true) == 0) {
     all->has_model.front() = true;  // the run begins with the initial weights of rank 0
+    workload_->SkipToStart(*all);
   }
   if (spec_.exchange.algorithm == "hybrid" && std::ranges::count(all->has_model, true) == 0)
     return ReturnToCheckpoint();
@@ -374,6 +378,8 @@ absl::Status JobRun::MakeWorkload() {
            .rank = assign_.joins() ? members : assign_.rank(),
            .size = assign_.joins() ? members + 1 : members,
            .view = assign_.view().number(),
+           .joins = assign_.joins(),
+           .group = assign_.joins() ? nullptr : here().group.get(),
            .may_continue = [this] { return orders_.stop(); },
            .warn =
                [this](const std::string& text) {

@@ -33,6 +33,15 @@ absl::StatusOr<uint64_t> CountIn(const nlohmann::json& open, const char* key, ui
                                                  kMaxDeclaredCount));
 }
 
+absl::StatusOr<uint64_t> CountOr(const nlohmann::json& open, const char* key, uint64_t absent) {
+  return open.contains(key) ? CountIn(open, key, 0) : absent;
+}
+
+bool FlagIn(const nlohmann::json& open, const char* key) {
+  const auto found = open.find(key);
+  return found != open.end() && *found == true;
+}
+
 absl::Status TooManyFloats(const char* key) {
   return absl::InvalidArgumentError(
       absl::StrCat("the script's ", key, " have more than ", kMaxScriptFloats,
@@ -71,7 +80,7 @@ absl::StatusOr<size_t> ParseTensors(const nlohmann::json& open, const char* key,
 
 absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
   ScriptDeclaration declared;
-  std::string text = TextIn(open, "checksum");
+  std::string text;
   GG_ASSIGN_OR_RETURN(declared.scratch_offset,
                       ParseTensors(open, "weights", declared.weights, text));
   GG_ASSIGN_OR_RETURN(declared.buffer_floats,
@@ -80,21 +89,33 @@ absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
     return absl::InvalidArgumentError(
         "the script's model has no parameter that requires a gradient");
   }
-  declared.model = StableHash(text);
+  declared.model = StableHash(TextIn(open, "layout") + text);
+  declared.model_and_frozen = StableHash(TextIn(open, "checksum") + text);
+  declared.has_unmixed_buffers = FlagIn(open, "unmixed_buffers");
+  GG_ASSIGN_OR_RETURN(declared.start, CountOr(open, "start", 0));
   GG_ASSIGN_OR_RETURN(const uint64_t scratch, CountIn(open, "scratch", 0));
   declared.weight_floats = declared.scratch_offset + PaddedFloats(scratch);
   if (declared.weight_floats > kMaxScriptFloats) return TooManyFloats("weights");
   GG_ASSIGN_OR_RETURN(declared.epochs, CountIn(open, "epochs", 1));
   if (open.contains("steps")) {
     GG_ASSIGN_OR_RETURN(declared.steps, CountIn(open, "steps", 1));
-    declared.samples =
+    declared.samples = declared.last_samples =
         static_cast<int64_t>((declared.steps + declared.epochs - 1) / declared.epochs);
+    declared.gaps = FlagIn(open, "gaps");
     return declared;
   }
   GG_ASSIGN_OR_RETURN(const uint64_t samples, CountIn(open, "samples", 1));
   GG_ASSIGN_OR_RETURN(const uint64_t batch_size, CountIn(open, "batch_size", 1));
   declared.samples = static_cast<int64_t>(samples);
   declared.batch_size = static_cast<int64_t>(batch_size);
+  GG_ASSIGN_OR_RETURN(const uint64_t last_samples, CountOr(open, "last_samples", samples));
+  GG_ASSIGN_OR_RETURN(const uint64_t global_batch, CountOr(open, "global_batch", 0));
+  GG_ASSIGN_OR_RETURN(declared.dataset, CountOr(open, "dataset", 0));
+  if (last_samples == 0 || last_samples > samples)
+    return ProtocolViolation("\"last_samples\" is not from 1 to \"samples\"");
+  declared.last_samples = static_cast<int64_t>(last_samples);
+  declared.global_batch = static_cast<int64_t>(global_batch);
+  declared.rounds = FlagIn(open, "rounds");
   return declared;
 }
 

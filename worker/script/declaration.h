@@ -5,6 +5,7 @@
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_DECLARATION_H_
 #define GOSSIPGRAD_WORKER_SCRIPT_DECLARATION_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -24,13 +25,28 @@ struct ScriptDeclaration {
   size_t scratch_offset = 0;  // behind the last weight
   size_t weight_floats = 0;   // with padding and scratch
   size_t buffer_floats = 0;
-  uint64_t model = 0;  // fingerprint of names, shapes and frozen parameters
+  uint64_t model = 0;  // fingerprint of names, shapes and layouts
+  // That with the frozen parameters, as in checkpoints whose script state does not list them.
+  uint64_t model_and_frozen = 0;
+  bool has_unmixed_buffers = false;
 
   uint64_t epochs = 0;
   uint64_t steps = 0;  // of the job, if the script draws its own batches; else 0
   // With `steps`, each step of an epoch stands for one sample, which all workers read.
   int64_t samples = 0;
+  int64_t last_samples = 0;  // of the last epoch
   int64_t batch_size = 1;
+  int64_t global_batch = 0;  // samples of all workers in a step, if that is fixed
+  uint64_t dataset = 0;      // its length, where an epoch is only a slice of it
+  uint64_t start = 0;        // where a new run begins: a step with `steps`, else an epoch
+  bool rounds = false;
+  bool gaps = false;  // bare steps may be skipped or repeated
+
+  // Of one worker among `size`: whole batches, as near to its part of `global_batch` as they come.
+  int64_t StepSamples(int size) const {
+    const int64_t batch_of_all = batch_size * size;
+    return batch_size * std::max<int64_t>(1, (global_batch + batch_of_all / 2) / batch_of_all);
+  }
 };
 
 // kFailedPrecondition: malformed. kInvalidArgument: nothing to train, or too much.

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/first_names.h"
 #include "core/status.h"
+#include "worker/elastic/all_gather.h"
 #include "worker/elastic/dissemination.h"
 #include "worker/exchange/finite.h"
 #include "worker/transport/member_name.h"
@@ -19,9 +20,11 @@ namespace {
 constexpr uint64_t kPlacesPerStep = 8, kMeetingsPerPlace = 1 << 12;
 // Above all meetings. A member that stops gossips this plus the step as its next meeting.
 constexpr uint64_t kStoppedMeeting = uint64_t{1} << 56;
+// Above those: the meetings after the final average.
+constexpr uint64_t kFinalMeeting = uint64_t{1} << 57;
 // The collective numbers of one meeting.
 constexpr uint64_t kArrivalPass = 0, kConfirmationPass = 1, kMeanPass = 2, kStopPass = 3;
-constexpr uint64_t kPassesPerMeeting = 4;
+constexpr uint64_t kGatherPass = 4, kPassesPerMeeting = 8;
 constexpr absl::Duration kMeetingPoll = absl::Milliseconds(50);
 constexpr size_t kMaxMembersNamed = 4;
 
@@ -89,15 +92,22 @@ absl::Status ScriptMeetings::CheckAllCanCome() {
   return absl::FailedPreconditionError(absl::StrCat(past, " continued without that call"));
 }
 
-absl::Status ScriptMeetings::Barrier(uint64_t pass, absl::Time deadline) {
+absl::Status ScriptMeetings::Barrier(uint64_t pass, absl::Duration timeout,
+                                     bool while_others_move) {
   absl::Status hopeless = CheckAllCanCome();
   GG_RETURN_IF_ERROR(hopeless);
+  absl::Time deadline = clock_.Now() + timeout;
+  std::vector<uint64_t> seen;
   Dissemination among_all(*group_, clock_, "waiting for the other scripts", [&] {
     hopeless = CheckAllCanCome();
-    return hopeless.ok() ? clock_.Now() + kMeetingPoll : absl::InfinitePast();
+    const std::vector<uint64_t> places = gossip_.Values(ProgressGossip::kMeeting);
+    const absl::Time now = clock_.Now();
+    if (while_others_move && std::exchange(seen, places) != places) deadline = now + timeout;
+    return hopeless.ok() && now < deadline ? now + kMeetingPoll : absl::InfinitePast();
   });
   absl::Status met = among_all.GoRound(
-      meeting_ * kPassesPerMeeting + pass, deadline, [] { return Dissemination::Message(); },
+      meeting_ * kPassesPerMeeting + pass, absl::InfiniteFuture(),
+      [] { return Dissemination::Message(); },
       [](const Dissemination::Message&) { return absl::OkStatus(); });
   if (!absl::IsDeadlineExceeded(met)) return met;
   GG_RETURN_IF_ERROR(hopeless);
@@ -107,12 +117,20 @@ absl::Status ScriptMeetings::Barrier(uint64_t pass, absl::Time deadline) {
   return absl::DeadlineExceededError(absl::StrCat(behind, " did not get there in time"));
 }
 
+// No data is sent before all are here. Twice: who comes after the others have given up finds all
+// their messages of the first time.
+absl::Status ScriptMeetings::Assemble(absl::Duration timeout) {
+  GG_RETURN_IF_ERROR(Barrier(kArrivalPass, timeout));
+  return Barrier(kConfirmationPass, timeout);
+}
+
+void ScriptMeetings::Leave() {
+  MoveTo(meeting_ + 1);
+  group_->Expire(Channel::kTrade, meeting_ * kPassesPerMeeting);
+}
+
 absl::Status ScriptMeetings::Mean(Device& device, ParamArena& arena, absl::Duration timeout) {
-  // No model is sent before all are here. Twice: who comes after the others have given up finds
-  // all their messages of the first time.
-  const absl::Time deadline = clock_.Now() + timeout;
-  GG_RETURN_IF_ERROR(Barrier(kArrivalPass, deadline));
-  GG_RETURN_IF_ERROR(Barrier(kConfirmationPass, deadline));
+  GG_RETURN_IF_ERROR(Assemble(timeout));
   const Flat weights = arena.weights(), buffers = arena.buffers();
   GG_ASSIGN_OR_RETURN(const Flat values,
                       mean_.Prepare(device, *group_, weights.size() + buffers.size()));
@@ -128,19 +146,41 @@ absl::Status ScriptMeetings::Mean(Device& device, ParamArena& arena, absl::Durat
 absl::Status ScriptMeetings::Average(Device& device, ParamArena& arena, absl::Duration timeout) {
   absl::Status status = Mean(device, arena, timeout);
   mean_.Release();
-  MoveTo(meeting_ + 1);
-  group_->Expire(Channel::kTrade, meeting_ * kPassesPerMeeting);
+  Leave();
   return status;
 }
 
+absl::StatusOr<std::vector<std::string>> ScriptMeetings::Gather(std::string own,
+                                                                absl::Duration timeout) {
+  const absl::Status assembled = Assemble(timeout);
+  if (assembled.ok()) return GatherAtOnce(std::move(own), timeout);
+  Leave();
+  return assembled;
+}
+
+absl::StatusOr<std::vector<std::string>> ScriptMeetings::GatherAtOnce(std::string own,
+                                                                      absl::Duration timeout) {
+  absl::StatusOr<std::vector<std::string>> all = AllGather(
+      *group_, clock_, meeting_ * kPassesPerMeeting + kGatherPass, std::move(own), timeout, [this] {
+        const absl::Status aborted = mean_.aborted();
+        return aborted.ok() ? may_continue_() : aborted;
+      });
+  Leave();
+  return all;
+}
+
 absl::Status ScriptMeetings::AwaitAll(absl::Duration timeout) {
-  absl::Status status = Barrier(kArrivalPass, clock_.Now() + timeout);
+  absl::Status status = Barrier(kArrivalPass, timeout, /*while_others_move=*/true);
   MoveTo(meeting_ + 1);
   return status;
 }
 
 absl::Status ScriptMeetings::AgreeToStop(absl::Duration timeout) {
-  return Barrier(kStopPass, clock_.Now() + timeout);
+  return Barrier(kStopPass, timeout);
+}
+
+void ScriptMeetings::EndTraining() {
+  MoveTo(kFinalMeeting);
 }
 
 void ScriptMeetings::AnnounceStop(uint64_t step) {
@@ -149,7 +189,9 @@ void ScriptMeetings::AnnounceStop(uint64_t step) {
 
 std::optional<uint64_t> ScriptMeetings::AnnouncedStop() const {
   std::vector<uint64_t> meetings = gossip_.Values(ProgressGossip::kMeeting);
-  std::erase_if(meetings, [](uint64_t meeting) { return meeting < kStoppedMeeting; });
+  std::erase_if(meetings, [](uint64_t meeting) {
+    return meeting < kStoppedMeeting || meeting >= kFinalMeeting;
+  });
   if (meetings.empty()) return std::nullopt;
   return std::ranges::min(meetings) - kStoppedMeeting;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the scripts of a view do together: an exact mean on request, and stopping early. A meeting is
+// What the scripts of a view do together: exact means, gathers, and stopping early. A meeting is
 // numbered by the place in the run at which the script asks for it, so it is the same on all members
 // without a message. A member that waits learns from the gossip when another has passed that place.
 //
@@ -13,8 +13,10 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
+#include <vector>
 
-#include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "core/clock.h"
 #include "worker/arena/param_arena.h"
 #include "worker/collective/blocking_mean.h"
@@ -38,7 +40,11 @@ class ScriptMeetings {
 
   // Replaces weights and buffers by the members' mean. After an error they are unchanged.
   absl::Status Average(Device& device, ParamArena& arena, absl::Duration timeout);
-  // Waits until all members are here.
+  // The bytes of all members, by rank.
+  absl::StatusOr<std::vector<std::string>> Gather(std::string own, absl::Duration timeout);
+  // Likewise, where all members have just met.
+  absl::StatusOr<std::vector<std::string>> GatherAtOnce(std::string own, absl::Duration timeout);
+  // Waits until all members are here. The timeout begins again whenever one of them takes a step.
   absl::Status AwaitAll(absl::Duration timeout);
   // Waits until all members have stopped here.
   absl::Status AgreeToStop(absl::Duration timeout);
@@ -49,11 +55,17 @@ class ScriptMeetings {
   // The first such step of any member, as far as it is known here.
   std::optional<uint64_t> AnnouncedStop() const;
 
+  // After the final average, all members are at one place again, wherever they have stopped.
+  void EndTraining();
+
   void Abort(const absl::Status& why) { mean_.Abort(why); }
 
  private:
   void MoveTo(uint64_t meeting);
-  absl::Status Barrier(uint64_t pass, absl::Time deadline);
+  void Leave();
+  // The timeout applies to silence if `while_others_move`.
+  absl::Status Barrier(uint64_t pass, absl::Duration timeout, bool while_others_move = false);
+  absl::Status Assemble(absl::Duration timeout);
   absl::Status CheckAllCanCome();
   absl::Status Mean(Device& device, ParamArena& arena, absl::Duration timeout);
 

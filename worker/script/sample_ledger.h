@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <map>
+#include <utility>
 #include <vector>
 
 #include "absl/types/span.h"
@@ -30,6 +31,9 @@ class SampleLedger {
   // ExchangeTuning; empty in lock step.
   SampleLedger(Standing& own, std::map<uint64_t, SampleSet> known, int64_t samples,
                int64_t batch_size, int size, absl::Span<const int64_t> shares = {});
+
+  // Before any other call: `epoch` has only its first `samples` positions.
+  void Shorten(uint64_t epoch, int64_t samples) { short_ = {epoch, samples}; }
 
   SampleSet Known(uint64_t epoch) const;
   // The steps that the unread positions take in lock step.
@@ -66,6 +70,7 @@ class SampleLedger {
   // The pattern of ranks repeats after `cycle_` positions. By rank, its places in it, ascending.
   std::vector<std::vector<size_t>> places_;
   size_t cycle_ = 0;
+  std::pair<uint64_t, int64_t> short_ = {0, samples_};  // an epoch and its positions
   std::map<uint64_t, Unread> unread_;
   std::vector<uint64_t> noted_;  // by rank
 };

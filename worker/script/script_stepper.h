@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A script's steps in one view. Whenever a call returns, the script is parked in `next` or `finish`,
-// unless it has failed or the job was stopped. Thread-safety: as Stepper.
+// or in `gather` between two rounds, unless it has failed or the job was stopped.
+// Thread-safety: as Stepper.
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_SCRIPT_STEPPER_H_
 #define GOSSIPGRAD_WORKER_SCRIPT_SCRIPT_STEPPER_H_
 

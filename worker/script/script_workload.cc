@@ -1,14 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/script/script_workload.h"
 
+#include <algorithm>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "core/rng.h"
+#include "core/spec/limits.h"
 #include "core/status.h"
 #include "model/file.h"
+#include "worker/elastic/all_gather.h"
 #include "worker/elastic/model_handover.h"
 #include "worker/samples/deal.h"
 #include "worker/script/script_stepper.h"
@@ -33,17 +38,22 @@ class ScriptWorkload final : public Workload {
 
   absl::Status Open() {
     GG_ASSIGN_OR_RETURN(stream_, o_.device->MakeStream());
-    const ExchangeSpec& exchange = o_.spec.exchange;
-    GG_ASSIGN_OR_RETURN(
-        const nlohmann::json request,
-        session_.Greet({{"job", o_.spec.name},
-                        {"seed", o_.spec.train.seed},
-                        {"rank", o_.rank},
-                        {"size", o_.size},
-                        {"view", o_.view},
-                        {"algorithm", exchange.algorithm},
-                        {"sync", ExchangesGradients(exchange) ? "gradients" : "none"}}));
-    GG_ASSIGN_OR_RETURN(declared_, ParseDeclaration(request));
+    const JobSpec& spec = o_.spec;
+    GG_RETURN_IF_ERROR(session_.Greet(
+        {{"job", spec.name},
+         {"seed", spec.train.seed},
+         // A job that an earlier release has stored says so only by its value.
+         {"use_seed", spec.script.use_job_seed || spec.train.seed != TrainSpec().seed},
+         {"rank", o_.rank},
+         {"size", o_.size},
+         // The size that rounds are planned for, which a joining worker must know too.
+         {"replicas", spec.workers.max < limits::kMaxWorkers ? spec.workers.max : spec.workers.min},
+         {"joins", o_.joins},
+         {"view", o_.view},
+         {"algorithm", spec.exchange.algorithm},
+         {"sync", ExchangesGradients(spec.exchange) ? "gradients" : "none"}}));
+    GG_RETURN_IF_ERROR(AwaitOpen());
+    GG_ASSIGN_OR_RETURN(declared_, ParseDeclaration(session_.request().keys));
     GG_ASSIGN_OR_RETURN(const TrainingPlan plan,
                         Plan(std::vector<int64_t>(static_cast<size_t>(o_.size), batch_size())));
     GG_ASSIGN_OR_RETURN(SharedArena shared, MakeSharedArena(declared_));
@@ -54,10 +64,8 @@ class ScriptWorkload final : public Workload {
     for (;;) {
       GG_RETURN_IF_ERROR(session_.Await(o_.may_continue));
       if (session_.parked_in("update")) return ProtocolViolation("it sent an update before a step");
-      if (!session_.parked_in("average")) return absl::OkStatus();
-      GG_RETURN_IF_ERROR(session_.Answer(
-          o_.size == 1 ? ScriptFrame{"ok"}
-                       : ScriptFrame{"alone", {{"reason", "training has not begun"}}}));
+      if (session_.parked_in("next") || session_.parked_in("finish")) return absl::OkStatus();
+      GG_RETURN_IF_ERROR(session_.Answer(AloneAnswer("training has not begun")));
     }
   }
 
@@ -68,13 +76,22 @@ class ScriptWorkload final : public Workload {
   int64_t batch_size() const override { return declared_.batch_size; }
   bool starts_unequal() const override { return true; }
 
+  void SkipToStart(Standing& all) const override {
+    const auto per_epoch = declared_.steps > 0 ? static_cast<uint64_t>(samples()) : 1;
+    all.epoch = declared_.start / per_epoch;
+    for (uint64_t step = 0; step < declared_.start % per_epoch; ++step)
+      all.read.try_emplace(all.epoch, samples()).first->second.Insert(static_cast<SampleId>(step));
+  }
+
   // Checkpoints record only `data`, so a resumed job may have more epochs or another batch size.
   // It is 0 exactly if there are no samples, which the coordinator goes by.
   WorkloadFingerprints fingerprints() const override {
     return {.data = declared_.steps > 0 ? 0 : StableHash(EpochText()),
-            .model = StableHash(absl::StrCat(declared_.model, " ", declared_.weight_floats, " ",
-                                             batch_size(), " ", declared_.epochs, " ",
-                                             declared_.steps))};
+            .model = StableHash(absl::StrJoin(
+                std::tuple(kScriptProtocolVersion, declared_.model, declared_.weight_floats,
+                           batch_size(), declared_.epochs, declared_.steps, declared_.last_samples,
+                           declared_.global_batch, declared_.dataset, int{declared_.rounds}),
+                " "))};
   }
 
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override {
@@ -82,12 +99,16 @@ class ScriptWorkload final : public Workload {
       return TrainingPlan{.steps_per_epoch = static_cast<uint64_t>(samples()),
                           .total_steps = declared_.steps};
     }
-    const auto steps = static_cast<uint64_t>(StepsFor(samples(), batches));
+    const std::vector<int64_t> of_step(batches.size(),
+                                       declared_.StepSamples(static_cast<int>(batches.size())));
+    const auto steps = static_cast<uint64_t>(StepsFor(samples(), of_step));
+    const auto last = static_cast<uint64_t>(StepsFor(declared_.last_samples, of_step));
     if (steps * declared_.epochs > kMaxScriptSteps) {
       return absl::InvalidArgumentError(absl::StrCat("the script asks for more than ",
                                                      kMaxScriptSteps, " steps: lower its epochs"));
     }
-    return TrainingPlan{.steps_per_epoch = steps, .total_steps = steps * declared_.epochs};
+    return TrainingPlan{.steps_per_epoch = steps,
+                        .total_steps = steps * (declared_.epochs - 1) + last};
   }
 
   absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) override {
@@ -111,8 +132,12 @@ class ScriptWorkload final : public Workload {
                   if (state.empty()) return absl::DataLossError("a member sent no state");
                   if (state.back() == '1') session_.JoinFinishing();
                   state.pop_back();
-                  return Annotate(session_.SetState("extra", std::move(state), false),
-                                  "another member's optimizer and tracked objects");
+                  const absl::Status set =
+                      Annotate(session_.SetState("extra", std::move(state), false),
+                               "another member's state");
+                  // A running job loses a worker that does not fit, and continues.
+                  const bool misfit = o_.joins && absl::IsInvalidArgument(set);
+                  return misfit ? absl::UnknownError(set.message()) : set;
                 },
             .replicated = o_.spec.exchange.algorithm == "allreduce"};
   }
@@ -149,6 +174,25 @@ class ScriptWorkload final : public Workload {
   }
 
  private:
+  // Serves the gathers by which the scripts of the first view make their models equal.
+  absl::Status AwaitOpen() {
+    absl::Status broken;  // the first members will not all meet again
+    for (uint64_t pass = 0;; ++pass) {
+      GG_RETURN_IF_ERROR(session_.Await(o_.may_continue));
+      if (session_.parked_in("open")) return absl::OkStatus();
+      absl::StatusOr<std::vector<std::string>> all = std::vector{session_.request().blob};
+      if (o_.joins) broken = absl::FailedPreconditionError("this worker joins a running job");
+      if (broken.ok() && o_.group != nullptr) {
+        all = AllGather(*o_.group, RealClock(), pass, std::move(all->front()),
+                        absl::Seconds(o_.spec.workers.start_timeout_seconds), o_.may_continue);
+        broken = all.status();
+      }
+      GG_RETURN_IF_ERROR(o_.may_continue());
+      GG_RETURN_IF_ERROR(session_.Answer(broken.ok() ? GatheredAnswer(*all, o_.rank)
+                                                     : AloneAnswer(broken.message())));
+    }
+  }
+
   std::string EpochText() const {
     return absl::StrCat(samples(), declared_.steps > 0 ? " steps" : " samples");
   }
@@ -162,7 +206,8 @@ class ScriptWorkload final : public Workload {
   absl::Status Load(const StoredReplica& stored, bool check_only) {
     // The script goes first: it can name the tensor that does not fit.
     GG_RETURN_IF_ERROR(LoadFile("model", stored.model_path, check_only));
-    if (!stored.recipe.has_value() || stored.recipe->graph != declared_.model) {
+    if (!stored.recipe.has_value() || (stored.recipe->graph != declared_.model &&
+                                       stored.recipe->graph != declared_.model_and_frozen)) {
       return absl::InvalidArgumentError(absl::StrCat(
           stored.directory, " is of another model: its frozen parameters or the order of its ",
           "tensors differ; build the model from the same pretrained weights and seed"));
@@ -171,7 +216,8 @@ class ScriptWorkload final : public Workload {
     if (epoch != stored.recipe->settings.end() && epoch->second != EpochText()) {
       return absl::InvalidArgumentError(absl::StrCat(
           stored.directory, " has epochs of ", epoch->second, ", this script of ", EpochText(),
-          ": keep their length; to train longer, raise the n and the epochs of job.steps() alike"));
+          ": keep their length. With job.steps(), raise n and epochs alike; with rounds, keep ",
+          "round_steps and set global_batch"));
     }
     return LoadFile("extra", stored.optimizer_path, check_only);
   }

@@ -22,6 +22,8 @@ struct ScriptOptions {
   Rank rank = 0;  // in the first view
   int size = 1;
   uint64_t view = 0;
+  bool joins = false;          // a job that is running
+  PeerGroup* group = nullptr;  // of the first view, while the workload is made; null: none
   std::function<absl::Status()> may_continue;  // an error when the job is stopped
 };
 

@@ -14,7 +14,6 @@
 namespace gg {
 namespace {
 
-constexpr int kScriptProtocolVersion = 1;
 constexpr size_t kMaxScriptMessageBytes = 2000;
 constexpr absl::Duration kStateGrace = absl::Minutes(1);
 
@@ -30,12 +29,36 @@ std::optional<double> NumberOf(const nlohmann::json& value) {
   return std::nullopt;
 }
 
+std::vector<std::string> LinesIn(const ScriptFrame& frame, const char* key) {
+  std::vector<std::string> lines;
+  const auto list = frame.keys.find(key);
+  if (list == frame.keys.end()) return lines;
+  for (const nlohmann::json& text : *list) {
+    if (text.is_string())
+      lines.push_back(LogLineOf(text.get<std::string>().substr(0, kMaxScriptMessageBytes)));
+  }
+  return lines;
+}
+
 absl::Status Unexpected(const ScriptFrame& frame, absl::string_view expected) {
   return ProtocolViolation(
       absl::StrCat("it sent ", LogLineOf(frame.op.substr(0, 32)), " instead of ", expected));
 }
 
 }  // namespace
+
+ScriptFrame GatheredAnswer(const std::vector<std::string>& by_rank, int rank) {
+  ScriptFrame answer{"gathered", {{"rank", rank}, {"sizes", nlohmann::json::array()}}};
+  for (const std::string& part : by_rank) {
+    answer.keys["sizes"].push_back(part.size());
+    answer.blob += part;
+  }
+  return answer;
+}
+
+ScriptFrame AloneAnswer(absl::string_view reason) {
+  return {"alone", {{"reason", std::string(reason)}}};
+}
 
 ScriptSession::~ScriptSession() {
   absl::Status why = failed_;
@@ -114,6 +137,8 @@ absl::StatusOr<ScriptFrame> ScriptSession::Receive(const MayContinue& may_contin
         absl::FailedPreconditionError(absl::StrCat("the script failed: ", MessageOf(*frame))));
   }
   GG_RETURN_IF_ERROR(Fail(TakeNumbers(frame->keys)));
+  for (std::string& text : LinesIn(*frame, "warnings")) warnings_.push_back(std::move(text));
+  for (std::string& what : LinesIn(*frame, "due")) due_.insert(std::move(what));
   return frame;
 }
 
@@ -132,35 +157,35 @@ absl::Status ScriptSession::TakeNumbers(const nlohmann::json& keys) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<nlohmann::json> ScriptSession::Greet(nlohmann::json hello) {
+absl::Status ScriptSession::Greet(nlohmann::json hello) {
   hello["version"] = kScriptProtocolVersion;
-  GG_RETURN_IF_ERROR(Send({"hello", std::move(hello)}, options_.job_continues));
-  GG_ASSIGN_OR_RETURN(ScriptFrame frame, Receive(options_.job_continues));
-  if (frame.op != "open") return Fail(Unexpected(frame, "open"));
-  if (frame.keys["version"] != kScriptProtocolVersion) {
-    return Fail(
-        ProtocolViolation(absl::StrCat("it does not speak version ", kScriptProtocolVersion)));
-  }
-  opened_ = true;
-  request_ = frame.op;
-  return std::move(frame.keys);
+  return Send({"hello", std::move(hello)}, options_.job_continues);
 }
 
 absl::Status ScriptSession::Await(const MayContinue& may_continue) {
-  while (request_.empty()) {
-    GG_ASSIGN_OR_RETURN(const ScriptFrame frame, Receive(may_continue));
+  while (request_.op.empty()) {
+    GG_ASSIGN_OR_RETURN(ScriptFrame frame, Receive(may_continue));
     const std::string& op = frame.op;
     if (op == "log") {
       GG_RETURN_IF_ERROR(Send({"ok"}, may_continue));
-    } else if (op == "next" || op == "update" || op == "average" || op == "finish") {
-      request_ = op;
-      const auto in_step = frame.keys.find("in_step");
-      in_loop_body_ = in_step != frame.keys.end() && *in_step == true;
-    } else {
-      return Fail(Unexpected(frame, "a request"));
+      continue;
     }
+    const bool of_loop = op == "next" || op == "update" || op == "average" || op == "finish";
+    if (op != "gather" && (opened_ ? !of_loop : op != "open"))
+      return Fail(Unexpected(frame, opened_ ? "a request" : "open"));
+    if (op == "open" && frame.keys["version"] != kScriptProtocolVersion) {
+      return Fail(
+          ProtocolViolation(absl::StrCat("it does not speak version ", kScriptProtocolVersion)));
+    }
+    opened_ |= op == "open";
+    request_ = std::move(frame);
   }
   return failed_;
+}
+
+bool ScriptSession::in_loop_body() const {
+  const auto in_step = request_.keys.find("in_step");
+  return in_step != request_.keys.end() && *in_step == true;
 }
 
 ScriptSession::MayContinue ScriptSession::WithGrace() const {
@@ -173,21 +198,13 @@ ScriptSession::MayContinue ScriptSession::WithGrace() const {
 }
 
 absl::Status ScriptSession::Answer(const ScriptFrame& answer, int descriptor) {
-  request_.clear();
+  request_ = {};
   return Send(answer, WithGrace(), descriptor);
 }
 
-absl::Status ScriptSession::Release(nlohmann::json done, const MayContinue& may_continue) {
-  const ScriptFrame answer{"done", std::move(done)};
+void ScriptSession::OnDone() {
   done_ = true;
   process_->OnDone();
-  absl::Status status;
-  while (status.ok()) {
-    // The weights are the members' mean already.
-    status = parked_in("average") || parked_in("update") ? Answer({"ok"}) : Answer(answer);
-    if (status.ok()) status = Await(may_continue);
-  }
-  return exited_cleanly_ ? absl::OkStatus() : status;
 }
 
 absl::StatusOr<ScriptFrame> ScriptSession::Call(const ScriptFrame& question) {
@@ -205,7 +222,6 @@ absl::StatusOr<std::string> ScriptSession::GetState(const char* what) {
 }
 
 absl::Status ScriptSession::SetState(const char* what, std::string state, bool check_only) {
-  resumed_ = resumed_ || !check_only;
   return Call({"set_state", {{"what", what}, {"check", check_only}}, std::move(state)}).status();
 }
 

@@ -14,8 +14,10 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "core/clock.h"
@@ -25,12 +27,20 @@
 
 namespace gg {
 
+inline constexpr int kScriptProtocolVersion = 2;
+
+// The answers to `gather`.
+ScriptFrame GatheredAnswer(const std::vector<std::string>& by_rank, int rank);
+ScriptFrame AloneAnswer(absl::string_view reason);
+
 // What the steppers of successive views remember of one script.
 struct ScriptHistory {
   uint64_t reached = 0;  // the position after its last step
   bool left_lock_step = false;
   bool asked_for_lock_step = false;
-  bool averaged_after_epoch = false;  // after the last one that it has ended
+  bool met_after_epoch = false;  // it asked for a collective after the last one that it has ended
+  bool in_round = false;         // it has had a step since the last end of a round
+  bool warned_of_short_rounds = false;
 };
 
 class ScriptSession {
@@ -48,27 +58,30 @@ class ScriptSession {
       : process_(std::move(process)), options_(std::move(options)), logged_(metrics) {}
   ~ScriptSession();
 
-  // Sends `hello`; the script is then parked in the `open` that this returns.
-  absl::StatusOr<nlohmann::json> Greet(nlohmann::json hello);
-  // Waits until the script is parked in next, update, average or finish. Answers `log` by itself.
+  absl::Status Greet(nlohmann::json hello);
+  // Waits until the script is parked: in gather or open at first, and from then on in next, update,
+  // average, gather or finish. Answers `log` by itself.
   absl::Status Await(const MayContinue& may_continue);
-  bool parked_in(absl::string_view op) const { return request_ == op; }
+  bool parked_in(absl::string_view op) const { return request_.op == op; }
+  const ScriptFrame& request() const { return request_; }
   // Of that request: it came from the body of the training loop, not from between two epochs.
-  bool in_loop_body() const { return in_loop_body_; }
+  bool in_loop_body() const;
+  // Whether the script has said, since the last call, that the state `what` is due to be passed on.
+  bool TakeDue(const char* what) { return due_.erase(what) > 0; }
+  std::vector<std::string> TakeWarnings() { return std::exchange(warnings_, {}); }
   // Whether it takes no more steps: it has called finish, or follows members that have.
   bool finishing() const { return joined_finishing_ || parked_in("finish"); }
   void JoinFinishing() { joined_finishing_ = true; }
   // To the request in which the script is parked. `descriptor` as for WriteScriptFrame.
   absl::Status Answer(const ScriptFrame& answer, int descriptor = -1);
-  // Answers `done`, and serves the script until it has exited with status 0.
-  absl::Status Release(nlohmann::json done, const MayContinue& may_continue);
+  // It is about to be told `done`, after which an exit with status 0 is clean.
+  void OnDone();
+  bool exited_cleanly() const { return exited_cleanly_; }
 
   // While it is parked. They outlast the job's end for a while, which may want a last checkpoint.
   absl::StatusOr<std::string> GetState(const char* what);
   // kInvalidArgument, which is not final: the script has refused it.
   absl::Status SetState(const char* what, std::string state, bool check_only);
-  // Whether a state was set since the last call.
-  bool TakeResumed() { return std::exchange(resumed_, false); }
 
   ScriptHistory& history() { return history_; }
   LoggedNumbers& logged() { return logged_; }
@@ -89,10 +102,11 @@ class ScriptSession {
   LoggedNumbers logged_;
   ScriptHistory history_;
   double learning_rate_ = 0;
-  std::string request_;  // unanswered; "" = the script runs
+  ScriptFrame request_;  // unanswered; without an op, the script runs
   absl::Time sent_at_;   // of the last frame
-  bool opened_ = false, resumed_ = false, done_ = false;
-  bool exited_cleanly_ = false, joined_finishing_ = false, in_loop_body_ = false;
+  std::set<std::string> due_;
+  std::vector<std::string> warnings_;
+  bool opened_ = false, done_ = false, exited_cleanly_ = false, joined_finishing_ = false;
   absl::Status failed_;
 };
 

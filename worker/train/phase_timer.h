@@ -50,6 +50,12 @@ class PhaseTimer {
   // stays right.
   void DivideExchange(absl::Duration waited, absl::Duration mixed);
 
+  // Takes time that `phase` has had out of all counts, as if the timer had been stopped for it.
+  void Discount(Phase phase, absl::Duration time) {
+    spent_[static_cast<size_t>(phase)] -= time;
+    earlier_ -= time;
+  }
+
   absl::Duration total(Phase phase) const {
     const absl::Duration ring = phase == Phase::kCommWait ? ring_wait() : absl::ZeroDuration();
     return spent_[static_cast<size_t>(phase)] + ring;

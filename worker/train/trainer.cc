@@ -107,16 +107,17 @@ absl::Status Trainer::Build() {
     GG_ASSIGN_OR_RETURN(own_stream_, workload.device().MakeStream());
     update_stream_ = own_stream_.get();
   }
-  GG_ASSIGN_OR_RETURN(
-      stepper_, workload.MakeStepper({.view = &view_,
-                                      .plan = plan_,
-                                      .turn = turn_,
-                                      .state = &state_,
-                                      .phases = &phases_,
-                                      .numbers = &numbers_,
-                                      .update_stream = update_stream_,
-                                      .may_continue = [this] { return MayEvaluate(); },
-                                      .may_finish = [this] { return Requested().status(); }}));
+  GG_ASSIGN_OR_RETURN(stepper_,
+                      workload.MakeStepper({.view = &view_,
+                                            .plan = plan_,
+                                            .turn = turn_,
+                                            .state = &state_,
+                                            .phases = &phases_,
+                                            .numbers = &numbers_,
+                                            .update_stream = update_stream_,
+                                            .may_continue = [this] { return MayEvaluate(); },
+                                            .may_finish = [this] { return Requested().status(); },
+                                            .save_last = [this] { return SaveLast(); }}));
   meter_.Show(stepper_->logged());
   if (resumed() && view_.size > 1) {
     entry_ = std::make_unique<ViewEntry>(AmongAll(), *view_.standing, workload.extra_state());
@@ -228,7 +229,8 @@ Trainer::Exit Trainer::Train() {
     GG_RETURN_IF_EXIT(Requested());
     GG_ASSIGN_OR_RETURN(const EpochShare share, stepper_->BeginEpoch(epoch, *exchange_));
     const uint64_t whole = (epoch + 1) * plan_.steps_per_epoch;
-    const uint64_t begin = whole - share.steps, end = std::min(whole, plan_.total_steps);
+    const uint64_t end = std::min(whole, plan_.total_steps);
+    const uint64_t begin = (share.exact ? end : whole) - share.steps;
     Exit trained = std::nullopt;
     if (begin < end && !stepper_->EndsEarly()) {
       if (std::exchange(state_.epoch, epoch) != epoch) state_.epoch_loss = state_.epoch_steps = 0;
@@ -380,12 +382,27 @@ Trainer::Exit Trainer::Checkpoint(uint64_t step) {
     return *all_here ? std::optional(Kind::kCheckpointDue) : std::nullopt;
   }
   if (!c_.save) return std::nullopt;
+  if (step == plan_.total_steps && stepper_->SavesLast()) {
+    state_.standing.checkpoints += due - 1;
+    return std::nullopt;
+  }
   GG_RETURN_IF_ERROR(Consolidate());
+  GG_RETURN_IF_ERROR(SaveInPassing(due));
+  phases_.Start();
+  return std::nullopt;
+}
+
+absl::Status Trainer::SaveInPassing(uint64_t due) {
   GG_RETURN_IF_ERROR(UpdateState(/*whole=*/true));
   state_.standing.checkpoints += due;  // the same number as on workers that skip no position
   c_.save(state_);
-  phases_.Start();
-  return std::nullopt;
+  return absl::OkStatus();
+}
+
+absl::Status Trainer::SaveLast() {
+  const bool due = c_.save && !stepper_->EndsEarly() &&
+                   CheckpointDue(view_.spec.checkpoint, plan_, plan_.total_steps);
+  return due ? SaveInPassing(1) : absl::OkStatus();
 }
 
 Trainer::Exit Trainer::Complete() {

@@ -104,6 +104,9 @@ class Trainer {
   absl::Status ReportEpoch(uint64_t step);
   // Of those that are due after the last step, which led to position `step`.
   Exit Checkpoint(uint64_t step);
+  // Without waiting for the others. It stands for `due` checkpoints.
+  absl::Status SaveInPassing(uint64_t due);
+  absl::Status SaveLast();
   Exit Complete();
   // Leaves the replica as the next view can take it.
   absl::StatusOr<TrainingOutcome> Leave(Kind kind, absl::Status cause);

@@ -79,6 +79,8 @@ struct StepperContext {
   std::function<absl::Status()> may_continue;
   // The same for work without which the replica cannot be saved: no error if the job is suspended.
   std::function<absl::Status()> may_finish = nullptr;
+  // Saves the checkpoint of the run's end, if one is due. For Release, if Stepper::SavesLast.
+  std::function<absl::Status()> save_last = nullptr;
 };
 
 struct EpochShare {
@@ -86,6 +88,8 @@ struct EpochShare {
   // The steps that this worker takes for them, at least 1 if there are any. Another number only with
   // ExchangeTuning::shares: its steps are then spread evenly, so that positions repeat or are skipped.
   uint64_t own_steps = steps;
+  // In a short last epoch, `steps` count back from the end of the run instead of being cut there.
+  bool exact = false;
 };
 
 struct StepOutcome {
@@ -136,6 +140,8 @@ class Stepper {
   virtual absl::Status EndTraining() { return absl::OkStatus(); }
   // Fills in the scores of the final weights, which are the members' mean if `averaged`.
   virtual absl::Status Finish(bool averaged, TrainingResult& result) = 0;
+  // The workload has work to do between the final average and the last checkpoint.
+  virtual bool SavesLast() const { return false; }
   // The trainer is done with the arena.
   virtual absl::Status Release(TrainingResult& /*result*/) { return absl::OkStatus(); }
 
@@ -167,6 +173,8 @@ class Workload {
   virtual WorkloadFingerprints fingerprints() const = 0;
   // The members' initial weights may differ, so a run begins with those of rank 0.
   virtual bool starts_unequal() const { return false; }
+  // Of such a workload: marks as read what lies before the position at which a new run begins.
+  virtual void SkipToStart(Standing& /*all*/) const {}
 
   // `batches` by rank. kInvalidArgument: it cannot run on these workers; says what to change.
   virtual absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const = 0;

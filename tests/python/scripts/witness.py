@@ -49,7 +49,7 @@ if args.mode == "ddp":
     torch.distributed.init_process_group("gloo")
     rank = torch.distributed.get_rank()
     wrapped = torch.nn.parallel.DistributedDataParallel(model)
-    sampler = torch.utils.data.DistributedSampler(data, seed=1)
+    sampler = torch.utils.data.DistributedSampler(data, seed=0)
     for epoch in range(args.epochs):
         sampler.set_epoch(epoch)
         for inputs, labels, _ in torch.utils.data.DataLoader(data, 8, sampler=sampler):

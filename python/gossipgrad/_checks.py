@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds, while the job runs, what it cannot put right. The checks read a small sample of the weights."""
+
+from __future__ import annotations
+
+import gc
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import torch
+
+from ._model import Model
+
+FIRST_STEPS = 4  # whose updates the workers compare
+_SAMPLED_TENSORS, _SAMPLED_VALUES = 4, 256
+_STEPS_BETWEEN_PROBES = 16
+_UNDONE_PROBES = 3  # in a row
+_UNDONE_RATIO = 0.2  # of the distances to the weights before and after the mixing
+
+
+class Sample:
+    """Some values of the largest of dense tensors on the host."""
+
+    def __init__(self, tensors: Iterable[torch.Tensor]) -> None:
+        self._views = []
+        for tensor in sorted(tensors, key=lambda t: -t.numel())[:_SAMPLED_TENSORS]:
+            count = min(tensor.numel(), _SAMPLED_VALUES)
+            self._views.append(tensor.as_strided((count,), (tensor.numel() // count,)))
+
+    def read(self) -> torch.Tensor:
+        return torch.cat(self._views)
+
+
+class Checks:
+    def __init__(self, model: Model, weights: Sample, gradients: bool, warn: Callable[[str], None]) -> None:
+        """`weights` are the shared ones. `gradients`: those travel instead."""
+        self._model, self._weights, self._gradients, self._warn = model, weights, gradients, warn
+        self._updates: list[float] = []  # a number for each of the first steps
+        self._scalers: list[Any] = []
+        self._own: torch.Tensor | None = None  # the sample before and after a mixing
+        self._mixed: torch.Tensor | None = None
+        self._steps = self._probe_at = self._undone = 0
+
+    def end_step(self, exchanged: bool, gradient: float) -> None:
+        """Call when the step's weights are published. `gradient` stands for this worker's own."""
+        self._steps += 1
+        if self._steps == 1:
+            self._look_around()
+        if self._steps <= FIRST_STEPS:
+            self._updates.append(gradient if self._gradients else float(self._weights.read().double().sum()))
+        if self._gradients:
+            if not exchanged and self._mixed is not None and not self._mixed.equal(self._weights.read()):
+                self._warn(
+                    "the weights changed in a step that exchanged no gradients, so the replicas train apart. The "
+                    "cause may be a captured CUDA graph, or an update without optimizer.step(). Take an algorithm "
+                    "that exchanges weights, such as gossip-grad"
+                )
+        elif self._steps >= self._probe_at:
+            self._probe(self._weights.read())
+
+    def begin_step(self) -> None:
+        """Call when the worker has mixed the weights."""
+        if self._gradients or self._own is not None:
+            self._mixed = self._weights.read()
+
+    def _probe(self, now: torch.Tensor) -> None:
+        own, mixed, self._own, self._mixed = self._own, self._mixed, now, None
+        if own is None or mixed is None or own.equal(mixed):
+            return
+        moved = own != mixed
+        undone = (now - own)[moved].norm() < _UNDONE_RATIO * (now - mixed)[moved].norm()
+        self._undone = self._undone + 1 if undone else 0
+        self._own, self._probe_at = None, self._steps + _STEPS_BETWEEN_PROBES
+        if self._undone == _UNDONE_PROBES:
+            self._warn(
+                "each step overwrites what was mixed into the weights, so the workers do not learn from each other. "
+                "Something has its own copy of them, such as master weights. Keep that copy in optimizer.state, or "
+                "set exchange.algorithm to allreduce"
+            )
+
+    def _look_around(self) -> None:
+        """Neither a wrapper nor a scaler can be reached from the model."""
+        kinds = (torch.nn.parallel.DistributedDataParallel, torch.amp.GradScaler)
+        if not (self._gradients or (torch.distributed.is_available() and torch.distributed.is_initialized())):
+            return
+        for item in [item for item in gc.get_objects() if issubclass(type(item), kinds)]:
+            if not isinstance(item, torch.nn.Module):
+                self._scalers.append(item)
+            elif any(id(parameter) in self._model.names for parameter in item.parameters()):
+                self._warn(
+                    "the model is also inside a DistributedDataParallel, so every step waits for an all-reduce, and "
+                    "one lost worker stops all. Remove the wrapper; with Accelerate, do not pass the model to prepare()"
+                )
+
+    def facts(self) -> dict[str, Any]:
+        """For the other workers to compare."""
+        scales = sorted(scaler.get_scale() for scaler in self._scalers) if self._gradients else []
+        return {"updates": self._updates, "scales": scales}
+
+    def compare_updates(self, first: dict[str, Any]) -> None:
+        if len(set(self._updates)) > 1 and self._updates == first["updates"]:
+            self._warn(
+                "several workers compute identical updates, so they read the same batches and add nothing. Use "
+                "job.loader(), or seed your own sampler with job.seed"
+            )
+
+    def compare_scales(self, first: dict[str, Any]) -> None:
+        if self.facts()["scales"] != first["scales"]:
+            self._warn(
+                "the workers' GradScalers have drifted apart, so gradients of different scales are averaged. Train in "
+                "bfloat16 without a scaler, or take allreduce or an algorithm that exchanges weights"
+            )

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The seeds of a job: the script's own, unless the job file sets one."""
+
+from __future__ import annotations
+
+import hashlib
+import random
+import sys
+
+import torch
+
+_SEED_AT_IMPORT = torch.initial_seed()
+
+
+def derive(*parts: object) -> int:
+    """31 bits, which every library takes."""
+    return int.from_bytes(hashlib.sha256(repr(parts).encode()).digest()[:4], "little") >> 1
+
+
+class Seeds:
+    def __init__(self, job_seed: int, job_decides: bool) -> None:
+        self._job_seed, self._job_decides = job_seed, job_decides
+
+    def base(self) -> int:
+        """That of torch.manual_seed(); the job's if the job file sets one, or the script has set none."""
+        seed = torch.initial_seed()
+        unseeded = seed == _SEED_AT_IMPORT and seed >= 2**32  # torch starts with 53 or more random bits
+        return self._job_seed if self._job_decides or unseeded else seed
+
+    def separate(self, place: tuple[int, int, int], keep_torch: bool) -> None:
+        """Gives the global generators streams of their own for `place`: rank, view and step."""
+        seed = derive(self.base(), *place)
+        if self._job_decides or not keep_torch:
+            torch.manual_seed(seed)
+        # Each follows from its own state, since a script may seed one of them alone. All are Mersenne Twisters, so
+        # they must not share a seed.
+        random.seed(seed + 1 if self._job_decides else derive(random.getrandbits(64), "random", *place))
+        if "numpy" in sys.modules:
+            numpy = sys.modules["numpy"].random
+            numpy.seed(seed + 2 if self._job_decides else derive(numpy.bytes(8), "numpy", *place))

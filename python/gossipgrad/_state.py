@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Everything of a script that its worker reads and writes: the answers to `get_state` and `set_state`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+from . import _safetensors
+from ._checks import FIRST_STEPS, Checks, Sample
+from ._clock import Clock
+from ._extras import Extras, Stateful
+from ._model import Model
+from ._replica import Replica
+from ._schedulers import Schedulers
+from ._tracked import Tracked
+from ._unmixed import Unmixed
+
+
+class State:
+    """Attributes:
+    epoch: of the script's present loop over the loader, or its next one.
+    order_seed: of the sample order.
+    inherited: the job had trained before this process got its state.
+    """
+
+    # Set by watch().
+    checks: Checks
+    tracked: Tracked
+
+    def __init__(
+        self, model: Model, objects: Sequence[Stateful], clock: Clock, hello: dict[str, Any], unshared: Iterable[str]
+    ) -> None:
+        self._model, self._objects, self._clock, self._hello = model, objects, clock, hello
+        # Where the replicas stay equal, running statistics are rank 0's, as under DDP.
+        mixes_statistics = hello.get("algorithm") != "allreduce"
+        self.replica = Replica(model, mixes_statistics)
+        self.unmixed = Unmixed(model, mixes_statistics, unshared)
+        self.extras = Extras(model, objects, self.unmixed)
+        self.schedulers = Schedulers(model.optimizers, objects, clock.planned)
+        self.epoch = self.order_seed = 0
+        self.begun = self.inherited = self.final = False
+        self._after_epoch: int | None = None  # the one that has ended since the last step
+        self._steps = 0
+
+    def watch(self, warn: Callable[[str], None]) -> None:
+        """Call when the memory is shared."""
+        gradients = self._hello["sync"] == "gradients"
+        self.checks = Checks(self._model, Sample(self.replica.shared_weights()), gradients, warn)
+        self.tracked = Tracked(self._objects, self._model.optimizers, self.unmixed, self.checks, warn)
+
+    def due(self, stepped: bool, after_epoch: int | None, is_writer: bool) -> list[str]:
+        """The states that travel from rank 0 before the next step."""
+        self._after_epoch = after_epoch
+        self._steps += stepped
+        due = ["buffers"] if self.unmixed.end_step() else []
+        if after_epoch is not None or (is_writer and (self._steps == FIRST_STEPS or self.tracked.is_due())):
+            due.append("tracked")
+        return due
+
+    def get(self, what: str) -> bytearray:
+        if what == "buffers":
+            return _safetensors.dump(self.unmixed.changing_buffers())
+        if what == "tracked":
+            return self.tracked.dump(self._after_epoch)
+        if what == "unmixed":
+            return _safetensors.dumps({"buffers": self.unmixed.buffers(), "frozen": self.unmixed.changed_frozen()})
+        if what == "final":
+            modules = {name: module.get_extra_state() for name, module in self._model.with_extra_state().items()}
+            state = {**self.tracked.state(), "buffers": self.unmixed.buffers(), "modules": modules}
+            return _safetensors.dumps({**state, "constants": self.unmixed.constants()})
+        if not self.final:  # after that the script may convert its model
+            self.replica.verify()
+        if what == "model":
+            return self.replica.dump()
+        if what == "whole":
+            self.replica.adopt()
+            return _safetensors.dump(self._model.whole())
+        clock = self._clock
+        loop = {"epoch": self.epoch, "progress": clock.progress, "plan": clock.plan, "seed": self.order_seed}
+        pace = {"planned_per_epoch": clock.per_epoch, "left_lock_step": clock.disturbed, "local": clock.local_step}
+        return self.extras.dump({**loop, **pace, "planned": self.schedulers.planned, "taken": self.schedulers.taken})
+
+    def set(self, what: str, file: bytearray, check: bool) -> list[str]:
+        """Returns the names of frozen parameters that were to become rank 0's, and could not."""
+        if what == "buffers":
+            buffers, _ = _safetensors.load(file)
+            self.unmixed.load(buffers, resize=False)
+            self.unmixed.changed.update(buffers)
+        elif what == "tracked":
+            self.tracked.receive(file)
+        elif what in ("unmixed", "final"):
+            return self._set_unmixed(_safetensors.loads(file))
+        elif what == "model":
+            self.replica.load(file, check)
+        else:
+            loop = self.extras.load(file, check, self._hello.get("joins", False))
+            if not check:
+                self._set_loop(loop)
+        return []
+
+    def _set_unmixed(self, state: dict[str, Any]) -> list[str]:
+        self.unmixed.load({**state["buffers"], **state["frozen"]})
+        self.unmixed.changed.update(state["frozen"])
+        if "constants" not in state:
+            return []
+        self.tracked.take_all(state)
+        for name, module in self._model.with_extra_state().items():
+            module.set_extra_state(state["modules"][name])
+        return [name for name in self.unmixed.changed_frozen() if name in state["constants"]]
+
+    def _set_loop(self, loop: dict[str, Any]) -> None:
+        clock, own_per_epoch = self._clock, self._clock.per_epoch
+        clock.rescale(loop.get("planned_per_epoch", 0))
+        clock.disturbed |= loop.get("left_lock_step", False)
+        clock.local_step = loop.get("local", loop["taken"])
+        self.inherited = clock.local_step > 0
+        self.order_seed = loop.get("seed", int(self._hello["seed"]))
+        self.schedulers.resume(loop["planned"], loop["taken"], own_per_epoch / (clock.per_epoch or 1) or 1.0)
+        self.tracked.note_loaded()
+        if loop["plan"] == clock.plan:  # a resumed job may have been given more epochs
+            clock.progress = loop["progress"]
+            self.epoch = self.epoch if self.begun else loop["epoch"]

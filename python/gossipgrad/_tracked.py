@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Rank 0's tracked objects on the other workers: kept for its successor, taken over, or compared with their own."""
+
+from __future__ import annotations
+
+import json
+import math
+import time
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import torch
+from torch.optim.lr_scheduler import ReduceLROnPlateau
+
+from . import _safetensors
+from ._checks import Checks
+from ._extras import Stateful
+from ._fingerprint import fingerprint
+from ._schedulers import schedulers_in
+from ._unmixed import Unmixed
+
+# Between the ends of epochs, rank 0 sends its objects as often as these allow.
+_MIN_INTERVAL_SECONDS = 10.0
+_MAX_BYTES_PER_SECOND = 1e6
+_MAX_SHARE_OF_TIME = 0.01
+
+
+class Tracked:
+    def __init__(
+        self,
+        objects: Sequence[Stateful],
+        optimizers: Sequence[torch.optim.Optimizer],
+        unmixed: Unmixed,
+        checks: Checks,
+        warn: Callable[[str], None],
+    ) -> None:
+        self._objects, self._optimizers, self._unmixed = objects, optimizers, unmixed
+        self._checks, self._warn = checks, warn
+        self._plateaus = [any(isinstance(s, ReduceLROnPlateau) for s in schedulers_in(item)) for item in objects]
+        self._due_at = time.monotonic() + _MIN_INTERVAL_SECONDS
+        self._post: dict[str, Any] | None = None  # rank 0's newest, until it is applied
+        self._loaded: list[object] = []
+        self.note_loaded()
+
+    def note_loaded(self) -> None:
+        """The objects hold nothing of this worker's own."""
+        self._loaded = [_digest(item) for item in self._objects]
+
+    def is_due(self) -> bool:
+        return bool(self._objects or self._unmixed.frozen) and time.monotonic() >= self._due_at
+
+    def dump(self, after_epoch: int | None) -> bytearray:
+        began = time.monotonic()
+        file = _safetensors.dumps({**self.state(), "after_epoch": after_epoch, "checks": self._checks.facts()})
+        now = time.monotonic()
+        self._due_at = now + max(
+            _MIN_INTERVAL_SECONDS, len(file) / _MAX_BYTES_PER_SECOND, (now - began) / _MAX_SHARE_OF_TIME
+        )
+        return file
+
+    def state(self) -> dict[str, Any]:
+        states = [item.state_dict() for item in self._objects]
+        return {"states": states, "rates": self._rates(), "frozen": self._unmixed.changed_frozen()}
+
+    def receive(self, file: bytearray) -> None:
+        self._post = _safetensors.loads(file)
+        self._checks.compare_updates(self._post["checks"])
+
+    def begin_step(self, epoch: int, comparable: bool, has_epochs: bool) -> None:
+        """`comparable`: this is the epoch's first step, and all workers have taken the same steps."""
+        post = self._post
+        if post is None or post["after_epoch"] != epoch - 1:
+            return
+        if comparable and not has_epochs:  # it is then stepped inside the loop, and has differed for a while
+            self._compare_rates(post)
+        self.take_over()
+        if comparable:
+            self._compare_rates(post)
+            self._compare_objects(post)
+            self._checks.compare_scales(post["checks"])
+
+    def take_over(self) -> None:
+        """Takes what only rank 0 changes, and its decisions on the learning rate."""
+        post, self._post = self._post, None
+        if post is None:
+            return
+        for index, item in enumerate(self._objects):
+            if self._plateaus[index] or _digest(item) == self._loaded[index]:
+                self._load(index, post)
+        frozen = {name: value for name, value in post["frozen"].items() if self._unmixed.untouched(name)}
+        self._unmixed.load(frozen)
+        self._unmixed.changed.update(frozen)
+
+    def take_all(self, state: dict[str, Any]) -> None:
+        self._post = None
+        for index in range(len(self._objects)):
+            self._load(index, state)
+
+    def _load(self, index: int, post: dict[str, Any]) -> None:
+        item = self._objects[index]
+        item.load_state_dict(post["states"][index])
+        self._loaded[index] = _digest(item)
+        # A scheduler keeps its result in the optimizer.
+        scheduled = [scheduler.optimizer for scheduler in schedulers_in(item)]
+        for optimizer, rates in zip(self._optimizers, post["rates"]):
+            for group, rate in zip(optimizer.param_groups, rates if optimizer in scheduled else ()):
+                group["lr"] = group["lr"].fill_(rate) if isinstance(group["lr"], torch.Tensor) else rate
+
+    def _rates(self) -> list[list[float]]:
+        return [[float(group.get("lr") or 0.0) for group in item.param_groups] for item in self._optimizers]
+
+    def _compare_rates(self, post: dict[str, Any]) -> None:
+        pairs = (pair for own, first in zip(self._rates(), post["rates"]) for pair in zip(own, first))
+        if not all(math.isclose(own, first, rel_tol=1e-6) for own, first in pairs):
+            self._warn(
+                "the workers' learning rates differ. If a measured number decides them, as with ReduceLROnPlateau, "
+                "pass it through job.agree()"
+            )
+
+    def _compare_objects(self, post: dict[str, Any]) -> None:
+        # Tensors are left out: an average of a replica differs as the replicas do. So may a scaler.
+        for item, first in zip(self._objects, post["states"]):
+            if not isinstance(item, torch.amp.GradScaler) and _pack(item.state_dict(), {}) != _pack(first, {}):
+                self._warn(
+                    f"the tracked {type(item).__name__} differs between the workers, and a joining worker gets that of "
+                    "any one. Update it from numbers that went through job.agree() or job.gather()"
+                )
+
+
+def _pack(state: object, tensors: dict[str, torch.Tensor]) -> str:
+    return json.dumps(_safetensors.pack(state, "", tensors)).replace('"device_tensor"', '"tensor"')
+
+
+def _digest(item: Stateful) -> object:
+    tensors: dict[str, torch.Tensor] = {}
+    return _pack(item.state_dict(), tensors), [fingerprint(tensor) for tensor in tensors.values()]

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/script/round_end.h"
+
+#include <algorithm>
+#include <limits>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/status.h"
+
+namespace gg {
+namespace {
+
+// Means that take a quarter of the time are worth a warning, once they have cost this much.
+constexpr absl::Duration kCostlyAveraging = absl::Seconds(30);
+
+// The first byte of a member's part says where its script is.
+constexpr char kInGather = 'g', kInNext = 'n', kInFinish = 'f';
+
+}  // namespace
+
+absl::Status RoundEnd::Run() {
+  const uint64_t epoch = reader_.epoch();
+  if (ended_ == epoch) return absl::OkStatus();
+  v_.MarkIdle();
+  v_.Reach(reader_.end_of_epoch(), ScriptView::Place::kEvaluation);
+  if (const absl::Status averaged = Average(); !averaged.ok()) {
+    // A member that has stopped inside the round does not come.
+    return absl::IsFailedPrecondition(averaged) && stop_.Follow() ? absl::OkStatus() : averaged;
+  }
+  reader_.AllHaveReached(ReadMark(epoch, std::numeric_limits<uint32_t>::max()));
+  stop_.Reach(reader_.end_of_epoch());
+  // A worker that has joined after the round's last step has no loop to end.
+  if (std::exchange(v_.history.in_round, false) && !v_.script.finishing()) {
+    GG_RETURN_IF_ERROR(v_.script.Answer(
+        {"epoch_end", {{"epoch", epoch}, {"rank", v_.view.rank}, {"size", v_.view.size}}}));
+  }
+  GG_RETURN_IF_ERROR(ServeScripts());
+  if (v_.in_lock_step()) v_.exchange->stragglers().AllMet();
+  reader_.AllHaveReached(ReadMark(epoch + 1, 0));
+  ended_ = epoch;
+  return absl::OkStatus();
+}
+
+absl::Status RoundEnd::Average() {
+  if (v_.alone()) return absl::OkStatus();
+  GG_RETURN_IF_ERROR(v_.meetings->AwaitAll(v_.step_timeout()));
+  const absl::Time met = v_.view.clock->Now();
+  if (!v_.equal_replicas()) {
+    GG_RETURN_IF_ERROR(
+        v_.meetings->Average(*v_.parts.device, *v_.parts.arena, v_.collective_timeout()));
+  }
+  GG_RETURN_IF_ERROR(collectives_.Broadcast("unmixed"));
+  const absl::Time now = v_.view.clock->Now();
+  averaging_ += now - met;
+  if (averaging_ > std::max(kCostlyAveraging, (now - began_) / 4) &&
+      !std::exchange(v_.history.warned_of_short_rounds, true)) {
+    v_.Warn(
+        "the means at the ends of rounds take over a quarter of the time: raise round_steps in "
+        "job.loader()");
+  }
+  return absl::OkStatus();
+}
+
+// Every member takes part in every pass, whatever its script asks for, so none can be missed.
+absl::Status RoundEnd::ServeScripts() {
+  ScriptSession& script = v_.script;
+  for (;;) {
+    GG_RETURN_IF_ERROR(script.Await(v_.c.may_finish));
+    collectives_.ReportWarnings();
+    if (script.parked_in("update") || script.parked_in("average"))
+      return ProtocolViolation("it asked for a mean between two rounds");
+    const char place = script.parked_in("gather") ? kInGather
+                       : script.finishing()       ? kInFinish
+                                                  : kInNext;
+    std::vector<std::string> all = {place + script.request().blob};
+    if (!v_.alone()) {
+      GG_ASSIGN_OR_RETURN(all, v_.meetings->Gather(std::move(all.front()), v_.step_timeout()));
+    }
+    const auto any = [&](char wanted) {
+      return std::ranges::any_of(all, [&](const auto& part) { return part.starts_with(wanted); });
+    };
+    if (!any(kInGather)) {
+      if (any(kInFinish)) script.JoinFinishing();
+      return absl::OkStatus();
+    }
+    for (std::string& part : all) part.erase(0, 1);
+    if (place == kInGather) GG_RETURN_IF_ERROR(script.Answer(GatheredAnswer(all, v_.view.rank)));
+  }
+}
+
+}  // namespace gg

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The end of a round (docs/design.md#script-jobs). All members meet and take their mean, and their
+// scripts run the code behind the round. The round stays open until all have done that. So if the
+// members change meanwhile, the next view finds it without samples, meets again, and answers the
+// requests in which the scripts are still parked.
+//
+// Errors: those of the session, and of meetings for a change of members.
+// Thread-safety: for the job thread.
+#ifndef GOSSIPGRAD_WORKER_SCRIPT_ROUND_END_H_
+#define GOSSIPGRAD_WORKER_SCRIPT_ROUND_END_H_
+
+#include <cstdint>
+#include <optional>
+
+#include "worker/script/early_stop.h"
+#include "worker/script/script_collectives.h"
+#include "worker/script/shard_reader.h"
+
+namespace gg {
+
+class RoundEnd {
+ public:
+  // All must outlive this.
+  RoundEnd(ScriptView& v, ShardReader& reader, ScriptCollectives& collectives, EarlyStop& stop)
+      : v_(v), reader_(reader), collectives_(collectives), stop_(stop) {}
+
+  // Ends the reader's epoch, unless it has done so.
+  absl::Status Run();
+
+ private:
+  absl::Status Average();
+  absl::Status ServeScripts();
+
+  ScriptView& v_;
+  ShardReader& reader_;
+  ScriptCollectives& collectives_;
+  EarlyStop& stop_;
+  std::optional<uint64_t> ended_;
+  absl::Time began_ = v_.view.clock->Now();
+  absl::Duration averaging_;  // since then
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_SCRIPT_ROUND_END_H_
