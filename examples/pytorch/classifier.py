@@ -52,7 +52,7 @@ def main() -> None:
     torch.manual_seed(job.seed)  # each worker gets its own augmentation
     # Batch norm cannot train on a last batch of one image.
     loader = job.loader(train, args.batch_size, epochs=args.epochs, drop_last=True, num_workers=args.loader_workers)
-    for _ in job.epochs():
+    for _ in job.rounds():
         for x, y in loader:
             optimizer.param_groups[0]["lr"] = args.lr * (1 - job.progress)
             optimizer.zero_grad()

@@ -47,7 +47,7 @@ def main() -> None:
     model.to(device).train()
     torch.manual_seed(job.seed)  # each worker gets its own dropout
     loader = job.loader(rows[~held_out], batch_size=args.batch_size, epochs=args.epochs)
-    for _ in job.epochs():
+    for _ in job.rounds():
         for batch in loader:
             optimizer.param_groups[0]["lr"] = args.lr * (1 - job.progress)
             optimizer.zero_grad()
@@ -62,7 +62,7 @@ def main() -> None:
         val_loss = torch.stack([model(row, labels=row).loss for row in rows[held_out].to(device)[:, None]]).mean()
     job.log(val_loss=val_loss)
     print(f"val_loss {val_loss:.3f}")
-    if args.out and job.rank == 0:
+    if args.out and job.is_writer:
         model.save_pretrained(args.out)
 
 
