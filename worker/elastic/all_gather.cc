@@ -145,7 +145,7 @@ absl::StatusOr<std::vector<std::string>> AllGather(PeerGroup& group, Clock& cloc
   }
   std::vector<std::string> parts(std::make_move_iterator(state->parts.begin()),
                                  std::make_move_iterator(state->parts.end()));
-  std::ranges::rotate(parts, parts.end() - group.self());
+  std::rotate(parts.begin(), parts.end() - group.self(), parts.end());
   return parts;
 }
 
