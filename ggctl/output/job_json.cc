@@ -9,6 +9,7 @@
 #include "core/spec/model_rules.h"
 #include "core/spec/schema.h"
 #include "ggctl/output/views/job_workers.h"
+#include "ggctl/output/views/script_job.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/json/spec/spec_json.h"
 #include "proto/json/values.h"
@@ -71,6 +72,7 @@ Json OutcomeToJson(const RunOutcome& outcome) {
   if (spec.runs_script()) {
     for (const char* key : {"model", "loss", "batch_size", "precision"}) json[key] = nullptr;
     json["command"] = spec.script.command;
+    json["warnings"] = ScriptWarnings(job);
   }
   v1::JobResult result = job.result();
   const bool known = job.has_result();

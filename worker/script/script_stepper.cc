@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "core/spec/averages.h"
 #include "core/status.h"
 #include "model/file.h"
 #include "worker/exchange/finite.h"
@@ -22,7 +23,7 @@ constexpr uint64_t kFiniteCheckSteps = 16;
 // A step that takes so many times as long as the one before it holds an evaluation or a save.
 constexpr int kPauseFactor = 10;
 constexpr absl::Duration kMinPause = absl::Milliseconds(100);
-// Below this many exchanges, a share of skipped ones says nothing.
+// Below this many exchanges, a share of skipped ones says nothing unless it is all of them.
 constexpr uint64_t kMinExchangesJudged = 10;
 
 std::optional<double> LossIn(const NamedNumbers& numbers) {
@@ -290,12 +291,16 @@ class ScriptStepper final : public Stepper {
   }
 
   void WarnIfMixedLittle() const {
+    for (const FieldError& never : AveragesThatNeverCome(
+             view_.spec.exchange, view_.size, static_cast<int64_t>(c_.plan.total_steps))) {
+      v_.Warn(ToString(never));
+    }
     const uint64_t done = c_.state->exchange.exchanges_done;
     const uint64_t all = done + c_.state->exchange.exchanges_skipped;
-    if (all < kMinExchangesJudged || 4 * done >= all) return;
-    v_.Warn(absl::StrCat("rank ", view_.rank, " completed only ", done, " of ", all,
-                         " exchanges, so the result is a mean of models that trained mostly ",
-                         "apart: raise spec.exchange.deadline_seconds, or use local-sgd"));
+    if (4 * done >= all || (done > 0 && all < kMinExchangesJudged)) return;
+    v_.Warn(
+        "a worker completed under a quarter of its exchanges, so the result is a mean of models "
+        "that trained mostly apart: raise spec.exchange.deadline_seconds, or use local-sgd");
   }
 
   void AddLogged(EpochSummary& summary) {

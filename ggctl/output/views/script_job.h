@@ -100,7 +100,17 @@ inline std::string ThroughputText(const gossipgrad::v1::Job& job, double samples
   return CountsSteps(job) ? StepRateText(value) + " steps/s" : Thousands(value) + " samples/s";
 }
 
-// For the summary of a job that has a result: the command and the last value of each number.
+// What the job's checks have found wrong with its script or its result.
+inline std::vector<std::string> ScriptWarnings(const gossipgrad::v1::Job& job) {
+  std::vector<std::string> warnings;
+  for (const gossipgrad::v1::JobEvent& event : job.events()) {
+    if (event.reason() == "ScriptWarning") warnings.push_back(event.message());
+  }
+  return warnings;
+}
+
+// For the summary of a job that has a result: the command, the last value of each number, and the
+// warnings.
 inline std::vector<std::pair<std::string, std::string>> ScriptRows(const gossipgrad::v1::Job& job) {
   std::vector<std::pair<std::string, std::string>> rows = {
       {"command", ScriptCommandText(job.spec().script().command())}};
@@ -108,6 +118,7 @@ inline std::vector<std::pair<std::string, std::string>> ScriptRows(const gossipg
     rows.emplace_back(Printable(name),
                       absl::StrCat(LoggedText(LoggedValue(job.result(), name)), " (last logged)"));
   }
+  for (const std::string& text : ScriptWarnings(job)) rows.emplace_back("warning", Printable(text));
   return rows;
 }
 

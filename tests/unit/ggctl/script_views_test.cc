@@ -83,6 +83,15 @@ TEST(ScriptViewsTest, Summary) {
                     HasSubstr("2.5 steps/s"), NothingOfTheEngine()));
 }
 
+TEST(ScriptViewsTest, SummaryRepeatsWhatTheChecksFound) {
+  v1::Job job = AsScriptJob(FinishedJob("gpt"));
+  v1::JobEvent& event = *job.add_events();
+  event.set_message("it mixed little");
+  EXPECT_THAT(Summary(job), Not(HasSubstr("it mixed little")));
+  event.set_reason("ScriptWarning");
+  EXPECT_THAT(Summary(job), HasSubstr("warning        it mixed little"));
+}
+
 TEST(ScriptViewsTest, Tables) {
   const v1::Job job = AsScriptJob(RunningJob("gpt"));
   EXPECT_EQ(ColumnsOf(JobTable({job, RunningJob("lenet")}, true), {"LOSS", "SAMPLES/S", "LOGGED"}),
