@@ -14,7 +14,7 @@ from ._model import Model
 FIRST_STEPS = 4  # whose updates the workers compare
 _SAMPLED_TENSORS, _SAMPLED_VALUES = 4, 256
 _STEPS_BETWEEN_PROBES = 16
-_UNDONE_PROBES = 3  # in a row
+_UNDONE_PROBES = 3  # without one between them that found the mixing kept
 _UNDONE_RATIO = 0.2  # of the distances to the weights before and after the mixing
 
 
@@ -40,6 +40,7 @@ class Checks:
         self._own: torch.Tensor | None = None  # the sample before and after a mixing
         self._mixed: torch.Tensor | None = None
         self._steps = self._probe_at = self._undone = 0
+        self._wrapped = False  # which explains identical updates
 
     def end_step(self, exchanged: bool, gradient: float) -> None:
         """Call when the step's weights are published. `gradient` stands for this worker's own."""
@@ -68,9 +69,13 @@ class Checks:
         if own is None or mixed is None or own.equal(mixed):
             return
         moved = own != mixed
-        undone = (now - own)[moved].norm() < _UNDONE_RATIO * (now - mixed)[moved].norm()
-        self._undone = self._undone + 1 if undone else 0
+        from_own, from_mixed = (now - own)[moved].norm(), (now - mixed)[moved].norm()
         self._own, self._probe_at = None, self._steps + _STEPS_BETWEEN_PROBES
+        # Between the two, the mixing was too small to tell. Where it is overwritten, every second one is.
+        if from_mixed < from_own:
+            self._undone = 0
+        elif from_own < _UNDONE_RATIO * from_mixed:
+            self._undone += 1
         if self._undone == _UNDONE_PROBES:
             self._warn(
                 "each step overwrites what was mixed into the weights, so the workers do not learn from each other. "
@@ -87,6 +92,7 @@ class Checks:
             if not isinstance(item, torch.nn.Module):
                 self._scalers.append(item)
             elif any(id(parameter) in self._model.names for parameter in item.parameters()):
+                self._wrapped = True
                 self._warn(
                     "the model is also inside a DistributedDataParallel, so every step waits for an all-reduce, and "
                     "one lost worker stops all. Remove the wrapper; with Accelerate, do not pass the model to prepare()"
@@ -98,7 +104,7 @@ class Checks:
         return {"updates": self._updates, "scales": scales}
 
     def compare_updates(self, first: dict[str, Any]) -> None:
-        if len(set(self._updates)) > 1 and self._updates == first["updates"]:
+        if not self._wrapped and len(set(self._updates)) > 1 and self._updates == first["updates"]:
             self._warn(
                 "several workers compute identical updates, so they read the same batches and add nothing. Use "
                 "job.loader(), or seed your own sampler with job.seed"
