@@ -70,6 +70,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--text", type=Path, default=Path(pydoc_data.topics.__file__), help="a file or a directory")
     parser.add_argument("--steps", type=int, default=600)
+    parser.add_argument("--round-steps", type=int, default=200, help="between evaluations")
     parser.add_argument("--batch-size", type=int, default=4, help="per worker")
     parser.add_argument("--lr", type=float, default=0.006)
     args = parser.parse_args()
@@ -80,19 +81,22 @@ def main() -> None:
     job = gossipgrad.join(model, optimizer)
     device = f"cuda:{job.local_rank % torch.cuda.device_count()}" if torch.cuda.is_available() else "cpu"
     model.to(device)
-    for step in job.steps(args.steps):
-        optimizer.param_groups[0]["lr"] = args.lr * schedule(job.progress)
-        optimizer.zero_grad()
-        loss = model(draw(train, args.batch_size, job.seed + step).to(device))
-        loss.backward()
-        nn.utils.clip_grad_norm_(model.parameters(), 1.0)
-        optimizer.step()
-        job.log(loss=loss)
+    loader = job.loader(train, args.batch_size, steps=args.steps, round_steps=args.round_steps)
+    for _ in job.rounds():
+        for rows in loader:
+            optimizer.param_groups[0]["lr"] = args.lr * schedule(job.progress)
+            optimizer.zero_grad()
+            loss = model(rows.long().to(device))
+            loss.backward()
+            nn.utils.clip_grad_norm_(model.parameters(), 1.0)
+            optimizer.step()
+            job.log(loss=loss)
+        with torch.no_grad():  # all workers hold the mean model here
+            val_loss = torch.stack([model(rows.to(device)) for rows in draw(validation, 512, 0).chunk(32)]).mean()
+        job.log(val_loss=val_loss)
+        if job.is_writer:
+            print(f"step {job.step}: val_loss {val_loss:.3f}")
     job.finish()
-    with torch.no_grad():
-        val_loss = torch.stack([model(rows.to(device)) for rows in draw(validation, 512, 0).chunk(32)]).mean()
-    job.log(val_loss=val_loss)
-    print(f"val_loss {val_loss:.3f}")
 
 
 if __name__ == "__main__":
