@@ -20,7 +20,7 @@
 //    independent.
 //  * A message arrives whole and checked or not at all (kDataLoss on a checksum error): a receiver's
 //    Done(OK) means that every byte is there. A receiver whose size differs from the message's gets
-//    kInvalidArgument.
+//    kInvalidArgument, unless the tag allows a shorter message (short_messages.h).
 //  * Messages of another job or view are dropped and counted, never delivered.
 //  * The loss of a peer ends that peer's operations with kUnavailable, others go on.
 //  * In a large view (link_bound.h) idle connections are closed, and opened again when they are

@@ -122,6 +122,19 @@ TEST_F(ScriptJobTest, WaitsForWorkersThatAllowScriptsAndBlocksNoOthers) {
   EXPECT_EQ(job().state, JobState::kStarting);
 }
 
+TEST_F(ScriptJobTest, ShowsAWarningThatSeveralScriptsGiveOnce) {
+  TrainOnTwo();
+  for (const uint64_t worker : {1U, 2U, 1U}) {
+    input::WorkerIncident incident;
+    incident.from = From(worker);
+    incident.about = About();
+    incident.reason = "script";
+    incident.detail = "the learning rates differ";
+    Feed(incident);
+  }
+  EXPECT_EQ(std::ranges::count(job().notes, "ScriptWarning", &JobNote::reason), 1);
+}
+
 TEST_F(ScriptJobTest, TheFirstViewHasTheLaunchersRanksAndWaitsForTheLowerOnes) {
   SubmitJob("gpt", true, 2, 9);
   for (const char* rank : {"2", "10", "1"}) AddWorker(true, rank);

@@ -1,0 +1,208 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Small scripts, each with one habit of real ones: kinds.py OUT NAME [ARGUMENT...]. What NAME returns goes into OUT."""
+
+import json
+import os
+import random
+import signal
+import sys
+import time
+from pathlib import Path
+
+import torch
+from torch import nn
+from torch.optim.swa_utils import AveragedModel
+
+import gossipgrad
+
+OUT, LOCAL_RANK = Path(sys.argv[1]), int(os.environ["GOSSIPGRAD_LOCAL_RANK"])
+
+
+def linear(dtype=torch.float32, kind=torch.optim.SGD):
+    model = nn.Linear(32, 32, dtype=dtype)
+    return model, kind(model.parameters(), lr=0.05)
+
+
+def step(model, optimizer, seed=None):
+    generator = None if seed is None else torch.Generator().manual_seed(seed)
+    x = torch.randn(8, 32, generator=generator).to(next(model.parameters()).dtype)
+    optimizer.zero_grad()
+    (model(x) - x).square().mean().backward()
+    optimizer.step()
+
+
+def die():
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+def start(seed, reseed):
+    torch.manual_seed(int(seed))
+    random.seed(int(seed))
+    model, optimizer = linear()
+    model.register_buffer("features", torch.full((3,), float(LOCAL_RANK)), persistent=False)
+    nn.init.constant_(model.weight, LOCAL_RANK + 1)
+    job = gossipgrad.join(model, optimizer, reseed=reseed == "reseed")
+    joined = [model.weight.unique().tolist(), model.features.unique().tolist()]
+    seen = [(ids.tolist(), torch.rand(()).item(), random.random()) for ids in job.loader(range(16), 8)]
+    job.finish()
+    return job, {"own": LOCAL_RANK, "joined": joined, **dict(zip(("ids", "torch", "random"), seen[0], strict=True))}
+
+
+class MasterSgd(torch.optim.SGD):
+    def step(self):
+        for parameter in self.param_groups[0]["params"]:
+            master = self.state[parameter].setdefault("master", parameter.detach().float())
+            parameter.data.copy_(master.sub_(parameter.grad, alpha=0.05))
+
+
+def masters():
+    model, optimizer = linear(torch.bfloat16, MasterSgd)
+    job = gossipgrad.join(model, optimizer)
+    for number in job.steps(100):
+        step(model, optimizer)
+        if number == 0:
+            optimizer.state[model.bias]["master"].fill_(job.rank)
+        own = model.bias.float().mean().item()
+    return job, own
+
+
+def successor():
+    model, optimizer = linear()
+    average = AveragedModel(model)
+    job = gossipgrad.join(model, optimizer)
+    job.track(average)
+    if job.rank == 0:
+        log = open(OUT / "log", "a", buffering=1)  # noqa: SIM115  # as scripts do
+    loader = job.loader(range(160), 4, epochs=5)
+    for epoch in job.rounds():
+        for _ in loader:
+            if job.rank == 0 and job.size == 2 and epoch == 2:
+                die()
+            step(model, optimizer)
+        if job.rank == 0:
+            print(epoch, file=log)
+            average.update_parameters(model)
+    return job, int(average.n_averaged)
+
+
+def early_stop():
+    model, optimizer = linear()
+    job = gossipgrad.join(model, optimizer)
+    loader, ticks = job.loader(range(160), 4, steps=100, round_steps=10), []
+    for _ in job.rounds():
+        for _ in loader:
+            step(model, optimizer)
+            ticks += [job.step] * job.every(7)
+        if job.agree(job.step >= (30, 10)[job.rank]):
+            break
+    job.finish()
+    return job, {"step": job.step, "ticks": ticks}
+
+
+def straggler(loop):
+    """Rank 1 is ten times slower."""
+    model, optimizer = linear()
+    job = gossipgrad.join(model, optimizer)
+    seen, ends = [], []
+
+    def work(numbers):
+        step(model, optimizer)
+        seen.extend(numbers)
+        time.sleep(0.1 if job.rank == 1 else 0.01)
+
+    if loop == "steps":
+        for number in job.steps(80):
+            work([number])
+    else:
+        loader = job.loader(range(3200), 4, round_steps=100)
+        for _ in job.rounds():
+            for ids in loader:
+                work(ids.tolist())
+            ends.append((job.step, model.weight.sum().item()))
+    return job, {"seen": seen, "ends": ends}
+
+
+def pause():
+    model, optimizer = linear()
+    job = gossipgrad.join(model, optimizer)
+    for number in job.steps(300, gaps=True):
+        step(model, optimizer)
+        time.sleep(0.8 if job.rank == 0 and number % 30 == 29 else 0.01)
+    return job, job.local_step
+
+
+def same_batches():
+    model, optimizer = linear()
+    job = gossipgrad.join(model, optimizer)
+    for number in job.steps(20):
+        step(model, optimizer, seed=number)
+    return job, None
+
+
+class Counter:
+    count = 0
+
+    def state_dict(self):
+        return {"count": self.count}
+
+    def load_state_dict(self, state):
+        self.count = state["count"]
+
+
+def own_decisions():
+    model, optimizer = linear()
+    job, counter = gossipgrad.join(model, optimizer), Counter()
+    job.track(counter)
+    loader = job.loader(range(64), 4, epochs=4)
+    for _ in job.epochs():
+        for _ in loader:
+            step(model, optimizer)
+        optimizer.param_groups[0]["lr"] /= 1 + job.rank
+        counter.count += 1 + job.rank
+    return job, None
+
+
+def hidden_copy():
+    model, _ = linear()
+    copies = [parameter.detach().clone() for parameter in model.parameters()]
+    job = gossipgrad.join(model, torch.optim.SGD(model.parameters()))
+    for _ in job.steps(200):
+        for parameter, copy in zip(model.parameters(), copies, strict=True):
+            parameter.data.copy_(copy.add_(torch.randn_like(copy), alpha=0.001))
+    return job, None
+
+
+def hidden_wrapper():
+    model, optimizer = linear()
+    os.environ["GLOO_SOCKET_IFNAME"] = "lo"
+    torch.distributed.init_process_group("gloo", f"file://{OUT}/store", rank=LOCAL_RANK, world_size=2)
+    wrapped = nn.parallel.DistributedDataParallel(model)
+    job = gossipgrad.join(model, optimizer)
+    for _ in job.steps(3):
+        step(wrapped, optimizer)
+    torch.distributed.destroy_process_group()
+    return job, None
+
+
+def no_gradients():
+    model, optimizer = linear()
+    job = gossipgrad.join(model, optimizer)
+    for _ in job.steps(5):
+        model.weight.data.add_(torch.randn(32, 32))
+    return job, None
+
+
+def one_overflow():
+    model, optimizer = linear()
+    job, scaler = gossipgrad.join(model, optimizer), torch.amp.GradScaler("cpu")
+    for number in job.steps(12, epochs=4):
+        optimizer.zero_grad()
+        overflow = torch.inf if number == 1 and job.rank == 0 else 1
+        scaler.scale(model(torch.randn(8, 32)).square().mean() * overflow).backward()
+        scaler.step(optimizer)
+        scaler.update()
+    return job, None
+
+
+finished, result = globals()[sys.argv[2]](*sys.argv[3:])
+(OUT / f"result-{finished.rank}").write_text(json.dumps(result))

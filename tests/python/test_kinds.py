@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The scripts of scripts/kinds.py on real daemons: each gets DDP's result, or one warning that names the cause."""
+
+import json
+import sys
+
+import pytest
+from script_cluster import ROOT
+from test_cluster import local_run
+
+
+@pytest.fixture
+def run(tmp_path):
+    def results(*arguments, warnings=(), workers=2, **fields):
+        command = [sys.executable, ROOT / "tests/python/scripts/kinds.py", tmp_path, *map(str, arguments)]
+        result, results.said = local_run(workers, command, **fields)
+        assert len(result["warnings"]) == len(warnings), result["warnings"]
+        for words in warnings:
+            assert any(words in warning for warning in result["warnings"]), result["warnings"]
+        return [json.loads(path.read_text()) for path in sorted(tmp_path.glob("result-*"))]
+
+    return results
+
+
+def test_all_start_from_rank_0_with_the_scripts_seed(run):
+    own, kept, other = run("start", 5, "reseed"), run("start", 5, "keep"), run("start", 5, "reseed", train__seed=1)
+    first = own[0]["own"]
+    assert [result["joined"] for result in own] == [[[first + 1], [first]]] * 2
+    assert own[0]["ids"] == kept[0]["ids"] != other[0]["ids"]
+    for generator in ("torch", "random"):
+        assert own[0][generator] != own[1][generator]
+        assert kept[0][generator] == kept[1][generator]
+
+
+def test_an_optimizers_own_copy_of_the_weights_is_mixed(run):
+    first, second = run("masters")
+    assert first == pytest.approx(second, abs=0.01)
+    assert first > 0.2
+
+
+def test_the_log_and_the_average_of_rank_0_go_on_at_its_successor(run, tmp_path):
+    assert run("successor", warnings=["started again from the top"]) == [5]
+    assert (tmp_path / "log").read_text().split() == list("01234")
+
+
+def test_the_writer_decides_when_all_stop(run):
+    assert run("early_stop") == [{"step": 30, "ticks": [0, 7, 14, 21, 28]}] * 2
+
+
+def test_steps_wait_for_a_straggler_and_name_the_remedy(run):
+    assert [result["seen"] for result in run("straggler", "steps")] == [list(range(80))] * 2
+    assert "gaps=True" in run.said
+
+
+def test_rounds_end_once_beside_a_straggler(run):
+    fast, slow = run("straggler", "rounds")
+    assert len(fast["seen"]) > len(slow["seen"])
+    assert {*fast["seen"], *slow["seen"]} == set(range(3200))
+    assert fast["ends"] == slow["ends"]
+    assert [step for step, _ in fast["ends"]] == [100, 200, 300, 400]
+
+
+def test_a_pause_is_not_slowness(run):
+    assert run("pause") == [300, 300]
+
+
+@pytest.mark.parametrize(
+    ("name", "warnings", "fields"),
+    [
+        ("same_batches", ["identical updates"], {}),
+        ("own_decisions", ["learning rates differ", "tracked Counter differs"], {}),
+        ("hidden_copy", ["overwrites what was mixed"], {}),
+        ("hidden_wrapper", ["inside a DistributedDataParallel"], {}),
+        ("no_gradients", ["exchanged no gradients"], {"exchange__algorithm": "allreduce"}),
+        ("no_gradients", ["only at the end"], {"exchange__algorithm": "local-sgd", "exchange__period": 50}),
+        ("one_overflow", ["GradScalers have drifted"], {"exchange__payload": "gradients", "workers": 3}),
+    ],
+)
+def test_what_stays_wrong_is_named_once(run, name, warnings, fields):
+    run(name, warnings=warnings, **fields)
