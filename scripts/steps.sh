@@ -24,16 +24,20 @@ start_step() {
   log=$(log_of "$name")
   shift 2
   : >"$log"
-  timeout --kill-after=30 "${step_minutes[$name]}m" "$@" </dev/null >>"$log" 2>&1 &
+  timeout --kill-after=30 0 "$@" </dev/null >>"$log" 2>&1 &
   step_pids[$name]=$!
 }
 
-# Shows the step's output as it comes, and books its end.
+# Shows the step's output as it comes, and books its end. The deadline counts from here, since other steps may have had
+# the CPUs so far. SIGALRM makes the step's own timeout expire.
 end_step() {
   local name=$1 log status began=$SECONDS
   log=$(log_of "$name")
   say "$name"
-  tail -n +1 --sleep-interval=0.2 --pid="${step_pids[$name]}" -f "$log" | sed -u '/^skipped: /d' &
+  {
+    timeout --foreground "${step_minutes[$name]}m" tail -n +1 --sleep-interval=0.2 --pid="${step_pids[$name]}" -f "$log" ||
+      kill -ALRM "${step_pids[$name]}"
+  } | sed -u '/^skipped: /d' &
   wait "${step_pids[$name]}"
   status=$?
   wait $!

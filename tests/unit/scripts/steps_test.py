@@ -26,6 +26,10 @@ class Steps(unittest.TestCase):
                 self.assertIn("FAILED slow: killed, or not finished after 0.005 minutes", output)
                 self.assertTrue(output.endswith("steps: 1 passed, 1 failed, 0 skipped\n"), output)
 
+    def test_time_in_the_background_does_not_count(self):
+        status, output = self.run_steps("background_step starved 0.03 sleep 2.5; step first 1 sleep 3")
+        self.assertEqual(status, 0, output)
+
     def test_the_children_of_such_a_step_end_with_it(self):
         _, output = self.run_steps("step slow 0.02 sh -c 'sleep 600 & echo child $!; wait'")
         child = next(line.split()[1] for line in output.splitlines() if line.startswith("child "))
