@@ -12,6 +12,7 @@ import torch
 from . import _safetensors
 from ._errors import Error
 from ._model import Model
+from ._optimizer_state import load_in_place
 from ._replica import require_shapes
 from ._unmixed import Unmixed
 
@@ -70,8 +71,10 @@ class Extras:
             for name, module in own_modules.items():
                 module.set_extra_state(modules[name])
             for index, item in enumerate(self._objects):
-                item.load_state_dict(states[index])
-            self._restore_strides()
+                if isinstance(item, torch.optim.Optimizer):
+                    load_in_place(item, states[index], keep_types=saved.get("types") == self._types())
+                else:
+                    item.load_state_dict(states[index])
         return dict(saved["loop"])
 
     def _pack(self, tensors: dict[str, torch.Tensor]) -> dict[str, Any]:
@@ -79,6 +82,7 @@ class Extras:
         return {
             "classes": self._classes(),
             "groups": self._groups(),
+            "types": self._types(),
             "states": [_safetensors.pack(o.state_dict(), type(o).__name__, tensors) for o in self._objects],
             "buffers": _safetensors.pack(self._model.other_buffers(), "buffers", tensors),
             "modules": _safetensors.pack(modules, "get_extra_state()", tensors),
@@ -103,6 +107,9 @@ class Extras:
     def _classes(self) -> list[str]:
         return [type(item).__name__ for item in self._objects]
 
+    def _types(self) -> list[str]:
+        return [str(weight.dtype) for weight in self._model.weights.values()]
+
     def _groups(self) -> list[str]:
         """Optimizers match state to parameters by position, so the positions must mean the same."""
         return [
@@ -122,15 +129,6 @@ class Extras:
         for index, item in enumerate(self._objects):
             if isinstance(item, torch.nn.Module):
                 require_shapes(type(item).__name__, _tensors(states[index]), _tensors(item.state_dict()))
-
-    def _restore_strides(self) -> None:
-        """Files are row-major, but fused optimizers assume that state is laid out like its parameter."""
-        for optimizer in self._model.optimizers:
-            for parameter, state in optimizer.state.items():
-                if isinstance(parameter, torch.Tensor) and not parameter.is_contiguous():
-                    for key, value in _tensors(state).items():
-                        if value.shape == parameter.shape and not value.is_sparse:
-                            state[key] = torch.empty_like(parameter, dtype=value.dtype).copy_(value)
 
 
 def _tensors(state: dict[str, Any]) -> dict[str, torch.Tensor]:

@@ -52,6 +52,25 @@ def test_a_resumed_worker_continues_bit_for_bit(options):
     torch.testing.assert_close(train(Worker(start=(0, 3), on={3: resume}), *make(**options)), expected, rtol=0, atol=0)
 
 
+@pytest.mark.parametrize("saved_type", [torch.bfloat16, torch.float32])
+def test_state_is_loaded_into_what_the_script_holds_and_keeps_its_type(saved_type):
+    def run(dtype, value, action):
+        model = nn.Linear(1, 1, dtype=dtype)
+        optimizer = torch.optim.SGD(model.parameters(), value)
+        group, state = optimizer.param_groups[0], optimizer.state[model.bias]
+        master = state["master"] = torch.tensor([value])
+        with Worker(on={0: action}) as worker:
+            list(worker.join(model, optimizer).steps(1))
+        assert optimizer.param_groups[0] is group and optimizer.state[model.bias] is state
+        return group["lr"], state["master"].item(), state["master"] is master
+
+    files, fine = [], 1 + 2**-12
+    run(saved_type, fine, lambda worker: files.append(worker.get_state("extra")))
+    loaded = run(torch.bfloat16, 0.5, lambda worker: worker.set_state("extra", files[0]))
+    # State follows a model that the script has converted since.
+    assert loaded == ((fine, fine, True) if saved_type is torch.bfloat16 else (fine, 1, False))
+
+
 def test_a_check_changes_nothing():
     expected, files = checkpoint()
 
