@@ -87,7 +87,9 @@ worker='
   IFS=, read -ra gpus <<<"$CUDA_VISIBLE_DEVICES"
   [ "${#gpus[@]}" -lt 2 ] || CUDA_VISIBLE_DEVICES=${gpus[SLURM_LOCALID % ${#gpus[@]}]}
   export GOSSIPGRAD_LOCAL_RANK=$SLURM_LOCALID
-  exec gg-worker --coordinator "$SLURM_LAUNCH_NODE_IPADDR:$1" --listen "$address:0" --worker-id "worker-$SLURM_PROCID" "${@:2}"'
+  coordinator=$SLURM_LAUNCH_NODE_IPADDR
+  [[ $address != *:* ]] || address="[$address]" coordinator="[$coordinator]"
+  exec gg-worker --coordinator "$coordinator:$1" --listen "$address:0" --worker-id "worker-$SLURM_PROCID" "${@:2}"'
 srun --no-kill --kill-on-bad-exit=0 --wait=0 --ntasks="$tasks" --cpus-per-task="$cpus" --output="$run/worker-%t.log" --open-mode=append \
   bash -c "$worker" worker "$port" --tls "$run/certs/worker" --job-files "$files" "${flags[@]}" 2>>"$run/srun.log" &
 workers=$!

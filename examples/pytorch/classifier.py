@@ -42,13 +42,12 @@ def main() -> None:
     if train.classes != test.classes:
         parser.error(f"{args.dir}/train and {args.dir}/test have different classes")
 
+    device = gossipgrad.select_device()
     torch.manual_seed(1)
-    model = models.get_model(args.model, num_classes=len(train.classes))
+    model = models.get_model(args.model, num_classes=len(train.classes)).to(device)
     optimizer = torch.optim.SGD(model.parameters(), lr=args.lr, momentum=0.9, weight_decay=5e-4)
 
     job = gossipgrad.join(model, optimizer)
-    device = f"cuda:{job.local_rank % torch.cuda.device_count()}" if torch.cuda.is_available() else "cpu"
-    model.to(device)
     torch.manual_seed(job.seed)  # each worker gets its own augmentation
     # Batch norm cannot train on a last batch of one image.
     loader = job.loader(train, args.batch_size, epochs=args.epochs, drop_last=True, num_workers=args.loader_workers)

@@ -75,12 +75,11 @@ def main() -> None:
     parser.add_argument("--lr", type=float, default=0.006)
     args = parser.parse_args()
     train, validation = read(args.text)
+    device = gossipgrad.select_device()
     torch.manual_seed(1)
-    model = GPT()
+    model = GPT().to(device)
     optimizer = AccumAdamW(model.parameters(), betas=(0.9, 0.95), weight_decay=0.1)
     job = gossipgrad.join(model, optimizer)
-    device = f"cuda:{job.local_rank % torch.cuda.device_count()}" if torch.cuda.is_available() else "cpu"
-    model.to(device)
     loader = job.loader(train, args.batch_size, steps=args.steps, round_steps=args.round_steps)
     for _ in job.rounds():
         for rows in loader:

@@ -37,14 +37,14 @@ def main() -> None:
     rows = torch.tensor(tokens[: count * CONTEXT]).view(count, CONTEXT)
     held_out = torch.arange(count) % 20 == 0
 
+    device = gossipgrad.select_device()
     torch.manual_seed(1)
     config = LoraConfig(task_type="CAUSAL_LM", r=8, lora_alpha=16)
     model: Any = get_peft_model(AutoModelForCausalLM.from_pretrained(args.model, dtype=torch.float32), config)
+    model.to(device).train()
     optimizer = torch.optim.AdamW([parameter for parameter in model.parameters() if parameter.requires_grad])
 
     job = gossipgrad.join(model, optimizer)
-    device = f"cuda:{job.local_rank % torch.cuda.device_count()}" if torch.cuda.is_available() else "cpu"
-    model.to(device).train()
     torch.manual_seed(job.seed)  # each worker gets its own dropout
     loader = job.loader(rows[~held_out], batch_size=args.batch_size, epochs=args.epochs)
     for _ in job.rounds():

@@ -24,6 +24,7 @@ except ModuleNotFoundError as missing:
         name="torch",
     ) from None
 
+from ._device import local_rank, select_device
 from ._errors import Error
 from ._job import Job
 from ._join import join
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
     from . import optim
     from ._onnx import export_onnx
 
-__all__ = ["Error", "Job", "Loader", "export_onnx", "join", "optim"]
+__all__ = ["Error", "Job", "Loader", "export_onnx", "join", "local_rank", "optim", "select_device"]
 
 
 def __getattr__(name: str) -> Any:

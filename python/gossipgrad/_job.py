@@ -3,11 +3,11 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from typing import Any, SupportsFloat, TypeVar
 
+from ._device import local_rank
 from ._errors import Error, require_count
 from ._extras import Stateful
 from ._loader import Length, Loader
@@ -42,7 +42,7 @@ class Job:
     @property
     def local_rank(self) -> int:
         """This worker's number on its machine, to choose a GPU by."""
-        return int(os.environ.get("GOSSIPGRAD_LOCAL_RANK") or os.environ.get("LOCAL_RANK") or 0)
+        return local_rank()
 
     @property
     def seed(self) -> int:

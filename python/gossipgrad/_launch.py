@@ -19,6 +19,7 @@ import socket
 import struct
 import subprocess
 import sys
+import time
 import uuid
 from typing import Any
 
@@ -40,6 +41,7 @@ from ._programs import (
 
 _MAX_WORKERS = 10000  # the limit of workers.max
 _STATUS_SECONDS = 2  # between two questions to the coordinator
+_RESOLVE_SECONDS = 0.5  # between two attempts
 _FRAME_HEADER = struct.Struct("<IQ")
 _EXIT_EXISTS, _EXIT_FAILED, _EXIT_CANCELLED = 5, 8, 9  # of ggctl
 
@@ -75,7 +77,7 @@ def attach() -> socket.socket | None:
 
     certs = os.environ.get("GOSSIPGRAD_CERTS", "")
     certs = certs and os.path.abspath(certs)
-    local = _is_loopback(_resolve(_host(named), "GOSSIPGRAD_COORDINATOR")) if named else ranks.one_node
+    local = _is_loopback(_resolve(_host(named), "GOSSIPGRAD_COORDINATOR", timeout)) if named else ranks.one_node
     if not (local or certs or allows_plain_network()):
         raise Error(
             "this job spans several machines, so it needs certificates. Create them with\n"
@@ -186,28 +188,48 @@ def _host(address: str) -> str:
     return host.strip("[]")
 
 
-def _resolve(host: str, variable: str) -> str:
-    """An IP address of the host, IPv4 if it has one."""
-    try:
-        found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
-    except OSError as error:
-        raise Error(f"{variable}: cannot resolve {host}: {error}") from None
-    return str(min(found, key=lambda entry: entry[0] != socket.AF_INET)[4][0])
+def _resolve(host: str, variable: str, timeout: int = 0) -> str:
+    """An IP address of the host, IPv4 if it has one. A Pod's name may take a while to appear."""
+    deadline, told = time.monotonic() + timeout, False
+    while True:
+        try:
+            found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
+            return str(min(found, key=lambda entry: entry[0] != socket.AF_INET)[4][0])
+        except OSError as error:
+            failure = f"{variable}: cannot resolve {host}: {error}"
+        if time.monotonic() >= deadline:
+            raise Error(failure)
+        if not told:
+            _say(f"{failure}; trying for {timeout} s (GOSSIPGRAD_LAUNCH_TIMEOUT)")
+        told = True
+        time.sleep(_RESOLVE_SECONDS)
 
 
 def _is_loopback(ip: str) -> bool:
     return ipaddress.ip_address(ip).is_loopback
 
 
-def _own_ip(address: str) -> str:
-    """This machine's address on its route to the coordinator."""
-    ip = _resolve(_host(address), "GOSSIPGRAD_COORDINATOR")
-    with socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+def _probe(ip: str) -> socket.socket:
+    return socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET, socket.SOCK_DGRAM)
+
+
+def _own_ip(peer_ip: str) -> str:
+    """This machine's address on its route to another."""
+    with _probe(peer_ip) as probe:
         try:
-            probe.connect((ip, 1))  # sends nothing
+            probe.connect((peer_ip, 1))  # sends nothing
         except OSError as error:
-            raise Error(f"no route to the coordinator at {address}: {error}") from None
+            raise Error(f"no route to {peer_ip}, a machine of this job: {error}") from None
         return str(probe.getsockname()[0])
+
+
+def _listen_ip(master_ips: list[str], rank_ips: list[str]) -> str:
+    """Of rank 0's coordinator, from what MASTER_ADDR is to each rank, and from the other ranks' own addresses."""
+    ip = min(master_ips, key=_is_loopback)  # a machine's own name often resolves to loopback there
+    with _probe(ip) as probe, contextlib.suppress(OSError):
+        probe.bind((ip, 0))
+        return ip
+    return _own_ip(min(rank_ips, key=_is_loopback))  # it is a Service or a floating address
 
 
 def _rendezvous(ranks: _Ranks, certs: str, timeout: int) -> tuple[Cluster, subprocess.Popen[bytes] | None]:
@@ -220,7 +242,7 @@ def _rendezvous(ranks: _Ranks, certs: str, timeout: int) -> tuple[Cluster, subpr
             f"this is rank {ranks.rank} of {ranks.size}, and cannot find the others: set MASTER_ADDR and MASTER_PORT "
             "to the host of rank 0 and a free port there, or GOSSIPGRAD_COORDINATOR to a coordinator's HOST:PORT"
         )
-    master_ip = "127.0.0.1" if ranks.one_node else _resolve(host, "MASTER_ADDR")
+    master_ip = "127.0.0.1" if ranks.one_node else _resolve(host, "MASTER_ADDR", timeout)
 
     # torch's types do not declare the stores as exported.
     from torch.distributed import PrefixStore, TCPStore  # type: ignore[attr-defined]
@@ -260,9 +282,8 @@ def _lead(
         raise Error(
             f"these ranks did not join within {timeout} s (GOSSIPGRAD_LAUNCH_TIMEOUT): {', '.join(map(str, missing))}"
         )
-    # A machine's own name often resolves to loopback there, so take the address that the other nodes see.
-    seen = [store.get(f"{attempt}/{rank}").decode() for rank in range(1, ranks.size)]
-    ip = master_ip if ranks.one_node else min([master_ip, *seen], key=_is_loopback)
+    seen, own = zip(*(store.get(f"{attempt}/{rank}").decode().split() for rank in range(1, ranks.size)))
+    ip = master_ip if ranks.one_node else _listen_ip([master_ip, *seen], list(own))
     cluster, supervisor = start_supervisor(ip, certs, temporary_certs=ranks.one_node and not certs)
     store.set(f"{attempt}/cluster", json.dumps(dataclasses.asdict(cluster)))
     return cluster, supervisor
@@ -278,7 +299,7 @@ def _follow(store: Any, ranks: _Ranks, master_ip: str, certs: str, timeout: int)
     question = uuid.uuid4().hex
     store.set(f"question/{ranks.rank}", question)
     attempt = get(f"answer/{question}", timeout, "rank 0 did not join")
-    store.set(f"{attempt}/{ranks.rank}", master_ip)
+    store.set(f"{attempt}/{ranks.rank}", f"{master_ip} {_own_ip(master_ip)}")
     # Longer than rank 0 waits, because it can name the missing ranks.
     cluster = Cluster(**json.loads(get(f"{attempt}/cluster", timeout + PROGRAM_SECONDS, "rank 0 started no job")))
     if certs or not ranks.one_node:
@@ -290,7 +311,8 @@ def _follow(store: Any, ranks: _Ranks, master_ip: str, certs: str, timeout: int)
 
 
 def _start_worker(cluster: Cluster, ranks: _Ranks, elastic: bool) -> tuple[socket.socket, subprocess.Popen[bytes]]:
-    defaults = {"--listen": any_port(_own_ip(cluster.address)), "--pin": "off", "--log-level": "warning"}
+    own_ip = _own_ip(_resolve(_host(cluster.address), "GOSSIPGRAD_COORDINATOR"))
+    defaults = {"--listen": any_port(own_ip), "--pin": "off", "--log-level": "warning"}
     defaults["--threads"] = "1"  # it only mixes vectors; the CPUs are the script's
     flags = _words("GOSSIPGRAD_WORKER_FLAGS")
     if ranks.size > 1:

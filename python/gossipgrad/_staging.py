@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Copies between a model's tensors and host memory. CUDA goes through pinned memory on a side stream."""
+"""Copies between a model's tensors and host memory. CUDA goes through pinned memory on the script's stream."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any
 
 import torch
 
@@ -19,7 +18,6 @@ class Staging:
 
     def __init__(self) -> None:
         self._hosts: dict[str, torch.Tensor] = {}
-        self._streams: dict[torch.device, Any] = {}
 
     def download(self, tensors: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
         """Returns the values on the host, valid until the next call."""
@@ -37,25 +35,20 @@ class Staging:
             return tensor
         if name not in self._hosts:
             host = torch.empty_like(tensor, device="cpu")
-            self._hosts[name] = host.pin_memory() if device_type(tensor) == "cuda" else host
+            if device_type(tensor) == "cuda":
+                with torch.cuda.device(tensor.device):  # pinning needs a context, which must not be GPU 0's
+                    host = host.pin_memory()
+            self._hosts[name] = host
         return self._hosts[name]
 
     def _copy(self, copies: Iterable[tuple[torch.Tensor, torch.Tensor, torch.Tensor]]) -> None:
         """Takes (the model's tensor, target, source)."""
-        by_gpu: dict[torch.device, list[tuple[torch.Tensor, torch.Tensor]]] = {}
+        gpus = set()
         for tensor, target, source in copies:
             if device_type(tensor) == "cuda":
-                by_gpu.setdefault(tensor.device, []).append((target, source))
+                gpus.add(tensor.device)
+                target.copy_(source, non_blocking=True)
             elif target is not source:
                 target.copy_(source)
-        cuda: Any = torch.cuda
-        for device, pairs in by_gpu.items():
-            if device not in self._streams:
-                self._streams[device] = cuda.Stream(device)
-            # The script's kernels may still be reading or writing these tensors.
-            self._streams[device].wait_stream(cuda.current_stream(device))
-            with cuda.stream(self._streams[device]):
-                for target, source in pairs:
-                    target.copy_(source, non_blocking=True)
-        for device in by_gpu:
-            self._streams[device].synchronize()
+        for gpu in gpus:
+            torch.cuda.current_stream(gpu).synchronize()

@@ -11,10 +11,12 @@ import sys
 import time
 import uuid
 from pathlib import Path
+from unittest import mock
 
 import pytest
+import torch
 
-from gossipgrad import Error, _launch, _programs
+from gossipgrad import Error, _launch, _programs, select_device
 
 SECONDS = 180
 TORCHRUN = [sys.executable, "-m", "torch.distributed.run", "--local-addr=127.0.0.1"]
@@ -202,6 +204,32 @@ def test_a_mistake_is_named_before_anything_starts(variables, said, monkeypatch)
         monkeypatch.setenv(name, value)
     with pytest.raises(Error, match=said):
         _launch.attach()
+
+
+@pytest.mark.parametrize("variable", ["GOSSIPGRAD_LOCAL_RANK", "LOCAL_RANK", "SLURM_LOCALID"])
+@pytest.mark.parametrize(("visible", "expected"), [(0, "cpu"), (1, "cuda:0"), (8, "cuda:3")])
+def test_the_device_is_known_before_join(variable, visible, expected, monkeypatch):
+    current = []
+    monkeypatch.setenv(variable, "3")
+    monkeypatch.setattr(torch.cuda, "is_available", lambda: visible > 0)
+    monkeypatch.setattr(torch.cuda, "device_count", lambda: visible)
+    monkeypatch.setattr(torch.cuda, "set_device", current.append)
+    assert select_device() == torch.device(expected)
+    assert current == ([torch.device(expected)] if visible else [])
+
+
+def test_a_name_may_appear_late(monkeypatch):
+    found = socket.getaddrinfo("127.0.0.1", None)
+    monkeypatch.setattr(socket, "getaddrinfo", mock.Mock(side_effect=[socket.gaierror(), socket.gaierror(), found]))
+    with pytest.raises(Error, match="MASTER_ADDR: cannot resolve pod-0"):
+        _launch._resolve("pod-0", "MASTER_ADDR")
+    assert _launch._resolve("pod-0", "MASTER_ADDR", SECONDS) == "127.0.0.1"
+
+
+def test_a_master_address_of_no_interface_gives_way_to_the_route_to_the_ranks(monkeypatch):
+    assert _launch._listen_ip(["127.0.0.9"], ["127.0.0.1"]) == "127.0.0.9"
+    monkeypatch.setattr(socket.socket, "bind", mock.Mock(side_effect=OSError("Cannot assign requested address")))
+    assert _launch._listen_ip(["127.0.0.9"], ["127.0.0.1"]) == "127.0.0.1"
 
 
 @pytest.mark.parametrize("words", [["group-before"], ["group-after", "rank-1-lingers"]])

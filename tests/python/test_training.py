@@ -384,38 +384,39 @@ def test_averaged_warns_when_alone_and_refuses_training():
 
 
 class StrictCuda(TorchFunctionMode):
-    """Stands in for a GPU and its side stream. A copy happens only when the stream is synchronized."""
+    """Stands in for a GPU other than the current one. A copy happens only when the stream is synchronized."""
 
     def __init__(self, monkeypatch):
         super().__init__()
         self.pinned, self.queue = set(), []
-        self.waited = self.current = False
+        self.selected = False
         self.copies = 0
         monkeypatch.setattr(_staging, "device_type", lambda _: "cuda")
-        monkeypatch.setattr(torch.cuda, "Stream", lambda _: self)
-        monkeypatch.setattr(torch.cuda, "current_stream", lambda _: "the script's")
-        monkeypatch.setattr(torch.cuda, "stream", self.use)
-        monkeypatch.setattr(torch.Tensor, "pin_memory", lambda t: self.pinned.add(t.data_ptr()) or t)
-
-    def wait_stream(self, stream):
-        self.waited = stream == "the script's"
+        monkeypatch.setattr(torch.cuda, "current_stream", lambda _: self)
+        monkeypatch.setattr(torch.cuda, "device", self.select)
+        monkeypatch.setattr(torch.cuda, "stream", lambda _: pytest.fail("leaving this block selects GPU 0"))
+        monkeypatch.setattr(torch.Tensor, "pin_memory", lambda tensor: self.pin(tensor))
 
     @contextlib.contextmanager
-    def use(self, stream):
-        self.current = stream is self
+    def select(self, _):
+        self.selected = True
         yield
-        self.current = False
+        self.selected = False
+
+    def pin(self, tensor):
+        assert self.selected
+        self.pinned.add(tensor.data_ptr())
+        return tensor
 
     def synchronize(self):
         for target, source in self.queue:
             target.copy_(source)
-        self.queue, self.waited = [], False
+        self.queue = []
 
     def __torch_function__(self, function, types, args=(), kwargs=None):
         if function is not torch.Tensor.copy_ or not (kwargs or {}).get("non_blocking"):
             return function(*args, **(kwargs or {}))
         target, source = args
-        assert self.waited and self.current
         assert (target.data_ptr() in self.pinned) != (source.data_ptr() in self.pinned)
         assert (target.dtype, target.stride()) == (source.dtype, source.stride())
         self.queue.append((target.fill_(torch.nan), source))
@@ -424,7 +425,7 @@ class StrictCuda(TorchFunctionMode):
 
 
 @pytest.mark.parametrize("sync", SYNCS)
-def test_cuda_tensors_go_through_pinned_memory_on_a_side_stream(sync, monkeypatch):
+def test_cuda_tensors_go_through_pinned_memory_and_leave_gpu_0_alone(sync, monkeypatch):
     def train():
         model = mlp(nn.BatchNorm1d(8))
         optimizer = sgd(model)
