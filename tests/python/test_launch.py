@@ -87,7 +87,7 @@ class Machine:
 
     def start(self, *command, **variables):
         own = {"TEST_MARK": self.mark, "TMPDIR": str(self.directory / "tmp"), "OMP_NUM_THREADS": "1"}
-        own |= {"PYTHONPATH": str(Path(_launch.__file__).parents[1]), "GLOO_SOCKET_IFNAME": "lo"}
+        own |= {"GLOO_SOCKET_IFNAME": "lo"}
         path = self.directory / f"{len(self.logs)}.log"
         with path.open("w") as log:
             process = subprocess.Popen(
