@@ -211,6 +211,7 @@ absl::Status LocalCluster::StartWorkers() {
       // The script inherits the environment, so the user's OpenMP settings stay.
       argv.insert(argv.end(), {"--allow-scripts", "--log-format", "json", "--grace-seconds",
                                absl::StrCat(absl::ToInt64Seconds(kScriptInterruptGrace))});
+      argv.insert(argv.end(), {"--topology", absl::StrCat("local-rank=", i)});
       environment = {absl::StrCat("GOSSIPGRAD_LOCAL_RANK=", i)};
     } else {
       // Waiting OpenMP threads that spin would take the CPU from the other workers of this machine.

@@ -27,16 +27,23 @@ constexpr absl::Duration kSuccessorTimeout = absl::Minutes(5);
 
 constexpr uint32_t kNoLauncherRank = std::numeric_limits<uint32_t>::max();
 
-uint32_t LauncherRank(const Worker* worker) {
-  const auto label = worker->info.topology.find("launcher-rank");
+uint32_t RankInLabel(const Worker* worker, const char* name) {
+  const auto label = worker->info.topology.find(name);
   uint32_t rank = 0;
   const bool has = label != worker->info.topology.end() && absl::SimpleAtoi(label->second, &rank);
   return has ? rank : kNoLauncherRank;
 }
 
+uint32_t LauncherRank(const Worker* worker) {
+  return RankInLabel(worker, "launcher-rank");
+}
+
 // Puts workers with a launcher's rank first, in its order, and drops those above a missing rank.
 void OrderByLauncherRank(Group* group) {
-  std::ranges::stable_sort(*group, {}, LauncherRank);
+  // `ggctl local run` replaces no lost worker, so its label only orders.
+  std::ranges::stable_sort(*group, {}, [](const Worker* worker) {
+    return std::pair(LauncherRank(worker), RankInLabel(worker, "local-rank"));
+  });
   uint32_t missing = 0;
   for (const Worker* const worker : *group) missing += LauncherRank(worker) == missing ? 1 : 0;
   std::erase_if(*group, [&](const Worker* worker) {
