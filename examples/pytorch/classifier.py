@@ -18,7 +18,7 @@ import gossipgrad
 
 
 @torch.no_grad()
-def accuracy(model: nn.Module, dataset: Any, device: str) -> float:
+def accuracy(model: nn.Module, dataset: Any, device: torch.device) -> float:
     model.eval()
     correct = sum(int((model(x.to(device)).argmax(1).cpu() == y).sum()) for x, y in DataLoader(dataset, 128))
     return correct / len(dataset)

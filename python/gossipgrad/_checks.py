@@ -15,6 +15,7 @@ FIRST_STEPS = 4  # whose updates the workers compare
 _SAMPLED_TENSORS, _SAMPLED_VALUES = 4, 256
 _STEPS_BETWEEN_PROBES = 16
 _UNDONE_PROBES = 3  # without one between them that found the mixing kept
+_APART_RATIO = 0.01  # of a tensor's norm; unlike GPUs round differently
 _UNDONE_RATIO = 0.2  # of the distances to the weights before and after the mixing
 
 
@@ -32,9 +33,12 @@ class Sample:
 
 
 class Checks:
-    def __init__(self, model: Model, weights: Sample, gradients: bool, warn: Callable[[str], None]) -> None:
-        """`weights` are the shared ones. `gradients`: those travel instead."""
-        self._model, self._weights, self._gradients, self._warn = model, weights, gradients, warn
+    def __init__(
+        self, model: Model, shared: list[torch.Tensor], hello: dict[str, Any], warn: Callable[[str], None]
+    ) -> None:
+        self._model, self._weights, self._warn = model, Sample(shared), warn
+        self._gradients = hello["sync"] == "gradients"  # they travel instead of the weights
+        self._replicated = [Sample([weight]) for weight in shared if hello.get("algorithm") == "allreduce"]
         self._updates: list[float] = []  # a number for each of the first steps
         self._scalers: list[Any] = []
         self._own: torch.Tensor | None = None  # the sample before and after a mixing
@@ -101,7 +105,7 @@ class Checks:
     def facts(self) -> dict[str, Any]:
         """For the other workers to compare."""
         scales = sorted(scaler.get_scale() for scaler in self._scalers) if self._gradients else []
-        return {"updates": self._updates, "scales": scales}
+        return {"updates": self._updates, "scales": scales, "weights": [each.read() for each in self._replicated]}
 
     def compare_updates(self, first: dict[str, Any]) -> None:
         if not self._wrapped and len(set(self._updates)) > 1 and self._updates == first["updates"]:
@@ -109,6 +113,16 @@ class Checks:
                 "several workers compute identical updates, so they read the same batches and add nothing. Use "
                 "job.loader(), or seed your own sampler with job.seed"
             )
+
+    def compare_weights(self, first: dict[str, Any]) -> None:
+        for name, own, theirs in zip(self._model.weights, self._replicated, first["weights"]):
+            if (own.read() - theirs).norm() > _APART_RATIO * theirs.norm():
+                self._replicated = []
+                self._warn(
+                    f"{name} differs between the workers, and allreduce never makes it equal again. Change weights "
+                    "alike on all workers; if random numbers decide, pass reseed=False to gossipgrad.join()"
+                )
+                return
 
     def compare_scales(self, first: dict[str, Any]) -> None:
         if self.facts()["scales"] != first["scales"]:

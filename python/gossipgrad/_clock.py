@@ -11,6 +11,7 @@ class Clock:
     step: job.step.
     position: of the present step, in planned steps. Schedules follow it.
     disturbed: positions may have repeated or been skipped.
+    consulted: the script has read a position that follows the job.
     """
 
     def __init__(self) -> None:
@@ -19,7 +20,7 @@ class Clock:
         self.per_epoch = 0  # planned steps; 0 without a loader
         self.step = self.position = self.local_step = 0
         self.progress = 0.0
-        self.in_last_step = self.disturbed = self.between_rounds = False
+        self.in_last_step = self.disturbed = self.between_rounds = self.consulted = False
         self._highest = self._passed = -1  # of `step`: up to this step, and before it
         self._round_began = 0
         self._view: int | None = None

@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
 from typing import Any, Protocol
 
 import torch
@@ -25,10 +24,28 @@ class Stateful(Protocol):
     def load_state_dict(self, state: Any, /) -> Any: ...
 
 
+class Kept:
+    """Holds the state of an object that only rank 0 tracks, for checkpoints and for rank 0's successor."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self._state: Any = None
+
+    def state_dict(self) -> Any:
+        return self._state
+
+    def load_state_dict(self, state: Any, /) -> None:
+        self._state = state
+
+
 class Extras:
-    def __init__(self, model: Model, tracked: Sequence[Stateful], unmixed: Unmixed) -> None:
-        self._model, self._unmixed = model, unmixed
-        self._objects: list[Stateful] = [*tracked, *model.optimizers]
+    def __init__(self, model: Model, tracked: list[Stateful], unmixed: Unmixed, is_first: bool) -> None:
+        """Unless the script has run as rank 0, load() adds to `tracked` what that has tracked beyond it."""
+        self._model, self._tracked, self._unmixed, self._is_first = model, tracked, unmixed, is_first
+
+    @property
+    def _objects(self) -> list[Stateful]:
+        return [*self._tracked, *self._model.optimizers]
 
     def verify(self) -> None:
         """Fails if something cannot be stored. Copies no tensor."""
@@ -52,6 +69,8 @@ class Extras:
             _safetensors.unpack(part, tensors, device)
             for part in (saved["buffers"], saved["modules"], *saved["states"])
         )
+        if not self._is_first:
+            self._keep_surplus(saved["classes"][: -len(self._model.optimizers)])
         self._compare(saved, states)
         own_buffers, own_modules = self._model.other_buffers(), self._model.with_extra_state()
         # Shapes are for load_state_dict() to judge, and a buffer may be None until the first forward pass.
@@ -105,7 +124,13 @@ class Extras:
         unmixed.load({n: value for n, value in values.items() if joins or n in varying or unmixed.is_persistent(n)})
 
     def _classes(self) -> list[str]:
-        return [type(item).__name__ for item in self._objects]
+        return [item.name if isinstance(item, Kept) else type(item).__name__ for item in self._objects]
+
+    def _keep_surplus(self, saved: list[str]) -> None:
+        own = self._classes()[: len(self._tracked)]
+        if [name for name in saved if name in own] == own:  # else it is unclear which is which
+            rest = iter(list(self._tracked))
+            self._tracked[:] = [next(rest) if name in own else Kept(name) for name in saved]
 
     def _types(self) -> list[str]:
         return [str(weight.dtype) for weight in self._model.weights.values()]

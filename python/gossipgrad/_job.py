@@ -55,7 +55,9 @@ class Job:
 
         With a loader or `gaps`, numbers may repeat or be skipped: test job.every(n) instead of `job.step % n`.
         """
-        return self._session.clock.step
+        clock = self._session.clock
+        clock.consulted |= clock.in_rounds
+        return clock.step
 
     @property
     def local_step(self) -> int:
@@ -65,6 +67,7 @@ class Job:
     @property
     def progress(self) -> float:
         """The share of the job that was done before the present step, from 0 to 1, whatever the number of workers."""
+        self._session.clock.consulted = True
         return self._session.clock.progress
 
     def loader(
@@ -121,10 +124,15 @@ class Job:
             raise Error(_ONE_LOOP)
         per_epoch = -(-n // epochs)
         session.open({"steps": n, "epochs": -(-n // per_epoch)}, n, 0, min(start, n), gaps)  # no epoch is empty
+        session.clock.consulted = True
         while not session.done:
             if session.next().keys["op"] == "step":
                 session.begin_batch(first=True, last=True)
-                yield session.clock.step
+                try:
+                    yield session.clock.step
+                except GeneratorExit:
+                    session.note_trained()
+                    raise
         session.finish()
 
     def every(self, n: int) -> bool:
@@ -166,7 +174,7 @@ class Job:
         return self._session.averaged()
 
     def finish(self) -> None:
-        """Ends training, early if the loop was left. The model then has the final weights."""
+        """Ends training, early if the loop was left. All workers call it, and then hold the same final model."""
         if not self._session.clock.plan:
             raise Error("job.finish() came before any loop over job.loader() or job.steps()")
-        self._session.finish()
+        self._session.finish(called=True)

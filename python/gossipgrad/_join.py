@@ -111,7 +111,7 @@ class _Ending:
     def _save_last_checkpoint(self) -> None:
         if self.session is not None and self.session.done and not self._link.ended:
             with contextlib.suppress(SystemExit, Error):
-                self.session.finish()
+                self.session.close()
 
     def _on_exit(self) -> None:
         self._serve_ending_worker()

@@ -175,7 +175,10 @@ class Loader:
         elif not self._may_loop:
             raise Error(f"the loader can be read only once in each of job.epochs(). {_PLAIN}")
         self._may_loop, self._looping = False, True
-        yield from self._batches()
+        try:
+            yield from self._batches()
+        finally:
+            self._session.note_trained()
         self._looping = False
         self._session.end_epoch()
 

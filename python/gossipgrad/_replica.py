@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 import torch
 
 from . import _safetensors, _staging
+from ._companions import Companions
 from ._errors import Error
 from ._masters import Masters
 from ._model import Model
@@ -42,6 +43,7 @@ class Replica:
     def __init__(self, model: Model, mixes_statistics: bool = True) -> None:
         self.model = model
         self.masters = Masters(model)
+        self.companions = Companions(model)
         self.staging = _staging.Staging()
         self._tensors: dict[str, torch.Tensor] = {**model.weights, **(model.statistics if mixes_statistics else {})}
         self._shared: dict[str, torch.Tensor] = {}  # empty in a script that runs alone
@@ -84,13 +86,17 @@ class Replica:
                     "Do that before the training loop, or write in place with .copy_()"
                 )
 
-    def publish(self) -> None:
+    def publish(self, with_masters: bool = True) -> None:
         """Call before the worker reads the memory."""
         self._published += 1
         if self._published <= _VERIFY_EVERY or self._published % _VERIFY_EVERY == 0:
             self.verify()
-        if not self._mirrored:
-            return
+        if self._mirrored:
+            self._download(with_masters)
+        if self.companions.keys and self._shared:
+            self.companions.before_mixing(self._shared, self.masters.tensors())
+
+    def _download(self, with_masters: bool) -> None:
         with torch.no_grad():
             for name, value in self.staging.download(self._mirrored).items():
                 shared = self._shared[name]
@@ -100,7 +106,7 @@ class Replica:
                     # Keep what adopt() rounded away, or mixing by less than one 16-bit step would be lost.
                     shared.sub_(shared.to(value.dtype)).nan_to_num_(0.0, 0.0, 0.0).add_(value)
             for name, master in self.masters.tensors().items():
-                if master.element_size() > self._tensors[name].element_size():
+                if with_masters and master.element_size() > self._tensors[name].element_size():
                     self._shared[name].copy_(master)
 
     def adopt(self) -> None:
@@ -112,6 +118,8 @@ class Replica:
                 self.staging.upload(self._mirrored, self._shared)
         for name, master in self.masters.tensors().items():
             master.detach().copy_(self._shared[name])
+        if self.companions.keys:
+            self.companions.after_mixing(self._shared, self.masters.tensors())
         # Neither autograd nor autocast's cache sees a write by another process.
         for tensor in self._tensors.values():
             torch.autograd.graph.increment_version(tensor)

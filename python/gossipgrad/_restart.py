@@ -32,6 +32,7 @@ class Replay:
 
     def __init__(self, hello: dict[str, Any]) -> None:
         self.hello = hello
+        self.final_broadcasts: int = hello.get("final_broadcasts", 0)  # which a new process must not repeat
         self.opened = self.step = Frame({})
         self.shard, self.shard_read = bytearray(), 0  # in bytes, before `step`
         self.updated = False  # the worker has got the gradients of that step
@@ -61,8 +62,9 @@ def restart(link: SocketLink, replay: Replay, state: State, cause: str) -> None:
         state.replica.publish()
         state.epoch = min(state.epoch, replay.step.keys["epoch"])
         blobs = {"model": state.get("model"), "extra": state.get("extra"), "shard": replay.shard[replay.shard_read :]}
+        place = {"rank": 0, "joins": True, "final_broadcasts": replay.final_broadcasts}
         saved = {
-            "hello": {**replay.hello, "rank": 0, "joins": True, "restarted": cause},
+            "hello": {**replay.hello, **place, "restarted": cause},
             "opened": (replay.opened.keys, replay.opened.descriptor),
             "step": {**replay.step.keys, "rank": 0, "deal": bool(blobs["shard"])},
             "updated": replay.updated,

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import copy
 import gc
+from collections import Counter
 from collections.abc import Callable, Sequence
 from types import ModuleType
 from typing import Any
@@ -13,12 +14,11 @@ import torch
 from torch.optim.lr_scheduler import CosineAnnealingLR, LambdaLR, LRScheduler, OneCycleLR, ReduceLROnPlateau
 
 from ._errors import warn
+from ._pacing import OwnSchedule, Paced, TorchSchedule, nested
 
 _SCHEDULED = ("lr", "momentum", "betas")  # what schedulers write into an optimizer's groups
-
-
-def _nested(scheduler: object) -> list[Any]:
-    return [item for part in getattr(scheduler, "_schedulers", ()) for item in (part, *_nested(part))]
+_MAX_DRIFT = 0.02  # of the job's length
+_MIN_LED_STEPS = 5
 
 
 def schedulers_in(item: object, depth: int = 3) -> list[Any]:
@@ -39,31 +39,18 @@ def _stretched(function: Callable[[int], float], ratio: float) -> Callable[[int]
     return lambda step: function(int(step * ratio))
 
 
-class _Watched:
-    """A tracked scheduler, and how the script steps it inside the training steps."""
+def _own_schedule(item: object, optimizers: Sequence[torch.optim.Optimizer]) -> OwnSchedule | None:
+    """An object counts as a schedule if it holds an optimizer, and no model as a trainer would."""
+    fields = _fields(item).values()
+    if schedulers_in(item) or any(isinstance(part, torch.nn.Module) for part in (item, *fields)):
+        return None
+    if hasattr(item, "param_groups"):  # an optimizer's wrapper counts updates, not the job's progress
+        return None
+    return next((OwnSchedule(item, each) for each in optimizers if any(field is each for field in fields)), None)
 
-    def __init__(self, scheduler: Any) -> None:
-        self.scheduler = scheduler
-        self.advance = 0  # in the last step
-        self._before = 0
-        self._steps = self._advancing_steps = 0  # since its first advance
 
-    def _count(self) -> int:
-        # ChainedScheduler has no count of its own.
-        parts = (self.scheduler, *_nested(self.scheduler))
-        return next((int(part.last_epoch) for part in parts if hasattr(part, "last_epoch")), 0)
-
-    def begin_step(self) -> None:
-        self._before = self._count()
-
-    def end_step(self) -> None:
-        self.advance = max(0, self._count() - self._before)
-        self._advancing_steps += self.advance > 0
-        self._steps += self._advancing_steps > 0
-
-    def per_step(self) -> int:
-        """Its advance if that comes in most steps, else 0."""
-        return self.advance if self._advancing_steps > max(1, self._steps / 2) else 0
+def _rates(optimizer: torch.optim.Optimizer) -> list[float]:
+    return [float(group.get("lr") or 0.0) for group in optimizer.param_groups]
 
 
 class Schedulers:
@@ -78,18 +65,29 @@ class Schedulers:
         self._all: list[Any] | None = None
         self._steps_seen = 0
         self._held = False
-        nested = {id(part) for item in tracked for part in _nested(item)}
-        self._watched = [
-            _Watched(item)
+        inner = {id(part) for item in tracked for part in nested(item)}
+        self._own = [found for item in objects if (found := _own_schedule(item, optimizers))]
+        self._watched: list[Paced] = [
+            TorchSchedule(item, item.optimizer)
             for item in tracked
-            if isinstance(item, LRScheduler) and not isinstance(item, ReduceLROnPlateau) and id(item) not in nested
+            if isinstance(item, LRScheduler) and not isinstance(item, ReduceLROnPlateau) and id(item) not in inner
         ]
-        self._saved: tuple[list[Any], list[dict[str, Any]]] | None = None  # states and groups before the last step
+        self._watched += self._own
+        self._saved: list[dict[str, Any]] | None = None  # the groups before the last step
+        self._disturbed = False
+        self._drift = 0  # positions that the job has gained on this worker's own count
+        self._led: Counter[str] = Counter()  # steps in which a schedule without a count has changed the rate
 
-    def resume(self, planned: int, taken: int, ratio: float) -> None:
+    @property
+    def periods(self) -> list[int]:
+        return [watched.period for watched in self._watched]
+
+    def resume(self, planned: int, taken: int, ratio: float, periods: Sequence[int]) -> None:
         """Call when their state is loaded. This process has planned `ratio` times as many steps as that state."""
         self.planned, self.taken, self._saved = planned, taken, None
-        parts = [part for watched in self._watched for part in (watched.scheduler, *_nested(watched.scheduler))]
+        for watched, period in zip(self._watched, periods):
+            watched.period = period
+        parts = [part for watched in self._watched for part in (watched.schedule, *nested(watched.schedule))]
         for scheduler in parts if ratio != 1 else ():
             if not isinstance(scheduler, LambdaLR) or scheduler.last_epoch < taken // 2:
                 continue
@@ -102,48 +100,69 @@ class Schedulers:
 
     def begin_step(self, position: int, may_repeat: bool, own_steps: int) -> None:
         """Moves the per-step schedulers to `position`. Untracked ones have seen `own_steps`."""
-        self.taken += self._move(position - self.taken) + 1
+        moved = position - self.taken
+        if moved < 0:  # only the last step can be undone
+            moved = -1 if self._saved is not None else 0
+        elif self._steps_seen < 2:  # it is not known yet which ones the script steps
+            moved = 0
+        self._move(moved)
+        self.taken, self._drift, self._disturbed = self.taken + moved + 1, self._drift + moved, may_repeat
         if max(self.taken - 1, own_steps) >= self.planned:
             self._hold()
         for watched in self._watched:
             watched.begin_step()
+            if may_repeat:
+                watched.save()
         if may_repeat:
-            groups = [{key: group[key] for key in _SCHEDULED if key in group} for group in self._groups()]
-            self._saved = copy.deepcopy(([watched.scheduler.state_dict() for watched in self._watched], groups))
+            self._saved = copy.deepcopy([{k: group[k] for k in _SCHEDULED if k in group} for group in self._groups()])
 
     def end_step(self) -> None:
         self._steps_seen += 1
         for watched in self._watched:
-            watched.end_step()
+            watched.end_step(self._disturbed)
+        for own in self._own if self._saved else ():
+            counted = any(other.counts for other in self._watched if other.optimizer is own.optimizer)
+            if not counted and any(now.get("lr") != then.get("lr") for now, then in self._changes(own.optimizer)):
+                self._led[type(own.schedule).__name__] += 1
+
+    def astray(self) -> str | None:
+        """A schedule that takes its position from the script, whose own count is no longer the job's."""
+        if not self._led or abs(self._drift) <= max(2, _MAX_DRIFT * self.planned):
+            return None
+        return next((name for name, steps in self._led.items() if steps >= _MIN_LED_STEPS), None)
 
     def keep_last_step(self) -> None:
         """Call when something else may change the learning rate, which undoing the step would lose."""
         self._saved = None
 
-    def _move(self, steps: int) -> int:
-        """Moves the per-step schedulers on, or back by at most their last step. Returns how far."""
-        if steps >= 0:
-            if self._steps_seen < 2:  # it is not known yet which ones the script steps
-                return 0
-            for _ in range(steps):
-                for watched in self._watched:
-                    for _ in range(watched.per_step()):
-                        watched.scheduler.step()
-            return steps
-        if self._saved is None:
-            return 0
-        states, groups = self._saved
-        if any(watched.advance for watched in self._watched):
-            for index, watched in enumerate(self._watched):
-                watched.scheduler.load_state_dict(states[index])
-            for index, group in enumerate(self._groups()):
-                for key, value in groups[index].items():
-                    # A compiled or captured optimizer holds on to its tensor.
-                    group[key] = group[key].copy_(value) if isinstance(group[key], torch.Tensor) else value
-        return -1
+    def _move(self, positions: int) -> None:
+        due = {each: each.correction(positions, self._saved is not None) for each in self._watched}
+        for optimizer in {each.optimizer for each, count in due.items() if count}:
+            counts = {each: count for each, count in due.items() if each.optimizer is optimizer and each.advanced}
+            if min(counts.values()) < 0:  # they share the optimizer's groups, so all go back
+                for each in counts:
+                    each.undo()
+                    counts[each] += 1
+                for group, saved in self._changes(optimizer):
+                    for key, value in saved.items():
+                        # A compiled or captured optimizer holds on to its tensor.
+                        group[key] = group[key].copy_(value) if isinstance(group[key], torch.Tensor) else value
+            before = _rates(optimizer)
+            for turn in range(max(counts.values())):
+                for each, count in counts.items():
+                    if turn < count:
+                        each.repeat()
+            for own in self._own:
+                if own in counts:
+                    own.replace_rates(before, _rates(optimizer))
 
     def _groups(self) -> list[dict[str, Any]]:
-        return [group for watched in self._watched for group in watched.scheduler.optimizer.param_groups]
+        return [group for watched in self._watched for group in watched.optimizer.param_groups]
+
+    def _changes(self, optimizer: torch.optim.Optimizer) -> list[tuple[dict[str, Any], dict[str, Any]]]:
+        """Its groups, each with its values before the last step."""
+        own = set(map(id, optimizer.param_groups))
+        return [(group, saved) for group, saved in zip(self._groups(), self._saved or ()) if id(group) in own]
 
     def warn_if_untracked(self) -> None:
         if any("initial_lr" in group for optimizer in self._untracked for group in optimizer.param_groups):

@@ -23,6 +23,7 @@ from ._logged import Logged, number
 from ._model import Model
 from ._restart import Replay
 from ._seeds import Seeds, derive
+from ._set_up_again import over_old_files
 from ._state import State
 
 
@@ -57,18 +58,21 @@ class Session:
         self._warned: set[str] = set()
         self._warnings: list[str] = []  # that the worker has not got yet
         self._ended_epoch: int | None = None  # since the last step
-        self._in_step = self._averaging = self._verified = self._closed = False
+        self._in_step = self._averaging = self._verified = self._asked_to_finish = self._closed = False
         self._in_body = False  # the script has got a batch or the number of the present step
         self._last_of_step = True  # that batch is the step's last
         self._asked_rank_early = self._asked_rank_late = False  # before the loop; since it began
         self._gradients: Gradients | None = None
         self.replay = Replay(hello)
         self._unshared = self._broadcast(_start.tensors_of(module))
+        self._set_up = contextlib.ExitStack()
         if "restarted" in hello:
+            self._set_up.enter_context(over_old_files())
             self.warn(
                 f"rank 0 was lost, and the script of its successor failed with {hello['restarted']}. It was started "
-                "again from the top as rank 0, with its model and tracked objects, and repeats its last step. To avoid "
-                "that, let the worker that finds job.is_writer true open its logs then"
+                "again from the top as rank 0, with its model and tracked objects, and repeats its last step. Other "
+                "variables, such as a best score, start afresh. To avoid that, let the worker that finds "
+                "job.is_writer true open its logs then"
             )
 
     @property
@@ -95,6 +99,7 @@ class Session:
 
     def open(self, plan: dict[str, Any], steps: int, per_epoch: int, start: int, gaps: bool = False) -> None:
         """`steps` and `per_epoch` are the planned ones. `start` counts epochs if there is a `per_epoch`, else steps."""
+        self._set_up.close()
         model = Model(self._module, self._optimizers)
         # The script may have loaded something since join(). The worker hands over the trained weights.
         tensors = {name: t for name, t in _start.tensors_of(self._module).items() if name not in model.weights}
@@ -120,7 +125,7 @@ class Session:
             version=VERSION,
             weights=[{"name": name, "shape": list(t.shape)} for name, t in model.weights.items()],
             buffers=[{"name": name, "shape": list(t.shape)} for name, t in model.statistics.items()],
-            unmixed_buffers=state.unmixed.has_buffers,
+            unmixed_buffers=state.unmixed.began_with_buffers,
             scratch=scratch_floats(len(model.weights)) if gradients else 0,
             layout=model.checksum(frozen=False),
             checksum="" if self._alone or self._hello.get("joins") else model.checksum(frozen=True),
@@ -168,16 +173,31 @@ class Session:
                 self._gathers.end_round(answer.keys["epoch"])
         return answer
 
-    def finish(self) -> None:
-        """The worker saves the last checkpoint now."""
-        if self._closed:
-            return
+    def note_trained(self) -> None:
+        """Call when the script leaves a loop. What it does to the weights from here on is no training."""
+        if self.size > 1 and not self.done and not self.clock.between_rounds:
+            self.state.edits.mark()
+
+    def finish(self, called: bool = False) -> None:
+        """Runs when the loops end, and is `called` by job.finish(). All workers then take rank 0's model."""
         with contextlib.suppress(Stopped):  # the script has left its loop for a signal
-            if self.done:
-                self._request("finish", ("done",))
-            else:
+            if not self.done:
                 self._end_step("finish", ("done",))
-        self._closed = True
+                self._asked_to_finish = True
+            # Equally often on all workers, also if only some of them have left their loops by `break`.
+            while self.replay.final_broadcasts < 1 + called:
+                self.replay.final_broadcasts += 1
+                if self.size > 1 and self._hello.get("final_average") and not isinstance(self._link, Alone):
+                    _start.broadcast(_start.tensors_of(self._module), self.rank, self._gathers.plain)
+            self.close()
+
+    def close(self) -> None:
+        """After the last step. The worker saves the last checkpoint now; nobody waits for another."""
+        if self._closed or isinstance(self._link, Alone):
+            return
+        self._closed, edited = True, self.state.edits.publish_final()
+        if edited or not self._asked_to_finish:
+            self._request("finish", ("done",), due=["whole"] * edited)
 
     def leave(self) -> None:
         """A signal has ended the job here. What the script does next, it does alone with its own weights."""
@@ -192,6 +212,7 @@ class Session:
                 self.state.schedulers.warn_if_untracked()
             self.state.schedulers.begin_step(self.clock.position, self.clock.disturbed, self.clock.local_step)
             self._in_body = True
+            self.state.edits.forget()
         self._last_of_step = last
         if self._gradients:
             self._gradients.armed = last
@@ -246,6 +267,12 @@ class Session:
             self.clock.local_step += 1
             if not self._gradients and not self._alone:
                 state.replica.masters.end_step()
+                state.replica.companions.end_step()
+            if not self.clock.consulted and (name := state.schedulers.astray()):
+                self.warn(
+                    f"the tracked {name} takes its position from the script, but this worker's steps are no longer "
+                    "the planned ones. Pass it int(job.progress * total_steps) instead of a count of your own"
+                )
         self._in_step = self._in_body = False
         self._last_of_step = True
         if self._gradients:
@@ -256,11 +283,19 @@ class Session:
         if stepped and self.size > 1:
             own = self._gradients.own if self._gradients else None
             state.checks.end_step(own is not None, own or 0.0)
+        # The final average must not change a round's mean, or blend what rank 0 has loaded with the other replicas.
+        if self.clock.between_rounds:
+            is_final = op == "finish" or self.clock.in_last_step
+        else:
+            is_final = op == "finish" and state.edits.since_mark()
+        final = state.edits.copy() if is_final and self.rank == 0 and self.size > 1 else []
         answer = self._request(op, answers, self._gathers.settled(), logged=self.logged.take(), due=due, **keys)
         state.replica.adopt()
         self._set_members(answer.keys["rank"], answer.keys["size"])
         if answer.keys["op"] == "done":
             self._end_training()
+            for tensor, value in final:
+                tensor.detach().copy_(value)
         return answer
 
     def _set_members(self, rank: int, size: int) -> None:
@@ -272,6 +307,8 @@ class Session:
         self.state.replica.verify()
         self.done = self.state.final = True
         self.clock.progress = 1.0
+        if not self._alone:
+            self.state.edits.mark_final()
         if self.promoted and not self._asked_rank_late:
             self.warn(
                 "rank 0 was lost, and the script has asked for its rank only before the loop. Whatever it left to "

@@ -3,12 +3,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from . import _safetensors
-from ._checks import FIRST_STEPS, Checks, Sample
+from ._checks import FIRST_STEPS, Checks
 from ._clock import Clock
+from ._edits import Edits
 from ._extras import Extras, Stateful
 from ._model import Model
 from ._replica import Replica
@@ -29,14 +30,15 @@ class State:
     tracked: Tracked
 
     def __init__(
-        self, model: Model, objects: Sequence[Stateful], clock: Clock, hello: dict[str, Any], unshared: Iterable[str]
+        self, model: Model, objects: list[Stateful], clock: Clock, hello: dict[str, Any], unshared: Iterable[str]
     ) -> None:
         self._model, self._objects, self._clock, self._hello = model, objects, clock, hello
         # Where the replicas stay equal, running statistics are rank 0's, as under DDP.
         mixes_statistics = hello.get("algorithm") != "allreduce"
         self.replica = Replica(model, mixes_statistics)
+        self.edits = Edits(self.replica)
         self.unmixed = Unmixed(model, mixes_statistics, unshared)
-        self.extras = Extras(model, objects, self.unmixed)
+        self.extras = Extras(model, objects, self.unmixed, is_first=hello["rank"] == 0)
         self.schedulers = Schedulers(model.optimizers, objects, clock.planned)
         self.epoch = self.order_seed = 0
         self.begun = self.inherited = self.final = False
@@ -45,15 +47,17 @@ class State:
 
     def watch(self, warn: Callable[[str], None]) -> None:
         """Call when the memory is shared."""
-        gradients = self._hello["sync"] == "gradients"
-        self.checks = Checks(self._model, Sample(self.replica.shared_weights()), gradients, warn)
-        self.tracked = Tracked(self._objects, self._model.optimizers, self.unmixed, self.checks, warn)
+        self.checks = Checks(self._model, self.replica.shared_weights(), self._hello, warn)
+        self.tracked = Tracked(self._objects, self._model, self.unmixed, self.checks, warn)
 
     def due(self, stepped: bool, after_epoch: int | None, is_writer: bool) -> list[str]:
         """The states that travel from rank 0 before the next step."""
         self._after_epoch = after_epoch
         self._steps += stepped
-        due = ["buffers"] if self.unmixed.end_step() else []
+        changing = self.unmixed.end_step(after_epoch is not None)
+        # Rank 0 alone may have changed one. The others wait to hear of that where they have just met anyway.
+        met = after_epoch is not None or self._hello.get("algorithm") == "allreduce"
+        due = ["buffers"] if changing or (met and not is_writer and self.unmixed.began_with_buffers) else []
         if after_epoch is not None or (is_writer and (self._steps == FIRST_STEPS or self.tracked.is_due())):
             due.append("tracked")
         return due
@@ -79,7 +83,8 @@ class State:
         clock = self._clock
         loop = {"epoch": self.epoch, "progress": clock.progress, "plan": clock.plan, "seed": self.order_seed}
         pace = {"planned_per_epoch": clock.per_epoch, "left_lock_step": clock.disturbed, "local": clock.local_step}
-        return self.extras.dump({**loop, **pace, "planned": self.schedulers.planned, "taken": self.schedulers.taken})
+        schedules = {name: getattr(self.schedulers, name) for name in ("planned", "taken", "periods")}
+        return self.extras.dump({**loop, **pace, **schedules, "companions": list(self.replica.companions.keys)})
 
     def set(self, what: str, file: bytearray, check: bool) -> list[str]:
         """Returns the names of frozen parameters that were to become rank 0's, and could not."""
@@ -116,7 +121,9 @@ class State:
         clock.local_step = loop.get("local", loop["taken"])
         self.inherited = clock.local_step > 0
         self.order_seed = loop.get("seed", int(self._hello["seed"]))
-        self.schedulers.resume(loop["planned"], loop["taken"], own_per_epoch / (clock.per_epoch or 1) or 1.0)
+        ratio = own_per_epoch / (clock.per_epoch or 1) or 1.0
+        self.schedulers.resume(loop["planned"], loop["taken"], ratio, loop.get("periods", ()))
+        self.replica.companions.note_loaded(loop.get("companions", []))
         self.tracked.note_loaded()
         if loop["plan"] == clock.plan:  # a resumed job may have been given more epochs
             clock.progress = loop["progress"]

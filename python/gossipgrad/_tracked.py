@@ -15,8 +15,10 @@ from torch.optim.lr_scheduler import ReduceLROnPlateau
 from . import _safetensors
 from ._checks import Checks
 from ._extras import Stateful
-from ._fingerprint import fingerprint
+from ._fingerprint import fingerprint, is_plain
+from ._model import Model
 from ._schedulers import schedulers_in
+from ._start import tensors_of
 from ._unmixed import Unmixed
 
 # Between the ends of epochs, rank 0 sends its objects as often as these allow.
@@ -29,14 +31,13 @@ class Tracked:
     def __init__(
         self,
         objects: Sequence[Stateful],
-        optimizers: Sequence[torch.optim.Optimizer],
+        model: Model,
         unmixed: Unmixed,
         checks: Checks,
         warn: Callable[[str], None],
     ) -> None:
-        self._objects, self._optimizers, self._unmixed = objects, optimizers, unmixed
-        self._checks, self._warn = checks, warn
-        self._plateaus = [any(isinstance(s, ReduceLROnPlateau) for s in schedulers_in(item)) for item in objects]
+        self._objects, self._optimizers, self._unmixed = objects, model.optimizers, unmixed
+        self._module, self._checks, self._warn = model.module, checks, warn
         self._due_at = time.monotonic() + _MIN_INTERVAL_SECONDS
         self._post: dict[str, Any] | None = None  # rank 0's newest, until it is applied
         self._loaded: list[object] = []
@@ -44,7 +45,7 @@ class Tracked:
 
     def note_loaded(self) -> None:
         """The objects hold nothing of this worker's own."""
-        self._loaded = [_digest(item) for item in self._objects]
+        self._loaded = [self._digest(item) for item in self._objects]
 
     def is_due(self) -> bool:
         return bool(self._objects or self._unmixed.frozen) and time.monotonic() >= self._due_at
@@ -78,6 +79,7 @@ class Tracked:
             self._compare_rates(post)
             self._compare_objects(post)
             self._checks.compare_scales(post["checks"])
+            self._checks.compare_weights(post["checks"])
 
     def take_over(self) -> None:
         """Takes what only rank 0 changes, and its decisions on the learning rate."""
@@ -85,7 +87,8 @@ class Tracked:
         if post is None:
             return
         for index, item in enumerate(self._objects):
-            if self._plateaus[index] or _digest(item) == self._loaded[index]:
+            plateau = any(isinstance(scheduler, ReduceLROnPlateau) for scheduler in schedulers_in(item))
+            if plateau or self._digest(item) == self._loaded[index]:
                 self._load(index, post)
         frozen = {name: value for name, value in post["frozen"].items() if self._unmixed.untouched(name)}
         self._unmixed.load(frozen)
@@ -98,13 +101,22 @@ class Tracked:
 
     def _load(self, index: int, post: dict[str, Any]) -> None:
         item = self._objects[index]
-        item.load_state_dict(post["states"][index])
-        self._loaded[index] = _digest(item)
+        item.load_state_dict(_with_live(post["states"][index], item.state_dict(), self._live()))
+        self._loaded[index] = self._digest(item)
         # A scheduler keeps its result in the optimizer.
         scheduled = [scheduler.optimizer for scheduler in schedulers_in(item)]
         for optimizer, rates in zip(self._optimizers, post["rates"]):
             for group, rate in zip(optimizer.param_groups, rates if optimizer in scheduled else ()):
                 group["lr"] = group["lr"].fill_(rate) if isinstance(group["lr"], torch.Tensor) else rate
+
+    def _live(self) -> set[int]:
+        """The addresses of the model's tensors. A moving average may list those in its state beside its own."""
+        return {tensor.data_ptr() for tensor in tensors_of(self._module).values() if tensor.numel()}
+
+    def _digest(self, item: Stateful) -> object:
+        tensors: dict[str, torch.Tensor] = {}
+        text, live = _pack(item.state_dict(), tensors), self._live()
+        return text, [fingerprint(tensor) for tensor in tensors.values() if tensor.data_ptr() not in live]
 
     def _rates(self) -> list[list[float]]:
         return [[float(group.get("lr") or 0.0) for group in item.param_groups] for item in self._optimizers]
@@ -131,6 +143,11 @@ def _pack(state: object, tensors: dict[str, torch.Tensor]) -> str:
     return json.dumps(_safetensors.pack(state, "", tensors)).replace('"device_tensor"', '"tensor"')
 
 
-def _digest(item: Stateful) -> object:
-    tensors: dict[str, torch.Tensor] = {}
-    return _pack(item.state_dict(), tensors), [fingerprint(tensor) for tensor in tensors.values()]
+def _with_live(saved: Any, own: Any, live: set[int]) -> Any:
+    """`saved`, but with this worker's own tensors where those are the model's."""
+    if isinstance(own, torch.Tensor):
+        return own if is_plain(own) and own.data_ptr() in live else saved
+    if isinstance(own, dict) and isinstance(saved, dict):
+        for key in saved.keys() & own.keys():
+            saved[key] = _with_live(saved[key], own[key], live)
+    return saved

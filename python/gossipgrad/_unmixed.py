@@ -12,6 +12,7 @@ from ._fingerprint import fingerprint, is_plain
 from ._model import Model, plain
 
 _SCAN_EVERY = 16  # steps, after as many first ones. Writes through `.data` show only in the values.
+_CHEAP_VALUES = 64  # a buffer of this size is read in every step
 
 
 class Unmixed:
@@ -28,6 +29,7 @@ class Unmixed:
         self._frozen_prints = {name: fingerprint(tensor) for name, tensor in self.frozen.items()}
         self._steps = 0
         self._slots = self._find_slots()
+        self.began_with_buffers = bool(self._slots)
         self._seen = {name: _look(layer._buffers[key]) for name, (layer, key) in self._slots.items()}
 
     def _find_slots(self, counters: bool = False) -> dict[str, tuple[torch.nn.Module, str]]:
@@ -39,10 +41,6 @@ class Unmixed:
             if not (self._mixes_statistics and key in skipped and getattr(layer, "track_running_stats", False))
         }
 
-    @property
-    def has_buffers(self) -> bool:
-        return bool(self._slots)
-
     def buffers(self) -> dict[str, torch.Tensor]:
         return _values(self._find_slots(counters=True))
 
@@ -53,10 +51,10 @@ class Unmixed:
         layer, key = self._slots.get(name, (None, ""))
         return layer is None or key not in layer._non_persistent_buffers_set
 
-    def end_step(self) -> bool:
+    def end_step(self, after_epoch: bool) -> bool:
         """Returns whether any buffer is one that changes."""
         self._steps += 1
-        scan = self._steps <= _SCAN_EVERY or self._steps % _SCAN_EVERY == 0
+        scan = after_epoch or self._steps <= _SCAN_EVERY or self._steps % _SCAN_EVERY == 0
         if self._steps & (self._steps - 1) == 0:  # a forward pass may register buffers
             self._slots = self._find_slots()
         for name, (layer, key) in self._slots.items():
@@ -64,7 +62,7 @@ class Unmixed:
             if name in self.changed or tensor is None:
                 continue
             stamp, shape, bits = self._seen.get(name) or _look(None)
-            if scan or stamp != _stamp(tensor):
+            if scan or stamp != _stamp(tensor) or (tensor.is_cpu and tensor.numel() <= _CHEAP_VALUES):
                 self._seen[name] = now = _look(tensor)
                 # One that is not persistent and changes its shape is a cache, such as of rotary embeddings.
                 if now[2] != bits and (now[1] == shape or self.is_persistent(name)):

@@ -5,6 +5,7 @@ import json
 import sys
 
 import pytest
+from safetensors.torch import load_file
 from script_cluster import ROOT
 from test_cluster import local_run
 
@@ -24,8 +25,8 @@ def run(tmp_path):
 
 def test_all_start_from_rank_0_with_the_scripts_seed(run):
     own, kept, other = run("start", 5, "reseed"), run("start", 5, "keep"), run("start", 5, "reseed", train__seed=1)
-    first = own[0]["own"]
-    assert [result["joined"] for result in own] == [[[first + 1], [first]]] * 2
+    assert [result["own"] for result in own] == [0, 1]
+    assert [result["joined"] for result in own] == [[[1], [0]]] * 2
     assert own[0]["ids"] == kept[0]["ids"] != other[0]["ids"]
     for generator in ("torch", "random"):
         assert own[0][generator] != own[1][generator]
@@ -39,12 +40,23 @@ def test_an_optimizers_own_copy_of_the_weights_is_mixed(run):
 
 
 def test_the_log_and_the_average_of_rank_0_go_on_at_its_successor(run, tmp_path):
-    assert run("successor", warnings=["started again from the top"]) == [5]
-    assert (tmp_path / "log").read_text().split() == list("01234")
+    assert run("successor", warnings=["started again from the top"]) == [[5, 5]]
+    assert (tmp_path / "run/log").read_text().split() == ["epoch", *"01234"]
 
 
 def test_the_writer_decides_when_all_stop(run):
     assert run("early_stop") == [{"step": 30, "ticks": [0, 7, 14, 21, 28]}] * 2
+
+
+@pytest.mark.parametrize("end", ["break", "last-epoch"])
+def test_what_the_writer_loads_at_the_end_is_the_final_model_of_all(run, tmp_path, end):
+    assert run("best_weights", end, model__output=tmp_path / "model.safetensors") == [[[[7], [3]]] * 2] * 2
+    assert load_file(tmp_path / "model.safetensors")["weight"].unique().tolist() == [7]
+
+
+def test_a_buffer_written_between_epochs_reaches_all_and_parted_weights_are_named(run):
+    seen = run("own_writes", warnings=["weight differs between the workers"], exchange__algorithm="allreduce")
+    assert seen == [[[0, 0], [1, 1]]] * 2
 
 
 def test_steps_wait_for_a_straggler_and_name_the_remedy(run):
@@ -57,6 +69,7 @@ def test_rounds_end_once_beside_a_straggler(run):
     assert len(fast["seen"]) > len(slow["seen"])
     assert {*fast["seen"], *slow["seen"]} == set(range(3200))
     assert fast["ends"] == slow["ends"]
+    assert fast["final"] == slow["final"] == fast["ends"][-1][1]
     assert [step for step, _ in fast["ends"]] == [100, 200, 300, 400]
 
 

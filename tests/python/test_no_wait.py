@@ -80,6 +80,61 @@ def test_the_schedule_stretches_when_a_worker_is_lost():
     assert seen[4:] == [locked[step // 2] for step in range(8, 40)]
 
 
+class Linear:
+    """A schedule of no torch class. Like timm's, it may be told its position."""
+
+    def __init__(self, optimizer):
+        self.optimizer, self.count = optimizer, 0
+
+    def step(self, count=None):
+        self.count += count is None
+        self.optimizer.param_groups[0]["lr"] = 1 - (count or self.count) / 120
+
+    def state_dict(self):
+        return {"count": self.count}
+
+    def load_state_dict(self, state):
+        self.count = state["count"]
+
+
+HALF_PACE = [*range(12), *range(12, 119, 2), 119]
+DOUBLE_PACE = sorted([*range(120), *range(12, 120)])
+
+
+def last_rate(positions, make, advance):
+    with NoWaitWorker(positions, locked=12) as worker:
+        job, optimizer = start(worker, lr=1.0)
+        job.track(scheduler := make(optimizer))
+        for count, _ in enumerate(job.loader(range(120)), 1):
+            optimizer.step()
+            advance(scheduler, job, count)
+    return optimizer.param_groups[0]["lr"]
+
+
+def by_fours(optimizer):
+    return lr_scheduler.LambdaLR(optimizer, lambda count: 1 - count / 30)
+
+
+@pytest.mark.parametrize("positions", [HALF_PACE, DOUBLE_PACE], ids=["slow", "fast"])
+@pytest.mark.parametrize(
+    ("make", "advance", "tolerance"),
+    [
+        (Linear, lambda scheduler, job, count: scheduler.step(), 0),
+        (Linear, lambda scheduler, job, count: scheduler.step(round(120 * job.progress) + 1), 0),
+        (by_fours, lambda scheduler, job, count: count % 4 or scheduler.step(), 1.01 / 30),
+        (by_fours, lambda scheduler, job, count: job.every(4) and scheduler.step(), 0),
+    ],
+    ids=["own-class", "told-the-progress", "every-fourth-batch", "by-the-jobs-clock"],
+)
+def test_other_schedules_end_with_the_job(positions, make, advance, tolerance):
+    assert last_rate(positions, make, advance) == pytest.approx(0, abs=tolerance)
+
+
+def test_a_schedule_that_is_told_the_scripts_own_count_is_named():
+    with pytest.warns(UserWarning, match="tracked Linear takes its position from the script"):
+        last_rate(DOUBLE_PACE, Linear, lambda scheduler, job, count: scheduler.step(count))
+
+
 def test_a_scheduler_that_is_stepped_now_and_then_is_not_stepped_on():
     with NoWaitWorker(SLOW) as worker:
         job, optimizer = start(worker)

@@ -6,7 +6,7 @@ from collections import Counter, OrderedDict
 
 import pytest
 import torch
-from fake_worker import Worker
+from fake_worker import Group, Worker
 from torch import nn
 from torch.optim import lr_scheduler
 
@@ -69,6 +69,20 @@ def test_state_is_loaded_into_what_the_script_holds_and_keeps_its_type(saved_typ
     loaded = run(torch.bfloat16, 0.5, lambda worker: worker.set_state("extra", files[0]))
     # State follows a model that the script has converted since.
     assert loaded == ((fine, fine, True) if saved_type is torch.bfloat16 else (fine, 1, False))
+
+
+def test_an_optimizers_other_iterate_moves_with_the_mixing_and_its_moments_do_not():
+    torch.manual_seed(0)
+    model = nn.Linear(8, 8, bias=False)
+    optimizer = torch.optim.SGD(model.parameters())
+    first = model.weight.detach().clone()
+    state = optimizer.state[model.weight] = {"slow": first + 0.01, "moment": first / 10}
+    with Worker(on={2: lambda w: w.weights.add_(1), "average": lambda w: w.weights.add_(5)}, group=Group(1)) as worker:
+        job = worker.join(model, optimizer)
+        for _ in job.steps(4):
+            with job.averaged():
+                pass
+    torch.testing.assert_close(state, {"slow": first + 1.01, "moment": first / 10})
 
 
 def test_a_check_changes_nothing():

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/script/early_stop.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 
 namespace gg {
@@ -31,7 +33,7 @@ absl::Status EarlyStop::EndTraining() {
     if (v_.history.left_lock_step || v_.declared.rounds || Announced().has_value()) {
       v_.meetings->AnnounceStop(v_.history.reached);
     } else {
-      agreed = v_.meetings->AgreeToStop(kFinalTimeout);
+      agreed = v_.meetings->AgreeToStop(std::max(kFinalTimeout, v_.step_timeout()));
     }
   }
   if (Announced().has_value()) {

@@ -120,6 +120,9 @@ absl::Status ScriptCollectives::Release() {
     } else if (script.parked_in("finish") && !std::exchange(saved, true)) {
       GG_RETURN_IF_ERROR(v_.c.save_last());
     }
+    if (script.TakeDue("whole") && !v_.parts.output->empty()) {
+      GG_ASSIGN_OR_RETURN(*v_.parts.output, script.GetState("whole"));
+    }
     status = script.Answer(answer);
     if (status.ok()) status = script.Await(v_.c.may_finish);
     ReportWarnings();

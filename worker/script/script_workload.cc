@@ -49,6 +49,7 @@ class ScriptWorkload final : public Workload {
          // The size that rounds are planned for, which a joining worker must know too.
          {"replicas", spec.workers.max < limits::kMaxWorkers ? spec.workers.max : spec.workers.min},
          {"joins", o_.joins},
+         {"final_average", spec.exchange.final_average},
          {"view", o_.view},
          {"algorithm", spec.exchange.algorithm},
          {"sync", ExchangesGradients(spec.exchange) ? "gradients" : "none"}}));

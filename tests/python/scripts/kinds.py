@@ -68,11 +68,13 @@ def masters():
 
 def successor():
     model, optimizer = linear()
-    average = AveragedModel(model)
     job = gossipgrad.join(model, optimizer)
-    job.track(average)
+    job.track(pair := nn.ModuleDict({"online": model, "average": AveragedModel(model)}))
     if job.rank == 0:
-        log = open(OUT / "log", "a", buffering=1)  # noqa: SIM115  # as scripts do
+        job.track(average := AveragedModel(model))
+        os.makedirs(OUT / "run")
+        log = open(OUT / "run/log", "w", buffering=1)  # noqa: SIM115  # as scripts do
+        print("epoch", file=log)
     loader = job.loader(range(160), 4, epochs=5)
     for epoch in job.rounds():
         for _ in loader:
@@ -82,7 +84,8 @@ def successor():
         if job.rank == 0:
             print(epoch, file=log)
             average.update_parameters(model)
-    return job, int(average.n_averaged)
+            pair.average.update_parameters(model)
+    return job, [int(average.n_averaged), int(pair.average.n_averaged)]
 
 
 def early_stop():
@@ -97,6 +100,39 @@ def early_stop():
             break
     job.finish()
     return job, {"step": job.step, "ticks": ticks}
+
+
+def best_weights(end):
+    """The writer alone restores them: after a `break` of its own, or in the code behind the last epoch."""
+    model, optimizer = linear(torch.bfloat16)
+    job = gossipgrad.join(model, optimizer)
+    loader = job.loader(range(32), 4, epochs=3)
+    for epoch in job.rounds() if end == "break" else job.epochs():
+        for _ in loader:
+            step(model, optimizer)
+        if job.is_writer and epoch == (1 if end == "break" else 2):
+            nn.init.constant_(model.weight, 7)
+            if end == "break":
+                break
+    if job.is_writer:
+        nn.init.constant_(model.bias, 3)
+    job.finish()
+    return job, job.gather([tensor.unique().tolist() for tensor in model.state_dict().values()])
+
+
+def own_writes():
+    """Rank 0 writes a buffer behind autograd's back, and each worker draws a layer again."""
+    model, optimizer = linear()
+    model.register_buffer("threshold", torch.zeros(100))
+    job, seen = gossipgrad.join(model, optimizer), set()
+    loader = job.loader(range(160), 4, epochs=2)
+    for epoch in job.epochs():
+        for _ in loader:
+            seen.add((epoch, int(model.threshold[0])))
+            step(model, optimizer)
+        model.threshold.data.add_(job.rank == 0)
+        model.reset_parameters()
+    return job, sorted(seen)
 
 
 def straggler(loop):
@@ -119,7 +155,7 @@ def straggler(loop):
             for ids in loader:
                 work(ids.tolist())
             ends.append((job.step, model.weight.sum().item()))
-    return job, {"seen": seen, "ends": ends}
+    return job, {"seen": seen, "ends": ends, "final": model.weight.sum().item()}
 
 
 def pause():

@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One tracked schedule: how the script advances it inside the training steps, and how to repeat or undo that."""
+
+from __future__ import annotations
+
+import copy
+from abc import ABC, abstractmethod
+from typing import Any
+
+import torch
+
+
+def nested(scheduler: object) -> list[Any]:
+    return [item for part in getattr(scheduler, "_schedulers", ()) for item in (part, *nested(part))]
+
+
+class Paced(ABC):
+    """Attributes:
+    advanced: in the last step.
+    period: the steps between two advances, if that was regular while all workers took the same steps; else 0.
+    """
+
+    def __init__(self, schedule: Any, optimizer: torch.optim.Optimizer) -> None:
+        self.schedule, self.optimizer = schedule, optimizer
+        self.advanced, self.period = False, 0
+        self._before: dict[str, int] = {}
+        self._advance: dict[str, int] = {}  # of each counter, in the last step
+        self._saved: dict[str, Any] = {}
+        self._steps = self._advancing_steps = 0  # since its first advance
+        self._idle = self._gap = 0  # steps since its last advance, and between the last two
+        self._moved = self._lag = 0  # positions that the job has gained on it: since its last advance, and before
+
+    @abstractmethod
+    def _counters(self) -> dict[str, int]: ...
+
+    @abstractmethod
+    def save(self) -> None: ...
+
+    @abstractmethod
+    def undo(self) -> None:
+        """Returns to save()."""
+
+    @abstractmethod
+    def repeat(self) -> None:
+        """Advances once more, as in the last step."""
+
+    @property
+    def counts(self) -> bool:
+        return self._advancing_steps > 0
+
+    def begin_step(self) -> None:
+        self._before = self._counters()
+
+    def end_step(self, disturbed: bool) -> None:
+        self._advance = {key: count - self._before.get(key, count) for key, count in self._counters().items()}
+        self.advanced = any(gain > 0 for gain in self._advance.values())
+        self._advancing_steps += self.advanced
+        self._steps += self.counts
+        self._idle += 1
+        if self.advanced:
+            if not disturbed:
+                self.period = self._idle if self._idle == self._gap else self.period
+            self._gap, self._idle = self._idle, 0
+
+    def correction(self, moved: int, can_undo: bool) -> int:
+        """The advances to add, or -1, now that the job is `moved` positions beyond this worker's next."""
+        if self.period <= 1:
+            in_most_steps = self._advancing_steps > max(1, self._steps / 2)
+            return moved if self.advanced and (in_most_steps or (moved < 0 and self._gap == 1)) else 0
+        self._moved += moved
+        if not self.advanced:
+            return 0
+        # With another gap, the script goes by the job's position and needs no help.
+        self._lag, self._moved = self._lag + self._moved * (self._gap == self.period), 0
+        correction = max(-can_undo, round(self._lag / self.period))
+        self._lag -= correction * self.period
+        return correction
+
+
+class TorchSchedule(Paced):
+    def _counters(self) -> dict[str, int]:
+        # ChainedScheduler has no count of its own.
+        parts = (self.schedule, *nested(self.schedule))
+        return {"steps": next((int(part.last_epoch) for part in parts if hasattr(part, "last_epoch")), 0)}
+
+    def save(self) -> None:
+        self._saved = copy.deepcopy(self.schedule.state_dict())
+
+    def undo(self) -> None:
+        self.schedule.load_state_dict(self._saved)
+
+    def repeat(self) -> None:
+        for _ in range(self._advance["steps"]):
+            self.schedule.step()
+
+
+class OwnSchedule(Paced):
+    """Any other class. Only its numbers are moved: its methods might step the optimizer too."""
+
+    def _counters(self) -> dict[str, int]:
+        return {key: value for key, value in vars(self.schedule).items() if type(value) is int}
+
+    def save(self) -> None:
+        self._saved = {key: copy.copy(value) for key, value in vars(self.schedule).items() if _is_numeric(value)}
+
+    def undo(self) -> None:
+        vars(self.schedule).update(self._saved)
+
+    def repeat(self) -> None:
+        for key, gain in self._advance.items():
+            vars(self.schedule)[key] += max(0, gain)
+
+    def replace_rates(self, old: list[Any], new: list[Any]) -> None:
+        """A warm-up may keep another schedule's rates, and put them back in its next step."""
+        for key, value in vars(self.schedule).items():
+            if _is_numeric(value) and value == old and value != self._saved.get(key, value):
+                vars(self.schedule)[key] = list(new)
+
+
+def _is_numeric(value: object) -> bool:
+    return all(isinstance(item, (int, float)) for item in (value if isinstance(value, list) else [value]))
