@@ -11,7 +11,7 @@ from typing import Any
 
 import figures
 import runs
-from recipe import LAST, WORKERS, Recipe
+from recipe import BATCH, LAST, WORKERS, Recipe
 
 Figures = dict[str, float]
 Row = dict[str, Any]  # "method", and either figures or "failed"
@@ -19,6 +19,8 @@ Row = dict[str, Any]  # "method", and either figures or "failed"
 MBIT = 200
 FAST_MBIT = 10_000  # no bottleneck, but unlike loopback a link per worker, whose bytes the kernel counts
 SLOWDOWN = 5
+ROUNDS = 5
+PADDED_STEP_SECONDS = 0.1  # leaves the cores half idle, so that nobody gains from a slow worker's sleep
 
 
 @dataclasses.dataclass(frozen=True)
@@ -160,6 +162,28 @@ class Benchmark:
             }
 
         return self._rows(self._methods, self._rounds, measure)
+
+    def _in_rounds(self, method: Method, seed: int, slowdown: int) -> Figures:
+        steps = self._marks[-1]
+        times = {"min_step_seconds": PADDED_STEP_SECONDS, "sleep_seconds": (slowdown - 1) * PADDED_STEP_SECONDS}
+        recipe = self._recipe(method, steps, seed=seed, round_steps=steps // ROUNDS, **times)
+        with runs.started(self._programs, recipe, method.exchange, 0) as run:
+            run.wait_for_end()
+            workers = [run.events(slot) for slot in range(WORKERS)]
+            saves = [int(step) for step in (run.directory / "saves").read_text().split()]
+        if saves != list(range(recipe.round_steps, steps + 1, recipe.round_steps)):
+            raise runs.Failed(f"saved at the steps {saves}, not once in each round")
+        times_of_steps = [event["at"] for events in workers for event in events]
+        read = {sample for events in workers for event in events for sample in event["samples"]}
+        pace = figures.pace(workers[:LAST], min(times_of_steps), max(times_of_steps))
+        return {"pace": pace, "saves": len(saves), "samples_unread": steps * WORKERS * BATCH - len(read)}
+
+    def rounds(self) -> list[Row]:
+        def measure(method: Method, seed: int) -> Figures:
+            equal, slowed = self._in_rounds(method, seed, 1)["pace"], self._in_rounds(method, seed, SLOWDOWN)
+            return {**slowed, "equal_pace": equal, "kept_percent": 100 * slowed["pace"] / equal}
+
+        return self._rows([OURS], self._rounds, measure)
 
     def kill(self) -> list[Row]:
         def measure(method: Method, seed: int) -> Figures:

@@ -16,5 +16,7 @@ class Recipe:
     optimizer: str = "AdamW"  # or AccumAdamW
     seed: int = 1
     sleep_seconds: float = 0.0  # of worker LAST, in every step
+    min_step_seconds: float = 0.0  # a shorter step sleeps for the rest, as if it waited for a GPU
+    round_steps: int = 0  # GossipGraD trains in rounds; 0 = in one epoch
     checkpoint_steps: int = 0  # for the libraries that must restart after a kill; 0 = none
     snapshots: tuple[int, ...] = ()  # numbers of steps after which the weights are kept for evaluation

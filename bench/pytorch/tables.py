@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A part's rows as Markdown."""
 
-from parts import DDP, MBIT, SLOWDOWN, Row
+from parts import DDP, MBIT, ROUNDS, SLOWDOWN, Row
 
 TIME = (
     ("target", "target", ".3f"),
@@ -22,6 +22,16 @@ PARTS = {
             ("steps/s, first half", "first_pace", ".1f"),
             ("steps/s, second half", "pace", ".1f"),
             ("speed against DDP", "speedup", ".2f"),
+        ),
+    ),
+    "rounds": (
+        f"Pace of the others over {ROUNDS} rounds with one worker {SLOWDOWN} times slower, on loopback",
+        (
+            ("steps/s, all equal", "equal_pace", ".2f"),
+            ("steps/s, one slow", "pace", ".2f"),
+            ("pace kept, %", "kept_percent", ".1f"),
+            ("saves", "saves", ".0f"),
+            ("samples never read", "samples_unread", ".0f"),
         ),
     ),
     "kill": (

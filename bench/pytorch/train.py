@@ -96,9 +96,13 @@ class Trainer:
 
     def train(self, samples: Tensor) -> bool:
         """One step. Returns whether the samples went into the model."""
+        own_sleep = self.recipe.sleep_seconds if self.slot == LAST else 0
+        until = time.monotonic() + self.recipe.min_step_seconds + own_sleep
         self.optimizer.zero_grad()
         self.backward(samples)
         self.update()
+        if (rest := until - time.monotonic()) > 0:
+            time.sleep(rest)
         return True
 
     def finish(self) -> None:
@@ -111,11 +115,16 @@ class GossipGrad(Trainer):
 
     def batches(self) -> Iterator[Tensor]:
         numbers: Any = range(len(self.rows))
-        loader = self.job.loader(numbers, batch_size=BATCH, epochs=1, shuffle=False)
-        for _ in self.job.epochs():
+        round_steps = self.recipe.round_steps or None
+        loader = self.job.loader(numbers, batch_size=BATCH, epochs=1, round_steps=round_steps, shuffle=False)
+        for _ in self.job.rounds() if round_steps else self.job.epochs():
             for samples in loader:
                 self.step, self.progress = self.job.step, self.job.progress
                 yield samples
+            if round_steps and self.job.is_writer:
+                torch.save(self.model.state_dict(), self.directory / "model.pt")
+                with open(self.directory / "saves", "a") as saves:
+                    print(self.job.step, file=saves)
 
     def finish(self) -> None:
         self.job.finish()
