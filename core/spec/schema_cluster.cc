@@ -58,7 +58,7 @@ std::vector<Field> ClusterFields() {
           From(0, kMaxCount), "Take an exact average over all workers every N steps. 0 = never."),
       Float("spec.exchange.deadline_seconds", GG_REF(exchange.deadline_seconds), "seconds",
             From(0.001, 3600),
-            "Maximum time a step waits for its partner before it continues without the exchange."),
+            "How long a partner may be silent before a step continues without the exchange."),
       Bool("spec.exchange.adaptive_deadline", GG_REF(exchange.adaptive_deadline),
            "Leave lock step while the job has a straggler: no worker waits for a partner, and fast "
            "workers take over the slow one's samples. A healthy job stays in lock step and is "
@@ -101,7 +101,7 @@ std::vector<Field> ClusterFields() {
              "vector size. `average_every` and `final_average` always use ring."),
       Float("spec.exchange.collective_seconds", GG_REF(exchange.collective_seconds), "seconds",
             From(0.001, 86400),
-            "Timeout for steps that need all workers. The job ends if it expires."),
+            "Limit on silence in steps that need all workers. The job ends if it expires."),
       Choice("spec.exchange.encoding", GG_REF(exchange.encoding),
              {"fp32", "bf16", "fp16", "int8", "topk"},
              "Wire format of the values. bf16, fp16: half the bytes. int8: a quarter of the bytes, "

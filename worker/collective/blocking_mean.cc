@@ -26,7 +26,8 @@ absl::StatusOr<Flat> BlockingMean::Prepare(Device& device, PeerGroup& group, siz
   return memory_.values->floats().subspan(0, count);
 }
 
-BlockingMean::Outcome BlockingMean::Run(Clock& clock, uint64_t number, absl::Time deadline) {
+BlockingMean::Outcome BlockingMean::Run(Clock& clock, uint64_t number, absl::Time deadline,
+                                        WaitWhile wait) {
   // Drops what collectives that failed on some workers have left behind.
   group_->Expire(Channel::kCollective, number);
   const auto run = CollectiveRun::Make(*device_, FloatLink::Create(*group_, {}), clock, program_,
@@ -36,7 +37,7 @@ BlockingMean::Outcome BlockingMean::Run(Clock& clock, uint64_t number, absl::Tim
     running_ = run;
     run->Abort(aborted_);
   }
-  const absl::Status status = run->Await(deadline);
+  const absl::Status status = run->Await(deadline, wait);
   // After a failure the transport may still have the memory.
   if (status.ok()) memory_ = run->TakeMemory();
   MutexLock lock(&mu_);

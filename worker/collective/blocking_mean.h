@@ -26,7 +26,8 @@ class BlockingMean {
   absl::StatusOr<Flat> Prepare(Device& device, PeerGroup& group, size_t count);
   // Once after each Prepare: replaces the vector by its mean over the group. `number`: as
   // CollectiveRun::Make; all collectives below it expire.
-  Outcome Run(Clock& clock, uint64_t number, absl::Time deadline);
+  Outcome Run(Clock& clock, uint64_t number, absl::Time deadline,
+              WaitWhile wait = WaitWhile::kAnyTransfer);
   void Release() { memory_ = {}; }
 
   // The first reason counts.

@@ -243,7 +243,8 @@ void CollectiveRun::Completed(int index, absl::Status status) {
   if (!program_->lockstep()) Drain();
 }
 
-absl::Status CollectiveRun::Await(absl::Time deadline) {
+absl::Status CollectiveRun::Await(absl::Time deadline, WaitWhile wait) {
+  const absl::Duration timeout = deadline - clock_.Now();
   const bool lockstep = program_->lockstep();
   for (bool in_time = true; in_time;) {
     if (lockstep) Drain();
@@ -255,6 +256,13 @@ absl::Status CollectiveRun::Await(absl::Time deadline) {
         },
         deadline);
     if (failed_ || left_ == 0) return status_;
+    if (in_time) continue;
+    const PeerGroup& group = link_->group();
+    const absl::Duration silence = wait == WaitWhile::kAnyTransfer
+                                       ? group.ViewSilence()
+                                       : group.OwnSilence(Channel::kCollective);
+    deadline = clock_.Now() + timeout - silence;
+    in_time = silence < timeout;
     if (in_time) continue;
     const absl::Status missing = Missing();
     Fail(missing, missing_);

@@ -50,6 +50,12 @@ struct CollectiveTraffic {
   uint64_t messages_received = 0, bytes_received = 0;
 };
 
+// The transfers that extend the deadline of a collective.
+enum class WaitWhile {
+  kAnyTransfer,    // in the view: no member can continue without the result
+  kOwnCollective,  // to this worker: the others may have given up, and train on
+};
+
 class CollectiveRun : public std::enable_shared_from_this<CollectiveRun> {
  public:
   // `number` names this collective in its tags: equal at all ranks, never used twice in a group.
@@ -73,7 +79,8 @@ class CollectiveRun : public std::enable_shared_from_this<CollectiveRun> {
 
   // OK: complete. kDeadlineExceeded or kUnavailable: failed, and says at whom; the status of Abort.
   // A failure is final: what is under way is given up, and later calls say the same.
-  absl::Status Await(absl::Time deadline);
+  // The time until `deadline` limits silence, not the whole run.
+  absl::Status Await(absl::Time deadline, WaitWhile wait = WaitWhile::kAnyTransfer);
   // True when Await would return at once.
   bool finished() const;
   // The rank that a failure points at, -1 without one.

@@ -62,7 +62,7 @@ class GatherRound {
                      absl::FunctionRef<absl::Status()> may_continue) {
     GatherState& state = *state_;
     absl::Time deadline = clock.Now() + timeout;
-    while (clock.Now() < deadline) {
+    while (clock.Now() < deadline || group_.ViewSilence() < timeout) {
       {
         MutexLock lock(&state.monitor.mu);
         const size_t before = state.pending;

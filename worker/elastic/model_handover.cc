@@ -133,6 +133,8 @@ absl::StatusOr<size_t> ModelFetch::AwaitPieces(absl::Duration patience) {
           return !s.failed.ok() || s.pending < before;
         },
         clock_.Now() + patience);
+    awaits_relay_ = awaits_relay_ && !news && group_.ViewSilence() < patience;
+    news |= awaits_relay_;
   }
   GG_RETURN_IF_ERROR(s.failed);
   return s.pending;

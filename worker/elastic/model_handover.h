@@ -78,6 +78,9 @@ class ModelFetch {
   // kMaxExtraStateBytes; or the status of Abort.
   absl::Status Run(Rank from, absl::Duration patience, const std::vector<Flat>& parts,
                    std::string* extra = nullptr);
+  // Before Run. The source is fetching the model itself, so until its first piece comes, transfers
+  // between other members count as progress.
+  void AwaitRelay() { awaits_relay_ = true; }
   // From any thread; the first reason counts.
   void Abort(absl::Status why);
 
@@ -103,6 +106,7 @@ class ModelFetch {
   Stream& stream_;
   PeerGroup& group_;
   Clock& clock_;
+  bool awaits_relay_ = false;
   const std::shared_ptr<State> state_ = std::make_shared<State>();
 };
 

@@ -17,6 +17,8 @@ namespace {
 constexpr int kMaxDirectView = 64;
 // Above it, nobody serves more than this many.
 constexpr size_t kHandoverFanOut = 4;
+// With extra state, in any view: all members are of one release, and the models are large.
+constexpr size_t kExtraStateFanOut = 2;
 
 }  // namespace
 
@@ -56,9 +58,11 @@ ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing, ExtraSta
     (serves ? members : joining).push_back(r);
   }
   // The members serve the first `direct`; each joining worker serves the next few that are left.
-  const bool relays = context_.size > kMaxDirectView && AllRelay(context_.group->view());
-  const size_t direct = relays ? members.size() * kHandoverFanOut : joining.size();
-  const auto relay_of = [&](size_t i) { return (i - direct) / kHandoverFanOut; };
+  const bool relays =
+      (extra_.set || context_.size > kMaxDirectView) && AllRelay(context_.group->view());
+  const size_t fan_out = extra_.set ? kExtraStateFanOut : kHandoverFanOut;
+  const size_t direct = relays ? members.size() * fan_out : joining.size();
+  const auto relay_of = [&](size_t i) { return (i - direct) / fan_out; };
   for (size_t i = 0; i < joining.size() && !members.empty(); ++i) {
     const Rank source = i < direct ? members[i % members.size()] : joining[relay_of(i)];
     if (source == context_.rank) served_.push_back(joining[i]);
@@ -97,6 +101,7 @@ absl::Status ViewEntry::Run() {
   if (source_ < 0)
     return offer_.Begin(*context_.device, *context_.stream, parts, served_, std::move(extra));
   std::string received;
+  if (hops_ > 1) fetch_.AwaitRelay();
   GG_RETURN_IF_ERROR(fetch_.Run(source_, hops_ * timeout, parts, extra_.set ? &received : nullptr));
   if (extra_.set && !served_.empty()) extra = received;
   GG_RETURN_IF_ERROR(

@@ -3,7 +3,7 @@
 // What comes before the first step in a view that a running job goes on in: the replicas become what their method begins with. Where
 // it begins with equal ones, or a member was interrupted in a step, that is the exact average of the replicas that have the model, each
 // weighted by its batches, and newcomers get it as all do. Else everybody begins with its own at once, and a newcomer gets a copy of
-// that of one member. So does a member whose own is of no use any more. In a large view, joining workers pass their copy on.
+// that of one member. So does a member whose own is of no use any more. In a large view, and with extra state, joining workers pass their copy on.
 // Where members have trained apart from each other there is an average first, too, in which each
 // replica counts by what its group has read since (Standing::SamplesSinceParting).
 // Thread-safety: thread-compatible, except Abort.

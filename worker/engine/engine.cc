@@ -164,9 +164,9 @@ absl::Status Engine::CheckOutput() {
   return gg::CheckOutput(untrained, spec_.model.output);
 }
 
-absl::Status Engine::WriteOutput() {
+absl::Status Engine::WriteOutput(const std::string& path) {
   GG_ASSIGN_OR_RETURN(const model::Graph trained, Exported());
-  return WriteFinalModel(trained, spec_.model.output);
+  return WriteFinalModel(trained, path);
 }
 
 absl::StatusOr<double> Engine::MeasureSpeed(Clock& clock,

@@ -57,7 +57,7 @@ class Engine final : public Workload {
                                                    uint64_t& updates) override;
 
   absl::Status CheckOutput() override;
-  absl::Status WriteOutput() override;
+  absl::Status WriteOutput(const std::string& path) override;
 
   absl::StatusOr<double> MeasureSpeed(Clock& clock,
                                       const std::function<absl::Status()>& may_continue) override;

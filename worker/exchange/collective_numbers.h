@@ -29,6 +29,7 @@ inline constexpr uint64_t kFirstClosing = uint64_t{1} << 61;
 inline constexpr uint64_t kFirstRollCall = uint64_t{1} << 62;
 inline constexpr uint64_t kFirstEpochBarrier = kFirstRollCall + 16;  // one for each round
 inline constexpr uint64_t kFirstHandover = kFirstRollCall + kCollectivesPerStep;
+inline constexpr uint64_t kTransferHeartbeats = kFirstHandover + kCollectivesPerStep;
 inline constexpr uint64_t kNeverSent = std::numeric_limits<uint64_t>::max();
 
 }  // namespace gg

@@ -99,10 +99,12 @@ Done GroupLink::DoneOf(int member, bool sent) {
 absl::Status GroupLink::Await(Tag tag, absl::Duration timeout) {
   {
     MutexLock lock(&monitor_.mu);
-    context_.clock->Await(
-        monitor_,
-        [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) { return open_ == 0 || !status_.ok(); },
-        context_.clock->Now() + timeout);
+    const auto over = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) {
+      return open_ == 0 || !status_.ok();
+    };
+    for (absl::Duration silence; silence < timeout; silence = context_.group->ViewSilence()) {
+      if (context_.clock->Await(monitor_, over, context_.clock->Now() + timeout - silence)) break;
+    }
     if (open_ == 0) return status_;
     std::vector<std::string> missing;
     for (int member = 0; member < size_; ++member) {

@@ -38,6 +38,7 @@ absl::Duration JobMembership::start_timeout() const {
 absl::Status JobMembership::Enter(View view, Rank rank) {
   if (here_ != nullptr) {
     here_->reporter->CountTransport();
+    here_->heartbeat.reset();
     left_.push_back(std::move(here_));
   }
   view_number_ = view.number;

@@ -2,6 +2,7 @@
 #include "worker/job/job_run.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -180,6 +181,7 @@ JobRun::Next JobRun::Train() {
   if (writes || HandsOver()) interrupt.suspend = and_barrier(&Trainer::Suspend);
   orders_.SetInterrupt(std::move(interrupt));
   absl::StatusOr<TrainingOutcome> outcome = trainer_->Run();
+  has_trained_ = true;
   orders_.SetInterrupt({});
   recovery_->OnTrainingEnded();
   barrier_.reset();
@@ -194,6 +196,7 @@ JobRun::Next JobRun::Train() {
   carried_ = std::move(outcome->state);
   carried_->standing.Leave(view());
   cause_ = std::move(outcome->cause);
+  lacks_only_average_ = outcome->lacks_only_average;
   // A worker that is suspended but not stopped hands its model over in the next view.
   if (outcome->kind == Kind::kSuspended && !orders_.stop().ok()) return JobState::kStopping;
   if (outcome->kind == Kind::kCheckpointDue) return NextInterval(Occasion::kCheckpoint);
@@ -208,7 +211,7 @@ JobRun::Next JobRun::AwaitView() {
     // A coordinator that returns can resume the job from here.
     if (orders_.stop().ok() && orders_.Away())
       recovery_->SaveLast(*std::exchange(carried_, std::nullopt), orders_.keeps_state());
-    return order.status();
+    return orders_.stop().ok() ? SaveOwnReplica(order.status()) : order.status();
   }
   if (order->renew_model()) carried_->standing.has_model = {false};
   // A script's members keep an epoch open until they have heard that all are past it.
@@ -420,7 +423,8 @@ absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Sta
       .carried = std::exchange(carried_, std::nullopt).value_or(TrainingState()),
       .save = [this](const TrainingState& state) { recovery_->SaveInPassing(state); },
       .barrier = [this] { return barrier_->AllHaveCome(); },
-      .probes_link = true};
+      .probes_link = true,
+      .is_first = !assign_.joins() && !has_trained_};
   if (pauses_.has_value()) context.paused = [this] { return pauses_->Total(); };
   if (spec_.workers.partition == "pause-minority")
     context.cut_off = [this] { return membership_.CutOff(); };
@@ -468,8 +472,20 @@ void JobRun::ReportPrepared(const View& view) {
   parts_.send(std::move(message));
 }
 
+absl::Status JobRun::SaveOwnReplica(const absl::Status& failure) {
+  if (!lacks_only_average_ || spec_.model.output.empty()) return failure;
+  // Under a name of its own: several members may get here, and none has the job's result.
+  std::filesystem::path path = spec_.model.output;
+  path.replace_extension(absl::StrCat("rank-", here().rank, path.extension().string()));
+  const absl::Status written = workload_->WriteOutput(path.string());
+  return absl::Status(
+      failure.code(),
+      absl::StrCat(failure.message(), "; this worker's own trained replica ",
+                   written.ok() ? "is in " + path.string() : "is lost: ", written.message()));
+}
+
 absl::Status JobRun::WriteModel() {
-  GG_RETURN_IF_ERROR(workload_->WriteOutput());
+  GG_RETURN_IF_ERROR(workload_->WriteOutput(spec_.model.output));
   parts_.log->Info("model written", {{"job", job_id_}, {"path", spec_.model.output}});
   return absl::OkStatus();
 }

@@ -79,6 +79,8 @@ class JobRun {
   // For each view, since the steps depend on the number of workers.
   void ReportPrepared(const View& view);
   absl::Status WriteModel();
+  // If the job fails for want of its final average. Returns `failure`, with the name of the file.
+  absl::Status SaveOwnReplica(const absl::Status& failure);
   // A job with checkpoints spends the grace period on writing one.
   bool HandsOver() const {
     return parts_.hands_over && spec_.workers.lost == "continue" && spec_.checkpoint.folder.empty();
@@ -109,6 +111,7 @@ class JobRun {
   std::optional<TrainingState> carried_;  // between two trainers
   absl::Status cause_;                    // of the end of the last view
   Occasion occasion_ = Occasion::kNewView;
+  bool has_trained_ = false, lacks_only_average_ = false;
   TrainingResult result_;
 };
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/job/job_view.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <set>
 #include <utility>
@@ -8,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "worker/exchange/collective_numbers.h"
+#include "worker/train/training_plan.h"
 
 namespace gg {
 namespace {
@@ -40,6 +42,11 @@ absl::StatusOr<std::unique_ptr<JobView>> EnterView(const JobParts& parts, const 
     auto joined = transport->Join(job_id, view, rank);
     if (!joined.ok()) return Annotate(joined.status(), "joining the view");
     entered->group = *std::move(joined);
+    if (parts.clock == &RealClock()) {
+      entered->heartbeat = std::make_unique<TransferHeartbeat>(
+          *entered->group,
+          std::min(kFinalTimeout, absl::Seconds(spec.exchange.collective_seconds)));
+    }
   }
   parts.metrics->Set(GaugeId::kRank, rank);
   parts.metrics->Set(GaugeId::kMembershipEpoch, static_cast<double>(view.number));

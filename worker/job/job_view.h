@@ -16,6 +16,7 @@
 #include "core/ids.h"
 #include "core/spec/job_spec.h"
 #include "worker/elastic/epoch_barrier.h"
+#include "worker/elastic/transfer_heartbeat.h"
 #include "worker/job/job_parts.h"
 #include "worker/job/job_reporter.h"
 #include "worker/job/pair_watch.h"
@@ -27,7 +28,8 @@ namespace gg {
 struct JobView {
   View view;
   Rank rank = 0;
-  std::unique_ptr<PeerGroup> group;  // null in a view of one
+  std::unique_ptr<PeerGroup> group;              // null in a view of one
+  std::unique_ptr<TransferHeartbeat> heartbeat;  // null also in simulated time
   // Null unless only some members write checkpoints. It lasts as long as the links, since slower
   // members need this one's messages after it has ended its training.
   std::unique_ptr<EpochBarrier> epochs;

@@ -43,6 +43,7 @@ class TradeChannel final : public PeerGroup, public std::enable_shared_from_this
   void Connect(Rank peer) override { group_.Connect(peer); }
   void CancelRecv(Rank from, Tag tag) override { group_.CancelRecv(from, Moved(tag)); }
   void Expire(Channel /*channel*/, uint64_t step) override { group_.Expire(Channel::kTrade, step); }
+  absl::Duration ViewSilence() const override { return group_.ViewSilence(); }
   PeerStats stats() const override { return group_.stats(); }
   std::string DescribePeer(Rank peer) const override { return group_.DescribePeer(peer); }
 
@@ -103,6 +104,7 @@ absl::Status ScriptMeetings::Barrier(uint64_t pass, absl::Duration timeout,
     const std::vector<uint64_t> places = gossip_.Values(ProgressGossip::kMeeting);
     const absl::Time now = clock_.Now();
     if (while_others_move && std::exchange(seen, places) != places) deadline = now + timeout;
+    if (now >= deadline) deadline = now + timeout - group_->ViewSilence();
     return hopeless.ok() && now < deadline ? now + kMeetingPoll : absl::InfinitePast();
   });
   absl::Status met = among_all.GoRound(

@@ -163,6 +163,18 @@ class ScriptStepper final : public Stepper {
           "job.steps() gives every worker each number, so the job stays in lock step and waits for "
           "stragglers; job.rounds(), or job.steps(n, gaps=True) with job.every(), avoids the wait");
     }
+    if (AwaitsHandover()) {
+      const PhaseTimer::Scope scope(*c_.phases, Phase::kCommWait);
+      // Whoever is missing is the coordinator's business.
+      v_.meetings->AwaitAll(v_.step_timeout()).IgnoreError();
+    }
+  }
+
+  // The same on all members. Otherwise rank 0 would begin the job alone, or a collective's deadline
+  // would run while a script loads its state.
+  bool AwaitsHandover() const {
+    return view_.standing.has_value() && std::ranges::count(view_.standing->has_model, false) > 0 &&
+           (view_.standing->updates == 0 || ViewNeedsOf(view_.spec.exchange).everybody);
   }
 
   absl::Status EndScriptsEpoch(uint64_t end) {

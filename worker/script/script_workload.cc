@@ -170,8 +170,11 @@ class ScriptWorkload final : public Workload {
         "spec.model.output");
   }
 
-  absl::Status WriteOutput() override {
-    return Annotate(model::WriteFile(o_.spec.model.output, output_), "spec.model.output");
+  absl::Status WriteOutput(const std::string& path) override {
+    if (output_.empty()) {  // the final average has failed, and the script still waits for it
+      GG_ASSIGN_OR_RETURN(output_, session_.GetState("whole"));
+    }
+    return Annotate(model::WriteFile(path, output_), "spec.model.output");
   }
 
  private:

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 
 #include <cerrno>
 #include <cstring>
@@ -38,6 +39,11 @@ std::vector<size_t> ByteOffsets(const std::vector<TensorInfo>& tensors, size_t f
 absl::StatusOr<SharedArena> MakeSharedArena(const ScriptDeclaration& declared) {
   const size_t floats = declared.weight_floats;
   const size_t bytes = (2 * floats + declared.buffer_floats) * sizeof(float);
+  // ftruncate beyond the limit raises SIGXFSZ.
+  if (rlimit limit = {}; getrlimit(RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur < bytes) {
+    return absl::ResourceExhaustedError(absl::StrCat(
+        "cannot share ", bytes, " bytes of memory with the script: raise the worker's ulimit -f"));
+  }
   Descriptor memory(memfd_create("gossipgrad", MFD_CLOEXEC | MFD_ALLOW_SEALING));
   const int fd = memory.get();
   const bool sealed = fd >= 0 && ftruncate(fd, static_cast<off_t>(bytes)) == 0 &&

@@ -26,6 +26,9 @@ constexpr absl::Duration kNoWaitFinalTimeout = absl::Minutes(30);
 constexpr double kProbeWaitShare = 0.1;
 // A job that may be tuned probes during its first steps, so that a slow link costs few of them.
 constexpr uint64_t kProbeSteps = 8;
+// A model of this size would hold up those probes, so its link is measured before the first step.
+constexpr size_t kLargeModelFloats = 1 << 20;
+constexpr absl::Duration kFirstProbeTimeout = absl::Seconds(10);
 constexpr absl::Duration kAdviceProbeTime = absl::Seconds(5), kAdviceInterval = absl::Minutes(1);
 
 absl::Status CheckShares(const ViewContext& view) {
@@ -224,10 +227,12 @@ Trainer::Exit Trainer::Train() {
   if (c_.probes_link && view_.size > 1) {
     probe_.emplace(*view_.group, *view_.clock, c_.workload->arena().size() * sizeof(float));
   }
+  bool measures_link = c_.is_first;
   for (uint64_t epoch = state_.standing.epoch; epoch * plan_.steps_per_epoch < plan_.total_steps;
        ++epoch) {
     GG_RETURN_IF_EXIT(Requested());
     GG_ASSIGN_OR_RETURN(const EpochShare share, stepper_->BeginEpoch(epoch, *exchange_));
+    if (std::exchange(measures_link, false)) MeasureLink();
     const uint64_t whole = (epoch + 1) * plan_.steps_per_epoch;
     const uint64_t end = std::min(whole, plan_.total_steps);
     const uint64_t begin = (share.exact ? end : whole) - share.steps;
@@ -312,6 +317,15 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, const EpochShare
   GG_RETURN_IF_ERROR(stepper_->EndEpoch(end));
   // The epoch is not over if some of it belonged to a worker that is gone.
   return Requested();
+}
+
+void Trainer::MeasureLink() {
+  if (!probe_.has_value() || !IsTunable(view_.spec) ||
+      c_.workload->arena().size() < kLargeModelFloats)
+    return;
+  const PhaseTimer::Scope scope(phases_, Phase::kCommWait);
+  probe_->Measure(kFirstProbeTimeout,
+                  [this] { return Requested().value_or(Kind::kFinished).has_value(); });
 }
 
 void Trainer::ProbeLink(double ring_bytes) {
@@ -416,11 +430,12 @@ Trainer::Exit Trainer::Complete() {
       averaging_ = true;
     }
     GG_RETURN_IF_EXIT(Requested());
-    // Out of lock step, a slow member is silent for as long as it evaluates.
+    // A member is silent for as long as it evaluates, which a script may do in its last step.
+    const JobSpec& spec = view_.spec;
     const absl::Duration timeout =
-        view_.tuning.no_wait()
-            ? std::max(kNoWaitFinalTimeout, absl::Seconds(view_.spec.script.step_timeout_seconds))
-            : kFinalTimeout;
+        std::max({view_.tuning.no_wait() ? kNoWaitFinalTimeout : kFinalTimeout,
+                  absl::Seconds(spec.exchange.collective_seconds),
+                  absl::Seconds(spec.runs_script() ? spec.script.step_timeout_seconds : 0)});
     const absl::StatusOr<double> distance =
         exchange_->AverageReplicas(view_.clock->Now() + timeout);
     if (!distance.ok())
@@ -463,8 +478,13 @@ absl::StatusOr<TrainingOutcome> Trainer::Leave(Kind kind, absl::Status cause) {
   GG_RETURN_IF_ERROR(UpdateState(whole.optimizer_state || !whole.weights));
   if (kind == Kind::kDiverged || !whole.weights) state_.standing.has_model = {false};
   state_.standing.Learn(state_.samples - c_.carried.samples, OthersMet());
-  return TrainingOutcome{
-      .kind = overruled(kind), .state = std::move(state_), .cause = std::move(cause)};
+  kind = overruled(kind);
+  MutexLock lock(&mu_);
+  const bool trained = averaging_ && state_.standing.has_model.front();
+  return TrainingOutcome{.kind = kind,
+                         .state = std::move(state_),
+                         .cause = std::move(cause),
+                         .lacks_only_average = trained};
 }
 
 absl::Status Trainer::NoteDivergence(absl::Status status) {

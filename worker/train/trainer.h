@@ -32,9 +32,10 @@ struct TrainingOutcome {
     kSuspended,      // this process is about to end
   };
   Kind kind = Kind::kFinished;
-  TrainingResult result = {};  // kFinished
-  TrainingState state = {};    // otherwise: what the next view begins with
-  absl::Status cause = {};     // kViewChanged, kDiverged: for the coordinator and the log
+  TrainingResult result = {};       // kFinished
+  TrainingState state = {};         // otherwise: what the next view begins with
+  absl::Status cause = {};          // kViewChanged, kDiverged: for the coordinator and the log
+  bool lacks_only_average = false;  // the replica is whole, and has had its last step
 };
 
 // Whether a call ended because of a peer or a new view, so that the job can continue in another.
@@ -55,6 +56,7 @@ struct TrainerContext {
   // How long this process has not run at all so far (platform/pause_meter.h).
   std::function<absl::Duration()> paused = nullptr;
   bool probes_link = false;  // for the reports; equal on all members
+  bool is_first = false;     // the job begins or resumes here, so the links are idle
 };
 
 class Trainer {
@@ -99,6 +101,7 @@ class Trainer {
   Exit Train();
   absl::Status Enter();
   Exit TrainEpoch(uint64_t begin, uint64_t end, const EpochShare& share);
+  void MeasureLink();
   void ProbeLink(double ring_bytes);
   Exit WaitWhileCutOff();
   absl::Status ReportEpoch(uint64_t step);

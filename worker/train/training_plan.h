@@ -15,8 +15,7 @@
 
 namespace gg {
 
-// How long the end of a run waits for the slowest worker, which may still be evaluating. Algorithms
-// in which nobody waits take it for how long a worker may be silent.
+// How long the slowest worker may be silent at the end of a run, where it may still be evaluating.
 inline constexpr absl::Duration kFinalTimeout = absl::Seconds(120);
 
 // Steps are positions: step s is the s-th of a run that always had the present workers.

@@ -197,7 +197,7 @@ class Workload {
 
   // spec.model.output.
   virtual absl::Status CheckOutput() { return Lacks("model file"); }
-  virtual absl::Status WriteOutput() { return Lacks("model file"); }
+  virtual absl::Status WriteOutput(const std::string& /*path*/) { return Lacks("model file"); }
 
   // spec.exchange.proportional_batches: samples per second; then a new start with that batch size.
   virtual absl::StatusOr<double> MeasureSpeed(

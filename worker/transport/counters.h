@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The numbers behind PeerGroup::stats(): written on the transport's thread, read from any.
+// The numbers behind PeerGroup::stats() and Silence(): written on the transport's thread, read from any.
 // Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_WORKER_TRANSPORT_COUNTERS_H_
 #define GOSSIPGRAD_WORKER_TRANSPORT_COUNTERS_H_
@@ -8,9 +8,23 @@
 #include <atomic>
 #include <cstdint>
 
+#include "core/clock.h"
 #include "worker/transport/transport.h"
 
 namespace gg {
+
+// When something last happened, in real time.
+class LastSeen {
+ public:
+  void Touch() { nanoseconds_ = absl::ToUnixNanos(RealClock().Now()); }
+  absl::Duration Age() const {
+    const int64_t at = nanoseconds_;
+    return at == 0 ? absl::InfiniteDuration() : RealClock().Now() - absl::FromUnixNanos(at);
+  }
+
+ private:
+  std::atomic<int64_t> nanoseconds_ = 0;
+};
 
 class TrafficCounters {
  public:

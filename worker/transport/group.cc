@@ -266,6 +266,11 @@ void Group::ProbeAwaited() {
   probe_timer_ = loop_->After(kProbeInterval, [this] { ProbeAwaited(); });
 }
 
+absl::Duration Group::Silence(Rank peer, std::optional<Channel> channel) const {
+  const bool is_peer = peer >= 0 && peer < state_->view.size() && peer != state_->self;
+  return is_peer ? state_->from[peer]->Silence(channel) : absl::InfiniteDuration();
+}
+
 std::string Group::DescribePeer(Rank peer) const {
   if (peer == state_->self) return "this worker itself";
   if (peer < 0 || peer >= state_->view.size())

@@ -85,6 +85,11 @@ class Group final : public PeerGroup {
   bool Watch(const PeerWatcher& watcher) override;
   void CancelRecv(Rank from, Tag tag) override;
   void Expire(Channel channel, uint64_t step) override;
+  absl::Duration Silence(Rank peer, std::optional<Channel> channel) const override;
+  absl::Duration ViewSilence() const override {
+    return std::min(OwnSilence(), remote_transfer_.Age());
+  }
+  void NoteRemoteTransfer() override { remote_transfer_.Touch(); }
   PeerStats stats() const override { return state_->counters.Read(); }
   std::string DescribePeer(Rank peer) const override;
 
@@ -124,6 +129,7 @@ class Group final : public PeerGroup {
   Loop* const loop_;
   const std::unique_ptr<GroupState> state_;
   const std::unique_ptr<Wire> wire_;
+  LastSeen remote_transfer_;
   // Loop's thread: tags of the Sends under way, by rank, in order.
   std::vector<std::vector<Tag>> sending_;
   // Loop's thread.

@@ -46,6 +46,10 @@ class SubGroup final : public PeerGroup, public std::enable_shared_from_this<Sub
   void CancelRecv(Rank from, Tag tag) override;
   void Expire(Channel channel, uint64_t step) override;
   std::unique_ptr<PreparedMemory> Prepare(Bytes memory) override { return whole_.Prepare(memory); }
+  // ViewSilence covers only these members, since the others may train on without them.
+  absl::Duration Silence(Rank peer, std::optional<Channel> channel) const override {
+    return whole_.Silence(InWhole(peer), channel);
+  }
   PeerStats stats() const override { return whole_.stats(); }  // of the whole group
   std::string DescribePeer(Rank peer) const override;
   absl::string_view WayTo(Rank peer) const override { return whole_.WayTo(InWhole(peer)); }

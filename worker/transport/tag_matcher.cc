@@ -307,6 +307,9 @@ TagMatcher::Arrival* TagMatcher::Begin(Tag tag, uint64_t bytes, Room room) {
   }
   arrival->tag_ = tag;
   arrival->bytes_ = bytes;
+  const auto channel = static_cast<size_t>(tag.channel);
+  const bool is_transfer = bytes >= kMinTransferBytes && channel < last_chunk_.size();
+  arrival->last_chunk_ = is_transfer ? &last_chunk_[channel] : nullptr;
   arrival->posted_ = std::move(posted);
   arrival->stored_ = std::move(stored);
   return arriving_.emplace_back(std::move(arrival)).get();
@@ -325,6 +328,14 @@ void TagMatcher::Pin(Arrival* arrival) {
 
 void TagMatcher::Advance(Arrival* arrival, uint64_t bytes) {
   arrival->received_ += bytes;
+  if (arrival->last_chunk_ != nullptr) arrival->last_chunk_->Touch();
+}
+
+absl::Duration TagMatcher::Silence(std::optional<Channel> channel) const {
+  if (channel.has_value()) return last_chunk_[static_cast<size_t>(*channel)].Age();
+  absl::Duration shortest = absl::InfiniteDuration();
+  for (const LastSeen& chunk : last_chunk_) shortest = std::min(shortest, chunk.Age());
+  return shortest;
 }
 
 void TagMatcher::Spoil(Arrival* arrival, const absl::Status& why) {

@@ -7,10 +7,11 @@
 // once; their Dones run in the order of Commit. Done callbacks run inside these calls, so all of
 // them belong on the transport's thread.
 //
-// Thread-safety: thread-compatible.
+// Thread-safety: thread-compatible, except Silence.
 #ifndef GOSSIPGRAD_WORKER_TRANSPORT_TAG_MATCHER_H_
 #define GOSSIPGRAD_WORKER_TRANSPORT_TAG_MATCHER_H_
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -88,6 +89,8 @@ class TagMatcher {
              const absl::Status& why);  // torn or corrupt: its Recv, if any, ends with `why`
 
   uint64_t unexpected_used() const { return unexpected_used_; }
+  // As PeerGroup::Silence.
+  absl::Duration Silence(std::optional<Channel> channel) const;
 
  private:
   struct Posted {
@@ -131,6 +134,7 @@ class TagMatcher {
   std::map<Channel, uint64_t> first_live_step_;
   std::vector<std::unique_ptr<Arrival>> arriving_, spare_arrivals_;
   uint64_t unexpected_used_ = 0;
+  std::array<LastSeen, static_cast<size_t>(Channel::kPair) + 1> last_chunk_;  // by channel
   absl::Status lost_;   // not OK: the peer is gone
   absl::Status ended_;  // not OK: the group is closed
 };
@@ -148,6 +152,7 @@ class TagMatcher::Arrival {
   std::optional<Posted> posted_;  // straight into the receiver's memory,
   std::optional<Stored>
       stored_;  // or aside; neither: thrown away. Both: aside, and copied at the end
+  LastSeen* last_chunk_ = nullptr;  // null unless it is a transfer
   bool pinned_ = false;
   bool dropped_ = false;  // stored_ is there for the writer alone
   absl::Status verdict_;  // not OK: what posted_ ends with, once it is not written to any more

@@ -33,10 +33,12 @@
 #ifndef GOSSIPGRAD_WORKER_TRANSPORT_TRANSPORT_H_
 #define GOSSIPGRAD_WORKER_TRANSPORT_TRANSPORT_H_
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -120,6 +122,9 @@ struct PeerWatcher {
   std::function<void(Rank peer, const absl::Status& status)> presence;
 };
 
+// A message of this size is a transfer. Smaller ones, such as control messages, extend no deadline.
+inline constexpr size_t kMinTransferBytes = 64 << 10;
+
 // One process's end of one view. Destroying it ends all its operations with kCancelled before it
 // returns.
 class PeerGroup {
@@ -171,6 +176,22 @@ class PeerGroup {
 
   // How the transport reaches the memory of devices, for humans: "GPU memory by dma-buf"; "" where nobody has asked for it.
   virtual std::string DescribeTwins() const { return ""; }
+
+  // For deadlines that apply to silence. None of these blocks or takes a lock.
+  // The time since a chunk of a transfer has come from `peer`, on `channel` or on any.
+  virtual absl::Duration Silence(Rank /*peer*/, std::optional<Channel> /*channel*/) const {
+    return absl::InfiniteDuration();
+  }
+  // The shortest of all peers.
+  absl::Duration OwnSilence(std::optional<Channel> channel = std::nullopt) const {
+    absl::Duration shortest = absl::InfiniteDuration();
+    for (Rank peer = 0; peer < view().size(); ++peer)
+      shortest = std::min(shortest, Silence(peer, channel));
+    return shortest;
+  }
+  // Likewise, but transfers between other members count too, as NoteRemoteTransfer reports them.
+  virtual absl::Duration ViewSilence() const { return OwnSilence(); }
+  virtual void NoteRemoteTransfer() {}
 
   virtual PeerStats stats() const = 0;  // sum over the peers
   virtual std::string DescribePeer(

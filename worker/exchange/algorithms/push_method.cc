@@ -242,7 +242,7 @@ absl::Status PushMethod::Ended(Rank rank, absl::Duration patience) {
   if (!inbox_->Reachable(rank) && now >= peer.heard + std::min(patience, deadline)) {
     return absl::DeadlineExceededError(absl::StrCat(who, " is gone"));
   }
-  if (now >= peer.heard + patience) {
+  if (now >= peer.heard + patience && context_.group->Silence(rank, std::nullopt) >= patience) {
     return absl::DeadlineExceededError(
         absl::StrCat(who, " has sent no heartbeat for ", absl::FormatDuration(patience)));
   }

@@ -71,7 +71,7 @@ absl::StatusOr<double> ReplicaAverage::Store(const std::vector<Flat>& live, Flat
 
 absl::StatusOr<double> ReplicaAverage::Average(uint64_t steps_done, absl::Time deadline,
                                                std::optional<double> share, When when,
-                                               BlockingMean::Outcome& outcome) {
+                                               WaitWhile wait, BlockingMean::Outcome& outcome) {
   if (context_.size == 1) return 0.0;
   const uint64_t first = when == When::kOpening
                              ? kOpeningAverage
@@ -82,7 +82,7 @@ absl::StatusOr<double> ReplicaAverage::Average(uint64_t steps_done, absl::Time d
   const absl::StatusOr<double> distance = [&]() -> absl::StatusOr<double> {
     const std::vector<Flat> live = ReplicaParts(*context_.arena, when == When::kOpening);
     GG_ASSIGN_OR_RETURN(const Flat values, Load(live, share));
-    outcome = mean_.Run(*context_.clock, number_, deadline);
+    outcome = mean_.Run(*context_.clock, number_, deadline, wait);
     GG_RETURN_IF_ERROR(outcome.status);
     return Store(live, values, share.has_value());
   }();
@@ -94,7 +94,7 @@ absl::StatusOr<double> ReplicaAverage::Average(uint64_t steps_done, absl::Time d
 absl::StatusOr<double> ReplicaAverage::Run(uint64_t steps_done, absl::Time deadline,
                                            std::optional<double> share, When when) {
   BlockingMean::Outcome outcome;
-  return Average(steps_done, deadline, share, when, outcome);
+  return Average(steps_done, deadline, share, when, WaitWhile::kAnyTransfer, outcome);
 }
 
 bool ReplicaAverage::Due(uint64_t steps_done) const {
@@ -115,7 +115,8 @@ absl::Status ReplicaAverage::RunPeriodic(uint64_t steps_done, PartnerWatch& watc
   const absl::Time deadline = start + absl::Seconds(context_.spec.deadline_seconds);
   BlockingMean::Outcome outcome;
   const absl::Status status =
-      Average(steps_done, deadline, share, When::kTraining, outcome).status();
+      Average(steps_done, deadline, share, When::kTraining, WaitWhile::kOwnCollective, outcome)
+          .status();
   const CollectiveTraffic& traffic = outcome.traffic;
   stats.waited += context_.clock->Now() - start;
   stats.messages_sent += traffic.messages_sent;

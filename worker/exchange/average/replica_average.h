@@ -62,7 +62,7 @@ class ReplicaAverage {
  private:
   // As Run; `outcome` is that of the collective.
   absl::StatusOr<double> Average(uint64_t steps_done, absl::Time deadline,
-                                 std::optional<double> share, When when,
+                                 std::optional<double> share, When when, WaitWhile wait,
                                  BlockingMean::Outcome& outcome);
   // The replica's parts one behind the other, then its share.
   absl::StatusOr<Flat> Load(const std::vector<Flat>& live, std::optional<double> share);

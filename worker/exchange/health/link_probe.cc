@@ -228,6 +228,7 @@ class ProbeSender {
   }
 
   Rank to() const { return to_; }
+  bool settled() const { return history_.settled() && answered_; }
   const LinkEstimate& estimate() const { return history_.estimate(); }
 
  private:
@@ -371,6 +372,23 @@ LinkProbe::LinkProbe(PeerGroup& group, Clock& clock, size_t model_bytes)
 LinkProbe::~LinkProbe() {
   MutexLock lock(&state_->port.mu);
   state_->port.group = nullptr;
+}
+
+void LinkProbe::Measure(absl::Duration timeout, absl::FunctionRef<bool()> stop) {
+  constexpr absl::Duration kPoll = absl::Milliseconds(10);
+  Clock& clock = state_->port.clock;
+  const auto done = [this] {
+    MutexLock lock(&state_->port.mu);
+    return !*state_->next_is_remote || state_->sender.settled();
+  };
+  const absl::Time deadline = clock.Now() + timeout;
+  Poll(true);  // each answer starts the next probe
+  while (!done() && !stop() && clock.Now() < deadline) {
+    Monitor idle;
+    MutexLock lock(&idle.mu);
+    clock.Await(
+        idle, [] { return false; }, clock.Now() + kPoll);
+  }
 }
 
 void LinkProbe::Poll(bool wanted) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Measures the link to the next rank beside the training, and answers the probes of the previous one
-// from the transport's thread. Nobody waits for a probe. docs/protocols.md#tuning.
+// from the transport's thread. Only Measure waits for one. docs/protocols.md#tuning.
 //
 // A probe is a marker, which the receiver acknowledges with the time on its clock, and may have a
 // body of two halves, whose spacing it reports. The first half uses up a token bucket's burst. Bodies
@@ -20,6 +20,7 @@
 #include <cstddef>
 #include <memory>
 
+#include "absl/functional/function_ref.h"
 #include "core/clock.h"
 #include "worker/transport/transport.h"
 
@@ -38,6 +39,9 @@ class LinkProbe {
   LinkProbe(PeerGroup& group, Clock& clock, size_t model_bytes);
   ~LinkProbe();
 
+  // Probes until the estimate has settled, `timeout` has passed or `stop` is true. Call it while the
+  // link is idle: a probe that is queued behind a large message measures that instead.
+  void Measure(absl::Duration timeout, absl::FunctionRef<bool()> stop);
   // After each step; never waits for a peer. `wanted`: start a probe if one is due.
   void Poll(bool wanted);
   LinkEstimate estimate() const;

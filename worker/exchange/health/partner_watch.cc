@@ -81,7 +81,16 @@ PartnerWatch::PartnerWatch(ExchangeContext& context)
 absl::Time PartnerWatch::WaitUntil(Rank partner, uint64_t round) const {
   const absl::Time now = context_.clock->Now();
   if (health_.Aside(partner, round, now)) return now;
-  return now + std::min(budget_, health_.Patience(partner, now));
+  return std::max(now + std::min(budget_, health_.Patience(partner, now)),
+                  Extension(partner, round).value_or(now));
+}
+
+std::optional<absl::Time> PartnerWatch::Extension(Rank partner, uint64_t round) const {
+  const absl::Time now = context_.clock->Now();
+  const absl::Duration left =
+      health_.Patience(partner, now) - context_.group->Silence(partner, std::nullopt);
+  if (left <= absl::ZeroDuration() || health_.Aside(partner, round, now)) return std::nullopt;
+  return now + left;
 }
 
 absl::Time PartnerWatch::AskAt(Rank partner) const {

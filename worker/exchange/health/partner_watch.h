@@ -9,6 +9,7 @@
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_HEALTH_PARTNER_WATCH_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_HEALTH_PARTNER_WATCH_H_
 
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -53,6 +54,8 @@ class PartnerWatch {
   absl::Duration deadline() const { return deadline_; }
   // Until when to wait for something of `round` of `partner` now.
   absl::Time WaitUntil(Rank partner, uint64_t round) const;
+  // A later limit than now, if the partner's bytes are still arriving.
+  std::optional<absl::Time> Extension(Rank partner, uint64_t round) const;
   // When to ask it where it is, if it is waited for from now on.
   absl::Time AskAt(Rank partner) const;
   // A wait that began at `start` is over.

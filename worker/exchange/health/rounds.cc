@@ -71,11 +71,16 @@ Rounds::Said Rounds::Await(Rank partner, uint64_t round, Wait wait) {
   if (wait(std::min(ask_at, until), [&] { return alone() || passed(); })) return Said::kNothing;
   if (alone()) return Said::kAside;
   if (passed()) return Said::kPassed;
-  if (ask_at >= until) return watch_.Aside(partner, round) ? Said::kAside : Said::kNothing;
+  if (ask_at >= until && !watch_.Extension(partner, round))
+    return watch_.Aside(partner, round) ? Said::kAside : Said::kNothing;
   notes_->Forget(partner);
   notes_->Tell(partner, Place(round > 0 ? round - 1 : 0), RoundNote::kQuestion);
   const auto said = [&] { return notes_->AboutRound(partner, round); };
-  if (wait(until, [&] { return alone() || said() != Said::kNothing; })) return Said::kNothing;
+  const auto enough = [&] { return alone() || said() != Said::kNothing; };
+  for (std::optional limit = until; limit; limit = watch_.Extension(partner, round)) {
+    if (wait(*limit, enough)) return Said::kNothing;
+    if (enough()) break;
+  }
   if (alone()) return Said::kAside;
   if (said() == Said::kAside) watch_.StandsAside(partner, round - 1);
   return said();

@@ -160,6 +160,19 @@ class VerbsGroup final : public PeerGroup {
   }
   std::string DescribeTwins() const override { return gpu_.Text(); }
 
+  absl::Duration Silence(Rank peer, std::optional<Channel> channel) const override {
+    if (IsPlain(peer)) return plain_.group->Silence(peer, channel);
+    const absl::Duration own = group_->Silence(peer, channel);
+    // A pair without a working RDMA path carries all its channels on one of the base's.
+    return pairs_base_ == nullptr || channel.has_value()
+               ? own
+               : std::min(own, pairs_base_->Silence(peer, channel));
+  }
+  absl::Duration ViewSilence() const override {
+    return std::min(OwnSilence(), group_->ViewSilence());
+  }
+  void NoteRemoteTransfer() override { group_->NoteRemoteTransfer(); }
+
   PeerStats stats() const override {
     PeerStats sum = group_->stats();
     sum.rdma_registered_bytes = *registered_bytes_;

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Deadlines apply to silence. A model of 8 MB needs 3.3 s on a link of 20 Mbit/s, and a chunk of it 0.4 s."""
+import json
+import unittest
+
+from gg_cluster import ClusterTest
+from gg_machines import Machines, Network, why_not
+
+WHY_NOT = why_not()
+
+
+@unittest.skipIf(WHY_NOT, WHY_NOT)
+class SlowLinks(ClusterTest):
+    def train(self, mbits, steps, *settings):
+        names = [f"w{i}" for i in range(len(mbits))]
+        settings = ("model.hidden=[1400,1300]", "learning_rate.base=0.001", "exchange.final_average=false", *settings)
+        job = self.job(samples=16 * len(names) * steps)
+        with Network("c", *names) as network:
+            for name, mbit in zip(names, mbits, strict=True):
+                network.limit(name, mbit)
+            flags = [("--insecure-network", "--listen", f"{network.address[name]}:0") for name in names]
+            with Machines(network, flags) as daemons:
+                done = daemons.ggctl("submit", "-f", job, "--workers", len(names), "--wait", "-o", "json",
+                                     *(word for setting in settings for word in ("--set", setting)), check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return json.loads(done.stdout)["status"]
+
+    def test_gossip_waits_for_a_message_that_is_arriving(self):
+        status = self.train([20, 20], 2, "exchange.deadline_seconds=2", "data.exchange=none")
+        self.assertEqual(status["result"]["skipped_exchanges"], 0)
+
+    def test_a_collective_waits_behind_the_slow_link_of_another(self):
+        status = self.train([20, 1000, 1000], 1, "exchange.algorithm=allreduce", "exchange.collective_seconds=2.5",
+                            "exchange.collective=recursive-doubling", "data.exchange=none")
+        self.assertEqual((status["state"], status["view"]), ("Succeeded", 1))
+
+    def test_tuning_starts_from_the_idle_link(self):
+        status = self.train([20, 20], 12, "exchange.tune=auto")
+        tuned = [event["message"] for event in status["events"] if event["reason"] == "ExchangeTuned"]
+        self.assertRegex(tuned[0], r"\b[12]\d(\.\d)? Mbit/s")
