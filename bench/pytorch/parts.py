@@ -218,7 +218,7 @@ class Benchmark:
 
     def overhead(self) -> list[Row]:
         def measure(method: Method, seed: int) -> Figures:
-            recipe = self._recipe(method, self._marks[-1] // 2, seed=seed)
+            recipe = self._recipe(method, self._marks[-1] // 2, seed=seed, workers=1)
             with runs.started(self._programs, recipe, {}, 0, "overhead") as run:
                 seconds = run.result("overhead.json")
                 run.wait_for_end(1)

@@ -15,6 +15,7 @@ class Recipe:
     steps: int  # of one pass over steps * WORKERS * BATCH samples
     optimizer: str = "AdamW"  # or AccumAdamW
     seed: int = 1
+    workers: int = WORKERS
     sleep_seconds: float = 0.0  # of worker LAST, in every step
     min_step_seconds: float = 0.0  # a shorter step sleeps for the rest, as if it waited for a GPU
     round_steps: int = 0  # GossipGraD trains in rounds; 0 = in one epoch

@@ -43,6 +43,7 @@ class Event(TypedDict):
 class Programs:
     bin: Path  # of gg-coordinator, gg-worker and ggctl
     python: str
+    script: tuple[str, ...] = ("train.py",)  # of this directory, with the arguments before the role
 
 
 class Run:
@@ -51,7 +52,7 @@ class Run:
     def __init__(self, programs: Programs, recipe: Recipe, hosts: Any, directory: Path, role: str) -> None:
         self.programs, self.recipe, self.hosts, self.directory, self.role = programs, recipe, hosts, directory, role
         self.shaped = hosts.hosts > 1
-        self.size = 1 if role == "overhead" else WORKERS
+        self.size = recipe.workers
         self.children: dict[str, subprocess.Popen[bytes]] = {}  # by the name of their log
         self.attempt = 0
         self.coordinator = ""
@@ -65,7 +66,8 @@ class Run:
         return str(self.hosts.address(host)) if self.shaped else "127.0.0.1"
 
     def script(self, role: str) -> list[str]:
-        return [self.programs.python, str(Path(__file__).with_name("train.py")), role, str(self.directory)]
+        name, *arguments = self.programs.script
+        return [self.programs.python, str(Path(__file__).with_name(name)), *arguments, role, str(self.directory)]
 
     def program(self, name: str, *arguments: str) -> list[str]:
         return [str(self.programs.bin / name), *arguments]
