@@ -65,7 +65,7 @@ gg_layer(worker/control      core core/spec core/metrics proto proto/codec secur
 gg_layer(worker/elastic      core core/spec core/metrics kernels worker/arena worker/samples worker/transport worker/wire worker/collective worker/exchange)
 gg_layer(worker/train        core core/spec core/schedule core/metrics kernels worker/arena worker/samples worker/transport worker/exchange worker/elastic)
 gg_layer(worker/checkpoint   core kernels model model/safetensors worker/arena worker/samples worker/train)
-gg_layer(worker/job          core core/spec core/schedule core/metrics platform model kernels kernels/registry telemetry proto proto/codec worker/samples worker/transport worker/transport/verbs worker/exchange worker/elastic worker/train worker/checkpoint)
+gg_layer(worker/job          core core/spec core/schedule core/metrics platform model kernels worker/arena kernels/registry telemetry proto proto/codec worker/samples worker/transport worker/transport/verbs worker/exchange worker/elastic worker/train worker/checkpoint)
 gg_layer(worker/hybrid       core core/spec core/schedule kernels model model/ops worker/arena worker/nn worker/transport worker/wire worker/collective worker/exchange worker/train)
 gg_layer(worker/engine/state core core/spec kernels model model/ops model/safetensors worker/arena worker/nn worker/optim worker/train)
 gg_layer(worker/engine       core core/spec core/metrics kernels model model/onnx model/safetensors worker/arena worker/samples worker/nn worker/nn/models worker/optim worker/data worker/data/formats worker/trade worker/transport worker/exchange worker/train worker/hybrid worker/engine/state)

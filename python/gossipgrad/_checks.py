@@ -20,25 +20,25 @@ _UNDONE_RATIO = 0.2  # of the distances to the weights before and after the mixi
 
 
 class Sample:
-    """Some values of the largest of dense tensors on the host."""
+    """Some values of the largest of dense tensors."""
 
     def __init__(self, tensors: Iterable[torch.Tensor]) -> None:
-        self._views = []
-        for tensor in sorted(tensors, key=lambda t: -t.numel())[:_SAMPLED_TENSORS]:
-            count = min(tensor.numel(), _SAMPLED_VALUES)
-            self._views.append(tensor.as_strided((count,), (tensor.numel() // count,)))
+        self._tensors = sorted(tensors, key=lambda t: -t.numel())[:_SAMPLED_TENSORS]
 
     def read(self) -> torch.Tensor:
-        return torch.cat(self._views)
+        parts = []
+        for tensor in self._tensors:
+            count = min(tensor.numel(), _SAMPLED_VALUES)
+            parts.append(tensor.detach().as_strided((count,), (tensor.numel() // count,)).to("cpu", torch.float32))
+        return torch.cat(parts)
 
 
 class Checks:
-    def __init__(
-        self, model: Model, shared: list[torch.Tensor], hello: dict[str, Any], warn: Callable[[str], None]
-    ) -> None:
-        self._model, self._weights, self._warn = model, Sample(shared), warn
+    def __init__(self, model: Model, hello: dict[str, Any], warn: Callable[[str], None]) -> None:
+        weights = model.weights.values()
+        self._model, self._weights, self._warn = model, Sample(weights), warn
         self._gradients = hello["sync"] == "gradients"  # they travel instead of the weights
-        self._replicated = [Sample([weight]) for weight in shared if hello.get("algorithm") == "allreduce"]
+        self._replicated = [Sample([weight]) for weight in weights if hello.get("algorithm") == "allreduce"]
         self._updates: list[float] = []  # a number for each of the first steps
         self._scalers: list[Any] = []
         self._own: torch.Tensor | None = None  # the sample before and after a mixing

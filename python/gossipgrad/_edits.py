@@ -42,7 +42,7 @@ class Edits:
             return False
         edited = self._fingerprints() != self._final
         if edited:
-            self._replica.publish(with_masters=False)
+            self._replica.overwrite_twins()
         return edited
 
     def _fingerprints(self) -> dict[str, int]:

@@ -110,8 +110,8 @@ class Gradients:
             if gradient.layout != torch.strided:
                 raise _sparse(name)
         with torch.no_grad():
-            for name, value in self._staging.download(own).items():
-                self._shared[name].copy_(value)
+            for name, value in own.items():
+                self._staging.download(value, self._shared[name])
             overflow = not all(math.isfinite(self._shared[name].sum()) for name in own)
             self._write(own, overflow)
             self.own = float(self._sample.read().sum())
@@ -130,7 +130,8 @@ class Gradients:
                 for gradient in means.values():
                     gradient.fill_(math.inf)
             else:
-                self._staging.upload(means, self._shared)
+                for name, gradient in means.items():
+                    self._staging.upload(gradient, self._shared[name])
 
     def _write(self, own: dict[str, torch.Tensor], overflow: bool) -> None:
         for name, shared in self._shared.items():

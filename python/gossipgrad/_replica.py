@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The model's weights and running statistics in the memory that the script shares with its worker.
 
-A float32 tensor on the CPU lives there. Any other is mirrored: publish() copies it in, and adopt() copies it back.
+A float32 tensor on the CPU lives there. Any other is mirrored: the worker fetches what it needs of it.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from . import _safetensors, _staging
 from ._companions import Companions
 from ._errors import Error
 from ._masters import Masters
+from ._mirror import Mirror, needs_twin
 from ._model import Model
 
 _VERIFY_EVERY = 16  # requests, after as many first ones: a walk through the model costs 1 % of a small step
@@ -45,9 +46,10 @@ class Replica:
         self.masters = Masters(model)
         self.companions = Companions(model)
         self.staging = _staging.Staging()
+        self.mirror = Mirror(self.staging)
         self._tensors: dict[str, torch.Tensor] = {**model.weights, **(model.statistics if mixes_statistics else {})}
         self._shared: dict[str, torch.Tensor] = {}  # empty in a script that runs alone
-        self._mirrored: dict[str, torch.Tensor] = {}
+        self.mirrored = {name for name, tensor in self._tensors.items() if needs_twin(tensor)}
         self._places: dict[str, object] = {}
         self._published = 0
 
@@ -61,20 +63,26 @@ class Replica:
 
     def share(self, memory: mmap.mmap, weights: Sequence[int], statistics: Sequence[int]) -> None:
         self._shared = views(memory, self._tensors, [*weights, *statistics])
-        for name, tensor in self._tensors.items():
-            self._shared[name].copy_(tensor.detach())
-            if _staging.device_type(tensor) == "cpu" and tensor.dtype == torch.float32:
-                tensor.data = self._shared[name]
+        for offset, (name, tensor) in zip([*weights, *statistics], self._tensors.items()):
+            if name in self.mirrored:
+                self.mirror.add(offset // torch.float32.itemsize, tensor, self._shared[name])
             else:
-                self._mirrored[name] = tensor
+                tensor.data = self._shared[name].copy_(tensor.detach())
             self._places[name] = self._place(name)
 
-    def shared_weights(self) -> list[torch.Tensor]:
-        return [self._shared[name] for name in self.model.weights]
+    def overwrite_twins(self) -> None:
+        """With exactly the script's values."""
+        for name in self.mirrored:
+            self.staging.download(self._tensors[name], self._shared[name])
+
+    def is_finite(self) -> bool:
+        """Computed where the weights are."""
+        bounds = [bound for weight in self.model.weights.values() for bound in weight.detach().aminmax()]
+        return bool(torch.stack([bound.to(bounds[0].device, torch.float32) for bound in bounds]).isfinite().all())
 
     def _place(self, name: str) -> object:
         tensor = self._tensors[name]
-        return (tensor.device, tensor.dtype, tensor.shape) if name in self._mirrored else tensor.data_ptr()
+        return (tensor.device, tensor.dtype, tensor.shape) if name in self.mirrored else tensor.data_ptr()
 
     def verify(self) -> None:
         """Fails if the script has changed what it trains. Call before any state counts as a result."""
@@ -86,36 +94,25 @@ class Replica:
                     "Do that before the training loop, or write in place with .copy_()"
                 )
 
-    def publish(self, with_masters: bool = True) -> None:
+    def publish(self) -> None:
         """Call before the worker reads the memory."""
         self._published += 1
         if self._published <= _VERIFY_EVERY or self._published % _VERIFY_EVERY == 0:
             self.verify()
-        if self._mirrored:
-            self._download(with_masters)
-        if self.companions.keys and self._shared:
-            self.companions.before_mixing(self._shared, self.masters.tensors())
-
-    def _download(self, with_masters: bool) -> None:
-        with torch.no_grad():
-            for name, value in self.staging.download(self._mirrored).items():
-                shared = self._shared[name]
-                if value.dtype == torch.float32:
-                    shared.copy_(value)
-                else:
-                    # Keep what adopt() rounded away, or mixing by less than one 16-bit step would be lost.
-                    shared.sub_(shared.to(value.dtype)).nan_to_num_(0.0, 0.0, 0.0).add_(value)
-            for name, master in self.masters.tensors().items():
-                if with_masters and master.element_size() > self._tensors[name].element_size():
-                    self._shared[name].copy_(master)
+        masters = self.masters.tensors()
+        if not self._shared or not (masters or self.companions.keys):
+            return
+        self.mirror.fetch()  # these follow whole tensors
+        for name, master in masters.items():
+            if master.element_size() > self._tensors[name].element_size():
+                self._shared[name].copy_(master.detach())
+        self.companions.before_mixing(self._shared, masters)
 
     def adopt(self) -> None:
         """Call after the worker may have written the memory."""
         if not self._shared:
             return
-        if self._mirrored:
-            with torch.no_grad():
-                self.staging.upload(self._mirrored, self._shared)
+        self.mirror.flush()
         for name, master in self.masters.tensors().items():
             master.detach().copy_(self._shared[name])
         if self.companions.keys:
@@ -129,12 +126,14 @@ class Replica:
     def restored(self) -> Iterator[None]:
         """Undoes on exit whatever was done to the tensors."""
         self.publish()
+        self.mirror.fetch()
         saved = [(tensor.detach(), tensor.detach().clone()) for tensor in (self._shared or self._tensors).values()]
         try:
             yield
         finally:
             for tensor, value in saved:
                 tensor.copy_(value)
+            self.mirror.note_overwritten()
             self.adopt()
 
     def dump(self) -> bytearray:
@@ -146,6 +145,7 @@ class Replica:
         if not check:
             for name, tensor in self._stored().items():
                 tensor.detach().copy_(saved[name])
+            self.mirror.note_overwritten()
 
     def _stored(self) -> dict[str, torch.Tensor]:
         return {**self.model.weights, **self.model.statistics, **self._shared}

@@ -126,6 +126,7 @@ class Session:
             weights=[{"name": name, "shape": list(t.shape)} for name, t in model.weights.items()],
             buffers=[{"name": name, "shape": list(t.shape)} for name, t in model.statistics.items()],
             unmixed_buffers=state.unmixed.began_with_buffers,
+            mirrored=bool(state.replica.mirrored),
             scratch=scratch_floats(len(model.weights)) if gradients else 0,
             layout=model.checksum(frozen=False),
             checksum="" if self._alone or self._hello.get("joins") else model.checksum(frozen=True),
@@ -236,6 +237,8 @@ class Session:
 
     def _gather(self, file: bytearray) -> list[Any] | None:
         answer = self._request("gather", ("gathered", "alone"), file, in_step=self._in_body)
+        if self.clock.between_rounds:  # a new view may have averaged again
+            self.state.replica.mirror.flush()
         if answer.keys["op"] == "alone":
             self._why_alone = answer.keys["reason"]
             return None
@@ -366,7 +369,10 @@ class Session:
             if frame.keys["op"] in answers:
                 self.replay.note(op, frame)
                 return frame
-            if frame.keys["op"] == "get_state":
+            if frame.keys["op"] == "fetch":
+                self.state.replica.mirror.fetch((frame.keys["begin"], frame.keys["end"]), frame.keys["writes"])
+                self._link.send({"op": "state"})
+            elif frame.keys["op"] == "get_state":
                 self._link.send({"op": "state"}, self.state.get(frame.keys["what"]))
             elif frame.keys["op"] == "set_state":
                 self._link.send(self._set_state(frame.keys["what"], frame.blob, frame.keys.get("check", False)))

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Copies between a model's tensors and host memory. CUDA goes through pinned memory on the script's stream."""
+"""Copies between a model's tensors and host memory, in pieces. CUDA goes through one pinned slot."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterator
 
 import torch
+
+_HOST_PIECE = 1 << 17  # values; the temporaries of a conversion stay in the CPU's cache
+_DEVICE_PIECE = 1 << 22  # large enough to hide the wait for each
 
 
 def device_type(tensor: torch.Tensor) -> str:
@@ -13,42 +16,57 @@ def device_type(tensor: torch.Tensor) -> str:
     return str(tensor.device.type)
 
 
+def pieces(
+    tensor: torch.Tensor, host: torch.Tensor, begin: int = 0, end: int | None = None, writes: bool = False
+) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
+    """Matching flat parts of a tensor and of its dense twin on the host, from `begin` to `end` in the twin's memory."""
+    tensor = dense = tensor.detach()
+    if tensor.stride() != host.stride():
+        dense = tensor.new_empty_strided(host.shape, host.stride()).copy_(tensor)
+    size = _HOST_PIECE if device_type(tensor) == "cpu" else _DEVICE_PIECE
+    flat, flat_host = (each.as_strided((each.numel(),), (1,))[begin:end] for each in (dense, host))
+    for at in range(0, len(flat), size):
+        yield flat[at : at + size], flat_host[at : at + size]
+    if writes and dense is not tensor:
+        tensor.copy_(dense)
+
+
 class Staging:
-    """Keeps one host tensor for each name. Every copy is complete when its method returns. Call under no_grad."""
+    """Every copy runs on the script's stream, and is complete when its method returns."""
 
     def __init__(self) -> None:
-        self._hosts: dict[str, torch.Tensor] = {}
+        self._pinned: torch.Tensor | None = None
 
-    def download(self, tensors: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
-        """Returns the values on the host, valid until the next call."""
-        hosts = {name: self._host(name, tensor) for name, tensor in tensors.items()}
-        self._copy((tensor, hosts[name], tensor) for name, tensor in tensors.items())
-        return hosts
-
-    def upload(self, tensors: dict[str, torch.Tensor], values: dict[str, torch.Tensor]) -> None:
-        """Sets each tensor to the host value of its name, rounded to its type."""
-        hosts = {name: self._host(name, tensor).copy_(values[name]) for name, tensor in tensors.items()}
-        self._copy((tensor, tensor, hosts[name]) for name, tensor in tensors.items())
-
-    def _host(self, name: str, tensor: torch.Tensor) -> torch.Tensor:
+    def download(self, tensor: torch.Tensor, host: torch.Tensor) -> None:
         if device_type(tensor) == "cpu":
-            return tensor
-        if name not in self._hosts:
-            host = torch.empty_like(tensor, device="cpu")
-            if device_type(tensor) == "cuda":
-                with torch.cuda.device(tensor.device):  # pinning needs a context, which must not be GPU 0's
-                    host = host.pin_memory()
-            self._hosts[name] = host
-        return self._hosts[name]
+            host.copy_(tensor.detach())
+            return
+        for piece, target in pieces(tensor, host):
+            target.copy_(self.read(piece))
 
-    def _copy(self, copies: Iterable[tuple[torch.Tensor, torch.Tensor, torch.Tensor]]) -> None:
-        """Takes (the model's tensor, target, source)."""
-        gpus = set()
-        for tensor, target, source in copies:
-            if device_type(tensor) == "cuda":
-                gpus.add(tensor.device)
-                target.copy_(source, non_blocking=True)
-            elif target is not source:
-                target.copy_(source)
-        for gpu in gpus:
-            torch.cuda.current_stream(gpu).synchronize()
+    def upload(self, tensor: torch.Tensor, host: torch.Tensor, begin: int = 0, end: int | None = None) -> None:
+        """Rounds to the tensor's type."""
+        if device_type(tensor) == "cpu" and not begin and end in (None, host.numel()):
+            tensor.detach().copy_(host)
+            return
+        for piece, values in pieces(tensor, host, begin, end, writes=True):
+            if device_type(piece) == "cuda":
+                piece.copy_(self._slot(piece).copy_(values), non_blocking=True)
+                torch.cuda.current_stream(piece.device).synchronize()
+            else:
+                piece.copy_(values)
+
+    def read(self, piece: torch.Tensor) -> torch.Tensor:
+        """Returns one of pieces() on the host, valid until the next call."""
+        if device_type(piece) != "cuda":
+            return piece.cpu()
+        slot = self._slot(piece).copy_(piece, non_blocking=True)
+        torch.cuda.current_stream(piece.device).synchronize()
+        return slot
+
+    def _slot(self, piece: torch.Tensor) -> torch.Tensor:
+        if self._pinned is None:
+            # Pinning needs a context, which must not be GPU 0's.
+            with torch.cuda.device(piece.device), torch.inference_mode(False):
+                self._pinned = torch.empty(_DEVICE_PIECE, dtype=torch.float32, device="cpu").pin_memory()
+        return self._pinned.view(piece.dtype)[: len(piece)]

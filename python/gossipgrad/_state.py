@@ -47,7 +47,7 @@ class State:
 
     def watch(self, warn: Callable[[str], None]) -> None:
         """Call when the memory is shared."""
-        self.checks = Checks(self._model, self.replica.shared_weights(), self._hello, warn)
+        self.checks = Checks(self._model, self._hello, warn)
         self.tracked = Tracked(self._objects, self._model, self.unmixed, self.checks, warn)
 
     def due(self, stepped: bool, after_epoch: int | None, is_writer: bool) -> list[str]:
@@ -63,6 +63,8 @@ class State:
         return due
 
     def get(self, what: str) -> bytearray:
+        if what == "finite":
+            return bytearray(b"1" if self.replica.is_finite() else b"0")
         if what == "buffers":
             return _safetensors.dump(self.unmixed.changing_buffers())
         if what == "tracked":
@@ -76,6 +78,8 @@ class State:
         if not self.final:  # after that the script may convert its model
             self.replica.verify()
         if what == "model":
+            if not self.final:
+                self.replica.mirror.fetch()
             return self.replica.dump()
         if what == "whole":
             self.replica.adopt()

@@ -37,4 +37,4 @@ class SlowLinks(ClusterTest):
     def test_tuning_starts_from_the_idle_link(self):
         status = self.train([20, 20], 12, "exchange.tune=auto")
         tuned = [event["message"] for event in status["events"] if event["reason"] == "ExchangeTuned"]
-        self.assertRegex(tuned[0], r"\b[12]\d(\.\d)? Mbit/s")
+        self.assertRegex(tuned[0], r"\b[12]\d(\.\d)? Mbit/s with a round trip of \d\d?\.\d+ ms")

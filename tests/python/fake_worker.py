@@ -78,6 +78,13 @@ class Worker:
     def ops(self, op):
         return [request for request in self.requests if request["op"] == op]
 
+    @property
+    def weights(self):
+        if self.plan["mirrored"] and threading.current_thread() is self.thread:
+            self._send("fetch", begin=0, end=len(self._weights), writes=True)
+            assert self._receive()[0] == {"op": "state"}
+        return self._weights
+
     def get_state(self, what):
         self._send("get_state", what=what)
         keys, blob = self._receive()
@@ -157,7 +164,7 @@ class Worker:
             self._send("alone", reason="the others are pretended")
         self.plan = plan
         length = {"samples", "batch_size"} if "samples" in plan else {"steps"}
-        tensors = {"weights", "buffers", "unmixed_buffers", "scratch", "layout", "checksum"}
+        tensors = {"weights", "buffers", "unmixed_buffers", "mirrored", "scratch", "layout", "checksum"}
         assert plan.keys() == {"op", "version", "epochs", "start", "gaps", *tensors} | length
         int(plan["checksum"], 16)
         end = 0
@@ -175,7 +182,7 @@ class Worker:
         descriptor = os.memfd_create("fake-worker")
         os.ftruncate(descriptor, end)
         memory = torch.frombuffer(mmap.mmap(descriptor, end), dtype=torch.float32)
-        self.weights, self.gradients = memory[: gradients[0] // 4], memory[gradients[0] // 4 :]
+        self._weights, self.gradients = memory[: gradients[0] // 4], memory[gradients[0] // 4 :]
         if "steps" in plan:
             self.per_epoch, self.total = -(-plan["steps"] // plan["epochs"]), plan["steps"]
             assert self.per_epoch * (plan["epochs"] - 1) < self.total

@@ -10,6 +10,7 @@ import time
 import pytest
 from script_cluster import ScriptCluster, finals, unread, wait_for, witness
 from test_cluster import local_run
+from test_mirror import DILOCO, copies_for_the_same_bits
 
 
 @pytest.mark.parametrize("fields", [
@@ -24,6 +25,18 @@ def test_every_algorithm_learns(tmp_path, fields):
     assert result["logged"]["accuracy"] > 0.95
     assert unread(tmp_path, 1200, 3) == []
     assert finals(tmp_path) == [finals(tmp_path)[0]] * 3
+
+
+@pytest.mark.parametrize("exchange", [
+    *({"algorithm": name} for name in ("gossip-grad", "cocod", "d-psgd", "none")),
+    {"algorithm": "sgp", "overlap": "none"},  # with overlap, it depends on timing
+    {"algorithm": "easgd", "asynchronous": "false"},
+    {"payload": "gradients", "average_every": 8},
+    {"period": 4, "outer_optimizer": "heavy-ball"},
+    {**DILOCO, "fragments": 4},
+], ids=lambda fields: "-".join(map(str, fields.values())))
+def test_weights_on_a_device_get_the_same_bits(tmp_path, exchange):
+    assert copies_for_the_same_bits(tmp_path, exchange, checkpoint__folder=tmp_path).any()
 
 
 def freeze(pid, seconds):

@@ -445,5 +445,4 @@ def test_cuda_tensors_go_through_pinned_memory_and_leave_gpu_0_alone(sync, monke
     with StrictCuda(monkeypatch) as cuda:
         mirrored = train()
     assert_equal(mirrored, on_cpu)
-    # The two running statistics do not travel with allreduce's gradients.
-    assert cuda.copies > 0 and len(cuda.pinned) == (6 if sync == "gradients" else 8) and not cuda.queue
+    assert cuda.copies > 0 and len(cuda.pinned) == 1 and not cuda.queue

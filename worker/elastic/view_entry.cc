@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/status.h"
+#include "worker/arena/lazy_device.h"
 #include "worker/exchange/average/outer_optimizer.h"
 #include "worker/exchange/finite.h"
 #include "worker/transport/address_marks.h"
@@ -81,6 +82,7 @@ absl::Status ViewEntry::Run() {
     // Finite weights stay: a run may still have to begin with them (Workload::starts_unequal).
     for (const Flat part : parts) {
       if (part.empty()) continue;
+      GG_RETURN_IF_ERROR(MakeCurrent(*context_.device, part));
       GG_ASSIGN_OR_RETURN(const bool finite, AllFinite(*context_.device, *context_.stream, part));
       if (!finite) GG_RETURN_IF_ERROR(context_.device->Fill(*context_.stream, 0, part));
     }

@@ -6,6 +6,7 @@
 
 #include "core/status.h"
 #include "kernels/clones.h"
+#include "worker/arena/lazy_device.h"
 
 namespace gg {
 namespace {
@@ -36,6 +37,7 @@ double NormOf(absl::Span<const ConstFlat> parts) {
 }
 
 absl::StatusOr<double> NormOf(Device& device, Stream& stream, absl::Span<const ConstFlat> parts) {
+  for (const ConstFlat part : parts) GG_RETURN_IF_ERROR(MakeCurrent(device, part));
   if (device.uses_host_memory()) return NormOf(parts);
   double sum = 0;
   for (const ConstFlat part : parts) {

@@ -112,6 +112,7 @@ JobRun::Next JobRun::Prepare() {
   GG_RETURN_IF_ERROR(CheckJobFiles(spec_, parts_.files, parts_.data_urls));
   GG_ASSIGN_OR_RETURN(device_, parts_.compute.DeviceFor(spec_, own_device_));
   if (parts_.gpu != nullptr) parts_.gpu->Begin(GpuUuidOf(*device_));
+  if (spec_.runs_script()) device_ = &lazy_device_.emplace(*device_);
   GG_ASSIGN_OR_RETURN(const View view, FromProto(assign_.view()));
   if (assign_.joins()) {
     GG_RETURN_IF_ERROR(MakeWorkload());

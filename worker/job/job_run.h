@@ -16,6 +16,7 @@
 #include "gossipgrad/v1/worker_control.pb.h"
 #include "platform/pause_meter.h"
 #include "platform/placed_thread.h"
+#include "worker/arena/lazy_device.h"
 #include "worker/job/job_membership.h"
 #include "worker/job/job_recovery.h"
 #include "worker/job/roll_call.h"
@@ -95,6 +96,7 @@ class JobRun {
 
   // In order of construction: buffers lent to links live until the links are done with them.
   std::unique_ptr<Device> own_device_;
+  std::optional<LazyDevice> lazy_device_;  // around a script's
   Device* device_ = nullptr;
   JobMembership membership_;
   std::optional<PauseMeter> pauses_;

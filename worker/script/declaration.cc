@@ -91,6 +91,7 @@ absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
   }
   declared.model = StableHash(TextIn(open, "layout") + text);
   declared.model_and_frozen = StableHash(TextIn(open, "checksum") + text);
+  declared.mirrored = FlagIn(open, "mirrored");
   declared.has_unmixed_buffers = FlagIn(open, "unmixed_buffers");
   GG_ASSIGN_OR_RETURN(declared.start, CountOr(open, "start", 0));
   GG_ASSIGN_OR_RETURN(const uint64_t scratch, CountIn(open, "scratch", 0));

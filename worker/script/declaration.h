@@ -28,6 +28,7 @@ struct ScriptDeclaration {
   uint64_t model = 0;  // fingerprint of names, shapes and layouts
   // That with the frozen parameters, as in checkpoints whose script state does not list them.
   uint64_t model_and_frozen = 0;
+  bool mirrored = false;  // some weights live elsewhere, and must be fetched
   bool has_unmixed_buffers = false;
 
   uint64_t epochs = 0;

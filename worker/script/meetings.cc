@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/first_names.h"
 #include "core/status.h"
+#include "worker/arena/lazy_device.h"
 #include "worker/elastic/all_gather.h"
 #include "worker/elastic/dissemination.h"
 #include "worker/exchange/finite.h"
@@ -134,6 +135,7 @@ void ScriptMeetings::Leave() {
 absl::Status ScriptMeetings::Mean(Device& device, ParamArena& arena, absl::Duration timeout) {
   GG_RETURN_IF_ERROR(Assemble(timeout));
   const Flat weights = arena.weights(), buffers = arena.buffers();
+  for (const Flat part : {weights, buffers}) GG_RETURN_IF_ERROR(MakeCurrent(device, {}, part));
   GG_ASSIGN_OR_RETURN(const Flat values,
                       mean_.Prepare(device, *group_, weights.size() + buffers.size()));
   std::ranges::copy(buffers, std::ranges::copy(weights, values.begin()).out);

@@ -10,6 +10,7 @@
 #include "core/spec/averages.h"
 #include "core/status.h"
 #include "model/file.h"
+#include "worker/arena/lazy_device.h"
 #include "worker/exchange/finite.h"
 #include "worker/script/round_end.h"
 #include "worker/train/checkpoint_due.h"
@@ -218,6 +219,7 @@ class ScriptStepper final : public Stepper {
     // back, and applied again at the right moment.
     const Flat weights = v_.parts.arena->weights();
     if (view_.size > 1 && view_.spec.exchange.algorithm == "sgp") {
+      GG_RETURN_IF_ERROR(MakeCurrent(*v_.parts.device, weights));
       delta_.assign(weights.begin(), weights.end());
     }
     c_.phases->Enter(Phase::kForward);
@@ -231,6 +233,7 @@ class ScriptStepper final : public Stepper {
     } else {
       GG_RETURN_IF_ERROR(AwaitEndOfStep());
     }
+    GG_RETURN_IF_ERROR(MakeCurrent(*v_.parts.device, {}, weights.first(delta_.size())));
     for (size_t i = 0; i < delta_.size(); ++i) {
       const float before = delta_[i];
       delta_[i] = std::exchange(weights[i], before) - before;
@@ -297,7 +300,13 @@ class ScriptStepper final : public Stepper {
     for (uint64_t passed = step + 1; passed <= std::max(reader_.next(), step + 1); ++passed) {
       due = due || CheckpointDue(view_.spec.checkpoint, c_.plan, passed);
     }
-    if (!due || AllFinite(v_.parts.arena->weights())) return absl::OkStatus();
+    if (!due) return absl::OkStatus();
+    if (v_.declared.mirrored) {
+      GG_ASSIGN_OR_RETURN(const std::string finite, script_.GetState("finite"));
+      if (finite == "1") return absl::OkStatus();
+    } else if (AllFinite(v_.parts.arena->weights())) {
+      return absl::OkStatus();
+    }
     view_.metrics->Add(CounterId::kNonFinite, 1, "weights");
     return Diverged("weights");
   }

@@ -13,6 +13,7 @@
 #include "core/spec/limits.h"
 #include "core/status.h"
 #include "model/file.h"
+#include "worker/arena/lazy_device.h"
 #include "worker/elastic/all_gather.h"
 #include "worker/elastic/model_handover.h"
 #include "worker/samples/deal.h"
@@ -59,6 +60,7 @@ class ScriptWorkload final : public Workload {
                         Plan(std::vector<int64_t>(static_cast<size_t>(o_.size), batch_size())));
     GG_ASSIGN_OR_RETURN(SharedArena shared, MakeSharedArena(declared_));
     arena_ = std::move(shared.arena);
+    if (declared_.mirrored) GG_RETURN_IF_ERROR(FetchOnDemand());
     shared.layout["steps_per_epoch"] = plan.steps_per_epoch;
     shared.layout["total_steps"] = plan.total_steps;
     GG_RETURN_IF_ERROR(session_.Answer({"opened", std::move(shared.layout)}, shared.memory.get()));
@@ -178,6 +180,16 @@ class ScriptWorkload final : public Workload {
   }
 
  private:
+  absl::Status FetchOnDemand() {
+    auto* const lazy = dynamic_cast<LazyDevice*>(o_.device);
+    if (lazy == nullptr) return absl::FailedPreconditionError("this device cannot mirror weights");
+    lazy->Mirror({arena_->weights(), arena_->buffers()}, [this](ConstFlat values, bool writes) {
+      const auto begin = static_cast<size_t>(values.data() - arena_->weights().data());
+      return session_.Fetch(begin, values.size(), writes);
+    });
+    return absl::OkStatus();
+  }
+
   // Serves the gathers by which the scripts of the first view make their models equal.
   absl::Status AwaitOpen() {
     absl::Status broken;  // the first members will not all meet again

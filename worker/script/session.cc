@@ -221,6 +221,10 @@ absl::StatusOr<std::string> ScriptSession::GetState(const char* what) {
   return std::move(reply.blob);
 }
 
+absl::Status ScriptSession::Fetch(size_t begin, size_t count, bool writes) {
+  return Call({"fetch", {{"begin", begin}, {"end", begin + count}, {"writes", writes}}}).status();
+}
+
 absl::Status ScriptSession::SetState(const char* what, std::string state, bool check_only) {
   return Call({"set_state", {{"what", what}, {"check", check_only}}, std::move(state)}).status();
 }

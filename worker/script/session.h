@@ -83,6 +83,9 @@ class ScriptSession {
   // kInvalidArgument, which is not final: the script has refused it.
   absl::Status SetState(const char* what, std::string state, bool check_only);
 
+  // Has the script update these floats of the shared memory, and take them back if `writes`.
+  absl::Status Fetch(size_t begin, size_t count, bool writes);
+
   ScriptHistory& history() { return history_; }
   LoggedNumbers& logged() { return logged_; }
   double learning_rate() const { return learning_rate_; }

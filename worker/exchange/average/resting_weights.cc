@@ -4,6 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "worker/arena/lazy_device.h"
+
 namespace gg {
 
 void RestingWeights::BeforeUpdate() {
@@ -12,6 +14,7 @@ void RestingWeights::BeforeUpdate() {
   const bool script = arena.block_count() == 1 && arena.block(0).name == "model";
   watching_ = script && arena.has_outer_state() && context_.device->uses_host_memory();
   if (!watching_) return;
+  MakeCurrent(*context_.device, arena.weights()).IgnoreError();  // the step fails with it too
   before_.assign(arena.weights().begin(), arena.weights().end());
   left_.resize(arena.size(), std::numeric_limits<float>::quiet_NaN());
   states_.resize(arena.size());
@@ -20,6 +23,7 @@ void RestingWeights::BeforeUpdate() {
 void RestingWeights::AfterUpdate() {
   if (!std::exchange(watching_, false)) return;
   ParamArena& arena = *context_.arena;
+  MakeCurrent(*context_.device, arena.weights()).IgnoreError();
   const ConstFlat x = arena.weights(), y = arena.slow_weights(), before = before_;
   for (const TensorInfo& t : arena.block(0).tensors) {
     const bool frozen = x.subspan(t.offset, t.count) == before.subspan(t.offset, t.count);
@@ -34,7 +38,8 @@ void RestingWeights::AfterUpdate() {
 
 void RestingWeights::Save(Fragment fragment) {
   if (states_.empty()) return;
-  const ConstFlat x = context_.arena->weights();
+  const Flat x = context_.arena->weights();
+  MakeCurrent(*context_.device, {}, fragment.Of(x)).IgnoreError();  // for Restore too
   for (size_t i = fragment.offset; i < fragment.offset + fragment.count; ++i) {
     left_[i] = states_[i] == State::kZeroed ? 0 : x[i];
   }
