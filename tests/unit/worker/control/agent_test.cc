@@ -323,6 +323,8 @@ TEST(Agent, SaysAtOnceWhatCertificatesHaveToDoWithIt) {
                         Case{secured, open(elsewhere, Role::kWorker), "not issued by ca.crt"}}) {
     AgentOptions options = OptionsFor(c.coordinator.address());
     options.tls = c.tls;
+    // The clock must not jump during the next attempt, which would then time out.
+    options.backoff.initial = options.backoff.max = absl::Seconds(1);
     RecordingHandler handler;
     ClockAhead clock;
     const auto agent = Agent::Start(options, handler, clock, NullMetricSink());

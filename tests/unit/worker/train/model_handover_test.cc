@@ -308,7 +308,8 @@ TEST_P(ExtraStateHandover, WithoutItNoMessageIsAdded) {
 INSTANTIATE_TEST_SUITE_P(Averages, ExtraStateHandover, ::testing::Bool());
 
 // Only rank 7 has the model. Returns how many workers the busiest one has served.
-size_t SpreadFromOneMember(int size, const std::string& last_address = "grpc:h:1;relay") {
+size_t SpreadFromOneMember(int size, const std::string& last_address = "grpc:h:1;relay",
+                           bool with_extra = false) {
   constexpr Rank kMember = 7;
   const auto count = static_cast<size_t>(size);
   Standing standing;
@@ -351,17 +352,22 @@ size_t SpreadFromOneMember(int size, const std::string& last_address = "grpc:h:1
                                     *state = std::move(received);
                                     return absl::OkStatus();
                                   }};
-    entries.push_back(std::make_unique<ViewEntry>(std::move(context), standing, extra));
+    entries.push_back(std::make_unique<ViewEntry>(std::move(context), standing,
+                                                  with_extra ? extra : ExtraState()));
     bodies.emplace_back(
         [entry = entries.back().get()] { EXPECT_EQ(entry->Run(), absl::OkStatus()); });
   }
   EXPECT_TRUE(clock.Run(std::move(bodies)).ok());
   for (const Replica& replica : replicas)
     EXPECT_EQ(replica.Values(), Replica(30, kMember).Values());
-  EXPECT_THAT(states, ::testing::Each("optimizer"));
+  EXPECT_EQ(std::ranges::count(states, "optimizer"), with_extra ? size : 1);
   size_t most = 0;
   for (const auto& [from, to] : served) most = std::max(most, to.size());
   return most;
+}
+
+TEST(ModelHandover, AScriptsStateSpreadsAsABinaryTreeInAnyView) {
+  EXPECT_EQ(SpreadFromOneMember(16, "grpc:h:1;relay", /*with_extra=*/true), 2u);
 }
 
 TEST(ModelHandover, JoiningWorkersPassItOnInALargeViewOnly) {
