@@ -16,12 +16,25 @@ class Edits:
         self._replica, self._weights = replica, replica.model.weights
         self._trained: dict[str, int] = {}  # fingerprints: of the weights when the script left a loop
         self._final: dict[str, int] = {}  # of all tensors after the final average
+        self._left_intact = False
 
-    def mark(self) -> None:
-        self._trained = {name: fingerprint(weight) for name, weight in self._weights.items()}
+    def mark(self, with_values: bool) -> None:
+        self._left_intact = self._is_intact()
+        self._trained = {name: fingerprint(weight) for name, weight in self._weights.items() if with_values}
 
     def forget(self) -> None:
-        self._trained = {}
+        self._trained, self._left_intact = {}, False
+
+    def converted(self) -> bool:
+        """Whether the script has replaced tensors since mark(), as by .half() or by merging layers."""
+        return self._left_intact and not self._is_intact()
+
+    def _is_intact(self) -> bool:
+        try:
+            self._replica.verify()
+        except Error:
+            return False
+        return True
 
     def since_mark(self) -> bool:
         return any(fingerprint(self._weights[name]) != bits for name, bits in self._trained.items())
@@ -36,14 +49,12 @@ class Edits:
 
     def publish_final(self) -> bool:
         """Returns whether the worker's copy of the final model is out of date."""
-        try:
-            self._replica.verify()
-        except Error:  # the script has converted its model; the job's result stays the trained one
+        if not self._is_intact():  # the job's result stays the trained model
             return False
-        edited = self._fingerprints() != self._final
-        if edited:
+        before, self._final = self._final, self._fingerprints()
+        if self._final != before:
             self._replica.overwrite_twins()
-        return edited
+        return self._final != before
 
     def _fingerprints(self) -> dict[str, int]:
         return {name: fingerprint(tensor) for name, tensor in tensors_of(self._replica.model.module).items()}

@@ -12,6 +12,12 @@ from typing import Any
 
 from . import _safetensors
 
+_FINISHING = b"gossipgrad.finish"
+
+
+def _finishes(part: object) -> bool:
+    return isinstance(part, bytes) and part == _FINISHING
+
 
 class Gathers:
     def __init__(self, request: Callable[[bytearray], list[Any] | None]) -> None:
@@ -21,7 +27,13 @@ class Gathers:
         self._settled: tuple[tuple[int, int], list[Any]] | None = None
 
     def plain(self, value: Any) -> list[Any] | None:
-        return self._request(_safetensors.dumps(value))
+        while (parts := self._request(_safetensors.dumps(value))) and any(map(_finishes, parts)):
+            pass  # only some workers have called job.finish()
+        return parts
+
+    def all_finish(self) -> bool:
+        parts = self._request(_safetensors.dumps(_FINISHING))
+        return parts is not None and all(map(_finishes, parts))
 
     def end_round(self, number: int) -> None:
         self._call, self._settled = (number, 0), None

@@ -100,6 +100,8 @@ class _Ending:
             message += "; a job's script has no standard input: to use a debugger or input(), run the script alone"
         try:
             self._previous(kind, error, trace)
+            if self.session is not None:
+                self.session.set_up.close()
         finally:
             self._serve_ending_worker()
             session = None if self._link.ended or not isinstance(error, Exception) else self.session

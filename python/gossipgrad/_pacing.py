@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import copy
 from abc import ABC, abstractmethod
+from collections import deque
 from typing import Any
 
 import torch
@@ -95,13 +96,46 @@ class TorchSchedule(Paced):
 
 
 class OwnSchedule(Paced):
-    """Any other class. Only its numbers are moved: its methods might step the optimizer too."""
+    """Any other class. Only its numbers are moved: its methods might step the optimizer too.
+
+    One that sums up or collects values is a meter, and is left alone.
+    """
+
+    def __init__(self, schedule: Any, optimizer: torch.optim.Optimizer) -> None:
+        super().__init__(schedule, optimizer)
+        self._is_meter = False
+        self._sizes: dict[str, float] = {}  # before the step
+        self._gains: dict[str, float] = {}  # the first of each counter
+
+    @property
+    def counts(self) -> bool:
+        return super().counts and not self._is_meter
+
+    def _measure(self) -> dict[str, float]:
+        fields = vars(self.schedule).items()
+        numbers = {key: value for key, value in fields if type(value) in (int, float)}
+        return numbers | {key: len(value) for key, value in fields if isinstance(value, (list, deque))}
+
+    def begin_step(self) -> None:
+        super().begin_step()
+        self._sizes = self._measure()
+
+    def end_step(self, disturbed: bool) -> None:
+        counters = self._counters()
+        settings = [value for group in self.optimizer.param_groups for value in group.values() if type(value) is float]
+        for key, value in self._measure().items():
+            gain = value - self._sizes.get(key, value)
+            if gain > 0 and self._sizes[key] and value not in settings:
+                self._is_meter |= key not in counters or self._gains.setdefault(key, gain) != gain
+        super().end_step(disturbed)
 
     def _counters(self) -> dict[str, int]:
-        return {key: value for key, value in vars(self.schedule).items() if type(value) is int}
+        fields = {} if self._is_meter else vars(self.schedule)
+        return {key: int(value) for key, value in fields.items() if type(value) in (int, float) and value % 1 == 0}
 
     def save(self) -> None:
-        self._saved = {key: copy.copy(value) for key, value in vars(self.schedule).items() if _is_numeric(value)}
+        fields = {} if self._is_meter else vars(self.schedule)
+        self._saved = {key: copy.copy(value) for key, value in fields.items() if _is_numeric(value)}
 
     def undo(self) -> None:
         vars(self.schedule).update(self._saved)

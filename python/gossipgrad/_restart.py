@@ -68,7 +68,7 @@ def restart(link: SocketLink, replay: Replay, state: State, cause: str) -> None:
             "opened": (replay.opened.keys, replay.opened.descriptor),
             "step": {**replay.step.keys, "rank": 0, "deal": bool(blobs["shard"])},
             "updated": replay.updated,
-            "after": replay.after,
+            "after": replay.after and {**replay.after, "rank": 0},
             **{name: torch.frombuffer(blob + b"\0", dtype=torch.uint8) for name, blob in blobs.items()},
         }
         descriptor = os.memfd_create("gossipgrad-restart")

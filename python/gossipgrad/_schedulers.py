@@ -41,10 +41,10 @@ def _stretched(function: Callable[[int], float], ratio: float) -> Callable[[int]
 
 def _own_schedule(item: object, optimizers: Sequence[torch.optim.Optimizer]) -> OwnSchedule | None:
     """An object counts as a schedule if it holds an optimizer, and no model as a trainer would."""
-    fields = _fields(item).values()
+    fields = [part for f in _fields(item).values() for part in (f if isinstance(f, (list, tuple)) else [f])]
     if schedulers_in(item) or any(isinstance(part, torch.nn.Module) for part in (item, *fields)):
         return None
-    if hasattr(item, "param_groups"):  # an optimizer's wrapper counts updates, not the job's progress
+    if isinstance(item, torch.optim.Optimizer):  # it counts updates, not the job's progress
         return None
     return next((OwnSchedule(item, each) for each in optimizers if any(field is each for field in fields)), None)
 

@@ -65,9 +65,9 @@ class Session:
         self._gradients: Gradients | None = None
         self.replay = Replay(hello)
         self._unshared = self._broadcast(_start.tensors_of(module))
-        self._set_up = contextlib.ExitStack()
+        self.set_up = contextlib.ExitStack()
         if "restarted" in hello:
-            self._set_up.enter_context(over_old_files())
+            self.set_up.enter_context(over_old_files())
             self.warn(
                 f"rank 0 was lost, and the script of its successor failed with {hello['restarted']}. It was started "
                 "again from the top as rank 0, with its model and tracked objects, and repeats its last step. Other "
@@ -99,7 +99,7 @@ class Session:
 
     def open(self, plan: dict[str, Any], steps: int, per_epoch: int, start: int, gaps: bool = False) -> None:
         """`steps` and `per_epoch` are the planned ones. `start` counts epochs if there is a `per_epoch`, else steps."""
-        self._set_up.close()
+        self.set_up.close()
         model = Model(self._module, self._optimizers)
         # The script may have loaded something since join(). The worker hands over the trained weights.
         tensors = {name: t for name, t in _start.tensors_of(self._module).items() if name not in model.weights}
@@ -176,8 +176,8 @@ class Session:
 
     def note_trained(self) -> None:
         """Call when the script leaves a loop. What it does to the weights from here on is no training."""
-        if self.size > 1 and not self.done and not self.clock.between_rounds:
-            self.state.edits.mark()
+        if not self.done:
+            self.state.edits.mark(with_values=self.size > 1 and not self.clock.between_rounds)
 
     def finish(self, called: bool = False) -> None:
         """Runs when the loops end, and is `called` by job.finish(). All workers then take rank 0's model."""
@@ -188,8 +188,10 @@ class Session:
             # Equally often on all workers, also if only some of them have left their loops by `break`.
             while self.replay.final_broadcasts < 1 + called:
                 self.replay.final_broadcasts += 1
-                if self.size > 1 and self._hello.get("final_average") and not isinstance(self._link, Alone):
+                meets = self.size > 1 and self._hello.get("final_average") and not isinstance(self._link, Alone)
+                if meets and self._gathers.all_finish():
                     _start.broadcast(_start.tensors_of(self._module), self.rank, self._gathers.plain)
+            self._closed &= not called  # the script may have edited its model again
             self.close()
 
     def close(self) -> None:
@@ -199,6 +201,7 @@ class Session:
         self._closed, edited = True, self.state.edits.publish_final()
         if edited or not self._asked_to_finish:
             self._request("finish", ("done",), due=["whole"] * edited)
+            self._asked_to_finish = True
 
     def leave(self) -> None:
         """A signal has ended the job here. What the script does next, it does alone with its own weights."""
@@ -241,6 +244,7 @@ class Session:
             self.state.replica.mirror.flush()
         if answer.keys["op"] == "alone":
             self._why_alone = answer.keys["reason"]
+            self.rank = answer.keys.get("rank", self.rank)
             return None
         sizes = answer.keys["sizes"]
         self._set_members(answer.keys["rank"], len(sizes))
@@ -281,7 +285,9 @@ class Session:
         if self._gradients:
             self._gradients.armed = False
         keys = {"learning_rate": number(float(self._optimizers[0].param_groups[0].get("lr") or 0.0))}
-        state.replica.publish()
+        state.final = op == "finish" and state.edits.converted()
+        if not state.final:
+            state.replica.publish()
         due = state.due(stepped, self._ended_epoch, self.rank == 0) if state.begun and not self._alone else []
         if stepped and self.size > 1:
             own = self._gradients.own if self._gradients else None
@@ -290,7 +296,7 @@ class Session:
         if self.clock.between_rounds:
             is_final = op == "finish" or self.clock.in_last_step
         else:
-            is_final = op == "finish" and state.edits.since_mark()
+            is_final = state.final or (op == "finish" and state.edits.since_mark())
         final = state.edits.copy() if is_final and self.rank == 0 and self.size > 1 else []
         answer = self._request(op, answers, self._gathers.settled(), logged=self.logged.take(), due=due, **keys)
         state.replica.adopt()
@@ -307,7 +313,8 @@ class Session:
         self.rank, self.size = rank, size
 
     def _end_training(self) -> None:
-        self.state.replica.verify()
+        if not self.state.final:
+            self.state.replica.verify()
         self.done = self.state.final = True
         self.clock.progress = 1.0
         if not self._alone:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lets a restarted successor run rank 0's set-up over the files that rank 0 has left (_restart.py).
 
-Between join() and the loop, making a directory that exists succeeds. A text file that the script opens with "w" and
-keeps open is a log, which continues after its old lines.
+Between join() and the loop, making a directory or link that exists succeeds. A text file that the script opens with "w"
+and keeps open is a log, which continues after its old lines. Any other that loses lines keeps them in NAME.old.
 """
 
 from __future__ import annotations
@@ -20,12 +20,17 @@ from typing import Any
 def over_old_files() -> Iterator[None]:
     from unittest import mock  # slow to import, and seldom needed
 
-    real_open, real_mkdir = builtins.open, os.mkdir
+    real_open, real_mkdir, real_symlink = builtins.open, os.mkdir, os.symlink
     logs: list[tuple[Any, Path, bytes]] = []
 
     def mkdir(path: Any, *args: Any, **kwargs: Any) -> None:
         if not os.path.isdir(path):
             real_mkdir(path, *args, **kwargs)
+
+    def symlink(src: Any, dst: Any, *args: Any, **kwargs: Any) -> None:
+        if os.path.islink(dst):
+            os.unlink(dst)
+        real_symlink(src, dst, *args, **kwargs)
 
     def open_file(file: Any, mode: str = "r", *args: Any, **kwargs: Any) -> Any:
         if "w" not in mode or "b" in mode or isinstance(file, int) or not os.path.isfile(file):
@@ -36,7 +41,8 @@ def over_old_files() -> Iterator[None]:
         logs.append((weakref.ref(opened), path, old))  # a file that the script drops must close
         return opened
 
-    with mock.patch("builtins.open", open_file), mock.patch("io.open", open_file), mock.patch("os.mkdir", mkdir):
+    tolerant = mock.patch.multiple(os, mkdir=mkdir, symlink=symlink)
+    with mock.patch("builtins.open", open_file), mock.patch("io.open", open_file), tolerant:
         yield
     for reference, path, old in logs:
         log = reference()
@@ -49,3 +55,6 @@ def over_old_files() -> Iterator[None]:
             path.write_bytes(old if old.startswith(new) else old + new)
             if is_open:
                 log.seek(0, os.SEEK_END)
+        elif old.count(b"\n") > new.count(b"\n"):
+            with open(f"{path}.old", "ab") as earlier:
+                earlier.write(old)

@@ -51,7 +51,14 @@ def test_the_writer_decides_when_all_stop(run):
 @pytest.mark.parametrize("end", ["break", "last-epoch"])
 def test_what_the_writer_loads_at_the_end_is_the_final_model_of_all(run, tmp_path, end):
     assert run("best_weights", end, model__output=tmp_path / "model.safetensors") == [[[[7], [3]]] * 2] * 2
-    assert load_file(tmp_path / "model.safetensors")["weight"].unique().tolist() == [7]
+    output = load_file(tmp_path / "model.safetensors")
+    assert [output[name].unique().tolist() for name in ("weight", "bias")] == [[7], [3]]
+
+
+@pytest.mark.parametrize("habit", ["converts", "writer-dies", "writer-finishes", "writer-finishes-then-gathers"])
+def test_a_job_ends_with_one_writer_and_one_model(run, tmp_path, habit):
+    writers, models = zip(*run("ending", habit, model__output=tmp_path / "model.safetensors"), strict=True)
+    assert sum(writers) == len(set(models)) == 1
 
 
 def test_a_buffer_written_between_epochs_reaches_all_and_parted_weights_are_named(run):

@@ -97,6 +97,11 @@ class Linear:
         self.count = state["count"]
 
 
+class FloatCount(Linear):
+    def __init__(self, optimizer):
+        self.optimizer, self.param_groups, self.count = optimizer, optimizer.param_groups, 0.0
+
+
 HALF_PACE = [*range(12), *range(12, 119, 2), 119]
 DOUBLE_PACE = sorted([*range(120), *range(12, 120)])
 
@@ -120,14 +125,25 @@ def by_fours(optimizer):
     ("make", "advance", "tolerance"),
     [
         (Linear, lambda scheduler, job, count: scheduler.step(), 0),
+        (FloatCount, lambda scheduler, job, count: scheduler.step(), 0),
         (Linear, lambda scheduler, job, count: scheduler.step(round(120 * job.progress) + 1), 0),
         (by_fours, lambda scheduler, job, count: count % 4 or scheduler.step(), 1.01 / 30),
         (by_fours, lambda scheduler, job, count: job.every(4) and scheduler.step(), 0),
     ],
-    ids=["own-class", "told-the-progress", "every-fourth-batch", "by-the-jobs-clock"],
+    ids=["own-class", "float-count", "told-the-progress", "every-fourth-batch", "by-the-jobs-clock"],
 )
 def test_other_schedules_end_with_the_job(positions, make, advance, tolerance):
     assert last_rate(positions, make, advance) == pytest.approx(0, abs=tolerance)
+
+
+@pytest.mark.parametrize("positions", [HALF_PACE, DOUBLE_PACE], ids=["slow", "fast"])
+@pytest.mark.parametrize("value", [0.37, [0.37]], ids=["sum", "history"])
+def test_a_meter_that_holds_the_optimizer_is_left_alone(positions, value):
+    def update(meter, _, count):
+        meter.count, meter.losses = meter.count + 1, value * count
+        assert meter.count == count
+
+    last_rate(positions, Linear, update)
 
 
 def test_a_schedule_that_is_told_the_scripts_own_count_is_named():

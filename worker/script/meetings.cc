@@ -12,6 +12,7 @@
 #include "worker/arena/lazy_device.h"
 #include "worker/elastic/all_gather.h"
 #include "worker/elastic/dissemination.h"
+#include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/finite.h"
 #include "worker/transport/member_name.h"
 
@@ -23,6 +24,7 @@ constexpr uint64_t kPlacesPerStep = 8, kMeetingsPerPlace = 1 << 12;
 constexpr uint64_t kStoppedMeeting = uint64_t{1} << 56;
 // Above those: the meetings after the final average.
 constexpr uint64_t kFinalMeeting = uint64_t{1} << 57;
+constexpr uint64_t kExitedMeeting = uint64_t{1} << 58;
 // The collective numbers of one meeting.
 constexpr uint64_t kArrivalPass = 0, kConfirmationPass = 1, kMeanPass = 2, kStopPass = 3;
 constexpr uint64_t kGatherPass = 4, kPassesPerMeeting = 8;
@@ -185,6 +187,34 @@ absl::Status ScriptMeetings::AgreeToStop(absl::Duration timeout) {
 
 void ScriptMeetings::EndTraining() {
   MoveTo(kFinalMeeting);
+}
+
+void ScriptMeetings::AnnounceExit() {
+  gossip_.Raise(ProgressGossip::kMeeting, kExitedMeeting);
+  gossip_.Flush();
+}
+
+bool ScriptMeetings::IsLost(Rank rank) {
+  struct Answer {
+    Monitor monitor;
+    bool lost = false;
+  };
+  const auto answer = std::make_shared<Answer>();
+  constexpr Tag kNever{Channel::kTrade, kNeverSent, 0};
+  group_->Recv(rank, kNever, {}, [answer](const absl::Status& end) {
+    MutexLock lock(&answer->monitor.mu);
+    answer->lost = absl::IsUnavailable(end);
+    answer->monitor.changed.NotifyAll();
+  });
+  bool lost = false;
+  {
+    MutexLock lock(&answer->monitor.mu);
+    lost = clock_.Await(
+        answer->monitor, [&] { return answer->lost; }, clock_.Now() + 2 * kMeetingPoll);
+  }
+  group_->CancelRecv(rank, kNever);
+  return lost &&
+         gossip_.Values(ProgressGossip::kMeeting)[static_cast<size_t>(rank)] < kExitedMeeting;
 }
 
 void ScriptMeetings::AnnounceStop(uint64_t step) {

@@ -57,6 +57,10 @@ class ScriptMeetings {
 
   // After the final average, all members are at one place again, wherever they have stopped.
   void EndTraining();
+  // This member's script has exited, so the others need not wait for it.
+  void AnnounceExit();
+  // Whether the link to a member has broken without that. Takes a tenth of a second.
+  bool IsLost(Rank rank);
 
   void Abort(const absl::Status& why) { mean_.Abort(why); }
 

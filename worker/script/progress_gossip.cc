@@ -56,6 +56,10 @@ void ProgressGossip::Start() {
   thread_ = std::thread([this] { Run(); });
 }
 
+void ProgressGossip::Flush() {
+  for (Link& link : state_->links) Tell(link);
+}
+
 void ProgressGossip::Raise(Topic topic, uint64_t value) {
   MutexLock lock(&state_->monitor.mu);
   state_->Raise(static_cast<size_t>(group_.self()) * kTopics + topic, value);

@@ -35,6 +35,8 @@ class ProgressGossip {
 
   // Once in a group, since tags must not repeat.
   void Start();
+  // Sends the news on all links now, for a member that is about to leave. Does not wait.
+  void Flush();
   void Raise(Topic topic, uint64_t value);
   std::vector<uint64_t> Values(Topic topic) const;  // by rank; 0 = nothing is known
 

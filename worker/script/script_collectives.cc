@@ -115,6 +115,9 @@ absl::Status ScriptCollectives::Release() {
     ScriptFrame answer{"done", {{"rank", v_.view.rank}, {"size", v_.view.size}}};
     if (script.parked_in("gather")) {
       GG_ASSIGN_OR_RETURN(answer, Meet());
+      // No view follows the last step, but somebody must save the model.
+      if (answer.op == "alone" && v_.view.rank == 1 && v_.meetings->IsLost(0))
+        answer.keys["rank"] = 0;
     } else if (script.parked_in("average") || script.parked_in("update")) {
       answer = {"ok"};  // the weights are the members' mean already
     } else if (script.parked_in("finish") && !std::exchange(saved, true)) {
@@ -127,6 +130,7 @@ absl::Status ScriptCollectives::Release() {
     if (status.ok()) status = script.Await(v_.c.may_finish);
     ReportWarnings();
   }
+  if (script.exited_cleanly() && !v_.alone()) v_.meetings->AnnounceExit();
   return script.exited_cleanly() ? absl::OkStatus() : status;
 }
 

@@ -75,6 +75,7 @@ def successor():
         os.makedirs(OUT / "run")
         log = open(OUT / "run/log", "w", buffering=1)  # noqa: SIM115  # as scripts do
         print("epoch", file=log)
+        os.symlink("run", OUT / "latest")
     loader = job.loader(range(160), 4, epochs=5)
     for epoch in job.rounds():
         for _ in loader:
@@ -118,6 +119,24 @@ def best_weights(end):
         nn.init.constant_(model.bias, 3)
     job.finish()
     return job, job.gather([tensor.unique().tolist() for tensor in model.state_dict().values()])
+
+
+def ending(habit):
+    model, optimizer = linear()
+    job = gossipgrad.join(model, optimizer)
+    for number in job.steps(6):
+        step(model, optimizer)
+        if habit == "converts" and number == 3:
+            break
+    if habit == "converts":
+        model.half()
+    if habit == "writer-dies" and job.is_writer:
+        die()
+    if job.is_writer or not habit.startswith("writer-finishes"):
+        job.finish()
+    if habit == "writer-finishes-then-gathers":
+        assert job.gather(job.rank) == [0, 1]
+    return job, [job.is_writer, model.weight.sum().item()]
 
 
 def own_writes():
