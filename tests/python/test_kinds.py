@@ -6,7 +6,7 @@ import sys
 
 import pytest
 from safetensors.torch import load_file
-from script_cluster import ROOT
+from script_cluster import ROOT, ScriptCluster, wait_for
 from test_cluster import local_run
 
 
@@ -59,6 +59,15 @@ def test_what_the_writer_loads_at_the_end_is_the_final_model_of_all(run, tmp_pat
 def test_a_job_ends_with_one_writer_and_one_model(run, tmp_path, habit):
     writers, models = zip(*run("ending", habit, model__output=tmp_path / "model.safetensors"), strict=True)
     assert sum(writers) == len(set(models)) == 1
+
+
+def test_a_job_that_fails_in_its_final_average_leaves_a_replica(tmp_path, monkeypatch):
+    monkeypatch.setenv("GOSSIPGRAD_LOCAL_RANK", "0")
+    command = [sys.executable, ROOT / "tests/python/scripts/kinds.py", tmp_path, "ending", "dies-in-last-step"]
+    with ScriptCluster(2) as cluster:
+        cluster.submit("job", command, 2, workers__lost="fail", model__output=tmp_path / "model.safetensors")
+        wait_for((tmp_path / "model.rank-0.safetensors").exists, "the replica", every=0.2)
+    assert load_file(tmp_path / "model.rank-0.safetensors").keys() == {"weight", "bias"}
 
 
 def test_a_buffer_written_between_epochs_reaches_all_and_parted_weights_are_named(run):

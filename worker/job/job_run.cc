@@ -74,6 +74,13 @@ absl::StatusOr<JobState> JobRun::Run() {
     // Whatever a command to stop has broken is no failure.
     if (!state.ok() && !orders_.stop().ok()) state = JobState::kStopping;
   }
+  if (lacks_only_average_ && !spec_.model.output.empty()) {
+    const std::string where = SaveOwnReplica();
+    parts_.log->Warning(where, {{"job", job_id_}});
+    if (!state.ok())
+      state =
+          absl::Status(state.status().code(), absl::StrCat(state.status().message(), "; ", where));
+  }
   // A checkpoint that is being written is reported before the job is.
   if (recovery_.has_value()) recovery_->checkpoints().Finish();
   return state;
@@ -183,6 +190,7 @@ JobRun::Next JobRun::Train() {
   orders_.SetInterrupt(std::move(interrupt));
   absl::StatusOr<TrainingOutcome> outcome = trainer_->Run();
   has_trained_ = true;
+  lacks_only_average_ = trainer_->lacks_only_average();
   orders_.SetInterrupt({});
   recovery_->OnTrainingEnded();
   barrier_.reset();
@@ -197,7 +205,6 @@ JobRun::Next JobRun::Train() {
   carried_ = std::move(outcome->state);
   carried_->standing.Leave(view());
   cause_ = std::move(outcome->cause);
-  lacks_only_average_ = outcome->lacks_only_average;
   // A worker that is suspended but not stopped hands its model over in the next view.
   if (outcome->kind == Kind::kSuspended && !orders_.stop().ok()) return JobState::kStopping;
   if (outcome->kind == Kind::kCheckpointDue) return NextInterval(Occasion::kCheckpoint);
@@ -212,7 +219,7 @@ JobRun::Next JobRun::AwaitView() {
     // A coordinator that returns can resume the job from here.
     if (orders_.stop().ok() && orders_.Away())
       recovery_->SaveLast(*std::exchange(carried_, std::nullopt), orders_.keeps_state());
-    return orders_.stop().ok() ? SaveOwnReplica(order.status()) : order.status();
+    return order.status();
   }
   if (order->renew_model()) carried_->standing.has_model = {false};
   // A script's members keep an epoch open until they have heard that all are past it.
@@ -473,16 +480,13 @@ void JobRun::ReportPrepared(const View& view) {
   parts_.send(std::move(message));
 }
 
-absl::Status JobRun::SaveOwnReplica(const absl::Status& failure) {
-  if (!lacks_only_average_ || spec_.model.output.empty()) return failure;
+std::string JobRun::SaveOwnReplica() {
   // Under a name of its own: several members may get here, and none has the job's result.
   std::filesystem::path path = spec_.model.output;
   path.replace_extension(absl::StrCat("rank-", here().rank, path.extension().string()));
   const absl::Status written = workload_->WriteOutput(path.string());
-  return absl::Status(
-      failure.code(),
-      absl::StrCat(failure.message(), "; this worker's own trained replica ",
-                   written.ok() ? "is in " + path.string() : "is lost: ", written.message()));
+  return absl::StrCat("without a final average, this worker's own replica ",
+                      written.ok() ? "is in " + path.string() : "is lost: ", written.message());
 }
 
 absl::Status JobRun::WriteModel() {

@@ -80,8 +80,8 @@ class JobRun {
   // For each view, since the steps depend on the number of workers.
   void ReportPrepared(const View& view);
   absl::Status WriteModel();
-  // If the job fails for want of its final average. Returns `failure`, with the name of the file.
-  absl::Status SaveOwnReplica(const absl::Status& failure);
+  // If the job ends here without its final average. Returns a sentence that names the file.
+  std::string SaveOwnReplica();
   // A job with checkpoints spends the grace period on writing one.
   bool HandsOver() const {
     return parts_.hands_over && spec_.workers.lost == "continue" && spec_.checkpoint.folder.empty();

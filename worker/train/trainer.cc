@@ -438,6 +438,8 @@ Trainer::Exit Trainer::Complete() {
                   absl::Seconds(spec.runs_script() ? spec.script.step_timeout_seconds : 0)});
     const absl::StatusOr<double> distance =
         exchange_->AverageReplicas(view_.clock->Now() + timeout);
+    lacks_only_average_ = !distance.ok() && !absl::IsInternal(distance.status()) &&
+                          spec.exchange.algorithm != "hybrid";
     if (!distance.ok())
       return Annotate(NoteDivergence(distance.status()), "final average of the replicas");
     result_.squared_distance = *distance * *distance;
@@ -478,13 +480,8 @@ absl::StatusOr<TrainingOutcome> Trainer::Leave(Kind kind, absl::Status cause) {
   GG_RETURN_IF_ERROR(UpdateState(whole.optimizer_state || !whole.weights));
   if (kind == Kind::kDiverged || !whole.weights) state_.standing.has_model = {false};
   state_.standing.Learn(state_.samples - c_.carried.samples, OthersMet());
-  kind = overruled(kind);
-  MutexLock lock(&mu_);
-  const bool trained = averaging_ && state_.standing.has_model.front();
-  return TrainingOutcome{.kind = kind,
-                         .state = std::move(state_),
-                         .cause = std::move(cause),
-                         .lacks_only_average = trained};
+  return TrainingOutcome{
+      .kind = overruled(kind), .state = std::move(state_), .cause = std::move(cause)};
 }
 
 absl::Status Trainer::NoteDivergence(absl::Status status) {

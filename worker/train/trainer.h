@@ -32,10 +32,9 @@ struct TrainingOutcome {
     kSuspended,      // this process is about to end
   };
   Kind kind = Kind::kFinished;
-  TrainingResult result = {};       // kFinished
-  TrainingState state = {};         // otherwise: what the next view begins with
-  absl::Status cause = {};          // kViewChanged, kDiverged: for the coordinator and the log
-  bool lacks_only_average = false;  // the replica is whole, and has had its last step
+  TrainingResult result = {};  // kFinished
+  TrainingState state = {};    // otherwise: what the next view begins with
+  absl::Status cause = {};     // kViewChanged, kDiverged: for the coordinator and the log
 };
 
 // Whether a call ended because of a peer or a new view, so that the job can continue in another.
@@ -68,6 +67,8 @@ class Trainer {
 
   // Once. An error is a failure of the job on this worker, or the reason given to Stop.
   absl::StatusOr<TrainingOutcome> Run();
+  // After Run: the replica is whole and has had its last step, but the final average has failed.
+  bool lacks_only_average() const { return lacks_only_average_; }
 
   // Ends Run within a step with `why` (not OK). The first reason counts.
   void Stop(absl::Status why);
@@ -135,6 +136,7 @@ class Trainer {
   PhaseTimer phases_;
   ProgressMeter meter_;
   TrainingState state_;
+  bool lacks_only_average_ = false;
   TrainingResult result_;
   bool diverged_ = false;
   uint64_t last_position_ = 0;  // of the last step

@@ -126,6 +126,9 @@ def ending(habit):
     job = gossipgrad.join(model, optimizer)
     for number in job.steps(6):
         step(model, optimizer)
+        if habit == "dies-in-last-step" and number == 5 and job.rank == 1:
+            time.sleep(3)  # the other is in the final average by then
+            die()
         if habit == "converts" and number == 3:
             break
     if habit == "converts":
