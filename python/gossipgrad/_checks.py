@@ -55,6 +55,7 @@ class Checks:
             self._updates.append(gradient if self._gradients else float(self._weights.read().double().sum()))
         if self._gradients:
             if not exchanged and self._mixed is not None and not self._mixed.equal(self._weights.read()):
+                self._replicated = []  # this explains why they differ
                 self._warn(
                     "the weights changed in a step that exchanged no gradients, so the replicas train apart. The "
                     "cause may be a captured CUDA graph, or an update without optimizer.step(). Take an algorithm "
