@@ -32,6 +32,7 @@ def test_one_worker_equals_the_script_alone_bit_for_bit(tmp_path):
     assert "trained as rank 0" in said
 
 
+@pytest.mark.long
 def test_allreduce_equals_ddp_within_rounding(tmp_path):
     subprocess.run([sys.executable, "-m", "torch.distributed.run", "--nproc-per-node", "3", "--rdzv-backend", "c10d",
                     "--rdzv-endpoint", "127.0.0.1:0", "--local-addr", "127.0.0.1",
@@ -66,6 +67,7 @@ def test_the_model_outlives_an_exception_after_training(tmp_path):
     assert "0.weight" in load_file(model)
 
 
+@pytest.mark.long
 def test_fast_workers_take_over_the_samples_of_a_straggler(tmp_path):
     samples, epochs = 4800, 4
     with ScriptCluster(3) as cluster:
@@ -95,6 +97,7 @@ def test_averages_inside_the_loop_keep_a_job_with_a_straggler_in_lock_step(tmp_p
 
 
 @pytest.mark.parametrize("algorithm", ["gossip-grad", "allreduce"])
+@pytest.mark.long
 def test_a_kill_and_a_join_leave_no_sample_unread(tmp_path, algorithm):
     samples, epochs = 4800, 4
     with ScriptCluster(3) as cluster:

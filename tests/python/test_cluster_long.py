@@ -12,6 +12,8 @@ from script_cluster import ScriptCluster, finals, unread, wait_for, witness
 from test_cluster import local_run
 from test_mirror import DILOCO, copies_for_the_same_bits
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize("fields", [
     *({"exchange__algorithm": name} for name in ("local-sgd", "cocod", "d-psgd", "ad-psgd", "sgp", "gosgd", "easgd")),

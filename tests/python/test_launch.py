@@ -233,6 +233,7 @@ def test_a_master_address_of_no_interface_gives_way_to_the_route_to_the_ranks(mo
 
 
 @pytest.mark.parametrize("words", [["group-before"], ["group-after", "rank-1-lingers"]])
+@pytest.mark.long
 def test_torchrun_trains_beside_a_process_group(words, machine):
     machine.ends(machine.torchrun(2, *words))
     machine.assert_trained_together(0, 1)
@@ -240,6 +241,7 @@ def test_torchrun_trains_beside_a_process_group(words, machine):
     machine.assert_nothing_is_left()
 
 
+@pytest.mark.long
 def test_a_named_coordinator_waits_for_all_ranks_and_keeps_their_order(machine, coordinator):
     def ggctl(*arguments):
         return json.loads(machine.ggctl("--server", coordinator, "get", *arguments, "-o", "json"))["items"]
@@ -255,6 +257,7 @@ def test_a_named_coordinator_waits_for_all_ranks_and_keeps_their_order(machine, 
     assert [machine.result(rank)["rank"] for rank in range(3)] == [0, 1, 2]
 
 
+@pytest.mark.long
 def test_torchrun_restarts_scripts_that_failed(machine):
     assert "the first attempt fails" in machine.ends(machine.torchrun(2, "raise-once", options=["--max-restarts=1"]))
     machine.assert_trained_together(0, 1)
@@ -285,6 +288,7 @@ def test_two_nodes_train_with_certificates(machine):
     machine.assert_nothing_is_left()
 
 
+@pytest.mark.long
 def test_srun_trains_on_two_nodes_without_tls_if_told_to(machine):
     for task in machine.srun(2, "group-after", SLURM_STEP_NUM_NODES="2", GOSSIPGRAD_INSECURE_NETWORK="1"):
         machine.ends(task)
@@ -315,6 +319,7 @@ def test_a_worker_that_cannot_start_says_why(machine):
     machine.assert_nothing_is_left()
 
 
+@pytest.mark.long
 def test_replicas_come_and_go_with_a_named_coordinator(machine, coordinator):
     def replica(name):
         return machine.torchrun(1, "hold", REPLICA=name, GOSSIPGRAD_COORDINATOR=coordinator)
