@@ -10,6 +10,8 @@ from ._fingerprint import fingerprint
 from ._replica import Replica
 from ._start import tensors_of
 
+_RESIDUE = 1e-6  # of a tensor's largest value
+
 
 class Edits:
     def __init__(self, replica: Replica) -> None:
@@ -17,6 +19,7 @@ class Edits:
         self._trained: dict[str, int] = {}  # fingerprints: of the weights when the script left a loop
         self._final: dict[str, int] = {}  # of all tensors after the final average
         self._left_intact = False
+        self._zeros: dict[str, torch.Tensor] = {}  # masks
 
     def mark(self, with_values: bool) -> None:
         self._left_intact = self._is_intact()
@@ -43,6 +46,18 @@ class Edits:
         """What an average changes, each with its present value."""
         tensors = [*self._weights.values(), *self._replica.model.statistics.values()]
         return [(tensor, tensor.detach().to("cpu", copy=True)) for tensor in tensors]
+
+    def note_zeros(self) -> None:
+        """Call after the last step."""
+        self._zeros = {name: weight == 0 for name, weight in self._weights.items() if not weight.all()}
+
+    def restore_zeros(self) -> None:
+        """The last exchange moves pruned weights by amounts that cancel in the final average only up to rounding."""
+        while self._zeros:
+            name, zeros = self._zeros.popitem()
+            weight = self._weights[name].detach()
+            size = weight.abs()
+            weight.masked_fill_(zeros.to(weight.device) & (size < _RESIDUE * size.max()), 0)
 
     def mark_final(self) -> None:
         self._final = self._fingerprints()

@@ -298,6 +298,8 @@ class Session:
         else:
             is_final = state.final or (op == "finish" and state.edits.since_mark())
         final = state.edits.copy() if is_final and self.rank == 0 and self.size > 1 else []
+        if stepped and self.size > 1 and self.rank == 0 and (op == "finish" or self.clock.in_last_step):
+            state.edits.note_zeros()
         answer = self._request(op, answers, self._gathers.settled(), logged=self.logged.take(), due=due, **keys)
         state.replica.adopt()
         self._set_members(answer.keys["rank"], answer.keys["size"])
@@ -305,6 +307,7 @@ class Session:
             self._end_training()
             for tensor, value in final:
                 tensor.detach().copy_(value)
+            state.edits.restore_zeros()
         return answer
 
     def _set_members(self, rank: int, size: int) -> None:

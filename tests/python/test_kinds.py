@@ -70,6 +70,10 @@ def test_a_job_that_fails_in_its_final_average_leaves_a_replica(tmp_path, monkey
     assert load_file(tmp_path / "model.rank-0.safetensors").keys() == {"weight", "bias"}
 
 
+def test_pruned_weights_end_at_exactly_zero(run):
+    assert run("pruned", workers=3) == [512] * 3
+
+
 def test_a_buffer_written_between_epochs_reaches_all_and_parted_weights_are_named(run):
     seen = run("own_writes", warnings=["weight differs between the workers"], exchange__algorithm="allreduce")
     assert seen == [[[0, 0], [1, 1]]] * 2

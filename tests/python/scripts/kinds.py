@@ -142,6 +142,16 @@ def ending(habit):
     return job, [job.is_writer, model.weight.sum().item()]
 
 
+def pruned():
+    model, optimizer = linear()
+    job = gossipgrad.join(model, optimizer)
+    for number in job.steps(20):
+        step(model, optimizer)
+        if number >= 10:
+            model.weight.data[::2] = 0
+    return job, int((model.weight == 0).sum())
+
+
 def own_writes():
     """Rank 0 writes a buffer behind autograd's back, and each worker draws a layer again."""
     model, optimizer = linear()
