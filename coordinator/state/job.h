@@ -88,6 +88,7 @@ struct PreparedReport {
   std::string transport;
   uint64_t model_file_checksum = 0;  // 0 = a network of the zoo
   bool shuffles_first_shards = false;
+  bool sends_16_bits = false;
   friend bool operator==(const PreparedReport&, const PreparedReport&) = default;
 };
 

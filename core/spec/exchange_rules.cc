@@ -368,6 +368,13 @@ JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning) {
   return spec;
 }
 
+int64_t FragmentsOf(const ExchangeSpec& exchange, uint64_t parameters) {
+  if (exchange.algorithm != "gossip-grad" || exchange.payload == "gradients")
+    return exchange.fragments;
+  const uint64_t least = (parameters + kMaxMessageValues - 1) / kMaxMessageValues;
+  return std::max(exchange.fragments, static_cast<int64_t>(least));
+}
+
 std::optional<FieldError> ScheduleMismatch(const ExchangeSpec& exchange) {
   if (exchange.algorithm != "sgp" || exchange.schedule != "hierarchical") return std::nullopt;
   return FieldError{"spec.exchange.schedule",

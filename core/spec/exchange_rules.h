@@ -32,6 +32,10 @@ bool MayStopWaiting(const JobSpec& spec);
 bool IsTunable(const JobSpec& spec);
 // The job as a view with this tuning runs it.
 JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning);
+// Encodings index the values of a message in 32 bits; this limit keeps it below 4 GiB.
+inline constexpr uint64_t kMaxMessageValues = 1'000'000'000;
+// exchange.fragments, or more where a message of gossip would be beyond that limit.
+int64_t FragmentsOf(const ExchangeSpec& exchange, uint64_t parameters);
 // Fields that have no effect, or do harm. `written` as of Warnings().
 std::vector<FieldError> ExchangeWarnings(const JobSpec& spec, const FieldPaths& written = {});
 

@@ -29,7 +29,8 @@ class Sample:
         parts = []
         for tensor in self._tensors:
             count = min(tensor.numel(), _SAMPLED_VALUES)
-            parts.append(tensor.detach().as_strided((count,), (tensor.numel() // count,)).to("cpu", torch.float32))
+            values = tensor.detach().as_strided((count,), (tensor.numel() // count,))
+            parts.append(values.to(self._tensors[0].device, torch.float32))
         return torch.cat(parts)
 
 
@@ -52,7 +53,7 @@ class Checks:
         if self._steps == 1:
             self._look_around()
         if self._steps <= FIRST_STEPS:
-            self._updates.append(gradient if self._gradients else float(self._weights.read().double().sum()))
+            self._updates.append(gradient if self._gradients else float(self._weights.read().cpu().double().sum()))
         if self._gradients:
             if not exchanged and self._mixed is not None and not self._mixed.equal(self._weights.read()):
                 self._replicated = []  # this explains why they differ
@@ -117,7 +118,7 @@ class Checks:
 
     def compare_weights(self, first: dict[str, Any]) -> None:
         for name, own, theirs in zip(self._model.weights, self._replicated, first["weights"]):
-            if (own.read() - theirs).norm() > _APART_RATIO * theirs.norm():
+            if (own.read().cpu() - theirs).norm() > _APART_RATIO * theirs.norm():
                 self._replicated = []
                 self._warn(
                     f"{name} differs between the workers, and allreduce never makes it equal again. Change weights "

@@ -38,7 +38,7 @@ class Companions:
                 if _is_near({weight: state[key] for weight, state in states.items() if key in state}):
                     self.keys.add((index, key))
 
-    def _tensors(self, exact: Mapping[str, torch.Tensor]) -> list[tuple[str, torch.Tensor]]:
+    def tensors(self, exact: Mapping[str, torch.Tensor]) -> list[tuple[str, torch.Tensor]]:
         found = (
             (name, weight, self._model.optimizers[index].state.get(weight, {}).get(key))
             for index, key in self.keys
@@ -47,10 +47,10 @@ class Companions:
         return [(name, t) for name, weight, t in found if t is not exact.get(name) and _is_like(t, weight)]
 
     def before_mixing(self, shared: Mapping[str, torch.Tensor], exact: Mapping[str, torch.Tensor]) -> None:
-        self._before = {name: shared[name].clone() for name in dict(self._tensors(exact))}
+        self._before = {name: shared[name].clone() for name in dict(self.tensors(exact)) if name in shared}
 
     def after_mixing(self, shared: Mapping[str, torch.Tensor], exact: Mapping[str, torch.Tensor]) -> None:
-        for name, tensor in self._tensors(exact):
+        for name, tensor in self.tensors(exact):
             if name in self._before:
                 tensor.detach().add_((shared[name] - self._before[name]).to(tensor.device))
         for name, before in self._before.items():

@@ -5,12 +5,15 @@ from __future__ import annotations
 
 import torch
 
+from . import _files
 from ._errors import Error
 from ._fingerprint import fingerprint
 from ._replica import Replica
 from ._start import tensors_of
 
 _RESIDUE = 1e-6  # of a tensor's largest value
+_MAX_KEPT = 0.999  # of the values of a pruned tensor
+_PIECE = 1 << 22  # values
 
 
 class Edits:
@@ -19,7 +22,7 @@ class Edits:
         self._trained: dict[str, int] = {}  # fingerprints: of the weights when the script left a loop
         self._final: dict[str, int] = {}  # of all tensors after the final average
         self._left_intact = False
-        self._zeros: dict[str, torch.Tensor] = {}  # masks
+        self._zeros: dict[int, torch.Tensor] = {}  # masks, by piece
 
     def mark(self, with_values: bool) -> None:
         self._left_intact = self._is_intact()
@@ -42,22 +45,26 @@ class Edits:
     def since_mark(self) -> bool:
         return any(fingerprint(self._weights[name]) != bits for name, bits in self._trained.items())
 
-    def copy(self) -> list[tuple[torch.Tensor, torch.Tensor]]:
-        """What an average changes, each with its present value."""
-        tensors = [*self._weights.values(), *self._replica.model.statistics.values()]
-        return [(tensor, tensor.detach().to("cpu", copy=True)) for tensor in tensors]
+    def backup(self) -> _files.Backup:
+        """Of what an average changes."""
+        return _files.Backup([*self._weights.values(), *self._replica.model.statistics.values()])
+
+    def _pieces(self) -> list[torch.Tensor]:
+        return [piece for weight in self._weights.values() for piece in _files.pieces(weight, _PIECE)]
 
     def note_zeros(self) -> None:
-        """Call after the last step."""
-        self._zeros = {name: weight == 0 for name, weight in self._weights.items() if not weight.all()}
+        """Call after the last step. A few zeros are chance."""
+        pieces = enumerate(self._pieces())
+        self._zeros = {i: piece == 0 for i, piece in pieces if piece.count_nonzero() < _MAX_KEPT * piece.numel()}
 
     def restore_zeros(self) -> None:
         """The last exchange moves pruned weights by amounts that cancel in the final average only up to rounding."""
+        pieces = self._pieces()
         while self._zeros:
-            name, zeros = self._zeros.popitem()
-            weight = self._weights[name].detach()
-            size = weight.abs()
-            weight.masked_fill_(zeros.to(weight.device) & (size < _RESIDUE * size.max()), 0)
+            index, zeros = self._zeros.popitem()
+            size = pieces[index].abs()
+            residue = max(_RESIDUE, torch.finfo(size.dtype).eps / 8)
+            pieces[index].masked_fill_(zeros.to(size.device) & (size < residue * size.max()), 0)
 
     def mark_final(self) -> None:
         self._final = self._fingerprints()
@@ -67,8 +74,6 @@ class Edits:
         if not self._is_intact():  # the job's result stays the trained model
             return False
         before, self._final = self._final, self._fingerprints()
-        if self._final != before:
-            self._replica.overwrite_twins()
         return self._final != before
 
     def _fingerprints(self) -> dict[str, int]:

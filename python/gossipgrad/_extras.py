@@ -4,11 +4,13 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
+from collections.abc import Callable
 from typing import Any, Protocol
 
 import torch
 
-from . import _safetensors
+from . import _files, _safetensors
 from ._errors import Error
 from ._model import Model
 from ._optimizer_state import load_in_place
@@ -16,6 +18,11 @@ from ._replica import require_shapes
 from ._unmixed import Unmixed
 
 _KEY = "gossipgrad.extra.1"  # in the file's metadata; the number is the format's version
+_LARGE_BYTES = 1 << 16
+
+
+def is_extras(file: _files.Reader) -> bool:
+    return _KEY in file.metadata
 
 
 class Stateful(Protocol):
@@ -52,23 +59,19 @@ class Extras:
         self._model.verify()
         self._pack({})
 
-    def dump(self, loop: dict[str, Any]) -> bytearray:
-        """`loop` is the package's own state, as JSON."""
+    def content(self, loop: dict[str, Any]) -> tuple[dict[str, torch.Tensor], dict[str, str]]:
+        """The file's tensors, uncopied, and metadata. `loop` is the package's own state, as JSON."""
         tensors: dict[str, torch.Tensor] = {}
         state = {**self._pack(tensors), **self._pack_unmixed(tensors), "loop": loop}
-        return _safetensors.dump(tensors, {_KEY: json.dumps(state)})
+        return tensors, {_KEY: json.dumps(state)}
 
-    def load(self, file: bytearray, check: bool, joins: bool) -> dict[str, Any]:
+    def load(self, file: _files.Reader, check: bool, joins: bool) -> dict[str, Any]:
         """Returns `loop`. Changes nothing if `check` is set, or if names, shapes or classes differ."""
-        tensors, metadata = _safetensors.load(file)
-        if _KEY not in metadata:
+        if not is_extras(file):
             raise Error("the file holds no optimizer state that this release can read")
-        saved = json.loads(metadata[_KEY])
-        device = torch.device("cpu") if check else next(iter(self._model.weights.values())).device
-        buffers, modules, *states = (
-            _safetensors.unpack(part, tensors, device)
-            for part in (saved["buffers"], saved["modules"], *saved["states"])
-        )
+        saved = json.loads(file.metadata[_KEY])
+        parts = ["list", [saved.get("rest", ["dict", []]), saved["buffers"], saved["modules"], *saved["states"]]]
+        rest, buffers, modules, *states = _safetensors.unpack(parts, lambda name, _: file.shapes[name])
         if not self._is_first:
             self._keep_surplus(saved["classes"][: -len(self._model.optimizers)])
         self._compare(saved, states)
@@ -78,7 +81,6 @@ class Extras:
             if name in own_buffers or not self._unmixed.has_slot(name):
                 where = "this script" if name in own_buffers else "the saved state"
                 raise Error(f"the model's buffers: only {where} has {name}")
-        rest = _safetensors.unpack(saved.get("rest", ["dict", []]), tensors, device)
         if "constants" in saved:
             self._unmixed.require_constants(saved["constants"], rest)
         frozen = {name: tensor for name, tensor in self._unmixed.frozen.items() if name in rest}
@@ -86,6 +88,7 @@ class Extras:
         if modules.keys() != own_modules.keys():
             raise Error(f"the modules with extra state are {list(own_modules)} here, but {list(modules)} were saved")
         if not check:
+            rest, buffers, modules, *states = _safetensors.unpack(parts, self._reader(file))
             self._load_unmixed(saved, {**buffers, **rest}, joins)
             for name, module in own_modules.items():
                 module.set_extra_state(modules[name])
@@ -95,6 +98,25 @@ class Extras:
                 else:
                     item.load_state_dict(states[index])
         return dict(saved["loop"])
+
+    def _reader(self, file: _files.Reader) -> Callable[[str, bool], torch.Tensor]:
+        """Reads a large tensor into the one that it is to replace, so that no device holds the state twice."""
+        own: dict[str, torch.Tensor] = {}
+        self._pack(own)
+        _safetensors.pack(
+            {n: t for n, t in self._unmixed.frozen.items() if t.dtype in _safetensors.DTYPES}, "rest", own
+        )
+        uses = Counter(tensor.data_ptr() for tensor in [*own.values(), *self._model.weights.values()])
+        device = next(iter(self._model.weights.values())).device
+
+        def read(name: str, on_device: bool) -> torch.Tensor:
+            saved, old = file.shapes[name], own.get(name)
+            if old is not None and (old.shape, old.dtype) == (saved.shape, saved.dtype) and saved.nbytes > _LARGE_BYTES:
+                is_free = uses[old.data_ptr()] == 1 and 0 not in old.stride() and not old.is_inference()
+                return file.read_into(name, old) if is_free else file.read(name, old.device)
+            return file.read(name, device if on_device else "cpu")
+
+        return read
 
     def _pack(self, tensors: dict[str, torch.Tensor]) -> dict[str, Any]:
         modules = {name: module.get_extra_state() for name, module in self._model.with_extra_state().items()}

@@ -6,6 +6,7 @@ The scratch floats are one flag per weight, "has a gradient", and one for "not f
 
 from __future__ import annotations
 
+import functools
 import math
 import mmap
 from collections.abc import Callable
@@ -15,6 +16,7 @@ import torch
 
 from ._checks import Sample
 from ._errors import Error
+from ._exchange.buckets import Buckets
 from ._replica import Replica, views
 
 _INSTEAD = "or take an algorithm that exchanges weights, such as gossip-grad"
@@ -46,23 +48,39 @@ def _sparse(name: str) -> Error:
 
 
 class Gradients:
-    def __init__(self, replica: Replica, memory: mmap.mmap, opened: dict[str, Any], update: Callable[[], bool]) -> None:
-        """`update` sends the request, and returns false if the exchange was abandoned."""
+    def __init__(
+        self,
+        replica: Replica,
+        memory: mmap.mmap,
+        opened: dict[str, Any],
+        update: Callable[[], bool],
+        bucket: Callable[..., dict[str, Any]],
+    ) -> None:
+        """`update` and `bucket` send their requests. The first returns false if the exchange was abandoned."""
         self._weights = replica.model.weights
         self._staging = replica.staging
         self._update = update
         self._shared = views(memory, self._weights, opened["gradients"])
         count = scratch_floats(len(self._weights))
         self._flags = torch.frombuffer(memory, dtype=torch.float32, count=count, offset=opened["scratch"])
+        first = opened["gradients"][0]
+        region = torch.frombuffer(memory, dtype=torch.float32, count=(opened["scratch"] - first) // 4, offset=first)
+        self._buckets_of = functools.cache(lambda size: Buckets(replica, region, size, bucket))
+        self._buckets: Buckets | None = None  # if this step has them
+        self._mirrored, self._stays = bool(replica.mirrored), False
         self.armed = False  # the script works on the last batch of a step
         self._queued = self._exchanged = self._abandoned = self._in_closure = False
         self._sample = Sample(self._shared.values())
         self.own: float | None = None  # the sum of a sample of this step's own gradients; None if it had none
         weight: Any  # torch has no types for this method
-        for weight in self._weights.values():
-            weight.register_post_accumulate_grad_hook(self._on_gradient)
+        for name, weight in self._weights.items():
+            weight.register_post_accumulate_grad_hook(functools.partial(self._on_gradient, name))
 
-    def begin_step(self) -> None:
+    def begin_step(self, bucket_size: int, alone: bool) -> None:
+        self._stays = alone and self._mirrored
+        self._buckets = self._buckets_of(bucket_size) if bucket_size else None
+        if self._buckets:
+            self._buckets.begin_step()
         self.own = None
         self._queued = self._exchanged = self._abandoned = self._in_closure = False
 
@@ -83,6 +101,8 @@ class Gradients:
         if self._exchanged:
             return
         self._exchanged = True
+        if self._buckets:
+            self._buckets.finish(zeros=True)
         self._write({}, overflow=False)
         if self._update() and any(self._read_flags()):
             raise Error(
@@ -90,10 +110,10 @@ class Gradients:
                 f"from now on. Multiply the loss by 0 instead, {_INSTEAD}"
             )
 
-    def _on_gradient(self, _: torch.Tensor) -> None:
+    def _on_gradient(self, name: str, weight: torch.Tensor) -> None:
         if not self.armed:
             return
-        if self._exchanged:
+        if self._exchanged or (self._buckets and name in self._buckets.sent):
             raise Error(
                 "a second backward pass came after this step's gradients were averaged. The cause is a second loss, "
                 "accumulation by hand, a closure as of LBFGS, or checkpoint(use_reentrant=True). Add the losses up, "
@@ -102,6 +122,8 @@ class Gradients:
         if not self._queued:
             self._queued = True
             _after_backward(self._exchange)
+        if self._buckets and weight.grad is not None and weight.grad.layout == torch.strided:
+            self._buckets.add(name)
 
     def _exchange(self) -> None:
         self._exchanged = True
@@ -110,11 +132,7 @@ class Gradients:
             if gradient.layout != torch.strided:
                 raise _sparse(name)
         with torch.no_grad():
-            for name, value in own.items():
-                self._staging.download(value, self._shared[name])
-            overflow = not all(math.isfinite(self._shared[name].sum()) for name in own)
-            self._write(own, overflow)
-            self.own = float(self._sample.read().sum())
+            overflow = self._hand_over(own)
             if not self._update():
                 # The script may still clip and unscale its own gradients; the optimizer will not get them.
                 self._abandoned = True
@@ -131,11 +149,27 @@ class Gradients:
                     gradient.fill_(math.inf)
             else:
                 for name, gradient in means.items():
-                    self._staging.upload(gradient, self._shared[name])
+                    if name not in own or not (self._buckets or self._stays):
+                        self._staging.upload(gradient, self._shared[name])
+
+    def _hand_over(self, own: dict[str, torch.Tensor]) -> bool:
+        """Returns whether zeros travel in place of gradients that are not finite."""
+        overflow, self.own = False, 0.0
+        if self._buckets:
+            self._buckets.finish()
+            self.own = self._buckets.sample
+        elif not self._stays:
+            for name, value in own.items():
+                self._staging.download(value, self._shared[name])
+            overflow = not all(math.isfinite(self._shared[name].sum()) for name in own)
+        self._write(own, overflow)
+        if not (self._buckets or self._stays):
+            self.own = float(self._sample.read().sum())
+        return overflow
 
     def _write(self, own: dict[str, torch.Tensor], overflow: bool) -> None:
         for name, shared in self._shared.items():
-            if overflow or name not in own:
+            if (overflow or name not in own) and not (self._buckets or self._stays):
                 shared.zero_()
         flags = [False] * _GAP + [name in own for name in self._weights] + [False] * _GAP + [overflow]
         self._flags.copy_(torch.tensor(flags, device="cpu"))

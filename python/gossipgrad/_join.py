@@ -106,6 +106,7 @@ class _Ending:
             self._serve_ending_worker()
             session = None if self._link.ended or not isinstance(error, Exception) else self.session
             if session and session.promoted and session.clock.plan:
+                session.calls.detach()
                 restart(self._link, session.replay, session.state, message)
             self._save_last_checkpoint()
             self._report(message)

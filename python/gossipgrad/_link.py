@@ -17,7 +17,7 @@ from typing import Any, Callable, NoReturn, Protocol
 
 from ._errors import Error
 
-VERSION = 2
+VERSION = 3
 _SPIN_SECONDS = 0.0003
 _LENGTHS = struct.Struct("<IQ")
 _FETCH_SECONDS = 60

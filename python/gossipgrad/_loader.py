@@ -132,9 +132,9 @@ class Loader:
         if not options.get("in_order", True):
             raise Error("job.loader() needs in_order=True to know which samples were read")
         self._samples = len(dataset) - (len(dataset) % batch_size if drop_last else 0)
-        if not 0 < self._samples < 2**32:
+        if not 0 < self._samples < 2**31:
             raise Error(
-                f"the dataset has {len(dataset)} samples; it needs {batch_size if drop_last else 1} to 2**32 - 1"
+                f"the dataset has {len(dataset)} samples; it needs {batch_size if drop_last else 1} to 2**31 - 1"
             )
         self.dataset = dataset
         self.batch_size = batch_size

@@ -9,6 +9,7 @@ from typing import Any
 
 import torch
 
+from . import _staging
 from ._errors import Error
 
 _MAX_NAMES = 32
@@ -20,17 +21,32 @@ def number(value: float) -> float | str:
     return value if math.isfinite(value) else repr(value)
 
 
+class _OnItsWay:
+    """A GPU's number. Reading it waits only for the kernels before it."""
+
+    def __init__(self, value: torch.Tensor) -> None:
+        with torch.cuda.device(value.device):
+            self._host = torch.empty(value.shape, dtype=value.dtype, device="cpu").pin_memory()
+        self._host.copy_(value, non_blocking=True)
+        self._copied = _staging.record(value.device)
+
+    def __float__(self) -> float:
+        self._copied.synchronize()
+        return float(self._host)
+
+
 class Logged:
     def __init__(self) -> None:
         self._names: set[str] = set()
         self._values: dict[str, list[Any]] = {}
+        self.held: dict[str, list[Any]] = {}  # of the step before
 
     def add(self, name: str, value: Any) -> None:
         if isinstance(value, torch.Tensor):
             if value.numel() != 1:
                 raise Error(f"job.log: {name} has shape {list(value.shape)}; log one number, such as its mean")
-            # Reading a GPU's value now would wait for its kernels.
-            value = float(value.detach()) if value.is_cpu else value.detach().clone()
+            kind, value = _staging.device_type(value), value.detach()
+            value = _OnItsWay(value) if kind == "cuda" else float(value) if kind == "cpu" else value.clone()
         elif hasattr(value, "__float__"):
             value = float(value)
         else:
@@ -43,7 +59,13 @@ class Logged:
             self._names.add(name)
         self._values.setdefault(name, []).append(value)
 
-    def take(self) -> dict[str, float | str]:
-        """Returns the mean for each name, and forgets the values."""
-        taken, self._values = self._values, {}
-        return {name: number(sum(map(float, values)) / len(values)) for name, values in taken.items()}
+    def take(self, late: bool) -> list[dict[str, float | str]]:
+        """Returns the mean for each name, step by step. With `late`, a step with a GPU's numbers waits for the next."""
+        steps, self.held, self._values = [self.held, self._values], {}, {}
+        if late and any(isinstance(value, _OnItsWay) for values in steps[-1].values() for value in values):
+            self.held = steps.pop()
+        return [
+            {name: number(sum(map(float, values)) / len(values)) for name, values in step.items()}
+            for step in steps
+            if step
+        ]

@@ -3,15 +3,16 @@
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Iterator
+import mmap
+from collections.abc import Callable, Iterator
 
 import torch
 
 from . import _staging
 
 _Range = tuple[int, int]  # floats from the start of the shared memory
-_ALL = (0, sys.maxsize)
+Followers = tuple[dict[str, torch.Tensor], dict[str, list[torch.Tensor]]]  # by weight: its master; its companions
+_PAGE = mmap.PAGESIZE // torch.float32.itemsize
 
 
 def needs_twin(tensor: torch.Tensor) -> bool:
@@ -19,39 +20,61 @@ def needs_twin(tensor: torch.Tensor) -> bool:
 
 
 class Mirror:
-    def __init__(self, staging: _staging.Staging) -> None:
-        self._staging = staging
-        self._twins: list[tuple[int, torch.Tensor, torch.Tensor]] = []
+    def __init__(self, staging: _staging.Staging, followers: Callable[[], Followers]) -> None:
+        self._staging, self._followers = staging, followers
+        self._twins: dict[str, tuple[int, torch.Tensor, torch.Tensor]] = {}
         self._current: list[_Range] = []  # disjoint, as is the next
         self._written: list[_Range] = []
+        self._resident: set[str] = set()  # the other twins are zeros that take no memory
 
-    def add(self, offset: int, tensor: torch.Tensor, twin: torch.Tensor) -> None:
-        self._twins.append((offset, tensor, twin))
+    def add(self, name: str, memory: mmap.mmap, offset: int, tensor: torch.Tensor, twin: torch.Tensor) -> None:
+        self._memory, self._twins[name] = memory, (offset, tensor, twin)
 
-    def fetch(self, wanted: _Range = _ALL, writes: bool = False) -> None:
+    def fetch(self, wanted: _Range, writes: bool) -> None:
         """Brings that part of the twins up to date, once until flush()."""
         missing = _without(wanted, self._current)
-        for part in self._parts(missing):
-            for piece, twin in _staging.pieces(*part):
-                _refresh(twin, self._staging.read(piece))
+        masters = self._followers()[0] if missing else {}
+        for name, tensor, part in self._parts(missing):
+            for piece, twin in _staging.pieces(_finer(tensor, masters.get(name, tensor)), *part):
+                (_refresh if name in self._resident else torch.Tensor.copy_)(twin, self._staging.read(piece))
+            self._resident.add(name)
         self._current += missing
         if writes:
             self._written += _without(wanted, self._written)
 
-    def note_overwritten(self) -> None:
-        self._current, self._written = [_ALL], [_ALL]
-
     def flush(self) -> None:
         """Copies back what was written. Call before the script continues."""
-        for part in self._parts(self._written):
-            self._staging.upload(*part)
+        masters, companions = self._followers() if self._written else ({}, {})
+        for name, tensor, part in self._parts(self._written):
+            for companion in companions.get(name, ()):
+                values, at = _staging.flat(_staging.lay_out_like(part[0], companion)), part[1]
+                for old, new in _staging.pieces(_finer(tensor, masters.get(name, tensor)), *part):
+                    values[at : at + len(old)].add_((new.to(old) - old).to(values.device))
+                    at += len(old)
+            if name in masters:
+                self._staging.upload(masters[name], *part)
+            self._staging.upload(tensor, *part)
         self._current, self._written = [], []
 
-    def _parts(self, ranges: list[_Range]) -> Iterator[tuple[torch.Tensor, torch.Tensor, int, int]]:
+    def evict(self) -> None:
+        """Also frees the twins' memory, and with it what was rounded away."""
+        self.flush()
+        while self._resident:
+            offset, _, twin = self._twins[self._resident.pop()]
+            values, head = _staging.flat(twin), -offset % _PAGE
+            if paged := max(0, len(values) - head) // _PAGE * _PAGE:
+                self._memory.madvise(mmap.MADV_REMOVE, (offset + head) * twin.itemsize, paged * twin.itemsize)
+            values[:head], values[head + paged :] = 0, 0
+
+    def _parts(self, ranges: list[_Range]) -> Iterator[tuple[str, torch.Tensor, tuple[torch.Tensor, int, int]]]:
         for begin, end in ranges:
-            for offset, tensor, twin in self._twins:
+            for name, (offset, tensor, twin) in self._twins.items():
                 if begin < offset + twin.numel() and offset < end:
-                    yield tensor, twin, max(0, begin - offset), min(twin.numel(), end - offset)
+                    yield name, tensor, (twin, max(0, begin - offset), min(twin.numel(), end - offset))
+
+
+def _finer(weight: torch.Tensor, master: torch.Tensor) -> torch.Tensor:
+    return master if master.element_size() > weight.element_size() else weight
 
 
 def _without(wanted: _Range, known: list[_Range]) -> list[_Range]:

@@ -10,7 +10,7 @@ from typing import Any
 
 import torch
 
-from . import _safetensors
+from . import _files
 from ._errors import Error
 
 _UNWRAP = "pass the model itself to gossipgrad.join(), which takes the place of the wrapper"
@@ -89,7 +89,8 @@ class Model:
         """Covers the layouts, which must agree since workers mix memory, and on request the frozen parameters."""
         digest = hashlib.sha256()
         for name, parameter in self.frozen.items() if frozen else ():
-            digest.update(_safetensors.dump(_storable({name: parameter})))
+            for part in _files.content(_storable({name: parameter})):
+                digest.update(part)
         for name, weight in self.weights.items():
             if not weight.is_contiguous():
                 digest.update(f"{name}{weight.stride()}".encode())

@@ -8,15 +8,16 @@ from __future__ import annotations
 
 import contextlib
 import mmap
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import chain
 
 import torch
 
-from . import _safetensors, _staging
+from . import _files, _staging
 from ._companions import Companions
 from ._errors import Error
 from ._masters import Masters
-from ._mirror import Mirror, needs_twin
+from ._mirror import Followers, Mirror, needs_twin
 from ._model import Model
 
 _VERIFY_EVERY = 16  # requests, after as many first ones: a walk through the model costs 1 % of a small step
@@ -28,7 +29,7 @@ def views(memory: mmap.mmap, tensors: Mapping[str, torch.Tensor], offsets: Seque
     for index, (name, tensor) in enumerate(tensors.items()):
         # A storage of its own, or torch.save() of one tensor would write the whole memory.
         flat = torch.frombuffer(memory, dtype=torch.float32, count=tensor.numel(), offset=offsets[index])
-        result[name] = flat.as_strided(tensor.shape, torch.empty_like(tensor, device="meta").stride())
+        result[name] = flat.as_strided(tensor.shape, _staging.dense_strides(tensor))
     return result
 
 
@@ -46,9 +47,10 @@ class Replica:
         self.masters = Masters(model)
         self.companions = Companions(model)
         self.staging = _staging.Staging()
-        self.mirror = Mirror(self.staging)
+        self.mirror = Mirror(self.staging, self.followers)
         self._tensors: dict[str, torch.Tensor] = {**model.weights, **(model.statistics if mixes_statistics else {})}
-        self._shared: dict[str, torch.Tensor] = {}  # empty in a script that runs alone
+        self._shared: dict[str, torch.Tensor] = {}  # those that live in the memory
+        self.offsets: dict[str, int] = {}  # in floats; empty in a script that runs alone
         self.mirrored = {name for name, tensor in self._tensors.items() if needs_twin(tensor)}
         self._places: dict[str, object] = {}
         self._published = 0
@@ -62,18 +64,29 @@ class Replica:
                 )
 
     def share(self, memory: mmap.mmap, weights: Sequence[int], statistics: Sequence[int]) -> None:
-        self._shared = views(memory, self._tensors, [*weights, *statistics])
+        shared = views(memory, self._tensors, [*weights, *statistics])
         for offset, (name, tensor) in zip([*weights, *statistics], self._tensors.items()):
+            self.offsets[name] = offset // torch.float32.itemsize
             if name in self.mirrored:
-                self.mirror.add(offset // torch.float32.itemsize, tensor, self._shared[name])
+                self.mirror.add(name, memory, self.offsets[name], tensor, shared[name])
             else:
-                tensor.data = self._shared[name].copy_(tensor.detach())
+                tensor.data = self._shared[name] = shared[name].copy_(tensor.detach())
             self._places[name] = self._place(name)
 
-    def overwrite_twins(self) -> None:
-        """With exactly the script's values."""
-        for name in self.mirrored:
-            self.staging.download(self._tensors[name], self._shared[name])
+    def spans(self, begin: int, end: int) -> Iterator[tuple[str, int, int]]:
+        """The weights in that range of the memory, each with the range of its own values."""
+        for name, weight in self.model.weights.items():
+            first, last = max(0, begin - self.offsets[name]), min(weight.numel(), end - self.offsets[name])
+            if first < last:
+                yield name, first, last
+
+    def followers(self) -> Followers:
+        """The optimizer's state that moves with the mirrored weights. adopt() sees to that of the others."""
+        masters, companions = self.masters.tensors(), dict[str, list[torch.Tensor]]()
+        for name, tensor in self.companions.tensors(masters):
+            if name in self.mirrored:
+                companions.setdefault(name, []).append(tensor)
+        return {name: master for name, master in masters.items() if name in self.mirrored}, companions
 
     def is_finite(self) -> bool:
         """Computed where the weights are."""
@@ -99,22 +112,17 @@ class Replica:
         self._published += 1
         if self._published <= _VERIFY_EVERY or self._published % _VERIFY_EVERY == 0:
             self.verify()
-        masters = self.masters.tensors()
-        if not self._shared or not (masters or self.companions.keys):
-            return
-        self.mirror.fetch()  # these follow whole tensors
-        for name, master in masters.items():
-            if master.element_size() > self._tensors[name].element_size():
-                self._shared[name].copy_(master.detach())
-        self.companions.before_mixing(self._shared, masters)
+        if self.companions.keys:
+            self.companions.before_mixing(self._shared, self.masters.tensors())
 
     def adopt(self) -> None:
         """Call after the worker may have written the memory."""
-        if not self._shared:
+        if not self.offsets:
             return
         self.mirror.flush()
         for name, master in self.masters.tensors().items():
-            master.detach().copy_(self._shared[name])
+            if name in self._shared:
+                master.detach().copy_(self._shared[name])
         if self.companions.keys:
             self.companions.after_mixing(self._shared, self.masters.tensors())
         # Neither autograd nor autocast's cache sees a write by another process.
@@ -123,29 +131,29 @@ class Replica:
         torch.clear_autocast_cache()
 
     @contextlib.contextmanager
-    def restored(self) -> Iterator[None]:
-        """Undoes on exit whatever was done to the tensors."""
+    def restored(self) -> Iterator[Callable[[], None]]:
+        """Undoes on exit, and on request, whatever was done to the tensors."""
         self.publish()
-        self.mirror.fetch()
-        saved = [(tensor.detach(), tensor.detach().clone()) for tensor in (self._shared or self._tensors).values()]
-        try:
-            yield
-        finally:
-            for tensor, value in saved:
-                tensor.copy_(value)
-            self.mirror.note_overwritten()
+        masters, companions = self.followers()
+        own = {**self._tensors, **self._shared}.values()
+        backup = _files.Backup([*own, *masters.values(), *chain(*companions.values())])
+
+        def undo() -> None:
+            self.mirror.evict()
+            backup.restore()
             self.adopt()
 
-    def dump(self) -> bytearray:
-        return _safetensors.dump(self._stored())
+        try:
+            yield undo
+        finally:
+            undo()
 
-    def load(self, file: bytearray, check: bool) -> None:
-        saved, _ = _safetensors.load(file)
-        require_shapes("the model", saved, self._stored())
+    def load(self, file: _files.Reader, check: bool) -> None:
+        require_shapes("the model", file.shapes, self.stored())
         if not check:
-            for name, tensor in self._stored().items():
-                tensor.detach().copy_(saved[name])
-            self.mirror.note_overwritten()
+            self.mirror.evict()
+            for name, tensor in self.stored().items():
+                file.read_into(name, tensor)
 
-    def _stored(self) -> dict[str, torch.Tensor]:
+    def stored(self) -> dict[str, torch.Tensor]:
         return {**self.model.weights, **self.model.statistics, **self._shared}

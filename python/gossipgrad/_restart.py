@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 import torch
 
-from . import _safetensors
+from . import _files, _safetensors
 from ._errors import Error
 from ._link import Frame, Link, SocketLink
 
@@ -61,20 +61,22 @@ def restart(link: SocketLink, replay: Replay, state: State, cause: str) -> None:
     with contextlib.suppress(OSError, Error):
         state.replica.publish()
         state.epoch = min(state.epoch, replay.step.keys["epoch"])
-        blobs = {"model": state.get("model"), "extra": state.get("extra"), "shard": replay.shard[replay.shard_read :]}
+        replica, shard = _files.temporary(), bytes(replay.shard[replay.shard_read :])
+        state.save("replica", replica)
         place = {"rank": 0, "joins": True, "final_broadcasts": replay.final_broadcasts}
         saved = {
             "hello": {**replay.hello, **place, "restarted": cause},
             "opened": (replay.opened.keys, replay.opened.descriptor),
-            "step": {**replay.step.keys, "rank": 0, "deal": bool(blobs["shard"])},
+            "step": {**replay.step.keys, "rank": 0, "deal": bool(shard)},
             "updated": replay.updated,
             "after": replay.after and {**replay.after, "rank": 0},
-            **{name: torch.frombuffer(blob + b"\0", dtype=torch.uint8) for name, blob in blobs.items()},
+            "replica": replica,
+            "shard": shard,
         }
         descriptor = os.memfd_create("gossipgrad-restart")
         with open(descriptor, "wb", closefd=False) as file:
             file.write(_safetensors.dumps(saved))
-        for inherited in (descriptor, link.fileno(), replay.opened.descriptor):
+        for inherited in (descriptor, replica, link.fileno(), replay.opened.descriptor):
             os.set_inheritable(inherited, True)
         for child in multiprocessing.active_children():  # of a DataLoader
             child.kill()
@@ -105,13 +107,8 @@ class _Resumed:
         self._warnings: list[str] = []  # for the worker, from a request that it did not get
         self._steps = 0  # requests that have ended one
 
-    def _blob(self, name: str) -> bytearray:
-        blob = bytearray(len(self._saved[name]))
-        torch.frombuffer(blob, dtype=torch.uint8).copy_(self._saved[name])
-        return blob[:-1]  # torch takes no empty buffer, so each has a byte more
-
-    def _states(self) -> list[Frame]:
-        return [Frame({"op": "set_state", "what": what}, self._blob(what)) for what in ("model", "extra")]
+    def _load(self) -> Frame:
+        return Frame({"op": "load", "what": "replica", "check": False}, descriptor=os.dup(self._saved["replica"]))
 
     def send(self, keys: dict[str, Any], blob: bytearray | None = None) -> None:
         op, saved = keys["op"], self._saved
@@ -127,11 +124,11 @@ class _Resumed:
         elif op == "gather" and self._steps == 0:
             self._answers = [Frame({"op": "alone", "reason": "the script was started again"})]
         elif op == "next" and self._steps == 1:
-            self._answers = [*self._states(), Frame(saved["step"], self._blob("shard"))]
-        elif op == "update" and self._steps == 1 and saved["updated"]:
+            self._answers = [self._load(), Frame(saved["step"], bytearray(saved["shard"]))]
+        elif op in ("update", "bucket") and self._steps == 1 and saved["updated"]:
             self._answers = [Frame({"op": "abandoned"})]
         elif op == "next" and self._steps == 2 and saved["after"]:
-            self._answers = [*self._states(), Frame(saved["after"])]  # the repeated step is undone
+            self._answers = [self._load(), Frame(saved["after"])]  # the repeated step is undone
         else:
             warnings, self._warnings = self._warnings, []
             self._link.send({**keys, "warnings": [*warnings, *keys.get("warnings", [])]} if warnings else keys, blob)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import math
 from collections import Counter, OrderedDict
+from collections.abc import Callable
 from typing import Any
 
 import torch
@@ -29,7 +30,8 @@ _MAPPINGS: dict[str, Any] = {"counter": Counter, "ordered": OrderedDict, "dict":
 _SEQUENCES: dict[str, Any] = {"size": torch.Size, "tuple": tuple, "list": list, "set": set, "frozenset": frozenset}
 
 
-def dump(tensors: dict[str, torch.Tensor], metadata: dict[str, str] | None = None) -> bytearray:
+def lay_out(tensors: dict[str, torch.Tensor], metadata: dict[str, str] | None) -> tuple[bytes, dict[str, int], int]:
+    """Returns a file's header, the offsets of its tensors in their order, and its size."""
     header: dict[str, Any] = {"__metadata__": {"format": "pt", **(metadata or {})}}
     end = 0
     # The format allows no padding, so the widest types go first and all are aligned.
@@ -41,35 +43,50 @@ def dump(tensors: dict[str, torch.Tensor], metadata: dict[str, str] | None = Non
     text = json.dumps(header, separators=(",", ":")).encode()
     text += b" " * (-len(text) % 8)
     base = 8 + len(text)
-    file = bytearray(base + end)
-    file[:base] = len(text).to_bytes(8, "little") + text
+    offsets = {name: base + entry["data_offsets"][0] for name, entry in list(header.items())[1:]}
+    return len(text).to_bytes(8, "little") + text, offsets, base + end
+
+
+def dump(tensors: dict[str, torch.Tensor], metadata: dict[str, str] | None = None) -> bytearray:
+    header, offsets, size = lay_out(tensors, metadata)
+    file = bytearray(size)
+    file[: len(header)] = header
     for name, tensor in tensors.items():
         if tensor.numel():
-            offset = base + header[name]["data_offsets"][0]
-            target = torch.frombuffer(file, dtype=tensor.dtype, count=tensor.numel(), offset=offset)
+            target = torch.frombuffer(file, dtype=tensor.dtype, count=tensor.numel(), offset=offsets[name])
             target.view(tensor.shape).copy_(tensor.detach())
     return file
 
 
-def load(file: bytearray) -> tuple[dict[str, torch.Tensor], dict[str, str]]:
-    """Returns tensors that own their memory, and the metadata."""
-    base = 8 + int.from_bytes(file[:8], "little")
-    if base > len(file):
+def parse(
+    first: Callable[[int], bytes | bytearray], size: int
+) -> tuple[dict[str, torch.Tensor], dict[str, int], dict[str, str]]:
+    """`first` reads so many bytes from the start. Returns meta tensors, their offsets, and the metadata."""
+    base = 8 + int.from_bytes(first(8), "little")
+    if base > size:
         raise Error("the safetensors file is cut off in its header")
-    tensors = {}
+    shapes, offsets = {}, {}
     try:
-        header = json.loads(file[8:base])
+        header = json.loads(first(base)[8:])
         metadata = header.pop("__metadata__", {})
         for name, entry in header.items():
             dtype, shape, (start, end) = _BY_CODE[entry["dtype"]], entry["shape"], entry["data_offsets"]
-            if not 0 <= start <= end <= len(file) - base or end - start != math.prod(shape) * dtype.itemsize:
+            if not 0 <= start <= end <= size - base or end - start != math.prod(shape) * dtype.itemsize:
                 raise ValueError(f"the bytes of {name} do not fit its shape or the file")
-            tensors[name] = torch.empty(shape, dtype=dtype, device="cpu")
-            if end > start:
-                data = torch.frombuffer(file, dtype=torch.uint8, count=end - start, offset=base + start)
-                tensors[name].view(-1).view(torch.uint8).copy_(data)
+            shapes[name], offsets[name] = torch.empty(shape, dtype=dtype, device="meta"), base + start
     except (AttributeError, KeyError, RuntimeError, TypeError, ValueError) as error:
         raise Error(f"the safetensors file is corrupt: {error!r}") from None
+    return shapes, offsets, metadata
+
+
+def load(file: bytearray) -> tuple[dict[str, torch.Tensor], dict[str, str]]:
+    """Returns tensors that own their memory, and the metadata."""
+    shapes, offsets, metadata = parse(lambda count: file[:count], len(file))
+    tensors = {name: torch.empty(like.shape, dtype=like.dtype, device="cpu") for name, like in shapes.items()}
+    for name, tensor in tensors.items():
+        if tensor.numel():
+            data = torch.frombuffer(file, dtype=torch.uint8, count=tensor.nbytes, offset=offsets[name])
+            tensor.view(-1).view(torch.uint8).copy_(data)
     return tensors, metadata
 
 
@@ -82,7 +99,7 @@ def dumps(value: Any, path: str = "the value") -> bytearray:
 def loads(file: bytearray) -> Any:
     """Undoes dumps(). Tensors are on the CPU."""
     tensors, metadata = load(file)
-    return unpack(json.loads(metadata["value"]), tensors, torch.device("cpu"))
+    return unpack(json.loads(metadata["value"]), lambda name, _: tensors[name])
 
 
 def pack(value: Any, path: str, tensors: dict[str, torch.Tensor]) -> Any:
@@ -124,21 +141,24 @@ def _pack_tensor(tensor: torch.Tensor, path: str, tensors: dict[str, torch.Tenso
     return ["tensor" if tensor.is_cpu else "device_tensor", name]
 
 
-def unpack(value: Any, tensors: dict[str, torch.Tensor], device: torch.device) -> Any:
-    """Undoes pack(). Tensors that were not on the CPU go to `device`."""
+def unpack(value: Any, read: Callable[[str, bool], torch.Tensor]) -> Any:
+    """Undoes pack(). `read` gets a tensor's name, and whether it was on a device; it may return a meta tensor."""
     if not isinstance(value, list):
         return value
     tag, body = value
     if tag in _MAPPINGS:
-        return _MAPPINGS[tag]({unpack(k, tensors, device): unpack(v, tensors, device) for k, v in body})
+        return _MAPPINGS[tag]({unpack(k, read): unpack(v, read) for k, v in body})
     if tag in _SEQUENCES:
-        return _SEQUENCES[tag]([unpack(item, tensors, device) for item in body])
+        return _SEQUENCES[tag]([unpack(item, read) for item in body])
     if tag in ("tensor", "device_tensor"):
-        return tensors[body] if tag == "tensor" else tensors[body].to(device)
+        return read(body, tag == "device_tensor")
     if tag == "sparse":
-        return torch.sparse_coo_tensor(*unpack(body, tensors, device), check_invariants=True)
+        indices, values, shape = unpack(body, read)
+        if indices.is_meta or values.is_meta:
+            return torch.empty(shape, device="meta")
+        return torch.sparse_coo_tensor(indices, values, shape, check_invariants=True)
     if tag == "complex":
-        return torch.view_as_complex(unpack(body, tensors, device))
+        return torch.view_as_complex(unpack(body, read))
     if tag == "float":
         return float(body)
     if tag == "bytes":

@@ -13,8 +13,10 @@ import torch
 
 from . import _safetensors, _start
 from ._alone import Alone
+from ._calls import OPS, Calls
 from ._clock import Clock
 from ._errors import Error, warn
+from ._exchange import codec
 from ._extras import Stateful
 from ._gather import Gathers
 from ._gradients import Gradients, refuse_sparse, scratch_floats
@@ -28,7 +30,9 @@ from ._state import State
 
 
 class Session:
-    state: State  # set by open()
+    # Set by open().
+    state: State
+    calls: Calls
 
     def __init__(
         self, link: Link, module: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer], reseed: bool = True
@@ -110,6 +114,7 @@ class Session:
         self._seeded_by_rank = len({seed for seed, _ in members}) == self.size
         self.clock.open(plan, steps, per_epoch)
         self.state = state = State(model, self.tracked, self.clock, self._hello, self._unshared)
+        self.calls = Calls(state, self.rank, self.warn)
         state.order_seed, start = members[0]
         state.schedulers.taken = start * (per_epoch or 1)
         state.schedulers.sized_by_loader = self.asked_length
@@ -129,7 +134,8 @@ class Session:
             mirrored=bool(state.replica.mirrored),
             scratch=scratch_floats(len(model.weights)) if gradients else 0,
             layout=model.checksum(frozen=False),
-            checksum="" if self._alone or self._hello.get("joins") else model.checksum(frozen=True),
+            codec=codec.describe(model.weights) if state.replica.mirrored and not self._alone else "",
+            has_16_bits=sum(t.numel() * (t.element_size() - 3) for t in model.weights.values()) < 0,
             start=start,
             gaps=gaps,
             **plan,
@@ -155,7 +161,7 @@ class Session:
         self.state.replica.share(memory, opened.keys["weights"], opened.keys["buffers"])
         self.state.watch(self.warn)
         if gradients:
-            self._gradients = Gradients(self.state.replica, memory, opened.keys, self._update)
+            self._gradients = Gradients(self.state.replica, memory, opened.keys, self._update, self._bucket)
 
     def next(self) -> Frame:
         """Ends the present step. Returns `step`, `epoch_end` or `done`."""
@@ -228,7 +234,13 @@ class Session:
             self.state.epoch += 1
 
     def send_logged(self) -> None:
-        self._request("log", ("ok",), logged=self.logged.take())
+        self._request("log", ("ok",), logged=self._take_logged(late=False))
+
+    def _take_logged(self, late: bool) -> dict[str, float | str]:
+        *earlier, last = self.logged.take(late) or [{}]
+        for numbers in earlier:
+            self._request("log", ("ok",), logged=numbers)
+        return last
 
     def gather(self, value: Any, method: str) -> list[Any]:
         if self.clock.between_rounds and not self.done:
@@ -256,9 +268,10 @@ class Session:
         if self.done or self._averaging or not self.clock.plan or not self.state.begun or self.clock.between_rounds:
             yield
             return
-        with self.state.replica.restored():
+        with self.state.replica.restored() as undo:
             answer = self._exchange("average", ("ok", "alone"), in_step=self._in_body).keys
             if answer["op"] == "alone":
+                undo()  # a part may be the mean
                 warn(f"job.averaged() has this worker's own weights, not the mean: {answer['reason']}")
             self._averaging = True
             try:
@@ -297,16 +310,19 @@ class Session:
             is_final = op == "finish" or self.clock.in_last_step
         else:
             is_final = state.final or (op == "finish" and state.edits.since_mark())
-        final = state.edits.copy() if is_final and self.rank == 0 and self.size > 1 else []
+        final = state.edits.backup() if is_final and self.rank == 0 and self.size > 1 else None
         if stepped and self.size > 1 and self.rank == 0 and (op == "finish" or self.clock.in_last_step):
             state.edits.note_zeros()
-        answer = self._request(op, answers, self._gathers.settled(), logged=self.logged.take(), due=due, **keys)
+        if stepped and self.calls.slots:
+            self.calls.slots.end_step()
+        logged = self._take_logged(late=stepped and op == "next" and not self.clock.in_last_step)
+        answer = self._request(op, answers, self._gathers.settled(), logged=logged, due=due, **keys)
         state.replica.adopt()
         self._set_members(answer.keys["rank"], answer.keys["size"])
         if answer.keys["op"] == "done":
             self._end_training()
-            for tensor, value in final:
-                tensor.detach().copy_(value)
+            if final:
+                final.restore()
             state.edits.restore_zeros()
         return answer
 
@@ -327,7 +343,8 @@ class Session:
                 "rank 0 was lost, and the script has asked for its rank only before the loop. Whatever it left to "
                 "rank 0 then, such as logging or saving, has not run since. Test job.is_writer each time instead"
             )
-        if self._warnings:
+        self.calls.detach()
+        if self._warnings or self.logged.held:
             self.send_logged()
 
     def _begin_step(self, keys: dict[str, Any]) -> None:
@@ -335,7 +352,7 @@ class Session:
         clock.begin_step(keys)
         self._in_step = True
         if self._gradients:
-            self._gradients.begin_step()
+            self._gradients.begin_step(keys.get("bucket", 0), alone=self.size == 1)
         if self.size > 1:
             state.checks.begin_step()
             comparable = self._ended_epoch is not None and not clock.disturbed
@@ -358,6 +375,9 @@ class Session:
     def _update(self) -> bool:
         return bool(self._exchange("update", ("ok", "abandoned")).keys["op"] == "ok")
 
+    def _bucket(self, **keys: Any) -> dict[str, Any]:
+        return self._request("bucket", ("ok", "abandoned"), **keys).keys
+
     def _require_own_weights(self) -> None:
         if self._averaging:
             raise Error("the script trains or finishes inside `with job.averaged()`, whose changes are undone on exit")
@@ -379,26 +399,8 @@ class Session:
             if frame.keys["op"] in answers:
                 self.replay.note(op, frame)
                 return frame
-            if frame.keys["op"] == "fetch":
-                self.state.replica.mirror.fetch((frame.keys["begin"], frame.keys["end"]), frame.keys["writes"])
-                self._link.send({"op": "state"})
-            elif frame.keys["op"] == "get_state":
-                self._link.send({"op": "state"}, self.state.get(frame.keys["what"]))
-            elif frame.keys["op"] == "set_state":
-                self._link.send(self._set_state(frame.keys["what"], frame.blob, frame.keys.get("check", False)))
-            else:
+            if frame.keys["op"] not in OPS:
                 raise Error(
                     f"gg-worker answered `{op}` with {frame.keys}: install it and this package from one release"
                 )
-
-    def _set_state(self, what: str, file: bytearray, check: bool) -> dict[str, Any]:
-        try:
-            differing = self.state.set(what, file, check)
-        except Exception as error:  # load_state_dict() is the user's code
-            return {"op": "refused", "message": str(error) if isinstance(error, Error) else repr(error)}
-        if differing:
-            self.warn(
-                f"the frozen parameter {differing[0]} has changed on some workers, but not on rank 0, so the final "
-                "models differ. Change it on rank 0 too"
-            )
-        return {"op": "state"}
+            self._link.send(*self.calls.reply(frame))

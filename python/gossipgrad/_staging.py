@@ -4,16 +4,45 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any
 
 import torch
 
-_HOST_PIECE = 1 << 17  # values; the temporaries of a conversion stay in the CPU's cache
+_HOST_PIECE = 1 << 19  # values; the temporaries of a conversion stay in the CPU's cache
 _DEVICE_PIECE = 1 << 22  # large enough to hide the wait for each
 
 
 def device_type(tensor: torch.Tensor) -> str:
     """Tests replace this to run the CUDA path on the CPU."""
     return str(tensor.device.type)
+
+
+def piece_size(tensor: torch.Tensor) -> int:
+    return _HOST_PIECE if device_type(tensor) == "cpu" else _DEVICE_PIECE
+
+
+def dense_strides(tensor: torch.Tensor) -> tuple[int, ...]:
+    return torch.empty_like(tensor, device="meta").stride()
+
+
+def flat(dense: torch.Tensor) -> torch.Tensor:
+    """A view in the order of its memory."""
+    return dense.detach().as_strided((dense.numel(),), (1,))
+
+
+def lay_out_like(weight: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
+    """Gives a gradient or an optimizer's state the strides of its weight, which it nearly always has."""
+    if any(size > 1 and a != b for size, a, b in zip(weight.shape, weight.stride(), tensor.stride())):
+        tensor.data = tensor.new_empty_strided(weight.shape, weight.stride()).copy_(tensor.detach())
+    return tensor
+
+
+def record(device: torch.device) -> Any:
+    """An event behind the work of a GPU's current stream. A thread that waits for it sleeps."""
+    cuda: Any = torch.cuda
+    event = cuda.Event(blocking=True)
+    event.record(cuda.current_stream(device))
+    return event
 
 
 def pieces(
@@ -23,10 +52,7 @@ def pieces(
     tensor = dense = tensor.detach()
     if tensor.stride() != host.stride():
         dense = tensor.new_empty_strided(host.shape, host.stride()).copy_(tensor)
-    size = _HOST_PIECE if device_type(tensor) == "cpu" else _DEVICE_PIECE
-    flat, flat_host = (each.as_strided((each.numel(),), (1,))[begin:end] for each in (dense, host))
-    for at in range(0, len(flat), size):
-        yield flat[at : at + size], flat_host[at : at + size]
+    yield from zip(*(torch.split(flat(each)[begin:end], piece_size(tensor)) for each in (dense, host)))
     if writes and dense is not tensor:
         tensor.copy_(dense)
 

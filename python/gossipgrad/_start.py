@@ -9,8 +9,11 @@ from typing import Any
 
 import torch
 
+from . import _files
 from ._fingerprint import fingerprint, is_plain
 from ._model import plain
+
+_BATCH_VALUES = 1 << 21  # that travel together
 
 
 def tensors_of(module: torch.nn.Module) -> dict[str, torch.Tensor]:
@@ -30,8 +33,25 @@ def broadcast(tensors: Mapping[str, torch.Tensor], rank: int, gather: Callable[[
     first = listed[0]
     wanted = [name for name in own if name in first and own[name] != first[name] and own[name][0] == first[name][0]]
     differing = set(chain(*(gather(wanted) or [])))
-    if differing:
-        values = gather({name: tensors[name] for name in sorted(differing)} if rank == 0 else None)
-        for name in wanted if values else ():
-            tensors[name].detach().copy_((values or [])[0][name])
+    pieces = {name: list(_files.pieces(tensors[name], _BATCH_VALUES)) for name in (differing if rank == 0 else wanted)}
+
+    def send(batch: list[tuple[str, int]]) -> bool:
+        values = gather([pieces[name][index] for name, index in batch] if rank == 0 else None)
+        for (name, index), value in zip(batch, values[0] if values and rank else ()):
+            if name in pieces:
+                pieces[name][index].copy_(value)
+        return values is not None
+
+    batch: list[tuple[str, int]] = []
+    size = 0
+    for name in sorted(differing):
+        for index, piece in enumerate(_files.pieces(torch.empty(first[name][0], device="meta"), _BATCH_VALUES)):
+            if size + piece.numel() > _BATCH_VALUES:
+                if not send(batch):
+                    return differing
+                batch, size = [], 0
+            batch.append((name, index))
+            size += piece.numel()
+    if batch:
+        send(batch)
     return differing

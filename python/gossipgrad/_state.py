@@ -1,21 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Everything of a script that its worker reads and writes: the answers to `get_state` and `set_state`."""
+"""Everything of a script that its worker reads and writes: small states as bytes, large ones as files."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from . import _safetensors
+import torch
+
+from . import _files, _safetensors
 from ._checks import FIRST_STEPS, Checks
 from ._clock import Clock
 from ._edits import Edits
-from ._extras import Extras, Stateful
+from ._extras import Extras, Stateful, is_extras
+from ._fingerprint import fingerprint
 from ._model import Model
 from ._replica import Replica
 from ._schedulers import Schedulers
 from ._tracked import Tracked
 from ._unmixed import Unmixed
+
+_MAX_SPARE_FROZEN_BYTES = 1 << 26
+_Content = tuple[dict[str, torch.Tensor], dict[str, str]]  # of a file: tensors and metadata
 
 
 class State:
@@ -63,7 +69,12 @@ class State:
         return due
 
     def get(self, what: str) -> bytearray:
+        if what == "checksum":
+            return bytearray(self._model.checksum(frozen=True).encode())
+        if what == "fingerprint":
+            return bytearray(repr([fingerprint(tensor) for tensor in self.replica.stored().values()]).encode())
         if what == "finite":
+            self.replica.mirror.flush()
             return bytearray(b"1" if self.replica.is_finite() else b"0")
         if what == "buffers":
             return _safetensors.dump(self.unmixed.changing_buffers())
@@ -71,26 +82,53 @@ class State:
             return self.tracked.dump(self._after_epoch)
         if what == "unmixed":
             return _safetensors.dumps({"buffers": self.unmixed.buffers(), "frozen": self.unmixed.changed_frozen()})
-        if what == "final":
-            modules = {name: module.get_extra_state() for name, module in self._model.with_extra_state().items()}
-            state = {**self.tracked.state(), "buffers": self.unmixed.buffers(), "modules": modules}
-            return _safetensors.dumps({**state, "constants": self.unmixed.constants()})
+        modules = {name: module.get_extra_state() for name, module in self._model.with_extra_state().items()}
+        final = {**self.tracked.state(), "buffers": self.unmixed.buffers(), "modules": modules}
+        return _safetensors.dumps({**final, "constants": self.unmixed.constants()})
+
+    def measure(self, what: str) -> int:
+        return sum(_safetensors.lay_out(*content)[2] for content in self._contents(what))
+
+    def save(self, what: str, descriptor: int) -> None:
+        for content in self._contents(what):
+            _files.write(descriptor, *content)
+
+    def load(self, what: str, descriptor: int, check: bool) -> None:
+        file = _files.Reader(descriptor)
+        if what == "model" or (what == "replica" and not is_extras(file)):
+            self.replica.load(file, check)
+            if what == "model":
+                return
+            file = file.following()
+        self.replica.mirror.flush()
+        loop = self.extras.load(file, check, self._hello.get("joins", False))
+        if not check:
+            self._set_loop(loop)
+
+    def _contents(self, what: str) -> list[_Content]:
         if not self.final:  # after that the script may convert its model
             self.replica.verify()
-        if what == "model":
-            if not self.final:
-                self.replica.mirror.fetch()
-            return self.replica.dump()
-        if what == "whole":
+        self.replica.mirror.flush()
+        if what in ("whole", "spare"):
             self.replica.adopt()
-            return _safetensors.dump(self._model.whole())
+            return [(self._model.whole() if what == "whole" else self._spare(), {})]
+        model: list[_Content] = [] if what == "extra" else [(self.replica.stored(), {})]
+        return model if what == "model" else [*model, self._extra()]
+
+    def _spare(self) -> dict[str, torch.Tensor]:
+        """The whole model, without a large part that the script can build again."""
+        frozen = {t.data_ptr(): t.nbytes for t in map(self.unmixed.frozen.__getitem__, self.unmixed.constants())}
+        skipped = frozen if sum(frozen.values()) > _MAX_SPARE_FROZEN_BYTES else {}
+        return {name: tensor for name, tensor in self._model.whole().items() if tensor.data_ptr() not in skipped}
+
+    def _extra(self) -> _Content:
         clock = self._clock
         loop = {"epoch": self.epoch, "progress": clock.progress, "plan": clock.plan, "seed": self.order_seed}
         pace = {"planned_per_epoch": clock.per_epoch, "left_lock_step": clock.disturbed, "local": clock.local_step}
         schedules = {name: getattr(self.schedulers, name) for name in ("planned", "taken", "periods")}
-        return self.extras.dump({**loop, **pace, **schedules, "companions": list(self.replica.companions.keys)})
+        return self.extras.content({**loop, **pace, **schedules, "companions": list(self.replica.companions.keys)})
 
-    def set(self, what: str, file: bytearray, check: bool) -> list[str]:
+    def set(self, what: str, file: bytearray) -> list[str]:
         """Returns the names of frozen parameters that were to become rank 0's, and could not."""
         if what == "buffers":
             buffers, _ = _safetensors.load(file)
@@ -98,14 +136,8 @@ class State:
             self.unmixed.changed.update(buffers)
         elif what == "tracked":
             self.tracked.receive(file)
-        elif what in ("unmixed", "final"):
-            return self._set_unmixed(_safetensors.loads(file))
-        elif what == "model":
-            self.replica.load(file, check)
         else:
-            loop = self.extras.load(file, check, self._hello.get("joins", False))
-            if not check:
-                self._set_loop(loop)
+            return self._set_unmixed(_safetensors.loads(file))
         return []
 
     def _set_unmixed(self, state: dict[str, Any]) -> list[str]:

@@ -8,6 +8,7 @@ import mmap
 import os
 import socket
 import struct
+import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -46,7 +47,7 @@ class Worker:
     runs before that answer.
     """
 
-    def __init__(self, rank=0, size=1, sync="none", group=None, on=None, start=(0, 0), view=0, version=2):
+    def __init__(self, rank=0, size=1, sync="none", group=None, on=None, start=(0, 0), view=0, version=3):
         self.rank, self.size, self.sync, self.group, self.view = rank, size, sync, group, view
         self.on = on or {}
         self.epoch, self.step = start
@@ -86,15 +87,22 @@ class Worker:
         return self._weights
 
     def get_state(self, what):
-        self._send("get_state", what=what)
-        keys, blob = self._receive()
-        assert keys == {"op": "state"}
-        return blob
+        with tempfile.TemporaryFile() as file:
+            if what in ("model", "extra", "whole", "spare"):
+                self._send("save", descriptor=file.fileno(), what=what)
+            else:
+                self._send("get_state", what=what)
+            keys, blob = self._receive()
+            assert keys == {"op": "state"}
+            file.seek(0)
+            return blob or file.read()
 
     def set_state(self, what, blob, check=False):
         """Returns the message of a refusal, or None."""
-        self._send("set_state", blob, what=what, check=check)
-        keys, _ = self._receive()
+        with tempfile.TemporaryFile(buffering=0) as file:
+            file.write(blob)
+            self._send("load", descriptor=file.fileno(), what=what, check=check)
+            keys, _ = self._receive()
         assert keys["op"] in ("state", "refused")
         return keys.get("message")
 
@@ -164,9 +172,9 @@ class Worker:
             self._send("alone", reason="the others are pretended")
         self.plan = plan
         length = {"samples", "batch_size"} if "samples" in plan else {"steps"}
-        tensors = {"weights", "buffers", "unmixed_buffers", "mirrored", "scratch", "layout", "checksum"}
+        tensors = {"weights", "buffers", "unmixed_buffers", "mirrored", "scratch", "layout", "codec", "has_16_bits"}
         assert plan.keys() == {"op", "version", "epochs", "start", "gaps", *tensors} | length
-        int(plan["checksum"], 16)
+        int(plan["layout"], 16)
         end = 0
 
         def place(tensors):

@@ -134,7 +134,7 @@ def test_nested_state_survives():
     tensors = {}
     text = json.dumps(_safetensors.pack([plain, special], "state", tensors), allow_nan=False)
     loaded, metadata = _safetensors.load(_safetensors.dump(tensors, {"state": text}))
-    back = _safetensors.unpack(json.loads(metadata["state"]), loaded, torch.device("cpu"))
+    back = _safetensors.unpack(json.loads(metadata["state"]), lambda name, _: loaded[name])
     assert repr(back[0]) == repr(plain)
     torch.testing.assert_close(back[1], special)
 

@@ -19,24 +19,33 @@
 
 namespace gg {
 
-class LazyDevice final : public Device {
+// Where mirrored values live. An error is that of the operation that needs them.
+class MirrorSource {
  public:
-  // `writes`: the owner must take the values back. An error is that of the operation.
-  using Fetch = std::function<absl::Status(ConstFlat values, bool writes)>;
+  virtual ~MirrorSource() = default;
+  // `writes`: it must take the values back.
+  virtual absl::Status Fetch(ConstFlat values, bool writes) = 0;
+  // Takes back what was written, and frees the mirror's memory.
+  virtual absl::Status Evict() = 0;
+  virtual absl::StatusOr<bool> WeightsAreFinite() = 0;
+};
 
+class LazyDevice : public Device {
+ public:
   // `inner` uses host memory, and must outlive this.
   explicit LazyDevice(Device& inner) : inner_(inner) {}
 
-  // Once, before training.
-  void Mirror(std::vector<ConstFlat> regions, Fetch fetch) {
+  // Once, before training. `source` must outlive the use of `regions`.
+  void Mirror(std::vector<ConstFlat> regions, MirrorSource& source) {
     regions_ = std::move(regions);
-    fetch_ = std::move(fetch);
+    source_ = &source;
   }
+  MirrorSource* source() const { return source_; }  // null: nothing is mirrored
   absl::Status Use(std::initializer_list<ConstFlat> read, ConstFlat written = {}) {
     for (const ConstFlat values : read) {
-      if (IsMirrored(values)) GG_RETURN_IF_ERROR(fetch_(values, false));
+      if (IsMirrored(values)) GG_RETURN_IF_ERROR(source_->Fetch(values, false));
     }
-    return IsMirrored(written) ? fetch_(written, true) : absl::OkStatus();
+    return IsMirrored(written) ? source_->Fetch(written, true) : absl::OkStatus();
   }
 
   absl::string_view name() const override { return inner_.name(); }
@@ -130,8 +139,17 @@ class LazyDevice final : public Device {
 
   Device& inner_;
   std::vector<ConstFlat> regions_;
-  Fetch fetch_;
+  MirrorSource* source_ = nullptr;
 };
+
+// Of the pieces in which a pass goes through a large mirrored model.
+inline constexpr size_t kMirrorPieceFloats = 1 << 22;
+
+// Null if `device` mirrors nothing.
+inline MirrorSource* MirrorSourceOf(Device& device) {
+  const auto* const lazy = dynamic_cast<LazyDevice*>(&device);
+  return lazy == nullptr ? nullptr : lazy->source();
+}
 
 // Before the host itself reads or writes memory of `device`.
 inline absl::Status MakeCurrent(Device& device, ConstFlat read, ConstFlat written = {}) {

@@ -47,19 +47,24 @@ class Checksum {
   std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> state_;
 };
 
-absl::StatusOr<CheckpointFile> WriteChecksummed(const std::string& folder, const std::string& name,
-                                                absl::Span<const absl::string_view> parts) {
-  CheckpointFile file{.name = name};
+absl::Status WriteChecksummed(const std::string& folder, absl::string_view suffix,
+                              absl::FunctionRef<absl::Status(model::AppendToFile)> fill,
+                              CheckpointManifest& manifest) {
+  CheckpointFile file{.name = FileOf(manifest.replica, suffix)};
   Checksum checksum;
-  for (const absl::string_view part : parts) {
-    checksum.Add(part);
-    file.bytes += part.size();
-  }
-  file.checksum = checksum.value();
   // Only now: another worker that has failed to write its part removes the folder while it is empty.
   GG_RETURN_IF_ERROR(model::MakeFolder(folder));
-  GG_RETURN_IF_ERROR(model::WriteFile(PathOf(folder, name), parts));
-  return file;
+  GG_RETURN_IF_ERROR(
+      model::FillFile(PathOf(folder, file.name), 0666, [&](model::AppendToFile append) {
+        return fill([&](absl::string_view part) {
+          checksum.Add(part);
+          file.bytes += part.size();
+          return append(part);
+        });
+      }));
+  file.checksum = checksum.value();
+  manifest.files.push_back(std::move(file));
+  return absl::OkStatus();
 }
 
 absl::Status CheckFile(const std::string& folder, const CheckpointFile& file) {
@@ -83,13 +88,18 @@ absl::Status CheckFile(const std::string& folder, const CheckpointFile& file) {
 absl::StatusOr<uint64_t> WriteParts(const std::string& run_folder, const std::string& folder,
                                     const ReplicaSnapshot& snapshot, CheckpointManifest& manifest) {
   const Rank replica = manifest.replica;
-  GG_RETURN_IF_ERROR(snapshot.write(
-      [&](absl::string_view suffix, absl::Span<const absl::string_view> parts) -> absl::Status {
-        GG_ASSIGN_OR_RETURN(CheckpointFile file,
-                            WriteChecksummed(folder, FileOf(replica, suffix), parts));
-        manifest.files.push_back(std::move(file));
-        return absl::OkStatus();
-      }));
+  for (const auto& spilled : snapshot.spilled) {
+    const auto fill = [&](model::AppendToFile append) { return spilled.second->Read(append); };
+    GG_RETURN_IF_ERROR(WriteChecksummed(folder, spilled.first, fill, manifest));
+  }
+  const auto put = [&](absl::string_view suffix, absl::Span<const absl::string_view> parts) {
+    const auto fill = [&](model::AppendToFile append) -> absl::Status {
+      for (const absl::string_view part : parts) GG_RETURN_IF_ERROR(append(part));
+      return absl::OkStatus();
+    };
+    return WriteChecksummed(folder, suffix, fill, manifest);
+  };
+  GG_RETURN_IF_ERROR(snapshot.write(put));
   GG_RETURN_IF_ERROR(model::SyncFolder(run_folder));
   const std::string text = WriteManifest(manifest);
   GG_RETURN_IF_ERROR(model::WriteFile(PathOf(folder, FileOf(replica, kManifestEnd)), text));

@@ -27,10 +27,17 @@ absl::StatusOr<Flat> BlockingMean::Prepare(Device& device, PeerGroup& group, siz
 }
 
 BlockingMean::Outcome BlockingMean::Run(Clock& clock, uint64_t number, absl::Time deadline,
-                                        WaitWhile wait) {
+                                        WaitWhile wait, uint32_t piece) {
+  std::shared_ptr<const CollectiveProgram> program = program_;
+  if (piece > 0) {
+    // A phase of a mean is one message, so the rest of its tags are free.
+    const auto renumbered = std::make_shared<CollectiveProgram>(*program_);
+    for (CollectivePiece& message : renumbered->pieces) message.block += piece;
+    program = renumbered;
+  }
   // Drops what collectives that failed on some workers have left behind.
   group_->Expire(Channel::kCollective, number);
-  const auto run = CollectiveRun::Make(*device_, FloatLink::Create(*group_, {}), clock, program_,
+  const auto run = CollectiveRun::Make(*device_, FloatLink::Create(*group_, {}), clock, program,
                                        number, std::move(memory_));
   {
     MutexLock lock(&mu_);

@@ -25,9 +25,10 @@ class BlockingMean {
   // next Prepare, Release or failed Run. Both arguments must outlive the group's operations.
   absl::StatusOr<Flat> Prepare(Device& device, PeerGroup& group, size_t count);
   // Once after each Prepare: replaces the vector by its mean over the group. `number`: as
-  // CollectiveRun::Make; all collectives below it expire.
+  // CollectiveRun::Make; all collectives below it expire. Runs with one number differ in `piece`,
+  // which is below kPiecesPerPhase.
   Outcome Run(Clock& clock, uint64_t number, absl::Time deadline,
-              WaitWhile wait = WaitWhile::kAnyTransfer);
+              WaitWhile wait = WaitWhile::kAnyTransfer, uint32_t piece = 0);
   void Release() { memory_ = {}; }
 
   // The first reason counts.

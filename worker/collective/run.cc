@@ -11,6 +11,9 @@
 
 namespace gg {
 
+// Of a ring through the largest view.
+constexpr uint32_t kMaxLockstepPhases = 1 << 13;
+
 absl::StatusOr<CollectiveMemory> AllocateCollective(Device& device, FloatLink& link,
                                                     const CollectiveProgram& program) {
   CollectiveMemory memory;
@@ -86,7 +89,9 @@ bool CollectiveRun::passed() const {
 
 Tag CollectiveRun::TagOf(const CollectivePiece& piece) const {
   return {Channel::kCollective, number_,
-          program_->lockstep() ? piece.block / kPiecesPerPhase : piece.block};
+          program_->lockstep()
+              ? piece.block / kPiecesPerPhase + piece.block % kPiecesPerPhase * kMaxLockstepPhases
+              : piece.block};
 }
 
 Flat CollectiveRun::ValuesOf(const Range& range) {

@@ -47,7 +47,8 @@ absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,
                              .view = request.view,
                              .joins = request.joins,
                              .group = request.group,
-                             .may_continue = request.may_continue},
+                             .may_continue = request.may_continue,
+                             .cache_dir = request.parts.cache_dir},
                             std::move(process));
 }
 

@@ -14,6 +14,7 @@ namespace gg {
 namespace {
 
 constexpr Tag kNeedsNoMore = {Channel::kCollective, kFirstHandover + kHandoverAttempts, 0};
+constexpr Tag kHasRoom = {Channel::kCollective, kFirstHandover + kHandoverAttempts, 1};
 constexpr size_t kHandoverPieceBytes = 1 << 20;
 
 size_t FloatsOf(const std::vector<Flat>& parts) {
@@ -47,12 +48,15 @@ struct ModelOffer::Delivery {
     MutexLock lock(&link->mu);
     if (link->group == nullptr) return;
     // One that does not take it will be missed by others.
-    link->group->Send(to, tag, copy->pieces[tag.block], [lent = copy](const absl::Status&) {});
+    link->group->Send(
+        to, tag, copy->pieces[tag.block],
+        [lent = copy, piece = tag.block](const absl::Status&) { lent->Evict(piece); });
   }
   void End() const {
     MutexLock lock(&link->mu);
     if (link->group == nullptr) return;
     for (const Tag tag : requests) link->group->CancelRecv(to, tag);
+    link->group->CancelRecv(to, kHasRoom);
   }
 
   std::shared_ptr<Link> link;
@@ -69,7 +73,7 @@ ModelOffer::~ModelOffer() {
 }
 
 absl::Status ModelOffer::Begin(Device& device, Stream& stream, const std::vector<Flat>& parts,
-                               const std::vector<Rank>& to, std::optional<std::string> extra) {
+                               const std::vector<Rank>& to, std::shared_ptr<SpillFile> extra) {
   if (to.empty()) return absl::OkStatus();
   const auto copy = std::make_shared<HandoverPayload>();
   const size_t bytes = FloatsOf(parts) * sizeof(float);
@@ -80,13 +84,13 @@ absl::Status ModelOffer::Begin(Device& device, Stream& stream, const std::vector
     at += part.size();
   }
   GG_RETURN_IF_ERROR(stream.Synchronize());
-  if (extra.has_value()) {
-    copy->extra = *std::move(extra);
-    copy->extra_bytes = copy->extra.size();
+  copy->extra = std::move(extra);
+  if (copy->extra != nullptr) {
+    copy->extra_bytes = copy->extra->bytes().size();
     copy->Cut(&copy->extra_bytes, sizeof(copy->extra_bytes));
   }
   copy->Cut(copy->values->data(), bytes);
-  copy->Cut(copy->extra.data(), copy->extra.size());
+  if (copy->extra != nullptr) copy->Cut(copy->extra->bytes().data(), copy->extra_bytes);
   const size_t pieces = copy->pieces.size();
   std::vector<Tag> requests;
   for (int attempt = 1; attempt < kHandoverAttempts; ++attempt) {
@@ -100,7 +104,13 @@ absl::Status ModelOffer::Begin(Device& device, Stream& stream, const std::vector
       });
     }
     group_.Recv(newcomer, kNeedsNoMore, {}, [delivery](const absl::Status&) { delivery->End(); });
-    for (size_t piece = 0; piece < pieces; ++piece) delivery->Send(TagOf(0, piece));
+    const size_t unasked = copy->extra != nullptr ? 1 : pieces;
+    for (size_t piece = 0; piece < unasked; ++piece) delivery->Send(TagOf(0, piece));
+    if (copy->extra == nullptr) continue;
+    group_.Recv(newcomer, kHasRoom, {}, [delivery, pieces](const absl::Status& asked) {
+      if (!asked.ok() && !absl::IsDataLoss(asked)) return;
+      for (size_t piece = 1; piece < pieces; ++piece) delivery->Send(TagOf(0, piece));
+    });
   }
   return absl::OkStatus();
 }
@@ -112,6 +122,7 @@ void ModelFetch::Expect(Rank from, int attempt, size_t piece) {
   }
   group_.Recv(from, TagOf(attempt, piece), state_->payload.pieces[piece],
               [state = state_, piece](const absl::Status& status) {
+                state->payload.Evict(piece);
                 MutexLock lock(&state->monitor.mu);
                 --state->pending;
                 if (status.ok()) state->missing.erase(piece);
@@ -155,6 +166,7 @@ absl::Status ModelFetch::Receive(Rank from, absl::Duration patience, size_t firs
   for (int attempt = 0; attempt < kHandoverAttempts; ++attempt) {
     const std::set<size_t> wanted = Missing();
     for (const size_t piece : wanted) Expect(from, attempt, piece);
+    if (first > 0 && attempt == 0) group_.Send(from, kHasRoom, {}, [](const absl::Status&) {});
     const absl::StatusOr<size_t> silent = AwaitPieces(patience);
     for (const size_t piece : Missing()) group_.CancelRecv(from, TagOf(attempt, piece));
     GG_RETURN_IF_ERROR(silent.status());
@@ -185,16 +197,17 @@ absl::Status ModelFetch::ReceiveAll(Rank from, absl::Duration patience, size_t f
                                                        " bytes; the limit is ",
                                                        kMaxExtraStateBytes));
     }
-    payload.extra.resize(payload.extra_bytes);
+    GG_ASSIGN_OR_RETURN(payload.extra, SpillFile::Create(spill_directories_, payload.extra_bytes));
+    GG_RETURN_IF_ERROR(payload.extra->Map(payload.extra_bytes));
   }
   const size_t first = payload.pieces.size();
   payload.Cut(payload.values->data(), floats * sizeof(float));
-  payload.Cut(payload.extra.data(), payload.extra.size());
+  if (extra) payload.Cut(payload.extra->bytes().data(), payload.extra_bytes);
   return Receive(from, patience, first);
 }
 
 absl::Status ModelFetch::Run(Rank from, absl::Duration patience, const std::vector<Flat>& parts,
-                             std::string* extra) {
+                             std::shared_ptr<SpillFile>* extra) {
   HandoverPayload& payload = state_->payload;
   const size_t floats = FloatsOf(parts);
   GG_ASSIGN_OR_RETURN(payload.values,

@@ -5,16 +5,17 @@
 //
 // Messages: the replica's parts one behind the other (ReplicaParts), cut into pieces. With extra
 // state, a piece with its size comes before them, and its own pieces after them. All are sent once
-// unasked. The joining worker asks again for each that is corrupt or missing, and says when it needs
+// unasked; after a size, only when the joining worker has made room for them.
+// The joining worker asks again for each that is corrupt or missing, and says when it needs
 // no more. Its messages are empty and the tag says all, so corruption does them no harm.
 // Thread-safety: as said at each.
 #ifndef GOSSIPGRAD_WORKER_ELASTIC_MODEL_HANDOVER_H_
 #define GOSSIPGRAD_WORKER_ELASTIC_MODEL_HANDOVER_H_
 
 #include <memory>
-#include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -23,6 +24,7 @@
 #include "core/ids.h"
 #include "core/sync.h"
 #include "kernels/device.h"
+#include "worker/arena/spill_file.h"
 #include "worker/transport/transport.h"
 
 namespace gg {
@@ -30,17 +32,21 @@ namespace gg {
 // How often one piece is sent at most.
 inline constexpr int kHandoverAttempts = 4;
 // A joining worker refuses more extra state than this.
-inline constexpr uint64_t kMaxExtraStateBytes = uint64_t{64} << 30;
+inline constexpr uint64_t kMaxExtraStateBytes = uint64_t{2} << 40;
 
 // What is handed over. Shared with the transport's callbacks, so that it outlives a failure.
 struct HandoverPayload {
   // Appends the pieces of one of the three below.
   void Cut(void* data, size_t bytes);
+  // The transport is done with it.
+  void Evict(size_t piece) const {
+    if (extra != nullptr) extra->Evict(pieces[piece]);
+  }
 
   uint64_t extra_bytes = 0;
   std::unique_ptr<Buffer> values;
-  std::string extra;
-  std::vector<Bytes> pieces;  // by Tag::block
+  std::shared_ptr<SpillFile> extra;  // may be null
+  std::vector<Bytes> pieces;         // by Tag::block
 };
 
 // The member's end, for the training thread. Answers as long as it lives.
@@ -55,7 +61,7 @@ class ModelOffer {
   // Once. Copies `parts`, which may be none, and returns; the copy is freed when all of `to` have it, or are gone. The group must end its operations
   // before the device is destroyed. Errors are the device's.
   absl::Status Begin(Device& device, Stream& stream, const std::vector<Flat>& parts,
-                     const std::vector<Rank>& to, std::optional<std::string> extra = std::nullopt);
+                     const std::vector<Rank>& to, std::shared_ptr<SpillFile> extra = nullptr);
 
  private:
   struct Link;      // the group, for callbacks that may outlive the offer
@@ -68,8 +74,13 @@ class ModelOffer {
 class ModelFetch {
  public:
   // All must outlive the fetch, and the device the group's operations.
-  ModelFetch(Device& device, Stream& stream, PeerGroup& group, Clock& clock)
-      : device_(device), stream_(stream), group_(group), clock_(clock) {}
+  ModelFetch(Device& device, Stream& stream, PeerGroup& group, Clock& clock,
+             std::vector<std::string> spill_directories = {})
+      : device_(device),
+        stream_(stream),
+        group_(group),
+        clock_(clock),
+        spill_directories_(std::move(spill_directories)) {}
 
   // Once: what `from` offers replaces `parts`, and `*extra`, which must be null exactly if it offers
   // none. Fails when nothing comes for as long as `patience`. A failure changes neither.
@@ -77,7 +88,7 @@ class ModelFetch {
   // up; kDataLoss: it has another model, or one that is not finite; kResourceExhausted: above
   // kMaxExtraStateBytes; or the status of Abort.
   absl::Status Run(Rank from, absl::Duration patience, const std::vector<Flat>& parts,
-                   std::string* extra = nullptr);
+                   std::shared_ptr<SpillFile>* extra = nullptr);
   // Before Run. The source is fetching the model itself, so until its first piece comes, transfers
   // between other members count as progress.
   void AwaitRelay() { awaits_relay_ = true; }
@@ -106,6 +117,7 @@ class ModelFetch {
   Stream& stream_;
   PeerGroup& group_;
   Clock& clock_;
+  const std::vector<std::string> spill_directories_;
   bool awaits_relay_ = false;
   const std::shared_ptr<State> state_ = std::make_shared<State>();
 };

@@ -8,6 +8,7 @@
 #include "core/status.h"
 #include "worker/arena/lazy_device.h"
 #include "worker/exchange/average/outer_optimizer.h"
+#include "worker/exchange/average/piecewise_mean.h"
 #include "worker/exchange/finite.h"
 #include "worker/transport/address_marks.h"
 
@@ -44,7 +45,8 @@ ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing, ExtraSta
       joining_(!standing.has_model[static_cast<size_t>(context_.rank)]),
       average_(context_),
       offer_(*context_.group),
-      fetch_(*context_.device, *context_.stream, *context_.group, *context_.clock) {
+      fetch_(*context_.device, *context_.stream, *context_.group, *context_.clock,
+             extra_.spill_directories) {
   context_.weight = WeightInView(standing, context_.rank);
   if (standing.PartedAt().has_value()) {
     // Somebody has to count. Instead of by batches, not beside them.
@@ -77,7 +79,7 @@ absl::Status ViewEntry::Run() {
   // So that members and newcomers have the same parts.
   GG_RETURN_IF_ERROR(OuterOptimizer(context_).Begin());
   std::vector<Flat> parts = ReplicaParts(*context_.arena);
-  if (joining_ && average_first_) {
+  if (joining_ && average_first_ && !AveragesInPieces(*context_.device, *context_.arena)) {
     // What is there may not be finite, and 0 times that would spoil the average.
     // Finite weights stay: a run may still have to begin with them (Workload::starts_unequal).
     for (const Flat part : parts) {
@@ -87,28 +89,31 @@ absl::Status ViewEntry::Run() {
       if (!finite) GG_RETURN_IF_ERROR(context_.device->Fill(*context_.stream, 0, part));
     }
   }
-  std::optional<std::string> extra;
+  using Weights = ExtraState::Weights;
+  std::shared_ptr<SpillFile> extra;
   if (extra_.get && source_ < 0 && !served_.empty()) {
-    GG_ASSIGN_OR_RETURN(extra, extra_.get());
+    GG_ASSIGN_OR_RETURN(extra, extra_.get(!average_first_ && extra_.weights == Weights::kInState));
   }
   const absl::Duration timeout = absl::Seconds(context_.spec.collective_seconds);
   if (average_first_) {
-    GG_ASSIGN_OR_RETURN(
-        const double distance,
-        average_.Run(0, context_.clock->Now() + timeout, share_, ReplicaAverage::When::kOpening));
+    GG_ASSIGN_OR_RETURN(const double distance,
+                        average_.Run(0, context_.clock->Now() + timeout + extra_.get_timeout,
+                                     share_, ReplicaAverage::When::kOpening));
     if (share_.value_or(0) > 0) merged_distance_ = distance;
     if (!extra_.set) return absl::OkStatus();
+  }
+  if (average_first_ || extra_.weights == Weights::kHasThem) {
     parts.clear();  // only the extra state is left to hand over
+  } else if (extra_.weights == Weights::kInState) {
+    parts = {context_.arena->slow_weights(), context_.arena->outer_momentum()};
   }
   if (source_ < 0)
     return offer_.Begin(*context_.device, *context_.stream, parts, served_, std::move(extra));
-  std::string received;
   if (hops_ > 1) fetch_.AwaitRelay();
-  GG_RETURN_IF_ERROR(fetch_.Run(source_, hops_ * timeout, parts, extra_.set ? &received : nullptr));
-  if (extra_.set && !served_.empty()) extra = received;
-  GG_RETURN_IF_ERROR(
-      offer_.Begin(*context_.device, *context_.stream, parts, served_, std::move(extra)));
-  return extra_.set ? extra_.set(std::move(received)) : absl::OkStatus();
+  GG_RETURN_IF_ERROR(fetch_.Run(source_, hops_ * timeout + extra_.get_timeout, parts,
+                                extra_.set ? &extra : nullptr));
+  GG_RETURN_IF_ERROR(offer_.Begin(*context_.device, *context_.stream, parts, served_, extra));
+  return extra_.set ? extra_.set(*extra) : absl::OkStatus();
 }
 
 void ViewEntry::Abort(const absl::Status& why) {

@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -31,13 +32,18 @@ namespace gg {
 // or all set neither. ViewEntry::Run calls them and returns their errors.
 struct ExtraState {
   // On a member that serves a joining worker, once, before its arena changes. The joining worker
-  // waits for it no longer than spec.collective_seconds.
-  std::function<absl::StatusOr<std::string>()> get;
+  // waits for it as long as spec.collective_seconds and `get_timeout` together.
+  std::function<absl::StatusOr<std::shared_ptr<SpillFile>>(bool with_weights)> get;
   // On a joining worker, once, after its arena is filled.
-  std::function<absl::Status(std::string)> set;
+  std::function<absl::Status(const SpillFile&)> set;
   // It must be equal on all members. Where a step was broken off, or they have trained apart, all
   // take that of the first member as if they were joining.
   bool replicated = false;
+  // How a joining worker gets the weights and buffers, unless it is by an average.
+  enum class Weights { kFromArena, kInState, kHasThem };
+  Weights weights = Weights::kFromArena;
+  absl::Duration get_timeout = {};
+  std::vector<std::string> spill_directories = {};
 };
 
 // Must live as long as the view: a member does not wait for what it hands over to arrive.

@@ -16,6 +16,7 @@ inline constexpr uint64_t kSpeedsAverage = 0;  // for batches in proportion to s
 inline constexpr uint64_t kBoundsPass = 1;     // of the muster
 inline constexpr uint64_t kStandingPass = 2;   // likewise
 inline constexpr uint64_t kOffersPass = 4;     // which checkpoint to begin with
+inline constexpr uint64_t kTraitsPass = 5;     // what the workloads have in common
 inline constexpr uint64_t kOpeningAverage = 16;
 
 // Step t has those from (t + 1) kCollectivesPerStep on: first the lanes of Averager, then what ReplicaAverage does after the step.

@@ -39,6 +39,8 @@
 
 namespace gg {
 
+class FragmentCodec;
+
 // Whom a step's exchange was with, in which round of the schedule (rounds.h).
 struct Meeting {
   uint64_t round = 0;
@@ -96,6 +98,8 @@ struct ExchangeContext {
   double weight = 1;
   std::string transport;  // name of what `group` runs over, for the metrics
   bool no_wait = false;   // gossip-grad leaves lock step (algorithms/no_wait_gossip.h)
+  // If set, gossip-grad mixes the weights through it, and not in the arena.
+  std::shared_ptr<FragmentCodec> codec;
   // Applies the optimizer to one block with the rate of `step`, which may be the step before the
   // current one: with gradients exchanged layer by layer, the update waits for the partner until
   // the block is next needed.

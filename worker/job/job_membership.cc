@@ -6,6 +6,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "core/little_endian.h"
 #include "core/status.h"
 #include "worker/elastic/batch_shares.h"
 #include "worker/elastic/dissemination.h"
@@ -87,6 +88,27 @@ absl::Status JobMembership::MergeOffers(CheckpointOffers& offers) {
   return among_all.GoRound(
       kOffersPass, parts_.clock->Now() + start_timeout(), [&] { return offers.Write(); },
       [&](const Dissemination::Message& bytes) { return offers.MergeWritten(bytes); });
+}
+
+absl::Status JobMembership::KeepCommon(std::vector<uint64_t>& traits, absl::Duration timeout) {
+  if (here_->group == nullptr || traits.empty()) return absl::OkStatus();
+  Dissemination among_all(*here_->group, *parts_.clock, "comparing the models");
+  const auto interruptible = Interruptible(among_all);
+  return among_all.GoRound(
+      kTraitsPass, parts_.clock->Now() + timeout,
+      [&] {
+        Dissemination::Message bytes(traits.size() * sizeof(uint64_t));
+        uint8_t* at = bytes.data();
+        for (const uint64_t trait : traits) PutLittleEndian(at, trait, sizeof(trait));
+        return bytes;
+      },
+      [&](const Dissemination::Message& bytes) {
+        const uint8_t* at = bytes.data();
+        for (uint64_t& trait : traits) {
+          if (TakeLittleEndian(at, sizeof(trait)) != trait) trait = 0;
+        }
+        return absl::OkStatus();
+      });
 }
 
 absl::StatusOr<std::vector<float>> JobMembership::ShareSpeeds(Device& device, double own) {

@@ -54,6 +54,8 @@ class JobMembership {
   // `own.epoch` (Muster::first_epoch).
   absl::StatusOr<Standing> Rendezvous(Standing& own, int64_t samples, absl::Duration timeout);
   absl::Status MergeOffers(CheckpointOffers& offers);
+  // Sets each of `traits` to 0 unless it is equal on all members.
+  absl::Status KeepCommon(std::vector<uint64_t>& traits, absl::Duration timeout);
   // Samples per second, by rank.
   absl::StatusOr<std::vector<float>> ShareSpeeds(Device& device, double own);
 

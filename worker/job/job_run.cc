@@ -270,6 +270,10 @@ JobRun::Next JobRun::Rendezvous() {
   absl::StatusOr<Standing> all = membership_.Rendezvous(own, workload_->samples(), timeout);
   carried_->standing.epoch = own.epoch;
   if (!all.ok()) return broken(all.status());
+  GG_ASSIGN_OR_RETURN(std::vector<uint64_t> traits, workload_->Traits(*all));
+  if (const absl::Status compared = membership_.KeepCommon(traits, timeout); !compared.ok())
+    return broken(compared);
+  workload_->OnCommonTraits(traits);
   if (workload_->starts_unequal() && all->epoch == 0 &&
       all->SamplesRead(workload_->samples()) == 0 &&
       std::ranges::count(all->has_model, true) == 0) {
@@ -468,6 +472,7 @@ void JobRun::ReportPrepared(const View& view) {
   prepared.set_model_file_checksum(fingerprints.model_file);
   prepared.set_schedule_fingerprint(FingerprintOfSchedule(spec_, view));
   prepared.set_parameter_count(workload_->arena().parameter_count());
+  prepared.set_sends_16_bits(workload_->sends_16_bits());
   prepared.set_steps_per_epoch(plan_.steps_per_epoch);
   prepared.set_total_steps(plan_.total_steps);
   prepared.set_transport(transport_);

@@ -43,9 +43,9 @@ bool FlagIn(const nlohmann::json& open, const char* key) {
 }
 
 absl::Status TooManyFloats(const char* key) {
-  return absl::InvalidArgumentError(
-      absl::StrCat("the script's ", key, " have more than ", kMaxScriptFloats,
-                   " values, the limit of one message: freeze parameters, or train adapters"));
+  return absl::InvalidArgumentError(absl::StrCat("the script's ", key, " have more than ",
+                                                 kMaxScriptFloats,
+                                                 " values: freeze parameters, or train adapters"));
 }
 
 // Returns their floats, and adds names and shapes to `text`.
@@ -63,10 +63,10 @@ absl::StatusOr<size_t> ParseTensors(const nlohmann::json& open, const char* key,
     if (tensor.name.empty() || shape == entry.end() || !shape->is_array()) return malformed();
     for (const nlohmann::json& dimension : *shape) {
       if (!dimension.is_number_unsigned()) return malformed();
-      if (dimension.get<uint64_t>() > kMaxScriptFloats) return TooManyFloats(key);
+      if (dimension.get<uint64_t>() > kMaxScriptFloats / std::max<size_t>(1, tensor.count))
+        return TooManyFloats(key);
       tensor.shape.push_back(dimension.get<int64_t>());
       tensor.count *= dimension.get<size_t>();
-      if (tensor.count > kMaxScriptFloats) return TooManyFloats(key);
     }
     floats += PaddedFloats(tensor.count);
     if (floats > kMaxScriptFloats) return TooManyFloats(key);
@@ -80,7 +80,7 @@ absl::StatusOr<size_t> ParseTensors(const nlohmann::json& open, const char* key,
 
 absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
   ScriptDeclaration declared;
-  std::string text;
+  std::string& text = declared.tensors;
   GG_ASSIGN_OR_RETURN(declared.scratch_offset,
                       ParseTensors(open, "weights", declared.weights, text));
   GG_ASSIGN_OR_RETURN(declared.buffer_floats,
@@ -90,8 +90,10 @@ absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
         "the script's model has no parameter that requires a gradient");
   }
   declared.model = StableHash(TextIn(open, "layout") + text);
-  declared.model_and_frozen = StableHash(TextIn(open, "checksum") + text);
   declared.mirrored = FlagIn(open, "mirrored");
+  if (const std::string codec = TextIn(open, "codec"); !codec.empty())
+    declared.codec = StableHash(codec);
+  declared.has_16_bits = FlagIn(open, "has_16_bits");
   declared.has_unmixed_buffers = FlagIn(open, "unmixed_buffers");
   GG_ASSIGN_OR_RETURN(declared.start, CountOr(open, "start", 0));
   GG_ASSIGN_OR_RETURN(const uint64_t scratch, CountIn(open, "scratch", 0));

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include <nlohmann/json.hpp>
@@ -15,9 +16,8 @@
 
 namespace gg {
 
-// All weights travel as one message. Transports count its bytes in 64 bits, but encodings index its
-// floats in 32; this limit keeps it below 4 GiB.
-inline constexpr size_t kMaxScriptFloats = 1'000'000'000;
+// The tags of a mean number its pieces in 16 bits.
+inline constexpr size_t kMaxScriptFloats = 64'000'000'000;
 
 struct ScriptDeclaration {
   // Offsets count from the start of their kind, and are multiples of 64 bytes.
@@ -25,10 +25,11 @@ struct ScriptDeclaration {
   size_t scratch_offset = 0;  // behind the last weight
   size_t weight_floats = 0;   // with padding and scratch
   size_t buffer_floats = 0;
-  uint64_t model = 0;  // fingerprint of names, shapes and layouts
-  // That with the frozen parameters, as in checkpoints whose script state does not list them.
-  uint64_t model_and_frozen = 0;
-  bool mirrored = false;  // some weights live elsewhere, and must be fetched
+  uint64_t model = 0;        // fingerprint of names, shapes and layouts
+  std::string tensors = {};  // those names and shapes
+  bool mirrored = false;     // some weights live elsewhere, and must be fetched
+  uint64_t codec = 0;        // fingerprint of the messages that the script can encode; 0: none
+  bool has_16_bits = false;  // most weights have
   bool has_unmixed_buffers = false;
 
   uint64_t epochs = 0;

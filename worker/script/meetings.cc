@@ -12,6 +12,7 @@
 #include "worker/arena/lazy_device.h"
 #include "worker/elastic/all_gather.h"
 #include "worker/elastic/dissemination.h"
+#include "worker/exchange/average/piecewise_mean.h"
 #include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/finite.h"
 #include "worker/transport/member_name.h"
@@ -137,6 +138,13 @@ void ScriptMeetings::Leave() {
 absl::Status ScriptMeetings::Mean(Device& device, ParamArena& arena, absl::Duration timeout) {
   GG_RETURN_IF_ERROR(Assemble(timeout));
   const Flat weights = arena.weights(), buffers = arena.buffers();
+  if (AveragesInPieces(device, arena)) {
+    BlockingMean::Outcome outcome;
+    const PiecewiseMean pieces{
+        mean_, device, *group_, clock_, meeting_ * kPassesPerMeeting + kMeanPass, timeout};
+    const absl::Status status = pieces.Run({weights, buffers}, outcome).status();
+    return absl::IsInternal(status) ? absl::AbortedError(status.message()) : status;
+  }
   for (const Flat part : {weights, buffers}) GG_RETURN_IF_ERROR(MakeCurrent(device, {}, part));
   GG_ASSIGN_OR_RETURN(const Flat values,
                       mean_.Prepare(device, *group_, weights.size() + buffers.size()));

@@ -38,7 +38,7 @@ class ScriptMeetings {
   // Errors name who is missing. kFailedPrecondition: a member has passed this place without asking
   // for the same. kDeadlineExceeded, kUnavailable: it has not come. Or the status of Abort.
 
-  // Replaces weights and buffers by the members' mean. After an error they are unchanged.
+  // Replaces weights and buffers by the members' mean. After an error, a part of them may be.
   absl::Status Average(Device& device, ParamArena& arena, absl::Duration timeout);
   // The bytes of all members, by rank.
   absl::StatusOr<std::vector<std::string>> Gather(std::string own, absl::Duration timeout);

@@ -34,7 +34,8 @@ absl::Status ScriptCollectives::Await(bool last_bare_step) {
 
 absl::Status ScriptCollectives::AwaitNext(bool last_bare_step) {
   GG_RETURN_IF_ERROR(Await(last_bare_step));
-  if (v_.script.parked_in("update")) return ProtocolViolation("it sent an update that is not due");
+  if (v_.script.parked_in("update") || v_.script.parked_in("bucket"))
+    return ProtocolViolation("it sent an update that is not due");
   return absl::OkStatus();
 }
 
@@ -67,7 +68,7 @@ absl::Status ScriptCollectives::Broadcast(const char* what) {
   GG_ASSIGN_OR_RETURN(std::vector<std::string> all,
                       v_.meetings->GatherAtOnce(std::move(own), v_.collective_timeout()));
   if (v_.view.rank == 0) return absl::OkStatus();
-  return v_.script.SetState(what, std::move(all.front()), false);
+  return v_.script.SetState(what, std::move(all.front()));
 }
 
 absl::Status ScriptCollectives::Feed(uint64_t step, bool same_step) {
@@ -85,7 +86,7 @@ absl::Status ScriptCollectives::Feed(uint64_t step, bool same_step) {
         post = v_.feed->Take(topic, same_step ? step : std::numeric_limits<uint64_t>::max(),
                              same_step && due ? timeout : absl::ZeroDuration());
       }
-      if (!post.empty()) GG_RETURN_IF_ERROR(v_.script.SetState(what, std::move(post), false));
+      if (!post.empty()) GG_RETURN_IF_ERROR(v_.script.SetState(what, std::move(post)));
     } else if (due) {
       GG_ASSIGN_OR_RETURN(std::string post, v_.script.GetState(what));
       v_.feed->Post(topic, step, std::move(post));
@@ -123,8 +124,8 @@ absl::Status ScriptCollectives::Release() {
     } else if (script.parked_in("finish") && !std::exchange(saved, true)) {
       GG_RETURN_IF_ERROR(v_.c.save_last());
     }
-    if (script.TakeDue("whole") && !v_.parts.output->empty()) {
-      GG_ASSIGN_OR_RETURN(*v_.parts.output, script.GetState("whole"));
+    if (script.TakeDue("whole") && v_.parts.replica->has_output()) {
+      GG_RETURN_IF_ERROR(v_.parts.replica->KeepOutput(v_.view.rank == 0));
     }
     status = script.Answer(answer);
     if (status.ok()) status = script.Await(v_.c.may_finish);

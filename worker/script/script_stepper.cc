@@ -9,9 +9,10 @@
 #include "absl/strings/str_cat.h"
 #include "core/spec/averages.h"
 #include "core/status.h"
-#include "model/file.h"
 #include "worker/arena/lazy_device.h"
+#include "worker/exchange/algorithms/bucketed_allreduce.h"
 #include "worker/exchange/finite.h"
+#include "worker/script/replica/script_codec.h"
 #include "worker/script/round_end.h"
 #include "worker/train/checkpoint_due.h"
 #include "worker/train/step_metrics.h"
@@ -49,8 +50,29 @@ class ScriptStepper final : public Stepper {
     if (v_.declared.rounds) round_end_.emplace(v_, reader_, collectives_, stop_);
   }
 
+  ~ScriptStepper() override {
+    if (codec_ != nullptr) codec_->Close();
+  }
+
   void Serve(ExchangeContext& exchange) override {
     exchange.update = [this](BlockIndex, uint64_t) { return Update(); };
+  }
+
+  absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(
+      ExchangeContext exchange) override {
+    const ExchangeSpec& spec = view_.spec.exchange;
+    if (v_.alone() || !v_.parts.all_encode) return MakeExchange(std::move(exchange));
+    if (v_.equal_replicas()) {
+      GG_ASSIGN_OR_RETURN(
+          auto made, BucketedAllReduce::Create(std::move(exchange), v_.declared.scratch_offset));
+      buckets_ = made.get();
+      return made;
+    }
+    if (GossipsThroughSlots(spec)) {
+      exchange.codec = codec_ = std::make_shared<ScriptCodec>(
+          *v_.parts.device, script_, exchange.seed, !v_.no_wait() && spec.period <= 1);
+    }
+    return MakeExchange(std::move(exchange));
   }
 
   absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch, ExchangeStrategy& exchange) override {
@@ -120,8 +142,7 @@ class ScriptStepper final : public Stepper {
                            " keeps its own buffers and tracked objects: ", taken.message()));
     }
     if (view_.spec.model.output.empty()) return absl::OkStatus();
-    GG_ASSIGN_OR_RETURN(*v_.parts.output, script_.GetState("whole"));
-    return absl::OkStatus();
+    return v_.parts.replica->KeepOutput(view_.rank == 0);
   }
 
   bool SavesLast() const override { return true; }
@@ -132,8 +153,8 @@ class ScriptStepper final : public Stepper {
         std::ranges::max_element(epochs.rbegin(), epochs.rend(), {}, &EpochSummary::epoch);
     if (last != epochs.rend()) script_.logged().SetEpoch(last->epoch - 1);
     // Now, since the script's own evaluation may fail. The job writes it again, and reports errors.
-    if (view_.rank == 0 && !v_.parts.output->empty()) {
-      model::WriteFile(view_.spec.model.output, *v_.parts.output).IgnoreError();
+    if (view_.rank == 0 && v_.parts.replica->has_output()) {
+      v_.parts.replica->WriteOutput(view_.spec.model.output).IgnoreError();
     }
     GG_RETURN_IF_ERROR(collectives_.Release());
     if (last != epochs.rend()) {
@@ -227,7 +248,7 @@ class ScriptStepper final : public Stepper {
     v_.history.in_round = true;
     GG_RETURN_IF_ERROR(script_.Answer(StepAnswer()));
     if (gradients_) {
-      GG_RETURN_IF_ERROR(collectives_.Await(IsLastBareStep()));
+      GG_RETURN_IF_ERROR(AwaitGradients());
       if (!script_.parked_in("update")) std::ranges::fill(v_.parts.arena->gradients(), 0.0f);
       v_.Reach(step, script_.parked_in("update") ? Place::kAfterUpdate : Place::kStepped);
     } else {
@@ -242,6 +263,24 @@ class ScriptStepper final : public Stepper {
     return exchanging([&] { return exchange.EndStep(number); });
   }
 
+  absl::Status AwaitGradients() {
+    for (;;) {
+      GG_RETURN_IF_ERROR(collectives_.Await(IsLastBareStep()));
+      if (!script_.parked_in("bucket")) return absl::OkStatus();
+      nlohmann::json keys = script_.request().keys;
+      const nlohmann::json &ready = keys["ready"], &needed = keys["needed"];
+      if (buckets_ == nullptr || !ready.is_number_unsigned() || !needed.is_number_unsigned())
+        return ProtocolViolation("it sent a bucket that is not due");
+      if (needed > 0) {
+        v_.Reach(reader_.step(), Place::kAfterUpdate);
+        const auto scope = PhaseTimer::Scope::Exchange(*c_.phases);
+        buckets_->Advance(ready.get<size_t>(), needed.get<size_t>());
+      }
+      GG_RETURN_IF_ERROR(script_.Answer({"ok", {{"done", buckets_->done()}}}));
+      buckets_->Advance(ready.get<size_t>(), 0);
+    }
+  }
+
   ScriptFrame StepAnswer() {
     const bool deals = v_.declared.steps == 0 && reader_.first_of_epoch();
     return {"step",
@@ -254,6 +293,7 @@ class ScriptStepper final : public Stepper {
              {"size", view_.size},
              {"view", view_.number},
              {"no_wait", v_.no_wait()},
+             {"bucket", buckets_ == nullptr ? 0 : buckets_->bucket_floats()},
              {"deal", deals}},
             deals ? reader_.ShardBytes() : ""};
   }
@@ -302,8 +342,8 @@ class ScriptStepper final : public Stepper {
     }
     if (!due) return absl::OkStatus();
     if (v_.declared.mirrored) {
-      GG_ASSIGN_OR_RETURN(const std::string finite, script_.GetState("finite"));
-      if (finite == "1") return absl::OkStatus();
+      GG_ASSIGN_OR_RETURN(const bool finite, v_.parts.replica->WeightsAreFinite());
+      if (finite) return absl::OkStatus();
     } else if (AllFinite(v_.parts.arena->weights())) {
       return absl::OkStatus();
     }
@@ -341,7 +381,9 @@ class ScriptStepper final : public Stepper {
   ScriptCollectives collectives_{v_};
   EarlyStop stop_{v_};
   std::optional<RoundEnd> round_end_;  // if the script has rounds
-  std::vector<float> delta_;           // sgp: the script's update
+  std::shared_ptr<ScriptCodec> codec_;
+  BucketedAllReduce* buckets_ = nullptr;  // the exchange, if it is that
+  std::vector<float> delta_;              // sgp: the script's update
   absl::Duration last_step_ = absl::InfiniteDuration();
   bool warned_ = false;
 };
@@ -351,6 +393,11 @@ class ScriptStepper final : public Stepper {
 bool ExchangesGradients(const ExchangeSpec& spec) {
   return spec.algorithm == "allreduce" ||
          (spec.algorithm == "gossip-grad" && spec.payload == "gradients");
+}
+
+bool GossipsThroughSlots(const ExchangeSpec& spec) {
+  return spec.algorithm == "gossip-grad" && spec.payload == "weights" &&
+         spec.schedule != "hierarchical" && spec.outer_optimizer == "none";
 }
 
 std::unique_ptr<Stepper> MakeScriptStepper(const ScriptParts& parts,

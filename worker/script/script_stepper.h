@@ -7,9 +7,9 @@
 #define GOSSIPGRAD_WORKER_SCRIPT_SCRIPT_STEPPER_H_
 
 #include <memory>
-#include <string>
 
 #include "worker/script/declaration.h"
+#include "worker/script/replica/script_replica.h"
 #include "worker/script/session.h"
 #include "worker/train/workload.h"
 
@@ -21,11 +21,14 @@ struct ScriptParts {
   const ScriptDeclaration* declared = nullptr;
   Device* device = nullptr;  // computes in host memory
   ParamArena* arena = nullptr;
-  std::string* output = nullptr;  // gets the final state_dict, if the job names an output
+  ScriptReplica* replica = nullptr;
+  bool all_encode = false;  // the members have the same ScriptDeclaration::codec
 };
 
 // Whether the script must hand over its gradients in every step.
 bool ExchangesGradients(const ExchangeSpec& spec);
+// Whether a script that can encodes the messages itself.
+bool GossipsThroughSlots(const ExchangeSpec& spec);
 
 std::unique_ptr<Stepper> MakeScriptStepper(const ScriptParts& parts, const StepperContext& context);
 

@@ -2,7 +2,9 @@
 #include "worker/script/script_workload.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <string>
+#include <system_error>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -10,12 +12,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "core/rng.h"
+#include "core/spec/exchange_rules.h"
 #include "core/spec/limits.h"
 #include "core/status.h"
 #include "model/file.h"
 #include "worker/arena/lazy_device.h"
 #include "worker/elastic/all_gather.h"
-#include "worker/elastic/model_handover.h"
 #include "worker/samples/deal.h"
 #include "worker/script/script_stepper.h"
 #include "worker/script/session.h"
@@ -26,6 +28,16 @@ namespace {
 
 // Keeps the numbers of meetings below the gossip's tags.
 constexpr uint64_t kMaxScriptSteps = uint64_t{1} << 40;
+// Parameters with their optimizer state, on a disk of 50 MB/s. A member is silent while it saves.
+constexpr double kMinSavedPerSecond = 4e6;
+
+// The others send all weights or gradients as one message.
+bool SendsInPieces(const ExchangeSpec& spec) {
+  return spec.algorithm == "gossip-grad"
+             ? spec.payload != "gradients"
+             : spec.algorithm == "none" ||
+                   (ViewNeedsOf(spec).everybody && spec.algorithm != "easgd");
+}
 
 class ScriptWorkload final : public Workload {
  public:
@@ -56,10 +68,19 @@ class ScriptWorkload final : public Workload {
          {"sync", ExchangesGradients(spec.exchange) ? "gradients" : "none"}}));
     GG_RETURN_IF_ERROR(AwaitOpen());
     GG_ASSIGN_OR_RETURN(declared_, ParseDeclaration(session_.request().keys));
+    if (declared_.weight_floats > kMaxMessageValues && !SendsInPieces(spec.exchange)) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "the script trains more than ", kMaxMessageValues,
+          " values, the limit of one message: use ",
+          "spec.exchange.algorithm allreduce or local-sgd, or gossip-grad with payload weights"));
+    }
+    all_encode_ = declared_.codec != 0;
     GG_ASSIGN_OR_RETURN(const TrainingPlan plan,
                         Plan(std::vector<int64_t>(static_cast<size_t>(o_.size), batch_size())));
     GG_ASSIGN_OR_RETURN(SharedArena shared, MakeSharedArena(declared_));
     arena_ = std::move(shared.arena);
+    replica_ =
+        std::make_unique<ScriptReplica>(session_, arena_->weights().data(), SpillDirectories());
     if (declared_.mirrored) GG_RETURN_IF_ERROR(FetchOnDemand());
     shared.layout["steps_per_epoch"] = plan.steps_per_epoch;
     shared.layout["total_steps"] = plan.total_steps;
@@ -119,42 +140,45 @@ class ScriptWorkload final : public Workload {
                               .declared = &declared_,
                               .device = o_.device,
                               .arena = arena_.get(),
-                              .output = &output_},
+                              .replica = replica_.get(),
+                              .all_encode = all_encode_},
                              context);
   }
 
+  absl::StatusOr<std::vector<uint64_t>> Traits(const Standing& all) override {
+    std::vector<uint64_t> traits = {declared_.codec, 0};
+    // The scripts of a new run have made their weights equal, unless they loaded others since.
+    if (std::ranges::count(all.has_model, true) == 0) {
+      GG_ASSIGN_OR_RETURN(const std::string weights, session_.GetState("fingerprint"));
+      traits[1] = weights.empty() ? 0 : StableHash(weights);
+    }
+    return traits;
+  }
+
+  void OnCommonTraits(const std::vector<uint64_t>& traits) override {
+    all_encode_ = traits[0] != 0;
+    all_equal_ = traits[1] != 0;
+  }
+
+  bool sends_16_bits() const override {
+    return all_encode_ && declared_.has_16_bits && GossipsThroughSlots(o_.spec.exchange);
+  }
+
   ExtraState extra_state() override {
-    // The last byte says whether the member's script has stopped early.
-    return {.get = [this]() -> absl::StatusOr<std::string> {
-              GG_ASSIGN_OR_RETURN(std::string state, session_.GetState("extra"));
-              state.push_back(session_.finishing() ? '1' : '0');
-              return state;
-            },
-            .set =
-                [this](std::string state) {
-                  if (state.empty()) return absl::DataLossError("a member sent no state");
-                  if (state.back() == '1') session_.JoinFinishing();
-                  state.pop_back();
-                  const absl::Status set =
-                      Annotate(session_.SetState("extra", std::move(state), false),
-                               "another member's state");
-                  // A running job loses a worker that does not fit, and continues.
-                  const bool misfit = o_.joins && absl::IsInvalidArgument(set);
-                  return misfit ? absl::UnknownError(set.message()) : set;
-                },
-            .replicated = o_.spec.exchange.algorithm == "allreduce"};
+    return {.get = [this](bool with_weights) { return SaveForMember(with_weights); },
+            .set = [this](const SpillFile& state) { return LoadFromMember(state); },
+            .replicated = o_.spec.exchange.algorithm == "allreduce",
+            .weights = all_equal_ ? ExtraState::Weights::kHasThem : ExtraState::Weights::kInState,
+            .get_timeout = absl::Seconds(static_cast<double>(arena_->size()) / kMinSavedPerSecond),
+            .spill_directories = replica_->directories()};
   }
 
   absl::StatusOr<ReplicaSnapshot> Snapshot() override {
-    const auto files = std::make_shared<std::pair<std::string, std::string>>();
-    GG_ASSIGN_OR_RETURN(files->first, session_.GetState("model"));
-    GG_ASSIGN_OR_RETURN(files->second, session_.GetState("extra"));
+    GG_ASSIGN_OR_RETURN(const std::shared_ptr<SpillFile> model, replica_->Save("model"));
+    GG_ASSIGN_OR_RETURN(const std::shared_ptr<SpillFile> extra, replica_->Save("extra"));
     return ReplicaSnapshot{
-        Recipe{std::string(kScriptModel), declared_.model, {{"epoch", EpochText()}}, {}},
-        [files](PutFile put) -> absl::Status {
-          GG_RETURN_IF_ERROR(put(kModelSuffix, {files->first}));
-          return put(kOptimizerSuffix, {files->second});
-        }};
+        .recipe = Recipe{std::string(kScriptModel), declared_.model, {{"epoch", EpochText()}}, {}},
+        .spilled = {{kModelSuffix, model}, {kOptimizerSuffix, extra}}};
   }
 
   absl::Status CheckStored(const StoredReplica& stored) override { return Load(stored, true); }
@@ -168,25 +192,49 @@ class ScriptWorkload final : public Workload {
   absl::Status CheckOutput() override {
     const size_t floats = arena_->parameter_count() + declared_.buffer_floats;
     return Annotate(
-        model::CheckWritable(o_.spec.model.output, static_cast<int64_t>(floats * sizeof(float))),
+        model::CheckWritable(o_.spec.model.output,
+                             static_cast<int64_t>(floats * (declared_.has_16_bits ? 2 : 4))),
         "spec.model.output");
   }
 
   absl::Status WriteOutput(const std::string& path) override {
-    if (output_.empty()) {  // the final average has failed, and the script still waits for it
-      GG_ASSIGN_OR_RETURN(output_, session_.GetState("whole"));
-    }
-    return Annotate(model::WriteFile(path, output_), "spec.model.output");
+    // If the final average has failed, the script still waits for it.
+    if (!replica_->has_output()) GG_RETURN_IF_ERROR(replica_->KeepOutput(/*is_writer=*/true));
+    return Annotate(replica_->WriteOutput(path), "spec.model.output");
   }
 
  private:
+  // The checkpoints' volume is sized for the state; a container's temporary directory may not be.
+  std::vector<std::string> SpillDirectories() const {
+    if (!o_.cache_dir.empty()) model::MakeFolder(o_.cache_dir).IgnoreError();
+    std::error_code none;
+    return {o_.spec.checkpoint.folder, o_.cache_dir, std::filesystem::temp_directory_path(none)};
+  }
+
+  // The last byte says whether the member's script has stopped early.
+  absl::StatusOr<std::shared_ptr<SpillFile>> SaveForMember(bool with_weights) {
+    GG_ASSIGN_OR_RETURN(std::shared_ptr<SpillFile> state,
+                        replica_->Save(with_weights ? "replica" : "extra", 1));
+    state->bytes().back() = session_.finishing() ? 1 : 0;
+    return state;
+  }
+
+  absl::Status LoadFromMember(const SpillFile& state) {
+    if (state.bytes().empty()) return absl::DataLossError("a member sent no state");
+    if (state.bytes().back() != 0) session_.JoinFinishing();
+    const absl::Status loaded =
+        Annotate(replica_->Load("replica", state.descriptor(), false), "another member's state");
+    // A running job loses a worker that does not fit, and continues.
+    if (o_.joins && absl::IsInvalidArgument(loaded)) return absl::UnknownError(loaded.message());
+    GG_RETURN_IF_ERROR(loaded);
+    GG_ASSIGN_OR_RETURN(const bool finite, replica_->WeightsAreFinite());
+    return finite ? absl::OkStatus() : absl::DataLossError("another member's model is not finite");
+  }
+
   absl::Status FetchOnDemand() {
     auto* const lazy = dynamic_cast<LazyDevice*>(o_.device);
     if (lazy == nullptr) return absl::FailedPreconditionError("this device cannot mirror weights");
-    lazy->Mirror({arena_->weights(), arena_->buffers()}, [this](ConstFlat values, bool writes) {
-      const auto begin = static_cast<size_t>(values.data() - arena_->weights().data());
-      return session_.Fetch(begin, values.size(), writes);
-    });
+    lazy->Mirror({arena_->weights(), arena_->buffers()}, *replica_);
     return absl::OkStatus();
   }
 
@@ -213,17 +261,16 @@ class ScriptWorkload final : public Workload {
     return absl::StrCat(samples(), declared_.steps > 0 ? " steps" : " samples");
   }
 
-  absl::Status LoadFile(const char* what, const std::string& path, bool check_only) {
-    GG_ASSIGN_OR_RETURN(std::string state,
-                        model::ReadFile(path, static_cast<int64_t>(kMaxExtraStateBytes)));
-    return Annotate(session_.SetState(what, std::move(state), check_only), path);
-  }
-
   absl::Status Load(const StoredReplica& stored, bool check_only) {
     // The script goes first: it can name the tensor that does not fit.
-    GG_RETURN_IF_ERROR(LoadFile("model", stored.model_path, check_only));
-    if (!stored.recipe.has_value() || (stored.recipe->graph != declared_.model &&
-                                       stored.recipe->graph != declared_.model_and_frozen)) {
+    GG_RETURN_IF_ERROR(replica_->LoadFile("model", stored.model_path, check_only));
+    uint64_t own = declared_.model;
+    if (stored.recipe.has_value() && stored.recipe->graph != own) {
+      // Where the script's state does not list the frozen parameters, this number covers them.
+      GG_ASSIGN_OR_RETURN(const std::string checksum, session_.GetState("checksum"));
+      own = StableHash(checksum + declared_.tensors);
+    }
+    if (!stored.recipe.has_value() || stored.recipe->graph != own) {
       return absl::InvalidArgumentError(absl::StrCat(
           stored.directory, " is of another model: its frozen parameters or the order of its ",
           "tensors differ; build the model from the same pretrained weights and seed"));
@@ -235,7 +282,7 @@ class ScriptWorkload final : public Workload {
           ": keep their length. With job.steps(), raise n and epochs alike; with rounds, keep ",
           "round_steps and set global_batch"));
     }
-    return LoadFile("extra", stored.optimizer_path, check_only);
+    return replica_->LoadFile("extra", stored.optimizer_path, check_only);
   }
 
   const ScriptOptions o_;
@@ -243,7 +290,8 @@ class ScriptWorkload final : public Workload {
   ScriptDeclaration declared_;
   std::unique_ptr<Stream> stream_;
   std::unique_ptr<ParamArena> arena_;
-  std::string output_;  // the final state_dict, as a safetensors file
+  std::unique_ptr<ScriptReplica> replica_;
+  bool all_encode_ = false, all_equal_ = false;  // of the members, at the last rendezvous
 };
 
 }  // namespace

@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 
 #include "absl/status/statusor.h"
 #include "worker/script/process.h"
@@ -25,6 +26,7 @@ struct ScriptOptions {
   bool joins = false;          // a job that is running
   PeerGroup* group = nullptr;  // of the first view, while the workload is made; null: none
   std::function<absl::Status()> may_continue;  // an error when the job is stopped
+  std::string cache_dir = {};                  // "" = none
 };
 
 // Returns when the script has declared its model and asks for its first step.

@@ -170,7 +170,8 @@ absl::Status ScriptSession::Await(const MayContinue& may_continue) {
       GG_RETURN_IF_ERROR(Send({"ok"}, may_continue));
       continue;
     }
-    const bool of_loop = op == "next" || op == "update" || op == "average" || op == "finish";
+    const bool of_loop =
+        op == "next" || op == "update" || op == "bucket" || op == "average" || op == "finish";
     if (op != "gather" && (opened_ ? !of_loop : op != "open"))
       return Fail(Unexpected(frame, opened_ ? "a request" : "open"));
     if (op == "open" && frame.keys["version"] != kScriptProtocolVersion) {
@@ -207,9 +208,9 @@ void ScriptSession::OnDone() {
   process_->OnDone();
 }
 
-absl::StatusOr<ScriptFrame> ScriptSession::Call(const ScriptFrame& question) {
+absl::StatusOr<ScriptFrame> ScriptSession::Call(const ScriptFrame& question, int descriptor) {
   const MayContinue may_continue = WithGrace();
-  GG_RETURN_IF_ERROR(Send(question, may_continue));
+  GG_RETURN_IF_ERROR(Send(question, may_continue, descriptor));
   GG_ASSIGN_OR_RETURN(ScriptFrame reply, Receive(may_continue));
   if (reply.op == "refused") return absl::InvalidArgumentError(MessageOf(reply));
   if (reply.op != "state") return Fail(Unexpected(reply, "state"));
@@ -221,12 +222,8 @@ absl::StatusOr<std::string> ScriptSession::GetState(const char* what) {
   return std::move(reply.blob);
 }
 
-absl::Status ScriptSession::Fetch(size_t begin, size_t count, bool writes) {
-  return Call({"fetch", {{"begin", begin}, {"end", begin + count}, {"writes", writes}}}).status();
-}
-
-absl::Status ScriptSession::SetState(const char* what, std::string state, bool check_only) {
-  return Call({"set_state", {{"what", what}, {"check", check_only}}, std::move(state)}).status();
+absl::Status ScriptSession::SetState(const char* what, std::string state) {
+  return Call({"set_state", {{"what", what}}, std::move(state)}).status();
 }
 
 }  // namespace gg

@@ -27,7 +27,7 @@
 
 namespace gg {
 
-inline constexpr int kScriptProtocolVersion = 2;
+inline constexpr int kScriptProtocolVersion = 3;
 
 // The answers to `gather`.
 ScriptFrame GatheredAnswer(const std::vector<std::string>& by_rank, int rank);
@@ -60,7 +60,7 @@ class ScriptSession {
 
   absl::Status Greet(nlohmann::json hello);
   // Waits until the script is parked: in gather or open at first, and from then on in next, update,
-  // average, gather or finish. Answers `log` by itself.
+  // bucket, average, gather or finish. Answers `log` by itself.
   absl::Status Await(const MayContinue& may_continue);
   bool parked_in(absl::string_view op) const { return request_.op == op; }
   const ScriptFrame& request() const { return request_; }
@@ -81,10 +81,10 @@ class ScriptSession {
   // While it is parked. They outlast the job's end for a while, which may want a last checkpoint.
   absl::StatusOr<std::string> GetState(const char* what);
   // kInvalidArgument, which is not final: the script has refused it.
-  absl::Status SetState(const char* what, std::string state, bool check_only);
+  absl::Status SetState(const char* what, std::string state);
 
-  // Has the script update these floats of the shared memory, and take them back if `writes`.
-  absl::Status Fetch(size_t begin, size_t count, bool writes);
+  // Any other message that the script replies to. `descriptor` as for WriteScriptFrame.
+  absl::StatusOr<ScriptFrame> Call(const ScriptFrame& question, int descriptor = -1);
 
   ScriptHistory& history() { return history_; }
   LoggedNumbers& logged() { return logged_; }
@@ -96,7 +96,6 @@ class ScriptSession {
   absl::Status Explain(const ScriptExit& exit) const;
   absl::Status Send(const ScriptFrame& frame, const MayContinue& may_continue, int descriptor = -1);
   absl::StatusOr<ScriptFrame> Receive(const MayContinue& may_continue);
-  absl::StatusOr<ScriptFrame> Call(const ScriptFrame& question);
   absl::Status TakeNumbers(const nlohmann::json& keys);
   MayContinue WithGrace() const;
 

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "core/status.h"
 
 namespace gg {
 namespace {
@@ -36,9 +37,7 @@ std::vector<size_t> ByteOffsets(const std::vector<TensorInfo>& tensors, size_t f
 
 }  // namespace
 
-absl::StatusOr<SharedArena> MakeSharedArena(const ScriptDeclaration& declared) {
-  const size_t floats = declared.weight_floats;
-  const size_t bytes = (2 * floats + declared.buffer_floats) * sizeof(float);
+absl::StatusOr<SharedMemory> MakeSharedMemory(size_t bytes) {
   // ftruncate beyond the limit raises SIGXFSZ.
   if (rlimit limit = {}; getrlimit(RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur < bytes) {
     return absl::ResourceExhaustedError(absl::StrCat(
@@ -56,11 +55,19 @@ absl::StatusOr<SharedArena> MakeSharedArena(const ScriptDeclaration& declared) {
   }
   const std::shared_ptr<float> mapping(static_cast<float*>(address),
                                        [bytes](float* begin) { munmap(begin, bytes); });
+  return SharedMemory{std::move(memory), mapping};
+}
+
+absl::StatusOr<SharedArena> MakeSharedArena(const ScriptDeclaration& declared) {
+  const size_t floats = declared.weight_floats;
+  const size_t bytes = (2 * floats + declared.buffer_floats) * sizeof(float);
+  GG_ASSIGN_OR_RETURN(SharedMemory memory, MakeSharedMemory(bytes));
+  const std::shared_ptr<float>& mapping = memory.mapping;
   return SharedArena{
       ParamArena::Adopt(declared.weights, std::make_unique<MappedRange>(mapping, 0, floats),
                         std::make_unique<MappedRange>(mapping, floats, floats),
                         std::make_unique<MappedRange>(mapping, 2 * floats, declared.buffer_floats)),
-      std::move(memory),
+      std::move(memory.descriptor),
       {{"bytes", bytes},
        {"weights", ByteOffsets(declared.weights, 0)},
        {"gradients", ByteOffsets(declared.weights, floats)},

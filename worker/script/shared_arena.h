@@ -16,6 +16,14 @@
 
 namespace gg {
 
+struct SharedMemory {
+  Descriptor descriptor;
+  std::shared_ptr<float> mapping;
+};
+
+// Zeros, which take no memory until they are used. kResourceExhausted: the system refuses it.
+absl::StatusOr<SharedMemory> MakeSharedMemory(size_t bytes);
+
 struct SharedArena {
   std::unique_ptr<ParamArena> arena;  // of one block, so that a step has one update
   Descriptor memory;

@@ -35,6 +35,7 @@ bool LinkWait::ForAcknowledgement(size_t most, absl::Time deadline, Of whose) {
 bool LinkWait::Await(absl::FunctionRef<bool()> over, absl::FunctionRef<void()> ask, absl::Time due,
                      absl::Time deadline, Of whose) {
   const absl::Time begin = clock_.Now();
+  const absl::Duration timeout = deadline - begin;
   Monitor& monitor = link_->monitor();
   const auto enough = [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
     return over() || (whose == Of::kStep && link_->neighbour_owes());
@@ -55,6 +56,8 @@ bool LinkWait::Await(absl::FunctionRef<bool()> over, absl::FunctionRef<void()> a
       ask_at_ = now + period_;
       period_ = std::min(2 * period_, 8 * first_period_);
     }
+    // A step continues without the samples, but the end of a drain is an error.
+    if (now >= deadline && whose == Of::kDrain) deadline = now + timeout - link_->Silence();
     if (now >= deadline) break;
   }
   waited_ += clock_.Now() - begin;

@@ -70,6 +70,9 @@ class RingLink : public std::enable_shared_from_this<RingLink> {
   void ForgetOwing();
   // Lets those who wait on monitor() look again.
   void Wake();
+  // Since a part of a large message of samples has come.
+  absl::Duration Silence() const { return group_.OwnSilence(Channel::kTrade); }
+
   // Ends everything but the memory on loan. Before the group goes.
   void Close();
 

@@ -9,14 +9,17 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
+#include "worker/arena/spill_file.h"
 
 namespace gg {
 
@@ -43,7 +46,9 @@ using PutFile = absl::FunctionRef<absl::Status(absl::string_view suffix,
 struct ReplicaSnapshot {
   std::optional<Recipe> recipe;
   // Owns a copy of the replica: another thread calls it while training goes on.
-  std::function<absl::Status(PutFile)> write;
+  std::function<absl::Status(PutFile)> write = [](PutFile) { return absl::OkStatus(); };
+  // Files that are complete already, with their suffixes. They come before those of `write`.
+  std::vector<std::pair<absl::string_view, std::shared_ptr<const SpillFile>>> spilled = {};
 };
 
 // A replica whose files have the right checksums.

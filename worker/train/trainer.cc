@@ -62,6 +62,9 @@ absl::StatusOr<std::unique_ptr<Trainer>> Trainer::Make(TrainerContext context) {
   ViewContext& view = context.view;
   GG_RETURN_IF_ERROR(CheckShares(view));
   view.spec = Tuned(std::move(view.spec), view.tuning);
+  if (view.spec.runs_script())
+    view.spec.exchange.fragments =
+        FragmentsOf(view.spec.exchange, context.workload->arena().size());
   std::string note;
   if (view.standing.has_value()) {
     GG_RETURN_IF_ERROR(view.standing->CheckFor(view.size));

@@ -4,9 +4,11 @@
 #include <xxhash.h>
 
 #include <cmath>
+#include <memory>
 
 #include "core/status.h"
 #include "kernels/host_view.h"
+#include "worker/arena/lazy_device.h"
 
 namespace gg {
 
@@ -29,14 +31,26 @@ void FillSums(const PhaseTimer& phases, const ExchangeStats& exchange, const Tra
 
 absl::Status FillModel(Device& device, Stream& stream, ParamArena& arena, MetricSink& metrics,
                        TrainingResult& result) {
-  GG_ASSIGN_OR_RETURN(result.squared_parameter_norm, device.SquaredNorm(stream, arena.weights()));
+  MirrorSource* const source = MirrorSourceOf(device);
+  const size_t floats = source == nullptr ? arena.size() : kMirrorPieceFloats;
+  const std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> hash(XXH3_createState(),
+                                                                      &XXH3_freeState);
+  XXH3_64bits_reset(hash.get());
+  result.squared_parameter_norm = 0;
+  for (size_t at = 0; at < arena.size(); at += floats) {
+    const ConstFlat piece = arena.weights().subspan(at, floats);
+    GG_ASSIGN_OR_RETURN(const double squared, device.SquaredNorm(stream, piece));
+    result.squared_parameter_norm += squared;
+    GG_ASSIGN_OR_RETURN(const HostView view, HostView::Of(device, stream, piece));
+    XXH3_64bits_update(hash.get(), view.values().data(), piece.size() * sizeof(float));
+    if (source != nullptr) GG_RETURN_IF_ERROR(source->Evict());
+  }
   if (!std::isfinite(result.squared_parameter_norm)) {
     metrics.Add(CounterId::kNonFinite, 1, "weights");
     return absl::InternalError(
         "the final weights are not finite: training has diverged; lower the learning rate");
   }
-  GG_ASSIGN_OR_RETURN(const HostView weights, HostView::Of(device, stream, arena.weights()));
-  result.model_checksum = WeightsChecksum(weights.values());
+  result.model_checksum = XXH3_64bits_digest(hash.get());
   result.parameter_count = arena.parameter_count();
   return absl::OkStatus();
 }

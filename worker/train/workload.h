@@ -179,6 +179,14 @@ class Workload {
   // `batches` by rank. kInvalidArgument: it cannot run on these workers; says what to change.
   virtual absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const = 0;
   virtual absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) = 0;
+  // Numbers that the members compare after each rendezvous, equally many on all. OnCommonTraits
+  // gets them back, with 0 for each that differs.
+  virtual absl::StatusOr<std::vector<uint64_t>> Traits(const Standing& /*all*/) {
+    return std::vector<uint64_t>();
+  }
+  virtual void OnCommonTraits(const std::vector<uint64_t>& /*traits*/) {}
+  // As gossipgrad.v1.Prepared.
+  virtual bool sends_16_bits() const { return false; }
   // What a joining worker needs beside the arena.
   virtual ExtraState extra_state() { return {}; }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/wire/float_link.h"
 
+#include <bit>
 #include <utility>
 
 #include "core/rng.h"
@@ -23,7 +24,7 @@ Tag FloatLink::OnWire(Tag tag) const {
 std::unique_ptr<FloatLink::Wire> FloatLink::Encoded(Tag tag, ConstFlat values, Draw draw,
                                                     const BlockKinds& kinds) {
   std::unique_ptr<Wire> wire = Take(values.size());
-  const Bytes bytes = absl::MakeSpan(wire->bytes);
+  const Bytes bytes = wire->bytes;
   if (widens_) {
     wire->used = EncodeWidened(format_, values, kinds, DitherOf(tag, draw), bytes);
     wire->extra = wire->used - WireBytes(values.size());
@@ -102,7 +103,7 @@ void FloatLink::Recv(Rank from, Tag tag, Flat values, Done done) {
         std::move(done));
   }
   std::unique_ptr<Wire> wire = Take(values.size());
-  const Bytes into = absl::MakeSpan(wire->bytes);
+  const Bytes into = wire->bytes;
   group_.Recv(from, OnWire(tag), into,
               [self = shared_from_this(), wire = std::move(wire), values, from,
                done = std::move(done)](absl::Status status) mutable {
@@ -141,24 +142,29 @@ Dither FloatLink::DitherOf(Tag tag, Draw draw) const {
 
 std::unique_ptr<FloatLink::Wire> FloatLink::Take(size_t values) {
   const size_t bytes = widens_ ? MaxWidenedBytes(values) : WireBytes(values);
+  // Fragments differ by a block, and are to share their buffers.
+  const size_t grain = std::bit_ceil(bytes / 64 + 1), capacity = (bytes / grain + 1) * grain;
   {
     MutexLock lock(&mu_);
-    const auto it = free_.find(bytes);
+    const auto it = free_.find(capacity);
     if (it != free_.end()) {
       std::unique_ptr<Wire> wire = std::move(it->second);
       free_.erase(it);
+      wire->bytes = {wire->memory.get(), bytes};
       return wire;
     }
   }
   auto wire = std::make_unique<Wire>();
-  wire->bytes.resize(bytes);
-  wire->prepared = group_.Prepare(absl::MakeSpan(wire->bytes));
+  wire->memory = std::make_unique_for_overwrite<uint8_t[]>(capacity);
+  wire->capacity = capacity;
+  wire->bytes = {wire->memory.get(), bytes};
+  wire->prepared = group_.Prepare({wire->memory.get(), capacity});
   return wire;
 }
 
 void FloatLink::GiveBack(std::unique_ptr<Wire> wire) {
   MutexLock lock(&mu_);
-  const size_t bytes = wire->bytes.size();
+  const size_t bytes = wire->capacity;
   free_.emplace(bytes, std::move(wire));
 }
 

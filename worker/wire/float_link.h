@@ -73,7 +73,9 @@ class FloatLink : public std::enable_shared_from_this<FloatLink> {
 
   // The bytes of one message, in a buffer of this link.
   struct Wire {
-    std::vector<uint8_t> bytes;
+    std::unique_ptr<uint8_t[]> memory;  // not cleared, so that unused pages cost nothing
+    size_t capacity = 0;
+    Bytes bytes;                 // at its start
     size_t used = 0, extra = 0;  // of `bytes` by the message; of those, beyond WireBytes
     std::unique_ptr<PreparedMemory> prepared;  // ends before the memory does
   };
@@ -100,7 +102,7 @@ class FloatLink : public std::enable_shared_from_this<FloatLink> {
   const bool widens_;
   Mutex mu_;
   std::map<Rank, ExtraBytes> extra_ ABSL_GUARDED_BY(mu_);
-  std::multimap<size_t, std::unique_ptr<Wire>> free_ ABSL_GUARDED_BY(mu_);  // by size
+  std::multimap<size_t, std::unique_ptr<Wire>> free_ ABSL_GUARDED_BY(mu_);  // by capacity
 };
 
 }  // namespace gg

@@ -36,11 +36,11 @@ constexpr int64_t kDivisors[] = {2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64};
 // Settings stay while they would be chosen for a link that is so many times as slow.
 constexpr double kLinkMargins[] = {0.8, 0.9, 1, 1.12, 1.25, 1.4};
 
-double BytesPerValue(const ExchangeSpec& exchange) {
+double BytesPerValue(const ExchangeSpec& exchange, const LinkFacts& link) {
   if (exchange.encoding == "bf16" || exchange.encoding == "fp16") return 2;
   if (exchange.encoding == "int8") return 1 + 1.0 / 64;  // an exponent for each block
   if (exchange.encoding == "topk") return 8 * exchange.topk_share;
-  return 4;
+  return link.parameter_bytes;
 }
 
 // Steps between two exchanges. The defaults are those of spec.exchange.period.
@@ -58,10 +58,12 @@ double StepsPerExchange(const ExchangeSpec& exchange, int workers) {
 }
 
 // Copies of the model that a worker sends in one exchange.
-double ModelsPerExchange(const ExchangeSpec& exchange, int workers) {
+double ModelsPerExchange(const ExchangeSpec& exchange, const LinkFacts& link) {
+  const int workers = link.workers;
   const std::string& algorithm = exchange.algorithm;
   if (algorithm == "none") return 0;
-  if (algorithm == "gossip-grad") return 1 / static_cast<double>(exchange.fragments);
+  if (algorithm == "gossip-grad")
+    return 1 / static_cast<double>(FragmentsOf(exchange, static_cast<uint64_t>(link.parameters)));
   if (algorithm == "d-psgd") return std::min(2, workers - 1);
   const bool pairwise =
       algorithm == "sgp" || algorithm == "gosgd" || algorithm == "ad-psgd" || algorithm == "easgd";
@@ -89,11 +91,15 @@ FreeFields FreeFieldsOf(const ExchangeSpec& exchange) {
 }
 
 // Mildest first; never empty.
-std::vector<ExchangeTuning> Ladder(const ExchangeSpec& exchange) {
+std::vector<ExchangeTuning> Ladder(const ExchangeSpec& exchange, const LinkFacts& link) {
   const FreeFields free = FreeFieldsOf(exchange);
   ExchangeTuning rung;
   if (free.overlap && exchange.overlap != "step") rung.overlap = "step";
   std::vector<ExchangeTuning> ladder = {rung};
+  // int8 only halves 16-bit weights. A few fragments save as much, without rounding or its cost.
+  if (link.parameter_bytes == 2 && free.encoding && free.fragments) {
+    for (const int64_t fragments : {2, 3, 4}) ladder.emplace_back(rung).fragments = fragments;
+  }
   if (free.encoding) {
     for (const char* const encoding : {"bf16", "int8"}) {
       rung.encoding = encoding;
@@ -156,8 +162,10 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
     steps.push_back(recent.own_step());
     waits.push_back(recent.wait_seconds / recent.steps);
     link.ring_bytes_per_step = std::max(link.ring_bytes_per_step, pace.ring_bytes_per_step);
-    if (member.prepared.has_value())
+    if (member.prepared.has_value()) {
       link.parameters = static_cast<double>(member.prepared->parameter_count);
+      link.parameter_bytes = member.prepared->sends_16_bits ? 2 : 4;
+    }
     const bool is_remote = member.worker.host != job.members[(rank + 1) % size].worker.host;
     remote += is_remote ? 1 : 0;
     if (pace.link_bytes_per_second == 0 || pace.link_round_trip_seconds == 0) continue;
@@ -178,7 +186,7 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
 
 double TransferSeconds(const ExchangeSpec& exchange, const LinkFacts& link) {
   const double values = link.parameters * (exchange.payload == "weights-momentum" ? 2 : 1);
-  return values * BytesPerValue(exchange) * ModelsPerExchange(exchange, link.workers) /
+  return values * BytesPerValue(exchange, link) * ModelsPerExchange(exchange, link) /
          StepsPerExchange(exchange, link.workers) / link.bytes_per_second;
 }
 
@@ -203,7 +211,7 @@ ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link) {
   ExchangeTuning& settings = tuning.exchange;
   const FreeFields free = FreeFieldsOf(exchange);
   const bool may_hide_latency = free.overlap && MayStopWaiting(spec);
-  for (const ExchangeTuning& rung : Ladder(exchange)) {
+  for (const ExchangeTuning& rung : Ladder(exchange, link)) {
     settings = rung;
     const ExchangeSpec tuned = WithSettings(exchange, settings);
     const bool compressed = !free.encoding || tuned.encoding == "int8";

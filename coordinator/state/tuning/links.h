@@ -18,6 +18,7 @@ struct LinkFacts {
   double wait_seconds = 0;        // per step, likewise
   double ring_bytes_per_step = 0;
   double parameters = 0;
+  double parameter_bytes = 4;  // of one, without an encoding
   int workers = 0;
   bool no_wait = false;
   bool keeps_up = false;  // the link carries the present exchange in time

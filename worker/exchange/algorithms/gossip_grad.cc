@@ -25,12 +25,13 @@ GossipGrad::GossipGrad(ExchangeContext context, ExchangeRule rule, bool by_diffe
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> GossipGrad::Create(
     ExchangeContext context, ExchangeRule rule, std::unique_ptr<PartnerSchedule> schedule) {
-  if (NeedsStreamingGossip(context.spec)) {
+  if (NeedsStreamingGossip(context.spec) || context.codec != nullptr) {
     return MakeStreamingGossip(std::move(context), rule, std::move(schedule));
   }
   PartnerMessages messages;
   GG_ASSIGN_OR_RETURN(messages.format, ParseEncoding(context.spec, context.seed));
   messages.gradients = rule.payload->before_update;
+  messages.one_at_a_time = !messages.gradients && NeedsFewBuffers(context);
   const bool by_difference =
       rule.overlap == Overlap::kStep || messages.format.encoding != Encoding::kFp32;
   std::unique_ptr<GossipGrad> gossip(

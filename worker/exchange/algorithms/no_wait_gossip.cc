@@ -10,6 +10,7 @@
 #include "core/spec/averages.h"
 #include "core/status.h"
 #include "worker/exchange/algorithms/push_method.h"
+#include "worker/exchange/messaging/fragment_codec.h"
 #include "worker/exchange/messaging/fragments.h"
 #include "worker/exchange/messaging/open_requests.h"
 #include "worker/exchange/rule.h"
@@ -21,10 +22,11 @@ namespace {
 class NoWaitGossip final : public PushMethod {
  public:
   NoWaitGossip(ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule,
-               std::vector<Fragment> fragments, WireFormat format)
-      : PushMethod(std::move(context), "gossip-grad", fragments.front().count, kBuffers, format),
+               std::vector<Fragment> fragments, std::vector<size_t> floats, WireFormat format)
+      : PushMethod(std::move(context), "gossip-grad", std::ranges::max(floats), kBuffers, format),
         schedule_(std::move(schedule)),
         fragments_(std::move(fragments)),
+        floats_(std::move(floats)),
         period_(static_cast<uint64_t>(PeriodOf(context_.spec, context_.size))),
         bound_(static_cast<double>(context_.spec.staleness_bound > 0 ? context_.spec.staleness_bound
                                                                      : kDefaultBound) *
@@ -56,6 +58,45 @@ class NoWaitGossip final : public PushMethod {
     return fragments_[IndexOf(request)].Of(context_.arena->weights());
   }
   double& Version(uint64_t request) { return versions_[IndexOf(request)]; }
+  size_t Floats(uint64_t request) const { return floats_[IndexOf(request)]; }
+
+  absl::Status PushValues(Rank to, Message kind, uint64_t number, Flat body) {
+    body = body.first(Floats(number));
+    Describe(Live(number));
+    GG_RETURN_IF_ERROR(codec_ != nullptr
+                           ? codec_->Encode(IndexOf(number), number, body)
+                           : context_.device->Copy(*context_.stream, Live(number), body));
+    return Push(to, kind, number, Version(number), body.size());
+  }
+
+  absl::StatusOr<bool> IsAcceptable(const Inbox::Arrival& arrival) {
+    const uint64_t number = arrival.note.number;
+    if (codec_ == nullptr) return Acceptable(arrival, Live(number), 0);
+    const auto norm = [&] { return FragmentCodec::NormIn(arrival.body); };
+    return PassesGuard(arrival.from, norm, codec_->Norm(IndexOf(number)), 0);
+  }
+
+  // Moves the fragment by `share` of the way to the request's values, and writes that move to `body`.
+  absl::Status Pull(const Inbox::Arrival& request, float share, Flat body) {
+    const auto fragments = static_cast<double>(fragments_.size());
+    if (codec_ != nullptr) {
+      const double squared = FragmentCodec::SquaredDistanceIn(request.body);
+      if (squared >= 0) ReportDistance(squared * fragments);
+      return codec_->Pull(IndexOf(request.note.number), request.body, share, body);
+    }
+    const Flat own = Live(request.note.number);
+    Describe(own);
+    Device& device = *context_.device;
+    Stream& stream = *context_.stream;
+    if (DistanceDue()) {
+      GG_ASSIGN_OR_RETURN(const double squared, device.SquaredDistance(stream, own, request.body));
+      ReportDistance(squared * fragments);
+    }
+    GG_RETURN_IF_ERROR(device.Copy(stream, request.body, body));
+    GG_RETURN_IF_ERROR(device.Axpby(stream, -share, own, share, body));
+    GG_RETURN_IF_ERROR(Round(request.from, body.size()));  // both sides move by the same
+    return device.Axpby(stream, 1, body, 1, own);
+  }
 
   absl::Status AfterStep() override {
     for (double& version : versions_) ++version;
@@ -88,16 +129,14 @@ class NoWaitGossip final : public PushMethod {
     const uint64_t number = requests_.Open(to, step_, begun);
     asked_ = number + 1;
     due_ = step_ + 2 * period_;  // two messages, as many per step as in lock step
-    const Flat live = Live(number);
-    Describe(live);
-    GG_RETURN_IF_ERROR(context_.device->Copy(*context_.stream, live, body.first(live.size())));
-    GG_RETURN_IF_ERROR(Push(to, kValues, number, Version(number), live.size()));
+    GG_RETURN_IF_ERROR(PushValues(to, kValues, number, body));
     stats_.mixed += context_.clock->Now() - begun;
     return absl::OkStatus();
   }
 
   bool AnythingOpen() override {
     const absl::Duration deadline = absl::Seconds(context_.spec.deadline_seconds);
+    requests_.NoteMoving(context_.clock->Now(), [this](Rank to) { return InLongTransfer(to); });
     for (const OpenRequests::Request& late : requests_.GiveUp(context_.clock->Now() - deadline)) {
       watch_.Missed(late.to, late.step, 0, absl::DeadlineExceededError("no answer had arrived"),
                     stats_);
@@ -114,7 +153,7 @@ class NoWaitGossip final : public PushMethod {
   absl::Status OnArrival(const Inbox::Arrival& arrival) override {
     const PushNote& note = arrival.note;
     absl::Status status = arrival.status;
-    const size_t floats = note.kind == kNoChange ? 0 : Live(note.number).size();
+    const size_t floats = note.kind == kNoChange ? 0 : Floats(note.number);
     if (note.kind < kValues || note.kind > kNoChange || arrival.body.size() != floats ||
         !std::isfinite(note.weight)) {
       status.Update(absl::InvalidArgumentError("a message that does not fit this job"));
@@ -135,10 +174,9 @@ class NoWaitGossip final : public PushMethod {
     if (HasEnded(request.from)) return absl::OkStatus();
     const absl::Time begun = context_.clock->Now();
     const uint64_t number = request.note.number;
-    const Flat own = Live(number);
     const double lead = request.note.weight - Version(number);
     Flat body;
-    GG_ASSIGN_OR_RETURN(const bool acceptable, Acceptable(request, own, 0));
+    GG_ASSIGN_OR_RETURN(const bool acceptable, IsAcceptable(request));
     if (acceptable && lead > bound_) {
       GG_RETURN_IF_ERROR(Replace(request, begun));
     } else if (acceptable) {
@@ -148,26 +186,15 @@ class NoWaitGossip final : public PushMethod {
       Tell(request.from, kNoChange, number);
       return absl::OkStatus();
     }
-    body = body.first(own.size());
-    Describe(own);
-    Device& device = *context_.device;
-    Stream& stream = *context_.stream;
     // A request ages on its way; that is no staleness of its sender.
     if (-lead > bound_ + static_cast<double>(std::min(round_trip_, last_round_trip_))) {
-      GG_RETURN_IF_ERROR(device.Copy(stream, own, body));
-      return Push(request.from, kNewerValues, number, Version(number), body.size());
-    }
-    if (DistanceDue()) {
-      GG_ASSIGN_OR_RETURN(const double squared, device.SquaredDistance(stream, own, request.body));
-      ReportDistance(squared * static_cast<double>(fragments_.size()));
+      return PushValues(request.from, kNewerValues, number, body);
     }
     // Two requests that cross each take half of the way, or the models would swap.
     const std::optional<uint64_t> crossing = requests_.OpenNumber(request.from);
     const float share = crossing && IndexOf(*crossing) == IndexOf(number) ? 0.25f : 0.5f;
-    GG_RETURN_IF_ERROR(device.Copy(stream, request.body, body));
-    GG_RETURN_IF_ERROR(device.Axpby(stream, -share, own, share, body));
-    GG_RETURN_IF_ERROR(Round(request.from, body.size()));  // both sides move by the same
-    GG_RETURN_IF_ERROR(device.Axpby(stream, 1, body, 1, own));
+    body = body.first(Floats(number));
+    GG_RETURN_IF_ERROR(Pull(request, share, body));
     Version(number) += share * lead;
     ReportMixed(request.from, begun, std::max(0.0, -lead));
     return Push(request.from, kDifference, number, share * lead, body.size());
@@ -179,7 +206,7 @@ class NoWaitGossip final : public PushMethod {
     last_round_trip_ = std::exchange(round_trip_, steps_ - request.step);
     if (note.kind == kNoChange) return absl::OkStatus();
     const Flat own = Live(note.number);
-    GG_ASSIGN_OR_RETURN(const bool acceptable, Acceptable(answer, own, 0));
+    GG_ASSIGN_OR_RETURN(const bool acceptable, IsAcceptable(answer));
     if (!acceptable) return absl::OkStatus();
     if (note.kind == kNewerValues) {
       // Unless another partner has brought it up to date meanwhile.
@@ -188,6 +215,7 @@ class NoWaitGossip final : public PushMethod {
     }
     Version(note.number) -= note.weight;
     ReportMixed(answer.from, request.begun, static_cast<double>(round_trip_ - 1));
+    if (codec_ != nullptr) return codec_->Subtract(IndexOf(note.number), answer.body);
     return context_.device->Axpby(*context_.stream, -1, answer.body, 1, own);
   }
 
@@ -195,6 +223,7 @@ class NoWaitGossip final : public PushMethod {
     context_.metrics->Add(CounterId::kGossipSkipped, 1, SkipReasonName(SkipReason::kStale));
     Version(newer.note.number) = newer.note.weight;
     ReportMixed(newer.from, begun, 0);
+    if (codec_ != nullptr) return codec_->Replace(IndexOf(newer.note.number), newer.body);
     return context_.device->Copy(*context_.stream, newer.body, Live(newer.note.number));
   }
 
@@ -204,6 +233,8 @@ class NoWaitGossip final : public PushMethod {
 
   const std::unique_ptr<PartnerSchedule> schedule_;
   const std::vector<Fragment> fragments_;
+  const std::vector<size_t> floats_;  // of each fragment's message
+  FragmentCodec* const codec_ = context_.codec.get();
   const uint64_t period_;
   const double bound_;            // steps
   std::vector<double> versions_;  // by fragment
@@ -222,11 +253,17 @@ absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeNoWaitGossip(
   // Weights cannot be sent in part.
   if (context.spec.encoding == "topk") context.spec.encoding = "int8";
   context.spec.average_every = 0;
-  GG_ASSIGN_OR_RETURN(const WireFormat format, ParseEncoding(context.spec, context.seed));
+  GG_ASSIGN_OR_RETURN(WireFormat format, ParseEncoding(context.spec, context.seed));
   std::vector<Fragment> fragments =
       SplitIntoFragments(context.arena->size(), context.spec.fragments);
+  std::vector<size_t> floats(fragments.size());
+  std::ranges::transform(fragments, floats.begin(), &Fragment::count);
+  if (context.codec != nullptr) {
+    GG_ASSIGN_OR_RETURN(floats, context.codec->Plan(fragments, context.spec.encoding));
+    format = {};
+  }
   return std::make_unique<NoWaitGossip>(std::move(context), std::move(schedule),
-                                        std::move(fragments), format);
+                                        std::move(fragments), std::move(floats), format);
 }
 
 }  // namespace gg

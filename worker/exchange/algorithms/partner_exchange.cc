@@ -11,6 +11,12 @@
 
 namespace gg {
 
+bool NeedsFewBuffers(const ExchangeContext& context) {
+  return context.codec != nullptr ||
+         (context.device->uses_host_memory() && context.arena->block_count() == 1 &&
+          context.arena->size() > kMirrorPieceFloats && context.spec.encoding != "topk");
+}
+
 PartnerExchange::PartnerExchange(ExchangeContext& context, PartnerMessages messages)
     : context_(context),
       messages_(std::move(messages)),
@@ -30,8 +36,9 @@ absl::StatusOr<std::unique_ptr<PartnerExchange>> PartnerExchange::Create(Exchang
   std::unique_ptr<PartnerExchange> exchange(new PartnerExchange(context, std::move(messages)));
   const PartnerMessages& m = exchange->messages_;
   Device& device = *context.device;
-  GG_ASSIGN_OR_RETURN(exchange->inflight_, Inflight::Create(device, *context.stream, *context.group,
-                                                            *context.clock, m.floats, m.format));
+  GG_ASSIGN_OR_RETURN(exchange->inflight_,
+                      Inflight::Create(device, *context.stream, *context.group, *context.clock,
+                                       m.floats, m.format, {m.one_at_a_time, context.codec}));
   exchange->rounds_.OnNews([weak = std::weak_ptr<Inflight>(exchange->inflight_)] {
     if (const auto inflight = weak.lock()) inflight->Wake();
   });
@@ -88,13 +95,21 @@ absl::Status PartnerExchange::Share(int unit, const Partners& partners,
                       .partners = partners,
                       .begun = start};
   const uint64_t turn = round() / messages_.rounds_per_turn;
-  const bool measure = turn < messages_.measure_every || turn % messages_.measure_every == 0;
+  const bool measure = turn < (messages_.one_at_a_time ? 2 : messages_.measure_every) ||
+                       turn % messages_.measure_every == 0;
   // Gradients may differ by any factor.
-  if (measure && !messages_.gradients && context_.spec.norm_limit > 0) {
+  if (measure && !messages_.gradients && context_.codec == nullptr &&
+      context_.spec.norm_limit > 0) {
     GG_ASSIGN_OR_RETURN(own_norms_[unit], NormOf(*context_.device, *context_.stream, parts));
   }
   const Rank to = partners.send_to;
   if (to < 0 && (partners.recv_from < 0 || !by_difference)) return absl::OkStatus();
+  // The link carries one message after the other anyway, so another buffer would gain little.
+  if (const Rank holder = inflight_->HolderOfAll(); holder >= 0) {
+    rounds_.Await(holder, round(), [&](absl::Time until, absl::FunctionRef<bool()> enough) {
+      return inflight_->HasRoom(holder, unit, until, enough, /*limit=*/1);
+    });
+  }
   // Where the transport is only a little behind, a wait here saves the partner a whole deadline;
   // almost always there is none.
   if (to >= 0 && inflight_->HeldBy(to, unit) >= Inflight::kHeldPerPeer) {
@@ -124,6 +139,8 @@ absl::Status PartnerExchange::Share(int unit, const Partners& partners,
 }
 
 absl::Status PartnerExchange::Fill(int unit, absl::Span<const ConstFlat> parts, Flat message) {
+  if (context_.codec != nullptr)
+    return context_.codec->Encode(static_cast<size_t>(unit), round(), message);
   size_t at = 0;
   for (const ConstFlat part : parts) {
     GG_RETURN_IF_ERROR(
@@ -184,6 +201,9 @@ absl::StatusOr<Flat> PartnerExchange::Collect(int unit, const UnitExchange& exch
     return Flat();
   }
   CountTraffic(context_, "received", partner, 1, inflight_->WireBytes(unit));
+  if (context_.codec != nullptr) {
+    own_norms_[unit] = context_.codec->Norm(static_cast<size_t>(unit));
+  }
   if (!Acceptable(unit, exchange, age)) return Flat();
   if (by_difference && !exchange.snapshot) {
     // Nothing of ours to take the difference to; the reason was counted when it was held back.

@@ -5,6 +5,7 @@
 // counted as left out. What the methods with partners do with it is theirs. A worker whom the
 // schedule gives nobody to send to or to receive from (rank -1) leaves that half out.
 //
+// With ExchangeContext::codec, a unit is a fragment, and the codec takes the snapshot.
 // With topk, what a message leaves out is added to the unit's next one.
 //
 // Thread-safety: thread-compatible, except Abort and rounds().StopWaiting.
@@ -46,7 +47,11 @@ struct PartnerMessages {
   WireFormat format;
   uint64_t rounds_per_turn = 1;  // in which every unit travels once
   uint64_t measure_every = 10;   // turns between two norms or distances, which cost a pass each
+  bool one_at_a_time = false;    // as InflightOptions
 };
+
+// Whether the model is one block, as a script's is, and so large that each buffer counts.
+bool NeedsFewBuffers(const ExchangeContext& context);
 
 class PartnerExchange {
  public:

@@ -21,6 +21,7 @@ PullMethod::PullMethod(ExchangeContext context, std::string name, size_t max_flo
 bool PullMethod::AnythingOpen() {
   const absl::Time now = context_.clock->Now();
   const absl::Duration deadline = absl::Seconds(context_.spec.deadline_seconds);
+  requests_.NoteMoving(now, [this](Rank to) { return InLongTransfer(to); });
   for (const OpenRequests::Request& late : requests_.GiveUp(now - deadline)) {
     watch_.Missed(late.to, late.step, 0, absl::DeadlineExceededError("no answer had arrived"),
                   stats_);

@@ -9,6 +9,7 @@
 #include "core/rng.h"
 #include "core/status.h"
 #include "worker/exchange/messaging/block_kinds.h"
+#include "worker/exchange/messaging/fragment_codec.h"
 #include "worker/exchange/messaging/traffic.h"
 #include "worker/transport/link_bound.h"
 #include "worker/transport/member_name.h"
@@ -30,12 +31,15 @@ PushMethod::PushMethod(ExchangeContext context, std::string name, size_t max_flo
       watch_(context_),
       guard_(context_),
       average_(context_),
-      mailbox_(std::make_shared<Mailbox>(*context_.device, *context_.stream, *context_.group,
-                                         *context_.clock, context_.size, max_floats, pool, format)),
+      mailbox_(std::make_shared<Mailbox>(
+          context_.codec != nullptr ? *context_.codec : *context_.device, *context_.stream,
+          *context_.group, *context_.clock, context_.size, max_floats, pool, format)),
       outbox_(std::make_shared<PushOutbox>(mailbox_)),
       inbox_(Inbox::Create(mailbox_)),
       name_(std::move(name)),
-      peers_(context_.size) {}
+      peers_(context_.size) {
+  mailbox_->Own(context_.codec);
+}
 
 absl::Status PushMethod::BeginStep(uint64_t step) {
   GG_RETURN_IF_ERROR(mailbox_->aborted());
@@ -79,6 +83,13 @@ void PushMethod::Abort(absl::Status why) {
 Rank PushMethod::DrawPeer(Rng& rng) const {
   const Rank other = static_cast<Rank>(rng.Below(context_.size - 1));
   return other + (other >= context_.rank ? 1 : 0);
+}
+
+bool PushMethod::InLongTransfer(Rank rank) {
+  const absl::Duration half = absl::Seconds(context_.spec.deadline_seconds) / 2;
+  if (context_.clock->Now() - peers_[rank].heard < half) return false;
+  return context_.group->Silence(rank, Channel::kExchange) < half ||
+         (outbox_->UnderWay(rank) > 0 && context_.group->ViewSilence() < half);
 }
 
 void PushMethod::Describe(ConstFlat weights) {
@@ -136,9 +147,14 @@ absl::StatusOr<bool> PushMethod::Acceptable(const Inbox::Arrival& arrival, Const
   }
   const ConstFlat body = arrival.body;
   const auto body_norm = [&] { return arrival.norm ? *arrival.norm : NormOf({&body, 1}); };
-  const Verdict verdict = guard_.Check(arrival.from, body_norm, scale * norm.value, age);
+  return PassesGuard(arrival.from, body_norm, scale * norm.value, age);
+}
+
+bool PushMethod::PassesGuard(Rank from, absl::FunctionRef<double()> norm, double own_norm,
+                             uint64_t age) {
+  const Verdict verdict = guard_.Check(from, norm, own_norm, age);
   if (verdict == Verdict::kTake) return true;
-  watch_.Refused(arrival.from, step_, 0, verdict, guard_, stats_);
+  watch_.Refused(from, step_, 0, verdict, guard_, stats_);
   return false;
 }
 
@@ -233,7 +249,8 @@ absl::Status PushMethod::Ended(Rank rank, absl::Duration patience) {
     if (peer.received >= peer.promised) return absl::OkStatus();
     // Messages keep their order: it was lost on the way, or is being read. What came behind it has not
     // been taken yet, and gets a time of its own.
-    if (now >= peer.done_since + deadline) {
+    if (now >= peer.done_since + deadline &&
+        context_.group->Silence(rank, Channel::kExchange) >= deadline) {
       if (!inbox_->GiveUp(rank)) return absl::OkStatus();
       peer.done_since = now;
     }

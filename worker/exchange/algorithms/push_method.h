@@ -77,6 +77,8 @@ class PushMethod : public ExchangeStrategy {
     const std::optional<uint64_t>& done_at = peers_[rank].done_at;
     return done_at && step_ <= *done_at;
   }
+  // Whether a body to or from the worker is taking long, and still makes progress.
+  bool InLongTransfer(Rank rank);
   // The next bodies are laid out as `weights`, a range of the arena's.
   void Describe(ConstFlat weights);
   // Memory for a body; empty: the peer holds too many, and that is counted.
@@ -99,6 +101,7 @@ class PushMethod : public ExchangeStrategy {
   // `age` steps old; counts why not. A body that is right is about `scale` times as long as `own`.
   absl::StatusOr<bool> Acceptable(const Inbox::Arrival& arrival, ConstFlat own, uint64_t age,
                                   double scale = 1);
+  bool PassesGuard(Rank from, absl::FunctionRef<double()> norm, double own_norm, uint64_t age);
   void ReportMixed(Rank from, absl::Time begun, double age);
   void ReportMixed(const Inbox::Arrival& arrival, absl::Time begun) {
     ReportMixed(arrival.from, begun, static_cast<double>(Age(arrival.note.step)));

@@ -2,6 +2,7 @@
 #include "worker/exchange/algorithms/streaming_gossip.h"
 
 #include <algorithm>
+#include <cmath>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -44,10 +45,16 @@ class StreamingGossip final : public ExchangeStrategy {
 
   absl::Status Build() {
     PartnerMessages messages;
-    GG_ASSIGN_OR_RETURN(messages.format, ParseEncoding(context_.spec, context_.seed));
-    for (const Fragment& fragment : fragments_) {
-      messages.floats.push_back(fragment.count * parts_.size());
+    if (context_.codec != nullptr) {
+      GG_ASSIGN_OR_RETURN(messages.floats,
+                          context_.codec->Plan(fragments_, context_.spec.encoding));
+    } else {
+      GG_ASSIGN_OR_RETURN(messages.format, ParseEncoding(context_.spec, context_.seed));
+      for (const Fragment& fragment : fragments_) {
+        messages.floats.push_back(fragment.count * parts_.size());
+      }
     }
+    messages.one_at_a_time = NeedsFewBuffers(context_);
     messages.distance_units = static_cast<int>(fragments_.size());
     messages.rounds_per_turn = fragments_.size();
     // About as often, in steps, as without streaming.
@@ -148,6 +155,21 @@ class StreamingGossip final : public ExchangeStrategy {
                         link_->Collect(fragment_, exchange, /*by_difference=*/true, /*age=*/0));
     if (received.empty()) return absl::OkStatus();
     const absl::Time mixing = context_.clock->Now();
+    GG_RETURN_IF_ERROR(context_.codec != nullptr ? MixByCodec(received) : Mix(exchange, received));
+    link_->Mixed(exchange, mixing, at_once_ ? 0 : steps_done_ - exchange.step);
+    return absl::OkStatus();
+  }
+
+  absl::Status MixByCodec(ConstFlat received) {
+    if (const double squared = FragmentCodec::SquaredDistanceIn(received); squared >= 0) {
+      const double distance = std::sqrt(squared * static_cast<double>(fragments_.size()));
+      link_->stats().partner_distance = distance;
+      context_.metrics->Set(GaugeId::kGossipPartnerDistance, distance);
+    }
+    return context_.codec->Mix(static_cast<size_t>(fragment_), received);
+  }
+
+  absl::Status Mix(const UnitExchange& exchange, Flat received) {
     const Fragment& fragment = fragments_[fragment_];
     const Flat sent = link_->Sent(fragment_, exchange);
     for (size_t part = 0; part < parts_.size(); ++part) {
@@ -157,7 +179,6 @@ class StreamingGossip final : public ExchangeStrategy {
       GG_RETURN_IF_ERROR(context_.device->AddDifference(*context_.stream, 0.5f, theirs, ours,
                                                         fragment.Of(parts_[part])));
     }
-    link_->Mixed(exchange, mixing, at_once_ ? 0 : steps_done_ - exchange.step);
     return absl::OkStatus();
   }
 

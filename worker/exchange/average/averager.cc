@@ -44,6 +44,7 @@ absl::StatusOr<std::unique_ptr<Averager>> Averager::Create(const ExchangeContext
   std::unique_ptr<Averager> averager(new Averager(context));
   for (const AverageLane& wanted : lanes) {
     Lane& lane = averager->lanes_.emplace_back();
+    lane.number = averager->lanes_.size() - 1;
     lane.link = wanted.exact ? exact_link : link;
     const WireFormat& format = lane.link->format();
     const CollectiveAlgorithm algorithm = AlgorithmOf(
@@ -89,7 +90,7 @@ absl::Status Averager::Start(int index, uint64_t step, absl::Span<const ConstFla
     at += part.size();
   }
   lane.run = CollectiveRun::Make(*context_.device, lane.link, *context_.clock, lane.program,
-                                 (step + 1) * kCollectivesPerStep + static_cast<uint64_t>(index),
+                                 (step + 1) * kCollectivesPerStep + lane.number,
                                  *std::exchange(lane.memory, std::nullopt));
   auto begin = [run = lane.run, at, scale,
                 append = std::move(append)](const absl::Status& filled) mutable {

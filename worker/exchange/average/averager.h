@@ -15,6 +15,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -52,6 +53,13 @@ class Averager {
   // parts. The host calls it, on any thread, once the stream has finished what it holds now.
   absl::Status Start(int lane, uint64_t step, absl::Span<const ConstFlat> parts,
                      ExchangeStats& stats, absl::AnyInvocable<void(Flat)> append = nullptr);
+  // Before Start, where a lane serves several collectives of a step. `number` takes the place of
+  // the lane's index in the tags, and is below kFirstReplicaAverage.
+  void Assign(int lane, uint64_t number, BlockKinds kinds) {
+    lanes_[lane].number = number;
+    if (std::optional<CollectiveMemory>& memory = lanes_[lane].memory)
+      memory->kinds = std::move(kinds);
+  }
   bool busy(int lane) const { return lanes_[lane].run != nullptr; }
   // Whether Await would not wait. False for an idle lane.
   bool finished(int lane) const;
@@ -79,6 +87,7 @@ class Averager {
     std::map<Rank, Traffic> sent, received;  // on the wire, by one collective and peer
     std::optional<CollectiveMemory> memory;  // here while the lane is idle
     std::shared_ptr<CollectiveRun> run;
+    uint64_t number = 0;
     Range checked;  // of the result
     bool finite = false;
   };

@@ -6,6 +6,7 @@
 
 #include "core/status.h"
 #include "worker/exchange/average/mean_check.h"
+#include "worker/exchange/average/piecewise_mean.h"
 #include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/messaging/traffic.h"
 
@@ -81,6 +82,18 @@ absl::StatusOr<double> ReplicaAverage::Average(uint64_t steps_done, absl::Time d
   first_ = first;
   const absl::StatusOr<double> distance = [&]() -> absl::StatusOr<double> {
     const std::vector<Flat> live = ReplicaParts(*context_.arena, when == When::kOpening);
+    if (AveragesInPieces(*context_.device, *context_.arena)) {
+      const PiecewiseMean pieces{.mean = mean_,
+                                 .device = *context_.device,
+                                 .group = *context_.group,
+                                 .clock = *context_.clock,
+                                 .number = number_,
+                                 .timeout = deadline - context_.clock->Now(),
+                                 .wait = wait,
+                                 .weight = context_.weight,
+                                 .share = share};
+      return pieces.Run(live, outcome);
+    }
     GG_ASSIGN_OR_RETURN(const Flat values, Load(live, share));
     outcome = mean_.Run(*context_.clock, number_, deadline, wait);
     GG_RETURN_IF_ERROR(outcome.status);

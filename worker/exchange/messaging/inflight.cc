@@ -29,20 +29,26 @@ Tag AdmissionTag(uint64_t round) {
 absl::StatusOr<std::shared_ptr<Inflight>> Inflight::Create(Device& device, Stream& stream,
                                                            PeerGroup& group, Clock& clock,
                                                            const std::vector<size_t>& floats,
-                                                           WireFormat format) {
-  std::shared_ptr<Inflight> inflight(new Inflight(device, stream, FloatLink::Create(group, format),
-                                                  clock, group.view().members.size()));
+                                                           WireFormat format,
+                                                           InflightOptions options) {
+  std::shared_ptr<Inflight> inflight(
+      new Inflight(options.codec != nullptr ? *options.codec : device, stream,
+                   FloatLink::Create(group, format), clock, group.view().members.size()));
   const size_t size = group.view().members.size();
   size_t bytes = 0;
   for (const size_t count : floats) bytes += inflight->link_->WireBytes(count);
   if (bytes >= kPacedFrom) inflight->apart_ = std::bit_width(size - 1) + 1;
-  for (const size_t count : floats) {
+  const bool shared = options.one_at_a_time;
+  inflight->options_ = std::move(options);
+  inflight->floats_ = floats;
+  inflight->kinds_.resize(floats.size());
+  for (const size_t count : shared ? std::vector{std::ranges::max(floats)} : floats) {
     Unit unit;
     unit.floats = count;
-    unit.send.resize(2);
-    for (std::unique_ptr<MessageBuffer>* buffer :
-         {&unit.recv.buffer, &unit.send[0].buffer, &unit.send[1].buffer}) {
-      GG_ASSIGN_OR_RETURN(*buffer, inflight->Allocate(count));
+    unit.send.resize(shared ? 1 : 2);
+    GG_ASSIGN_OR_RETURN(unit.recv.buffer, inflight->Allocate(count));
+    for (SendSlot& slot : unit.send) {
+      GG_ASSIGN_OR_RETURN(slot.buffer, inflight->Allocate(count));
     }
     if (!device.uses_host_memory()) {
       GG_ASSIGN_OR_RETURN(unit.recv.other, inflight->Allocate(count));
@@ -85,6 +91,11 @@ void Inflight::Admit() {
       uint64_t oldest = ~uint64_t{0};  // round that something is still to come of
       for (const Unit& unit : units_) {
         if (unit.recv.state == RecvState::kPosted) oldest = std::min(oldest, unit.recv.step);
+      }
+      // A message that comes before the one buffer is free would be kept in the transport's memory.
+      if (const RecvSlot& only = units_.front().recv; options_.one_at_a_time) {
+        if (only.from < 0) return;
+        oldest = only.step;
       }
       const auto it = std::find_if(admissions_.begin(), admissions_.end(),
                                    [&](const Admission& a) { return a.round <= oldest; });
@@ -147,7 +158,7 @@ void Inflight::Flush(absl::Time deadline) {
 }
 
 bool Inflight::PostRecv(int unit, uint64_t step, Rank from) {
-  RecvSlot& slot = units_[unit].recv;
+  RecvSlot& slot = units_[IndexOf(unit)].recv;
   bool other_step = false;
   {
     MutexLock lock(&monitor_.mu);
@@ -168,13 +179,15 @@ bool Inflight::PostRecv(int unit, uint64_t step, Rank from) {
   {
     MutexLock lock(&monitor_.mu);
     slot.state = RecvState::kPosted;
+    slot.unit = unit;
     slot.step = step;
     slot.from = from;
   }
-  link_->Recv(from, TagOf(unit, step), slot.buffer->Expect(),
+  link_->Recv(from, TagOf(unit, step), slot.buffer->Expect().first(floats_[unit]),
               [self = shared_from_this(), unit](absl::Status status) {
                 self->OnReceived(unit, std::move(status));
               });
+  if (options_.one_at_a_time) Admit();
   return true;
 }
 
@@ -189,14 +202,14 @@ absl::Status Inflight::Turn(RecvSlot& slot) {
 }
 
 void Inflight::GiveUp(int unit) {
-  RecvSlot& slot = units_[unit].recv;
+  RecvSlot& slot = units_[IndexOf(unit)].recv;
   {
     MutexLock lock(&monitor_.mu);
     if (slot.state == RecvState::kDone) slot.state = RecvState::kIdle;
     if (slot.state != RecvState::kPosted) return;
     slot.state = RecvState::kAbandoned;
   }
-  link_->CancelRecv(slot.from, TagOf(unit, slot.step));
+  link_->CancelRecv(slot.from, TagOf(slot.unit, slot.step));
   Admit();
   // Its Done comes at once, and only then can the buffer expect the next message.
   MutexLock lock(&monitor_.mu);
@@ -207,9 +220,10 @@ void Inflight::GiveUp(int unit) {
 }
 
 void Inflight::OnReceived(int unit, absl::Status status) {
+  if (status.ok() && options_.codec != nullptr) options_.codec->OnArrived(Received(unit));
   {
     MutexLock lock(&monitor_.mu);
-    RecvSlot& slot = units_[unit].recv;
+    RecvSlot& slot = units_[IndexOf(unit)].recv;
     // Whatever came for a receive that was given up is not looked at.
     slot.state = slot.state == RecvState::kAbandoned ? RecvState::kIdle : RecvState::kDone;
     if (slot.state == RecvState::kDone && status.ok() && !device_.uses_host_memory()) {
@@ -245,7 +259,7 @@ absl::Status Inflight::AwaitTask(HostQueue& queue, HostQueue::Ticket ticket) {
 }
 
 absl::Status Inflight::Await(int unit, uint64_t step, absl::Time deadline) {
-  RecvSlot& slot = units_[unit].recv;
+  RecvSlot& slot = units_[IndexOf(unit)].recv;
   bool done = false;
   {
     MutexLock lock(&monitor_.mu);
@@ -268,7 +282,7 @@ absl::Status Inflight::Await(int unit, uint64_t step, absl::Time deadline) {
 
 bool Inflight::Ended(int unit, uint64_t step, absl::Time deadline,
                      absl::FunctionRef<bool()> enough) {
-  const RecvSlot& slot = units_[unit].recv;
+  const RecvSlot& slot = units_[IndexOf(unit)].recv;
   MutexLock lock(&monitor_.mu);
   const auto ended = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) {
     return slot.state != RecvState::kPosted || slot.step != step || !aborted_.ok();
@@ -285,16 +299,17 @@ void Inflight::Wake() {
 }
 
 Flat Inflight::Received(int unit) {
-  return units_[unit].recv.buffer->values();
+  return units_[IndexOf(unit)].recv.buffer->values().first(floats_[unit]);
 }
 
 double Inflight::ReceivedNorm(int unit) {
   const ConstFlat values = Received(unit);
-  return device_.uses_host_memory() ? NormOf({&values, 1}) : units_[unit].recv.norm;
+  if (options_.codec != nullptr) return FragmentCodec::NormIn(values);
+  return device_.uses_host_memory() ? NormOf({&values, 1}) : units_[IndexOf(unit)].recv.norm;
 }
 
 Inflight::SendSlot& Inflight::SlotOf(int unit, uint64_t step) {
-  Unit& u = units_[unit];
+  Unit& u = units_[IndexOf(unit)];
   // The latest or the one before it; an older buffer may still have the number of a step that was
   // given twice, after a restart.
   if (u.send[u.latest].step == step) return u.send[u.latest];
@@ -309,12 +324,12 @@ absl::Status Inflight::AwaitEncoded(int unit, uint64_t step) {
 }
 
 Flat Inflight::Sent(int unit, uint64_t step) {
-  return SlotOf(unit, step).buffer->values();
+  return SlotOf(unit, step).buffer->values().first(floats_[unit]);
 }
 
 int Inflight::HeldLocked(Rank peer, int unit) const {
   int held = 0;
-  for (const SendSlot& slot : units_[unit].send) held += slot.holder == peer ? 1 : 0;
+  for (const SendSlot& slot : units_[IndexOf(unit)].send) held += slot.holder == peer ? 1 : 0;
   return held;
 }
 
@@ -329,10 +344,18 @@ bool Inflight::HeldBack(Rank to, uint64_t round) {
                      [&](const Held& held) { return held.to == to && held.round == round; });
 }
 
-bool Inflight::HasRoom(Rank peer, int unit, absl::Time deadline, absl::FunctionRef<bool()> enough) {
+Rank Inflight::HolderOfAll() {
+  if (!options_.one_at_a_time) return -1;
+  MutexLock lock(&monitor_.mu);
+  const Unit& u = units_.front();
+  return std::ranges::count(u.send, -1, &SendSlot::holder) > 0 ? -1 : u.send[u.latest].holder;
+}
+
+bool Inflight::HasRoom(Rank peer, int unit, absl::Time deadline, absl::FunctionRef<bool()> enough,
+                       int limit) {
   MutexLock lock(&monitor_.mu);
   const auto room = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) {
-    return HeldLocked(peer, unit) < kHeldPerPeer || !aborted_.ok();
+    return HeldLocked(peer, unit) < limit || !aborted_.ok();
   };
   const auto over = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu) { return room() || enough(); };
   clock_.Await(monitor_, over, deadline);
@@ -340,7 +363,7 @@ bool Inflight::HasRoom(Rank peer, int unit, absl::Time deadline, absl::FunctionR
 }
 
 absl::StatusOr<Flat> Inflight::Outgoing(int unit, uint64_t step, Rank to, absl::Time deadline) {
-  Unit& u = units_[unit];
+  Unit& u = units_[IndexOf(unit)];
   {
     MutexLock lock(&monitor_.mu);
     const auto ready = [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
@@ -349,11 +372,12 @@ absl::StatusOr<Flat> Inflight::Outgoing(int unit, uint64_t step, Rank to, absl::
     clock_.Await(monitor_, ready, deadline);
     if (!ready() || !aborted_.ok()) return Flat();
     size_t slot = 0;
-    while (slot < u.send.size() && (u.send[slot].holder >= 0 || slot == u.latest)) ++slot;
+    const size_t kept = options_.one_at_a_time ? u.send.size() : u.latest;
+    while (slot < u.send.size() && (u.send[slot].holder >= 0 || slot == kept)) ++slot;
     if (slot < u.send.size()) {
       u.latest = slot;
       u.send[slot].step = step;
-      return u.send[slot].buffer->Outgoing(to);
+      return u.send[slot].buffer->Outgoing(to).first(floats_[unit]);
     }
     const int max_buffers = 2 + kHeldPerPeer * LinkBound(link_->group().view().size());
     if (to >= 0 && std::ssize(u.send) >= max_buffers) return Flat();
@@ -364,19 +388,24 @@ absl::StatusOr<Flat> Inflight::Outgoing(int unit, uint64_t step, Rank to, absl::
   MutexLock lock(&monitor_.mu);
   u.latest = u.send.size();
   u.send.push_back(std::move(added));
-  return u.send.back().buffer->Outgoing(to);
+  return u.send.back().buffer->Outgoing(to).first(floats_[unit]);
 }
 
 absl::Status Inflight::Send(int unit, uint64_t step, Rank to) {
-  const size_t slot = units_[unit].latest;
+  const size_t slot = units_[IndexOf(unit)].latest;
   const Flat values = Sent(unit, step);
   {
     MutexLock lock(&monitor_.mu);
-    units_[unit].send[slot].holder = to;
+    units_[IndexOf(unit)].send[slot].holder = to;
     held_.push_back({unit, slot, values, step, to});
   }
+  if (options_.codec != nullptr) {
+    return device_.RunOnHost(stream_, [self = shared_from_this(), unit, slot, step, values] {
+      self->OnFilled(unit, slot, step, values);
+    });
+  }
   // Nothing to wait for, and nothing to be allocated for it.
-  if (device_.uses_host_memory()) {
+  if (device_.uses_host_memory() && (link_->exact() || !options_.one_at_a_time)) {
     OnFilled(unit, slot, step, values);
     return absl::OkStatus();
   }
@@ -384,7 +413,7 @@ absl::Status Inflight::Send(int unit, uint64_t step, Rank to) {
     if (!filled.ok()) return Abort(Annotate(filled, "writing a message"));
     OnFilled(unit, slot, step, values);
   };
-  GG_ASSIGN_OR_RETURN(units_[unit].send[slot].encoded, outgoing_.PostAfter(stream_, fill));
+  GG_ASSIGN_OR_RETURN(units_[IndexOf(unit)].send[slot].encoded, outgoing_.PostAfter(stream_, fill));
   return absl::OkStatus();
 }
 
@@ -392,7 +421,7 @@ void Inflight::OnFilled(int unit, size_t slot, uint64_t round, Flat values) {
   // Now, because the sender goes on with what the partner will decode.
   // Partners draw alike, so that values on which they agree, such as frozen ones, do not move.
   const auto draw = link_->widens() ? FloatLink::Draw::kCommon : FloatLink::Draw::kOwn;
-  auto encoded = link_->RoundAndKeep(TagOf(unit, round), values, draw, units_[unit].kinds);
+  auto encoded = link_->RoundAndKeep(TagOf(unit, round), values, draw, kinds_[unit]);
   {
     MutexLock lock(&monitor_.mu);
     // Only a filled message leaves the list.
@@ -415,7 +444,7 @@ void Inflight::SendNow(Held message) {
 
 void Inflight::OnSent(int unit, size_t slot, absl::Status status) {
   MutexLock lock(&monitor_.mu);
-  SendSlot& sent = units_[unit].send[slot];
+  SendSlot& sent = units_[IndexOf(unit)].send[slot];
   if (!status.ok()) failures_.push_back({sent.holder, sent.step, std::move(status)});
   sent.holder = -1;
   monitor_.changed.NotifyAll();

@@ -44,11 +44,19 @@
 #include "absl/time/time.h"
 #include "core/clock.h"
 #include "kernels/device.h"
+#include "worker/exchange/messaging/fragment_codec.h"
 #include "worker/transport/transport.h"
 #include "worker/wire/float_link.h"
 #include "worker/wire/host_queue.h"
 
 namespace gg {
+
+struct InflightOptions {
+  // For large messages. The caller is done with Sent and Received before its next Outgoing and
+  // PostRecv of any unit, so all units share one buffer each way while the transport keeps up.
+  bool one_at_a_time = false;
+  std::shared_ptr<FragmentCodec> codec = nullptr;  // holds and fills the buffers, if set
+};
 
 class Inflight : public std::enable_shared_from_this<Inflight> {
  public:
@@ -57,7 +65,8 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   static absl::StatusOr<std::shared_ptr<Inflight>> Create(Device& device, Stream& stream,
                                                           PeerGroup& group, Clock& clock,
                                                           const std::vector<size_t>& floats,
-                                                          WireFormat format = {});
+                                                          WireFormat format = {},
+                                                          InflightOptions options = {});
 
   // The messages of a round are paced where they have so many bytes together: below, a link is shared for too short a time
   // to be worth a message.
@@ -99,8 +108,11 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   int HeldBy(Rank peer, int unit);
   // Whether there is one of `round` that has not left yet.
   bool HeldBack(Rank to, uint64_t round);
-  // Waits until the peer holds fewer than that, and returns true, or until `enough` is; as Ended.
-  bool HasRoom(Rank peer, int unit, absl::Time deadline, absl::FunctionRef<bool()> enough);
+  // Waits until the peer holds fewer than `limit`, and returns true, or until `enough` is; as Ended.
+  bool HasRoom(Rank peer, int unit, absl::Time deadline, absl::FunctionRef<bool()> enough,
+               int limit = kHeldPerPeer);
+  // With one_at_a_time, the peer that holds the latest send buffer if none is free; else -1.
+  Rank HolderOfAll();
   // The send buffer for the unit's message of `step` to `to`, to be filled before Send. Empty when
   // the peer holds kHeldPerPeer messages still at `deadline`, or after Abort. With `to` -1 it is a
   // snapshot that stays here, and Send must not follow. An error is that of
@@ -109,7 +121,7 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   // What Outgoing of (unit, step) gave, as the stream will have filled it. An error is the device's.
   absl::Status Send(int unit, uint64_t step, Rank to);
   // What the unit's messages hold. Before its first Send.
-  void Describe(int unit, BlockKinds kinds) { units_[unit].kinds = std::move(kinds); }
+  void Describe(int unit, BlockKinds kinds) { kinds_[unit] = std::move(kinds); }
   FloatLink& link() { return *link_; }
   // Waits until Sent may be given to the device: at once, unless a helper thread is still to encode
   // it. An error is the status of Abort.
@@ -117,8 +129,8 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   // What was sent at `step`, as the partner decodes it, unchanged until the second Outgoing of the unit after that.
   Flat Sent(int unit, uint64_t step);
   // Of the unit's message.
-  size_t WireBytes(int unit) const { return link_->WireBytes(units_[unit].floats); }
-  size_t SendBuffers(int unit) const { return units_[unit].send.size(); }
+  size_t WireBytes(int unit) const { return link_->WireBytes(floats_[unit]); }
+  size_t SendBuffers(int unit) const { return units_[IndexOf(unit)].send.size(); }
 
   struct SendFailure {
     Rank to;
@@ -143,6 +155,7 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
     std::unique_ptr<MessageBuffer> other;
     std::shared_ptr<Event> other_read;
     RecvState state = RecvState::kIdle;
+    int unit = 0;
     uint64_t step = 0;
     Rank from = -1;
     absl::Status result;
@@ -171,7 +184,6 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   };
   struct Unit {
     size_t floats = 0;
-    BlockKinds kinds;
     RecvSlot recv;
     std::vector<SendSlot> send;
     size_t latest = 0;  // in `send`: what Outgoing gave last
@@ -186,6 +198,7 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
         open_until_(peers, 0) {}
   absl::StatusOr<std::unique_ptr<MessageBuffer>> Allocate(size_t floats);
   int HeldLocked(Rank peer, int unit) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu);
+  int IndexOf(int unit) const { return options_.one_at_a_time ? 0 : unit; }  // in units_
   SendSlot& SlotOf(int unit, uint64_t step);
   // Makes a buffer of the slot, which is idle, ready for the next message.
   absl::Status Turn(RecvSlot& slot);
@@ -207,6 +220,9 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   absl::Status AwaitTask(HostQueue& queue, HostQueue::Ticket ticket);
   void OnSent(int unit, size_t slot, absl::Status status);
 
+  InflightOptions options_;
+  std::vector<size_t> floats_;  // by unit, as is the next
+  std::vector<BlockKinds> kinds_;
   Device& device_;
   Stream& stream_;
   const std::shared_ptr<FloatLink> link_;

@@ -13,6 +13,7 @@
 #include <optional>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/time/time.h"
 #include "core/ids.h"
 
@@ -25,6 +26,7 @@ class OpenRequests {
     uint64_t step = 0;
     absl::Time begun;
     bool given_up = false;
+    absl::Time moved = begun;  // when it, or its answer, was last seen to travel
   };
 
   // Its number.
@@ -54,11 +56,16 @@ class OpenRequests {
     requests_.erase(it);
     return request;
   }
-  // Those begun before `limit`; they are given up.
+  void NoteMoving(absl::Time now, absl::FunctionRef<bool(Rank)> is_moving) {
+    for (auto& [number, request] : requests_) {
+      if (!request.given_up && is_moving(request.to)) request.moved = now;
+    }
+  }
+  // Those that have not moved since `limit`; they are given up.
   std::vector<Request> GiveUp(absl::Time limit) {
     std::vector<Request> late;
     for (auto& [number, request] : requests_) {
-      if (request.given_up || request.begun > limit) continue;
+      if (request.given_up || request.moved > limit) continue;
       request.given_up = true;
       late.push_back(request);
     }

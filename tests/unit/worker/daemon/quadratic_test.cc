@@ -15,6 +15,7 @@
 
 #include "absl/time/clock.h"
 #include "core/status.h"
+#include "tests/support/spilled_text.h"
 #include "tests/unit/worker/daemon/job_worker.h"
 #include "worker/samples/deal.h"
 
@@ -133,9 +134,9 @@ class Quadratic final : public Workload {
     return std::make_unique<QuadraticStepper>(*arena_, context, trace_);
   }
   ExtraState extra_state() override {
-    return {[this] { return trace_.name; },
-            [this](std::string bytes) {
-              trace_.name = std::move(bytes);
+    return {[this](bool) { return Spilled(trace_.name); },
+            [this](const SpillFile& state) {
+              trace_.name = TextOf(state);
               return absl::OkStatus();
             }};
   }

@@ -13,6 +13,7 @@ from typing import Any
 MODE = sys.argv[1]
 LINK = socket.socket(fileno=int(os.environ["GOSSIPGRAD_FD"]))
 DESCRIPTORS: list[int] = []
+WEIGHT_BYTES = 4  # at the start of the shared memory, which is the first descriptor
 
 
 def send(op: str, blob: bytes = b"", **keys: Any) -> None:
@@ -30,6 +31,14 @@ def read(count: int) -> bytes:
     return data
 
 
+def move_state(op: str, what: str, descriptor: int) -> None:
+    if op == "save":
+        os.write(descriptor, what.encode() + os.pread(DESCRIPTORS[0], WEIGHT_BYTES, 0) * (what == "replica"))
+    elif (state := os.pread(descriptor, 100, 0)).startswith(b"replica"):
+        os.pwrite(DESCRIPTORS[0], state.removeprefix(b"replica")[:WEIGHT_BYTES], 0)
+    os.close(descriptor)
+
+
 def answer() -> dict[str, Any]:
     while True:
         text_bytes, blob_bytes = struct.unpack("<IQ", read(12))
@@ -38,7 +47,12 @@ def answer() -> dict[str, Any]:
         if frame["op"] == "stop":
             sys.exit(1)
         elif frame["op"] == "get_state":
-            send("state", frame["what"].encode())
+            send("state", {"finite": b"1", "fingerprint": b""}.get(frame["what"], frame["what"].encode()))
+        elif frame["op"] == "measure":
+            send("state", bytes=len(frame["what"]))
+        elif frame["op"] in ("save", "load"):
+            move_state(frame["op"], frame["what"], DESCRIPTORS.pop())
+            send("state")
         elif frame["op"] == "set_state":
             assert blob == frame["what"].encode()
             send("state")
@@ -74,7 +88,7 @@ def main() -> None:
         return
     tensors = [{"name": "w", "shape": [1]}]
     opened = ask(
-        "open", version=2, weights=tensors, buffers=[], scratch=0, checksum="", samples=16, batch_size=2, epochs=2
+        "open", version=3, weights=tensors, buffers=[], scratch=0, checksum="", samples=16, batch_size=2, epochs=2
     )
     floats = memoryview(mmap.mmap(DESCRIPTORS[0], opened["bytes"])).cast("f")
     weight = opened["weights"][0] // 4

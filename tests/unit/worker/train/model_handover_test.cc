@@ -17,6 +17,7 @@
 #include "kernels/reference/reference_device.h"
 #include "tests/support/inproc_peers.h"
 #include "tests/support/sim_network.h"
+#include "tests/support/spilled_text.h"
 #include "worker/elastic/view_entry.h"
 #include "worker/exchange/collective_numbers.h"
 
@@ -220,13 +221,13 @@ class ExtraStateHandover : public ::testing::TestWithParam<bool> {
       context.size = kSize;
       context.rank = r;
       context.clock = &clock_;
-      const auto get = [&w] {
+      const auto get = [&w](bool) {
         ++w.gets;
-        return w.state;
+        return Spilled(w.state);
       };
-      const auto set = [&w](std::string state) {
+      const auto set = [&w](const SpillFile& state) {
         ++w.sets;
-        w.state = std::move(state);
+        w.state = TextOf(state);
         w.arena_at_set = w.replica.Values();
         return w.set_result;
       };
@@ -346,10 +347,10 @@ size_t SpreadFromOneMember(int size, const std::string& last_address = "grpc:h:1
     context.rank = r;
     context.clock = &clock;
     std::string* const state = &states[static_cast<size_t>(r)];
-    const ExtraState extra = {.get = [state] { return *state; },
+    const ExtraState extra = {.get = [state](bool) { return Spilled(*state); },
                               .set =
-                                  [state](std::string received) {
-                                    *state = std::move(received);
+                                  [state](const SpillFile& received) {
+                                    *state = TextOf(received);
                                     return absl::OkStatus();
                                   }};
     entries.push_back(std::make_unique<ViewEntry>(std::move(context), standing,

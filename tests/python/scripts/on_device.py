@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Pulls each worker's weights to a target of its own. That is linear, so the mean of the replicas must be DDP's model."""
+
+import argparse
+import time
+
+import strict_cuda
+import torch
+
+import gossipgrad
+
+parser = argparse.ArgumentParser()
+parser.add_argument("out")
+parser.add_argument("--cuda", type=int, nargs="*", default=[], help="ranks with the stand-in")
+parser.add_argument("--without", help="a function whose waits do nothing")
+parser.add_argument("--dtype", default="float32")
+parser.add_argument("--rows", type=int, default=160)
+parser.add_argument("--steps", type=int, default=24)
+parser.add_argument("--slow", type=float, default=0, help="seconds of rank 1's step; the weights then only mix")
+options, rank = parser.parse_args(), gossipgrad.local_rank()
+RATE = 0 if options.slow else 0.02
+
+torch.manual_seed(rank)
+shapes = [(options.rows, 333), (7,), (64, 100, 3, 3), (options.rows, 301)]
+targets = [torch.randn(shape).to(getattr(torch, options.dtype)) for shape in shapes]
+targets[2] = targets[2].contiguous(memory_format=torch.channels_last)
+model = torch.nn.ParameterList(torch.randn_like(target) for target in targets)
+optimizer = torch.optim.SGD(model.parameters(), RATE)
+if rank in options.cuda:
+    strict_cuda.install()
+    strict_cuda.ignored.add(options.without)
+
+
+def vector(tensors):
+    return torch.cat([tensor.detach().flatten() for tensor in tensors]).float()
+
+
+job = gossipgrad.join(model, optimizer)
+result, counts = {"first": vector(model), "target": vector(targets), "added": 0}, []
+model[0].register_hook(lambda _: result.update(down_before_last_gradient=strict_cuda.counts["down"]))
+for _ in job.steps(options.steps, epochs=1, gaps=bool(options.slow)):
+    counts.append([strict_cuda.counts[name] for name in ("down", "up", "stalls")])
+    strict_cuda.counts.clear()
+    optimizer.zero_grad()
+    loss = sum((weight - target).square().sum() for weight, target in zip(model, targets, strict=True)) / 2
+    loss.backward()
+    optimizer.step()
+    job.log(loss=loss, count=torch.tensor(len(counts)))
+    if options.slow:
+        time.sleep(options.slow if rank == 1 else 0.02)
+        for weight, target in zip(model, targets, strict=True):
+            weight.data.add_(target, alpha=0.01)
+        result["added"] += 0.01
+    result["own"] = vector(model)
+job.finish()
+torch.save({**result, "final": vector(model), "counts": torch.tensor(counts)}, f"{options.out}/{rank}.pt")

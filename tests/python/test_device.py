@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real workers with weights that stay on their device: scripts/on_device.py, on a strict stand-in for a GPU."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+import torch
+from script_cluster import ROOT
+from test_cluster import local_run
+
+CUDA = ("--cuda", 0, 1, 2)
+
+
+def run(out, arguments, workers=2, code=0, **fields):
+    command = [sys.executable, ROOT / "tests/python/scripts/on_device.py", out, *arguments]
+    return local_run(workers, command, code, exchange__deadline_seconds=60, exchange__tune="none", **fields)
+
+
+def train(out, arguments, workers=2, error=1e-5, steps=24, **fields):
+    """Returns rank 1's results, once they are known to be DDP's."""
+    status, _ = run(out, [*arguments, "--steps", steps], workers, **fields)
+    assert status["logged"]["count"] == steps
+    results = [torch.load(out / f"{rank}.pt") for rank in range(workers)]
+    moved, mean = 1 - 0.98**steps, sum(result["target"] for result in results) / workers
+    for result in results:
+        assert result["final"].equal(results[0]["final"])
+        assert (result["final"] - results[0]["first"].lerp(mean, moved)).std() < error
+        assert (result["own"] - result["final"]).norm() < 0.4 * moved * (result["target"] - mean).norm()
+    return results[1]
+
+
+def test_only_encoded_fragments_cross_the_bus_and_the_script_does_not_wait(tmp_path):
+    fields = {"checkpoint__folder": tmp_path, "checkpoint__every_steps": 20}
+    result = train(tmp_path, CUDA, 3, exchange__encoding="int8", exchange__fragments=2, **fields)
+    down, up, stalls = result["counts"][6:16].float().mean(0).tolist()
+    assert down == pytest.approx(len(result["own"]) * 65 / 64 / 2, rel=0.02)
+    assert up == pytest.approx(down, rel=0.11)  # a message may arrive on either side of a step's start
+    assert stalls == 0
+
+
+def test_allreduce_moves_only_gradients_and_begins_in_the_backward_pass(tmp_path):
+    result = train(tmp_path, CUDA, exchange__algorithm="allreduce")
+    size = 4 * len(result["own"])
+    assert result["counts"][6:16, :2].float().mean(0).tolist() == pytest.approx([size, size], rel=0.01)
+    assert result["down_before_last_gradient"] > size / 4
+
+
+def test_large_16_bit_replicas_are_averaged_in_pieces(tmp_path):
+    train(tmp_path, ["--dtype", "bfloat16", "--rows", 7000], 3, error=0.015, steps=12)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("algorithm", ["gossip-grad", "allreduce"])
+@pytest.mark.parametrize(("dtype", "error"), [("float32", 1e-5), ("bfloat16", 0.02)])
+def test_a_gpu_trains_beside_a_cpu(tmp_path, dtype, error, algorithm):
+    train(tmp_path, ["--cuda", 0, "--dtype", dtype], error=error, exchange__algorithm=algorithm)
+
+
+@pytest.mark.long
+def test_replicas_mix_without_lock_step(tmp_path):
+    _, said = run(tmp_path, [*CUDA, "--slow", 0.6, "--steps", 100], 3, exchange__encoding="int8", exchange__fragments=2)
+    results = [torch.load(tmp_path / f"{rank}.pt") for rank in range(3)]
+    assert results[1]["added"] < 0.7 * results[0]["added"], said
+    expected = results[0]["first"] + sum(result["added"] * result["target"] for result in results) / 3
+    assert (results[0]["final"] - expected).std() < 0.03  # a new view may cut an exchange short on one side
+    assert (results[0]["own"] - results[2]["own"]).std() < 0.4  # 1.4 without mixing
+
+
+@pytest.mark.parametrize(
+    "function",
+    [
+        "upload",
+        *(pytest.param(name, marks=pytest.mark.long) for name in ("download", "_report_downloads", "_take", "finish")),
+    ],
+)
+def test_the_stand_in_finds_a_missing_wait(tmp_path, function):
+    algorithm = "allreduce" if function == "finish" else "gossip-grad"
+    assert "races with" in run(tmp_path, [*CUDA, "--without", function], code=8, exchange__algorithm=algorithm)[1]
+
+
+@pytest.mark.long
+def test_the_self_test_agrees_with_ddp():
+    printed = subprocess.check_output([sys.executable, "-m", "gossipgrad._exchange.self_test", "cpu"], timeout=600)
+    verdict = json.loads(printed)
+    assert verdict["result"] == "passed" and len(verdict["details"]) == 3, verdict

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// allreduce for an arena of one block whose gradients arrive in buckets of equal size, the last
+// bucket first, while the backward pass continues. A few buffers serve all of them. Values that are
+// not finite spread to all workers, as a loss scaler expects.
+// Thread-safety: as ExchangeStrategy.
+#ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_BUCKETED_ALLREDUCE_H_
+#define GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_BUCKETED_ALLREDUCE_H_
+
+#include <cstddef>
+#include <memory>
+#include <utility>
+
+#include "worker/exchange/average/needs_all.h"
+
+namespace gg {
+
+class BucketedAllReduce final : public NeedsAll {
+ public:
+  // The buckets cover the first `floats` gradients. The rest follows in fp32, at GradientReady.
+  static absl::StatusOr<std::unique_ptr<BucketedAllReduce>> Create(ExchangeContext context,
+                                                                   size_t floats);
+
+  size_t bucket_floats() const { return bucket_floats_; }
+  // Of this step's buckets, those whose gradients are their mean. All after a failure, which
+  // GradientReady returns.
+  size_t done() const { return failed_.ok() ? done_ : buckets_; }
+  // `ready` buckets are filled. Waits until `needed` of them are done.
+  void Advance(size_t ready, size_t needed);
+
+  absl::string_view name() const override { return "allreduce"; }
+  absl::Status BeginStep(uint64_t step) override;
+  absl::Status BlockNeeded(BlockIndex /*block*/) override { return absl::OkStatus(); }
+  absl::Status GradientReady(BlockIndex block) override;
+  absl::StatusOr<ExchangeStats> EndStep(uint64_t step) override;
+
+ private:
+  BucketedAllReduce(ExchangeContext context, size_t floats);
+  Flat Bucket(size_t index) const;
+  absl::Status Start(int lane, size_t number, ConstFlat gradients);
+  absl::Status Finish(int lane, Flat gradients);
+
+  const size_t floats_, bucket_floats_, buckets_;
+  size_t started_ = 0, done_ = 0;
+  absl::Status failed_;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_BUCKETED_ALLREDUCE_H_

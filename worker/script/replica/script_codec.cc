@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/script/replica/script_codec.h"
+
+#include <sys/mman.h>
+#include <sys/socket.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "core/status.h"
+#include "worker/script/shared_arena.h"
+
+namespace gg {
+
+struct ScriptCodec::Slot {
+  SharedMemory memory;
+  size_t bytes = 0;
+  uint64_t id = 0;
+  uint64_t arrival = 0;  // the notice of its message, under mu_; 0: none was sent
+};
+
+class ScriptCodec::SlotBuffer final : public Buffer {
+ public:
+  explicit SlotBuffer(std::shared_ptr<Slot> slot) : slot_(std::move(slot)) {}
+  // The script keeps its mapping until the next view.
+  ~SlotBuffer() override { madvise(slot_->memory.mapping.get(), slot_->bytes, MADV_REMOVE); }
+  void* data() override { return slot_->memory.mapping.get(); }
+  size_t bytes() const override { return slot_->bytes; }
+
+ private:
+  const std::shared_ptr<Slot> slot_;
+};
+
+ScriptCodec::ScriptCodec(Device& host, ScriptSession& script, uint64_t seed, bool awaited)
+    : FragmentCodec(host),
+      script_(script),
+      attach_{"attach", {{"seed", seed}, {"awaited", awaited}}} {}
+
+void ScriptCodec::Close() {
+  {
+    MutexLock lock(&mu_);
+    if (notices_.get() >= 0) shutdown(notices_.get(), SHUT_RDWR);
+  }
+  if (listener_.joinable()) listener_.join();
+  decltype(waiting_) dropped;  // outside the lock
+  MutexLock lock(&mu_);
+  dropped.swap(waiting_);
+}
+
+absl::StatusOr<std::unique_ptr<Buffer>> ScriptCodec::AllocateShared(size_t bytes) {
+  const auto slot = std::make_shared<Slot>();
+  GG_ASSIGN_OR_RETURN(slot->memory, MakeSharedMemory(bytes));
+  slot->bytes = bytes;
+  MutexLock lock(&mu_);
+  slot->id = ++last_slot_;
+  slots_[slot->memory.mapping.get()] = slot;
+  return std::make_unique<SlotBuffer>(slot);
+}
+
+std::shared_ptr<ScriptCodec::Slot> ScriptCodec::SlotOf(ConstFlat message) {
+  MutexLock lock(&mu_);
+  return slots_.at(message.data()).lock();
+}
+
+absl::Status ScriptCodec::RunOnHost(Stream& /*stream*/, absl::AnyInvocable<void()> function) {
+  WhenFilled(std::move(function));
+  return absl::OkStatus();
+}
+
+void ScriptCodec::WhenFilled(absl::AnyInvocable<void()> function) {
+  {
+    MutexLock lock(&mu_);
+    if (filled_ < ordered_) {
+      waiting_.emplace_back(ordered_, std::move(function));
+      return;
+    }
+  }
+  function();
+}
+
+// Ends with the script, or with Close.
+void ScriptCodec::Listen(int socket) {
+  for (char notice = 0; TEMP_FAILURE_RETRY(recv(socket, &notice, 1, 0)) > 0;) {
+    std::vector<absl::AnyInvocable<void()>> due;
+    {
+      MutexLock lock(&mu_);
+      ++filled_;
+      for (; !waiting_.empty() && waiting_.front().first <= filled_; waiting_.pop_front())
+        due.push_back(std::move(waiting_.front().second));
+    }
+    for (auto& function : due) function();
+  }
+}
+
+absl::StatusOr<ScriptFrame> ScriptCodec::Attach() {
+  Close();
+  std::array<int, 2> ends{};
+  if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0) {
+    return absl::ResourceExhaustedError(
+        absl::StrCat("cannot open a socket to the script: ", std::strerror(errno)));
+  }
+  const Descriptor theirs(ends[1]);
+  {
+    MutexLock lock(&mu_);
+    notices_ = Descriptor(ends[0]);
+    filled_ = ordered_;
+    attach_.keys["arrivals"] = arrivals_;
+  }
+  listener_ = std::thread([this, socket = ends[0]] { Listen(socket); });
+  return script_.Call(attach_, theirs.get());
+}
+
+absl::StatusOr<std::vector<size_t>> ScriptCodec::Plan(const std::vector<Fragment>& fragments,
+                                                      absl::string_view encoding) {
+  attach_.keys["encoding"] = std::string(encoding);
+  for (const Fragment& fragment : fragments)
+    attach_.keys["fragments"].push_back({fragment.offset, fragment.offset + fragment.count});
+  GG_ASSIGN_OR_RETURN(ScriptFrame reply, Attach());
+  std::vector<size_t> floats;
+  for (const nlohmann::json& bytes : reply.keys["bytes"]) {
+    if (bytes.is_number_unsigned() && bytes >= kHeaderFloats * sizeof(float))
+      floats.push_back(bytes.get<size_t>() / sizeof(float));
+  }
+  if (floats.size() != fragments.size())
+    return ProtocolViolation("it did not give the size of each fragment");
+  return floats;
+}
+
+absl::Status ScriptCodec::Call(const char* action, size_t fragment, ConstFlat message,
+                               nlohmann::json keys) {
+  const std::shared_ptr<Slot> slot = SlotOf(message);
+  keys["action"] = action;
+  keys["fragment"] = fragment;
+  keys["slot"] = slot->id;
+  {
+    MutexLock lock(&mu_);
+    keys["arrival"] = slot->arrival;
+    std::erase_if(slots_, [](const auto& entry) { return entry.second.expired(); });
+    for (const auto& [address, weak] : slots_) {
+      if (const std::shared_ptr<Slot> live = weak.lock()) keys["slots"].push_back(live->id);
+    }
+  }
+  const ScriptFrame question{"slot", std::move(keys)};
+  GG_ASSIGN_OR_RETURN(const ScriptFrame reply,
+                      script_.Call(question, slot->memory.descriptor.get()));
+  if (!reply.keys.contains("detached")) return absl::OkStatus();
+  GG_RETURN_IF_ERROR(Attach().status());  // the script has started itself again
+  return script_.Call(question, slot->memory.descriptor.get()).status();
+}
+
+absl::Status ScriptCodec::Encode(size_t fragment, uint64_t draw, Flat message) {
+  GG_RETURN_IF_ERROR(Call("encode", fragment, message, {{"draw", draw}}));
+  ++ordered_;
+  WhenFilled([this, fragment, message, kept = SlotOf(message)] {
+    MutexLock lock(&mu_);
+    norms_[fragment] = NormIn(message);
+  });
+  return absl::OkStatus();
+}
+
+double ScriptCodec::Norm(size_t fragment) {
+  MutexLock lock(&mu_);
+  return norms_[fragment];
+}
+
+void ScriptCodec::OnArrived(ConstFlat message) {
+  const std::shared_ptr<Slot> slot = SlotOf(message);
+  MutexLock lock(&mu_);
+  const std::array<uint64_t, 3> notice = {++arrivals_, slot->id, message.size() * sizeof(float)};
+  const bool sent =
+      send(notices_.get(), notice.data(), sizeof(notice), MSG_DONTWAIT | MSG_NOSIGNAL) > 0;
+  slot->arrival = sent ? arrivals_ : 0;
+}
+
+absl::Status ScriptCodec::Mix(size_t fragment, ConstFlat theirs) {
+  return Call("mix", fragment, theirs);
+}
+
+absl::Status ScriptCodec::Pull(size_t fragment, ConstFlat theirs, float share, Flat difference) {
+  GG_RETURN_IF_ERROR(Call("take", fragment, theirs));
+  GG_RETURN_IF_ERROR(Call("pull", fragment, difference, {{"share", share}}));
+  ++ordered_;
+  return absl::OkStatus();
+}
+
+absl::Status ScriptCodec::Subtract(size_t fragment, ConstFlat difference) {
+  return Call("subtract", fragment, difference);
+}
+
+absl::Status ScriptCodec::Replace(size_t fragment, ConstFlat theirs) {
+  return Call("replace", fragment, theirs);
+}
+
+}  // namespace gg
