@@ -25,6 +25,14 @@ namespace {
 
 using Words = std::vector<std::string>;
 
+// Prefers the Python of the environment that the wheel is in. -I would hide PYTHONPATH, so it leaves
+// the user's directory instead, whose files must not be imported.
+constexpr char kScriptPart[] =
+    R"(cd "$TMPDIR" && for python in "$GOSSIPGRAD_BIN/python3" python3; do
+  "$python" -c 'import gossipgrad' && exec "$python" -m gossipgrad._exchange.self_test cuda
+done
+echo '{"result": "skipped", "summary": "python3 cannot import torch and gossipgrad"}')";
+
 // What parts compute on.
 struct TestedDevice {
   std::string device;     // as workers.device
@@ -57,6 +65,8 @@ class SelfTestRun {
     for (const std::string& precision : precisions) Train(cpu, precision, "auto");
 
     const std::vector<TestedDevice> gpu_pairs = TestGpus(FindGpus(checks));
+    // torch brings its own CUDA, so this does not depend on the worker's.
+    if (!gpu_pairs.empty()) TestScript(gpu_pairs.front());
 
     for (const char* link : {"shared-memory", "grpc"}) {
       RunWorkerPart(absl::StrCat("bandwidth ", link), link, cpu);
@@ -134,6 +144,15 @@ class SelfTestRun {
                absl::StrCat("train.precision=", precision), "--set",
                absl::StrCat("workers.transport=", transport)}),
         EnvironmentFor(on), JudgeTraining);
+  }
+
+  void TestScript(const TestedDevice& on) {
+    Words environment = EnvironmentFor(on);
+    std::error_code ignored;  // the part reports the missing programs
+    environment.push_back(
+        absl::StrCat("GOSSIPGRAD_BIN=", std::filesystem::absolute(bin_folder_, ignored).string()));
+    RunPart(absl::StrCat("script ", on.Label()), {"/bin/sh", "-c", kScriptPart},
+            std::move(environment), JudgeWorkerPart);
   }
 
   // As entries of CUDA_VISIBLE_DEVICES. If there are none, adds a part that says why.
