@@ -1,17 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A large model whose passes sleep, as the host does while a GPU computes. large.py starts it.
+"""The models of large.py under each library.
 
-    large_train.py MILLIONS DTYPE DIRECTORY
+    large_train.py MILLIONS DTYPE DIRECTORY         a model whose passes sleep, as the host does while a GPU computes
+    large_train.py PRETRAINED finetune DIRECTORY    a language model, on the recipe's text
 
-Worker 0 writes result.json: the median step from the fifth on, and the memory of the script and its gg-worker.
+Each worker writes its steps to SLOT.events, and at the end SLOT.done.
 """
 
+import contextlib
 import json
 import os
-import statistics
 import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -19,11 +20,14 @@ import torch
 import torch.distributed as dist
 from recipe import Recipe
 from torch import Tensor, nn
-from train import TIMEOUT, publish
+from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import bf16_compress_hook
+from train import TIMEOUT, lighthouse, publish
 
 import gossipgrad
 
-LAYERS, WARM_UP = 24, 4
+LAYERS = 24
+DILOCO_PERIOD, DILOCO_DELAY = 20, 5  # steps, with two fragments, as in torchft's train_diloco.py
+ROWS, TOKENS, VALIDATION_ROWS, TEXT_CHARACTERS = 2, 128, 48, 1_000_000
 
 
 class Sleep(torch.autograd.Function):
@@ -47,7 +51,7 @@ class Model(nn.Module):
         self.weights = nn.ParameterList(torch.randn(parameters // LAYERS, dtype=dtype) for _ in range(LAYERS))
         self.gradient = torch.full_like(self.weights[0], gradient)
 
-    def forward(self) -> Tensor:
+    def forward(self, step: int) -> Tensor:
         x: Tensor = torch.zeros(())
         sleep: Any = Sleep.apply
         for weight in self.weights:
@@ -55,38 +59,92 @@ class Model(nn.Module):
         return x
 
 
-def proportional_bytes(pid: int) -> int:
-    """Without files, such as torch's libraries, whose share depends on the other processes."""
-    fields = dict(line.split()[:2] for line in Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines())
-    return 1024 * (int(fields["Pss_Anon:"]) + int(fields["Pss_Shmem:"]))
+class LanguageModel(nn.Module):
+    def __init__(self, name: str, recipe: Recipe, slot: int) -> None:
+        import transformers
+
+        super().__init__()
+        self.inner = transformers.AutoModelForCausalLM.from_pretrained(name).train()
+        text = "".join(file.read_text() for file in sorted(Path(recipe.text).rglob("*.txt")))[:TEXT_CHARACTERS]
+        rows = torch.tensor(transformers.AutoTokenizer.from_pretrained(name).encode(text)).unfold(0, TOKENS, TOKENS)
+        rows = rows[torch.randperm(len(rows))]
+        self.held_out, self.batches = rows[:VALIDATION_ROWS], rows[VALIDATION_ROWS + slot :: recipe.workers].split(ROWS)
+
+    def forward(self, step: int) -> Any:
+        return self.inner(self.batches[step], labels=self.batches[step]).loss
+
+    @torch.no_grad()
+    def evaluate(self) -> float:
+        self.eval()
+        return float(torch.stack([self.inner(rows, labels=rows).loss for rows in self.held_out.split(ROWS)]).mean())
 
 
-def main(millions: int, dtype: torch.dtype, directory: Path) -> None:
+@contextlib.contextmanager
+def diloco(model: nn.Module, optimizer: torch.optim.Optimizer, directory: Path, slot: int) -> Iterator[None]:
+    import torchft
+    from torchft.local_sgd import DiLoCo
+
+    address = os.environ["BENCH_ADDRESS"]
+    store = dist.TCPStore(address, 0, is_master=True, wait_for_workers=False)  # type: ignore[attr-defined]
+    manager = torchft.Manager(
+        pg=torchft.ProcessGroupGloo(timeout=TIMEOUT),
+        load_state_dict=model.load_state_dict,
+        state_dict=model.state_dict,
+        min_replica_size=2,
+        use_async_quorum=False,
+        rank=0,
+        world_size=1,
+        store_addr=address,
+        store_port=store.port,
+        lighthouse_addr=json.loads((directory / "lighthouse.json").read_text()),
+        replica_id=f"worker{slot}",
+        hostname=address,
+        init_sync=False,
+    )
+    fragments = [nn.ParameterList(list(model.parameters())[first::2]) for first in range(2)]
+    outer = [torch.optim.SGD(fragment.parameters(), 0.7, momentum=0.9, nesterov=True) for fragment in fragments]
+    with DiLoCo(
+        manager, fragments, optimizer, outer, DILOCO_PERIOD, pin_memory=False, fragment_sync_delay=DILOCO_DELAY
+    ):
+        yield
+    manager.shutdown()
+
+
+def train(recipe: Recipe, model: nn.Module, optimizer: torch.optim.Optimizer, directory: Path, slot: int) -> None:
+    steps: Iterable[int] = range(recipe.steps)
+    with open(directory / f"{slot}.events", "a", buffering=1) as events, contextlib.ExitStack() as stack:
+        if recipe.library == "gossipgrad":
+            steps = gossipgrad.join(model, optimizer).steps(recipe.steps, epochs=1)
+        elif recipe.library == "torchft":
+            stack.enter_context(diloco(model, optimizer, directory, slot))
+        elif recipe.library != "none":
+            dist.init_process_group("gloo", f"file://{directory}/store", TIMEOUT, recipe.workers, slot)
+            stack.callback(dist.destroy_process_group)
+            model = ddp = nn.parallel.DistributedDataParallel(model, gradient_as_bucket_view=True)
+            if recipe.library == "ddp-bf16":  # by its own name, DDP accepts the hook only with NCCL
+                ddp.register_comm_hook(None, lambda state, bucket: bf16_compress_hook(state, bucket))
+        for step in steps:
+            optimizer.zero_grad()
+            model(step).backward()
+            optimizer.step()
+            events.write(json.dumps({"at": time.monotonic(), "step": step, "samples": [], "pid": os.getpid()}) + "\n")
+
+
+def main(which: str, role: str, directory: Path) -> None:
     recipe, slot = Recipe(**json.loads((directory / "recipe.json").read_text())), gossipgrad.local_rank()
     torch.manual_seed(recipe.seed)
-    model: nn.Module = Model(millions * 10**6, dtype, gradient=1 + slot)
-    optimizer = torch.optim.SGD(model.parameters(), 0.001)
-    steps: Iterable[int] = range(recipe.steps)
-    processes, ends, memory = [os.getpid()], [], 0
-    if recipe.library == "gossipgrad":
-        steps = gossipgrad.join(model, optimizer).steps(recipe.steps, epochs=1)
-        processes.append(os.getppid())
-    elif recipe.library == "ddp":
-        dist.init_process_group("gloo", f"file://{directory}/store", TIMEOUT, recipe.workers, slot)
-        model = nn.parallel.DistributedDataParallel(model, gradient_as_bucket_view=True)
-    for step in steps:
-        optimizer.zero_grad()
-        model().backward()
-        optimizer.step()
-        ends.append(time.monotonic())
-        if step + 1 == recipe.steps:
-            memory = sum(map(proportional_bytes, processes))
-    if dist.is_initialized():
-        dist.destroy_process_group()
-    if slot == 0:
-        seconds = statistics.median(ends[i] - ends[i - 1] for i in range(WARM_UP, len(ends)))
-        publish(directory / "result.json", {"seconds": seconds, "bytes": memory})
+    if role == "lighthouse":
+        lighthouse(recipe, directory)
+    elif role == "finetune":
+        pretrained, begin = LanguageModel(which, recipe, slot), time.monotonic()
+        train(recipe, pretrained, torch.optim.AdamW(pretrained.parameters(), 5e-5), directory, slot)
+        publish(directory / f"{slot}.done", {"seconds": time.monotonic() - begin, "loss": pretrained.evaluate()})
+    else:
+        model = Model(int(which) * 10**6, getattr(torch, role), gradient=1 + slot)
+        momentum = 0.5 if recipe.job_checkpoint_steps else 0  # state to save and to hand over
+        train(recipe, model, torch.optim.SGD(model.parameters(), 0.01, momentum), directory, slot)
+        publish(directory / f"{slot}.done", [float(weight.detach()[::997].float().sum()) for weight in model.weights])
 
 
 if __name__ == "__main__":
-    main(int(sys.argv[1]), getattr(torch, sys.argv[2]), Path(sys.argv[3]))
+    main(sys.argv[1], sys.argv[2], Path(sys.argv[3]))

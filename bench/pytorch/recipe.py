@@ -20,4 +20,5 @@ class Recipe:
     min_step_seconds: float = 0.0  # a shorter step sleeps for the rest, as if it waited for a GPU
     round_steps: int = 0  # GossipGraD trains in rounds; 0 = in one epoch
     checkpoint_steps: int = 0  # for the libraries that must restart after a kill; 0 = none
+    job_checkpoint_steps: int = 0  # GossipGraD's own; 0 = none
     snapshots: tuple[int, ...] = ()  # numbers of steps after which the weights are kept for evaluation

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, TypedDict
 
-from recipe import LAST, WORKERS, Recipe
+from recipe import WORKERS, Recipe
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "bench/shaped"))
@@ -115,6 +115,8 @@ class Run:
             "workers": {"min": self.size, "max": self.size},
             "exchange": {"algorithm": "gossip-grad", **exchange},
         }
+        if every := self.recipe.job_checkpoint_steps:
+            spec["checkpoint"] = {"folder": str(self.directory / "checkpoints"), "every_steps": every, "keep": 2}
         job = {"apiVersion": "gossipgrad.dev/v1", "kind": "TrainingJob", "metadata": {"name": "bench"}, "spec": spec}
         file = self.directory / "job.yaml"
         file.write_text(json.dumps(job))
@@ -160,8 +162,9 @@ class Run:
 
     def kill_and_replace(self) -> None:
         """Kills the last worker and its script. Its replacement starts at once, with all others if they must."""
-        victim = self.children.pop(f"worker-{LAST}")
-        script = self.events(LAST)[-1]["pid"]
+        last = self.size - 1
+        victim = self.children.pop(f"worker-{last}")
+        script = self.events(last)[-1]["pid"]
         victim.kill()
         with contextlib.suppress(ProcessLookupError):
             os.kill(script, signal.SIGKILL)
@@ -169,8 +172,8 @@ class Run:
         self.attempt += 1
         restart = self.recipe.library in RESTARTING
         if restart:
-            processes.end([self.children.pop(f"worker-{slot}") for slot in range(LAST)])
-        for slot in range(WORKERS) if restart else [LAST]:
+            processes.end([self.children.pop(f"worker-{slot}") for slot in range(last)])
+        for slot in range(self.size) if restart else [last]:
             self.start_worker(slot)
 
 

@@ -322,12 +322,13 @@ def evaluate(recipe: Recipe, directory: Path) -> None:
     publish(directory / "losses.json", losses)
 
 
-def lighthouse(_: Recipe, directory: Path) -> None:
+def lighthouse(recipe: Recipe, directory: Path) -> None:
     from torchft.coordination import LighthouseServer
 
     address = os.environ["BENCH_ADDRESS"]
+    quorum = min(recipe.workers, WORKERS - 1)
     server = LighthouseServer(
-        f"{address}:0", WORKERS - 1, join_timeout_ms=10000, quorum_tick_ms=100, heartbeat_timeout_ms=LEASE_MS
+        f"{address}:0", quorum, join_timeout_ms=10000, quorum_tick_ms=100, heartbeat_timeout_ms=LEASE_MS
     )
     publish(directory / "lighthouse.json", f"http://{address}:{server.address().rpartition(':')[2]}")
     signal.pause()
