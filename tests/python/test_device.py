@@ -23,7 +23,10 @@ def train(out, arguments, workers=2, error=1e-5, steps=24, **fields):
     status, _ = run(out, [*arguments, "--steps", steps], workers, **fields)
     assert status["logged"]["count"] == steps
     results = [torch.load(out / f"{rank}.pt") for rank in range(workers)]
-    moved, mean = 1 - 0.98**steps, sum(result["target"] for result in results) / workers
+    moved, mean = (
+        1 - 0.98 ** (steps - ("--overflow" in arguments)),
+        sum(result["target"] for result in results) / workers,
+    )
     for result in results:
         assert result["final"].equal(results[0]["final"])
         assert (result["final"] - results[0]["first"].lerp(mean, moved)).std() < error
@@ -41,7 +44,7 @@ def test_only_encoded_fragments_cross_the_bus_and_the_script_does_not_wait(tmp_p
 
 
 def test_allreduce_moves_only_gradients_and_begins_in_the_backward_pass(tmp_path):
-    result = train(tmp_path, CUDA, exchange__algorithm="allreduce")
+    result = train(tmp_path, [*CUDA, "--overflow"], exchange__algorithm="allreduce")
     size = 4 * len(result["own"])
     assert result["counts"][6:16, :2].float().mean(0).tolist() == pytest.approx([size, size], rel=0.01)
     assert result["down_before_last_gradient"] > size / 4

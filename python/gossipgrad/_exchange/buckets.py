@@ -40,12 +40,14 @@ class Buckets:
         self.sample = 0.0
         self._complete: set[str] = set()
         self._downloads: list[tuple[list[tuple[torch.Tensor, torch.Tensor]], Any]] = []
+        self._latest = ""
         self._ready = self._done = 0
         self._uploaded: Any = None
 
     def add(self, name: str) -> None:
         """That weight's gradient is complete. Waits neither for the device nor for other workers."""
-        self._complete.add(name)
+        self._complete.add(self._latest)  # the script's own hooks may still change this one
+        self._latest = name
         for spans in self._spans[len(self._downloads) :]:
             if not all(span[0] in self._complete for span in spans):
                 break

@@ -27,8 +27,7 @@ _MAX_VECTOR = 1 << 16
 _EXACT_SHARE = 0.02
 _INSPECT_EVERY = 8  # mixes of a fragment
 _TYPES = {"bf16": torch.bfloat16, "fp16": torch.float16, "int8": torch.int8}
-_DROPPED_BITS = {torch.bfloat16: 16, torch.float16: 13}  # of a float32
-_QUIET_NAN = 0x7FC00000
+_QUIET_NAN, _EXPONENT = 0x7FC00000, 0x7F800000  # bits of a float32
 
 
 def describe(weights: Mapping[str, torch.Tensor]) -> str:
@@ -220,12 +219,16 @@ class Codec:
     def _add(self, piece: _Piece, targets: list[torch.Tensor], change: torch.Tensor, factor: float) -> None:
         """A 16-bit target is rounded up or down at random, so that a change below its spacing counts on average."""
         for target in targets:
-            if (dropped := _DROPPED_BITS.get(target.dtype)) is None:
+            if target.element_size() > 2:
                 target.add_(change, alpha=factor)
                 continue
             total = self._scratch[1][: piece.count].copy_(target).add_(change, alpha=factor)
             bits, noise = total.view(torch.int32), self._bits.narrow(0, self._random.randrange(_NOISE), piece.count)
-            if not target.is_cpu:
-                bits.clamp_(max=_QUIET_NAN)  # a GPU's NaN has all bits set, and would wrap around to zero
-            bits.add_(noise if dropped == 16 else noise >> (16 - dropped)).bitwise_and_(-1 << dropped)
+            if target.dtype == torch.float16:  # its spacing stops shrinking at the subnormal numbers
+                spacing = (bits & _EXPONENT).view(torch.float32).mul_(2**-10).clamp_(min=2**-24)
+                total.div_(spacing).add_(noise >> 3, alpha=2**-13).floor_().mul_(spacing)
+            else:
+                if not target.is_cpu:
+                    bits.clamp_(max=_QUIET_NAN)  # a GPU's NaN has all bits set, and would wrap around to zero
+                bits.add_(noise).bitwise_and_(-1 << 16)
             target.copy_(total)

@@ -54,8 +54,7 @@ absl::Status BucketedAllReduce::BeginStep(uint64_t step) {
 absl::Status BucketedAllReduce::Start(int lane, size_t number, ConstFlat gradients) {
   const bool exact = context_.spec.encoding == "fp32";
   averager_->Assign(lane, number, exact ? BlockKinds() : KindsOf(*context_.arena, {gradients}));
-  return averager_->Start(lane, step_, {&gradients, 1}, stats_,
-                          [](Flat rest) { std::ranges::fill(rest, 0.0f); });
+  return averager_->Start(lane, step_, {&gradients, 1}, stats_);
 }
 
 absl::Status BucketedAllReduce::Finish(int lane, Flat gradients) {

@@ -122,6 +122,15 @@ absl::Status Averager::Start(int index, uint64_t step, absl::Span<const ConstFla
   return absl::OkStatus();
 }
 
+void Averager::Assign(int index, uint64_t number, BlockKinds kinds) {
+  Lane& lane = lanes_[index];
+  lane.number = number;
+  if (!lane.memory) return;
+  lane.memory->kinds = std::move(kinds);
+  // Start multiplies the last result by 0, and that may not have been finite.
+  std::ranges::fill(lane.memory->values->floats(), 0.0f);
+}
+
 void Averager::Count(const Lane& lane, ExchangeStats& stats) {
   for (const auto& [peer, traffic] : lane.sent) {
     stats.messages_sent += traffic.messages;

@@ -15,7 +15,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -55,11 +54,7 @@ class Averager {
                      ExchangeStats& stats, absl::AnyInvocable<void(Flat)> append = nullptr);
   // Before Start, where a lane serves several collectives of a step. `number` takes the place of
   // the lane's index in the tags, and is below kFirstReplicaAverage.
-  void Assign(int lane, uint64_t number, BlockKinds kinds) {
-    lanes_[lane].number = number;
-    if (std::optional<CollectiveMemory>& memory = lanes_[lane].memory)
-      memory->kinds = std::move(kinds);
-  }
+  void Assign(int lane, uint64_t number, BlockKinds kinds);
   bool busy(int lane) const { return lanes_[lane].run != nullptr; }
   // Whether Await would not wait. False for an idle lane.
   bool finished(int lane) const;
