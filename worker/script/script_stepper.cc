@@ -354,7 +354,8 @@ class ScriptStepper final : public Stepper {
   void WarnIfMixedLittle() const {
     for (const FieldError& never : AveragesThatNeverCome(
              view_.spec.exchange, view_.size, static_cast<int64_t>(c_.plan.total_steps))) {
-      v_.Warn(ToString(never));
+      // The tuner's event has explained its own choice.
+      if (view_.tuning.fragments == 0 && view_.tuning.period == 0) v_.Warn(ToString(never));
     }
     const uint64_t done = c_.state->exchange.exchanges_done;
     const uint64_t all = done + c_.state->exchange.exchanges_skipped;

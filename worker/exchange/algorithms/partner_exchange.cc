@@ -106,7 +106,8 @@ absl::Status PartnerExchange::Share(int unit, const Partners& partners,
   if (to < 0 && (partners.recv_from < 0 || !by_difference)) return absl::OkStatus();
   // The link carries one message after the other anyway, so another buffer would gain little.
   if (const Rank holder = inflight_->HolderOfAll(); holder >= 0) {
-    rounds_.Await(holder, round(), [&](absl::Time until, absl::FunctionRef<bool()> enough) {
+    // Of the round before: a question about this one would tell it to give up that message.
+    rounds_.Await(holder, round() - 1, [&](absl::Time until, absl::FunctionRef<bool()> enough) {
       return inflight_->HasRoom(holder, unit, until, enough, /*limit=*/1);
     });
   }
