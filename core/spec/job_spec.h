@@ -209,6 +209,7 @@ struct ScriptSpec {
   double step_timeout_seconds = 1800;           // it counts as hung after so long without a request
   bool use_job_seed = false;                    // train.seed takes the place of the script's seed
   bool step_gaps = false;                       // job.steps() may skip and repeat numbers
+  int64_t processes = 0;  // that each worker starts, as torchrun does; 0 = just the command
   friend bool operator==(const ScriptSpec&, const ScriptSpec&) = default;
 };
 

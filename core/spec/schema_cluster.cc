@@ -262,6 +262,9 @@ std::vector<Field> ClusterFields() {
       Bool("spec.script.step_gaps", GG_REF(script.step_gaps),
            "`job.steps()` may skip and repeat numbers, so that nobody waits for a straggler. It is "
            "true if the job sets `exchange.adaptive_deadline` to true."),
+      Int("spec.script.processes", GG_REF(script.processes), "processes", From(0, 64),
+          "Processes that each worker starts, with torchrun's variables. Under DDP or FSDP they "
+          "are one replica. 0 = the command once, without those variables."),
   };
 }
 

@@ -11,7 +11,7 @@
 # Trains one job in an allocation, with a coordinator on the first node and one worker per task. gg-coordinator, gg-worker
 # and ggctl must be on PATH on all nodes. Submit from a directory that all nodes share, with `ggctl submit` arguments:
 #   sbatch --nodes 8 deploy/slurm/gossipgrad.sbatch -f job.yaml --set train.epochs=5
-#   sbatch --nodes 8 deploy/slurm/gossipgrad.sbatch -- python train.py       # one script per task
+#   sbatch --nodes 8 deploy/slurm/gossipgrad.sbatch -- python train.py       # one script per task; --processes 4 for DDP in each
 # Workers share their node's CPUs equally. For one worker per GPU, add --ntasks-per-node GPUS --gpus-per-task 1. Environment:
 #   GOSSIPGRAD_JOB_FILES     the directory that holds every file that the job names (./files); / allows any file,
 #                            and is the default for a script
@@ -77,7 +77,7 @@ port=$(sed -nE 's/.*"grpc": *"[^"]*:([0-9]+)".*/\1/p' "$run/addresses.json")
 
 # Each worker publishes the address by which its node reaches the first one. It uses the first GPU that it sees, so where
 # Slurm shows all tasks of a node the same GPUs (--gres, --gpus-per-node), each keeps another. Where Slurm manages no GPUs,
-# the node lists them; a script then sees all, and picks one by its local rank.
+# the node lists them; a script then sees all, and picks one by its local rank. So does the only script of a node.
 # shellcheck disable=SC2016  # for the shells of the tasks
 worker='
   address=$(ip -o route get "$SLURM_LAUNCH_NODE_IPADDR" | sed -nE "s/.* src ([^ ]+).*/\1/p")
@@ -85,6 +85,7 @@ worker='
     export CUDA_VISIBLE_DEVICES=$((SLURM_LOCALID % count))
   fi
   IFS=, read -ra gpus <<<"$CUDA_VISIBLE_DEVICES"
+  [[ " $* " != *" --allow-scripts "* || ${SLURM_STEP_NUM_TASKS:-0} != "$SLURM_STEP_NUM_NODES" ]] || gpus=()
   [ "${#gpus[@]}" -lt 2 ] || CUDA_VISIBLE_DEVICES=${gpus[SLURM_LOCALID % ${#gpus[@]}]}
   export GOSSIPGRAD_LOCAL_RANK=$SLURM_LOCALID
   coordinator=$SLURM_LAUNCH_NODE_IPADDR

@@ -123,6 +123,14 @@ void AddBinDirOption(CLI::App& app, std::string* folder) {
       ->check(RefuseEmpty);
 }
 
+void AddProcessesOption(CLI::App& app, std::vector<std::string>* sets) {
+  app.add_option_function<int>(
+         "--processes",
+         [sets](int count) { sets->push_back(absl::StrCat("script.processes=", count)); },
+         "Processes of a script on each worker, under DDP or FSDP; sets script.processes")
+      ->check(RefuseEmpty);
+}
+
 void AddWorkersOption(CLI::App& app, std::optional<int64_t>* workers) {
   app.add_option("--workers", *workers,
                  "Number of workers; sets workers.min and workers.max, so do not also --set them")

@@ -7,9 +7,11 @@
 #include <set>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "core/checkpoint_left_out.h"
 #include "ggctl/exit_code.h"
 #include "ggctl/jobfile/text.h"
 #include "ggctl/output/cells.h"
@@ -110,9 +112,9 @@ bool Trains(v1::JobState state) {
 // These change what the result means or how long it takes, so they must not wait for
 // `ggctl describe`.
 constexpr absl::string_view kUrgentReasons[] = {
-    "ResumeChanged",      "BadRecord", "DataWarning",  "Straggler",
-    "StragglerRecovered", "NoWait",    "Rebalanced",   "LockStep",
-    "ExchangeTuned",      "LinkBound", "HybridGroups", "ScriptWarning"};
+    "ResumeChanged", "BadRecord",     "DataWarning",     "Straggler",     "StragglerRecovered",
+    "NoWait",        "Rebalanced",    "LockStep",        "ExchangeTuned", "LinkBound",
+    "HybridGroups",  "ScriptWarning", "CheckpointFailed"};
 
 // Those events of a job, each once.
 class UrgentEvents {
@@ -127,6 +129,7 @@ class UrgentEvents {
     for (const v1::JobEvent& event : job.events()) {
       const bool remedy = waits && event.reason() == "LockStepNeeded";
       if (!remedy && std::ranges::count(kUrgentReasons, event.reason()) == 0) continue;
+      if (absl::EndsWith(event.message(), kCheckpointLeftOut)) continue;  // the disk is only busy
       const std::string line =
           absl::StrCat(event.type() == "Normal" ? "note: " : "warning: ", event.reason(), ": ",
                        Printable(event.message()), "\n");

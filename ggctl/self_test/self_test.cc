@@ -31,7 +31,7 @@ constexpr char kScriptPart[] =
     R"(cd "$TMPDIR" && for python in "$GOSSIPGRAD_BIN/python3" python3; do
   "$python" -c 'import gossipgrad' && exec "$python" -m gossipgrad._exchange.self_test cuda
 done
-echo '{"result": "skipped", "summary": "python3 cannot import torch and gossipgrad"}')";
+printf '{\n "result": "skipped", "summary": "python3 cannot import torch and gossipgrad"\n}\n')";
 
 // What parts compute on.
 struct TestedDevice {

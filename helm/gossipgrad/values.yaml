@@ -306,7 +306,7 @@ worker:
   gpu:
     # -- Workers compute on NVIDIA GPUs
     enabled: false
-    # -- GPUs per worker; it uses one. 0 = allocated by `resourceClaims`
+    # -- GPUs per worker; it uses one, or `script.processes` of the job. 0 = allocated by `resourceClaims`
     # @schema {minimum: 0, maximum: 16}
     count: 1
     # -- GPU resource, or a MIG slice such as nvidia.com/mig-1g.10gb

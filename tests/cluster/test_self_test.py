@@ -99,6 +99,7 @@ class SelfTest(ClusterTest):
                                   "*self-test?fp16*": f'echo "$CUDA_VISIBLE_DEVICES" >> "{self.folder}/seen"'},
                                  GPU_WORKER)
         parts = self.parts(self.begin(*programs, env=self.gpu("two")), 0)
+        self.assertIn("torch", parts["script cuda:0,1"]["summary"])  # which cannot use the stand-in
         self.assertEqual({name for name, part in parts.items() if "cuda" in name and part["result"] == "passed"
                           and "rdma" not in name},
                          {"kernels cuda:0 fp16", "kernels cuda:1 fp16", "bandwidth cuda:0", "bandwidth cuda:1",

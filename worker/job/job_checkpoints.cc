@@ -41,7 +41,8 @@ std::vector<StoredCheckpoint> Begun(const std::string& folder) {
 // Why the data of the job may be others than those of an earlier run.
 absl::string_view LikelyCause(const JobSpec& spec) {
   if (spec.runs_script()) {
-    return "give job.loader() a data set of the same length";
+    return "give job.loader() a data set of the same length; with rounds or evaluations by steps, "
+           "also keep workers.max, script.processes and the batch size";
   }
   return spec.data.format == "synthetic"
              ? "synthetic data depend on spec.train.seed and the sizes in spec.data, including the "

@@ -22,7 +22,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
+#include "core/status.h"
 #include "worker/script/frames.h"
+#include "worker/script/group/launcher.h"
 #include "worker/script/link_server.h"
 
 namespace gg {
@@ -52,11 +54,13 @@ struct CommandLine {
   std::vector<std::string> words, environment;
 };
 
-CommandLine CommandLineOf(const ScriptLaunch& launch, const LinkServer& server) {
+CommandLine CommandLineOf(const ScriptLaunch& launch, const LinkServer& server,
+                          const Variables& of_process) {
   std::map<std::string, std::string> variables = launch.environment;
   std::erase_if(variables, [](const auto& variable) { return IsWorkersOwn(variable.first); });
   variables.insert_or_assign("PYTHONUNBUFFERED", std::string("1"));
   variables["OMP_NUM_THREADS"] = absl::StrCat(launch.threads);
+  for (const auto& [name, value] : of_process) variables[name] = value;
   CommandLine line{launch.wrapper, {}};
   // The job's variables must not reach a wrapper: LD_PRELOAD would run code outside its sandbox.
   if (!launch.wrapper.empty()) line.words.insert(line.words.end(), {"/usr/bin/env", "--"});
@@ -91,7 +95,8 @@ struct ExecFailure {
 
 // Between fork and exec, so only async-signal-safe calls. `from[i]` becomes descriptor i.
 [[noreturn]] void BecomeScript(pid_t worker, std::array<int, kChildDescriptors> from,
-                               const std::string& directory, char** words, char** environment) {
+                               const std::string& directory, char** words,
+                               std::vector<std::vector<char*>>& environments) {
   setsid();
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (getppid() != worker) _exit(1);
@@ -109,7 +114,9 @@ struct ExecFailure {
   ExecFailure failure;
   failure.in_directory = !directory.empty() && chdir(directory.c_str()) != 0 ? 1 : 0;
   if (failure.in_directory == 0) {
-    environ = environment;  // whose PATH counts
+    const auto processes = static_cast<int>(environments.size());
+    const int rank = processes > 1 ? ForkGroup(processes, kChildDescriptors) : 0;
+    environ = environments[static_cast<size_t>(rank)].data();  // whose PATH counts
     execvp(words[0], words);
   }
   failure.error = errno;
@@ -251,8 +258,17 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
                       OpenEnds(out, false) && OpenEnds(err, false) && OpenEnds(report, false);
   std::unique_ptr<LinkServer> server = opened ? LinkServer::Make(link.script.get()) : nullptr;
   if (server == nullptr) return refused();
-  CommandLine line = CommandLineOf(launch, *server);
-  std::vector<char*> words = PointersTo(line.words), environment = PointersTo(line.environment);
+  GG_ASSIGN_OR_RETURN(
+      const std::vector<Variables> group,
+      GroupVariables(static_cast<int>(launch.spec.processes), launch.threads, launch.environment));
+  std::vector<CommandLine> lines(group.size());
+  std::vector<std::vector<char*>> environments(group.size());
+  for (size_t rank = 0; rank < group.size(); ++rank) {
+    lines[rank] = CommandLineOf(launch, *server, group[rank]);
+    environments[rank] = PointersTo(lines[rank].environment);
+  }
+  CommandLine& line = lines.front();
+  std::vector<char*> words = PointersTo(line.words);
   const pid_t worker = getpid();
   const pid_t pid = fork();
   if (pid < 0) return refused();
@@ -260,7 +276,7 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
     BecomeScript(
         worker,
         {input.get(), out.script.get(), err.script.get(), link.script.get(), report.script.get()},
-        launch.spec.directory, words.data(), environment.data());
+        launch.spec.directory, words.data(), environments);
   }
   report.script.Close();
   ExecFailure failure;

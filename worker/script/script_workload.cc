@@ -61,6 +61,7 @@ class ScriptWorkload final : public Workload {
          {"size", o_.size},
          // The size that rounds are planned for, which a joining worker must know too.
          {"replicas", spec.workers.max < limits::kMaxWorkers ? spec.workers.max : spec.workers.min},
+         {"processes", spec.script.processes},
          {"joins", o_.joins},
          {"final_average", spec.exchange.final_average},
          {"view", o_.view},

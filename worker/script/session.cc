@@ -15,6 +15,11 @@ namespace gg {
 namespace {
 
 constexpr size_t kMaxScriptMessageBytes = 2000;
+constexpr char kAdapterHint[] =
+    ". With Hugging Face's Trainer, add `gossipgrad.transformers.prepare(trainer)`; with "
+    "Lightning, "
+    "`strategy=gossipgrad.lightning.Strategy()`; with Accelerate, use "
+    "gossipgrad.accelerate.prepare()";
 constexpr absl::Duration kStateGrace = absl::Minutes(1);
 
 std::string MessageOf(const ScriptFrame& frame) {
@@ -86,14 +91,20 @@ absl::Status ScriptSession::Explain(const ScriptExit& exit) const {
                                            strsignal(number), ")", said));
   }
   if (!exit.code.has_value()) return absl::UnknownError("the script is gone");
+  // A process that fails sends `error`. torchrun has the same status for one that was killed.
+  if (code != 0 && grouped_ && !done_)
+    return absl::UnknownError(absl::StrCat("a process of the script has died", said));
   if (code != 0) {
     return absl::FailedPreconditionError(
         absl::StrCat("the script exited with status ", code, said));
   }
   return absl::FailedPreconditionError(
-      opened_ ? "the script exited before the end of training: call job.finish() to stop early"
-              : "the script exited without training: it must call gossipgrad.join(), and iterate "
-                "over job.loader() or job.steps()");
+      opened_
+          ? "the script exited before the end of training: call job.finish() to stop early"
+          : absl::StrCat(
+                "the script exited without training: it must call gossipgrad.join(), and iterate "
+                "over job.loader() or job.steps()",
+                kAdapterHint));
 }
 
 absl::Status ScriptSession::Watch(bool closed, const MayContinue& may_continue) {
@@ -110,7 +121,8 @@ absl::Status ScriptSession::Watch(bool closed, const MayContinue& may_continue) 
       : opened_ ? "has not finished a step"
                 : "has not joined",
       " within ", absl::FormatDuration(timeout), ": if it does not hang, raise ",
-      opened_ ? "spec.script.step_timeout_seconds" : "spec.workers.start_timeout_seconds"));
+      opened_ ? "spec.script.step_timeout_seconds" : "spec.workers.start_timeout_seconds",
+      opened_ ? "" : kAdapterHint));
 }
 
 absl::Status ScriptSession::Send(const ScriptFrame& frame, const MayContinue& may_continue,
@@ -178,6 +190,7 @@ absl::Status ScriptSession::Await(const MayContinue& may_continue) {
       return Fail(
           ProtocolViolation(absl::StrCat("it does not speak version ", kScriptProtocolVersion)));
     }
+    if (op == "open") grouped_ = frame.keys["processes"] > 1;
     opened_ |= op == "open";
     request_ = std::move(frame);
   }

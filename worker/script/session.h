@@ -109,6 +109,7 @@ class ScriptSession {
   std::set<std::string> due_;
   std::vector<std::string> warnings_;
   bool opened_ = false, done_ = false, exited_cleanly_ = false, joined_finishing_ = false;
+  bool grouped_ = false;  // the script has several processes
   absl::Status failed_;
 };
 

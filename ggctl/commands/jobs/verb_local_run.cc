@@ -26,6 +26,7 @@ Action AddLocalRun(CLI::App& app) {
   auto options = std::make_shared<Options>();
   AddJobInput(app, &options->input);
   AddWorkersOption(app, &options->workers);
+  AddProcessesOption(app, &options->input.sets);
   AddPlacesOption(app, &options->topology);
   AddOutput(app, &options->run.output, {{"json", "the outcome as one JSON object"}, kYamlForm});
   AddScriptOutputOption(app, &options->run.script_output);

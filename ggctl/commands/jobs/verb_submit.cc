@@ -19,6 +19,7 @@ Action AddSubmit(CLI::App& app) {
   auto options = std::make_shared<Options>();
   AddJobInput(app, &options->input);
   AddWorkersOption(app, &options->workers);
+  AddProcessesOption(app, &options->input.sets);
   AddSubmissionOptions(app, &options->submission);
   return [options](Session& session) {
     ExitCode code = ExitCode::kOk;

@@ -110,4 +110,4 @@ if __name__ == "__main__":
     if len(sys.argv) > 2:
         _worker(*sys.argv[1:])
     else:
-        print(json.dumps(_verdict(sys.argv[1] if sys.argv[1:] else "cuda")))
+        print(json.dumps(_verdict(sys.argv[1] if sys.argv[1:] else "cuda"), indent=1))  # ggctl looks for lone braces

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/exchange/algorithms/bucketed_allreduce.h"
+#include "worker/script/replica/bucketed_allreduce.h"
 
 #include <algorithm>
 #include <vector>

@@ -4,8 +4,8 @@
 // bucket first, while the backward pass continues. A few buffers serve all of them. Values that are
 // not finite spread to all workers, as a loss scaler expects.
 // Thread-safety: as ExchangeStrategy.
-#ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_BUCKETED_ALLREDUCE_H_
-#define GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_BUCKETED_ALLREDUCE_H_
+#ifndef GOSSIPGRAD_WORKER_SCRIPT_REPLICA_BUCKETED_ALLREDUCE_H_
+#define GOSSIPGRAD_WORKER_SCRIPT_REPLICA_BUCKETED_ALLREDUCE_H_
 
 #include <cstddef>
 #include <memory>
@@ -47,4 +47,4 @@ class BucketedAllReduce final : public NeedsAll {
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_BUCKETED_ALLREDUCE_H_
+#endif  // GOSSIPGRAD_WORKER_SCRIPT_REPLICA_BUCKETED_ALLREDUCE_H_
