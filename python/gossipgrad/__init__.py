@@ -24,6 +24,7 @@ except ModuleNotFoundError as missing:
         name="torch",
     ) from None
 
+from ._data.streams import Shards
 from ._device import local_rank, select_device
 from ._errors import Error
 from ._job import Job
@@ -34,12 +35,12 @@ if TYPE_CHECKING:
     from . import optim
     from ._onnx import export_onnx
 
-__all__ = ["Error", "Job", "Loader", "export_onnx", "join", "local_rank", "optim", "select_device"]
+__all__ = ["Error", "Job", "Loader", "Shards", "export_onnx", "join", "local_rank", "optim", "select_device"]
 
 
 def __getattr__(name: str) -> Any:
     if name == "export_onnx":
         return importlib.import_module("._onnx", __name__).export_onnx
-    if name == "optim":
-        return importlib.import_module(".optim", __name__)
+    if name in ("accelerate", "lightning", "optim", "transformers"):
+        return importlib.import_module(f".{name}", __name__)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -83,7 +83,7 @@ class Calls:
         codec = Codec(replica, keys["fragments"], keys["encoding"], keys["seed"], self._rank)
         bus = Bus(next(iter(replica.model.weights.values())))
         try:
-            self.slots = Slots(codec, bus, descriptor, keys)
+            self.slots = Slots(codec, bus, descriptor, keys, leads=replica.model.group.rank == 0)
         except torch.cuda.OutOfMemoryError:
             raise Error(
                 f"{bus.device} has no room for two messages of {max(codec.sizes) / 1e9:.2f} GB: raise "

@@ -9,6 +9,7 @@ from typing import Any
 
 import torch
 
+from ._group.shards import local
 from ._model import Model
 
 FIRST_STEPS = 4  # whose updates the workers compare
@@ -23,13 +24,13 @@ class Sample:
     """Some values of the largest of dense tensors."""
 
     def __init__(self, tensors: Iterable[torch.Tensor]) -> None:
-        self._tensors = sorted(tensors, key=lambda t: -t.numel())[:_SAMPLED_TENSORS]
+        self._tensors = [local(t) for t in sorted(tensors, key=lambda t: -t.numel())[:_SAMPLED_TENSORS]]
 
     def read(self) -> torch.Tensor:
         parts = []
         for tensor in self._tensors:
             count = min(tensor.numel(), _SAMPLED_VALUES)
-            values = tensor.detach().as_strided((count,), (tensor.numel() // count,))
+            values = tensor.detach().as_strided((count,), (tensor.numel() // (count or 1),))
             parts.append(values.to(self._tensors[0].device, torch.float32))
         return torch.cat(parts)
 
@@ -99,10 +100,17 @@ class Checks:
                 self._scalers.append(item)
             elif any(id(parameter) in self._model.names for parameter in item.parameters()):
                 self._wrapped = True
-                self._warn(
-                    "the model is also inside a DistributedDataParallel, so every step waits for an all-reduce, and "
-                    "one lost worker stops all. Remove the wrapper; with Accelerate, do not pass the model to prepare()"
-                )
+        if self._model.group.size > 1 and not (self._wrapped or self._model.is_sharded):
+            self._warn(
+                "a worker has several processes, but neither DistributedDataParallel nor fully_shard() keeps their "
+                "models equal, so only what process 0 learns is exchanged"
+            )
+        self._wrapped = self._wrapped and torch.distributed.get_world_size() > self._model.group.size
+        if self._wrapped:
+            self._warn(
+                "the model is also inside a DistributedDataParallel, so every step waits for an all-reduce, and "
+                "one lost worker stops all. Remove the wrapper; with Accelerate, do not pass the model to prepare()"
+            )
 
     def facts(self) -> dict[str, Any]:
         """For the other workers to compare."""

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 
 import torch
 
+from ._group.shards import is_sharded, local
 from ._model import Model
 
 _SAMPLED_VALUES = 256  # of each tensor
@@ -44,7 +45,8 @@ class Companions:
             for index, key in self.keys
             for name, weight in self._model.weights.items()
         )
-        return [(name, t) for name, weight, t in found if t is not exact.get(name) and _is_like(t, weight)]
+        like = ((name, local(t) if is_sharded(t) else t) for name, weight, t in found if _is_like(t, weight))
+        return [(name, t) for name, t in like if name not in exact or t.data_ptr() != exact[name].data_ptr()]
 
     def before_mixing(self, shared: Mapping[str, torch.Tensor], exact: Mapping[str, torch.Tensor]) -> None:
         self._before = {name: shared[name].clone() for name in dict(self.tensors(exact)) if name in shared}
@@ -64,14 +66,18 @@ class Companions:
 def _is_like(value: object, weight: torch.Tensor) -> bool:
     if not isinstance(value, torch.Tensor) or value.layout != torch.strided:
         return False
-    return value.is_floating_point() and value.shape == weight.shape and value.data_ptr() != weight.data_ptr()
+    return (
+        value.is_floating_point()
+        and value.shape == weight.shape
+        and local(value).data_ptr() != local(weight).data_ptr()
+    )
 
 
 def _is_near(values: Mapping[torch.nn.Parameter, torch.Tensor]) -> bool:
     if not all(_is_like(value, weight) for weight, value in values.items()):
         return False
     weights, own = (
-        torch.cat([tensor.detach().flatten()[:_SAMPLED_VALUES].float().cpu() for tensor in tensors])
+        torch.cat([local(tensor).flatten()[:_SAMPLED_VALUES].float().cpu() for tensor in tensors])
         for tensors in (values, values.values())
     )
     # Around the mean, since the scales of norm layers and some accumulators are both near 1.

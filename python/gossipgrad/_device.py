@@ -12,7 +12,8 @@ from ._errors import Error
 
 def local_rank() -> int:
     """This process's number on its machine, under ggctl, torchrun or srun; 0 alone."""
-    for variable in ("GOSSIPGRAD_LOCAL_RANK", "LOCAL_RANK", "SLURM_LOCALID"):
+    in_group = os.environ.get("LOCAL_WORLD_SIZE", "1") != "1"  # whose processes share the worker's number
+    for variable in ("GOSSIPGRAD_LOCAL_RANK", "LOCAL_RANK", "SLURM_LOCALID")[in_group:]:
         if text := os.environ.get(variable):
             if not text.isdecimal():
                 raise Error(f"{variable} must be a whole number, not {text!r}")

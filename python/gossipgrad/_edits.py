@@ -8,6 +8,7 @@ import torch
 from . import _files
 from ._errors import Error
 from ._fingerprint import fingerprint
+from ._group.shards import local
 from ._replica import Replica
 from ._start import tensors_of
 
@@ -33,7 +34,10 @@ class Edits:
 
     def converted(self) -> bool:
         """Whether the script has replaced tensors since mark(), as by .half() or by merging layers."""
-        return self._left_intact and not self._is_intact()
+        return self._anywhere(self._left_intact and not self._is_intact())
+
+    def _anywhere(self, found: bool) -> bool:
+        return any(self._replica.model.group.gather(found))
 
     def _is_intact(self) -> bool:
         try:
@@ -43,14 +47,14 @@ class Edits:
         return True
 
     def since_mark(self) -> bool:
-        return any(fingerprint(self._weights[name]) != bits for name, bits in self._trained.items())
+        return self._anywhere(any(fingerprint(self._weights[name]) != bits for name, bits in self._trained.items()))
 
     def backup(self) -> _files.Backup:
         """Of what an average changes."""
         return _files.Backup([*self._weights.values(), *self._replica.model.statistics.values()])
 
     def _pieces(self) -> list[torch.Tensor]:
-        return [piece for weight in self._weights.values() for piece in _files.pieces(weight, _PIECE)]
+        return [piece for weight in self._weights.values() for piece in _files.pieces(local(weight), _PIECE)]
 
     def note_zeros(self) -> None:
         """Call after the last step. A few zeros are chance."""
@@ -71,10 +75,10 @@ class Edits:
 
     def publish_final(self) -> bool:
         """Returns whether the worker's copy of the final model is out of date."""
-        if not self._is_intact():  # the job's result stays the trained model
+        if self._anywhere(not self._is_intact()):  # the job's result stays the trained model
             return False
         before, self._final = self._final, self._fingerprints()
-        return self._final != before
+        return self._anywhere(self._final != before)
 
     def _fingerprints(self) -> dict[str, int]:
         return {name: fingerprint(tensor) for name, tensor in tensors_of(self._replica.model.module).items()}

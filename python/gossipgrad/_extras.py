@@ -12,6 +12,7 @@ import torch
 
 from . import _files, _safetensors
 from ._errors import Error
+from ._group.shards import is_sharded, local
 from ._model import Model
 from ._optimizer_state import load_in_place
 from ._replica import require_shapes
@@ -88,7 +89,7 @@ class Extras:
         if modules.keys() != own_modules.keys():
             raise Error(f"the modules with extra state are {list(own_modules)} here, but {list(modules)} were saved")
         if not check:
-            rest, buffers, modules, *states = _safetensors.unpack(parts, self._reader(file))
+            rest, buffers, modules, *states = _safetensors.unpack(parts, self._reader(file, self._owners(states)))
             self._load_unmixed(saved, {**buffers, **rest}, joins)
             for name, module in own_modules.items():
                 module.set_extra_state(modules[name])
@@ -99,18 +100,31 @@ class Extras:
                     item.load_state_dict(states[index])
         return dict(saved["loop"])
 
-    def _reader(self, file: _files.Reader) -> Callable[[str, bool], torch.Tensor]:
+    def _owners(self, states: list[Any]) -> dict[int, torch.Tensor]:
+        """The sharded parameters, by the id of each saved state of theirs that is to be sharded alike."""
+        owners = {}
+        for optimizer, saved in zip(self._model.optimizers, states[len(self._tracked) :]):
+            for number, parameter in enumerate(p for group in optimizer.param_groups for p in group["params"]):
+                values = _tensors(saved["state"].get(number, {})).values() if is_sharded(parameter) else ()
+                owners.update({id(value): parameter for value in values if value.shape == parameter.shape})
+        return owners
+
+    def _reader(self, file: _files.Reader, owners: dict[int, torch.Tensor]) -> Callable[[str, bool], torch.Tensor]:
         """Reads a large tensor into the one that it is to replace, so that no device holds the state twice."""
         own: dict[str, torch.Tensor] = {}
         self._pack(own)
         _safetensors.pack(
             {n: t for n, t in self._unmixed.frozen.items() if t.dtype in _safetensors.DTYPES}, "rest", own
         )
-        uses = Counter(tensor.data_ptr() for tensor in [*own.values(), *self._model.weights.values()])
+        uses = Counter(local(tensor).data_ptr() for tensor in [*own.values(), *self._model.weights.values()])
         device = next(iter(self._model.weights.values())).device
 
         def read(name: str, on_device: bool) -> torch.Tensor:
             saved, old = file.shapes[name], own.get(name)
+            if old is None and id(saved) in owners:
+                old = torch.empty_like(owners[id(saved)], dtype=saved.dtype)
+            if old is not None and is_sharded(old):
+                return file.read_into(name, old)
             if old is not None and (old.shape, old.dtype) == (saved.shape, saved.dtype) and saved.nbytes > _LARGE_BYTES:
                 is_free = uses[old.data_ptr()] == 1 and 0 not in old.stride() and not old.is_inference()
                 return file.read_into(name, old) if is_free else file.read(name, old.device)

@@ -13,6 +13,7 @@ import torch
 
 from . import _safetensors
 from ._errors import Error
+from ._group.shards import first_value, gathered, local
 
 PIECE_BYTES = 1 << 22
 _MAX_BACKUP_IN_MEMORY = 1 << 26  # bytes
@@ -43,15 +44,15 @@ def content(tensors: dict[str, torch.Tensor], metadata: dict[str, str] | None = 
     header, offsets, _ = _safetensors.lay_out(tensors, metadata)
     yield memoryview(header)
     for name in offsets:
-        for piece, host, data in _staged(tensors[name], tensors[name].dtype):
+        for piece, host, data in _staged(gathered(tensors[name]), tensors[name].dtype):
             host.copy_(piece)
             yield data
 
 
-def write(descriptor: int, tensors: dict[str, torch.Tensor], metadata: dict[str, str] | None = None) -> None:
+def write(descriptor: int, parts: Iterable[memoryview]) -> None:
     """At the descriptor's position. Raises OSError."""
     with open(descriptor, "wb", closefd=False) as file:
-        file.writelines(content(tensors, metadata))
+        file.writelines(parts)
 
 
 def temporary() -> int:
@@ -81,8 +82,8 @@ class Reader:
 
     def read_into(self, name: str, tensor: torch.Tensor) -> torch.Tensor:
         """`tensor` has the stored shape, and any type and device."""
-        at = self._start + self._offsets[name]
-        for piece, host, data in _staged(tensor, self.shapes[name].dtype):
+        at = self._start + self._offsets[name] + first_value(tensor) * self.shapes[name].itemsize
+        for piece, host, data in _staged(local(tensor), self.shapes[name].dtype):
             if os.preadv(self._descriptor, [data], at) != len(data):
                 raise Error(f"the safetensors file is cut off in {name}")
             piece.copy_(host)
@@ -94,14 +95,14 @@ class Backup:
     """The present values of some tensors. Large ones wait in a temporary file, if there is room."""
 
     def __init__(self, tensors: Iterable[torch.Tensor]) -> None:
-        self._tensors = {str(index): tensor.detach() for index, tensor in enumerate(tensors)}
+        self._tensors = {str(index): local(tensor) for index, tensor in enumerate(tensors)}
         self._file: Reader | None = None
         if sum(tensor.nbytes for tensor in self._tensors.values()) > _MAX_BACKUP_IN_MEMORY:
             descriptor = temporary()
             close = weakref.finalize(self, os.close, descriptor)
             close.atexit = False  # a script may finish in an exit handler
             try:
-                write(descriptor, self._tensors)
+                write(descriptor, content(self._tensors))
                 self._file = Reader(descriptor)
             except OSError:
                 close()

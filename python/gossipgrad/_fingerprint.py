@@ -7,11 +7,15 @@ import zlib
 
 import torch
 
+from ._group.shards import is_sharded, local
+
 _ROW_BYTES = 4 * 1021  # a prime number of words, so that rows do not line up with those of the tensor
 
 
 def is_plain(tensor: torch.Tensor) -> bool:
-    """Whether it has values in dense memory, unlike lazy, meta, sparse, sharded and quantized tensors."""
+    """Whether it has values in dense memory, unlike lazy, meta, sparse and quantized tensors."""
+    if is_sharded(tensor):
+        tensor = local(tensor)
     plain_type = type(tensor) in (torch.Tensor, torch.nn.Parameter) or (
         not torch.nn.parameter.is_lazy(tensor) and not hasattr(tensor, "__tensor_flatten__")
     )
@@ -19,7 +23,8 @@ def is_plain(tensor: torch.Tensor) -> bool:
 
 
 def fingerprint(tensor: torch.Tensor) -> int:
-    flat = tensor.detach().resolve_conj().reshape(-1)
+    """Of the part that this process holds."""
+    flat = local(tensor).resolve_conj().reshape(-1)
     if flat.stride(0) != 1 or flat.storage_offset():
         flat = torch.empty(flat.shape, dtype=flat.dtype, device=flat.device).copy_(flat)
     data = flat.view(torch.uint8)

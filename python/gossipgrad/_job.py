@@ -7,10 +7,12 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from typing import Any, SupportsFloat, TypeVar
 
+from ._data.length import Length
+from ._data.shard import Shard
 from ._device import local_rank
 from ._errors import Error, require_count
 from ._extras import Stateful
-from ._loader import Length, Loader
+from ._loader import Loader
 from ._session import Session
 
 _Value = TypeVar("_Value")
@@ -26,13 +28,13 @@ class Job:
 
     @property
     def rank(self) -> int:
-        """From 0. It changes when workers come and go."""
+        """Of this worker, from 0, in all its processes. It changes when workers come and go."""
         return self._session.ask_rank()
 
     @property
     def is_writer(self) -> bool:
-        """True on one worker, which logs and saves. If that worker is lost, it becomes true on another."""
-        return self._session.ask_rank() == 0
+        """True in one process, which logs and saves. If its worker is lost, it becomes true on another."""
+        return self._session.ask_rank() == 0 and self._session.group.rank == 0
 
     @property
     def size(self) -> int:
@@ -93,8 +95,11 @@ class Job:
         """
         if self._loader is not None or self._session.clock.plan:
             raise Error(_ONE_LOOP)
-        length = Length(epochs, steps, round_steps, batch_size, accumulate, global_batch)
-        self._loader = Loader(self._session, dataset, length, shuffle, drop_last, dataloader_kwargs)
+        length = Length(epochs, steps, round_steps, batch_size, accumulate, global_batch, self._session.width)
+        if global_batch and dataloader_kwargs.get("batch_sampler") is not None:
+            raise Error("the batches of a batch_sampler= have no fixed size: use accumulate= in place of global_batch=")
+        shard = Shard(self._session, dataset, batch_size, shuffle, drop_last, dataloader_kwargs)
+        self._loader = Loader(self._session, dataset, length, shard)
         return self._loader
 
     def epochs(self, start: int = 0) -> Iterator[int]:
@@ -177,4 +182,5 @@ class Job:
         """Ends training, early if the loop was left. All workers call it, and then hold the same final model."""
         if not self._session.clock.plan:
             raise Error("job.finish() came before any loop over job.loader() or job.steps()")
+        self._session.end_loop()
         self._session.finish(called=True)

@@ -7,18 +7,20 @@ import atexit
 import bdb
 import contextlib
 import os
-import socket
 import sys
 import traceback
 from collections.abc import Sequence
 from types import TracebackType
 
 import torch
+from torch.nn.parallel import DistributedDataParallel
 
 from ._alone import Alone
 from ._errors import Error
+from ._group.link import GroupLink
+from ._group.shards import is_fsdp
 from ._job import Job
-from ._launch import attach
+from ._launch import attach, attach_group, is_launched
 from ._link import SocketLink, worker_socket
 from ._restart import restart, resumed_link
 from ._session import Session
@@ -33,28 +35,59 @@ def join(
 ) -> Job:
     """Joins the job that this script was started for. Started alone, the script trains alone.
 
-    The model gets the parameters and buffers of rank 0, and is not wrapped. Its parameters must be final when the
-    training loop begins. With `reseed=False`, the random generators stay as the script has seeded them.
+    The model gets the parameters and buffers of rank 0, and is not wrapped. Under DDP or FSDP, the processes of
+    one machine are one worker. The parameters must be final when the training loop begins.
+    With `reseed=False`, the random generators stay as the script has seeded them.
     """
+    wrapped = isinstance(model, torch.nn.Module) and any(
+        isinstance(layer, DistributedDataParallel) or is_fsdp(layer) for layer in model.modules()
+    )
+    session = connect(wrapped)
+    session.adopt(model, _optimizers(model, optimizer), reseed)
+    return Job(session)
+
+
+def connect(wrapped: bool) -> Session:
+    """The first half of join(). `wrapped`: torch's world, if there is one, keeps its models equal."""
     global _joined
     if _joined:
         raise Error(
-            "gossipgrad.join() was called twice: pass all modules in one torch.nn.ModuleDict, and a list of optimizers"
+            "gossipgrad.join() was called twice: pass all modules in one torch.nn.ModuleDict, and a list of "
+            "optimizers. With an adapter, a job is one train() or fit(), without a join() of your own"
         )
-    connection = _connect()
-    if connection is None:
-        return Job(Session(Alone(), model, _optimizers(model, optimizer), reseed))
+    link = _connect(wrapped)
+    if link is None:
+        return Session(Alone())
     _joined = True
-    link = SocketLink(connection)
     # A DataLoader's processes must not keep the socket open when the script is gone.
-    os.register_at_fork(after_in_child=lambda: link.close("a forked process cannot use its parent's job"))
+    os.register_at_fork(after_in_child=lambda: link.forget("a forked process cannot use its parent's job"))
     ending = _Ending(link)
-    ending.session = Session(resumed_link(link), model, _optimizers(model, optimizer), reseed)
-    return Job(ending.session)
+    ending.session = Session(resumed_link(link))
+    return ending.session
 
 
-def _connect() -> socket.socket | None:
-    return worker_socket() or attach()
+def runs_alone() -> bool:
+    return not (_joined or _is_started() or is_launched())
+
+
+def _is_started() -> bool:
+    """By a worker."""
+    return "GOSSIPGRAD_FD" in os.environ or "GOSSIPGRAD_LINK" in os.environ
+
+
+def _connect(wrapped: bool) -> SocketLink | None:
+    dist = torch.distributed
+    world = dist.get_world_size() if dist.is_available() and dist.is_initialized() else 1
+    if world > 1 and os.environ.get("LOCAL_WORLD_SIZE") == str(world) and (wrapped or _is_started()):
+        return GroupLink(lambda: worker_socket() or attach_group(world))
+    if world > 1 and wrapped:
+        raise Error(
+            "DistributedDataParallel or FSDP spans several machines or workers here. Pass the model itself to "
+            "gossipgrad.join(), or give each machine a world of its own: set script.processes in the job, or run "
+            "`torchrun --standalone` on each with GOSSIPGRAD_COORDINATOR set"
+        )
+    connection = worker_socket() or attach()
+    return SocketLink(connection) if connection else None
 
 
 def _optimizers(model: object, optimizer: object) -> list[torch.optim.Optimizer]:
@@ -103,16 +136,18 @@ class _Ending:
             if self.session is not None:
                 self.session.set_up.close()
         finally:
+            self._link.await_cause()
             self._serve_ending_worker()
             session = None if self._link.ended or not isinstance(error, Exception) else self.session
             if session and session.promoted and session.clock.plan:
                 session.calls.detach()
                 restart(self._link, session.replay, session.state, message)
-            self._save_last_checkpoint()
+            if session is None or session.group.size == 1:  # the others may wait in a collective
+                self._save_last_checkpoint()
             self._report(message)
 
     def _save_last_checkpoint(self) -> None:
-        if self.session is not None and self.session.done and not self._link.ended:
+        if self.session is not None and self.session.done and not self._link.ended and not self._reported:
             with contextlib.suppress(SystemExit, Error):
                 self.session.close()
 
@@ -132,7 +167,10 @@ class _Ending:
                 "to stop early, leave the loop and call job.finish()"
             )
         else:
-            message = "the script exited before its first step: its loop must be over job.loader() or job.steps()"
+            message = (
+                "the script exited before its first step: its loop must be over job.loader() or job.steps(). A Trainer "
+                "takes gossipgrad.transformers.prepare(trainer), or strategy=gossipgrad.lightning.Strategy(), instead"
+            )
         print(f"gossipgrad: {message}", file=sys.stderr)
         self._report(message)
 

@@ -65,12 +65,25 @@ def attach() -> socket.socket | None:
 
     Raises Error, or SystemExit(0) if the job has succeeded without this replica.
     """
+    return _attach(_ranks()) if is_launched() else None
+
+
+def is_launched() -> bool:
+    return _ranks().size > 1 or "TORCHELASTIC_RUN_ID" in os.environ or bool(os.environ.get("GOSSIPGRAD_COORDINATOR"))
+
+
+def attach_group(processes: int) -> socket.socket:
+    """As attach(), for process 0 of a machine's own torchrun."""
+    machines = _number("SLURM_STEP_NUM_NODES", 1)
+    if machines > 1 and not os.environ.get("GOSSIPGRAD_COORDINATOR"):
+        raise Error(f"the {machines} machines of this srun would each train alone: set GOSSIPGRAD_COORDINATOR")
+    ranks = _Ranks(_number("SLURM_NODEID", 0) if machines > 1 else 0, machines, 0, machines == 1)
+    return _attach(ranks, processes)
+
+
+def _attach(ranks: _Ranks, processes: int = 0) -> socket.socket:
     named = os.environ.get("GOSSIPGRAD_COORDINATOR", "")
-    torchrun = "TORCHELASTIC_RUN_ID" in os.environ
-    ranks = _ranks()
-    if ranks.size == 1 and not torchrun and not named:
-        return None
-    if torchrun:
+    if "TORCHELASTIC_RUN_ID" in os.environ:
         die_with_parent()  # torchrun puts each script into its own session, where it would survive a SIGKILL
     os.environ["GOSSIPGRAD_LOCAL_RANK"] = str(ranks.local_rank)
     timeout = _number("GOSSIPGRAD_LAUNCH_TIMEOUT", 600)
@@ -89,6 +102,8 @@ def attach() -> socket.socket | None:
     # Every rank finds its own mistakes before it waits for the others.
     program("gg-worker")
     submit = _submit_arguments(ranks.size, elastic=bool(named))
+    if processes and not _spec(submit)["script"].get("processes"):
+        submit = ["--set", f"script.processes={processes}", *submit]
     name = ggctl("submit", "--dry-run", "client", "-o", "name", *submit).stdout.strip().removeprefix("job/")
 
     supervisor = None
@@ -176,9 +191,12 @@ def _submit_arguments(ranks: int, elastic: bool) -> list[str]:
     if not elastic:
         return arguments("--workers", str(ranks))
     size = ["--set", f"workers.max={_MAX_WORKERS}"]
-    job = ggctl("submit", "--dry-run", "client", "-o", "json", *arguments(*size)).stdout
-    asked = json.loads(job)["spec"]["workers"]
+    asked = _spec(arguments(*size))["workers"]
     return arguments(*size, "--set", f"workers.min={max(asked['min'], min(ranks, asked['max']))}")
+
+
+def _spec(submit: list[str]) -> Any:
+    return json.loads(ggctl("submit", "--dry-run", "client", "-o", "json", *submit).stdout)["spec"]
 
 
 def _host(address: str) -> str:

@@ -23,7 +23,7 @@ _LENGTHS = struct.Struct("<IQ")
 _FETCH_SECONDS = 60
 _TAKEN = (
     "another process has already joined this gg-worker, which serves one. Let the launcher start one process "
-    "(--nproc-per-node 1, --num_processes 1), and give the job more workers instead"
+    "(--nproc-per-node 1, --num_processes 1), or call init_process_group() before join() to make them one replica"
 )
 
 
@@ -109,6 +109,16 @@ class SocketLink:
         self.ended = self.ended or reason
         self._socket.close()
 
+    def forget(self, reason: str) -> None:
+        """In a forked process."""
+        self.close(reason)
+
+    def pass_on(self, number: int) -> None:
+        """Sends a signal to the other processes of a group."""
+
+    def await_cause(self) -> None:
+        """Call after an exception. In a group, it does not return if the death of another process has caused that."""
+
     def fileno(self) -> int:
         return self._socket.fileno()
 
@@ -119,11 +129,14 @@ class SocketLink:
             poller.register(self._socket, select.POLLRDHUP)
         return bool(poller.poll(0))
 
-    def send(self, keys: dict[str, Any], blob: bytearray | None = None) -> None:
+    def send(self, keys: dict[str, Any], blob: bytearray | None = None, descriptor: int | None = None) -> None:
         self.before_send()
         text = json.dumps(keys, allow_nan=False).encode()
+        head = _LENGTHS.pack(len(text), len(blob or b"")) + text
         try:
-            self._socket.sendall(_LENGTHS.pack(len(text), len(blob or b"")) + text, socket.MSG_NOSIGNAL)
+            if descriptor is not None:
+                head = head[socket.send_fds(self._socket, [head[:1]], [descriptor]) :]
+            self._socket.sendall(head, socket.MSG_NOSIGNAL)
             if blob:
                 self._socket.sendall(blob, socket.MSG_NOSIGNAL)
         except OSError:

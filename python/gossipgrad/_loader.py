@@ -1,186 +1,102 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A DataLoader over the samples that the job gives this worker, and the loop over its epochs or rounds."""
+"""The loop over the batches that the job gives this worker, and that over its epochs or rounds."""
 
 from __future__ import annotations
 
-import array
+import math
+import sys
 from collections.abc import Iterator
-from dataclasses import dataclass, fields
-from itertools import groupby
 from typing import Any
 
-import torch
-from torch.utils.data import DataLoader, IterableDataset
-
+from ._data.length import Length
+from ._data.lookahead import Lookahead, is_progress_bar
+from ._data.shard import Shard
+from ._data.streams import ENDLESS
 from ._errors import Error, require_count
 from ._link import Frame
 from ._session import Session
 
-_OWN_BATCHES = "To draw your own batches, loop over job.steps(n) instead"
 _PLAIN = "To validate or to look at a batch, use a plain DataLoader"
 _LEFT = (
     "the loop over the loader was left early, or is nested in itself. The other workers count on this one to read "
     f"its share of the epoch: to stop early, leave both loops and call job.finish(). {_PLAIN}"
 )
-_DEFAULT_ROUNDS = 10  # of a job whose length is given in steps
+_END = object()
+_SLACK = 1.25  # of a length without lock step, for the next change of the shares
 
 
-@dataclass(frozen=True)
-class Length:
-    """The arguments of job.loader() that say how long steps, rounds and the job are."""
+class _Loop:
+    """One loop over the loader. Counts are in batches."""
 
-    epochs: int | None
-    steps: int | None
-    round_steps: int | None
-    batch_size: int
-    accumulate: int
-    global_batch: int | None
-
-    def __post_init__(self) -> None:
-        for field in fields(self):
-            if getattr(self, field.name) is not None or field.name in ("batch_size", "accumulate"):
-                require_count(field.name, getattr(self, field.name))
-        if self.epochs and self.steps:
-            raise Error("job.loader() takes epochs= or steps=, not both")
-        if self.global_batch and self.accumulate > 1:
-            raise Error("job.loader() takes global_batch= or accumulate=, not both: the first sets the second")
-        if self.global_batch and self.global_batch % self.batch_size:
-            raise Error(f"global_batch={self.global_batch} must be a multiple of batch_size={self.batch_size}")
-
-    @property
-    def sliced(self) -> bool:
-        """Rounds are slices of the sample order instead of epochs."""
-        return bool(self.steps or self.round_steps)
-
-    def step_samples(self, workers: int) -> int:
-        return self.global_batch or workers * self.batch_size * self.accumulate
-
-    def plan(self, samples: int, workers: int) -> tuple[dict[str, Any], int, int]:
-        """Returns the keys for `open`, and the planned steps of the job and of an epoch or round."""
-        batch = self.step_samples(workers)
-        plan = {"samples": samples, "batch_size": self.batch_size * self.accumulate, "epochs": self.epochs or 1}
-        if self.global_batch:
-            plan["global_batch"] = self.global_batch
-        if not self.sliced:
-            return plan, -(-samples // batch) * plan["epochs"], -(-samples // batch)
-        total = self.steps * batch if self.steps else samples * plan["epochs"]
-        steps = -(-total // batch)
-        round_steps = self.round_steps or -(-steps // _DEFAULT_ROUNDS)
-        rounds = -(-steps // round_steps)
-        last = total - (rounds - 1) * round_steps * batch
-        plan.update(samples=round_steps * batch, last_samples=last, epochs=rounds, dataset=samples)
-        return plan, steps, round_steps
-
-
-class _Shard:
-    """This worker's unread part of an epoch or round. It is the DataLoader's batch sampler.
-
-    The orders of all epochs of the data form one sequence, of which the job's epoch or round is a slice.
-    """
-
-    def __init__(self, length: int, samples: int, batch_size: int, shuffle: bool, fill: bool) -> None:
-        """An epoch of the data is the first `samples` of an order of `length`."""
-        self._length, self._samples, self._batch_size = length, samples, batch_size
-        self._shuffle, self._fill = shuffle, fill
-        self._order: tuple[int, torch.Tensor] | None = None  # with its seed
-        self.seed = 0
-        self.slice = samples
-        self.epoch = -1
-        self.positions = array.array("I")
-        self.read = 0  # positions whose batches the script has got; prefetching does not count
-
-    def __iter__(self) -> Iterator[list[int]]:
-        return self._batches(self.epoch * self.slice, self.positions[self.read :])
-
-    def _batches(self, offset: int, positions: array.array[int]) -> Iterator[list[int]]:
-        for start in range(0, len(positions), self._batch_size):
-            places = [divmod(offset + at, self._samples) for at in positions[start : start + self._batch_size]]
-            while self._fill and len(places) < self._batch_size:
-                places.append((places[-1][0], (places[-1][1] + 1) % self._length))
-            runs = groupby(places, key=lambda place: place[0])
-            yield [index for epoch, run in runs for index in self._indices(epoch, [at for _, at in run])]
-
-    def _indices(self, epoch: int, places: list[int]) -> list[int]:
-        if not self._shuffle:
-            return places
-        seed = (self.seed + epoch) % 2**64
-        if self._order is None or self._order[0] != seed:  # as DistributedSampler does
-            generator = torch.Generator().manual_seed(seed)
-            self._order = (seed, torch.randperm(self._length, generator=generator, device="cpu"))
-        return list(self._order[1][places].tolist())
+    def __init__(self, length: int) -> None:
+        self.length = length  # len(loader) at its start
+        self.taken = self.steps = 0
+        self.in_step = 0  # of the present step, that have not begun
+        self.ahead = 0  # that a prefetcher has taken before they begin
+        self.held = 0  # that it still has after the last one
 
 
 class Loader:
-    """Made by job.loader(). Loop over it once in each of job.epochs() or job.rounds().
+    """Made by job.loader(). Each loop over it is the job's next epoch or round.
 
     Attributes:
         is_last_of_step: the present batch is the last of its step, so call optimizer.step() after it.
         batches_in_step: the batches of the present step: as `accumulate` or `global_batch` say, or fewer at the end.
     """
 
-    def __init__(
-        self, session: Session, dataset: Any, length: Length, shuffle: bool, drop_last: bool, options: dict[str, Any]
-    ) -> None:
-        batch_size = length.batch_size
-        if isinstance(dataset, DataLoader):
-            raise Error("job.loader() takes the place of the DataLoader: pass it the dataset")
-        if isinstance(dataset, IterableDataset) or not hasattr(dataset, "__len__"):
-            raise Error(f"job.loader() needs a dataset with a length and indices, no IterableDataset. {_OWN_BATCHES}")
-        for name in ("sampler", "batch_sampler"):
-            if options.pop(name, None) is not None:
-                raise Error(f"job.loader() takes no {name}=, since the job shards the samples. {_OWN_BATCHES}")
-        if not options.get("in_order", True):
-            raise Error("job.loader() needs in_order=True to know which samples were read")
-        self._samples = len(dataset) - (len(dataset) % batch_size if drop_last else 0)
-        if not 0 < self._samples < 2**31:
-            raise Error(
-                f"the dataset has {len(dataset)} samples; it needs {batch_size if drop_last else 1} to 2**31 - 1"
-            )
-        self.dataset = dataset
-        self.batch_size = batch_size
+    def __init__(self, session: Session, dataset: Any, length: Length, shard: Shard) -> None:
+        if shard.samples == ENDLESS and not length.steps:
+            raise Error(f"this {type(dataset).__name__} has no length: give job.loader() steps=, and use job.rounds()")
+        self.dataset, self.batch_size = dataset, length.batch_size
+        self.sampler, self.batch_sampler = shard.samplers
         self.is_last_of_step = True
-        self.batches_in_step = length.accumulate
-        self._session = session
-        self._length = length
-        self._shard = _Shard(len(dataset), self._samples, batch_size, shuffle, drop_last)
-        self._loader: Any = DataLoader(dataset, batch_sampler=self._shard, **options)
+        self.batches_in_step = self._per_step = shard.batches_of(length.width * length.batch_size * length.accumulate)
+        self._session, self._length, self._shard = session, length, shard
         self._pending: Frame | None = None  # a step that has begun, but of which the script has no batch yet
         self._in_epochs = False  # job.epochs() has begun
+        self._own_epochs: Iterator[int] | None = None  # if the script does not call it
+        self._loops_begun = 0
         self._may_loop = False  # it has yielded an epoch whose loop has not begun
-        self._looping = False  # a loop has begun and has not run to its end
+        self._loop: _Loop | None = None  # that has begun and is not complete
+        self._told: set[int] = set()  # by len()
+        self._promised: int | None = None  # for this loop, or the next
+        self._lookahead: Lookahead | None = None
+        session.end_loop = self._end_held_loop
 
     def _workers(self) -> int:
         """Slices must not depend on when a worker has joined."""
-        return self._session.replicas if self._length.sliced else self._session.size
+        return self._session.replicas if self._length.sliced or self._shard.whole_steps else self._session.size
 
     def __len__(self) -> int:
-        """The steps of a whole epoch with the present number of workers, times `accumulate`.
+        """The batches of an epoch with the present workers, or more if this worker has taken over those of others.
 
-        While the job has a straggler, a fast worker's loop has more batches than this and a slow worker's fewer.
+        In job.epochs(), the present or next loop is no longer than this.
         """
+        if self._shard.samples == ENDLESS:
+            raise TypeError("a stream without a length gives a loader without one")
         self._session.asked_length = True
-        return -(-self._samples // self._length.step_samples(self._workers())) * self._length.accumulate
+        length = self._loop.length if self._loop else self._next_length()
+        if not is_progress_bar(sys._getframe(1)):  # which can overrun, while a cut may cost a further loop
+            self._promised = length
+            self._told.add(length)
+        return length
+
+    def _next_length(self) -> int:
+        session, shard = self._session, self._shard
+        steps = -(-shard.samples // self._length.step_samples(self._workers()))
+        if self._in_epochs and not session.clock.in_rounds and not session.done:
+            to_come = (session.state.epoch - shard.epoch) * math.ceil(steps * shard.pace)
+            steps = max(steps, math.ceil((shard.steps_left + to_come) * (1 if shard.pace == 1 else _SLACK)))
+        return steps * self._per_step
 
     def __iter__(self) -> Iterator[Any]:
-        if not self._in_epochs:
-            if self._length.sliced:
-                raise Error(f"with steps= or round_steps=, put this loop inside `for _ in job.rounds()`. {_PLAIN}")
-            if (self._length.epochs or 1) > 1:
-                raise Error(
-                    f"with epochs={self._length.epochs}, put this loop inside `for epoch in job.epochs()`. {_PLAIN}"
-                )
-            next(self.epochs(), None)
-        elif self._looping:
-            raise Error(_LEFT)
-        elif not self._may_loop:
-            raise Error(f"the loader can be read only once in each of job.epochs(). {_PLAIN}")
-        self._may_loop, self._looping = False, True
+        loop = self._begin_loop()
         try:
-            yield from self._batches()
+            yield from self._batches(loop)
         finally:
-            self._session.note_trained()
-        self._looping = False
-        self._session.end_epoch()
+            if self._loop is loop:
+                self._shard.release()
+                self._session.note_trained()
 
     def epochs(self, start: int = 0) -> Iterator[int]:
         """The same as job.epochs()."""
@@ -198,57 +114,159 @@ class Loader:
         if self._in_epochs:
             raise Error("a job has one loop over job.epochs() or job.rounds(), and it has begun already")
         self._in_epochs = True
-        plan, steps, per_epoch = self._length.plan(self._samples, self._workers())
+        if self._own_epochs is None:
+            self._promised = None  # that was for a schedule
+        samples = self._shard.samples
+        plan, steps, per_epoch = self._length.plan(0 if samples == ENDLESS else samples, self._workers())
         self._shard.slice = plan["samples"]
+        session.accumulates = bool(self._length.global_batch) or self._per_step > self._length.accumulate
         session.open({**plan, **kind}, steps, per_epoch, min(start, plan["epochs"]))
         state = session.state
         while not session.done:
-            if self._looping:
-                raise Error(_LEFT)
             if self._may_loop:
                 raise Error(f"epoch {state.epoch} had no loop over the loader; to stop early, call job.finish()")
-            answer = self._pending or session.next()
-            if answer.keys["op"] == "step":
-                self._pending, self._may_loop = answer, True
-                state.epoch = max(state.epoch, answer.keys["epoch"])
+            if self._loop:
+                self._end_left_loop(self._loop)
+            elif (answer := self._next()).keys["op"] == "step":
+                self._may_loop = True
+                state.epoch = min(max(state.epoch, answer.keys["epoch"]), plan["epochs"] - 1)
                 yield state.epoch
-        session.finish()
+        if not self._shard.whole_steps:  # a framework may yet load its best model
+            session.finish()
 
-    def _batches(self) -> Iterator[Any]:
-        session, shard, clock = self._session, self._shard, self._session.clock
-        batches = None  # local, so that the DataLoader's processes end when the loop is left
-        while not session.done:
-            answer, self._pending = self._pending or session.next(), None
-            if answer.keys["op"] != "step":
-                if session.done or answer.keys["epoch"] >= session.state.epoch:
+    def _next(self) -> Frame:
+        """A `step` stays pending until it is begun."""
+        if self._pending:
+            return self._pending
+        answer = self._session.next()
+        if answer.keys["op"] == "step":
+            self._pending = answer
+            if self._shard.deal(answer) and self._loop:
+                self._loop.ahead = 0
+        return answer
+
+    def _begin_loop(self) -> _Loop:
+        if not self._in_epochs:
+            if self._length.sliced:
+                raise Error(f"with steps= or round_steps=, put this loop inside `for _ in job.rounds()`. {_PLAIN}")
+            self._own_epochs = self.epochs()
+        if self._own_epochs is not None:
+            self._begin_own_epoch(self._own_epochs)
+        elif self._loop:
+            raise Error(_LEFT)
+        elif not self._may_loop:
+            raise Error(f"the loader can be read only once in each of job.epochs(). {_PLAIN}")
+        self._may_loop, self._loop = False, _Loop(self._promised or self._next_length())
+        return self._loop
+
+    def _begin_own_epoch(self, epochs: Iterator[int]) -> None:
+        epoch = None if self._session.done else next(epochs, None)
+        if self._loops_begun >= (self._length.epochs or 1):
+            raise Error(f"the loader can be read only once for each of its epochs={self._loops_begun}. {_PLAIN}")
+        if epoch and not self._loops_begun:
+            self._session.warn(
+                "a worker has joined or resumed after epoch 0, but its script counts the epochs itself, so its numbers "
+                "are behind and its last loops are empty. Loop over job.epochs() instead of range()"
+            )
+        self._loops_begun += 1
+
+    def _batches(self, loop: _Loop) -> Iterator[Any]:
+        if self._lookahead is None:
+            reader = None if self._shard.whole_steps else sys._getframe()
+            self._lookahead = Lookahead(self._session.state.replica.model, reader, self._after_update)
+        while self._loop is loop:
+            if loop.taken:
+                self._lookahead.note_read()
+            depth = min(self._lookahead.depth, loop.taken)
+            is_over = self._is_full(loop.taken) or not (loop.ahead or loop.in_step or self._shard.left)
+            if not depth or (loop.taken > depth and (loop.ahead or not is_over)):
+                going = self._begin_batch(loop)
+                while going and loop.ahead >= depth:  # it was no prefetcher after all
+                    going = self._begin_batch(loop)
+                if not going:
+                    self._end_loop()
                     return
-                continue
-            epoch = answer.keys["epoch"]
-            if epoch > session.state.epoch:
-                self._pending = answer
+            if (depth and is_over and loop.ahead >= 0) or (batch := self._shard.fetch(_END)) is _END:
+                loop.held = depth
                 return
-            if answer.keys.get("deal"):
-                positions = array.array("I", answer.blob)
-                if epoch != shard.epoch or positions != shard.positions[shard.read :]:
-                    batches, shard.epoch, shard.positions, shard.read = None, epoch, positions, 0
-            left = len(shard.positions) - shard.read
-            if left <= 0 or epoch != shard.epoch:
-                raise Error(f"gg-worker began step {clock.step} without samples for it")
-            if batches is None:
-                shard.seed = session.state.order_seed
-                batches = iter(self._loader)
-            if answer.keys.get("no_wait"):  # shards differ in length
-                progress = answer.keys["step"] / answer.keys["total_steps"]
-            else:
-                progress = (epoch + max(0.0, 1 - left * session.size / self._samples)) / clock.plan["epochs"]
-            if not clock.in_rounds:
-                clock.progress = max(clock.progress, progress)
-            self.batches_in_step = -(-min(left, answer.keys["batch_size"]) // self.batch_size)
-            for index in range(self.batches_in_step):
-                if session.done:
-                    return
-                self.is_last_of_step = index == self.batches_in_step - 1
-                batch = next(batches)
-                shard.read += self.batch_size
-                session.begin_batch(index == 0, self.is_last_of_step)
-                yield batch
+            loop.taken, loop.ahead = loop.taken + 1, loop.ahead + 1
+            yield batch
+
+    def _is_full(self, batches: int) -> bool:
+        has_next_loop = not self._session.clock.in_rounds and self._loops_begun < (self._length.epochs or 1)
+        return has_next_loop and self._promised is not None and batches >= self._promised
+
+    def _has_step(self) -> bool:
+        """Ends the present step. Returns whether the next belongs to this loop's epoch, or an earlier one."""
+        session = self._session
+        while not session.done:
+            keys = self._next().keys
+            if keys["op"] == "step":
+                return bool(keys["epoch"] <= session.state.epoch)
+            if session.done or keys["epoch"] >= session.state.epoch:
+                break
+        return False
+
+    def _begin_batch(self, loop: _Loop) -> bool:
+        first = not loop.in_step
+        if self._session.done or (first and (not self._has_step() or self._is_full(loop.steps * self._per_step))):
+            return False
+        if first:
+            self.batches_in_step = loop.in_step = self._begin_step(self._next().keys)
+            loop.steps += 1
+        loop.in_step, loop.ahead = loop.in_step - 1, loop.ahead - 1
+        self.is_last_of_step = not loop.in_step
+        self._session.begin_batch(first, self.is_last_of_step)
+        return True
+
+    def _begin_step(self, keys: dict[str, Any]) -> int:
+        shard, clock, self._pending = self._shard, self._session.clock, None
+        if not shard.left or keys["epoch"] != shard.epoch:
+            raise Error(f"gg-worker began step {clock.step} without samples for it")
+        if keys.get("no_wait"):  # shares differ in length
+            progress = keys["step"] / keys["total_steps"]
+        else:
+            progress = (shard.epoch + max(0.0, 1 - shard.left * self._session.size / shard.samples)) / clock.plan[
+                "epochs"
+            ]
+        if not clock.in_rounds:
+            clock.progress = max(clock.progress, progress)
+        return shard.begin_step()
+
+    def _after_update(self) -> None:
+        """A prefetcher asks for nothing more while its last batches are trained."""
+        if (loop := self._loop) and loop.held == 1:
+            self._end_left_loop(loop)
+        elif loop and loop.held:
+            loop.held -= 1
+            if loop.held <= loop.ahead:
+                self._begin_batch(loop)
+
+    def _end_held_loop(self) -> None:
+        if self._loop and self._loop.held:
+            self._end_left_loop(self._loop)
+        is_complete = self._loop is None or self._loop.taken in self._told
+        if (
+            is_complete
+            and self._shard.left
+            and self._loops_begun == (self._length.epochs or 1)
+            and not self._session.done
+        ):
+            self._session.warn(
+                "the last loop has ended at len(loader), and samples of a lost or slow worker stay unread. Loop over "
+                "job.epochs() instead of range(): it adds a loop for them"
+            )
+
+    def _end_left_loop(self, loop: _Loop) -> None:
+        if not (loop.held or loop.taken in self._told) and (loop.in_step or self._shard.left):
+            raise Error(_LEFT)
+        while loop.ahead > 0 and self._begin_batch(loop):
+            pass
+        self._has_step()
+        self._end_loop()
+
+    def _end_loop(self) -> None:
+        self._loop = self._promised = None
+        self._shard.release()
+        self._session.note_trained()
+        self._session.end_epoch()

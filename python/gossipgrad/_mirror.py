@@ -9,6 +9,8 @@ from collections.abc import Callable, Iterator
 import torch
 
 from . import _staging
+from ._group.link import Group
+from ._group.shards import first_value, is_sharded, local, part_of
 
 _Range = tuple[int, int]  # floats from the start of the shared memory
 Followers = tuple[dict[str, torch.Tensor], dict[str, list[torch.Tensor]]]  # by weight: its master; its companions
@@ -20,21 +22,26 @@ def needs_twin(tensor: torch.Tensor) -> bool:
 
 
 class Mirror:
-    def __init__(self, staging: _staging.Staging, followers: Callable[[], Followers]) -> None:
-        self._staging, self._followers = staging, followers
+    def __init__(self, staging: _staging.Staging, followers: Callable[[], Followers], group: Group) -> None:
+        """In a group, each process fills the twins of its shards, and process 0 all others. All read them."""
+        self._staging, self._followers, self._group = staging, followers, group
+        self._fetched = False  # by any process, since evict()
         self._twins: dict[str, tuple[int, torch.Tensor, torch.Tensor]] = {}
         self._current: list[_Range] = []  # disjoint, as is the next
         self._written: list[_Range] = []
         self._resident: set[str] = set()  # the other twins are zeros that take no memory
 
     def add(self, name: str, memory: mmap.mmap, offset: int, tensor: torch.Tensor, twin: torch.Tensor) -> None:
-        self._memory, self._twins[name] = memory, (offset, tensor, twin)
+        self._memory, self._twins[name] = memory, (offset + first_value(tensor), tensor, part_of(twin, tensor))
 
     def fetch(self, wanted: _Range, writes: bool) -> None:
         """Brings that part of the twins up to date, once until flush()."""
         missing = _without(wanted, self._current)
         masters = self._followers()[0] if missing else {}
+        self._fetched = True
         for name, tensor, part in self._parts(missing):
+            if self._group.rank and not is_sharded(self._twins[name][1]):
+                continue
             for piece, twin in _staging.pieces(_finer(tensor, masters.get(name, tensor)), *part):
                 (_refresh if name in self._resident else torch.Tensor.copy_)(twin, self._staging.read(piece))
             self._resident.add(name)
@@ -59,6 +66,9 @@ class Mirror:
     def evict(self) -> None:
         """Also frees the twins' memory, and with it what was rounded away."""
         self.flush()
+        if self._fetched:
+            self._fetched = False
+            self._group.gather(None)  # all have read them
         while self._resident:
             offset, _, twin = self._twins[self._resident.pop()]
             values, head = _staging.flat(twin), -offset % _PAGE
@@ -69,8 +79,8 @@ class Mirror:
     def _parts(self, ranges: list[_Range]) -> Iterator[tuple[str, torch.Tensor, tuple[torch.Tensor, int, int]]]:
         for begin, end in ranges:
             for name, (offset, tensor, twin) in self._twins.items():
-                if begin < offset + twin.numel() and offset < end:
-                    yield name, tensor, (twin, max(0, begin - offset), min(twin.numel(), end - offset))
+                if max(begin, offset) < min(end, offset + twin.numel()):
+                    yield name, local(tensor), (twin, max(0, begin - offset), min(twin.numel(), end - offset))
 
 
 def _finer(weight: torch.Tensor, master: torch.Tensor) -> torch.Tensor:

@@ -12,14 +12,11 @@ import torch
 
 from . import _files
 from ._errors import Error
+from ._group import shards
+from ._group.link import Group
 
-_UNWRAP = "pass the model itself to gossipgrad.join(), which takes the place of the wrapper"
-_SHARDED = "every worker needs the whole model, so FSDP and DTensor are not supported"
 _REFUSED = {
-    "DistributedDataParallel": _UNWRAP,
-    "FullyShardedDataParallel": _SHARDED,
-    "FSDPModule": _SHARDED,
-    "DTensor": _SHARDED,
+    "FullyShardedDataParallel": "use torch.distributed.fsdp.fully_shard() instead",
     "SyncBatchNorm": "it would wait for all workers in every layer. Use BatchNorm or GroupNorm",
     "UninitializedTensorMixin": "a lazy module has no shape yet. Run one forward pass before the training loop",
 }
@@ -33,12 +30,15 @@ def plain(name: str) -> str:
 class Model:
     """The model as it is when training begins."""
 
-    def __init__(self, module: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer]) -> None:
-        self.module = module
+    def __init__(self, module: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer], group: Group) -> None:
+        self.module, self.group = module, group
+        self.is_sharded = any(map(shards.is_fsdp, module.modules()))
+        self.reshard()
         self.optimizers = optimizers
         for name, part in chain(module.named_modules(), module.named_parameters(), module.named_buffers()):
+            shards.require_rows(name, part)
             for kind in type(part).__mro__:
-                if kind.__name__ in _REFUSED:
+                if kind.__name__ in _REFUSED and not (kind is torch.nn.SyncBatchNorm and group.size > 1):
                     raise Error(f"{name or 'the model'} is a {type(part).__name__}: {_REFUSED[kind.__name__]}")
         self._parameters = {plain(name): parameter for name, parameter in module.named_parameters()}
         self.names = {id(parameter): name for name, parameter in self._parameters.items()}
@@ -56,8 +56,13 @@ class Model:
         self._refuse_overlaps()
         self.verify()
 
+    def reshard(self) -> None:
+        if self.is_sharded:
+            shards.reshard(self.module)
+
     def verify(self) -> None:
         """Fails if the script trains anything that the job does not know of."""
+        self.reshard()
         for now, then in zip_longest(self.module.parameters(), self._parameters.values()):
             if now is not then:
                 present = {id(p): plain(name) for name, p in self.module.named_parameters()}
@@ -115,7 +120,7 @@ class Model:
         for name, p in {**self.weights, **self.frozen}.items():
             if p.is_meta:
                 raise Error(f"{name} is on the meta device: load the model before the training loop")
-            if p.layout == torch.strided and p.data_ptr():
+            if p.layout == torch.strided and not shards.is_sharded(p) and p.data_ptr():
                 length = 1 + sum((size - 1) * p.stride(i) for i, size in enumerate(p.shape))
                 spans.append((str(p.device), p.data_ptr(), p.data_ptr() + length * p.element_size(), name))
         last = ("", 0, "")

@@ -16,6 +16,7 @@ import torch
 from . import _files, _staging
 from ._companions import Companions
 from ._errors import Error
+from ._group.shards import local
 from ._masters import Masters
 from ._mirror import Followers, Mirror, needs_twin
 from ._model import Model
@@ -47,11 +48,12 @@ class Replica:
         self.masters = Masters(model)
         self.companions = Companions(model)
         self.staging = _staging.Staging()
-        self.mirror = Mirror(self.staging, self.followers)
+        self.mirror = Mirror(self.staging, self.followers, model.group)
         self._tensors: dict[str, torch.Tensor] = {**model.weights, **(model.statistics if mixes_statistics else {})}
         self._shared: dict[str, torch.Tensor] = {}  # those that live in the memory
         self.offsets: dict[str, int] = {}  # in floats; empty in a script that runs alone
-        self.mirrored = {name for name, tensor in self._tensors.items() if needs_twin(tensor)}
+        grouped = model.group.size > 1 or model.is_sharded
+        self.mirrored = {name for name, tensor in self._tensors.items() if needs_twin(tensor) or grouped}
         self._places: dict[str, object] = {}
         self._published = 0
 
@@ -90,8 +92,9 @@ class Replica:
 
     def is_finite(self) -> bool:
         """Computed where the weights are."""
-        bounds = [bound for weight in self.model.weights.values() for bound in weight.detach().aminmax()]
-        return bool(torch.stack([bound.to(bounds[0].device, torch.float32) for bound in bounds]).isfinite().all())
+        parts = [part for part in map(local, self.model.weights.values()) if part.numel()]
+        bounds = [bound.to(parts[0].device, torch.float32) for part in parts for bound in part.aminmax()]
+        return all(self.model.group.gather(not bounds or bool(torch.stack(bounds).isfinite().all())))
 
     def _place(self, name: str) -> object:
         tensor = self._tensors[name]

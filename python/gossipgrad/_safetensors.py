@@ -15,6 +15,7 @@ from typing import Any
 import torch
 
 from ._errors import Error
+from ._group.shards import gathered
 
 _NAMES = {
     "float64": "F64", "float32": "F32", "float16": "F16", "bfloat16": "BF16", "complex64": "C64", "bool": "BOOL",
@@ -54,7 +55,7 @@ def dump(tensors: dict[str, torch.Tensor], metadata: dict[str, str] | None = Non
     for name, tensor in tensors.items():
         if tensor.numel():
             target = torch.frombuffer(file, dtype=tensor.dtype, count=tensor.numel(), offset=offsets[name])
-            target.view(tensor.shape).copy_(tensor.detach())
+            target.view(tensor.shape).copy_(gathered(tensor))
     return file
 
 

@@ -31,6 +31,11 @@ def schedulers_in(item: object, depth: int = 3) -> list[Any]:
     return list({id(found): found for part in parts for found in schedulers_in(part, depth - 1)}.values())
 
 
+def drives(scheduler: object, optimizer: torch.optim.Optimizer) -> bool:
+    """Also through a framework's wrapper of the optimizer."""
+    return getattr(getattr(scheduler, "optimizer", None), "param_groups", None) is optimizer.param_groups
+
+
 def _fields(item: object) -> dict[str, Any]:
     return {} if isinstance(item, ModuleType) else dict(getattr(item, "__dict__", {}))
 
@@ -61,7 +66,7 @@ class Schedulers:
         self.sized_by_loader = False  # the script has asked for len(loader) before the loop
         tracked = [*objects, *(found for item in objects for found in schedulers_in(item) if found is not item)]
         tracked = list({id(item): item for item in tracked}.values())
-        self._untracked = [o for o in optimizers if not any(getattr(t, "optimizer", None) is o for t in tracked)]
+        self._untracked = [o for o in optimizers if not any(drives(t, o) for t in tracked)]
         self._all: list[Any] | None = None
         self._steps_seen = 0
         self._held = False

@@ -27,8 +27,8 @@ class Seeds:
         unseeded = seed == _SEED_AT_IMPORT and seed >= 2**32  # torch starts with 53 or more random bits
         return self._job_seed if self._job_decides or unseeded else seed
 
-    def separate(self, place: tuple[int, int, int], keep_torch: bool) -> None:
-        """Gives the global generators streams of their own for `place`: rank, view and step."""
+    def separate(self, place: tuple[int, ...], keep_torch: bool) -> None:
+        """Gives the global generators streams of their own for `place`: rank, view, step and process."""
         seed = derive(self.base(), *place)
         if self._job_decides or not keep_torch:
             torch.manual_seed(seed)

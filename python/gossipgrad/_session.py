@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import mmap
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import accumulate
 from typing import Any
 
@@ -20,6 +20,8 @@ from ._exchange import codec
 from ._extras import Stateful
 from ._gather import Gathers
 from ._gradients import Gradients, refuse_sparse, scratch_floats
+from ._group.link import Group
+from ._group.shards import reshard
 from ._link import VERSION, Frame, Link, Stopped
 from ._logged import Logged, number
 from ._model import Model
@@ -34,29 +36,30 @@ class Session:
     state: State
     calls: Calls
 
-    def __init__(
-        self, link: Link, module: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer], reseed: bool = True
-    ) -> None:
+    def __init__(self, link: Link) -> None:
         self._link = link
-        self._module = module
-        self._optimizers = optimizers
+        self.group = link if isinstance(link, Group) else Group()
         self._hello = hello = link.receive().keys
         if hello.get("version") != VERSION:
             raise Error(
                 f"gg-worker speaks version {hello.get('version')} of the script protocol, and this package "
                 f"{VERSION}: install both from one release"
             )
+        self._process = [self.group.rank] if self.group.rank else []  # a part of its seeds
         self.tracked: list[Stateful] = []
         self.logged = Logged()
         self.clock = Clock()
         self.rank: int = hello["rank"]
         self.size: int = hello["size"]
         self.replicas: int = hello.get("replicas", 1)  # the size that rounds are planned for
+        self.width: int = hello.get("processes") or self.group.size  # likewise, the processes of each
         self.done = self.asked_length = False
+        self.accumulates = False  # a step may have more batches than the script has asked for
+        self.end_loop: Callable[[], None] = lambda: None  # one whose last batches a prefetcher has taken
         self._alone = isinstance(link, Alone)
         self._seeds = Seeds(int(hello["seed"]), hello.get("use_seed", False))
         self._seed: int | None = None
-        self._reseeds, self._seeded_by_rank = reseed, False
+        self._seeded_by_rank = False
         self._gathers = Gathers(self._gather)
         self._why_alone = ""  # the reason of the last `alone`
         self._warned: set[str] = set()
@@ -68,7 +71,6 @@ class Session:
         self._asked_rank_early = self._asked_rank_late = False  # before the loop; since it began
         self._gradients: Gradients | None = None
         self.replay = Replay(hello)
-        self._unshared = self._broadcast(_start.tensors_of(module))
         self.set_up = contextlib.ExitStack()
         if "restarted" in hello:
             self.set_up.enter_context(over_old_files())
@@ -78,6 +80,23 @@ class Session:
                 "variables, such as a best score, start afresh. To avoid that, let the worker that finds "
                 "job.is_writer true open its logs then"
             )
+
+    def adopt(self, module: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer], reseed: bool = True) -> None:
+        """Once, before open()."""
+        if isinstance(inner := getattr(module, "_orig_mod", module), torch.nn.parallel.DistributedDataParallel):
+            module = inner.module
+        if self.group.size > 1 and self._hello["sync"] == "gradients":
+            raise Error("a worker of several processes exchanges weights, not gradients: use gossip-grad or local-sgd")
+        self._module, self._optimizers, self._reseeds = module, optimizers, reseed
+        reshard(module)
+        self._unshared = self._broadcast(_start.tensors_of(module))
+
+    def first_value(self, value: Any) -> Any:
+        """Rank 0's where the workers meet anyway: at their start, between rounds and at the end. Else this one's."""
+        if self.clock.between_rounds and not self.done:
+            return self.gather(value, "agree")[0]
+        meets = self.done if self.clock.plan else self._meets()
+        return ((meets and self._gathers.plain(value)) or [value])[0]
 
     @property
     def promoted(self) -> bool:
@@ -91,7 +110,7 @@ class Session:
 
     def seed(self) -> int:
         if self._seed is None:
-            self._seed = derive(self._seeds.base(), self._hello["rank"], self._hello.get("view", 0))
+            self._seed = derive(self._seeds.base(), self._hello["rank"], self._hello.get("view", 0), *self._process)
         return self._seed
 
     def warn(self, message: str) -> None:
@@ -104,18 +123,19 @@ class Session:
     def open(self, plan: dict[str, Any], steps: int, per_epoch: int, start: int, gaps: bool = False) -> None:
         """`steps` and `per_epoch` are the planned ones. `start` counts epochs if there is a `per_epoch`, else steps."""
         self.set_up.close()
-        model = Model(self._module, self._optimizers)
+        model = Model(self._module, self._optimizers, self.group)
         # The script may have loaded something since join(). The worker hands over the trained weights.
         tensors = {name: t for name, t in _start.tensors_of(self._module).items() if name not in model.weights}
         self._unshared |= self._broadcast(tensors)
         self.seed()
-        own = (self._seeds.base(), start)
+        own = self.group.gather((self._seeds.base(), start))[0]
         members = (self._meets() and self._gathers.plain(own)) or [own]
-        self._seeded_by_rank = len({seed for seed, _ in members}) == self.size
+        self._seeded_by_rank = len({seed for seed, _ in members}) == self.size and self.group.size == 1
         self.clock.open(plan, steps, per_epoch)
         self.state = state = State(model, self.tracked, self.clock, self._hello, self._unshared)
         self.calls = Calls(state, self.rank, self.warn)
         state.order_seed, start = members[0]
+        state.readers = self.replicas * self.width
         state.schedulers.taken = start * (per_epoch or 1)
         state.schedulers.sized_by_loader = self.asked_length
         state.extras.verify()
@@ -134,15 +154,16 @@ class Session:
             mirrored=bool(state.replica.mirrored),
             scratch=scratch_floats(len(model.weights)) if gradients else 0,
             layout=model.checksum(frozen=False),
-            codec=codec.describe(model.weights) if state.replica.mirrored and not self._alone else "",
+            codec="" if self._alone else codec.describe(state.replica),
             has_16_bits=sum(t.numel() * (t.element_size() - 3) for t in model.weights.values()) < 0,
             start=start,
+            processes=self.group.size,
             gaps=gaps,
             **plan,
         )
         if not self._alone:
             self._share(opened, gradients)
-        if self._gradients or "global_batch" in plan:
+        if self._gradients or self.accumulates:
             compiler: Any = torch.compiler
             for optimizer in self._optimizers:
                 optimizer.register_step_pre_hook(compiler.disable(self._before_optimizer))
@@ -302,7 +323,7 @@ class Session:
         if not state.final:
             state.replica.publish()
         due = state.due(stepped, self._ended_epoch, self.rank == 0) if state.begun and not self._alone else []
-        if stepped and self.size > 1:
+        if stepped and self.size * self.group.size > 1:
             own = self._gradients.own if self._gradients else None
             state.checks.end_step(own is not None, own or 0.0)
         # The final average must not change a round's mean, or blend what rank 0 has loaded with the other replicas.
@@ -359,15 +380,22 @@ class Session:
             state.tracked.begin_step(keys["epoch"], comparable, has_epochs=clock.per_epoch > 0)
         self._ended_epoch = None
         fresh = not state.inherited and not self._hello.get("joins") and (keys["step"] == 0 or self.size > 1)
-        if not state.begun and self._reseeds and (self.size > 1 or not fresh or self._hello.get("use_seed")):
-            self._seeds.separate((self.rank, keys["view"], keys["step"]), keep_torch=fresh and self._seeded_by_rank)
+        if (
+            not state.begun
+            and self._reseeds
+            and (self.size * self.group.size > 1 or not fresh or self._hello.get("use_seed"))
+        ):
+            self._seeds.separate(
+                (self.rank, keys["view"], keys["step"], *self._process), keep_torch=fresh and self._seeded_by_rank
+            )
         state.begun = True
 
     def _before_optimizer(self, _: object, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
-        if not self._last_of_step and "global_batch" in self.clock.plan and not self.done:
+        if not self._last_of_step and self.accumulates and not self.done:
             raise Error(
-                "optimizer.step() came before the last batch of a step. With global_batch=, a step may be several "
-                "batches: divide the loss by loader.batches_in_step, and step only `if loader.is_last_of_step`"
+                "optimizer.step() came before the last batch of a step. With global_batch=, or fewer processes than "
+                "script.processes, a step may be several batches: "
+                "divide the loss by loader.batches_in_step, and step only `if loader.is_last_of_step`"
             )
         if self._gradients and not self.done:
             self._gradients.before_optimizer(any(map(callable, [*args[1:], kwargs.get("closure")])))
@@ -391,6 +419,8 @@ class Session:
         return answer
 
     def _request(self, op: str, answers: tuple[str, ...], blob: bytearray | None = None, **keys: Any) -> Frame:
+        if self.clock.plan:
+            self.state.replica.model.reshard()
         if self._warnings:
             keys["warnings"], self._warnings = self._warnings, []
         self._link.send({"op": op, **keys}, blob)

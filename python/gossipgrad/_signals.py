@@ -63,6 +63,7 @@ class Signals:
         ):
             return  # the same one, passed on by a launcher or by the worker
         self._received[number] = now
+        self._link.pass_on(number)  # a worker signals only process 0, and a handler may wait for the others
         if self._held:
             if number == signal.SIGINT:  # the user does not want to wait
                 self._release()
@@ -74,6 +75,8 @@ class Signals:
                 _die(number)
             return
         self.worker_ends |= signal_worker(number)
+        if self.worker_ends:
+            self._link.pass_on(_WAKE)
         # The same signal may have ended a DataLoader's processes, for which torch raises anywhere.
         if callable(signal.getsignal(signal.SIGCHLD)):
             self._on_child = signal.signal(signal.SIGCHLD, signal.SIG_DFL)
@@ -129,6 +132,7 @@ class Signals:
             self._release()
         else:
             self.worker_ends = True
+            self._link.pass_on(_WAKE)
 
     def _release(self) -> None:
         """Ends the hold before the script has read the worker's `stop`."""

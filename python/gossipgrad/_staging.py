@@ -22,7 +22,7 @@ def piece_size(tensor: torch.Tensor) -> int:
 
 
 def dense_strides(tensor: torch.Tensor) -> tuple[int, ...]:
-    return torch.empty_like(tensor, device="meta").stride()
+    return torch.empty_like(torch.empty_strided(tensor.shape, tensor.stride(), device="meta")).stride()
 
 
 def flat(dense: torch.Tensor) -> torch.Tensor:

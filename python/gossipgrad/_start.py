@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable, Mapping
 from itertools import chain
 from typing import Any
@@ -11,6 +12,7 @@ import torch
 
 from . import _files
 from ._fingerprint import fingerprint, is_plain
+from ._group.shards import assign, gathered, is_sharded
 from ._model import plain
 
 _BATCH_VALUES = 1 << 21  # that travel together
@@ -26,20 +28,27 @@ def broadcast(tensors: Mapping[str, torch.Tensor], rank: int, gather: Callable[[
 
     A tensor that rank 0 lacks, or has in another shape, stays as it is: the script may still replace it.
     """
-    own = {name: (list(tensor.shape), fingerprint(tensor)) for name, tensor in tensors.items()}
+    own = {name: (list(tensor.shape), fingerprint(gathered(tensor))) for name, tensor in tensors.items()}
     listed = gather(own if rank == 0 else None)
     if listed is None:
         return set()
     first = listed[0]
     wanted = [name for name in own if name in first and own[name] != first[name] and own[name][0] == first[name][0]]
     differing = set(chain(*(gather(wanted) or [])))
-    pieces = {name: list(_files.pieces(tensors[name], _BATCH_VALUES)) for name in (differing if rank == 0 else wanted)}
+
+    @functools.lru_cache(maxsize=1)
+    def whole(name: str) -> tuple[torch.Tensor, list[torch.Tensor]]:
+        tensor = gathered(tensors[name])
+        return tensor, list(_files.pieces(tensor, _BATCH_VALUES))
 
     def send(batch: list[tuple[str, int]]) -> bool:
-        values = gather([pieces[name][index] for name, index in batch] if rank == 0 else None)
+        values = gather([whole(name)[1][index] for name, index in batch] if rank == 0 else None)
         for (name, index), value in zip(batch, values[0] if values and rank else ()):
-            if name in pieces:
-                pieces[name][index].copy_(value)
+            if name in own and own[name][0] == first[name][0]:
+                tensor, pieces = whole(name)
+                pieces[index].copy_(value)
+                if is_sharded(tensors[name]) and index + 1 == len(pieces):
+                    assign(tensors[name], tensor)
         return values is not None
 
     batch: list[tuple[str, int]] = []

@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable
+from itertools import chain
 from typing import Any
 
 import torch
@@ -14,7 +16,8 @@ from ._clock import Clock
 from ._edits import Edits
 from ._extras import Extras, Stateful, is_extras
 from ._fingerprint import fingerprint
-from ._model import Model
+from ._group.shards import gathered, is_sharded
+from ._model import Model, plain
 from ._replica import Replica
 from ._schedulers import Schedulers
 from ._tracked import Tracked
@@ -47,6 +50,7 @@ class State:
         self.extras = Extras(model, objects, self.unmixed, is_first=hello["rank"] == 0)
         self.schedulers = Schedulers(model.optimizers, objects, clock.planned)
         self.epoch = self.order_seed = 0
+        self.readers = 1  # the lanes of a stream
         self.begun = self.inherited = self.final = False
         self._after_epoch: int | None = None  # the one that has ended since the last step
         self._steps = 0
@@ -72,7 +76,9 @@ class State:
         if what == "checksum":
             return bytearray(self._model.checksum(frozen=True).encode())
         if what == "fingerprint":
-            return bytearray(repr([fingerprint(tensor) for tensor in self.replica.stored().values()]).encode())
+            return bytearray(
+                repr([fingerprint(gathered(tensor)) for tensor in self.replica.stored().values()]).encode()
+            )
         if what == "finite":
             self.replica.mirror.flush()
             return bytearray(b"1" if self.replica.is_finite() else b"0")
@@ -90,8 +96,15 @@ class State:
         return sum(_safetensors.lay_out(*content)[2] for content in self._contents(what))
 
     def save(self, what: str, descriptor: int) -> None:
-        for content in self._contents(what):
-            _files.write(descriptor, *content)
+        contents = self._contents(what)
+        if self._model.group.rank:  # only to take part in the gathers
+            contents = [({name: t for name, t in tensors.items() if is_sharded(t)}, {}) for tensors, _ in contents]
+        parts = chain.from_iterable(_files.content(*content) for content in contents)
+        try:
+            if not self._model.group.rank:
+                _files.write(descriptor, parts)
+        finally:
+            deque(parts, maxlen=0)
 
     def load(self, what: str, descriptor: int, check: bool) -> None:
         file = _files.Reader(descriptor)
@@ -117,16 +130,19 @@ class State:
 
     def _spare(self) -> dict[str, torch.Tensor]:
         """The whole model, without a large part that the script can build again."""
-        frozen = {t.data_ptr(): t.nbytes for t in map(self.unmixed.frozen.__getitem__, self.unmixed.constants())}
-        skipped = frozen if sum(frozen.values()) > _MAX_SPARE_FROZEN_BYTES else {}
-        return {name: tensor for name, tensor in self._model.whole().items() if tensor.data_ptr() not in skipped}
+        frozen = {id(t): t.numel() * t.itemsize for t in map(self.unmixed.frozen.__getitem__, self.unmixed.constants())}
+        large = frozen if sum(frozen.values()) > _MAX_SPARE_FROZEN_BYTES else {}
+        skipped = {plain(name) for name, t in self._model.module.state_dict(keep_vars=True).items() if id(t) in large}
+        return {name: tensor for name, tensor in self._model.whole().items() if name not in skipped}
 
     def _extra(self) -> _Content:
         clock = self._clock
         loop = {"epoch": self.epoch, "progress": clock.progress, "plan": clock.plan, "seed": self.order_seed}
         pace = {"planned_per_epoch": clock.per_epoch, "left_lock_step": clock.disturbed, "local": clock.local_step}
         schedules = {name: getattr(self.schedulers, name) for name in ("planned", "taken", "periods")}
-        return self.extras.content({**loop, **pace, **schedules, "companions": list(self.replica.companions.keys)})
+        return self.extras.content(
+            {**loop, **pace, **schedules, "readers": self.readers, "companions": list(self.replica.companions.keys)}
+        )
 
     def set(self, what: str, file: bytearray) -> list[str]:
         """Returns the names of frozen parameters that were to become rank 0's, and could not."""
@@ -157,6 +173,7 @@ class State:
         clock.local_step = loop.get("local", loop["taken"])
         self.inherited = clock.local_step > 0
         self.order_seed = loop.get("seed", int(self._hello["seed"]))
+        self.readers = loop.get("readers", self.readers)
         ratio = own_per_epoch / (clock.per_epoch or 1) or 1.0
         self.schedulers.resume(loop["planned"], loop["taken"], ratio, loop.get("periods", ()))
         self.replica.companions.note_loaded(loop.get("companions", []))

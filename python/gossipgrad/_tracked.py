@@ -16,8 +16,9 @@ from . import _safetensors
 from ._checks import Checks
 from ._extras import Stateful
 from ._fingerprint import fingerprint, is_plain
+from ._group.shards import assign, is_sharded, local
 from ._model import Model
-from ._schedulers import schedulers_in
+from ._schedulers import drives, schedulers_in
 from ._start import tensors_of
 from ._unmixed import Unmixed
 
@@ -104,19 +105,19 @@ class Tracked:
         item.load_state_dict(_with_live(post["states"][index], item.state_dict(), self._live()))
         self._loaded[index] = self._digest(item)
         # A scheduler keeps its result in the optimizer.
-        scheduled = [scheduler.optimizer for scheduler in schedulers_in(item)]
         for optimizer, rates in zip(self._optimizers, post["rates"]):
-            for group, rate in zip(optimizer.param_groups, rates if optimizer in scheduled else ()):
+            scheduled = any(drives(scheduler, optimizer) for scheduler in schedulers_in(item))
+            for group, rate in zip(optimizer.param_groups, rates if scheduled else ()):
                 group["lr"] = group["lr"].fill_(rate) if isinstance(group["lr"], torch.Tensor) else rate
 
     def _live(self) -> set[int]:
         """The addresses of the model's tensors. A moving average may list those in its state beside its own."""
-        return {tensor.data_ptr() for tensor in tensors_of(self._module).values() if tensor.numel()}
+        return {local(tensor).data_ptr() for tensor in tensors_of(self._module).values() if tensor.numel()}
 
     def _digest(self, item: Stateful) -> object:
         tensors: dict[str, torch.Tensor] = {}
         text, live = _pack(item.state_dict(), tensors), self._live()
-        return text, [fingerprint(tensor) for tensor in tensors.values() if tensor.data_ptr() not in live]
+        return text, [fingerprint(tensor) for tensor in tensors.values() if local(tensor).data_ptr() not in live]
 
     def _rates(self) -> list[list[float]]:
         return [[float(group.get("lr") or 0.0) for group in item.param_groups] for item in self._optimizers]
@@ -146,7 +147,9 @@ def _pack(state: object, tensors: dict[str, torch.Tensor]) -> str:
 def _with_live(saved: Any, own: Any, live: set[int]) -> Any:
     """`saved`, but with this worker's own tensors where those are the model's."""
     if isinstance(own, torch.Tensor):
-        return own if is_plain(own) and own.data_ptr() in live else saved
+        if is_plain(own) and local(own).data_ptr() in live:
+            return own
+        return assign(own, saved) if is_sharded(own) else saved
     if isinstance(own, dict) and isinstance(saved, dict):
         for key in saved.keys() & own.keys():
             saved[key] = _with_live(saved[key], own[key], live)

@@ -9,6 +9,7 @@ import torch
 
 from ._errors import Error
 from ._fingerprint import fingerprint, is_plain
+from ._group.shards import assign, gathered
 from ._model import Model, plain
 
 _SCAN_EVERY = 16  # steps, after as many first ones. Writes through `.data` show only in the values.
@@ -26,7 +27,7 @@ class Unmixed:
         self._mixes_statistics = mixes_statistics
         self.unshared, self.changed = set(unshared), set[str]()
         self.frozen = {name: tensor for name, tensor in model.frozen.items() if is_plain(tensor)}
-        self._frozen_prints = {name: fingerprint(tensor) for name, tensor in self.frozen.items()}
+        self._frozen_prints = {name: fingerprint(gathered(tensor)) for name, tensor in self.frozen.items()}
         self._steps = 0
         self._slots = self._find_slots()
         self.began_with_buffers = bool(self._slots)
@@ -75,13 +76,13 @@ class Unmixed:
     def changed_frozen(self) -> dict[str, torch.Tensor]:
         """Reads all frozen parameters."""
         for name, tensor in self.frozen.items():
-            if name not in self.changed and fingerprint(tensor) != self._frozen_prints[name]:
+            if name not in self.changed and fingerprint(gathered(tensor)) != self._frozen_prints[name]:
                 self.changed.add(name)
         return {name: tensor for name, tensor in self.frozen.items() if name in self.changed}
 
     def untouched(self, name: str) -> bool:
         """Whether the script has left this frozen parameter as it began, or as it was last loaded."""
-        return name in self.frozen and fingerprint(self.frozen[name]) == self._frozen_prints[name]
+        return name in self.frozen and fingerprint(gathered(self.frozen[name])) == self._frozen_prints[name]
 
     def constants(self) -> dict[str, int]:
         """Fingerprints of the frozen parameters that every process builds by itself. Call after changed_frozen()."""
@@ -105,9 +106,9 @@ class Unmixed:
             own = self.frozen.get(name) if layer is None else layer._buffers.get(key)
             if own is not None and own.shape == value.shape:
                 with torch.inference_mode(own.is_inference()), torch.no_grad():
-                    own.copy_(value)
+                    assign(own, value)
                 if layer is None:
-                    self._frozen_prints[name] = fingerprint(own)
+                    self._frozen_prints[name] = fingerprint(gathered(own))
             elif resize and self.is_persistent(name):
                 if own is None and layer is not None:  # registered as None, and filled by the first forward pass
                     layer._buffers[key] = value.to(next(iter(self._model.weights.values())).device)

@@ -74,7 +74,9 @@ class Worker:
 
     def join(self, model, optimizer):
         optimizers = optimizer if isinstance(optimizer, list) else [optimizer]
-        return Job(Session(SocketLink(self.script_socket), model, optimizers))
+        session = Session(SocketLink(self.script_socket))
+        session.adopt(model, optimizers)
+        return Job(session)
 
     def ops(self, op):
         return [request for request in self.requests if request["op"] == op]
@@ -165,6 +167,7 @@ class Worker:
 
     def _open(self):
         hello = {"job": "test", "seed": 1, "algorithm": "allreduce" if self.sync == "gradients" else "gossip-grad"}
+        hello["replicas"] = self.size
         self._send(
             "hello", version=self.version, rank=self.rank, size=self.size, view=self.view, sync=self.sync, **hello
         )
@@ -173,7 +176,7 @@ class Worker:
         self.plan = plan
         length = {"samples", "batch_size"} if "samples" in plan else {"steps"}
         tensors = {"weights", "buffers", "unmixed_buffers", "mirrored", "scratch", "layout", "codec", "has_16_bits"}
-        assert plan.keys() == {"op", "version", "epochs", "start", "gaps", *tensors} | length
+        assert plan.keys() == {"op", "version", "epochs", "start", "gaps", "processes", *tensors} | length
         int(plan["layout"], 16)
         end = 0
 

@@ -9,6 +9,7 @@ from safetensors.torch import load_file
 
 from gossipgrad import _files, _safetensors, _staging
 from gossipgrad._exchange.codec import Codec
+from gossipgrad._group.link import Group
 from gossipgrad._model import Model
 from gossipgrad._replica import Replica
 
@@ -16,7 +17,7 @@ from gossipgrad._replica import Replica
 class Side:
     def __init__(self, values, encoding, rank=0):
         model = torch.nn.ParameterList([values.clone()])
-        replica = Replica(Model(model, [torch.optim.SGD(model.parameters())]))
+        replica = Replica(Model(model, [torch.optim.SGD(model.parameters())], Group()))
         replica.share(mmap.mmap(-1, 4 * values.numel()), [0], [])
         self.weight, self.codec = model[0].detach(), Codec(replica, [(0, values.numel())], encoding, 1, rank)
 
@@ -90,7 +91,7 @@ def test_a_file_in_pieces_is_the_same_file(tmp_path, monkeypatch):
     tensors = {"a": torch.randn(3, 50, 7).permute(2, 0, 1), "b": torch.randn(99).bfloat16(), "c": torch.tensor(True)}
     tensors["empty"] = torch.zeros(0, 3)
     with open(tmp_path / "file", "w+b") as file:
-        _files.write(file.fileno(), tensors)
+        _files.write(file.fileno(), _files.content(tensors))
         reader = _files.Reader(file.fileno())
         torch.testing.assert_close({n: reader.read_into(n, torch.empty_like(t)) for n, t in tensors.items()}, tensors)
     assert (tmp_path / "file").read_bytes() == _safetensors.dump(tensors)

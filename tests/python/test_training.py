@@ -339,15 +339,14 @@ def test_models_that_cannot_train_are_refused_at_the_start(make, cause):
     assert not worker.requests
 
 
-def test_wrappers_are_refused():
+def test_the_first_fsdp_is_refused():
     from torch.distributed.fsdp import FullyShardedDataParallel
 
-    for wrapper, cause in [(nn.parallel.DistributedDataParallel, "model itself"), (FullyShardedDataParallel, "FSDP")]:
-        model = wrapper.__new__(wrapper)  # a real one needs a process group
-        nn.Module.__init__(model)
-        model.training_state = None
-        with pytest.raises(Error, match=cause):
-            next(gossipgrad.join(model, sgd(mlp())).steps(1))
+    model = FullyShardedDataParallel.__new__(FullyShardedDataParallel)  # a real one needs a process group
+    nn.Module.__init__(model)
+    model.training_state = None
+    with pytest.raises(Error, match="fully_shard"):
+        next(gossipgrad.join(model, sgd(mlp())).steps(1))
 
 
 def test_a_parameter_that_moves_in_the_last_step_of_a_long_run_is_noticed():

@@ -9,12 +9,14 @@ from __future__ import annotations
 import random
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import accumulate
+from itertools import accumulate, groupby
 from typing import TYPE_CHECKING
 
 import torch
 
 from .. import _staging
+from .._group.shards import first_value, gathered, local
+from .._mirror import needs_twin
 from .._seeds import derive
 
 if TYPE_CHECKING:
@@ -30,12 +32,14 @@ _TYPES = {"bf16": torch.bfloat16, "fp16": torch.float16, "int8": torch.int8}
 _QUIET_NAN, _EXPONENT = 0x7FC00000, 0x7F800000  # bits of a float32
 
 
-def describe(weights: Mapping[str, torch.Tensor]) -> str:
-    """Equal for scripts whose messages are alike. Empty if the weights cannot be encoded where they are."""
-    first = next(iter(weights.values()))
-    fits = all(w.device == first.device and w.stride() == _staging.dense_strides(w) for w in weights.values())
-    known = _staging.device_type(first) in ("cpu", "cuda")
-    return " ".join(str(weight.dtype) for weight in weights.values()) if fits and known else ""
+def describe(replica: Replica) -> str:
+    """Equal for scripts whose messages are alike. Empty if the worker is to mix the weights."""
+    weights = replica.model.weights.values()
+    first = next(iter(weights))
+    fits = all(w.device == first.device and w.stride() == _staging.dense_strides(w) for w in weights)
+    if not (fits and _staging.device_type(first) in ("cpu", "cuda") and any(map(needs_twin, weights))):
+        return ""
+    return " ".join(str(weight.dtype) for weight in weights)
 
 
 def _wire_types(weights: Mapping[str, torch.Tensor], encoding: str) -> dict[str, torch.dtype]:
@@ -73,6 +77,13 @@ class _Piece:
 
     def of(self, tensor: torch.Tensor) -> torch.Tensor:
         return _staging.flat(tensor)[self.begin : self.begin + self.count]
+
+    def held(self, weight: torch.Tensor) -> tuple[slice, slice]:
+        """What this process holds of the piece: its place in the piece, and in the process's part of the weight."""
+        start = first_value(weight) - self.begin
+        first = max(0, start)
+        last = max(first, min(self.count, start + local(weight).numel()))
+        return slice(first, last), slice(first - start, last - start)
 
     def values(self, message: torch.Tensor) -> torch.Tensor:
         return message[self.values_at : self.values_at + self.count * self.dtype.itemsize].view(self.dtype)
@@ -132,9 +143,7 @@ class Codec:
 
     def encode(self, fragment: int, draw: int, message: torch.Tensor) -> None:
         shift = derive(self._seed, draw)
-        norms = [
-            self._write(piece, piece.of(self._weights[piece.name]), shift, message) for piece in self._pieces[fragment]
-        ]
+        norms = [self._write(piece, values, shift, message) for piece, values in self._whole(fragment)]
         self._write_header(message, norms, self._distances)
         self._distances = []
 
@@ -151,8 +160,8 @@ class Codec:
 
     def pull(self, fragment: int, theirs: torch.Tensor, share: float, difference: torch.Tensor) -> None:
         norms = []
-        for piece, targets, a, _ in self._walk(fragment):
-            piece.decode(theirs, a).sub_(targets[0]).mul_(share)
+        for (piece, targets, a, _), (_, values) in zip(self._walk(fragment), self._whole(fragment)):
+            piece.decode(theirs, a).sub_(values).mul_(share)
             norms.append(self._write(piece, a, self._random.randrange(_NOISE), difference))
             self._add(piece, targets, piece.decode(difference, a), 1)
         self._write_header(difference, norms, [])
@@ -171,20 +180,30 @@ class Codec:
         self._mixes[fragment] += 1
         return self._mixes[fragment] % _INSPECT_EVERY == 2  # in the first, the replicas of a new run are equal
 
+    def _whole(self, fragment: int) -> Iterator[tuple[_Piece, torch.Tensor]]:
+        """Each process of a group encodes all of a fragment, so that no message depends on the group's size."""
+        for name, pieces in groupby(self._pieces[fragment], key=lambda piece: piece.name):
+            weight = gathered(self._weights[name])
+            yield from ((piece, piece.of(weight)) for piece in pieces)
+
     def _walk(self, fragment: int) -> Iterator[tuple[_Piece, list[torch.Tensor], torch.Tensor, torch.Tensor]]:
         """Each piece with the values that are to move, of its weight or master first, and two scratch vectors."""
         masters, companions = self._replica.followers()
         for piece in self._pieces[fragment]:
-            weight = self._weights[piece.name]
+            weight, (inside, held) = local(self._weights[piece.name]), piece.held(self._weights[piece.name])
             moving = [masters.get(piece.name, weight), *companions.get(piece.name, ())]
-            places = [piece.of(_staging.lay_out_like(weight, tensor)) for tensor in moving]
-            targets = [place.to(weight.device) for place in places]  # an optimizer may keep its state on the CPU
+            places = [_staging.flat(_staging.lay_out_like(weight, tensor))[held] for tensor in moving]
+            targets = list(places)
+            for index, place in enumerate(places):
+                if len(place) < piece.count or place.device != weight.device:  # a shard, or offloaded state
+                    targets[index] = weight.new_zeros(piece.count, dtype=place.dtype)
+                    targets[index][inside] = place
             yield piece, targets, self._scratch[0][: piece.count], self._scratch[1][: piece.count]
             for place, target in zip(places, targets):
                 if place is not target:
-                    place.copy_(target)
+                    place.copy_(target[inside])
             if piece.name in masters:
-                piece.of(weight).copy_(targets[0])
+                _staging.flat(weight)[held] = places[0]
 
     def _write(self, piece: _Piece, values: torch.Tensor, shift: int, message: torch.Tensor) -> torch.Tensor:
         """Returns their norm."""

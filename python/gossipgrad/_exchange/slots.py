@@ -27,14 +27,15 @@ _POLL_SECONDS = 0.0002
 
 
 class Slots:
-    def __init__(self, codec: Codec, bus: Bus, descriptor: int, attach: dict[str, Any]) -> None:
-        """Borrows the `descriptor` of the socket for notices."""
-        self._codec, self._bus, self._awaited = codec, bus, attach["awaited"]
+    def __init__(self, codec: Codec, bus: Bus, descriptor: int, attach: dict[str, Any], leads: bool) -> None:
+        """Borrows the `descriptor` of the socket for notices. Only the process that `leads` a group fills slots."""
+        self._leads = leads
+        self._codec, self._bus, self._awaited = codec, bus, attach["awaited"] and leads
         self._notices = socket.socket(fileno=os.dup(descriptor))
         self._notices.settimeout(None)
         self._slots: dict[int, torch.Tensor] = {}
         # The two messages on the device. On the CPU they are the slots themselves.
-        size = max(codec.sizes) if bus.is_cuda else 0
+        size = max(codec.sizes) if bus.is_cuda or not leads else 0
         self._own, self._theirs = (torch.zeros(size, dtype=torch.uint8, device=bus.device) for _ in range(2))
         self._encoded: int | None = None  # the fragment in _own
         self._downloaded = self._uploaded = self._consumed = bus.mark()
@@ -42,14 +43,15 @@ class Slots:
         self._heard = self._taken = attach["arrivals"]
         self._loaded = 0  # the arrival in _theirs
         self._downloads: queue.SimpleQueue[tuple[Any, torch.Tensor] | None] = queue.SimpleQueue()
-        targets = (self._report_downloads, self._upload_arrivals) if bus.is_cuda else ()
+        targets = (self._report_downloads, self._upload_arrivals) if bus.is_cuda and leads else ()
         self._threads = [threading.Thread(target=target, name="gossipgrad", daemon=True) for target in targets]
         for thread in self._threads:
             thread.start()
 
     def close(self) -> None:
         self._downloads.put(None)
-        self._notices.shutdown(socket.SHUT_RD)
+        if self._leads:
+            self._notices.shutdown(socket.SHUT_RD)
         for thread in self._threads:
             thread.join(_THREAD_SECONDS)
         self._notices.close()
@@ -70,7 +72,7 @@ class Slots:
         if action in ("encode", "pull"):
             self._fill(slot, keys)
         else:
-            self._take(slot, keys["arrival"])
+            self._take(slot, keys["arrival"] if self._leads else 0)
             if action == "subtract":
                 self._codec.subtract(fragment, self._theirs)
             elif action == "replace":
@@ -94,7 +96,7 @@ class Slots:
             self._bus.unpin(self._slots.pop(number))
 
     def _fill(self, slot: torch.Tensor, keys: dict[str, Any]) -> None:
-        if not self._bus.is_cuda:
+        if not self._bus.is_cuda and self._leads:
             self._own = slot
         self._bus.wait(self._downloaded)
         if keys["action"] == "encode":
@@ -102,6 +104,8 @@ class Slots:
             self._encoded = keys["fragment"]
         else:
             self._codec.pull(keys["fragment"], self._theirs, keys["share"], self._own)
+        if not self._leads:
+            return
         if self._bus.is_cuda:
             self._downloaded = self._bus.download([(self._own[: len(slot)], slot)])
             self._downloads.put((self._downloaded, slot))

@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How long steps, rounds and the job are."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, fields
+from typing import Any
+
+from .._errors import Error, require_count
+
+_DEFAULT_ROUNDS = 10  # of a job whose length is given in steps
+
+
+@dataclass(frozen=True)
+class Length:
+    """The arguments of job.loader() that say how long steps, rounds and the job are."""
+
+    epochs: int | None
+    steps: int | None
+    round_steps: int | None
+    batch_size: int
+    accumulate: int
+    global_batch: int | None
+    width: int = 1  # the processes of a worker that steps are planned for
+
+    def __post_init__(self) -> None:
+        for field in fields(self):
+            if getattr(self, field.name) is not None or field.name in ("batch_size", "accumulate"):
+                require_count(field.name, getattr(self, field.name))
+        if self.epochs and self.steps:
+            raise Error("job.loader() takes epochs= or steps=, not both")
+        if self.global_batch and self.accumulate > 1:
+            raise Error("job.loader() takes global_batch= or accumulate=, not both: the first sets the second")
+        if self.global_batch and self.global_batch % self.batch_size:
+            raise Error(f"global_batch={self.global_batch} must be a multiple of batch_size={self.batch_size}")
+
+    @property
+    def sliced(self) -> bool:
+        """Rounds are slices of the sample order instead of epochs."""
+        return bool(self.steps or self.round_steps)
+
+    def step_samples(self, workers: int) -> int:
+        return self.global_batch or workers * self.width * self.batch_size * self.accumulate
+
+    def plan(self, samples: int, workers: int) -> tuple[dict[str, Any], int, int]:
+        """Returns the keys for `open`, and the planned steps of the job and of an epoch or round."""
+        batch, own = self.step_samples(workers), self.width * self.batch_size * self.accumulate
+        plan = {"samples": samples, "batch_size": own, "epochs": self.epochs or 1}
+        if self.global_batch:
+            plan["global_batch"] = self.global_batch
+        if not self.sliced:
+            return plan, -(-samples // batch) * plan["epochs"], -(-samples // batch)
+        total = self.steps * batch if self.steps else samples * plan["epochs"]
+        steps = -(-total // batch)
+        round_steps = self.round_steps or -(-steps // _DEFAULT_ROUNDS)
+        rounds = -(-steps // round_steps)
+        last = total - (rounds - 1) * round_steps * batch
+        plan.update(samples=round_steps * batch, last_samples=last, epochs=rounds, dataset=samples)
+        return plan, steps, round_steps

@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The order of an epoch of a data set with indices. All workers compute the same."""
+
+from __future__ import annotations
+
+import contextlib
+import random
+import sys
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import torch
+from torch.utils.data import DistributedSampler
+
+from .._errors import Error
+from .._seeds import derive
+
+
+class Shuffled:
+    """As DistributedSampler.
+
+    Attributes:
+    length: the positions of an epoch.
+    """
+
+    def __init__(self, length: int, shuffle: bool) -> None:
+        self.length, self._shuffle = length, shuffle
+        self._order: tuple[int, torch.Tensor] | None = None  # with its seed
+
+    def keys(self, seed: int, epoch: int, places: list[int]) -> list[Any]:
+        if not self._shuffle:
+            return places
+        seed = (seed + epoch) % 2**64
+        if self._order is None or self._order[0] != seed:
+            generator = torch.Generator().manual_seed(seed)
+            self._order = (seed, torch.randperm(self.length, generator=generator, device="cpu"))
+        return list(self._order[1][places].tolist())
+
+
+class Sampled:
+    """A position is one draw of the script's sampler, or with `batches` one batch."""
+
+    def __init__(self, sampler: Any, batches: bool, warn: Callable[[str], None]) -> None:
+        self._sampler, self._batches, self._warn, self._name = sampler, batches, warn, type(sampler).__name__
+        if isinstance(sampler, Iterator):
+            raise Error(f"the sampler is a {self._name}, which can be read only once: pass a list, or a Sampler")
+        if any((getattr(part, "num_replicas", None) or 1) > 1 for part in _parts(sampler)):
+            raise Error(
+                f"this {self._name} gives one rank's share, but the job shares it out: set num_replicas=1, rank=0"
+            )
+        self.length = len(sampler) if hasattr(sampler, "__len__") else len(self._unroll(0, 0))
+        self._order: tuple[tuple[int, int], list[Any]] | None = None
+
+    def keys(self, seed: int, epoch: int, places: list[int]) -> list[Any]:
+        if self._order is None or self._order[0] != (seed, epoch):
+            draws = self._unroll(seed, epoch)
+            if not draws:
+                raise Error(f"the {self._name} gave nothing in epoch {epoch}")
+            if self._order is None and repr(draws[:100]) != repr(self._unroll(seed, epoch)[:100]):
+                self._warn(
+                    f"the {self._name} does not repeat its order, so the workers' shares may overlap and leave samples "
+                    "unread. Let it depend only on set_epoch(), or on the generators of torch, random or numpy"
+                )
+            if len(draws) > self.length:
+                self._warn(f"the {self._name} gives more than its length of {self.length}, and the rest stays unread")
+            self._order = ((seed, epoch), draws)
+        picked = [self._order[1][place % len(self._order[1])] for place in places]
+        return [key for batch in picked for key in batch] if self._batches else picked
+
+    def _unroll(self, seed: int, epoch: int) -> list[Any]:
+        seed = derive(seed, epoch)
+        with _global_seed(seed):
+            for part in _parts(self._sampler):
+                for value in getattr(part, "__dict__", {}).values():
+                    _reseed(value, seed)
+                if hasattr(part, "set_epoch"):
+                    part.set_epoch(epoch)
+            return list(self._sampler)
+
+
+def _parts(sampler: Any) -> Iterator[Any]:
+    while sampler is not None:
+        yield sampler
+        sampler = getattr(sampler, "sampler", None)
+
+
+def _reseed(value: Any, seed: int) -> None:
+    if isinstance(value, torch.Generator):
+        value.manual_seed(seed)
+    elif isinstance(value, random.Random) or type(value).__name__ == "RandomState":
+        value.seed(seed)
+    elif hasattr(type(value), "bit_generator"):
+        value.bit_generator.state = type(value.bit_generator)(seed).state
+
+
+@contextlib.contextmanager
+def _global_seed(seed: int) -> Iterator[None]:
+    with torch.random.fork_rng(devices=[]), contextlib.ExitStack() as stack:
+        torch.default_generator.manual_seed(seed)
+        stack.callback(random.setstate, random.getstate())
+        random.seed(seed + 1)
+        if numpy := sys.modules.get("numpy"):
+            stack.callback(numpy.random.set_state, numpy.random.get_state())
+            numpy.random.seed(seed + 2)
+        yield
+
+
+def order_of(
+    dataset: Any, shuffle: bool, sampler: Any, batch_sampler: Any, warn: Callable[[str], None]
+) -> Shuffled | Sampled:
+    if batch_sampler is not None:
+        return Sampled(batch_sampler, True, warn)
+    if type(sampler) is DistributedSampler:
+        return Shuffled(len(dataset), sampler.shuffle)
+    if sampler is not None:
+        return Sampled(sampler, False, warn)
+    if not hasattr(dataset, "__len__"):
+        raise Error(
+            f"job.loader() takes a data set with a length, or an IterableDataset, not a {type(dataset).__name__}"
+        )
+    return Shuffled(len(dataset), shuffle)

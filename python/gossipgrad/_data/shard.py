@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""This worker's unread part of an epoch or round, and the batches that this process makes of it."""
+
+from __future__ import annotations
+
+import array
+from collections.abc import Iterator
+from itertools import groupby
+from typing import Any
+
+from torch.utils.data import DataLoader, IterableDataset
+
+from .._errors import Error
+from .._link import Frame
+from .._session import Session
+from .order import Sampled, Shuffled, order_of
+from .streams import ENDLESS, Stream
+
+OF_PROCESSES = ("num_workers", "worker_init_fn", "multiprocessing_context", "timeout", "prefetch_factor")
+
+
+class Shard:
+    """The orders of all epochs of the data form one sequence, of which the job's epoch or round is a slice.
+
+    Attributes:
+    samples: the positions of an epoch of the data.
+    whole_steps: a short step has as many batches as any other.
+    pace: own steps for each of the job's.
+    """
+
+    def __init__(
+        self, session: Session, dataset: Any, batch_size: int, shuffle: bool, fill: bool, options: dict[str, Any]
+    ) -> None:
+        self.samplers = sampler, batch_sampler = options.pop("sampler", None), options.pop("batch_sampler", None)
+        if isinstance(dataset, DataLoader):
+            raise Error("job.loader() takes the place of the DataLoader: pass it the dataset")
+        if not options.get("in_order", True):
+            raise Error("job.loader() needs in_order=True to know which samples were read")
+        if batch_sampler is not None and (batch_size != 1 or sampler is not None or fill):
+            raise Error("batch_sampler= takes the place of batch_size=, sampler= and drop_last=")
+        self._order: Shuffled | Sampled | Stream
+        if isinstance(dataset, IterableDataset):
+            if sampler is not None or batch_sampler is not None:
+                raise Error("an IterableDataset has no indices, so it takes no sampler= or batch_sampler=")
+            if session.group.size > 1 and type(dataset).__module__.startswith("webdataset"):
+                raise Error(
+                    "a WebDataset would split itself among a worker's processes: pass gossipgrad.Shards instead"
+                )
+            processes = {name: options.pop(name) for name in OF_PROCESSES if name in options}
+            processes["prefetch_factor"] = (processes.get("prefetch_factor") or 2) * batch_size
+            options.pop("persistent_workers", None)
+            self._order = dataset = Stream(dataset, shuffle, processes, session.warn)
+        else:
+            self._order = order_of(dataset, shuffle, sampler, batch_sampler, session.warn)
+        length = self._order.length
+        self.samples = self.slice = length - (length % batch_size if fill and length != ENDLESS else 0)
+        if not 0 < self.samples < 2**31 and length != ENDLESS:
+            raise Error(f"the dataset has {length} samples; it needs {batch_size if fill else 1} to 2**31 - 1")
+        self._session, self._group, self._batch_size, self._fill = session, session.group, batch_size, fill
+        self._loader: Any = DataLoader(dataset, batch_sampler=self, **options)
+        self._batches: Iterator[Any] | None = None
+        self._positions = array.array("I")
+        self._step = batch_size  # positions
+        self._read = self._first = 0  # positions of the steps that have begun; of those before the present one
+        self.epoch, self.pace, self.whole_steps = -1, 1.0, False
+
+    @property
+    def left(self) -> int:
+        return max(0, len(self._positions) - self._read)
+
+    @property
+    def steps_left(self) -> int:
+        return -(-self.left // self._step)
+
+    def deal(self, step: Frame) -> bool:
+        """Returns whether that `step` brings other positions."""
+        keys = step.keys
+        if not keys.get("deal"):
+            return False
+        dealt = (keys["epoch"], array.array("I", step.blob), keys["batch_size"])
+        if dealt == (self.epoch, self._positions[self._read :], self._step):
+            return False
+        (self.epoch, self._positions, self._step), self._read, self._batches = dealt, 0, None
+        ahead = (self.epoch + 1) * keys["steps_per_epoch"] - keys["step"]
+        self.pace = self.steps_left / max(1, ahead) if keys.get("no_wait") else 1.0
+        return True
+
+    def begin_step(self) -> int:
+        """Returns its number of batches."""
+        self._first, self._read = self._read, self._read + self._step
+        return len(self._split(self._positions[self._first : self._read]))
+
+    def fetch(self, otherwise: object) -> Any:
+        if self._batches is None:
+            if isinstance(self._order, Stream):
+                self._order.readers = self._session.state.readers
+            self._batches = iter(self._loader)
+        return next(self._batches, otherwise)
+
+    def release(self) -> None:
+        """Between steps. Ends the DataLoader's processes."""
+        self._batches = None
+
+    def __iter__(self) -> Iterator[list[Any]]:
+        """As the DataLoader's batch sampler."""
+        offset, positions, step = self.epoch * self.slice, self._positions[self._first :], self._step
+        steps = (positions[start : start + step] for start in range(0, len(positions), step))
+        return (self._keys(offset, batch) for each in steps for batch in self._split(each))
+
+    def batches_of(self, positions: int) -> int:
+        return -(-positions // (self._batch_size * self._group.size))
+
+    def _split(self, step: array.array[int]) -> list[array.array[int]]:
+        """All processes of a group get equally many batches, so some positions may come twice."""
+        size, count = self._group.size, self.batches_of(self._step if self.whole_steps else len(step))
+        each = max(count, -(-len(step) // size))
+        own = (step + step[-1:] * (each * size - len(step)))[self._group.rank :: size]
+        if size == self._session.width and not self.whole_steps:
+            return [own[start : start + self._batch_size] for start in range(0, each, self._batch_size)]
+        return [own[index * each // count : (index + 1) * each // count] for index in range(count)]
+
+    def _keys(self, offset: int, batch: array.array[int]) -> list[Any]:
+        places = [divmod(offset + at, self.samples) for at in batch]
+        while self._fill and len(places) < self._batch_size:
+            places.append((places[-1][0], places[-1][1] + 1))
+        order, seed = self._order, self._session.state.order_seed
+        runs = groupby(places, key=lambda place: place[0])
+        return [key for epoch, run in runs for key in order.keys(seed, epoch, [at % order.length for _, at in run])]

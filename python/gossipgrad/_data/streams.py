@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Streams as data sets with positions.
+
+A stream is cut into lanes, and position p is record p // lanes of lane p % lanes. The job deals positions in turn, so
+each process follows one lane. After a fault it opens others too, and skips what has been read.
+"""
+
+from __future__ import annotations
+
+import bisect
+import itertools
+import math
+import random
+import sys
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any
+
+from torch.utils.data import DataLoader, IterableDataset
+
+from .._errors import Error
+from .._seeds import derive
+
+ENDLESS = 2**62
+_MIN_SHARDS_OF_UNEVEN_LANE = 16  # the records of a shorter lane come round more often
+_END = object()
+
+
+class Shards(IterableDataset[Any]):
+    """A stream in files, whose samples job.loader() accounts for.
+
+    `open(name, seed)` returns the samples of one shard, in the same order whenever it gets the same seed. `counts` has
+    the number of samples of each shard, or one number for all. Without it, the job's length must be given in steps.
+    """
+
+    def __init__(
+        self, names: Iterable[Any], open: Callable[[Any, int], Iterable[Any]], counts: Sequence[int] | int | None = None
+    ) -> None:
+        self.names, self.open = list(names), open
+        self.counts = (
+            [counts] * len(self.names) if isinstance(counts, int) else None if counts is None else list(counts)
+        )
+        if isinstance(names, str) or not self.names:
+            raise Error(f"Shards takes a list of at least one name, not {names!r}")
+        if self.counts is not None and len(self.counts) != len(self.names):
+            raise Error(f"Shards has {len(self.names)} names, but {len(self.counts)} counts")
+
+    def __iter__(self) -> Iterator[Any]:
+        return (sample for name in self.names for sample in self.open(name, 0))
+
+
+def stream_length(stream: Any) -> int:
+    if isinstance(stream, Shards):
+        return ENDLESS if stream.counts is None else sum(stream.counts)
+    try:
+        return len(stream)
+    except TypeError:
+        return ENDLESS
+
+
+def _shard_count(stream: Any) -> int:
+    """0 if the stream is not known to repeat its order."""
+    if isinstance(stream, Shards):
+        return len(stream.names)
+    datasets = sys.modules.get("datasets")
+    return int(stream.num_shards) if datasets and isinstance(stream, datasets.IterableDataset) else 0
+
+
+def _unchanged(sample: Any) -> Any:
+    return sample
+
+
+class _Opened(IterableDataset[Any]):
+    def __init__(self, shards: Shards, index: int, seed: int) -> None:
+        self._shards, self._index, self._seed = shards, index, seed
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(self._shards.open(self._shards.names[self._index], self._seed))
+
+
+class Stream:
+    """Both the order and the data set of a loader. Its keys are (seed, epoch, position).
+
+    Attributes:
+    readers: the processes that the job was planned for.
+    """
+
+    def __init__(self, stream: Any, shuffle: bool, processes: dict[str, Any], warn: Callable[[str], None]) -> None:
+        """`processes` are the DataLoader's arguments for them."""
+        self._stream, self._shuffle, self._processes, self._warn = stream, shuffle, processes, warn
+        self.length, self.readers = stream_length(stream), 1
+        self._cursors: dict[int, tuple[object, int, Iterator[Any]]] = {}  # by lane: what is open, and the next record
+        self._layout: tuple[int, list[int], list[int]] | None = None  # an epoch, its shards, and their ends
+
+    def keys(self, seed: int, epoch: int, places: list[int]) -> list[Any]:
+        return [(seed, epoch, place) for place in places]
+
+    def __getitem__(self, key: tuple[int, int, int]) -> Any:
+        seed, epoch, place = key
+        stream, shards = self._stream, _shard_count(self._stream)
+        if isinstance(stream, Shards) and stream.counts is not None:
+            return self._counted(stream.counts, seed, epoch, place)
+        if not shards and self.readers > 1:
+            self._warn(
+                f"the samples of the {type(stream).__name__} are split between the workers, but not accounted for: "
+                "each must get all of it, and keeps its turns. "
+                "Use gossipgrad.Shards, or a stream of the datasets library"
+            )
+        even = math.gcd(shards or 1, self.readers)
+        lanes = self.readers if shards >= _MIN_SHARDS_OF_UNEVEN_LANE * self.readers else even
+        record, lane = divmod(place, lanes)
+        return self._read(lane, epoch, record, lambda: self._cycle(seed, epoch, lane, lanes))
+
+    def _counted(self, counts: list[int], seed: int, epoch: int, place: int) -> Any:
+        if self._layout is None or self._layout[0] != epoch:
+            order = self._ordered(range(len(counts)), seed, epoch)
+            self._layout = (epoch, order, list(itertools.accumulate(counts[index] for index in order)))
+        (_, order, ends), (record, lane) = self._layout, divmod(place, self.readers)
+        record += lane * (self.length // self.readers) + min(lane, self.length % self.readers)
+        at = bisect.bisect_right(ends, record)
+        shard, left = order[at], ends[at] - record
+        sample = self._read(lane, (epoch, shard), counts[shard] - left, lambda: self._open(shard, seed, epoch))
+        if sample is _END or (left == 1 and next(self._cursors[lane][2], _END) is not _END):
+            how = "fewer" if sample is _END else "more"
+            raise Error(f"the shard {self._stream.names[shard]} has {how} samples than its count of {counts[shard]}")
+        return sample
+
+    def _read(self, lane: int, source: object, record: int, open: Callable[[], Iterator[Any]]) -> Any:
+        cursor = self._cursors.get(lane)
+        if cursor is None or cursor[0] != source or cursor[1] > record:
+            cursor = (source, 0, open())
+        self._cursors[lane] = (source, record + 1, cursor[2])
+        return next(itertools.islice(cursor[2], record - cursor[1], None), _END)
+
+    def _cycle(self, seed: int, first: int, lane: int, lanes: int) -> Iterator[Any]:
+        for epoch in itertools.count(first):
+            sample = _END
+            for sample in self._pass(seed, epoch, lane, lanes):
+                yield sample
+            if sample is _END:
+                raise Error(
+                    f"the {type(self._stream).__name__} gave no sample in pass {epoch + 1}; it must start again"
+                )
+
+    def _pass(self, seed: int, epoch: int, lane: int, lanes: int) -> Iterator[Any]:
+        if isinstance(self._stream, Shards):
+            for shard in self._ordered(range(lane, len(self._stream.names), lanes), seed, epoch):
+                yield from self._open(shard, seed, epoch)
+            return
+        part = self._stream.shard(lanes, lane) if lanes > 1 else self._stream
+        if hasattr(part, "set_epoch"):
+            part.set_epoch(epoch)
+        yield from self._iterate(part, _shard_count(part) or ENDLESS)
+
+    def _ordered(self, shards: range, seed: int, epoch: int) -> list[int]:
+        return random.Random(derive(seed, epoch)).sample(shards, len(shards)) if self._shuffle else list(shards)
+
+    def _open(self, shard: int, seed: int, epoch: int) -> Iterator[Any]:
+        return self._iterate(_Opened(self._stream, shard, derive(seed, epoch, shard)), 1)
+
+    def _iterate(self, part: Any, max_processes: int) -> Iterator[Any]:
+        if not (count := min(self._processes.get("num_workers", 0), max_processes)):
+            return itertools.chain(part)
+        return iter(DataLoader(part, None, collate_fn=_unchanged, **{**self._processes, "num_workers": count}))

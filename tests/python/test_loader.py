@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""job.loader() where a DataLoader would stand: other people's loops, samplers and streams."""
+
+import collections
+import random
+import threading
+
+import pytest
+import torch
+from fake_worker import Worker, together
+from torch.utils.data import BatchSampler, IterableDataset, RandomSampler, WeightedRandomSampler
+
+from gossipgrad import Error, Shards
+
+
+def join(worker):
+    model = torch.nn.Linear(1, 1)
+    torch.nn.init.ones_(model.weight), torch.nn.init.ones_(model.bias)
+    optimizer = torch.optim.SGD(model.parameters(), 0.01)
+
+    def train(batch):
+        before = model.weight.item()
+        optimizer.zero_grad()
+        model(batch.float()[:, None] / 10).square().mean().backward()
+        optimizer.step()
+        return before
+
+    return worker.join(model, optimizer), train
+
+
+def ahead(batches, depth):
+    held = []
+    for batch in batches:
+        held.append(batch)
+        if len(held) > depth:
+            yield held.pop(0)
+    yield from held
+
+
+def exactly_len(loader):
+    batches = iter(loader)
+    for _ in range(len(loader)):
+        yield next(batches)
+
+
+@pytest.mark.parametrize("sync", ["none", "gradients"])
+@pytest.mark.parametrize("wrap", [exactly_len, *(lambda loader, d=d: ahead(loader, d) for d in (1, 3, 7))])
+def test_a_wrapped_loader_trains_as_the_bare_one(wrap, sync):
+    def run(wrap, worker):
+        job, train = join(worker)
+        loader = job.loader(range(24), 2, epochs=3, shuffle=False)
+        seen = [(job.step, batch.tolist(), train(batch)) for _ in range(3) for batch in wrap(loader)]
+        job.finish()
+        return seen
+
+    assert together(lambda worker: run(wrap, worker), sync) == together(lambda worker: run(iter, worker), sync)
+
+
+@pytest.mark.parametrize("wrap", [iter, lambda loader: ahead(loader, 1)])
+@pytest.mark.parametrize("lost_at", [2, 7])
+def test_no_loop_is_longer_than_its_length_and_the_rest_comes_later(lost_at, wrap):
+    with Worker(size=2, on={lost_at: lambda worker: worker.new_view(1)}) as worker:
+        job, train = join(worker)
+        loader, read = job.loader(range(10), epochs=2, shuffle=False), []
+        for _ in job.epochs():
+            length, batches = len(loader), [(train(batch), batch.item())[1] for batch in wrap(loader)]
+            assert len(batches) <= length
+            read += batches
+    expected = [0, 2, *range(4, 10), *(range(10) if lost_at == 2 else range(0, 10, 2))]
+    assert collections.Counter(read) >= collections.Counter(expected)
+
+
+def test_a_thread_that_prefetches_is_refused():
+    with Worker() as worker, pytest.raises(Error, match="another thread reads"):
+        job, train = join(worker)
+        batches = iter(job.loader(range(4)))
+        thread = threading.Thread(target=next, args=[batches])
+        thread.start(), thread.join()
+        train(torch.ones(1))
+
+
+def read_by(rank, size, dataset, on=None, **options):
+    """The batches of each epoch."""
+    torch.manual_seed(0)
+    torch.rand(rank), random.seed(rank)
+    with Worker(rank, size, on=on) as worker:
+        job, _ = join(worker)
+        loader = job.loader(dataset, epochs=2, **options)
+        return [[batch.tolist() for batch in loader] for _ in job.epochs()]
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        lambda: {"sampler": WeightedRandomSampler(range(12), 20)},
+        lambda: {"sampler": RandomSampler(range(12), generator=torch.Generator().manual_seed(random.getrandbits(9)))},
+        lambda: {"batch_sampler": BatchSampler(RandomSampler(range(11)), 3, False)},
+    ],
+)
+def test_the_workers_share_one_order_of_a_sampler(options):
+    whole = read_by(0, 1, range(12), **options())
+    assert whole[0] != whole[1]
+    for rank in range(2):
+        assert read_by(rank, 2, range(12), **options()) == [epoch[rank::2] for epoch in whole]
+
+
+def shards(opened, counts=6):
+    def open_shard(name, seed):
+        opened.append(name)
+        return random.Random(seed).sample(range(6 * name, 6 * name + 6), 6)
+
+    return Shards(range(4), open_shard, counts)
+
+
+@pytest.mark.parametrize("processes", [0, 1])
+def test_each_shard_has_one_reader_until_a_worker_is_lost(processes):
+    opened = []
+    first, second = (read_by(rank, 2, shards(opened), num_workers=processes) for rank in range(2))
+    assert processes or sorted(opened) == [0, 0, 1, 1, 2, 2, 3, 3]
+    survivor = read_by(0, 2, shards([]), {4: lambda worker: worker.new_view(1)})
+    for batches in (first[0] + second[0], first[1] + second[1], survivor[0] + second[0][:4]):
+        assert sorted(batches) == [[index] for index in range(24)]
+
+
+@pytest.mark.parametrize(("count", "word"), [(5, "more"), (7, "fewer")])
+def test_a_wrong_count_is_named(count, word):
+    with pytest.raises(Error, match=f"has {word} samples than its count"):
+        read_by(0, 1, shards([], count))
+
+
+class Numbers(IterableDataset):
+    def __len__(self):
+        return 6
+
+    def __iter__(self):
+        return iter(range(6))
+
+
+def test_any_other_stream_is_split_and_says_so():
+    with pytest.warns(match="not accounted for"):
+        assert read_by(1, 2, Numbers()) == [[[1], [3], [5]]] * 2
