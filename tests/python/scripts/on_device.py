@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pulls each worker's weights to a target of its own. That is linear, so the mean of the replicas must be DDP's model."""
+"""Pulls each worker's weights to a target of its own. That is linear, so the mean of the replicas is DDP's model."""
 
 import argparse
 import time

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Hugging Face's Trainer, or a subclass, as a worker of a job. The manual is docs/frameworks.md.
+
+gossipgrad.transformers.prepare(trainer).train()
+"""
+
+from __future__ import annotations
+
+import copy
+import inspect
+import math
+from typing import Any, TypeVar
+
+import transformers
+
+from .._data.feed import Feed
+from .._errors import Error
+from .._join import connect, runs_alone
+from ._flow import Flow, Gate
+
+__all__ = ["prepare"]
+
+_Trainer = TypeVar("_Trainer")
+_ENDLESS = 2**40  # steps of an epoch, as far as the Trainer knows: the job ends each
+_GENERATING = {"GRPOTrainer", "RLOOTrainer", "PPOTrainer"}
+
+
+def prepare(trainer: _Trainer) -> _Trainer:
+    """Changes `trainer` in place, and returns it. A script that runs alone keeps it as it is."""
+    own: Any = trainer
+    if not isinstance(own, transformers.Trainer):
+        raise Error(f"gossipgrad.transformers.prepare() takes a transformers.Trainer, not a {type(trainer).__name__}")
+    if not hasattr(own, "gossipgrad") and not runs_alone():
+        _adapt(own)
+    return trainer
+
+
+def _adapt(trainer: Any) -> None:
+    session, args = connect(wrapped=True), trainer.args
+    refused = {
+        "deepspeed": args.deepspeed,
+        "auto_find_batch_size": args.auto_find_batch_size,
+        "save_on_each_node": args.save_on_each_node,
+        "train_sampling_strategy='batch_rebalance'": getattr(args, "train_sampling_strategy", "") == "batch_rebalance",
+        "a trainer that generates its samples": any(kind.__name__ in _GENERATING for kind in type(trainer).__mro__),
+    }
+    for name in filter(refused.get, refused):
+        raise Error(f"{name} cannot be used in a GossipGraD job")
+    if args.n_gpu > 1:
+        raise Error(f"this Trainer would use DataParallel on {args.n_gpu} GPUs: pass --processes, the GPUs of a worker")
+    if len(inspect.signature(trainer.set_initial_training_values).parameters) != 2:
+        raise Error(f"transformers {transformers.__version__} is too old: run `pip install 'gossipgrad[transformers]'`")
+    trainer.gossipgrad = Flow(trainer, session)
+    trainer.__class__ = type(type(trainer).__name__, (_Replica, type(trainer)), {})
+    trainer.state.is_world_process_zero = trainer.is_world_process_zero()
+
+
+class _Replica:
+    """Comes before the trainer's own class."""
+
+    gossipgrad: Flow
+    accelerator: Any
+    callback_handler: Any
+
+    @property
+    def _base(self) -> Any:
+        return super()
+
+    def train(self, resume_from_checkpoint: Any = None, *args: Any, **kwargs: Any) -> Any:
+        if resume_from_checkpoint:
+            raise Error(
+                "resume_from_checkpoint cannot be used in a GossipGraD job, since a Trainer's checkpoint lacks the "
+                "record of the samples read: set checkpoint.folder in the job, and resume with checkpoint.resume_from"
+            )
+        if self.gossipgrad.session.clock.plan:
+            raise Error("a job is one call of train(): start a job for each")
+        others = [
+            each for each in self.callback_handler.callbacks if type(each) is not transformers.DefaultFlowCallback
+        ]
+        self.callback_handler.callbacks = [self.gossipgrad, *others, Gate(self.gossipgrad)]
+        output = self._base.train(None, *args, **kwargs)
+        return type(output)(output.global_step, output.metrics["train_loss"], output.metrics)
+
+    def get_train_dataloader(self) -> Any:
+        self.accelerator.prepare_data_loader = lambda loader, *_, **__: loader  # the job shares it out
+        try:
+            self._whole_loader = self._base.get_train_dataloader()
+        finally:
+            del self.accelerator.prepare_data_loader
+        unread = copy.copy(self._whole_loader)
+        unread.num_workers = unread.timeout = 0  # the Trainer opens it in each epoch
+        return unread
+
+    def set_initial_training_values(self, args: Any, dataloader: Any) -> tuple[Any, ...]:
+        examples = self._base.set_initial_training_values(args, dataloader)[2]
+        flow = self.gossipgrad
+        flow.feed = feed = Feed(flow.session, self._whole_loader, args.gradient_accumulation_steps)
+        args.gradient_accumulation_steps = feed.per_step
+        steps = args.max_steps if args.max_steps > 0 else math.ceil(args.num_train_epochs * feed.epoch_steps)
+        epochs = -(-steps // (feed.epoch_steps or steps))
+        return epochs, _ENDLESS, examples, steps * feed.global_batch, feed.global_batch, _ENDLESS * feed.per_step, steps
+
+    def get_batch_samples(self, _: object, __: int, device: Any) -> Any:
+        batches = self.gossipgrad.take_batches()
+        return self._base.get_batch_samples(iter(batches), len(batches), device)
+
+    def training_step(self, *args: Any, **kwargs: Any) -> Any:
+        self.gossipgrad.begin_batch()
+        loss = self._base.training_step(*args, **kwargs)
+        self.gossipgrad.add_loss(loss)
+        return loss
+
+    def log(self, logs: dict[str, float], *args: Any, **kwargs: Any) -> None:
+        self.gossipgrad.correct(logs)
+        self._base.log(logs, *args, **kwargs)
+
+    def is_world_process_zero(self) -> bool:
+        return self.gossipgrad.session.rank == 0 and self._base.is_world_process_zero()
+
+    def is_local_process_zero(self) -> bool:
+        return self.is_world_process_zero()
+
+    def save_model(self, *args: Any, **kwargs: Any) -> None:
+        if self.gossipgrad.session.rank == 0:
+            self._base.save_model(*args, **kwargs)
