@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two workers with a large model: the time of a step beside DDP and torchft, memory, and a real fine-tuning.
+"""Two workers with a large model: the time of a step beside DDP and torchft, memory, a fine-tuning, and groups.
 
 docs/benchmarks/pytorch.md has the method. Needs root and iproute2.
 """
@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import runs
+from groups import groups
 from main import PAGE, STOPPING, peer_python, stop
 from recipe import Recipe
 
@@ -26,7 +27,7 @@ import provenance  # type: ignore[import-not-found]
 LINKS = {"loopback": 0, "1 Gbit/s": 1000}
 WARM_UP = 4
 STEPS = {"none": 10, "ddp": 9, "ddp-bf16": 9, "torchft": 24, "gossipgrad": 24}  # DiLoCo's period is 20
-FRUGAL = {"encoding": "int8", "fragments": 8}
+FRUGAL: dict[str, object] = {"encoding": "int8", "fragments": 8}
 PRETRAINED, FINETUNE_STEPS, FINETUNE_MBIT = "distilbert/distilgpt2", 30, 200
 CHECKPOINT_STEPS = 6
 Rows = Iterator[list[str]]
@@ -95,7 +96,7 @@ def peak_bytes(
 def memory(options: argparse.Namespace) -> Rows:
     yield ["type", "DDP", "ours", "ours, int8 and 8 fragments"]
     for dtype in ("float32", "bfloat16"):
-        cases = (("none", {}), ("ddp", {}), ("gossipgrad", {}), ("gossipgrad", FRUGAL))
+        cases = zip(("none", "ddp", "gossipgrad", "gossipgrad"), [{}, {}, {}, FRUGAL], strict=True)
         alone, *peaks = (peak_bytes(options, library, options.millions, dtype, exchange) for library, exchange in cases)
         yield [dtype, *(f"{(peak - alone) / options.millions / 1e6:.1f}" for peak in peaks)]
 
@@ -126,7 +127,7 @@ def finetune(options: argparse.Namespace) -> Rows:
         yield [name, f"{result['seconds']:.0f}", f"{step:.1f}", f"{result['loss']:.3f}"]
 
 
-PARTS = {part.__name__: part for part in (steps, memory, billion, finetune)}
+PARTS = {part.__name__: part for part in (steps, memory, billion, finetune, groups)}
 
 
 def main() -> int:
@@ -135,7 +136,12 @@ def main() -> int:
     add("--bin", type=Path, required=True, help=argparse.SUPPRESS)
     add("--only", nargs="+", choices=PARTS, default=["steps", "memory"], help="default: steps memory")
     add("--millions", type=int, default=124, help="of parameters, for steps and memory")
-    add("--text", type=Path, default=Path("/usr/share/doc/python3.11/html/_sources"), help="a directory, for finetune")
+    add(
+        "--text",
+        type=Path,
+        default=Path("/usr/share/doc/python3.11/html/_sources"),
+        help="a directory, for finetune and groups",
+    )
     add("--peer-python", metavar="PY", help="a Python with bench/pytorch/requirements.txt; default: install one")
     add("--record", action="store_true", help="replace the table of each finished part in docs/benchmarks/pytorch.md")
     options = parser.parse_args()

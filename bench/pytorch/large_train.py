@@ -68,7 +68,10 @@ class LanguageModel(nn.Module):
         text = "".join(file.read_text() for file in sorted(Path(recipe.text).rglob("*.txt")))[:TEXT_CHARACTERS]
         rows = torch.tensor(transformers.AutoTokenizer.from_pretrained(name).encode(text)).unfold(0, TOKENS, TOKENS)
         rows = rows[torch.randperm(len(rows))]
-        self.held_out, self.batches = rows[:VALIDATION_ROWS], rows[VALIDATION_ROWS + slot :: recipe.workers].split(ROWS)
+        self.held_out, self.batches = (
+            rows[:VALIDATION_ROWS],
+            torch.split(rows[VALIDATION_ROWS + slot :: recipe.workers], ROWS),
+        )
 
     def forward(self, step: int) -> Any:
         return self.inner(self.batches[step], labels=self.batches[step]).loss
@@ -76,7 +79,9 @@ class LanguageModel(nn.Module):
     @torch.no_grad()
     def evaluate(self) -> float:
         self.eval()
-        return float(torch.stack([self.inner(rows, labels=rows).loss for rows in self.held_out.split(ROWS)]).mean())
+        return float(
+            torch.stack([self.inner(rows, labels=rows).loss for rows in torch.split(self.held_out, ROWS)]).mean()
+        )
 
 
 @contextlib.contextmanager

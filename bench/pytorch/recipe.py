@@ -21,4 +21,5 @@ class Recipe:
     round_steps: int = 0  # GossipGraD trains in rounds; 0 = in one epoch
     checkpoint_steps: int = 0  # for the libraries that must restart after a kill; 0 = none
     job_checkpoint_steps: int = 0  # GossipGraD's own; 0 = none
+    processes: int = 0  # of each worker, if it is a group
     snapshots: tuple[int, ...] = ()  # numbers of steps after which the weights are kept for evaluation

@@ -23,7 +23,7 @@ import processes  # type: ignore[import-not-found]  # noqa: E402
 
 TIMEOUT_SECONDS = 600  # of any one wait
 POLL_SECONDS = 0.1  # torchrun's --monitor-interval
-RESTARTING = ("ddp", "ddp-fp16", "decent-dp")
+RESTARTING = ("ddp", "ddp-fp16", "decent-dp", "fsdp")
 
 
 class Failed(Exception):
@@ -91,6 +91,9 @@ class Run:
             command = self.program("gg-worker", "--allow-scripts", "--insecure-network", "--no-handover")
             command += ["--coordinator", self.coordinator, "--listen", f"{self.address(host)}:0", "--threads", "1"]
             command += ["--worker-id", f"worker-{slot}-{self.attempt}", "--cache-dir", str(self.directory / "cache")]
+        else:
+            for rank in range(1, self.recipe.processes):
+                self.spawn(f"worker-{slot}.{rank}", host, command, GOSSIPGRAD_LOCAL_RANK=str(slot), RANK=str(rank))
         self.spawn(f"worker-{slot}", host, command, GOSSIPGRAD_LOCAL_RANK=str(slot))
 
     def start(self, exchange: Mapping[str, object]) -> None:
@@ -110,7 +113,7 @@ class Run:
     def submit(self, exchange: Mapping[str, object]) -> None:
         """ggctl stays until the job ends, so that a failed job shows as a failed child."""
         spec = {
-            "script": {"command": self.script(self.role), "env": self.environment},
+            "script": {"command": self.script(self.role), "env": self.environment, "processes": self.recipe.processes},
             "train": {"seed": self.recipe.seed},
             "workers": {"min": self.size, "max": self.size},
             "exchange": {"algorithm": "gossip-grad", **exchange},
@@ -171,8 +174,8 @@ class Run:
         victim.wait()
         self.attempt += 1
         restart = self.recipe.library in RESTARTING
-        if restart:
-            processes.end([self.children.pop(f"worker-{slot}") for slot in range(last)])
+        doomed = [name for name in self.children if name.startswith("worker-" if restart else f"worker-{last}.")]
+        processes.end([self.children.pop(name) for name in doomed])
         for slot in range(self.size) if restart else [last]:
             self.start_worker(slot)
 

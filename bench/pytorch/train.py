@@ -326,7 +326,7 @@ def lighthouse(recipe: Recipe, directory: Path) -> None:
     from torchft.coordination import LighthouseServer
 
     address = os.environ["BENCH_ADDRESS"]
-    quorum = min(recipe.workers, WORKERS - 1)
+    quorum = 1 if recipe.processes else min(recipe.workers, WORKERS - 1)
     server = LighthouseServer(
         f"{address}:0", quorum, join_timeout_ms=10000, quorum_tick_ms=100, heartbeat_timeout_ms=LEASE_MS
     )
