@@ -344,7 +344,7 @@ def test_the_first_fsdp_is_refused():
 
     model = FullyShardedDataParallel.__new__(FullyShardedDataParallel)  # a real one needs a process group
     nn.Module.__init__(model)
-    model.training_state = None
+    model.training_state, model._fsdp_wrapped_module = None, mlp()
     with pytest.raises(Error, match="fully_shard"):
         next(gossipgrad.join(model, sgd(mlp())).steps(1))
 
