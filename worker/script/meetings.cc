@@ -88,23 +88,25 @@ void ScriptMeetings::MoveTo(uint64_t meeting) {
   gossip_.Raise(ProgressGossip::kMeeting, meeting_);
 }
 
-absl::Status ScriptMeetings::CheckAllCanCome() {
+absl::Status ScriptMeetings::CheckAllCanCome(uint64_t slack) {
   GG_RETURN_IF_ERROR(mean_.aborted());
   GG_RETURN_IF_ERROR(may_continue_());
-  const std::string past = MembersWhere(group_->view(), gossip_.Values(ProgressGossip::kMeeting),
-                                        [this](uint64_t meeting) { return meeting > meeting_; });
+  const std::string past =
+      MembersWhere(group_->view(), gossip_.Values(ProgressGossip::kMeeting),
+                   [&](uint64_t meeting) { return meeting > meeting_ + slack; });
   if (past.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(past, " continued without that call"));
 }
 
 absl::Status ScriptMeetings::Barrier(uint64_t pass, absl::Duration timeout,
                                      bool while_others_move) {
-  absl::Status hopeless = CheckAllCanCome();
+  absl::Status hopeless = CheckAllCanCome(0);
   GG_RETURN_IF_ERROR(hopeless);
   absl::Time deadline = clock_.Now() + timeout;
   std::vector<uint64_t> seen;
   Dissemination among_all(*group_, clock_, "waiting for the other scripts", [&] {
-    hopeless = CheckAllCanCome();
+    // A member may complete a lone barrier, and say so, before a third one's message is here.
+    hopeless = CheckAllCanCome(while_others_move ? 1 : 0);
     const std::vector<uint64_t> places = gossip_.Values(ProgressGossip::kMeeting);
     const absl::Time now = clock_.Now();
     if (while_others_move && std::exchange(seen, places) != places) deadline = now + timeout;

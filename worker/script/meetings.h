@@ -70,7 +70,7 @@ class ScriptMeetings {
   // The timeout applies to silence if `while_others_move`.
   absl::Status Barrier(uint64_t pass, absl::Duration timeout, bool while_others_move = false);
   absl::Status Assemble(absl::Duration timeout);
-  absl::Status CheckAllCanCome();
+  absl::Status CheckAllCanCome(uint64_t slack);  // the meetings that a member may be ahead
   absl::Status Mean(Device& device, ParamArena& arena, absl::Duration timeout);
 
   const std::shared_ptr<PeerGroup> group_;
