@@ -88,3 +88,8 @@ def test_the_self_test_agrees_with_ddp():
     printed = subprocess.check_output([sys.executable, "-m", "gossipgrad._exchange.self_test", "cpu"], timeout=600)
     verdict = json.loads(printed)
     assert verdict["result"] == "passed" and len(verdict["details"]) == 3, verdict
+
+
+@pytest.mark.long
+def test_large_float32_replicas_on_the_cpu_share_their_buffers_among_the_fragments(tmp_path):
+    train(tmp_path, ["--rows", 7000], 3, exchange__encoding="int8", exchange__fragments=2)

@@ -364,6 +364,9 @@ bool Inflight::HasRoom(Rank peer, int unit, absl::Time deadline, absl::FunctionR
 
 absl::StatusOr<Flat> Inflight::Outgoing(int unit, uint64_t step, Rank to, absl::Time deadline) {
   Unit& u = units_[IndexOf(unit)];
+  // The transport holds only the encoded bytes, so one buffer of floats serves all slots.
+  const bool one_buffer = options_.one_at_a_time && !link_->exact();
+  if (one_buffer) GG_RETURN_IF_ERROR(AwaitTask(outgoing_, u.send[u.latest].encoded));
   {
     MutexLock lock(&monitor_.mu);
     const auto ready = [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
@@ -383,7 +386,10 @@ absl::StatusOr<Flat> Inflight::Outgoing(int unit, uint64_t step, Rank to, absl::
     if (to >= 0 && std::ssize(u.send) >= max_buffers) return Flat();
   }
   SendSlot added;
-  GG_ASSIGN_OR_RETURN(added.buffer, Allocate(u.floats));
+  added.buffer = u.send.front().buffer;
+  if (!one_buffer) {
+    GG_ASSIGN_OR_RETURN(added.buffer, Allocate(u.floats));
+  }
   added.step = step;
   MutexLock lock(&monitor_.mu);
   u.latest = u.send.size();

@@ -163,7 +163,7 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
     double norm = 0;
   };
   struct SendSlot {
-    std::unique_ptr<MessageBuffer> buffer;
+    std::shared_ptr<MessageBuffer> buffer;
     uint64_t step = 0;
     Rank holder = -1;               // whom a Send under way goes to; -1: the buffer is free
     HostQueue::Ticket encoded = 0;  // of outgoing_
