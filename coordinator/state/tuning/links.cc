@@ -22,6 +22,8 @@ constexpr double kBoundSeconds = 0.002;
 constexpr double kBoundStepShare = 0.25;
 
 constexpr double kTransferStepShare = 0.8;  // that the bytes of one step may take
+// A large model's message is encoded before it leaves and decoded after it, within the same step.
+constexpr double kLargeParameters = 5e7, kLargeTransferStepShare = 0.65;
 // In lock step the receiver admits a message first; then it travels one way.
 constexpr double kLockStepRoundTrips = 1.5;
 // TCP's window, not the link, limits a message that takes no more round trips.
@@ -114,8 +116,12 @@ std::vector<ExchangeTuning> Ladder(const ExchangeSpec& exchange, const LinkFacts
   return ladder;
 }
 
+double TransferShare(const LinkFacts& link) {
+  return link.parameters > kLargeParameters ? kLargeTransferStepShare : kTransferStepShare;
+}
+
 bool BytesFit(const ExchangeSpec& exchange, const LinkFacts& link) {
-  return TransferSeconds(exchange, link) <= kTransferStepShare * link.step_seconds;
+  return TransferSeconds(exchange, link) <= TransferShare(link) * link.step_seconds;
 }
 
 bool LatencyFits(const ExchangeSpec& exchange, const LinkFacts& link) {
@@ -141,7 +147,7 @@ void RaiseToAchieved(const Job& job, LinkFacts& link) {
                                : link.wait_seconds < kHiddenWaitShare * whole;
   if (link.keeps_up) {
     link.bytes_per_second =
-        std::max(link.bytes_per_second, bytes / kTransferStepShare / link.step_seconds);
+        std::max(link.bytes_per_second, bytes / TransferShare(link) / link.step_seconds);
   } else if (!link.no_wait) {
     const double sending = std::max(whole - link.round_trip_seconds, whole / 2);
     link.bytes_per_second = std::max(link.bytes_per_second, bytes / sending);
