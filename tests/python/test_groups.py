@@ -80,3 +80,14 @@ def test_a_dead_process_costs_its_group_and_a_group_of_three_joins(tmp_path):
     assert unread(tmp_path, 30) == 0
     assert notes(tmp_path, "final") == notes(tmp_path, "final")[:1] * 5
     assert notes(tmp_path, "evaluated")[-1][1] < 0.02
+
+
+@pytest.mark.parametrize(("visible", "expected"), [("a,b,c,d", "c,d"), ("a,b,c", "c,a"), ("a,b", "a,b")])
+def test_each_worker_sees_its_own_gpus_and_a_script_without_the_adapter_is_told(
+    tmp_path, monkeypatch, visible, expected
+):
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", visible)
+    note = "echo $CUDA_VISIBLE_DEVICES > $GOSSIPGRAD_LOCAL_RANK.$LOCAL_RANK; until [ -s 1.1 ]; do sleep 0.01; done"
+    _, said = local_run(2, ["sh", "-c", note], 8, script__processes=2, script__directory=tmp_path)
+    assert (tmp_path / "1.1").read_text().strip() == expected
+    assert "gossipgrad.transformers.prepare(trainer)" in said

@@ -44,16 +44,25 @@ absl::StatusOr<int> FreeLoopbackPort() {
       absl::StrCat("no port for the script's processes: ", std::strerror(errno)));
 }
 
-// Frameworks take the GPU of LOCAL_RANK, so each worker of a machine must see only its own.
-// Empty: the worker has been given no more than it needs.
+std::vector<std::string> VisibleDevices(const Variables& environment) {
+  if (environment.contains("CUDA_VISIBLE_DEVICES"))
+    return absl::StrSplit(ValueOf(environment, "CUDA_VISIBLE_DEVICES"), ',', absl::SkipEmpty());
+  std::vector<std::string> numbers;  // CUDA counts from 0, whichever devices a container has
+  for (int device = 0; device < kMaxGroupProcesses; ++device) {
+    if (access(absl::StrCat("/dev/nvidia", device).c_str(), R_OK) == 0)
+      numbers.push_back(absl::StrCat(numbers.size()));
+  }
+  return numbers;
+}
+
+// Frameworks take the GPU of LOCAL_RANK, so each worker of a machine must see only its own. Workers
+// share GPUs if there are too few. Empty: there is nothing to choose from.
 std::string GpusOfGroup(const Variables& environment, int first, int processes) {
-  const bool listed = environment.contains("CUDA_VISIBLE_DEVICES");
-  const std::vector<std::string> visible =
-      absl::StrSplit(ValueOf(environment, "CUDA_VISIBLE_DEVICES"), ',', absl::SkipEmpty());
-  if (listed && std::ssize(visible) < first + processes) return "";
+  const std::vector<std::string> visible = VisibleDevices(environment);
+  if (std::ssize(visible) <= processes) return "";
   std::vector<std::string> own;
   for (int gpu = first; gpu < first + processes; ++gpu)
-    own.push_back(listed ? visible[static_cast<size_t>(gpu)] : absl::StrCat(gpu));
+    own.push_back(visible[static_cast<size_t>(gpu) % visible.size()]);
   return absl::StrJoin(own, ",");
 }
 
