@@ -6,8 +6,12 @@ import os
 
 
 def put_table(text, benchmark, name, table):
-    """The text with the table between its comments. ValueError: they are not there."""
+    """The text with the table between its comments. A table that is new to its benchmark's page goes to the end, unless it is empty.
+
+    ValueError: the page has no table of this benchmark, or only one of the two comments."""
     begin, end = f"<!-- {name}: written by scripts/bench {benchmark} -->\n", f"<!-- end of {name} -->\n"
+    if begin not in text and end not in text and f": written by scripts/bench {benchmark} -->" in text:
+        return f"{text}\n## {name.capitalize()}\n\n{begin}{table}\n{end}" if table else text
     head, found_begin, rest = text.partition(begin)
     _, found_end, tail = rest.partition(end)
     if not found_begin or not found_end:

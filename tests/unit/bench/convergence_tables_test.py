@@ -105,6 +105,13 @@ class Page(unittest.TestCase):
             self.assertEqual(path.read_text(), "<!-- a: written by scripts/bench shaped -->\nnew\n<!-- end of a -->\n")
             self.assertEqual(list(path.parent.iterdir()), [path])
 
+    def test_ANewTableGetsAPlaceOnceItHasResults(self):
+        text = "<!-- a: written by scripts/bench shaped -->\nold\n<!-- end of a -->\n"
+        self.assertEqual(page.put_table(text, "shaped", "b", ""), text)
+        new = page.put_table(text, "shaped", "b", "rows")
+        self.assertEqual(new, text + "\n## B\n\n<!-- b: written by scripts/bench shaped -->\nrows\n<!-- end of b -->\n")
+        self.assertEqual(page.put_table(new, "shaped", "b", "rows"), new)
+
     def test_APageWithoutThePlaceIsRefused(self):
         with self.assertRaisesRegex(ValueError, "no place for the table 'methods'"):
             page.put_table("nothing", "convergence", "methods", "")
