@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: Apache-2.0
+# The manual as a site: scripts/site. The pages under repository/ come from scripts/site_hooks.py.
+site_name: GossipGraD
+site_description: Train neural networks on clusters by gossip instead of all-reduce
+site_dir: build/site
+use_directory_urls: false
+hooks: [scripts/site_hooks.py]
+exclude_docs: /pictures/draw
+not_in_nav: |
+  /repository/
+  /benchmarks/collectives.md
+
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+theme:
+  name: material
+  font: false
+  features: [navigation.tabs, navigation.indexes, navigation.footer, content.code.copy, search.highlight]
+  palette:
+    - {media: "(prefers-color-scheme: light)", scheme: default, toggle: {icon: material/weather-night, name: Dark mode}}
+    - {media: "(prefers-color-scheme: dark)", scheme: slate, toggle: {icon: material/weather-sunny, name: Light mode}}
+
+markdown_extensions:
+  - toc:
+      permalink: true
+      # The same anchors as on GitHub.
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}}
+  - pymdownx.highlight
+  - pymdownx.superfences:
+      custom_fences:
+        - name: mermaid
+          class: mermaid
+          format: !!python/name:pymdownx.superfences.fence_code_format
+
+plugins:
+  - search:
+      separator: '[\s\-.,:=()/]+'
+  - mkdocstrings:
+      handlers:
+        python:
+          paths: [python]
+          options:
+            allow_inspection: false  # reads the sources and imports nothing
+            filters: ["!^_"]
+            members_order: source
+            show_root_heading: true
+            show_if_no_docstring: true
+            show_source: false
+            separate_signature: true
+            show_signature_annotations: true
+            show_attribute_values: false
+
+nav:
+  - Train:
+      - README.md
+      - Getting started: getting-started.md
+      - Trainer, Lightning, Accelerate: frameworks.md
+      - From DDP: from-ddp.md
+      - Your own loop: pytorch.md
+      - large-models.md
+      - Without a script: [own-data.md, own-model.md]
+      - install.md
+      - how-it-works.md
+      - Examples: repository/examples/README.md
+  - Run a cluster:
+      - Your machines: deploying.md
+      - torchrun and srun: torchrun.md
+      - Slurm: slurm.md
+      - Kubernetes: kubernetes.md
+      - Kustomize: repository/deploy/kustomize/README.md
+      - security.md
+      - checkpoints.md
+      - elasticity.md
+      - cuda.md
+      - rdma.md
+      - simulate.md
+      - Monitoring: repository/deploy/monitoring/README.md
+      - upgrading.md
+  - Fix a problem:
+      - troubleshooting.md
+      - slow-jobs.md
+      - runbooks.md
+      - Report a vulnerability: repository/SECURITY.md
+  - Reference:
+      - python.md
+      - job-file.md
+      - ggctl.md
+      - environment.md
+      - metrics.md
+      - page.md
+      - Helm values: repository/helm/gossipgrad/README.md
+      - Algorithms:
+          - algorithms/README.md
+          - algorithms/gossip-grad.md
+          - algorithms/collective.md
+          - algorithms/peer-to-peer.md
+          - algorithms/hybrid.md
+          - algorithms/outer-optimizers.md
+          - algorithms/schedules.md
+          - algorithms/encodings.md
+          - algorithms/guards.md
+      - Built-in engine:
+          - engine.md
+          - Models: repository/model/zoo/README.md
+          - optimizers.md
+          - placement.md
+      - File formats:
+          - formats/README.md
+          - formats/job.md
+          - formats/datasets.md
+          - formats/onnx.md
+          - formats/safetensors.md
+          - formats/checkpoints.md
+          - formats/graph.md
+      - Changelog: repository/CHANGELOG.md
+  - Benchmarks:
+      - benchmarks/README.md
+      - benchmarks/pytorch.md
+      - benchmarks/convergence.md
+      - benchmarks/tuning.md
+      - benchmarks/stragglers.md
+      - benchmarks/faults.md
+      - benchmarks/shaped.md
+      - benchmarks/scale.md
+      - benchmarks/link.md
+      - benchmarks/hybrid.md
+      - benchmarks/engine.md
+      - benchmarks/accuracy.md
+      - benchmarks/data.md
+      - benchmarks/conformance.md
+      - benchmarks/simulate.md
+      - benchmarks/papers.md
+      - benchmarks/build.md
+  - Maintainers:
+      - Contributing: repository/CONTRIBUTING.md
+      - Architecture: repository/ARCHITECTURE.md
+      - design.md
+      - protocols.md
+      - formats/script-protocol.md
+      - formats/store.md
+      - Tests: repository/tests/README.md
+      - releasing.md

@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""MkDocs hooks that let the same Markdown work in a checkout and on the site.
+
+MkDocs sees only docs/. Each file outside it that a page links to becomes a page under repository/, so that the site
+needs no address of a hosted repository. A directory shows its README, or else the names of its files.
+"""
+
+import os
+import re
+from pathlib import Path
+from typing import Any
+
+from mkdocs.structure.files import File  # type: ignore[import-not-found]
+
+ROOT = Path(__file__).resolve().parent.parent
+DOCS = ROOT / "docs"
+# Code comes first, so that what looks like a link inside it is passed over.
+LINK = re.compile(r"^```.*?^```|`[^`\n]*`|(?<=\]\()(?P<path>[^()\s#:]+)(?=[#)])", re.MULTILINE | re.DOTALL)
+# Python-Markdown would take the comment that ends a generated table for one more row.
+COMMENT = re.compile(r"^<!--.*-->$", re.MULTILINE)
+
+
+def target_of(source: Path, link: str) -> Path:
+    target = (source.parent / link).resolve()
+    return target / "README.md" if (target / "README.md").exists() else target
+
+
+def site_path(source: Path) -> str:
+    if source.is_relative_to(DOCS):
+        return str(source.relative_to(DOCS))
+    # MkDocs skips names that begin with a dot.
+    path = f"repository/{source.relative_to(ROOT)}".replace("/.", "/")
+    return path if source.suffix == ".md" else f"{path}.md"
+
+
+def with_site_links(source: Path, text: str) -> str:
+    def relink(match: re.Match[str]) -> str:
+        if not match["path"]:
+            return match[0]
+        return os.path.relpath(site_path(target_of(source, match["path"])), Path(site_path(source)).parent)
+
+    return LINK.sub(relink, COMMENT.sub("", text))
+
+
+def page_of(source: Path) -> str:
+    if source.suffix == ".md":
+        return with_site_links(source, source.read_text())
+    text = "\n".join(sorted(os.listdir(source))) if source.is_dir() else source.read_text()
+    language = {".h": "cpp", ".cc": "cpp", ".yml": "yaml"}.get(source.suffix, source.suffix[1:])
+    return f"---\nsearch:\n  exclude: true\n---\n# {source.relative_to(ROOT)}\n\n````{language}\n{text}\n````\n"
+
+
+def on_files(files: Any, config: Any) -> None:
+    unread = sorted(DOCS.rglob("*.md"))
+    while unread:
+        source = unread.pop()
+        for link in filter(None, LINK.findall(source.read_text())):
+            target = target_of(source, link)
+            # MkDocs reports the links to missing files.
+            if target.exists() and not target.is_relative_to(DOCS) and site_path(target) not in files.src_uris:
+                files.append(File.generated(config, site_path(target), content=page_of(target)))
+                if target.suffix == ".md":
+                    unread.append(target)
+
+
+def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
+    return markdown if page.file.generated_by else with_site_links(DOCS / page.file.src_uri, markdown)
