@@ -19,6 +19,7 @@ from torch.utils.data import DataLoader, IterableDataset
 
 from .._errors import Error
 from .._seeds import derive
+from .repeats import changes_order
 
 ENDLESS = 2**62
 _MIN_SHARDS_OF_UNEVEN_LANE = 16  # the records of a shorter lane come round more often
@@ -90,6 +91,7 @@ class Stream:
         self.length, self.readers = stream_length(stream), 1
         self._cursors: dict[int, tuple[object, int, Iterator[Any]]] = {}  # by lane: what is open, and the next record
         self._layout: tuple[int, list[int], list[int]] | None = None  # an epoch, its shards, and their ends
+        self._unchecked = isinstance(stream, Shards)
 
     def keys(self, seed: int, epoch: int, places: list[int]) -> list[Any]:
         return [(seed, epoch, place) for place in places]
@@ -128,8 +130,18 @@ class Stream:
         cursor = self._cursors.get(lane)
         if cursor is None or cursor[0] != source or cursor[1] > record:
             cursor = (source, 0, open())
+        if record > cursor[1] and self._unchecked:  # the order matters only if another reads what this one skips
+            self._check_order()
         self._cursors[lane] = (source, record + 1, cursor[2])
         return next(itertools.islice(cursor[2], record - cursor[1], None), _END)
+
+    def _check_order(self) -> None:
+        self._unchecked = False
+        if changes_order(lambda: self._stream.open(self._stream.names[0], 1)):
+            self._warn(
+                "open() of the Shards gives another order for the same seed, so some samples of a shard with several "
+                "readers stay unread, and others repeat. Shuffle only by the seed that open() gets"
+            )
 
     def _cycle(self, seed: int, first: int, lane: int, lanes: int) -> Iterator[Any]:
         for epoch in itertools.count(first):
