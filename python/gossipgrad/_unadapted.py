@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Names the missing line at the first update of a Trainer that a worker has started without its adapter.
+
+It only prints, since a script may train something by itself before it joins. gossipgrad.pth imports this module for a
+script that never imports the package.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import traceback
+
+import torch
+from torch.optim.optimizer import register_optimizer_step_pre_hook
+
+_STRATEGY = "pass `strategy=gossipgrad.lightning.Strategy()` to it"
+_REMEDIES = {
+    "transformers.trainer": "call `gossipgrad.transformers.prepare(trainer)` before train()",
+    "lightning.pytorch.trainer.trainer": _STRATEGY,
+    "pytorch_lightning.trainer.trainer": _STRATEGY,
+}
+_told = False
+
+
+def _tell(*_: object) -> None:
+    global _told
+    if torch.compiler.is_compiling():
+        return
+    for frame, _line in traceback.walk_stack(sys._getframe()):
+        if not _told and (remedy := _REMEDIES.get(frame.f_globals.get("__name__", ""))):
+            _told = True
+            print(f"\ngossipgrad: this Trainer trains alone, outside the job. To join, {remedy}", file=sys.stderr)
+
+
+def stop() -> None:
+    """Call when the job's loop begins."""
+    if _hook:
+        _hook.remove()
+
+
+_hook = register_optimizer_step_pre_hook(_tell) if "GOSSIPGRAD_FD" in os.environ else None
