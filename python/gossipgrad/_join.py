@@ -62,8 +62,9 @@ def connect(wrapped: bool) -> Session:
     # A DataLoader's processes must not keep the socket open when the script is gone.
     os.register_at_fork(after_in_child=lambda: link.forget("a forked process cannot use its parent's job"))
     ending = _Ending(link)
-    ending.session = Session(resumed_link(link))
-    return ending.session
+    session = ending.session = Session(resumed_link(link))
+    session.restart = lambda cause: restart(link, session.replay, session.state, session.calls, cause)
+    return session
 
 
 def runs_alone() -> bool:
@@ -140,8 +141,8 @@ class _Ending:
             self._serve_ending_worker()
             session = None if self._link.ended or not isinstance(error, Exception) else self.session
             if session and session.promoted and session.clock.plan:
-                session.calls.detach()
-                restart(self._link, session.replay, session.state, message)
+                session.state.epoch = min(session.state.epoch, session.replay.step.keys.get("epoch", 0))
+                session.restart(f"failed with {message}")
             if session is None or session.group.size == 1:  # the others may wait in a collective
                 self._save_last_checkpoint()
             self._report(message)

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import math
 import sys
+from collections import deque
 from collections.abc import Iterator
 from typing import Any
 
@@ -32,8 +33,10 @@ class _Loop:
         self.length = length  # len(loader) at its start
         self.taken = self.steps = 0
         self.in_step = 0  # of the present step, that have not begun
-        self.ahead = 0  # that a prefetcher has taken before they begin
-        self.held = 0  # that it still has after the last one
+        # What a prefetcher has taken before it begins. False marks a spare batch, which belongs to no step.
+        self.held: deque[bool] = deque()
+        self.is_read = False  # a prefetcher has got the last batch
+        self.is_over = False  # the worker has no further step for it
 
 
 class Loader:
@@ -70,24 +73,32 @@ class Loader:
     def __len__(self) -> int:
         """The batches of an epoch with the present workers, or more if this worker has taken over those of others.
 
-        In job.epochs(), the present or next loop is no longer than this.
+        In job.epochs(), the present or next loop is no longer than this. A round, and the last loop of a script that
+        counts its epochs itself, cannot leave samples to another loop: a fault makes them and this number grow.
         """
         if self._shard.samples == ENDLESS:
             raise TypeError("a stream without a length gives a loader without one")
         self._session.asked_length = True
-        length = self._loop.length if self._loop else self._next_length()
+        length = self._length_of(self._loop) if self._loop else self._next_length()
         if not is_progress_bar(sys._getframe(1)):  # which can overrun, while a cut may cost a further loop
             self._promised = length
             self._told.add(length)
         return length
 
+    def _length_of(self, loop: _Loop) -> int:
+        if self._has_next_loop():
+            return loop.length
+        return max(loop.length, loop.taken - sum(loop.held) + loop.in_step + self._shard.batches_left)
+
     def _next_length(self) -> int:
         session, shard = self._session, self._shard
         steps = -(-shard.samples // self._length.step_samples(self._workers()))
-        if self._in_epochs and not session.clock.in_rounds and not session.done:
-            to_come = (session.state.epoch - shard.epoch) * math.ceil(steps * shard.pace)
-            steps = max(steps, math.ceil((shard.steps_left + to_come) * (1 if shard.pace == 1 else _SLACK)))
-        return steps * self._per_step
+        if not self._in_epochs or session.done or session.clock.in_rounds:
+            return max(steps * self._per_step, 0 if session.done else shard.batches_left)
+        behind, slack = session.state.epoch - shard.epoch, 1 if shard.pace == 1 else _SLACK
+        own = math.ceil((shard.steps_left + behind * math.ceil(steps * shard.pace)) * slack)
+        spare = behind * self._lookahead.depth if self._lookahead and shard.left else 0
+        return max(steps * self._per_step, own * self._per_step + spare)
 
     def __iter__(self) -> Iterator[Any]:
         loop = self._begin_loop()
@@ -129,6 +140,8 @@ class Loader:
                 self._end_left_loop(self._loop)
             elif (answer := self._next()).keys["op"] == "step":
                 self._may_loop = True
+                if state.epoch >= plan["epochs"]:  # the script's schedule has ended, perhaps at 0
+                    state.schedulers.reopen_epoch()
                 state.epoch = min(max(state.epoch, answer.keys["epoch"]), plan["epochs"] - 1)
                 yield state.epoch
         if not self._shard.whole_steps:  # a framework may yet load its best model
@@ -141,8 +154,9 @@ class Loader:
         answer = self._session.next()
         if answer.keys["op"] == "step":
             self._pending = answer
-            if self._shard.deal(answer) and self._loop:
-                self._loop.ahead = 0
+            loop = self._loop
+            if self._shard.deal(answer, bool(loop and loop.held)) and loop:
+                loop.held = deque([False] * len(loop.held))
         return answer
 
     def _begin_loop(self) -> _Loop:
@@ -177,24 +191,46 @@ class Loader:
         while self._loop is loop:
             if loop.taken:
                 self._lookahead.note_read()
-            depth = min(self._lookahead.depth, loop.taken)
-            is_over = self._is_full(loop.taken) or not (loop.ahead or loop.in_step or self._shard.left)
-            if not depth or (loop.taken > depth and (loop.ahead or not is_over)):
-                going = self._begin_batch(loop)
-                while going and loop.ahead >= depth:  # it was no prefetcher after all
-                    going = self._begin_batch(loop)
-                if not going:
+            if loop.taken and self._lookahead.depth:
+                if loop.taken > self._lookahead.depth:
+                    self._begin_held(loop)
+                batch = self._fetch_ahead(loop)
+            else:
+                while loop.held:  # it was no prefetcher after all
+                    self._begin_held(loop)
+                if not self._continues(loop) or (not loop.in_step and self._exceeds(loop.steps * self._per_step + 1)):
                     self._end_loop()
                     return
-            if (depth and is_over and loop.ahead >= 0) or (batch := self._shard.fetch(_END)) is _END:
-                loop.held = depth
+                self._begin_batch(loop)
+                batch = self._shard.fetch(_END)
+            if batch is _END:
+                loop.is_read = True
                 return
-            loop.taken, loop.ahead = loop.taken + 1, loop.ahead + 1
+            loop.taken += 1
             yield batch
 
-    def _is_full(self, batches: int) -> bool:
-        has_next_loop = not self._session.clock.in_rounds and self._loops_begun < (self._length.epochs or 1)
-        return has_next_loop and self._promised is not None and batches >= self._promised
+    def _fetch_ahead(self, loop: _Loop) -> Any:
+        shard = self._shard
+        beyond = sum(loop.held) - loop.in_step  # the present step
+        rest_of_step = -beyond % shard.step_batches or min(shard.step_batches, shard.batches_left - beyond)
+        if loop.is_over or (beyond >= 0 and self._exceeds(loop.taken + max(1, rest_of_step))):
+            return _END
+        is_dealt = beyond < shard.batches_left
+        if not is_dealt and shard.epoch >= self._session.state.epoch:
+            return _END
+        # The loop's own epoch is dealt only once the rest of an earlier one is trained, so spare batches bridge that.
+        loop.held.append(is_dealt)
+        return shard.fetch(_END) if is_dealt else shard.fetch_again()
+
+    def _has_next_loop(self) -> bool:
+        return not self._session.clock.in_rounds and self._loops_begun < (self._length.epochs or 1)
+
+    def _exceeds(self, batches: int) -> bool:
+        return self._has_next_loop() and self._promised is not None and batches > self._promised
+
+    def _continues(self, loop: _Loop) -> bool:
+        loop.is_over = loop.is_over or self._session.done or not (loop.in_step or self._has_step())
+        return not loop.is_over
 
     def _has_step(self) -> bool:
         """Ends the present step. Returns whether the next belongs to this loop's epoch, or an earlier one."""
@@ -207,17 +243,22 @@ class Loader:
                 break
         return False
 
-    def _begin_batch(self, loop: _Loop) -> bool:
+    def _begin_held(self, loop: _Loop) -> None:
+        continues = self._continues(loop)
+        if loop.held.popleft() and continues:
+            self._begin_batch(loop)
+        else:
+            self.is_last_of_step = True  # so that the script clears its gradients
+            self._session.begin_spare(continues)
+
+    def _begin_batch(self, loop: _Loop) -> None:
         first = not loop.in_step
-        if self._session.done or (first and (not self._has_step() or self._is_full(loop.steps * self._per_step))):
-            return False
         if first:
             self.batches_in_step = loop.in_step = self._begin_step(self._next().keys)
             loop.steps += 1
-        loop.in_step, loop.ahead = loop.in_step - 1, loop.ahead - 1
+        loop.in_step -= 1
         self.is_last_of_step = not loop.in_step
         self._session.begin_batch(first, self.is_last_of_step)
-        return True
 
     def _begin_step(self, keys: dict[str, Any]) -> int:
         shard, clock, self._pending = self._shard, self._session.clock, None
@@ -235,15 +276,11 @@ class Loader:
 
     def _after_update(self) -> None:
         """A prefetcher asks for nothing more while its last batches are trained."""
-        if (loop := self._loop) and loop.held == 1:
-            self._end_left_loop(loop)
-        elif loop and loop.held:
-            loop.held -= 1
-            if loop.held <= loop.ahead:
-                self._begin_batch(loop)
+        if (loop := self._loop) and loop.is_read:
+            (self._begin_held if loop.held else self._end_left_loop)(loop)
 
     def _end_held_loop(self) -> None:
-        if self._loop and self._loop.held:
+        if self._loop and self._loop.is_read:
             self._end_left_loop(self._loop)
         is_complete = self._loop is None or self._loop.taken in self._told
         if (
@@ -258,11 +295,17 @@ class Loader:
             )
 
     def _end_left_loop(self, loop: _Loop) -> None:
-        if not (loop.held or loop.taken in self._told) and (loop.in_step or self._shard.left):
+        if not (loop.is_read or loop.taken in self._told) and (loop.in_step or self._shard.left):
             raise Error(_LEFT)
-        while loop.ahead > 0 and self._begin_batch(loop):
-            pass
-        self._has_step()
+        if loop.held and loop.in_step:
+            self._session.warn(
+                "a prefetcher holds several batches and a step has several, so loader.is_last_of_step is wrong at the "
+                "end of a loop. Prefetch one batch, and pass num_workers= for more"
+            )
+        while loop.held:
+            self._begin_held(loop)
+        if not loop.is_over:
+            self._has_step()
         self._end_loop()
 
     def _end_loop(self) -> None:

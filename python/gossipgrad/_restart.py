@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Starts the script of rank 0's successor again, if it fails for want of what rank 0 sets up before its loop.
+"""Starts the script of rank 0's successor again, if it lacks what rank 0 sets up before its loop.
 
 The process replaces itself and keeps its link, so its worker sees one long step. The new process is told that it is
 rank 0, gets the old one's state, and is led through the old one's last step, up to where the worker waits for it.
@@ -20,6 +20,7 @@ from ._errors import Error
 from ._link import Frame, Link, SocketLink
 
 if TYPE_CHECKING:
+    from ._calls import Calls
     from ._state import State
 
 _VARIABLE = "GOSSIPGRAD_RESTART"  # the descriptor of the file with the state
@@ -52,15 +53,15 @@ class Replay:
         self.updated |= request == "update" or self.after is not None
 
 
-def restart(link: SocketLink, replay: Replay, state: State, cause: str) -> None:
+def restart(link: SocketLink, replay: Replay, state: State, calls: Calls, cause: str) -> None:
     """Returns only if the script cannot be started again."""
     # The other ranks would not come to a second init_process_group().
     grouped = torch.distributed.is_available() and torch.distributed.is_initialized()
     if grouped or not replay.step.keys or replay.opened.descriptor is None:
         return
     with contextlib.suppress(OSError, Error):
+        calls.detach()
         state.replica.publish()
-        state.epoch = min(state.epoch, replay.step.keys["epoch"])
         replica, shard = _files.temporary(), bytes(replay.shard[replay.shard_read :])
         state.save("replica", replica)
         place = {"rank": 0, "joins": True, "final_broadcasts": replay.final_broadcasts}

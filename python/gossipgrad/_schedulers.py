@@ -44,7 +44,7 @@ def _stretched(function: Callable[[int], float], ratio: float) -> Callable[[int]
     return lambda step: function(int(step * ratio))
 
 
-def _own_schedule(item: object, optimizers: Sequence[torch.optim.Optimizer]) -> OwnSchedule | None:
+def own_schedule(item: object, optimizers: Sequence[torch.optim.Optimizer]) -> OwnSchedule | None:
     """An object counts as a schedule if it holds an optimizer, and no model as a trainer would."""
     fields = [part for f in _fields(item).values() for part in (f if isinstance(f, (list, tuple)) else [f])]
     if schedulers_in(item) or any(isinstance(part, torch.nn.Module) for part in (item, *fields)):
@@ -71,7 +71,7 @@ class Schedulers:
         self._steps_seen = 0
         self._held = False
         inner = {id(part) for item in tracked for part in nested(item)}
-        self._own = [found for item in objects if (found := _own_schedule(item, optimizers))]
+        self._own = [found for item in objects if (found := own_schedule(item, optimizers))]
         self._watched: list[Paced] = [
             TorchSchedule(item, item.optimizer)
             for item in tracked
@@ -79,6 +79,7 @@ class Schedulers:
         ]
         self._watched += self._own
         self._saved: list[dict[str, Any]] | None = None  # the groups before the last step
+        self._at_epoch_end: list[list[float]] = []  # the learning rates
         self._disturbed = False
         self._drift = 0  # positions that the job has gained on this worker's own count
         self._led: Counter[str] = Counter()  # steps in which a schedule without a count has changed the rate
@@ -136,9 +137,16 @@ class Schedulers:
             return None
         return next((name for name, steps in self._led.items() if steps >= _MIN_LED_STEPS), None)
 
-    def keep_last_step(self) -> None:
-        """Call when something else may change the learning rate, which undoing the step would lose."""
-        self._saved = None
+    def end_epoch(self) -> None:
+        """The script may change the learning rate now, which undoing the last step would lose."""
+        self._saved, self._at_epoch_end = None, [_rates(optimizer) for optimizer in self._optimizers]
+
+    def reopen_epoch(self) -> None:
+        """Returns to the learning rates of end_epoch()."""
+        for optimizer, rates in zip(self._optimizers, self._at_epoch_end):
+            for group, rate in zip(optimizer.param_groups, rates):
+                if rate:
+                    group["lr"] = group["lr"].fill_(rate) if isinstance(group["lr"], torch.Tensor) else rate
 
     def _move(self, positions: int) -> None:
         due = {each: each.correction(positions, self._saved is not None) for each in self._watched}

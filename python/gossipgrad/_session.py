@@ -11,7 +11,7 @@ from typing import Any
 
 import torch
 
-from . import _safetensors, _start
+from . import _safetensors, _start, _unadapted
 from ._alone import Alone
 from ._calls import OPS, Calls
 from ._clock import Clock
@@ -25,6 +25,7 @@ from ._group.shards import reshard
 from ._link import VERSION, Frame, Link, Stopped
 from ._logged import Logged, number
 from ._model import Model
+from ._rank_uses import RankUses
 from ._restart import Replay
 from ._seeds import Seeds, derive
 from ._set_up_again import over_old_files
@@ -68,14 +69,16 @@ class Session:
         self._in_step = self._averaging = self._verified = self._asked_to_finish = self._closed = False
         self._in_body = False  # the script has got a batch or the number of the present step
         self._last_of_step = True  # that batch is the step's last
-        self._asked_rank_early = self._asked_rank_late = False  # before the loop; since it began
+        self._in_spare = self._drops_update = self._watches_optimizers = False
+        self._rank_uses = RankUses()
+        self.restart: Callable[[str], None] = lambda _: None  # returns if it cannot
         self._gradients: Gradients | None = None
         self.replay = Replay(hello)
         self.set_up = contextlib.ExitStack()
         if "restarted" in hello:
             self.set_up.enter_context(over_old_files())
             self.warn(
-                f"rank 0 was lost, and the script of its successor failed with {hello['restarted']}. It was started "
+                f"rank 0 was lost, and the script of its successor {hello['restarted']}. It was started "
                 "again from the top as rank 0, with its model and tracked objects, and repeats its last step. Other "
                 "variables, such as a best score, start afresh. To avoid that, let the worker that finds "
                 "job.is_writer true open its logs then"
@@ -101,11 +104,10 @@ class Session:
     @property
     def promoted(self) -> bool:
         """This worker has succeeded rank 0, after the script had been told another rank for its set-up."""
-        return self.rank == 0 and self._hello["rank"] != 0 and self._asked_rank_early
+        return self.rank == 0 and self._hello["rank"] != 0 and bool(self._rank_uses.early)
 
     def ask_rank(self) -> int:
-        self._asked_rank_early |= not self.clock.plan
-        self._asked_rank_late |= bool(self.clock.plan)
+        self._rank_uses.note(in_set_up=not self.clock.plan)
         return self.rank
 
     def seed(self) -> int:
@@ -123,6 +125,7 @@ class Session:
     def open(self, plan: dict[str, Any], steps: int, per_epoch: int, start: int, gaps: bool = False) -> None:
         """`steps` and `per_epoch` are the planned ones. `start` counts epochs if there is a `per_epoch`, else steps."""
         self.set_up.close()
+        _unadapted.stop()
         model = Model(self._module, self._optimizers, self.group)
         # The script may have loaded something since join(). The worker hands over the trained weights.
         tensors = {name: t for name, t in _start.tensors_of(self._module).items() if name not in model.weights}
@@ -164,6 +167,11 @@ class Session:
         if not self._alone:
             self._share(opened, gradients)
         if self._gradients or self.accumulates:
+            self._watch_optimizers()
+
+    def _watch_optimizers(self) -> None:
+        if not self._watches_optimizers:
+            self._watches_optimizers = True
             compiler: Any = torch.compiler
             for optimizer in self._optimizers:
                 optimizer.register_step_pre_hook(compiler.disable(self._before_optimizer))
@@ -239,6 +247,7 @@ class Session:
     def begin_batch(self, first: bool, last: bool) -> None:
         """Call just before the script gets a batch of the present step."""
         if first:
+            self._end_spare()
             if self.size > 1:
                 self.state.schedulers.warn_if_untracked()
             self.state.schedulers.begin_step(self.clock.position, self.clock.disturbed, self.clock.local_step)
@@ -248,9 +257,23 @@ class Session:
         if self._gradients:
             self._gradients.armed = last
 
+    def begin_spare(self, before_step: bool) -> None:
+        """As begin_batch(), for one of no step. Its update is dropped where it would part equal replicas."""
+        self._end_spare()
+        self._drops_update = bool(self._gradients) or not before_step
+        self._in_spare = True
+        self._watch_optimizers()
+        self.state.schedulers.begin_step(self.clock.position, True, self.clock.local_step)
+
+    def _end_spare(self) -> None:
+        if self._in_spare:
+            self.state.schedulers.end_step()
+        self._in_spare = self._drops_update = False
+
     def end_epoch(self) -> None:
         """Call when the script's loop over the loader has run to its end."""
-        self.state.schedulers.keep_last_step()
+        self._end_spare()
+        self.state.schedulers.end_epoch()
         if not self.done:
             self.state.epoch += 1
 
@@ -340,6 +363,8 @@ class Session:
         answer = self._request(op, answers, self._gathers.settled(), logged=logged, due=due, **keys)
         state.replica.adopt()
         self._set_members(answer.keys["rank"], answer.keys["size"])
+        if op == "next" and self.promoted and self._rank_uses.keeps_first_rank():
+            self.restart("reads its rank only before its loop")
         if answer.keys["op"] == "done":
             self._end_training()
             if final:
@@ -359,7 +384,7 @@ class Session:
         self.clock.progress = 1.0
         if not self._alone:
             self.state.edits.mark_final()
-        if self.promoted and not self._asked_rank_late:
+        if self.promoted and not self._rank_uses.late:
             self.warn(
                 "rank 0 was lost, and the script has asked for its rank only before the loop. Whatever it left to "
                 "rank 0 then, such as logging or saving, has not run since. Test job.is_writer each time instead"
@@ -390,7 +415,11 @@ class Session:
             )
         state.begun = True
 
-    def _before_optimizer(self, _: object, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+    def _before_optimizer(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        has_closure = any(map(callable, [*args[1:], kwargs.get("closure")]))
+        if self._drops_update and not has_closure:
+            optimizer.zero_grad()
+            return
         if not self._last_of_step and self.accumulates and not self.done:
             raise Error(
                 "optimizer.step() came before the last batch of a step. With global_batch=, or fewer processes than "
@@ -398,7 +427,7 @@ class Session:
                 "divide the loss by loader.batches_in_step, and step only `if loader.is_last_of_step`"
             )
         if self._gradients and not self.done:
-            self._gradients.before_optimizer(any(map(callable, [*args[1:], kwargs.get("closure")])))
+            self._gradients.before_optimizer(has_closure)
 
     def _update(self) -> bool:
         return bool(self._exchange("update", ("ok", "abandoned")).keys["op"] == "ok")

@@ -18,7 +18,7 @@ from ._extras import Stateful
 from ._fingerprint import fingerprint, is_plain
 from ._group.shards import assign, is_sharded, local
 from ._model import Model
-from ._schedulers import drives, schedulers_in
+from ._schedulers import drives, own_schedule, schedulers_in
 from ._start import tensors_of
 from ._unmixed import Unmixed
 
@@ -131,9 +131,11 @@ class Tracked:
             )
 
     def _compare_objects(self, post: dict[str, Any]) -> None:
-        # Tensors are left out: an average of a replica differs as the replicas do. So may a scaler.
+        # Tensors are left out: an average of a replica differs as the replicas do. So may a scaler, and
+        # a schedule that notes the last loss: its learning rates are compared instead.
         for item, first in zip(self._objects, post["states"]):
-            if not isinstance(item, torch.amp.GradScaler) and _pack(item.state_dict(), {}) != _pack(first, {}):
+            may_differ = isinstance(item, torch.amp.GradScaler) or own_schedule(item, self._optimizers)
+            if not may_differ and _pack(item.state_dict(), {}) != _pack(first, {}):
                 self._warn(
                     f"the tracked {type(item).__name__} differs between the workers, and a joining worker gets that of "
                     "any one. Update it from numbers that went through job.agree() or job.gather()"

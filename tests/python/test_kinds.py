@@ -44,6 +44,21 @@ def test_the_log_and_the_average_of_rank_0_go_on_at_its_successor(run, tmp_path)
     assert (tmp_path / "run/log").read_text().split() == ["epoch", *"01234"]
 
 
+@pytest.mark.parametrize(
+    ("loop", "algorithm"), [("epochs", "allreduce"), pytest.param("rounds", "gossip-grad", marks=pytest.mark.long)]
+)
+def test_a_script_that_keeps_its_first_rank_saves_each_epoch_once(tmp_path, loop, algorithm):
+    command = [sys.executable, ROOT / "tests/python/scripts/kept_rank.py", tmp_path, loop]
+    result, _ = local_run(2, command, exchange__algorithm=algorithm)
+    assert (tmp_path / "saves").read_text().split() == list("0123")
+    assert ["started again" in warning for warning in result["warnings"]] == [True]
+
+
+@pytest.mark.long
+def test_a_successor_that_will_read_its_rank_again_is_not_restarted(run):
+    assert True in run("idle_successor")
+
+
 def test_the_writer_decides_when_all_stop(run):
     assert run("early_stop") == [{"step": 30, "ticks": [0, 7, 14, 21, 28]}] * 2
 

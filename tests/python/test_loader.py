@@ -2,6 +2,7 @@
 """job.loader() where a DataLoader would stand: other people's loops, samplers and streams."""
 
 import collections
+import itertools
 import random
 import threading
 
@@ -18,11 +19,12 @@ def join(worker):
     torch.nn.init.ones_(model.weight), torch.nn.init.ones_(model.bias)
     optimizer = torch.optim.SGD(model.parameters(), 0.01)
 
-    def train(batch):
+    def train(batch, update=True):
         before = model.weight.item()
         optimizer.zero_grad()
         model(batch.float()[:, None] / 10).square().mean().backward()
-        optimizer.step()
+        if update:
+            optimizer.step()
         return before
 
     return worker.join(model, optimizer), train
@@ -68,6 +70,60 @@ def test_no_loop_is_longer_than_its_length_and_the_rest_comes_later(lost_at, wra
             read += batches
     expected = [0, 2, *range(4, 10), *(range(10) if lost_at == 2 else range(0, 10, 2))]
     assert collections.Counter(read) >= collections.Counter(expected)
+
+
+@pytest.mark.parametrize("sync", ["none", "gradients"])
+@pytest.mark.parametrize("depth", [0, 1, 3])
+@pytest.mark.parametrize("lost_at", range(1, 6))
+def test_the_next_loop_catches_up_after_a_loss(lost_at, depth, sync):
+    with Worker(size=2, sync=sync, on={lost_at: lambda worker: worker.new_view(1)}) as worker:
+        job, train = join(worker)
+        loader, epochs, seen = job.loader(range(1, 13), epochs=3, shuffle=False), [], []
+        for epoch in job.epochs():
+            length, batches = len(loader), [(batch.item(), train(batch)) for batch in ahead(loader, depth)]
+            assert len(batches) == length
+            epochs.append(epoch)
+            seen += batches
+    assert epochs == [0, 1, 2]
+    expected = [*range(1, 2 * lost_at, 2), *range(2 * lost_at + 1, 13), *range(1, 13), *range(1, 13)]
+    applied = [sample for (sample, before), (_, after) in itertools.pairwise([*seen, (0, 0)]) if before != after]
+    assert applied == expected if sync == "gradients" else collections.Counter(applied) >= collections.Counter(expected)
+
+
+def test_the_rest_of_the_last_epoch_keeps_its_learning_rate():
+    with Worker(size=2, on={2: lambda worker: worker.new_view(1)}) as worker:
+        model = torch.nn.Linear(1, 1)
+        optimizer = torch.optim.SGD(model.parameters(), 0.5)
+        job = worker.join(model, optimizer)
+        loader, rates = job.loader(range(10)), []
+        for _ in job.epochs():
+            len(loader)
+            rates.append([optimizer.param_groups[0]["lr"] for _ in loader])
+            optimizer.param_groups[0]["lr"] = 0
+    assert rates == [[0.5] * 5, [0.5] * 3]
+
+
+def test_the_length_grows_with_a_loop_that_has_no_next():
+    with Worker(size=2, on={2: lambda worker: worker.new_view(1)}) as worker:
+        loader = join(worker)[0].loader(range(10))
+        assert [len(loader) for _ in loader] == [5] * 2 + [8] * 6
+
+
+def test_a_checkpoint_keeps_what_is_prefetched():
+    with Worker(1, 2, on={2: lambda worker: setattr(worker, "deal", True)}) as worker:
+        job, train = join(worker)
+        batches = ahead(job.loader(range(9), shuffle=False), 1)
+        assert [(train(batch), batch.item())[1] for batch in batches] == [1, 3, 5, 7, 0]
+
+
+@pytest.mark.parametrize("depth", [1, 2])
+def test_accumulation_behind_a_prefetcher_is_right_or_named(depth, recwarn):
+    with Worker() as worker:
+        job, train = join(worker)
+        loader = job.loader(range(8), accumulate=2)
+        marks = [train(batch, loader.is_last_of_step) and loader.is_last_of_step for batch in ahead(loader, depth)]
+        job.finish()
+    assert (marks == [False, True] * 4) == (depth == 1) != any("Prefetch one" in str(w.message) for w in recwarn)
 
 
 def test_a_thread_that_prefetches_is_refused():
@@ -126,6 +182,20 @@ def test_each_shard_has_one_reader_until_a_worker_is_lost(processes):
 def test_a_wrong_count_is_named(count, word):
     with pytest.raises(Error, match=f"has {word} samples than its count"):
         read_by(0, 1, shards([], count))
+
+
+@pytest.mark.parametrize(
+    ("open_shard", "workers", "named"),
+    [
+        (lambda *_: torch.randperm(40), 2, True),
+        (lambda *_: torch.randperm(40), 1, False),
+        (lambda _, seed: random.Random(seed).sample(range(40), 40), 2, False),
+        (lambda *_: torch.arange(40) + torch.rand(40).round() / 2, 2, False),  # augmented
+    ],
+)
+def test_a_shared_shard_that_changes_its_order_is_named(open_shard, workers, named, recwarn):
+    read_by(workers - 1, workers, Shards(["only"], open_shard, 40))
+    assert any("another order" in str(warning.message) for warning in recwarn) == named
 
 
 class Numbers(IterableDataset):

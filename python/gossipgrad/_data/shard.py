@@ -72,15 +72,26 @@ class Shard:
     def steps_left(self) -> int:
         return -(-self.left // self._step)
 
-    def deal(self, step: Frame) -> bool:
+    @property
+    def step_batches(self) -> int:
+        return self.batches_of(self._step)
+
+    @property
+    def batches_left(self) -> int:
+        steps, rest = divmod(self.left, self._step)
+        return steps * self.step_batches + self.batches_of(rest)
+
+    def deal(self, step: Frame, is_prefetched: bool) -> bool:
         """Returns whether that `step` brings other positions."""
         keys = step.keys
         if not keys.get("deal"):
             return False
         dealt = (keys["epoch"], array.array("I", step.blob), keys["batch_size"])
+        if is_prefetched and self.left and not self._session.clock.disturbed:
+            dealt[1][-1] = self._positions[-1]  # a checkpoint changes only which sample evens out the shards
         if dealt == (self.epoch, self._positions[self._read :], self._step):
             return False
-        (self.epoch, self._positions, self._step), self._read, self._batches = dealt, 0, None
+        (self.epoch, self._positions, self._step), self._read, self._first, self._batches = dealt, 0, 0, None
         ahead = (self.epoch + 1) * keys["steps_per_epoch"] - keys["step"]
         self.pace = self.steps_left / max(1, ahead) if keys.get("no_wait") else 1.0
         return True
@@ -96,6 +107,11 @@ class Shard:
                 self._order.readers = self._session.state.readers
             self._batches = iter(self._loader)
         return next(self._batches, otherwise)
+
+    def fetch_again(self) -> Any:
+        """After the last batch. It reads one again, since the script may have changed the earlier ones in place."""
+        self.release()
+        return self.fetch(None)
 
     def release(self) -> None:
         """Between steps. Ends the DataLoader's processes."""

@@ -89,6 +89,21 @@ def successor():
     return job, [int(average.n_averaged), int(pair.average.n_averaged)]
 
 
+def idle_successor():
+    """It reads its rank before the loop, and again only after it."""
+    model, optimizer = linear()
+    job, steps = gossipgrad.join(model, optimizer), 0
+    dies = job.rank == 0
+    loader = job.loader(range(80), 4, epochs=2)
+    for _ in job.rounds():
+        for _ in loader:
+            step(model, optimizer)
+            if (steps := steps + 1) == 3 and dies:
+                die()
+        is_writer = job.is_writer
+    return job, is_writer
+
+
 def early_stop():
     model, optimizer = linear()
     job = gossipgrad.join(model, optimizer)
