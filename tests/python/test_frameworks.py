@@ -4,8 +4,11 @@
 import collections
 import json
 import os
+import signal
 import subprocess
 import sys
+import time
+from pathlib import Path
 
 import pytest
 import torch
@@ -43,6 +46,7 @@ def test_each_sample_evaluation_and_save_comes_once(tmp_path, framework, process
     assert result["warnings"] == [] and "gossipgrad:" not in said
     assert_whole_run(tmp_path, 3, 12 // processes, 2 * processes)
     assert sum(map(len, notes(tmp_path, "read"))) == 3 * 192
+    assert framework != "transformers" or notes(tmp_path, "tokens") == [[192], [384], [576]]
 
 
 @pytest.mark.long
@@ -102,3 +106,53 @@ def test_a_job_in_epochs_resumes_with_fewer_workers(tmp_path, framework):
     assert [step for step, _ in notes(tmp_path, "evaluated")] == [48, 72]
     assert sum(map(len, notes(tmp_path, "read"))) == 2 * 192
     assert notes(tmp_path, "rate")[-1][1] == pytest.approx(notes(tmp_path / "two", "rate")[-1][1], abs=0.002)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("framework", ["transformers", "lightning"])
+def test_a_job_in_steps_resumes_with_fewer_workers_of_more_processes(tmp_path, monkeypatch, framework):
+    arguments = [framework, "--set", json.dumps({"max_steps": 29})]
+    local_run(2, script(tmp_path / "two", *arguments), checkpoint__folder=tmp_path / "saved")
+    monkeypatch.setenv("GOSSIPGRAD_PROCESSES", "3")
+    first = min(tmp_path.glob("saved/*/checkpoint-*"))
+    local_run(1, script(tmp_path, *arguments), script__processes=2, checkpoint__resume_from=first)
+    assert notes(tmp_path, "evaluated")[0][0] == 24 and len(notes(tmp_path, "final")) == 3
+    assert notes(tmp_path, "rate")[-1] == pytest.approx(notes(tmp_path / "two", "rate")[-1])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("framework", ["transformers", "lightning"])
+def test_a_trainer_without_its_adapter_is_told_at_its_first_update(tmp_path, framework):
+    python, path, *arguments = script(tmp_path, framework, "--plain", "--epochs", 1)
+    source = Path(path).read_text().replace("import gossipgrad", "").replace('"ddp", "devices": 2', '"auto"')
+    installed = f"import site; site.addsitedir({str(ROOT / 'python')!r})\n"
+    (tmp_path / "train.py").write_text(installed + source)
+    _, said = local_run(1, [python, tmp_path / "train.py", *arguments], 8)
+    assert f"gossipgrad.{framework}." in said.partition("trains alone")[2].partition("\n")[0]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("framework", FRAMEWORKS)
+def test_an_exception_in_a_group_is_the_last_word(tmp_path, framework):
+    (tmp_path / "raise-1").touch()
+    _, said = local_run(1, script(tmp_path, framework), 8, script__processes=2)
+    assert "AssertionError: as asked" in said and "terminate called" not in said
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("everybody", [False, True])
+def test_lightning_in_a_group_leaves_a_checkpoint_at_sigterm(tmp_path, everybody):
+    """Kubernetes signals the worker, and Slurm every process."""
+    fields = {"script__processes": 2, "checkpoint__folder": tmp_path / "saved", "checkpoint__every_epochs": 999}
+    with ScriptCluster(1) as cluster:
+        cluster.submit("job", script(tmp_path, "lightning", "--epochs", 999, "--sleep", 0.05), 1, **fields)
+        wait_for(lambda: len(notes(tmp_path, "read")) > 10, "some steps", seconds=120)
+        worker, scripts = cluster.processes[-1], [int(path.name[6:]) for path in tmp_path.glob("notes-*")]
+        (tmp_path / f"slow-{max(scripts)}").touch()  # so the signal finds the other one inside a collective
+        count = len(notes(tmp_path, "read", max(scripts))) // 2 * 2 + 4
+        wait_for(lambda: len(notes(tmp_path, "read", max(scripts))) >= count, "the last batch of a step")
+        time.sleep(0.2)  # half of that batch
+        for pid in [worker.pid, *scripts * everybody]:
+            os.kill(pid, signal.SIGTERM)
+        wait_for(lambda: list(tmp_path.glob("saved/*/checkpoint-*/replica-0000.json")), "the checkpoint", seconds=6)
+        wait_for(lambda: not any(os.path.exists(f"/proc/{pid}") for pid in scripts), "the scripts' end", seconds=20)

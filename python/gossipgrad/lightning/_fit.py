@@ -6,7 +6,9 @@ from __future__ import annotations
 import importlib
 import importlib.util
 import math
+import signal
 import sys
+import threading
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
@@ -51,6 +53,7 @@ class Fit(Callback):
         self._trainer, self._session, self._loop = trainer, session, trainer.fit_loop.epoch_loop
         self.plans, self._log_every = False, trainer.log_every_n_steps or _ENDLESS
         self._step = self._batch = 0
+        self._scripts_handler = signal.getsignal(signal.SIGTERM)
         refused = {
             "ckpt_path (set checkpoint.folder in the job, and resume with checkpoint.resume_from)": trainer.ckpt_path,
             "reload_dataloaders_every_n_epochs": trainer.reload_dataloaders_every_n_epochs,
@@ -94,6 +97,8 @@ class Fit(Callback):
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
         session, feed = self._session, self._feed
+        if session.group.size > 1 and threading.current_thread() is threading.main_thread():
+            signal.signal(signal.SIGTERM, self._on_sigterm)
         session.adopt(module, trainer.optimizers)
         tracked = [
             *(each.scheduler for each in trainer.lr_scheduler_configs),
@@ -114,6 +119,12 @@ class Fit(Callback):
         self._show_step()
         for counts in (trainer.fit_loop.epoch_progress.current, trainer.fit_loop.epoch_progress.total):
             counts.ready = counts.started = counts.processed = counts.completed = self._step // self._per_epoch
+
+    def _on_sigterm(self, number: int, frame: Any) -> None:
+        """Lightning's handler begins a broadcast, which hangs if another process is in a different collective."""
+        if callable(self._scripts_handler):
+            self._scripts_handler(number, frame)
+        raise pl.utilities.exceptions.SIGTERMException  # which is held until the checkpoint is written
 
     def _update_but_for_epoch(self, interval: str, update_plateau_schedulers: bool) -> None:
         if interval == "step" or update_plateau_schedulers:

@@ -58,6 +58,7 @@ class Flow(TrainerCallback):
     def take_batches(self) -> list[Any]:
         self._batch, batches = 0, self.feed.resume()
         self._trainer.control.should_training_stop |= not batches
+        self._counted = self._trainer.state.num_input_tokens_seen, self._trainer.current_flos
         return batches
 
     def begin_batch(self) -> None:
@@ -87,6 +88,7 @@ class Flow(TrainerCallback):
         before = self._step
         self.feed.advance()
         self._show_step(state)
+        self._count_for_all(state, (self._step - before) * self.session.replicas)
         self._follow_writer()
         is_last = self.session.done or self._step == state.max_steps
         due = {kind: bool(every) and (self._step // every > before // every) for kind, every in self._every.items()}
@@ -126,6 +128,15 @@ class Flow(TrainerCallback):
     def keep_saves_to_writer(self, control: Any) -> None:
         self._save_is_due |= control.should_save
         control.should_save = self._save_is_due and self.session.rank == 0
+
+    def _count_for_all(self, state: Any, shares: int) -> None:
+        """This worker's step stands for so many. In lock step, the mean of all such estimates is the exact count."""
+        trainer, session, (tokens, flos) = self._trainer, self.session, self._counted
+        trainer.current_flos = flos + (trainer.current_flos - flos) * shares
+        counts = [tokens + (state.num_input_tokens_seen - tokens) * shares]
+        if trainer.args.include_num_input_tokens_seen != "no" and session.clock.between_rounds and not session.done:
+            counts = session.gather(counts[0], "gather")
+        state.num_input_tokens_seen = sum(counts) // len(counts)
 
     def _show_step(self, state: Any) -> None:
         state.global_step = self._step = self.feed.step

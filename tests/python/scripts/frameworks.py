@@ -32,12 +32,15 @@ def note(kind, *values):
 
 
 class Model(nn.Module):
+    main_input_name = "ids"  # a sample counts as one token
+
     def __init__(self):
         super().__init__()
         self.linear = nn.Linear(8, 1)
 
     def forward(self, ids, labels):
         if self.training:
+            assert not os.path.exists(f"{options.out}/raise-{os.environ.get('RANK')}"), "as asked"
             note("read", *ids.tolist())
             time.sleep(options.sleep * (8 if os.path.exists(f"{options.out}/slow-{os.getpid()}") else 1))
         return {"loss": (self.linear(X[ids]) - labels).square().mean()}
@@ -50,6 +53,7 @@ def with_transformers(model):
         def on_evaluate(self, args, state, control, metrics, **_):
             if state.is_world_process_zero:
                 note("evaluated", state.global_step, metrics["eval_loss"])
+                note("tokens", state.num_input_tokens_seen)
 
         def on_save(self, args, state, control, **_):
             if args.should_save:
@@ -63,7 +67,7 @@ def with_transformers(model):
     args = transformers.TrainingArguments(
         f"{options.out}/run", use_cpu=True, num_train_epochs=options.epochs, per_device_train_batch_size=4,
         gradient_accumulation_steps=2, optim="sgd", learning_rate=0.05, max_grad_norm=0, logging_steps=3,
-        train_sampling_strategy="sequential", **settings,
+        train_sampling_strategy="sequential", include_num_input_tokens_seen="all", **settings,
     )  # fmt: skip
     callbacks = [Notes(), transformers.EarlyStoppingCallback(2 if "greater_is_better" in settings else 100)]
     trainer = transformers.Trainer(model, args, train_dataset=DATA, eval_dataset=DATA[:32], callbacks=callbacks)
