@@ -13,8 +13,9 @@ sys.path.append(str(ROOT / "tests" / "cluster"))
 
 from gg_cluster import BIN, Run, processes_with  # noqa: E402
 from gg_daemons import Daemons, Page, wait_for  # noqa: E402
+from gg_machines import Machines, Network, why_not  # noqa: E402
 
-__all__ = ["BIN", "ROOT", "Page", "Run", "processes_with", "wait_for"]
+__all__ = ["BIN", "ROOT", "Machines", "Network", "Page", "Run", "processes_with", "wait_for", "why_not"]
 
 
 def witness(out, *arguments):

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 import torch
-from script_cluster import ROOT
+from script_cluster import ROOT, Machines, Network, sets, why_not
 from test_cluster import local_run
 
 CUDA = ("--cuda", 0, 1, 2)
@@ -48,6 +48,11 @@ def test_allreduce_moves_only_gradients_and_begins_in_the_backward_pass(tmp_path
     size = 4 * len(result["own"])
     assert result["counts"][6:16, :2].float().mean(0).tolist() == pytest.approx([size, size], rel=0.01)
     assert result["down_before_last_gradient"] > size / 4
+
+
+@pytest.mark.long
+def test_master_weights_do_not_make_every_step_wait(tmp_path):
+    assert train(tmp_path, [*CUDA, "--masters"], steps=32)["counts"][20:30, 2].median() == 0
 
 
 def test_large_16_bit_replicas_are_averaged_in_pieces(tmp_path):
@@ -93,3 +98,26 @@ def test_the_self_test_agrees_with_ddp():
 @pytest.mark.long
 def test_large_float32_replicas_on_the_cpu_share_their_buffers_among_the_fragments(tmp_path):
     train(tmp_path, ["--rows", 7000], 3, exchange__encoding="int8", exchange__fragments=2)
+
+
+@pytest.mark.long
+def test_a_slow_link_skips_no_exchange(tmp_path):
+    """One direction is slow, so its sender waits for its one buffer."""
+    if reason := why_not():
+        pytest.skip(reason)
+    command = [sys.executable, ROOT / "tests/python/scripts/on_device.py", tmp_path, "--dtype", "bfloat16"]
+    fields = sets(exchange__tune="none", exchange__adaptive_deadline="false", workers__transport="grpc")
+    options = ["--workers", 2, "--wait", "-o", "json", *fields]
+    with Network("c", "w0", "w1") as network:
+        network.limit("w0", 100)
+        flags = [["--allow-scripts", "--insecure-network", "--listen", f"{network.address[w]}:0"] for w in ("w0", "w1")]
+        with Machines(network, flags) as cluster:
+            done = cluster.ggctl("submit", *options, "--", *command, "--rows", 14000, "--steps", 8)
+    assert json.loads(done.stdout)["status"]["result"]["skipped_exchanges"] == 0
+
+
+@pytest.mark.long
+def test_a_run_shows_a_failed_checkpoint(tmp_path, monkeypatch):
+    monkeypatch.setenv("GOSSIPGRAD_FAIL_POINTS", "file.sync=return")
+    _, said = run(tmp_path, ["--slow", 0.02], 1, checkpoint__folder=tmp_path, checkpoint__every_steps=5)
+    assert "warning: CheckpointFailed" in said

@@ -14,7 +14,8 @@ parser.add_argument("out")
 parser.add_argument("--cuda", type=int, nargs="*", default=[], help="ranks with the stand-in")
 parser.add_argument("--without", help="a function whose waits do nothing")
 parser.add_argument("--dtype", default="float32")
-parser.add_argument("--overflow", action="store_true", help="rank 0 has one in the first step, which all skip")
+parser.add_argument("--overflow", action="store_true", help="rank 0 has one in step 0; hooks then unscale")
+parser.add_argument("--masters", action="store_true", help="the optimizer keeps a copy of the weights")
 parser.add_argument("--rows", type=int, default=160)
 parser.add_argument("--steps", type=int, default=24)
 parser.add_argument("--slow", type=float, default=0, help="seconds of rank 1's step; the weights then only mix")
@@ -45,11 +46,15 @@ for _ in job.steps(options.steps, epochs=1, gaps=bool(options.slow)):
     optimizer.zero_grad()
     loss = sum((weight - target).square().sum() for weight, target in zip(model, targets, strict=True)) / 2
     if options.overflow and len(counts) == 1:
+        for weight in model:  # after the job's own hooks
+            weight.register_post_accumulate_grad_hook(lambda weight: setattr(weight, "grad", weight.grad / 2))
         (loss * (1 if rank else torch.inf)).backward()
         assert not any(weight.grad.isfinite().any() for weight in model)
     else:
-        loss.backward()
+        (loss * (1 + options.overflow)).backward()
         optimizer.step()
+    for weight in model if options.masters else ():
+        optimizer.state[weight].setdefault("master", torch.empty_like(weight)).copy_(weight.detach())
     job.log(loss=loss, count=torch.tensor(len(counts)))
     if options.slow:
         time.sleep(options.slow if rank == 1 else 0.02)
