@@ -164,7 +164,8 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
   for (size_t rank = 0; rank < size; ++rank) {
     const JobMember& member = job.members[rank];
     const MemberPace& pace = member.pace;
-    const StepTotals recent = RecentSteps(pace, kLinkWindowSeconds);
+    const StepTotals recent = pace.reports.empty() ? StepTotals{1, member.progress.step_seconds}
+                                                   : RecentSteps(pace, kLinkWindowSeconds);
     steps.push_back(recent.own_step());
     waits.push_back(recent.wait_seconds / recent.steps);
     link.ring_bytes_per_step = std::max(link.ring_bytes_per_step, pace.ring_bytes_per_step);
@@ -186,7 +187,7 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
   link.step_seconds = UpperMedian(steps);
   link.wait_seconds = UpperMedian(waits);
   link.workers = static_cast<int>(size);
-  RaiseToAchieved(job, link);
+  if (!job.members.front().pace.reports.empty()) RaiseToAchieved(job, link);
   return link;
 }
 

@@ -24,7 +24,8 @@ struct LinkFacts {
   bool keeps_up = false;  // the link carries the present exchange in time
 };
 
-// Empty until enough members have measured their link. Every member has measured steps.
+// Empty until enough members have measured their link. Either every member has measured steps, or
+// all have reported only their first step, whose time is an upper bound.
 std::optional<LinkFacts> MeasuredLinks(const Job& job);
 
 // The time in which the link carries the bytes that `exchange` sends per step.

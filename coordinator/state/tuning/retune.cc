@@ -56,13 +56,15 @@ absl::Duration ViewCost(const Job& job) {
   return cost;
 }
 
+bool IsPresent(const ClusterState& state, const JobMember& member) {
+  const auto worker = state.workers.find(member.worker.worker_id);
+  return worker != state.workers.end() && worker->second.session != 0 &&
+         !worker->second.departing.has_value() && member.sickness.empty();
+}
+
 bool IsReadyForView(const ClusterState& state, const Job& job, const JobMember& member,
                     absl::Time now) {
-  const auto worker = state.workers.find(member.worker.worker_id);
-  if (worker == state.workers.end() || worker->second.session == 0 ||
-      worker->second.departing.has_value() || !member.sickness.empty()) {
-    return false;
-  }
+  if (!IsPresent(state, member)) return false;
   const MemberPace& pace = member.pace;
   double interval = RecentSteps(pace, 0).whole_step();
   // Members of a large job report only every few seconds.
@@ -218,6 +220,42 @@ TuningChange NextTuning(const ClusterState& state, const Job& job, const Finding
   return next;
 }
 
+Decision ChangeTuning(const ClusterState& state, const Job& job, TuningChange next,
+                      absl::Time now) {
+  if (next.notes.empty()) return {};
+  Regrouping how;
+  how.change = ViewChange::kTuned;
+  how.tuning = std::move(next.tuning);
+  how.note = next.notes.front().reason;
+  how.message = next.notes.front().message;
+  how.worker_id = next.notes.front().worker_id;
+  Decision decision = Regroup(state, job, how, now);
+  if (next.notes.size() > 1) Record(job, next.notes.back(), &decision);
+  return decision;
+}
+
+// A measured step would first wait for a whole untuned message. If that takes longer than even the
+// first step, start-up included, the idle link's measurement is evidence enough.
+Decision TuneFromIdleLink(const ClusterState& state, const Job& job, absl::Time now) {
+  const auto after_first_step = [&](const JobMember& member) {
+    return member.phase == MemberPhase::kRunning && member.worker.takes_tuning &&
+           member.pace.entered.has_value() && member.pace.reports.empty() &&
+           member.progress.step_seconds > 0 && IsPresent(state, member);
+  };
+  if (job.state != JobState::kRunning || job.tuning != ViewTuning() || !IsTunable(job.spec) ||
+      IsUnsettled(job) || job.pause.has_value() || IsJoinUnderWay(job, now) ||
+      !std::ranges::all_of(job.members, after_first_step)) {
+    return {};
+  }
+  const std::optional<LinkFacts> link = MeasuredLinks(job);
+  if (!link.has_value() || TransferSeconds(job.spec.exchange, *link) <= link->step_seconds)
+    return {};
+  const Findings found = {.link = link, .for_link = FitToLink(SpecToTune(job), *link)};
+  // Leaving lock step needs measured speeds.
+  if (found.for_link == ViewTuning() || found.for_link->hides_latency) return {};
+  return ChangeTuning(state, job, NextTuning(state, job, found, now), now);
+}
+
 Decision RetuneJob(const ClusterState& state, const Job& job, absl::Time now) {
   const Findings found = Examine(job);
   Decision decision;
@@ -231,17 +269,7 @@ Decision RetuneJob(const ClusterState& state, const Job& job, absl::Time now) {
     return decision;
   }
   if (!found.takes_tuning || !MayChangeView(state, job, now)) return {};
-  TuningChange next = NextTuning(state, job, found, now);
-  if (next.notes.empty()) return {};
-  Regrouping how;
-  how.change = ViewChange::kTuned;
-  how.tuning = std::move(next.tuning);
-  how.note = next.notes.front().reason;
-  how.message = next.notes.front().message;
-  how.worker_id = next.notes.front().worker_id;
-  decision = Regroup(state, job, how, now);
-  if (next.notes.size() > 1) Record(job, next.notes.back(), &decision);
-  return decision;
+  return ChangeTuning(state, job, NextTuning(state, job, found, now), now);
 }
 
 }  // namespace
@@ -258,8 +286,9 @@ Decision KeepInLockStep(const Job& job, const std::string& why, absl::Time now) 
 
 Decision Retune(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
-    if (!IsProgressDue(state, job, now) || !AreAllMeasured(job)) continue;
-    Decision decision = RetuneJob(state, job, now);
+    if (!IsProgressDue(state, job, now)) continue;
+    Decision decision =
+        AreAllMeasured(job) ? RetuneJob(state, job, now) : TuneFromIdleLink(state, job, now);
     if (!decision.events.empty()) return decision;
   }
   return {};

@@ -413,6 +413,20 @@ TEST_F(TuningTest, TheSettingsFollowTheLink) {
   EXPECT_THAT(Notes("LinkBound"), IsEmpty());
 }
 
+TEST_F(TuningTest, TheIdleLinkTunesTheJobBeforeAStepHasWaited) {
+  spec_.exchange.tune = "auto";
+  Start();
+  SetLink(200);
+  for (ModelledWorker& w : workers_) {
+    EXPECT_EQ(tuning(), ExchangeTuning());
+    w.unreported = {1, w.step_seconds};
+    Report(w);
+  }
+  EXPECT_EQ(tuning().encoding, "int8");
+  Train(20);
+  EXPECT_THAT(Notes("ExchangeTuned"), SizeIs(1));
+}
+
 TEST_F(TuningTest, LongerStepsLeadToOneMilderRung) {
   spec_.exchange.tune = "auto";
   SetLink(200);
