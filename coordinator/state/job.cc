@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "core/spec/exchange/plan.h"
 
 namespace gg {
 
@@ -124,7 +125,7 @@ std::string CountWorkers(size_t count) {
 bool NeedsTuningWorkers(const JobSpec& spec) {
   const ExchangeSpec& exchange = spec.exchange;
   return exchange.fragments > 1 || exchange.outer_optimizer != "none" ||
-         (exchange.algorithm == "gossip-grad" && exchange.period > 1);
+         (exchange.period > 1 && PlanOf(exchange).streams);
 }
 
 WorkerSpecs::WorkerSpecs(JobSpec spec, size_t workers) {

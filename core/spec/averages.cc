@@ -2,26 +2,14 @@
 #include "core/spec/averages.h"
 
 #include <algorithm>
-#include <bit>
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_use.h"
 
 namespace gg {
 namespace {
-
-int64_t OwnPeriod(const ExchangeSpec& exchange, int64_t workers) {
-  if (exchange.algorithm == "periodic-average") {
-    const int log2 = std::bit_width(static_cast<uint64_t>(workers - 1));  // rounded up
-    return std::max(1, log2);
-  }
-  if (exchange.algorithm == "gossip-grad") return 1;
-  if (exchange.algorithm == "local-sgd") return 8;
-  if (exchange.algorithm == "cocod") return 5;
-  if (exchange.algorithm == "easgd") return 4;
-  return 0;
-}
 
 FieldError NeverComes(const char* path, int64_t every, bool own, int64_t steps,
                       std::string result) {
@@ -34,27 +22,22 @@ FieldError NeverComes(const char* path, int64_t every, bool own, int64_t steps,
 
 }  // namespace
 
-int64_t PeriodOf(const ExchangeSpec& exchange, int64_t workers) {
-  const bool chosen = exchange.period > 0 && IsUsed(exchange, "spec.exchange.period");
-  return chosen ? exchange.period : OwnPeriod(exchange, workers);
-}
-
 std::vector<FieldError> AveragesThatNeverCome(const ExchangeSpec& exchange, int64_t workers,
                                               int64_t steps) {
   std::vector<FieldError> out;
   if (workers < 2) return out;
   // Post-local SGD averages after every step at first.
   const bool from_the_first_step =
-      exchange.algorithm == "local-sgd" && exchange.local_from_epoch > 0;
-  const int64_t period = PeriodOf(exchange, workers);
+      IsUsed(exchange, "spec.exchange.local_from_epoch") && exchange.local_from_epoch > 0;
+  const ExchangePlan plan = PlanOf(exchange, workers);
+  const int64_t period = plan.period;
   if (period > std::max<int64_t>(steps, 1) && !from_the_first_step) {
-    out.push_back(NeverComes(
-        "spec.exchange.period", period, exchange.period <= 0, steps,
-        exchange.algorithm == "easgd"
-            ? "easgd would end with its initial model"
-            : absl::StrCat(exchange.algorithm, " would average only at the end, if at all")));
-  } else if (exchange.algorithm == "gossip-grad" && steps > 0 &&
-             exchange.fragments > steps / period) {
+    out.push_back(
+        NeverComes("spec.exchange.period", period, exchange.period <= 0, steps,
+                   exchange.algorithm + (plan.algorithm->has_centre
+                                             ? " would end with its initial model"
+                                             : " would average only at the end, if at all")));
+  } else if (plan.streams && steps > 0 && exchange.fragments > steps / period) {
     out.push_back({"spec.exchange.fragments",
                    absl::StrCat("the whole training run has only ", steps / period,
                                 " exchanges, so some of the ", exchange.fragments,

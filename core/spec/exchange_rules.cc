@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <iterator>
 #include <optional>
 #include <string>
 #include <utility>
@@ -12,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/string_view.h"
-#include "core/spec/averages.h"
+#include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_use.h"
 #include "core/spec/optimizer_rules.h"
 #include "core/spec/scalar_text.h"
@@ -33,11 +32,6 @@ constexpr int64_t kManyFragments = 4;
 // The fields of the numbers of workers that a job may start with.
 constexpr absl::string_view kMin = "spec.workers.min";
 constexpr absl::string_view kMax = "spec.workers.max";
-
-// Workers look at the schedule only then (worker/exchange/algorithms/registry.cc).
-bool HasPartners(const ExchangeSpec& exchange) {
-  return IsUsed(exchange, "spec.exchange.schedule");
-}
 
 // Whether a loop from min to max comes to an end soon; where it does not, another error says why.
 bool SizesAreKnown(const WorkersSpec& workers) {
@@ -61,47 +55,51 @@ bool IsPrime(int64_t n) {
   return n > 1;
 }
 
-// The workers refuse the same, whatever their number (worker/exchange/algorithms/registry.cc).
 void CheckPayload(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
-  if (exchange.payload == "weights") return;
-  static constexpr absl::string_view kOfWeights[] = {"d-psgd", "sgp", "gosgd", "ad-psgd", "easgd"};
-  if (std::find(std::begin(kOfWeights), std::end(kOfWeights), exchange.algorithm) !=
-      std::end(kOfWeights)) {
+  if (exchange.payload == "weights" || !IsUsed(exchange, "spec.exchange.payload")) return;
+  const Algorithm::Sends sends = AlgorithmOf(exchange.algorithm).sends;
+  if (sends == Algorithm::Sends::kWeights) {
     out.push_back(
         {"spec.exchange.payload",
          absl::StrCat(exchange.algorithm, " exchanges models and keeps momentum local, got \"",
                       exchange.payload, "\""),
          "use payload weights, or algorithm gossip-grad"});
-  } else if (exchange.algorithm == "local-sgd" && exchange.payload == "gradients") {
-    out.push_back({"spec.exchange.payload", "local-sgd averages models, got \"gradients\"",
+  } else if (sends == Algorithm::Sends::kWeightsOrMomentum && exchange.payload == "gradients") {
+    out.push_back({"spec.exchange.payload",
+                   exchange.algorithm + " averages models, got \"gradients\"",
                    "use payload weights or weights-momentum"});
   }
 }
 
 // What topk leaves out is made good by the next message to a partner, and only gradients add up so.
 void CheckEncoding(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
-  if (exchange.encoding != "topk") return;
-  if (exchange.algorithm == "gossip-grad" && exchange.payload == "gradients") return;
+  if (exchange.encoding != "topk" || PlanOf(exchange).partner_gradients) return;
   out.push_back({"spec.exchange.encoding",
                  absl::StrCat("topk is for gradients that go to a partner, not for ",
                               exchange.algorithm, " with payload ", exchange.payload),
                  "use algorithm gossip-grad with payload gradients, or encoding int8"});
 }
 
-void CheckSchedule(const JobSpec& spec, std::vector<FieldError>& out) {
-  const ExchangeSpec& exchange = spec.exchange;
+void CheckSchedule(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
   if (const absl::Status name = CheckTopology({{exchange.topology, "x"}}); !name.ok()) {
     out.push_back({"spec.exchange.topology", std::string(name.message()), ""});
   }
-  if (!HasPartners(exchange)) return;
-  if (std::optional<FieldError> mismatch = ScheduleMismatch(exchange)) {
-    out.push_back(*std::move(mismatch));
+  const ExchangePlan plan = PlanOf(exchange);
+  if (plan.grouped && plan.algorithm->push_sum) {
+    out.push_back({"spec.exchange.schedule",
+                   absl::StrCat("hierarchical averages the models within a group, which loses the "
+                                "push-sum weights that ",
+                                exchange.algorithm, " needs to preserve the mean"),
+                   "use schedule exponential, or algorithm gossip-grad for groups"});
   }
-  if (exchange.schedule == "graph" && exchange.graph_file.empty()) {
+  if (plan.has_schedule && exchange.schedule == "graph" && exchange.graph_file.empty()) {
     out.push_back({"spec.exchange.graph_file", "is required for schedule graph",
                    "name the file that lists the partners, or choose another schedule"});
   }
-  if (exchange.schedule != "hypercube") return;
+}
+
+void CheckHypercube(const JobSpec& spec, std::vector<FieldError>& out) {
+  if (spec.exchange.schedule != "hypercube" || !PlanOf(spec.exchange).has_schedule) return;
   if (const std::optional<int64_t> size = NoPowerOfTwo(spec.workers)) {
     out.push_back(
         {"spec.exchange.schedule",
@@ -114,7 +112,7 @@ void CheckSchedule(const JobSpec& spec, std::vector<FieldError>& out) {
 void CheckProportionalBatches(const JobSpec& spec, std::vector<FieldError>& out) {
   constexpr const char* kPath = "spec.exchange.proportional_batches";
   if (!spec.exchange.proportional_batches) return;
-  if (spec.exchange.algorithm != "cocod") {
+  if (!IsUsed(spec.exchange, kPath)) {
     out.push_back(
         {kPath,
          absl::StrCat("only cocod weights workers by batch size, not ", spec.exchange.algorithm),
@@ -128,7 +126,7 @@ void CheckProportionalBatches(const JobSpec& spec, std::vector<FieldError>& out)
 
 // Recursive doubling has no reduce-scatter, halving and doubling has one for powers of two.
 void CheckReduceScatter(const JobSpec& spec, std::vector<FieldError>& out) {
-  if (spec.exchange.algorithm != "reduce-scatter") return;
+  if (!AlgorithmOf(spec.exchange.algorithm).shards_optimizer) return;
   const auto refuse = [&](std::string why) {
     out.push_back({"spec.exchange.collective", std::move(why), "use auto or ring"});
   };
@@ -144,7 +142,7 @@ void CheckReduceScatter(const JobSpec& spec, std::vector<FieldError>& out) {
 }
 
 void CheckHybrid(const JobSpec& spec, std::vector<FieldError>& out) {
-  if (spec.exchange.algorithm != "hybrid") return;
+  if (!AlgorithmOf(spec.exchange.algorithm).splits_layers) return;
   constexpr const char* kInstead = ", or exchange algorithm allreduce-layerwise";
   if (spec.workers.device == "cuda") {
     out.push_back({"spec.workers.device", "hybrid splits layers only on CPUs, not on cuda",
@@ -172,22 +170,24 @@ void CheckFragments(const ExchangeSpec& exchange, std::vector<FieldError>& out) 
   const auto refuse = [&](std::string why, absl::string_view instead) {
     out.push_back({kPath, std::move(why), absl::StrCat(instead, ", or set fragments to 1")});
   };
-  if (exchange.algorithm == "gossip-grad") {
+  const ExchangePlan plan = PlanOf(exchange);
+  if (plan.algorithm->fragments == Algorithm::Fragments::kOnePerExchange) {
     if (exchange.payload == "gradients")
       refuse("only models can travel in fragments, not gradients", "use payload weights");
     if (exchange.schedule == "hierarchical")
       refuse("schedule hierarchical exchanges the whole model in every step",
              "use another schedule");
   }
-  if (exchange.algorithm != "local-sgd") return;
-  if (const int64_t period = PeriodOf(exchange, /*workers=*/2); exchange.fragments > period) {
+  if (plan.algorithm->fragments != Algorithm::Fragments::kAllPerPeriod) return;
+  if (const int64_t period = plan.period; exchange.fragments > period) {
     out.push_back({kPath,
-                   absl::StrCat("local-sgd averages at most one fragment per step, so ",
+                   absl::StrCat(exchange.algorithm, " averages at most one fragment per step, so ",
                                 exchange.fragments, " do not fit into its period of ", period),
                    absl::StrCat("use at most ", period, ", or raise spec.exchange.period")});
   }
   if (exchange.payload != "weights") {
-    refuse(absl::StrCat("local-sgd averages only weights in fragments, not ", exchange.payload),
+    refuse(absl::StrCat(exchange.algorithm, " averages only weights in fragments, not ",
+                        exchange.payload),
            "use payload weights");
   }
   if (exchange.local_from_epoch > 0) {
@@ -210,8 +210,7 @@ void CheckOuterOptimizer(const ExchangeSpec& exchange, std::vector<FieldError>& 
   }
   if (exchange.payload != "weights")
     refuse(absl::StrCat("payload ", exchange.payload), "payload weights");
-  if (HasPartners(exchange) && exchange.schedule == "hierarchical")
-    refuse("schedule hierarchical", "another schedule");
+  if (PlanOf(exchange).grouped) refuse("schedule hierarchical", "another schedule");
 }
 
 void CheckTuneExcept(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
@@ -245,8 +244,7 @@ FieldError NoAverage(const ExchangeSpec& exchange, FieldError warning) {
 
 void WarnOfUnread(const JobSpec& spec, const FieldPaths& written, std::vector<FieldError>& out) {
   const ExchangeSpec& exchange = spec.exchange;
-  const auto& known = FindField("spec.exchange.algorithm")->choices;
-  if (std::find(known.begin(), known.end(), exchange.algorithm) == known.end()) return;
+  if (AlgorithmOf(exchange.algorithm).name.empty()) return;
   for (const absl::string_view path : FieldsOfSomeMethods()) {
     // Refused where they are set, which says more.
     if (path == "spec.exchange.proportional_batches" || path == "spec.exchange.outer_optimizer")
@@ -263,7 +261,9 @@ void WarnOfUnread(const JobSpec& spec, const FieldPaths& written, std::vector<Fi
 
 void WarnOfPayload(const JobSpec& spec, std::vector<FieldError>& out) {
   const ExchangeSpec& exchange = spec.exchange;
-  if (exchange.algorithm != "gossip-grad" || spec.workers.max <= 1) return;
+  if (AlgorithmOf(exchange.algorithm).sends != Algorithm::Sends::kAnyPayload ||
+      spec.workers.max <= 1)
+    return;
   if (exchange.payload == "gradients" && exchange.average_every == 0) {
     out.push_back({"spec.exchange.payload",
                    "gradients alone lets the replicas drift apart, which can end in divergence",
@@ -278,7 +278,7 @@ void WarnOfPayload(const JobSpec& spec, std::vector<FieldError>& out) {
 
 void WarnOfStreaming(const JobSpec& spec, std::vector<FieldError>& out) {
   const ExchangeSpec& exchange = spec.exchange;
-  if (exchange.algorithm != "gossip-grad") return;
+  if (AlgorithmOf(exchange.algorithm).fragments != Algorithm::Fragments::kOnePerExchange) return;
   const auto tuned = [&](absl::string_view name) {
     return IsTunable(spec) && std::ranges::count(exchange.tune_except, std::string(name)) == 0;
   };
@@ -308,7 +308,7 @@ void WarnOfStreaming(const JobSpec& spec, std::vector<FieldError>& out) {
 // Where the workers stand is known when they are there; their number may already leave no choice.
 void WarnOfGroups(const JobSpec& spec, std::vector<FieldError>& out) {
   const WorkersSpec& workers = spec.workers;
-  if (!HasPartners(spec.exchange) || spec.exchange.schedule != "hierarchical") return;
+  if (!PlanOf(spec.exchange).grouped) return;
   if (!SizesAreKnown(workers) || workers.min != workers.max || !IsPrime(workers.max)) return;
   out.push_back(
       {"spec.exchange.schedule",
@@ -320,67 +320,20 @@ void WarnOfGroups(const JobSpec& spec, std::vector<FieldError>& out) {
 
 }  // namespace
 
-std::vector<FieldError> ExchangeErrors(const JobSpec& spec) {
+std::vector<FieldError> ExchangeConflicts(const ExchangeSpec& exchange) {
   std::vector<FieldError> out;
-  CheckPayload(spec.exchange, out);
-  CheckEncoding(spec.exchange, out);
-  CheckSchedule(spec, out);
-  CheckProportionalBatches(spec, out);
-  CheckReduceScatter(spec, out);
-  CheckHybrid(spec, out);
-  CheckFragments(spec.exchange, out);
-  CheckOuterOptimizer(spec.exchange, out);
-  CheckTuneExcept(spec.exchange, out);
+  for (const auto check : {CheckPayload, CheckEncoding, CheckSchedule, CheckFragments,
+                           CheckOuterOptimizer, CheckTuneExcept})
+    check(exchange, out);
   return out;
 }
 
-bool SendsDuringBackward(const ExchangeSpec& exchange) {
-  return exchange.algorithm == "allreduce-layerwise" || exchange.algorithm == "reduce-scatter" ||
-         exchange.algorithm == "hybrid" ||
-         (exchange.algorithm == "gossip-grad" && exchange.overlap == "layerwise" &&
-          exchange.fragments <= 1 && PeriodOf(exchange, /*workers=*/2) == 1);
-}
-
-bool MayStopWaiting(const JobSpec& spec) {
-  const ExchangeSpec& exchange = spec.exchange;
-  // Groups and outer steps are defined by averages for which their workers wait.
-  return exchange.adaptive_deadline && !spec.train.deterministic &&
-         exchange.algorithm == "gossip-grad" && exchange.schedule != "hierarchical" &&
-         exchange.outer_optimizer == "none";
-}
-
-bool IsTunable(const JobSpec& spec) {
-  const ExchangeSpec& exchange = spec.exchange;
-  return exchange.tune == "auto" && !spec.train.deterministic &&
-         exchange.algorithm == "gossip-grad" && exchange.payload != "gradients" &&
-         exchange.schedule != "hierarchical" && exchange.outer_optimizer == "none";
-}
-
-JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning) {
-  ExchangeSpec& exchange = spec.exchange;
-  if (!tuning.overlap.empty()) exchange.overlap = tuning.overlap;
-  if (!tuning.encoding.empty()) exchange.encoding = tuning.encoding;
-  if (tuning.fragments > 0) exchange.fragments = tuning.fragments;
-  if (tuning.period > 0) exchange.period = tuning.period;
-  // The ring and the average of all would wait for the slowest.
-  if (tuning.ring_paused || tuning.no_wait()) spec.data.exchange = "none";
-  if (tuning.no_wait()) exchange.average_every = 0;
-  return spec;
-}
-
-int64_t FragmentsOf(const ExchangeSpec& exchange, uint64_t parameters) {
-  if (exchange.algorithm != "gossip-grad" || exchange.payload == "gradients")
-    return exchange.fragments;
-  const uint64_t least = (parameters + kMaxMessageValues - 1) / kMaxMessageValues;
-  return std::max(exchange.fragments, static_cast<int64_t>(least));
-}
-
-std::optional<FieldError> ScheduleMismatch(const ExchangeSpec& exchange) {
-  if (exchange.algorithm != "sgp" || exchange.schedule != "hierarchical") return std::nullopt;
-  return FieldError{"spec.exchange.schedule",
-                    "hierarchical averages the models within a group, which loses the push-sum "
-                    "weights that sgp needs to preserve the mean",
-                    "use schedule exponential, or algorithm gossip-grad for groups"};
+std::vector<FieldError> ExchangeErrors(const JobSpec& spec) {
+  std::vector<FieldError> out = ExchangeConflicts(spec.exchange);
+  for (const auto check :
+       {CheckHypercube, CheckProportionalBatches, CheckReduceScatter, CheckHybrid})
+    check(spec, out);
+  return out;
 }
 
 std::vector<FieldError> ExchangeWarnings(const JobSpec& spec, const FieldPaths& written) {
@@ -390,7 +343,7 @@ std::vector<FieldError> ExchangeWarnings(const JobSpec& spec, const FieldPaths& 
   WarnOfUnread(spec, written, out);
   WarnOfGroups(spec, out);
   WarnOfStreaming(spec, out);
-  if (exchange.algorithm == "sgp" && exchange.staleness_bound > kFarApartSteps &&
+  if (AlgorithmOf(exchange.algorithm).push_sum && exchange.staleness_bound > kFarApartSteps &&
       IsUsed(exchange, "spec.exchange.staleness_bound")) {
     out.push_back(
         {"spec.exchange.staleness_bound",
@@ -405,7 +358,8 @@ std::vector<FieldError> ExchangeWarnings(const JobSpec& spec, const FieldPaths& 
          "below 1 rejects models with the same norm as the receiver's, so nothing is exchanged",
          "use 3 or more, or 0 for no limit"});
   }
-  if (spec.workers.max > 1 && !exchange.final_average && exchange.algorithm == "none") {
+  if (spec.workers.max > 1 && !exchange.final_average &&
+      AlgorithmOf(exchange.algorithm).peers == Algorithm::Peers::kNone) {
     out.push_back(
         {"spec.exchange.final_average", "the workers train alone and are never averaged", ""});
   }

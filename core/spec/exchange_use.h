@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Which methods (spec.exchange.algorithm) read which settings of the exchange: the one table that warnings, help texts and
-// workers go by. Paths are those of core/spec/schema.h; a field without an entry in exchange_use.cc is read by all.
+// Which methods (spec.exchange.algorithm) read which settings of the exchange, by their rows in
+// algorithms.h. Paths are those of core/spec/schema.h.
 // Thread-safety: pure functions over immutable data.
 #ifndef GOSSIPGRAD_CORE_SPEC_EXCHANGE_USE_H_
 #define GOSSIPGRAD_CORE_SPEC_EXCHANGE_USE_H_

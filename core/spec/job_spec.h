@@ -104,9 +104,7 @@ struct LearningRateSpec {
 };
 
 struct ExchangeSpec {
-  // gossip-grad | allreduce | allreduce-layerwise | reduce-scatter | periodic-average | local-sgd |
-  // cocod | d-psgd | ad-psgd | sgp | gosgd | easgd | hybrid | none
-  std::string algorithm = "gossip-grad";
+  std::string algorithm = "gossip-grad";  // a row of algorithms.h
   // dissemination | hypercube | ring | exponential | random | hierarchical | graph
   std::string schedule = "dissemination";
   std::string graph_file;             // graph only: path of the same file on every worker

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "core/spec/exchange_rules.h"
+#include "core/spec/exchange/plan.h"
 
 namespace gg {
 namespace {
@@ -41,8 +41,8 @@ bool NeedsWholeLayers(const OptimizerSpec& optimizer) {
 std::vector<FieldError> OptimizerErrors(const JobSpec& spec) {
   std::vector<FieldError> out;
   const ExchangeSpec& exchange = spec.exchange;
-  const bool hybrid = exchange.algorithm == "hybrid";
-  if (NeedsWholeLayers(spec.optimizer) && (hybrid || exchange.algorithm == "reduce-scatter")) {
+  const Algorithm& row = AlgorithmOf(exchange.algorithm);
+  if (NeedsWholeLayers(spec.optimizer) && (row.splits_layers || row.shards_optimizer)) {
     out.push_back({"spec.optimizer.name",
                    absl::StrCat(spec.optimizer.name, " needs the norms of whole layers, but with ",
                                 exchange.algorithm, " a worker has only a slice of the gradient"),
@@ -51,16 +51,16 @@ std::vector<FieldError> OptimizerErrors(const JobSpec& spec) {
   for (const auto& [path, limit] :
        {std::pair("spec.optimizer.clip_norm", spec.optimizer.clip_norm),
         std::pair("spec.optimizer.clip_value", spec.optimizer.clip_value)}) {
-    if (!hybrid || limit <= 0) continue;
+    if (!row.splits_layers || limit <= 0) continue;
     out.push_back(
         {path, "clips each worker's own gradient, which hybrid never computes for a split layer",
          "use exchange algorithm allreduce-layerwise, or remove it"});
   }
-  if (HasSecondMoment(spec.optimizer) && exchange.algorithm == "periodic-average" &&
+  if (HasSecondMoment(spec.optimizer) && row.sends == Algorithm::Sends::kWholeState &&
       exchange.encoding != "fp32") {
     out.push_back(
         {"spec.exchange.encoding",
-         absl::StrCat("periodic-average also averages the second moments of ", spec.optimizer.name,
+         absl::StrCat(row.name, " also averages the second moments of ", spec.optimizer.name,
                       ", which lose too much precision in ", exchange.encoding),
          "use encoding fp32, or algorithm local-sgd, which leaves them local"});
   }
@@ -78,7 +78,8 @@ std::vector<FieldError> OptimizerWarnings(const JobSpec& spec) {
     out.push_back({"spec.optimizer.nesterov", "has no effect with momentum 0",
                    "set spec.optimizer.momentum (for example 0.9), or remove nesterov"});
   }
-  if (optimizer.clip_norm > 0 && spec.workers.max > 1 && SendsDuringBackward(spec.exchange)) {
+  if (optimizer.clip_norm > 0 && spec.workers.max > 1 &&
+      PlanOf(spec.exchange).sends_during_backward) {
     out.push_back({"spec.optimizer.clip_norm",
                    "no layer is sent until the norm of the whole gradient is known, so the "
                    "exchange cannot overlap back-propagation",

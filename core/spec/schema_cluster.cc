@@ -2,6 +2,7 @@
 // The part of the field table about the run and its workers: data only.
 #include <vector>
 
+#include "core/spec/exchange/algorithms.h"
 #include "core/spec/limits.h"
 #include "core/spec/schema_fields.h"
 #include "core/spec/schema_table.h"
@@ -11,10 +12,7 @@ namespace gg::internal {
 std::vector<Field> ClusterFields() {
   return {
       Choice(
-          "spec.exchange.algorithm", GG_REF(exchange.algorithm),
-          {"gossip-grad", "allreduce", "allreduce-layerwise", "reduce-scatter", "hybrid",
-           "periodic-average", "local-sgd", "cocod", "d-psgd", "ad-psgd", "sgp", "gosgd", "easgd",
-           "none"},
+          "spec.exchange.algorithm", GG_REF(exchange.algorithm), AlgorithmNames(),
           "How workers synchronize their replicas. gossip-grad: each worker exchanges with one "
           "partner per step. allreduce: every step uses the mean gradient of all workers; "
           "allreduce-layerwise: the same, layer by layer during back-propagation. reduce-scatter: "

@@ -9,6 +9,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_rules.h"
 #include "core/spec/exchange_use.h"
 #include "core/spec/limits.h"
@@ -44,42 +45,28 @@ absl::string_view InsteadOfEngineField(absl::string_view path) {
   return "";
 }
 
-struct RefusedAlgorithm {
-  absl::string_view name, reason, instead;
-};
-constexpr RefusedAlgorithm kRefusedAlgorithms[] = {
-    {"reduce-scatter", "it updates slices of the weights, and optimizer.step() updates them all",
-     "allreduce"},
-    {"hybrid", "it splits layers of the built-in engine, and a script computes its own",
-     "allreduce"},
-    {"allreduce-layerwise",
-     "it sends layers during back-propagation, and a script hands over all gradients at once",
-     "allreduce"},
-    {"periodic-average", "it averages the momentum, which stays in the script's optimizer",
-     "local-sgd"}};
-
 void CheckScriptExchange(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
   const auto refuse = [&](const char* path, absl::string_view what, absl::string_view reason,
                           absl::string_view instead) {
     out.push_back({path, absl::StrCat("a script cannot use ", what, ": ", reason),
                    absl::StrCat("use ", instead)});
   };
-  for (const RefusedAlgorithm& refused : kRefusedAlgorithms) {
-    if (exchange.algorithm == refused.name)
-      refuse("spec.exchange.algorithm", refused.name, refused.reason, refused.instead);
-  }
+  const ExchangePlan plan = PlanOf(exchange);
+  const Algorithm& row = *plan.algorithm;
+  if (!row.not_for_scripts.empty())
+    refuse("spec.exchange.algorithm", row.name, row.not_for_scripts, row.scripts_use);
   if (exchange.payload == "weights-momentum" && IsUsed(exchange, "spec.exchange.payload")) {
     refuse("spec.exchange.payload", exchange.payload,
            "the momentum stays in the script's optimizer", "weights");
   }
-  if (exchange.payload == "gradients" && exchange.algorithm == "local-sgd")
-    refuse("spec.exchange.payload", exchange.payload, "local-sgd averages models", "weights");
-  if (exchange.payload == "gradients" && exchange.algorithm == "gossip-grad" &&
-      exchange.overlap == "layerwise") {
+  if (exchange.payload == "gradients" && row.sends == Algorithm::Sends::kWeightsOrMomentum)
+    refuse("spec.exchange.payload", exchange.payload, exchange.algorithm + " averages models",
+           "weights");
+  if (plan.partner_gradients && exchange.overlap == "layerwise") {
     refuse("spec.exchange.overlap", "layerwise with payload gradients",
            "it hands over all gradients at once", "step or none");
   }
-  if (exchange.schedule == "hierarchical" && IsUsed(exchange, "spec.exchange.schedule")) {
+  if (plan.grouped) {
     refuse("spec.exchange.schedule", exchange.schedule,
            "it updates layer by layer, and optimizer.step() updates all at once", "dissemination");
   }
@@ -194,8 +181,8 @@ bool HasDefault(const JobSpec& spec, const Field& field) {
 }
 
 std::vector<absl::string_view> ScriptAlgorithms() {
-  std::vector<absl::string_view> names = FindField("spec.exchange.algorithm")->choices;
-  for (const RefusedAlgorithm& refused : kRefusedAlgorithms) std::erase(names, refused.name);
+  std::vector<absl::string_view> names = AlgorithmNames();
+  std::erase_if(names, [](auto name) { return !AlgorithmOf(name).not_for_scripts.empty(); });
   return names;
 }
 

@@ -59,6 +59,13 @@ class Checker {
     return std::move(errors_);
   }
 
+  std::vector<FieldError> RunOnExchange() {
+    for (const Field& field : Fields()) {
+      if (absl::StartsWith(field.path, "spec.exchange.")) CheckField(field);
+    }
+    return errors_.empty() ? ExchangeConflicts(spec_.exchange) : std::move(errors_);
+  }
+
  private:
   static size_t TablePosition(absl::string_view path) {
     const auto fields = Fields();
@@ -257,6 +264,10 @@ class Checker {
 
 std::vector<FieldError> Validate(const JobSpec& spec, const FieldPaths& written) {
   return Checker(spec).Run(written);
+}
+
+std::vector<FieldError> ValidateExchange(const JobSpec& spec) {
+  return Checker(spec).RunOnExchange();
 }
 
 std::string ToString(const FieldError& error) {

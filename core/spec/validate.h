@@ -30,6 +30,9 @@ using FieldPaths = std::set<std::string>;
 // not use is an error even with its default, if it is `written`.
 std::vector<FieldError> Validate(const JobSpec& spec, const FieldPaths& written = {});
 
+// The part of Validate that concerns spec.exchange alone.
+std::vector<FieldError> ValidateExchange(const JobSpec& spec);
+
 // Legal, but seldom what was wanted. Of a setting without effect that has its default only who `written` it is told: a spec
 // does not say what its author wrote, the reader of a job file does.
 std::vector<FieldError> Warnings(const JobSpec& spec, const FieldPaths& written = {});

@@ -11,6 +11,7 @@
 #include "core/schedule/grouping.h"
 #include "core/schedule/influence.h"
 #include "core/schedule/schedule.h"
+#include "core/spec/exchange/algorithms.h"
 #include "core/spec/exchange_use.h"
 #include "ggctl/checks/model_checks.h"
 #include "ggctl/checks/script_checks.h"
@@ -28,7 +29,7 @@ constexpr const char* kTopology = "spec.exchange.topology";
 
 // A receiver takes half of what comes: where it does not send too, weight is lost, else made. Push-sum (sgp) weighs that.
 void WarnOfTheMean(const JobSpec& spec, const ScheduleGraph& graph, Findings& found) {
-  if (spec.exchange.algorithm == "sgp") return;
+  if (AlgorithmOf(spec.exchange.algorithm).push_sum) return;
   const auto schedule = MakeSchedule(
       "graph",
       {.size = graph.size, .rotate = false, .graph = std::make_shared<const ScheduleGraph>(graph)});

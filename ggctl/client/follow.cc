@@ -13,6 +13,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
 #include "core/first_names.h"
+#include "core/spec/exchange/algorithms.h"
 #include "core/status.h"
 #include "ggctl/client/job_follower.h"
 #include "ggctl/jobfile/text.h"
@@ -78,8 +79,9 @@ void AddEvaluation(const v1::Job& job, OutcomeRows* rows) {
   }
   rows->emplace_back(
       name, absl::StrCat(r.regression() ? absl::StrFormat("%.6g", value) : Percent(value, 2),
-                         job.spec().exchange().algorithm() == "easgd" ? " (the centre)"
-                                                                      : " (averaged model)"));
+                         AlgorithmOf(job.spec().exchange().algorithm()).has_centre
+                             ? " (the centre)"
+                             : " (averaged model)"));
   if (r.has_test_top5_accuracy() && r.classes() > 5) {
     rows->emplace_back("top-5 accuracy", Percent(r.test_top5_accuracy(), 2));
   }

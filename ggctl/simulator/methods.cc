@@ -13,7 +13,7 @@
 #include "core/rng.h"
 #include "core/schedule/hybrid_groups.h"
 #include "core/schedule/schedule.h"
-#include "core/spec/averages.h"
+#include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_rules.h"
 #include "core/spec/exchange_use.h"
 #include "core/status.h"
@@ -48,7 +48,6 @@ class MethodRun {
         seed_(seed),
         batch_(cluster.global_batch > 0 ? (cluster.global_batch + workers - 1) / workers
                                         : cluster.batch_size),
-        period_(static_cast<double>(std::max<int64_t>(1, PeriodOf(spec_, workers)))),
         stragglers_(StragglersAmong(cluster, workers)),
         fabric_(cluster.network, workers) {
     out_.algorithm = spec_.algorithm;
@@ -229,7 +228,7 @@ class MethodRun {
   }
 
  private:
-  int64_t PayloadParts() const { return spec_.payload == "weights-momentum" ? 2 : 1; }
+  int64_t PayloadParts() const { return plan_.payload == Payload::kWeightsAndMomentum ? 2 : 1; }
   int64_t Fragment(int64_t values) const {
     return (values + spec_.fragments - 1) / spec_.fragments;
   }
@@ -336,12 +335,12 @@ class MethodRun {
                       const Window* window) {
     ComputeTimes compute = Compute(period_);
     ScheduleOptions options = {.size = workers_, .seed = seed_, .rotate = spec_.rotate};
-    if (spec_.schedule == "hierarchical") GG_RETURN_IF_ERROR(JoinGroups(compute, options));
+    if (plan_.grouped) GG_RETURN_IF_ERROR(JoinGroups(compute, options));
     GG_ASSIGN_OR_RETURN(const std::unique_ptr<PartnerSchedule> schedule,
                         MakeSchedule(spec_.schedule, options));
     const int cycle = std::max(1, schedule->round_length());
     const double factor =
-        fabric_.SwitchFactor(spec_.schedule == "ring" ? 1 : cycle, spec_.algorithm != "sgp");
+        fabric_.SwitchFactor(spec_.schedule == "ring" ? 1 : cycle, !plan_.algorithm->push_sum);
     const auto flows = [&](uint64_t round) {
       // The first cycle is the only one that is never rotated.
       std::vector<Flow> shared = FlowsOf(*schedule, cycle + round);
@@ -363,7 +362,7 @@ class MethodRun {
                            WireSize(parts * bucket.values), cluster_.network.message_overhead});
       bytes += transfers.back().bytes;
     }
-    pattern.paced = spec_.algorithm != "sgp" && bytes >= kPacedBytes;
+    pattern.paced = !plan_.algorithm->push_sum && bytes >= kPacedBytes;
     const double round = PlayPartners(compute, pattern, transfers);
     out_.step_seconds = round / period_;
     const auto flows = static_cast<double>(
@@ -406,7 +405,8 @@ class MethodRun {
   const int workers_;
   const uint64_t seed_;
   const int64_t batch_;  // of a worker
-  const double period_;  // steps
+  const ExchangePlan plan_ = PlanOf(spec_, workers_);
+  const double period_ = plan_.steps_per_exchange;
   const int64_t stragglers_;
   Fabric fabric_;
   std::vector<double> step_times_;  // mean compute time, by rank
@@ -462,7 +462,7 @@ absl::StatusOr<Prediction> Predict(const Cluster& cluster, const std::string& al
         "there are more stragglers than workers; lower stragglers.count or stragglers.share");
   }
   if (const int64_t size = cluster.exchange.group_size;
-      algorithm == "hybrid" && size > 0 && workers % size != 0) {
+      AlgorithmOf(algorithm).splits_layers && size > 0 && workers % size != 0) {
     return absl::InvalidArgumentError(
         absl::StrCat("exchange.group_size ", size,
                      " does not divide the number of workers; use a divisor, or 0 for the size "
@@ -473,7 +473,7 @@ absl::StatusOr<Prediction> Predict(const Cluster& cluster, const std::string& al
   job.exchange = cluster.exchange;
   job.exchange.algorithm = algorithm;
   // One file serves all methods, so the settings of one do not rule out the others.
-  if (algorithm != "cocod") job.exchange.proportional_batches = false;
+  job.exchange.proportional_batches &= IsUsed(job.exchange, "spec.exchange.proportional_batches");
   job.exchange.group_size = 0;  // checked above, also beyond the size of a real job
   if (const std::vector<FieldError> errors = ExchangeErrors(job); !errors.empty()) {
     return absl::InvalidArgumentError(absl::StripPrefix(ToString(errors[0]), "spec."));

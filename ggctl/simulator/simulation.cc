@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ggctl/simulator/simulation.h"
+#include "core/spec/exchange/algorithms.h"
 
 #include <algorithm>
 #include <utility>
@@ -47,7 +48,8 @@ const Prediction* Fastest(const Simulation& simulation, bool every_step_only) {
   std::vector<const Prediction*> candidates;
   double most = 0;
   for (const Prediction& result : simulation.results) {
-    if (result.algorithm == "none" || result.saturated) continue;
+    if (AlgorithmOf(result.algorithm).peers == Algorithm::Peers::kNone || result.saturated)
+      continue;
     if (every_step_only && !result.every_step) continue;
     candidates.push_back(&result);
     most = std::max(most, result.samples_per_second());

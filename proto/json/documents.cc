@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "core/spec/exchange_rules.h"
+#include "core/spec/exchange/plan.h"
 #include "core/spec/model_rules.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/json/brief_job.h"

@@ -14,7 +14,7 @@
 #include "tests/sim/epoch_cluster.h"
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_mean.h"
-#include "worker/exchange/algorithms/streaming_gossip.h"
+#include "worker/exchange/algorithms/gossip_grad.h"
 #include "worker/exchange/messaging/fragments.h"
 #include "worker/exchange/messaging/inflight.h"
 #include "worker/exchange/messaging/round_notes.h"

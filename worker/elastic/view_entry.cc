@@ -39,7 +39,7 @@ ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing, ExtraSta
     : context_(std::move(context)),
       extra_(std::move(extra)),
       average_first_((standing.broken_off || standing.PartedAt().has_value() ||
-                      ViewNeedsOf(context_.spec).equal_replicas) &&
+                      context_.plan().waits_for_all || context_.plan().algorithm->has_centre) &&
                      // One replica is its own average, and can go with its extra state bit for bit.
                      !(extra_.set && std::ranges::count(standing.has_model, true) == 1)),
       joining_(!standing.has_model[static_cast<size_t>(context_.rank)]),

@@ -93,7 +93,7 @@ class EngineStepper final : public Stepper {
 
   absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(
       ExchangeContext exchange) override {
-    if (view_.spec.exchange.algorithm != "hybrid") return MakeExchange(std::move(exchange));
+    if (!view_.exchange.algorithm->splits_layers) return MakeExchange(std::move(exchange));
     if (!parts_.device->uses_host_memory()) {
       return absl::InvalidArgumentError(absl::StrCat(
           "spec.exchange.algorithm: hybrid splits layers only on CPUs, not on device ",

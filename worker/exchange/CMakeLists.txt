@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_alone(algorithms/gosgd.cc algorithms/pull_method.cc algorithms/push_method.cc)
 gg_library(worker/exchange
-  SRCS norm.cc rule.cc schedule_of.cc stats.cc
+  SRCS norm.cc schedule_of.cc stats.cc
        algorithms/ad_psgd.cc algorithms/allreduce.cc algorithms/cocod.cc algorithms/d_psgd.cc algorithms/easgd.cc
        algorithms/elastic_model.cc algorithms/gosgd.cc algorithms/gossip_grad.cc algorithms/grouped.cc
        algorithms/local_sgd.cc algorithms/local_steps.cc algorithms/no_wait_gossip.cc algorithms/none.cc algorithms/partner_exchange.cc
        algorithms/periodic_average.cc algorithms/pull_method.cc algorithms/push_method.cc
-       algorithms/reduce_scatter.cc algorithms/registry.cc algorithms/sgp.cc algorithms/streaming_gossip.cc
+       algorithms/reduce_scatter.cc algorithms/registry.cc algorithms/sgp.cc
        average/averager.cc average/mean_check.cc average/outer_optimizer.cc average/replica_average.cc
        average/piecewise_mean.cc average/resting_weights.cc
        health/partner_watch.cc health/partners_ahead.cc health/link_probe.cc health/peer_health.cc

@@ -2,8 +2,8 @@
 //
 // When parameters or gradients are exchanged, and when each block is updated. A strategy is driven
 // by the hooks of the training loop and owns the decision when the optimizer may touch a block. To
-// add an algorithm: one file in algorithms/, one line in its registry.cc, one sheet in
-// docs/algorithms, one line in the conformance suite.
+// add an algorithm: a row in core/spec/exchange/algorithms.cc, and a class with its line in
+// algorithms/registry.cc.
 //
 // The loop promises this order for every step:
 //   BeginStep(t), BlockNeeded(b) for every block (first layer first), GradientReady(b) for every
@@ -32,6 +32,7 @@
 #include "core/clock.h"
 #include "core/metrics/sink.h"
 #include "core/schedule/schedule.h"
+#include "core/spec/exchange/plan.h"
 #include "core/spec/job_spec.h"
 #include "kernels/device.h"
 #include "worker/arena/param_arena.h"
@@ -111,20 +112,9 @@ struct ExchangeContext {
   absl::AnyInvocable<absl::Status(size_t offset, uint64_t step, Flat point)> take_back_look_ahead;
   // Told once per incident; must not block.
   absl::AnyInvocable<void(const PartnerIncident&)> on_incident;
-};
 
-// What a change of its members means to a method (docs/protocols.md#membership-changes).
-struct ViewNeeds {
-  // A step waits for all workers, or for some that it cannot do without: it is broken off.
-  bool everybody = false;
-  // Replicas begin a view equal.
-  bool equal_replicas = false;
-  // Each worker has a part of the optimizer's state only, which goes with it: a view begins without.
-  bool state_in_parts = false;
-  // Workers are at different steps, and none waits for another.
-  bool asynchronous = false;
+  ExchangePlan plan() const { return PlanOf(spec, size); }
 };
-ViewNeeds ViewNeedsOf(const ExchangeSpec& spec);
 
 // How an algorithm in lock step keeps idle or absent workers from holding up the others
 // (docs/protocols.md). The base class does nothing.
@@ -138,7 +128,7 @@ class StragglerControl {
   // After MarkIdle: the others have done exactly the same steps as this worker.
   virtual void AllMet() {}
   // The view ends after the current step and partners may have left it, so they are no longer
-  // waited for. Not for ViewNeeds::everybody, which needs Abort. From any thread; idempotent.
+  // waited for. Not for ExchangePlan::waits_for_all, which needs Abort. From any thread; idempotent.
   virtual void StopWaiting() {}
 
   // Rounds of the partner schedule skipped so far, and a lower bound for that from the next
@@ -150,7 +140,6 @@ class StragglerControl {
 class ExchangeStrategy {
  public:
   virtual ~ExchangeStrategy() = default;
-  virtual absl::string_view name() const = 0;
 
   virtual absl::Status BeginStep(uint64_t step) = 0;
   virtual absl::Status BlockNeeded(BlockIndex block) = 0;
@@ -185,7 +174,6 @@ class ExchangeStrategy {
 // kInvalidArgument: unknown algorithm, payload, overlap or schedule, or a size the schedule cannot
 // serve; all messages list what is possible.
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeExchange(ExchangeContext context);
-std::vector<absl::string_view> ExchangeNames();
 
 // What a user should know before `size` workers train `steps` steps with this spec; a sentence each,
 // none when all is well.

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "core/schedule/grouping.h"
+#include "core/spec/exchange/algorithms.h"
 #include "core/spec/exchange_use.h"
 #include "core/status.h"
 #include "platform/read_file.h"
@@ -52,7 +53,8 @@ ExchangeInView ExchangeOf(const ExchangeSpec& spec, uint64_t seed, int size, con
     in_view.spec.schedule = "dissemination";
     in_view.note = absl::StrCat("continues with schedule dissemination: ", served.message());
   }
-  const bool halves = spec.collective == "halving-doubling" && spec.algorithm == "reduce-scatter";
+  const bool halves =
+      spec.collective == "halving-doubling" && AlgorithmOf(spec.algorithm).shards_optimizer;
   if (halves && !std::has_single_bit(static_cast<unsigned>(size))) {
     in_view.spec.collective = "auto";
     in_view.note =

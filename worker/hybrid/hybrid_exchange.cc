@@ -93,8 +93,6 @@ class Hybrid final : public HybridExchange {
     return context_.device->Fill(*context_.stream, 0, context_.arena->gradients());
   }
 
-  absl::string_view name() const override { return "hybrid"; }
-
   absl::Status BeginStep(uint64_t step) override {
     if (listener_ == nullptr) Listen();
     ready_.assign(ready_.size(), 0);

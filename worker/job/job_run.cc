@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "core/schedule/schedule.h"
+#include "core/spec/exchange/algorithms.h"
 #include "core/spec/exchange_use.h"
 #include "core/status.h"
 #include "kernels/gpu_uuid.h"
@@ -280,7 +281,8 @@ JobRun::Next JobRun::Rendezvous() {
     all->has_model.front() = true;  // the run begins with the initial weights of rank 0
     workload_->SkipToStart(*all);
   }
-  if (spec_.exchange.algorithm == "hybrid" && std::ranges::count(all->has_model, true) == 0)
+  if (AlgorithmOf(spec_.exchange.algorithm).splits_layers &&
+      std::ranges::count(all->has_model, true) == 0)
     return ReturnToCheckpoint();
   // The first member with a replica speaks for all; rank 0 may have none.
   const auto first =

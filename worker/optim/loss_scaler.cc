@@ -3,7 +3,7 @@
 
 #include "absl/memory/memory.h"
 #include "absl/strings/str_cat.h"
-#include "core/spec/exchange_rules.h"
+#include "core/spec/exchange/plan.h"
 #include "core/status.h"
 
 namespace gg {
@@ -20,7 +20,8 @@ LossScalerOptions LossScalingOf(const JobSpec& spec, int size) {
     options.initial = static_cast<float>(spec.train.loss_scale);
     options.rule.growth = options.rule.backoff = 1;
   }
-  options.whole = size == 1 || spec.optimizer.clip_norm > 0 || !SendsDuringBackward(spec.exchange);
+  options.whole =
+      size == 1 || spec.optimizer.clip_norm > 0 || !PlanOf(spec.exchange).sends_during_backward;
   return options;
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/spec/exchange/plan.h"
 #include "core/status.h"
 
 namespace gg {

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/spec/averages.h"
+#include "core/spec/exchange/plan.h"
 #include "core/status.h"
 #include "worker/arena/lazy_device.h"
 #include "worker/exchange/finite.h"
@@ -44,7 +45,7 @@ class ScriptStepper final : public Stepper {
  public:
   ScriptStepper(const ScriptParts& parts, const StepperContext& context)
       : v_(parts, context),
-        gradients_(ExchangesGradients(view_.spec.exchange)),
+        gradients_(view_.exchange.payload == Payload::kGradients),
         step_metrics_(*view_.metrics, *c_.phases) {
     v_.history.left_lock_step |= v_.no_wait();
     if (v_.declared.rounds) round_end_.emplace(v_, reader_, collectives_, stop_);
@@ -196,7 +197,7 @@ class ScriptStepper final : public Stepper {
   // would run while a script loads its state.
   bool AwaitsHandover() const {
     return view_.standing.has_value() && std::ranges::count(view_.standing->has_model, false) > 0 &&
-           (view_.standing->updates == 0 || ViewNeedsOf(view_.spec.exchange).everybody);
+           (view_.standing->updates == 0 || view_.exchange.waits_for_all);
   }
 
   absl::Status EndScriptsEpoch(uint64_t end) {
@@ -239,7 +240,7 @@ class ScriptStepper final : public Stepper {
     // sgp scales the weights around their update. The script never sees that: its update is taken
     // back, and applied again at the right moment.
     const Flat weights = v_.parts.arena->weights();
-    if (view_.size > 1 && view_.spec.exchange.algorithm == "sgp") {
+    if (view_.size > 1 && view_.exchange.algorithm->push_sum) {
       GG_RETURN_IF_ERROR(MakeCurrent(*v_.parts.device, weights));
       delta_.assign(weights.begin(), weights.end());
     }
@@ -391,14 +392,8 @@ class ScriptStepper final : public Stepper {
 
 }  // namespace
 
-bool ExchangesGradients(const ExchangeSpec& spec) {
-  return spec.algorithm == "allreduce" ||
-         (spec.algorithm == "gossip-grad" && spec.payload == "gradients");
-}
-
 bool GossipsThroughSlots(const ExchangeSpec& spec) {
-  return spec.algorithm == "gossip-grad" && spec.payload == "weights" &&
-         spec.schedule != "hierarchical" && spec.outer_optimizer == "none";
+  return PlanOf(spec).may_stream && spec.outer_optimizer == "none";
 }
 
 std::unique_ptr<Stepper> MakeScriptStepper(const ScriptParts& parts,

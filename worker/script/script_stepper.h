@@ -25,8 +25,6 @@ struct ScriptParts {
   bool all_encode = false;  // the members have the same ScriptDeclaration::codec
 };
 
-// Whether the script must hand over its gradients in every step.
-bool ExchangesGradients(const ExchangeSpec& spec);
 // Whether a script that can encodes the messages itself.
 bool GossipsThroughSlots(const ExchangeSpec& spec);
 

@@ -30,8 +30,8 @@ struct ScriptView {
 
   bool alone() const { return view.size == 1; }
   bool no_wait() const { return view.tuning.no_wait(); }
-  bool in_lock_step() const { return !no_wait() && !ViewNeedsOf(view.spec.exchange).asynchronous; }
-  bool equal_replicas() const { return view.spec.exchange.algorithm == "allreduce"; }
+  bool in_lock_step() const { return !view.exchange.asynchronous; }
+  bool equal_replicas() const { return view.exchange.identical_replicas; }
   absl::Duration step_timeout() const {
     return absl::Seconds(view.spec.script.step_timeout_seconds);
   }

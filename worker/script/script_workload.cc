@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "core/rng.h"
-#include "core/spec/exchange_rules.h"
+#include "core/spec/exchange/plan.h"
 #include "core/spec/limits.h"
 #include "core/status.h"
 #include "model/file.h"
@@ -32,11 +32,9 @@ constexpr uint64_t kMaxScriptSteps = uint64_t{1} << 40;
 constexpr double kMinSavedPerSecond = 4e6;
 
 // The others send all weights or gradients as one message.
-bool SendsInPieces(const ExchangeSpec& spec) {
-  return spec.algorithm == "gossip-grad"
-             ? spec.payload != "gradients"
-             : spec.algorithm == "none" ||
-                   (ViewNeedsOf(spec).everybody && spec.algorithm != "easgd");
+bool SendsInPieces(const ExchangePlan& plan) {
+  return plan.may_stream || plan.models_per_exchange == 0 ||
+         plan.algorithm->peers == Algorithm::Peers::kAll;
 }
 
 class ScriptWorkload final : public Workload {
@@ -66,10 +64,10 @@ class ScriptWorkload final : public Workload {
          {"final_average", spec.exchange.final_average},
          {"view", o_.view},
          {"algorithm", spec.exchange.algorithm},
-         {"sync", ExchangesGradients(spec.exchange) ? "gradients" : "none"}}));
+         {"sync", exchange_.payload == Payload::kGradients ? "gradients" : "none"}}));
     GG_RETURN_IF_ERROR(AwaitOpen());
     GG_ASSIGN_OR_RETURN(declared_, ParseDeclaration(session_.request().keys));
-    if (declared_.weight_floats > kMaxMessageValues && !SendsInPieces(spec.exchange)) {
+    if (declared_.weight_floats > kMaxMessageValues && !SendsInPieces(exchange_)) {
       return absl::InvalidArgumentError(absl::StrCat(
           "the script trains more than ", kMaxMessageValues,
           " values, the limit of one message: use ",
@@ -168,7 +166,7 @@ class ScriptWorkload final : public Workload {
   ExtraState extra_state() override {
     return {.get = [this](bool with_weights) { return SaveForMember(with_weights); },
             .set = [this](const SpillFile& state) { return LoadFromMember(state); },
-            .replicated = o_.spec.exchange.algorithm == "allreduce",
+            .replicated = exchange_.identical_replicas,
             .weights = all_equal_ ? ExtraState::Weights::kHasThem : ExtraState::Weights::kInState,
             .get_timeout = absl::Seconds(static_cast<double>(arena_->size()) / kMinSavedPerSecond),
             .spill_directories = replica_->directories()};
@@ -287,6 +285,7 @@ class ScriptWorkload final : public Workload {
   }
 
   const ScriptOptions o_;
+  const ExchangePlan exchange_ = PlanOf(o_.spec.exchange);
   ScriptSession session_;
   ScriptDeclaration declared_;
   std::unique_ptr<Stream> stream_;

@@ -113,7 +113,7 @@ uint64_t ShardReader::MarkOfFullShares() const {
 void ShardReader::NoteShared(const ExchangeStats& stats) {
   const ExchangeSpec& spec = v_.view.spec.exchange;
   const uint64_t messages = v_.no_wait() ? stats.exchanges_done : stats.messages_sent;
-  if (v_.alone() || (messages == 0 && spec.algorithm != "none")) return;
+  if (v_.alone() || (messages == 0 && v_.view.exchange.models_per_exchange > 0)) return;
   sent_marks_.push_back(mark_);
   if (std::ssize(sent_marks_) <= spec.fragments * (v_.no_wait() ? 2 : 1)) return;
   v_.gossip->Raise(ProgressGossip::kShared, sent_marks_.front());

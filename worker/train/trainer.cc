@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
-#include "core/spec/exchange_rules.h"
+#include "core/spec/exchange/plan.h"
 #include "core/status.h"
 #include "worker/exchange/schedule_of.h"
 #include "worker/train/checkpoint_due.h"
@@ -62,9 +62,6 @@ absl::StatusOr<std::unique_ptr<Trainer>> Trainer::Make(TrainerContext context) {
   ViewContext& view = context.view;
   GG_RETURN_IF_ERROR(CheckShares(view));
   view.spec = Tuned(std::move(view.spec), view.tuning);
-  if (view.spec.runs_script())
-    view.spec.exchange.fragments =
-        FragmentsOf(view.spec.exchange, context.workload->arena().size());
   std::string note;
   if (view.standing.has_value()) {
     GG_RETURN_IF_ERROR(view.standing->CheckFor(view.size));
@@ -80,6 +77,9 @@ absl::StatusOr<std::unique_ptr<Trainer>> Trainer::Make(TrainerContext context) {
   } else if (view.batches.empty()) {
     view.batches.assign(static_cast<size_t>(view.size), context.workload->batch_size());
   }
+  GG_ASSIGN_OR_RETURN(view.exchange, ResolveExchange(view.spec, view.tuning, view.size,
+                                                     context.workload->arena().size()));
+  view.spec.exchange.fragments = view.exchange.fragments;
   GG_ASSIGN_OR_RETURN(TrainingPlan plan, context.workload->Plan(view.batches));
   plan.note = std::move(note);
   std::unique_ptr<Trainer> trainer(new Trainer(std::move(context), std::move(plan)));
@@ -90,8 +90,6 @@ absl::StatusOr<std::unique_ptr<Trainer>> Trainer::Make(TrainerContext context) {
 Trainer::Trainer(TrainerContext context, TrainingPlan plan)
     : c_(std::move(context)),
       plan_(std::move(plan)),
-      needs_(view_.tuning.no_wait() ? ViewNeeds{.asynchronous = true}
-                                    : ViewNeedsOf(view_.spec.exchange)),
       batch_(view_.batches[static_cast<size_t>(view_.rank)]),
       turn_(resumed() ? 1 + view_.standing->SamplesRead(c_.workload->samples()) : 0),
       exchange_seed_(resumed() ? Rng(view_.spec.train.seed, "view", turn_).NextU64()
@@ -190,7 +188,7 @@ void Trainer::Stop(absl::Status why) {
 }
 
 void Trainer::LeaveView() {
-  bool waits_for_all = needs_.everybody;
+  bool waits_for_all = view_.exchange.waits_for_all;
   {
     MutexLock lock(&mu_);
     if (std::exchange(leaving_, true)) return;
@@ -295,7 +293,7 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, const EpochShare
     const uint64_t next = std::min(end, begin + ++taken * share.steps / share.own_steps);
     GG_RETURN_IF_EXIT(Requested());
     GG_RETURN_IF_EXIT(WaitWhileCutOff());
-    state_.standing.broken_off = needs_.everybody;  // until it is done
+    state_.standing.broken_off = view_.exchange.waits_for_all;  // until it is done
     const absl::StatusOr<StepOutcome> done = stepper_->Step(step);
     if (!done.ok()) return Annotate(NoteDivergence(done.status()), absl::StrCat("step ", step));
     state_.standing.broken_off = false;
@@ -388,8 +386,8 @@ absl::Status Trainer::ReportEpoch(uint64_t step) {
 Trainer::Exit Trainer::Checkpoint(uint64_t step) {
   const uint64_t due = CheckpointsDue(view_.spec.checkpoint, plan_, last_position_, step);
   if (due == 0) return std::nullopt;
-  if (step < plan_.total_steps && !needs_.asynchronous) {
-    if (!c_.barrier || view_.size == 1 || needs_.everybody) return Kind::kCheckpointDue;
+  if (step < plan_.total_steps && !view_.exchange.asynchronous) {
+    if (!c_.barrier || view_.size == 1 || view_.exchange.waits_for_all) return Kind::kCheckpointDue;
     exchange_->stragglers().MarkIdle();
     GG_RETURN_IF_ERROR(Settle());
     phases_.Stop();
@@ -442,7 +440,7 @@ Trainer::Exit Trainer::Complete() {
     const absl::StatusOr<double> distance =
         exchange_->AverageReplicas(view_.clock->Now() + timeout);
     lacks_only_average_ = !distance.ok() && !absl::IsInternal(distance.status()) &&
-                          spec.exchange.algorithm != "hybrid";
+                          !view_.exchange.algorithm->splits_layers;
     if (!distance.ok())
       return Annotate(NoteDivergence(distance.status()), "final average of the replicas");
     result_.squared_distance = *distance * *distance;
@@ -470,14 +468,15 @@ absl::StatusOr<TrainingOutcome> Trainer::Leave(Kind kind, absl::Status cause) {
   const bool meets = overruled(kind) == Kind::kCheckpointDue;
   exchange_->stragglers().MarkIdle();
   // Where all are needed and some are gone, the last exchange cannot be completed.
-  const absl::Status settled = meets || !needs_.everybody ? Consolidate() : absl::OkStatus();
+  const absl::Status settled =
+      meets || !view_.exchange.waits_for_all ? Consolidate() : absl::OkStatus();
   if (!settled.ok() && !IsMembershipChange(settled)) return settled;
   if (!settled.ok() && meets) kind = Kind::kViewChanged;
   WholeParts whole;
   if (!meets || !settled.ok()) {
     whole = stepper_->GatherOnLeaving(/*continues=*/kind != Kind::kDiverged);
     // The parts of the optimizer's state that others held are gone with them.
-    if (needs_.state_in_parts) whole.optimizer_state = false;
+    if (view_.exchange.algorithm->shards_optimizer) whole.optimizer_state = false;
   }
   // Without the weights, this worker gets the optimizer's state of another with that one's model.
   GG_RETURN_IF_ERROR(UpdateState(whole.optimizer_state || !whole.weights));
@@ -505,7 +504,7 @@ absl::Status Trainer::Settle() {
 
 absl::Status Trainer::Consolidate() {
   GG_RETURN_IF_ERROR(Settle());
-  if (!needs_.state_in_parts) return stepper_->GatherState();
+  if (!view_.exchange.algorithm->shards_optimizer) return stepper_->GatherState();
   const absl::Duration timeout = absl::Seconds(view_.spec.exchange.collective_seconds);
   return exchange_->AverageReplicas(view_.clock->Now() + timeout).status();
 }
@@ -530,7 +529,7 @@ double Trainer::OthersMet() const {
   const auto done = static_cast<double>(now.exchanges_done - before.exchanges_done);
   const auto skipped = static_cast<double>(now.exchanges_skipped - before.exchanges_skipped);
   // A worker that misses partners has met few of the members, however many the view has.
-  const double met = needs_.everybody ? 1 : done > 0 ? done / (done + skipped) : 0;
+  const double met = view_.exchange.waits_for_all ? 1 : done > 0 ? done / (done + skipped) : 0;
   const int64_t all = std::accumulate(view_.batches.begin(), view_.batches.end(), int64_t{0});
   return met * static_cast<double>(all - batch_) / static_cast<double>(batch_);
 }

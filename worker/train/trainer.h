@@ -127,7 +127,6 @@ class Trainer {
   const TrainerContext c_;
   const ViewContext& view_ = c_.view;
   const TrainingPlan plan_;
-  const ViewNeeds needs_;
   const int64_t batch_;
   const uint64_t turn_;  // as in StepperContext
   // The exchange counts its steps from 0 in each view, and would draw the same again by one seed.

@@ -63,6 +63,7 @@ struct ViewContext {
   std::optional<Standing> standing = std::nullopt;
   uint64_t number = 0;         // of the view
   ExchangeTuning tuning = {};  // `spec` has it applied
+  ExchangePlan exchange = {};  // the trainer resolves it
 };
 
 // What the trainer lends to its stepper.

@@ -10,7 +10,7 @@
 #include "absl/strings/str_format.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/regroup.h"
-#include "core/spec/exchange_rules.h"
+#include "core/spec/exchange/plan.h"
 
 namespace gg {
 namespace {

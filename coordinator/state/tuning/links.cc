@@ -2,14 +2,13 @@
 #include "coordinator/state/tuning/links.h"
 
 #include <algorithm>
-#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "core/spec/exchange_rules.h"
+#include "core/spec/exchange/plan.h"
 
 namespace gg {
 namespace {
@@ -43,33 +42,6 @@ double BytesPerValue(const ExchangeSpec& exchange, const LinkFacts& link) {
   if (exchange.encoding == "int8") return 1 + 1.0 / 64;  // an exponent for each block
   if (exchange.encoding == "topk") return 8 * exchange.topk_share;
   return link.parameter_bytes;
-}
-
-// Steps between two exchanges. The defaults are those of spec.exchange.period.
-double StepsPerExchange(const ExchangeSpec& exchange, int workers) {
-  const auto period_or = [&](double own) {
-    return exchange.period > 0 ? static_cast<double>(exchange.period) : own;
-  };
-  const std::string& algorithm = exchange.algorithm;
-  if (algorithm == "gossip-grad") return period_or(1);
-  if (algorithm == "periodic-average") return period_or(std::ceil(std::log2(workers)));
-  if (algorithm == "local-sgd") return period_or(8);
-  if (algorithm == "cocod") return period_or(5);
-  if (algorithm == "easgd") return period_or(4);
-  return algorithm == "gosgd" ? 1 / exchange.push_probability : 1;
-}
-
-// Copies of the model that a worker sends in one exchange.
-double ModelsPerExchange(const ExchangeSpec& exchange, const LinkFacts& link) {
-  const int workers = link.workers;
-  const std::string& algorithm = exchange.algorithm;
-  if (algorithm == "none") return 0;
-  if (algorithm == "gossip-grad")
-    return 1 / static_cast<double>(FragmentsOf(exchange, static_cast<uint64_t>(link.parameters)));
-  if (algorithm == "d-psgd") return std::min(2, workers - 1);
-  const bool pairwise =
-      algorithm == "sgp" || algorithm == "gosgd" || algorithm == "ad-psgd" || algorithm == "easgd";
-  return pairwise ? 1 : 2.0 * (workers - 1) / workers;
 }
 
 ExchangeSpec WithSettings(ExchangeSpec exchange, const ExchangeTuning& settings) {
@@ -127,7 +99,7 @@ bool BytesFit(const ExchangeSpec& exchange, const LinkFacts& link) {
 bool LatencyFits(const ExchangeSpec& exchange, const LinkFacts& link) {
   const double spare = link.step_seconds - TransferSeconds(exchange, link);
   return kLockStepRoundTrips * link.round_trip_seconds <=
-         StepsPerExchange(exchange, link.workers) * spare;
+         PlanOf(exchange, link.workers).steps_per_exchange * spare;
 }
 
 bool RingIsTooCostly(const JobSpec& spec, const LinkFacts& link) {
@@ -192,15 +164,15 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
 }
 
 double TransferSeconds(const ExchangeSpec& exchange, const LinkFacts& link) {
-  const double values = link.parameters * (exchange.payload == "weights-momentum" ? 2 : 1);
-  return values * BytesPerValue(exchange, link) * ModelsPerExchange(exchange, link) /
-         StepsPerExchange(exchange, link.workers) / link.bytes_per_second;
+  const ExchangePlan plan = PlanOf(exchange, link.workers, static_cast<uint64_t>(link.parameters));
+  return link.parameters * BytesPerValue(exchange, link) * plan.models_per_exchange /
+         plan.steps_per_exchange / link.bytes_per_second;
 }
 
 bool LinkMatters(const ExchangeSpec& exchange, const LinkFacts& link) {
-  const double seconds = link.round_trip_seconds / 2 / StepsPerExchange(exchange, link.workers) +
-                         TransferSeconds(exchange, link) +
-                         link.ring_bytes_per_step / link.bytes_per_second;
+  const double seconds =
+      link.round_trip_seconds / 2 / PlanOf(exchange, link.workers).steps_per_exchange +
+      TransferSeconds(exchange, link) + link.ring_bytes_per_step / link.bytes_per_second;
   return seconds >= std::max(kBoundSeconds, kBoundStepShare * link.step_seconds);
 }
 
@@ -222,7 +194,8 @@ ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link) {
     settings = rung;
     const ExchangeSpec tuned = WithSettings(exchange, settings);
     const bool compressed = !free.encoding || tuned.encoding == "int8";
-    const double message = TransferSeconds(tuned, link) * StepsPerExchange(tuned, link.workers);
+    const double message =
+        TransferSeconds(tuned, link) * PlanOf(tuned, link.workers).steps_per_exchange;
     if (BytesFit(tuned, link) || (may_hide_latency && compressed &&
                                   message <= kWindowRoundTrips * link.round_trip_seconds)) {
       break;

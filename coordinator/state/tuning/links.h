@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "coordinator/state/job.h"
+#include "core/spec/exchange/plan.h"
 
 namespace gg {
 

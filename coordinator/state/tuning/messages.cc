@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "core/spec/exchange_rules.h"
+#include "core/spec/exchange/plan.h"
 
 namespace gg {
 namespace {
@@ -40,24 +40,6 @@ std::string LinkText(const ExchangeSpec& exchange, const LinkFacts& link) {
       TransferSeconds(exchange, link) * 1e3, link.step_seconds * 1e3);
 }
 
-// Of a gossip-grad job; "" = `tune: auto` would act.
-std::string WhyNotTunable(const Job& job, const LinkFacts& link) {
-  JobSpec spec = job.spec;
-  spec.exchange.tune = "auto";
-  if (spec.train.deterministic) return "with spec.train.deterministic";
-  if (spec.exchange.payload == "gradients") return "with payload gradients";
-  if (spec.exchange.schedule == "hierarchical") return "with schedule hierarchical";
-  if (!IsTunable(spec)) return "with an outer optimizer";
-  for (const JobMember& member : job.members) {
-    if (!member.worker.takes_tuning)
-      return absl::StrCat("while worker ", member.worker.worker_id, " runs an earlier release");
-  }
-  if (FitToLink(spec, link) != ViewTuning()) return "";
-  return spec.exchange.tune_except.empty()
-             ? "beyond what the job sets"
-             : absl::StrCat("while the job fixes ", absl::StrJoin(spec.exchange.tune_except, ", "));
-}
-
 // The mildest encoding with which the link no longer matters; "" = none.
 std::string SufficientEncoding(ExchangeSpec exchange, const LinkFacts& link) {
   for (const char* const encoding : {"bf16", "int8"}) {
@@ -67,17 +49,17 @@ std::string SufficientEncoding(ExchangeSpec exchange, const LinkFacts& link) {
   return "";
 }
 
-std::string Remedy(const Job& job, const LinkFacts& link) {
+std::string Remedy(const Job& job, const LinkFacts& link, const std::string& obstacle) {
   const ExchangeSpec& exchange = job.spec.exchange;
   const std::string encoding = SufficientEncoding(exchange, link);
-  if (exchange.algorithm == "none") return "set spec.data.exchange: none";
-  if (exchange.algorithm != "gossip-grad") {
+  if (AlgorithmOf(exchange.algorithm).peers == Algorithm::Peers::kNone)
+    return "set spec.data.exchange: none";
+  if (AlgorithmOf(exchange.algorithm).UseOf("tune") == nullptr) {
     if (!encoding.empty()) return absl::StrCat("set spec.exchange.encoding: ", encoding);
     if (exchange.outer_optimizer != "none") return "raise spec.exchange.period";
     return absl::StrCat("set spec.exchange.algorithm: gossip-grad with tune: auto",
                         exchange.tune == "auto" ? ", which tunes no other algorithm" : "");
   }
-  const std::string obstacle = WhyNotTunable(job, link);
   if (obstacle.empty()) return "set spec.exchange.tune: auto";
   std::string remedy = "raise spec.exchange.period";
   if (!encoding.empty() || (exchange.encoding != "int8" && exchange.encoding != "topk")) {
@@ -128,12 +110,12 @@ std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewT
   return text;
 }
 
-std::string LinkBoundMessage(const Job& job, const LinkFacts& link) {
+std::string LinkBoundMessage(const Job& job, const LinkFacts& link, const std::string& obstacle) {
   const double whole = link.step_seconds + link.wait_seconds;
   return absl::StrFormat(
       "workers wait for %.0f %% of their time: %s. To train up to %.1f times as fast: %s",
       100 * link.wait_seconds / whole, LinkText(job.spec.exchange, link), whole / link.step_seconds,
-      Remedy(job, link));
+      Remedy(job, link, obstacle));
 }
 
 }  // namespace gg

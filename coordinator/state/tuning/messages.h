@@ -19,7 +19,8 @@ std::string RebalancedMessage(const Job& job, const Rebalancing& rebalancing);
 // `chosen` is a result of FitToLink.
 std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewTuning& chosen);
 // For a link-bound job that the coordinator cannot tune: what would help, and how much.
-std::string LinkBoundMessage(const Job& job, const LinkFacts& link);
+// `obstacle`: why `tune: auto` cannot act; empty if it could.
+std::string LinkBoundMessage(const Job& job, const LinkFacts& link, const std::string& obstacle);
 
 }  // namespace gg
 

@@ -8,13 +8,14 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/regroup.h"
 #include "coordinator/state/recovery/known_checkpoints.h"
 #include "coordinator/state/tuning/links.h"
 #include "coordinator/state/tuning/messages.h"
 #include "coordinator/state/tuning/shares.h"
-#include "core/spec/exchange_rules.h"
+#include "core/spec/exchange/plan.h"
 
 namespace gg {
 namespace {
@@ -132,7 +133,25 @@ struct Findings {
   std::optional<LinkFacts> link;
   std::optional<ViewTuning> for_link;  // other settings than the present ones
   bool needs_advice = false;
+  std::string obstacle = {};  // to `tune: auto`, for the advice
 };
+
+// The settings that `tune: auto` would choose, or the rest of "tune: auto cannot act ...".
+absl::StatusOr<ViewTuning> TryTuning(const Job& job, const LinkFacts& link) {
+  const auto cannot = [](const auto&... why) {
+    return absl::FailedPreconditionError(absl::StrCat(why...));
+  };
+  if (const absl::string_view obstacle = TuningObstacle(job.spec); !obstacle.empty())
+    return cannot(obstacle);
+  for (const JobMember& member : job.members) {
+    if (!member.worker.takes_tuning)
+      return cannot("while worker ", member.worker.worker_id, " runs an earlier release");
+  }
+  if (ViewTuning fit = FitToLink(SpecToTune(job), link); fit != ViewTuning()) return fit;
+  const std::vector<std::string>& fixed = job.spec.exchange.tune_except;
+  return fixed.empty() ? cannot("beyond what the job sets")
+                       : cannot("while the job fixes ", absl::StrJoin(fixed, ", "));
+}
 
 Findings Examine(const Job& job) {
   Findings found;
@@ -147,10 +166,11 @@ Findings Examine(const Job& job) {
   if (present != ViewTuning()) {
     if (!StillFits(spec, link, present)) found.for_link = FitToLink(spec, link);
   } else if (IsLinkBound(job.spec.exchange, link)) {
-    const ViewTuning fit = found.takes_tuning && IsTunable(spec) ? FitToLink(spec, link) : present;
-    if (fit != present) found.for_link = fit;
+    const absl::StatusOr<ViewTuning> fit = TryTuning(job, link);
+    if (fit.ok() && spec.exchange.tune == "auto") found.for_link = *fit;
+    found.obstacle = std::string(fit.status().message());
     found.needs_advice =
-        fit == present && found.straggler < 0 && !link.no_wait && !job.watch.advised;
+        !found.for_link.has_value() && found.straggler < 0 && !link.no_wait && !job.watch.advised;
   }
   return found;
 }
@@ -262,7 +282,8 @@ Decision RetuneJob(const ClusterState& state, const Job& job, absl::Time now) {
   TuningWatch watch = Watched(job, found, now);
   if (now >= watch.link_bound_since + kLinkBoundTime) {
     watch.advised = true;
-    Record(job, {now, true, "LinkBound", LinkBoundMessage(job, *found.link), ""}, &decision);
+    Record(job, {now, true, "LinkBound", LinkBoundMessage(job, *found.link, found.obstacle), ""},
+           &decision);
   }
   if (watch != job.watch) {
     decision.events.emplace_back(event::TuningWatched{job.id, watch});

@@ -17,7 +17,7 @@ constexpr int kRedraws = 8;
 }  // namespace
 
 AdPsgd::AdPsgd(ExchangeContext context, size_t floats, WireFormat format)
-    : PullMethod(std::move(context), "ad-psgd", floats, kPool, 0.5, format) {}
+    : PullMethod(std::move(context), floats, kPool, 0.5, format) {}
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> AdPsgd::Create(ExchangeContext context) {
   GG_ASSIGN_OR_RETURN(const WireFormat format, ParseEncoding(context.spec, context.seed));

@@ -34,10 +34,6 @@ class AllReduce final : public NeedsAll {
     return absl::OkStatus();
   }
 
-  absl::string_view name() const override {
-    return layerwise_ ? "allreduce-layerwise" : "allreduce";
-  }
-
   absl::Status BeginStep(uint64_t step) override {
     ready_.assign(ready_.size(), 0);
     return NeedsAll::BeginStep(step);
@@ -93,12 +89,13 @@ class AllReduce final : public NeedsAll {
     if (!averager_->busy(unit)) return absl::OkStatus();
     const absl::StatusOr<Flat> mean = averager_->Await(unit, Deadline(), stats_);
     if (!mean.ok()) {
-      return Annotate(mean.status(), absl::StrCat(name(), " of step ", open_step_[unit]));
+      return Annotate(mean.status(),
+                      absl::StrCat(context_.spec.algorithm, " of step ", open_step_[unit]));
     }
     if (!averager_->Finite(unit)) {
       const ConstFlat own = Gradients(unit);
       return Annotate(CheckMean(context_, *mean, {&own, 1}, "gradients"),
-                      absl::StrCat(name(), " of step ", open_step_[unit]));
+                      absl::StrCat(context_.spec.algorithm, " of step ", open_step_[unit]));
     }
     GG_RETURN_IF_ERROR(context_.device->Copy(*context_.stream, *mean, Gradients(unit)));
     const ExchangeUnit& u = plan_.units[unit];

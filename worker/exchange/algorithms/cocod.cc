@@ -63,7 +63,7 @@ class Cocod final : public LocalSteps {
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeCocod(ExchangeContext context) {
   std::vector<Flat> parts = {context.arena->weights()};
-  auto strategy = std::make_unique<Cocod>(std::move(context), "cocod", std::move(parts));
+  auto strategy = std::make_unique<Cocod>(std::move(context), std::move(parts));
   GG_RETURN_IF_ERROR(strategy->Build());
   return strategy;
 }

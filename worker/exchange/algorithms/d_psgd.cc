@@ -41,8 +41,6 @@ class DPsgd final : public ExchangeStrategy {
     return absl::OkStatus();
   }
 
-  absl::string_view name() const override { return "d-psgd"; }
-
   absl::Status BeginStep(uint64_t step) override {
     GG_RETURN_IF_ERROR(link_->BeginStep(step));
     step_ = step;

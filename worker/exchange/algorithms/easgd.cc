@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "core/spec/averages.h"
 #include "core/status.h"
 #include "worker/exchange/algorithms/elastic_model.h"
 #include "worker/exchange/algorithms/pull_method.h"
@@ -34,7 +33,7 @@ class SyncEasgd final : public NeedsAll {
         model_(context_),
         beta_(static_cast<float>(context_.spec.elastic_beta)),
         alpha_(static_cast<float>(context_.spec.elastic_beta / context_.size)),
-        period_(static_cast<uint64_t>(PeriodOf(context_.spec, context_.size))) {}
+        period_(static_cast<uint64_t>(context_.plan().period)) {}
 
   absl::Status Build() {
     const size_t floats = context_.arena->size();
@@ -46,8 +45,6 @@ class SyncEasgd final : public NeedsAll {
     GG_ASSIGN_OR_RETURN(stretch_, context_.device->Allocate(floats * sizeof(float)));
     return absl::OkStatus();
   }
-
-  absl::string_view name() const override { return "easgd"; }
 
   absl::Status BeginStep(uint64_t step) override {
     GG_RETURN_IF_ERROR(NeedsAll::BeginStep(step));
@@ -121,10 +118,10 @@ class AsyncEasgd final : public PullMethod {
  public:
   // `strip`: floats of the largest one.
   AsyncEasgd(ExchangeContext context, size_t strip, double alpha, WireFormat format)
-      : PullMethod(std::move(context), "easgd", strip, /*pool=*/0, alpha, format),
+      : PullMethod(std::move(context), strip, /*pool=*/0, alpha, format),
         model_(context_),
         alpha_(static_cast<float>(alpha)),
-        period_(static_cast<uint64_t>(PeriodOf(context_.spec, context_.size))),
+        period_(static_cast<uint64_t>(context_.plan().period)),
         asked_as_(static_cast<size_t>(context_.size)) {}
 
   absl::Status Build() {
@@ -245,10 +242,6 @@ class AsyncEasgd final : public PullMethod {
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeEasgd(ExchangeContext context) {
   const double beta = context.spec.elastic_beta;
-  if (!(beta > 0 && beta <= 1)) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("exchange elastic_beta must be above 0 and at most 1, not ", beta));
-  }
   const auto built = [](auto strategy) -> absl::StatusOr<std::unique_ptr<ExchangeStrategy>> {
     GG_RETURN_IF_ERROR(strategy->Build());
     return strategy;

@@ -17,15 +17,9 @@ constexpr uint64_t kModel = 16;
 }  // namespace
 
 GoSgd::GoSgd(ExchangeContext context, size_t floats, WireFormat format)
-    : PushMethod(std::move(context), "gosgd", floats, kPool, format),
-      weight_(1.0 / context_.size) {}
+    : PushMethod(std::move(context), floats, kPool, format), weight_(1.0 / context_.size) {}
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> GoSgd::Create(ExchangeContext context) {
-  const double probability = context.spec.push_probability;
-  if (!(probability > 0 && probability <= 1)) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("exchange push_probability must be above 0 and at most 1, not ", probability));
-  }
   GG_ASSIGN_OR_RETURN(const WireFormat format, ParseEncoding(context.spec, context.seed));
   const size_t floats = context.arena->size();
   return std::unique_ptr<ExchangeStrategy>(new GoSgd(std::move(context), floats, format));

@@ -2,198 +2,275 @@
 #include "worker/exchange/algorithms/gossip_grad.h"
 
 #include <algorithm>
+#include <cmath>
 #include <optional>
 #include <utility>
+#include <vector>
 
+#include "core/rng.h"
 #include "core/status.h"
-#include "worker/exchange/algorithms/streaming_gossip.h"
+#include "worker/exchange/algorithms/partner_exchange.h"
 #include "worker/exchange/average/outer_optimizer.h"
+#include "worker/exchange/average/replica_average.h"
+#include "worker/exchange/health/partners_ahead.h"
+#include "worker/exchange/messaging/fragments.h"
+#include "worker/exchange/messaging/units.h"
+#include "worker/exchange/rule.h"
 
 namespace gg {
+namespace {
 
-GossipGrad::GossipGrad(ExchangeContext context, ExchangeRule rule, bool by_difference,
-                       std::unique_ptr<PartnerSchedule> schedule)
-    : context_(std::move(context)),
-      rule_(rule),
-      by_difference_(by_difference),
-      schedule_(std::move(schedule)),
-      ahead_(*schedule_, context_.rank, *context_.group),
-      parts_(rule.payload->PartsOf(*context_.arena)),
-      plan_(PlanUnits(*context_.arena, parts_.size(), context_.spec.bucket_bytes)),
-      average_(context_),
-      ready_(plan_.units.size()) {}
+class GossipGrad final : public ExchangeStrategy {
+ public:
+  GossipGrad(ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule)
+      : context_(std::move(context)), schedule_(std::move(schedule)) {}
 
-absl::StatusOr<std::unique_ptr<ExchangeStrategy>> GossipGrad::Create(
-    ExchangeContext context, ExchangeRule rule, std::unique_ptr<PartnerSchedule> schedule) {
-  if (NeedsStreamingGossip(context.spec) || context.codec != nullptr) {
-    return MakeStreamingGossip(std::move(context), rule, std::move(schedule));
+  absl::Status Build() {
+    PartnerMessages messages;
+    if (streams_) {
+      buckets_ = SplitIntoFragments(context_.arena->size(), plan_.fragments);
+      first_ = FirstStreamedExchange(context_.seed, buckets_.size(), *schedule_);
+      messages.rounds_per_turn = buckets_.size();
+      // About as often, in steps, as without streaming.
+      messages.measure_every =
+          std::max<uint64_t>(1, messages.measure_every / period_ / buckets_.size());
+    } else {
+      for (const ExchangeUnit& unit : layers_.units) buckets_.push_back({unit.offset, unit.count});
+      end_ = static_cast<int>(buckets_.size());
+    }
+    if (context_.codec != nullptr) {
+      GG_ASSIGN_OR_RETURN(messages.floats, context_.codec->Plan(buckets_, context_.spec.encoding));
+    } else {
+      GG_ASSIGN_OR_RETURN(messages.format, ParseEncoding(context_.spec, context_.seed));
+      for (const Fragment& bucket : buckets_)
+        messages.floats.push_back(bucket.count * parts_.size());
+    }
+    messages.gradients = gradients();
+    messages.one_at_a_time = !gradients() && NeedsFewBuffers(context_);
+    messages.distance_units = static_cast<int>(buckets_.size());
+    by_difference_ = streams_ || overlap_ == kStep || messages.format.encoding != Encoding::kFp32;
+    GG_ASSIGN_OR_RETURN(link_, PartnerExchange::Create(context_, std::move(messages)));
+    return absl::OkStatus();
   }
-  PartnerMessages messages;
-  GG_ASSIGN_OR_RETURN(messages.format, ParseEncoding(context.spec, context.seed));
-  messages.gradients = rule.payload->before_update;
-  messages.one_at_a_time = !messages.gradients && NeedsFewBuffers(context);
-  const bool by_difference =
-      rule.overlap == Overlap::kStep || messages.format.encoding != Encoding::kFp32;
-  std::unique_ptr<GossipGrad> gossip(
-      new GossipGrad(std::move(context), rule, by_difference, std::move(schedule)));
-  for (const ExchangeUnit& unit : gossip->plan_.units) {
-    messages.floats.push_back(unit.count * gossip->parts_.size());
+
+  absl::Status BeginStep(uint64_t step) override {
+    GG_RETURN_IF_ERROR(link_->aborted());
+    if (step == 0) GG_RETURN_IF_ERROR(outer_.Begin());
+    step_ = step;
+    ready_.assign(layers_.units.size(), 0);
+    if (due()) return BeginRound();
+    link_->rounds().Continue();
+    return absl::OkStatus();
   }
-  messages.distance_units = gossip->unit_count();
-  GG_ASSIGN_OR_RETURN(gossip->link_,
-                      PartnerExchange::Create(gossip->context_, std::move(messages)));
-  return gossip;
-}
 
-Flat GossipGrad::Live(int unit, size_t part) const {
-  const ExchangeUnit& u = plan_.units[unit];
-  return parts_[part].subspan(u.offset, u.count);
-}
-
-Flat GossipGrad::Slice(Flat message, int unit, size_t part) const {
-  const size_t count = plan_.units[unit].count;
-  return message.subspan(part * count, count);
-}
-
-absl::Status GossipGrad::BeginStep(uint64_t step) {
-  GG_RETURN_IF_ERROR(link_->BeginStep(step));
-  if (step == 0) GG_RETURN_IF_ERROR(OuterOptimizer(context_).Begin());
-  step_ = step;
-  const uint64_t round = link_->round();
-  partners_ = ahead_.Of(round);
-  ShowRound(*context_.metrics, *schedule_, context_.spec.rotate, round);
-  link_->Meet(partners_);
-  link_->stats().met = Meeting{round, partners_};
-  ready_.assign(ready_.size(), 0);
-  const bool share_now = is(Overlap::kStep) && !gradients();
-  for (int u = 0; u < unit_count(); ++u) {
-    if (share_now) GG_RETURN_IF_ERROR(Close(u));
-    link_->Expect(u, partners_);
-    if (share_now) GG_RETURN_IF_ERROR(Share(u));
+  absl::Status BlockNeeded(BlockIndex block) override {
+    if (overlap_ == kLayerwise) {
+      const int bucket = layers_.unit_of_block[block];
+      GG_RETURN_IF_ERROR(Close(bucket));
+      link_->Expect(bucket, partners_);
+    }
+    if (plan_.outer_step_follows && due()) outer_.resting().BeforeUpdate();
+    if (average_.Due(PacedSteps())) average_.resting().BeforeUpdate();
+    return absl::OkStatus();
   }
-  return absl::OkStatus();
-}
 
-absl::Status GossipGrad::BlockNeeded(BlockIndex block) {
-  if (is(Overlap::kLayerwise)) {
-    const int unit = plan_.unit_of_block[block];
-    GG_RETURN_IF_ERROR(Close(unit));
-    link_->Expect(unit, partners_);
+  absl::Status GradientReady(BlockIndex block) override {
+    if (!gradients()) GG_RETURN_IF_ERROR(context_.update(block, step_));
+    outer_.resting().AfterUpdate();
+    average_.resting().AfterUpdate();
+    const int bucket = layers_.unit_of_block[block];
+    if (++ready_[bucket] < layers_.units[bucket].blocks) return absl::OkStatus();
+    if (overlap_ == kLayerwise) return Share(bucket);
+    return overlap_ == kStep && gradients() ? ShareDelayedGradient(bucket) : absl::OkStatus();
   }
-  if (average_.Due(link_->round() + 1)) average_.resting().BeforeUpdate();
-  return absl::OkStatus();
-}
 
-absl::Status GossipGrad::GradientReady(BlockIndex block) {
-  const int unit = plan_.unit_of_block[block];
-  if (!gradients()) GG_RETURN_IF_ERROR(context_.update(block, step_));
-  average_.resting().AfterUpdate();
-  const bool complete = ++ready_[unit] == plan_.units[unit].blocks;
-  if (!complete) return absl::OkStatus();
-  if (is(Overlap::kLayerwise)) return Share(unit);
-  if (is(Overlap::kStep) && gradients()) return ShareDelayedGradient(unit);
-  return absl::OkStatus();
-}
-
-absl::Status GossipGrad::ShareDelayedGradient(int unit) {
-  // The partner gets today's gradient as it is; ours is then corrected by what was learnt of
-  // yesterday's.
-  const UnitExchange yesterday = link_->latest(unit);
-  GG_RETURN_IF_ERROR(Share(unit));
-  if (yesterday.open) GG_RETURN_IF_ERROR(Collect(unit, yesterday));
-  link_->Expect(unit, partners_);
-  return UpdateBlocks(unit, step_);
-}
-
-absl::StatusOr<ExchangeStats> GossipGrad::EndStep(uint64_t /*step*/) {
-  if (is(Overlap::kNone)) {
-    for (int u = 0; u < unit_count(); ++u) GG_RETURN_IF_ERROR(Share(u));
-    GG_RETURN_IF_ERROR(CloseModel());
+  absl::StatusOr<ExchangeStats> EndStep(uint64_t step) override {
+    steps_done_ = step + 1;
+    if (due() && overlap_ == kNone) {
+      for (int bucket = begin_; bucket < end_; ++bucket) GG_RETURN_IF_ERROR(Share(bucket));
+      GG_RETURN_IF_ERROR(CloseModel());
+      if (plan_.outer_step_follows) GG_RETURN_IF_ERROR(outer_.Step(buckets_[begin_]));
+    }
+    if (const uint64_t paced = PacedSteps(); average_.Due(paced)) {
+      link_->watch().ResetBudget();
+      GG_RETURN_IF_ERROR(CloseModel());
+      GG_RETURN_IF_ERROR(average_.RunPeriodic(paced, link_->watch(), link_->stats()));
+    }
+    link_->EndStep();
+    return link_->TakeStats();
   }
-  // By rounds, so that who was away once meets the others at later averages again.
-  const uint64_t rounds_done = link_->round() + 1;
-  if (average_.Due(rounds_done)) {
+
+  absl::StatusOr<ExchangeStats> Settle() override {
+    GG_RETURN_IF_ERROR(link_->aborted());
     link_->watch().ResetBudget();
     GG_RETURN_IF_ERROR(CloseModel());
-    GG_RETURN_IF_ERROR(average_.RunPeriodic(rounds_done, link_->watch(), link_->stats()));
+    link_->Settle();
+    return link_->TakeStats();
   }
-  link_->EndStep();
-  return link_->TakeStats();
-}
 
-absl::StatusOr<ExchangeStats> GossipGrad::Settle() {
-  GG_RETURN_IF_ERROR(link_->aborted());
-  link_->watch().ResetBudget();
-  GG_RETURN_IF_ERROR(CloseModel());
-  link_->Settle();
-  return link_->TakeStats();
-}
+  absl::StatusOr<double> AverageReplicas(absl::Time deadline) override {
+    // Scripts that were stopped by one of them have done different numbers of steps.
+    return average_.Run(link_->rounds().alone() ? 0 : steps_done_, deadline, std::nullopt,
+                        ReplicaAverage::When::kClosing);
+  }
 
-absl::StatusOr<double> GossipGrad::AverageReplicas(absl::Time deadline) {
-  // Scripts that were stopped by one of them have done different numbers of steps.
-  return average_.Run(link_->rounds().alone() ? 0 : link_->rounds().steps_done(), deadline,
-                      std::nullopt, ReplicaAverage::When::kClosing);
-}
+  StragglerControl& stragglers() override { return link_->rounds(); }
 
-void GossipGrad::Abort(absl::Status why) {
-  average_.Abort(why);
-  link_->Abort(std::move(why));
-}
+  void Abort(absl::Status why) override {
+    average_.Abort(why);
+    link_->Abort(std::move(why));
+  }
 
-absl::Status GossipGrad::Share(int unit) {
-  shared_.clear();
-  for (size_t part = 0; part < parts_.size(); ++part) shared_.push_back(Live(unit, part));
-  return link_->Share(unit, partners_, shared_, by_difference_);
-}
+ private:
+  using enum OverlapMode;
 
-absl::Status GossipGrad::Collect(int unit, const UnitExchange& exchange) {
-  // The difference to a snapshot of a step before carries what happened since, which is this step's
-  // own update at least.
-  const uint64_t age = is(Overlap::kStep) ? std::max<uint64_t>(1, step_ - exchange.step) : 0;
-  GG_ASSIGN_OR_RETURN(const Flat received, link_->Collect(unit, exchange, by_difference_, age));
-  if (received.empty()) return absl::OkStatus();
-  const absl::Time mixing = context_.clock->Now();
-  GG_RETURN_IF_ERROR(Mix(unit, exchange, received));
-  link_->Mixed(exchange, mixing, age);
-  return absl::OkStatus();
-}
+  bool gradients() const { return plan_.partner_gradients; }
+  // NoLoCo's periods continue through checkpoints, which may be more frequent.
+  bool due() const {
+    return (step_ + (plan_.outer_step_follows ? context_.steps_before + 1 : 0)) % period_ == 0;
+  }
+  // With this step and the skipped rounds, so that a worker that was away meets the others at later
+  // averages.
+  uint64_t PacedSteps() const { return step_ + 1 + link_->rounds().skipped_rounds() * period_; }
 
-absl::Status GossipGrad::Mix(int unit, const UnitExchange& exchange, Flat received) {
-  const bool delta = by_difference_;
-  for (size_t part = 0; part < parts_.size(); ++part) {
-    const Flat live = Live(unit, part);
-    const Flat theirs = Slice(received, unit, part);
-    const Flat ours = delta ? Slice(link_->Sent(unit, exchange), unit, part) : live;
-    if (part == 0) GG_RETURN_IF_ERROR(link_->Measure(unit, exchange, ours, theirs));
-    GG_RETURN_IF_ERROR(
-        delta ? context_.device->AddDifference(*context_.stream, 0.5f, theirs, ours, live)
+  absl::Status BeginRound() {
+    GG_RETURN_IF_ERROR(link_->BeginRound(step_, step_ / period_));
+    const uint64_t number = first_ + link_->round();
+    const uint64_t turn = streams_ ? number / buckets_.size() : number;
+    partners_ = ahead_.Of(turn);
+    ShowRound(*context_.metrics, *schedule_, context_.spec.rotate, turn);
+    link_->Meet(partners_);
+    if (streams_) {
+      GG_RETURN_IF_ERROR(CloseModel());
+      begin_ = static_cast<int>(number % buckets_.size());
+      end_ = begin_ + 1;
+    } else {
+      link_->stats().met = Meeting{turn, partners_};
+    }
+    const bool shares = overlap_ == kStep && !gradients();
+    for (int bucket = begin_; bucket < end_; ++bucket) {
+      if (shares) GG_RETURN_IF_ERROR(Close(bucket));
+      link_->Expect(bucket, partners_);
+      if (shares) GG_RETURN_IF_ERROR(Share(bucket));
+    }
+    return absl::OkStatus();
+  }
+
+  // Takes a snapshot of the bucket and sends it to this round's partner.
+  absl::Status Share(int bucket) {
+    shared_.clear();
+    for (const Flat part : parts_) shared_.push_back(buckets_[bucket].Of(part));
+    return link_->Share(bucket, partners_, shared_, by_difference_);
+  }
+
+  // The partner gets this gradient as it is; ours is then corrected by the previous exchange.
+  absl::Status ShareDelayedGradient(int bucket) {
+    const UnitExchange previous = link_->latest(bucket);
+    GG_RETURN_IF_ERROR(Share(bucket));
+    if (previous.open) GG_RETURN_IF_ERROR(Collect(bucket, previous));
+    link_->Expect(bucket, partners_);
+    return UpdateBlocks(bucket, step_);
+  }
+
+  // Waits for the partner's part and mixes it, or continues without it.
+  absl::Status Collect(int bucket, const UnitExchange& exchange) {
+    const uint64_t now = streams_ ? steps_done_ : std::max(step_, exchange.step + 1);
+    const uint64_t age = overlap_ == kStep ? now - exchange.step : 0;
+    // A fragment is a period old by design, which staleness_bound must not reject.
+    GG_ASSIGN_OR_RETURN(const Flat received,
+                        link_->Collect(bucket, exchange, by_difference_, streams_ ? 0 : age));
+    if (received.empty()) return absl::OkStatus();
+    const absl::Time mixing = context_.clock->Now();
+    GG_RETURN_IF_ERROR(context_.codec != nullptr ? MixByCodec(bucket, received)
+                                                 : Mix(bucket, exchange, received));
+    link_->Mixed(exchange, mixing, age);
+    return absl::OkStatus();
+  }
+
+  absl::Status MixByCodec(int bucket, ConstFlat received) {
+    if (const double squared = FragmentCodec::SquaredDistanceIn(received); squared >= 0) {
+      const double distance = std::sqrt(squared * static_cast<double>(buckets_.size()));
+      link_->stats().partner_distance = distance;
+      context_.metrics->Set(GaugeId::kGossipPartnerDistance, distance);
+    }
+    return context_.codec->Mix(static_cast<size_t>(bucket), received);
+  }
+
+  absl::Status Mix(int bucket, const UnitExchange& exchange, Flat received) {
+    for (size_t part = 0; part < parts_.size(); ++part) {
+      const Flat live = buckets_[bucket].Of(parts_[part]);
+      const Fragment in_message = {part * live.size(), live.size()};
+      const Flat theirs = in_message.Of(received);
+      const Flat ours = by_difference_ ? in_message.Of(link_->Sent(bucket, exchange)) : live;
+      if (part == 0) GG_RETURN_IF_ERROR(link_->Measure(bucket, exchange, ours, theirs));
+      GG_RETURN_IF_ERROR(
+          by_difference_
+              ? context_.device->AddDifference(*context_.stream, 0.5f, theirs, ours, live)
               : context_.device->Axpby(*context_.stream, 0.5f, theirs, 0.5f, live));
+    }
+    return absl::OkStatus();
   }
-  return absl::OkStatus();
-}
 
-absl::Status GossipGrad::Close(int unit) {
-  UnitExchange& exchange = link_->latest(unit);
-  if (!exchange.open) return absl::OkStatus();
-  exchange.open = false;
-  GG_RETURN_IF_ERROR(Collect(unit, exchange));
-  return gradients() ? UpdateBlocks(unit, exchange.step) : absl::OkStatus();
-}
-
-absl::Status GossipGrad::CloseModel() {
-  // A delayed gradient changes no weight before the next one is there: nothing is open in the
-  // model.
-  if (is(Overlap::kStep) && gradients()) return absl::OkStatus();
-  for (int u = 0; u < unit_count(); ++u) GG_RETURN_IF_ERROR(Close(u));
-  return absl::OkStatus();
-}
-
-absl::Status GossipGrad::UpdateBlocks(int unit, uint64_t step) {
-  const ExchangeUnit& u = plan_.units[unit];
-  for (BlockIndex b = u.first; b < u.first + u.blocks; ++b) {
-    GG_RETURN_IF_ERROR(context_.update(b, step));
+  // Collects what the bucket has open; with gradients, the deferred updates follow.
+  absl::Status Close(int bucket) {
+    UnitExchange& exchange = link_->latest(bucket);
+    if (!std::exchange(exchange.open, false)) return absl::OkStatus();
+    GG_RETURN_IF_ERROR(Collect(bucket, exchange));
+    return gradients() ? UpdateBlocks(bucket, exchange.step) : absl::OkStatus();
   }
-  return absl::OkStatus();
+
+  // Makes the weights this replica's model. A delayed gradient changes none before the next one.
+  absl::Status CloseModel() {
+    if (overlap_ == kStep && gradients()) return absl::OkStatus();
+    for (int bucket = begin_; bucket < end_; ++bucket) GG_RETURN_IF_ERROR(Close(bucket));
+    return absl::OkStatus();
+  }
+
+  absl::Status UpdateBlocks(int bucket, uint64_t step) {
+    const ExchangeUnit& unit = layers_.units[bucket];
+    for (BlockIndex block = unit.first; block < unit.first + unit.blocks; ++block)
+      GG_RETURN_IF_ERROR(context_.update(block, step));
+    return absl::OkStatus();
+  }
+
+  ExchangeContext context_;
+  const std::unique_ptr<PartnerSchedule> schedule_;
+  const ExchangePlan plan_ = context_.plan();
+  const bool streams_ = plan_.streams || context_.codec != nullptr;
+  // Fragments ignore the borders of layers.
+  const OverlapMode overlap_ = plan_.outer_step_follows                  ? kNone
+                               : streams_ && plan_.overlap == kLayerwise ? kStep
+                                                                         : plan_.overlap;
+  const uint64_t period_ = static_cast<uint64_t>(plan_.period);
+  const std::vector<Flat> parts_ = PayloadParts(plan_.payload, *context_.arena);
+  const UnitPlan layers_ = PlanUnits(*context_.arena, parts_.size(), context_.spec.bucket_bytes);
+  PartnersAhead ahead_{*schedule_, context_.rank, *context_.group};
+  ReplicaAverage average_{context_};
+  OuterOptimizer outer_{context_};
+  std::vector<Fragment> buckets_;
+  uint64_t first_ = 0;          // the exchange of round 0
+  bool by_difference_ = false;  // mixed as half the difference to what was sent
+  std::unique_ptr<PartnerExchange> link_;
+
+  uint64_t step_ = 0, steps_done_ = 0;
+  int begin_ = 0, end_ = 0;  // the buckets of the latest round
+  Partners partners_;
+  std::vector<int> ready_;         // gradients of this step, for each of layers_.units
+  std::vector<ConstFlat> shared_;  // kept for its memory
+};
+
+}  // namespace
+
+uint64_t FirstStreamedExchange(uint64_t seed, uint64_t fragments, const PartnerSchedule& schedule) {
+  const auto turns = static_cast<uint64_t>(std::max(1, schedule.round_length()));
+  return Rng(seed, "first-exchange").Below(fragments * turns);
+}
+
+absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeGossipGrad(
+    ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule) {
+  auto gossip = std::make_unique<GossipGrad>(std::move(context), std::move(schedule));
+  GG_RETURN_IF_ERROR(gossip->Build());
+  return gossip;
 }
 
 }  // namespace gg

@@ -16,6 +16,15 @@
 // With an encoding (worker/wire) every mix has form (d), of what both sides have decoded: so that
 // rounding moves no mean of the models. docs/algorithms/encodings.md.
 //
+// When the job streams, the buckets are fragments and one travels in each period, in form (d):
+//
+// layerwise, step     BeginStep of a period's first step  the next exchange, an average or Settle
+// none                EndStep of a period's first step    at once
+// NoLoCo              EndStep of a period's last step     at once; the outer step follows
+//
+// A round (health/rounds.h) decides buckets, partners and tag, so workers that skip rounds still
+// agree on them. The schedule advances when every bucket has had its turn.
+//
 // A worker whom the schedule gives nobody to send to or to receive from leaves that half of the step
 // out; what is updated, and when, does not change.
 //
@@ -24,73 +33,20 @@
 #define GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_GOSSIP_GRAD_H_
 
 #include <memory>
-#include <vector>
 
 #include "core/schedule/schedule.h"
-#include "worker/exchange/algorithms/partner_exchange.h"
-#include "worker/exchange/average/replica_average.h"
 #include "worker/exchange/exchange.h"
-#include "worker/exchange/health/partners_ahead.h"
-#include "worker/exchange/messaging/units.h"
-#include "worker/exchange/rule.h"
 
 namespace gg {
 
-class GossipGrad final : public ExchangeStrategy {
- public:
-  // context.size >= 2, group set. With fragments, a period or as NoLoCo: streaming_gossip.h.
-  static absl::StatusOr<std::unique_ptr<ExchangeStrategy>> Create(
-      ExchangeContext context, ExchangeRule rule, std::unique_ptr<PartnerSchedule> schedule);
+// context.size >= 2, group set. kResourceExhausted: no memory for the messages.
+absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeGossipGrad(
+    ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule);
 
-  absl::string_view name() const override { return "gossip-grad"; }
-  absl::Status BeginStep(uint64_t step) override;
-  absl::Status BlockNeeded(BlockIndex block) override;
-  absl::Status GradientReady(BlockIndex block) override;
-  absl::StatusOr<ExchangeStats> EndStep(uint64_t step) override;
-  absl::StatusOr<ExchangeStats> Settle() override;
-  absl::StatusOr<double> AverageReplicas(absl::Time deadline) override;
-  StragglerControl& stragglers() override { return link_->rounds(); }
-  void Abort(absl::Status why) override;
-
- private:
-  GossipGrad(ExchangeContext context, ExchangeRule rule, bool by_difference,
-             std::unique_ptr<PartnerSchedule> schedule);
-
-  int unit_count() const { return static_cast<int>(plan_.units.size()); }
-  bool is(Overlap overlap) const { return rule_.overlap == overlap; }
-  bool gradients() const { return rule_.payload->before_update; }
-  // Arena part `part` of a unit, and the same part of its message.
-  Flat Live(int unit, size_t part) const;
-  Flat Slice(Flat message, int unit, size_t part) const;
-
-  // Snapshots the unit and sends it to this step's partner.
-  absl::Status Share(int unit);
-  // Waits for the partner's part of `exchange`, mixes it or goes on without it. An error is local
-  // or an abort.
-  absl::Status Collect(int unit, const UnitExchange& exchange);
-  absl::Status Mix(int unit, const UnitExchange& exchange, Flat received);
-  // Collects what the unit has open; with gradients, the deferred updates follow.
-  absl::Status Close(int unit);
-  // All units, so that the weights are this replica's model.
-  absl::Status CloseModel();
-  absl::Status UpdateBlocks(int unit, uint64_t step);
-  absl::Status ShareDelayedGradient(int unit);
-
-  ExchangeContext context_;
-  const ExchangeRule rule_;
-  const bool by_difference_;  // mixed as half the difference to what was sent
-  const std::unique_ptr<PartnerSchedule> schedule_;
-  PartnersAhead ahead_;
-  const std::vector<Flat> parts_;  // of the arena, that travel
-  const UnitPlan plan_;
-  std::unique_ptr<PartnerExchange> link_;
-  ReplicaAverage average_;
-
-  uint64_t step_ = 0;
-  Partners partners_;
-  std::vector<int> ready_;         // blocks of each unit whose gradient is ready in this step
-  std::vector<ConstFlat> shared_;  // what Share is about to send; kept for its memory
-};
+// Where a view begins in the sequence of exchanges, whose n-th carries fragment n % `fragments` to
+// the partners of step n / `fragments`. Drawn from the view's seed: if every checkpoint interval
+// began at 0, short ones would never reach the later fragments and partners.
+uint64_t FirstStreamedExchange(uint64_t seed, uint64_t fragments, const PartnerSchedule& schedule);
 
 }  // namespace gg
 

@@ -13,7 +13,6 @@
 #include "core/schedule/grouping.h"
 #include "core/schedule/hierarchical.h"
 #include "core/status.h"
-#include "worker/exchange/algorithms/streaming_gossip.h"
 #include "worker/exchange/average/averager.h"
 #include "worker/exchange/average/outer_optimizer.h"
 #include "worker/exchange/average/replica_average.h"
@@ -120,8 +119,6 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
     GG_ASSIGN_OR_RETURN(inner_, make_inner(std::move(inner), std::move(schedule)));
     return absl::OkStatus();
   }
-
-  absl::string_view name() const override { return inner_->name(); }
 
   absl::Status BeginStep(uint64_t step) override {
     GG_RETURN_IF_ERROR(average_.aborted());
@@ -272,7 +269,7 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
   }
 
   std::string Where() const {
-    return absl::StrCat(name(), " of step ", step_, ", average inside the group of ",
+    return absl::StrCat(all_.spec.algorithm, " of step ", step_, ", average inside the group of ",
                         absl::StrJoin(group_.group->view().members, ", ",
                                       [](std::string* out, const Member& member) {
                                         absl::StrAppend(out, member.worker_id);
@@ -315,11 +312,6 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeGrouped(ExchangeContext context,
                                                               const MakeInner& make_inner) {
-  if (NeedsStreamingGossip(context.spec)) {
-    return absl::InvalidArgumentError(
-        "exchange.schedule hierarchical does not work with exchange.fragments, period, or an "
-        "outer_optimizer without average_every: use another schedule");
-  }
   GG_ASSIGN_OR_RETURN(const std::vector<std::string> places,
                       PlacesOf(context.group->view(), context.spec.topology));
   GG_ASSIGN_OR_RETURN(const Grouping grouping, GroupByPlace(places));

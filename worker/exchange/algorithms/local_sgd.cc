@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "core/spec/averages.h"
+#include "core/spec/exchange/plan.h"
 #include "core/status.h"
 #include "worker/exchange/algorithms/local_steps.h"
 #include "worker/exchange/average/fragment_turns.h"
@@ -19,7 +19,7 @@ namespace {
 class LocalSgd final : public LocalSteps {
  public:
   LocalSgd(ExchangeContext context, std::vector<Lane> lanes, FragmentTurns turns)
-      : LocalSteps(std::move(context), "local-sgd", std::move(lanes)),
+      : LocalSteps(std::move(context), std::move(lanes)),
         turns_(std::move(turns)),
         outer_(context_) {}
 
@@ -118,26 +118,13 @@ class LocalSgd final : public LocalSteps {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeLocalSgd(ExchangeContext context,
-                                                               const Payload& payload) {
-  if (payload.before_update) {
-    return absl::InvalidArgumentError(
-        "exchange.algorithm local-sgd averages models: use exchange.payload weights or "
-        "weights-momentum");
-  }
-  const ExchangeSpec& spec = context.spec;
-  const int64_t period = PeriodOf(spec, context.size);
-  if (spec.fragments > 1 &&
-      (spec.fragments > period || spec.payload != "weights" || spec.local_from_epoch > 0)) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "local-sgd with ", spec.fragments, " fragments needs an exchange.period of at ",
-        "least as many steps, payload weights and no local_from_epoch"));
-  }
+absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeLocalSgd(ExchangeContext context) {
+  const ExchangePlan plan = context.plan();
   ParamArena& arena = *context.arena;
-  FragmentTurns turns(arena.size(), spec.fragments, period);
+  FragmentTurns turns(arena.size(), plan.fragments, plan.period);
   std::vector<LocalSteps::Lane> lanes(static_cast<size_t>(turns.count()));
   if (turns.count() == 1) {
-    lanes[0].parts = payload.PartsOf(arena);
+    lanes[0].parts = PayloadParts(plan.payload, arena);
     lanes[0].parts.push_back(arena.buffers());
   } else {
     for (int f = 0; f < turns.count(); ++f)

@@ -20,8 +20,7 @@ namespace gg {
 
 // context.size >= 2, group set. kInvalidArgument: payload gradients, which is not a model;
 // fragments that do not fit the period, the payload or local_from_epoch.
-absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeLocalSgd(ExchangeContext context,
-                                                               const Payload& payload);
+absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeLocalSgd(ExchangeContext context);
 
 }  // namespace gg
 

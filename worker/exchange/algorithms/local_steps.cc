@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "core/spec/averages.h"
 #include "core/status.h"
 #include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/rule.h"
@@ -13,10 +12,9 @@
 
 namespace gg {
 
-LocalSteps::LocalSteps(ExchangeContext context, std::string name, std::vector<Lane> lanes)
+LocalSteps::LocalSteps(ExchangeContext context, std::vector<Lane> lanes)
     : NeedsAll(std::move(context)),
-      period_(static_cast<uint64_t>(PeriodOf(context_.spec, context_.size))),
-      name_(std::move(name)),
+      period_(static_cast<uint64_t>(context_.plan().period)),
       lanes_(std::move(lanes)) {}
 
 // A variance that is put together from a difference may be rounded below zero.
@@ -97,7 +95,8 @@ absl::StatusOr<Flat> LocalSteps::AwaitAverage(absl::Time deadline, absl::Span<co
     mean = last;
   }
   const absl::Status status = mean.ok() ? CheckMean(context_, *mean, own, "models") : mean.status();
-  if (!status.ok()) return Annotate(status, absl::StrCat(name_, " of step ", begun_));
+  if (!status.ok())
+    return Annotate(status, absl::StrCat(context_.spec.algorithm, " of step ", begun_));
   return mean;
 }
 

@@ -30,13 +30,12 @@ class LocalSteps : public NeedsAll {
     bool has_weights = true;
   };
 
-  LocalSteps(ExchangeContext context, std::string name, std::vector<Lane> lanes);
-  LocalSteps(ExchangeContext context, std::string name, std::vector<Flat> parts)
-      : LocalSteps(std::move(context), std::move(name), std::vector<Lane>{{std::move(parts)}}) {}
+  LocalSteps(ExchangeContext context, std::vector<Lane> lanes);
+  LocalSteps(ExchangeContext context, std::vector<Flat> parts)
+      : LocalSteps(std::move(context), std::vector<Lane>{{std::move(parts)}}) {}
   // Once, before the first step. As Averager::Create.
   virtual absl::Status Build();
 
-  absl::string_view name() const override { return name_; }
   absl::Status BeginStep(uint64_t step) override;
   absl::Status BlockNeeded(BlockIndex /*block*/) override { return absl::OkStatus(); }
   absl::Status GradientReady(BlockIndex block) override { return context_.update(block, step_); }
@@ -64,7 +63,6 @@ class LocalSteps : public NeedsAll {
   // Of the lane's floats, how many at the end travel as values instead of differences.
   size_t PlainFloats(int lane) const;
 
-  const std::string name_;
   bool widens_ = false;
   const std::vector<Lane> lanes_;
   std::vector<size_t> offsets_;         // by lane, in last_mean_

@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "core/spec/averages.h"
 #include "core/status.h"
 #include "worker/exchange/algorithms/push_method.h"
 #include "worker/exchange/messaging/fragment_codec.h"
@@ -23,11 +22,11 @@ class NoWaitGossip final : public PushMethod {
  public:
   NoWaitGossip(ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule,
                std::vector<Fragment> fragments, std::vector<size_t> floats, WireFormat format)
-      : PushMethod(std::move(context), "gossip-grad", std::ranges::max(floats), kBuffers, format),
+      : PushMethod(std::move(context), std::ranges::max(floats), kBuffers, format),
         schedule_(std::move(schedule)),
         fragments_(std::move(fragments)),
         floats_(std::move(floats)),
-        period_(static_cast<uint64_t>(PeriodOf(context_.spec, context_.size))),
+        period_(static_cast<uint64_t>(context_.plan().period)),
         bound_(static_cast<double>(context_.spec.staleness_bound > 0 ? context_.spec.staleness_bound
                                                                      : kDefaultBound) *
                static_cast<double>(fragments_.size()) * static_cast<double>(period_)),

@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "core/spec/averages.h"
+#include "core/spec/exchange/plan.h"
 #include "core/status.h"
 #include "worker/exchange/average/fragment_turns.h"
 #include "worker/exchange/average/outer_optimizer.h"
@@ -19,23 +19,19 @@ namespace {
 FragmentTurns TurnsAlone(const ExchangeContext& context) {
   const ExchangeSpec& spec = context.spec;
   const size_t floats = context.arena->size();
-  if (spec.algorithm == "local-sgd") return {floats, spec.fragments, PeriodOf(spec, 1)};
+  if (const ExchangePlan plan = context.plan();
+      plan.algorithm->fragments == Algorithm::Fragments::kAllPerPeriod)
+    return {floats, spec.fragments, plan.period};
   if (spec.average_every > 0) return {floats, 1, spec.average_every};
   return {floats, spec.fragments, std::max<int64_t>(1, spec.period) * spec.fragments};
 }
 
 class NoExchange final : public ExchangeStrategy {
  public:
-  NoExchange(ExchangeContext context, absl::string_view name)
-      : context_(std::move(context)),
-        name_(name),
-        watch_(context_),
-        average_(context_),
-        outer_(context_) {
+  explicit NoExchange(ExchangeContext context)
+      : context_(std::move(context)), watch_(context_), average_(context_), outer_(context_) {
     if (context_.size == 1 && outer_.enabled()) alone_ = TurnsAlone(context_);
   }
-
-  absl::string_view name() const override { return name_; }
 
   absl::Status BeginStep(uint64_t step) override {
     step_ = step;
@@ -75,7 +71,6 @@ class NoExchange final : public ExchangeStrategy {
 
  private:
   ExchangeContext context_;
-  const std::string name_;
   PartnerWatch watch_;
   ReplicaAverage average_;
   OuterOptimizer outer_;
@@ -86,8 +81,8 @@ class NoExchange final : public ExchangeStrategy {
 
 }  // namespace
 
-std::unique_ptr<ExchangeStrategy> MakeNoExchange(ExchangeContext context, absl::string_view name) {
-  return std::make_unique<NoExchange>(std::move(context), name);
+std::unique_ptr<ExchangeStrategy> MakeNoExchange(ExchangeContext context) {
+  return std::make_unique<NoExchange>(std::move(context));
 }
 
 }  // namespace gg

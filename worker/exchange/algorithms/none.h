@@ -10,14 +10,12 @@
 #define GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_NONE_H_
 
 #include <memory>
-#include <string>
 
 #include "worker/exchange/exchange.h"
 
 namespace gg {
 
-// `name` is the algorithm that was asked for.
-std::unique_ptr<ExchangeStrategy> MakeNoExchange(ExchangeContext context, absl::string_view name);
+std::unique_ptr<ExchangeStrategy> MakeNoExchange(ExchangeContext context);
 
 }  // namespace gg
 

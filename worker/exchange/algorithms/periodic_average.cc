@@ -34,8 +34,7 @@ absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakePeriodicAverage(ExchangeCo
         "precision in ",
         context.spec.encoding, ": use exchange.encoding fp32, or algorithm local-sgd"));
   }
-  auto strategy =
-      std::make_unique<PeriodicAverage>(std::move(context), "periodic-average", std::move(parts));
+  auto strategy = std::make_unique<PeriodicAverage>(std::move(context), std::move(parts));
   GG_RETURN_IF_ERROR(strategy->Build());
   return strategy;
 }

@@ -13,10 +13,9 @@ enum Kind : uint64_t { kRequest = 16, kAnswer, kRefusal };
 
 }  // namespace
 
-PullMethod::PullMethod(ExchangeContext context, std::string name, size_t max_floats, int pool,
-                       double share, WireFormat format)
-    : PushMethod(std::move(context), std::move(name), max_floats, pool, format),
-      share_(static_cast<float>(share)) {}
+PullMethod::PullMethod(ExchangeContext context, size_t max_floats, int pool, double share,
+                       WireFormat format)
+    : PushMethod(std::move(context), max_floats, pool, format), share_(static_cast<float>(share)) {}
 
 bool PullMethod::AnythingOpen() {
   const absl::Time now = context_.clock->Now();

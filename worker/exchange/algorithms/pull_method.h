@@ -22,8 +22,7 @@ namespace gg {
 
 class PullMethod : public PushMethod {
  protected:
-  PullMethod(ExchangeContext context, std::string name, size_t max_floats, int pool, double share,
-             WireFormat format);
+  PullMethod(ExchangeContext context, size_t max_floats, int pool, double share, WireFormat format);
 
   // The part of our model that `to` is asked about.
   virtual Flat Asked(Rank to) = 0;

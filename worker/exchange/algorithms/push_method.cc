@@ -25,8 +25,7 @@ absl::Duration AskInterval(absl::Duration timeout) {
 
 }  // namespace
 
-PushMethod::PushMethod(ExchangeContext context, std::string name, size_t max_floats, int pool,
-                       WireFormat format)
+PushMethod::PushMethod(ExchangeContext context, size_t max_floats, int pool, WireFormat format)
     : context_(std::move(context)),
       watch_(context_),
       guard_(context_),
@@ -36,7 +35,6 @@ PushMethod::PushMethod(ExchangeContext context, std::string name, size_t max_flo
           *context_.group, *context_.clock, context_.size, max_floats, pool, format)),
       outbox_(std::make_shared<PushOutbox>(mailbox_)),
       inbox_(Inbox::Create(mailbox_)),
-      name_(std::move(name)),
       peers_(context_.size) {
   mailbox_->Own(context_.codec);
 }

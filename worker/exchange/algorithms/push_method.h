@@ -37,7 +37,6 @@ namespace gg {
 
 class PushMethod : public ExchangeStrategy {
  public:
-  absl::string_view name() const override { return name_; }
   absl::Status BeginStep(uint64_t step) override;
   absl::Status BlockNeeded(BlockIndex /*block*/) override { return absl::OkStatus(); }
   absl::Status GradientReady(BlockIndex block) override { return context_.update(block, step_); }
@@ -51,8 +50,7 @@ class PushMethod : public ExchangeStrategy {
   static constexpr uint64_t kFirstKind = 16;
 
   // `max_floats`, `pool`: as Mailbox.
-  PushMethod(ExchangeContext context, std::string name, size_t max_floats, int pool,
-             WireFormat format);
+  PushMethod(ExchangeContext context, size_t max_floats, int pool, WireFormat format);
 
   // What came: a body, or a note alone, of a kind of the method. It may be damaged or senseless.
   virtual absl::Status OnArrival(const Inbox::Arrival& arrival) = 0;
@@ -143,7 +141,6 @@ class PushMethod : public ExchangeStrategy {
   // OK: nothing more is to be expected of it. kUnavailable: not yet. kDeadlineExceeded: gone.
   absl::Status Ended(Rank peer, absl::Duration patience);
 
-  const std::string name_;
   uint64_t steps_done_ = 0;
   uint64_t exchanges_ = 0;
   struct Norm {

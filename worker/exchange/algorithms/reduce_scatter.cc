@@ -43,8 +43,6 @@ class ReduceScatter final : public NeedsAll {
     return absl::OkStatus();
   }
 
-  absl::string_view name() const override { return "reduce-scatter"; }
-
   absl::Status BeginStep(uint64_t step) override {
     GG_RETURN_IF_ERROR(NeedsAll::BeginStep(step));
     ready_.assign(ready_.size(), 0);

@@ -34,11 +34,11 @@ double LeastWeight(uint64_t under_way) {
 
 class Sgp final : public PushMethod {
  public:
-  Sgp(ExchangeContext context, size_t floats, Overlap overlap, WireFormat format,
+  Sgp(ExchangeContext context, size_t floats, OverlapMode overlap, WireFormat format,
       std::unique_ptr<PartnerSchedule> schedule)
-      : PushMethod(std::move(context), "sgp", floats,
-                   Mailbox::kHeldPerPeer * LinkBound(schedule->size()), format),
-        overlapped_(overlap == Overlap::kStep),
+      : PushMethod(std::move(context), floats, Mailbox::kHeldPerPeer * LinkBound(schedule->size()),
+                   format),
+        overlapped_(overlap == OverlapMode::kStep),
         bound_(context_.spec.staleness_bound > 0
                    ? static_cast<uint64_t>(context_.spec.staleness_bound)
                    : 1),
@@ -333,7 +333,8 @@ class Sgp final : public PushMethod {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeSgp(
-    ExchangeContext context, Overlap overlap, std::unique_ptr<PartnerSchedule> schedule) {
+    ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule) {
+  const OverlapMode overlap = context.plan().overlap;
   GG_ASSIGN_OR_RETURN(const WireFormat format, ParseEncoding(context.spec, context.seed));
   const size_t floats = context.arena->size();
   return std::make_unique<Sgp>(std::move(context), floats, overlap, format, std::move(schedule));

@@ -50,7 +50,7 @@ namespace gg {
 
 // context.size >= 2, group set.
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeSgp(
-    ExchangeContext context, Overlap overlap, std::unique_ptr<PartnerSchedule> schedule);
+    ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule);
 
 }  // namespace gg
 

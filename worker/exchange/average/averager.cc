@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "core/spec/exchange/algorithms.h"
 #include "core/status.h"
 #include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/finite.h"

@@ -21,8 +21,6 @@ class StreamOrder final : public ExchangeStrategy {
   // What is enqueued refers to the exchange.
   ~StreamOrder() override { own_.Synchronize().IgnoreError(); }
 
-  absl::string_view name() const override { return inner_->name(); }
-
   absl::Status BeginStep(uint64_t step) override {
     return Between([&] { return inner_->BeginStep(step); });
   }

@@ -28,7 +28,6 @@ class BucketedAllReduce final : public NeedsAll {
   // `ready` buckets are filled. Waits until `needed` of them are done.
   void Advance(size_t ready, size_t needed);
 
-  absl::string_view name() const override { return "allreduce"; }
   absl::Status BeginStep(uint64_t step) override;
   absl::Status BlockNeeded(BlockIndex /*block*/) override { return absl::OkStatus(); }
   absl::Status GradientReady(BlockIndex block) override;

@@ -17,7 +17,7 @@
 #include "coordinator/state/tuning/shares.h"
 #include "core/checkpoint_id.h"
 #include "core/rng.h"
-#include "core/spec/exchange_rules.h"
+#include "core/spec/exchange/plan.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 

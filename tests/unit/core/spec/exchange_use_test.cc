@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "core/spec/averages.h"
+#include "core/spec/exchange/plan.h"
 #include "core/spec/schema.h"
 #include "core/spec/validate.h"
 
@@ -133,13 +133,13 @@ TEST(ExchangeUse, LocalSgdOverlapsOnlyFragments) {
 
 // Released job files may have such a period, so it is no error.
 TEST(ExchangeUse, GossipIgnoresAPeriodWithGradientsOrGroups) {
-  EXPECT_EQ(PeriodOf(With("gossip-grad", {}).exchange, 4), 1);
-  EXPECT_EQ(PeriodOf(With("gossip-grad", {"period=5"}).exchange, 4), 5);
+  EXPECT_EQ(PlanOf(With("gossip-grad", {}).exchange, 4).period, 1);
+  EXPECT_EQ(PlanOf(With("gossip-grad", {"period=5"}).exchange, 4).period, 5);
   for (const char* setting : {"payload=gradients", "schedule=hierarchical"}) {
     const JobSpec spec = With("gossip-grad", {"period=5", setting});
     EXPECT_THAT(Validate(spec), IsEmpty()) << setting;
     EXPECT_THAT(Warned(spec), ElementsAre("spec.exchange.period")) << setting;
-    EXPECT_EQ(PeriodOf(spec.exchange, 4), 1) << setting;
+    EXPECT_EQ(PlanOf(spec.exchange, 4).period, 1) << setting;
   }
 }
 

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <string>
+#include <utility>
 
+#include "core/spec/exchange/plan.h"
+#include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/support/sim_worker.h"
 #include "worker/exchange/exchange.h"
@@ -21,54 +24,42 @@ absl::Status Make(ExchangeSpec spec, int size = 1, Rank rank = 0) {
 
 TEST(MakeExchange, UnknownNamesListWhatIsPossible) {
   ExchangeSpec spec;
-  spec.algorithm = "gosip";
-  EXPECT_EQ(Make(spec).message(),
-            "unknown exchange algorithm 'gosip': use one of gossip-grad, allreduce, "
-            "allreduce-layerwise, reduce-scatter, hybrid, periodic-average, local-sgd, cocod, "
-            "d-psgd, sgp, gosgd, ad-psgd, easgd, none");
-  spec = ExchangeSpec();
-  spec.payload = "weight";
-  EXPECT_EQ(Make(spec).message(),
-            "unknown exchange payload 'weight': use one of gradients, weights, weights-momentum");
-  spec = ExchangeSpec();
-  spec.overlap = "full";
-  EXPECT_EQ(Make(spec).message(),
-            "unknown exchange overlap 'full': use one of none, layerwise, step");
-  spec = ExchangeSpec();
+  for (std::string* const field :
+       {&spec.algorithm, &spec.payload, &spec.overlap, &spec.collective, &spec.encoding}) {
+    const std::string valid = std::exchange(*field, "unknown");
+    EXPECT_THAT(Make(spec).ToString(), testing::ContainsRegex("must be one of .*" + valid));
+    *field = valid;
+  }
   spec.schedule = "torus";
   EXPECT_EQ(Make(spec).code(), absl::StatusCode::kInvalidArgument);
   spec.schedule = "graph";
-  EXPECT_EQ(Make(spec).message(), "schedule graph needs spec.exchange.graph_file");
+  EXPECT_THAT(Make(spec).ToString(), testing::HasSubstr("graph_file: is required"));
   spec.graph_file = "/nonexistent/graph";
   EXPECT_EQ(Make(spec).code(), absl::StatusCode::kNotFound);
-  spec = ExchangeSpec();
-  spec.collective = "tree";
-  EXPECT_EQ(Make(spec).message(),
-            "unknown exchange collective 'tree': use one of auto, ring, halving-doubling, "
-            "recursive-doubling");
 }
 
-TEST(ViewNeedsOf, SaysWhoCannotDoWithoutAnybody) {
+TEST(PlanOf, SaysWhoCannotDoWithoutAnybody) {
   const auto needs = [](const char* algorithm, const char* schedule = "dissemination",
                         bool asynchronous = true) {
     ExchangeSpec spec;
     spec.algorithm = algorithm;
     spec.schedule = schedule;
     spec.asynchronous = asynchronous;
-    return ViewNeedsOf(spec);
+    return PlanOf(spec);
   };
   for (const char* name : {"allreduce", "allreduce-layerwise", "reduce-scatter", "hybrid",
                            "periodic-average", "local-sgd", "cocod"}) {
-    EXPECT_TRUE(needs(name).everybody && needs(name).equal_replicas) << name;
-    EXPECT_EQ(needs(name).state_in_parts, std::string(name) == "reduce-scatter") << name;
+    EXPECT_TRUE(needs(name).waits_for_all) << name;
+    EXPECT_EQ(needs(name).algorithm->shards_optimizer, std::string(name) == "reduce-scatter")
+        << name;
   }
   for (const char* name : {"gossip-grad", "d-psgd", "sgp", "gosgd", "ad-psgd", "none"}) {
-    EXPECT_FALSE(needs(name).everybody || needs(name).equal_replicas) << name;
+    EXPECT_FALSE(needs(name).waits_for_all) << name;
   }
-  EXPECT_TRUE(needs("gossip-grad", "hierarchical").everybody);
-  EXPECT_TRUE(needs("easgd", "dissemination", false).everybody);
-  EXPECT_FALSE(needs("easgd").everybody);
-  EXPECT_TRUE(needs("easgd").equal_replicas) << "its centre is made of them";
+  EXPECT_TRUE(needs("gossip-grad", "hierarchical").waits_for_all);
+  EXPECT_TRUE(needs("easgd", "dissemination", false).waits_for_all);
+  EXPECT_FALSE(needs("easgd").waits_for_all);
+  EXPECT_TRUE(needs("easgd").asynchronous);
 }
 
 TEST(ExchangeOf, WhatDoesNotServeSoManyWorkersGivesWay) {
@@ -95,20 +86,20 @@ TEST(ExchangeOf, WhatDoesNotServeSoManyWorkersGivesWay) {
 }
 
 TEST(MakeExchange, OnlyMethodsThatGoByAScheduleLookAtIt) {
-  for (const absl::string_view name : ExchangeNames()) {
+  for (const absl::string_view name : AlgorithmNames()) {
     const bool goes_by_it = name == "gossip-grad" || name == "sgp";
     ExchangeSpec spec;
     spec.algorithm = std::string(name);
     spec.schedule = "graph";  // without a file
     if (goes_by_it) {
-      EXPECT_EQ(Make(spec).message(), "schedule graph needs spec.exchange.graph_file") << name;
+      EXPECT_THAT(Make(spec).ToString(), testing::HasSubstr("graph_file: is required")) << name;
       continue;
     }
     for (const char* schedule : {"graph", "hierarchical", "hypercube"}) {
       spec.schedule = schedule;
       spec.graph_file = "/nonexistent/graph";
       SimWorker worker(SimModel(), spec, 1, 0, RealClock(), nullptr);
-      EXPECT_EQ(worker.exchange().name(), name) << schedule;
+      EXPECT_EQ(worker.exchange().BeginStep(0), absl::OkStatus()) << name << schedule;
     }
   }
 }
@@ -126,9 +117,6 @@ TEST(MakeExchange, GroupsThatWouldLosePushSumWeightsAreRefused) {
 
 TEST(MakeExchange, AnEncodingThatDoesNotFitIsRefused) {
   ExchangeSpec spec;
-  spec.encoding = "fp8";
-  EXPECT_EQ(Make(spec).message(),
-            "unknown exchange encoding 'fp8': use one of fp32, bf16, fp16, int8, topk");
   for (const char* algorithm : {"gossip-grad", "allreduce", "local-sgd", "cocod", "none"}) {
     spec = ExchangeSpec();
     spec.encoding = "topk";
@@ -188,12 +176,12 @@ TEST(MakeExchange, SeveralWorkersWithoutAGroupAreRefusedAtOnce) {
             "exchange: 4 workers, but no group to reach them through");
 }
 
-TEST(MakeExchange, EveryNameCanBeMadeForOneWorkerAndKeepsItsName) {
-  for (const absl::string_view name : ExchangeNames()) {
+TEST(MakeExchange, EveryNameCanBeMadeForOneWorker) {
+  for (const absl::string_view name : AlgorithmNames()) {
     ExchangeSpec spec;
     spec.algorithm = std::string(name);
     SimWorker worker(SimModel(), spec, 1, 0, RealClock(), nullptr);
-    EXPECT_EQ(worker.exchange().name(), name);
+    EXPECT_EQ(worker.exchange().BeginStep(0), absl::OkStatus()) << name;
   }
 }
 

@@ -95,7 +95,6 @@ class FakeWorld : public BatchSource,
   absl::StatusOr<LossResult> Evaluate(ConstFlat, Targets) override { return LossResult{}; }
 
   // ExchangeStrategy
-  absl::string_view name() const override { return "fake"; }
   absl::Status BeginStep(uint64_t step) override {
     Called(absl::StrCat("BeginStep", step), Ms(1));
     return absl::OkStatus();

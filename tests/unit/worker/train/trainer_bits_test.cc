@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "core/spec/exchange/algorithms.h"
 #include "tests/unit/worker/train/trainer_jobs.h"
 #include "worker/data/batch_source.h"
 #include "worker/exchange/exchange.h"
@@ -61,10 +62,10 @@ TEST(TrainerBits, OneWorkerEqualsSequentialSgdBitForBitWhateverTheMethod) {
   uint64_t checksum = 0;
   ASSERT_NO_FATAL_FAILURE(TrainByTheBook(spec, weights, checksum));
   ASSERT_FALSE(weights.empty());
-  ASSERT_GE(ExchangeNames().size(), 13u);
+  ASSERT_GE(AlgorithmNames().size(), 13u);
   spec.exchange.payload = "weights";
   spec.exchange.period = 3;  // of 48 steps
-  for (const absl::string_view method : ExchangeNames()) {
+  for (const absl::string_view method : AlgorithmNames()) {
     spec.exchange.algorithm = std::string(method);
     for (const char* overlap : {"none", "layerwise", "step"}) {
       for (const bool asynchronous : {false, true}) {

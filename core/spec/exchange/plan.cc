@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "core/spec/exchange/plan.h"
+
+#include <algorithm>
+#include <bit>
+
+#include "core/spec/exchange_use.h"
+#include "core/spec/validate.h"
+#include "core/status.h"
+
+namespace gg {
+namespace {
+
+int64_t PeriodOf(const ExchangeSpec& exchange, const Algorithm& row, int64_t workers) {
+  if (exchange.period > 0 && IsUsed(exchange, "spec.exchange.period")) return exchange.period;
+  if (row.default_period != Algorithm::kLog2Period) return row.default_period;
+  return std::max<int64_t>(1, std::bit_width(static_cast<uint64_t>(workers - 1)));
+}
+
+Payload PayloadOf(const ExchangeSpec& exchange, const Algorithm& row) {
+  using enum Algorithm::Sends;
+  if (row.sends == kGradients || (row.sends == kAnyPayload && exchange.payload == "gradients"))
+    return Payload::kGradients;
+  const bool momentum =
+      row.sends == kWholeState || (row.sends != kWeights && exchange.payload == "weights-momentum");
+  return momentum ? Payload::kWeightsAndMomentum : Payload::kWeights;
+}
+
+double ModelsPerExchange(const ExchangePlan& plan, double workers) {
+  using enum Algorithm::Peers;
+  const Algorithm::Peers peers = plan.algorithm->peers;
+  const double parts = plan.payload == Payload::kWeightsAndMomentum ? 2 : 1;
+  if (peers == kNone) return 0;
+  if (peers == kOne) return plan.may_stream ? parts / static_cast<double>(plan.fragments) : parts;
+  return parts * (peers == kNeighbours ? std::min(2.0, workers - 1) : 2 * (workers - 1) / workers);
+}
+
+}  // namespace
+
+ExchangePlan PlanOf(const ExchangeSpec& exchange, int64_t workers, uint64_t parameters) {
+  using enum Algorithm::Waits;
+  const Algorithm& row = AlgorithmOf(exchange.algorithm);
+  ExchangePlan plan = {.algorithm = &row,
+                       .payload = PayloadOf(exchange, row),
+                       .overlap = exchange.overlap == "step"   ? OverlapMode::kStep
+                                  : exchange.overlap == "none" ? OverlapMode::kNone
+                                                               : OverlapMode::kLayerwise,
+                       .period = PeriodOf(exchange, row, workers),
+                       .fragments = exchange.fragments};
+  plan.has_schedule = row.UseOf("schedule") != nullptr;
+  plan.grouped = plan.has_schedule && exchange.schedule == "hierarchical";
+  plan.waits_for_all = row.waits == kForAll || plan.grouped ||
+                       (row.waits == kForAllIfSynchronous && !exchange.asynchronous);
+  plan.asynchronous =
+      !plan.waits_for_all && row.waits != kForPartners && row.peers != Algorithm::Peers::kNone;
+  plan.identical_replicas = row.sends == Algorithm::Sends::kGradients;
+  plan.partner_gradients = plan.payload == Payload::kGradients && !plan.identical_replicas;
+  plan.sends_during_backward = row.layerwise;
+  if (row.fragments == Algorithm::Fragments::kOnePerExchange) {
+    plan.may_stream = !plan.partner_gradients && !plan.grouped;
+    const auto least =
+        static_cast<int64_t>((parameters + kMaxMessageValues - 1) / kMaxMessageValues);
+    if (plan.may_stream) plan.fragments = std::max(plan.fragments, least);
+    const bool every_step = plan.fragments <= 1 && plan.period == 1;
+    // With average_every the outer step follows that average instead (SlowMo).
+    plan.outer_step_follows = exchange.outer_optimizer != "none" && exchange.average_every == 0;
+    plan.streams = !every_step || plan.outer_step_follows;
+    plan.sends_during_backward = every_step && plan.overlap == OverlapMode::kLayerwise;
+  }
+  plan.steps_per_exchange = row.UseOf("push_probability") != nullptr
+                                ? 1 / exchange.push_probability
+                                : static_cast<double>(std::max<int64_t>(1, plan.period));
+  plan.models_per_exchange = ModelsPerExchange(plan, static_cast<double>(workers));
+  return plan;
+}
+
+absl::StatusOr<ExchangePlan> ResolveExchange(const JobSpec& spec, const ExchangeTuning& tuning,
+                                             int64_t workers, uint64_t parameters) {
+  const JobSpec tuned = Tuned(spec, tuning);
+  GG_RETURN_IF_ERROR(ToStatus(ValidateExchange(tuned)));
+  ExchangePlan plan = PlanOf(tuned.exchange, workers, parameters);
+  plan.asynchronous |= tuning.no_wait();
+  return plan;
+}
+
+JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning) {
+  ExchangeSpec& exchange = spec.exchange;
+  if (!tuning.overlap.empty()) exchange.overlap = tuning.overlap;
+  if (!tuning.encoding.empty()) exchange.encoding = tuning.encoding;
+  if (tuning.fragments > 0) exchange.fragments = tuning.fragments;
+  if (tuning.period > 0) exchange.period = tuning.period;
+  // The ring and the average of all would wait for the slowest.
+  if (tuning.ring_paused || tuning.no_wait()) spec.data.exchange = "none";
+  if (tuning.no_wait()) exchange.average_every = 0;
+  return spec;
+}
+
+bool MayStopWaiting(const JobSpec& spec) {
+  const ExchangeSpec& exchange = spec.exchange;
+  // Groups and outer steps are defined by averages for which their workers wait.
+  return exchange.adaptive_deadline && IsUsed(exchange, "spec.exchange.adaptive_deadline") &&
+         !spec.train.deterministic && !PlanOf(exchange).grouped &&
+         exchange.outer_optimizer == "none";
+}
+
+absl::string_view TuningObstacle(const JobSpec& spec) {
+  const ExchangePlan plan = PlanOf(spec.exchange);
+  if (plan.algorithm->UseOf("tune") == nullptr) return "with this algorithm";
+  if (spec.train.deterministic) return "with spec.train.deterministic";
+  if (plan.partner_gradients) return "with payload gradients";
+  if (plan.grouped) return "with schedule hierarchical";
+  return spec.exchange.outer_optimizer == "none" ? "" : "with an outer optimizer";
+}
+
+}  // namespace gg
