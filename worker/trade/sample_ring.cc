@@ -9,10 +9,10 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "core/wait_budget.h"
 #include "worker/trade/free_slots.h"
 #include "worker/trade/link_wait.h"
 #include "worker/trade/ring_link.h"
-#include "worker/trade/ring_patience.h"
 #include "worker/trade/trade.h"
 
 namespace gg {
@@ -39,7 +39,7 @@ class NeighbourRing final : public SampleRing {
         right_((group.self() + 1) % group.view().size()),
         message_bytes_(TradeMessageBytes(options.samples_per_trade, store.dataset())),
         wait_(clock, options.deadline),
-        patience_(options.deadline),
+        budget_(options.deadline / 2, /*min_counted=*/options.deadline / 8),
         slots_(store.size(), static_cast<size_t>(options.samples_per_trade)) {}
 
   // Memory on loan lives as long as its callback: nothing is waited for.
@@ -70,7 +70,7 @@ class NeighbourRing final : public SampleRing {
     const absl::Time begin = clock_.Now();
     const absl::Status status = CommitDue();
     if (WaitsInSteps()) {
-      patience_.Spend(clock_.Now() - begin);
+      budget_.Spend(clock_.Now() - begin);
       if (!WaitsInSteps() && link_ != nullptr) link_->TellOwing();
     }
     return status;
@@ -102,7 +102,7 @@ class NeighbourRing final : public SampleRing {
         }
         LeftLost().IgnoreError();
       } else if (owed_ == 0) {
-        patience_.Restore();
+        budget_.Reset();
         // The neighbours have begun as many trades as we have.
         if (link_ != nullptr) link_->ForgetOwing();
         return absl::OkStatus();
@@ -136,7 +136,7 @@ class NeighbourRing final : public SampleRing {
   };
 
   uint64_t begun() const { return stats_.trades_begun; }
-  bool WaitsInSteps() const { return owed_ == 0 && patience_.left(); }
+  bool WaitsInSteps() const { return owed_ == 0 && budget_.left() > absl::ZeroDuration(); }
 
   absl::Status CommitDue() {
     if (due_ < begun()) ++due_;
@@ -335,7 +335,8 @@ class NeighbourRing final : public SampleRing {
 
   std::shared_ptr<RingLink> link_;  // opened by the first trade
   LinkWait wait_;
-  RingPatience patience_;
+  // Between two drains. Two workers may keep each other waiting, in the ring and elsewhere.
+  WaitBudget budget_;
 
   std::vector<Trade> in_flight_;  // in the order of their numbers; a few
   FreeSlots slots_;

@@ -8,21 +8,20 @@
 #include <vector>
 
 #include "core/status.h"
-#include "worker/exchange/algorithms/push_method.h"
+#include "worker/exchange/algorithms/pull_method.h"
 #include "worker/exchange/messaging/fragment_codec.h"
 #include "worker/exchange/messaging/fragments.h"
-#include "worker/exchange/messaging/open_requests.h"
 #include "worker/exchange/rule.h"
 #include "worker/transport/link_bound.h"
 
 namespace gg {
 namespace {
 
-class NoWaitGossip final : public PushMethod {
+class NoWaitGossip final : public RequestMethod {
  public:
   NoWaitGossip(ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule,
                std::vector<Fragment> fragments, std::vector<size_t> floats, WireFormat format)
-      : PushMethod(std::move(context), std::ranges::max(floats), kBuffers, format),
+      : RequestMethod(std::move(context), std::ranges::max(floats), kBuffers, format),
         schedule_(std::move(schedule)),
         fragments_(std::move(fragments)),
         floats_(std::move(floats)),
@@ -35,12 +34,12 @@ class NoWaitGossip final : public PushMethod {
 
   absl::StatusOr<double> AverageReplicas(absl::Time deadline) override {
     step_ = kEndStep;
-    return PushMethod::AverageReplicas(deadline);
+    return RequestMethod::AverageReplicas(deadline);
   }
 
  private:
   // A note's weight is the version of the values, or in a kDifference the change of version.
-  enum Message : uint64_t { kValues = kFirstKind, kDifference, kNewerValues, kNoChange };
+  enum Message : uint64_t { kValues = kRequest, kDifference, kNewerValues, kNoChange };
   static constexpr int kBuffers = 8;             // fragments in each direction
   static constexpr int64_t kDefaultBound = 128;  // exchanges of one fragment
   // Each open request pulls by half of the same distance, so a third would overshoot.
@@ -76,7 +75,7 @@ class NoWaitGossip final : public PushMethod {
   }
 
   // Moves the fragment by `share` of the way to the request's values, and writes that move to `body`.
-  absl::Status Pull(const Inbox::Arrival& request, float share, Flat body) {
+  absl::Status PullFragment(const Inbox::Arrival& request, float share, Flat body) {
     const auto fragments = static_cast<double>(fragments_.size());
     if (codec_ != nullptr) {
       const double squared = FragmentCodec::SquaredDistanceIn(request.body);
@@ -85,16 +84,7 @@ class NoWaitGossip final : public PushMethod {
     }
     const Flat own = Live(request.note.number);
     Describe(own);
-    Device& device = *context_.device;
-    Stream& stream = *context_.stream;
-    if (DistanceDue()) {
-      GG_ASSIGN_OR_RETURN(const double squared, device.SquaredDistance(stream, own, request.body));
-      ReportDistance(squared * fragments);
-    }
-    GG_RETURN_IF_ERROR(device.Copy(stream, request.body, body));
-    GG_RETURN_IF_ERROR(device.Axpby(stream, -share, own, share, body));
-    GG_RETURN_IF_ERROR(Round(request.from, body.size()));  // both sides move by the same
-    return device.Axpby(stream, 1, body, 1, own);
+    return Pull(request, own, share, fragments, body);
   }
 
   absl::Status AfterStep() override {
@@ -134,19 +124,8 @@ class NoWaitGossip final : public PushMethod {
   }
 
   bool AnythingOpen() override {
-    const absl::Duration deadline = absl::Seconds(context_.spec.deadline_seconds);
-    requests_.NoteMoving(context_.clock->Now(), [this](Rank to) { return InLongTransfer(to); });
-    for (const OpenRequests::Request& late : requests_.GiveUp(context_.clock->Now() - deadline)) {
-      watch_.Missed(late.to, late.step, 0, absl::DeadlineExceededError("no answer had arrived"),
-                    stats_);
-      inbox_->LookFurther(late.to);
-    }
-    if (!requests_.any()) answered_ = asked_;
+    if (!RequestMethod::AnythingOpen()) answered_ = asked_;
     return requests_.any();
-  }
-
-  void OnFailure(PushOutbox::Failure& failure) override {
-    if (failure.note.kind == kValues) requests_.Close(failure.note.number, failure.to);
   }
 
   absl::Status OnArrival(const Inbox::Arrival& arrival) override {
@@ -193,7 +172,7 @@ class NoWaitGossip final : public PushMethod {
     const std::optional<uint64_t> crossing = requests_.OpenNumber(request.from);
     const float share = crossing && IndexOf(*crossing) == IndexOf(number) ? 0.25f : 0.5f;
     body = body.first(Floats(number));
-    GG_RETURN_IF_ERROR(Pull(request, share, body));
+    GG_RETURN_IF_ERROR(PullFragment(request, share, body));
     Version(number) += share * lead;
     ReportMixed(request.from, begun, std::max(0.0, -lead));
     return Push(request.from, kDifference, number, share * lead, body.size());
@@ -235,11 +214,10 @@ class NoWaitGossip final : public PushMethod {
   const std::vector<size_t> floats_;  // of each fragment's message
   FragmentCodec* const codec_ = context_.codec.get();
   const uint64_t period_;
-  const double bound_;            // steps
-  std::vector<double> versions_;  // by fragment
-  uint64_t due_;                  // the step after which the next request may leave
-  uint64_t steps_ = 0;            // done
-  OpenRequests requests_;
+  const double bound_;                 // steps
+  std::vector<double> versions_;       // by fragment
+  uint64_t due_;                       // the step after which the next request may leave
+  uint64_t steps_ = 0;                 // done
   uint64_t asked_ = 0, answered_ = 0;  // 1 + the newest request that has left, or was answered
   uint64_t tries_ = 0;
   uint64_t round_trip_ = 0, last_round_trip_ = 0;  // of the last two answers, in own steps

@@ -7,17 +7,13 @@
 #include "core/status.h"
 
 namespace gg {
-namespace {
-
-enum Kind : uint64_t { kRequest = 16, kAnswer, kRefusal };
-
-}  // namespace
 
 PullMethod::PullMethod(ExchangeContext context, size_t max_floats, int pool, double share,
                        WireFormat format)
-    : PushMethod(std::move(context), max_floats, pool, format), share_(static_cast<float>(share)) {}
+    : RequestMethod(std::move(context), max_floats, pool, format),
+      share_(static_cast<float>(share)) {}
 
-bool PullMethod::AnythingOpen() {
+bool RequestMethod::AnythingOpen() {
   const absl::Time now = context_.clock->Now();
   const absl::Duration deadline = absl::Seconds(context_.spec.deadline_seconds);
   requests_.NoteMoving(now, [this](Rank to) { return InLongTransfer(to); });
@@ -27,6 +23,21 @@ bool PullMethod::AnythingOpen() {
     inbox_->LookFurther(late.to);
   }
   return requests_.any();
+}
+
+absl::Status RequestMethod::Pull(const Inbox::Arrival& request, Flat own, float share,
+                                 double distance_scale, Flat answer) {
+  Device& device = *context_.device;
+  Stream& stream = *context_.stream;
+  if (DistanceDue()) {
+    GG_ASSIGN_OR_RETURN(const double squared, device.SquaredDistance(stream, own, request.body));
+    ReportDistance(distance_scale * squared);
+  }
+  // The memory may hold an old message's NaN, which a factor 0 would not take away.
+  GG_RETURN_IF_ERROR(device.Copy(stream, request.body, answer));
+  GG_RETURN_IF_ERROR(device.Axpby(stream, -share, own, share, answer));
+  GG_RETURN_IF_ERROR(Round(request.from, answer.size()));  // both sides move by the same
+  return device.Axpby(stream, 1, answer, 1, own);
 }
 
 absl::Status PullMethod::FillRequest(Rank to, Flat message) {
@@ -48,7 +59,7 @@ absl::Status PullMethod::Ask(Rank to) {
   return absl::OkStatus();
 }
 
-void PullMethod::OnFailure(PushOutbox::Failure& failure) {
+void RequestMethod::OnFailure(PushOutbox::Failure& failure) {
   if (failure.note.kind == kRequest) requests_.Close(failure.note.number, failure.to);
 }
 
@@ -100,17 +111,7 @@ absl::Status PullMethod::Answer(const Inbox::Arrival& request) {
   }
   Describe(Asked(context_.rank));
   pull = pull.subspan(0, own.size());
-  Device& device = *context_.device;
-  Stream& stream = *context_.stream;
-  if (DistanceDue()) {
-    GG_ASSIGN_OR_RETURN(const double squared, device.SquaredDistance(stream, own, request.body));
-    ReportDistance(DistanceScale() * squared);
-  }
-  // The memory may hold an old message's NaN, which a factor 0 would not take away.
-  GG_RETURN_IF_ERROR(device.Copy(stream, request.body, pull));
-  GG_RETURN_IF_ERROR(device.Axpby(stream, -share_, own, share_, pull));
-  GG_RETURN_IF_ERROR(Round(request.from, pull.size()));  // both sides move by the same
-  GG_RETURN_IF_ERROR(device.Axpby(stream, 1, pull, 1, own));
+  GG_RETURN_IF_ERROR(Pull(request, own, share_, DistanceScale(), pull));
   GG_RETURN_IF_ERROR(Push(request.from, kAnswer, request.note.number, 0, pull.size()));
   ReportMixed(request, begun);
   return absl::OkStatus();

@@ -13,14 +13,30 @@
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_PULL_METHOD_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_PULL_METHOD_H_
 
-#include <string>
-
 #include "worker/exchange/algorithms/push_method.h"
 #include "worker/exchange/messaging/open_requests.h"
 
 namespace gg {
 
-class PullMethod : public PushMethod {
+// The open requests and the arithmetic, which gossip out of lock step shares.
+class RequestMethod : public PushMethod {
+ protected:
+  static constexpr uint64_t kRequest = kFirstKind;
+  using PushMethod::PushMethod;
+
+  bool AnythingOpen() override;
+  // Moves `own` by `share` of the way to the request's values, and writes that move to `answer`.
+  // `distance_scale`: the squared distance of two models over that of these parts.
+  absl::Status Pull(const Inbox::Arrival& request, Flat own, float share, double distance_scale,
+                    Flat answer);
+
+  OpenRequests requests_;
+
+ private:
+  void OnFailure(PushOutbox::Failure& failure) override;
+};
+
+class PullMethod : public RequestMethod {
  protected:
   PullMethod(ExchangeContext context, size_t max_floats, int pool, double share, WireFormat format);
 
@@ -50,16 +66,15 @@ class PullMethod : public PushMethod {
 
   absl::Status Ask(Rank to);
   bool Asking(Rank to) const { return requests_.open(to); }
-  bool AnythingOpen() override;
 
  private:
+  enum : uint64_t { kAnswer = kRequest + 1, kRefusal };
+
   absl::Status OnArrival(const Inbox::Arrival& arrival) override;
-  void OnFailure(PushOutbox::Failure& failure) override;
   absl::Status Answer(const Inbox::Arrival& request);
   absl::Status TakeAnswer(const Inbox::Arrival& answer);
 
   const float share_;
-  OpenRequests requests_;
 };
 
 }  // namespace gg

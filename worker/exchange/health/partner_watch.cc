@@ -81,7 +81,7 @@ PartnerWatch::PartnerWatch(ExchangeContext& context)
 absl::Time PartnerWatch::WaitUntil(Rank partner, uint64_t round) const {
   const absl::Time now = context_.clock->Now();
   if (health_.Aside(partner, round, now)) return now;
-  return std::max(now + std::min(budget_, health_.Patience(partner, now)),
+  return std::max(now + std::min(budget_.left(), health_.Patience(partner, now)),
                   Extension(partner, round).value_or(now));
 }
 
@@ -112,7 +112,7 @@ bool PartnerWatch::AnyAside(uint64_t round) const {
 void PartnerWatch::Waited(absl::Time start, ExchangeStats& stats) {
   const absl::Duration waited = context_.clock->Now() - start;
   stats.waited += waited;
-  budget_ = std::max(absl::ZeroDuration(), budget_ - waited);
+  budget_.Spend(waited);
 }
 
 void PartnerWatch::Done(Rank partner, absl::Time begun, ExchangeStats& stats, bool in_time) {

@@ -18,6 +18,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "core/wait_budget.h"
 #include "worker/exchange/exchange.h"
 #include "worker/exchange/health/peer_health.h"
 #include "worker/exchange/health/receipt_guard.h"
@@ -50,7 +51,7 @@ class PartnerWatch {
   explicit PartnerWatch(ExchangeContext& context);
 
   // A new step, or a Settle: the time to wait is full again.
-  void ResetBudget() { budget_ = deadline_; }
+  void ResetBudget() { budget_.Reset(); }
   absl::Duration deadline() const { return deadline_; }
   // Until when to wait for something of `round` of `partner` now.
   absl::Time WaitUntil(Rank partner, uint64_t round) const;
@@ -107,7 +108,7 @@ class PartnerWatch {
 
   ExchangeContext& context_;
   const absl::Duration deadline_;
-  absl::Duration budget_;
+  WaitBudget budget_;
   PeerHealth health_;
   std::set<std::pair<uint64_t, Rank>> told_;  // of the last few steps
   std::vector<bool> told_away_;               // by rank: that it takes no part
