@@ -6,6 +6,7 @@
 #ifndef GOSSIPGRAD_CORE_STATUS_H_
 #define GOSSIPGRAD_CORE_STATUS_H_
 
+#include <string>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -15,10 +16,30 @@
 
 namespace gg {
 
-// Prefixes the message of an error with `context` and ": "; OK stays OK, the code stays the same.
+// What a status code alone cannot say. It stays within the process.
+enum class ErrorCause {
+  kDivergence,  // of kInternal: the replica is not finite, and nothing is broken
+  kSilence,     // of kDeadlineExceeded: a partner was waited for in vain
+};
+absl::Status WithCause(absl::Status status, ErrorCause cause);
+bool HasCause(const absl::Status& status, ErrorCause cause);
+
+inline absl::Status DivergedError(absl::string_view message) {
+  return WithCause(absl::InternalError(message), ErrorCause::kDivergence);
+}
+inline bool IsDiverged(const absl::Status& status) {
+  return HasCause(status, ErrorCause::kDivergence);
+}
+
+// OK stays OK; code and cause stay the same.
+absl::Status WithMessage(const absl::Status& status, absl::string_view message);
+// Likewise, prefixes the message with `context` and ": ".
 inline absl::Status Annotate(const absl::Status& status, absl::string_view context) {
-  if (status.ok()) return status;
-  return absl::Status(status.code(), absl::StrCat(context, ": ", status.message()));
+  return status.ok() ? status : WithMessage(status, absl::StrCat(context, ": ", status.message()));
+}
+// "CODE: message". Status::ToString would append the cause.
+inline std::string StatusText(const absl::Status& status) {
+  return status.ToString(absl::StatusToStringMode::kWithNoExtraData);
 }
 
 }  // namespace gg

@@ -98,7 +98,7 @@ absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Sp
       return input::WorkerFailed{
           from, AboutOf(failed),
           known ? static_cast<absl::StatusCode>(failed.code()) : absl::StatusCode::kUnknown,
-          Clip(failed.message(), kMaxText)};
+          Clip(failed.message(), kMaxText), failed.worker_fault()};
     }
     case v1::WorkerMessage::kIncident: {
       const v1::Incident& incident = message.incident();

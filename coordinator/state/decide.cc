@@ -76,47 +76,10 @@ Decision OnProgress(const Job& job, Rank rank, const input::WorkerProgress& in, 
   return decision;
 }
 
-// What a worker calls an incident, and how the job's history does.
-struct IncidentKind {
-  absl::string_view reason, note;
-  bool warning = true;
-};
-constexpr IncidentKind kIncidentKinds[] = {
-    {"late", "PartnerLate"},
-    {"lost", "PartnerLost"},
-    {"corrupt", "PartnerCorrupt"},
-    {"nonfinite", "NonFinite"},
-    {"norm", "NormExceeded"},
-    {"stale", "MessageStale"},
-    {"quarantine", "PartnerQuarantined"},
-    {"sick", "ModelSick"},
-    {"merged", "ModelMerged", false},
-    {"interrupted", "Interrupted"},
-    {"resumed", "Resumed", false},
-    {"groups", "HybridGroups", false},
-    {"resized", "Resized"},
-    {"resume", "ResumeChanged"},
-    {"checkpoint", "CheckpointTrouble"},
-    {"model", "ModelTrouble"},
-    {"bad-record", "BadRecord"},
-    {"data", "DataWarning"},
-    {"rdma-lost", "RdmaLost"},
-    {"rdma-back", "RdmaBack", false},
-    {"rdma-port-lost", "RdmaPortLost"},
-    {"rdma-port-back", "RdmaPortBack", false},
-};
-
-IncidentKind KindOf(const input::WorkerIncident& in) {
-  for (const IncidentKind& kind : kIncidentKinds) {
-    if (kind.reason == in.reason) return kind;
-  }
-  return {in.reason, "Incident"};  // of a newer worker
-}
-
 Decision OnIncident(const Job& job, Rank rank, const input::WorkerIncident& in, absl::Time now) {
   Decision decision;
-  const IncidentKind kind = KindOf(in);
-  JobNote note{now, kind.warning, std::string(kind.note),
+  const IncidentRow row = ParseIncident(in.reason);
+  JobNote note{now, row.warning, std::string(row.event),
                absl::StrCat(Describe(job, rank), " at step ", in.step, ": ", in.reason,
                             in.partner.empty() ? "" : absl::StrCat(", partner ", in.partner),
                             in.detail.empty() ? "" : absl::StrCat(": ", in.detail)),
@@ -125,7 +88,8 @@ Decision OnIncident(const Job& job, Rank rank, const input::WorkerIncident& in, 
   for (Event& sign : SignsOfSickness(job, rank, in, now)) {
     decision.events.push_back(std::move(sign));
   }
-  if (in.reason == "lost" && in.partner != in.from.worker_id && RankOf(job, in.partner) >= 0) {
+  if (in.kind() == IncidentKind::kLost && in.partner != in.from.worker_id &&
+      RankOf(job, in.partner) >= 0) {
     decision.events.push_back(
         event::WorkerMissed{in.partner, now, in.about.view == job.view ? in.from.worker_id : ""});
   }
@@ -203,9 +167,9 @@ struct Decider {
   }
   Decision operator()(const input::WorkerIncident& in) const {
     return OfMember(in, [&](const Job& job, Rank rank) {
-      if (in.reason == "unmet") return OnUnmet(state, job, rank, in, now);
-      if (in.reason == "lock-step") return KeepInLockStep(job, in.detail, now);
-      if (in.reason == "script") return OnScriptWarning(job, in, now);
+      if (in.kind() == IncidentKind::kUnmet) return OnUnmet(state, job, rank, in, now);
+      if (in.kind() == IncidentKind::kLockStep) return KeepInLockStep(job, in.detail, now);
+      if (in.kind() == IncidentKind::kScript) return OnScriptWarning(job, in, now);
       Decision decision = MeetAgain(state, job, rank, in, now);
       return decision.events.empty() ? OnIncident(job, rank, in, now) : decision;
     });

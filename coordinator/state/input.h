@@ -14,6 +14,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "coordinator/state/job.h"
+#include "core/incident.h"
 #include "core/spec/job_spec.h"
 
 namespace gg::input {
@@ -97,8 +98,9 @@ struct WorkerIncident {
   About about;
   uint64_t step = 0;
   std::string partner;  // worker_id
-  std::string reason;   // "late"; decide.cc lists them
+  std::string reason;   // as on the wire
   std::string detail;
+  IncidentKind kind() const { return ParseIncident(reason).kind; }
 };
 struct WorkerFinished {
   Speaker from;
@@ -121,6 +123,7 @@ struct WorkerFailed {
   About about;
   absl::StatusCode code = absl::StatusCode::kUnknown;
   std::string message;
+  bool worker_fault = false;  // as in gossipgrad.v1.Failed
 };
 struct WorkerLeaving {
   Speaker from;

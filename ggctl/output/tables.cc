@@ -12,6 +12,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "absl/time/clock.h"
+#include "core/rdma_offer.h"
 #include "ggctl/exit_code.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/views/job_workers.h"
@@ -68,7 +69,7 @@ std::string OneWord(std::string text) {
 
 // Why it has none says -o json.
 std::string Rdma(const v1::WorkerStatus& worker) {
-  return absl::StartsWith(worker.rdma(), "none") ? "none" : OneWord(worker.rdma());
+  return ParseRdmaOffer(worker.rdma()).why_none.empty() ? OneWord(worker.rdma()) : "none";
 }
 
 // The labels that a worker was started with: rack=3,row=b.

@@ -217,7 +217,7 @@ TEST_P(SimAsync, WhoIsBusyForLongerThanTheDeadlineIsCountedAndNothingIsLost) {
     if (r == 3) continue;  // its own requests are late with it
     for (const PartnerIncident& incident : cluster.worker(r).incidents()) {
       EXPECT_EQ(incident.worker_id, "worker-3");
-      EXPECT_EQ(incident.reason, "late");
+      EXPECT_EQ(incident.reason, IncidentKind::kLate);
     }
   }
   EXPECT_GT(late, 3);

@@ -212,7 +212,7 @@ TEST(Sim, AKilledWorkerIsNamedAndTheOthersGoOn) {
     for (const PartnerIncident& incident : cluster.worker(r).incidents()) {
       EXPECT_EQ(incident.partner, 1);
       EXPECT_EQ(incident.worker_id, "worker-1");
-      EXPECT_EQ(incident.reason, "lost");
+      EXPECT_EQ(incident.reason, IncidentKind::kLost);
     }
     EXPECT_FALSE(cluster.worker(r).incidents().empty());
     EXPECT_NE(cluster.average_status(r).message().find("worker-1"), absl::string_view::npos)

@@ -95,7 +95,7 @@ TEST_P(Sick, IsLeftAloneNamedAndTakenBack) {
     int quarantines = 0;
     for (const PartnerIncident& incident : worker.incidents()) {
       EXPECT_EQ(incident.worker_id, "worker-2");
-      quarantines += incident.reason == "quarantine";
+      quarantines += incident.reason == IncidentKind::kQuarantine;
     }
     const bool meets = GetParam().algorithm != "d-psgd" || std::abs(r - kSick) == 1;
     EXPECT_EQ(quarantines > 0, meets && !elastic) << "rank " << r;

@@ -175,7 +175,7 @@ TEST_P(SimPartners, AValueThatIsNotFiniteIsRefusedAndItsSenderNamed) {
     for (const float w : cluster.worker(r).Weights()) ASSERT_TRUE(std::isfinite(w));
     EXPECT_GT(cluster.worker(r).metrics().counter(CounterId::kGossipSkipped, "nonfinite"), 0);
     ASSERT_FALSE(cluster.worker(r).incidents().empty());
-    EXPECT_EQ(cluster.worker(r).incidents()[0].reason, "nonfinite");
+    EXPECT_EQ(cluster.worker(r).incidents()[0].reason, IncidentKind::kNonFinite);
     EXPECT_EQ(cluster.worker(r).incidents()[0].worker_id, "worker-1");
   }
 }
@@ -229,7 +229,7 @@ TEST(SimDPsgd, ANeighbourThatIsMissingIsLeftOutOfTheSum) {
   }
   ASSERT_EQ(cluster.worker(0).incidents().size(), 1u);
   EXPECT_EQ(cluster.worker(0).incidents()[0].worker_id, "worker-2");
-  EXPECT_EQ(cluster.worker(0).incidents()[0].reason, "corrupt");
+  EXPECT_EQ(cluster.worker(0).incidents()[0].reason, IncidentKind::kCorrupt);
   EXPECT_EQ(cluster.stats(0).exchanges_skipped, 2u) << "two units";
 }
 

@@ -36,8 +36,8 @@ void SimCluster::LogStats(Rank rank, absl::string_view what, const ExchangeStats
   const std::vector<PartnerIncident>& incidents = m.worker->incidents();
   for (; m.incidents_logged < incidents.size(); ++m.incidents_logged) {
     const PartnerIncident& i = incidents[m.incidents_logged];
-    Log(rank,
-        absl::StrCat("incident step ", i.step, " ", i.worker_id, " ", i.reason, ": ", i.detail));
+    Log(rank, absl::StrCat("incident step ", i.step, " ", i.worker_id, " ",
+                           IncidentOf(i.reason).reason, ": ", i.detail));
   }
   double sum = 0;
   for (const size_t i : m.worker->ParameterOffsets()) sum += m.worker->arena().weights()[i];

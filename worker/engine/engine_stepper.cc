@@ -264,7 +264,7 @@ class EngineStepper final : public Stepper {
     view_.reporter->OnIncident({.step = c_.state->step,
                                 .partner = view_.rank,
                                 .worker_id = "",
-                                .reason = "groups",
+                                .reason = IncidentKind::kGroups,
                                 .detail = groups_});
   }
 

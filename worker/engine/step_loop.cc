@@ -13,7 +13,7 @@ namespace {
 absl::Status CheckFinite(double loss, MetricSink& metrics) {
   if (std::isfinite(loss)) return absl::OkStatus();
   metrics.Add(CounterId::kNonFinite, 1, "loss");
-  return absl::InternalError(absl::StrCat(
+  return DivergedError(absl::StrCat(
       "the training loss is ", loss,
       ": training has diverged; lower spec.learning_rate.base (half of it is a good first try), "
       "add spec.learning_rate.warmup_epochs, or check spec.data.mean and spec.data.stddev"));

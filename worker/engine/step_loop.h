@@ -91,7 +91,7 @@ class StepLoop {
 
   // One step; `step` is its position, and the exchange is told how many there have been in this loop,
   // which is another number where a view begins in the middle of a run. After an error the loop is over.
-  // kInternal: the loss is not finite, or gradients in fp16 are not at any scale; nothing of that step has reached the exchange.
+  // DivergedError: the loss is not finite, or gradients in fp16 are not at any scale; nothing of that step has reached the exchange.
   absl::StatusOr<StepResult> Step(uint64_t step);
 
  private:

@@ -30,6 +30,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "core/clock.h"
+#include "core/incident.h"
 #include "core/metrics/sink.h"
 #include "core/schedule/schedule.h"
 #include "core/spec/exchange/plan.h"
@@ -72,7 +73,7 @@ struct PartnerIncident {
   uint64_t step;
   Rank partner;
   std::string worker_id;
-  std::string reason;  // late | lost | corrupt | nonfinite | norm | stale | quarantine
+  IncidentKind reason;
   std::string detail;  // a sentence
 };
 

@@ -56,15 +56,15 @@ absl::StatusOr<gossipgrad::v1::NewView> JobMembership::AwaitView(const absl::Sta
   std::function<void()> ask;
   if ((absl::IsUnavailable(why) || absl::IsDeadlineExceeded(why)) && here_->group != nullptr) {
     // Otherwise the coordinator would wait for its return, or not know of any loss.
-    const std::vector<std::string> all_lost = LostMembers(*here_->group, *parts_.clock);
-    for (const std::string& lost : all_lost) here_->reporter->OnLoss(lost, why);
+    const auto all_lost = LostMembers(*here_->group, *parts_.clock);
+    for (const auto& [lost, error] : all_lost) here_->reporter->OnLoss(lost, error);
     if (all_lost.empty() && absl::IsUnavailable(why)) here_->reporter->OnInterruption(why);
     // If the coordinator misses nobody, only links have broken; a new view brings new ones.
     if (!all_lost.empty()) ask = [this, why] { here_->reporter->OnInterruption(why); };
   }
   absl::StatusOr<gossipgrad::v1::NewView> order = orders_.WaitForView(orders_.LossPatience(), ask);
   if (order.ok() || !orders_.stop().ok()) return order;
-  return absl::Status(why.code(), absl::StrCat(why.message(), "; ", order.status().message()));
+  return WithMessage(why, absl::StrCat(why.message(), "; ", order.status().message()));
 }
 
 absl::StatusOr<Standing> JobMembership::Rendezvous(Standing& own, int64_t samples,

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "core/log_text.h"
@@ -15,28 +14,21 @@ using gossipgrad::v1::WorkerMessage;
 
 namespace {
 
-// `why` is one error for all who are lost: it is quoted only for those whom it names (MemberName).
-std::string LossDetail(const std::string& worker_id, const absl::Status& why) {
-  return absl::StrContains(why.message(), absl::StrCat("(", worker_id, ")"))
-             ? std::string(why.message())
-             : "the connection to it is lost";
-}
-
 struct WayWords {
-  const char *reason, *log;  // of the incident, and of the log's line
-  bool worse = true;
+  IncidentKind reason;
+  const char* log;
 };
 
 WayWords WordsOf(PairWays::Kind kind) {
   switch (kind) {
     case PairWays::Kind::kLost:
-      return {"rdma-lost", "messages fall back from RDMA"};
+      return {IncidentKind::kRdmaLost, "messages fall back from RDMA"};
     case PairWays::Kind::kBack:
-      return {"rdma-back", "messages go over RDMA again", false};
+      return {IncidentKind::kRdmaBack, "messages go over RDMA again"};
     case PairWays::Kind::kPortLost:
-      return {"rdma-port-lost", "messages go over fewer RDMA ports"};
+      return {IncidentKind::kRdmaPortLost, "messages go over fewer RDMA ports"};
     case PairWays::Kind::kPortBack:
-      return {"rdma-port-back", "messages go over all RDMA ports again", false};
+      return {IncidentKind::kRdmaPortBack, "messages go over all RDMA ports again"};
   }
   return {};
 }
@@ -145,7 +137,7 @@ void JobReporter::OnEpoch(const EpochSummary& epoch) {
                                   {"test_samples", absl::StrCat(epoch.test_samples)}});
 }
 
-void JobReporter::SendIncident(uint64_t step, const std::string& partner, const std::string& reason,
+void JobReporter::SendIncident(uint64_t step, const std::string& partner, IncidentKind kind,
                                const std::string& detail) {
   WorkerMessage message;
   auto& out = *message.mutable_incident();
@@ -153,7 +145,7 @@ void JobReporter::SendIncident(uint64_t step, const std::string& partner, const 
   out.set_view(p_.view);
   out.set_step(step);
   out.set_partner(partner);
-  out.set_reason(reason);
+  out.set_reason(std::string(IncidentOf(kind).reason));
   out.set_detail(detail);
   p_.send(std::move(message));
 }
@@ -161,27 +153,27 @@ void JobReporter::SendIncident(uint64_t step, const std::string& partner, const 
 void JobReporter::OnRingTrouble(uint64_t step, const absl::Status& why) {
   const std::string detail(why.message());  // which names the ring
   SendIncident(step, "",
-               absl::IsUnavailable(why) ? "lost"
-               : absl::IsDataLoss(why)  ? "corrupt"
-                                        : "late",
+               absl::IsUnavailable(why) ? IncidentKind::kLost
+               : absl::IsDataLoss(why)  ? IncidentKind::kCorrupt
+                                        : IncidentKind::kLate,
                detail);
   p_.log->Warning("sample ring problem, training continues",
                   {{"job", p_.job_id}, {"step", absl::StrCat(step)}, {"detail", detail}});
 }
 
 void JobReporter::OnBadRecord(uint64_t step, const std::string& detail) {
-  SendIncident(step, "", "bad-record", detail);
+  SendIncident(step, "", IncidentKind::kBadRecord, detail);
   p_.log->Warning("bad record skipped", {{"job", p_.job_id}, {"detail", detail}});
 }
 
 void JobReporter::OnDataWarning(const std::string& detail) {
   const std::string text = LogLineOf(ValidUtf8(detail));
-  SendIncident(0, "", "data", text);
+  SendIncident(0, "", IncidentKind::kData, text);
   p_.log->Warning(text, {{"job", p_.job_id}});
 }
 
 void JobReporter::OnLoss(const std::string& worker_id, const absl::Status& why) {
-  SendIncident(step_, worker_id, "lost", LossDetail(worker_id, why));
+  SendIncident(step_, worker_id, IncidentKind::kLost, std::string(why.message()));
   p_.log->Warning("a member of the job is lost, waiting for the coordinator's decision",
                   {{"job", p_.job_id},
                    {"step", absl::StrCat(step_)},
@@ -190,35 +182,36 @@ void JobReporter::OnLoss(const std::string& worker_id, const absl::Status& why) 
 }
 
 void JobReporter::OnSickness(const absl::Status& why) {
-  SendIncident(step_, "", "sick", std::string(why.message()));
+  SendIncident(step_, "", IncidentKind::kDiverged, std::string(why.message()));
   p_.log->Warning("this worker's model has diverged, waiting for another worker's model",
                   {{"job", p_.job_id}, {"reason", std::string(why.message())}});
 }
 
 void JobReporter::OnInterruption(const absl::Status& why) {
-  SendIncident(step_, "", "interrupted", std::string(why.message()));
+  SendIncident(step_, "", IncidentKind::kInterrupted, std::string(why.message()));
   p_.log->Warning("a collective operation was aborted, waiting for a new view",
                   {{"job", p_.job_id}, {"reason", std::string(why.message())}});
 }
 
-void JobReporter::OnUnmet(const std::vector<std::string>& lost, const absl::Status& why) {
+void JobReporter::OnUnmet(const std::map<std::string, absl::Status>& lost,
+                          const absl::Status& why) {
   const std::string detail(why.message());
-  for (const std::string& worker_id : lost) {
-    SendIncident(step_, worker_id, "lost", LossDetail(worker_id, why));
+  for (const auto& [worker_id, error] : lost) {
+    SendIncident(step_, worker_id, IncidentKind::kLost, std::string(error.message()));
   }
-  SendIncident(step_, "", "unmet", detail);
+  SendIncident(step_, "", IncidentKind::kUnmet, detail);
   p_.log->Warning("training continues without checkpoints until the coordinator names the members",
                   {{"job", p_.job_id}, {"reason", detail}});
 }
 
 void JobReporter::OnModelTrouble(const absl::Status& why) {
-  SendIncident(0, "", "model", std::string(why.message()));
+  SendIncident(0, "", IncidentKind::kModel, std::string(why.message()));
   p_.log->Warning("this worker must now write the trained model, but cannot",
                   {{"job", p_.job_id}, {"reason", std::string(why.message())}});
 }
 
 void JobReporter::OnCheckpointTrouble(const absl::Status& why) {
-  SendIncident(0, "", "checkpoint", std::string(why.message()));
+  SendIncident(0, "", IncidentKind::kCheckpoint, std::string(why.message()));
   p_.log->Warning("the job skips a checkpoint",
                   {{"job", p_.job_id}, {"reason", std::string(why.message())}});
 }
@@ -240,25 +233,27 @@ void JobReporter::OnResumed(uint64_t step, const std::string& checkpoint, int be
           ? absl::StrCat("the run resumes from ", checkpoint)
           : absl::StrCat("the run resumes from ", checkpoint, " of ", before, " workers with ", now,
                          ": steps and batches differ from those of an uninterrupted run");
-  if (first) SendIncident(step, "", before == now ? "resumed" : "resized", detail);
+  if (first)
+    SendIncident(step, "", before == now ? IncidentKind::kResumed : IncidentKind::kResized, detail);
   p_.log->Log(before == now ? LogLevel::kInfo : LogLevel::kWarning, detail, {{"job", p_.job_id}});
 }
 
 void JobReporter::OnResumeChanged(uint64_t step, const std::string& detail) {
   const std::string text = LogLineOf(ValidUtf8(detail));
-  SendIncident(step, "", "resume", text);
+  SendIncident(step, "", IncidentKind::kResumeChanged, text);
   p_.log->Warning(text, {{"job", p_.job_id}});
 }
 
 void JobReporter::OnIncident(const PartnerIncident& incident) {
   SendIncident(incident.step, incident.worker_id, incident.reason, incident.detail);
-  if (incident.reason == "lock-step" || incident.reason == "groups")
-    return p_.log->Info(incident.detail, {{"job", p_.job_id}});
-  if (incident.reason == "script") return p_.log->Warning(incident.detail, {{"job", p_.job_id}});
+  const IncidentRow row = IncidentOf(incident.reason);
+  if (!row.warning) return p_.log->Info(incident.detail, {{"job", p_.job_id}});
+  if (row.kind == IncidentKind::kScript)
+    return p_.log->Warning(incident.detail, {{"job", p_.job_id}});
   p_.log->Warning("exchange skipped", {{"job", p_.job_id},
                                        {"step", absl::StrCat(incident.step)},
                                        {"partner", incident.worker_id},
-                                       {"reason", incident.reason},
+                                       {"reason", std::string(row.reason)},
                                        {"detail", incident.detail}});
 }
 
@@ -272,7 +267,7 @@ void JobReporter::TellWays(uint64_t step) {
                               {"step", absl::StrCat(step)},
                               {"partner", peers},
                               {"reason", news.reason}};
-    if (words.worse) {
+    if (IncidentOf(words.reason).warning) {
       p_.log->Warning(words.log, fields);
     } else {
       p_.log->Info(words.log, fields);

@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_WORKER_JOB_JOB_REPORTER_H_
 
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -54,7 +55,7 @@ class JobReporter final : public Reporter {
   // What the members do together was broken off, and none of them is gone.
   void OnInterruption(const absl::Status& why);
   // Not all have come to a checkpoint, and the links to `lost` are broken; training goes on.
-  void OnUnmet(const std::vector<std::string>& lost, const absl::Status& why);
+  void OnUnmet(const std::map<std::string, absl::Status>& lost, const absl::Status& why);
   // The trained model could not be written as things are now; training goes on.
   void OnModelTrouble(const absl::Status& why);
   // A checkpoint that cannot be written or read; the job does without it.
@@ -79,7 +80,7 @@ class JobReporter final : public Reporter {
   // What `ways` has of news.
   void TellWays(uint64_t step);
   // An incident to the coordinator; `partner` may be empty.
-  void SendIncident(uint64_t step, const std::string& partner, const std::string& reason,
+  void SendIncident(uint64_t step, const std::string& partner, IncidentKind kind,
                     const std::string& detail);
 
   const JobReporterParts p_;

@@ -79,8 +79,7 @@ absl::StatusOr<JobState> JobRun::Run() {
     const std::string where = SaveOwnReplica();
     parts_.log->Warning(where, {{"job", job_id_}});
     if (!state.ok())
-      state =
-          absl::Status(state.status().code(), absl::StrCat(state.status().message(), "; ", where));
+      state = WithMessage(state.status(), absl::StrCat(state.status().message(), "; ", where));
   }
   // A checkpoint that is being written is reported before the job is.
   if (recovery_.has_value()) recovery_->checkpoints().Finish();

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "core/status.h"
 #include "core/utf8.h"
 #include "worker/job/job_run.h"
 
@@ -62,11 +63,12 @@ bool JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
     }
     status = std::move(stopped);
   }
-  parts_.log->Error("job failed", {{"job", assign.job_id()}, {"reason", status.ToString()}});
+  parts_.log->Error("job failed", {{"job", assign.job_id()}, {"reason", StatusText(status)}});
   gossipgrad::v1::WorkerMessage message;
   message.mutable_failed()->set_job_id(assign.job_id());
   message.mutable_failed()->set_view(run.view());
   message.mutable_failed()->set_code(static_cast<int>(status.code()));
+  message.mutable_failed()->set_worker_fault(absl::IsInternal(status) && !IsDiverged(status));
   message.mutable_failed()->set_message(ValidUtf8(status.message()));  // may name a file
   parts_.send(std::move(message));
   if (parts_.interrupted) parts_.interrupted(status);

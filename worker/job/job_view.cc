@@ -3,7 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <set>
+#include <map>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -67,13 +67,13 @@ absl::StatusOr<std::unique_ptr<JobView>> EnterView(const JobParts& parts, const 
   return entered;
 }
 
-std::vector<std::string> LostMembers(PeerGroup& group, Clock& clock) {
+std::map<std::string, absl::Status> LostMembers(PeerGroup& group, Clock& clock) {
   // Nobody sends this message, so that waiting for it ends by itself only where the peer is lost.
   constexpr Tag kNever{Channel::kCollective, kNeverSent, 0};
   constexpr absl::Duration kAnswerWithin = absl::Milliseconds(100);
   struct Answers {
     Monitor monitor;
-    std::set<Rank> lost ABSL_GUARDED_BY(monitor.mu);
+    std::map<Rank, absl::Status> lost ABSL_GUARDED_BY(monitor.mu);
   };
   const auto answers = std::make_shared<Answers>();
   const int others = group.view().size() - 1;
@@ -82,11 +82,11 @@ std::vector<std::string> LostMembers(PeerGroup& group, Clock& clock) {
     group.Recv(peer, kNever, {}, [answers, peer](const absl::Status& end) {
       if (!absl::IsUnavailable(end)) return;
       MutexLock lock(&answers->monitor.mu);
-      answers->lost.insert(peer);
+      answers->lost.emplace(peer, end);
       answers->monitor.changed.NotifyAll();
     });
   }
-  std::set<Rank> lost;
+  std::map<Rank, absl::Status> lost;
   {
     MutexLock lock(&answers->monitor.mu);
     clock.Await(
@@ -97,15 +97,15 @@ std::vector<std::string> LostMembers(PeerGroup& group, Clock& clock) {
         clock.Now() + kAnswerWithin);
     lost = answers->lost;
   }
-  std::vector<std::string> ids;
+  std::map<std::string, absl::Status> errors;
   for (Rank peer = 0; peer <= others; ++peer) {
     if (lost.contains(peer)) {
-      ids.push_back(group.view().members[static_cast<size_t>(peer)].worker_id);
+      errors[group.view().members[static_cast<size_t>(peer)].worker_id] = lost[peer];
     } else if (peer != group.self()) {
       group.CancelRecv(peer, kNever);
     }
   }
-  return ids;
+  return errors;
 }
 
 }  // namespace gg

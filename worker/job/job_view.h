@@ -44,7 +44,7 @@ absl::StatusOr<std::unique_ptr<JobView>> EnterView(const JobParts& parts, const 
                                                    PairWatch& pairs, std::function<void()> enforce);
 
 // Worker ids of those whose links are broken, as far as this end knows by now; takes a tenth of a second.
-std::vector<std::string> LostMembers(PeerGroup& group, Clock& clock);
+std::map<std::string, absl::Status> LostMembers(PeerGroup& group, Clock& clock);
 
 }  // namespace gg
 

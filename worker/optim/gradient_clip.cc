@@ -28,9 +28,8 @@ absl::Status GradientClip::All() {
   GG_ASSIGN_OR_RETURN(const double squared, device_.SquaredNorm(stream_, gradients));
   const double norm = std::sqrt(squared);
   if (!std::isfinite(norm)) {
-    return absl::InternalError(
-        absl::StrCat("the norm of the gradient is ", norm,
-                     ": training has diverged; lower spec.learning_rate.base"));
+    return DivergedError(absl::StrCat("the norm of the gradient is ", norm,
+                                      ": training has diverged; lower spec.learning_rate.base"));
   }
   const double scale = norm_ / (norm + kGuard);
   if (scale >= 1) return absl::OkStatus();

@@ -35,7 +35,7 @@ class GradientClip {
   absl::Status Block(BlockIndex block);
   // Nothing of a gradient may be used before All().
   bool needs_all() const { return norm_ > 0; }
-  // After Block() of every block: g = g min(1, clip_norm / (|g| + 1e-6)), as in PyTorch. kInternal:
+  // After Block() of every block: g = g min(1, clip_norm / (|g| + 1e-6)), as in PyTorch. DivergedError:
   // the norm is not finite.
   absl::Status All();
 

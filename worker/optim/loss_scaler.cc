@@ -56,7 +56,7 @@ absl::Status LossScaler::EndStep() {
 absl::Status LossScaler::Look() {
   seen_ = *static_cast<const LossScale*>(report_->data());
   if (seen_.lost_in_a_row < kMostLostInARow) return absl::OkStatus();
-  return absl::InternalError(
+  return DivergedError(
       absl::StrCat("gradients were infinite or not a number in ", seen_.lost_in_a_row,
                    " steps in a row, at a loss scale of ", seen_.scale,
                    " too: training has diverged, or the model exceeds the range of fp16; lower "

@@ -47,7 +47,7 @@ class LossScaler {
   absl::Status All();
   absl::Status EndStep();
 
-  // After the stream has been waited for: takes over what it knows of the steps before this one. kInternal: there was an overflow in
+  // After the stream has been waited for: takes over what it knows of the steps before this one. DivergedError: there was an overflow in
   // so many steps in a row that no scale can help.
   absl::Status Look();
   // As of the last Look().

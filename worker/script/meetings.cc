@@ -145,7 +145,7 @@ absl::Status ScriptMeetings::Mean(Device& device, ParamArena& arena, absl::Durat
     const PiecewiseMean pieces{
         mean_, device, *group_, clock_, meeting_ * kPassesPerMeeting + kMeanPass, timeout};
     const absl::Status status = pieces.Run({weights, buffers}, outcome).status();
-    return absl::IsInternal(status) ? absl::AbortedError(status.message()) : status;
+    return IsDiverged(status) ? absl::AbortedError(status.message()) : status;
   }
   for (const Flat part : {weights, buffers}) GG_RETURN_IF_ERROR(MakeCurrent(device, {}, part));
   GG_ASSIGN_OR_RETURN(const Flat values,

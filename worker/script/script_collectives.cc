@@ -101,7 +101,7 @@ absl::Status ScriptCollectives::Feed(uint64_t step, bool same_step) {
 void ScriptCollectives::AskForLockStep(const char* why) {
   if (!MayStopWaiting(v_.view.spec) || (v_.history.asked_for_lock_step && !v_.no_wait())) return;
   v_.history.asked_for_lock_step = true;
-  v_.Report("lock-step", why);
+  v_.Report(IncidentKind::kLockStep, why);
 }
 
 void ScriptCollectives::ReportWarnings() {

@@ -35,9 +35,8 @@ std::optional<double> LossIn(const NamedNumbers& numbers) {
 }
 
 absl::Status Diverged(absl::string_view what) {
-  return absl::InternalError(
-      absl::StrCat("the ", what, " are not finite: training has diverged; ",
-                   "lower the script's learning rate, or clip its gradients"));
+  return DivergedError(absl::StrCat("the ", what, " are not finite: training has diverged; ",
+                                    "lower the script's learning rate, or clip its gradients"));
 }
 
 // Drives the exchange around the script's steps.
@@ -95,7 +94,7 @@ class ScriptStepper final : public Stepper {
         GG_RETURN_IF_ERROR(script_.Answer({"abandoned"}));
         GG_RETURN_IF_ERROR(AwaitEndOfStep());
       }
-      return absl::IsInternal(stats.status()) ? Diverged("weights or gradients") : stats.status();
+      return IsDiverged(stats.status()) ? Diverged("weights or gradients") : stats.status();
     }
     c_.phases->DivideExchange(stats->waited, stats->mixed);
     DiscountPause(c_.phases->total(Phase::kForward) - computed);

@@ -46,7 +46,7 @@ struct ScriptView {
   void MarkIdle() {
     if (exchange != nullptr) exchange->stragglers().MarkIdle();
   }
-  void Report(const char* reason, std::string detail) const {
+  void Report(IncidentKind reason, std::string detail) const {
     view.reporter->OnIncident({.step = history.reached,
                                .partner = view.rank,
                                .worker_id = "",
@@ -54,7 +54,7 @@ struct ScriptView {
                                .detail = std::move(detail)});
   }
   // An event of the job, which shows each text once.
-  void Warn(std::string text) const { Report("script", std::move(text)); }
+  void Warn(std::string text) const { Report(IncidentKind::kScript, std::move(text)); }
 
   void StopWaiting() {
     if (alone()) return;

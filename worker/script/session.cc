@@ -145,8 +145,9 @@ absl::StatusOr<ScriptFrame> ScriptSession::Receive(const MayContinue& may_contin
   if (!frame.ok()) return Fail(frame.status());
   exited_cleanly_ = false;  // not before all its frames are read
   if (frame->op == "error") {
-    return Fail(
-        absl::FailedPreconditionError(absl::StrCat("the script failed: ", MessageOf(*frame))));
+    const bool of_device = frame->keys["device_fault"] == true;
+    return Fail({of_device ? absl::StatusCode::kInternal : absl::StatusCode::kFailedPrecondition,
+                 absl::StrCat("the script failed: ", MessageOf(*frame))});
   }
   GG_RETURN_IF_ERROR(Fail(TakeNumbers(frame->keys)));
   for (std::string& text : LinesIn(*frame, "warnings")) warnings_.push_back(std::move(text));

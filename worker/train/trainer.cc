@@ -272,7 +272,7 @@ absl::Status Trainer::Enter() {
           {.step = 0,
            .partner = view_.rank,
            .worker_id = "",
-           .reason = "merged",
+           .reason = IncidentKind::kMerged,
            .detail = absl::StrCat(
                "some workers had trained as a separate group: this replica was ", distance,
                " away from the average, weighted by each worker's progress since the split")});
@@ -487,7 +487,7 @@ absl::StatusOr<TrainingOutcome> Trainer::Leave(Kind kind, absl::Status cause) {
 }
 
 absl::Status Trainer::NoteDivergence(absl::Status status) {
-  diverged_ = absl::IsInternal(status) && view_.size > 1;
+  diverged_ = IsDiverged(status) && view_.size > 1;
   return status;
 }
 

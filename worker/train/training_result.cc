@@ -47,7 +47,7 @@ absl::Status FillModel(Device& device, Stream& stream, ParamArena& arena, Metric
   }
   if (!std::isfinite(result.squared_parameter_norm)) {
     metrics.Add(CounterId::kNonFinite, 1, "weights");
-    return absl::InternalError(
+    return DivergedError(
         "the final weights are not finite: training has diverged; lower the learning rate");
   }
   result.model_checksum = XXH3_64bits_digest(hash.get());

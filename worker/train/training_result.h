@@ -51,7 +51,7 @@ struct TrainingResult {
 void FillSums(const PhaseTimer& phases, const ExchangeStats& exchange, const TradeStats& trades,
               TrainingResult& result);
 
-// Fills in what is to be said of the final weights. kInternal: they are not finite.
+// Fills in what is to be said of the final weights. DivergedError: they are not finite.
 absl::Status FillModel(Device& device, Stream& stream, ParamArena& arena, MetricSink& metrics,
                        TrainingResult& result);
 

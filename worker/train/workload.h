@@ -10,8 +10,9 @@
 //
 // An epoch with no steps left gets only BeginEpoch and CloseEpoch. Steps are positions
 // (step_numbers.h); epochs count from 0.
-// Errors: kInternal says that the replica has diverged. kUnavailable, kDeadlineExceeded and kAborted
-// are for peers alone, since the job then waits for another view. Any other code fails the job.
+// Errors: after a DivergedError the worker gets another's replica. Any other kInternal, such as a
+// broken device, costs the job this worker. kUnavailable, kDeadlineExceeded and kAborted are for
+// peers alone, since the job then waits for another view.
 // Thread-safety: for the job thread, except Stepper::StopWaiting.
 #ifndef GOSSIPGRAD_WORKER_TRAIN_WORKLOAD_H_
 #define GOSSIPGRAD_WORKER_TRAIN_WORKLOAD_H_

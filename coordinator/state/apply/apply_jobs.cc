@@ -6,7 +6,6 @@
 #include <set>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
@@ -44,11 +43,11 @@ void AddOrCountNote(const ClusterOptions& options, JobNote note, Job* job) {
   if (++burst.count > kListed) {
     note.message = absl::StrCat(burst.count - kListed, kMore, note.message);
     note.worker_id.clear();
-    for (JobNote& old : job->notes) {
-      if (old.time < burst.since || old.reason != note.reason ||
-          !absl::StrContains(old.message, kMore))
-        continue;
-      old.message = std::move(note.message);
+    // From the second on, the newest note of this reason is the summary.
+    const auto summary =
+        std::ranges::find(job->notes.rbegin(), job->notes.rend(), note.reason, &JobNote::reason);
+    if (burst.count > kListed + 1 && summary != job->notes.rend()) {
+      summary->message = std::move(note.message);
       ++job->revision;
       return;
     }

@@ -61,12 +61,12 @@ Decision OnFailed(const ClusterState& state, const Job& job, Rank rank,
   const std::string message = absl::StrCat(absl::StatusCodeToString(in.code), ": ", in.message);
   const WorkerLoss loss = {rank, WorkerLoss::Way::kFailed, message, in.code};
   const bool newcomer = job.members[rank].joined != absl::InfiniteFuture();
-  if (job.state == JobState::kStarting && IsTheMachines(in.code) &&
+  if (job.state == JobState::kStarting && (in.worker_fault || IsTheMachines(in.code)) &&
       CanStartWithout(state, job, rank)) {
     return LoseWorker(state, job, loss, now);
   }
   // What a newcomer lacks the others have.
-  if (!Trains(job.state) || (IsTheUsersToMend(in.code) && !newcomer))
+  if (!Trains(job.state) || (IsTheUsersToMend(in.code) && !in.worker_fault && !newcomer))
     return FailJob(state, job, loss, now);
   // Those who have finished are not who is missing.
   const bool is_last = CountRemaining(job, rank) == 0 && job.index.finished > 0;

@@ -151,7 +151,7 @@ Decision Evict(const ClusterState& state, const Job& job, const std::vector<Leav
 
 Decision MeetAgain(const ClusterState& state, const Job& job, Rank rank,
                    const input::WorkerIncident& in, absl::Time now) {
-  if (in.reason != "interrupted" || in.about.view != job.view || !Trains(job.state) ||
+  if (in.kind() != IncidentKind::kInterrupted || in.about.view != job.view || !Trains(job.state) ||
       CountRemaining(job, -1) < 2 || job.gathered.has_value()) {
     return {};
   }

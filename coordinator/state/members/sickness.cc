@@ -43,11 +43,11 @@ std::string Tale(const Job& job, Rank rank) {
 
 std::vector<Event> SignsOfSickness(const Job& job, Rank rank, const input::WorkerIncident& in,
                                    absl::Time now) {
-  if (in.reason == "sick") {
+  if (in.kind() == IncidentKind::kDiverged) {
     return {event::MemberSickened{job.id, rank, now, in.detail, ""}};
   }
   const Rank partner = RankOf(job, in.partner);
-  if (in.reason != "quarantine" || partner < 0 || in.about.view != job.view) return {};
+  if (in.kind() != IncidentKind::kQuarantine || partner < 0 || in.about.view != job.view) return {};
   return {event::MemberSickened{job.id, partner, now, "", in.from.worker_id}};
 }
 

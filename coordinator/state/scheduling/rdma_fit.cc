@@ -4,17 +4,14 @@
 #include <algorithm>
 #include <string>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/strip.h"
+#include "core/rdma_offer.h"
 
 namespace gg {
 namespace {
 
-// "ethernet" of "ethernet 10.0.0.1".
 absl::string_view LinkOf(const WorkerInfo& worker) {
-  const absl::string_view text = worker.rdma;
-  return text.substr(0, text.find(' '));
+  return ParseRdmaOffer(worker.rdma).link;
 }
 
 std::string NameOf(const WorkerInfo& worker) {
@@ -23,7 +20,7 @@ std::string NameOf(const WorkerInfo& worker) {
 
 // Of a worker that has none: "this machine has no RDMA device".
 absl::string_view ReasonOf(const WorkerInfo& worker) {
-  const absl::string_view why = absl::StripPrefix(worker.rdma, "none: ");
+  const absl::string_view why = ParseRdmaOffer(worker.rdma).why_none;
   return why.empty() ? "it was started without RDMA" : why;
 }
 
@@ -34,7 +31,7 @@ bool DemandsRdma(const JobSpec& spec) {
 }
 
 bool HasRdma(const WorkerInfo& worker) {
-  return !worker.rdma.empty() && !absl::StartsWith(worker.rdma, "none");
+  return !LinkOf(worker).empty();
 }
 
 absl::Status CheckRdma(const std::vector<WorkerInfo>& members) {

@@ -232,7 +232,7 @@ TEST_F(DivergedPeer, ItsMessagesAreRefused) {
     cluster_->Train(0, 2);
     for (const float w : cluster_->worker(0).Weights()) ASSERT_TRUE(std::isfinite(w));
     ASSERT_FALSE(cluster_->worker(0).incidents().empty());
-    EXPECT_EQ(cluster_->worker(0).incidents()[0].reason, "nonfinite");
+    EXPECT_EQ(cluster_->worker(0).incidents()[0].reason, IncidentKind::kNonFinite);
   }
 }
 

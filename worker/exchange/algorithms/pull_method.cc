@@ -18,8 +18,10 @@ bool RequestMethod::AnythingOpen() {
   const absl::Duration deadline = absl::Seconds(context_.spec.deadline_seconds);
   requests_.NoteMoving(now, [this](Rank to) { return InLongTransfer(to); });
   for (const OpenRequests::Request& late : requests_.GiveUp(now - deadline)) {
-    watch_.Missed(late.to, late.step, 0, absl::DeadlineExceededError("no answer had arrived"),
-                  stats_);
+    watch_.Missed(
+        late.to, late.step, 0,
+        WithCause(absl::DeadlineExceededError("no answer had arrived"), ErrorCause::kSilence),
+        stats_);
     inbox_->LookFurther(late.to);
   }
   return requests_.any();

@@ -13,7 +13,7 @@ absl::Status CheckMean(const ExchangeContext& context, ConstFlat mean,
   for (const ConstFlat part : own) {
     GG_ASSIGN_OR_RETURN(const bool finite, AllFinite(*context.device, *context.stream, part));
     if (finite) continue;
-    return absl::InternalError(
+    return DivergedError(
         absl::StrCat("the mean of the ", what, " is not finite, because those of rank ",
                      context.rank, " are not: lower spec.learning_rate.base or look at its data"));
   }

@@ -14,7 +14,7 @@
 namespace gg {
 
 // `mean`: of `what` ("models"), on the host. `own`: what this worker gave to it, with which each tells whether it is to blame.
-// kInternal: it is, and needs the model of another. kAborted: another one is, and the job goes on in another view.
+// DivergedError: it is, and needs the model of another. kAborted: another one is, and the job goes on in another view.
 absl::Status CheckMean(const ExchangeContext& context, ConstFlat mean,
                        absl::Span<const ConstFlat> own, absl::string_view what);
 

@@ -50,7 +50,7 @@ absl::Status RunPiece(const PiecewiseMean& m, uint32_t piece, BlockingMean::Outc
 }
 
 absl::Status NotFinite(bool own) {
-  return own ? absl::InternalError("this replica is not finite: lower the learning rate")
+  return own ? DivergedError("this replica is not finite: lower the learning rate")
              : absl::AbortedError("the mean is not finite: another worker has diverged");
 }
 

@@ -21,7 +21,7 @@ bool AveragesInPieces(Device& device, const ParamArena& arena);
 
 struct PiecewiseMean {
   // Replaces `parts`, of which the first is the weights, and returns how far those have moved.
-  // kInternal, kAborted: this replica, or another, is not finite. Else as BlockingMean::Run.
+  // DivergedError, kAborted: this replica, or another, is not finite. Else as BlockingMean::Run.
   absl::StatusOr<double> Run(const std::vector<Flat>& parts, BlockingMean::Outcome& outcome) const;
 
   BlockingMean& mean;

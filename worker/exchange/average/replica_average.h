@@ -39,7 +39,7 @@ class ReplicaAverage {
   enum class When { kOpening, kTraining, kClosing };
 
   // On demand. Returns the distance of this replica's weights to the average. kDeadlineExceeded and
-  // kUnavailable name the missing rank; kInternal, kAborted: this replica, or that of another, is not
+  // kUnavailable name the missing rank; DivergedError, kAborted: this replica, or that of another, is not
   // finite (mean_check.h); or the status of Abort.
   absl::StatusOr<double> Run(uint64_t steps_done, absl::Time deadline,
                              std::optional<double> share = std::nullopt,

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "core/status.h"
 #include "worker/transport/member_name.h"
 
 namespace gg {
@@ -129,10 +129,8 @@ void PartnerWatch::Missed(Rank partner, uint64_t step, int unit, const absl::Sta
   const absl::Time now = context_.clock->Now();
   const SkipReason reason = ReasonOf(status);
   Skip(reason, stats);
-  // The other reasons for being late are whole sentences, and no time was waited for them.
-  const bool waited =
-      reason == SkipReason::kLate && absl::EndsWith(status.message(), "had arrived");
-  Tell(partner, step, SkipReasonName(reason),
+  const bool waited = HasCause(status, ErrorCause::kSilence);
+  Tell(partner, step, reason,
        absl::StrCat(
            "step ", step, " continued without bucket ", unit, " of ", Name(partner), ": ",
            status.message(),
@@ -153,7 +151,7 @@ void PartnerWatch::MissedAside(Rank partner, uint64_t step, int unit, ExchangeSt
 
 void PartnerWatch::MissedPassed(Rank partner, uint64_t step, int unit, ExchangeStats& stats) {
   Skip(SkipReason::kLate, stats);
-  Tell(partner, step, SkipReasonName(SkipReason::kLate),
+  Tell(partner, step, SkipReason::kLate,
        absl::StrCat("step ", step, " continued without bucket ", unit, " of ", Name(partner),
                     ", which has moved on to a later one: its message was lost or skipped"));
 }
@@ -169,7 +167,7 @@ void PartnerWatch::Refused(Rank partner, uint64_t step, int unit, Verdict verdic
     context_.metrics->Add(CounterId::kNonFinite, 1, "exchange");
   }
   if (guard.begun()) told_.erase({step, partner});
-  Tell(partner, step, SkipReasonName(guard.begun() ? SkipReason::kQuarantine : reason),
+  Tell(partner, step, guard.begun() ? SkipReason::kQuarantine : reason,
        absl::StrCat("step ", step, " rejected bucket ", unit, " of ", Name(partner), ": ",
                     guard.why()));
 }
@@ -177,7 +175,7 @@ void PartnerWatch::Refused(Rank partner, uint64_t step, int unit, Verdict verdic
 void PartnerWatch::SendHeldBack(Rank partner, uint64_t step, uint64_t round, int unit) {
   Count(SkipReason::kSendPending);
   if (Aside(partner, round)) return;
-  Tell(partner, step, "late",
+  Tell(partner, step, SkipReason::kLate,
        absl::StrCat("step ", step, " did not send bucket ", unit, " to ", Name(partner),
                     ", which has not received the previous messages for that bucket"));
   // Several steps: not a hiccup.
@@ -188,7 +186,7 @@ void PartnerWatch::SendFailed(Rank partner, uint64_t step, const absl::Status& s
   // Our own group closing, or the partner's step being over: nobody's fault.
   if (status.code() == absl::StatusCode::kCancelled) return;
   Count(SkipReason::kSendFailed);
-  Tell(partner, step, "lost",
+  Tell(partner, step, SkipReason::kLost,
        absl::StrCat("the message of step ", step, " to ", Name(partner),
                     " failed: ", status.message()));
   health_.Missed(partner, step, true, context_.clock->Now());
@@ -197,8 +195,7 @@ void PartnerWatch::SendFailed(Rank partner, uint64_t step, const absl::Status& s
 void PartnerWatch::AverageFailed(Rank partner, uint64_t step, const absl::Status& status) {
   Count(SkipReason::kAverage);
   if (partner < 0) return;
-  Tell(partner, step, SkipReasonName(ReasonOf(status)),
-       absl::StrCat("step ", step, ": ", status.message()));
+  Tell(partner, step, ReasonOf(status), absl::StrCat("step ", step, ": ", status.message()));
 }
 
 void PartnerWatch::Skip(SkipReason reason, ExchangeStats& stats) {
@@ -212,7 +209,7 @@ void PartnerWatch::Count(SkipReason reason) {
   context_.metrics->Add(CounterId::kGossipSkipped, 1, SkipReasonName(reason));
 }
 
-void PartnerWatch::Tell(Rank partner, uint64_t step, absl::string_view reason, std::string detail) {
+void PartnerWatch::Tell(Rank partner, uint64_t step, SkipReason reason, std::string detail) {
   if (!health_.WorthWaiting(partner, context_.clock->Now())) return;
   if (!told_.insert({step, partner}).second) return;
   // Steps only grow: what lies far back is not asked for again.
@@ -221,14 +218,14 @@ void PartnerWatch::Tell(Rank partner, uint64_t step, absl::string_view reason, s
   context_.on_incident({.step = step,
                         .partner = partner,
                         .worker_id = context_.group->view().members[partner].worker_id,
-                        .reason = std::string(reason),
+                        .reason = ParseIncident(SkipReasonName(reason)).kind,
                         .detail = std::move(detail)});
 }
 
 void PartnerWatch::TellAway(Rank partner, uint64_t step, std::string detail) {
   if (told_away_[static_cast<size_t>(partner)]) return;
   told_away_[static_cast<size_t>(partner)] = true;
-  Tell(partner, step, SkipReasonName(SkipReason::kLate), std::move(detail));
+  Tell(partner, step, SkipReason::kLate, std::move(detail));
 }
 
 std::string PartnerWatch::Name(Rank partner) const {

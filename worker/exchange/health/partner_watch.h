@@ -101,7 +101,7 @@ class PartnerWatch {
   // A unit of the partner's was not mixed.
   void Skip(SkipReason reason, ExchangeStats& stats);
   void Count(SkipReason reason);
-  void Tell(Rank partner, uint64_t step, absl::string_view reason, std::string detail);
+  void Tell(Rank partner, uint64_t step, SkipReason reason, std::string detail);
   // As Tell, and then not again before something of the partner's has come in time.
   void TellAway(Rank partner, uint64_t step, std::string detail);
   std::string Name(Rank partner) const;

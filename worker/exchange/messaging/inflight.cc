@@ -277,7 +277,7 @@ absl::Status Inflight::Await(int unit, uint64_t step, absl::Time deadline) {
   }
   if (done) return slot.result.ok() ? AwaitTask(incoming_, slot.measured) : std::move(slot.result);
   GiveUp(unit);
-  return absl::DeadlineExceededError("nothing had arrived");
+  return WithCause(absl::DeadlineExceededError("nothing had arrived"), ErrorCause::kSilence);
 }
 
 bool Inflight::Ended(int unit, uint64_t step, absl::Time deadline,

@@ -22,6 +22,7 @@
 
 #include "absl/status/status.h"
 #include "core/clock.h"
+#include "core/status.h"
 #include "worker/exchange/messaging/round_notes.h"
 #include "worker/wire/float_link.h"
 
@@ -67,7 +68,9 @@ class Mailbox {
     };
     const bool came = clock_.Await(monitor_, ready, deadline);
     if (!aborted_.ok()) return aborted_;
-    return came ? absl::OkStatus() : absl::DeadlineExceededError("nothing had arrived");
+    return came ? absl::OkStatus()
+                : WithCause(absl::DeadlineExceededError("nothing had arrived"),
+                            ErrorCause::kSilence);
   }
   // Counts as news.
   void Wake() { Set(news_, true); }

@@ -6,34 +6,33 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/strip.h"
+#include "core/rdma_offer.h"
 #include "core/status.h"
 #include "rdma/gid.h"
 
 namespace gg {
 namespace {
 
-constexpr absl::string_view kEthernetWord = "ethernet ", kInfiniBandWord = "infiniband ",
-                            kNoneWord = "none: ";
+constexpr absl::string_view kEthernetWord = "ethernet", kInfiniBandWord = "infiniband";
 
 enum class Family { kIpv4, kIpv6, kInfiniBand };
 
 // `who` has it: "this worker".
 absl::StatusOr<Family> FamilyOf(absl::string_view address, absl::string_view who) {
-  absl::string_view rest = address;
-  if (rest.empty()) {
+  const RdmaOffer offer = ParseRdmaOffer(address);
+  if (address.empty()) {
     return absl::FailedPreconditionError(absl::StrCat(who, " was started without RDMA"));
   }
-  if (absl::ConsumePrefix(&rest, kNoneWord)) {
-    return absl::FailedPreconditionError(absl::StrCat(who, " has no RDMA: ", rest));
+  if (offer.link.empty()) {
+    return absl::FailedPreconditionError(absl::StrCat(who, " has no RDMA: ", offer.why_none));
   }
-  if (absl::ConsumePrefix(&rest, kEthernetWord)) {
-    if (const auto gid = rdma::ParseAddress(rest); gid.ok()) {
+  if (offer.link == kEthernetWord) {
+    if (const auto gid = rdma::ParseAddress(offer.address); gid.ok()) {
       return rdma::IsIpv4(*gid) ? Family::kIpv4 : Family::kIpv6;
     }
   }
   uint32_t lid = 0;
-  if (absl::ConsumePrefix(&rest, kInfiniBandWord) && absl::SimpleAtoi(rest, &lid) && lid > 0) {
+  if (offer.link == kInfiniBandWord && absl::SimpleAtoi(offer.address, &lid) && lid > 0) {
     return Family::kInfiniBand;
   }
   return absl::FailedPreconditionError(
@@ -56,8 +55,8 @@ absl::string_view NameOf(Family family) {
 
 std::string RdmaAddress(const rdma::ChosenPort& port) {
   return port.port.link == rdma::Link::kEthernet
-             ? absl::StrCat(kEthernetWord, rdma::GidText(port.gid.gid))
-             : absl::StrCat(kInfiniBandWord, port.port.lid);
+             ? absl::StrCat(kEthernetWord, " ", rdma::GidText(port.gid.gid))
+             : absl::StrCat(kInfiniBandWord, " ", port.port.lid);
 }
 
 absl::Status CheckPair(absl::string_view own, absl::string_view other) {

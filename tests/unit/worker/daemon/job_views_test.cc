@@ -290,11 +290,9 @@ TEST(ReportedLoss, QuotesNoErrorOfAnotherMember) {
   };
   JobReporter reporter(std::move(parts));
   const absl::Status why = absl::UnavailableError("lost rank 2 (w12)");
-  reporter.OnLoss("w1", why);
-  reporter.OnLoss("w12", why);
-  reporter.OnUnmet({"w1", "w12"}, why);
-  const std::string other = "w1: the connection to it is lost", named = "w12: lost rank 2 (w12)";
-  EXPECT_THAT(told, ::testing::ElementsAre(other, named, other, named, ": lost rank 2 (w12)"));
+  reporter.OnUnmet({{"w1", absl::UnavailableError("reset")}, {"w12", why}}, why);
+  EXPECT_THAT(told,
+              ::testing::ElementsAre("w1: reset", "w12: lost rank 2 (w12)", ": lost rank 2 (w12)"));
 }
 
 TEST_F(ChangingJob, TheFirstOfThoseWhoAreLeftWritesTheModel) {

@@ -51,7 +51,7 @@ TEST(Faults, ALatePartnerCostsOneDeadlineAndIsNamedOnce) {
   EXPECT_EQ(incident.step, 2u);
   EXPECT_EQ(incident.partner, 1);
   EXPECT_EQ(incident.worker_id, "worker-1");
-  EXPECT_EQ(incident.reason, "late");
+  EXPECT_EQ(incident.reason, IncidentKind::kLate);
   EXPECT_EQ(
       incident.detail,
       "step 2 continued without bucket 2 of rank 1 (worker-1): nothing had arrived within 1s");
@@ -98,7 +98,7 @@ TEST(Faults, ACorruptMessageIsNotMixed) {
   SimCluster cluster(Two());
   cluster.network().fate = StepFrom1(2, {SimFate::kIsCorrupt, absl::ZeroDuration()});
   ASSERT_TRUE(cluster.Run().ok());
-  EXPECT_EQ(OnlyIncident(cluster, 0).reason, "corrupt");
+  EXPECT_EQ(OnlyIncident(cluster, 0).reason, IncidentKind::kCorrupt);
   EXPECT_EQ(cluster.stats(0).exchanges_skipped, uint64_t{kUnits});
   EXPECT_EQ(cluster.stats(0).waited, cluster.stats(1).waited) << "nothing is waited for in vain";
   EXPECT_TRUE(cluster.worker(1).incidents().empty());
@@ -123,7 +123,7 @@ TEST(Faults, ALostPartnerIsSkippedAtOnce) {
   SimCluster cluster(Two());
   cluster.clock().After(absl::Milliseconds(25), [&] { cluster.network().Kill(1); });
   ASSERT_TRUE(cluster.Run().ok());
-  EXPECT_EQ(OnlyIncident(cluster, 0).reason, "lost");
+  EXPECT_EQ(OnlyIncident(cluster, 0).reason, IncidentKind::kLost);
   EXPECT_EQ(cluster.steps_done(0), 6u);
   EXPECT_LT(cluster.stats(0).waited, absl::Milliseconds(10));
 }
@@ -156,7 +156,7 @@ TEST(Faults, NonFiniteValuesAreRefusedAndCounted) {
     for (const float v : cluster.worker(0).Momentum()) ASSERT_TRUE(std::isfinite(v));
     EXPECT_GE(cluster.worker(0).metrics().counter(CounterId::kNonFinite, "exchange"), 2);
     ASSERT_FALSE(cluster.worker(0).incidents().empty());
-    EXPECT_EQ(cluster.worker(0).incidents()[0].reason, "nonfinite");
+    EXPECT_EQ(cluster.worker(0).incidents()[0].reason, IncidentKind::kNonFinite);
     EXPECT_EQ(cluster.worker(0).incidents()[0].partner, 1);
     // Only the unit that is spoilt is refused.
     EXPECT_GT(cluster.stats(0).exchanges_done, cluster.stats(0).exchanges_skipped);

@@ -39,7 +39,7 @@ JobSpec HybridJob(int64_t group_size) {
 std::vector<std::string> GroupNotes(const Recorder& recorder) {
   std::vector<std::string> notes;
   for (const PartnerIncident& incident : recorder.incidents) {
-    if (incident.reason == "groups") notes.push_back(incident.detail);
+    if (incident.reason == IncidentKind::kGroups) notes.push_back(incident.detail);
   }
   return notes;
 }

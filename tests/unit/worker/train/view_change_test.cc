@@ -290,9 +290,10 @@ TEST_P(ViewChange, WhatWasLearntApartIsMerged) {
     EXPECT_LT(worker->recorder.epochs.back().train_loss, 1.3) << "of ln 4 = 1.39 for guessing";
     EXPECT_EQ(worker->weights, workers[0]->weights);
     const auto& incidents = worker->recorder.incidents;
-    EXPECT_EQ(std::count_if(incidents.begin(), incidents.end(),
-                            [](const PartnerIncident& i) { return i.reason == "merged"; }),
-              1);
+    EXPECT_EQ(
+        std::count_if(incidents.begin(), incidents.end(),
+                      [](const PartnerIncident& i) { return i.reason == IncidentKind::kMerged; }),
+        1);
   }
 }
 

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "core/status.h"
 #include "kernels/host_view.h"
 #include "kernels/reference/reference_device.h"
 #include "worker/elastic/muster.h"
@@ -137,7 +138,7 @@ void RunMember(ViewRun& run, Rank rank, ViewWorker& worker) {
   }
   EXPECT_EQ(outcome.ok(), !dies) << "worker " << number << ": " << worker.status;
   if (outcome.ok()) {
-    EXPECT_EQ(outcome->kind == TrainingOutcome::Kind::kDiverged, absl::IsInternal(outcome->cause));
+    EXPECT_EQ(outcome->kind == TrainingOutcome::Kind::kDiverged, IsDiverged(outcome->cause));
     worker.carried = std::move(outcome->state);
     worker.carried.standing.Leave(run.view.number);
     worker.stays.back().samples = worker.carried.samples;
