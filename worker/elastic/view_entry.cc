@@ -81,7 +81,7 @@ absl::Status ViewEntry::Run() {
   std::vector<Flat> parts = ReplicaParts(*context_.arena);
   if (joining_ && average_first_ && !AveragesInPieces(*context_.device, *context_.arena)) {
     // What is there may not be finite, and 0 times that would spoil the average.
-    // Finite weights stay: a run may still have to begin with them (Workload::starts_unequal).
+    // Finite weights stay: a run may still have to begin with them (WorkloadFacts::starts_unequal).
     for (const Flat part : parts) {
       if (part.empty()) continue;
       GG_RETURN_IF_ERROR(MakeCurrent(*context_.device, part));

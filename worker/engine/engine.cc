@@ -86,10 +86,10 @@ absl::Status Engine::Build() {
   // The graph holds a second copy of the weights.
   if (!spec_.exchange.proportional_batches) file_.graph = nullptr;
   GG_ASSIGN_OR_RETURN(const HostView weights, HostView::Of(device(), stream(), arena().weights()));
-  fingerprints_ = {.data = o_.data.fingerprint,
-                   .model = ModelFingerprint(arena(), weights.values(), spec_.model) ^
-                            (NeedsTransforms(spec_.data) ? StableHash("transforms") : 0),
-                   .model_file = file_.checksum};
+  facts_ = {.data = o_.data.fingerprint,
+            .model = ModelFingerprint(arena(), weights.values(), spec_.model) ^
+                     (NeedsTransforms(spec_.data) ? StableHash("transforms") : 0),
+            .model_file = file_.checksum};
   return absl::OkStatus();
 }
 
@@ -169,16 +169,16 @@ absl::Status Engine::WriteOutput(const std::string& path) {
   return WriteFinalModel(trained, path);
 }
 
-absl::StatusOr<double> Engine::MeasureSpeed(Clock& clock,
-                                            const std::function<absl::Status()>& may_continue) {
-  return gg::MeasureSpeed(
-      device(), *network_, *o_.data.train,
-      {.spec = spec_.data, .seed = spec_.train.seed, .bad_records = bad_records_}, clock,
-      may_continue);
-}
-
-int64_t Engine::min_batch_size() const {
-  return std::max(NeedsOf(spec_.model).least_batch, file_.least_batch);
+absl::Status Engine::FitBatchToSpeed(Clock& clock,
+                                     const std::function<absl::Status()>& may_continue,
+                                     const ChooseBatch& choose) {
+  const SampleLoaderOptions load = {
+      .spec = spec_.data, .seed = spec_.train.seed, .bad_records = bad_records_};
+  GG_ASSIGN_OR_RETURN(const double speed,
+                      MeasureSpeed(device(), *network_, *o_.data.train, load, clock, may_continue));
+  GG_ASSIGN_OR_RETURN(const int64_t size,
+                      choose(speed, std::max(NeedsOf(spec_.model).least_batch, file_.least_batch)));
+  return SetBatchSize(size);
 }
 
 absl::Status Engine::SetBatchSize(int64_t batch_size) {

@@ -46,7 +46,7 @@ class Engine final : public Workload {
   Stream& stream() override { return network_->stream(); }
   int64_t samples() const override { return o_.data.train->size(); }
   int64_t batch_size() const override { return network_->batch_size(); }
-  WorkloadFingerprints fingerprints() const override { return fingerprints_; }
+  WorkloadFacts facts() const override { return facts_; }
 
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override;
   absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) override;
@@ -59,14 +59,13 @@ class Engine final : public Workload {
   absl::Status CheckOutput() override;
   absl::Status WriteOutput(const std::string& path) override;
 
-  absl::StatusOr<double> MeasureSpeed(Clock& clock,
-                                      const std::function<absl::Status()>& may_continue) override;
-  int64_t min_batch_size() const override;
-  absl::Status SetBatchSize(int64_t batch_size) override;
+  absl::Status FitBatchToSpeed(Clock& clock, const std::function<absl::Status()>& may_continue,
+                               const ChooseBatch& choose) override;
 
  private:
   explicit Engine(EngineOptions options) : o_(std::move(options)) {}
   absl::Status Build();
+  absl::Status SetBatchSize(int64_t batch_size);
   absl::StatusOr<Recipe> RecipeFor(const model::Graph& graph);
   absl::StatusOr<model::Graph> Exported() const;
 
@@ -77,7 +76,7 @@ class Engine final : public Workload {
   ModelFile file_;         // without its graph where the network is made only once
   std::unique_ptr<Network> network_;
   FrozenWeights frozen_;
-  WorkloadFingerprints fingerprints_;  // of the initial weights
+  WorkloadFacts facts_;  // of the initial weights
 };
 
 }  // namespace gg

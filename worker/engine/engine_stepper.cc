@@ -89,10 +89,9 @@ class EngineStepper final : public Stepper {
     return absl::OkStatus();
   }
 
-  void Serve(ExchangeContext& exchange) override { updater_->Serve(exchange); }
-
   absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(
       ExchangeContext exchange) override {
+    updater_->Serve(exchange);
     if (!view_.exchange.algorithm->splits_layers) return MakeExchange(std::move(exchange));
     if (!parts_.device->uses_host_memory()) {
       return absl::InvalidArgumentError(absl::StrCat(
@@ -103,19 +102,7 @@ class EngineStepper final : public Stepper {
         ChooseHybridLayout(*parts_.network, view_.size, view_.spec.exchange.group_size);
     if (view_.size > 1) groups_ = layout.note;
     if (layout.split.empty()) return MakeExchange(std::move(exchange));
-    GG_ASSIGN_OR_RETURN(
-        std::unique_ptr<HybridExchange> hybrid,
-        MakeHybridExchange(std::move(exchange), std::move(layout), *parts_.network, *c_.phases));
-    hybrid_ = hybrid.get();
-    return hybrid;
-  }
-
-  absl::Status GatherState() override {
-    return hybrid_ == nullptr ? absl::OkStatus() : hybrid_->GatherState();
-  }
-
-  WholeParts GatherOnLeaving(bool continues) override {
-    return hybrid_ == nullptr ? WholeParts() : hybrid_->GatherOnLeaving(continues);
+    return MakeHybridExchange(std::move(exchange), std::move(layout), *parts_.network, *c_.phases);
   }
 
   absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch, ExchangeStrategy& exchange) override {
@@ -282,8 +269,7 @@ class EngineStepper final : public Stepper {
   std::unique_ptr<Updater> updater_;
   std::unique_ptr<SampleFeed> feed_;
   std::optional<StepLoop> loop_;
-  HybridExchange* hybrid_ = nullptr;  // the trainer's; null: no layer is split
-  std::string groups_;                // HybridLayout::note
+  std::string groups_;  // HybridLayout::note
   OpenEpochs open_;
   SampleSet* read_ = nullptr;  // of the present epoch
   Score own_score_;            // of this replica on the whole test set

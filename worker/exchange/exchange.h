@@ -138,6 +138,12 @@ class StragglerControl {
   virtual void SkipRounds(uint64_t /*at_least*/) {}
 };
 
+// What of a replica is up to date, where the members have split the model among them.
+struct WholeParts {
+  bool weights = true;
+  bool optimizer_state = true;
+};
+
 class ExchangeStrategy {
  public:
   virtual ~ExchangeStrategy() = default;
@@ -161,6 +167,12 @@ class ExchangeStrategy {
   // the weights are then the replica's own. Algorithms whose workers end at different times take
   // the time until `deadline` as the heartbeat timeout, and as much again for the average itself.
   virtual absl::StatusOr<double> AverageReplicas(absl::Time deadline) = 0;
+
+  // Where members split the model: collects the others' slices. After Settle(); all members call it.
+  virtual absl::Status GatherState() { return absl::OkStatus(); }
+  // Likewise, once, where a view ends without agreement; works after Abort, and cannot be aborted.
+  // Aborts the step on the other members of the group. Slices travel if one of them `continues`.
+  virtual WholeParts GatherOnLeaving(bool /*continues*/) { return {}; }
 
   // Unblocks a waiting training thread with `why`. May be called from any thread; idempotent.
   virtual void Abort(absl::Status why) = 0;

@@ -39,10 +39,10 @@ struct GradientShare {
   }
 };
 
-class Hybrid final : public HybridExchange {
+class Hybrid final : public NeedsAll {
  public:
   Hybrid(ExchangeContext context, HybridLayout layout, Network& network)
-      : HybridExchange(std::move(context)),
+      : NeedsAll(std::move(context)),
         layout_(std::move(layout)),
         network_(network),
         plan_(PlanUnits(*context_.arena, 1, context_.spec.bucket_bytes)),
@@ -369,10 +369,10 @@ class Hybrid final : public HybridExchange {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<HybridExchange>> MakeHybridExchange(ExchangeContext context,
-                                                                   HybridLayout layout,
-                                                                   Network& network,
-                                                                   PhaseTimer& phases) {
+absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeHybridExchange(ExchangeContext context,
+                                                                     HybridLayout layout,
+                                                                     Network& network,
+                                                                     PhaseTimer& phases) {
   auto exchange = std::make_unique<Hybrid>(std::move(context), std::move(layout), network);
   GG_RETURN_IF_ERROR(exchange->Build(phases));
   return exchange;

@@ -15,7 +15,6 @@
 #define GOSSIPGRAD_WORKER_HYBRID_HYBRID_EXCHANGE_H_
 
 #include <memory>
-#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -23,29 +22,15 @@
 #include "worker/hybrid/hybrid_layout.h"
 #include "worker/nn/network.h"
 #include "worker/train/phase_timer.h"
-#include "worker/train/workload.h"
 
 namespace gg {
 
-class HybridExchange : public NeedsAll {
- public:
-  using NeedsAll::NeedsAll;
-
-  // After Settle(); all members call it. Errors as for a step.
-  virtual absl::Status GatherState() = 0;
-
-  // Once, where a view ends otherwise than by agreement; works after Abort, and cannot be aborted.
-  // Breaks off the step on the other members of the group, which then call it too. Slices travel if
-  // one of them `continues`, and not otherwise.
-  virtual WholeParts GatherOnLeaving(bool continues) = 0;
-};
-
 // layout.split is not empty, context.device uses host memory and update_range is set. `network` and
 // `phases` must outlive the exchange. Errors: no memory; the device refuses a slice.
-absl::StatusOr<std::unique_ptr<HybridExchange>> MakeHybridExchange(ExchangeContext context,
-                                                                   HybridLayout layout,
-                                                                   Network& network,
-                                                                   PhaseTimer& phases);
+absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeHybridExchange(ExchangeContext context,
+                                                                     HybridLayout layout,
+                                                                     Network& network,
+                                                                     PhaseTimer& phases);
 
 }  // namespace gg
 

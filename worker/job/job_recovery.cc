@@ -26,10 +26,10 @@ JobRecovery::JobRecovery(const JobParts& parts, const gossipgrad::v1::Assign& as
       spec_(spec),
       workload_(workload),
       membership_(membership),
-      checkpoints_(parts, assign.job_id(), spec, workload.fingerprints().data,
+      checkpoints_(parts, assign.job_id(), spec, workload.facts().data,
                    std::move(on_thread_start)) {
   if (!checkpoints_.writes() && !parts.saved_models.empty()) {
-    saved_.emplace(parts, assign.job_id(), spec, workload.fingerprints().data);
+    saved_.emplace(parts, assign.job_id(), spec, workload.facts().data);
   }
 }
 

@@ -162,7 +162,7 @@ JobRun::Next JobRun::Start() {
   Standing start;
   workload_->SkipToStart(start);
   const bool needs_rendezvous =
-      workload_->starts_unequal() && (here().group != nullptr || start != Standing());
+      workload_->facts().starts_unequal && (here().group != nullptr || start != Standing());
   if (!resumed->has_value() && !needs_rendezvous) return JobState::kTraining;
   trainer_.reset();
   carried_ = std::move(*resumed).value_or(Untrained());
@@ -270,11 +270,10 @@ JobRun::Next JobRun::Rendezvous() {
   absl::StatusOr<Standing> all = membership_.Rendezvous(own, workload_->samples(), timeout);
   carried_->standing.epoch = own.epoch;
   if (!all.ok()) return broken(all.status());
-  GG_ASSIGN_OR_RETURN(std::vector<uint64_t> traits, workload_->Traits(*all));
-  if (const absl::Status compared = membership_.KeepCommon(traits, timeout); !compared.ok())
-    return broken(compared);
-  workload_->OnCommonTraits(traits);
-  if (workload_->starts_unequal() && all->epoch == 0 &&
+  const absl::Status compared = workload_->CompareMembers(
+      *all, [&](std::vector<uint64_t>& traits) { return membership_.KeepCommon(traits, timeout); });
+  if (!compared.ok()) return broken(compared);
+  if (workload_->facts().starts_unequal && all->epoch == 0 &&
       all->SamplesRead(workload_->samples()) == 0 &&
       std::ranges::count(all->has_model, true) == 0) {
     all->has_model.front() = true;  // the run begins with the initial weights of rank 0
@@ -371,7 +370,7 @@ JobRun::Next JobRun::AfterBrokenTalk(absl::Status status) {
 }
 
 TrainingState JobRun::Untrained() const {
-  return {.standing = {.has_model = {!workload_->starts_unequal()},
+  return {.standing = {.has_model = {!workload_->facts().starts_unequal},
                        .batches = {workload_->batch_size()}}};
 }
 
@@ -448,32 +447,34 @@ absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Sta
 
 absl::Status JobRun::UseProportionalBatches() {
   trainer_.reset();
+  std::vector<int64_t> batches;
+  const auto choose = [&](double own, int64_t min_size) -> absl::StatusOr<int64_t> {
+    GG_ASSIGN_OR_RETURN(const std::vector<float> speeds, membership_.ShareSpeeds(*device_, own));
+    GG_ASSIGN_OR_RETURN(batches, ShareBatches(speeds, spec_.train.batch_size, min_size));
+    parts_.log->Info("batches in proportion to speed",
+                     {{"samples_per_second", absl::StrCat(own)},
+                      {"batch_sizes_by_rank", absl::StrJoin(batches, ",")}});
+    return batches[static_cast<size_t>(here().rank)];
+  };
   // Measured now that all are here: a worker is as fast as it is next to the others.
-  GG_ASSIGN_OR_RETURN(const double own,
-                      workload_->MeasureSpeed(*parts_.clock, [this] { return orders_.stop(); }));
-  GG_ASSIGN_OR_RETURN(const std::vector<float> speeds, membership_.ShareSpeeds(*device_, own));
-  GG_ASSIGN_OR_RETURN(std::vector<int64_t> batches,
-                      ShareBatches(speeds, spec_.train.batch_size, workload_->min_batch_size()));
-  parts_.log->Info("batches in proportion to speed",
-                   {{"samples_per_second", absl::StrCat(own)},
-                    {"batch_sizes_by_rank", absl::StrJoin(batches, ",")}});
-  GG_RETURN_IF_ERROR(workload_->SetBatchSize(batches[static_cast<size_t>(here().rank)]));
+  GG_RETURN_IF_ERROR(workload_->FitBatchToSpeed(
+      *parts_.clock, [this] { return orders_.stop(); }, choose));
   return MakeTrainer(std::move(batches));
 }
 
 void JobRun::ReportPrepared(const View& view) {
-  const WorkloadFingerprints fingerprints = workload_->fingerprints();
+  const WorkloadFacts facts = workload_->facts();
   gossipgrad::v1::WorkerMessage message;
   gossipgrad::v1::Prepared& prepared = *message.mutable_prepared();
   prepared.set_job_id(job_id_);
   prepared.set_view(view.number);
   prepared.set_shuffles_first_shards(true);
-  prepared.set_data_fingerprint(fingerprints.data);
-  prepared.set_model_fingerprint(fingerprints.model);
-  prepared.set_model_file_checksum(fingerprints.model_file);
+  prepared.set_data_fingerprint(facts.data);
+  prepared.set_model_fingerprint(facts.model);
+  prepared.set_model_file_checksum(facts.model_file);
   prepared.set_schedule_fingerprint(FingerprintOfSchedule(spec_, view));
   prepared.set_parameter_count(workload_->arena().parameter_count());
-  prepared.set_sends_16_bits(workload_->sends_16_bits());
+  prepared.set_sends_16_bits(facts.sends_16_bits);
   prepared.set_steps_per_epoch(plan_.steps_per_epoch);
   prepared.set_total_steps(plan_.total_steps);
   prepared.set_transport(transport_);

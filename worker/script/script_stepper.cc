@@ -54,12 +54,9 @@ class ScriptStepper final : public Stepper {
     if (codec_ != nullptr) codec_->Close();
   }
 
-  void Serve(ExchangeContext& exchange) override {
-    exchange.update = [this](BlockIndex, uint64_t) { return Update(); };
-  }
-
   absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(
       ExchangeContext exchange) override {
+    exchange.update = [this](BlockIndex, uint64_t) { return Update(); };
     const ExchangeSpec& spec = view_.spec.exchange;
     if (v_.alone() || !v_.parts.all_encode) return MakeExchange(std::move(exchange));
     if (v_.equal_replicas()) {
@@ -103,7 +100,8 @@ class ScriptStepper final : public Stepper {
     stop_.Reach(reader_.next());
     const std::optional<double> loss = LossIn(script_.logged().newest());
     step_metrics_.Count(samples, loss, view_.clock->Now() - begin);
-    return StepOutcome{loss.value_or(0), script_.learning_rate(), *stats, samples};
+    return StepOutcome{loss.value_or(0), script_.learning_rate(), *stats,
+                       samples,          /*ring_bytes=*/0,        &script_.logged().newest()};
   }
 
   absl::Status EndEpoch(uint64_t /*step*/) override {
@@ -145,8 +143,6 @@ class ScriptStepper final : public Stepper {
     return v_.parts.replica->KeepOutput(view_.rank == 0);
   }
 
-  bool SavesLast() const override { return true; }
-
   absl::Status Release(TrainingResult& result) override {
     std::vector<EpochSummary>& epochs = c_.state->epochs;
     const auto last =
@@ -165,7 +161,6 @@ class ScriptStepper final : public Stepper {
     return absl::OkStatus();
   }
 
-  const NamedNumbers* logged() const override { return &script_.logged().newest(); }
   void UpdateState() override { reader_.UpdateState(); }
   void StopWaiting() override { v_.StopWaiting(); }
 

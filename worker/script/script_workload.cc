@@ -97,7 +97,6 @@ class ScriptWorkload final : public Workload {
   Stream& stream() override { return *stream_; }
   int64_t samples() const override { return declared_.samples; }
   int64_t batch_size() const override { return declared_.batch_size; }
-  bool starts_unequal() const override { return true; }
 
   void SkipToStart(Standing& all) const override {
     const auto per_epoch = declared_.steps > 0 ? static_cast<uint64_t>(samples()) : 1;
@@ -108,19 +107,23 @@ class ScriptWorkload final : public Workload {
 
   // Checkpoints record only `data`, so a resumed job may have more epochs or another batch size.
   // It is 0 exactly if there are no samples, which the coordinator goes by.
-  WorkloadFingerprints fingerprints() const override {
+  WorkloadFacts facts() const override {
     return {.data = declared_.steps > 0 ? 0 : StableHash(EpochText()),
             .model = StableHash(absl::StrJoin(
                 std::tuple(kScriptProtocolVersion, declared_.model, declared_.weight_floats,
                            batch_size(), declared_.epochs, declared_.steps, declared_.last_samples,
                            declared_.global_batch, declared_.dataset, int{declared_.rounds}),
-                " "))};
+                " ")),
+            .starts_unequal = true,
+            .sends_16_bits =
+                all_encode_ && declared_.has_16_bits && GossipsThroughSlots(o_.spec.exchange)};
   }
 
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override {
     if (declared_.steps > 0) {
       return TrainingPlan{.steps_per_epoch = static_cast<uint64_t>(samples()),
-                          .total_steps = declared_.steps};
+                          .total_steps = declared_.steps,
+                          .saves_last = true};
     }
     const std::vector<int64_t> of_step(batches.size(),
                                        declared_.StepSamples(static_cast<int>(batches.size())));
@@ -131,7 +134,8 @@ class ScriptWorkload final : public Workload {
                                                      kMaxScriptSteps, " steps: lower its epochs"));
     }
     return TrainingPlan{.steps_per_epoch = steps,
-                        .total_steps = steps * (declared_.epochs - 1) + last};
+                        .total_steps = steps * (declared_.epochs - 1) + last,
+                        .saves_last = true};
   }
 
   absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) override {
@@ -144,23 +148,17 @@ class ScriptWorkload final : public Workload {
                              context);
   }
 
-  absl::StatusOr<std::vector<uint64_t>> Traits(const Standing& all) override {
+  absl::Status CompareMembers(const Standing& all, const KeepCommon& keep_common) override {
     std::vector<uint64_t> traits = {declared_.codec, 0};
     // The scripts of a new run have made their weights equal, unless they loaded others since.
     if (std::ranges::count(all.has_model, true) == 0) {
       GG_ASSIGN_OR_RETURN(const std::string weights, session_.GetState("fingerprint"));
       traits[1] = weights.empty() ? 0 : StableHash(weights);
     }
-    return traits;
-  }
-
-  void OnCommonTraits(const std::vector<uint64_t>& traits) override {
+    GG_RETURN_IF_ERROR(keep_common(traits));
     all_encode_ = traits[0] != 0;
     all_equal_ = traits[1] != 0;
-  }
-
-  bool sends_16_bits() const override {
-    return all_encode_ && declared_.has_16_bits && GossipsThroughSlots(o_.spec.exchange);
+    return absl::OkStatus();
   }
 
   ExtraState extra_state() override {

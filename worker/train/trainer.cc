@@ -122,7 +122,6 @@ absl::Status Trainer::Build() {
                                             .may_continue = [this] { return MayEvaluate(); },
                                             .may_finish = [this] { return Requested().status(); },
                                             .save_last = [this] { return SaveLast(); }}));
-  meter_.Show(stepper_->logged());
   if (resumed() && view_.size > 1) {
     entry_ = std::make_unique<ViewEntry>(AmongAll(), *view_.standing, workload.extra_state());
   }
@@ -139,7 +138,6 @@ absl::Status Trainer::Build() {
     incident.step = numbers_.PositionOf(incident.step);
     view_.reporter->OnIncident(incident);
   };
-  stepper_->Serve(exchange);
   GG_ASSIGN_OR_RETURN(exchange_, stepper_->MakeStrategy(std::move(exchange)));
   return absl::OkStatus();
 }
@@ -166,7 +164,7 @@ absl::StatusOr<TrainingOutcome> Trainer::Run() {
   // Whatever a stop request broke, it is the reason.
   if (absl::Status stop = Requested().status(); !stop.ok()) {
     // The others may continue, and need what only this worker has.
-    if (!ended.ok() || ended->has_value()) stepper_->GatherOnLeaving(/*continues=*/false);
+    if (!ended.ok() || ended->has_value()) exchange_->GatherOnLeaving(/*continues=*/false);
     return stop;
   }
   if (!ended.ok()) {
@@ -306,6 +304,7 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, const EpochShare
     ++state_.epoch_steps;
     view_.metrics->Set(GaugeId::kLearningRate, done->learning_rate);
     view_.metrics->Set(GaugeId::kEpoch, EpochsAt(step));
+    meter_.Show(done->logged);
     ProbeLink(done->ring_bytes);
     meter_.AfterStep(step, EpochsAt(step), done->loss, done->learning_rate, state_.exchange,
                      done->exchange.partner_distance, phases_);
@@ -397,7 +396,7 @@ Trainer::Exit Trainer::Checkpoint(uint64_t step) {
     return *all_here ? std::optional(Kind::kCheckpointDue) : std::nullopt;
   }
   if (!c_.save) return std::nullopt;
-  if (step == plan_.total_steps && stepper_->SavesLast()) {
+  if (step == plan_.total_steps && plan_.saves_last) {
     state_.standing.checkpoints += due - 1;
     return std::nullopt;
   }
@@ -474,7 +473,7 @@ absl::StatusOr<TrainingOutcome> Trainer::Leave(Kind kind, absl::Status cause) {
   if (!settled.ok() && meets) kind = Kind::kViewChanged;
   WholeParts whole;
   if (!meets || !settled.ok()) {
-    whole = stepper_->GatherOnLeaving(/*continues=*/kind != Kind::kDiverged);
+    whole = exchange_->GatherOnLeaving(/*continues=*/kind != Kind::kDiverged);
     // The parts of the optimizer's state that others held are gone with them.
     if (view_.exchange.algorithm->shards_optimizer) whole.optimizer_state = false;
   }
@@ -504,7 +503,7 @@ absl::Status Trainer::Settle() {
 
 absl::Status Trainer::Consolidate() {
   GG_RETURN_IF_ERROR(Settle());
-  if (!view_.exchange.algorithm->shards_optimizer) return stepper_->GatherState();
+  if (!view_.exchange.algorithm->shards_optimizer) return exchange_->GatherState();
   const absl::Duration timeout = absl::Seconds(view_.spec.exchange.collective_seconds);
   return exchange_->AverageReplicas(view_.clock->Now() + timeout).status();
 }

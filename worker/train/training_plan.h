@@ -24,6 +24,7 @@ struct TrainingPlan {
   uint64_t total_steps = 0;
   std::string note = "";    // for people: what a later view does otherwise than the job says
   bool regression = false;  // no sample is correct or wrong
+  bool saves_last = false;  // the workload has work to do before the last checkpoint
 };
 
 // `batches`: of each worker, by rank. kInvalidArgument: the job cannot run on so many workers or samples; the message says what to

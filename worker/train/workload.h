@@ -5,7 +5,7 @@
 //
 // The trainer calls a stepper in this order, and may leave the view between any two calls:
 //
-//   Serve; MakeStrategy; for each epoch { BeginEpoch; Step...; EndEpoch; [Evaluate]; CloseEpoch };
+//   MakeStrategy; for each epoch { BeginEpoch; Step...; EndEpoch; [Evaluate]; CloseEpoch };
 //   EndTraining; Finish; Release
 //
 // An epoch with no steps left gets only BeginEpoch and CloseEpoch. Steps are positions
@@ -81,7 +81,7 @@ struct StepperContext {
   std::function<absl::Status()> may_continue;
   // The same for work without which the replica cannot be saved: no error if the job is suspended.
   std::function<absl::Status()> may_finish = nullptr;
-  // Saves the checkpoint of the run's end, if one is due. For Release, if Stepper::SavesLast.
+  // Saves the checkpoint of the run's end, if one is due. For Release, if TrainingPlan::saves_last.
   std::function<absl::Status()> save_last = nullptr;
 };
 
@@ -99,30 +99,17 @@ struct StepOutcome {
   double learning_rate = 0;
   ExchangeStats exchange = {};
   std::optional<uint64_t> samples = std::nullopt;  // none: a whole batch
-  double ring_bytes = 0;  // that the sample ring has sent per step, while it ran
-};
-
-// What of a replica is up to date, where the members have split the model among them.
-struct WholeParts {
-  bool weights = true;
-  bool optimizer_state = true;
+  double ring_bytes = 0;                 // that the sample ring has sent per step, while it ran
+  const NamedNumbers* logged = nullptr;  // the newest; lives as long as the stepper
 };
 
 class Stepper {
  public:
   virtual ~Stepper() = default;
 
-  // Gives the exchange its calls to the optimizer.
-  virtual void Serve(ExchangeContext& exchange) = 0;
-  // After Serve. A workload that splits its model makes an exchange of its own.
-  virtual absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(ExchangeContext exchange) {
-    return MakeExchange(std::move(exchange));
-  }
-  // Of such a workload, for a checkpoint, after the exchange has settled; all members call it.
-  virtual absl::Status GatherState() { return absl::OkStatus(); }
-  // Likewise, but the members may not all be there. Once, when this worker leaves the view or, unless
-  // it `continues`, the job.
-  virtual WholeParts GatherOnLeaving(bool /*continues*/) { return {}; }
+  // Gives `exchange` its calls to the optimizer, and makes the strategy of it.
+  virtual absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(
+      ExchangeContext exchange) = 0;
 
   // `exchange` is the same for all epochs, and is destroyed before the stepper.
   virtual absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch, ExchangeStrategy& exchange) = 0;
@@ -142,13 +129,8 @@ class Stepper {
   virtual absl::Status EndTraining() { return absl::OkStatus(); }
   // Fills in the scores of the final weights, which are the members' mean if `averaged`.
   virtual absl::Status Finish(bool averaged, TrainingResult& result) = 0;
-  // The workload has work to do between the final average and the last checkpoint.
-  virtual bool SavesLast() const { return false; }
   // The trainer is done with the arena.
   virtual absl::Status Release(TrainingResult& /*result*/) { return absl::OkStatus(); }
-
-  // For the progress reports; lives as long as the stepper. May be null.
-  virtual const NamedNumbers* logged() const { return nullptr; }
 
   // Brings StepperContext::state up to date before it is reported or stored.
   virtual void UpdateState() {}
@@ -156,11 +138,13 @@ class Stepper {
   virtual void StopWaiting() {}
 };
 
-// Checksums of what must be equal on all members.
-struct WorkloadFingerprints {
+struct WorkloadFacts {
+  // Checksums of what must be equal on all members.
   uint64_t data = 0;
   uint64_t model = 0;
-  uint64_t model_file = 0;  // 0 = there is none
+  uint64_t model_file = 0;      // 0 = there is none
+  bool starts_unequal = false;  // initial weights may differ, so a run begins with rank 0's
+  bool sends_16_bits = false;   // as gossipgrad.v1.Prepared
 };
 
 class Workload {
@@ -172,23 +156,19 @@ class Workload {
   virtual Stream& stream() = 0;         // where gradients are computed
   virtual int64_t samples() const = 0;  // of an epoch
   virtual int64_t batch_size() const = 0;
-  virtual WorkloadFingerprints fingerprints() const = 0;
-  // The members' initial weights may differ, so a run begins with those of rank 0.
-  virtual bool starts_unequal() const { return false; }
-  // Of such a workload: marks as read what lies before the position at which a new run begins.
+  virtual WorkloadFacts facts() const = 0;
+  // Marks as read what lies before the position at which a new run begins.
   virtual void SkipToStart(Standing& /*all*/) const {}
 
   // `batches` by rank. kInvalidArgument: it cannot run on these workers; says what to change.
   virtual absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const = 0;
   virtual absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) = 0;
-  // Numbers that the members compare after each rendezvous, equally many on all. OnCommonTraits
-  // gets them back, with 0 for each that differs.
-  virtual absl::StatusOr<std::vector<uint64_t>> Traits(const Standing& /*all*/) {
-    return std::vector<uint64_t>();
+  // After each rendezvous. `keep_common` takes equally many numbers on all members, and sets those
+  // that differ to 0.
+  using KeepCommon = std::function<absl::Status(std::vector<uint64_t>&)>;
+  virtual absl::Status CompareMembers(const Standing& /*all*/, const KeepCommon& /*keep_common*/) {
+    return absl::OkStatus();
   }
-  virtual void OnCommonTraits(const std::vector<uint64_t>& /*traits*/) {}
-  // As gossipgrad.v1.Prepared.
-  virtual bool sends_16_bits() const { return false; }
   // What a joining worker needs beside the arena.
   virtual ExtraState extra_state() { return {}; }
 
@@ -209,13 +189,14 @@ class Workload {
   virtual absl::Status CheckOutput() { return Lacks("model file"); }
   virtual absl::Status WriteOutput(const std::string& /*path*/) { return Lacks("model file"); }
 
-  // spec.exchange.proportional_batches: samples per second; then a new start with that batch size.
-  virtual absl::StatusOr<double> MeasureSpeed(
-      Clock&, const std::function<absl::Status()>& /*may_continue*/) {
+  // spec.exchange.proportional_batches: starts again with the batch size that `choose` returns.
+  using ChooseBatch =
+      std::function<absl::StatusOr<int64_t>(double samples_per_second, int64_t min_size)>;
+  virtual absl::Status FitBatchToSpeed(Clock&,
+                                       const std::function<absl::Status()>& /*may_continue*/,
+                                       const ChooseBatch& /*choose*/) {
     return Lacks("proportional batches");
   }
-  virtual int64_t min_batch_size() const { return 1; }
-  virtual absl::Status SetBatchSize(int64_t) { return Lacks("proportional batches"); }
 
  private:
   static absl::Status Lacks(const std::string& what) {

@@ -43,11 +43,13 @@ class QuadraticStepper final : public Stepper {
   QuadraticStepper(ParamArena& arena, StepperContext context, Trace& trace)
       : arena_(arena), c_(std::move(context)), trace_(trace) {}
 
-  void Serve(ExchangeContext& exchange) override {
+  absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(
+      ExchangeContext exchange) override {
     exchange.update = [this](BlockIndex, uint64_t) {
       for (size_t i = 0; i < 2; ++i) arena_.weights()[i] -= Rate() * arena_.gradients()[i];
       return absl::OkStatus();
     };
+    return MakeExchange(std::move(exchange));
   }
 
   absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch, ExchangeStrategy& exchange) override {
@@ -126,7 +128,7 @@ class Quadratic final : public Workload {
   Stream& stream() override { return *stream_; }
   int64_t samples() const override { return kPoints; }
   int64_t batch_size() const override { return kPointsPerStep; }
-  WorkloadFingerprints fingerprints() const override { return {}; }
+  WorkloadFacts facts() const override { return {}; }
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override {
     return PlanTraining(spec_, kPoints, batches);
   }

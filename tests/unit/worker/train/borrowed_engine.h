@@ -28,7 +28,7 @@ class BorrowedEngine final : public Workload {
   Stream& stream() override { return parts_.network->stream(); }
   int64_t samples() const override { return parts_.train->size(); }
   int64_t batch_size() const override { return parts_.network->batch_size(); }
-  WorkloadFingerprints fingerprints() const override { return {}; }
+  WorkloadFacts facts() const override { return {}; }
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override {
     return PlanEngine(spec_, *parts_.train, *parts_.test, batches);
   }
