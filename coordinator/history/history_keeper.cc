@@ -68,6 +68,7 @@ void ForEachSeries(v1::WorkerTrack* track, Change change) {
   change(track->mutable_step_seconds());
   change(track->mutable_data_seconds());
   change(track->mutable_wait_seconds());
+  change(track->mutable_slowness());
 }
 
 // Mean step of a worker while it was there.
@@ -98,6 +99,7 @@ void AddPace(const StepPace& pace, int points, double weight, v1::WorkerTrack* t
   add(pace.step_seconds, track->mutable_step_seconds());
   add(pace.data_seconds, track->mutable_data_seconds());
   add(pace.wait_seconds, track->mutable_wait_seconds());
+  add(pace.slowness, track->mutable_slowness());
 }
 
 // Gives the slowest worker without a track that of the fastest one with, where it is much slower.
@@ -110,6 +112,20 @@ void ReplaceFastest(const std::vector<std::pair<double, std::string>>& others,
   if (slowest->first <= kSlower * Slowness(*fastest)) return;
   fastest->Clear();
   fastest->set_worker_id(slowest->second);
+}
+
+// For a history that an earlier release has written.
+void DeriveSlowness(const v1::JobHistory& history, v1::WorkerTrack* track) {
+  track->clear_slowness();
+  for (int point = 0; point < track->step_seconds_size(); ++point) {
+    std::vector<double> others;
+    for (const v1::WorkerTrack& other : history.workers()) {
+      if (&other != track && point < other.step_seconds_size() && other.step_seconds(point) > 0)
+        others.push_back(other.step_seconds(point));
+    }
+    const double own = track->step_seconds(point), median = UpperMedian(std::move(others));
+    track->add_slowness(own < 0 || median == 0 ? kAbsent : static_cast<float>(own / median));
+  }
 }
 
 }  // namespace
@@ -128,6 +144,7 @@ absl::StatusOr<HistoryKeeper> HistoryKeeper::Read(absl::string_view stored) {
   const int points = from.history().points_size();
   bool sound = parsed && from.version() > 0 && from.span_ms() > 0 && from.samples_size() == points;
   for (v1::WorkerTrack& track : *from.mutable_history()->mutable_workers()) {
+    if (track.slowness_size() != points) DeriveSlowness(from.history(), &track);
     ForEachSeries(&track, [&](const Series* series) { sound = sound && series->size() == points; });
   }
   if (!sound) {

@@ -87,9 +87,10 @@ std::optional<HistorySample> SampleOf(const Job& job, const JobProgress& progres
     const double whole = report.step_seconds + report.step_wait_seconds;
     if (!(whole > 0) || member.phase == MemberPhase::kFinished) continue;
     waits.push_back(report.step_wait_seconds / whole);
-    sample.workers[member.worker.worker_id] = {static_cast<float>(report.step_seconds),
-                                               static_cast<float>(report.step_data_seconds),
-                                               static_cast<float>(report.step_wait_seconds)};
+    sample.workers[member.worker.worker_id] = {
+        static_cast<float>(report.step_seconds), static_cast<float>(report.step_data_seconds),
+        static_cast<float>(report.step_wait_seconds),
+        static_cast<float>(member.pace.slowness > 0 ? member.pace.slowness : kUnknown)};
   }
   if (losses.empty() && sample.workers.empty() && progress.logged.empty()) return std::nullopt;
   for (const JobMember& member : job.gone) skipped += member.progress.skipped_exchanges;

@@ -19,6 +19,7 @@ struct StepPace {
   float step_seconds = 0;
   float data_seconds = 0;
   float wait_seconds = 0;
+  float slowness = -1;  // a ratio; negative = not known
 };
 
 struct HistorySample {

@@ -45,12 +45,6 @@ double ConsensusDistance(const Job& job) {
   return ConsensusOfPartners(job, distances);
 }
 
-double Median(std::vector<double> values) {
-  std::sort(values.begin(), values.end());
-  const size_t half = values.size() / 2;
-  return values.size() % 2 == 1 ? values[half] : (values[half - 1] + values[half]) / 2;
-}
-
 }  // namespace
 
 void Gauges::Count(const Decision& decision) {
@@ -150,34 +144,27 @@ void Gauges::ShowJob(const Job& job) {
 }
 
 void Gauges::ShowPace(const Job& job, std::set<std::string>* scored) {
-  std::vector<std::pair<absl::string_view, double>> times;
-  std::vector<double> sorted;
-  if (job.state == JobState::kRunning) {
-    for (const JobMember& member : job.members) {
-      const ProgressReport& report = member.progress;
-      if (report.samples_per_second <= 0) continue;
-      const double time = (1 - report.comm_wait_ratio) / report.samples_per_second;
-      times.emplace_back(member.worker.worker_id, time);
-      sorted.push_back(time);
-    }
+  std::vector<std::pair<absl::string_view, double>> scores;
+  for (const JobMember& member : job.members) {
+    if (member.pace.slowness > 0)
+      scores.emplace_back(member.worker.worker_id, member.pace.slowness);
   }
-  const double median = sorted.empty() ? 0 : Median(std::move(sorted));
-  if (!(median > 0)) {
+  if (job.state != JobState::kRunning || scores.empty()) {
     sink_->Forget(GaugeId::kStragglerScore, job.spec.name);
     scored->clear();
     return;
   }
-  if (times.size() > kMaxWorkersInFull) {
-    std::ranges::nth_element(times, times.begin() + kMaxWorkersInFull,
+  if (scores.size() > kMaxWorkersInFull) {
+    std::ranges::nth_element(scores, scores.begin() + kMaxWorkersInFull,
                              [](const auto& a, const auto& b) { return a.second > b.second; });
-    times.resize(kMaxWorkersInFull);
-    for (const auto& [worker, time] : times) scored->erase(std::string(worker));
+    scores.resize(kMaxWorkersInFull);
+    for (const auto& [worker, score] : scores) scored->erase(std::string(worker));
     for (const std::string& worker : std::exchange(*scored, {}))
       sink_->Forget(GaugeId::kStragglerScore, {job.spec.name, worker});
   }
-  for (const auto& [worker, time] : times) {
+  for (const auto& [worker, score] : scores) {
     scored->emplace(worker);
-    sink_->Set(GaugeId::kStragglerScore, time / median, {job.spec.name, worker});
+    sink_->Set(GaugeId::kStragglerScore, score, {job.spec.name, worker});
   }
 }
 

@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The coordinator's metrics, from its state and its decisions. What is said of a job is said of the
-// newest job of its name and leaves with its record. Two of them are computed here:
+// newest job of its name and leaves with its record. Notably:
 //   consensus_distance  the result's, once there is one. Until then the estimate of results.h from
 //     the last distances that the workers measured to their partners.
-//   straggler_score  t_i / median_j t_j with t_i = (1 - r_i) / v_i: v_i the worker's samples per
-//     second, r_i the share of its time that it waited for partners. Waiting is taken out because
-//     partners of a slow worker are slowed down by it, and the culprit is wanted. Only the 64
-//     highest scores of a job have a series.
+//   straggler_score  the member's slowness. Only the 64 highest of a job have a series.
 // Thread-safety: owned by the loop thread.
 #ifndef GOSSIPGRAD_COORDINATOR_SERVICE_GAUGES_H_
 #define GOSSIPGRAD_COORDINATOR_SERVICE_GAUGES_H_

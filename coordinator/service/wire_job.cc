@@ -99,6 +99,8 @@ void SetMember(const Job& job, const JobMember& member, Rank rank, v1::WorkerSta
                                                         : member.progress.skipped_exchanges);
   if (!member.transport.empty()) to->set_transport(member.transport);
   to->set_reason(ShownReason(member));
+  to->set_slowness(member.pace.slowness);
+  to->set_straggler(member.slow_cause);
   to->set_job(job.spec.name);
 }
 

@@ -273,6 +273,7 @@ struct MemberPaced {  // it has become, or is no longer, slower than the others
   absl::Time slow_since;   // JobMember's
   std::string cause = "";  // JobMember's slow_cause
   bool named = false;      // as a straggler, with this event
+  absl::Time time = {};    // if `named`
   friend bool operator==(const MemberPaced&, const MemberPaced&) = default;
 };
 struct TuningWatched {

@@ -142,7 +142,7 @@ namespace gg {
   X(kConsensusDistance, "gossipgrad_consensus_distance", "train_job", "coordinator",                                 \
     "Root mean square distance of the replicas' weights from their mean. While a job that exchanges weights runs, this is estimated from the distances between partners before mixing: their root mean square times the square root of (p - 1) / (2 p), for p workers (or groups, with schedule hierarchical). Methods that average models report the value just before the last average. After the final average, if there is one, the value is exact.") \
   X(kStragglerScore, "gossipgrad_straggler_score", "train_job,worker", "coordinator",                                \
-    "The worker's time per sample, excluding waits for partners, divided by the median of the job's workers; 1 is normal, 2 is half as fast. Only while the job runs.") \
+    "The worker's slowness, as in events, ggctl and the page: its step time without waits, divided by the median of the other workers; 1 is normal, 2 is half as fast. Only while the job runs.") \
   X(kWorkers, "gossipgrad_workers", "state", "coordinator", "Registered workers by state.")                          \
   X(kHeartbeatAge, "gossipgrad_heartbeat_age_seconds", "", "coordinator", "Age of the oldest heartbeat among the registered workers.") \
   X(kStoreBytes, "gossipgrad_store_bytes", "", "coordinator", "Size of the coordinator's store.") \

@@ -31,7 +31,6 @@ constexpr int kNameColumns = 12;   // of what stands before a line of the job
 constexpr int kValueColumns = 10;  // of the newest value behind a curve
 constexpr int kMostBar = 40;
 constexpr int kMostWrappedLines = 3;
-constexpr int kLeastRecentPoints = 3;
 
 struct JobOrder {
   const char* name;
@@ -181,17 +180,20 @@ std::vector<std::string> StepBars(const v1::JobHistory& history, const TopStyle&
   return lines;
 }
 
-std::string SlowText(const v1::JobHistory& history) {
-  const int recent = std::max(kLeastRecentPoints, history.points_size() / 10);
+std::string SlowText(const v1::Job& job) {
   std::vector<std::string> slow;
-  for (const SlowWorker& worker : SlowWorkers(history, recent)) {
-    slow.push_back(absl::StrFormat("%s (%.1f times the median, while %s)", worker.worker_id,
-                                   worker.factor, worker.reason));
+  const v1::WorkerStatus* slowest = nullptr;
+  for (const v1::WorkerStatus& worker : job.workers()) {
+    if (worker.rank() < 0) continue;
+    if (worker.slowness() > (slowest == nullptr ? 0 : slowest->slowness())) slowest = &worker;
+    if (worker.straggler().empty()) continue;
+    slow.push_back(absl::StrFormat("%s (%.1f times the median, %s)", worker.worker_id(),
+                                   worker.slowness(), worker.straggler()));
   }
-  return absl::StrCat(slow.empty() ? "nobody" : Listed(slow),
-                      history.workers_left_out() > 0
-                          ? absl::StrCat(", relative to the slowest ", history.workers_size())
-                          : "");
+  if (!slow.empty()) return Listed(slow);
+  return slowest == nullptr ? "nobody"
+                            : absl::StrFormat("nobody; %s is slowest, at %.1f times the median",
+                                              slowest->worker_id(), slowest->slowness());
 }
 
 // As Named, broken at spaces. `text` is not empty.
@@ -345,8 +347,7 @@ std::vector<std::string> TopScreen::DrawJob(const TopStyle& style) const {
     lines.push_back(Named("command", ScriptCommandText(job.spec().script().command()), style));
   Append(Curves(job, data_.history, style), &lines);
   Append(StepBars(data_.history, style), &lines);
-  if (data_.history.workers_size() > 1)
-    Append(NamedLines("slow", SlowText(data_.history), style), &lines);
+  if (data_.history.workers_size() > 1) Append(NamedLines("slow", SlowText(job), style), &lines);
   if (job.has_tuning()) lines.push_back(Named("tuning", TuningText(job.tuning()), style));
   if (OmittedMembers(job) > 0) {
     lines.push_back(Named(

@@ -160,6 +160,8 @@ Json WorkerToJson(const v1::WorkerStatus& w) {
       {"skipped_exchanges", w.skipped_exchanges()},
       {"reason", w.reason()},
       {"last_heartbeat", TimeToJson(w.has_last_heartbeat(), w.last_heartbeat())}};
+  if (w.slowness() > 0) json["slowness"] = NumberToJson(w.slowness());
+  if (!w.straggler().empty()) json["straggler"] = w.straggler();
   if (w.runs_scripts()) json["runs_scripts"] = true;
   return WithLogged(w, std::move(json));
 }

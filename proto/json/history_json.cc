@@ -51,7 +51,8 @@ Json HistoryToJson(const v1::JobHistory& history) {
     workers.push_back({{"worker_id", track.worker_id()},
                        {"step_seconds", SecondsToJson(track.step_seconds())},
                        {"data_seconds", SecondsToJson(track.data_seconds())},
-                       {"wait_seconds", SecondsToJson(track.wait_seconds())}});
+                       {"wait_seconds", SecondsToJson(track.wait_seconds())},
+                       {"slowness", SecondsToJson(track.slowness())}});
   }
   return {{"job_id", history.job_id()},
           {"points", std::move(points)},

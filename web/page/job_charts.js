@@ -89,6 +89,7 @@ function forwards(history, axis) {
   }
   const pick = (list) => kept.map((i) => list[i]);
   const workers = history.workers.map((worker) => ({...worker,
+    slowness: pick(worker.slowness ?? []),
     step_seconds: pick(worker.step_seconds), data_seconds: pick(worker.data_seconds), wait_seconds: pick(worker.wait_seconds)}));
   return {...history, x: pick(x), points: pick(history.points).map((point) => ({...point, exposed: exposed(point)})),
     workers: workers.sort((a, b) => byName(a.worker_id, b.worker_id))};
@@ -172,7 +173,7 @@ export class JobCharts {
       if (shown) this.charts[i].update({...chart, ...axis, series, marks});
     });
     show(this.heat.element, workers.length > 1 && points.length > 1);
-    if (!this.heat.element.hidden) this.heat.update({...stragglerChart(this.shown), ...axis});
+    if (!this.heat.element.hidden) this.heat.update({...stragglerChart(this.shown, job), ...axis});
     show(this.choice, drawn);
     show(this.details, drawn);
     setText(this.note, drawn ? HOW_TO_READ : otherwise);

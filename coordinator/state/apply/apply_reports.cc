@@ -70,7 +70,9 @@ void ReportApplier::operator()(const event::MemberPaced& e) const {
   if (member == nullptr) return;
   member->slow_since = e.slow_since;
   member->slow_cause = e.cause;
-  if (e.named) ++member->pace.times_named;
+  if (!e.named) return;
+  ++member->pace.times_named;
+  member->pace.named_at = e.time;
 }
 
 void ReportApplier::operator()(const event::TuningWatched& e) const {
@@ -117,6 +119,7 @@ void ReportApplier::operator()(const event::MembersReached& e) const {
     job->progress = *e.progress;
   }
   ++job->revision;
+  UpdateSlowness(job);
   if (IsLarge(*job)) job->digest.typical_step = TypicalStepOfOthers(*job, -1);
   for (size_t i = 0; i < std::min(e.members.size(), job->members.size()); ++i) {
     if (!job->members[i].finished.has_value()) job->members[i].progress = e.members[i];

@@ -18,12 +18,13 @@ namespace {
 // A machine may be busy with something else for a moment, and a step may be long.
 constexpr absl::Duration kPatience = absl::Seconds(10);
 constexpr int kPatienceSteps = 5;
+constexpr absl::Duration kMinNamedTime = absl::Seconds(5);
 // Of the factor: who has been called slow is not so any more below this.
 constexpr double kRecovered = 0.8;
 
 struct Slowness {
   std::string cause;               // data | compute | network; "" = it is not slow
-  double factor = 1;               // times the median of the others
+  double factor = 0;               // times the median of the others; 0 = not known
   double seconds = 0, others = 0;  // of a step: what `cause` is about
 };
 
@@ -50,7 +51,8 @@ double MedianWithout(const std::vector<double>& sorted, double own) {
 }
 
 // `limit`: the factor from which on a member is slow.
-Slowness SlownessOf(const ProgressReport& report, const SortedPaces& all, double limit) {
+Slowness SlownessOf(const JobMember& member, const SortedPaces& all, double limit) {
+  const ProgressReport& report = member.progress;
   if (!(report.step_seconds > 0)) return {};
   const auto against = [](const std::vector<double>& sorted, double value) -> Slowness {
     const double others = MedianWithout(sorted, value);
@@ -61,9 +63,10 @@ Slowness SlownessOf(const ProgressReport& report, const SortedPaces& all, double
     slow.cause = 2 * report.step_data_seconds >= report.step_seconds ? "data" : "compute";
     return slow;
   }
-  slow = against(all.whole, Whole(report));
-  if (slow.factor >= limit) slow.cause = "network";
-  return slow;
+  Slowness waiting = against(all.whole, Whole(report));
+  waiting.cause = "network";
+  if (waiting.factor >= limit) return waiting;
+  return member.pace.typical_step > 0 ? against(all.typical, member.pace.typical_step) : slow;
 }
 
 std::string Tale(const Job& job, Rank rank, const Slowness& slow) {
@@ -130,6 +133,13 @@ Slowness SlownessByExcess(const Job& job, Rank rank, const SortedPaces& all) {
           slow.own_step(), typical};
 }
 
+// Lost time goes first, since it counts freezes that the latest report may not show.
+Slowness Measure(const Job& job, Rank rank, const SortedPaces& all) {
+  const Slowness lost = SlownessByExcess(job, rank, all);
+  return lost.cause.empty() ? SlownessOf(job.members[rank], all, job.spec.workers.straggler_factor)
+                            : lost;
+}
+
 // Adds the member to `evicted` if it has to leave.
 Decision JudgeMember(const Job& job, Rank rank, const SortedPaces& all, absl::Time now,
                      std::vector<Leaver>* evicted) {
@@ -137,8 +147,8 @@ Decision JudgeMember(const Job& job, Rank rank, const SortedPaces& all, absl::Ti
   if (member.worker.takes_tuning && member.progress.measured_steps == 0) return {};  // start-up
   const bool named = !member.slow_cause.empty();
   const bool persistent = named && now >= member.slow_since + kPatience;
-  const Slowness lately = SlownessOf(
-      member.progress, all, job.spec.workers.straggler_factor * (persistent ? kRecovered : 1));
+  const Slowness lately =
+      SlownessOf(member, all, job.spec.workers.straggler_factor * (persistent ? kRecovered : 1));
   const absl::Time since =
       lately.cause.empty() ? absl::InfiniteFuture() : std::min(member.slow_since, now);
   const absl::Duration step = absl::Seconds(Whole(member.progress));
@@ -152,9 +162,10 @@ Decision JudgeMember(const Job& job, Rank rank, const SortedPaces& all, absl::Ti
   // "network" gives way to a cause of its own, which the job can do something about.
   const bool is_news = !named || (member.slow_cause == "network" && slow.cause != "network");
   if (!slow.cause.empty() && is_news) {
-    decision.events.emplace_back(event::MemberPaced{job.id, rank, since, slow.cause, true});
-    tell(true, "Straggler", Tale(job, rank, slow) + all.why_waited_for);
-  } else if (named && lately.cause.empty() && HasRecovered(member.pace)) {
+    decision.events.emplace_back(event::MemberPaced{job.id, rank, since, slow.cause, true, now});
+    tell(true, "Straggler", Tale(job, rank, Measure(job, rank, all)) + all.why_waited_for);
+  } else if (named && lately.cause.empty() && HasRecovered(member.pace) &&
+             now >= member.pace.named_at + kMinNamedTime) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, ""});
     tell(false, "StragglerRecovered",
          absl::StrCat(Describe(job, rank), " is as fast as the others again"));
@@ -192,6 +203,12 @@ double TypicalStepOfOthers(const Job& job, Rank rank) {
     if (step > 0) steps.push_back(step);
   }
   return UpperMedian(std::move(steps));
+}
+
+void UpdateSlowness(Job* job) {
+  const SortedPaces all = SortPaces(*job);
+  for (const Rank rank : Remaining(*job, -1))
+    job->members[rank].pace.slowness = Measure(*job, rank, all).factor;
 }
 
 Decision JudgePace(const ClusterState& state, absl::Time now) {

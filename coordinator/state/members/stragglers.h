@@ -16,6 +16,9 @@ namespace gg {
 // The median of the other members' smoothed own step, in seconds; 0 = not known.
 double TypicalStepOfOthers(const Job& job, Rank rank);
 
+// Sets MemberPace::slowness, which events, metrics, ggctl and the page all show.
+void UpdateSlowness(Job* job);
+
 // Part of Tick.
 Decision JudgePace(const ClusterState& state, absl::Time now);
 

@@ -45,6 +45,8 @@ struct MemberPace {
   StepTotals in_excess;
   absl::Time strained_at = absl::InfinitePast();
   int times_named = 0;
+  absl::Time named_at = absl::InfinitePast();
+  double slowness = 0;  // the figure that users see (members/stragglers.h); 0 = not known
   std::optional<TimedPosition> entered;  // its first report in the present view
   // The last known values; 0 = none.
   double link_bytes_per_second = 0;

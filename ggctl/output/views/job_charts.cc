@@ -126,17 +126,17 @@ std::optional<Chart> StragglerChart(const v1::Job& job, const v1::JobHistory& hi
                                     const std::vector<Chart::Mark>& marks) {
   if (history.workers_size() < 2 || history.points_size() < 2) return std::nullopt;
   Chart chart = {.title = "Step time without waits",
-                 .unit = "Relative to the median of all workers",
+                 .unit = "Relative to the median of the other workers",
                  .x = SecondsSinceStart(job, MetricsOf(job, history)),
                  .against = "time",
                  .kind = "heat",
                  .marks = marks};
   // The first point ends an interval as long as the next one.
   chart.x.insert(chart.x.begin(), std::max(0.0, 2 * chart.x[0] - chart.x[1]));
-  int worker = 0;
-  for (std::vector<double>& ratios : SlownessOf(history)) {
+  for (const v1::WorkerTrack& worker : history.workers()) {
+    std::vector<double> ratios = SlownessOf(worker, history.points_size());
     ratios.insert(ratios.begin(), NAN);
-    chart.series.push_back({history.workers(worker++).worker_id(), std::move(ratios)});
+    chart.series.push_back({worker.worker_id(), std::move(ratios)});
   }
   std::sort(chart.series.begin(), chart.series.end(),
             [](const auto& a, const auto& b) { return NaturalLess(a.name, b.name); });

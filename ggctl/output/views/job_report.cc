@@ -24,7 +24,6 @@
 #include "ggctl/output/views/job_metrics.h"
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/script_job.h"
-#include "ggctl/output/views/worker_pace.h"
 #include "ggctl/report/page.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/json/documents.h"
@@ -169,14 +168,15 @@ void AddStragglers(const JobReport& report, const std::vector<Chart::Mark>& even
   if (!chart) return;
   page.Heading("Stragglers");
   std::vector<std::string> slow;
-  for (const SlowWorker& worker : SlowWorkers(report.history, report.history.points_size())) {
-    slow.push_back(absl::StrFormat("%s (%.1f times the median, while %s)", worker.worker_id,
-                                   worker.factor, worker.reason));
+  for (const v1::JobEvent& event : report.job.events()) {
+    const std::string& id = event.worker_id();
+    if (event.reason() == "Straggler" && !id.empty() && std::ranges::count(slow, id) == 0)
+      slow.push_back(id);
   }
-  std::string text = slow.empty() ? "No persistent stragglers."
-                                  : absl::StrCat("Persistent stragglers: ", Listed(slow), ".");
+  std::string text = slow.empty() ? "The events name no straggler."
+                                  : absl::StrCat("Stragglers in the events: ", Listed(slow), ".");
   if (const uint32_t left = report.history.workers_left_out(); left > 0)
-    absl::StrAppend(&text, " ", left, " faster workers are not shown, nor in the median.");
+    absl::StrAppend(&text, " ", left, " faster workers are not shown.");
   page.Paragraph(text);
   page.Charts({*chart});
 }

@@ -6,7 +6,6 @@
 #define GOSSIPGRAD_GGCTL_OUTPUT_VIEWS_WORKER_PACE_H_
 
 #include <limits>
-#include <string>
 #include <vector>
 
 #include "gossipgrad/v1/job.pb.h"
@@ -22,19 +21,8 @@ struct StepParts {
 // One for each point of the history.
 std::vector<StepParts> StepPartsOf(const gossipgrad::v1::JobHistory& history);
 
-// For each worker, in their order there, and each point: its time for a step of its own over the median of all at that moment.
-// NaN: it was not there.
-using Slowness = std::vector<std::vector<double>>;
-Slowness SlownessOf(const gossipgrad::v1::JobHistory& history);
-
-struct SlowWorker {
-  std::string worker_id;
-  double factor = 1;   // times the median, in the middle of the time that is looked at
-  std::string reason;  // what it is slow at: "computing" or "getting its samples"
-};
-inline constexpr double kSlowFactor = 1.25;
-// Those from kSlowFactor on over the last `points` of the history, the slowest first.
-std::vector<SlowWorker> SlowWorkers(const gossipgrad::v1::JobHistory& history, int points);
+// The coordinator's figure at each point of a history. NaN: the worker was not there.
+std::vector<double> SlownessOf(const gossipgrad::v1::WorkerTrack& worker, int points);
 
 }  // namespace gg
 

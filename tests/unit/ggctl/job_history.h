@@ -39,6 +39,7 @@ inline gossipgrad::v1::JobHistory SmallHistory(int workers, int points) {
     const float step = workers > 1 && rank == workers - 1 ? 0.03f : 0.01f;
     for (int i = 0; i < points; ++i) {
       track.add_step_seconds(step);
+      track.add_slowness(step / 0.01f);
       track.add_data_seconds(0.001f);
       track.add_wait_seconds(0.002f);
     }

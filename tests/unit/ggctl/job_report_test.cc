@@ -143,19 +143,6 @@ TEST(JobReportTest, ManyWorkersAndHostileNames) {
   EXPECT_LT(html.size(), 1000000u);
 }
 
-TEST(WorkerPaceTest, SaysWhoIsSlowAndAtWhat) {
-  v1::JobHistory history = SmallHistory(4, 10);
-  EXPECT_THAT(SlowWorkers(history, 5), SizeIs(1));
-  EXPECT_EQ(SlowWorkers(history, 5)[0].worker_id, "worker-3");
-  EXPECT_EQ(SlowWorkers(history, 5)[0].reason, "computing");
-  for (int i = 0; i < 10; ++i) history.mutable_workers(3)->set_data_seconds(i, 0.02f);
-  EXPECT_EQ(SlowWorkers(history, 5)[0].reason, "loading data");
-  // It was slow once; lately it is not there.
-  for (int i = 5; i < 10; ++i) history.mutable_workers(3)->set_step_seconds(i, -1);
-  EXPECT_THAT(SlowWorkers(history, 5), SizeIs(0));
-  EXPECT_THAT(SlowWorkers(history, 10), SizeIs(1));
-}
-
 TEST(WorkerPaceTest, PartsOfAStepAreMeansOfThoseWhoWereThere) {
   v1::JobHistory history = SmallHistory(2, 2);
   history.mutable_workers(1)->set_step_seconds(1, -1);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "coordinator/state/event.h"
+#include "coordinator/state/members/stragglers.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/support/series_sink.h"
@@ -40,6 +41,7 @@ JobMember Member(const std::string& id, double samples_per_second, double wait, 
   member.worker.worker_id = id;
   member.progress.samples_per_second = samples_per_second;
   member.progress.comm_wait_ratio = wait;
+  if (samples_per_second > 0) member.progress.step_seconds = (1 - wait) / samples_per_second;
   member.progress.partner_distance = distance;
   return member;
 }
@@ -188,11 +190,12 @@ TEST_F(GaugesTest, AStragglerIsWhoIsSlowByItselfAndNotWhoWaitsForIt) {
   Job job = MakeJob(1, "lenet", JobState::kRunning);
   // All go at the pace of c, who waits for nobody.
   job.members = {Member("a", 100, 0.6, -1), Member("b", 100, 0.6, -1), Member("c", 100, 0.0, -1),
-                 Member("d", 0, 0, -1)};  // has not reported yet
+                 Member("e", 100, 0.6, -1), Member("d", 0, 0, -1)};  // has not reported yet
+  UpdateSlowness(&job);
   Show(job);
   Update();
   const Series scores = sink_.Of("gossipgrad_straggler_score");
-  ASSERT_EQ(scores.size(), 3u);
+  ASSERT_EQ(scores.size(), 4u);
   EXPECT_DOUBLE_EQ(scores.at("gossipgrad_straggler_score{lenet,a}"), 1);
   EXPECT_DOUBLE_EQ(scores.at("gossipgrad_straggler_score{lenet,b}"), 1);
   EXPECT_DOUBLE_EQ(scores.at("gossipgrad_straggler_score{lenet,c}"), 2.5);
@@ -210,13 +213,14 @@ TEST_F(GaugesTest, OnlyTheSlowestOfALargeJobHaveAScore) {
     for (int i = 0; i < 1000; ++i)
       members.push_back(Member(absl::StrCat("w", i), reversed ? 1000 - i : 1 + i, 0, -1));
     job.members = members;
+    UpdateSlowness(&job);
     ++job.revision;
     Show(job);
     Update();
     EXPECT_EQ(sink_.Of("gossipgrad_straggler_score").size(), 64u);
     EXPECT_NEAR(At(reversed ? "gossipgrad_straggler_score{lenet,w999}"
                             : "gossipgrad_straggler_score{lenet,w0}"),
-                500.5, 0.01);
+                501, 0.01);
   }
 }
 
