@@ -16,6 +16,7 @@
 #include "ggctl/jobfile/text.h"
 #include "ggctl/output/cells.h"
 #include "ggctl/output/format.h"
+#include "ggctl/output/views/job_numbers.h"
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/script_job.h"
 
@@ -42,10 +43,6 @@ std::string Eta(const v1::JobProgress& p) {
   return absl::StrCat(Share(p) < kStableShare ? "~" : "", ShortDuration(p.eta_seconds()));
 }
 
-std::string TestAccuracyText(const v1::JobProgress& p) {
-  return p.test_accuracy() < 0 ? "-" : Percent(p.test_accuracy());
-}
-
 std::string EpochText(const v1::JobProgress& p) {
   return absl::StrFormat("epoch %.1f/%d", p.epoch(), p.total_epochs());
 }
@@ -58,12 +55,7 @@ std::string StepText(const v1::JobProgress& p) {
 std::vector<std::string> Facts(const v1::Job& job) {
   const v1::JobProgress& p = job.progress();
   std::vector<std::string> facts;
-  for (const std::string& name : LoggedNamesOf(p))
-    facts.push_back(absl::StrCat(name, " ", LoggedText(LoggedValue(p, name))));
-  if (!RunsScript(job)) {
-    facts.push_back(absl::StrFormat("loss %.4f", p.loss()));
-    if (!p.regression()) facts.push_back(absl::StrCat("test accuracy ", TestAccuracyText(p)));
-  }
+  for (const JobNumber& number : NumbersOf(job)) facts.push_back(number.name + " " + number.text);
   facts.push_back(ThroughputText(job, p.samples_per_second()));
   facts.push_back(absl::StrCat("exposed communication ", Percent(ExposedRatio(p))));
   if (p.ring_wait_ratio() > 0)
@@ -310,7 +302,7 @@ std::string RenderLine(const v1::Job& job) {
                     absl::StrJoin(Facts(job), "  "));
   }
   if (!job.reason().empty() && !IsFinal(job.state())) absl::StrAppend(&line, "  ", job.reason());
-  return Fit(line, RunsScript(job) ? 4000 : 1000);  // with room for all logged numbers
+  return Fit(line, 4000);  // with room for all logged numbers
 }
 
 std::unique_ptr<ProgressView> MakeProgressView(const Terminal& terminal, std::ostream* err) {

@@ -16,6 +16,7 @@
 #include "ggctl/output/format.h"
 #include "ggctl/output/progress.h"
 #include "ggctl/output/tables.h"
+#include "ggctl/output/views/job_numbers.h"
 #include "ggctl/output/views/partner_text.h"
 #include "ggctl/output/views/script_job.h"
 #include "ggctl/output/views/worker_pace.h"
@@ -101,22 +102,11 @@ std::string Named(absl::string_view name, absl::string_view text, const TopStyle
   return Fit(absl::StrCat(Padded(name, kNameColumns), text), style.width - 1);
 }
 
-std::string Curve(absl::string_view name, const v1::JobHistory& history,
-                  double (*value)(const v1::HistoryPoint&), const std::string& newest,
-                  const TopStyle& style) {
-  std::vector<double> values;
-  for (const v1::HistoryPoint& point : history.points()) {
-    const double one = value(point);
-    values.push_back(one >= 0 ? one : std::numeric_limits<double>::quiet_NaN());
-  }
-  const int columns = style.width - 1 - kNameColumns - kValueColumns;
-  return Named(name, absl::StrCat(Sparkline(values, columns, style.utf8), " ", newest), style);
-}
-
-// The first few logged numbers; the lines above have the newest value of all.
-std::vector<std::string> ScriptCurves(const v1::Job& job, const v1::JobHistory& history,
-                                      const TopStyle& style) {
+// The first few numbers; the lines above have the newest value of all.
+std::vector<std::string> Curves(const v1::Job& job, const v1::JobHistory& history,
+                                const TopStyle& style) {
   constexpr size_t kMaxCurves = 4;
+  if (history.points_size() == 0) return {};
   std::vector<std::string> lines;
   const auto add = [&](const std::string& name, const auto& value, const std::string& newest) {
     std::vector<double> values;
@@ -127,11 +117,8 @@ std::vector<std::string> ScriptCurves(const v1::Job& job, const v1::JobHistory& 
                           absl::StrCat(Sparkline(values, columns, style.utf8), " ", newest),
                           style));
   };
-  for (const std::string& name : LoggedNamesOf(job.progress())) {
-    if (lines.size() == kMaxCurves) break;
-    add(
-        name, [&](const v1::HistoryPoint& p) { return LoggedValue(p, name); },
-        LoggedText(LoggedValue(job.progress(), name)));
+  for (const JobNumber& number : NumbersOf(job)) {
+    if (number.at && lines.size() < kMaxCurves) add(number.name, number.at, number.text);
   }
   const bool steps = CountsSteps(job);
   const double rate = Throughput(job, job.progress().samples_per_second());
@@ -143,19 +130,6 @@ std::vector<std::string> ScriptCurves(const v1::Job& job, const v1::JobHistory& 
       },
       steps ? StepRateText(rate) : Thousands(rate));
   return lines;
-}
-
-std::vector<std::string> Curves(const v1::Job& job, const v1::JobHistory& history,
-                                const TopStyle& style) {
-  if (history.points_size() == 0) return {};
-  if (RunsScript(job)) return ScriptCurves(job, history, style);
-  return {
-      Curve(
-          "loss", history, [](const v1::HistoryPoint& p) { return p.loss(); },
-          absl::StrFormat("%.4f", job.progress().loss()), style),
-      Curve(
-          "samples/s", history, [](const v1::HistoryPoint& p) { return p.samples_per_second(); },
-          Thousands(job.progress().samples_per_second()), style)};
 }
 
 // Of the last point at which somebody told it.

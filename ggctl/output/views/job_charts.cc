@@ -91,13 +91,11 @@ std::vector<Chart> TrainingCharts(const v1::Job& job, const v1::JobHistory& hist
     if (!metric.logged.empty())
       add(metric.logged.c_str(), "logged value", {{"mean", of(metric.name)}})->zero = false;
   }
-  if (!RunsScript(job)) {
-    add("Test loss of the replicas", "loss", {{"mean", of("test_loss")}})->zero = false;
-    Chart* accuracy =
-        add("Test accuracy of the replicas", "accuracy", {{"mean", of("test_accuracy")}});
-    accuracy->percent = true;
-    accuracy->zero = false;
-  }
+  add("Test loss of the replicas", "loss", {{"mean", of("test_loss")}})->zero = false;
+  Chart* accuracy =
+      add("Test accuracy of the replicas", "accuracy", {{"mean", of("test_accuracy")}});
+  accuracy->percent = true;
+  accuracy->zero = false;
   if (CountsSteps(job)) {
     add("Throughput", "steps per second", {{"each worker", of("steps_per_second")}});
   } else {
