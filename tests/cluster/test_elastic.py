@@ -94,6 +94,16 @@ class ByHand(ClusterTest):
         before = [steps_of(pid) for pid in pids]
         wait_for(lambda: all(steps_of(pid) >= was + more for pid, was in zip(pids, before)), f"steps of {names}")
 
+    def test_a_failing_device_costs_only_its_worker(self):
+        # INTERNAL is what CUDA reports for an ECC error, and it does not go away.
+        with Daemons(3, worker_flags=[(), ("--fail-points", "step=30*off->return(internal)"), ()]) as cluster:
+            self.submit(cluster, 3, "--wait", job=self.job(samples=48000, epochs=2))
+            status = self.status(cluster, "small")
+            self.assertEqual(status["state"], "Succeeded")
+            reasons = [event["reason"] for event in status["events"]]
+            self.assertIn("WorkerFailed", reasons)
+            self.assertNotIn("ModelSick", reasons)
+
     def test_a_worker_that_froze_comes_back_as_a_new_member(self):
         with Daemons(3, *self.LEASE) as cluster:
             self.submit(cluster, 3)
