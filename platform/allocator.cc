@@ -19,4 +19,10 @@ bool KeepFreedMemory() {
 #endif
 }
 
+void ReleaseFreedMemory() {
+#ifdef __GLIBC__
+  malloc_trim(0);
+#endif
+}
+
 }  // namespace gg

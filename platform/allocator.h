@@ -12,6 +12,8 @@ namespace gg {
 // and for what libraries take by themselves. False: the C library refused (another one than glibc);
 // everything works, only slower.
 bool KeepFreedMemory();
+// Returns the kept pages to the kernel, where their use has ended. From any thread.
+void ReleaseFreedMemory();
 
 }  // namespace gg
 

@@ -13,6 +13,7 @@
 #include "core/spec/exchange_use.h"
 #include "core/status.h"
 #include "kernels/gpu_uuid.h"
+#include "platform/allocator.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
 #include "worker/elastic/batch_shares.h"
@@ -195,6 +196,7 @@ JobRun::Next JobRun::Train() {
   recovery_->OnTrainingEnded();
   barrier_.reset();
   trainer_.reset();
+  ReleaseFreedMemory();  // or the messages of each view would add to those of the last
   GG_RETURN_IF_ERROR(outcome.status());
 
   using Kind = TrainingOutcome::Kind;

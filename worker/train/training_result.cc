@@ -55,8 +55,4 @@ absl::Status FillModel(Device& device, Stream& stream, ParamArena& arena, Metric
   return absl::OkStatus();
 }
 
-uint64_t WeightsChecksum(ConstFlat weights) {
-  return XXH3_64bits(weights.data(), weights.size() * sizeof(float));
-}
-
 }  // namespace gg

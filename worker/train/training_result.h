@@ -55,9 +55,6 @@ void FillSums(const PhaseTimer& phases, const ExchangeStats& exchange, const Tra
 absl::Status FillModel(Device& device, Stream& stream, ParamArena& arena, MetricSink& metrics,
                        TrainingResult& result);
 
-// XXH3-64 of the weights' bytes, which the host can read: equal exactly when the weights are equal bit for bit.
-uint64_t WeightsChecksum(ConstFlat weights);
-
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_WORKER_TRAIN_TRAINING_RESULT_H_

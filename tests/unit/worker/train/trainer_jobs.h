@@ -5,6 +5,7 @@
 #ifndef GOSSIPGRAD_TESTS_UNIT_WORKER_TRAIN_TRAINER_JOBS_H_
 #define GOSSIPGRAD_TESTS_UNIT_WORKER_TRAIN_TRAINER_JOBS_H_
 
+#include <xxhash.h>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -16,6 +17,11 @@
 #include "worker/train/trainer.h"
 
 namespace gg {
+
+// As TrainingResult::model_checksum.
+inline uint64_t WeightsChecksum(ConstFlat weights) {
+  return XXH3_64bits(weights.data(), weights.size() * sizeof(float));
+}
 
 // Three epochs of an MLP on 256 synthetic samples.
 JobSpec SmallJob();
