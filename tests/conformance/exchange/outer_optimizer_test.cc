@@ -250,8 +250,7 @@ INSTANTIATE_TEST_SUITE_P(
                       std::pair("StreamingAtOnce", Recipe("local-sgd", "nesterov", 3)),
                       std::pair("StreamingDiLoCo", Recipe("local-sgd", "nesterov", 3, "step")),
                       std::pair("StreamingLocalSgd", Recipe("local-sgd", "none", 3, "step")),
-                      std::pair("SlowMo", Recipe("gossip-grad", "heavy-ball")),
-                      std::pair("SlowMoWithoutGossip", Recipe("none", "heavy-ball"))),
+                      std::pair("SlowMo", Recipe("gossip-grad", "heavy-ball"))),
     [](const auto& recipe) { return recipe.param.first; });
 
 // Weights near 20 would be rounded by up to 0.06 each time; their differences are far smaller.
@@ -306,7 +305,7 @@ TEST(OuterOptimizer, WhatAScriptFreezesOrPrunesWithinAPeriodStays) {
 }
 
 TEST(OuterOptimizer, AfterAnAverageThatFailedTheOwnWeightsStandForIt) {
-  ExchangeSpec spec = Recipe("none", "heavy-ball");
+  ExchangeSpec spec = Recipe("gossip-grad", "heavy-ball");
   spec.deadline_seconds = 0.01;
   Replicas deserted(spec), alone(spec);
   deserted.TrainView(2, 2 * kPeriod, /*absent=*/1);

@@ -51,11 +51,13 @@ v1::JobEvent EventAt(int seconds, const char* type, const char* reason, const ch
 }
 
 TEST(JobReportTest, HasTheNumbersOfTheJob) {
-  const std::string html = Html(FinishedJob("two"), SmallHistory(2, 6));
+  v1::Job job = FinishedJob("two");
+  *job.add_events() = EventAt(20, "Warning", "Straggler", "worker-1");
+  const std::string html = Html(job, SmallHistory(2, 6));
   for (const char* text :
        {"<h1>two</h1>", "<dd>Succeeded</dd>", "<dd>90.34%</dd>", "<dd>5000</dd>", "<dd>1m38s</dd>",
-        "worker-1 (3.0 times the median, while computing)", "algorithm: gossip-grad",
-        "made for a test", "<span class=\"part\">300</span>", "<td>5006</td>"}) {
+        "Stragglers in the events: worker-1.", "algorithm: gossip-grad", "made for a test",
+        "<span class=\"part\">300</span>", "<td>5006</td>"}) {
     EXPECT_THAT(html, HasSubstr(text));
   }
   const nlohmann::json charts = ChartsIn(html);

@@ -121,7 +121,9 @@ TEST(TopScreenTest, AJobIsChosenAndOpenedAndLeft) {
 
 TEST(TopScreenTest, AJobShowsItsCurvesStepStragglersAndPartners) {
   TopScreen screen("j-one");
-  screen.Update(One(RunningJob("one"), SmallHistory(4, 8)));
+  v1::Job job = RunningJob("one");
+  job.mutable_workers(1)->set_slowness(2);
+  screen.Update(One(job, SmallHistory(4, 8)));
   TopStyle style;
   style.width = 90;
   style.utf8 = false;
@@ -129,7 +131,7 @@ TEST(TopScreenTest, AJobShowsItsCurvesStepStragglersAndPartners) {
   EXPECT_THAT(lines, Contains("loss        #-..____ 0.3241"));
   EXPECT_THAT(lines, Contains("samples/s   _.:-=+*# 5,120"));
   EXPECT_THAT(lines, Contains(AllOf(StartsWith("computing   [####"), HasSubstr("14.0 ms  82%"))));
-  EXPECT_THAT(lines, Contains("slow        worker-3 (3.0 times the median, while computing)"));
+  EXPECT_THAT(lines, Contains("slow        nobody; worker-1 is slowest, at 2.0 times the median"));
   EXPECT_THAT(lines, Contains("partners    step 421: worker-0 <> worker-1"));
   EXPECT_THAT(lines, Contains(StartsWith("0     worker-0  running  421")));
 }
@@ -175,15 +177,16 @@ TEST(TopScreenTest, TheSlowestWorkerIsTheOneThatDescribeShowsFirst) {
 }
 
 TEST(TopScreenTest, TheLineOfSlowWorkersIsBrokenBetweenWords) {
-  v1::JobHistory history = SmallHistory(4, 8);
-  history.set_workers_left_out(100);
+  v1::Job job = RunningJob("one");
+  for (v1::WorkerStatus& worker : *job.mutable_workers()) {
+    worker.set_slowness(3);
+    worker.set_straggler("compute");
+  }
   TopScreen screen("j-one");
-  screen.Update(One(RunningJob("one"), history));
-  EXPECT_THAT(
-      screen.Draw(Window(80, 30)),
-      AllOf(
-          Contains("slow        worker-3 (3.0 times the median, while computing), relative to the"),
-          Contains("            slowest 4")));
+  screen.Update(One(job, SmallHistory(4, 8)));
+  EXPECT_THAT(screen.Draw(Window(80, 30)),
+              AllOf(Contains(StartsWith("slow        worker-0 (3.0 times the median, compute)")),
+                    Contains("            median, compute)")));
 }
 
 TEST(TopScreenTest, NothingIsWiderOrHigherThanTheWindow) {

@@ -84,8 +84,13 @@ class Lint(unittest.TestCase):
 
     def rules(self, sources, status):
         self.call("git", "rm", "-rfq", "--ignore-unmatch", "old.py", "core/a.h", "core/a.cc", "tests/old_test.cc")
+        sources = {"core/spec/exchange/algorithms.cc": '{.name = "sgp"}', **sources}
         self.write({name: "// SPDX-License-Identifier: Apache-2.0\n" + text for name, text in sources.items()})
         return self.call("scripts/check-rules", status=status)
+
+    def test_an_algorithm_is_named_only_by_its_row_and_factory(self):
+        self.rules({"worker/a.cc": '    {"sgp", MakeSgp},'}, 0)
+        self.assertIn("row or plan", self.rules({"worker/a.cc": 'bool a = name == "sgp";'}, 1))
 
     def test_a_class_in_two_sources_is_found(self):
         for method in ("Box::~Box() {}", "const std::vector<int>& Box::items() const {}", "Box::Lid\nBox::Open() {}",

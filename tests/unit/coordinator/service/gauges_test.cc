@@ -191,6 +191,7 @@ TEST_F(GaugesTest, AStragglerIsWhoIsSlowByItselfAndNotWhoWaitsForIt) {
   // All go at the pace of c, who waits for nobody.
   job.members = {Member("a", 100, 0.6, -1), Member("b", 100, 0.6, -1), Member("c", 100, 0.0, -1),
                  Member("e", 100, 0.6, -1), Member("d", 0, 0, -1)};  // has not reported yet
+  job.view_size = static_cast<int>(job.members.size());
   UpdateSlowness(&job);
   Show(job);
   Update();
@@ -213,6 +214,7 @@ TEST_F(GaugesTest, OnlyTheSlowestOfALargeJobHaveAScore) {
     for (int i = 0; i < 1000; ++i)
       members.push_back(Member(absl::StrCat("w", i), reversed ? 1000 - i : 1 + i, 0, -1));
     job.members = members;
+    job.view_size = static_cast<int>(job.members.size());
     UpdateSlowness(&job);
     ++job.revision;
     Show(job);

@@ -419,6 +419,7 @@ TEST_F(TuningTest, TheIdleLinkTunesTheJobBeforeAStepHasWaited) {
   SetLink(200);
   for (ModelledWorker& w : workers_) {
     EXPECT_EQ(tuning(), ExchangeTuning());
+    now_ += state_.options.progress_interval;
     w.unreported = {1, w.step_seconds};
     Report(w);
   }
