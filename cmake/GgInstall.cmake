@@ -7,6 +7,7 @@ if(SKBUILD)
   # pip unpacks these two into the environment's bin/ and into its root, so the layout is the same.
   set(bin "${SKBUILD_SCRIPTS_DIR}")
   set(prefix "${SKBUILD_DATA_DIR}/")
+  install(FILES python/gossipgrad.pth DESTINATION "${SKBUILD_PLATLIB_DIR}")
 endif()
 set(share "${prefix}share")
 

@@ -54,7 +54,7 @@ elif [[ -n ${SLURM_GPUS_PER_TASK:-}${SLURM_GPUS_PER_NODE:-}${SLURM_GPUS:-} && " 
 fi
 node_gpus=${SLURM_GPUS_PER_NODE:-${SLURM_GPUS_ON_NODE:-}}
 node_gpus=${node_gpus##*:}  # it may start with a type
-if [[ -z ${SLURM_GPUS_PER_TASK:-} && $node_gpus =~ ^[1-9][0-9]*$ && $((node_gpus * SLURM_JOB_NUM_NODES)) != "$tasks" ]]; then
+if [[ $job != *'"processes":'[1-9]* && -z ${SLURM_GPUS_PER_TASK:-} && $node_gpus =~ ^[1-9][0-9]*$ && $((node_gpus * SLURM_JOB_NUM_NODES)) != "$tasks" ]]; then
   echo "note: $tasks worker(s) on $SLURM_JOB_NUM_NODES node(s) with $node_gpus GPU(s) each, so GPUs are shared or idle;" \
     "for one worker per GPU, pass --ntasks-per-node $node_gpus" >&2
 fi

@@ -277,7 +277,8 @@ class ScriptWorkload final : public Workload {
       return absl::InvalidArgumentError(absl::StrCat(
           stored.directory, " has epochs of ", epoch->second, ", this script of ", EpochText(),
           ": keep their length. With job.steps(), raise n and epochs alike; with rounds, keep ",
-          "round_steps and set global_batch"));
+          "round_steps and set global_batch; with an adapter, keep workers x script.processes x ",
+          "batch size x accumulation, and set a worker's processes by GOSSIPGRAD_PROCESSES"));
     }
     return replica_->LoadFile("extra", stored.optimizer_path, check_only);
   }
