@@ -121,7 +121,8 @@ class Gradients:
             )
         if not self._queued:
             self._queued = True
-            _after_backward(self._exchange)
+            # Twice, to come after a DDP wrapper, which ends the pass by writing its own gradients back.
+            _after_backward(lambda: _after_backward(self._exchange))
         if self._buckets and weight.grad is not None and weight.grad.layout == torch.strided:
             self._buckets.add(name)
 
@@ -148,8 +149,10 @@ class Gradients:
                 for gradient in means.values():
                     gradient.fill_(math.inf)
             else:
+                may_have_ddp = torch.distributed.is_available() and torch.distributed.is_initialized()
+                in_place = self._stays or (self._buckets and not may_have_ddp)
                 for name, gradient in means.items():
-                    if name not in own or not (self._buckets or self._stays):
+                    if name not in own or not in_place:
                         self._staging.upload(gradient, self._shared[name])
 
     def _hand_over(self, own: dict[str, torch.Tensor]) -> bool:

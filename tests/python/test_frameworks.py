@@ -67,7 +67,7 @@ def test_settings_mean_what_they_do_under_ddp(tmp_path, framework, settings):
     arguments = [framework, "--epochs", 5, "--set", json.dumps(settings)]
     command = [*TORCHRUN, "2", *script(tmp_path / "ddp", *arguments, "--plain")[1:]]
     subprocess.run(command, check=True, timeout=600, env=dict(os.environ, GLOO_SOCKET_IFNAME="lo"))
-    local_run(2, script(tmp_path / "ours", *arguments), exchange__algorithm="allreduce")
+    local_run(2, script(tmp_path / "ours", *arguments), exchange__algorithm="allreduce", script__processes=1)
     for kind in ("rate", "saved", "evaluated", "final"):
         ours, ddp = (torch.tensor(notes(tmp_path / side, kind)) for side in ("ours", "ddp"))
         torch.testing.assert_close(ours, ddp, atol=1e-4, rtol=1e-4, msg=f"{kind}: {ours} != {ddp}")
