@@ -27,6 +27,8 @@ from ._session import Session
 from ._signals import Signals
 
 _MAX_MESSAGE = 1000  # characters
+# CUDA's texts for broken hardware; not every version of torch passes on the code. Other errors may be the script's.
+_DEVICE_FAULTS = ("uncorrectable ECC error", "uncorrectable NVLink error")
 _joined = False  # a process has one worker; a second join() would otherwise train alone, unnoticed
 
 
@@ -145,7 +147,7 @@ class _Ending:
                 session.restart(f"failed with {message}")
             if session is None or session.group.size == 1:  # the others may wait in a collective
                 self._save_last_checkpoint()
-            self._report(message)
+            self._report(message, isinstance(error, RuntimeError) and any(s in message for s in _DEVICE_FAULTS))
 
     def _save_last_checkpoint(self) -> None:
         if self.session is not None and self.session.done and not self._link.ended and not self._reported:
@@ -175,10 +177,11 @@ class _Ending:
         print(f"gossipgrad: {message}", file=sys.stderr)
         self._report(message)
 
-    def _report(self, message: str) -> None:
+    def _report(self, message: str, device_fault: bool = False) -> None:
         self._reported = True
         with contextlib.suppress(SystemExit):
-            self._link.send({"op": "error", "message": message.encode(errors="replace").decode()})
+            text = message.encode(errors="replace").decode()
+            self._link.send({"op": "error", "message": text, "device_fault": device_fault})
 
 
 def _where(trace: TracebackType | None) -> str:

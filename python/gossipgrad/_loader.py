@@ -304,8 +304,11 @@ class Loader:
             )
         while loop.held:
             self._begin_held(loop)
-        if not loop.is_over:
-            self._has_step()
+        if not loop.is_over and self._has_step() and self._session.clock.in_rounds:
+            self._session.warn(
+                "a round grew by the samples of a lost or slow worker after its loop had ended, so the code behind "
+                "that loop has this worker's replica instead of the mean. Loop over the loader itself, to its end"
+            )
         self._end_loop()
 
     def _end_loop(self) -> None:

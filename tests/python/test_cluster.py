@@ -51,6 +51,16 @@ def test_an_exception_is_the_reason_of_the_job(tmp_path):
     assert "Traceback" in said
 
 
+def test_an_ecc_error_costs_only_its_worker():
+    code = (
+        "import torch, gossipgrad; m = torch.nn.Linear(2, 2); j = gossipgrad.join(m, torch.optim.SGD(m.parameters())); "
+        "fail = lambda: torch._check(False, lambda: 'CUDA error: uncorrectable ECC error encountered'); "
+        "[fail() for step in j.steps(20) if step == 3 and j.rank == 1]"
+    )
+    result, said = local_run(2, [sys.executable, "-c", code])
+    assert result["state"] == "Succeeded" and "ECC error" in said
+
+
 def test_the_others_wait_while_one_rank_evaluates(tmp_path):
     with ScriptCluster(2) as cluster:
         cluster.submit("job", witness(tmp_path, "--save", tmp_path / "model.pt"), 2, checkpoint__folder=tmp_path,
