@@ -39,7 +39,7 @@ class Lint(unittest.TestCase):
 
     def write(self, files):
         for name, text in files.items():
-            (self.root / name).parent.mkdir(exist_ok=True)
+            (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / name).write_text(text)
 
     def call(self, *command, status=0):
