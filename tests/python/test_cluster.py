@@ -9,6 +9,8 @@ import pytest
 from safetensors.torch import load_file
 from script_cluster import BIN, Page, Run, ScriptCluster, finals, sets, steps_by_process, unread, wait_for, witness
 
+import gossipgrad
+
 
 def local_run(workers, command, code=0, **fields):
     run = Run("local", "run", "--workers", workers, "-o", "json", *sets(**fields), "--", *command)
@@ -49,6 +51,10 @@ def test_an_exception_is_the_reason_of_the_job(tmp_path):
     result, said = local_run(2, witness(tmp_path, "--fail-at", 3), code=8)
     assert "ZeroDivisionError: the script's own fault" in result["reason"]
     assert "Traceback" in said
+
+
+def test_the_package_has_the_version_of_the_programs():
+    assert gossipgrad.__version__ in subprocess.check_output([BIN / "gg-worker", "--version"], text=True).split()
 
 
 def test_an_ecc_error_costs_only_its_worker():
