@@ -22,9 +22,9 @@ from ._group.shards import is_fsdp
 from ._job import Job
 from ._launch import attach, attach_group, is_launched
 from ._link import SocketLink, worker_socket
-from ._restart import restart, resumed_link
 from ._session import Session
 from ._signals import Signals
+from ._successor.restart import restart, resumed_link
 
 _MAX_MESSAGE = 1000  # characters
 # CUDA's texts for broken hardware; not every version of torch passes on the code. Other errors may be the script's.

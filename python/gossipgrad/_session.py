@@ -25,11 +25,11 @@ from ._group.shards import reshard
 from ._link import VERSION, Frame, Link, Stopped
 from ._logged import Logged, number
 from ._model import Model
-from ._rank_uses import RankUses
-from ._restart import Replay
 from ._seeds import Seeds, derive
-from ._set_up_again import over_old_files
 from ._state import State
+from ._successor.rank_uses import RankUses
+from ._successor.restart import Replay
+from ._successor.set_up_again import over_old_files
 
 
 class Session:

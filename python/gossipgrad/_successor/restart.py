@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any
 
 import torch
 
-from . import _files, _safetensors
-from ._errors import Error
-from ._link import Frame, Link, SocketLink
+from .. import _files, _safetensors
+from .._errors import Error
+from .._link import Frame, Link, SocketLink
 
 if TYPE_CHECKING:
     from ._calls import Calls

@@ -30,7 +30,7 @@ class RankUses:
     def note(self, in_set_up: bool) -> None:
         self.late |= not in_set_up
         for frame, line in traceback.walk_stack(sys._getframe()) if in_set_up else ():
-            if frame.f_globals.get("__package__") != __package__:
+            if frame.f_globals.get("__package__") not in ("gossipgrad", __package__):
                 self.early.add((frame.f_code.co_filename, line))
 
     def keeps_first_rank(self) -> bool:
