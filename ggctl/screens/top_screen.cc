@@ -165,7 +165,7 @@ std::string SlowText(const v1::Job& job) {
                                    worker.slowness(), worker.straggler()));
   }
   if (!slow.empty()) return Listed(slow);
-  return slowest == nullptr ? "nobody"
+  return slowest == nullptr ? "not reported"
                             : absl::StrFormat("nobody; %s is slowest, at %.1f times the median",
                                               slowest->worker_id(), slowest->slowness());
 }

@@ -104,6 +104,13 @@ class ByHand(ClusterTest):
             self.assertIn("WorkerFailed", reasons)
             self.assertNotIn("ModelSick", reasons)
 
+    def test_a_spare_resumes_the_job_of_a_failing_device(self):
+        with Daemons(2, worker_flags=[("--fail-points", "step=30*off->return(internal)"), ()]) as cluster:
+            self.submit(cluster, 1, "--wait", "--set", f"checkpoint.folder={self.folder}/saved", job=self.job(samples=960, epochs=2))
+            status = self.status(cluster, "small")
+            self.assertEqual(status["state"], "Succeeded")
+            self.assertIn("ggctl drain w0 --undo", str(status["events"]))
+
     def test_a_worker_that_froze_comes_back_as_a_new_member(self):
         with Daemons(3, *self.LEASE) as cluster:
             self.submit(cluster, 3)

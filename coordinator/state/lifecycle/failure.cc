@@ -53,10 +53,8 @@ bool IsAbsent(const ClusterState& state, const JobMember& member) {
   return worker != state.workers.end() && worker->second.session == 0;
 }
 
-}  // namespace
-
-Decision OnFailed(const ClusterState& state, const Job& job, Rank rank,
-                  const input::WorkerFailed& in, absl::Time now) {
+Decision HandleFailure(const ClusterState& state, const Job& job, Rank rank,
+                       const input::WorkerFailed& in, absl::Time now) {
   if (job.members[rank].finished.has_value()) return OnModelRefused(job, rank, in, now);
   const std::string message = absl::StrCat(absl::StatusCodeToString(in.code), ": ", in.message);
   const WorkerLoss loss = {rank, WorkerLoss::Way::kFailed, message, in.code};
@@ -85,6 +83,27 @@ Decision OnFailed(const ClusterState& state, const Job& job, Rank rank,
          {now, true, "WorkerComplained",
           absl::StrCat(Describe(job, rank), " gave up", AtStep(member), ": ", message),
           member.worker.worker_id},
+         &decision);
+  return decision;
+}
+
+}  // namespace
+
+Decision OnFailed(const ClusterState& state, const Job& job, Rank rank,
+                  const input::WorkerFailed& in, absl::Time now) {
+  Decision decision = HandleFailure(state, job, rank, in, now);
+  const auto drained = std::ranges::count_if(
+      state.drained, [&](const auto& entry) { return state.workers.contains(entry.first); });
+  // It would fail the next job too. But a fault that most workers have is hardly the machines'.
+  if (!in.worker_fault || 2 * (drained + 1) > std::ssize(state.workers)) return decision;
+  const std::string& id = in.from.worker_id;
+  decision.events.emplace_back(event::WorkerDrained{id, now, "drained: " + in.message});
+  Record(job,
+         {now, true, "WorkerDrained",
+          absl::StrCat("worker ", id,
+                       " gets no more jobs: check its device, restart it, and run `ggctl drain ",
+                       id, " --undo`"),
+          id},
          &decision);
   return decision;
 }

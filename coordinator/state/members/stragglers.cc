@@ -42,12 +42,14 @@ struct SortedPaces {
   std::string why_waited_for;
 };
 
-// The upper median of `sorted` without a member's `own` value; 0 = there are no others.
+// The median of `sorted` without a member's `own` value; 0 = there are no others. Between two
+// middle values it is the nearest to `own`, so that one straggler does not make the others fast.
 double MedianWithout(const std::vector<double>& sorted, double own) {
   const bool among = own > 0;
   if (sorted.size() <= (among ? 1U : 0U)) return 0;
-  const size_t middle = (sorted.size() - (among ? 1 : 0)) / 2;
-  return sorted[among && own <= sorted[middle] ? middle + 1 : middle];
+  const size_t others = sorted.size() - (among ? 1 : 0);
+  const auto at = [&](size_t i) { return sorted[among && own <= sorted[i] ? i + 1 : i]; };
+  return std::clamp(own, at((others - 1) / 2), at(others / 2));
 }
 
 // `limit`: the factor from which on a member is slow.

@@ -82,9 +82,10 @@ Decision AwaitSavedModel(const ClusterState& state, const Job& job, const Worker
 // From a checkpoint, or the job ends. `why` the others do not go on, "" = there are none.
 Decision BeginAgain(const ClusterState& state, const Job& job, const WorkerLoss& loss,
                     std::string why, absl::Time now) {
-  // Who has failed and is there still would fail again; but for one that found nobody with the model.
-  const bool would_again =
-      loss.way == Way::kFailed && job.members[loss.rank].joined == absl::InfiniteFuture();
+  // Who has failed and is there still would fail again; but for one that found nobody with the model,
+  // or whose device has failed.
+  const bool would_again = loss.way == Way::kFailed && loss.code != absl::StatusCode::kInternal &&
+                           job.members[loss.rank].joined == absl::InfiniteFuture();
   if (would_again || job.spec.checkpoint.folder.empty()) return End(state, job, loss, why, now);
   if (MayRestart(job)) {
     return Restart(state, job, absl::StrCat(Tale(job, loss), why.empty() ? "" : "; ", why),

@@ -190,13 +190,13 @@ TEST_F(GaugesTest, AStragglerIsWhoIsSlowByItselfAndNotWhoWaitsForIt) {
   Job job = MakeJob(1, "lenet", JobState::kRunning);
   // All go at the pace of c, who waits for nobody.
   job.members = {Member("a", 100, 0.6, -1), Member("b", 100, 0.6, -1), Member("c", 100, 0.0, -1),
-                 Member("e", 100, 0.6, -1), Member("d", 0, 0, -1)};  // has not reported yet
+                 Member("d", 0, 0, -1)};  // has not reported yet
   job.view_size = static_cast<int>(job.members.size());
   UpdateSlowness(&job);
   Show(job);
   Update();
   const Series scores = sink_.Of("gossipgrad_straggler_score");
-  ASSERT_EQ(scores.size(), 4u);
+  ASSERT_EQ(scores.size(), 3u);
   EXPECT_DOUBLE_EQ(scores.at("gossipgrad_straggler_score{lenet,a}"), 1);
   EXPECT_DOUBLE_EQ(scores.at("gossipgrad_straggler_score{lenet,b}"), 1);
   EXPECT_DOUBLE_EQ(scores.at("gossipgrad_straggler_score{lenet,c}"), 2.5);
