@@ -20,8 +20,8 @@ from .._errors import Error
 from .._link import Frame, Link, SocketLink
 
 if TYPE_CHECKING:
-    from ._calls import Calls
-    from ._state import State
+    from .._calls import Calls
+    from .._state import State
 
 _VARIABLE = "GOSSIPGRAD_RESTART"  # the descriptor of the file with the state
 _POSITION_BYTES = 4
