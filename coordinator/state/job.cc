@@ -128,7 +128,9 @@ bool NeedsTuningWorkers(const JobSpec& spec) {
          (exchange.period > 1 && PlanOf(exchange).streams);
 }
 
-WorkerSpecs::WorkerSpecs(JobSpec spec, size_t workers) {
+WorkerSpecs::WorkerSpecs(const Job& job, size_t workers) {
+  JobSpec spec = job.spec;
+  if (spec.runs_script()) spec.workers = job.first_workers.value_or(spec.workers);
   if (workers > kMaxSmallSize)
     spec.workers.start_timeout_seconds = absl::ToDoubleSeconds(StartTimeout(spec, workers));
   current_ = std::make_shared<const JobSpec>(spec);

@@ -455,6 +455,7 @@ struct Job {
   std::string request_id;
   std::string owner;  // name in the certificate of who has submitted it; "" = not known
   JobSpec spec;
+  std::optional<WorkersSpec> first_workers;  // of `spec`, if it was scaled after its start
   JobState state = JobState::kPending;
   std::string reason;                                // a sentence
   absl::StatusCode failure = absl::StatusCode::kOk;  // of what failed the job
@@ -487,7 +488,8 @@ struct Job {
   int put_back = 0;       // times that a loss ended a start: PENDING again
   int interruptions = 0;  // new views though nobody was gone, since the job last got further
   bool contiguous_shards = false;  // what Begin says in its present start
-  bool counts_steps = false;       // a script that draws its own batches: each step is one sample
+  bool is_trained = false;    // its present start has been COMPLETING, perhaps in an earlier view
+  bool counts_steps = false;  // a script that draws its own batches: each step is one sample
   std::optional<Complaint> complaint;  // the first one, until it is explained or the job ends
   std::optional<PauseWish> pause;
   std::string model_writer;  // member that was asked to write the model, having finished; "" = none
@@ -548,10 +550,11 @@ bool OthersReached(const Job& job, Rank rank, MemberPhase phase);
 bool NeedsTuningWorkers(const JobSpec& spec);
 // Script jobs run only on workers that allow them, and no job on a worker that is too old for it.
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec);
-// The job as its workers are to run it, with the start timeout for their number.
+// The job as its workers are to run it, with the start timeout for their number. Scripts plan their
+// steps by workers.min and max, so all get those that the job began with.
 class WorkerSpecs {
  public:
-  WorkerSpecs(JobSpec spec, size_t workers);
+  WorkerSpecs(const Job& job, size_t workers);
   // adaptive_deadline means something else to an earlier release.
   const std::shared_ptr<const JobSpec>& For(const WorkerInfo& worker) const {
     return worker.takes_tuning ? current_ : earlier_;

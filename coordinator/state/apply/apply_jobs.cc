@@ -187,6 +187,7 @@ void JobApplier::operator()(const event::JobPutBack& e) const {
 void JobApplier::operator()(const event::JobAdvanced& e) const {
   Job* job = FindToChange(state, e.job_id);
   if (job == nullptr) return;
+  job->is_trained = e.state == JobState::kCompleting;
   job->state = e.state;
   if (e.state == JobState::kRunning) {
     job->training = job->changed.running = e.time;
@@ -200,7 +201,7 @@ void JobApplier::operator()(const event::JobAdvanced& e) const {
     IndexMembers(job);
     AddNote(state->options, {e.time, false, "Running", "all workers are prepared", ""}, job);
   } else {
-    job->reason = job->spec.runs_script() ? "training is done; waiting for the script to exit"
+    job->reason = job->spec.runs_script() ? "training is done; final average and the script's end"
                                           : "training is done; final average and evaluation";
     AddNote(state->options, {e.time, false, "Completing", job->reason, ""}, job);
   }
@@ -294,6 +295,7 @@ void JobApplier::operator()(const event::JobResumed& e) const {
 void JobApplier::operator()(const event::JobScaled& e) const {
   Job* job = FindToChange(state, e.job_id);
   if (job == nullptr) return;
+  if (job->view != 0 && !job->first_workers.has_value()) job->first_workers = job->spec.workers;
   job->spec.workers.min = e.min;
   job->spec.workers.max = e.max;
   AddNote(

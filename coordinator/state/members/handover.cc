@@ -40,7 +40,7 @@ Decision InviteAnyone(const ClusterState& state, const Job& job, absl::Time now)
 // Whether the job can do without `rank` soon: a worker joins or reconnects, or `rank` finishes.
 bool IsWorthWaiting(const Job& job, Rank rank) {
   return HasJoiner(job) || CountWithModel(job, rank) >= LeastLeft(job.spec) ||
-         job.members[rank].phase == MemberPhase::kFinishing;
+         job.members[rank].phase == MemberPhase::kFinishing || job.is_trained;
 }
 
 bool DelaysReadiness(const ClusterState& state, const Job& job, const Worker& worker) {

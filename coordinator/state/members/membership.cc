@@ -166,7 +166,7 @@ void ComeBack(const ClusterState& state, const Job& job, const input::WorkerRegi
   const bool knows = in.job_id == job.id && in.view >= job.first_view;
   if (job.state == JobState::kStarting) {
     if (!knows || in.view > job.view)
-      tell(command::Assign{job.id, WorkerSpecs(job.spec, job.members.size()).For(in.info),
+      tell(command::Assign{job.id, WorkerSpecs(job, job.members.size()).For(in.info),
                            job.shared.view, rank});
   } else if (!knows) {
     // What it has to say of its job, that it is done or has failed, may still be on its way.

@@ -192,7 +192,7 @@ Decision Invite(const ClusterState& state, const Job& job, std::vector<const Wor
   Decision decision;
   if (workers.empty()) return decision;
   decision.job_id = job.id;
-  const WorkerSpecs specs(job.spec, job.members.size() + job.newcomers.size() + workers.size());
+  const WorkerSpecs specs(job, job.members.size() + job.newcomers.size() + workers.size());
   std::vector<std::string> names;
   for (const Worker* const worker : workers) {
     decision.events.emplace_back(event::NewcomerAssigned{job.id, worker->info, now});

@@ -2,6 +2,7 @@
 #include "coordinator/state/policy/worker_lost.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 #include <vector>
 
@@ -36,6 +37,18 @@ std::string NoteOf(const WorkerLoss& loss) {
                                     : "WorkerLost";
 }
 
+// Workers save them only once the job has ended, when it takes no more events.
+std::string WhereReplicasAre(const Job& job, const WorkerLoss& loss) {
+  const auto averages = [&](Rank rank) {
+    return job.is_trained || job.members[rank].phase == MemberPhase::kFinishing;
+  };
+  if (job.spec.model.output.empty() || std::ranges::none_of(Remaining(job, loss.rank), averages))
+    return "";
+  std::filesystem::path path = job.spec.model.output;
+  path.replace_extension("rank-N" + path.extension().string());
+  return "; a worker that was in the final average saves its own replica as " + path.string();
+}
+
 // `because`: why the others do not go on, "" = the job does not want it.
 Decision End(const ClusterState& state, const Job& job, const WorkerLoss& loss,
              const std::string& because, absl::Time now) {
@@ -47,7 +60,8 @@ Decision End(const ClusterState& state, const Job& job, const WorkerLoss& loss,
   ending.culprit_reason = loss.how;
   ending.but_not = loss.rank;
   ending.note = NoteOf(loss);
-  ending.reason = absl::StrCat(Tale(job, loss), because.empty() ? "" : "; ", because);
+  ending.reason = absl::StrCat(Tale(job, loss), because.empty() ? "" : "; ", because,
+                               WhereReplicasAre(job, loss));
   return EndJob(state, job, ending, now);
 }
 

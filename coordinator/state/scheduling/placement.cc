@@ -204,7 +204,7 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
     return EndJob(state, job, ending, now);
   }
   assigned.shared = ShareView(assigned.view, members, {});
-  const WorkerSpecs specs(job.spec, size);
+  const WorkerSpecs specs(job, size);
   for (size_t rank = 0; rank < size; ++rank) {
     decision.commands.push_back({idle[rank]->session, idle[rank]->info.worker_id,
                                  command::Assign{job.id, specs.For(idle[rank]->info),

@@ -182,6 +182,22 @@ TEST_F(ScriptJobTest, OnlyAWorkerThatAllowsScriptsAndHasTheSameDataJoins) {
   EXPECT_THAT(job().notes.back().message, HasSubstr("in the length of its dataset"));
 }
 
+TEST_F(ScriptJobTest, AWorkerThatJoinsAfterScalingPlansForTheFirstSize) {
+  TrainOnTwo();
+  for (const int64_t max : {5, 8}) Feed(input::ScaleJob{"gpt", std::nullopt, max});
+  EXPECT_EQ(job().spec.workers.max, 8);
+  EXPECT_EQ(WorkerSpecs(job(), 3).For(WorkerInfo())->workers.max, 3);
+}
+
+TEST_F(ScriptJobTest, TheLastWorkerOfATrainedJobFinishesBeforeItDeparts) {
+  TrainOnTwo();
+  for (const uint64_t w : {1U, 2U}) Reach(w, 25, {}, /*completing=*/true);
+  for (const uint64_t w : {1U, 2U}) Feed(input::WorkerDeparting{From(w), "j-gpt", "SIGTERM"});
+  ASSERT_THAT(Members(), ElementsAre("w2"));
+  Finish(2, 25, {});
+  EXPECT_EQ(job().state, JobState::kSucceeded);
+}
+
 TEST_F(ScriptJobTest, ADisagreementIsToldInTheScriptsTerms) {
   StartOnTwo();
   PreparedReport other = Plan();
