@@ -190,7 +190,7 @@ JobRun::Next JobRun::Train() {
   if (writes || HandsOver()) interrupt.suspend = and_barrier(&Trainer::Suspend);
   orders_.SetInterrupt(std::move(interrupt));
   absl::StatusOr<TrainingOutcome> outcome = trainer_->Run();
-  has_trained_ = true;
+  has_met_others_ |= here().view.size() > 1;
   lacks_only_average_ = trainer_->lacks_only_average();
   orders_.SetInterrupt({});
   recovery_->OnTrainingEnded();
@@ -438,7 +438,7 @@ absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Sta
       .save = [this](const TrainingState& state) { recovery_->SaveInPassing(state); },
       .barrier = [this] { return barrier_->AllHaveCome(); },
       .probes_link = true,
-      .is_first = !assign_.joins() && !has_trained_};
+      .is_first = !has_met_others_ && tuning_ == ExchangeTuning()};
   if (pauses_.has_value()) context.paused = [this] { return pauses_->Total(); };
   if (spec_.workers.partition == "pause-minority")
     context.cut_off = [this] { return membership_.CutOff(); };

@@ -113,7 +113,7 @@ class JobRun {
   std::optional<TrainingState> carried_;  // between two trainers
   absl::Status cause_;                    // of the end of the last view
   Occasion occasion_ = Occasion::kNewView;
-  bool has_trained_ = false, lacks_only_average_ = false;
+  bool has_met_others_ = false, lacks_only_average_ = false;
   TrainingResult result_;
 };
 

@@ -98,8 +98,13 @@ absl::Status ScriptMeetings::CheckAllCanCome(uint64_t slack) {
   return absl::FailedPreconditionError(absl::StrCat(past, " continued without that call"));
 }
 
-absl::Status ScriptMeetings::Barrier(uint64_t pass, absl::Duration timeout,
-                                     bool while_others_move) {
+std::string ScriptMeetings::MembersBehind() const {
+  return MembersWhere(group_->view(), gossip_.Values(ProgressGossip::kMeeting),
+                      [this](uint64_t meeting) { return meeting < meeting_; });
+}
+
+absl::Status ScriptMeetings::Barrier(uint64_t pass, absl::Duration timeout, bool while_others_move,
+                                     OnStall on_stall) {
   absl::Status hopeless = CheckAllCanCome(0);
   GG_RETURN_IF_ERROR(hopeless);
   absl::Time deadline = clock_.Now() + timeout;
@@ -110,6 +115,8 @@ absl::Status ScriptMeetings::Barrier(uint64_t pass, absl::Duration timeout,
     const std::vector<uint64_t> places = gossip_.Values(ProgressGossip::kMeeting);
     const absl::Time now = clock_.Now();
     if (while_others_move && std::exchange(seen, places) != places) deadline = now + timeout;
+    if (on_stall && now >= deadline - timeout + kStallTime && !MembersBehind().empty())
+      std::exchange(on_stall, nullptr)(MembersBehind());
     if (now >= deadline) deadline = now + timeout - group_->ViewSilence();
     return hopeless.ok() && now < deadline ? now + kMeetingPoll : absl::InfinitePast();
   });
@@ -119,8 +126,7 @@ absl::Status ScriptMeetings::Barrier(uint64_t pass, absl::Duration timeout,
       [](const Dissemination::Message&) { return absl::OkStatus(); });
   if (!absl::IsDeadlineExceeded(met)) return met;
   GG_RETURN_IF_ERROR(hopeless);
-  const std::string behind = MembersWhere(group_->view(), gossip_.Values(ProgressGossip::kMeeting),
-                                          [this](uint64_t meeting) { return meeting < meeting_; });
+  const std::string behind = MembersBehind();
   if (behind.empty()) return met;
   return absl::DeadlineExceededError(absl::StrCat(behind, " did not get there in time"));
 }
@@ -185,8 +191,9 @@ absl::StatusOr<std::vector<std::string>> ScriptMeetings::GatherAtOnce(std::strin
   return all;
 }
 
-absl::Status ScriptMeetings::AwaitAll(absl::Duration timeout) {
-  absl::Status status = Barrier(kArrivalPass, timeout, /*while_others_move=*/true);
+absl::Status ScriptMeetings::AwaitAll(absl::Duration timeout, OnStall on_stall) {
+  absl::Status status =
+      Barrier(kArrivalPass, timeout, /*while_others_move=*/true, std::move(on_stall));
   MoveTo(meeting_ + 1);
   return status;
 }

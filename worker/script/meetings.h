@@ -45,7 +45,10 @@ class ScriptMeetings {
   // Likewise, where all members have just met.
   absl::StatusOr<std::vector<std::string>> GatherAtOnce(std::string own, absl::Duration timeout);
   // Waits until all members are here. The timeout begins again whenever one of them takes a step.
-  absl::Status AwaitAll(absl::Duration timeout);
+  // `on_stall` is told once who is missing, if none has taken one for kStallTime.
+  static constexpr absl::Duration kStallTime = absl::Minutes(1);
+  using OnStall = std::function<void(const std::string&)>;
+  absl::Status AwaitAll(absl::Duration timeout, OnStall on_stall = nullptr);
   // Waits until all members have stopped here.
   absl::Status AgreeToStop(absl::Duration timeout);
 
@@ -68,7 +71,9 @@ class ScriptMeetings {
   void MoveTo(uint64_t meeting);
   void Leave();
   // The timeout applies to silence if `while_others_move`.
-  absl::Status Barrier(uint64_t pass, absl::Duration timeout, bool while_others_move = false);
+  absl::Status Barrier(uint64_t pass, absl::Duration timeout, bool while_others_move = false,
+                       OnStall on_stall = nullptr);
+  std::string MembersBehind() const;
   absl::Status Assemble(absl::Duration timeout);
   absl::Status CheckAllCanCome(uint64_t slack);  // the meetings that a member may be ahead
   absl::Status Mean(Device& device, ParamArena& arena, absl::Duration timeout);

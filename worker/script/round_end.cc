@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "core/status.h"
 
 namespace gg {
@@ -45,7 +46,17 @@ absl::Status RoundEnd::Run() {
 
 absl::Status RoundEnd::Average() {
   if (v_.alone()) return absl::OkStatus();
-  GG_RETURN_IF_ERROR(v_.meetings->AwaitAll(v_.step_timeout()));
+  // Only time tells a hang from a long compilation, so the user learns what is being waited for.
+  const auto name_stall = [this](const std::string& missing) {
+    v_.Warn(absl::StrCat("the round cannot end: ", missing, " took no step for ",
+                         absl::FormatDuration(ScriptMeetings::kStallTime),
+                         ". If a script hangs, kill it, and the others read its samples; they "
+                         "continue by themselves after spec.script.step_timeout_seconds (",
+                         absl::FormatDuration(v_.step_timeout()), ")"));
+  };
+  const bool steps_are_short = v_.last_step < ScriptMeetings::kStallTime / 10;
+  GG_RETURN_IF_ERROR(v_.meetings->AwaitAll(
+      v_.step_timeout(), steps_are_short ? name_stall : ScriptMeetings::OnStall()));
   const absl::Time met = v_.view.clock->Now();
   if (!v_.equal_replicas()) {
     GG_RETURN_IF_ERROR(

@@ -187,11 +187,11 @@ class ScriptStepper final : public Stepper {
     }
   }
 
-  // The same on all members. Otherwise rank 0 would begin the job alone, or a collective's deadline
-  // would run while a script loads its state.
+  // The same on all members. In lock step a joining worker has as many steps as the others, so they
+  // would gain nothing by running ahead, and would mix with a model that is stale by that much.
   bool AwaitsHandover() const {
     return view_.standing.has_value() && std::ranges::count(view_.standing->has_model, false) > 0 &&
-           (view_.standing->updates == 0 || view_.exchange.waits_for_all);
+           (view_.standing->updates == 0 || v_.in_lock_step());
   }
 
   absl::Status EndScriptsEpoch(uint64_t end) {
@@ -323,7 +323,7 @@ class ScriptStepper final : public Stepper {
 
   // A worker that has become slow stays so, and counts as that from its second slow step on.
   void DiscountPause(absl::Duration step) {
-    const absl::Duration before = std::exchange(last_step_, step);
+    const absl::Duration before = std::exchange(v_.last_step, step);
     if (step > kMinPause && step / kPauseFactor > before)
       c_.phases->Discount(Phase::kForward, step - before);
   }
@@ -380,7 +380,6 @@ class ScriptStepper final : public Stepper {
   std::shared_ptr<ScriptCodec> codec_;
   BucketedAllReduce* buckets_ = nullptr;  // the exchange, if it is that
   std::vector<float> delta_;              // sgp: the script's update
-  absl::Duration last_step_ = absl::InfiniteDuration();
   bool warned_ = false;
 };
 

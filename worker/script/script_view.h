@@ -58,7 +58,7 @@ struct ScriptView {
 
   void StopWaiting() {
     if (alone()) return;
-    meetings->Abort(absl::AbortedError("the members have changed"));
+    meetings->Abort(absl::AbortedError("the job has changed its members or its tuning"));
     feed->StopWaiting();
   }
 
@@ -71,7 +71,8 @@ struct ScriptView {
   std::optional<ProgressGossip> gossip;  // these three with other members
   std::optional<ScriptMeetings> meetings;
   std::optional<StateFeed> feed;
-  ExchangeStrategy* exchange = nullptr;  // from the first epoch on
+  ExchangeStrategy* exchange = nullptr;                 // from the first epoch on
+  absl::Duration last_step = absl::InfiniteDuration();  // of the script's own time
 };
 
 }  // namespace gg

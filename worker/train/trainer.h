@@ -55,7 +55,7 @@ struct TrainerContext {
   // How long this process has not run at all so far (platform/pause_meter.h).
   std::function<absl::Duration()> paused = nullptr;
   bool probes_link = false;  // for the reports; equal on all members
-  bool is_first = false;     // the job begins or resumes here, so the links are idle
+  bool is_first = false;     // this worker's link has not been measured, nor the job tuned
 };
 
 class Trainer {
