@@ -58,6 +58,11 @@ class Clock:
         self._highest = max(self._highest, self.step)
         self._view, self.between_rounds = keys["view"], False
 
+    def show(self, step: int) -> None:
+        """Of a job without a loader."""
+        self.step = self.position = step
+        self.progress, self._passed, self.in_last_step = step / self.planned, step - 1, step + 1 == self.planned
+
     def end_round(self, number: int) -> None:
         self._round_began = number * self.per_epoch
         self.step = min(self.planned, self._round_began + self.per_epoch)

@@ -130,10 +130,15 @@ class Job:
         per_epoch = -(-n // epochs)
         session.open({"steps": n, "epochs": -(-n // per_epoch)}, n, 0, min(start, n), gaps)  # no epoch is empty
         session.clock.consulted = True
+        due = n  # the number after the last one yielded
         while not session.done:
-            if session.next().keys["op"] == "step":
-                session.begin_batch(first=True, last=True)
+            if (keys := session.next().keys)["op"] == "step":
+                gaps |= keys.get("no_wait", False)
                 try:
+                    if due < session.clock.step and not gaps:
+                        yield from session.catch_up(due)
+                    session.begin_batch(first=True, last=True)
+                    due = session.clock.step + 1
                     yield session.clock.step
                 except GeneratorExit:
                     session.note_trained()

@@ -39,6 +39,13 @@ class _Loop:
         self.is_over = False  # the worker has no further step for it
 
 
+def _option(name: str) -> Any:
+    """An attribute of the DataLoader inside, which scripts read or set."""
+    return property(
+        lambda self: getattr(self._shard.loader, name), lambda self, value: setattr(self._shard.loader, name, value)
+    )
+
+
 class Loader:
     """Made by job.loader(). Each loop over it is the job's next epoch or round.
 
@@ -47,10 +54,12 @@ class Loader:
         batches_in_step: the batches of the present step: as `accumulate` or `global_batch` say, or fewer at the end.
     """
 
+    collate_fn, num_workers, pin_memory = _option("collate_fn"), _option("num_workers"), _option("pin_memory")
+
     def __init__(self, session: Session, dataset: Any, length: Length, shard: Shard) -> None:
         if shard.samples == ENDLESS and not length.steps:
             raise Error(f"this {type(dataset).__name__} has no length: give job.loader() steps=, and use job.rounds()")
-        self.dataset, self.batch_size = dataset, length.batch_size
+        self.dataset, self.batch_size, self.drop_last = dataset, length.batch_size, shard.fill
         self.sampler, self.batch_sampler = shard.samplers
         self.is_last_of_step = True
         self.batches_in_step = self._per_step = shard.batches_of(length.width * length.batch_size * length.accumulate)
@@ -188,6 +197,7 @@ class Loader:
         if self._lookahead is None:
             reader = None if self._shard.whole_steps else sys._getframe()
             self._lookahead = Lookahead(self._session.state.replica.model, reader, self._after_update)
+        self._lookahead.begin_loop()
         while self._loop is loop:
             if loop.taken:
                 self._lookahead.note_read()
@@ -316,3 +326,13 @@ class Loader:
         self._shard.release()
         self._session.note_trained()
         self._session.end_epoch()
+        if self._lookahead and self._session.size > 1 and not self._shard.whole_steps:
+            self._lookahead.end_loop(self._warn_of_late_updates)
+
+    def _warn_of_late_updates(self) -> None:
+        if not self._session.closed:
+            self._session.warn(
+                "the script trains after its loop over the loader has ended, as with list(loader) or a prefetcher of "
+                "over 8 batches. Those steps are not mixed, and a lost worker's samples are not read again. Train "
+                "inside the loop, and pass num_workers= to read ahead"
+            )

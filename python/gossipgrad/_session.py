@@ -31,6 +31,8 @@ from ._successor.rank_uses import RankUses
 from ._successor.restart import Replay
 from ._successor.set_up_again import over_old_files
 
+_BEHIND = "the others had passed this step when the job changed its members or its tuning"
+
 
 class Session:
     # Set by open().
@@ -60,16 +62,17 @@ class Session:
         self._alone = isinstance(link, Alone)
         self._seeds = Seeds(int(hello["seed"]), hello.get("use_seed", False))
         self._seed: int | None = None
+        self.order_seed: int | None = None  # if the script has one for its data alone
         self._seeded_by_rank = False
         self._gathers = Gathers(self._gather)
         self._why_alone = ""  # the reason of the last `alone`
         self._warned: set[str] = set()
         self._warnings: list[str] = []  # that the worker has not got yet
         self._ended_epoch: int | None = None  # since the last step
-        self._in_step = self._averaging = self._verified = self._asked_to_finish = self._closed = False
+        self._in_step = self._averaging = self._verified = self._asked_to_finish = self.closed = False
         self._in_body = False  # the script has got a batch or the number of the present step
         self._last_of_step = True  # that batch is the step's last
-        self._in_spare = self._drops_update = self._watches_optimizers = False
+        self._in_spare = self._drops_update = self._watches_optimizers = self._behind = False
         self._rank_uses = RankUses()
         self.restart: Callable[[str], None] = lambda _: None  # returns if it cannot
         self._gradients: Gradients | None = None
@@ -137,7 +140,8 @@ class Session:
         self.clock.open(plan, steps, per_epoch)
         self.state = state = State(model, self.tracked, self.clock, self._hello, self._unshared)
         self.calls = Calls(state, self.rank, self.warn)
-        state.order_seed, start = members[0]
+        seed, start = members[0]
+        state.order_seed = seed if self.order_seed is None else self.order_seed
         state.readers = self.replicas * self.width
         state.schedulers.taken = start * (per_epoch or 1)
         state.schedulers.sized_by_loader = self.asked_length
@@ -181,7 +185,15 @@ class Session:
         return self.size > 1 and not self._hello.get("joins")
 
     def _broadcast(self, tensors: dict[str, torch.Tensor]) -> set[str]:
-        return _start.broadcast(tensors, self.rank, self._gathers.plain) if self._meets() else set()
+        if not self._meets():
+            return set()
+        differing = _start.broadcast(tensors, self.rank, self._gathers.plain)
+        if differing and self._why_alone and self.rank:
+            self.warn(
+                f"rank 0's tensors did not all reach the other workers at the start: {self._why_alone}. All take one "
+                "model when their loops begin, but a copy made before that, such as an EMA, may mix two"
+            )
+        return differing
 
     def _share(self, opened: Frame, gradients: bool) -> None:
         if opened.descriptor is None:
@@ -226,14 +238,14 @@ class Session:
                 meets = self.size > 1 and self._hello.get("final_average") and not isinstance(self._link, Alone)
                 if meets and self._gathers.all_finish():
                     _start.broadcast(_start.tensors_of(self._module), self.rank, self._gathers.plain)
-            self._closed &= not called  # the script may have edited its model again
+            self.closed &= not called  # the script may have edited its model again
             self.close()
 
     def close(self) -> None:
         """After the last step. The worker saves the last checkpoint now; nobody waits for another."""
-        if self._closed or isinstance(self._link, Alone):
+        if self.closed or isinstance(self._link, Alone):
             return
-        self._closed, edited = True, self.state.edits.publish_final()
+        self.closed, edited = True, self.state.edits.publish_final()
         if edited or not self._asked_to_finish:
             self._request("finish", ("done",), due=["whole"] * edited)
             self._asked_to_finish = True
@@ -265,6 +277,19 @@ class Session:
         self._watch_optimizers()
         self.state.schedulers.begin_step(self.clock.position, True, self.clock.local_step)
 
+    def catch_up(self, first: int) -> Iterator[int]:
+        """Yields the numbers from `first` up to the present step's. A new view begins behind the furthest worker."""
+        present = self.clock.step
+        self._behind = True
+        try:
+            for number in range(first, present):
+                self.clock.show(number)
+                self.begin_spare(before_step=True)
+                yield number
+        finally:
+            self._behind = False
+        self.clock.show(present)
+
     def _end_spare(self) -> None:
         if self._in_spare:
             self.state.schedulers.end_step()
@@ -295,6 +320,9 @@ class Session:
         return values or [value]
 
     def _gather(self, file: bytearray) -> list[Any] | None:
+        if self._behind:
+            self._why_alone = _BEHIND
+            return None
         answer = self._request("gather", ("gathered", "alone"), file, in_step=self._in_body)
         if self.clock.between_rounds:  # a new view may have averaged again
             self.state.replica.mirror.flush()
@@ -313,7 +341,9 @@ class Session:
             yield
             return
         with self.state.replica.restored() as undo:
-            answer = self._exchange("average", ("ok", "alone"), in_step=self._in_body).keys
+            answer = {"op": "alone", "reason": _BEHIND}
+            if not self._behind:
+                answer = self._exchange("average", ("ok", "alone"), in_step=self._in_body).keys
             if answer["op"] == "alone":
                 undo()  # a part may be the mean
                 warn(f"job.averaged() has this worker's own weights, not the mean: {answer['reason']}")

@@ -74,6 +74,14 @@ def test_settings_mean_what_they_do_under_ddp(tmp_path, framework, settings):
 
 
 @pytest.mark.long
+def test_a_trainers_data_seed_decides_the_order(tmp_path):
+    settings = json.dumps({"train_sampling_strategy": "random", "data_seed": 3})
+    local_run(1, script(tmp_path, "transformers", "--epochs", 1, "--set", settings))
+    order = torch.randperm(192, generator=torch.Generator().manual_seed(3))
+    assert notes(tmp_path, "read") == sorted(order.view(-1, 4).tolist())
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("framework", FRAMEWORKS)
 def test_a_killed_writer_a_join_and_a_straggler(tmp_path, framework):
     with ScriptCluster(3) as cluster:

@@ -33,6 +33,10 @@ def test_all_start_from_rank_0_with_the_scripts_seed(run):
         assert kept[0][generator] == kept[1][generator]
 
 
+def test_first_weights_that_arrive_in_part_are_named(run):
+    run("first_weights_break", warnings=["did not all reach"])
+
+
 def test_an_optimizers_own_copy_of_the_weights_is_mixed(run):
     first, second = run("masters")
     assert first == pytest.approx(second, abs=0.01)
@@ -82,6 +86,7 @@ def test_a_job_that_fails_in_its_final_average_leaves_a_replica(tmp_path, monkey
     with ScriptCluster(2) as cluster:
         cluster.submit("job", command, 2, workers__lost="fail", model__output=tmp_path / "model.safetensors")
         wait_for((tmp_path / "model.rank-0.safetensors").exists, "the replica", every=0.2)
+        assert "model.rank-N.safetensors" in cluster.status("job")["reason"]
     assert load_file(tmp_path / "model.rank-0.safetensors").keys() == {"weight", "bias"}
 
 

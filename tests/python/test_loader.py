@@ -9,7 +9,7 @@ import threading
 import pytest
 import torch
 from fake_worker import Worker, together
-from torch.utils.data import BatchSampler, IterableDataset, RandomSampler, WeightedRandomSampler
+from torch.utils.data import BatchSampler, DistributedSampler, IterableDataset, RandomSampler, WeightedRandomSampler
 
 from gossipgrad import Error, Shards
 
@@ -135,6 +135,24 @@ def test_a_thread_that_prefetches_is_refused():
         train(torch.ones(1))
 
 
+@pytest.mark.parametrize("wrap", [list, lambda loader: ahead(loader, 12)])
+def test_reading_too_far_ahead_is_named(wrap):
+    with Worker(size=2) as worker, pytest.warns(match="trains after its loop"):
+        job, train = join(worker)
+        loader = job.loader(range(40))
+        for _ in job.epochs():
+            for batch in wrap(loader):
+                train(batch)
+
+
+def test_the_options_of_a_dataloader_can_be_read_and_set():
+    with Worker() as worker:
+        loader = join(worker)[0].loader(range(4), 2, shuffle=False, drop_last=True, collate_fn=max)
+        assert (loader.collate_fn, loader.drop_last, loader.num_workers, loader.pin_memory) == (max, True, 0, False)
+        loader.collate_fn = sum
+        assert list(loader) == [1, 5]
+
+
 def read_by(rank, size, dataset, on=None, **options):
     """The batches of each epoch."""
     torch.manual_seed(0)
@@ -158,6 +176,20 @@ def test_the_workers_share_one_order_of_a_sampler(options):
     assert whole[0] != whole[1]
     for rank in range(2):
         assert read_by(rank, 2, range(12), **options()) == [epoch[rank::2] for epoch in whole]
+
+
+def test_a_distributed_sampler_keeps_to_its_own_indices():
+    batches = read_by(0, 1, range(12), sampler=DistributedSampler(range(5), 2, 0))[0]
+    assert sorted(batches) == [[index] for index in range(5)]
+
+
+def test_a_sampler_that_shrinks_is_named():
+    class Shrinking(list):
+        def set_epoch(self, epoch):
+            self[:] = range(12 - 4 * epoch)
+
+    with pytest.warns(match="fewer than its first length"):
+        read_by(0, 1, range(12), sampler=Shrinking(range(12)))
 
 
 def shards(opened, counts=6):

@@ -56,6 +56,19 @@ def test_schedulers_follow_the_position(name, positions, bare):
     assert seen == [pytest.approx(locked[step]) for step in positions]
 
 
+@pytest.mark.parametrize("name", SCHEDULERS)
+def test_in_lock_step_a_worker_takes_the_steps_that_a_new_view_has_passed(name):
+    behind = schedule(NoWaitWorker(SLOW, locked=20), SCHEDULERS[name], bare=True)
+    assert behind == schedule(NoWaitWorker(EVEN, locked=20), SCHEDULERS[name], bare=True)
+
+
+def test_a_step_that_is_caught_up_has_its_number_and_meets_nobody():
+    with NoWaitWorker([0, 1, 4, 5], locked=9) as worker, pytest.warns(match="had passed this step"):
+        job, _ = start(worker)
+        seen = [(n, job.step, job.every(2), n == 3 and job.gather(n)) for n in job.steps(6)]
+    assert seen == [(n, n, n % 2 == 0, n == 3 and [3]) for n in range(6)]
+
+
 def test_a_learning_rate_in_a_tensor_is_held_too():
     make = SCHEDULERS["cosine"]
     assert schedule(NoWaitWorker(FAST), make, torch.tensor(0.1)) == [

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import inspect
+import itertools
 import threading
 from collections.abc import Callable
 from types import FrameType
@@ -39,6 +40,7 @@ class Lookahead:
         self._optimizer, self._after_update = model.optimizers[-1], after_update
         self._learns, self._thread = _is_wrapper(reader), threading.current_thread()
         self._hooks: list[Any] = []
+        self._between_loops: Any = None  # a hook
         compiler: Any = torch.compiler
         if self._learns:
             weights: list[Any] = [weight for weight in model.weights.values() if weight.requires_grad]
@@ -57,6 +59,17 @@ class Lookahead:
             self.depth, self._learns = 0, False
         while self._hooks and not self._learns:
             self._hooks.pop().remove()
+
+    def end_loop(self, on_training: Callable[[], None]) -> None:
+        """Watches for a wrapper that holds too many batches to be followed. One update may end an accumulation."""
+        compiler: Any = torch.compiler
+        updates = itertools.count()
+        hook = compiler.disable(lambda *_: on_training() if next(updates) else None)
+        self._between_loops = self._optimizer.register_step_pre_hook(hook)
+
+    def begin_loop(self) -> None:
+        if self._between_loops:
+            self._between_loops.remove()
 
     def _on_training(self, *_: object) -> None:
         self._learns = False

@@ -6,14 +6,16 @@ from __future__ import annotations
 import contextlib
 import random
 import sys
-from collections.abc import Callable, Iterator
-from typing import Any
+from collections.abc import Callable, Iterator, Sized
+from typing import Any, cast
 
 import torch
 from torch.utils.data import DistributedSampler
 
 from .._errors import Error
 from .._seeds import derive
+
+_MAX_PADDING = 0.05  # of an epoch: the number of batches of equal length varies a little
 
 
 class Shuffled:
@@ -63,6 +65,8 @@ class Sampled:
                 )
             if len(draws) > self.length:
                 self._warn(f"the {self._name} gives more than its length of {self.length}, and the rest stays unread")
+            elif len(draws) < (1 - _MAX_PADDING) * self.length:
+                self._warn(f"the {self._name} gives fewer than its first length of {self.length}, so some come twice")
             self._order = ((seed, epoch), draws)
         picked = [self._order[1][place % len(self._order[1])] for place in places]
         return [key for batch in picked for key in batch] if self._batches else picked
@@ -111,7 +115,7 @@ def order_of(
     if batch_sampler is not None:
         return Sampled(batch_sampler, True, warn)
     if type(sampler) is DistributedSampler:
-        return Shuffled(len(dataset), sampler.shuffle)
+        return Shuffled(len(cast(Sized, sampler.dataset)), sampler.shuffle)
     if sampler is not None:
         return Sampled(sampler, False, warn)
     if not hasattr(dataset, "__len__"):

@@ -56,8 +56,8 @@ class Shard:
         self.samples = self.slice = length - (length % batch_size if fill and length != ENDLESS else 0)
         if not 0 < self.samples < 2**31 and length != ENDLESS:
             raise Error(f"the dataset has {length} samples; it needs {batch_size if fill else 1} to 2**31 - 1")
-        self._session, self._group, self._batch_size, self._fill = session, session.group, batch_size, fill
-        self._loader: Any = DataLoader(dataset, batch_sampler=self, **options)
+        self._session, self._group, self._batch_size, self.fill = session, session.group, batch_size, fill
+        self.loader: Any = DataLoader(dataset, batch_sampler=self, **options)
         self._batches: Iterator[Any] | None = None
         self._positions = array.array("I")
         self._step = batch_size  # positions
@@ -105,7 +105,7 @@ class Shard:
         if self._batches is None:
             if isinstance(self._order, Stream):
                 self._order.readers = self._session.state.readers
-            self._batches = iter(self._loader)
+            self._batches = iter(self.loader)
         return next(self._batches, otherwise)
 
     def fetch_again(self) -> Any:
@@ -137,7 +137,7 @@ class Shard:
 
     def _keys(self, offset: int, batch: array.array[int]) -> list[Any]:
         places = [divmod(offset + at, self.samples) for at in batch]
-        while self._fill and len(places) < self._batch_size:
+        while self.fill and len(places) < self._batch_size:
             places.append((places[-1][0], places[-1][1] + 1))
         order, seed = self._order, self._session.state.order_seed
         runs = groupby(places, key=lambda place: place[0])

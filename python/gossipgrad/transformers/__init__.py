@@ -16,6 +16,7 @@ import transformers
 from .._data.feed import Feed
 from .._errors import Error
 from .._join import connect, runs_alone
+from .._session import Session
 from ._flow import Flow, Gate
 
 __all__ = ["prepare"]
@@ -53,6 +54,16 @@ def _adapt(trainer: Any) -> None:
     trainer.gossipgrad = Flow(trainer, session)
     trainer.__class__ = type(type(trainer).__name__, (_Replica, type(trainer)), {})
     trainer.state.is_world_process_zero = trainer.is_world_process_zero()
+    session.order_seed = args.data_seed
+    _keep_to_writer(type(args), "should_save", session)
+    for name in ("is_main_process", "is_local_main_process"):
+        _keep_to_writer(type(trainer.accelerator), name, session)
+
+
+def _keep_to_writer(owner: type, name: str, session: Session) -> None:
+    """In the class itself, since a Trainer pickles its arguments, and a process has one job."""
+    of_group = getattr(owner, name).fget
+    setattr(owner, name, property(lambda self: session.rank == 0 and of_group(self)))
 
 
 class _Replica:

@@ -51,6 +51,7 @@ def with_transformers(model):
 
     class Notes(transformers.TrainerCallback):
         def on_evaluate(self, args, state, control, metrics, **_):
+            assert args.should_save == trainer.accelerator.is_main_process == trainer.is_world_process_zero()
             if state.is_world_process_zero:
                 note("evaluated", state.global_step, metrics["eval_loss"])
                 note("tokens", state.num_input_tokens_seen)
@@ -63,11 +64,12 @@ def with_transformers(model):
             if "loss" in logs and state.is_world_process_zero:
                 note("rate", state.global_step, logs["learning_rate"])
 
-    settings = {"eval_strategy": "epoch", "save_strategy": "epoch", "load_best_model_at_end": True, **options.set}
+    settings = {"eval_strategy": "epoch", "save_strategy": "epoch", "load_best_model_at_end": True}
+    settings |= {"train_sampling_strategy": "sequential", **options.set}
     args = transformers.TrainingArguments(
         f"{options.out}/run", use_cpu=True, num_train_epochs=options.epochs, per_device_train_batch_size=4,
         gradient_accumulation_steps=2, optim="sgd", learning_rate=0.05, max_grad_norm=0, logging_steps=3,
-        train_sampling_strategy="sequential", include_num_input_tokens_seen="all", **settings,
+        include_num_input_tokens_seen="all", **settings,
     )  # fmt: skip
     callbacks = [Notes(), transformers.EarlyStoppingCallback(2 if "greater_is_better" in settings else 100)]
     trainer = transformers.Trainer(model, args, train_dataset=DATA, eval_dataset=DATA[:32], callbacks=callbacks)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Small scripts, each with one habit of real ones: kinds.py OUT NAME [ARGUMENT...]. What NAME returns goes into OUT."""
 
+import itertools
 import json
 import os
 import random
@@ -14,6 +15,7 @@ from torch import nn
 from torch.optim.swa_utils import AveragedModel
 
 import gossipgrad
+from gossipgrad._session import Session
 
 OUT, LOCAL_RANK = Path(sys.argv[1]), int(os.environ["GOSSIPGRAD_LOCAL_RANK"])
 
@@ -46,6 +48,22 @@ def start(seed, reseed):
     seen = [(ids.tolist(), torch.rand(()).item(), random.random()) for ids in job.loader(range(16), 8)]
     job.finish()
     return job, {"own": LOCAL_RANK, "joined": joined, **dict(zip(("ids", "torch", "random"), seen[0], strict=True))}
+
+
+def first_weights_break():
+    """The third gather is the first with values. Both workers answer it as after a broken connection."""
+    gather, calls = Session._gather, itertools.count()
+
+    def broken(session, file):
+        if next(calls) != 2:
+            return gather(session, file)
+        session._why_alone = "the connection broke"
+
+    Session._gather = broken
+    torch.manual_seed(LOCAL_RANK)
+    job = gossipgrad.join(*linear())
+    list(job.steps(1))
+    return job, None
 
 
 class MasterSgd(torch.optim.SGD):
