@@ -282,10 +282,10 @@ class Session:
         present = self.clock.step
         self._behind = True
         try:
-            for number in range(first, present):
-                self.clock.show(number)
+            for step in range(first, present):
+                self.clock.show(step)
                 self.begin_spare(before_step=True)
-                yield number
+                yield step
         finally:
             self._behind = False
         self.clock.show(present)
