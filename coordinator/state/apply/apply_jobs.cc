@@ -175,7 +175,8 @@ void JobApplier::operator()(const event::JobPutBack& e) const {
     ++job->restarts;
     ++job->futile_restarts;
     job->put_back = 0;
-    job->saved_by = e.worker_id;
+    job->saved_by = e.unfit ? "" : e.worker_id;
+    if (e.unfit) job->unfit.insert(e.worker_id);
   } else if (!e.worker_id.empty()) {
     const bool newly_unfit = e.unfit && job->unfit.insert(e.worker_id).second;
     if (!newly_unfit) ++job->put_back;

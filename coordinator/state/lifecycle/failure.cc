@@ -20,7 +20,8 @@ bool BlamesAnother(const Job& job, absl::StatusCode code) {
          (code == absl::StatusCode::kUnavailable || code == absl::StatusCode::kDeadlineExceeded);
 }
 
-// What is wrong with the job or its data, and so would be on any other worker. INTERNAL: the training diverged.
+// What is wrong with the job or its data, and so would be on any other worker. INTERNAL, unless the
+// worker calls it its own fault: the training diverged.
 // DATA_LOSS: a corrupt record, which the next owner of the shard would read too.
 bool IsTheUsersToMend(absl::StatusCode code) {
   return code == absl::StatusCode::kInvalidArgument ||

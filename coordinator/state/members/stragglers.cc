@@ -2,6 +2,7 @@
 #include "coordinator/state/members/stragglers.h"
 
 #include <algorithm>
+#include <limits>
 #include <string>
 #include <utility>
 #include <vector>
@@ -209,8 +210,15 @@ double TypicalStepOfOthers(const Job& job, Rank rank) {
 
 void UpdateSlowness(Job* job) {
   const SortedPaces all = SortPaces(*job);
-  for (const Rank rank : Remaining(*job, -1))
-    job->members[rank].pace.slowness = Measure(*job, rank, all).factor;
+  for (const Rank rank : Remaining(*job, -1)) {
+    JobMember& member = job->members[rank];
+    Slowness slow = Measure(*job, rank, all);
+    // One long wait is usually for a lost partner.
+    if (slow.cause == "network" && member.slow_cause != "network")
+      slow = SlownessOf(member, all, std::numeric_limits<double>::infinity());
+    // A straggler between two freezes keeps its figure for as long as its name.
+    if (member.slow_cause.empty() || !slow.cause.empty()) member.pace.slowness = slow.factor;
+  }
 }
 
 Decision JudgePace(const ClusterState& state, absl::Time now) {

@@ -2,7 +2,6 @@
 #include "coordinator/state/policy/worker_lost.h"
 
 #include <algorithm>
-#include <filesystem>
 #include <utility>
 #include <vector>
 
@@ -44,9 +43,9 @@ std::string WhereReplicasAre(const Job& job, const WorkerLoss& loss) {
   };
   if (job.spec.model.output.empty() || std::ranges::none_of(Remaining(job, loss.rank), averages))
     return "";
-  std::filesystem::path path = job.spec.model.output;
-  path.replace_extension("rank-N" + path.extension().string());
-  return "; a worker that was in the final average saves its own replica as " + path.string();
+  std::string path = job.spec.model.output;
+  path.insert(std::min(path.rfind('.'), path.size()), ".rank-N");
+  return "; a worker that was in the final average saves its own replica as " + path;
 }
 
 // `because`: why the others do not go on, "" = the job does not want it.
@@ -103,7 +102,7 @@ Decision BeginAgain(const ClusterState& state, const Job& job, const WorkerLoss&
   if (would_again || job.spec.checkpoint.folder.empty()) return End(state, job, loss, why, now);
   if (MayRestart(job)) {
     return Restart(state, job, absl::StrCat(Tale(job, loss), why.empty() ? "" : "; ", why),
-                   loss.rank, now);
+                   loss.rank, now, /*unfit=*/loss.code == absl::StatusCode::kInternal);
   }
   absl::StrAppend(
       &why, why.empty() ? "" : "; ", "spec.checkpoint.restarts allows ",

@@ -95,13 +95,15 @@ bool MayRestart(const Job& job) {
 }
 
 Decision Restart(const ClusterState& state, const Job& job, const std::string& reason, Rank but_not,
-                 absl::Time now) {
+                 absl::Time now, bool unfit) {
   Decision decision;
   decision.job_id = job.id;
   event::JobPutBack back;
   back.job_id = job.id;
   back.time = now;
   back.restarts = true;
+  back.unfit = unfit;
+  if (unfit) back.worker_id = job.members[but_not].worker.worker_id;
   back.reason = absl::StrCat(reason, "; the job restarts from ",
                              job.checkpoints.empty() ? "the start" : "its newest checkpoint",
                              " when there are ", CountWorkers(LeastToStart(job.spec)), " (",

@@ -24,8 +24,9 @@ Decision OnOrigin(const Job& job, const input::WorkerOrigin& in, absl::Time now)
 
 bool MayRestart(const Job& job);
 // `job` is RUNNING or COMPLETING; `reason`: what has happened. Who is left, but for `but_not`, is told to stop.
+// With `unfit`, the job then takes the worker of `but_not` only if there are too few others.
 Decision Restart(const ClusterState& state, const Job& job, const std::string& reason, Rank but_not,
-                 absl::Time now);
+                 absl::Time now, bool unfit = false);
 
 }  // namespace gg
 

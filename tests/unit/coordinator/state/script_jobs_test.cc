@@ -184,7 +184,7 @@ TEST_F(ScriptJobTest, OnlyAWorkerThatAllowsScriptsAndHasTheSameDataJoins) {
 
 TEST_F(ScriptJobTest, AWorkerThatJoinsAfterScalingPlansForTheFirstSize) {
   TrainOnTwo();
-  for (const int64_t max : {5, 8}) Feed(input::ScaleJob{"gpt", std::nullopt, max});
+  for (const int64_t max : {5, 8}) Apply(event::JobScaled{"j-gpt", now_, 2, max}, &state_);
   EXPECT_EQ(job().spec.workers.max, 8);
   EXPECT_EQ(WorkerSpecs(job(), 3).For(WorkerInfo())->workers.max, 3);
 }
@@ -196,6 +196,23 @@ TEST_F(ScriptJobTest, TheLastWorkerOfATrainedJobFinishesBeforeItDeparts) {
   ASSERT_THAT(Members(), ElementsAre("w2"));
   Finish(2, 25, {});
   EXPECT_EQ(job().state, JobState::kSucceeded);
+}
+
+TEST_F(ScriptJobTest, ARestartAvoidsABrokenDeviceThatCannotBeDrained) {
+  for (int i = 0; i < 3; ++i) AddWorker(true);
+  Feed(input::DrainWorker{"w3"});
+  input::SubmitJob submit{"j-gpt", "", {}};
+  submit.spec.name = "gpt";
+  submit.spec.script.command = {"python", "train.py"};
+  submit.spec.checkpoint.folder = "/checkpoints";
+  Feed(submit);
+  ASSERT_THAT(Members(), ElementsAre("w1"));
+  Feed(input::WorkerPrepared{From(1), About(), Plan()});
+  input::WorkerFailed failed{From(1), About(), absl::StatusCode::kInternal, "ECC error"};
+  failed.worker_fault = true;
+  Feed(failed);
+  EXPECT_FALSE(state_.drained.contains("w1"));
+  EXPECT_THAT(Members(), ElementsAre("w2"));
 }
 
 TEST_F(ScriptJobTest, ADisagreementIsToldInTheScriptsTerms) {

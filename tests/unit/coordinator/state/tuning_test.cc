@@ -428,6 +428,24 @@ TEST_F(TuningTest, TheIdleLinkTunesTheJobBeforeAStepHasWaited) {
   EXPECT_THAT(Notes("ExchangeTuned"), SizeIs(1));
 }
 
+TEST_F(TuningTest, AStragglerKeepsItsSlownessWhileItIsNamed) {
+  Start();
+  Train(10);
+  Freeze(3, 2.5);
+  Train(4);
+  ASSERT_EQ(job().members[3].slow_cause, "compute");
+  EXPECT_GT(job().members[3].pace.slowness, 1.5);
+}
+
+TEST_F(TuningTest, OneLongWaitIsNoSlowness) {
+  Start();
+  Train(10);
+  now_ += absl::Seconds(3);
+  workers_[0].unreported = {1, workers_[0].step_seconds, 0, 3};
+  Report(workers_[0]);
+  EXPECT_NEAR(job().members[0].pace.slowness, 1, 0.2);
+}
+
 TEST_F(TuningTest, LongerStepsLeadToOneMilderRung) {
   spec_.exchange.tune = "auto";
   SetLink(200);
