@@ -40,7 +40,7 @@ class Checks:
         weights = model.weights.values()
         self._model, self._weights, self._warn = model, Sample(weights), warn
         self._gradients = hello["sync"] == "gradients"  # they travel instead of the weights
-        self._replicated = [Sample([weight]) for weight in weights if hello.get("algorithm") == "allreduce"]
+        self._replicated = [Sample([weight]) for weight in weights if hello.get("identical_replicas")]
         self._updates: list[float] = []  # a number for each of the first steps
         self._scalers: list[Any] = []
         self._own: torch.Tensor | None = None  # the sample before and after a mixing

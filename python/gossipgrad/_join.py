@@ -27,8 +27,6 @@ from ._signals import Signals
 from ._successor.restart import restart, resumed_link
 
 _MAX_MESSAGE = 1000  # characters
-# CUDA's texts for broken hardware; not every version of torch passes on the code. Other errors may be the script's.
-_DEVICE_FAULTS = ("uncorrectable ECC error", "uncorrectable NVLink error")
 _joined = False  # a process has one worker; a second join() would otherwise train alone, unnoticed
 
 
@@ -147,7 +145,7 @@ class _Ending:
                 session.restart(f"failed with {message}")
             if session is None or session.group.size == 1:  # the others may wait in a collective
                 self._save_last_checkpoint()
-            self._report(message, isinstance(error, RuntimeError) and any(s in message for s in _DEVICE_FAULTS))
+            self._report(message)
 
     def _save_last_checkpoint(self) -> None:
         if self.session is not None and self.session.done and not self._link.ended and not self._reported:
@@ -177,11 +175,10 @@ class _Ending:
         print(f"gossipgrad: {message}", file=sys.stderr)
         self._report(message)
 
-    def _report(self, message: str, device_fault: bool = False) -> None:
+    def _report(self, message: str) -> None:
         self._reported = True
         with contextlib.suppress(SystemExit):
-            text = message.encode(errors="replace").decode()
-            self._link.send({"op": "error", "message": text, "device_fault": device_fault})
+            self._link.send({"op": "error", "message": message.encode(errors="replace").decode()})
 
 
 def _where(trace: TracebackType | None) -> str:

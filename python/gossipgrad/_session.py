@@ -206,7 +206,7 @@ class Session:
 
     def next(self) -> Frame:
         """Ends the present step. Returns `step`, `epoch_end` or `done`."""
-        if self._gradients and self._in_step and self._hello["algorithm"] == "allreduce":
+        if self._gradients and self._in_step and self._hello["identical_replicas"]:
             self._gradients.require_backward()
         if self._in_step and not self._verified:  # only now has the optimizer a state
             self._verified = True

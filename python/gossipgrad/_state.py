@@ -43,7 +43,7 @@ class State:
     ) -> None:
         self._model, self._objects, self._clock, self._hello = model, objects, clock, hello
         # Where the replicas stay equal, running statistics are rank 0's, as under DDP.
-        mixes_statistics = hello.get("algorithm") != "allreduce"
+        mixes_statistics = not hello.get("identical_replicas")
         self.replica = Replica(model, mixes_statistics)
         self.edits = Edits(self.replica)
         self.unmixed = Unmixed(model, mixes_statistics, unshared)
@@ -66,7 +66,7 @@ class State:
         self._steps += stepped
         changing = self.unmixed.end_step(after_epoch is not None)
         # Rank 0 alone may have changed one. The others wait to hear of that where they have just met anyway.
-        met = after_epoch is not None or self._hello.get("algorithm") == "allreduce"
+        met = after_epoch is not None or self._hello.get("identical_replicas")
         due = ["buffers"] if changing or (met and not is_writer and self.unmixed.began_with_buffers) else []
         if after_epoch is not None or (is_writer and (self._steps == FIRST_STEPS or self.tracked.is_due())):
             due.append("tracked")

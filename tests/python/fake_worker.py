@@ -167,7 +167,7 @@ class Worker:
 
     def _open(self):
         hello = {"job": "test", "seed": 1, "algorithm": "allreduce" if self.sync == "gradients" else "gossip-grad"}
-        hello["replicas"] = self.size
+        hello.update(replicas=self.size, identical_replicas=self.sync == "gradients")
         self._send(
             "hello", version=self.version, rank=self.rank, size=self.size, view=self.view, sync=self.sync, **hello
         )

@@ -67,6 +67,13 @@ def test_an_ecc_error_costs_only_its_worker():
     assert result["state"] == "Succeeded" and "ECC error" in said
 
 
+def test_an_ecc_error_before_join_leaves_the_job_to_a_spare(tmp_path):
+    first = f"mkdir {tmp_path}/broken || exit 0; printf 'uncorrectable ECC error\\nadvice\\n' >&2; exit 1"
+    with ScriptCluster(2) as cluster:
+        cluster.submit("job", ["sh", "-c", f'({first}) && exec "$@"', "sh", *witness(tmp_path)], 1)
+        assert "WorkerDrained" in [event["reason"] for event in cluster.outcome("job")["events"]]
+
+
 def test_the_others_wait_while_one_rank_evaluates(tmp_path):
     with ScriptCluster(2) as cluster:
         cluster.submit("job", witness(tmp_path, "--save", tmp_path / "model.pt"), 2, checkpoint__folder=tmp_path,

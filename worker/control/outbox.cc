@@ -4,13 +4,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/incident.h"
+
 namespace gg {
 
 using gossipgrad::v1::WorkerMessage;
 
 bool IsPlea(const gossipgrad::v1::Incident& incident) {
-  return incident.reason() == "interrupted" || incident.reason() == "sick" ||
-         incident.reason() == "unmet";
+  const IncidentKind kind = ParseIncident(incident.reason()).kind;
+  return kind == IncidentKind::kInterrupted || kind == IncidentKind::kDiverged ||
+         kind == IncidentKind::kUnmet;
 }
 
 void Outbox::Put(WorkerMessage message) {

@@ -29,6 +29,11 @@ std::string WithInputHint(const std::string& line) {
 
 }  // namespace
 
+bool NamesDeviceFault(absl::string_view text) {
+  return absl::StrContains(text, "uncorrectable ECC error") ||
+         absl::StrContains(text, "uncorrectable NVLink error");
+}
+
 void LineSplitter::Feed(absl::string_view bytes, absl::Time now) {
   for (const char byte : bytes) {
     const bool returned = std::exchange(returned_, byte == '\r');
@@ -76,8 +81,11 @@ const std::string& ScriptOutput::Finish() {
 void ScriptOutput::Drain() {
   std::array<LineSplitter, 2> lines = {
       LineSplitter([this](const std::string& line) { sink_("stdout", line); }),
-      LineSplitter(
-          [this](const std::string& line) { sink_("stderr", last_error_ = WithInputHint(line)); })};
+      LineSplitter([this](const std::string& line) {
+        const std::string shown = WithInputHint(line);
+        if (!NamesDeviceFault(last_error_)) last_error_ = shown;  // torch follows it with advice
+        sink_("stderr", shown);
+      })};
   std::array<pollfd, 3> polled = {
       {{pipes_[0].get(), POLLIN, 0}, {pipes_[1].get(), POLLIN, 0}, {wake_.get(), POLLIN, 0}}};
   std::string buffer(1 << 16, '\0');

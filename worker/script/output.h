@@ -15,6 +15,9 @@
 
 namespace gg {
 
+// Whether a script's error has CUDA's words for broken hardware. A process that fails leaves no code.
+bool NamesDeviceFault(absl::string_view text);
+
 // Cuts a stream into valid UTF-8 lines of bounded length, and drops blank ones. Of a progress bar,
 // which redraws itself after '\r', it keeps one state per kRedrawInterval and the last one.
 // Thread-safety: thread-compatible.

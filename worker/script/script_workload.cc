@@ -64,6 +64,7 @@ class ScriptWorkload final : public Workload {
          {"final_average", spec.exchange.final_average},
          {"view", o_.view},
          {"algorithm", spec.exchange.algorithm},
+         {"identical_replicas", exchange_.identical_replicas},
          {"sync", exchange_.payload == Payload::kGradients ? "gradients" : "none"}}));
     GG_RETURN_IF_ERROR(AwaitOpen());
     GG_ASSIGN_OR_RETURN(declared_, ParseDeclaration(session_.request().keys));

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/log_text.h"
 #include "core/status.h"
+#include "worker/script/output.h"
 
 namespace gg {
 namespace {
@@ -86,6 +87,8 @@ absl::Status ScriptSession::Explain(const ScriptExit& exit) const {
   }
   const std::string said =
       exit.last_error.empty() ? "" : absl::StrCat(": ", LogLineOf(exit.last_error));
+  if (exit.code != 0 && NamesDeviceFault(said))
+    return absl::InternalError("the script failed" + said);
   if (number != 0) {
     return absl::UnknownError(absl::StrCat("the script was killed by signal ", number, " (",
                                            strsignal(number), ")", said));
@@ -145,7 +148,7 @@ absl::StatusOr<ScriptFrame> ScriptSession::Receive(const MayContinue& may_contin
   if (!frame.ok()) return Fail(frame.status());
   exited_cleanly_ = false;  // not before all its frames are read
   if (frame->op == "error") {
-    const bool of_device = frame->keys["device_fault"] == true;
+    const bool of_device = NamesDeviceFault(MessageOf(*frame));
     return Fail({of_device ? absl::StatusCode::kInternal : absl::StatusCode::kFailedPrecondition,
                  absl::StrCat("the script failed: ", MessageOf(*frame))});
   }

@@ -89,7 +89,8 @@ class Lint(unittest.TestCase):
         return self.call("scripts/check-rules", status=status)
 
     def test_an_algorithm_is_named_only_by_its_row_and_factory(self):
-        self.rules({"worker/a.cc": '    {"sgp", MakeSgp},'}, 0)
+        self.rules({"worker/exchange/algorithms/registry.cc": '    {"sgp", MakeSgp},'}, 0)
+        self.assertIn("row or plan", self.rules({"worker/a.cc": '    {"sgp", 5},'}, 1))
         self.assertIn("row or plan", self.rules({"worker/a.cc": 'bool a = name == "sgp";'}, 1))
 
     def test_a_class_in_two_sources_is_found(self):
