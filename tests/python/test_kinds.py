@@ -113,6 +113,11 @@ def test_rounds_end_once_beside_a_straggler(run):
     assert [step for step, _ in fast["ends"]] == [100, 200, 300, 400]
 
 
+@pytest.mark.long
+def test_a_script_that_hangs_in_a_round_is_named_before_its_timeout(run):
+    assert run("hangs", warnings=["the round cannot end: rank 1"], script__step_timeout_seconds=75) == [20]
+
+
 def test_a_pause_is_not_slowness(run):
     assert run("pause") == [300, 300]
 

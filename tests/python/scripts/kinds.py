@@ -175,6 +175,18 @@ def ending(habit):
     return job, [job.is_writer, model.weight.sum().item()]
 
 
+def hangs():
+    model, optimizer = linear()
+    job = gossipgrad.join(model, optimizer)
+    loader = job.loader(range(40), 2, epochs=2)
+    for _ in job.rounds():
+        for _ in loader:
+            step(model, optimizer)
+            time.sleep(999 if job.rank == 1 and job.step == 3 else 0)
+    job.finish()
+    return job, job.step
+
+
 def pruned():
     model, optimizer = linear()
     job = gossipgrad.join(model, optimizer)
