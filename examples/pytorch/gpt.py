@@ -10,7 +10,6 @@ from torch import Tensor, nn
 from torch.nn import functional
 
 import gossipgrad
-from gossipgrad.optim import AccumAdamW
 
 CONTEXT, HEADS = 64, 4
 
@@ -78,7 +77,7 @@ def main() -> None:
     device = gossipgrad.select_device()
     torch.manual_seed(1)
     model = GPT().to(device)
-    optimizer = AccumAdamW(model.parameters(), betas=(0.9, 0.95), weight_decay=0.1)
+    optimizer = torch.optim.AdamW(model.parameters(), betas=(0.9, 0.95), weight_decay=0.1)
     job = gossipgrad.join(model, optimizer)
     loader = job.loader(train, args.batch_size, steps=args.steps, round_steps=args.round_steps)
     for _ in job.rounds():

@@ -25,6 +25,7 @@ from ._group.shards import reshard
 from ._link import VERSION, Frame, Link, Stopped
 from ._logged import Logged, number
 from ._model import Model
+from ._second_moment import SecondMoment, workers_to_match
 from ._seeds import Seeds, derive
 from ._state import State
 from ._successor.rank_uses import RankUses
@@ -76,6 +77,7 @@ class Session:
         self._rank_uses = RankUses()
         self.restart: Callable[[str], None] = lambda _: None  # returns if it cannot
         self._gradients: Gradients | None = None
+        self._moments: list[SecondMoment] = []
         self.replay = Replay(hello)
         self.set_up = contextlib.ExitStack()
         if "restarted" in hello:
@@ -170,6 +172,8 @@ class Session:
         )
         if not self._alone:
             self._share(opened, gradients)
+        if not self._alone and not gradients:
+            self._moments = [SecondMoment(optimizer) for optimizer in self._optimizers]
         if self._gradients or self.accumulates:
             self._watch_optimizers()
 
@@ -253,6 +257,7 @@ class Session:
     def leave(self) -> None:
         """A signal has ended the job here. What the script does next, it does alone with its own weights."""
         self._link, self.done = Alone(), True
+        self._match_workers(1)
         if self._gradients:
             self._gradients.armed = False
 
@@ -412,6 +417,7 @@ class Session:
             self.state.replica.verify()
         self.done = self.state.final = True
         self.clock.progress = 1.0
+        self._match_workers(1)
         if not self._alone:
             self.state.edits.mark_final()
         if self.promoted and not self._rank_uses.late:
@@ -427,6 +433,7 @@ class Session:
         state, clock = self.state, self.clock
         clock.begin_step(keys)
         self._in_step = True
+        self._match_workers(workers_to_match(self.size, keys.get("mix_steps", 0)))
         if self._gradients:
             self._gradients.begin_step(keys.get("bucket", 0), alone=self.size == 1)
         if self.size > 1:
@@ -444,6 +451,10 @@ class Session:
                 (self.rank, keys["view"], keys["step"], *self._process), keep_torch=fresh and self._seeded_by_rank
             )
         state.begun = True
+
+    def _match_workers(self, workers: float) -> None:
+        for moment in self._moments:
+            moment.workers = workers
 
     def _before_optimizer(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         has_closure = any(map(callable, [*args[1:], kwargs.get("closure")]))
