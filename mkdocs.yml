@@ -120,6 +120,7 @@ nav:
   - Benchmarks:
       - benchmarks/README.md
       - benchmarks/pytorch.md
+      - benchmarks/quality.md
       - benchmarks/convergence.md
       - benchmarks/tuning.md
       - benchmarks/stragglers.md

@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The two trainings of the benchmark. A step has the same samples at every number of replicas."""
+
+import functools
+import gzip
+import importlib
+import os
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import torch
+from simulation import Batch, Training
+from torch import Tensor, nn
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "examples/pytorch"))
+gpt = importlib.import_module("gpt")
+
+IMAGES = Path("/usr/share/datasets/fashion-mnist")
+ROWS, IMAGES_PER_STEP = 64, 512
+
+
+@dataclass(frozen=True)
+class Model:
+    build: Callable[[int, list[float]], Training]  # from a seed and the learning rates
+    evaluate: Callable[[nn.Module], float]
+    figure: str
+    best: Callable[..., float]  # min or max
+    short_steps: int
+    rates: tuple[float, ...]  # peaks
+
+
+@functools.cache
+def text() -> tuple[Tensor, Tensor]:
+    """The top directory of Python's standard library. Every 20th row is held out."""
+    files = sorted(Path(os.__file__).parent.glob("*.py"))
+    rows = torch.frombuffer(bytearray().join(map(Path.read_bytes, files)), dtype=torch.uint8)
+    rows = rows.unfold(0, gpt.CONTEXT + 1, gpt.CONTEXT + 1)
+    return rows[torch.arange(len(rows)) % 20 > 0], rows[::20]
+
+
+def transformer(seed: int, rates: list[float]) -> Training:
+    torch.manual_seed(seed)
+    return Training(
+        gpt.GPT(width=64),
+        lambda weights: torch.optim.AdamW(weights, betas=(0.9, 0.95), weight_decay=0.1, fused=True),
+        lambda step: (gpt.draw(text()[0], ROWS, seed * 10**6 + step),),
+        rates,
+        max_norm=1,
+    )
+
+
+def validation_loss(model: nn.Module) -> float:
+    return float(torch.stack([model(rows) for rows in gpt.draw(text()[1], 1024, 0).chunk(32)]).mean())
+
+
+@functools.cache
+def images(split: str) -> Batch:
+    def read(name: str, header: int) -> Tensor:
+        content = bytearray(gzip.decompress((IMAGES / f"{split}-{name}-ubyte.gz").read_bytes()))
+        return torch.frombuffer(content, dtype=torch.uint8, offset=header)
+
+    return nn.functional.avg_pool2d(read("images-idx3", 16).view(-1, 1, 28, 28) / 255, 2), read("labels-idx1", 8).long()
+
+
+class Classifier(nn.Module):
+    def __init__(self) -> None:
+        super().__init__()
+        self.layers = nn.Sequential()
+        for inputs, outputs, stride in ((1, 16, 2), (16, 32, 1), (32, 32, 2)):
+            self.layers += nn.Sequential(
+                nn.Conv2d(inputs, outputs, 3, stride, 1, bias=False), nn.BatchNorm2d(outputs), nn.ReLU()
+            )
+        self.layers += nn.Sequential(nn.Flatten(), nn.Linear(32 * 4 * 4, 10))
+
+    def forward(self, pixels: Tensor, labels: Tensor) -> Tensor:
+        return nn.functional.cross_entropy(self.layers(pixels), labels)
+
+
+def classifier(seed: int, rates: list[float]) -> Training:
+    def batches(step: int) -> Batch:
+        generator = torch.Generator().manual_seed(seed * 10**6 + step)
+        chosen = torch.randint(len(images("train")[1]), (IMAGES_PER_STEP,), generator=generator)
+        return tuple(part[chosen] for part in images("train"))
+
+    torch.manual_seed(seed)
+    return Training(
+        Classifier(), lambda weights: torch.optim.SGD(weights, momentum=0.9, weight_decay=5e-4), batches, rates
+    )
+
+
+def test_accuracy(model: nn.Module) -> float:
+    pixels, labels = images("t10k")
+    return 100 * float((model.get_submodule("layers")(pixels).argmax(1) == labels).float().mean())
+
+
+MODELS = {
+    "transformer": Model(transformer, validation_loss, "loss", min, 300, (0.01, 0.02)),
+    "batch-norm": Model(classifier, test_accuracy, "accuracy, %", max, 200, (0.1, 0.2)),
+}

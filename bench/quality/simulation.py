@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The replicas of a script job in one process. tests/python/test_quality.py holds it against real workers.
+
+All replicas are rows of one parameter, so the optimizer must treat each value by itself, as SGD and Adam do.
+"""
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+import torch
+from torch import Tensor, nn
+from torch.func import functional_call, vmap
+from torch.nn.attention import SDPBackend, sdpa_kernel
+
+from gossipgrad._second_moment import SecondMoment, workers_to_match
+
+Batch = tuple[Tensor, ...]
+
+
+@dataclass(frozen=True)
+class Training:
+    """`model` returns the loss of a batch. Replica r gets every p-th sample of a step's batch, from the r-th."""
+
+    model: nn.Module
+    optimizer: Callable[[list[nn.Parameter]], torch.optim.Optimizer]
+    batches: Callable[[int], Batch]
+    rates: list[float]  # by step
+    max_norm: float = torch.inf
+
+
+@dataclass(frozen=True)
+class Exchange:
+    """The defaults are a script job's: gossip-grad with `overlap: step`."""
+
+    replicas: int
+    all_reduce: bool = False
+    plain_adam: bool = False
+    rotate: bool = True
+
+
+def sources(exchange: Exchange) -> Iterator[Tensor]:
+    """For each step of the schedule `dissemination`, the rank that each rank receives from."""
+    size, generator = exchange.replicas, torch.Generator().manual_seed(0)
+    ranks = torch.arange(size)
+    while True:
+        for stage in range(max(1, (size - 1).bit_length())):
+            yield ranks[(ranks.argsort() + 2**stage) % size]
+        if exchange.rotate:
+            ranks = torch.randperm(size, generator=generator)
+
+
+def train(training: Training, exchange: Exchange) -> None:
+    """Leaves the job's final model in `training.model`."""
+    model, size = training.model, exchange.replicas
+    named = dict(model.named_parameters())
+    weights = nn.Parameter(nn.utils.parameters_to_vector(named.values()).detach().repeat(size, 1))
+    buffers = {name: torch.stack([buffer] * size) for name, buffer in model.named_buffers()}
+    optimizer = training.optimizer([weights])
+    if not (exchange.all_reduce or exchange.plain_adam):
+        SecondMoment(optimizer).workers = workers_to_match(size, mix_steps=1)
+
+    def loss(flat: Tensor, own_buffers: dict[str, Tensor], batch: Batch) -> Tensor:
+        parts = torch.split(flat, [weight.numel() for weight in named.values()])
+        own = {name: part.view(weight.shape) for (name, weight), part in zip(named.items(), parts, strict=True)}
+        result: Tensor = functional_call(model, (own, own_buffers), batch)
+        return result
+
+    for (step, rate), source in zip(enumerate(training.rates), sources(exchange), strict=False):
+        batch = tuple(part.view(-1, size, *part.shape[1:]).transpose(0, 1) for part in training.batches(step))
+        with sdpa_kernel(SDPBackend.MATH):  # the others have no rule for vmap
+            (gradient,) = torch.autograd.grad(vmap(loss)(weights, buffers, batch).sum(), weights)
+        if exchange.all_reduce:
+            gradient = gradient.mean(0).repeat(size, 1)
+        norms = torch.linalg.vector_norm(gradient, dim=1, keepdim=True)
+        weights.grad = gradient.mul_((training.max_norm / (norms + 1e-6)).clamp(max=1))
+        difference = weights.detach()[source].sub_(weights.detach())
+        optimizer.param_groups[0]["lr"] = rate
+        optimizer.step()
+        weights.detach().add_(difference, alpha=0.5)
+
+    nn.utils.vector_to_parameters(weights.detach().mean(0), named.values())
+    for name, buffer in model.named_buffers():
+        buffer.copy_(buffers[name][0] if exchange.all_reduce else buffers[name].double().mean(0))

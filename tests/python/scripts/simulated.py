@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A training with batch norm, clipping and AdamW that runs as a job, and in the simulation of bench/quality."""
+
+import torch
+from torch import nn
+
+import gossipgrad
+
+RATES = [0.05 * (1 - step / 30) for step in range(30)]
+
+
+class Model(nn.Module):
+    def __init__(self):
+        super().__init__()
+        torch.manual_seed(0)
+        self.layers = nn.Sequential(nn.Linear(4, 8, bias=False), nn.BatchNorm1d(8), nn.Tanh(), nn.Linear(8, 1))
+
+    def forward(self, x):
+        return (self.layers(x) - x.prod(1, keepdim=True)).square().mean()
+
+
+def adam(weights):
+    return torch.optim.AdamW(weights, betas=(0.9, 0.95), weight_decay=0.1)
+
+
+def batch(step):
+    return (torch.randn(24, 4, generator=torch.Generator().manual_seed(step)),)
+
+
+if __name__ == "__main__":
+    model = Model()
+    optimizer = adam(model.parameters())
+    job = gossipgrad.join(model, optimizer)
+    for step in job.steps(len(RATES), epochs=1):
+        optimizer.param_groups[0]["lr"] = RATES[step]
+        optimizer.zero_grad()
+        model(batch(step)[0][job.rank :: job.size]).backward()
+        nn.utils.clip_grad_norm_(model.parameters(), 1)
+        optimizer.step()
+    job.finish()

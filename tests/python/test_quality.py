@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Adam's second moment on a replica, and the benchmark's simulation against real workers."""
+
+import copy
+import sys
+
+import pytest
+import torch
+from safetensors.torch import load_file
+from script_cluster import ROOT
+from test_cluster import local_run
+
+from gossipgrad._second_moment import SecondMoment, workers_to_match
+
+sys.path += [str(ROOT / "bench/quality"), str(ROOT / "tests/python/scripts")]
+import simulated
+import simulation
+
+
+def adam(workers, kind=torch.optim.AdamW, **settings):
+    weight = torch.nn.Parameter(torch.zeros(2000))
+    optimizer = kind([weight], **{"lr": 1.0, "betas": (0.9, 0.95), "weight_decay": 0, **settings})
+    SecondMoment(optimizer).workers = workers
+    return weight, optimizer
+
+
+def moves(weight, optimizer, gradients):
+    """The mean move of each step."""
+    means = [weight.mean().item()]
+    for gradient in gradients:
+        weight.grad = gradient.expand_as(weight).clone()
+        optimizer.step()
+        means.append(weight.mean().item())
+    return -torch.tensor(means).diff()
+
+
+@pytest.mark.parametrize("signal", [0.05, 0.3, 3])
+def test_a_noisy_replica_moves_about_as_far_as_under_ddp(signal):
+    gradients = signal + torch.randn(300, 4, 2000, generator=torch.Generator().manual_seed(0))
+    ddp = moves(*adam(1), gradients.mean(1))[200:].mean().item()
+    assert moves(*adam(4), gradients[:, 0])[200:].mean() == pytest.approx(ddp, rel=0.15)
+    assert signal > 1 or moves(*adam(1), gradients[:, 0])[200:].mean() < 0.6 * ddp
+
+
+@pytest.mark.parametrize("settings", [{}, {"betas": (0.9, 0.999)}, {"amsgrad": True}, {"fused": True}])
+def test_a_constant_gradient_never_overshoots_much(settings):
+    steps = moves(*adam(32, **settings), torch.ones(300))
+    assert steps[0] == pytest.approx(1) and steps.max() < 1.4 and steps[-1] > 0.7
+
+
+def test_weight_decay_and_the_scripts_settings_stay():
+    weight, optimizer = adam(16, lr=0.1, weight_decay=0.1)
+    weight.data.fill_(1)
+    moves(weight, optimizer, torch.zeros(40))
+    assert weight[0].item() == pytest.approx(0.99**40)
+    assert [optimizer.param_groups[0][key] for key in ("lr", "eps", "weight_decay")] == [0.1, 1e-8, 0.1]
+
+
+def test_a_hook_of_the_script_may_set_the_learning_rate():
+    weight = torch.nn.Parameter(torch.zeros(1))
+    optimizer = torch.optim.Adam([weight], 1.0)
+    group = optimizer.param_groups[0]
+    optimizer.register_step_post_hook(lambda *_: group.update(lr=group["lr"] / 2))
+    SecondMoment(optimizer).workers = 16
+    moves(weight, optimizer, torch.ones(4))
+    assert group["lr"] == 1 / 16
+
+
+def test_a_closure_runs_once_with_the_scripts_learning_rate():
+    (weight, optimizer), seen = adam(16), []
+
+    def closure():
+        seen.append(optimizer.param_groups[0]["lr"])
+        optimizer.zero_grad()
+        weight.sum().backward()
+        return 7
+
+    assert [optimizer.step(closure), optimizer.step(closure=closure), optimizer.step(closure)] == [7] * 3
+    assert seen == [1] * 3 and optimizer.param_groups[0]["gossipgrad_moment_scale"] > 1
+
+
+@pytest.mark.parametrize(("saved_by", "workers"), [(1, 16), (16, 1), (16, 4)])
+def test_a_saved_state_continues_at_another_size(saved_by, workers):
+    weight, optimizer = adam(saved_by)
+    moves(weight, optimizer, torch.ones(200))
+    weight, resumed = adam(workers)
+    resumed.load_state_dict(copy.deepcopy(optimizer.state_dict()))
+    assert moves(weight, resumed, torch.ones(40)) == pytest.approx(1, abs=0.01)
+
+
+def test_other_optimizers_and_seldom_mixing_are_left_alone():
+    def corrected(**settings):
+        weight, optimizer = adam(16, **settings)
+        moves(weight, optimizer, torch.ones(3))
+        return "gossipgrad_moment_scale" in optimizer.param_groups[0]
+
+    assert corrected(kind=torch.optim.Adam) and not corrected(kind=torch.optim.NAdam)
+    assert [workers_to_match(16, steps) for steps in (0, 1, 4, 64)] == [1, 16, 8, 1]
+    assert not corrected(kind=type("Plain", (torch.optim.AdamW,), {}))
+
+
+@pytest.mark.parametrize("algorithm", ["gossip-grad", pytest.param("allreduce", marks=pytest.mark.long)])
+def test_the_simulation_ends_with_the_model_of_real_workers(tmp_path, algorithm):
+    lock_step = {"exchange__rotate": "false", "exchange__adaptive_deadline": "false", "exchange__deadline_seconds": 60}
+    fields = lock_step if algorithm == "gossip-grad" else {}
+    output = tmp_path / "model.safetensors"
+    local_run(3, [sys.executable, simulated.__file__], exchange__algorithm=algorithm, model__output=output, **fields)
+    training = simulation.Training(simulated.Model(), simulated.adam, simulated.batch, simulated.RATES, max_norm=1)
+    simulation.train(training, simulation.Exchange(3, all_reduce=algorithm == "allreduce", rotate=False))
+    torch.testing.assert_close(load_file(output), training.model.state_dict(), atol=1e-4, rtol=0)
