@@ -26,7 +26,10 @@ void Outbox::Put(WorkerMessage message) {
       return;
     }
   }
-  if (messages_.size() >= bound_) {
+  // Only a flood of incidents: the epochs of a resumed run must not displace the one that says so.
+  const auto is_incident = [](const WorkerMessage& m) { return m.has_incident(); };
+  if (messages_.size() >= bound_ &&
+      2 * static_cast<size_t>(std::ranges::count_if(messages_, is_incident)) > bound_) {
     const auto incident = std::find_if(
         messages_.begin(), messages_.end(),
         [](const WorkerMessage& m) { return m.has_incident() && !IsPlea(m.incident()); });

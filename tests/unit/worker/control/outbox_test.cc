@@ -46,6 +46,15 @@ TEST(Outbox, GivesUpIncidentsFirstAndNothingElse) {
   EXPECT_EQ(outbox.Take(absl::InfiniteFuture())->incident().step(), 7u);  // the newest three stay
 }
 
+TEST(Outbox, KeepsAnIncidentAmongManyOtherMessages) {
+  Outbox outbox(RealClock(), 4);
+  outbox.Put(IncidentAt(1));
+  WorkerMessage finished;
+  finished.mutable_finished()->set_job_id("a");
+  for (int i = 0; i < 10; ++i) outbox.Put(finished);
+  EXPECT_TRUE(outbox.Take(absl::InfiniteFuture())->has_incident());
+}
+
 TEST(Outbox, NeverGivesUpAPleaForANewView) {
   for (const char* reason : {"interrupted", "sick", "unmet"}) {
     Outbox outbox(RealClock(), 4);
