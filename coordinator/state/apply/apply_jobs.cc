@@ -296,7 +296,8 @@ void JobApplier::operator()(const event::JobResumed& e) const {
 void JobApplier::operator()(const event::JobScaled& e) const {
   Job* job = FindToChange(state, e.job_id);
   if (job == nullptr) return;
-  if (job->view != 0 && !job->first_workers.has_value()) job->first_workers = job->spec.workers;
+  const bool has_begun = job->view != 0 || !job->checkpoints.empty();
+  if (has_begun && !job->first_workers.has_value()) job->first_workers = job->spec.workers;
   job->spec.workers.min = e.min;
   job->spec.workers.max = e.max;
   AddNote(
