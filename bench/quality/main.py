@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gossip's quality beside all-reduce's at equal samples, in a simulation of a script job with default settings.
 
-docs/benchmarks/quality.md has the method. Runs go to one process for each CPU; all of them take hours on two.
+docs/benchmarks/quality.md has the method. Runs go to one process for each CPU; the long ones take an hour on two.
 """
 
 import argparse
@@ -63,7 +63,8 @@ def rows(options: argparse.Namespace) -> Iterator[list[str]]:
     )
     with multiprocessing.get_context("spawn").Pool(len(os.sched_getaffinity(0))) as pool:
         figures = dict(zip(runs, pool.map(measure, runs, chunksize=1), strict=True))
-    yield ["model", "replicas", "all-reduce", "gossip, same rate", "gossip, best rate", "plain Adam, best rate"]
+    headings = ["gossip, same rate", "best rate", *["plain Adam, same rate", "best rate"] * options.plain_adam]
+    yield ["model", "replicas", "all-reduce", *headings]
     for name, replicas in cases:
         model = MODELS[name]
         reference, *gossip = (
@@ -74,11 +75,11 @@ def rows(options: argparse.Namespace) -> Iterator[list[str]]:
             for each in methods(name, replicas, options.plain_adam)
         )
         rate = model.best(reference, key=reference.get)
-        others = [gossip[0][rate], *(model.best(by_rate.values()) for by_rate in gossip)]
+        others = [figure for by_rate in gossip for figure in (by_rate[rate], model.best(by_rate.values()))]
         digits = 3 if model.figure == "loss" else 2
         cells = [f"{figure - reference[rate]:+.{digits}f}" for figure in others]
         head = [f"{name}: {model.figure}", str(replicas), f"{reference[rate]:.{digits}f} at {rate}"]
-        yield [*head, *cells, *[""] * (3 - len(cells))]
+        yield [*head, *cells, *[""] * (len(headings) - len(cells))]
 
 
 def main() -> int:

@@ -19,7 +19,7 @@ from ._group.shards import local
 # In each parameter group, so that any state_dict() says in which unit its second moments are.
 _SCALE = "gossipgrad_moment_scale"
 # Replicas drift apart with p times the steps between two exchanges of a weight. Beyond this, a larger p does harm.
-_MAX_DRIFT = 32
+_MAX_DRIFT = 8
 _OPTIMIZERS = (torch.optim.Adam, torch.optim.AdamW)  # a subclass may step in its own way
 
 

@@ -95,7 +95,7 @@ def test_other_optimizers_and_seldom_mixing_are_left_alone():
         return "gossipgrad_moment_scale" in optimizer.param_groups[0]
 
     assert corrected(kind=torch.optim.Adam) and not corrected(kind=torch.optim.NAdam)
-    assert [workers_to_match(16, steps) for steps in (0, 1, 4, 64)] == [1, 16, 8, 1]
+    assert [workers_to_match(16, steps) for steps in (0, 1, 4, 64)] == [1, 8, 2, 1]
     assert not corrected(kind=type("Plain", (torch.optim.AdamW,), {}))
 
 
