@@ -24,14 +24,33 @@ def geometric_mean(values):
     return math.exp(sum(map(math.log, values)) / len(values)) if values else None
 
 
+def in_order(rows):
+    order = {name: place for place, name in enumerate([*settings.NETWORKS, *settings.TIMM])}
+    return sorted(rows, key=lambda r: (order.get(r["network"], len(order)), r["network"], r["precision"] == "bf16", r["threads"]))
+
+
 def steps(report):
+    """A line for each measurement, with all its figures."""
     lines = ["| model | batch | threads | precision | steps/s | PyTorch steps/s | speedup | target met | speedup over default | % of peak |",
              "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |"]
-    order = {name: place for place, name in enumerate([*settings.NETWORKS, *settings.TIMM])}
-    for row in sorted(report["results"], key=lambda r: (order.get(r["network"], len(order)), r["network"], r["precision"] == "bf16", r["threads"])):
+    for row in in_order(report["results"]):
         lines.append(f"| {row['network']} | {row['batch']} | {row['threads']} | {row['precision']} | {rate(row['ours'])} | {rate(row['peer'])} "
                      f"| {figure(row['ratio'])} | {verdict(row)} | {figure(row.get('over_default'))} | {100 * row['share_of_ceiling']:.0f} |")
     return "\n".join([*lines, "", *skipped(report), provenance.in_words(report["sources"])])
+
+
+def speedups(report):
+    """A line for each model, with its speedup and steps per second by precision and threads."""
+    rows = in_order(report["results"])
+    columns = sorted({(row["precision"], row["threads"]) for row in rows}, key=lambda pair: (pair[0] == "bf16", pair[1]))
+    models = {}
+    for row in rows:
+        missed = f", misses {row['target']:g}" if row["ratio"] and row["ratio"] < row["target"] else ""
+        cells = models.setdefault((row["network"], str(row["batch"])), dict.fromkeys(columns, "-"))
+        cells[row["precision"], row["threads"]] = f"{figure(row['ratio'])} ({rate(row['ours'])}){missed}"
+    head = ["model", "batch", *(f"{precision}, {threads} thread{'s' if threads > 1 else ''}" for precision, threads in columns)]
+    table = [head, ["---"] * len(head), *([*model, *cells.values()] for model, cells in models.items())]
+    return "\n".join([*(f"| {' | '.join(line)} |" for line in table), "", *skipped(report), provenance.in_words(report["sources"])])
 
 
 def means(report):
@@ -64,19 +83,20 @@ def memory(report):
                               f"| {m.get('configuration', '-')} |" for m in report["memory"]])
 
 
-def timm(report):
+def timm(report, step_table):
     """The summary and the step times of timm's models."""
     rows = {"results": report.get("timm"), "sources": report.get("timm_sources")}
-    return f"{means(rows)}\n\n{steps(rows)}" if rows["results"] else ""
+    return f"{means(rows)}\n\n{step_table(rows)}" if rows["results"] else ""
 
 
-def sections(report):
+def sections(report, step_table=speedups):
     """{name of the table: Markdown}, in the order of the page."""
-    return {"summary": means(report), "timm": timm(report), "steps": steps(report), "ceilings": ceilings(report), "memory": memory(report)}
+    return {"summary": means(report), "timm": timm(report, step_table), "steps": step_table(report),
+            "ceilings": ceilings(report), "memory": memory(report)}
 
 
 def text(report):
     """The tables that have rows."""
     parts = {"summary": "results", "steps": "results"}
-    shown = [table for name, table in sections(report).items() if report.get(parts.get(name, name))]
+    shown = [table for name, table in sections(report, steps).items() if report.get(parts.get(name, name))]
     return "\n\n".join(shown if report["results"] else [*skipped(report), *shown])

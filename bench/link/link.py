@@ -89,9 +89,14 @@ def section(record):
     """The recorded run as Markdown; empty if there is none."""
     if not record["results"]:
         return ""
-    lines = ["| bytes | transport | GB/s | CPU s/GB | latency, us |", "| --- | --- | --- | --- | --- |"]
-    lines += [f"| {row['bytes']:,} | {row['transport']} | {row['gb_per_second']:.2f} | {row['cpu_seconds_per_gb']:.2f} "
-              f"| {row['latency_us']:.1f} |" for row in record["results"]]
+    rows = {(row["transport"], row["bytes"]): row for row in record["results"]}
+    sizes = sorted({size for _, size in rows})
+    table = [["transport", *(f"{size:,} bytes" for size in sizes), "latency, us"], ["---"] * (len(sizes) + 2)]
+    for transport in dict.fromkeys(transport for transport, _ in rows):
+        own = [rows[transport, size] for size in sizes]
+        cells = [f"{row['gb_per_second']:.2f} ({row['cpu_seconds_per_gb']:.2f})" for row in own]
+        table.append([transport, *cells, f"{own[0]['latency_us']:.1f}"])
+    lines = [f"| {' | '.join(line)} |" for line in table]
     return "\n".join([*lines, "", provenance.in_words(record["sources"])])
 
 
