@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "platform/pause_meter.h"
 
+#include <cstdint>
+#include <fstream>
+#include <string>
 #include <utility>
 
 namespace gg {
@@ -38,6 +41,13 @@ absl::Duration PauseMeter::Total() {
 void PauseMeter::Tick() {
   const absl::Time now = RealClock().Now();
   if (const absl::Duration gap = now - std::exchange(ticked_, now); gap >= kMinPause) total_ += gap;
+}
+
+absl::Duration CoreWait(int pid) {
+  std::ifstream file("/proc/" + (pid == 0 ? "thread-self" : std::to_string(pid)) + "/schedstat");
+  int64_t running_ns = 0, waiting_ns = 0;
+  file >> running_ns >> waiting_ns;
+  return absl::Nanoseconds(waiting_ns);
 }
 
 }  // namespace gg

@@ -32,6 +32,10 @@ class PauseMeter {
   std::thread thread_;
 };
 
+// How long the main thread of process `pid`, or with 0 the calling thread, has been ready to run
+// without a core. Zero where Linux does not tell.
+absl::Duration CoreWait(int pid);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_PLATFORM_PAUSE_METER_H_

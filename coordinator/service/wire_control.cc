@@ -26,7 +26,8 @@ namespace v1 = gossipgrad::v1;
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) \
   X(step_seconds) X(step_data_seconds) X(step_wait_seconds) X(staleness_steps) \
-  X(measured_steps) X(link_bytes_per_second) X(link_round_trip_seconds) X(ring_bytes_per_step)
+  X(measured_steps) X(link_bytes_per_second) X(link_round_trip_seconds) X(ring_bytes_per_step) \
+  X(step_uncontended_seconds)
 #define GG_REGISTER_FIELDS(X)                                                            \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) \
   X(device) X(cpu_threads) X(rdma) X(runs_scripts) X(takes_tuning)
@@ -161,6 +162,7 @@ v1::CoordinatorMessage ToWire(const command::NewView& body) {
   view->set_renew_model(body.renew_model);
   if (*body.tuning != ExchangeTuning()) *view->mutable_tuning() = ToProto(*body.tuning);
   if (body.reopen_epoch.has_value()) view->set_reopen_epoch(*body.reopen_epoch);
+  view->set_left_in_order(body.left_in_order);
   return message;
 }
 
@@ -178,6 +180,7 @@ v1::CoordinatorMessage ToWire(const command::Stop& body) {
   message.mutable_stop()->set_reason(body.reason);
   message.mutable_stop()->set_unknown(body.unknown);
   message.mutable_stop()->set_save(body.save);
+  message.mutable_stop()->set_others_continue(body.others_continue);
   return message;
 }
 

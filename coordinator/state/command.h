@@ -43,12 +43,14 @@ struct NewView {
   bool renew_model = false;  // its own is of no use
   std::shared_ptr<const ExchangeTuning> tuning = std::make_shared<ExchangeTuning>();
   std::optional<uint64_t> reopen_epoch = std::nullopt;  // as on the wire
+  bool left_in_order = false;                           // likewise
 };
 struct Stop {
   std::string job_id;
   std::string reason;
-  bool unknown = false;  // nothing is known of the job here
-  bool save = false;     // the worker is departing with the last copy of the model
+  bool unknown = false;          // nothing is known of the job here
+  bool save = false;             // the worker is departing with the last copy of the model
+  bool others_continue = false;  // as on the wire
 };
 // The job is over but for its model, which this worker still has.
 struct WriteModel {

@@ -125,6 +125,7 @@ struct ProgressReport {
   double link_bytes_per_second = 0;
   double link_round_trip_seconds = 0;
   double ring_bytes_per_step = 0;
+  double step_uncontended_seconds = 0;  // step_seconds without waiting for a free core
   friend bool operator==(const ProgressReport&, const ProgressReport&) = default;
 };
 
@@ -388,6 +389,9 @@ struct TuningWatch {
   absl::Time link_bound_since = absl::InfiniteFuture();  // and the coordinator cannot help it
   bool advised = false;                                  // the job has had its LinkBound event
   bool needs_lock_step = false;  // its script has said so, and says so again in a no-wait view
+  // The member of the present view that has held the others up without a break; -1 = none.
+  Rank bottleneck = -1;
+  absl::Time bottleneck_since = absl::InfiniteFuture();
   friend bool operator==(const TuningWatch&, const TuningWatch&) = default;
 };
 

@@ -147,11 +147,12 @@ class Ledger:
         self._book_unread(dealt[-1], epoch, seen)
 
     def _brought(self, section, epoch):
-        """What its members have read themselves, or have from a checkpoint."""
+        """What its members have read themselves, or have from a checkpoint or a member that left."""
         brought = Bag()
         for worker in section.members:
             if views := [view for view in worker.restored if view <= section.key[0]]:
                 brought += worker.restored[max(views)].get(epoch, Bag())
+            brought += total(read.get(epoch, Bag()) for view, read in worker.inherited.items() if view <= section.key[0])
             own = [stay.readings[epoch] for stay in worker.stays if stay.key < section.key and epoch in stay.readings]
             brought = (brought + total(reading.read + reading.fillers for reading in own)).once()
         return brought

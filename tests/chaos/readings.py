@@ -22,10 +22,12 @@ class Reading:
 
 @dataclasses.dataclass(eq=False)
 class Worker:
-    """From one assignment to the job on. `restored`: view -> epoch -> what it brought there from a checkpoint."""
+    """From one assignment to the job on. `restored`: view -> epoch -> what it brought there from a checkpoint.
+    `inherited`: likewise, from members that left in order."""
     name: str
     stays: list = dataclasses.field(default_factory=list)
     restored: dict = dataclasses.field(default_factory=dict)
+    inherited: dict = dataclasses.field(default_factory=dict)
 
 
 @dataclasses.dataclass(eq=False)
@@ -75,9 +77,9 @@ def sections(records_of):
                     members[view].append(worker)
             elif message == "job running":
                 beginnings.add(view)
-            elif message == "samples restored":
+            elif message in ("samples restored", "samples inherited"):
                 pairs = (each.split(":") for each in record["epochs"].split())
-                worker.restored[view] = {int(epoch): Bag.parse(text) for epoch, text in pairs}
+                getattr(worker, message.split()[1])[view] = {int(epoch): Bag.parse(text) for epoch, text in pairs}
             elif message == "samples open":
                 stay = Stay(worker, (view, int(record["section"])), rank, size, int(record["epoch"]), shares, ring_paused)
                 stays[stay.key][rank] = stay

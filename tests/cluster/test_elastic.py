@@ -251,7 +251,7 @@ class RollingRestart(ClusterTest):
         files = self.volumes / f"{volume}-{worker}"
         files.mkdir(parents=True, exist_ok=True)
         name = self.cluster.start_worker("--job-files", str(files), "--fail-points", self.fail_points,
-                                         worker_id=f"pod-{worker}")
+                                         "--log-level", "debug", worker_id=f"pod-{worker}")
         self.processes[worker], self.addresses[worker] = self.cluster.process_of[name], self.cluster.workers[-1]
         wait_for(lambda: self.is_ready(worker), f"pod-{worker} to be ready")
 
@@ -298,6 +298,22 @@ class RollingRestart(ClusterTest):
             with self.subTest(algorithm), self.running(2, f"exchange.algorithm={algorithm}"):
                 self.roll(volume="empty")
                 self.assert_trains_on()
+
+    def test_samples_stay_read_when_workers_leave_in_order(self):
+        def logged(message, field):
+            """How many samples each such line of any worker names."""
+            logs = (self.cluster.log_of(name).read_text().split("\n")[:-1] for name in self.cluster.process_of)
+            sets = (json.loads(line)[field] for log in logs for line in log if f'"{message}"' in line)
+            return [bin(int(text or "0", 16)).count("1") for text in sets]
+
+        with self.running(3, "data.train_samples=192000", fail_points="step=200*off->sleep(20)"):
+            self.cluster.ggctl("wait", "small", "--for", "step>200")
+            self.roll()
+            self.cluster.ggctl("drain", "pod-2")
+            wait_for(lambda: "job stopped" in self.cluster.log_of("w3").read_text(), "pod-2 to leave")
+            # Four have left, each with three steps that had not spread yet.
+            wait_for(lambda: 0 < sum(logged("samples read", "read")) - max(logged("samples dealt", "known")) < 100 * 16,
+                     "nearly all samples to stay read", 10)
 
     def test_in_the_last_tenth(self):
         with self.running(3, epochs=10, fail_points="step=180*off->sleep(300)"):

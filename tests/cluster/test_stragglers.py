@@ -109,6 +109,21 @@ class Stragglers(ClusterTest):
             wait_for(lambda: logged("samples open")[views:], "a view without it", every=0.1)
             self.assertLessEqual(logged("samples open")[views], unfinished)
 
+    def test_a_worker_of_half_the_speed_gets_a_smaller_share(self):
+        flags = [("--fail-points", f"step=sleep({ms})") for ms in (30, 60, 30)]
+        with Daemons(3, "--lease-seconds", "30", worker_flags=flags) as cluster:
+            self.submit(cluster)
+            wait_for(lambda: self.shares(cluster).get("w1", 64) < 56, "a smaller share for it", every=0.2)
+
+    def test_equal_workers_stay_in_lock_step_and_end_with_the_same_bits(self):
+        # The sleep makes a run last longer than it takes to find a bottleneck.
+        job = self.job(samples=24000)
+        runs = [self.start("local", "run", "-f", job, "--workers", 3, "-o", "json",
+                           env={"GOSSIPGRAD_FAIL_POINTS": f"step=50%sleep(20);seed={seed}"}) for seed in (1, 2)]
+        for run in runs:
+            self.assertEqual(run.finish(120), 0, run.stderr())
+        self.assertEqual(*(run.json()["model_checksum"] for run in runs))
+
     def test_it_is_named_but_waited_for_where_the_job_asks_for_lock_step(self):
         for setting in ("exchange.adaptive_deadline=false", "train.deterministic=true"):
             with self.subTest(setting), Daemons(3, "--lease-seconds", "30") as cluster:

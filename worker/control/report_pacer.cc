@@ -22,6 +22,8 @@ void MergeProgress(const gossipgrad::v1::Progress& older, gossipgrad::v1::Progre
   newer->set_step_seconds(mean(older.step_seconds(), newer->step_seconds()));
   newer->set_step_data_seconds(mean(older.step_data_seconds(), newer->step_data_seconds()));
   newer->set_step_wait_seconds(mean(older.step_wait_seconds(), newer->step_wait_seconds()));
+  newer->set_step_uncontended_seconds(
+      mean(older.step_uncontended_seconds(), newer->step_uncontended_seconds()));
   newer->set_measured_steps(steps);
 }
 

@@ -2,6 +2,7 @@
 #include "worker/engine/engine_stepper.h"
 
 #include <algorithm>
+#include <bit>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -125,6 +126,7 @@ class EngineStepper final : public Stepper {
     feed_->CountMemory();
     ReportBadRecords(step);
     for (const SampleId id : done.samples) read_->Insert(id);
+    NoteUnshared(step, done);
     if (view_.witness != nullptr) view_.witness->OnRead(done.slots, done.samples);
     GG_RETURN_IF_ERROR(updater_->AfterStep(step));
     const TradeStats ring = AllTrades();
@@ -193,6 +195,20 @@ class EngineStepper final : public Stepper {
   void StopWaiting() override { feed_->GoAlone(); }
 
  private:
+  // An update has spread after log2(p) exchanges of each fragment, and one that may be in flight.
+  // Without lock step, every other exchange is a peer's, which chooses the fragment.
+  void NoteUnshared(uint64_t step, const StepResult& done) {
+    if (view_.size == 1) {
+      c_.state->unshared = {};  // whoever joins gets this replica
+      return;
+    }
+    const auto hops = static_cast<uint64_t>(std::bit_width(static_cast<unsigned>(view_.size - 1)));
+    const auto per_hop =
+        static_cast<uint64_t>(view_.exchange.fragments * (view_.exchange.asynchronous ? 2 : 1));
+    c_.state->unshared.AddStep(step / c_.plan.steps_per_epoch, done.samples,
+                               done.exchange.exchanges_done > 0, (hops + 1) * per_hop);
+  }
+
   TradeStats AllTrades() const {
     TradeStats all = earlier_trades_;
     all += feed_->trades();

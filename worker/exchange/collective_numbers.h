@@ -29,6 +29,7 @@ inline constexpr uint64_t kFirstClosing = uint64_t{1} << 61;
 // These never expire. A member may be in its closing average while a newcomer still asks it for the model.
 inline constexpr uint64_t kFirstRollCall = uint64_t{1} << 62;
 inline constexpr uint64_t kFirstEpochBarrier = kFirstRollCall + 16;  // one for each round
+inline constexpr uint64_t kSampleHandover = kFirstEpochBarrier + 64;
 inline constexpr uint64_t kFirstHandover = kFirstRollCall + kCollectivesPerStep;
 inline constexpr uint64_t kTransferHeartbeats = kFirstHandover + kCollectivesPerStep;
 inline constexpr uint64_t kNeverSent = std::numeric_limits<uint64_t>::max();

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/job/job_membership.h"
 
+#include <algorithm>
 #include <functional>
+#include <map>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -11,6 +13,7 @@
 #include "worker/elastic/batch_shares.h"
 #include "worker/elastic/dissemination.h"
 #include "worker/elastic/muster.h"
+#include "worker/elastic/sample_handover.h"
 #include "worker/exchange/collective_numbers.h"
 
 namespace gg {
@@ -21,6 +24,9 @@ constexpr absl::Duration kBeginMargin = absl::Seconds(30);
 
 // How often a worker without a coordinator looks whether it reaches the others.
 constexpr absl::Duration kLookEvery = absl::Seconds(1);
+
+// Slower members may still be in epochs that a leaving worker has closed.
+constexpr uint64_t kClosedEpochsHandedOver = 10;
 
 }  // namespace
 
@@ -65,6 +71,39 @@ absl::StatusOr<gossipgrad::v1::NewView> JobMembership::AwaitView(const absl::Sta
   absl::StatusOr<gossipgrad::v1::NewView> order = orders_.WaitForView(orders_.LossPatience(), ask);
   if (order.ok() || !orders_.stop().ok()) return order;
   return WithMessage(why, absl::StrCat(why.message(), "; ", order.status().message()));
+}
+
+PeerGroup* JobMembership::HandoverGroup(const Standing& own) {
+  if (spec_.runs_script() || here_ == nullptr || own.epoch == Standing::kNoEpoch) return nullptr;
+  return (left_.empty() ? here_ : left_.front())->group.get();
+}
+
+void JobMembership::HandOverSamples(const TrainingState& state) {
+  const Standing& own = state.standing;
+  PeerGroup* const group = HandoverGroup(own);
+  if (group == nullptr || !orders_.leaves_in_order()) return;
+  const uint64_t first = own.epoch - std::min(own.epoch, kClosedEpochsHandedOver);
+  const absl::Status sent =
+      SendReadSamples(*group, *parts_.clock,
+                      state.unshared.RemoveFrom({own.read.lower_bound(first), own.read.end()}));
+  // The heir may be leaving too.
+  if (!sent.ok())
+    parts_.log->Debug("samples not handed over", {{"job", job_id_}, {"reason", StatusText(sent)}});
+}
+
+void JobMembership::InheritSamples(Standing& own, int64_t samples) {
+  PeerGroup* const group = HandoverGroup(own);
+  if (group == nullptr) return;
+  std::map<uint64_t, SampleSet> read;
+  const absl::Status received =
+      ReceiveReadSamples(*group, *parts_.clock, here_->view, samples, read);
+  if (!received.ok()) {
+    parts_.log->Info("the samples of a worker that has left may be read again",
+                     {{"job", job_id_}, {"reason", StatusText(received)}});
+  }
+  if (here_->samples != nullptr) here_->samples->OnInherited(read);
+  for (const auto& [epoch, set] : read)
+    own.read.try_emplace(epoch, samples).first->second.Merge(set);
 }
 
 absl::StatusOr<Standing> JobMembership::Rendezvous(Standing& own, int64_t samples,

@@ -23,6 +23,7 @@
 #include "worker/job/job_parts.h"
 #include "worker/job/job_view.h"
 #include "worker/job/pair_watch.h"
+#include "worker/train/training_state.h"
 
 namespace gg {
 
@@ -50,6 +51,11 @@ class JobMembership {
   // next view.
   absl::StatusOr<gossipgrad::v1::NewView> AwaitView(const absl::Status& why);
 
+  // The two ends of worker/elastic/sample_handover.h: when the job stops here, and between Enter and
+  // Rendezvous. Scripts need neither, since they spread their progress all the time.
+  void HandOverSamples(const TrainingState& state);
+  void InheritSamples(Standing& own, int64_t samples);
+
   // Merges the members' progress; `samples` are those of an epoch. Even on failure, it may lower
   // `own.epoch` (Muster::first_epoch).
   absl::StatusOr<Standing> Rendezvous(Standing& own, int64_t samples, absl::Duration timeout);
@@ -67,6 +73,8 @@ class JobMembership {
   // Lets the coordinator's commands abort `talk` while the returned value lives.
   template <typename Talk>
   auto Interruptible(Talk& talk);
+  // The links of the last view in which the members met; null if `own` takes no part in a handover.
+  PeerGroup* HandoverGroup(const Standing& own);
 
   const JobParts& parts_;
   const std::string& job_id_;

@@ -49,7 +49,9 @@ void JobOrders::NewView(const gossipgrad::v1::NewView& order) {
   job_->view = number;
   job_->members = order.view().members_size();
   job_->begun = true;
+  const bool skips_departure = job_->next_view.has_value() && job_->next_view->left_in_order();
   job_->next_view = order;
+  if (skips_departure) job_->next_view->set_left_in_order(true);
   LeaveViewLocked();
   NotifyLocked();
 }
@@ -61,6 +63,7 @@ void JobOrders::Stop(const gossipgrad::v1::Stop& stop) {
   job_->released = true;
   absl::Status why =
       absl::CancelledError(stop.reason().empty() ? "stopped by the coordinator" : stop.reason());
+  job_->others_continue |= stop.others_continue();
   if (stop.save()) job_->keeps_state = true;
   stop.unknown() || stop.save() ? SuspendLocked(std::move(why)) : StopLocked(std::move(why));
 }
@@ -201,6 +204,11 @@ bool JobOrders::ending() const {
 bool JobOrders::suspended() const {
   MutexLock lock(&monitor_.mu);
   return job_->suspended;
+}
+
+bool JobOrders::leaves_in_order() const {
+  MutexLock lock(&monitor_.mu);
+  return shutdown_ || job_->departing || job_->others_continue;
 }
 
 bool JobOrders::keeps_state() const {

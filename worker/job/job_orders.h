@@ -64,6 +64,7 @@ class JobOrders {
   bool failed_here() const;          // the reason was given to Fail()
   bool ending() const;               // Shutdown was called
   bool suspended() const;            // the job at hand ends here, and keeps what it has reached
+  bool leaves_in_order() const;      // it ends here, and the other members may continue
   void KeepState();                  // keeps_state() from now on
   void AllowHandover(bool allowed);  // HandOver does nothing otherwise
   void SetInterrupt(JobInterrupt interrupt);
@@ -107,7 +108,8 @@ class JobOrders {
     bool keeps_state = false;
     bool suspended = false;
     bool hands_over = false;
-    bool departing = false;  // HandOver was called
+    bool others_continue = false;  // as Stop has said
+    bool departing = false;        // HandOver was called
     JobInterrupt interrupt;
   };
   void LeaveViewLocked() ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu);

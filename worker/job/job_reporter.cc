@@ -72,6 +72,7 @@ void JobReporter::OnProgress(const TrainProgress& progress) {
   out.set_step_seconds(progress.step_seconds);
   out.set_step_data_seconds(progress.step_data_seconds);
   out.set_step_wait_seconds(progress.step_wait_seconds);
+  out.set_step_uncontended_seconds(progress.step_uncontended_seconds);
   out.set_measured_steps(progress.measured_steps);
   out.set_link_bytes_per_second(progress.link.bytes_per_second);
   out.set_link_round_trip_seconds(progress.link.round_trip_seconds);

@@ -194,6 +194,7 @@ JobRun::Next JobRun::Train() {
   lacks_only_average_ = trainer_->lacks_only_average();
   orders_.SetInterrupt({});
   recovery_->OnTrainingEnded();
+  if (!outcome.ok() && !orders_.stop().ok()) membership_.HandOverSamples(trainer_->state());
   barrier_.reset();
   trainer_.reset();
   ReleaseFreedMemory();  // or the messages of each view would add to those of the last
@@ -240,6 +241,7 @@ JobRun::Next JobRun::AwaitView() {
        {"workers", absl::StrCat(here().view.size())},
        {"tuning", TuningText(tuning_)},
        {"reason", cause_.ok() ? "not a member of the job yet" : std::string(cause_.message())}});
+  if (order->left_in_order()) membership_.InheritSamples(carried_->standing, workload_->samples());
   occasion_ = Occasion::kNewView;
   return JobState::kRendezvous;
 }
@@ -334,6 +336,7 @@ JobRun::Next JobRun::Finish() {
 }
 
 JobRun::Next JobRun::Stop() {
+  if (carried_.has_value()) membership_.HandOverSamples(*carried_);
   if (carried_.has_value() && orders_.suspended())
     recovery_->SaveLast(*std::move(carried_), orders_.keeps_state());
   return JobState::kStopped;
@@ -440,6 +443,9 @@ absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Sta
       .probes_link = true,
       .is_first = !has_met_others_ && tuning_ == ExchangeTuning()};
   if (pauses_.has_value()) context.paused = [this] { return pauses_->Total(); };
+  if (const WorkloadFacts facts = workload_->facts();
+      pauses_.has_value() && !facts.prefers_lock_step)
+    context.core_wait = [pid = facts.compute_pid] { return CoreWait(pid); };
   if (spec_.workers.partition == "pause-minority")
     context.cut_off = [this] { return membership_.CutOff(); };
   GG_ASSIGN_OR_RETURN(trainer_, Trainer::Make(std::move(context)));

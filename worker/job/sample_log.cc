@@ -24,14 +24,22 @@ std::string SamplesText(int64_t total, absl::Span<const SampleId> samples) {
   return SamplesText(once) + again;
 }
 
+std::string SamplesText(const std::map<uint64_t, SampleSet>& by_epoch) {
+  std::string epochs;
+  for (const auto& [epoch, read] : by_epoch) {
+    absl::StrAppend(&epochs, epochs.empty() ? "" : " ", epoch + 1, ":", SamplesText(read));
+  }
+  return epochs;
+}
+
 }  // namespace
 
 void SampleLog::OnRestored(const Standing& own) {
-  std::string epochs;
-  for (const auto& [epoch, read] : own.read) {
-    absl::StrAppend(&epochs, epochs.empty() ? "" : " ", epoch + 1, ":", SamplesText(read));
-  }
-  log_.Debug("samples restored", {{"job", job_id_}, {"epochs", epochs}});
+  log_.Debug("samples restored", {{"job", job_id_}, {"epochs", SamplesText(own.read)}});
+}
+
+void SampleLog::OnInherited(const std::map<uint64_t, SampleSet>& read) {
+  log_.Debug("samples inherited", {{"job", job_id_}, {"epochs", SamplesText(read)}});
 }
 
 void SampleLog::OnEntered(uint64_t epoch) {

@@ -8,6 +8,7 @@
 #define GOSSIPGRAD_WORKER_JOB_SAMPLE_LOG_H_
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -26,6 +27,8 @@ class SampleLog final : public SampleWitness {
 
   // What a worker that has not trained brings to a muster: that of a checkpoint, or nothing.
   void OnRestored(const Standing& own);
+  // What it brings there for members that have left, by epoch.
+  void OnInherited(const std::map<uint64_t, SampleSet>& read);
   void OnEntered(uint64_t epoch) override;
   void OnDealt(uint64_t epoch, const SampleSet& known, absl::Span<const SampleId> part) override;
   void OnRead(absl::Span<const int64_t> slots, absl::Span<const SampleId> samples) override;

@@ -32,6 +32,11 @@ void SampleSet::Insert(SampleId id) {
   words_[id / kWordBits] |= uint64_t{1} << (id % kWordBits);
 }
 
+void SampleSet::Erase(SampleId id) {
+  if (id >= total_) return;
+  words_[id / kWordBits] &= ~(uint64_t{1} << (id % kWordBits));
+}
+
 void SampleSet::Merge(const SampleSet& other) {
   assert(other.total_ == total_);
   for (size_t i = 0; i < words_.size(); ++i) words_[i] |= other.words_[i];

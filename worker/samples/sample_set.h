@@ -29,6 +29,7 @@ class SampleSet {
   int64_t count() const;
   bool Contains(SampleId id) const;  // false for an id that is not below total()
   void Insert(SampleId id);          // nothing for an id that is not
+  void Erase(SampleId id);           // likewise
   // Adds what is in `other`, a set of the same samples.
   void Merge(const SampleSet& other);
   // Those that are not in it, in ascending order.

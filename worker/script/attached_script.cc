@@ -23,6 +23,7 @@ class AttachedScript::Borrowed final : public ScriptProcess {
  public:
   explicit Borrowed(AttachedScript& owner) : owner_(owner) {}
   int socket() const override { return owner_.socket_.get(); }
+  int pid() const override { return owner_.parent_; }
   std::optional<ScriptExit> Exited(bool closed) override {
     if (!closed && getppid() == owner_.parent_) return std::nullopt;
     // Its status is known only to its own parent; an exception would have come as `error`.

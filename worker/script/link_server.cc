@@ -72,7 +72,10 @@ void LinkServer::Serve(absl::Duration timeout) {
   header->cmsg_len = CMSG_LEN(sizeof(link));
   std::memcpy(CMSG_DATA(header), &link, sizeof(link));
   message.msg_controllen = link >= 0 ? CMSG_SPACE(sizeof(link)) : 0;
-  if (link >= 0) joined_ = static_cast<int>(syscall(SYS_pidfd_open, sender.pid, 0));
+  if (link >= 0) {
+    joined_ = static_cast<int>(syscall(SYS_pidfd_open, sender.pid, 0));
+    joined_pid_ = sender.pid;
+  }
   sendmsg(socket_.get(), &message, MSG_NOSIGNAL);  // the sender has a deadline
   link_.Close();
 }

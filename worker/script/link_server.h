@@ -30,6 +30,7 @@ class LinkServer {
   // Of the process that has the link. False if none has asked, it has ended, or Linux has no pidfd.
   bool JoinedRuns() const;
   bool SignalJoined(int signal) const;
+  int joined_pid() const { return joined_pid_; }  // 0 = none has asked
 
  private:
   LinkServer() = default;
@@ -37,6 +38,7 @@ class LinkServer {
   Descriptor socket_, link_;
   std::string secret_, address_;
   std::atomic<int> joined_ = -1;  // a pidfd, owned
+  std::atomic<int> joined_pid_ = 0;
 };
 
 }  // namespace gg

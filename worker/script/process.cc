@@ -144,6 +144,7 @@ class ChildScript final : public ScriptProcess {
   }
 
   int socket() const override { return socket_.get(); }
+  int pid() const override { return server_->joined_pid() > 0 ? server_->joined_pid() : pid_; }
 
   std::optional<ScriptExit> Exited(bool /*closed*/) override {
     if (exit_.has_value()) return exit_;

@@ -29,6 +29,8 @@ class ScriptProcess {
  public:
   virtual ~ScriptProcess() = default;
   virtual int socket() const = 0;
+  // Of the process that has joined; 0 = not known.
+  virtual int pid() const { return 0; }
   // None while it runs. `closed`: its end of the socket is.
   virtual std::optional<ScriptExit> Exited(bool closed) = 0;
   // It is about to be told `done`.

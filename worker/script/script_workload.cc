@@ -117,7 +117,9 @@ class ScriptWorkload final : public Workload {
                 " ")),
             .starts_unequal = true,
             .sends_16_bits =
-                all_encode_ && declared_.has_16_bits && GossipsThroughSlots(o_.spec.exchange)};
+                all_encode_ && declared_.has_16_bits && GossipsThroughSlots(o_.spec.exchange),
+            .prefers_lock_step = !declared_.rounds,
+            .compute_pid = session_.pid()};
   }
 
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override {

@@ -86,6 +86,7 @@ class ScriptSession {
   // Any other message that the script replies to. `descriptor` as for WriteScriptFrame.
   absl::StatusOr<ScriptFrame> Call(const ScriptFrame& question, int descriptor = -1);
 
+  int pid() const { return process_->pid(); }
   ScriptHistory& history() { return history_; }
   LoggedNumbers& logged() { return logged_; }
   double learning_rate() const { return learning_rate_; }

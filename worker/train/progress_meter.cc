@@ -17,6 +17,7 @@ void ProgressMeter::Begin(const PhaseTimer& phases) {
   measured_wait_ = phases.total(Phase::kCommWait);
   measured_data_ = phases.total(Phase::kData);
   if (paused_) measured_pause_ = paused_();
+  if (core_wait_) measured_core_wait_ = core_wait_();
 }
 
 void ProgressMeter::MeasureSteps(const PhaseTimer& phases) {
@@ -30,6 +31,12 @@ void ProgressMeter::MeasureSteps(const PhaseTimer& phases) {
   const double paused = paused_ ? since(measured_pause_, paused_()) / steps_ : 0;
   progress_.step_wait_seconds = std::clamp(wall - paused, 0.0, progress_.step_wait_seconds);
   progress_.step_seconds = wall - progress_.step_wait_seconds;
+  if (core_wait_) {
+    // The kernel counts a pause by the CPU quota as a wait for a core.
+    const double contended = since(measured_core_wait_, core_wait_()) / steps_ - paused;
+    progress_.step_uncontended_seconds =
+        std::max(0.0, progress_.step_seconds - std::max(0.0, contended));
+  }
   progress_.measured_steps = any_ ? steps_ : 0;
   steps_ = 0;
   if (wall <= 0) return;

@@ -20,15 +20,17 @@ namespace gg {
 class ProgressMeter {
  public:
   // Clock and reporter must outlive the meter. `last_step` is reported whatever the throttle says. `seed`: of the exchange.
-  // `paused`: as in TrainerContext.
+  // `paused`, `core_wait`: as in TrainerContext.
   ProgressMeter(Clock& clock, Reporter& reporter, uint64_t last_step, int64_t batch_size,
-                uint64_t seed, std::function<absl::Duration()> paused = nullptr)
+                uint64_t seed, std::function<absl::Duration()> paused = nullptr,
+                std::function<absl::Duration()> core_wait = nullptr)
       : clock_(clock),
         reporter_(reporter),
         last_step_(last_step),
         batch_size_(batch_size),
         seed_(seed),
-        paused_(std::move(paused)) {}
+        paused_(std::move(paused)),
+        core_wait_(std::move(core_wait)) {}
 
   // Reports carry what `logged` holds at their time. It may be null, and must outlive the reports.
   void Show(const NamedNumbers* logged) { logged_ = logged; }
@@ -61,7 +63,7 @@ class ProgressMeter {
   const uint64_t last_step_;
   const int64_t batch_size_;
   const uint64_t seed_;
-  const std::function<absl::Duration()> paused_;
+  const std::function<absl::Duration()> paused_, core_wait_;
   TrainProgress progress_;
   const NamedNumbers* logged_ = nullptr;
   bool any_ = false;  // something was reported
@@ -69,6 +71,7 @@ class ProgressMeter {
   // Done since MeasureSteps, and what had been counted then. The loop's time leaves evaluation out.
   uint32_t steps_ = 0;
   absl::Duration measured_wall_, measured_wait_, measured_data_, measured_pause_;
+  absl::Duration measured_core_wait_;
 };
 
 }  // namespace gg

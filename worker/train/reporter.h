@@ -51,6 +51,7 @@ struct TrainProgress {
   std::optional<Pairing> pairing = std::nullopt;  // none: the method has no schedule of partners
   Partners partners = {};                         // in the last step, where it has one
   NamedNumbers logged = {};                       // the newest
+  double step_uncontended_seconds = 0;            // as gossipgrad.v1.Progress
 };
 
 struct EpochSummary {

@@ -95,7 +95,8 @@ Trainer::Trainer(TrainerContext context, TrainingPlan plan)
       exchange_seed_(resumed() ? Rng(view_.spec.train.seed, "view", turn_).NextU64()
                                : view_.spec.train.seed),
       phases_(*view_.clock, c_.carried.phases),
-      meter_(*view_.clock, *view_.reporter, plan_.total_steps, batch_, exchange_seed_, c_.paused),
+      meter_(*view_.clock, *view_.reporter, plan_.total_steps, batch_, exchange_seed_, c_.paused,
+             c_.core_wait),
       state_(c_.carried) {
   state_.exchange.met.reset();  // its ranks are those of the last view
   state_.standing.batches = {batch_};

@@ -54,6 +54,8 @@ struct TrainerContext {
   std::function<absl::StatusOr<bool>()> barrier = nullptr;
   // How long this process has not run at all so far (platform/pause_meter.h).
   std::function<absl::Duration()> paused = nullptr;
+  // How long the thread that computes has waited for a free core so far.
+  std::function<absl::Duration()> core_wait = nullptr;
   bool probes_link = false;  // for the reports; equal on all members
   bool is_first = false;     // this worker's link has not been measured, nor the job tuned
 };
@@ -69,6 +71,9 @@ class Trainer {
   absl::StatusOr<TrainingOutcome> Run();
   // After Run: the replica is whole and has had its last step, but the final average has failed.
   bool lacks_only_average() const { return lacks_only_average_; }
+
+  // After Run has ended with the reason given to Stop.
+  const TrainingState& state() const { return state_; }
 
   // Ends Run within a step with `why` (not OK). The first reason counts.
   void Stop(absl::Status why);

@@ -14,6 +14,7 @@
 #include "worker/elastic/standing.h"
 #include "worker/exchange/exchange.h"
 #include "worker/samples/trade_stats.h"
+#include "worker/samples/unshared_samples.h"
 #include "worker/train/phase_timer.h"
 #include "worker/train/reporter.h"
 
@@ -35,6 +36,7 @@ struct TrainingState {
   uint64_t epoch_steps = 0;
   std::vector<EpochSummary> epochs = {};  // that are over, the newest at most
   std::string groups = {};                // what the user was last told of the groups of hybrid
+  UnsharedSamples unshared = {};          // of standing.read, in the engine; in no checkpoint
 };
 
 }  // namespace gg

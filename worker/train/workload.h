@@ -72,7 +72,7 @@ struct StepperContext {
   const ViewContext* view = nullptr;  // with its batches filled in
   TrainingPlan plan;
   uint64_t turn = 0;  // differs between the views of a run, equal on all members; 0 in the first
-  // The stepper keeps up standing.read, standing.epoch, ring and loss_scale.
+  // The stepper keeps up standing.read, standing.epoch, unshared, ring and loss_scale.
   TrainingState* state = nullptr;
   PhaseTimer* phases = nullptr;
   const StepNumbers* numbers = nullptr;
@@ -142,9 +142,11 @@ struct WorkloadFacts {
   // Checksums of what must be equal on all members.
   uint64_t data = 0;
   uint64_t model = 0;
-  uint64_t model_file = 0;      // 0 = there is none
-  bool starts_unequal = false;  // initial weights may differ, so a run begins with rank 0's
-  bool sends_16_bits = false;   // as gossipgrad.v1.Prepared
+  uint64_t model_file = 0;         // 0 = there is none
+  bool starts_unequal = false;     // initial weights may differ, so a run begins with rank 0's
+  bool sends_16_bits = false;      // as gossipgrad.v1.Prepared
+  bool prefers_lock_step = false;  // only a straggler is a reason to share the samples by speed
+  int compute_pid = 0;             // the process that computes; 0 = the job thread does
 };
 
 class Workload {

@@ -67,6 +67,8 @@ void SetTuning(const event::JobRegrouped& e, Job* job) {
     if (job->tuning.exchange.no_wait() && !e.tuning.exchange.no_wait()) ++watch.returns;
     MakeRoomFor(e.note, job);
   }
+  watch.bottleneck = -1;
+  watch.bottleneck_since = absl::InfiniteFuture();
   job->tuning = e.tuning;
 }
 

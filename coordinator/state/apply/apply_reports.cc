@@ -35,7 +35,7 @@ void NotePace(const event::MemberProgressed& e, Job* job) {
   const double typical =
       IsLarge(*job) ? job->digest.typical_step : TypicalStepOfOthers(*job, e.rank);
   AddSteps({steps, total(report.step_seconds), total(report.step_data_seconds),
-            total(report.step_wait_seconds)},
+            total(report.step_wait_seconds), total(report.step_uncontended_seconds)},
            job->spec.workers.straggler_factor * typical, e.time, &pace);
 }
 

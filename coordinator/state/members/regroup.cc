@@ -119,12 +119,14 @@ Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& ho
   decision.events.push_back(std::move(regrouped));
   if (size == 0) return Then(decision, Conclude(state, JobAfter(state, job, decision.events), now));
   const std::optional<uint64_t> reopen = EpochToReopen(job, leavers);
+  const bool in_order = how.change == ViewChange::kLeft && !how.leavers.empty();
   const std::set<absl::string_view> renewed(how.renewed.begin(), how.renewed.end());
   decision.commands.reserve(size);
   for (Rank rank = 0; rank < shared.view->size(); ++rank) {
     const std::string& id = members[rank]->worker_id;
     Tell(state, id,
-         command::NewView{job.id, shared.view, rank, renewed.contains(id), shared.tuning, reopen},
+         command::NewView{job.id, shared.view, rank, renewed.contains(id), shared.tuning, reopen,
+                          in_order},
          &decision);
   }
   return decision;

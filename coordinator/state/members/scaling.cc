@@ -97,7 +97,8 @@ Decision ReleaseMembers(const ClusterState& state, absl::Time now) {
     how.message = ListSome(job, names, ", ");
     Decision decision = Regroup(state, job, how, now);
     for (const Leaver& leaver : how.leavers) {
-      Tell(state, job.members[leaver.rank].worker.worker_id, command::Stop{job.id, leaver.reason},
+      Tell(state, job.members[leaver.rank].worker.worker_id,
+           command::Stop{.job_id = job.id, .reason = leaver.reason, .others_continue = true},
            &decision);
     }
     return decision;

@@ -54,6 +54,7 @@ void StepTotals::Add(const StepTotals& other, double weight) {
   own_seconds += weight * other.own_seconds;
   data_seconds += weight * other.data_seconds;
   wait_seconds += weight * other.wait_seconds;
+  uncontended_seconds += weight * other.uncontended_seconds;
 }
 
 double UpperMedian(std::vector<double> values) {

@@ -21,6 +21,7 @@ struct StepTotals {
   double own_seconds = 0;
   double data_seconds = 0;  // of own_seconds
   double wait_seconds = 0;
+  double uncontended_seconds = 0;  // own_seconds without waiting for a free core; 0 = not known
 
   double seconds() const { return own_seconds + wait_seconds; }
   double own_step() const { return steps > 0 ? own_seconds / steps : 0; }

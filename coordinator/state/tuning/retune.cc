@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/regroup.h"
@@ -126,6 +127,20 @@ JobSpec SpecToTune(const Job& job) {
   return spec;
 }
 
+bool ToleratesSlowWorkers(const Job& job) {
+  return MayStopWaiting(SpecToTune(job)) && job.spec.workers.stragglers != "evict";
+}
+
+std::string BottleneckMessage(const Job& job, double gain) {
+  return absl::StrFormat(
+      "%s holds the others up, so the workers take samples by speed, for about %.0f %% more per "
+      "second%s",
+      Describe(job, job.watch.bottleneck), 100 * gain,
+      job.tuning.exchange.no_wait() ? ""
+                                    : ". The run is no longer bit-reproducible; "
+                                      "spec.exchange.adaptive_deadline: false keeps lock step");
+}
+
 // What holds for a job at this moment.
 struct Findings {
   bool takes_tuning = false;
@@ -184,6 +199,9 @@ TuningWatch Watched(const Job& job, const Findings& found, absl::Time now) {
         &watch.calm_since);
   track(found.for_link.has_value(), &watch.misfit_since);
   track(found.needs_advice, &watch.link_bound_since);
+  // Wrong shares show as drift, unless the members meet after each round of a script.
+  const bool waits = !job.tuning.exchange.no_wait() || job.spec.runs_script();
+  if (waits && !job.spec.exchange.proportional_batches) WatchBottleneck(job, now, &watch);
   return watch;
 }
 
@@ -218,8 +236,7 @@ TuningChange NextTuning(const ClusterState& state, const Job& job, const Finding
   std::vector<int64_t>& shares = next.tuning.exchange.shares;
   const absl::Duration calm = kCalmTime * (1 << std::min(job.watch.returns, kMaxCalmDoublings));
   if (shares.empty()) {
-    const bool tolerates = found.straggler >= 0 && MayStopWaiting(SpecToTune(job)) &&
-                           job.spec.workers.stragglers != "evict";
+    const bool tolerates = found.straggler >= 0 && ToleratesSlowWorkers(job);
     if (tolerates || next.tuning.hides_latency) shares = MeasuredShares(job, found.straggler >= 0);
     if (tolerates) {
       note("NoWait", NoWaitMessage(job, found.straggler, shares),
@@ -236,6 +253,12 @@ TuningChange NextTuning(const ClusterState& state, const Job& job, const Finding
   } else if (const std::optional<Rebalancing> rebalancing = Rebalance(job)) {
     shares = rebalancing->shares;
     note("Rebalanced", RebalancedMessage(job, *rebalancing));
+  }
+  if (const std::optional<double> gain = LastingGain(job, now);
+      gain.has_value() && next.notes.empty() && ToleratesSlowWorkers(job)) {
+    note(shares.empty() ? "NoWait" : "Rebalanced", BottleneckMessage(job, *gain),
+         job.members[job.watch.bottleneck].worker.worker_id);
+    shares = MeasuredShares(job, /*has_straggler=*/true);
   }
   return next;
 }

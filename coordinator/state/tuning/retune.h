@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // When a running job gets a new view of the same members with another tuning: to stop waiting for a
-// straggler, to correct the shares, to return to lock step, or to fit the exchange to the links.
+// slow worker, to correct the shares, to return to lock step, or to fit the exchange to the links.
 // docs/protocols.md#tuning. Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_RETUNE_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_TUNING_RETUNE_H_

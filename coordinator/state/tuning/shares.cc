@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstddef>
 #include <numeric>
+#include <utility>
 
 namespace gg {
 namespace {
@@ -14,7 +15,7 @@ constexpr double kSpeedSeconds = 5;
 constexpr double kFreezesPerWindow = 5;
 constexpr double kMinMeasuredSeconds = 2;  // of own time, for speeds to be more than noise
 constexpr double kEqualSpeeds = 0.85;      // the slowest, of the fastest
-constexpr double kPaceSeconds = 1;         // for the time that is left
+constexpr double kPaceSeconds = 1;         // for the time that is left, and the bottleneck
 
 // The drift that is tolerated: a part of the job's duration, within bounds.
 constexpr double kDriftOfDuration = 0.02;
@@ -24,12 +25,49 @@ constexpr double kMaxDriftSeconds = 10;
 // better over the whole view.
 constexpr double kChangedSpeeds = 0.2;
 
+// Shares are taken for the first gain and given up below the second, so that a job does not flap.
+constexpr double kMinGain = 0.1;
+constexpr double kNegligibleGain = 0.05;
+// A bottleneck must last for all three, so a small difference needs longer evidence.
+constexpr double kBottleneckSeconds = 3;
+constexpr double kBottleneckSteps = 20;
+constexpr double kBottleneckLostSeconds = 1;
+
 double MeanOf(const std::vector<double>& values) {
   return std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size());
 }
 
 double SpreadOf(const std::vector<double>& values) {
   return std::ranges::max(values) - std::ranges::min(values);
+}
+
+double ShareOf(const std::vector<int64_t>& shares, size_t rank) {
+  return shares.empty() ? 1 : static_cast<double>(shares[rank]);
+}
+
+// The member that needs longest for its share, by the last `seconds`. No shares: lock step.
+Rank Slowest(const Job& job, const std::vector<int64_t>& shares, double seconds) {
+  std::vector<double> times(job.members.size());
+  for (size_t rank = 0; rank < times.size(); ++rank) {
+    const StepTotals recent = RecentSteps(job.members[rank].pace, seconds);
+    times[rank] = ShareOf(shares, rank) * recent.uncontended_seconds / recent.steps;
+  }
+  return static_cast<Rank>(std::ranges::max_element(times) - times.begin());
+}
+
+// The least that shares by speed gain over `shares`, with which all wait for `slow`. Its waits for
+// a core do not count, since a scheduler can favour some of equal workers for long. What even this
+// member waits for others is the cost of the exchange, which all would still pay.
+double GainOver(const Job& job, const std::vector<int64_t>& shares, Rank slow, double seconds) {
+  const StepTotals recent = RecentSteps(job.members[slow].pace, seconds);
+  const double wait = recent.wait_seconds / recent.steps;
+  double all_speeds = 0, all_shares = 0;
+  for (size_t rank = 0; rank < job.members.size(); ++rank) {
+    all_speeds += 1 / (RecentSteps(job.members[rank].pace, seconds).own_step() + wait);
+    all_shares += ShareOf(shares, rank);
+  }
+  const double step = recent.uncontended_seconds / recent.steps + wait;
+  return all_speeds * step * ShareOf(shares, slow) / all_shares - 1;
 }
 
 }  // namespace
@@ -82,7 +120,32 @@ bool HaveEqualSpeeds(const Job& job) {
   std::vector<double> steps;
   for (const JobMember& member : job.members)
     steps.push_back(RecentSteps(member.pace, kSpeedSeconds).own_step());
-  return std::ranges::min(steps) >= kEqualSpeeds * std::ranges::max(steps);
+  return std::ranges::min(steps) >= kEqualSpeeds * std::ranges::max(steps) &&
+         GainOver(job, {}, Slowest(job, {}, kSpeedSeconds), kSpeedSeconds) < kNegligibleGain;
+}
+
+void WatchBottleneck(const Job& job, absl::Time now, TuningWatch* watch) {
+  const std::vector<int64_t>& shares = job.tuning.exchange.shares;
+  const auto holds_up = [&](Rank rank) {
+    return rank >= 0 && std::cmp_less(rank, job.members.size()) &&
+           GainOver(job, shares, rank, kPaceSeconds) >= kMinGain;
+  };
+  if (holds_up(watch->bottleneck)) return;
+  const Rank slowest = Slowest(job, shares, kPaceSeconds);
+  watch->bottleneck = holds_up(slowest) ? slowest : -1;
+  watch->bottleneck_since = watch->bottleneck >= 0 ? now : absl::InfiniteFuture();
+}
+
+std::optional<double> LastingGain(const Job& job, absl::Time now) {
+  const Rank slow = job.watch.bottleneck;
+  if (slow < 0) return std::nullopt;
+  const MemberPace& pace = job.members[slow].pace;
+  const double seconds = absl::ToDoubleSeconds(now - job.watch.bottleneck_since);
+  const double gain = GainOver(job, job.tuning.exchange.shares, slow, seconds);
+  const bool lasts =
+      seconds >= std::max(kBottleneckSeconds, kBottleneckSteps * pace.typical_step) &&
+      std::min(seconds, SecondsLeft(job)) * gain / (1 + gain) >= kBottleneckLostSeconds;
+  return lasts && gain >= kMinGain ? std::optional(gain) : std::nullopt;
 }
 
 double SecondsLeft(const Job& job) {

@@ -9,6 +9,7 @@
 #include <optional>
 #include <vector>
 
+#include "absl/time/time.h"
 #include "coordinator/state/job.h"
 
 namespace gg {
@@ -25,7 +26,13 @@ ViewTuning CarriedTuning(const Job& job, const std::vector<const WorkerInfo*>& m
 // By the members' recent speeds. Equal while there is no straggler and too little is measured.
 std::vector<int64_t> MeasuredShares(const Job& job, bool has_straggler);
 
+// So equal that lock step would not be left again.
 bool HaveEqualSpeeds(const Job& job);
+
+// Follows the member that holds the others up, so that shares by speed would gain a tenth.
+void WatchBottleneck(const Job& job, absl::Time now, TuningWatch* watch);
+// That gain, as 0.1 for a tenth, once the bottleneck has lasted too long to be noise.
+std::optional<double> LastingGain(const Job& job, absl::Time now);
 
 // Until the last member is done, at its recent pace.
 double SecondsLeft(const Job& job);

@@ -22,8 +22,9 @@ class NoReports final : public Reporter {
 TEST(ProgressMeter, APauseDuringAWaitIsTheWorkersOwnTime) {
   SimClock clock(absl::Hours(1));
   NoReports reporter;
-  absl::Duration paused;
-  ProgressMeter meter(clock, reporter, 100, 10, 1, [&] { return paused; });
+  absl::Duration paused, core_wait;
+  ProgressMeter meter(
+      clock, reporter, 100, 10, 1, [&] { return paused; }, [&] { return core_wait; });
   PhaseTimer phases(clock);
   const auto step = [&](uint64_t position) {
     phases.Enter(Phase::kForward);
@@ -43,7 +44,9 @@ TEST(ProgressMeter, APauseDuringAWaitIsTheWorkersOwnTime) {
     EXPECT_NEAR(meter.last().step_seconds, 0.1, 1e-9);
     EXPECT_NEAR(meter.last().samples_per_second, 10, 1e-9);
     paused += absl::Milliseconds(800);
+    core_wait += absl::Milliseconds(850);  // the pause, and 50 ms of busy cores
     step(7);
+    EXPECT_NEAR(meter.last().step_uncontended_seconds, 0.75, 1e-9);
     EXPECT_NEAR(meter.last().step_seconds, 0.8, 1e-9);
     EXPECT_NEAR(meter.last().step_wait_seconds, 0.2, 1e-9);
   };
