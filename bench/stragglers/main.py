@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What one slow or frozen worker costs the others in pace, and the job in accuracy.
+"""What slow, frozen or unequal workers cost a job in pace and accuracy.
 
 docs/benchmarks/stragglers.md has the method. Exit codes: 0 all measured, 1 some were not, 2 the command line is wrong,
 130 interrupted.
@@ -18,7 +18,7 @@ import signal
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -42,6 +42,8 @@ PACE_JOB = {
 }
 EXAMPLE = ROOT / "examples/fashion-lenet.yaml"
 SAMPLES, BATCH = 60000, 64  # of the example
+SPEEDS = (1, 1, 0.7, 0.5)
+SLEEP_MS = 60  # in each step at speed 1, so that two cores are mostly idle
 
 
 @dataclasses.dataclass(frozen=True)
@@ -92,14 +94,19 @@ def await_state(cluster: Any, state: str, pause: Callable[[], None]) -> Run:
 
 @contextlib.contextmanager
 def training(
-    options: argparse.Namespace, directory: Path, case: Run, settings: Run, file: Path | None
+    options: argparse.Namespace,
+    directory: Path,
+    case: Run,
+    settings: Run,
+    file: Path | None,
+    sleeps_ms: Sequence[int] = (),
 ) -> Iterator[Any]:
-    """A cluster with default timeouts, whose job is running."""
+    """A cluster with default timeouts, whose job is running. `sleeps_ms`: in each step, by worker."""
     programs = clusters.Programs(options.bin.resolve(), options.bin.resolve())
     with clusters.Cluster(directory, programs, directory / "cache") as cluster:
         cluster.start_coordinator(timeouts=())
-        for _ in range(case["workers"]):
-            cluster.add_worker()
+        for worker in range(case["workers"]):
+            cluster.add_worker(f"step=sleep({sleeps_ms[worker]})" if sleeps_ms else "")
         size = {"workers.min": case["workers"], "workers.max": case["workers"], "workers.threads": 1}
         cluster.submit({**settings, **size, "train.seed": case["seed"]}, file)
         await_state(cluster, "Running", lambda: time.sleep(0.1))
@@ -136,20 +143,53 @@ def measure_pace(options: argparse.Namespace, directory: Path, case: Run) -> Run
     }
 
 
-def measure_accuracy(options: argparse.Namespace, directory: Path, case: Run) -> Run:
+def measure_accuracy(options: argparse.Namespace, directory: Path, case: Run, sleeps_ms: Sequence[int] = ()) -> Run:
     settings = {"train.epochs": case["epochs"], "train.batch_size": BATCH, "data.exchange": "ring"}
-    with training(options, directory, case, {**settings, "train.evaluate_every_epochs": 0}, EXAMPLE) as cluster:
-        result = await_state(cluster, "Succeeded", lambda: disturb(cluster, case["fault"], 2))["result"]
+    with training(
+        options, directory, case, {**settings, "train.evaluate_every_epochs": 0}, EXAMPLE, sleeps_ms
+    ) as cluster:
+        status = await_state(cluster, "Succeeded", lambda: disturb(cluster, case["fault"], 2))
+    result = status["result"]
+    first = {event["reason"]: logs.moment(event["time"]) for event in reversed(status["events"])}
     found = audit.judge(directory, ledger.Job(SAMPLES, case["epochs"], BATCH, True))
     if found.problems:
         raise clusters.Broken(f"the ledger has {len(found.problems)} problems, first: {found.problems[0]}")
     return {
         "accuracy": 100 * result["test_accuracy"],
         "seconds": result["train_seconds"],
+        "job_seconds": first["Succeeded"] - first["Running"],
+        "shares_seconds": results.difference(first.get("NoWait"), first["Running"]),
         "read": found.totals[ledger.ONCE],
         "again": sum(count for cause, count in found.totals.items() if cause.startswith("again")),
         "unread": sum(len(samples) for _, _, samples in found.unread),
     }
+
+
+def measure_unequal(options: argparse.Namespace, directory: Path, case: Run) -> Run:
+    for name in ("alone", "unequal", "equal"):
+        (directory / name).mkdir()
+    with training(options, directory / "alone", {**case, "workers": 1}, {}, EXAMPLE, [SLEEP_MS]) as cluster:
+        time.sleep(WARM_UP)
+        begin = read(cluster)
+        time.sleep(DURING)
+        alone = pace(begin, read(cluster), slice(None))
+    sleeps_ms = [round(SLEEP_MS + 1000 * BATCH / alone * (1 / speed - 1)) for speed in SPEEDS]
+    unequal = measure_accuracy(options, directory / "unequal", case, sleeps_ms)
+    equal = measure_accuracy(options, directory / "equal", case)
+    return {
+        **unequal,
+        "sleeps_ms": sleeps_ms,
+        "of_sum": SAMPLES * case["epochs"] / unequal["job_seconds"] / (alone * sum(SPEEDS)),
+        "change": unequal["accuracy"] - equal["accuracy"],
+        "remark": "" if equal["shares_seconds"] is None else "equal workers left lock step",
+    }
+
+
+PARTS: dict[str, Callable[[argparse.Namespace, Path, Run], Run]] = {
+    "pace": measure_pace,
+    "accuracy": measure_accuracy,
+    "unequal": measure_unequal,
+}
 
 
 def cases(options: argparse.Namespace) -> Iterator[Run]:
@@ -157,8 +197,10 @@ def cases(options: argparse.Namespace) -> Iterator[Run]:
         case = {"part": part, "workers": workers, "seed": seed}
         if part == "pace":
             yield from ({**case, "fault": fault, "mode": mode} for fault in options.faults for mode in options.modes)
-        else:
+        elif part == "accuracy":
             yield from ({**case, "epochs": options.epochs, "fault": fault} for fault in ("none", *options.faults))
+        elif workers == len(SPEEDS):
+            yield {**case, "epochs": options.epochs, "fault": "none"}
 
 
 def tables(runs: list[Run]) -> dict[str, str]:
@@ -182,7 +224,20 @@ def tables(runs: list[Run]) -> dict[str, str]:
         counts = [cell(median(own, name), ",.0f") for name in ("read", "again")]
         unread = max((run["unread"] for run in own if "unread" in run), default="")
         accuracy_rows.append([*key, len(own), *figures, *counts, unread, results.remarks(own, "remark")])
+    columns = {"job_seconds": ".0f", "shares_seconds": ".1f", "of_sum": ".1%", "accuracy": ".2f", "change": "+.2f"}
+    unequal_rows = [
+        [
+            run["seed"],
+            *(cell(run.get(name), style) for name, style in columns.items()),
+            results.remarks([run], "remark"),
+        ]
+        for run in runs
+        if run["part"] == "unequal"
+    ]
     return {
+        "unequal": results.table(
+            ("seed", "job, s", "shares after, s", "of the sum", "accuracy, %", "change", "notes"), unequal_rows
+        ),
         "pace": results.table(
             (
                 "workers",
@@ -205,10 +260,10 @@ def tables(runs: list[Run]) -> dict[str, str]:
 
 
 def main() -> int:
-    parser = results.parser_for("stragglers", __doc__, ("pace", "accuracy"))
+    parser = results.parser_for("stragglers", __doc__, tuple(PARTS))
     parser.add_argument("--faults", type=results.some_of(FAULTS), default=FAULTS, help=f"some of {','.join(FAULTS)}")
     parser.add_argument("--modes", type=results.some_of(MODES), default=MODES, help=f"of pace: {','.join(MODES)}")
-    parser.add_argument("--epochs", type=results.positive, default=5, help="of accuracy; default: 5")
+    parser.add_argument("--epochs", type=results.positive, default=5, help="of accuracy and unequal; default: 5")
     options = parser.parse_args()
     if min(options.workers) < 2:
         parser.error("--workers must be at least 2")
@@ -218,7 +273,7 @@ def main() -> int:
         for case in filter(saved.lacks, cases(options)):
             directory = Path(tempfile.mkdtemp(prefix="gg-stragglers-"))
             try:
-                figures = (measure_pace if case["part"] == "pace" else measure_accuracy)(options, directory, case)
+                figures = PARTS[case["part"]](options, directory, case)
             except (clusters.Broken, OSError) as error:
                 saved.add(case, {"failed": f"{error}; logs: {directory}"})
             else:
