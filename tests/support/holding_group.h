@@ -7,6 +7,7 @@
 #define GOSSIPGRAD_TESTS_SUPPORT_HOLDING_GROUP_H_
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <string>
 #include <utility>
@@ -30,6 +31,7 @@ class HoldingGroup final : public PeerGroup {
   void Send(Rank to, Tag tag, ConstBytes from, Done done) override {
     held_.emplace(std::make_pair(to, tag), std::move(done));
     sent_.emplace_back(to, tag);
+    if (on_send) on_send(from);
   }
   void Recv(Rank from, Tag tag, Bytes into, Done done) override {
     recvs_.emplace(std::make_pair(from, tag), Posted{into, std::move(done)});
@@ -60,6 +62,8 @@ class HoldingGroup final : public PeerGroup {
   }
   bool Expects(Rank from, Tag tag) const { return recvs_.contains({from, tag}); }
   const std::vector<std::pair<Rank, Tag>>& sent() const { return sent_; }
+
+  std::function<void(ConstBytes)> on_send;
 
  private:
   struct Posted {

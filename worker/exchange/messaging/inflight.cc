@@ -82,7 +82,7 @@ void Inflight::Meet(uint64_t round, Rank from, Rank to) {
   Admit();
 }
 
-void Inflight::Admit() {
+void Inflight::Admit(const RecvSlot* ending) {
   // One by one, so that no list is made of them.
   for (;;) {
     Admission due;
@@ -90,6 +90,7 @@ void Inflight::Admit() {
       MutexLock lock(&monitor_.mu);
       uint64_t oldest = ~uint64_t{0};  // round that something is still to come of
       for (const Unit& unit : units_) {
+        if (&unit.recv == ending) continue;
         if (unit.recv.state == RecvState::kPosted) oldest = std::min(oldest, unit.recv.step);
       }
       // A message that comes before the one buffer is free would be kept in the transport's memory.
@@ -220,6 +221,9 @@ void Inflight::GiveUp(int unit) {
 }
 
 void Inflight::OnReceived(int unit, absl::Status status) {
+  // Before the training thread wakes: its next message may go to the same peer, and an admission
+  // behind that would be a whole transfer late.
+  Admit(&units_[IndexOf(unit)].recv);
   if (status.ok() && options_.codec != nullptr) options_.codec->OnArrived(Received(unit));
   {
     MutexLock lock(&monitor_.mu);
@@ -235,7 +239,7 @@ void Inflight::OnReceived(int unit, absl::Status status) {
     slot.result = std::move(status);
     monitor_.changed.NotifyAll();
   }
-  Admit();
+  Admit();  // for a round that has begun meanwhile
 }
 
 absl::Status Inflight::Measure(RecvSlot& slot) {

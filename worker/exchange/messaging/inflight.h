@@ -206,8 +206,8 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   void OnFilled(int unit, size_t slot, uint64_t round, Flat values);
   // Takes the buffer back from the receive that holds it.
   void GiveUp(int unit);
-  // Sends what is due of admissions_.
-  void Admit();
+  // Sends what is due of admissions_, as if the receive of `ending` were over.
+  void Admit(const RecvSlot* ending = nullptr);
   void SendNow(Held message);
   // They need no admission any more.
   void Release(absl::FunctionRef<bool(const Held&)> which);

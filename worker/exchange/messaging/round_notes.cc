@@ -209,9 +209,9 @@ void RoundNotes::Hear(Rank from, const Words& words) {
 // What is older than two rounds stands before a peer that takes nothing, and must not keep it from learning
 // where we are.
 uint64_t RoundNotes::SentUpTo(Rank to, uint64_t done) const {
-  if (!held_back_ || done < 2) return done;
+  if (!held_back_ || done == 0) return done;
   for (const uint64_t round : {done - 1, done}) {
-    if (held_back_(to, round)) return round - 1;
+    if (round > 0 && held_back_(to, round)) return round - 1;
   }
   return done;
 }

@@ -65,6 +65,32 @@ TEST_F(InflightTest, ARunWithoutFaultsAllocatesNothingMore) {
   EXPECT_EQ(inflight_->SendBuffers(0), 2u);
 }
 
+TEST_F(InflightTest, TheNextAdmissionLeavesBeforeTheCallerSeesTheMessage) {
+  inflight_ = *Inflight::Create(*device_, *stream_, group_, RealClock(), {Inflight::kPacedFrom});
+  ASSERT_TRUE(inflight_->PostRecv(0, 0, 1));
+  inflight_->Meet(1, /*from=*/2, /*to=*/2);
+  ASSERT_TRUE(group_.sent().empty());
+  const auto ended = [this] {
+    return inflight_->Ended(0, 0, absl::InfinitePast(), [] { return true; });
+  };
+  group_.on_send = [ended](ConstBytes) { EXPECT_FALSE(ended()); };
+  group_.EndRecv(1, {Channel::kExchange, 0, 0}, absl::OkStatus());
+  EXPECT_TRUE(ended());
+  ASSERT_EQ(group_.sent().size(), 1u);
+  EXPECT_EQ(group_.sent()[0].second, (Tag{Channel::kExchange, 1, Inflight::kAdmission}));
+}
+
+TEST_F(InflightTest, ANoteDoesNotPassARoundWhoseMessageIsHeld) {
+  for (const uint64_t held : {1, 2}) {
+    const auto notes = RoundNotes::Create(group_, 3);
+    notes->HeldBack([held](Rank, uint64_t round) { return round == held; });
+    group_.on_send = [held](ConstBytes note) { EXPECT_EQ(note[sizeof(uint64_t)], held - 1); };
+    notes->Tell(1, {.round = held}, RoundNote::kAnswer);
+    group_.Take(1);
+  }
+  EXPECT_EQ(group_.sent().size(), 2u);
+}
+
 TEST_F(InflightTest, ASnapshotOutlivesTheNextSend) {
   ASSERT_TRUE(SendsAtOnce(0, 1));
   group_.Take(1);
