@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
+#include "absl/synchronization/mutex.h"
 #include "core/fail_points.h"
 #include "core/memory_limit.h"
 #include "platform/allocator.h"
@@ -53,6 +54,8 @@ int Main(int argc, char** argv) {
   gg::FlushDenormals();
   gg::EnsureOpenMpEnvironment(flags->threads, argv);
   gg::KeepGrpcThreadsApart();
+  // Debian's Abseil tracks the order of gRPC's locks, at a cost that grows with the connections.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   if (flags->allow_scripts && flags->script_fd < 0) gg::ForbidInspection();
   signal(SIGCHLD, SIG_DFL);  // if it were ignored, a script's exit status would be lost
   signal(SIGPIPE, SIG_IGN);
