@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/ids.h"
+#include "core/rotation_mark.h"
 #include "core/schedule/grouping.h"
 #include "core/schedule/schedule.h"
 #include "core/spec/exchange_use.h"
@@ -31,7 +32,7 @@ View ViewOf(const gossipgrad::v1::Job& job) {
                                                     : std::numeric_limits<uint32_t>::max();
   for (const gossipgrad::v1::WorkerStatus& worker : job.workers()) {
     if (worker.rank() < 0 || view.members.size() >= all) continue;
-    Member member{worker.worker_id(), ""};
+    Member member{worker.worker_id(), worker.address()};
     member.topology.insert(worker.topology().begin(), worker.topology().end());
     member.topology.insert({"host", worker.host()});  // unless it has a label of that name
     view.members.push_back(std::move(member));
@@ -45,6 +46,7 @@ absl::StatusOr<std::unique_ptr<PartnerSchedule>> ScheduleIn(const JobSpec& spec,
   options.size = view.size();
   options.seed = seed;
   options.rotate = spec.exchange.rotate;
+  options.hold_rotations = AllHoldRotations(view);
   if (spec.exchange.schedule == "graph") {
     return absl::NotFoundError(absl::StrCat(
         "the workers have the graph file: ggctl schedule explain --schedule graph --graph-file ",

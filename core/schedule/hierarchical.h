@@ -28,6 +28,7 @@ class Hierarchical final : public PartnerSchedule {
   int size() const override { return static_cast<int>(grouping_.group_of.size()); }
   int round_length() const override;
   std::vector<Rank> Rotation(uint64_t step) const override;  // group after group
+  uint64_t RotationIndex(uint64_t step) const override { return between_->RotationIndex(step); }
   std::vector<Partners> Table(uint64_t step) const override;
   Partners At(Rank self, uint64_t step) const override;
   std::vector<Rank> GroupOf(Rank self) const override;

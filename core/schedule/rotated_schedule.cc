@@ -8,6 +8,14 @@
 #include "core/rng.h"
 
 namespace gg {
+namespace {
+
+int RoundsPerRotation(const ScheduleOptions& options, int stages, int round_length) {
+  if (!options.hold_rotations || options.size < RotatedSchedule::kHeldFromSize) return 1;
+  return (RotatedSchedule::kHeldExchanges * stages + round_length - 1) / round_length;
+}
+
+}  // namespace
 
 RotatedSchedule::RotatedSchedule(absl::string_view name, const ScheduleOptions& options,
                                  std::vector<Stage> stages, int round_length)
@@ -16,7 +24,9 @@ RotatedSchedule::RotatedSchedule(absl::string_view name, const ScheduleOptions& 
       seed_(options.seed),
       rotate_(options.rotate),
       stages_(std::move(stages)),
-      round_length_(round_length) {}
+      round_length_(round_length),
+      rounds_per_rotation_(
+          RoundsPerRotation(options, static_cast<int>(stages_.size()), round_length)) {}
 
 std::unique_ptr<RotatedSchedule> RotatedSchedule::Of(const Topology& topology,
                                                      const ScheduleOptions& options) {
@@ -34,14 +44,19 @@ std::unique_ptr<RotatedSchedule> RotatedSchedule::Of(const Topology& topology,
                                            topology.round_length(size));
 }
 
+uint64_t RotatedSchedule::RotationIndex(uint64_t step) const {
+  const uint64_t round = rotate_ && round_length_ > 0 ? step / round_length_ : 0;
+  // The identity is not held: every checkpoint starts with it, so some jobs would never rotate.
+  return round == 0 ? 0 : 1 + (round - 1) / rounds_per_rotation_;
+}
+
 std::vector<Rank> RotatedSchedule::Rotation(uint64_t step) const {
   std::vector<Rank> ranks(size_);
   std::iota(ranks.begin(), ranks.end(), 0);
-  const uint64_t round = round_length_ == 0 ? 0 : step / round_length_;
-  if (round == 0 || !rotate_) return ranks;
-  // A stream of its own per round: no round depends on the one before it, so any step can be asked
-  // first.
-  Rng(seed_, "rotation", round).Shuffle(absl::MakeSpan(ranks));
+  const uint64_t index = RotationIndex(step);
+  if (index == 0) return ranks;
+  // Each permutation has a stream of its own, so any step can be asked first.
+  Rng(seed_, "rotation", index).Shuffle(absl::MakeSpan(ranks));
   return ranks;
 }
 
@@ -59,11 +74,11 @@ std::vector<Partners> RotatedSchedule::Table(uint64_t step) const {
 
 Partners RotatedSchedule::At(Rank self, uint64_t step) const {
   if (stages_.empty()) return {};
-  const uint64_t round = rotate_ ? step / round_length_ : 0;
+  const uint64_t index = RotationIndex(step);
   MutexLock lock(&mu_);
-  Permutation& now = recent_[round % 2];
-  if (now.ranks.empty() || now.round != round) {
-    now.round = round;
+  Permutation& now = recent_[index % 2];
+  if (now.ranks.empty() || now.index != index) {
+    now.index = index;
     now.ranks = Rotation(step);
     now.positions.resize(now.ranks.size());
     for (int v = 0; v < size_; ++v) now.positions[now.ranks[v]] = v;

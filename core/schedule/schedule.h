@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Who exchanges with whom. A schedule is a pure function of (name, size, seed, rotate, graph, places)
-// and the step: every worker computes the same table by itself, no message is needed, and nothing is
+// Who exchanges with whom. A schedule is a pure function of its name, its options and the step:
+// every worker computes the same table by itself, no message is needed, and nothing is
 // kept between calls. So a resumed or late worker is in step as soon as it knows the step number, and
 // asking twice does not advance anything.
 //
@@ -54,6 +54,8 @@ class PartnerSchedule {
   // The permutation of ranks in force: rotation(step)[v] is the rank at position v. Identity in the
   // first round.
   virtual std::vector<Rank> Rotation(uint64_t step) const = 0;
+  // How many permutations have come before that one.
+  virtual uint64_t RotationIndex(uint64_t /*step*/) const { return 0; }
   // The partners of all ranks. Whoever is sent to receives from the sender and the other way round,
   // and nobody is its own partner. Except in graph and for a resting worker, everybody sends and
   // receives when size > 1.
@@ -71,6 +73,9 @@ struct ScheduleOptions {
   bool rotate = true;                                    // random draws anew in any case
   std::shared_ptr<const ScheduleGraph> graph = nullptr;  // graph only
   std::vector<std::string> places = {};  // hierarchical only: by rank; equal ones form a group
+  // Whether a permutation may last several rounds (rotated_schedule.h). Workers of earlier releases
+  // need false (core/rotation_mark.h).
+  bool hold_rotations = true;
 };
 
 // kInvalidArgument: unknown name (the message lists the known ones), size < 1, hypercube with a

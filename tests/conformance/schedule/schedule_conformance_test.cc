@@ -213,7 +213,7 @@ TEST_P(ScheduleConformance, LaterRoundsAreRotated) {
   if (random()) return;    // draws its pairs anew instead
   if (groups() && size() / 3 < 4) return;
   std::set<std::vector<Rank>> rotations;
-  for (uint64_t round = 0; round < 8; ++round) {
+  for (uint64_t round = 0; round < 128; round += 16) {
     rotations.insert(schedule_->Rotation(round * static_cast<uint64_t>(length_)));
   }
   EXPECT_GE(rotations.size(), 4u);

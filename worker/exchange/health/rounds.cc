@@ -93,9 +93,10 @@ void Rounds::Ask(Rank partner, uint64_t round) {
 }
 
 void ShowRound(MetricSink& metrics, const PartnerSchedule& schedule, bool rotate, uint64_t round) {
-  const uint64_t rotation = round / schedule.round_length();
-  metrics.Set(GaugeId::kGossipRound, static_cast<double>(rotation + 1));
-  metrics.Set(GaugeId::kGossipRotation, rotate ? static_cast<double>(rotation) : 0);
+  const uint64_t finished = round / schedule.round_length();
+  metrics.Set(GaugeId::kGossipRound, static_cast<double>(finished + 1));
+  metrics.Set(GaugeId::kGossipRotation,
+              rotate ? static_cast<double>(schedule.RotationIndex(round)) : 0);
 }
 
 }  // namespace gg

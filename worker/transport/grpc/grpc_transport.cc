@@ -14,6 +14,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
+#include "core/rotation_mark.h"
 #include "core/status.h"
 #include "worker/transport/group_name.h"
 #include "worker/transport/grpc/address.h"
@@ -48,7 +49,7 @@ class GrpcTransport final : public Transport, public InStreamHost, public WireHo
 
   absl::string_view name() const override { return "grpc"; }
   std::string local_address() const override {
-    return absl::StrCat(listener_->address().ToString(), kWidenMark, kRelayMark);
+    return absl::StrCat(listener_->address().ToString(), kWidenMark, kRelayMark, kHoldMark);
   }
 
   absl::StatusOr<std::unique_ptr<PeerGroup>> Join(absl::string_view job_id, const View& view,

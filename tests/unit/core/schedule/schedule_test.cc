@@ -167,6 +167,23 @@ TEST(Rotation, BeginsWithTheIdentityAndChangesWithEveryRound) {
   EXPECT_EQ(seen.size(), 10u);
 }
 
+TEST(Rotation, ALargeJobHoldsEachPermutationButTheFirstForSixteenRounds) {
+  const auto held = Make("dissemination", 18);
+  const auto every_round =
+      MakeSchedule("dissemination", {.size = 18, .seed = 1, .hold_rotations = false}).value();
+  for (uint64_t step = 0; step < 300; ++step) {
+    const uint64_t index = (step / 5 + 15) / 16;
+    EXPECT_EQ(held->RotationIndex(step), index);
+    EXPECT_EQ(held->Table(step), every_round->Table(5 * index + step % 5));
+    EXPECT_EQ(held->At(3, step), held->Table(step)[3]);
+  }
+}
+
+TEST(Rotation, IsNotHeldWhereConnectionsLastAnyway) {
+  EXPECT_EQ(Make("dissemination", 17)->RotationIndex(15), 3u);
+  EXPECT_EQ(Make("ring", 21)->RotationIndex(60), 3u);
+}
+
 TEST(Rotation, CanBeSwitchedOff) {
   const auto schedule = Make("dissemination", 16, 1, false);
   for (uint64_t step = 0; step < 12; ++step) {

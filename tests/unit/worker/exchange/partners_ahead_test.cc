@@ -7,6 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "core/schedule/rotated_schedule.h"
+#include "worker/exchange/schedule_of.h"
+#include "worker/transport/link_bound.h"
+
 namespace gg {
 namespace {
 
@@ -61,6 +65,45 @@ TEST(PartnersAhead, ALargeViewConnectsTwoRoundsAheadToThePartnersOfTheTable) {
     EXPECT_GT(std::ranges::count(group.asked, later.send_to), 0) << round;
     EXPECT_GT(std::ranges::count(group.asked, later.recv_from), 0) << round;
   }
+}
+
+static_assert(IsLargeView(RotatedSchedule::kHeldFromSize) &&
+              !IsLargeView(RotatedSchedule::kHeldFromSize - 1));
+
+// Of a worker that keeps the links that it has used last, as the transport does.
+double ConnectionsPerStep(int size, const std::string& last_address) {
+  constexpr int kSteps = 1000;
+  View view;
+  for (Rank rank = 0; rank < size; ++rank) {
+    view.members.push_back(
+        {std::to_string(rank), rank + 1 < size ? "grpc:h:1;hold" : last_address});
+  }
+  const auto schedule = ScheduleOf(ExchangeSpec(), 3, size, &view).value();
+  ConnectedGroup group;
+  PartnersAhead ahead(*schedule, 2, group);
+  for (int step = 0; step < kSteps; ++step) {
+    const Partners partners = ahead.Of(step);
+    // And the neighbours on the sample ring.
+    for (const Rank peer : {partners.send_to, partners.recv_from, 1, 3}) group.Connect(peer);
+  }
+  std::vector<Rank> links;
+  double opened = 0;
+  for (const Rank peer : group.asked) {
+    if (std::erase(links, peer) == 0) ++opened;
+    links.push_back(peer);
+    if (std::ssize(links) > LinkBound(size)) links.erase(links.begin());
+  }
+  return opened / kSteps;
+}
+
+TEST(PartnersAhead, ALargeViewRarelyOpensAConnection) {
+  for (const int size : {18, 32, 64, 100, 500, 4000}) {
+    EXPECT_LT(ConnectionsPerStep(size, "grpc:h:1;hold"), 0.2) << size;
+  }
+}
+
+TEST(PartnersAhead, AViewWithAWorkerOfAnEarlierReleaseRotatesInEveryRound) {
+  EXPECT_GT(ConnectionsPerStep(500, "grpc:h:1"), 1.8);
 }
 
 }  // namespace

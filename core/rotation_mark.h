@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The mark in a worker's address that allows ScheduleOptions::hold_rotations. Unlike those of
+// worker/transport/address_marks.h, the web page reads it too.
+// Thread-safety: pure functions.
+#ifndef GOSSIPGRAD_CORE_ROTATION_MARK_H_
+#define GOSSIPGRAD_CORE_ROTATION_MARK_H_
+
+#include <algorithm>
+
+#include "absl/strings/match.h"
+#include "absl/strings/string_view.h"
+#include "core/ids.h"
+
+namespace gg {
+
+inline constexpr absl::string_view kHoldMark = ";hold";
+
+// Only gRPC addresses can be those of another release.
+inline bool AllHoldRotations(const View& view) {
+  return std::ranges::none_of(view.members, [](const Member& member) {
+    return absl::StartsWith(member.address, "grpc:") &&
+           !absl::StrContains(member.address, kHoldMark);
+  });
+}
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_CORE_ROTATION_MARK_H_
