@@ -62,7 +62,8 @@ struct AdamFactors {
       : keep1(static_cast<float>(p.beta1)),
         add1(static_cast<float>(1 - p.beta1)),
         keep2(static_cast<float>(p.beta2)),
-        add2(static_cast<float>(1 - p.beta2)),
+        add2(static_cast<float>((1 - p.beta2) / p.workers)),
+        others(static_cast<float>(p.workers - 1)),
         unbiased1(1 - std::pow(p.beta1, static_cast<double>(p.step))),
         root_scale(
             static_cast<float>(1 / std::sqrt(1 - std::pow(p.beta2, static_cast<double>(p.step))))),
@@ -75,7 +76,7 @@ struct AdamFactors {
         scale(static_cast<float>(1 / unbiased1)),
         decay(static_cast<float>(decoupled)) {}
 
-  float keep1, add1, keep2, add2;
+  float keep1, add1, keep2, add2, others;
   double unbiased1;
   float root_scale, epsilon, coupled;
   double decoupled;
@@ -85,8 +86,8 @@ struct AdamFactors {
 
 GG_HOST_DEVICE inline void AdamMoments(const AdamFactors& f, float g, float w, float& m, float& v) {
   const float d = g + f.coupled * w;
+  v = f.keep2 * v + f.add2 * (d * d + f.others * m * m);
   m = f.keep1 * m + f.add1 * d;
-  v = f.keep2 * v + f.add2 * (d * d);
 }
 
 GG_HOST_DEVICE inline void Adam(const AdamFactors& f, float g, float& m, float& v, float& w) {

@@ -14,6 +14,7 @@
 #include "core/rotation_mark.h"
 #include "core/schedule/grouping.h"
 #include "core/schedule/schedule.h"
+#include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_use.h"
 #include "core/spec/job_spec.h"
 #include "proto/codec/job_spec_codec.h"
@@ -117,8 +118,14 @@ absl::StatusOr<Json> PartnersToJson(const gossipgrad::v1::Job& job, std::optiona
     } else if (!job.progress().has_pairing()) {
       if (view.size() > 1) note = "no worker has reported its partners yet";
     } else {
+      const int64_t partners =
+          AllHoldRotations(view)
+              ? PlanOf(Tuned(spec, FromProto(job.tuning())).exchange, view.size()).partners
+              : 1;
+      if (partners > 1) note = absl::StrCat("the first of each step's ", partners, " partners");
       for (const uint64_t step : KnownSteps(pairing, from, steps)) {
-        const uint64_t round = pairing.round() + (step - pairing.first_step());
+        const uint64_t round =
+            (pairing.round() + step - pairing.first_step()) * static_cast<uint64_t>(partners);
         all.push_back({{"step", step}, {"pairs", PairsToJson((*schedule)->Table(round))}});
       }
       if (all.empty() && steps > 0) {

@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gossip's quality beside all-reduce's at equal samples, in a simulation of a script job with default settings.
 
-docs/benchmarks/quality.md has the method. Runs go to one process for each CPU; the long ones take an hour on two.
+docs/benchmarks/quality.md has the method. Each run takes one CPU. Its result is kept in build/bench/quality until the
+simulation changes, so an interrupted command continues, and commands can run side by side.
 """
 
 import argparse
-import itertools
-import multiprocessing
-import os
+import hashlib
 import statistics
 import sys
 from collections.abc import Iterator
@@ -25,6 +24,23 @@ import provenance  # type: ignore[import-not-found]  # noqa: E402
 
 LENGTHS = {"short": 1, "long": 4}
 REPLICAS = (4, 16, 64)
+SOURCES = (
+    "bench/quality/models.py",
+    "bench/quality/simulation.py",
+    "examples/pytorch/gpt.py",
+    "python/gossipgrad/_second_moment.py",
+)
+VERSION = (sys.version, torch.__version__, [(ROOT / name).read_text() for name in SOURCES])
+PRICED = {
+    "defaults: two partners": Exchange(16),
+    "plain Adam": Exchange(16, plain_adam=True),
+    "three partners": Exchange(16, partners=3),
+    "two partners, int8": Exchange(16, int8=True),
+    "one partner, no overlap": Exchange(16, overlap=False),
+    "one partner": Exchange(16, partners=1),
+    "one partner, 3 fragments": Exchange(16, fragments=3),
+    "one partner, 12 fragments": Exchange(16, fragments=12),
+}
 
 
 class Run(NamedTuple):
@@ -32,54 +48,65 @@ class Run(NamedTuple):
     steps: int
     exchange: Exchange
     rate: float
-    seed: int
+    seed: int = 1
 
 
 def measure(run: Run) -> float:
-    torch.set_num_threads(1)
-    model = MODELS[run.model]
-    training = model.build(run.seed, [run.rate * gpt.schedule(step / run.steps) for step in range(run.steps)])
-    train(training, run.exchange)
-    with torch.no_grad():
-        figure = model.evaluate(training.model.eval())
-    print(f"{run}: {figure:.3f}", file=sys.stderr, flush=True)
-    return figure
+    kept = ROOT / "build/bench/quality" / hashlib.sha256(repr((run, VERSION)).encode()).hexdigest()
+    if not kept.exists():
+        model = MODELS[run.model]
+        training = model.build(run.seed, [run.rate * gpt.schedule(step / run.steps) for step in range(run.steps)])
+        train(training, run.exchange)
+        with torch.no_grad():
+            figure = model.evaluate(training.model.eval())
+        print(f"{run}: {figure:.3f}", file=sys.stderr, flush=True)
+        kept.parent.mkdir(parents=True, exist_ok=True)
+        page.replace_file(kept, str(figure))
+    return float(kept.read_text())
 
 
-def methods(name: str, replicas: int, plain_adam: bool) -> list[Exchange]:
-    """Without batch norm, all-reduce does the same at every size."""
-    if name == "batch-norm":
-        return [Exchange(replicas, all_reduce=True), Exchange(replicas)]
-    return [Exchange(1, all_reduce=True), Exchange(replicas), *[Exchange(replicas, plain_adam=True)] * plain_adam]
+def at_best_rate(run: Run) -> Run:
+    """Halves the rate for as long as that helps; if it does not, doubles it likewise."""
+    best = run
+    for factor in (0.5, 2):
+        while MODELS[run.model].best(best, other := best._replace(rate=best.rate * factor), key=measure) is other:
+            best = other
+        if best is not run:
+            break
+    return best
 
 
-def rows(options: argparse.Namespace) -> Iterator[list[str]]:
-    steps = {name: MODELS[name].short_steps * LENGTHS[options.length] for name in options.models}
-    cases, seeds = list(itertools.product(options.models, options.replicas)), range(1, options.seeds + 1)
-    runs = dict.fromkeys(
-        Run(name, steps[name], *rest)
-        for name, replicas in cases
-        for rest in itertools.product(methods(name, replicas, options.plain_adam), MODELS[name].rates, seeds)
-    )
-    with multiprocessing.get_context("spawn").Pool(len(os.sched_getaffinity(0))) as pool:
-        figures = dict(zip(runs, pool.map(measure, runs, chunksize=1), strict=True))
-    headings = ["gossip, same rate", "best rate", *["plain Adam, same rate", "best rate"] * options.plain_adam]
-    yield ["model", "replicas", "all-reduce", *headings]
-    for name, replicas in cases:
-        model = MODELS[name]
-        reference, *gossip = (
-            {
-                rate: statistics.mean(figures[Run(name, steps[name], each, rate, s)] for s in seeds)
-                for rate in model.rates
-            }
-            for each in methods(name, replicas, options.plain_adam)
-        )
-        rate = model.best(reference, key=reference.get)
-        others = [figure for by_rate in gossip for figure in (by_rate[rate], model.best(by_rate.values()))]
-        digits = 3 if model.figure == "loss" else 2
-        cells = [f"{figure - reference[rate]:+.{digits}f}" for figure in others]
-        head = [f"{name}: {model.figure}", str(replicas), f"{reference[rate]:.{digits}f} at {rate}"]
-        yield [*head, *cells, *[""] * (len(headings) - len(cells))]
+def all_reduce(name: str, replicas: int, length: int) -> Run:
+    """Without batch norm, it does the same at every size."""
+    exchange = Exchange(replicas if name == "batch-norm" else 1, all_reduce=True)
+    return at_best_rate(Run(name, MODELS[name].short_steps * length, exchange, MODELS[name].rate))
+
+
+def mean(run: Run, seeds: int) -> float:
+    return statistics.mean(measure(run._replace(seed=seed + 1)) for seed in range(seeds))
+
+
+def gaps(options: argparse.Namespace) -> Iterator[list[str]]:
+    yield ["model", "replicas", "all-reduce", "gossip, same rate", *["gossip, best rate"] * (not options.same_rate)]
+    for name in options.models:
+        digits = 3 if MODELS[name].figure == "loss" else 2
+        for replicas in options.replicas:
+            reference = all_reduce(name, replicas, LENGTHS[options.length])
+            figure, same = mean(reference, options.seeds), reference._replace(exchange=Exchange(replicas))
+            row = [f"{name}: {MODELS[name].figure}", str(replicas), f"{figure:.{digits}f} at {reference.rate}"]
+            row.append(f"{mean(same, options.seeds) - figure:+.{digits}f}")
+            if not options.same_rate:
+                best = at_best_rate(same)
+                row.append(f"{mean(best, options.seeds) - figure:+.{digits}f} at {best.rate}")
+            yield row
+
+
+def prices(options: argparse.Namespace) -> Iterator[list[str]]:
+    yield ["settings", "nats above all-reduce"]
+    reference = all_reduce("transformer", 16, LENGTHS[options.length])
+    for name, exchange in PRICED.items():
+        gap = mean(reference._replace(exchange=exchange), options.seeds) - mean(reference, options.seeds)
+        yield [name, f"{gap:+.3f}"]
 
 
 def main() -> int:
@@ -90,8 +117,9 @@ def main() -> int:
     add("--models", nargs="+", choices=MODELS, default=list(MODELS))
     add("--replicas", nargs="+", type=int, choices=(2, 4, 8, 16, 32, 64), default=REPLICAS)
     add("--seeds", type=int, default=3)
-    add("--plain-adam", action="store_true", help="also run gossip without its correction of Adam")
-    add("--record", action="store_true", help="replace that length's table in docs/benchmarks/quality.md")
+    add("--same-rate", action="store_true", help="do not search for gossip's best learning rate")
+    add("--prices", action="store_true", help="compare settings instead, for the transformer with 16 replicas")
+    add("--record", action="store_true", help="replace its table in docs/benchmarks/quality.md")
     options = parser.parse_args()
     if options.seeds < 1:
         parser.error("--seeds must be at least 1")
@@ -99,12 +127,14 @@ def main() -> int:
         print(f"error: {IMAGES} is missing: run scripts/install-deps data", file=sys.stderr)
         return 3
     entry = provenance.Source(options.bin, ROOT, ["ggctl"]).entry(provenance.command_line("quality"))
-    headings, *body = rows(options)
+    torch.set_num_threads(1)
+    headings, *body = (prices if options.prices else gaps)(options)
     table = "\n".join(f"| {' | '.join(row)} |" for row in (headings, ["---"] * len(headings), *body))
     text = f"{table}\n\n{provenance.in_words([entry])}"
     print(text)
     if options.record:
-        page.update(ROOT / "docs/benchmarks/quality.md", "quality", {options.length: text})
+        part = "prices" if options.prices else options.length
+        page.update(ROOT / "docs/benchmarks/quality.md", "quality", {part: text})
     return 0
 
 

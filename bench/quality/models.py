@@ -26,9 +26,9 @@ class Model:
     build: Callable[[int, list[float]], Training]  # from a seed and the learning rates
     evaluate: Callable[[nn.Module], float]
     figure: str
-    best: Callable[..., float]  # min or max
+    best: Callable[..., object]  # min or max
     short_steps: int
-    rates: tuple[float, ...]  # peaks
+    rate: float  # the peak at which the search begins
 
 
 @functools.cache
@@ -96,6 +96,6 @@ def test_accuracy(model: nn.Module) -> float:
 
 
 MODELS = {
-    "transformer": Model(transformer, validation_loss, "loss", min, 300, (0.01, 0.02)),
-    "batch-norm": Model(classifier, test_accuracy, "accuracy, %", max, 200, (0.1, 0.2)),
+    "transformer": Model(transformer, validation_loss, "loss", min, 300, 0.02),
+    "batch-norm": Model(classifier, test_accuracy, "accuracy, %", max, 200, 0.1),
 }

@@ -36,17 +36,33 @@ class Exchange:
     all_reduce: bool = False
     plain_adam: bool = False
     rotate: bool = True
+    overlap: bool = True
+    partners: int = 0
+    fragments: int = 1  # real ones begin at a turn that the seed draws
+    int8: bool = False  # a real job rounds by other random numbers, and spares small tensors
+
+    @property
+    def partner_count(self) -> int:
+        by_size = 1 + (self.replicas > 8) + (self.replicas > 16)
+        return self.partners or (by_size if self.overlap and self.fragments == 1 else 1)
 
 
 def sources(exchange: Exchange) -> Iterator[Tensor]:
     """For each step of the schedule `dissemination`, the rank that each rank receives from."""
     size, generator = exchange.replicas, torch.Generator().manual_seed(0)
-    ranks = torch.arange(size)
+    ranks, rounds = torch.arange(size), 1
     while True:
-        for stage in range(max(1, (size - 1).bit_length())):
+        for stage in [*range(max(1, (size - 1).bit_length()))] * rounds:
             yield ranks[(ranks.argsort() + 2**stage) % size]
         if exchange.rotate:
-            ranks = torch.randperm(size, generator=generator)
+            ranks, rounds = torch.randperm(size, generator=generator), 1 if size < 18 else 16
+
+
+def in_int8(rows: Tensor) -> Tensor:
+    """Blocks of 64 values share a power of two, and all replicas round by the same random numbers."""
+    blocks = nn.functional.pad(rows, (0, -rows.shape[1] % 64)).view(len(rows), -1, 64)
+    scales = (blocks.abs().amax(2, keepdim=True) / 127).clamp(min=1e-30).log2().ceil().exp2()
+    return (blocks / scales).add_(torch.rand(blocks.shape[1:])).floor_().mul_(scales).flatten(1)[:, : rows.shape[1]]
 
 
 def train(training: Training, exchange: Exchange) -> None:
@@ -57,7 +73,7 @@ def train(training: Training, exchange: Exchange) -> None:
     buffers = {name: torch.stack([buffer] * size) for name, buffer in model.named_buffers()}
     optimizer = training.optimizer([weights])
     if not (exchange.all_reduce or exchange.plain_adam):
-        SecondMoment(optimizer).workers = workers_to_match(size, mix_steps=1)
+        SecondMoment(optimizer).workers = workers_to_match(size, exchange.fragments / exchange.partner_count)
 
     def loss(flat: Tensor, own_buffers: dict[str, Tensor], batch: Batch) -> Tensor:
         parts = torch.split(flat, [weight.numel() for weight in named.values()])
@@ -65,7 +81,14 @@ def train(training: Training, exchange: Exchange) -> None:
         result: Tensor = functional_call(model, (own, own_buffers), batch)
         return result
 
-    for (step, rate), source in zip(enumerate(training.rates), sources(exchange), strict=False):
+    def difference(values: Tensor, source: Tensor) -> Tensor:
+        sent = in_int8(values) if exchange.int8 else values
+        return sent.index_select(0, source).sub_(sent)
+
+    schedule, fragments = sources(exchange), weights.detach().tensor_split(exchange.fragments, dim=1)
+    for step, rate in enumerate(training.rates):
+        if step % exchange.fragments == 0:
+            first, *later = (next(schedule) for _ in range(exchange.partner_count))
         batch = tuple(part.view(-1, size, *part.shape[1:]).transpose(0, 1) for part in training.batches(step))
         with sdpa_kernel(SDPBackend.MATH):  # the others have no rule for vmap
             (gradient,) = torch.autograd.grad(vmap(loss)(weights, buffers, batch).sum(), weights)
@@ -73,10 +96,13 @@ def train(training: Training, exchange: Exchange) -> None:
             gradient = gradient.mean(0).repeat(size, 1)
         norms = torch.linalg.vector_norm(gradient, dim=1, keepdim=True)
         weights.grad = gradient.mul_((training.max_norm / (norms + 1e-6)).clamp(max=1))
-        difference = weights.detach()[source].sub_(weights.detach())
+        fragment = fragments[step % exchange.fragments]
+        early = difference(fragment, first) if exchange.overlap else None
         optimizer.param_groups[0]["lr"] = rate
         optimizer.step()
-        weights.detach().add_(difference, alpha=0.5)
+        fragment.add_(difference(fragment, first) if early is None else early, alpha=0.5)
+        for source in later if step and not exchange.all_reduce else ():
+            fragment.add_(difference(fragment, source), alpha=0.5)
 
     nn.utils.vector_to_parameters(weights.detach().mean(0), named.values())
     for name, buffer in model.named_buffers():

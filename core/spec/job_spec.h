@@ -139,6 +139,7 @@ struct ExchangeSpec {
   double outer_learning_rate = 0.7;
   double outer_momentum = 0.9;
   int64_t group_size = 0;  // hybrid: workers that split the linear layers; 0 = by the formula
+  int64_t partners = 0;    // gossip-grad: of one exchange, in turn; 0 = as in ExchangePlan
   friend bool operator==(const ExchangeSpec&, const ExchangeSpec&) = default;
 };
 
@@ -154,6 +155,7 @@ struct ExchangeTuning {
   int64_t fragments = 0;
   int64_t period = 0;
   bool ring_paused = false;  // samples stay with their workers
+  int64_t partners = 0;
   bool no_wait() const { return !shares.empty(); }
   friend bool operator==(const ExchangeTuning&, const ExchangeTuning&) = default;
 };

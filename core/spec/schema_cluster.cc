@@ -74,6 +74,11 @@ std::vector<Field> ClusterFields() {
           "exchange, which divides the bytes but costs accuracy, so set `encoding` first. "
           "local-sgd averages one every `period` / `fragments` steps, which spreads the same bytes "
           "over the period."),
+      Int("spec.exchange.partners", GG_REF(exchange.partners), "", From(0, 8),
+          "Partners that a worker mixes with in each exchange, one after another. More keep the "
+          "replicas closer, and so the result nearer to all-reduce's, but only the first overlaps "
+          "with computing. 0 = one; with `tune` auto and no `overlap`, `fragments` or `period` "
+          "set, two from 9 workers and three from 17. Out of lock step it is always one."),
       Float("spec.exchange.local_from_epoch", GG_REF(exchange.local_from_epoch), "epochs",
             From(0, 1e6), "Average after every step until this epoch (post-local SGD). 0 = never."),
       Choice(
@@ -107,12 +112,14 @@ std::vector<Field> ClusterFields() {
              "gradients and their indices; the remainder is added to the next gradients."),
       Float("spec.exchange.topk_share", GG_REF(exchange.topk_share), "", Above(0, 1),
             "Fraction of the values that are sent."),
-      Choice("spec.exchange.tune", GG_REF(exchange.tune), {"none", "auto"},
-             "auto: measure the links and the steps while the job runs, and choose the mildest "
-             "`overlap`, `encoding`, `fragments` and `period` that hide the exchange. An event "
-             "says what was chosen and why. Fields that you set stay as they are. Nothing is tuned "
-             "with `train.deterministic`, payload gradients, schedule hierarchical or an outer "
-             "optimizer. Script jobs default to auto."),
+      Choice(
+          "spec.exchange.tune", GG_REF(exchange.tune), {"none", "auto"},
+          "auto: measure the links and the steps while the job runs, and choose the "
+          "`partners`, `overlap`, `encoding`, `fragments` and `period` that reach a loss soonest. "
+          "An event states the choice and its price in steps. Fields that you set stay as they "
+          "are. Nothing is tuned "
+          "with `train.deterministic`, payload gradients, schedule hierarchical or an outer "
+          "optimizer. Script jobs default to auto."),
       Words("spec.exchange.tune_except", GG_REF(exchange.tune_except),
             "Fields that `tune` leaves alone, out of overlap, encoding, fragments and period. "
             "ggctl adds those that the job file or --set names."),

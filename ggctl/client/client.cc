@@ -247,9 +247,14 @@ absl::StatusOr<v1::Job> JobClient::Submit(const JobSpec& spec, const std::string
   *request.mutable_spec() = ToProto(spec);
   request.set_request_id(request_id);
   // An older coordinator drops fields that it does not know, and would train by another method.
-  if (spec.exchange.outer_optimizer != "none" || spec.exchange.fragments > 1) {
+  if (spec.exchange.outer_optimizer != "none" || spec.exchange.fragments > 1 ||
+      spec.exchange.partners > 1) {
     request.set_validate_only(true);
     GG_ASSIGN_OR_RETURN(const v1::Job echo, CallForJob(&v1::JobService::Stub::SubmitJob, request));
+    if (spec.exchange.partners > 1 && !echo.spec().exchange().has_partners()) {
+      return absl::FailedPreconditionError(
+          "the coordinator is too old for spec.exchange.partners; upgrade it, or remove that");
+    }
     if (!echo.spec().exchange().has_outer_optimizer()) {
       return absl::FailedPreconditionError(
           "the coordinator is too old for spec.exchange.outer_optimizer and "

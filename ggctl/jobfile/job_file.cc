@@ -95,7 +95,8 @@ bool IsExtensionKey(absl::string_view key) {
 // Whether jobs that earlier releases printed may lack the field.
 bool IsLaterAddition(absl::string_view path) {
   return absl::StartsWith(path, "spec.data.") || absl::StartsWith(path, "spec.exchange.tune") ||
-         absl::StartsWith(path, "spec.exchange.outer_") || path == "spec.exchange.fragments";
+         absl::StartsWith(path, "spec.exchange.outer_") || path == "spec.exchange.fragments" ||
+         path == "spec.exchange.partners";
 }
 
 class Reader {

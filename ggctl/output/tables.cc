@@ -99,6 +99,7 @@ std::string TuningText(const v1::ExchangeTuning& tuning) {
       no_wait ? absl::StrCat("no-wait (shares of the samples ", shares, ")") : "lock step";
   if (!tuning.overlap().empty()) absl::StrAppend(&text, ", overlap ", tuning.overlap());
   if (!tuning.encoding().empty()) absl::StrAppend(&text, ", encoding ", tuning.encoding());
+  if (tuning.partners() > 0) absl::StrAppend(&text, ", partners ", tuning.partners());
   if (tuning.fragments() > 0) absl::StrAppend(&text, ", fragments ", tuning.fragments());
   if (tuning.period() > 0) absl::StrAppend(&text, ", period ", tuning.period());
   if (no_wait || tuning.ring_paused()) absl::StrAppend(&text, ", sample ring paused");

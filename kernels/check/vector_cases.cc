@@ -66,7 +66,8 @@ VectorCase AdamCase(const char* name, bool decoupled, bool direction) {
                              .epsilon = 1e-8,
                              .weight_decay = 0.1,
                              .step = 3,
-                             .decoupled_decay = decoupled};
+                             .decoupled_decay = decoupled,
+                             .workers = decoupled ? 4.0 : 1.0};
   return {"adam", name, [=](Device& d, Stream& s, const Operands& o) {
             return NoResult(direction ? d.AdamDirection(s, params, o.g, o.w, o.m, o.v, o.r)
                                       : d.Adam(s, params, o.g, o.m, o.v, o.w));

@@ -82,6 +82,7 @@ namespace v1 = gossipgrad::v1;
   X(outer_learning_rate)         \
   X(outer_momentum)              \
   X(group_size)                  \
+  X(partners)                    \
   X(staleness_bound) X(norm_limit) X(quarantine_after) X(proportional_batches) X(adaptive_deadline)
 #define GG_TRAIN_FIELDS(X, L) \
   X(epochs)                   \
@@ -216,6 +217,7 @@ v1::ExchangeTuning ToProto(const ExchangeTuning& tuning) {
   proto.set_fragments(tuning.fragments);
   proto.set_period(tuning.period);
   proto.set_ring_paused(tuning.ring_paused);
+  proto.set_partners(tuning.partners);
   return proto;
 }
 
@@ -225,7 +227,8 @@ ExchangeTuning FromProto(const v1::ExchangeTuning& proto) {
           .encoding = proto.encoding(),
           .fragments = proto.fragments(),
           .period = proto.period(),
-          .ring_paused = proto.ring_paused()};
+          .ring_paused = proto.ring_paused(),
+          .partners = proto.partners()};
 }
 
 }  // namespace gg

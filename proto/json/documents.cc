@@ -86,10 +86,13 @@ Json ProgressToJson(const v1::JobProgress& p) {
 Json TuningToJson(const v1::Job& job) {
   const ExchangeTuning tuning = FromProto(job.tuning());
   const ExchangeSpec exchange = Tuned(FromProto(job.spec()), tuning).exchange;
+  const int64_t workers =
+      std::ranges::count_if(job.workers(), [](const auto& worker) { return worker.rank() >= 0; });
   return {{"mode", tuning.no_wait() ? "no-wait" : "lock-step"},
           {"shares", tuning.shares},
           {"overlap", exchange.overlap},
           {"encoding", exchange.encoding},
+          {"partners", PlanOf(exchange, std::max<int64_t>(1, workers)).partners},
           {"fragments", exchange.fragments},
           {"period", std::max<int64_t>(1, exchange.period)},
           {"ring_paused", tuning.ring_paused || tuning.no_wait()}};

@@ -23,7 +23,7 @@ _MAX_DRIFT = 8
 _OPTIMIZERS = (torch.optim.Adam, torch.optim.AdamW)  # a subclass may step in its own way
 
 
-def workers_to_match(workers: int, mix_steps: int) -> float:
+def workers_to_match(workers: int, mix_steps: float) -> float:
     """`mix_steps` lie between two exchanges of a weight; 0 if the algorithm is no gossip of weights."""
     return max(1, min(workers, _MAX_DRIFT / mix_steps)) if mix_steps else 1
 

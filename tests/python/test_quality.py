@@ -99,12 +99,22 @@ def test_other_optimizers_and_seldom_mixing_are_left_alone():
     assert not corrected(kind=type("Plain", (torch.optim.AdamW,), {}))
 
 
-@pytest.mark.parametrize("algorithm", ["gossip-grad", pytest.param("allreduce", marks=pytest.mark.long)])
-def test_the_simulation_ends_with_the_model_of_real_workers(tmp_path, algorithm):
+@pytest.mark.parametrize(
+    ("algorithm", "workers", "partners"),
+    [
+        ("gossip-grad", 3, 2),
+        pytest.param("gossip-grad", 3, 0, marks=pytest.mark.long),
+        pytest.param("gossip-grad", 12, 0, marks=pytest.mark.long),
+        pytest.param("allreduce", 3, 0, marks=pytest.mark.long),
+    ],
+)
+def test_the_simulation_ends_with_the_model_of_real_workers(tmp_path, algorithm, workers, partners):
     lock_step = {"exchange__rotate": "false", "exchange__adaptive_deadline": "false", "exchange__deadline_seconds": 60}
-    fields = lock_step if algorithm == "gossip-grad" else {}
+    fields = {**lock_step, "exchange__partners": partners} if algorithm == "gossip-grad" else {}
     output = tmp_path / "model.safetensors"
-    local_run(3, [sys.executable, simulated.__file__], exchange__algorithm=algorithm, model__output=output, **fields)
+    command = [sys.executable, simulated.__file__]
+    local_run(workers, command, exchange__algorithm=algorithm, model__output=output, **fields)
     training = simulation.Training(simulated.Model(), simulated.adam, simulated.batch, simulated.RATES, max_norm=1)
-    simulation.train(training, simulation.Exchange(3, all_reduce=algorithm == "allreduce", rotate=False))
+    exchange = simulation.Exchange(workers, all_reduce=algorithm == "allreduce", rotate=False, partners=partners)
+    simulation.train(training, exchange)
     torch.testing.assert_close(load_file(output), training.model.state_dict(), atol=1e-4, rtol=0)

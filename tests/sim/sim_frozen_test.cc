@@ -44,6 +44,9 @@ class Frozen : public testing::TestWithParam<std::tuple<int, const char*>> {
     if (what == "d-psgd") {
       scenario.spec.algorithm = what;
       scenario.spec.payload = "weights";
+    } else if (what == "partners") {
+      scenario.spec.overlap = "step";
+      scenario.spec.partners = 2;
     } else {
       scenario.spec.overlap = what == "paced" ? "layerwise" : what;
     }
@@ -133,6 +136,7 @@ INSTANTIATE_TEST_SUITE_P(Clusters, Frozen,
                          testing::Combine(testing::Values(3, 4, 5),
                                           testing::Values("none", "layerwise", "step", "d-psgd")));
 INSTANTIATE_TEST_SUITE_P(LargeMessages, Frozen, testing::Values(std::make_tuple(4, "paced")));
+INSTANTIATE_TEST_SUITE_P(TwoPartners, Frozen, testing::Values(std::make_tuple(5, "partners")));
 
 }  // namespace
 }  // namespace gg

@@ -51,7 +51,9 @@ class StreamingOracle {
         schedule_(MakeSchedule(s_.spec.schedule,
                                {.size = s_.size, .seed = s_.model.seed, .rotate = s_.spec.rotate})
                       .value()),
-        next_(FirstStreamedExchange(s_.model.seed, fragments_.size(), *schedule_)),
+        next_(PlanOf(s_.spec).streams
+                  ? FirstStreamedExchange(s_.model.seed, fragments_.size(), *schedule_)
+                  : 0),
         w_(s_.size, std::vector<double>(any.arena().size())),
         v_(w_),
         u_(w_) {
@@ -74,6 +76,11 @@ class StreamingOracle {
       if (first && spec.overlap == "none") {
         Snapshot();
         Mix();
+      }
+      for (int64_t partner = 1; first && step > 0 && partner < spec.partners; ++partner) {
+        Snapshot();
+        --next_;
+        Mix(partner);
       }
       if (noloco && (s_.model.steps_before + step + 1) % period == 0) {
         Snapshot();
@@ -110,11 +117,13 @@ class StreamingOracle {
     ++next_;
   }
 
-  void Mix() {
+  void Mix(int64_t partner = 0) {
     if (sent_w_.empty()) return;
     const Fragment f = fragments_[(next_ - 1) % fragments_.size()];
     for (Rank r = 0; r < s_.size; ++r) {
-      const Rank from = schedule_->At(r, (next_ - 1) / fragments_.size()).recv_from;
+      const uint64_t turn =
+          (next_ - 1) / fragments_.size() * std::max<int64_t>(1, s_.spec.partners);
+      const Rank from = schedule_->At(r, turn + partner).recv_from;
       if (from < 0 || r == deaf_) continue;
       for (size_t i = f.offset; i < f.offset + f.count; ++i) {
         w_[r][i] += (sent_w_[from][i] - sent_w_[r][i]) / 2;
@@ -229,9 +238,7 @@ TEST_P(Streamed, KeepsTheMeanWithEveryEncoding) {
   }
 }
 
-TEST_P(Streamed, AStoppedWorkerFindsTheOthersAgain) {
-  EpochRun run;
-  run.spec = Of(run.size).spec;
+void ExpectRecoveryFromAStop(EpochRun run) {
   run.spec.deadline_seconds = 1;
   const EpochOutcome clean = EpochCluster(run).Run();
   EXPECT_THAT(clean.skipped, testing::Each(0u));
@@ -244,10 +251,40 @@ TEST_P(Streamed, AStoppedWorkerFindsTheOthersAgain) {
   EXPECT_THAT(stopped.weights, testing::Each(stopped.weights[0]));
 }
 
+TEST_P(Streamed, AStoppedWorkerFindsTheOthersAgain) {
+  EpochRun run;
+  run.spec = Of(run.size).spec;
+  ExpectRecoveryFromAStop(run);
+}
+
 INSTANTIATE_TEST_SUITE_P(Splits, Streamed,
                          testing::Combine(testing::Values("none", "layerwise", "step"),
                                           testing::Values(std::pair{3, 0}, std::pair{1, 4},
                                                           std::pair{2, 3}, std::pair{1000, 2})));
+
+TEST(SeveralPartners, FollowTheOracleAlsoWhereAPeerComesTwice) {
+  for (const auto& [size, fragments] : {std::pair{2, 1}, {5, 2}, {9, 1}}) {
+    for (const char* overlap : {"none", "step"}) {
+      SCOPED_TRACE(absl::StrCat(size, " workers, ", overlap));
+      SimScenario scenario = Streaming(size, fragments, 0);
+      scenario.model.blocks = {3000, 1500};  // paced
+      scenario.steps = 8;
+      scenario.spec.overlap = overlap;
+      scenario.spec.partners = 3;
+      if (size == 5) scenario.spec.schedule = "random";
+      ExpectTheOracle(scenario);
+    }
+  }
+}
+
+TEST(SeveralPartners, AStoppedWorkerFindsTheOthersAgain) {
+  for (const char* overlap : {"layerwise", "step"}) {
+    EpochRun run;
+    run.spec.overlap = overlap;
+    run.spec.partners = 3;
+    ExpectRecoveryFromAStop(run);
+  }
+}
 
 TEST(Streaming, OuterStepsNeedNeitherFragmentsNorAPeriod) {
   for (const int64_t average_every : {0, 6}) {
@@ -256,8 +293,6 @@ TEST(Streaming, OuterStepsNeedNeitherFragmentsNorAPeriod) {
     scenario.spec.average_every = average_every;
     scenario.spec.outer_optimizer = "heavy-ball";
     scenario.spec.outer_momentum = 0.5;
-    // The first exchange of a stream is drawn, and two workers have only one to draw from.
-    if (average_every > 0) scenario.size = 2;
     ExpectTheOracle(scenario);
   }
 }

@@ -24,7 +24,10 @@ absl::Status Updater::Build() {
   const bool scaled = spec.train.precision == "fp16";
   GG_ASSIGN_OR_RETURN(
       optimizer_, MakeOptimizer(spec.optimizer, device, *parts_.stream, network.arena(),
-                                {.skip_zero_gradients = scaled, .keep_state = parts_.keep_state}));
+                                {.skip_zero_gradients = scaled,
+                                 .keep_state = parts_.keep_state,
+                                 .workers = WorkersToMatch(
+                                     parts_.size, PlanOf(spec.exchange, parts_.size).mix_steps)}));
   if (spec.optimizer.clip_norm > 0 || spec.optimizer.clip_value > 0) {
     GG_ASSIGN_OR_RETURN(const auto ranges, RangesOfParameters(spec.optimizer, network.arena()));
     clip_ = std::make_unique<GradientClip>(spec.optimizer, device, network.stream(),

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+#include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "core/status.h"
@@ -17,7 +19,10 @@ class Adam : public ElementwiseRule {
 
  private:
   absl::Status Apply(const ParamRange& range, uint64_t step, double rate) override {
-    const AdamParams params = AdamParamsOf(range, step, rate, decoupled_decay_);
+    AdamParams params = AdamParamsOf(range, step, rate, decoupled_decay_);
+    // A new first moment says nothing of the gradient yet, so its weight grows as it fills.
+    if (params.beta1 > 0 && params.beta2 > 0)
+      params.workers = std::min(parts_.workers, std::pow(params.beta1, -static_cast<double>(step)));
     return device().Adam(stream(), params, Gradients(range), State(0, range), State(1, range),
                          Weights(range));
   }
@@ -31,6 +36,11 @@ absl::StatusOr<std::unique_ptr<Optimizer>> Make(RuleParts parts, bool decoupled_
 }
 
 }  // namespace
+
+double WorkersToMatch(int workers, double mix_steps) {
+  constexpr double kMaxDrift = 8;  // workers times mix_steps, beyond which larger steps do harm
+  return mix_steps > 0 ? std::clamp<double>(kMaxDrift / mix_steps, 1, workers) : 1;
+}
 
 absl::StatusOr<std::unique_ptr<Optimizer>> MakeAdam(RuleParts parts) {
   return Make(std::move(parts), /*decoupled_decay=*/false);

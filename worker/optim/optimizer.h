@@ -24,7 +24,11 @@ struct OptimizerOptions {
   bool skip_zero_gradients = false;
   // The arena's state is that of an earlier optimizer of the same specification, and goes on. An arena without one gets it.
   bool keep_state = false;
+  double workers = 1;  // whose all-reduce adam and adamw match in step size: WorkersToMatch
 };
+
+// `mix_steps` as in ExchangePlan. The Python package has the same rule. docs/design.md#adam.
+double WorkersToMatch(int workers, double mix_steps);
 
 class Optimizer {
  public:

@@ -64,7 +64,8 @@ absl::StatusOr<std::unique_ptr<Optimizer>> MakeOptimizer(const OptimizerSpec& sp
                        .arena = &arena,
                        .ranges = std::move(ranges),
                        .gate = std::move(gate),
-                       .keep_state = options.keep_state});
+                       .keep_state = options.keep_state,
+                       .workers = options.workers});
   }
   return absl::InternalError(absl::StrCat("no rule for optimizer '", spec.name, "'"));
 }

@@ -30,6 +30,7 @@ struct RuleParts {
   std::vector<ParamRange> ranges;  // of the parameters, one each
   std::unique_ptr<Buffer> gate;    // one float; null: zero gradients are applied as others
   bool keep_state = false;         // as OptimizerOptions
+  double workers = 1;              // likewise
 
   // Gives the arena its state: so many vectors.
   absl::Status AllocateState(int vectors);

@@ -278,8 +278,6 @@ class ScriptStepper final : public Stepper {
 
   ScriptFrame StepAnswer() {
     const bool deals = v_.declared.steps == 0 && reader_.first_of_epoch();
-    const ExchangePlan& plan = view_.exchange;
-    const bool gossips = GossipsThroughSlots(view_.spec.exchange);
     return {"step",
             {{"step", reader_.step()},
              {"epoch", reader_.epoch()},
@@ -290,7 +288,7 @@ class ScriptStepper final : public Stepper {
              {"size", view_.size},
              {"view", view_.number},
              {"no_wait", v_.no_wait()},
-             {"mix_steps", gossips ? plan.fragments * plan.period : 0},
+             {"mix_steps", view_.exchange.mix_steps},
              {"bucket", buckets_ == nullptr ? 0 : buckets_->bucket_floats()},
              {"deal", deals}},
             deals ? reader_.ShardBytes() : ""};

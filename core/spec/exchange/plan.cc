@@ -26,12 +26,25 @@ Payload PayloadOf(const ExchangeSpec& exchange, const Algorithm& row) {
   return momentum ? Payload::kWeightsAndMomentum : Payload::kWeights;
 }
 
+// More partners keep many replicas close (docs/design.md#partners), but the step waits for them. So
+// they are the default only where the tuner can take them back.
+int64_t PartnersOf(const ExchangeSpec& exchange, const ExchangePlan& plan, int64_t workers) {
+  if (exchange.partners > 0) return exchange.partners;
+  if (exchange.tune != "auto" || plan.streams || exchange.outer_optimizer != "none" ||
+      std::ranges::count(exchange.tune_except, "overlap") > 0) {
+    return 1;
+  }
+  return workers > 16 ? 3 : workers > 8 ? 2 : 1;
+}
+
 double ModelsPerExchange(const ExchangePlan& plan, double workers) {
   using enum Algorithm::Peers;
   const Algorithm::Peers peers = plan.algorithm->peers;
   const double parts = plan.payload == Payload::kWeightsAndMomentum ? 2 : 1;
   if (peers == kNone) return 0;
-  if (peers == kOne) return plan.may_stream ? parts / static_cast<double>(plan.fragments) : parts;
+  if (plan.may_stream)
+    return parts * static_cast<double>(plan.partners) / static_cast<double>(plan.fragments);
+  if (peers == kOne) return parts;
   return parts * (peers == kNeighbours ? std::min(2.0, workers - 1) : 2 * (workers - 1) / workers);
 }
 
@@ -67,6 +80,11 @@ ExchangePlan PlanOf(const ExchangeSpec& exchange, int64_t workers, uint64_t para
     plan.streams = !every_step || plan.outer_step_follows;
     plan.sends_during_backward = every_step && plan.overlap == OverlapMode::kLayerwise;
   }
+  if (plan.may_stream) plan.partners = PartnersOf(exchange, plan, workers);
+  if (plan.may_stream && exchange.outer_optimizer == "none") {
+    plan.mix_steps = static_cast<double>(plan.fragments) * static_cast<double>(plan.period) /
+                     static_cast<double>(plan.partners);
+  }
   plan.steps_per_exchange = row.UseOf("push_probability") != nullptr
                                 ? 1 / exchange.push_probability
                                 : static_cast<double>(std::max<int64_t>(1, plan.period));
@@ -89,6 +107,8 @@ JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning) {
   if (!tuning.encoding.empty()) exchange.encoding = tuning.encoding;
   if (tuning.fragments > 0) exchange.fragments = tuning.fragments;
   if (tuning.period > 0) exchange.period = tuning.period;
+  if (tuning.partners > 0) exchange.partners = tuning.partners;
+  if (tuning.no_wait()) exchange.partners = 1;
   // The ring and the average of all would wait for the slowest.
   if (tuning.ring_paused || tuning.no_wait()) spec.data.exchange = "none";
   if (tuning.no_wait()) exchange.average_every = 0;

@@ -31,7 +31,11 @@ struct ExchangePlan {
   OverlapMode overlap = OverlapMode::kNone;
   int64_t period = 0;     // steps between exchanges; 0 = the algorithm has none
   int64_t fragments = 1;  // the job's, or more to keep a message within kMaxMessageValues
+  // That an exchange mixes with: the first as `overlap` says, the others in turn after the update.
+  int64_t partners = 1;
   double steps_per_exchange = 1;
+  // Steps between two mixes of a weight; 0 unless weights are gossiped without an outer optimizer.
+  double mix_steps = 0;
   double models_per_exchange = 0;  // copies of the weights that one worker sends
 
   bool has_schedule = false;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "core/rng.h"
+#include "core/rotation_mark.h"
 #include "core/status.h"
 #include "worker/exchange/algorithms/partner_exchange.h"
 #include "worker/exchange/average/outer_optimizer.h"
@@ -38,12 +39,13 @@ class GossipGrad final : public ExchangeStrategy {
       for (const ExchangeUnit& unit : layers_.units) buckets_.push_back({unit.offset, unit.count});
       end_ = static_cast<int>(buckets_.size());
     }
+    for (uint64_t partner = 0; partner < partner_count_; ++partner)
+      units_.insert(units_.end(), buckets_.begin(), buckets_.end());
     if (context_.codec != nullptr) {
-      GG_ASSIGN_OR_RETURN(messages.floats, context_.codec->Plan(buckets_, context_.spec.encoding));
+      GG_ASSIGN_OR_RETURN(messages.floats, context_.codec->Plan(units_, context_.spec.encoding));
     } else {
       GG_ASSIGN_OR_RETURN(messages.format, ParseEncoding(context_.spec, context_.seed));
-      for (const Fragment& bucket : buckets_)
-        messages.floats.push_back(bucket.count * parts_.size());
+      for (const Fragment& unit : units_) messages.floats.push_back(unit.count * parts_.size());
     }
     messages.gradients = gradients();
     messages.one_at_a_time = !gradients() && NeedsFewBuffers(context_);
@@ -89,8 +91,10 @@ class GossipGrad final : public ExchangeStrategy {
     if (due() && overlap_ == kNone) {
       for (int bucket = begin_; bucket < end_; ++bucket) GG_RETURN_IF_ERROR(Share(bucket));
       GG_RETURN_IF_ERROR(CloseModel());
-      if (plan_.outer_step_follows) GG_RETURN_IF_ERROR(outer_.Step(buckets_[begin_]));
     }
+    // A job's first step does not wait, so that a slow link is tuned before any message crosses it.
+    if (due() && context_.steps_before + step > 0) GG_RETURN_IF_ERROR(MixWithLaterPartners());
+    if (due() && plan_.outer_step_follows) GG_RETURN_IF_ERROR(outer_.Step(buckets_[begin_]));
     if (const uint64_t paced = PacedSteps(); average_.Due(paced)) {
       link_->watch().ResetBudget();
       GG_RETURN_IF_ERROR(CloseModel());
@@ -136,16 +140,16 @@ class GossipGrad final : public ExchangeStrategy {
   absl::Status BeginRound() {
     GG_RETURN_IF_ERROR(link_->BeginRound(step_, step_ / period_));
     const uint64_t number = first_ + link_->round();
-    const uint64_t turn = streams_ ? number / buckets_.size() : number;
-    partners_ = ahead_.Of(turn);
-    ShowRound(*context_.metrics, *schedule_, context_.spec.rotate, turn);
-    link_->Meet(partners_);
+    turn_ = (streams_ ? number / buckets_.size() : number) * partner_count_;
+    ShowRound(*context_.metrics, *schedule_, context_.spec.rotate, turn_);
+    met_.clear();
+    Meet(turn_);
     if (streams_) {
       GG_RETURN_IF_ERROR(CloseModel());
       begin_ = static_cast<int>(number % buckets_.size());
       end_ = begin_ + 1;
     } else {
-      link_->stats().met = Meeting{turn, partners_};
+      link_->stats().met = Meeting{number, partners_};
     }
     const bool shares = overlap_ == kStep && !gradients();
     for (int bucket = begin_; bucket < end_; ++bucket) {
@@ -156,10 +160,38 @@ class GossipGrad final : public ExchangeStrategy {
     return absl::OkStatus();
   }
 
+  // A peer that comes twice in a round is admitted once.
+  void Meet(uint64_t turn) {
+    Partners fresh = partners_ = ahead_.Of(turn);
+    for (const Partners& earlier : met_) {
+      if (earlier.send_to == fresh.send_to) fresh.send_to = -1;
+      if (earlier.recv_from == fresh.recv_from) fresh.recv_from = -1;
+    }
+    met_.push_back(partners_);
+    link_->Meet(fresh);
+  }
+
+  absl::Status MixWithLaterPartners() {
+    for (uint64_t partner = 1; partner < partner_count_; ++partner) {
+      GG_RETURN_IF_ERROR(CloseModel());
+      link_->watch().ResetBudget();
+      Meet(turn_ + partner);
+      const auto first = static_cast<int>(partner * buckets_.size());
+      for (int unit = first + begin_; unit < first + end_; ++unit) {
+        link_->Expect(unit, partners_);
+        GG_RETURN_IF_ERROR(Share(unit));
+      }
+      for (int unit = first + begin_; unit < first + end_; ++unit) GG_RETURN_IF_ERROR(Close(unit));
+    }
+    return absl::OkStatus();
+  }
+
+  bool OfFirstPartner(int unit) const { return unit < std::ssize(buckets_); }
+
   // Takes a snapshot of the bucket and sends it to this round's partner.
   absl::Status Share(int bucket) {
     shared_.clear();
-    for (const Flat part : parts_) shared_.push_back(buckets_[bucket].Of(part));
+    for (const Flat part : parts_) shared_.push_back(units_[bucket].Of(part));
     return link_->Share(bucket, partners_, shared_, by_difference_);
   }
 
@@ -175,7 +207,7 @@ class GossipGrad final : public ExchangeStrategy {
   // Waits for the partner's part and mixes it, or continues without it.
   absl::Status Collect(int bucket, const UnitExchange& exchange) {
     const uint64_t now = streams_ ? steps_done_ : std::max(step_, exchange.step + 1);
-    const uint64_t age = overlap_ == kStep ? now - exchange.step : 0;
+    const uint64_t age = overlap_ == kStep && OfFirstPartner(bucket) ? now - exchange.step : 0;
     // A fragment is a period old by design, which staleness_bound must not reject.
     GG_ASSIGN_OR_RETURN(const Flat received,
                         link_->Collect(bucket, exchange, by_difference_, streams_ ? 0 : age));
@@ -198,11 +230,12 @@ class GossipGrad final : public ExchangeStrategy {
 
   absl::Status Mix(int bucket, const UnitExchange& exchange, Flat received) {
     for (size_t part = 0; part < parts_.size(); ++part) {
-      const Flat live = buckets_[bucket].Of(parts_[part]);
+      const Flat live = units_[bucket].Of(parts_[part]);
       const Fragment in_message = {part * live.size(), live.size()};
       const Flat theirs = in_message.Of(received);
       const Flat ours = by_difference_ ? in_message.Of(link_->Sent(bucket, exchange)) : live;
-      if (part == 0) GG_RETURN_IF_ERROR(link_->Measure(bucket, exchange, ours, theirs));
+      if (part == 0 && OfFirstPartner(bucket))
+        GG_RETURN_IF_ERROR(link_->Measure(bucket, exchange, ours, theirs));
       GG_RETURN_IF_ERROR(
           by_difference_
               ? context_.device->AddDifference(*context_.stream, 0.5f, theirs, ours, live)
@@ -242,19 +275,25 @@ class GossipGrad final : public ExchangeStrategy {
                                : streams_ && plan_.overlap == kLayerwise ? kStep
                                                                          : plan_.overlap;
   const uint64_t period_ = static_cast<uint64_t>(plan_.period);
+  // The releases that do not hold rotations know only one partner.
+  const uint64_t partner_count_ =
+      AllHoldRotations(context_.group->view()) ? static_cast<uint64_t>(plan_.partners) : 1;
   const std::vector<Flat> parts_ = PayloadParts(plan_.payload, *context_.arena);
   const UnitPlan layers_ = PlanUnits(*context_.arena, parts_.size(), context_.spec.bucket_bytes);
   PartnersAhead ahead_{*schedule_, context_.rank, *context_.group};
   ReplicaAverage average_{context_};
   OuterOptimizer outer_{context_};
   std::vector<Fragment> buckets_;
-  uint64_t first_ = 0;          // the exchange of round 0
-  bool by_difference_ = false;  // mixed as half the difference to what was sent
+  std::vector<Fragment> units_;  // of link_: the buckets, once for each partner of a round
+  uint64_t first_ = 0;           // the exchange of round 0
+  bool by_difference_ = false;   // mixed as half the difference to what was sent
   std::unique_ptr<PartnerExchange> link_;
 
   uint64_t step_ = 0, steps_done_ = 0;
   int begin_ = 0, end_ = 0;  // the buckets of the latest round
+  uint64_t turn_ = 0;        // of the schedule, for that round's first partner
   Partners partners_;
+  std::vector<Partners> met_;      // in that round
   std::vector<int> ready_;         // gradients of this step, for each of layers_.units
   std::vector<ConstFlat> shared_;  // kept for its memory
 };

@@ -22,6 +22,9 @@
 // none                EndStep of a period's first step    at once
 // NoLoCo              EndStep of a period's last step     at once; the outer step follows
 //
+// With ExchangePlan::partners above 1, EndStep mixes what is open, and then exchanges the same buckets
+// with the schedule's next partners, one after another.
+//
 // A round (health/rounds.h) decides buckets, partners and tag, so workers that skip rounds still
 // agree on them. The schedule advances when every bucket has had its turn.
 //

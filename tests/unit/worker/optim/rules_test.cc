@@ -4,7 +4,9 @@
 #include <cmath>
 #include <limits>
 #include <map>
+#include <numeric>
 
+#include "core/rng.h"
 #include "core/spec/schema.h"
 #include "gmock/gmock.h"
 #include "tests/unit/worker/optim/fixture.h"
@@ -59,6 +61,28 @@ TEST_F(EveryRule, AFrozenParameterIgnoresTheStateThatItHas) {
     EXPECT_EQ(Values(arena->weights()), weights);
     EXPECT_EQ(Values(arena->state(0)), state);
   }
+}
+
+TEST_F(EveryRule, ANoisyReplicasAdamMovesAboutAsFarAsAllReduces) {
+  const auto distance = [&](double noise, double workers) {
+    auto arena = MakeArena();
+    OptimizerSpec spec = Spec("adam");
+    spec.weight_decay = 0;
+    const auto adam = MakeOptimizer(spec, *device_, *stream_, *arena, {.workers = workers}).value();
+    Rng rng(1, "noise");
+    for (uint64_t step = 0; step < 500; ++step) {
+      for (float& g : arena->gradients())
+        g = static_cast<float>(rng.Below(2) == 0 ? 1 + noise : 1 - noise);
+      EXPECT_TRUE(adam->Update(0, step, 1).ok());
+    }
+    return -std::accumulate(arena->weights().begin(), arena->weights().end(), 0.0);
+  };
+  EXPECT_NEAR(distance(6, 4) / distance(3, 1), 1, 0.15);
+  EXPECT_LT(distance(6, 1) / distance(3, 1), 0.6);
+  EXPECT_NEAR(distance(0, 16) / distance(0, 1), 1, 0.1);
+  EXPECT_EQ(WorkersToMatch(64, 0.5), 16);
+  EXPECT_EQ(WorkersToMatch(4, 1), 4);
+  EXPECT_EQ(WorkersToMatch(4, 0), 1);
 }
 
 // After some steps, so that there is momentum that would move the weights by itself.
