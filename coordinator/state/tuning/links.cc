@@ -2,12 +2,14 @@
 #include "coordinator/state/tuning/links.h"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "coordinator/state/tuning/price.h"
 #include "core/spec/exchange/plan.h"
 
 namespace gg {
@@ -19,6 +21,7 @@ constexpr double kLinkWindowSeconds = 2;  // of the steps that are compared with
 constexpr double kBoundWaitShare = 0.15;
 constexpr double kBoundSeconds = 0.002;
 constexpr double kBoundStepShare = 0.25;
+constexpr double kBoundPartnersShare = 0.05;  // for both, of partners that nothing hides
 
 constexpr double kTransferStepShare = 0.8;  // that the bytes of one step may take
 // A large model's message is encoded before it leaves and decoded after it, within the same step.
@@ -34,8 +37,12 @@ constexpr double kRingLinkShare = 0.1;
 constexpr double kRingRoundTripSteps = 0.5;
 // The values of fragments and of period that are tried.
 constexpr int64_t kDivisors[] = {2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64};
+constexpr int64_t kMaxTunedPartners = 3;
+// Parts of a step that settings are charged. The first breaks ties in favour of exact values, and
+// of fragments, which need less memory than a period. int8 only halves 16-bit weights, for much work.
+constexpr double kTieCost = 1e-4, kInt8Of16BitsCost = 0.1;
 // Settings stay while they would be chosen for a link that is so many times as slow.
-constexpr double kLinkMargins[] = {0.8, 0.9, 1, 1.12, 1.25, 1.4};
+constexpr double kLinkMargins[] = {1, 0.9, 1.12, 0.8, 1.25, 1.4};
 
 double BytesPerValue(const ExchangeSpec& exchange, const LinkFacts& link) {
   if (exchange.encoding == "bf16" || exchange.encoding == "fp16") return 2;
@@ -45,15 +52,18 @@ double BytesPerValue(const ExchangeSpec& exchange, const LinkFacts& link) {
 }
 
 ExchangeSpec WithSettings(ExchangeSpec exchange, const ExchangeTuning& settings) {
+  if (!settings.overlap.empty()) exchange.overlap = settings.overlap;
   if (!settings.encoding.empty()) exchange.encoding = settings.encoding;
   if (settings.fragments > 0) exchange.fragments = settings.fragments;
   if (settings.period > 0) exchange.period = settings.period;
+  if (settings.partners > 0) exchange.partners = settings.partners;
+  if (settings.no_wait()) exchange.partners = 1;
   return exchange;
 }
 
 // The fields that the user has left to the coordinator.
 struct FreeFields {
-  bool overlap, encoding, fragments, period;
+  bool overlap, encoding, fragments, period, partners;
 };
 
 FreeFields FreeFieldsOf(const ExchangeSpec& exchange) {
@@ -61,45 +71,94 @@ FreeFields FreeFieldsOf(const ExchangeSpec& exchange) {
     return std::ranges::count(exchange.tune_except, field) == 0;
   };
   return {free("overlap"), free("encoding") && exchange.encoding == "fp32",
-          free("fragments") && exchange.fragments == 1, free("period") && exchange.period <= 1};
-}
-
-// Mildest first; never empty.
-std::vector<ExchangeTuning> Ladder(const ExchangeSpec& exchange, const LinkFacts& link) {
-  const FreeFields free = FreeFieldsOf(exchange);
-  ExchangeTuning rung;
-  if (free.overlap && exchange.overlap != "step") rung.overlap = "step";
-  std::vector<ExchangeTuning> ladder = {rung};
-  // int8 only halves 16-bit weights. A few fragments save as much, without rounding or its cost.
-  if (link.parameter_bytes == 2 && free.encoding && free.fragments) {
-    for (const int64_t fragments : {2, 3, 4}) ladder.emplace_back(rung).fragments = fragments;
-  }
-  if (free.encoding) {
-    for (const char* const encoding : {"bf16", "int8"}) {
-      rung.encoding = encoding;
-      ladder.push_back(rung);
-    }
-  }
-  if (!free.fragments && !free.period) return ladder;
-  for (const int64_t divisor : kDivisors) {
-    (free.fragments ? rung.fragments : rung.period) = divisor;
-    ladder.push_back(rung);
-  }
-  return ladder;
+          free("fragments") && exchange.fragments == 1, free("period") && exchange.period <= 1,
+          free("overlap") && exchange.partners == 0};
 }
 
 double TransferShare(const LinkFacts& link) {
   return link.parameters > kLargeParameters ? kLargeTransferStepShare : kTransferStepShare;
 }
 
-bool BytesFit(const ExchangeSpec& exchange, const LinkFacts& link) {
-  return TransferSeconds(exchange, link) <= TransferShare(link) * link.step_seconds;
+// The times of an exchange in lock step, in seconds per step.
+struct Timing {
+  ExchangePlan plan;
+  double transfer = 0, latency = 0;  // with each partner
+  double first_wait = 0, later_waits = 0;
+};
+
+Timing TimingOf(const ExchangeSpec& exchange, const LinkFacts& link) {
+  Timing t = {PlanOf(exchange, link.workers, static_cast<uint64_t>(link.parameters))};
+  const auto partners = static_cast<double>(t.plan.partners);
+  t.transfer = link.parameters * BytesPerValue(exchange, link) * t.plan.models_per_exchange /
+               partners / t.plan.steps_per_exchange / link.bytes_per_second;
+  t.latency = kLockStepRoundTrips * link.round_trip_seconds / t.plan.steps_per_exchange;
+  const double whole = t.transfer + t.latency, step = link.step_seconds;
+  t.later_waits = (partners - 1) * whole;
+  if (t.plan.overlap == OverlapMode::kNone) {
+    t.first_wait = whole;
+  } else if (t.plan.sends_during_backward) {
+    t.first_wait = std::max(0.0, whole - kBoundStepShare * step);
+  } else {
+    t.first_wait = std::max({0.0, whole - step, t.transfer - TransferShare(link) * step});
+  }
+  return t;
 }
 
-bool LatencyFits(const ExchangeSpec& exchange, const LinkFacts& link) {
-  const double spare = link.step_seconds - TransferSeconds(exchange, link);
-  return kLockStepRoundTrips * link.round_trip_seconds <=
-         PlanOf(exchange, link.workers).steps_per_exchange * spare;
+// Leaving lock step ends reproducibility, so it is only for a round trip that no step hides.
+bool SuitsNoWait(const ExchangeSpec& exchange, const LinkFacts& link) {
+  const Timing t = TimingOf(exchange, link);
+  const bool carried =
+      t.transfer <= TransferShare(link) * link.step_seconds ||
+      (exchange.encoding == "int8" &&
+       t.transfer * t.plan.steps_per_exchange <= kWindowRoundTrips * link.round_trip_seconds);
+  return carried && t.plan.partners == 1 && t.plan.overlap == OverlapMode::kStep &&
+         t.transfer + t.latency > link.step_seconds;
+}
+
+// The spec's own settings first.
+std::vector<ViewTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
+  const FreeFields free = FreeFieldsOf(spec.exchange);
+  std::vector<ViewTuning> all(1);
+  const auto vary = [&](auto field, const auto& values) {
+    for (ViewTuning tuning : std::vector(all)) {
+      for (const auto& value : values) {
+        tuning.exchange.*field = value;
+        all.push_back(tuning);
+      }
+    }
+  };
+  const Timing own = TimingOf(spec.exchange, link);
+  const ExchangePlan& plan = own.plan;
+  const double enough = (own.transfer / TransferShare(link) + own.latency) / link.step_seconds;
+  constexpr int64_t kMaxDivisor = std::ranges::max(kDivisors);
+  for (const int64_t divisor : kDivisors) {
+    if (free.fragments) all.push_back({{.fragments = divisor}});
+    if (free.period) all.push_back({{.period = divisor}});
+    if (free.fragments && free.period && enough > kMaxDivisor)
+      all.push_back({{.fragments = kMaxDivisor, .period = divisor}});
+    if (plan.overlap != OverlapMode::kNone &&
+        static_cast<double>(divisor) >= enough * static_cast<double>(plan.fragments))
+      break;
+  }
+  for (int64_t count = 1; free.partners && !plan.streams && count <= kMaxTunedPartners; ++count) {
+    if (count != plan.partners) all.push_back({{.partners = count}});
+  }
+  if (free.encoding) vary(&ExchangeTuning::encoding, std::array{"bf16", "int8"});
+  if (free.overlap && spec.exchange.overlap != "step") {
+    vary(&ExchangeTuning::overlap, std::array{"step"});
+    // Fragments and periods overlap with whole steps anyway.
+    std::erase_if(all, [](const ViewTuning& tuning) {
+      return tuning.exchange.overlap.empty() &&
+             tuning.exchange.fragments + tuning.exchange.period > 0;
+    });
+  }
+  if (!free.overlap || !MayStopWaiting(spec)) return all;
+  for (const ViewTuning& tuning : std::vector(all)) {
+    if (tuning.exchange.period == 0 &&
+        SuitsNoWait(WithSettings(spec.exchange, tuning.exchange), link))
+      all.push_back({tuning.exchange, /*hides_latency=*/true});
+  }
+  return all;
 }
 
 bool RingIsTooCostly(const JobSpec& spec, const LinkFacts& link) {
@@ -123,6 +182,11 @@ void RaiseToAchieved(const Job& job, LinkFacts& link) {
   } else if (!link.no_wait) {
     const double sending = std::max(whole - link.round_trip_seconds, whole / 2);
     link.bytes_per_second = std::max(link.bytes_per_second, bytes / sending);
+  }
+  // The messages of later partners arrive within the wait.
+  if (const Timing t = TimingOf(present, link); link.wait_seconds > 0) {
+    link.bytes_per_second *=
+        std::max(1.0, static_cast<double>(t.plan.partners - 1) * t.transfer / link.wait_seconds);
   }
 }
 
@@ -159,67 +223,72 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
   link.step_seconds = UpperMedian(steps);
   link.wait_seconds = UpperMedian(waits);
   link.workers = static_cast<int>(size);
+  link.total_steps = static_cast<double>(job.progress.total_steps);
+  if (remote > 0) {
+    // The workers of a host share its link whenever their partners are elsewhere.
+    const double on_host = link.workers / static_cast<double>(remote);
+    link.bytes_per_second /= on_host * (link.workers - on_host) / (link.workers - 1);
+  }
   if (!job.members.front().pace.reports.empty()) RaiseToAchieved(job, link);
   return link;
 }
 
 double TransferSeconds(const ExchangeSpec& exchange, const LinkFacts& link) {
-  const ExchangePlan plan = PlanOf(exchange, link.workers, static_cast<uint64_t>(link.parameters));
-  return link.parameters * BytesPerValue(exchange, link) * plan.models_per_exchange /
-         plan.steps_per_exchange / link.bytes_per_second;
+  const Timing t = TimingOf(exchange, link);
+  return t.transfer * static_cast<double>(t.plan.partners);
 }
 
 bool LinkMatters(const ExchangeSpec& exchange, const LinkFacts& link) {
   const double seconds =
       link.round_trip_seconds / 2 / PlanOf(exchange, link.workers).steps_per_exchange +
       TransferSeconds(exchange, link) + link.ring_bytes_per_step / link.bytes_per_second;
-  return seconds >= std::max(kBoundSeconds, kBoundStepShare * link.step_seconds);
+  return seconds >= std::max(kBoundSeconds, kBoundStepShare * link.step_seconds) ||
+         TimingOf(exchange, link).later_waits >=
+             std::max(kBoundSeconds, kBoundPartnersShare * link.step_seconds);
 }
 
 bool IsLinkBound(const ExchangeSpec& exchange, const LinkFacts& link) {
-  const bool suffers =
-      link.no_wait ? !link.keeps_up
-                   : link.wait_seconds >= kBoundWaitShare * (link.step_seconds + link.wait_seconds);
+  const double share =
+      PlanOf(exchange, link.workers).partners > 1 ? kBoundPartnersShare : kBoundWaitShare;
+  const bool suffers = link.no_wait
+                           ? !link.keeps_up
+                           : link.wait_seconds >= share * (link.step_seconds + link.wait_seconds);
   return suffers && LinkMatters(exchange, link);
 }
 
+Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link, const ViewTuning& tuning) {
+  const ExchangeSpec tuned = WithSettings(exchange, tuning.exchange);
+  double seconds = link.step_seconds, delay_steps = 0;
+  if (tuned.encoding != "fp32") seconds *= 1 + kTieCost;
+  if (tuned.encoding == "int8")
+    seconds *= 1 + (link.parameter_bytes == 2 ? kInt8Of16BitsCost : kTieCost);
+  if (tuned.period > 1) seconds *= 1 + kTieCost;
+  if (tuning.hides_latency) {
+    delay_steps = link.round_trip_seconds / link.step_seconds;
+  } else {
+    const Timing t = TimingOf(tuned, link);
+    seconds += t.first_wait + t.later_waits;
+  }
+  return {seconds, StepsToLoss(tuned, link.workers, link.total_steps, delay_steps)};
+}
+
 ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link) {
-  const ExchangeSpec& exchange = spec.exchange;
-  if (!LinkMatters(exchange, link)) return {};
-  ViewTuning tuning;
-  ExchangeTuning& settings = tuning.exchange;
-  const FreeFields free = FreeFieldsOf(exchange);
-  const bool may_hide_latency = free.overlap && MayStopWaiting(spec);
-  for (const ExchangeTuning& rung : Ladder(exchange, link)) {
-    settings = rung;
-    const ExchangeSpec tuned = WithSettings(exchange, settings);
-    const bool compressed = !free.encoding || tuned.encoding == "int8";
-    const double message =
-        TransferSeconds(tuned, link) * PlanOf(tuned, link.workers).steps_per_exchange;
-    if (BytesFit(tuned, link) || (may_hide_latency && compressed &&
-                                  message <= kWindowRoundTrips * link.round_trip_seconds)) {
-      break;
-    }
+  if (!LinkMatters(spec.exchange, link)) return {};
+  ViewTuning best;
+  double least = ForecastOf(spec.exchange, link, best).time_to_loss();
+  for (const ViewTuning& tuning : Candidates(spec, link)) {
+    const double time = ForecastOf(spec.exchange, link, tuning).time_to_loss();
+    if (time >= least) continue;
+    best = tuning;
+    least = time;
   }
-  settings.ring_paused = RingIsTooCostly(spec, link);
-  if (LatencyFits(WithSettings(exchange, settings), link)) return tuning;
-  if (may_hide_latency) {
-    tuning.hides_latency = true;
-  } else if (free.period) {
-    // A period saves the bytes too, so the whole model can travel at once.
-    ExchangeTuning periodic = settings;
-    periodic.fragments = 0;
-    for (const int64_t period : kDivisors) {
-      periodic.period = period;
-      const ExchangeSpec tuned = WithSettings(exchange, periodic);
-      if (BytesFit(tuned, link) && LatencyFits(tuned, link)) return {periodic, false};
-    }
-    for (const int64_t period : kDivisors) {
-      settings.period = period;
-      if (LatencyFits(WithSettings(exchange, settings), link)) break;
-    }
-  }
-  return tuning;
+  best.exchange.ring_paused = RingIsTooCostly(spec, link);
+  return best;
+}
+
+bool WaitingPays(const JobSpec& spec, const LinkFacts& link) {
+  const FreeFields free = FreeFieldsOf(spec.exchange);
+  return (free.fragments || free.period) && FitToLink(spec, link) == ViewTuning();
 }
 
 bool StillFits(const JobSpec& spec, const LinkFacts& link, const ViewTuning& present) {

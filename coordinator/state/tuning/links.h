@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What an exchange costs on the measured links, and the mildest settings that hide it.
+// What an exchange costs on the measured links, and the settings that reach a loss soonest.
 // docs/protocols.md#tuning. Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_LINKS_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_TUNING_LINKS_H_
@@ -13,7 +13,7 @@
 namespace gg {
 
 struct LinkFacts {
-  double bytes_per_second = 0;    // of the slowest link; a lower bound
+  double bytes_per_second = 0;    // a worker's part of the slowest link; a lower bound
   double round_trip_seconds = 0;  // of the longest
   double step_seconds = 0;        // the members' median own time
   double wait_seconds = 0;        // per step, likewise
@@ -21,6 +21,7 @@ struct LinkFacts {
   double parameters = 0;
   double parameter_bytes = 4;  // of one, without an encoding
   int workers = 0;
+  double total_steps = 0;
   bool no_wait = false;
   bool keeps_up = false;  // the link carries the present exchange in time
 };
@@ -36,9 +37,20 @@ bool LinkMatters(const ExchangeSpec& exchange, const LinkFacts& link);
 // Whether workers wait, or out of lock step exchange too seldom, and the link explains it. Busy cores alone never do.
 bool IsLinkBound(const ExchangeSpec& exchange, const LinkFacts& link);
 
-// For a job with IsTunable(spec). The result has no shares, and is empty if the spec will do or
-// nothing may be changed. If nothing hides the exchange, it has the strongest settings.
+// The functions below are for a job with IsTunable(spec).
+
+struct Forecast {
+  double step_seconds = 0;  // with waiting
+  double steps = 1;         // to all-reduce's loss, as a multiple of its steps
+  double time_to_loss() const { return step_seconds * steps; }
+};
+Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link, const ViewTuning& tuning);
+
+// The settings with the least time to a loss. The result has no shares, and is empty if those are
+// the spec's.
 ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link);
+// Whether the spec's settings stay although others would shorten the steps.
+bool WaitingPays(const JobSpec& spec, const LinkFacts& link);
 // Whether FitToLink gives `present`, which has no shares, for a link within a margin of this one.
 bool StillFits(const JobSpec& spec, const LinkFacts& link, const ViewTuning& present);
 

@@ -94,18 +94,21 @@ std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewT
   std::string text = LinkText(spec.exchange, link);
   if (chosen == ViewTuning()) return absl::StrCat(text, ". The job's own settings apply again");
   std::vector<std::string> parts;
+  if (settings.partners > 0) parts.push_back(absl::StrCat("partners ", settings.partners));
   if (!settings.overlap.empty()) parts.push_back("overlap " + settings.overlap);
   if (!settings.encoding.empty()) parts.push_back("encoding " + settings.encoding);
   if (settings.fragments > 0) parts.push_back(absl::StrCat("fragments ", settings.fragments));
   if (settings.period > 0) parts.push_back(absl::StrCat("period ", settings.period));
   if (settings.ring_paused) parts.emplace_back("the sample ring paused");
   if (chosen.hides_latency) parts.emplace_back("no waiting for partners");
-  const double seconds = TransferSeconds(Tuned(spec, settings).exchange, link);
-  absl::StrAppendFormat(&text, ". With %s it needs %.1f ms, %s", absl::StrJoin(parts, ", "),
-                        seconds * 1e3,
-                        seconds <= link.step_seconds ? "which fits into a step"
-                        : chosen.hides_latency       ? "while the steps continue"
-                                                     : "the least that the job's settings allow");
+  const Forecast own = ForecastOf(spec.exchange, link, {});
+  const Forecast tuned = ForecastOf(spec.exchange, link, chosen);
+  absl::StrAppendFormat(
+      &text,
+      ". With %s a step takes about %.1f ms instead of %.1f. The estimated price is %.0f %% more "
+      "steps than all-reduce for the same loss, against %.0f %% untuned",
+      absl::StrJoin(parts, ", "), tuned.step_seconds * 1e3, own.step_seconds * 1e3,
+      100 * (tuned.steps - 1), 100 * (own.steps - 1));
   if (chosen.hides_latency) absl::StrAppend(&text, "; the run is no longer bit-reproducible");
   return text;
 }

@@ -184,8 +184,8 @@ Findings Examine(const Job& job) {
     const absl::StatusOr<ViewTuning> fit = TryTuning(job, link);
     if (fit.ok() && spec.exchange.tune == "auto") found.for_link = *fit;
     found.obstacle = std::string(fit.status().message());
-    found.needs_advice =
-        !found.for_link.has_value() && found.straggler < 0 && !link.no_wait && !job.watch.advised;
+    found.needs_advice = !found.for_link.has_value() && found.straggler < 0 && !link.no_wait &&
+                         !job.watch.advised && !(IsTunable(spec) && WaitingPays(spec, link));
   }
   return found;
 }

@@ -7,6 +7,9 @@
 #include <numeric>
 #include <utility>
 
+#include "coordinator/state/tuning/price.h"
+#include "core/spec/exchange/plan.h"
+
 namespace gg {
 namespace {
 
@@ -145,7 +148,13 @@ std::optional<double> LastingGain(const Job& job, absl::Time now) {
   const bool lasts =
       seconds >= std::max(kBottleneckSeconds, kBottleneckSteps * pace.typical_step) &&
       std::min(seconds, SecondsLeft(job)) * gain / (1 + gain) >= kBottleneckLostSeconds;
-  return lasts && gain >= kMinGain ? std::optional(gain) : std::nullopt;
+  // Out of lock step a worker has one partner, which may cost more steps than the shares gain.
+  ExchangeSpec exchange = Tuned(job.spec, job.tuning.exchange).exchange;
+  const auto total_steps = static_cast<double>(job.progress.total_steps);
+  const double steps = StepsToLoss(exchange, job.view_size, total_steps);
+  exchange.partners = 1;
+  const double price = StepsToLoss(exchange, job.view_size, total_steps) / steps;
+  return lasts && (1 + gain) / price >= 1 + kMinGain ? std::optional(gain) : std::nullopt;
 }
 
 double SecondsLeft(const Job& job) {

@@ -18,6 +18,7 @@ class BottleneckTest : public testing::Test {
   // Trains with these own step times, in ms. Returns whether a lasting gain was ever found.
   bool Finds(const std::vector<double>& step_ms, double seconds) {
     job_.members.resize(step_ms.size());
+    job_.view_size = static_cast<int>(step_ms.size());
     const double whole = (std::ranges::max(step_ms) + exchange_ms_) / 1000;
     const double steps = std::ceil(0.2 / whole);
     bool found = false;
@@ -56,6 +57,15 @@ TEST_F(BottleneckTest, ASmallGainTakesLongerAndIsKeptUntilItHasHalved) {
   EXPECT_FALSE(HaveEqualSpeeds(job_));
   EXPECT_FALSE(Finds({20, 20, 20, 21}, 10));
   EXPECT_TRUE(HaveEqualSpeeds(job_));
+}
+
+TEST_F(BottleneckTest, TheGainMustPayForThePartnerThatIsLost) {
+  job_.spec.exchange.tune = "auto";
+  std::vector<double> step_ms(16, 100);
+  step_ms[0] = 125;
+  EXPECT_TRUE(Finds(step_ms, 20));
+  job_.progress.total_steps = 300;
+  EXPECT_FALSE(Finds(step_ms, 20));
 }
 
 TEST_F(BottleneckTest, NoiseIsNone) {

@@ -168,7 +168,8 @@ class TuningTest : public testing::Test {
              .round_trip_seconds = round_trip,
              .step_seconds = 0.02,
              .parameters = kTunedParameters,
-             .workers = 4};
+             .workers = 4,
+             .total_steps = static_cast<double>(total_steps_)};
   }
   std::vector<std::string> Notes(const std::string& reason) const {
     std::vector<std::string> messages;
@@ -395,7 +396,8 @@ TEST_F(TuningTest, TheSettingsFollowTheLink) {
   Train(1);
   EXPECT_EQ(tuning(), (ExchangeTuning{.overlap = "step", .encoding = "int8", .fragments = 2}));
   EXPECT_THAT(Notes("ExchangeTuned"),
-              ElementsAre(AllOf(HasSubstr("200 Mbit/s"), HasSubstr("int8, fragments 2"))));
+              ElementsAre(AllOf(HasSubstr("200 Mbit/s"), HasSubstr("int8, fragments 2"),
+                                testing::ContainsRegex("price is [12] % more steps"))));
   SetLink(230);  // within the margin
   Train(10);
   SetLink(50);  // for a moment
@@ -495,8 +497,40 @@ TEST_F(TuningTest, FixedFieldsAreLeftAlone) {
   spec_.exchange = ExchangeSpec();
   spec_.exchange.adaptive_deadline = false;
   SetLink(2000, 0.05);
-  EXPECT_EQ(FitToLink(spec_, link_),
-            (ViewTuning{{.overlap = "step", .period = 6, .ring_paused = true}}));
+  EXPECT_EQ(
+      FitToLink(spec_, link_),
+      (ViewTuning{{.overlap = "step", .encoding = "bf16", .period = 4, .ring_paused = true}}));
+}
+
+TEST_F(TuningTest, OnlyALongRunGivesUpItsSecondPartnerOnAGoodLink) {
+  spec_.exchange.tune = "auto";
+  spec_.exchange.overlap = "step";
+  spec_.exchange.tune_except = {"encoding"};
+  SetLink(4000);
+  link_.workers = 16;
+  EXPECT_EQ(FitToLink(spec_, link_), (ViewTuning{{.partners = 1}}));
+  link_.total_steps = 300;
+  EXPECT_EQ(FitToLink(spec_, link_), ViewTuning());
+  EXPECT_TRUE(WaitingPays(spec_, link_));
+}
+
+TEST_F(TuningTest, FragmentsThatLoseMoreThanTheySaveAreNotTaken) {
+  SetLink(200);  // int8 alone leaves a wait of 8 %
+  EXPECT_EQ(FitToLink(spec_, link_).exchange.fragments, 2);
+  link_.workers = 16;
+  link_.total_steps = 300;
+  EXPECT_EQ(FitToLink(spec_, link_), (ViewTuning{{.overlap = "step", .encoding = "int8"}}));
+}
+
+TEST_F(TuningTest, PartnersGrowWithTheWorkersOnlyWhereTheTunerMayTakeThemBack) {
+  EXPECT_EQ(PlanOf(spec_.exchange, 64).partners, 1);
+  spec_.exchange.tune = "auto";
+  for (const auto& [workers, partners] : {std::pair{8, 1}, {9, 2}, {16, 2}, {17, 3}, {10000, 3}})
+    EXPECT_EQ(PlanOf(spec_.exchange, workers).partners, partners);
+  EXPECT_EQ(PlanOf(Tuned(spec_, {.shares = {64, 1}}).exchange, 64).partners, 1);
+  spec_.exchange.partners = 2;
+  SetLink(20);
+  EXPECT_EQ(PlanOf(Tuned(spec_, FitToLink(spec_, link_).exchange).exchange, 4).partners, 2);
 }
 
 TEST_F(TuningTest, TheRingKeepsToATenthOfTheLink) {

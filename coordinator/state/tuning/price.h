@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What gossip's settings cost in quality, as the steps that reach all-reduce's loss. An estimate,
+// fitted to docs/benchmarks/quality.md#prices. Thread-safety: pure functions.
+#ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_PRICE_H_
+#define GOSSIPGRAD_COORDINATOR_STATE_TUNING_PRICE_H_
+
+#include "core/spec/job_spec.h"
+
+namespace gg {
+
+// As a multiple of all-reduce's `total_steps`; at least 1. `workers` >= 2. `delay_steps`: how much
+// later than in lock step a message is mixed.
+double StepsToLoss(const ExchangeSpec& exchange, int workers, double total_steps,
+                   double delay_steps = 0);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_COORDINATOR_STATE_TUNING_PRICE_H_
