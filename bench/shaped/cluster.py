@@ -17,9 +17,10 @@ class Broken(Exception):
 
 
 class Cluster:
-    def __init__(self, net, bin_folder):
+    def __init__(self, net, bin_folder, tls=False):
         self.net = net
         self.bin = bin_folder
+        self.tls = tls
         self.children = []
         self.jobs = 0
 
@@ -28,13 +29,15 @@ class Cluster:
         try:
             logs = pathlib.Path(self.folder.name)
             server = f"{self.net.address(0)}:{PORT}"
+            if self.tls:
+                self.issue_certificates()
             self.children.append(processes.start(
                 [*self.net.inside(0), str(self.bin / "gg-coordinator"), "--listen", server, "--http-listen", "127.0.0.1:0",
-                 "--store", ":memory:", "--insecure-network"], logs / "coordinator.log"))
+                 "--store", ":memory:", *self.security("coordinator")], logs / "coordinator.log"))
             for host in self.worker_hosts():
                 self.children.append(processes.start(
                     [*self.net.inside(host), str(self.bin / "gg-worker"), "--coordinator", server, "--worker-id", f"worker-{host - 1}",
-                     "--listen", f"{self.net.address(host)}:0", "--http-listen", f"127.0.0.1:{METRICS_PORT}", "--threads", "1", "--insecure-network"],
+                     "--listen", f"{self.net.address(host)}:0", "--http-listen", f"127.0.0.1:{METRICS_PORT}", "--threads", "1", *self.security("worker")],
                     logs / f"worker-{host - 1}.log"))
             self.wait_for_workers(server)
         except BaseException:
@@ -46,12 +49,25 @@ class Cluster:
         processes.end(self.children)
         self.folder.cleanup()
 
+    def issue_certificates(self):
+        certs = f"{self.folder.name}/certs"
+        issues = [["issue", certs, "--role", role, "--name", role] for role in ("coordinator", "worker", "admin")]
+        for words in (["init", certs], *issues):
+            code, _, error = processes.output([str(self.bin / "ggctl"), "certs", *words], 30)
+            if code != 0:
+                raise Broken(f"cannot issue certificates: {error.strip()}")
+
+    def security(self, role):
+        if self.tls:
+            return ["--tls", f"{self.folder.name}/certs/{role}"]
+        return [] if role == "admin" else ["--insecure-network"]
+
     def worker_hosts(self):
         return range(1, self.net.hosts)
 
     def command(self, *arguments):
         """A command line of ggctl."""
-        return [*self.net.inside(0), str(self.bin / "ggctl"), "--server", f"{self.net.address(0)}:{PORT}", *arguments]
+        return [*self.net.inside(0), str(self.bin / "ggctl"), "--server", f"{self.net.address(0)}:{PORT}", *self.security("admin"), *arguments]
 
     def ggctl(self, *arguments, timeout):
         return processes.output(self.command(*arguments), timeout)

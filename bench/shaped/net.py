@@ -157,6 +157,22 @@ class Net:
         """All that the host has sent over its link, with headers."""
         return int(tool(*self.inside(host), "cat", "/sys/class/net/eth0/statistics/tx_bytes"))
 
+    def opened_connections(self, host):
+        """How many TCP connections the host has dialled."""
+        with self.within(host), open("/proc/thread-self/net/snmp") as counters:
+            names, values = (line.split() for line in counters if line.startswith("Tcp:"))
+        return int(values[names.index("ActiveOpens")])
+
+    def set_congestion_control(self, algorithm):
+        """For new connections of all hosts, whatever the machine's default is."""
+        for host in range(self.hosts):
+            tool("ip", "-n", self.name(host), "route", "replace", f"{SUBNET}.0/24", "dev", "eth0", "congctl", algorithm)
+
+    def set_mtu(self, mtu):
+        for host in range(self.hosts):
+            for namespace, device in ((self.name(host), "eth0"), (self.name(None), f"to{host}")):
+                tool("ip", "-n", namespace, "link", "set", device, "mtu", str(mtu))
+
     def shape_all(self, mbit):
         """The links of all hosts but the first."""
         for host in range(1, self.hosts):

@@ -111,9 +111,7 @@ def measure(binaries: pathlib.Path) -> list[Row]:
     settings = sorted([*ALONE, *CALIBRATION.values(), *VALIDATION], key=lambda one: (network_of(one), one.mbit))
     for (workers, round_trip_ms), group in itertools.groupby(settings, network_of):
         with net.Net(workers + 1, round_trip_ms, binaries / "gg-bench-delay") as links:
-            for host in range(links.hosts):
-                route = [f"{net.SUBNET}.0/24", "dev", "eth0", "congctl", "cubic"]  # whatever the machine's default is
-                net.tool("ip", "-n", links.name(host), "route", "replace", *route)
+            links.set_congestion_control("cubic")
             with cluster.Cluster(links, binaries) as running:
                 for setting in group:
                     links.shape_all(setting.mbit)
