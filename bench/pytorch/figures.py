@@ -5,7 +5,7 @@ import statistics
 from collections.abc import Sequence
 
 from recipe import BATCH, WORKERS
-from runs import Event, Failed
+from runs import Event
 
 WINDOW = 10  # steps. Gossip's steps are uneven, so that the median of single steps would flatter it
 
@@ -14,23 +14,6 @@ def step_seconds(workers: Sequence[list[Event]]) -> float:
     """The median over windows of steps, without each worker's first window."""
     ends = [[event["at"] for event in events[WINDOW::WINDOW]] for events in workers]
     return statistics.median((times[i] - times[i - 1]) / WINDOW for times in ends for i in range(1, len(times)))
-
-
-def seconds_until(workers: Sequence[list[Event]], steps: float) -> float:
-    """From the end of the first step until all workers have taken so many."""
-    begin = min(events[0]["at"] for events in workers)
-    return max(next((e for e in events if e["step"] + 1 >= steps), events[-1])["at"] for events in workers) - begin
-
-
-def steps_to(target: float, marks: Sequence[int], losses: Sequence[float]) -> float:
-    """Where the loss falls below the target for good, by linear interpolation between snapshots."""
-    above = [i for i, loss in enumerate(losses) if not loss <= target]
-    if not above:
-        return marks[0]
-    i = above[-1]
-    if i == len(losses) - 1:
-        raise Failed(f"ended at a loss of {losses[-1]:.3f}, above the target of {target:.3f}")
-    return marks[i] + (marks[i + 1] - marks[i]) * (losses[i] - target) / (losses[i] - losses[i + 1])
 
 
 def pace(workers: Sequence[list[Event]], begin: float, end: float) -> float:

@@ -13,11 +13,11 @@ from pathlib import Path
 import gpt  # type: ignore[import-not-found]
 import torch
 import torch.distributed as dist
-from recipe import BATCH, WORKERS, Recipe
+from recipe import BATCH, LEARNING_RATE, WORKERS, Recipe
 from torch import Tensor
 from torch.distributed.device_mesh import init_device_mesh
 from torch.distributed.fsdp import fully_shard
-from train import LEARNING_RATE, TIMEOUT, lighthouse, publish
+from train import TIMEOUT, lighthouse, publish
 
 import gossipgrad
 

@@ -12,7 +12,7 @@ import json
 import os
 import sys
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -21,12 +21,11 @@ import torch.distributed as dist
 from recipe import Recipe
 from torch import Tensor, nn
 from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import bf16_compress_hook
-from train import TIMEOUT, lighthouse, publish
+from train import TIMEOUT, diloco, lighthouse, publish
 
 import gossipgrad
 
 LAYERS = 24
-DILOCO_PERIOD, DILOCO_DELAY = 20, 5  # steps, with two fragments, as in torchft's train_diloco.py
 ROWS, TOKENS, VALIDATION_ROWS, TEXT_CHARACTERS = 2, 128, 48, 1_000_000
 
 
@@ -82,37 +81,6 @@ class LanguageModel(nn.Module):
         return float(
             torch.stack([self.inner(rows, labels=rows).loss for rows in torch.split(self.held_out, ROWS)]).mean()
         )
-
-
-@contextlib.contextmanager
-def diloco(model: nn.Module, optimizer: torch.optim.Optimizer, directory: Path, slot: int) -> Iterator[None]:
-    import torchft
-    from torchft.local_sgd import DiLoCo
-
-    address = os.environ["BENCH_ADDRESS"]
-    store = dist.TCPStore(address, 0, is_master=True, wait_for_workers=False)  # type: ignore[attr-defined]
-    manager = torchft.Manager(
-        pg=torchft.ProcessGroupGloo(timeout=TIMEOUT),
-        load_state_dict=model.load_state_dict,
-        state_dict=model.state_dict,
-        min_replica_size=2,
-        use_async_quorum=False,
-        rank=0,
-        world_size=1,
-        store_addr=address,
-        store_port=store.port,
-        lighthouse_addr=json.loads((directory / "lighthouse.json").read_text()),
-        replica_id=f"worker{slot}",
-        hostname=address,
-        init_sync=False,
-    )
-    fragments = [nn.ParameterList(list(model.parameters())[first::2]) for first in range(2)]
-    outer = [torch.optim.SGD(fragment.parameters(), 0.7, momentum=0.9, nesterov=True) for fragment in fragments]
-    with DiLoCo(
-        manager, fragments, optimizer, outer, DILOCO_PERIOD, pin_memory=False, fragment_sync_delay=DILOCO_DELAY
-    ):
-        yield
-    manager.shutdown()
 
 
 def train(recipe: Recipe, model: nn.Module, optimizer: torch.optim.Optimizer, directory: Path, slot: int) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One training script under GossipGraD, DDP, DDP with its fp16 hook, Decent-DP and torchft, with four workers.
+"""One training script under GossipGraD, DDP, DDP with its fp16 hook, Decent-DP and torchft.
 
 docs/benchmarks/pytorch.md has the method. Needs root and iproute2; nothing is left behind. Exit codes: 0 all measured,
 1 some were not, 2 the command line is wrong, 3 this machine cannot do it, 130 interrupted.
@@ -25,7 +25,7 @@ import provenance  # type: ignore[import-not-found]
 
 STOPPING = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 PAGE = runs.ROOT / "docs/benchmarks/pytorch.md"
-QUICK_PARTS = ("loopback", "shaped", "overhead")
+QUICK_PARTS = ("slow", "overhead")
 VERSIONS = """
 import importlib.metadata, json
 print(json.dumps({name: importlib.metadata.version(name) for name in ("torch", "torchft", "decent-dp")}))
@@ -47,7 +47,7 @@ def parse() -> argparse.Namespace:
     add("--bin", type=Path, required=True, help=argparse.SUPPRESS)
     add("--quick", action="store_true", help=f"short runs of {', '.join(QUICK_PARTS)}, or of the parts in --only")
     add("--only", type=some_of(tables.PARTS), metavar="PARTS", help=f"some of {','.join(tables.PARTS)}")
-    add("--methods", type=some_of(parts.METHODS), help=f"some of {','.join(parts.METHODS)}")
+    add("--methods", type=some_of(parts.METHODS), help=f"for slow and kill: some of {','.join(parts.METHODS)}")
     add("--rounds", type=int, default=1, help="repeat each run with this many seeds, and take medians")
     add("--text", type=Path, default=Path("/usr/share/doc/python3.11/html/_sources"), help="a file or a directory")
     add("--peer-python", metavar="PY", help="a Python with bench/pytorch/requirements.txt; default: install one")

@@ -3,6 +3,7 @@
 
 import dataclasses
 import functools
+import math
 import statistics
 import sys
 import time
@@ -13,13 +14,16 @@ import figures
 import runs
 from recipe import BATCH, LAST, WORKERS, Recipe
 
-Figures = dict[str, float]
+Figures = dict[str, Any]
 Row = dict[str, Any]  # "method", and either figures or "failed"
 
 MBIT = 200
 FAST_MBIT = 10_000  # no bottleneck, but unlike loopback a link per worker, whose bytes the kernel counts
 SLOWDOWN = 5
 ROUNDS = 5
+SLOW_MBIT = 100
+MAX_LENGTH = 3  # of a run that is to reach DDP's loss, as a multiple of DDP's steps
+NATS_PER_E_FOLD = 0.3  # that a longer run gains, roughly; it only guides the search
 PADDED_STEP_SECONDS = 0.1  # leaves the cores half idle, so that nobody gains from a slow worker's sleep
 
 
@@ -31,7 +35,7 @@ class Method:
     exchange: Mapping[str, object] = dataclasses.field(default_factory=dict)
 
 
-OURS = Method("GossipGraD, defaults", "gossipgrad", "AccumAdamW")
+OURS = Method("GossipGraD, defaults", "gossipgrad")
 DDP = Method("DDP", "ddp")
 METHODS = {
     "ours": OURS,
@@ -40,11 +44,7 @@ METHODS = {
     "decent-dp": Method("Decent-DP", "decent-dp", "AccumAdamW"),
     "torchft": Method("torchft", "torchft"),
 }
-QUALITY = (
-    DDP,
-    Method("GossipGraD, AdamW", "gossipgrad"),
-    dataclasses.replace(OURS, name="GossipGraD, AccumAdamW"),
-)
+RACING = (DDP, METHODS["ddp-fp16"], Method("torchft DiLoCo", "torchft-diloco"), OURS)
 SELDOM = {"period": 20, "encoding": "int8"}
 OUTER = (
     DDP,
@@ -67,19 +67,15 @@ OUTER = (
 class Sizes:
     """Numbers of steps, unless named otherwise."""
 
-    marks: tuple[int, ...]  # of the snapshots; a training ends at the last
-    margin: float  # of the target, above DDP's final validation loss
+    training: int  # with four workers; more take half as many
     timing: int
     slow_seconds: int
     checkpoint: int  # the kill comes halfway between the first two checkpoints
     kill_pass: int
-    seeds: int
 
 
-FULL = Sizes(
-    (300, 390, 450, 480, 510, 540, 570, 600), 0.05, timing=61, slow_seconds=16, checkpoint=50, kill_pass=160, seeds=3
-)
-QUICK = Sizes((10, 25, 50), 0.2, timing=31, slow_seconds=6, checkpoint=24, kill_pass=60, seeds=1)
+FULL = Sizes(600, timing=61, slow_seconds=16, checkpoint=50, kill_pass=160)
+QUICK = Sizes(80, timing=31, slow_seconds=6, checkpoint=24, kill_pass=60)
 
 
 class Benchmark:
@@ -87,22 +83,27 @@ class Benchmark:
 
     def __init__(self, programs: runs.Programs, text: str, sizes: Sizes, methods: list[Method], rounds: int) -> None:
         self._programs, self._text, self._sizes, self._methods, self._rounds = programs, text, sizes, methods, rounds
-        self._marks = sizes.marks
-        self._trained: dict[str, tuple[list[list[runs.Event]], list[float]]] = {}
+        self._trained: dict[str, Figures] = {}
         self._timed: dict[tuple[str, int, int], float] = {}
 
     def _recipe(self, method: Method, steps: int, **more: Any) -> Recipe:
         return Recipe(method.library, self._text, steps, method.optimizer, **more)
 
-    def _train(self, method: Method, mbit: int, seed: int, curve: bool) -> tuple[list[list[runs.Event]], list[float]]:
-        """Events and losses of a whole training. Without `curve`, only the last loss is certain to be there."""
-        recipe = self._recipe(method, self._marks[-1], seed=seed)
-        key = repr((recipe, method.exchange, mbit))
-        if key not in self._trained or (curve and len(self._trained[key][1]) == 1):
-            recipe = dataclasses.replace(recipe, snapshots=self._marks if curve else self._marks[-1:])
+    def _train(self, method: Method, mbit: int, steps: int, **more: Any) -> Figures:
+        recipe = self._recipe(method, steps, **more)
+        if (key := repr((recipe, mbit))) not in self._trained:
             with runs.started(self._programs, recipe, method.exchange, mbit) as run:
-                losses = run.losses()
-                self._trained[key] = [run.events(slot) for slot in range(WORKERS)], losses
+                loss = run.loss()
+                events = [run.events(slot) for slot in range(run.size)]
+                end = max(run.result(f"{slot}.done") for slot in range(run.size))
+                self._trained[key] = {
+                    "loss": loss,
+                    "steps": steps,
+                    "step_ms": 1000 * figures.step_seconds(events),
+                    "seconds": end - min(own[0]["at"] for own in events),
+                    "settings": run.tuning() if method.library == "gossipgrad" else "",
+                }
+            print(f"{method.name}: {self._trained[key]}", file=sys.stderr)
         return self._trained[key]
 
     def _step_seconds(self, method: Method, mbit: int, seed: int) -> float:
@@ -126,29 +127,33 @@ class Benchmark:
                     print(f"{method.name}, seed {seed}: failed: {error}", file=sys.stderr)
         for row in rows:
             if "failed" not in row:
-                row |= {key: statistics.median(each[key] for each in row["rounds"]) for key in row["rounds"][0]}
+                row |= {key: statistics.median_low(r[key] for r in row["rounds"]) for key in row["rounds"][0]}
         return rows
 
-    def _time_to_loss(self, mbit: int, method: Method, seed: int) -> Figures:
-        target = self._train(DDP, 0, seed, curve=True)[1][-1] + self._sizes.margin
-        # Only the tuning of our exchange makes the arithmetic depend on the speed of the link.
-        whole = not mbit or method.library == "gossipgrad"
-        events, losses = self._train(method, mbit if whole else 0, seed, curve=True)
-        steps = figures.steps_to(target, self._marks, losses)
-        step = figures.step_seconds(events) if whole else self._step_seconds(method, mbit, seed)
-        seconds = figures.seconds_until(events, steps) if whole else (steps - 1) * step
-        return {"target": target, "loss": losses[-1], "steps": steps, "step_ms": step * 1000, "seconds": seconds}
-
-    def loopback(self) -> list[Row]:
-        return self._rows(self._methods, self._rounds, functools.partial(self._time_to_loss, 0))
+    def _time_to_loss(self, mbit: int, method: Method, seed: int, **more: Any) -> Figures:
+        """Trains again with a longer schedule until the run ends at DDP's loss."""
+        steps = self._sizes.training // 2
+        target = self._train(DDP, mbit, steps, seed=seed, **more)["loss"]
+        run = first = self._train(method, mbit, steps, seed=seed, **more)
+        while run["loss"] > target and not method.library.startswith("ddp"):  # the hook differs only by rounding
+            if run["steps"] >= MAX_LENGTH * steps:
+                raise runs.Failed(f"loss {run['loss']:.3f} after {run['steps']} steps and {run['seconds']:.0f} s")
+            longer = run["steps"] * math.exp((run["loss"] - target) / NATS_PER_E_FOLD)
+            run = self._train(method, mbit, min(MAX_LENGTH * steps, 20 * math.ceil(longer / 20)), seed=seed, **more)
+        return {**run, "equal_loss": first["loss"]}
 
     def shaped(self) -> list[Row]:
-        return self._rows(self._methods, self._rounds, functools.partial(self._time_to_loss, MBIT))
+        return self._rows(RACING, self._rounds, functools.partial(self._time_to_loss, MBIT, workers=8))
+
+    def sixteen(self) -> list[Row]:
+        """The transformer of scripts/bench quality."""
+        measure = functools.partial(self._time_to_loss, SLOW_MBIT, workers=16, width=64, learning_rate=0.02)
+        return self._rows((DDP, OURS), self._rounds, measure)
 
     def slow(self) -> list[Row]:
         def measure(method: Method, seed: int) -> Figures:
             sleep = (SLOWDOWN - 1) * self._step_seconds(Method("no exchange", "none"), 0, seed)
-            recipe = self._recipe(method, 10 * FULL.marks[-1], seed=seed, sleep_seconds=sleep)
+            recipe = self._recipe(method, 10 * FULL.training, seed=seed, sleep_seconds=sleep)
             with runs.started(self._programs, recipe, method.exchange, MBIT) as run:
                 run.wait_for_steps(2)
                 begin = time.monotonic()
@@ -164,7 +169,7 @@ class Benchmark:
         return self._rows(self._methods, self._rounds, measure)
 
     def _in_rounds(self, method: Method, seed: int, slowdown: int) -> Figures:
-        steps = self._marks[-1]
+        steps = self._sizes.training
         times = {"min_step_seconds": PADDED_STEP_SECONDS, "sleep_seconds": (slowdown - 1) * PADDED_STEP_SECONDS}
         recipe = self._recipe(method, steps, seed=seed, round_steps=steps // ROUNDS, **times)
         with runs.started(self._programs, recipe, method.exchange, 0) as run:
@@ -199,18 +204,11 @@ class Benchmark:
 
         return self._rows(self._methods, self._rounds, measure)
 
-    def quality(self) -> list[Row]:
-        def measure(method: Method, seed: int) -> Figures:
-            loss, ddp = (self._train(each, 0, seed, curve=False)[1][-1] for each in (method, DDP))
-            return {"loss": loss, "above_ddp": loss - ddp}
-
-        return self._rows(QUALITY, self._sizes.seeds, measure)
-
     def outer(self) -> list[Row]:
         def measure(method: Method, seed: int) -> Figures:
-            recipe = self._recipe(method, self._marks[-1], seed=seed, snapshots=self._marks[-1:])
+            recipe = self._recipe(method, self._sizes.training, seed=seed)
             with runs.started(self._programs, recipe, method.exchange, FAST_MBIT) as run:
-                loss = run.losses()[-1]
+                loss = run.loss()
                 sent = statistics.mean(run.hosts.sent_bytes(slot + 1) for slot in range(WORKERS))
             return {"loss": loss, "sent_mb": sent / 1e6}
 
@@ -218,7 +216,7 @@ class Benchmark:
 
     def overhead(self) -> list[Row]:
         def measure(method: Method, seed: int) -> Figures:
-            recipe = self._recipe(method, self._marks[-1] // 2, seed=seed, workers=1)
+            recipe = self._recipe(method, 2 * self._sizes.training, seed=seed, workers=1)
             with runs.started(self._programs, recipe, {}, 0, "overhead") as run:
                 seconds = run.result("overhead.json")
                 run.wait_for_end(1)

@@ -5,6 +5,7 @@ import dataclasses
 
 WORKERS = 4
 BATCH = 4  # rows of 64 bytes, per worker and step
+LEARNING_RATE = 0.006  # DDP's best of 0.0035, 0.006 and 0.012, with four workers
 LAST = WORKERS - 1  # the worker that is slow, or is killed
 
 
@@ -12,14 +13,15 @@ LAST = WORKERS - 1  # the worker that is slow, or is killed
 class Recipe:
     library: str  # a key of train.TRAINERS
     text: str
-    steps: int  # of one pass over steps * WORKERS * BATCH samples
+    steps: int  # of one pass over steps * workers * BATCH samples
     optimizer: str = "AdamW"  # or AccumAdamW
     seed: int = 1
     workers: int = WORKERS
+    width: int = 128
+    learning_rate: float = LEARNING_RATE  # the peak
     sleep_seconds: float = 0.0  # of worker LAST, in every step
     min_step_seconds: float = 0.0  # a shorter step sleeps for the rest, as if it waited for a GPU
     round_steps: int = 0  # GossipGraD trains in rounds; 0 = in one epoch
     checkpoint_steps: int = 0  # for the libraries that must restart after a kill; 0 = none
     job_checkpoint_steps: int = 0  # GossipGraD's own; 0 = none
     processes: int = 0  # of each worker, if it is a group
-    snapshots: tuple[int, ...] = ()  # numbers of steps after which the weights are kept for evaluation

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, TypedDict
 
-from recipe import WORKERS, Recipe
+from recipe import Recipe
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "bench/shaped"))
@@ -98,7 +98,7 @@ class Run:
 
     def start(self, exchange: Mapping[str, object]) -> None:
         (self.directory / "recipe.json").write_text(json.dumps(dataclasses.asdict(self.recipe)))
-        if self.recipe.library == "torchft":
+        if self.recipe.library.startswith("torchft"):
             self.spawn("lighthouse", 0, self.script("lighthouse"))
             self.result("lighthouse.json")
         if self.recipe.library == "gossipgrad":
@@ -148,8 +148,8 @@ class Run:
     def wait_for_steps(self, count: int) -> None:
         self.wait(f"{count} steps of worker 0", lambda: len(self.events(0)) >= count)
 
-    def wait_for_end(self, workers: int = WORKERS) -> None:
-        for slot in range(workers):
+    def wait_for_end(self, workers: int = 0) -> None:
+        for slot in range(workers or self.size):
             self.wait(f"the end of worker {slot}", (self.directory / f"{slot}.done").exists)
 
     def result(self, name: str) -> Any:
@@ -157,11 +157,22 @@ class Run:
         self.wait(name, (self.directory / name).exists)
         return json.loads((self.directory / name).read_text())
 
-    def losses(self) -> list[float]:
-        """By snapshot. Waits for the end of training, so that the evaluation takes no time from it."""
+    def tuning(self) -> str:
+        """Of our job, at its end."""
+        command = self.program("ggctl", "--server", self.coordinator, "get", "job", "bench", "-o", "json")
+        status = json.loads(processes.output([*self.hosts.inside(0), *command], 60)[1])["status"]
+        for event in status["events"]:
+            if event["reason"] in ("ExchangeTuned", "NoWait", "LinkBound"):
+                print(event["message"], file=sys.stderr)
+        chosen = status["tuning"]
+        counts = (f"{name} {chosen[name]}" for name in ("partners", "fragments", "period") if chosen[name] > 1)
+        return ", ".join([chosen["mode"], chosen["encoding"], *counts])
+
+    def loss(self) -> float:
+        """Waits for the end of training, so that the evaluation takes no time from it."""
         self.wait_for_end()
         self.spawn("evaluation", 0, self.script("evaluate"))
-        return list(self.result("losses.json"))
+        return float(self.result("loss.json"))
 
     def kill_and_replace(self) -> None:
         """Kills the last worker and its script. Its replacement starts at once, with all others if they must."""
@@ -185,7 +196,8 @@ def started(
     programs: Programs, recipe: Recipe, exchange: Mapping[str, object], mbit: int, role: str = "train"
 ) -> Iterator[Run]:
     """A run over links of `mbit` Mbit/s, or over loopback with 0. Its processes and namespaces end with it."""
-    with tempfile.TemporaryDirectory(prefix="gg-bench-") as directory, net.Net(WORKERS + 1 if mbit else 1) as hosts:
+    size = recipe.workers + 1 if mbit else 1
+    with tempfile.TemporaryDirectory(prefix="gg-bench-") as directory, net.Net(size) as hosts:
         hosts.shape_all(mbit)
         run = Run(programs, recipe, hosts, Path(directory), role)
         try:

@@ -1,20 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """A part's rows as Markdown."""
 
-from parts import DDP, MBIT, ROUNDS, SLOWDOWN, Row
+from parts import DDP, MBIT, ROUNDS, SLOW_MBIT, SLOWDOWN, Row
 
 TIME = (
-    ("target", "target", ".3f"),
+    ("loss after DDP's steps", "equal_loss", ".3f"),
+    ("steps needed", "steps", ".0f"),
     ("final loss", "loss", ".3f"),
-    ("steps to the target", "steps", ".0f"),
     ("ms per step", "step_ms", ".1f"),
     ("seconds", "seconds", ".1f"),
     ("speed against DDP", "speedup", ".2f"),
+    ("tuned to", "settings", "s"),
 )
 # By part, in the order in which they run: the title, and each column's heading, key and format.
 PARTS = {
-    "loopback": ("Time to the same loss, on loopback", TIME),
-    "shaped": (f"Time to the same loss, at {MBIT} Mbit/s", TIME),
+    "shaped": (f"Eight workers at {MBIT} Mbit/s", TIME),
+    "sixteen": (f"Sixteen workers at {SLOW_MBIT} Mbit/s", TIME),
     "slow": (
         f"Pace of the others with one worker {SLOWDOWN} times slower, at {MBIT} Mbit/s",
         (
@@ -41,10 +42,6 @@ PARTS = {
             ("samples never read", "samples_unread", ".0f"),
             ("samples read again", "samples_repeated", ".0f"),
         ),
-    ),
-    "quality": (
-        "Final validation loss",
-        (("by seed", "by_seed", "s"), ("median", "loss", ".3f"), ("above DDP, median", "above_ddp", "+.3f")),
     ),
     "outer": (
         "Outer optimizers",
@@ -80,7 +77,6 @@ def markdown(part: str, rows: list[Row]) -> str:
         if "failed" in row:
             cells = ["failed: " + row["failed"].replace("|", "\\|"), *[""] * (len(columns) - 1)]
         else:
-            values = {**row, "by_seed": ", ".join(f"{each['loss']:.3f}" for each in row["rounds"] if "loss" in each)}
-            cells = [format(values[key], style) if key in values else "" for _, key, style in columns]
+            cells = [format(row[key], style) if key in row else "" for _, key, style in columns]
         lines.append([row["method"], *cells])
     return f"**{title}**\n\n" + "\n".join(f"| {' | '.join(line)} |" for line in lines)

@@ -4,9 +4,10 @@
     train.py train|overhead|evaluate|lighthouse DIRECTORY
 
 DIRECTORY has recipe.json. A worker appends a line of JSON to SLOT.events for each step that counts, and writes
-SLOT.snapshots and SLOT.done at its end. Times are CLOCK_MONOTONIC, which all processes of a machine share.
+SLOT.weights and SLOT.done at its end. Times are CLOCK_MONOTONIC, which all processes of a machine share.
 """
 
+import contextlib
 import datetime
 import json
 import os
@@ -29,7 +30,7 @@ import gossipgrad
 from gossipgrad.optim import AccumAdamW
 
 TIMEOUT = datetime.timedelta(seconds=120)
-LEARNING_RATE = 0.006  # the best for DDP; docs/benchmarks/pytorch.md has the others
+DILOCO_PERIOD, DILOCO_DELAY = 20, 5  # steps, with two fragments, as in torchft's train_diloco.py
 MAX_NORM = 1.0
 VALIDATION_ROWS = 512
 LEASE_MS = 3000  # gg-coordinator's default; torchft's own is 5000
@@ -48,11 +49,11 @@ class Trainer:
     def __init__(self, recipe: Recipe, directory: Path, slot: int) -> None:
         self.recipe, self.directory, self.slot = recipe, directory, slot
         torch.manual_seed(recipe.seed)
-        self.model = gpt.GPT()
+        self.model = gpt.GPT(recipe.width)
         self.wrapped: nn.Module = self.model
         self.optimizer = self.make_optimizer(self.model.parameters())
         rows, _ = gpt.read(Path(recipe.text))
-        self.rows = gpt.draw(rows, recipe.steps * WORKERS * BATCH, recipe.seed)
+        self.rows = gpt.draw(rows, recipe.steps * recipe.workers * BATCH, recipe.seed)
         self.step = 0  # the one in progress
         self.progress = 0.0
 
@@ -65,7 +66,8 @@ class Trainer:
         """Meets the other workers."""
         (self.directory / f"{self.slot}.ready").touch()
         deadline = time.monotonic() + TIMEOUT.total_seconds()
-        while missing := [slot for slot in range(WORKERS) if not (self.directory / f"{slot}.ready").exists()]:
+        slots = range(self.recipe.workers)
+        while missing := [slot for slot in slots if not (self.directory / f"{slot}.ready").exists()]:
             if time.monotonic() > deadline:
                 raise TimeoutError(f"workers {missing} did not start")
             time.sleep(0.02)
@@ -74,14 +76,14 @@ class Trainer:
         """Sample numbers, in the order of DistributedSampler and of job.loader without shuffling."""
         while self.step < self.recipe.steps:
             self.progress = self.step / self.recipe.steps
-            yield (self.step * BATCH + torch.arange(BATCH)) * WORKERS + self.slot
+            yield (self.step * BATCH + torch.arange(BATCH)) * self.recipe.workers + self.slot
             self.advance()
 
     def advance(self) -> None:
         self.step += 1
 
     def set_learning_rate(self) -> None:
-        self.optimizer.param_groups[0]["lr"] = LEARNING_RATE * gpt.schedule(self.progress)
+        self.optimizer.param_groups[0]["lr"] = self.recipe.learning_rate * gpt.schedule(self.progress)
 
     def backward(self, samples: Tensor) -> None:
         loss = self.wrapped(self.rows[samples])
@@ -140,7 +142,7 @@ class Restarting(Trainer):
             self.model.load_state_dict(self.saved["model"])
             self.step = self.saved["step"]
         store = f"file://{self.directory}/store-{os.environ['BENCH_ATTEMPT']}"
-        dist.init_process_group("gloo", store, TIMEOUT, WORKERS, self.slot)
+        dist.init_process_group("gloo", store, TIMEOUT, self.recipe.workers, self.slot)
 
     def restore_optimizer(self) -> None:
         if self.saved:
@@ -256,6 +258,47 @@ class Torchft(Trainer):
         self.manager.shutdown(wait=False)
 
 
+@contextlib.contextmanager
+def diloco(model: nn.Module, optimizer: torch.optim.Optimizer, directory: Path, slot: int) -> Iterator[None]:
+    import torchft
+    from torchft.local_sgd import DiLoCo
+
+    address = os.environ["BENCH_ADDRESS"]
+    store = dist.TCPStore(address, 0, is_master=True, wait_for_workers=False)  # type: ignore[attr-defined]
+    manager = torchft.Manager(
+        pg=torchft.ProcessGroupGloo(timeout=TIMEOUT),
+        load_state_dict=model.load_state_dict,
+        state_dict=model.state_dict,
+        min_replica_size=2,
+        use_async_quorum=False,
+        rank=0,
+        world_size=1,
+        store_addr=address,
+        store_port=store.port,
+        lighthouse_addr=json.loads((directory / "lighthouse.json").read_text()),
+        replica_id=f"worker{slot}",
+        hostname=address,
+        init_sync=False,
+    )
+    fragments = [nn.ParameterList(list(model.parameters())[first::2]) for first in range(2)]
+    outer = [torch.optim.SGD(fragment.parameters(), 0.7, momentum=0.9, nesterov=True) for fragment in fragments]
+    with DiLoCo(
+        manager, fragments, optimizer, outer, DILOCO_PERIOD, pin_memory=False, fragment_sync_delay=DILOCO_DELAY
+    ):
+        yield
+    manager.shutdown()
+
+
+class Diloco(Trainer):
+    def join(self) -> None:
+        self.stack = contextlib.ExitStack()
+        self.stack.enter_context(diloco(self.model, self.optimizer, self.directory, self.slot))
+        super().join()
+
+    def finish(self) -> None:
+        self.stack.close()
+
+
 TRAINERS: dict[str, type[Trainer]] = {
     "none": Trainer,
     "gossipgrad": GossipGrad,
@@ -263,6 +306,7 @@ TRAINERS: dict[str, type[Trainer]] = {
     "ddp-fp16": Ddp,
     "decent-dp": DecentDp,
     "torchft": Torchft,
+    "torchft-diloco": Diloco,
 }
 
 
@@ -270,23 +314,15 @@ def train(recipe: Recipe, directory: Path) -> None:
     slot = int(os.environ["GOSSIPGRAD_LOCAL_RANK"])
     trainer = TRAINERS[recipe.library](recipe, directory, slot)
     trainer.join()
-    snapshots = {}
-
-    def keep(steps: int) -> None:
-        for mark in recipe.snapshots:
-            if mark <= steps and mark not in snapshots:
-                snapshots[mark] = nn.utils.parameters_to_vector(trainer.model.parameters()).detach()
-
     with open(directory / f"{slot}.events", "a", buffering=1) as events:
         for samples in trainer.batches():
             if trainer.train(samples):
-                keep(trainer.step + 1)
                 event = {"at": time.monotonic(), "step": trainer.step, "samples": samples.tolist(), "pid": os.getpid()}
                 events.write(json.dumps(event) + "\n")
     trainer.finish()
-    keep(recipe.steps)  # a straggler may have skipped the last steps
-    torch.save(snapshots, directory / f"{slot}.snapshots")
-    (directory / f"{slot}.done").touch()
+    end = time.monotonic()
+    torch.save(nn.utils.parameters_to_vector(trainer.model.parameters()).detach(), directory / f"{slot}.weights")
+    publish(directory / f"{slot}.done", end)
 
 
 def overhead(recipe: Recipe, directory: Path) -> None:
@@ -311,22 +347,20 @@ def overhead(recipe: Recipe, directory: Path) -> None:
 
 
 def evaluate(recipe: Recipe, directory: Path) -> None:
-    """The validation loss of the workers' mean model at each snapshot."""
+    """The validation loss of the workers' mean model."""
     rows = gpt.draw(gpt.read(Path(recipe.text))[1], VALIDATION_ROWS, 0)
-    workers = [torch.load(directory / f"{slot}.snapshots") for slot in range(WORKERS)]
-    model, losses = gpt.GPT(), []
-    for mark in recipe.snapshots:
-        nn.utils.vector_to_parameters(torch.stack([each[mark] for each in workers]).mean(0), model.parameters())
-        with torch.no_grad():
-            losses.append(torch.stack([model(batch) for batch in rows.chunk(32)]).mean().item())
-    publish(directory / "losses.json", losses)
+    workers = [torch.load(directory / f"{slot}.weights") for slot in range(recipe.workers)]
+    model = gpt.GPT(recipe.width)
+    nn.utils.vector_to_parameters(torch.stack(workers).mean(0), model.parameters())
+    with torch.no_grad():
+        publish(directory / "loss.json", torch.stack([model(batch) for batch in rows.chunk(32)]).mean().item())
 
 
 def lighthouse(recipe: Recipe, directory: Path) -> None:
     from torchft.coordination import LighthouseServer
 
     address = os.environ["BENCH_ADDRESS"]
-    quorum = 1 if recipe.processes else min(recipe.workers, WORKERS - 1)
+    quorum = 1 if recipe.processes else max(2, recipe.workers - 1)
     server = LighthouseServer(
         f"{address}:0", quorum, join_timeout_ms=10000, quorum_tick_ms=100, heartbeat_timeout_ms=LEASE_MS
     )

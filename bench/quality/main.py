@@ -6,6 +6,7 @@ simulation changes, so an interrupted command continues, and commands can run si
 """
 
 import argparse
+import functools
 import hashlib
 import statistics
 import sys
@@ -65,21 +66,22 @@ def measure(run: Run) -> float:
     return float(kept.read_text())
 
 
-def at_best_rate(run: Run) -> Run:
+def at_best_rate(run: Run, seeds: int = 1) -> Run:
     """Halves the rate for as long as that helps; if it does not, doubles it likewise."""
-    best = run
+    best, better = run, functools.partial(MODELS[run.model].best, key=lambda each: mean(each, seeds))
     for factor in (0.5, 2):
-        while MODELS[run.model].best(best, other := best._replace(rate=best.rate * factor), key=measure) is other:
+        while better(best, other := best._replace(rate=best.rate * factor)) is other:
             best = other
         if best is not run:
             break
     return best
 
 
-def all_reduce(name: str, replicas: int, length: int) -> Run:
+def all_reduce(name: str, replicas: int, options: argparse.Namespace) -> Run:
     """Without batch norm, it does the same at every size."""
     exchange = Exchange(replicas if name == "batch-norm" else 1, all_reduce=True)
-    return at_best_rate(Run(name, MODELS[name].short_steps * length, exchange, MODELS[name].rate))
+    steps = MODELS[name].short_steps * LENGTHS[options.length]
+    return at_best_rate(Run(name, steps, exchange, MODELS[name].rate), options.seeds)
 
 
 def mean(run: Run, seeds: int) -> float:
@@ -91,7 +93,7 @@ def gaps(options: argparse.Namespace) -> Iterator[list[str]]:
     for name in options.models:
         digits = 3 if MODELS[name].figure == "loss" else 2
         for replicas in options.replicas:
-            reference = all_reduce(name, replicas, LENGTHS[options.length])
+            reference = all_reduce(name, replicas, options)
             figure, same = mean(reference, options.seeds), reference._replace(exchange=Exchange(replicas))
             row = [f"{name}: {MODELS[name].figure}", str(replicas), f"{figure:.{digits}f} at {reference.rate}"]
             row.append(f"{mean(same, options.seeds) - figure:+.{digits}f}")
@@ -103,7 +105,7 @@ def gaps(options: argparse.Namespace) -> Iterator[list[str]]:
 
 def prices(options: argparse.Namespace) -> Iterator[list[str]]:
     yield ["settings", "nats above all-reduce"]
-    reference = all_reduce("transformer", 16, LENGTHS[options.length])
+    reference = all_reduce("transformer", 16, options)
     for name, exchange in PRICED.items():
         gap = mean(reference._replace(exchange=exchange), options.seeds) - mean(reference, options.seeds)
         yield [name, f"{gap:+.3f}"]
