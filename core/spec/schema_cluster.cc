@@ -39,8 +39,8 @@ std::vector<Field> ClusterFields() {
            "Topology label that defines the groups: workers with the same value form a group. host "
            "is the worker's host name; set other labels with gg-worker --topology."),
       Bool("spec.exchange.rotate", GG_REF(exchange.rotate),
-           "Permute the workers every round (ceil(log2 p) steps in most schedules), so that all "
-           "pairs eventually meet."),
+           "Permute the workers every round (ceil(log2 p) steps in most schedules; every 16 "
+           "rounds from 18 workers on), so that all pairs eventually meet."),
       Choice("spec.exchange.payload", GG_REF(exchange.payload),
              {"gradients", "weights", "weights-momentum"},
              "What workers send. With gradients alone the models drift apart, so combine it with "

@@ -26,8 +26,7 @@ constexpr absl::Duration kNoWaitFinalTimeout = absl::Minutes(30);
 constexpr double kProbeWaitShare = 0.1;
 // A job that may be tuned probes during its first steps, so that a slow link costs few of them.
 constexpr uint64_t kProbeSteps = 8;
-// A model of this size would hold up those probes, so its link is measured before the first step.
-constexpr size_t kLargeModelFloats = 1 << 20;
+// The exchange would hold up those probes, so the idle link is measured before the first step.
 constexpr absl::Duration kFirstProbeTimeout = absl::Seconds(10);
 constexpr absl::Duration kAdviceProbeTime = absl::Seconds(5), kAdviceInterval = absl::Minutes(1);
 
@@ -321,9 +320,7 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, const EpochShare
 }
 
 void Trainer::MeasureLink() {
-  if (!probe_.has_value() || !IsTunable(view_.spec) ||
-      c_.workload->arena().size() < kLargeModelFloats)
-    return;
+  if (!probe_.has_value() || !IsTunable(view_.spec)) return;
   const PhaseTimer::Scope scope(phases_, Phase::kCommWait);
   probe_->Measure(kFirstProbeTimeout,
                   [this] { return Requested().value_or(Kind::kFinished).has_value(); });

@@ -24,7 +24,16 @@ void NotePace(const event::MemberProgressed& e, Job* job) {
     if (IsMeasured(value)) *known = value;
   };
   keep(report.link_bytes_per_second, &pace.link_bytes_per_second);
-  keep(report.link_round_trip_seconds, &pace.link_round_trip_seconds);
+  // Probes queue behind the exchange, so a rise counts only beyond the time of two whole models.
+  const double queue_bytes =
+      member.prepared.has_value()
+          ? 2.0 * sizeof(float) * static_cast<double>(member.prepared->parameter_count)
+          : 0;
+  if (const double rise = report.link_round_trip_seconds - pace.link_round_trip_seconds;
+      pace.link_round_trip_seconds == 0 || rise < 0 ||
+      rise * pace.link_bytes_per_second > queue_bytes) {
+    keep(report.link_round_trip_seconds, &pace.link_round_trip_seconds);
+  }
   keep(report.ring_bytes_per_step, &pace.ring_bytes_per_step);
   // A worker repeats its last report on a new stream, and when it completes.
   const bool repeated = report.completing || (report.step == member.progress.step &&

@@ -51,13 +51,13 @@ double BytesPerValue(const ExchangeSpec& exchange, const LinkFacts& link) {
   return link.parameter_bytes;
 }
 
-ExchangeSpec WithSettings(ExchangeSpec exchange, const ExchangeTuning& settings) {
+ExchangeSpec WithSettings(ExchangeSpec exchange, const ExchangeTuning& settings, bool no_wait) {
   if (!settings.overlap.empty()) exchange.overlap = settings.overlap;
   if (!settings.encoding.empty()) exchange.encoding = settings.encoding;
   if (settings.fragments > 0) exchange.fragments = settings.fragments;
   if (settings.period > 0) exchange.period = settings.period;
   if (settings.partners > 0) exchange.partners = settings.partners;
-  if (settings.no_wait()) exchange.partners = 1;
+  if (no_wait) exchange.partners = 1;
   return exchange;
 }
 
@@ -111,7 +111,7 @@ bool SuitsNoWait(const ExchangeSpec& exchange, const LinkFacts& link) {
       t.transfer <= TransferShare(link) * link.step_seconds ||
       (exchange.encoding == "int8" &&
        t.transfer * t.plan.steps_per_exchange <= kWindowRoundTrips * link.round_trip_seconds);
-  return carried && t.plan.partners == 1 && t.plan.overlap == OverlapMode::kStep &&
+  return carried && t.plan.overlap == OverlapMode::kStep &&
          t.transfer + t.latency > link.step_seconds;
 }
 
@@ -152,10 +152,10 @@ std::vector<ViewTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
              tuning.exchange.fragments + tuning.exchange.period > 0;
     });
   }
-  if (!free.overlap || !MayStopWaiting(spec)) return all;
+  if (!free.overlap || spec.exchange.partners > 1 || !MayStopWaiting(spec)) return all;
   for (const ViewTuning& tuning : std::vector(all)) {
-    if (tuning.exchange.period == 0 &&
-        SuitsNoWait(WithSettings(spec.exchange, tuning.exchange), link))
+    if (tuning.exchange.period == 0 && tuning.exchange.partners == 0 &&
+        SuitsNoWait(WithSettings(spec.exchange, tuning.exchange, /*no_wait=*/true), link))
       all.push_back({tuning.exchange, /*hides_latency=*/true});
   }
   return all;
@@ -170,7 +170,8 @@ bool RingIsTooCostly(const JobSpec& spec, const LinkFacts& link) {
 
 // Probes share the link with the exchange and read low. What the job achieves is a lower bound.
 void RaiseToAchieved(const Job& job, LinkFacts& link) {
-  const ExchangeSpec present = WithSettings(job.spec.exchange, job.tuning.exchange);
+  const ExchangeSpec present =
+      WithSettings(job.spec.exchange, job.tuning.exchange, job.tuning.exchange.no_wait());
   const double bytes = TransferSeconds(present, link) * link.bytes_per_second;
   const double whole = link.step_seconds + link.wait_seconds;
   link.no_wait = job.tuning.exchange.no_wait();
@@ -257,16 +258,17 @@ bool IsLinkBound(const ExchangeSpec& exchange, const LinkFacts& link) {
 }
 
 Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link, const ViewTuning& tuning) {
-  const ExchangeSpec tuned = WithSettings(exchange, tuning.exchange);
+  const ExchangeSpec tuned = WithSettings(exchange, tuning.exchange, tuning.hides_latency);
   double seconds = link.step_seconds, delay_steps = 0;
   if (tuned.encoding != "fp32") seconds *= 1 + kTieCost;
   if (tuned.encoding == "int8")
     seconds *= 1 + (link.parameter_bytes == 2 ? kInt8Of16BitsCost : kTieCost);
   if (tuned.period > 1) seconds *= 1 + kTieCost;
-  if (tuning.hides_latency) {
-    delay_steps = link.round_trip_seconds / link.step_seconds;
+  if (const Timing t = TimingOf(tuned, link); tuning.hides_latency) {
+    // What the link cannot carry is not sent, so each weight's turn comes later.
+    const double backlog = std::max(0.0, t.transfer - link.step_seconds) * t.plan.mix_steps;
+    delay_steps = (link.round_trip_seconds + backlog) / link.step_seconds;
   } else {
-    const Timing t = TimingOf(tuned, link);
     seconds += t.first_wait + t.later_waits;
   }
   return {seconds, StepsToLoss(tuned, link.workers, link.total_steps, delay_steps)};

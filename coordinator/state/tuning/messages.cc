@@ -94,7 +94,10 @@ std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewT
   std::string text = LinkText(spec.exchange, link);
   if (chosen == ViewTuning()) return absl::StrCat(text, ". The job's own settings apply again");
   std::vector<std::string> parts;
-  if (settings.partners > 0) parts.push_back(absl::StrCat("partners ", settings.partners));
+  const int64_t partners =
+      chosen.hides_latency ? 1 : PlanOf(Tuned(spec, settings).exchange, link.workers).partners;
+  if (partners != PlanOf(spec.exchange, link.workers).partners)
+    parts.push_back(absl::StrCat("partners ", partners));
   if (!settings.overlap.empty()) parts.push_back("overlap " + settings.overlap);
   if (!settings.encoding.empty()) parts.push_back("encoding " + settings.encoding);
   if (settings.fragments > 0) parts.push_back(absl::StrCat("fragments ", settings.fragments));
@@ -103,12 +106,12 @@ std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewT
   if (chosen.hides_latency) parts.emplace_back("no waiting for partners");
   const Forecast own = ForecastOf(spec.exchange, link, {});
   const Forecast tuned = ForecastOf(spec.exchange, link, chosen);
-  absl::StrAppendFormat(
-      &text,
-      ". With %s a step takes about %.1f ms instead of %.1f. The estimated price is %.0f %% more "
-      "steps than all-reduce for the same loss, against %.0f %% untuned",
-      absl::StrJoin(parts, ", "), tuned.step_seconds * 1e3, own.step_seconds * 1e3,
-      100 * (tuned.steps - 1), 100 * (own.steps - 1));
+  absl::StrAppendFormat(&text,
+                        ". With %s a whole step takes about %.1f ms instead of %.1f. The estimated "
+                        "price is %.0f %% more "
+                        "steps than all-reduce for the same loss, against %.0f %% untuned",
+                        absl::StrJoin(parts, ", "), tuned.step_seconds * 1e3,
+                        own.step_seconds * 1e3, 100 * (tuned.steps - 1), 100 * (own.steps - 1));
   if (chosen.hides_latency) absl::StrAppend(&text, "; the run is no longer bit-reproducible");
   return text;
 }
@@ -117,8 +120,8 @@ std::string LinkBoundMessage(const Job& job, const LinkFacts& link, const std::s
   const double whole = link.step_seconds + link.wait_seconds;
   return absl::StrFormat(
       "workers wait for %.0f %% of their time: %s. To train up to %.1f times as fast: %s",
-      100 * link.wait_seconds / whole, LinkText(job.spec.exchange, link), whole / link.step_seconds,
-      Remedy(job, link, obstacle));
+      100 * link.wait_seconds / whole, LinkText(Tuned(job.spec, {}).exchange, link),
+      whole / link.step_seconds, Remedy(job, link, obstacle));
 }
 
 }  // namespace gg

@@ -122,7 +122,7 @@ bool PauseNeedsLockStep(const ClusterState& state, const Job& job) {
 
 // The spec that tunings are chosen for.
 JobSpec SpecToTune(const Job& job) {
-  JobSpec spec = job.spec;
+  JobSpec spec = Tuned(job.spec, {});
   spec.exchange.adaptive_deadline &= !job.watch.needs_lock_step;
   return spec;
 }
@@ -180,7 +180,7 @@ Findings Examine(const Job& job) {
   const JobSpec spec = SpecToTune(job);
   if (present != ViewTuning()) {
     if (!StillFits(spec, link, present)) found.for_link = FitToLink(spec, link);
-  } else if (IsLinkBound(job.spec.exchange, link)) {
+  } else if (IsLinkBound(spec.exchange, link)) {
     const absl::StatusOr<ViewTuning> fit = TryTuning(job, link);
     if (fit.ok() && spec.exchange.tune == "auto") found.for_link = *fit;
     found.obstacle = std::string(fit.status().message());

@@ -108,7 +108,8 @@ JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning) {
   if (tuning.fragments > 0) exchange.fragments = tuning.fragments;
   if (tuning.period > 0) exchange.period = tuning.period;
   if (tuning.partners > 0) exchange.partners = tuning.partners;
-  if (tuning.no_wait()) exchange.partners = 1;
+  if (tuning.no_wait() || (spec.train.deterministic && exchange.partners == 0))
+    exchange.partners = 1;
   // The ring and the average of all would wait for the slowest.
   if (tuning.ring_paused || tuning.no_wait()) spec.data.exchange = "none";
   if (tuning.no_wait()) exchange.average_every = 0;

@@ -528,9 +528,33 @@ TEST_F(TuningTest, PartnersGrowWithTheWorkersOnlyWhereTheTunerMayTakeThemBack) {
   for (const auto& [workers, partners] : {std::pair{8, 1}, {9, 2}, {16, 2}, {17, 3}, {10000, 3}})
     EXPECT_EQ(PlanOf(spec_.exchange, workers).partners, partners);
   EXPECT_EQ(PlanOf(Tuned(spec_, {.shares = {64, 1}}).exchange, 64).partners, 1);
+  spec_.train.deterministic = true;
+  EXPECT_EQ(PlanOf(Tuned(spec_, {}).exchange, 64).partners, 1);
+  spec_.train.deterministic = false;
   spec_.exchange.partners = 2;
   SetLink(20);
   EXPECT_EQ(PlanOf(Tuned(spec_, FitToLink(spec_, link_).exchange).exchange, 4).partners, 2);
+}
+
+TEST_F(TuningTest, TheJobsOwnQueueIsNoRoundTrip) {
+  spec_.exchange.tune = "auto";
+  SetLink(200);
+  Start();
+  Train(5);
+  SetLink(200, 0.06);
+  EXPECT_TRUE(FitToLink(spec_, link_).hides_latency);
+  Train(10);
+  EXPECT_FALSE(tuning().no_wait());
+  SetLink(200, 0.2);
+  Train(10);
+  EXPECT_TRUE(tuning().no_wait());
+}
+
+TEST_F(TuningTest, NoWaitPaysForWhatTheLinkCannotCarry) {
+  SetLink(20);
+  const ViewTuning no_wait = {{.overlap = "step", .encoding = "int8"}, true};
+  EXPECT_GT(ForecastOf(spec_.exchange, link_, no_wait).steps,
+            ForecastOf(spec_.exchange, link_, {{.fragments = 8}}).steps);
 }
 
 TEST_F(TuningTest, TheRingKeepsToATenthOfTheLink) {

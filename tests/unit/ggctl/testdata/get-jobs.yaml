@@ -90,6 +90,7 @@ items:
         bucket_bytes: 1048576
         period: 0
         fragments: 1
+        partners: 0
         local_from_epoch: 0.0
         outer_optimizer: none
         outer_learning_rate: 0.7
