@@ -159,12 +159,13 @@ class Run:
 
     def tuning(self) -> str:
         """Of our job, at its end."""
-        command = self.program("ggctl", "--server", self.coordinator, "get", "job", "bench", "-o", "json")
+        command = self.program("ggctl", "--server", self.coordinator, "describe", "job", "bench", "-o", "json")
         status = json.loads(processes.output([*self.hosts.inside(0), *command], 60)[1])["status"]
         for event in status["events"]:
             if event["reason"] in ("ExchangeTuned", "NoWait", "LinkBound"):
                 print(event["message"], file=sys.stderr)
-        chosen = status["tuning"]
+        if not (chosen := status.get("tuning")):
+            return "no change"
         counts = (f"{name} {chosen[name]}" for name in ("partners", "fragments", "period") if chosen[name] > 1)
         return ", ".join([chosen["mode"], chosen["encoding"], *counts])
 

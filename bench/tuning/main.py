@@ -112,7 +112,7 @@ def chosen(status: Run) -> str:
     if not (tuning := status.get("tuning")):
         return "no change"
     words = [tuning["mode"], tuning["encoding"], f"overlap {tuning['overlap']}"]
-    words += [f"{name} {tuning[name]}" for name in ("fragments", "period") if tuning[name] > 1]
+    words += [f"{name} {tuning[name]}" for name in ("partners", "fragments", "period") if tuning[name] > 1]
     return ", ".join(words + ["ring paused"] * tuning["ring_paused"])
 
 

@@ -509,7 +509,7 @@ TEST_F(TuningTest, OnlyALongRunGivesUpItsSecondPartnerOnAGoodLink) {
   SetLink(4000);
   link_.workers = 16;
   EXPECT_EQ(FitToLink(spec_, link_), (ViewTuning{{.partners = 1}}));
-  link_.total_steps = 300;
+  link_.total_steps = 1000;
   EXPECT_EQ(FitToLink(spec_, link_), ViewTuning());
   EXPECT_TRUE(WaitingPays(spec_, link_));
 }
