@@ -120,11 +120,8 @@ std::vector<ViewTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
   const FreeFields free = FreeFieldsOf(spec.exchange);
   std::vector<ViewTuning> all(1);
   const auto vary = [&](auto field, const auto& values) {
-    for (ViewTuning tuning : std::vector(all)) {
-      for (const auto& value : values) {
-        tuning.exchange.*field = value;
-        all.push_back(tuning);
-      }
+    for (const ViewTuning& tuning : std::vector(all)) {
+      for (const auto& value : values) all.emplace_back(tuning).exchange.*field = value;
     }
   };
   const Timing own = TimingOf(spec.exchange, link);
