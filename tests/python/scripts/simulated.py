@@ -24,7 +24,7 @@ def adam(weights):
 
 
 def batch(step):
-    return (torch.randn(24, 4, generator=torch.Generator().manual_seed(step)),)
+    return (torch.randn(96, 4, generator=torch.Generator().manual_seed(step)),)
 
 
 if __name__ == "__main__":
