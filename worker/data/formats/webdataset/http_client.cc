@@ -111,12 +111,13 @@ struct HttpResponse {
   }
 };
 
-// One Stat or Fetch, across its attempts.
+// One Stat, Fetch or Read, across its attempts.
 struct HttpClient::Transfer {
   RemoteFile file;
   uint64_t next, end;  // the bytes that are still to come
   MayContinue may_continue;
   std::optional<Sink> sink;  // none: Stat, which fills in `file`
+  bool whole = false;        // Read: no range, and the file ends where the body does
 
   HttpResponse response = {};
   std::optional<absl::Status> outcome = {};  // once set, there is no further attempt
@@ -140,6 +141,8 @@ struct HttpClient::Transfer {
     response.position = partial ? response.range_first : 0;
     if (!response.position.has_value() || *response.position > next) {
       outcome = absl::FailedPreconditionError("the server sent a wrong range; use another server");
+    } else if (whole && next == 0) {
+      file = {file.url, size.value_or(0), validator, false};
     } else if (sink.has_value()) {
       if (size.value_or(file.size) != file.size || validator != file.validator) outcome = Changed();
     } else if (size.has_value()) {
@@ -212,7 +215,7 @@ void HttpClient::Attempt(Transfer& transfer) {
   const bool secure = absl::StartsWithIgnoreCase(url, "https:");
   const long stall_seconds = std::max<long>(1, absl::ToInt64Seconds(timeouts_.stall));
   curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
-  curl_easy_setopt(curl, CURLOPT_RANGE, range.c_str());
+  if (!transfer.whole) curl_easy_setopt(curl, CURLOPT_RANGE, range.c_str());
   // This also binds redirects.
 #if LIBCURL_VERSION_NUM >= 0x075500
   curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, secure ? "https" : "http,https");
@@ -248,7 +251,7 @@ void HttpClient::Attempt(Transfer& transfer) {
   if (transfer.response.code != 0) answered_ = true;
   if (code == CURLE_OK && !transfer.response.position.has_value()) transfer.BeginBody();
   if (transfer.outcome.has_value() || !transfer.failure.empty()) return;
-  if (transfer.next == transfer.end) {
+  if (transfer.next == transfer.end || (transfer.whole && code == CURLE_OK)) {
     transfer.outcome = absl::OkStatus();
     return;
   }
@@ -295,6 +298,18 @@ absl::Status HttpClient::Fetch(const RemoteFile& file, uint64_t offset, uint64_t
   if (length == 0) return absl::OkStatus();
   Transfer transfer{file, offset, offset + length, may_continue, sink};
   return Run(transfer);
+}
+
+absl::StatusOr<std::string> HttpClient::Read(const std::string& url, uint64_t max_bytes,
+                                             MayContinue may_continue) {
+  std::string text;
+  const auto append = [&](uint64_t, absl::Span<const uint8_t> bytes) {
+    text.append(bytes.begin(), bytes.end());
+    return absl::OkStatus();
+  };
+  Transfer transfer{{url, 0, "", false}, 0, max_bytes, may_continue, Sink(append), true};
+  GG_RETURN_IF_ERROR(Run(transfer));
+  return text;
 }
 
 }  // namespace gg

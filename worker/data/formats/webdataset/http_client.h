@@ -55,6 +55,10 @@ class HttpClient {
   absl::Status Fetch(const RemoteFile& file, uint64_t offset, uint64_t length,
                      MayContinue may_continue, Sink sink);
 
+  // The first `max_bytes` of a small file, whose length the server need not tell.
+  absl::StatusOr<std::string> Read(const std::string& url, uint64_t max_bytes,
+                                   MayContinue may_continue);
+
  private:
   struct Transfer;
 

@@ -146,27 +146,20 @@ absl::StatusOr<std::string> ReadClassFile(const std::string& path, HttpClient& h
   const absl::Status too_large = absl::InvalidArgumentError(
       absl::StrCat(DisplayPath(path), ": is larger than ", kMaxClassFileBytes >> 20,
                    " MiB; write one class name per line"));
-  std::string text;
   if (!IsUrl(path)) {
     GG_ASSIGN_OR_RETURN(const auto file, DataFile::Open(path));
     if (file->size() > kMaxClassFileBytes) return too_large;
-    text.resize(file->size());
+    std::string text(file->size(), '\0');
     GG_RETURN_IF_ERROR(
         Annotate(file->ReadAt(0, {reinterpret_cast<uint8_t*>(text.data()), text.size()}), path));
     return text;
   }
-  const absl::StatusOr<RemoteFile> file = http.Stat(path, options.may_continue);
+  absl::StatusOr<std::string> text = http.Read(path, kMaxClassFileBytes + 1, options.may_continue);
   // Object stores answer so for a missing file, and for a signature that was made for another.
-  if (absl::IsPermissionDenied(file.status()) || absl::IsInvalidArgument(file.status())) {
-    return absl::NotFoundError(file.status().message());
+  if (absl::IsPermissionDenied(text.status()) || absl::IsInvalidArgument(text.status())) {
+    return absl::NotFoundError(text.status().message());
   }
-  GG_RETURN_IF_ERROR(file.status());
-  if (file->size > kMaxClassFileBytes) return too_large;
-  GG_RETURN_IF_ERROR(http.Fetch(*file, 0, file->size, options.may_continue,
-                                [&](uint64_t, absl::Span<const uint8_t> bytes) {
-                                  text.append(bytes.begin(), bytes.end());
-                                  return absl::OkStatus();
-                                }));
+  if (text.ok() && text->size() > kMaxClassFileBytes) return too_large;
   return text;
 }
 
