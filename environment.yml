@@ -30,6 +30,9 @@ dependencies:
   - libjpeg-turbo
   - libpng
   - libwebp-base
+  - giflib
+  - libtiff >=4.5
+  - leptonica
   - libcurl
   - rdma-core
   - gtest
