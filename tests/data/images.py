@@ -33,7 +33,7 @@ def composited(rgba):
 def pillow_pixels(content):
     """With our two departures: transparency is composited, and 16-bit grey is scaled where Pillow clips it."""
     image = ImageOps.exif_transpose(Image.open(io.BytesIO(content)))
-    if image.mode == "I;16":
+    if image.mode in ("I;16", "I;16B"):
         values = numpy.asarray(image)
         alpha = 255 * (values != image.info.get("transparency", -1))
         image = Image.fromarray(numpy.dstack([values >> 8, alpha]).astype("uint8"))

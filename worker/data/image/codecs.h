@@ -27,6 +27,10 @@ struct StoredImage {
 absl::StatusOr<StoredImage> ProbeJpeg(absl::Span<const uint8_t> file);
 absl::StatusOr<StoredImage> ProbePng(absl::Span<const uint8_t> file);
 absl::StatusOr<StoredImage> ProbeWebp(absl::Span<const uint8_t> file);
+absl::StatusOr<StoredImage> ProbeBmp(absl::Span<const uint8_t> file);
+absl::StatusOr<StoredImage> ProbeGif(absl::Span<const uint8_t> file);
+absl::StatusOr<StoredImage> ProbePnm(absl::Span<const uint8_t> file);
+absl::StatusOr<StoredImage> ProbeTiff(absl::Span<const uint8_t> file);
 
 // These decode at least `wanted` and return the region that `image` holds: RGB, or all of the image
 // as RGBA. The caller has probed the file and checked its size.
@@ -36,6 +40,17 @@ absl::StatusOr<ImageRegion> DecodePng(absl::Span<const uint8_t> file, const Imag
                                       Image& image);
 absl::StatusOr<ImageRegion> DecodeWebp(absl::Span<const uint8_t> file, const ImageRegion& wanted,
                                        Image& image);
+absl::StatusOr<ImageRegion> DecodeBmp(absl::Span<const uint8_t> file, const ImageRegion& wanted,
+                                      Image& image);
+absl::StatusOr<ImageRegion> DecodeGif(absl::Span<const uint8_t> file, const ImageRegion& wanted,
+                                      Image& image);
+absl::StatusOr<ImageRegion> DecodePnm(absl::Span<const uint8_t> file, const ImageRegion& wanted,
+                                      Image& image);
+absl::StatusOr<ImageRegion> DecodeTiff(absl::Span<const uint8_t> file, const ImageRegion& wanted,
+                                       Image& image);
+
+// The error for a kind of image that has no decoder, with the remedy.
+absl::Status UnsupportedImage(absl::string_view kind);
 
 }  // namespace gg
 

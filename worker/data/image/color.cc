@@ -130,6 +130,18 @@ void CompositeAlpha(Image& image) {
   Reshape(image, image.width, image.height, 3);
 }
 
+void InvertedCmykToRgb(Image& image) {
+  uint8_t* const pixels = image.pixels.data();
+  for (size_t i = 0, count = PixelCount(image); i < count; ++i) {
+    const int white = pixels[4 * i + 3];
+    for (size_t c = 0; c < 3; ++c) {
+      const int ink = 255 - pixels[4 * i + c];
+      pixels[3 * i + c] = static_cast<uint8_t>(white - (ink * white + 127) / 255);
+    }
+  }
+  Reshape(image, image.width, image.height, 3);
+}
+
 void NormalizeChannel(const Image& image, int channel, float scale, float shift, float* out) {
   NormalizeStrided(image.pixels.data() + channel, static_cast<size_t>(image.channels),
                    PixelCount(image), scale, shift, out);

@@ -30,6 +30,9 @@ void ToGrayscale(Image& image);
 // light shapes survive too.
 void CompositeAlpha(Image& image);
 
+// CMYK, with 255 for no ink, to RGB as Pillow converts it.
+void InvertedCmykToRgb(Image& image);
+
 // Writes one channel of `image` to `out` as value * scale + shift.
 void NormalizeChannel(const Image& image, int channel, float scale, float shift, float* out);
 // The same for `count` adjacent values.

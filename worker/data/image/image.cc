@@ -23,6 +23,21 @@ struct ImageCodec {
   decltype(&DecodeJpeg) decode;
 };
 
+// Whether the two letters of a Netpbm file are followed by its numbers or by a comment line.
+bool HasPnmFields(absl::string_view file) {
+  absl::string_view rest = file.substr(2, 30);
+  const int fields = file[1] == '1' || file[1] == '4' ? 2 : 3;
+  for (int i = 0; i < fields; ++i) {
+    const size_t start = rest.find_first_not_of(" \t\r\n");
+    if (start == 0 || start == absl::string_view::npos) return false;
+    if (rest[start] == '#') return rest[start - 1] == '\n';
+    const size_t end = rest.find_first_not_of("0123456789", start);
+    if (end == start || end == absl::string_view::npos) return false;
+    rest.remove_prefix(end);
+  }
+  return true;
+}
+
 absl::StatusOr<ImageCodec> CodecOf(absl::Span<const uint8_t> file) {
   const absl::string_view bytes(reinterpret_cast<const char*>(file.data()), file.size());
   const auto has = [&](size_t at, absl::string_view magic) {
@@ -31,6 +46,17 @@ absl::StatusOr<ImageCodec> CodecOf(absl::Span<const uint8_t> file) {
   if (has(0, "\xff\xd8\xff")) return ImageCodec{"jpg", ProbeJpeg, DecodeJpeg};
   if (has(0, "\x89PNG")) return ImageCodec{"png", ProbePng, DecodePng};
   if (has(0, "RIFF") && has(8, "WEBP")) return ImageCodec{"webp", ProbeWebp, DecodeWebp};
+  if (has(0, "GIF87a") || has(0, "GIF89a")) return ImageCodec{"gif", ProbeGif, DecodeGif};
+  // Bytes 14 to 17 hold the size of the header, which tells BMP from text.
+  if (has(0, "BM") && has(15, {"\0\0\0", 3}) && file[14] >= 12 && file[14] <= 124) {
+    return ImageCodec{"bmp", ProbeBmp, DecodeBmp};
+  }
+  for (const char* magic : {"II*\0", "MM\0*", "II+\0", "MM\0+"}) {
+    if (has(0, {magic, 4})) return ImageCodec{"tiff", ProbeTiff, DecodeTiff};
+  }
+  if ((has(0, "P5") || has(0, "P6")) && HasPnmFields(bytes)) {
+    return ImageCodec{has(0, "P5") ? "pgm" : "ppm", ProbePnm, DecodePnm};
+  }
 
   if (file.empty()) return absl::DataLossError("empty file");
   if (has(0, "version https://git-lfs")) {
@@ -43,16 +69,12 @@ absl::StatusOr<ImageCodec> CodecOf(absl::Span<const uint8_t> file) {
       return absl::DataLossError("an HTML page, not an image: download it again");
     }
   }
-  const auto unsupported = [](absl::string_view format) {
-    return absl::DataLossError(
-        absl::StrCat(format, " is not supported: convert the file to JPEG, PNG or WebP"));
-  };
-  if (has(0, "GIF87a") || has(0, "GIF89a")) return unsupported("GIF");
-  if (has(0, "BM")) return unsupported("BMP");
-  if (has(0, {"II*\0", 4}) || has(0, {"MM\0*", 4})) return unsupported("TIFF");
-  if (has(4, "ftypavi")) return unsupported("AVIF");
-  if (has(4, "ftyphe") || has(4, "ftypmif1") || has(4, "ftypmsf1")) return unsupported("HEIC");
-  return absl::DataLossError("not a JPEG, PNG or WebP file");
+  if ((has(0, "P1") || has(0, "P2") || has(0, "P3") || has(0, "P4")) && HasPnmFields(bytes)) {
+    return UnsupportedImage(has(0, "P2") || has(0, "P3") ? "plain-text PGM or PPM" : "PBM");
+  }
+  if (has(4, "ftypavi")) return UnsupportedImage("AVIF");
+  if (has(4, "ftyphe") || has(4, "ftypmif1") || has(4, "ftypmsf1")) return UnsupportedImage("HEIC");
+  return absl::DataLossError("not a JPEG, PNG, WebP, BMP, GIF, TIFF, PGM or PPM file");
 }
 
 absl::StatusOr<StoredImage> ProbeWithinLimits(const ImageCodec& codec,
@@ -124,6 +146,15 @@ void CropInPlace(const ImageRegion& region, Image& rgb) {
 }
 
 }  // namespace
+
+absl::Status UnsupportedImage(absl::string_view kind) {
+  return absl::DataLossError(
+      absl::StrCat(kind, " is not supported: convert the file to JPEG, PNG or WebP"));
+}
+
+bool HasImageSignature(absl::Span<const uint8_t> head) {
+  return CodecOf(head).ok();
+}
 
 absl::StatusOr<ImageInfo> ProbeImage(absl::Span<const uint8_t> file) {
   GG_ASSIGN_OR_RETURN(const ImageCodec codec, CodecOf(file));

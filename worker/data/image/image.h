@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// JPEG, PNG and WebP files as 8-bit RGB, recognised by their content. Sizes and regions are in
-// pixels of the upright image, after its EXIF orientation.
+// JPEG, PNG, WebP, BMP, GIF, TIFF and binary PGM and PPM files as 8-bit RGB, recognised by their
+// content. Of several frames or pages, the first is read. Sizes and regions are in pixels of the
+// upright image, after its EXIF orientation.
 // Errors: kDataLoss says what is wrong with the file, without a name.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_WORKER_DATA_IMAGE_IMAGE_H_
@@ -31,9 +32,12 @@ struct ImageRegion {
 };
 
 struct ImageInfo {
-  absl::string_view extension;  // of its real format: "jpg", "png" or "webp"
+  absl::string_view extension;  // of its real format: jpg, png, webp, bmp, gif, tiff, pgm or ppm
   int width = 0, height = 0;
 };
+
+// Whether `head`, a file's first 32 bytes (all of a shorter file), is that of one of these formats.
+bool HasImageSignature(absl::Span<const uint8_t> head);
 
 // Reads the header alone.
 absl::StatusOr<ImageInfo> ProbeImage(absl::Span<const uint8_t> file);

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "worker/data/image/codecs.h"
+#include "worker/data/image/color.h"
 #include "worker/data/image/exif.h"
 #include "worker/data/image/pixels.h"
 
@@ -100,19 +101,6 @@ class JpegReader {
   std::jmp_buf jump_;
 };
 
-// Like Pillow, takes the inks of every file to be inverted, as Adobe writes them.
-void InvertedCmykToRgb(Image& image) {
-  uint8_t* const pixels = image.pixels.data();
-  for (size_t i = 0, count = PixelCount(image); i < count; ++i) {
-    const int white = pixels[4 * i + 3];
-    for (size_t c = 0; c < 3; ++c) {
-      const int ink = 255 - pixels[4 * i + c];
-      pixels[3 * i + c] = static_cast<uint8_t>(white - (ink * white + 127) / 255);
-    }
-  }
-  Reshape(image, image.width, image.height, 3);
-}
-
 }  // namespace
 
 absl::StatusOr<StoredImage> ProbeJpeg(absl::Span<const uint8_t> file) {
@@ -165,6 +153,7 @@ absl::StatusOr<ImageRegion> DecodeJpeg(absl::Span<const uint8_t> file, const Ima
     if (!partial) jpeg_finish_decompress(&info);
     return true;
   }));
+  // Like Pillow, takes the inks of every file to be inverted, as Adobe writes them.
   if (image.channels == 4) InvertedCmykToRgb(image);
   return held;
 }

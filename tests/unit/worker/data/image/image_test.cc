@@ -8,6 +8,9 @@
 #include <webp/encode.h>
 
 #include <algorithm>
+#include <cstdlib>
+#include <fstream>
+#include <iterator>
 #include <utility>
 
 #include "tests/unit/worker/data/image/image_files.h"
@@ -38,6 +41,14 @@ Bytes RgbaPng(const Bytes& row) {
   EXPECT_TRUE(png_image_write_to_memory(&png, file.data(), &bytes, 0, row.data(), 0, nullptr));
   file.resize(bytes);
   return file;
+}
+
+// A seed of the fuzzer.
+Bytes Seed(const std::string& name) {
+  const char* directory = std::getenv("GG_TESTDATA");
+  std::ifstream file(std::string(directory ? directory : "tests/fuzz/corpus/image") + "/" + name);
+  EXPECT_TRUE(file.is_open()) << name;
+  return {std::istreambuf_iterator<char>(file), {}};
 }
 
 Bytes PixelsOf(const Bytes& file, const ImageRegion& region) {
@@ -118,8 +129,9 @@ TEST(ImageTest, VerdictOnCorruptFilesIsSilentAndIndependentOfTheRegion) {
   ::testing::internal::CaptureStderr();
   for (const Bytes& valid :
        {Jpeg(noise), Jpeg(noise, 1, [](auto& info) { info.restart_interval = 1; }),
-        Jpeg(noise, 1, [](auto& info) { jpeg_simple_progression(&info); }), Png(noise),
-        Webp(noise)}) {
+        Jpeg(noise, 1, [](auto& info) { jpeg_simple_progression(&info); }), Png(noise), Webp(noise),
+        Seed("same.bmp"), Seed("same.gif"), Seed("same.ppm"), Seed("same.tiff"), Seed("jpeg.tiff"),
+        Seed("group4.tiff")}) {
     for (int i = 0; i < 500; ++i) {
       Bytes file = valid;
       file[rng.Below(file.size())] = i % 2 == 0 ? 0xff : static_cast<uint8_t>(rng.NextU32());
@@ -141,6 +153,36 @@ TEST(ImageTest, SizeIsCheckedFromTheHeader) {
   EXPECT_FALSE(ProbeImage(file).ok());
 }
 
+TEST(ImageTest, BmpGifTiffAndPpmAgreeAndNeedAllTheirPixels) {
+  const Bytes ppm = Seed("same.ppm"), expected(ppm.end() - 9 * 7 * 3, ppm.end());
+  for (const std::string extension : {"bmp", "gif", "tiff", "ppm"}) {
+    Bytes file = Seed("same." + extension);
+    EXPECT_TRUE(HasImageSignature({file.data(), 32}));
+    EXPECT_EQ(ProbeImage(file)->extension, extension);
+    EXPECT_EQ(PixelsOf(file, {0, 0, 9, 7}), expected);
+    for (file.resize(file.size() - 2); file.size() >= 32; file.pop_back()) {
+      ASSERT_THAT(ErrorOf(file), HasSubstr("truncated")) << extension << " " << file.size();
+    }
+  }
+}
+
+TEST(ImageTest, PixelLimitHoldsForBmpGifAndTiff) {
+  const auto error = [](Bytes file, size_t width_byte, size_t height_byte) {
+    file[width_byte] = file[height_byte] = 0x40;
+    return ErrorOf(file);
+  };
+  EXPECT_THAT(error(Seed("same.bmp"), 19, 23), HasSubstr("16393 x 16391 pixels"));
+  EXPECT_THAT(error(Seed("same.gif"), 7, 9), HasSubstr("16393 x 16391 pixels"));
+  EXPECT_THAT(error(Seed("same.tiff"), 19, 31), HasSubstr("16393 x 16391 pixels"));
+}
+
+TEST(ImageTest, TextHasNoSignature) {
+  for (const std::string text : {"", "BM", "BMW,Audi,Fiat,Ford,Opel,Seat", "P6", "P6 is a class",
+                                 "P6 1\nP7 2\n", "P5 # five", "P600 1 2 3\n", "GIF files", "II*"}) {
+    EXPECT_FALSE(HasImageSignature(Bytes(text.begin(), text.end()))) << text;
+  }
+}
+
 TEST(ImageTest, ScansAreBounded) {
   std::vector<jpeg_scan_info> scans;
   for (int component = 0; component < 3; ++component) {
@@ -160,7 +202,7 @@ TEST(ImageTest, OtherContentIsNamed) {
   EXPECT_THAT(error("....ftypheic"), HasSubstr("HEIC"));
   EXPECT_THAT(error("\n<!DOCTYPE HTML>"), HasSubstr("HTML"));
   EXPECT_THAT(error("version https://git-lfs.github.com/spec/v1"), HasSubstr("git lfs pull"));
-  EXPECT_EQ(error("RIFF"), "not a JPEG, PNG or WebP file");
+  EXPECT_EQ(error("RIFF"), "not a JPEG, PNG, WebP, BMP, GIF, TIFF, PGM or PPM file");
 }
 
 TEST(ImageTest, RegionOutsideTheImageIsRefused) {
