@@ -132,6 +132,22 @@ std::vector<std::string> ExpandPaths(absl::string_view text) {
   return paths;
 }
 
+// The host and path in `rest`, a URL after its scheme. The user is not public: it is often a token.
+absl::string_view PublicPartOfUrl(absl::string_view rest) {
+  constexpr size_t kNone = absl::string_view::npos;
+  const absl::string_view authority = rest.substr(0, rest.find_first_of("/?#"));
+  size_t host = authority.rfind('@') + 1;
+  if (const size_t colon = authority.find(':'); colon != kNone && authority[0] != '[') {
+    // A password may hold an unescaped / ? or #. A later @ ends it if a host and a path follow, or
+    // if the colon cannot begin a port.
+    const bool no_port = host == 0 && authority.find_first_not_of("0123456789", colon + 1) != kNone;
+    host = std::max(host, rest.rfind('@', no_port ? kNone : rest.rfind('/')) + 1);
+  }
+  // Empty if that @ may as well be in the query.
+  const size_t end = std::min(rest.find_first_of("?#"), rest.size());
+  return host > end ? rest.substr(rest.size()) : rest.substr(host, end - host);
+}
+
 }  // namespace
 
 bool IsUrl(absl::string_view path) {
@@ -149,11 +165,46 @@ bool HasScheme(absl::string_view path) {
 std::string DisplayPath(absl::string_view path) {
   if (!HasScheme(path)) return std::string(path);
   const size_t host = path.find("://") + 3;
-  absl::string_view rest = path.substr(host);
-  // The user name goes too: it is often a token.
-  const size_t at = rest.substr(0, rest.find_first_of("/?")).rfind('@');
-  if (at != absl::string_view::npos) rest.remove_prefix(at + 1);
-  return absl::StrCat(path.substr(0, host), rest.substr(0, rest.find_first_of("?#")));
+  const absl::string_view shown = PublicPartOfUrl(path.substr(host));
+  const absl::string_view hidden(path.data() + host, shown.data() - path.data() - host);
+  // Marks a cut that may have taken the real host.
+  const bool guessed = hidden.find_first_of("/?#") != absl::string_view::npos;
+  return absl::StrCat(path.substr(0, host), guessed ? "***" : "", shown);
+}
+
+std::string MaskUrlSecrets(absl::string_view text) {
+  std::string out;
+  const auto mask = [&](absl::string_view secret) {
+    for (const char c : secret) {
+      if ((c & 0xC0) != 0x80) out += '*';  // one per UTF-8 character, so that columns stay
+    }
+  };
+  int lists_left = 100;  // each is scanned again, which must not take quadratic time
+  for (size_t colon; (colon = text.find(":/")) != absl::string_view::npos;) {
+    const size_t start = std::min(text.find_first_not_of('/', colon + 1), text.size());
+    absl::StrAppend(&out, text.substr(0, start));
+    text.remove_prefix(start);
+    // A URL that was taken for a file name has lost a slash.
+    if (!out.ends_with("://") && !out.ends_with("http:/") && !out.ends_with("https:/")) continue;
+    // A password or path may hold spaces, so the URL ends with the last word that has a @ or ?.
+    const absl::string_view line = text.substr(0, text.find(":/"));
+    absl::string_view url =
+        text.substr(0, text.find_first_of(" \t\n", line.find_last_of("@?") + 1));
+    url = url.substr(0, url.find_last_not_of("\"':;,") + 1);
+    const absl::string_view shown = PublicPartOfUrl(url);
+    const size_t host = shown.data() - url.data(), end = host + shown.size();
+    mask(url.substr(0, host));
+    if (host > 0 && !shown.empty()) out.back() = '@';
+    if (absl::StrContains(shown, "://")) {  // a list of URLs
+      if (--lists_left == 0) return out + "***";
+      text.remove_prefix(host);
+      continue;
+    }
+    absl::StrAppend(&out, shown, url.substr(end, 1));
+    mask(absl::ClippedSubstr(url, end + 1));
+    text.remove_prefix(url.size());
+  }
+  return absl::StrCat(out, text);
 }
 
 absl::Status CheckBraces(absl::string_view pattern) {

@@ -17,6 +17,10 @@ namespace gg {
 
 inline constexpr size_t kMaxExpandedPaths = 100000;
 
+// The environment variables with the bearer token for URLs, and with the path of a file that has it.
+inline constexpr char kDataTokenVariable[] = "GOSSIPGRAD_DATA_TOKEN";
+inline constexpr char kDataTokenFileVariable[] = "GOSSIPGRAD_DATA_TOKEN_FILE";
+
 // Whether it begins with http:// or https://, in any letter case.
 bool IsUrl(absl::string_view path);
 
@@ -25,6 +29,9 @@ bool HasScheme(absl::string_view path);
 
 // For messages: a URL without its user, password and query, which may hold a secret; else the path.
 std::string DisplayPath(absl::string_view path);
+
+// For text that may quote URLs: a * replaces each character of their users, passwords and queries.
+std::string MaskUrlSecrets(absl::string_view text);
 
 // As a shell expands "train-{000..015}.tar" and "{a,b}.tar", nested too. Other braces are text.
 // Ranges are of numbers from 0. kInvalidArgument: more than kMaxExpandedPaths, or too long a pattern.

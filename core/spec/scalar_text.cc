@@ -14,6 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
+#include "core/spec/data_paths.h"
 
 namespace gg {
 namespace {
@@ -171,7 +172,8 @@ absl::StatusOr<bool> ParseBool(absl::string_view text) {
 
 std::string QuotedValue(absl::string_view text) {
   constexpr size_t kShown = 60;
-  return absl::StrCat("\"", text.substr(0, kShown), text.size() > kShown ? "..." : "", "\"");
+  return absl::StrCat("\"", MaskUrlSecrets(text).substr(0, kShown),
+                      text.size() > kShown ? "..." : "", "\"");
 }
 
 absl::StatusOr<std::vector<std::string>> ParseWords(absl::string_view text) {

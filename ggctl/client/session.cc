@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "core/spec/data_paths.h"
 #include "ggctl/jobfile/text.h"
 #include "ggctl/output/advice.h"
 
@@ -27,8 +28,8 @@ JobClient Session::Client() const {
 }
 
 ExitCode Session::Fail(ExitCode code, const std::string& message) {
-  *err << (err_terminal.color ? "\x1b[1;31merror:\x1b[0m " : "error: ") << Printable(message)
-       << std::endl;
+  *err << (err_terminal.color ? "\x1b[1;31merror:\x1b[0m " : "error: ")
+       << Printable(MaskUrlSecrets(message)) << std::endl;
   return code;
 }
 
@@ -48,8 +49,8 @@ ExitCode Session::FailForJob(JobClient* client, const std::string& name,
 }
 
 void Session::Warn(const std::string& message) {
-  *err << (err_terminal.color ? "\x1b[1;33mwarning:\x1b[0m " : "warning: ") << Printable(message)
-       << std::endl;
+  *err << (err_terminal.color ? "\x1b[1;33mwarning:\x1b[0m " : "warning: ")
+       << Printable(MaskUrlSecrets(message)) << std::endl;
 }
 
 void Session::Hint(const std::string& message) {

@@ -258,7 +258,8 @@ class Reader {
     if (node.kind == YamlNode::Kind::kNull) {
       Add(places_[std::string(field.path)], field.path, "has no value",
           absl::StrCat(
-              "remove the line to get the default",
+              field.path == "metadata.name" ? "a job needs a name, such as name: my-job"
+                                            : "remove the line to get the default",
               FindPathField(field.path) != nullptr ? ", or write ~/ for the home directory" : ""));
       return;
     }
@@ -470,6 +471,12 @@ class Reader {
   JobFile Finish() {
     for (Problem& problem : file_.errors) {
       if (problem.suggestion.empty()) problem.suggestion = HintFor(problem.path);
+    }
+    for (std::vector<Problem>* problems : {&file_.errors, &file_.warnings}) {
+      for (Problem& p : *problems) {
+        for (std::string* text : {&p.source, &p.path, &p.message, &p.suggestion})
+          *text = MaskUrlSecrets(*text);
+      }
     }
     std::stable_sort(
         file_.errors.begin(), file_.errors.end(), [](const Problem& a, const Problem& b) {

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "core/spec/data_paths.h"
 
 namespace gg {
 namespace {
@@ -40,7 +41,7 @@ std::string FormatProblem(const Problem& problem, absl::string_view text, bool c
                   Printable(problem.message), "\n");
   if (problem.position.line > 0) {
     // A tab is one character wide here, so that the caret stays under its column.
-    const std::string line = Printable(LineOf(text, problem.position.line));
+    const std::string line = Printable(MaskUrlSecrets(LineOf(text, problem.position.line)));
     const size_t caret = static_cast<size_t>(std::max(0, problem.position.column - 1));
     const size_t first = caret < kShownCharacters * 3 / 4 ? 0 : caret - kShownCharacters / 2;
     absl::StrAppend(&out, absl::StrFormat("%6d | ", problem.position.line),

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/spec/data_paths.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/model_rules.h"
 #include "proto/codec/job_spec_codec.h"
@@ -170,13 +171,22 @@ Json WorkerToJson(const v1::WorkerStatus& w) {
 }
 
 v1::Job WithoutEnvValues(v1::Job job) {
+  if (job.spec().has_data()) {
+    auto& data = *job.mutable_spec()->mutable_data();
+    data.set_path(MaskUrlSecrets(data.path()));
+    data.set_test_path(MaskUrlSecrets(data.test_path()));
+  }
   if (!job.spec().has_script()) return job;
+  for (std::string& word : *job.mutable_spec()->mutable_script()->mutable_command())
+    word = MaskUrlSecrets(word);
   for (auto& entry : *job.mutable_spec()->mutable_script()->mutable_env())
     entry.second = kHiddenEnvValue;
   return job;
 }
 
 JobSpec WithoutEnvValues(JobSpec spec) {
+  for (std::string* path : {&spec.data.path, &spec.data.test_path}) *path = MaskUrlSecrets(*path);
+  for (std::string& word : spec.script.command) word = MaskUrlSecrets(word);
   for (auto& [name, value] : spec.script.env) value = kHiddenEnvValue;
   return spec;
 }

@@ -13,6 +13,7 @@ int FuzzOne(const uint8_t* data, size_t size) {
   const std::string pattern(data, data + size);
   const std::string shown = DisplayPath(pattern);
   if (IsUrl(pattern) && shown.find('?') != std::string::npos) std::abort();
+  if (MaskUrlSecrets(pattern).size() > size) std::abort();
   const auto paths = ExpandBraces(pattern);
   if (!paths.ok()) {
     if (!absl::IsInvalidArgument(paths.status())) std::abort();

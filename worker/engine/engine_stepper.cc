@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/memory_limit.h"
+#include "core/spec/data_paths.h"
 #include "core/status.h"
 #include "worker/engine/evaluate.h"
 #include "worker/engine/open_epochs.h"
@@ -298,9 +299,10 @@ absl::StatusOr<TrainingPlan> PlanEngine(const JobSpec& spec, const Dataset& trai
   GG_ASSIGN_OR_RETURN(TrainingPlan plan, PlanTraining(spec.train, train.size(), batches));
   if (test.size() < 1) return absl::InvalidArgumentError("the test set is empty");
   if (train.shape != test.shape) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "training samples are of shape ", DescribeShape(train.shape), ", test samples of shape ",
-        DescribeShape(test.shape), " in ", spec.data.path, ": both sets must have the same"));
+    return absl::InvalidArgumentError(
+        absl::StrCat("training samples are of shape ", DescribeShape(train.shape),
+                     ", test samples of shape ", DescribeShape(test.shape), " in ",
+                     DisplayPath(spec.data.path), ": both sets must have the same"));
   }
   plan.regression = train.targets > 0;
   return plan;

@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "core/spec/data_paths.h"
 #include "core/spec/schema.h"
 #include "core/spec/script_rules.h"
 #include "ggctl/commands/verb.h"
@@ -67,7 +68,13 @@ std::vector<DiffLine> SettingsOf(const std::vector<v1::Job>& jobs) {
     }
     const bool same = std::all_of(line.values.begin(), line.values.end(),
                                   [&](const Json& value) { return value == line.values.front(); });
-    if (!same) lines.push_back(std::move(line));
+    if (same) continue;
+    for (Json& value : line.values) {
+      for (Json& item : value) {  // a scalar is its own only item
+        if (item.is_string()) item = MaskUrlSecrets(item.get<std::string>());
+      }
+    }
+    lines.push_back(std::move(line));
   }
   return lines;
 }

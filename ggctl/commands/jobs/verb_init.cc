@@ -60,7 +60,7 @@ ExitCode Init(Session& session, const InitOptions& options) {
       spec.runs_script()
           ? absl::StrJoin(spec.script.command, " ")
           : absl::StrCat(spec.model.file.empty() ? spec.model.name : spec.model.file, " on ", data);
-  session.PrintLine(absl::StrCat("Wrote ", options.out, ": ", what));
+  session.PrintLine(absl::StrCat("Wrote ", options.out, ": ", MaskUrlSecrets(what)));
   const std::string file = ShellWord(options.out);
   session.Hint(absl::StrCat("  train here:       ggctl local run -f ", file));
   session.Hint(absl::StrCat("  on a cluster:     ggctl submit -f ", file, " --watch"));

@@ -16,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "core/spec/data_paths.h"
 #include "ggctl/jobfile/text.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/shell_word.h"
@@ -32,7 +33,7 @@ inline bool RunsScript(const gossipgrad::v1::Job& job) {
 template <typename Words>
 std::string ScriptCommandText(const Words& command) {
   return absl::StrJoin(command, " ", [](std::string* out, const std::string& word) {
-    out->append(ShellWord(word));
+    out->append(ShellWord(MaskUrlSecrets(word)));
   });
 }
 

@@ -53,6 +53,22 @@ TEST(DataPaths, AreDisplayedWithoutSecrets) {
   EXPECT_EQ(DisplayPath("https://me:p@ss@host:8/a@b.tar?key=x@y"), "https://host:8/a@b.tar");
   EXPECT_EQ(DisplayPath("http://host?key=x@y"), "http://host");
   EXPECT_EQ(DisplayPath("/data/me:x@y?z"), "/data/me:x@y?z");
+  for (const std::string password : {"a/b", "12/b", "/b", "a@b/c"}) {
+    EXPECT_EQ(DisplayPath("http://me:" + password + "@host/a?k=v"), "http://***host/a");
+  }
+  EXPECT_EQ(DisplayPath("http://me:a?b@host/a"), "http://***");
+  EXPECT_EQ(DisplayPath("http://host:8/a?user=x@y/z&sig=s"), "http://***");
+  EXPECT_EQ(DisplayPath("http://host/set@v1/a"), "http://host/set@v1/a");
+}
+
+TEST(DataPaths, AreMaskedInText) {
+  EXPECT_EQ(MaskUrlSecrets("got \"http://me:ä b@h/my set?k=v\", not s3://a:b@c/d: no"),
+            "got \"http://******@h/my set?***\", not s3://***@c/d: no");
+  EXPECT_EQ(MaskUrlSecrets("/jobs/https:/me:pw@h/a"), "/jobs/https:/*****@h/a");
+  EXPECT_EQ(MaskUrlSecrets("[http://h/a,http://u:p@h/b]"), "[http://h/a,http://***@h/b]");
+  for (const char* plain : {"only http:// and https://", "http://h:8/a: is it up?", "me@h:/a?b"}) {
+    EXPECT_EQ(MaskUrlSecrets(plain), plain);
+  }
 }
 
 }  // namespace
