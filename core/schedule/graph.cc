@@ -9,6 +9,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "core/schedule/influence.h"
@@ -27,7 +28,8 @@ class Parser {
 
   absl::StatusOr<ScheduleGraph> Parse(absl::string_view text) {
     absl::ConsumePrefix(&text, "\xEF\xBB\xBF");  // the byte order mark of some editors
-    for (absl::string_view line : absl::StrSplit(text, '\n')) {
+    const std::string lines = absl::StrReplaceAll(text, {{"\r\n", "\n"}, {"\r", "\n"}});
+    for (absl::string_view line : absl::StrSplit(lines, '\n')) {
       ++line_;
       line = absl::StripAsciiWhitespace(line.substr(0, line.find('#')));
       if (line.empty()) continue;

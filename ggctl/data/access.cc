@@ -30,7 +30,7 @@ bool PathExists(const std::string& path) {
 }  // namespace
 
 std::string AbsoluteDataPath(const std::string& path) {
-  if (IsUrl(path)) return path;
+  if (HasScheme(path)) return path;
   std::error_code error;
   const std::filesystem::path absolute = std::filesystem::absolute(path, error);
   if (error) return path;
@@ -60,6 +60,11 @@ absl::StatusOr<OpenedData> OpenDataOfJob(const JobSpec& job, absl::Duration time
 }
 
 absl::StatusOr<OpenedData> OpenDataWithoutJob(DataSpec& data, uint64_t seed) {
+  if (HasScheme(data.path) && !IsUrl(data.path)) {
+    return absl::InvalidArgumentError(DisplayPath(data.path) +
+                                      ": only http:// and https:// URLs can be read; use the "
+                                      "store's HTTPS address, or mount it and give the directory");
+  }
   OpenOptions options = WorkerOptions(seed);
   absl::StatusOr<OpenedData> opened = OpenData(data, options);
   if (absl::IsInvalidArgument(opened.status())) {

@@ -51,7 +51,8 @@ absl::Status ParseNpyType(absl::string_view type, NpyHeader& header) {
   switch (rest.empty() ? '?' : rest.front()) {
     case 'O':
       return refuse("pickled Python objects, which are never loaded",
-                    "pad rows to one length, and save numpy.stack(a).astype('float32')");
+                    "for string labels save numpy.unique(a, return_inverse=True)[1]; for numbers, "
+                    "numpy.array(a.tolist(), 'float32') with rows padded to one length");
     case 'U':
     case 'S':
       return refuse("strings", "save numbers, for labels numpy.unique(a, return_inverse=True)[1]");
