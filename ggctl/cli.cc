@@ -69,8 +69,9 @@ class CommandLine {
     // No option comes from a config file. Newer CLI11 otherwise refuses an argument named as an
     // option.
     app_.option_defaults()->configurable(false);
-    app_.fallthrough();   // options of ggctl itself also after the verb
-    app_.allow_extras();  // so that what is unknown gets our message
+    app_.fallthrough();             // options of ggctl itself also after the verb
+    app_.require_subcommand(0, 1);  // in `explain data`, "data" is no second command
+    app_.allow_extras();            // so that what is unknown gets our message
     server_ = app_.add_option("--server", globals_.server, "Coordinator address, host:port")
                   ->envname("GGCTL_SERVER")
                   ->capture_default_str();
