@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "core/first_names.h"
 #include "core/fixed_parameters.h"
+#include "model/ops/tensors.h"
 
 namespace gg::model::onnx {
 namespace {
@@ -177,6 +178,36 @@ std::optional<std::string> NoteOfPossibleBuffers(const Graph& graph, const Sourc
       absl::StrJoin(names, "\": 0, \""), "\": 0}; a factor of 1 trains one, and {\"*\": 1} all.");
 }
 
+// No exporter records padding_idx, but PyTorch starts that row at zero and keeps it there.
+std::optional<std::string> NoteOfPaddingRows(const Graph& graph, const SourceModel& source,
+                                             const std::vector<double>& factors) {
+  if (source.exporter == SourceModel::kOurs) return std::nullopt;
+  const auto zero = [](float v) { return v == 0; };
+  std::vector<std::string> rows;
+  absl::flat_hash_set<ParameterId> seen;
+  for (const Node& node : graph.nodes) {
+    const auto* lookup = dynamic_cast<const Embedding*>(node.op.get());
+    if (lookup == nullptr || !seen.insert(node.parameters[0]).second) continue;
+    const Parameter& table = graph.parameters[node.parameters[0]];
+    if (factors[node.parameters[0]] != kNoRateFactor || IsFixedParameter(table.name)) continue;
+    // A table of nothing but zeros was initialised so.
+    if (table.values == nullptr || std::ranges::all_of(*table.values, zero)) continue;
+    for (int64_t row = 0; row < lookup->options.count; ++row) {
+      const auto first = table.values->begin() + row * lookup->options.width;
+      if (!std::all_of(first, first + lookup->options.width, zero)) continue;
+      rows.push_back(absl::StrCat("row ", row, " of ", table.name));
+      break;
+    }
+  }
+  if (rows.empty()) return std::nullopt;
+  return absl::StrCat(
+      "These rows of zeros are trained, but may be padding rows (padding_idx), which PyTorch does "
+      "not train: ",
+      FirstNames(rows, kNamesInANote),
+      ". To keep them as they are, export with gossipgrad.export_onnx(model, x, file); to train "
+      "them, set spec.optimizer.rate_factors: {\"*\": 1}.");
+}
+
 // No exporter records requires_grad. A job that freezes anything has answered the question.
 std::optional<std::string> NoteOfFrozenLayers(const Graph& graph, const SourceModel& source,
                                               const std::vector<double>& factors) {
@@ -236,6 +267,7 @@ std::vector<std::string> NotesOfExport(const Graph& graph, const SourceModel& so
   for (const auto& note :
        {lost, NoteOfUnlistedModel(source), NoteOfComputedConstants(graph, source),
         NoteOfInferenceForm(graph, source, factors), NoteOfPossibleBuffers(graph, source, factors),
+        NoteOfPaddingRows(graph, source, factors),
         rate_factors == nullptr ? std::nullopt : NoteOfFrozenLayers(graph, source, factors),
         NoteOfDivergedWeights(graph)}) {
     if (note.has_value()) notes.push_back(*note);

@@ -206,6 +206,20 @@ def test_engine_points_to_script_jobs_once(tmp_path):
     assert done.stderr.count("docs/pytorch.md") == 1
 
 
+@pytest.mark.parametrize("dynamo", [False, True])
+@pytest.mark.parametrize("row", [None, 0, 6])
+def test_plain_export_notes_a_padding_row(row, dynamo, tmp_path):
+    def notes():
+        done = ggctl("model", "inspect", tmp_path / "net.onnx", "-o", "json")
+        return [note for note in json.loads(done.stdout)["notes"] if "padding" in note]
+
+    model = Net(lambda m, x: m.fc(m.table(x).mean(1)), table=nn.Embedding(7, 4, row), fc=nn.Linear(4, CLASSES))
+    torch.onnx.export(model, (tokens(),), tmp_path / "net.onnx", dynamo=dynamo)
+    assert [f": row {row} of table.weight." in note for note in notes()] == ([] if row is None else [True])
+    assert exported(model, tokens(), tmp_path)[1]["padding_rows"].get("table.weight") == row
+    assert notes() == []
+
+
 def test_record(tmp_path):
     model, x = tied_embedding()
     model.fc.bias.requires_grad_(False)
