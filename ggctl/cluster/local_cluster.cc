@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
@@ -205,6 +206,11 @@ absl::Status LocalCluster::StartWorkers() {
     for (const auto& [label, values] : options_.topology) {
       argv.push_back("--topology");
       argv.push_back(absl::StrCat(label, "=", values[static_cast<size_t>(i)]));
+    }
+    // Workers use a token only with --data-url. Here its owner is the only one who can submit.
+    if (std::getenv("GOSSIPGRAD_DATA_TOKEN") != nullptr ||
+        std::getenv("GOSSIPGRAD_DATA_TOKEN_FILE") != nullptr) {
+      argv.insert(argv.end(), {"--data-url=https://", "--data-url=http://"});
     }
     std::vector<std::string> environment;
     if (options_.scripts) {

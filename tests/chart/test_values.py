@@ -202,6 +202,12 @@ def test_no_image_is_pulled_from_a_namespace_of_strangers_and_own_images_stay(ve
     assert {container["image"] for _, pod in pod_templates(objects) for container in pod["spec"]["containers"]} == {f"{name}:v7"}
 
 
+def test_the_data_token_comes_from_a_secret():
+    source = {"valueFrom": {"secretKeyRef": {"name": "shards", "key": "token"}}}
+    objects = objects_of(render_with({"worker": {"extraEnv": {"GOSSIPGRAD_DATA_TOKEN": source}}}).stdout)
+    assert {"name": "GOSSIPGRAD_DATA_TOKEN", **source} in daemon(objects, "worker")["env"]
+
+
 def test_each_data_url_is_a_flag():
     urls = ["https://a.example/x/", "http://b.example:9000"]
     args = daemon(objects_of(render_with({"worker": {"data": {"urls": urls}}}).stdout), "worker")["args"]

@@ -5,6 +5,7 @@
 #include <signal.h>
 
 #include <cstdio>
+#include <cstdlib>
 #include <exception>
 #include <string>
 #include <thread>
@@ -13,6 +14,7 @@
 #include "absl/synchronization/mutex.h"
 #include "core/fail_points.h"
 #include "core/memory_limit.h"
+#include "core/spec/data_paths.h"
 #include "platform/allocator.h"
 #include "platform/cpu_quota.h"
 #include "platform/denormals.h"
@@ -47,6 +49,11 @@ int Main(int argc, char** argv) {
   if (const absl::Status armed = gg::ArmFailPoints(flags->fail_points); !armed.ok()) {
     std::fprintf(stderr, "gg-worker: --fail-points: %s\n", armed.ToString().c_str());
     return gg::kExitBadConfig;
+  }
+  // Without --data-url a job could name its author's server, and collect the token there.
+  if (flags->data_urls.empty()) {
+    unsetenv(gg::kDataTokenVariable);
+    unsetenv(gg::kDataTokenFileVariable);
   }
   gg::RaiseFileLimit();
   gg::KeepFreedMemory();

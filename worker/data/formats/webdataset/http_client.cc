@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/data/formats/webdataset/http_client.h"
 
+#include <arpa/inet.h>
 #include <curl/curl.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
+#include <ctime>
+#include <filesystem>
+#include <fstream>
 #include <optional>
+#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
@@ -20,12 +26,20 @@
 #include "core/status.h"
 
 namespace gg {
+
+struct HttpAccess {
+  std::string token;   // "": none is sent
+  std::string remedy;  // for 401 and 403
+};
+
 namespace {
 
 constexpr absl::Duration kFirstBackoff = absl::Milliseconds(100), kMaxBackoff = absl::Seconds(4);
 // An attempt that delivers this much restarts the time for retries.
 constexpr uint64_t kProgressBytes = 64 << 10;
 constexpr uint64_t kMaxRemoteBytes = uint64_t{1} << 50;
+constexpr long kMaxRedirects = 10;
+constexpr size_t kMaxTokenBytes = 64 << 10;
 
 // A libcurl that comes with the wheel knows only the path of the machine that built it.
 std::string FindCaBundle() {
@@ -46,16 +60,95 @@ std::optional<uint64_t> ByteCount(absl::string_view text) {
   return count;
 }
 
+// "" if none is set. The file is read for each request, because tokens rotate.
+absl::StatusOr<std::string> ReadDataToken() {
+  std::string text(absl::NullSafeStringView(std::getenv(kDataTokenVariable)));
+  const std::string path(absl::NullSafeStringView(std::getenv(kDataTokenFileVariable)));
+  if (text.empty() && path.empty()) return text;
+  // Not even the path is shown: it may be the token, in the wrong variable.
+  const auto refuse = [&](absl::string_view why) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(path.empty() ? kDataTokenVariable : kDataTokenFileVariable, " ", why));
+  };
+  if (!path.empty()) {
+    if (!text.empty())
+      return refuse(absl::StrCat("and ", kDataTokenVariable, " are both set; unset one"));
+    std::error_code ignored;
+    std::ifstream file;
+    if (std::filesystem::is_regular_file(path, ignored)) file.open(path);
+    if (!file.is_open())
+      return refuse("names no readable regular file; check its path and permissions");
+    for (char c = 0; text.size() <= kMaxTokenBytes && file.get(c);) text += c;
+  }
+  absl::string_view token =
+      absl::StripLeadingAsciiWhitespace(absl::StripPrefix(text, "\xEF\xBB\xBF"));
+  if (absl::StartsWithIgnoreCase(token, "Bearer ")) token.remove_prefix(token.find(' '));
+  token = absl::StripAsciiWhitespace(token);
+  if (token.empty()) return refuse("gives an empty token; supply one, or unset the variable");
+  if (text.size() > kMaxTokenBytes ||
+      !std::all_of(token.begin(), token.end(), absl::ascii_isgraph)) {
+    return refuse("must give the token alone: one line of ASCII without spaces, at most 64 KiB");
+  }
+  return std::string(token);
+}
+
+// All before the path, in lower case.
+std::string OriginOfUrl(absl::string_view url) {
+  return absl::AsciiStrToLower(url.substr(0, url.find_first_of("/?#", url.find("://") + 3)));
+}
+
+bool IsLoopbackOrigin(absl::string_view origin) {
+  const size_t colon = origin.find_last_not_of("0123456789");
+  if (origin[colon] == ':') origin = origin.substr(0, colon);
+  const std::string host(absl::StripPrefix(origin, "http://"));
+  uint8_t address[4];
+  return host == "localhost" || host == "[::1]" ||
+         (inet_pton(AF_INET, host.c_str(), address) == 1 && address[0] == 127);
+}
+
+// Other queries, such as ?download=true and ?alt=media, still need the token.
+bool IsSignedUrl(absl::string_view url) {
+  const std::string query = absl::AsciiStrToLower(absl::ClippedSubstr(url, url.find('?')));
+  return std::ranges::any_of(std::array{"signature=", "sig=", "token=", "jwt="},
+                             [&](const char* key) { return absl::StrContains(query, key); });
+}
+
+// `url` is `named`, or where that redirects to.
+absl::StatusOr<HttpAccess> AccessToUrl(absl::string_view url, absl::string_view named) {
+  const std::string origin = OriginOfUrl(url);
+  if (origin != OriginOfUrl(named)) {
+    return HttpAccess{
+        "", absl::StrCat("the token is not sent across the redirect to ", DisplayPath(origin),
+                         "; if that server needs it, name its URL")};
+  }
+  // Object stores refuse a request with two kinds of credentials.
+  if (absl::StrContains(origin, '@') || IsSignedUrl(url)) {
+    return HttpAccess{"", absl::StrCat("check the URL, and that its credentials have not expired; ",
+                                       kDataTokenVariable, " is sent only to URLs without any")};
+  }
+  GG_ASSIGN_OR_RETURN(std::string token, ReadDataToken());
+  if (token.empty()) {
+    return HttpAccess{
+        "", absl::StrCat("check the URL, or give a bearer token in ", kDataTokenVariable, " or ",
+                         kDataTokenFileVariable, " (gg-worker uses it only with --data-url)")};
+  }
+  if (!origin.starts_with("https:") && !IsLoopbackOrigin(origin)) {
+    return HttpAccess{"", "the token is not sent in clear text; use an https:// URL"};
+  }
+  return HttpAccess{
+      std::move(token),
+      "the server refused the token; check that it has not expired and may read this URL"};
+}
+
 // Nothing for a code that is worth a retry.
-std::optional<absl::Status> RefusalOfHttpCode(int code) {
+std::optional<absl::Status> RefusalOfHttpCode(int code, const HttpAccess& access) {
   const std::string text = absl::StrCat("HTTP ", code);
   if (code == 408 || code == 429 || code >= 500) return std::nullopt;
   if (code == 404 || code == 410) {
     return absl::NotFoundError(text + ": the server has no such file; check the URL and its range");
   }
   if (code == 401 || code == 403) {
-    return absl::PermissionDeniedError(
-        text + ": access is denied; check the URL, and that its credentials have not expired");
+    return absl::PermissionDeniedError(text + ": access is denied; " + access.remedy);
   }
   if (code == 400) return absl::InvalidArgumentError(text + ": bad request; check the URL");
   return absl::FailedPreconditionError(text + ": expected the file; check the URL and the server");
@@ -65,7 +158,8 @@ std::optional<absl::Status> RefusalOfCurlCode(CURLcode code) {
   const std::string text = curl_easy_strerror(code);
   switch (code) {
     case CURLE_URL_MALFORMAT:
-      return absl::InvalidArgumentError("the URL is malformed; correct it");
+      return absl::InvalidArgumentError(
+          "the URL is malformed; correct it, and in a password write / ? # @ as %2F %3F %23 %40");
     case CURLE_UNSUPPORTED_PROTOCOL:
       return absl::FailedPreconditionError(
           "the server does not speak HTTP, or redirects to another protocol or from HTTPS to HTTP, "
@@ -86,9 +180,21 @@ std::optional<absl::Status> RefusalOfCurlCode(CURLcode code) {
 struct HttpResponse {
   int code = 0;
   std::optional<uint64_t> length, range_first, range_total;
-  std::string etag, modified;
-  absl::Duration retry_after;
+  std::string etag, modified, date, retry_after;
   std::optional<uint64_t> position;  // in the file, of the next byte; set when the body begins
+
+  bool redirects() const { return code / 100 == 3; }
+
+  absl::Duration RequestedWait() const {
+    double seconds = 0;
+    if (!absl::SimpleAtod(retry_after, &seconds)) {
+      // By the server's clock, which may differ from ours. An invalid date is -1.
+      const time_t sent = curl_getdate(date.c_str(), nullptr);
+      seconds = std::difftime(curl_getdate(retry_after.c_str(), nullptr),
+                              sent < 0 ? std::time(nullptr) : sent);
+    }
+    return absl::Seconds(seconds > 0 ? seconds : 0);
+  }
 
   void TakeHeader(absl::string_view line) {
     if (absl::StartsWith(line, "HTTP/")) {  // also after a redirect
@@ -101,7 +207,8 @@ struct HttpResponse {
     if (key == "content-length") length = ByteCount(value);
     if (key == "etag") etag = std::string(absl::StripPrefix(value, "W/"));
     if (key == "last-modified") modified = std::string(value);
-    if (key == "retry-after") retry_after = absl::Seconds(ByteCount(value).value_or(0));
+    if (key == "retry-after") retry_after = std::string(value);
+    if (key == "date") date = std::string(value);
     if (key == "content-range") {  // bytes 0-0/1234
       const std::vector<absl::string_view> parts = absl::StrSplit(value, absl::ByAnyChar(" -/"));
       if (parts.size() != 4) return;
@@ -119,6 +226,7 @@ struct HttpClient::Transfer {
   std::optional<Sink> sink;  // none: Stat, which fills in `file`
   bool whole = false;        // Read: no range, and the file ends where the body does
 
+  HttpAccess access = {};
   HttpResponse response = {};
   std::optional<absl::Status> outcome = {};  // once set, there is no further attempt
   absl::Status interruption = {};            // of may_continue or the sink, returned unchanged
@@ -133,7 +241,9 @@ struct HttpClient::Transfer {
     }
     if (response.code != 200 && !partial) {
       failure = absl::StrCat("HTTP ", response.code);
-      outcome = RefusalOfHttpCode(response.code);
+      outcome = RefusalOfHttpCode(response.code, access);
+      // The token may have rotated since the request was sent.
+      if (!access.token.empty() && ReadDataToken().value_or("") != access.token) outcome.reset();
       return false;
     }
     const std::optional<uint64_t> size = partial ? response.range_total : response.length;
@@ -157,6 +267,7 @@ struct HttpClient::Transfer {
 
   // Whether more is wanted. A body is read to its end where possible, to keep the connection.
   bool TakeBody(absl::Span<const uint8_t> bytes) {
+    if (response.redirects()) return true;
     if (!response.position.has_value() && !BeginBody()) return false;
     const uint64_t first = *response.position;
     *response.position += bytes.size();
@@ -196,7 +307,16 @@ HttpClient::~HttpClient() {
   for (void* handle : idle_handles_) curl_easy_cleanup(handle);
 }
 
-void HttpClient::Attempt(Transfer& transfer) {
+void HttpClient::Attempt(Transfer& transfer, const std::string& location, long redirects_left) {
+  transfer.response = {};
+  const absl::StatusOr<HttpAccess> access = AccessToUrl(location, transfer.file.url);
+  transfer.failure = std::string(access.status().message());
+  if (!access.ok()) {
+    // A token file that has worked may be in the middle of a rotation.
+    if (!answered_) transfer.outcome = access.status();
+    return;
+  }
+  transfer.access = *access;
   CURL* curl = nullptr;
   {
     MutexLock lock(&mu_);
@@ -210,20 +330,26 @@ void HttpClient::Attempt(Transfer& transfer) {
     transfer.outcome = absl::FailedPreconditionError("libcurl cannot start; free some memory");
     return;
   }
-  const std::string url = absl::StrReplaceAll(transfer.file.url, {{" ", "%20"}});
+  const std::string url = absl::StrReplaceAll(location, {{" ", "%20"}});
   const std::string range = absl::StrCat(transfer.next, "-", transfer.end - 1);
-  const bool secure = absl::StartsWithIgnoreCase(url, "https:");
+  const bool secure = absl::StartsWithIgnoreCase(transfer.file.url, "https:");
   const long stall_seconds = std::max<long>(1, absl::ToInt64Seconds(timeouts_.stall));
   curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
   if (!transfer.whole) curl_easy_setopt(curl, CURLOPT_RANGE, range.c_str());
-  // This also binds redirects.
+    // This also binds redirects.
 #if LIBCURL_VERSION_NUM >= 0x075500
   curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, secure ? "https" : "http,https");
 #else
   curl_easy_setopt(curl, CURLOPT_PROTOCOLS, long{CURLPROTO_HTTPS | (secure ? 0 : CURLPROTO_HTTP)});
 #endif
-  curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, 1L);
-  curl_easy_setopt(curl, CURLOPT_MAXREDIRS, 10L);
+  if (access->token.empty()) {
+    curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, 1L);
+    curl_easy_setopt(curl, CURLOPT_MAXREDIRS, redirects_left);
+  } else {  // redirects are followed below, so that AccessToUrl judges each
+    curl_easy_setopt(curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+    curl_easy_setopt(curl, CURLOPT_XOAUTH2_BEARER, access->token.c_str());
+    if (!secure) curl_easy_setopt(curl, CURLOPT_PROXY, "");  // a proxy could read the token
+  }
   if (!ca_bundle_.empty()) curl_easy_setopt(curl, CURLOPT_CAINFO, ca_bundle_.c_str());
   curl_easy_setopt(curl, CURLOPT_USERAGENT, "gossipgrad");
   curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
@@ -239,9 +365,10 @@ void HttpClient::Attempt(Transfer& transfer) {
   curl_easy_setopt(curl, CURLOPT_XFERINFODATA, &transfer);
   curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
 
-  transfer.response = {};
-  transfer.failure.clear();
-  const CURLcode code = curl_easy_perform(curl);
+  CURLcode code = curl_easy_perform(curl);
+  char* target = nullptr;
+  curl_easy_getinfo(curl, CURLINFO_REDIRECT_URL, &target);
+  const std::string redirect(absl::NullSafeStringView(target));
   curl_easy_reset(curl);  // keeps the connection, and forgets `transfer`
   {
     MutexLock lock(&mu_);
@@ -249,6 +376,10 @@ void HttpClient::Attempt(Transfer& transfer) {
   }
 
   if (transfer.response.code != 0) answered_ = true;
+  if (code == CURLE_OK && transfer.response.redirects() && !redirect.empty()) {
+    if (redirects_left > 0) return Attempt(transfer, redirect, redirects_left - 1);
+    code = CURLE_TOO_MANY_REDIRECTS;
+  }
   if (code == CURLE_OK && !transfer.response.position.has_value()) transfer.BeginBody();
   if (transfer.outcome.has_value() || !transfer.failure.empty()) return;
   if (transfer.next == transfer.end || (transfer.whole && code == CURLE_OK)) {
@@ -262,10 +393,10 @@ void HttpClient::Attempt(Transfer& transfer) {
 
 absl::Status HttpClient::Run(Transfer& transfer) {
   absl::Time since = RealClock().Now();
-  absl::Duration backoff = kFirstBackoff;
+  absl::Duration backoff = kFirstBackoff, requested;
   for (int attempts = 1;; ++attempts) {
     const uint64_t before = transfer.next;
-    Attempt(transfer);
+    Attempt(transfer, transfer.file.url, kMaxRedirects);
     GG_RETURN_IF_ERROR(transfer.interruption);
     if (transfer.outcome.has_value()) {
       return Annotate(*transfer.outcome, DisplayPath(transfer.file.url));
@@ -274,6 +405,17 @@ absl::Status HttpClient::Run(Transfer& transfer) {
     if (transfer.next - before >= kProgressBytes) {
       since = now;
       backoff = kFirstBackoff;
+      requested = absl::ZeroDuration();
+    }
+    const absl::Duration wait = transfer.response.RequestedWait();
+    requested += wait;
+    since += wait;
+    if (requested > timeouts_.retry_after) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          DisplayPath(transfer.file.url), ": ", transfer.failure, ": the server asks to wait ",
+          absl::FormatDuration(requested), " (Retry-After), more than the limit of ",
+          absl::FormatDuration(timeouts_.retry_after),
+          "; try again later, or download the shards"));
     }
     const absl::Duration left = since + (answered_ ? timeouts_.retry : timeouts_.first_retry) - now;
     if (left <= absl::ZeroDuration()) {
@@ -281,8 +423,7 @@ absl::Status HttpClient::Run(Transfer& transfer) {
           absl::StrCat(DisplayPath(transfer.file.url), ": ", transfer.failure,
                        " (attempts: ", attempts, "); check the URL, the server and the network"));
     }
-    GG_RETURN_IF_ERROR(PauseFor(std::min(left, std::max(backoff, transfer.response.retry_after)),
-                                transfer.may_continue));
+    GG_RETURN_IF_ERROR(PauseFor(std::max(wait, std::min(left, backoff)), transfer.may_continue));
     backoff = std::min(2 * backoff, kMaxBackoff);
   }
 }

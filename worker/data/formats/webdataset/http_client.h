@@ -3,6 +3,8 @@
 // Reads files over HTTP(S) with libcurl. Connection errors, 408, 429, 5xx and short bodies are
 // retried. Redirects never leave HTTP(S), nor lead from HTTPS to HTTP. Certificates are verified
 // against SSL_CERT_FILE, CURL_CA_BUNDLE or the system's CA bundle.
+// The bearer token of kDataTokenVariable or kDataTokenFileVariable goes to the server of the URL
+// only, over HTTPS or loopback, and not with a URL that has credentials or a signature.
 // Errors name the URL without password and query. kNotFound: 404, 410. kPermissionDenied: 401, 403.
 // kInvalidArgument: 400 or a malformed URL. kFailedPrecondition: any other failure of the server.
 // Thread-safety: thread-safe. Connections are kept alive between requests.
@@ -31,11 +33,13 @@ struct RemoteFile {
   bool ranges = false;    // the server honours Range
 };
 
-// A request that makes no progress ends after about `retry` plus `stall`.
+// A request that makes no progress ends after about `retry` plus `stall`, plus the waits that the
+// server asks for.
 struct HttpTimeouts {
   absl::Duration stall = absl::Seconds(12);  // to connect, and below 1 KiB/s
   absl::Duration retry = absl::Seconds(30);
   absl::Duration first_retry = absl::Seconds(8);  // until a server answers: a wrong URL fails soon
+  absl::Duration retry_after = absl::Minutes(5);  // the sum of those waits
 };
 
 class HttpClient {
@@ -63,7 +67,7 @@ class HttpClient {
   struct Transfer;
 
   absl::Status Run(Transfer& transfer);
-  void Attempt(Transfer& transfer);
+  void Attempt(Transfer& transfer, const std::string& location, long redirects_left);
 
   const HttpTimeouts timeouts_;
   const std::string ca_bundle_;

@@ -46,6 +46,18 @@ TEST(HttpClientTest, ResumesAfterFaultsWithAndWithoutRanges) {
   }
 }
 
+TEST(HttpClientTest, ReadsASmallFileAcrossFaultsUpToALimit) {
+  TestServer server;
+  server.With([](State& s) {
+    s.files = {{"/a", "0123456789"}, {"/empty", ""}};
+    s.faults = {TestServer::kHalfBody, 503};
+  });
+  HttpClient http;
+  EXPECT_EQ(http.Read(server.Url("/a"), 99, kAlways).value(), "0123456789");
+  EXPECT_EQ(http.Read(server.Url("/a"), 4, kAlways).value(), "0123");
+  EXPECT_EQ(http.Read(server.Url("/empty"), 4, kAlways).value(), "");
+}
+
 TEST(HttpClientTest, KeepsItsConnection) {
   TestServer server;
   server.With([](State& s) { s.files["/a"] = "0123456789"; });

@@ -120,6 +120,7 @@ class TestServer {
     const std::string& file = state.files[path];
     const std::string etag =
         state.etags ? absl::StrCat("ETag: \"", std::hash<std::string>()(file), "\"\r\n") : "";
+    if (request.find("Range:") == std::string::npos) return reply(200, etag, file);
     size_t first = 0, last = 0;
     EXPECT_EQ(
         std::sscanf(&request.at(request.find("Range:")), "Range: bytes=%zu-%zu", &first, &last), 2);
