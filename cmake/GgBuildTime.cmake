@@ -5,7 +5,7 @@
 
 # Runs once per command, job or control message, never per step.
 set(GG_CONTROL_TARGETS
-    "^(ggctl|gg-coordinator|gg-worker|gg_(ggctl|coordinator|proto|web|telemetry|security|core_spec|model_(onnx|zoo|safetensors)|platform_flags|kernels_check|rdma_check|worker_(daemon|control|job))(_.*)?)$")
+    "^(ggctl|gg-coordinator|gg-worker|gg_(ggctl|coordinator|proto|web|telemetry|security|core_spec|model_(onnx|zoo|safetensors)|platform_flags|kernels_check|rdma_check|worker_(daemon|control|job|data_formats_table))(_.*)?)$")
 
 set(GG_HEADERS_base
     <algorithm> <array> <atomic> <chrono> <cmath> <condition_variable> <deque> <filesystem> <fstream> <functional>

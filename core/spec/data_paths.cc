@@ -223,4 +223,33 @@ absl::StatusOr<std::vector<std::string>> ExpandBraces(absl::string_view pattern)
   return ExpandPaths(pattern);
 }
 
+bool IsTableName(absl::string_view name) {
+  const auto endings = {".csv", ".tsv", ".txt", ".jsonl", ".ndjson", ".lst", ".list"};
+  return std::any_of(endings.begin(), endings.end(),
+                     [&](const char* ending) { return absl::EndsWithIgnoreCase(name, ending); });
+}
+
+bool IsAnnotationDirectory(absl::string_view name) {
+  const auto names = {"meta",  "metadata", "anno",     "annotation", "annotations",
+                      "label", "labels",   "split",    "splits",     "list",
+                      "lists", "csv",      "imagesets"};
+  return std::any_of(names.begin(), names.end(),
+                     [&](const char* known) { return absl::EqualsIgnoreCase(name, known); });
+}
+
+std::optional<TablePath> ParseTablePath(absl::string_view path) {
+  if (HasScheme(path)) return std::nullopt;
+  path = path.substr(0, path.find_last_not_of('/') + 1);
+  const absl::string_view file = IsTableName(path) ? path : path.substr(0, path.rfind('#'));
+  if (!IsTableName(file)) return std::nullopt;
+  absl::string_view root = file;
+  do {
+    const size_t slash = root.rfind('/');
+    root = slash == root.npos ? "." : root.substr(0, std::max<size_t>(slash, 1));
+  } while (IsAnnotationDirectory(root.substr(root.rfind('/') + 1)));
+  return TablePath{std::string(file),
+                   std::string(path.substr(std::min(path.size(), file.size() + 1))),
+                   std::string(root)};
+}
+
 }  // namespace gg

@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_CORE_SPEC_DATA_PATHS_H_
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,21 @@ absl::StatusOr<std::vector<std::string>> ExpandBraces(absl::string_view pattern)
 
 // The status of ExpandBraces, without the memory for the paths.
 absl::Status CheckBraces(absl::string_view pattern);
+
+// A table of labels: "/data/labels.csv", or "/data/labels.csv#breed" with their column.
+struct TablePath {
+  std::string file, column;
+  // Its images lie below this: its directory, or the one above a directory of annotations.
+  std::string root;
+};
+
+// Nothing for a URL, or for a path that does not end as a table does.
+std::optional<TablePath> ParseTablePath(absl::string_view path);
+
+bool IsTableName(absl::string_view name);
+
+// "meta", "annotations", "splits" and the like.
+bool IsAnnotationDirectory(absl::string_view name);
 
 }  // namespace gg
 

@@ -16,12 +16,14 @@ std::vector<Field> DataFields() {
           "spec.data.format", GG_REF(data.format),
           {"auto", "image-folder", "webdataset", "npy", "idx", "cifar10", "cifar100", "synthetic"},
           "Dataset format (docs/formats/datasets.md). auto: recognised from the files. "
-          "image-folder: one directory of JPEG, PNG or WebP images per class. webdataset: tar "
+          "image-folder: images in one directory per class, or with a table of labels. webdataset: "
+          "tar "
           "shards, local or over HTTP(S). npy: NumPy .npy or .npz arrays. idx: MNIST-like "
           "files, plain or gzip. cifar10, cifar100: the binary versions. synthetic: seeded "
           "random images, no files."),
       Text("spec.data.path", GG_REF(data.path),
-           "Dataset directory or file. For webdataset also an http(s) URL, or a pattern with "
+           "Dataset directory or file. For image-folder also a table of labels, as `FILE` or "
+           "`FILE#COLUMN`. For webdataset also an http(s) URL, or a pattern with "
            "braces such as `train-{000..127}.tar`. A relative path is resolved against the job "
            "file's directory. Every worker needs the same files at this path. Not used by "
            "synthetic."),

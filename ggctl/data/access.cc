@@ -42,6 +42,7 @@ std::string AbsentDataPath(const DataSpec& data) {
   for (const std::string& path : {data.path, data.test_path}) {
     if (IsUrl(path)) return path;
     if (path.empty() || PathExists(path)) continue;
+    if (const auto table = ParseTablePath(path); table && PathExists(table->file)) continue;
     // OpenData reports a bad pattern, and one that matches only in part.
     const absl::StatusOr<std::vector<std::string>> paths = ExpandBraces(path);
     if (paths.ok() && std::none_of(paths->begin(), paths->end(), PathExists)) return path;

@@ -292,7 +292,14 @@ absl::StatusOr<DataRecipe> ProposeRecipe(const RecipeRequest& request) {
                                             ToString(survey.bad.front())));
   }
   if (normalize) SetNormalization(train, survey, pictures, job.data);
-  if (train.targets > 0) PlanRegression(survey, pictures, job);
+  if (train.targets > 0) {
+    PlanRegression(survey, pictures, job);
+    if (data.binary_targets) job.model.loss = "binary-cross-entropy";
+    recipe.notes.push_back(absl::StrCat(
+        data.binary_targets ? "A sample may have several labels" : "This is a regression",
+        ", so model.loss is ", job.model.loss, " and there is no accuracy (", data.why_not_labels,
+        ")."));
+  }
   recipe.facts = {.input = survey.input, .outputs = train.classes};
   ExplainData(data, survey, recipe);
   AdviseOnTargets(survey, recipe);

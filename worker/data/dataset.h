@@ -33,7 +33,7 @@ inline constexpr uint64_t kMaxRecordBytes = uint64_t{256} << 20;
 enum class RecordEncoding {
   kPixels,  // shape.bytes() 8-bit values as (C,H,W), then the targets
   kFloats,  // shape.bytes() floats of the host as (C,H,W), then the targets
-  kImage,   // a JPEG, PNG or WebP file
+  kImage,   // an image file
 };
 
 // One split. Immutable once made: thread-safe.
@@ -51,6 +51,8 @@ class Dataset {
   virtual absl::Status Read(int64_t i, std::vector<uint8_t>& record) const = 0;
   // For messages: "/data/train/cat/1.jpg", "/data/train-0.tar: n01.jpg", "/data/x.npy: row 7".
   virtual std::string Name(int64_t i) const = 0;
+  // Of one record, without reading it; 0 if that is not known.
+  virtual uint64_t Length(int64_t i) const { return record_bytes(); }
 
   // Of every record; 0 where lengths differ.
   size_t record_bytes() const {

@@ -47,6 +47,8 @@ absl::StatusOr<NamedPaths> DataPaths(const DataSpec& data) {
        NamedPaths{{"spec.data.path", data.path}, {"spec.data.test_path", data.test_path}}) {
     GG_ASSIGN_OR_RETURN(std::vector<std::string> expanded, ExpandBraces(pattern));
     if (!IsUrl(pattern)) expanded.push_back(pattern);  // a directory may have braces in its name
+    if (const auto table = ParseTablePath(pattern))
+      expanded.insert(expanded.end(), {table->file, table->root});
     for (std::string& path : expanded) paths.emplace_back(field, std::move(path));
   }
   return paths;

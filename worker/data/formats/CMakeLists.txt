@@ -2,10 +2,11 @@
 gg_alone(synthetic.cc)
 gg_library(worker/data/formats
   SRCS byte_stream.cc cache_file.cc cifar.cc class_tree.cc data_folder.cc found_data.cc hasher.cc idx.cc idx_names.cc
-       image_folder.cc listing.cc near_names.cc pixel_files.cc record_index.cc synthetic.cc
+       image_folder.cc listing.cc name_words.cc near_names.cc pixel_files.cc record_index.cc synthetic.cc
   DEPS core core/spec worker/data worker/data/image
   PRIVATE_EXT xxhash zlib
   ABSL algorithm_container function_ref span status statusor str_format strings time)
 add_subdirectory(npy)
+add_subdirectory(table)
 add_subdirectory(webdataset)
 add_subdirectory(registry)

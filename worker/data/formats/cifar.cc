@@ -69,13 +69,21 @@ absl::StatusOr<FoundData> OpenCifar(const CifarLayout& layout, DataFiles (*files
                                     absl::string_view names_file, const DataSpec& spec,
                                     const OpenOptions& options) {
   FoundData found;
+  found.sources = {absl::StrCat(spec.path, "/", names_file)};
   Hasher versions;
   for (const Split split : {Split::kTrain, Split::kTest}) {
     GG_ASSIGN_OR_RETURN(const std::vector<std::string> paths,
                         FindDataFiles(spec.path, files(split)));
     auto set =
         OpenCifarSplit(layout, paths, absl::StrCat(spec.path, "/", names_file), options, versions);
+    // Token files are called train.bin too.
+    if (absl::IsDataLoss(set.status()) && spec.format == "auto") {
+      return absl::DataLossError(absl::StrCat(
+          SplitTitle(split), ": ", set.status().message(), " if it is CIFAR-", layout.classes,
+          ", as its name suggests; save other data with numpy.savez(FILE, x=samples, y=labels)"));
+    }
     if (!set.ok()) return Annotate(set.status(), SplitTitle(split));
+    found.sources.insert(found.sources.end(), paths.begin(), paths.end());
     (split == Split::kTrain ? found.train : found.test) = *std::move(set);
   }
   found.fingerprint = versions.value();

@@ -5,8 +5,10 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstring>
 #include <filesystem>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/numbers.h"
@@ -14,17 +16,18 @@
 #include "absl/strings/str_split.h"
 #include "core/status.h"
 #include "worker/data/formats/cache_file.h"
+#include "worker/data/formats/found_data.h"
 #include "worker/data/formats/listing.h"
 
 namespace gg {
 namespace {
 
 // Change it with the rules of what is a sample, so that cached indexes are built again.
-constexpr absl::string_view kTreeRulesVersion = "1";
+constexpr absl::string_view kTreeRulesVersion = "2";
 
 // The index's notes are "KIND VALUE NAME":
 //   watch VERSION PATH   a directory, or a broken link (no version)
-//   class END NAME, empty 0 NAME, loose COUNT, unreadable COUNT
+//   class END NAME, empty 0 NAME, loose COUNT, unreadable COUNT FIRST, other COUNT FIRST
 struct TreeNote {
   absl::string_view kind, value, name;
 };
@@ -37,8 +40,8 @@ TreeNote ParseTreeNote(absl::string_view note) {
 
 class TreeWalk {
  public:
-  TreeWalk(const std::string& root, const OpenOptions& options, IndexBuilder& builder)
-      : root_(root), options_(options), builder_(builder) {}
+  TreeWalk(const std::string& root, bool all, const OpenOptions& options, IndexBuilder& builder)
+      : root_(root), all_(all), options_(options), builder_(builder) {}
 
   absl::Status Run() {
     std::set<std::string> classes;
@@ -56,13 +59,16 @@ class TreeWalk {
       // A child sorts after its parent, so this visits in the order of the paths.
       for (std::set<std::string> pending = {name}; !pending.empty();) {
         const std::string directory = std::move(pending.extract(pending.begin()).value());
-        GG_RETURN_IF_ERROR(Visit(directory, pending));
+        const absl::Status visited = Visit(directory, pending);
+        if (!all_ || !absl::IsPermissionDenied(visited)) GG_RETURN_IF_ERROR(visited);
+        if (!visited.ok()) builder_.Skip(directory, "the directory cannot be listed");
       }
       notes_.push_back(absl::StrCat(samples_ > first ? "class " : "empty ", samples_, " ", name));
       if (samples_ > first) ++label_;
     }
     notes_.push_back(absl::StrCat("loose ", loose_));
-    notes_.push_back(absl::StrCat("unreadable ", unreadable_));
+    notes_.push_back(absl::StrCat("unreadable ", unreadable_, " ", first_unreadable_));
+    notes_.push_back(absl::StrCat("other ", others_, " ", first_other_));
     builder_.SetNotes(std::move(notes_));
     return absl::OkStatus();
   }
@@ -82,18 +88,23 @@ class TreeWalk {
       return absl::OkStatus();
     }
     AwaitStableVersion(info);
-    std::vector<std::pair<std::string, EntryKind>> entries;
+    std::string names;  // each after its kind and before a NUL, which spares an allocation a file
+    std::vector<size_t> starts;
     GG_RETURN_IF_ERROR(ForEachEntry(path, [&](absl::string_view name, EntryKind kind) {
-      entries.emplace_back(name, kind);
+      names += static_cast<char>(kind);
+      starts.push_back(names.size());
+      names.append(name.data(), name.size()) += '\0';
       return true;
     }));
-    std::sort(entries.begin(), entries.end());
-    for (size_t i = 0; i < entries.size(); ++i) {
+    std::stable_sort(starts.begin(), starts.end(),
+                     [&](size_t a, size_t b) { return std::strcmp(&names[a], &names[b]) < 0; });
+    std::string relative = directory.empty() ? "" : directory + "/";
+    for (size_t i = 0, prefix = relative.size(); i < starts.size(); ++i) {
       if (i % 1024 == 0) GG_RETURN_IF_ERROR(options_.may_continue());
-      const auto& [name, kind] = entries[i];
-      std::string relative = directory.empty() ? name : PathIn(directory, name);
+      const auto kind = static_cast<EntryKind>(names[starts[i] - 1]);
+      relative.erase(prefix).append(&names[starts[i]]);
       if (kind == EntryKind::kDirectory) {
-        below.insert(std::move(relative));
+        below.insert(relative);
       } else {
         AddFile(relative, kind, !directory.empty());
       }
@@ -104,32 +115,39 @@ class TreeWalk {
   void AddFile(const std::string& name, EntryKind kind, bool in_class) {
     const bool image = kind == EntryKind::kImage ||
                        (kind == EntryKind::kFile && HasImageContent(PathIn(root_, name)));
-    if (image && in_class) {
+    const auto skip_other = [&](const char* reason) {
+      builder_.Skip(name, reason);
+      const bool stray = kind == EntryKind::kFile && (!in_class || IsDocumentName(name));
+      if (!stray && others_++ == 0) first_other_ = absl::StrCat(name, " (", reason, ")");
+    };
+    if (image && (in_class || all_)) {
       builder_.Add({.name = name, .label = label_});
       ++samples_;
     } else if (image) {
       builder_.Skip(name, "in no class directory");
       ++loose_;
     } else if (kind == EntryKind::kBrokenLink) {
-      builder_.Skip(name, "a broken link");
+      skip_other("a broken link");
       notes_.push_back(absl::StrCat("watch  ", name));
     } else if (kind == EntryKind::kSpecial) {
-      builder_.Skip(name, "not a regular file");
+      skip_other("not a regular file");
     } else if (HasUnreadableImageExtension(name)) {
-      builder_.Skip(name, "an image, but not JPEG, PNG or WebP");
-      ++unreadable_;
+      builder_.Skip(name, "an image of a kind that cannot be read");
+      if (unreadable_++ == 0) first_unreadable_ = name;
     } else {
-      builder_.Skip(name, "not an image");
+      skip_other("not an image");
     }
   }
 
   const std::string& root_;
+  const bool all_;  // the directories need not be classes
   const OpenOptions& options_;
   IndexBuilder& builder_;
   std::set<std::pair<dev_t, ino_t>> seen_;  // by the class that is being walked
   std::vector<std::string> notes_;
   int32_t label_ = 0;
-  int64_t samples_ = 0, loose_ = 0, unreadable_ = 0;
+  int64_t samples_ = 0, loose_ = 0, unreadable_ = 0, others_ = 0;
+  std::string first_unreadable_, first_other_;
 };
 
 bool TreeIsUnchanged(const std::string& root, const RecordIndex& index) {
@@ -142,22 +160,28 @@ bool TreeIsUnchanged(const std::string& root, const RecordIndex& index) {
   });
 }
 
-}  // namespace
-
-absl::StatusOr<ClassTree> IndexClassTree(const std::string& root, const OpenOptions& options) {
+absl::StatusOr<ClassTree> IndexTree(const std::string& root, bool all, const OpenOptions& options) {
   ClassTree tree;
   tree.root = root;
   GG_ASSIGN_OR_RETURN(
-      tree.index, RecordIndex::Cached(
-                      options, "image-folder " + CanonicalPath(root), kTreeRulesVersion,
-                      [&](IndexBuilder& builder) { return TreeWalk(root, options, builder).Run(); },
-                      [&](const RecordIndex& index) { return TreeIsUnchanged(root, index); }));
+      tree.index,
+      RecordIndex::Cached(
+          options, (all ? "images " : "image-folder ") + CanonicalPath(root), kTreeRulesVersion,
+          [&](IndexBuilder& builder) { return TreeWalk(root, all, options, builder).Run(); },
+          [&](const RecordIndex& index) { return TreeIsUnchanged(root, index); }));
   for (const std::string& text : tree.index->notes()) {
     const TreeNote note = ParseTreeNote(text);
+    if (note.kind == "watch" && !note.value.empty() && note.name.find('/') != note.name.npos) {
+      tree.subdirectories.emplace_back(note.name);
+    }
     int64_t number = 0;
     if (!absl::SimpleAtoi(note.value, &number)) continue;
     if (note.kind == "loose") tree.loose_images = number;
-    if (note.kind == "unreadable") tree.unreadable_images = number;
+    if (note.kind == "unreadable")
+      std::tie(tree.unreadable_images, tree.unreadable_image) =
+          std::pair(number, std::string(note.name));
+    if (note.kind == "other")
+      std::tie(tree.other_files, tree.other_file) = std::pair(number, std::string(note.name));
     if (note.kind == "empty") tree.empty_classes.emplace_back(note.name);
     if (note.kind == "class") {
       tree.classes.emplace_back(note.name);
@@ -165,6 +189,16 @@ absl::StatusOr<ClassTree> IndexClassTree(const std::string& root, const OpenOpti
     }
   }
   return tree;
+}
+
+}  // namespace
+
+absl::StatusOr<ClassTree> IndexClassTree(const std::string& root, const OpenOptions& options) {
+  return IndexTree(root, false, options);
+}
+
+absl::StatusOr<ClassTree> IndexAllImages(const std::string& root, const OpenOptions& options) {
+  return IndexTree(root, true, options);
 }
 
 }  // namespace gg

@@ -24,10 +24,17 @@ struct ClassTree {
   std::vector<std::string> empty_classes;
   // Among the skipped files: images directly in `root`, and those of a kind without a decoder.
   int64_t loose_images = 0, unreadable_images = 0;
+  // Those in classes that are neither these nor documents, and the first of them with its reason.
+  int64_t other_files = 0;
+  std::string other_file, unreadable_image;
+  std::vector<std::string> subdirectories;  // of the classes, relative to `root`
 };
 
 // Errors: a directory that cannot be listed; those of CachedFile.
 absl::StatusOr<ClassTree> IndexClassTree(const std::string& root, const OpenOptions& options);
+
+// The same with the images directly in `root`. Only `root` and `index` have a meaning.
+absl::StatusOr<ClassTree> IndexAllImages(const std::string& root, const OpenOptions& options);
 
 }  // namespace gg
 

@@ -10,14 +10,10 @@
 #include "core/log_text.h"
 #include "core/status.h"
 #include "core/utf8.h"
+#include "worker/data/formats/listing.h"
 #include "worker/data/image/image.h"
 
 namespace gg {
-namespace {
-
-constexpr int64_t kProbedImages = 64;
-
-enum class SplitWord { kNone, kTrain, kValidation, kTest };
 
 // A word is a run of letters; a capital after a small letter begins another ("xTrain").
 SplitWord LastSplitWord(absl::string_view name) {
@@ -53,7 +49,17 @@ SplitWord LastSplitWord(absl::string_view name) {
   return SplitWord::kNone;
 }
 
-}  // namespace
+absl::Status RefuseSmallRemainder(absl::string_view where, int64_t used, int64_t lost,
+                                  absl::string_view cause, absl::string_view unit) {
+  if (lost <= used) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(
+      where, ": only ", used, " ", unit, " would be used, and ", lost, " left out: ", cause));
+}
+
+std::string LabelName(const Dataset& set, int32_t label) {
+  return set.class_names.empty() ? absl::StrCat(label)
+                                 : set.class_names[static_cast<size_t>(label)];
+}
 
 std::optional<Split> SplitNamed(absl::string_view name) {
   const SplitWord word = LastSplitWord(name);
@@ -72,14 +78,24 @@ bool IsHiddenName(absl::string_view name) {
       "Icon\r"};
   return absl::StartsWith(name, ".") || absl::EndsWith(name, ":Zone.Identifier") ||
          absl::c_any_of(kSystemNames, [&](absl::string_view system) {
-           return absl::EqualsIgnoreCase(name, system);
+           return name.size() == system.size() && absl::EqualsIgnoreCase(name, system);
          });
 }
 
 bool HasImageExtension(absl::string_view name) {
-  constexpr absl::string_view kEndings[] = {".jpg", ".jpeg", ".png", ".webp", ".jpe", ".jfif"};
-  return absl::c_any_of(
-      kEndings, [&](absl::string_view ending) { return absl::EndsWithIgnoreCase(name, ending); });
+  return HasEnding(name, {".jpg", ".jpeg", ".png", ".webp", ".jpe", ".jfif", ".bmp", ".gif", ".tif",
+                          ".tiff", ".ppm", ".pgm"});
+}
+
+bool IsShardName(absl::string_view name) {
+  return HasEnding(name, {".tar", ".tar.gz", ".tgz"});
+}
+
+bool IsDocumentName(absl::string_view name) {
+  return HasEnding(name,
+                   {".txt",  ".xml",   ".json",  ".jsonl",  ".csv",    ".tsv", ".md",  ".rst",
+                    ".html", ".yaml",  ".yml",   ".py",     ".ipynb",  ".sh",  ".md5", ".sha256",
+                    ".idx",  ".index", "readme", "license", "licence", "sums"});
 }
 
 std::string PrintableText(absl::string_view text) {

@@ -27,6 +27,26 @@ inline void NoteSkipped(FoundData& found, std::string name, std::string reason) 
   }
 }
 
+inline void WarnOfData(FoundData& found, std::string message, std::string remedy) {
+  found.warnings.push_back({"spec.data.path", std::move(message), std::move(remedy)});
+}
+
+// kInvalidArgument if more are lost than used. `cause` ends with the remedy.
+absl::Status RefuseSmallRemainder(absl::string_view where, int64_t used, int64_t lost,
+                                  absl::string_view cause, absl::string_view unit = "samples");
+
+// So few images outside a set's directories are figures or previews, and get no warning.
+inline bool IsStrayCount(int64_t images, int64_t samples) {
+  return images <= 2 || (images <= 50 && images * 20 < samples);
+}
+
+// Its class name, or its number.
+std::string LabelName(const Dataset& set, int32_t label);
+
+// The later ones win as the test split.
+enum class SplitWord { kNone, kTrain, kValidation, kTest };
+SplitWord LastSplitWord(absl::string_view name);
+
 // The split that a name of a file, directory or array stands for, by its words in any letter case:
 // "train", "x_train", "imagenet-train-0001.tar"; "test", "t10k", "val", "valid", "eval", "dev".
 // If it has several such words, the last one counts.
@@ -39,11 +59,19 @@ bool NamesTestProper(absl::string_view name);
 // Hidden or made by a system: .DS_Store, ._a.jpg, .ipynb_checkpoints, __MACOSX, Thumbs.db, @eaDir.
 bool IsHiddenName(absl::string_view name);
 
-// Whether it ends in .jpg, .jpeg, .jpe, .jfif, .png or .webp, in any letter case.
+// Whether it ends as an image that can be decoded, in any letter case.
 bool HasImageExtension(absl::string_view name);
+
+// A .tar file, plain or gzipped.
+bool IsShardName(absl::string_view name);
+
+// Text that comes with data and is no sample: README, LICENSE, captions, checksums.
+bool IsDocumentName(absl::string_view name);
 
 // A user's name or a message that quotes one, as one line of valid UTF-8.
 std::string PrintableText(absl::string_view text);
+
+inline constexpr int64_t kProbedImages = 64;
 
 // The sizes of the records that UsualImageShape looks at, with its errors.
 absl::StatusOr<std::vector<SampleShape>> ProbeImageShapes(const Dataset& images);

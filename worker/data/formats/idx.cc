@@ -178,6 +178,7 @@ absl::StatusOr<FoundData> OpenIdx(const DataSpec& spec, const OpenOptions& optio
       return Annotate(set.status(), SplitTitle(sets.empty() ? Split::kTrain : Split::kTest));
     }
     for (const uint8_t label : (*set)->labels) classes = std::max<int64_t>(classes, label + 1);
+    found.sources.insert(found.sources.end(), {pair.images, pair.labels});
     sets.push_back(*std::move(set));
   }
   for (const std::shared_ptr<PixelFiles>& set : sets) set->classes = classes;

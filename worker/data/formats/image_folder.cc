@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <map>
 #include <memory>
 #include <utility>
 
@@ -54,6 +55,10 @@ class ImageFiles final : public Dataset {
     return file.ReadAt(0, absl::MakeSpan(record));
   }
   std::string Name(int64_t i) const override { return PrintableText(Path(i)); }
+  uint64_t Length(int64_t i) const override {
+    struct stat info {};
+    return stat(Path(i).c_str(), &info) == 0 ? static_cast<uint64_t>(info.st_size) : 0;
+  }
 
   absl::Status AddTo(Hasher& fingerprint) const {
     fingerprint.AddNumber(tree_.index->checksum());
@@ -90,31 +95,33 @@ class ImageFiles final : public Dataset {
 
 void ReportSkipped(const ClassTree& tree, const std::string& field, FoundData& found) {
   const RecordIndex& index = *tree.index;
-  std::vector<std::string> names;
+  found.sources.push_back(tree.root);
   for (const SkippedFile& file : index.skipped()) {
     NoteSkipped(found, PathIn(tree.root, file.name), file.reason);
-    names.push_back(absl::StrCat(file.name, " (", file.reason, ")"));
   }
   found.skipped_count += index.skipped_count() - std::ssize(index.skipped());
   const auto warn = [&](const std::string& message, std::string remedy) {
     found.warnings.push_back({field, absl::StrCat(tree.root, ": ", message), std::move(remedy)});
   };
   if (tree.unreadable_images > 0) {
-    warn(absl::StrCat(tree.unreadable_images, " image(s) are NOT USED, because only JPEG, PNG and ",
-                      "WebP can be read; the first skipped file is ", names.front()),
+    warn(absl::StrCat(tree.unreadable_images,
+                      " image(s) are NOT USED, because their kind cannot be read, such as ",
+                      tree.unreadable_image),
          "convert them to PNG or JPEG; `ggctl data inspect` lists them");
   }
   if (tree.loose_images > 0) {
     warn(absl::StrCat(tree.loose_images, " image(s) lie in no class directory and are not used"),
          "move each into the directory of its class");
   }
-  if (index.skipped_count() > tree.unreadable_images + tree.loose_images) {
-    warn(absl::StrCat(index.skipped_count(), " file(s) are skipped, such as ", names.front()),
+  if (tree.other_files > 0) {
+    warn(absl::StrCat(tree.other_files, " file(s) are skipped, such as ", tree.other_file),
          "`ggctl data inspect` lists them; remove them to silence this warning");
   }
-  if (!tree.empty_classes.empty()) {
+  std::vector<std::string> empty = tree.empty_classes;
+  std::erase_if(empty, IsAnnotationDirectory);
+  if (!empty.empty()) {
     warn(absl::StrCat("these directories hold no readable image and count as no class: ",
-                      FirstNames(tree.empty_classes, kShownClasses)),
+                      FirstNames(empty, kShownClasses)),
          "add images to them, or remove them");
   }
 }
@@ -124,7 +131,7 @@ absl::Status ExpectTwoClasses(const ClassTree& train) {
   return absl::InvalidArgumentError(absl::StrCat(
       train.root, ": training needs at least 2 classes, but ",
       train.classes.empty() ? "no directory" : "only the directory " + train.classes.front(),
-      " holds JPEG, PNG or WebP images; ",
+      " holds readable images; ",
       train.unreadable_images > 0
           ? absl::StrCat("convert the ", train.unreadable_images, " images of other kinds to PNG")
           : "put the images of each class into a directory of its own"));
@@ -162,18 +169,16 @@ absl::StatusOr<std::vector<int32_t>> MatchClasses(const ClassTree& train, const 
                    "; add training images, or rename or remove these directories"));
 }
 
-// Null if none of the directories has labels.
-absl::StatusOr<std::shared_ptr<ImageFiles>> OpenTestImages(const ImageFolderPaths& paths,
-                                                           const ClassTree& train,
-                                                           const OpenOptions& options,
-                                                           FoundData& found) {
+// Without classes if none of the directories has labels.
+absl::StatusOr<ClassTree> OpenTestImages(const ImageFolderPaths& paths, const ClassTree& train,
+                                         const OpenOptions& options, FoundData& found) {
   const std::string field = paths.test_required ? "spec.data.test_path" : "spec.data.path";
-  std::shared_ptr<ImageFiles> test;
-  std::string used;
+  ClassTree test;
   for (const std::string& root : paths.tests) {
-    if (test != nullptr) {
+    found.reported.push_back(root);
+    if (!test.classes.empty()) {
       found.warnings.push_back({field,
-                                absl::StrCat(root, ": is not used; the test split is ", used),
+                                absl::StrCat(root, ": is not used; the test split is ", test.root),
                                 "set data.test_path to choose the test split"});
       continue;
     }
@@ -184,14 +189,14 @@ absl::StatusOr<std::shared_ptr<ImageFiles>> OpenTestImages(const ImageFolderPath
           root, ": is unlabelled (no readable image lies in a directory named for a training class",
           tree.classes.empty() ? "" : "; it has only " + tree.classes.front(), ")",
           NearClassHint(train, tree.classes));
-      const std::string remedy = "to evaluate on it, sort its images into class directories";
+      const std::string remedy =
+          "to evaluate on it, sort its images into class directories, or label them in a test.csv";
       if (paths.test_required) return absl::InvalidArgumentError(message + "; " + remedy);
       found.warnings.push_back({field, message + " and is not used", remedy});
       continue;
     }
     ReportSkipped(tree, field, found);
-    used = root;
-    test = std::make_shared<ImageFiles>(std::move(tree), std::move(labels));
+    test = std::move(tree);
   }
   return test;
 }
@@ -204,10 +209,19 @@ absl::StatusOr<FoundData> OpenImageFolder(const ImageFolderPaths& paths,
   GG_ASSIGN_OR_RETURN(const ClassTree tree, IndexClassTree(paths.train, options));
   GG_RETURN_IF_ERROR(ExpectTwoClasses(tree));
   ReportSkipped(tree, "spec.data.path", found);
-  GG_ASSIGN_OR_RETURN(std::vector<int32_t> labels, MatchClasses(tree, tree));
-  const auto train = std::make_shared<ImageFiles>(tree, std::move(labels));
-  GG_ASSIGN_OR_RETURN(const std::shared_ptr<ImageFiles> test,
-                      OpenTestImages(paths, tree, options, found));
+  if (!found.warnings.empty()) {
+    std::string causes;
+    for (const DataWarning& warning : found.warnings) {
+      absl::StrAppend(&causes, causes.empty() ? "" : "; ",
+                      warning.message.substr(tree.root.size() + 2), "; ", warning.remedy);
+    }
+    GG_RETURN_IF_ERROR(RefuseSmallRemainder(tree.root, tree.index->size(),
+                                            tree.loose_images + tree.unreadable_images, causes));
+  }
+  found.class_root = tree.root;
+  found.class_subdirectories = tree.subdirectories;
+  found.reported = paths.unused;
+  GG_ASSIGN_OR_RETURN(ClassTree test, OpenTestImages(paths, tree, options, found));
   if (!paths.unused.empty()) {
     found.warnings.push_back(
         {"spec.data.path",
@@ -215,19 +229,28 @@ absl::StatusOr<FoundData> OpenImageFolder(const ImageFolderPaths& paths,
                       FirstNames(paths.unused, kShownClasses)),
          "name one in data.test_path to evaluate on it, or move its images into a split"});
   }
-  GG_ASSIGN_OR_RETURN(const SampleShape shape, UsualImageShape(*train));
-  Hasher fingerprint;
-  for (ImageFiles* const set : {train.get(), test.get()}) {
-    if (set == nullptr) continue;
-    set->shape = shape;
-    set->classes = std::ssize(tree.classes);
-    for (const std::string& name : tree.classes) set->class_names.push_back(PrintableText(name));
-    GG_RETURN_IF_ERROR(set->AddTo(fingerprint));
-  }
-  found.train = train;
-  found.test = test;
-  found.fingerprint = fingerprint.value();
+  GG_RETURN_IF_ERROR(SetImageSplits(tree, std::move(test), tree.classes, found));
   return found;
+}
+
+absl::Status SetImageSplits(ClassTree train, ClassTree test,
+                            const std::vector<std::string>& classes, FoundData& found) {
+  std::map<absl::string_view, int32_t> numbers;
+  for (const std::string& name : classes) numbers.emplace(name, numbers.size());
+  Hasher fingerprint;
+  for (ClassTree* const tree : {&train, &test}) {
+    if (tree->classes.empty()) continue;
+    std::vector<int32_t> labels;
+    for (const std::string& name : tree->classes) labels.push_back(numbers.at(name));
+    const auto set = std::make_shared<ImageFiles>(std::move(*tree), std::move(labels));
+    GG_ASSIGN_OR_RETURN(set->shape, tree == &train ? UsualImageShape(*set) : found.train->shape);
+    set->classes = std::ssize(classes);
+    for (const std::string& name : classes) set->class_names.push_back(PrintableText(name));
+    GG_RETURN_IF_ERROR(set->AddTo(fingerprint));
+    (tree == &train ? found.train : found.test) = set;
+  }
+  found.fingerprint = fingerprint.value();
+  return absl::OkStatus();
 }
 
 }  // namespace gg

@@ -12,9 +12,11 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "core/status.h"
 #include "worker/data/formats/cache_file.h"
 #include "worker/data/formats/found_data.h"
+#include "worker/data/image/image.h"
 
 namespace gg {
 namespace {
@@ -84,6 +86,35 @@ std::string PathIn(absl::string_view directory, absl::string_view name) {
   return absl::StrCat(directory, absl::EndsWith(directory, "/") ? "" : "/", name);
 }
 
+absl::string_view BaseName(absl::string_view path) {
+  return path.substr(path.rfind('/') + 1);
+}
+
+absl::string_view DirectoryOf(absl::string_view path) {
+  const size_t slash = path.rfind('/');
+  return path.substr(0, slash == path.npos ? 0 : slash);
+}
+
+bool IsWithin(absl::string_view path, absl::string_view directory) {
+  return absl::ConsumePrefix(&path, absl::StripSuffix(directory, "/")) &&
+         (path.empty() || path[0] == '/');
+}
+
+absl::string_view PathBelow(absl::string_view directory, absl::string_view path) {
+  return absl::StripPrefix(absl::StripPrefix(path, directory), "/");
+}
+
+std::optional<TablePath> TableAt(const std::string& path) {
+  struct stat info {};
+  if (stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode)) return std::nullopt;
+  return ParseTablePath(path);
+}
+
+std::string DirectoryOfData(const std::string& path) {
+  const std::optional<TablePath> table = TableAt(path);
+  return table ? table->root : path;
+}
+
 bool HasEnding(absl::string_view name, std::initializer_list<absl::string_view> endings) {
   return std::any_of(endings.begin(), endings.end(), [&](absl::string_view ending) {
     return absl::EndsWithIgnoreCase(name, ending);
@@ -91,22 +122,20 @@ bool HasEnding(absl::string_view name, std::initializer_list<absl::string_view> 
 }
 
 bool HasUnreadableImageExtension(absl::string_view name) {
-  return HasEnding(name, {".gif", ".bmp", ".tif", ".tiff", ".heic", ".heif", ".avif",
-                          ".ppm", ".pgm", ".pbm", ".pnm",  ".jp2",  ".jxl",  ".tga",
-                          ".svg", ".dcm", ".dng", ".cr2",  ".nef",  ".exr",  ".psd"});
+  return HasEnding(name, {".heic", ".heif", ".avif", ".pbm", ".pnm", ".jp2", ".jxl", ".tga", ".svg",
+                          ".dcm", ".dng", ".cr2", ".nef", ".exr", ".psd"});
 }
 
 bool HasImageContent(const std::string& path) {
-  if (HasEnding(path, {".txt", ".xml", ".json", ".csv", ".md", ".cls", ".npy"})) return false;
+  // Raw photographs begin as TIFF does.
+  if (IsDocumentName(path) || HasEnding(path, {".cls", ".npy", ".dng", ".cr2", ".nef", ".arw"}))
+    return false;
   const int descriptor = open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
   if (descriptor < 0) return false;
-  char bytes[12] = {};
+  uint8_t bytes[32] = {};
   const ssize_t n = read(descriptor, bytes, sizeof(bytes));
   close(descriptor);
-  const absl::string_view head(bytes, sizeof(bytes));
-  return n == sizeof(bytes) &&
-         (absl::StartsWith(head, "\xff\xd8\xff") || absl::StartsWith(head, "\x89PNG\r\n\x1a\n") ||
-          (absl::StartsWith(head, "RIFF") && absl::EndsWith(head, "WEBP")));
+  return n > 0 && HasImageSignature({bytes, static_cast<size_t>(n)});
 }
 
 }  // namespace gg

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <initializer_list>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "core/spec/data_paths.h"
 
 namespace gg {
 
@@ -40,14 +42,24 @@ enum class ListingExtent { kWhole, kGlance };  // a glance stops early in a larg
 absl::StatusOr<Listing> ListDirectory(const std::string& directory, ListingExtent extent);
 
 std::string PathIn(absl::string_view directory, absl::string_view name);
+// These take paths as text, without a slash at the end. A directory is within itself.
+absl::string_view BaseName(absl::string_view path);
+absl::string_view DirectoryOf(absl::string_view path);
+bool IsWithin(absl::string_view path, absl::string_view directory);
+absl::string_view PathBelow(absl::string_view directory, absl::string_view path);
+
+// The table that a job's path names, unless a directory has that name.
+std::optional<TablePath> TableAt(const std::string& path);
+// The root of that table, or else the path.
+std::string DirectoryOfData(const std::string& path);
 
 // In any letter case.
 bool HasEnding(absl::string_view name, std::initializer_list<absl::string_view> endings);
 
-// GIF, BMP, TIFF, HEIC and others that there is no decoder for.
+// HEIC, DICOM and others that there is no decoder for.
 bool HasUnreadableImageExtension(absl::string_view name);
 
-// Whether a file begins as JPEG, PNG or WebP do. Annotations (.txt, .xml, ...) are not opened.
+// Whether a file begins as a readable image does. Annotations (.txt, .xml, ...) are not opened.
 bool HasImageContent(const std::string& path);
 
 }  // namespace gg

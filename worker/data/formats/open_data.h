@@ -28,7 +28,7 @@ struct OpenOptions {
   std::function<absl::Status()> may_continue = [] { return absl::OkStatus(); };
 };
 
-// A file or tar member that lies among the samples and is none, such as notes.txt or a GIF.
+// A file or tar member that lies among the samples and is none, such as notes.txt.
 struct SkippedFile {
   std::string name, reason;
 };
@@ -50,6 +50,14 @@ struct OpenedData {
   std::vector<DataWarning> warnings = {};
   int64_t skipped_count = 0;  // hidden and system files are not counted
   std::vector<SkippedFile> skipped = {};
+  std::string why_not_labels = {};  // the targets could not be read as class labels
+  bool binary_targets = false;      // all that were looked at are 0 or 1
+
+  // From the reader, for the checks that all formats share.
+  std::vector<std::string> sources = {};   // files and directories that it has accounted for
+  std::vector<std::string> reported = {};  // unused ones that need no further warning
+  std::string class_root = {};             // its directories are the classes
+  std::vector<std::string> class_subdirectories = {};  // relative to it
 };
 
 // kNotFound: nothing at the path, or no data set there (says what lies there instead, and the

@@ -25,6 +25,7 @@ namespace {
 
 constexpr uint64_t kIndexMagic = 0x3130'5844'4e49'4747;  // "GGINDX01"
 constexpr size_t kCheckedAtOnce = 4 << 20;               // bytes, between releases of pages
+constexpr size_t kWrittenAtOnce = 64 << 10;
 
 struct IndexRow {
   uint64_t offset;
@@ -59,24 +60,32 @@ class IndexWriter final : public IndexBuilder {
 
   absl::Status Finish() {
     for (const IndexRow& row : rows_) Write(ObjectBytes(row));
-    const IndexFooter footer = {kIndexMagic,           name_bytes_,
-                                rows_.size(),          notes_.size(),
-                                skips_.skipped.size(), static_cast<uint64_t>(skips_.skipped_count),
-                                hasher_.value()};
+    const IndexFooter footer = {
+        kIndexMagic,   name_bytes_,           rows_.size(),
+        notes_.size(), skips_.skipped.size(), static_cast<uint64_t>(skips_.skipped_count),
+        Flush()};
     for (const std::string& note : notes_) WriteText(note);
     for (const SkippedFile& file : skips_.skipped) {
       WriteText(file.name);
       WriteText(file.reason);
     }
     Write(ObjectBytes(footer));
-    Write(ObjectBytes(hasher_.value()));
+    Write(ObjectBytes(Flush()));
+    Flush();
     return status_;
   }
 
  private:
   void Write(absl::Span<const uint8_t> bytes) {
-    hasher_.AddBytes(bytes);
-    if (status_.ok()) status_ = append_(bytes);
+    pending_.append(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+    if (pending_.size() >= kWrittenAtOnce) Flush();
+  }
+  // Returns the checksum of all that has been written.
+  uint64_t Flush() {
+    hasher_.AddBytes(TextBytes(pending_));
+    if (status_.ok()) status_ = append_(TextBytes(pending_));
+    pending_.clear();
+    return hasher_.value();
   }
   void WriteText(absl::string_view text) {
     Write(ObjectBytes(uint64_t{text.size()}));
@@ -86,6 +95,7 @@ class IndexWriter final : public IndexBuilder {
   const AppendBytes append_;
   absl::Status status_;
   Hasher hasher_;
+  std::string pending_;
   uint64_t name_bytes_ = 0;
   std::deque<IndexRow> rows_;  // grows without a second copy
   std::vector<std::string> notes_;

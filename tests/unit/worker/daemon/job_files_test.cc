@@ -78,6 +78,16 @@ TEST_F(JobFilesTest, EveryShardOfAPatternAndTheTestSplitMustLieInside) {
   EXPECT_TRUE(absl::IsPermissionDenied(CheckJobFiles(spec, In("jobs"))));
 }
 
+TEST_F(JobFilesTest, TheImagesOfATableMustLieInside) {
+  fs::create_directory(In("jobs/meta"));
+  JobSpec spec;
+  for (const char* table : {"jobs/meta/train.txt", "jobs/meta/a.csv#label", "jobs/meta/a.csv/"}) {
+    spec.data.path = In(table);
+    EXPECT_EQ(CheckJobFiles(spec, In("jobs")), absl::OkStatus());
+    EXPECT_TRUE(absl::IsPermissionDenied(CheckJobFiles(spec, In("jobs/meta")))) << table;
+  }
+}
+
 TEST_F(JobFilesTest, AConfinedWorkerFetchesOnlyAllowedUrls) {
   const auto allowed = [&](const std::string& url, const std::string& folder,
                            const std::vector<std::string>& prefixes) {

@@ -5,13 +5,14 @@
 #include <filesystem>
 #include <initializer_list>
 #include <map>
+#include <set>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "core/status.h"
 #include "worker/data/formats/found_data.h"
+#include "worker/data/formats/name_words.h"
 
 namespace gg {
 namespace {
@@ -24,18 +25,7 @@ enum class ArraySplit { kTrain, kUnnamed, kTest, kValidation };
 
 // In lower case. "X_train", "trainX" and "xtrain" each have the words x and train.
 Words WordsOfArrayName(absl::string_view name) {
-  Words words;
-  char last = ' ';
-  for (const char c : name) {
-    if (absl::ascii_isalnum(c)) {
-      if (!absl::ascii_isalnum(last) || absl::ascii_isdigit(last) != absl::ascii_isdigit(c) ||
-          (absl::ascii_islower(last) && absl::ascii_isupper(c))) {
-        words.emplace_back();
-      }
-      words.back() += absl::ascii_tolower(c);
-    }
-    last = c;
-  }
+  Words words = WordsOf(name);
   for (size_t i = 0, count = words.size(); i < count; ++i) {
     for (const char* letter : {"x", "y"}) {
       absl::string_view rest = words[i];
@@ -123,6 +113,15 @@ absl::Status PairingError(const std::string& path, const std::vector<ArrayLocati
 }
 
 }  // namespace
+
+bool HasInputsAndLabels(const std::vector<ArrayLocation>& arrays) {
+  std::map<std::string, size_t> arrays_in_file;
+  for (const ArrayLocation& array : arrays) ++arrays_in_file[array.path];
+  std::set<ArrayRole> roles;
+  for (const ArrayLocation& array : arrays)
+    roles.insert(RoleOfArray(array, arrays_in_file[array.path]));
+  return roles.contains(ArrayRole::kInputs) && roles.contains(ArrayRole::kLabels);
+}
 
 absl::StatusOr<PairedArrays> PairArrays(const std::string& path,
                                         const std::vector<ArrayLocation>& arrays) {

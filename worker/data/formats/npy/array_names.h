@@ -27,6 +27,8 @@ struct PairedArrays {
   std::vector<DataWarning> warnings;
 };
 
+bool HasInputsAndLabels(const std::vector<ArrayLocation>& arrays);
+
 // `arrays` are those at `path`. kInvalidArgument: inputs or labels are missing or ambiguous; lists
 // the arrays and the names to use.
 absl::StatusOr<PairedArrays> PairArrays(const std::string& path,

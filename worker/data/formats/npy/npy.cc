@@ -192,31 +192,6 @@ absl::Status CheckSplitsAgree(const NpyDataset& train, const NpyDataset& test) {
   return train.targets == test.targets ? absl::OkStatus() : differ(train.y(), test.y());
 }
 
-// Whole numbers are always taken as classes, but counts and prices make many sparse ones.
-void WarnOfSparseClasses(const std::vector<std::shared_ptr<NpyDataset>>& splits, FoundData& found) {
-  constexpr int64_t kMaxUnsuspiciousClasses = 10;
-  const NpyArray& y = splits.front()->y();
-  if (y.header().row_values() > 1) return;
-  std::vector<bool> seen;
-  int64_t samples = 0;
-  for (const auto& split : splits) {
-    samples += split->size();
-    for (int64_t i = 0; i < split->size(); ++i) {
-      const auto label = static_cast<size_t>(split->label(i));
-      if (label >= seen.size()) seen.resize(label + 1);
-      seen[label] = true;
-    }
-  }
-  const int64_t classes = std::ssize(seen), empty = std::count(seen.begin(), seen.end(), false);
-  if (classes <= kMaxUnsuspiciousClasses || (4 * empty <= classes && 2 * classes <= samples))
-    return;
-  found.warnings.push_back(
-      {"spec.data.path",
-       absl::StrCat(y.name(), ": whole numbers are taken as class labels, which gives ", classes,
-                    " classes (", empty, " empty) for ", samples, " samples"),
-       "for regression, save the targets as floats and set model.loss to mean-squared-error"});
-}
-
 }  // namespace
 
 absl::StatusOr<FoundData> OpenNpy(const DataSpec& spec, const OpenOptions& options) {
@@ -231,9 +206,15 @@ absl::StatusOr<FoundData> OpenNpy(const DataSpec& spec, const OpenOptions& optio
   const bool has_targets = options.float_targets &&
                            (train.y().header().kind == 'f' || train.y().header().shape.size() > 1);
 
+  FoundData found;
   int64_t classes = !has_targets && spec.classes != DataSpec().classes ? spec.classes : 0;
   for (const auto& split : splits) {
     if (has_targets) {
+      const absl::Status labels = NpyDataset(*split).LoadLabels(options);
+      if (found.why_not_labels.empty() && absl::IsInvalidArgument(labels)) {  // without its remedy
+        found.why_not_labels =
+            std::string(labels.message().substr(0, labels.message().rfind("; ")));
+      }
       split->classes = split->targets = static_cast<int64_t>(split->y().header().row_values());
     } else {
       GG_RETURN_IF_ERROR(split->LoadLabels(options));
@@ -247,7 +228,6 @@ absl::StatusOr<FoundData> OpenNpy(const DataSpec& spec, const OpenOptions& optio
         kMaxRecordBytes >> 20, " MiB; the first dimension must count the samples"));
   }
 
-  FoundData found;
   for (const auto& split : splits) {
     split->classes = classes;
     GG_ASSIGN_OR_RETURN(found.fingerprint, split->Fingerprint(found.fingerprint));
@@ -258,7 +238,7 @@ absl::StatusOr<FoundData> OpenNpy(const DataSpec& spec, const OpenOptions& optio
   found.integer_features =
       train.encoding == RecordEncoding::kFloats && (kind == 'i' || kind == 'u');
   found.warnings = paired.warnings;
-  if (!has_targets) WarnOfSparseClasses(splits, found);
+  for (const ArrayLocation& array : arrays) found.sources.push_back(array.path);
   for (const SkippedFile& array : paired.unused) NoteSkipped(found, array.name, array.reason);
   return found;
 }

@@ -21,7 +21,9 @@
 #include "worker/data/formats/cache_file.h"
 #include "worker/data/formats/formats.h"
 #include "worker/data/formats/idx_names.h"
+#include "worker/data/formats/name_words.h"
 #include "worker/data/formats/registry/unreadable.h"
+#include "worker/data/formats/table/table_files.h"
 
 namespace gg {
 namespace {
@@ -57,7 +59,15 @@ absl::Status OtherFormat(const DataSpec& spec, const Sighting& set) {
                                           "; set data.format: ", set.format, " (or auto)"));
 }
 
-absl::StatusOr<Sighting> OnlySet(const DataSpec& spec, const std::vector<Sighting>& sets) {
+absl::StatusOr<Sighting> OnlySet(const DataSpec& spec, std::vector<Sighting> sets) {
+  const auto is_masks = [](const Sighting& set) {
+    return set.format == "image-folder" && IsMaskName(BaseName(set.path));
+  };
+  if (sets.size() == 2 && absl::c_any_of(sets, [&](const Sighting& set) {
+        return IsStorageName(BaseName(set.path)) && !is_masks(set);
+      })) {
+    std::erase_if(sets, is_masks);
+  }
   if (sets.size() == 1) return sets.front();
   std::vector<std::string> names;
   for (const Sighting& set : sets) names.push_back(absl::StrCat(set.path, " (", set.format, ")"));
@@ -76,13 +86,13 @@ absl::StatusOr<Sighting> IdentifyFile(const DataSpec& spec) {
   Sighting set = {"", spec.path};
   if (IsIdxName(name)) set.format = "idx";
   if (HasEnding(name, {".npy", ".npz"})) set.format = "npy";
-  if (HasEnding(name, {".tar"}) && !IsPlainTarArchive(spec.path)) set.format = "webdataset";
+  if (IsShardName(name) && KindOfTar(spec.path) != TarKind::kArchive) set.format = "webdataset";
   if (!set.format.empty()) {
     if (Wanted(spec, set)) return set;
     return OtherFormat(spec, set);
   }
   if (const auto hint = UnreadableFileHint(name)) {
-    if (spec.format != "webdataset" || !HasEnding(name, {".tar"})) {
+    if (spec.format != "webdataset" || !IsShardName(name)) {
       return absl::InvalidArgumentError(absl::StrCat(spec.path, ": ", *hint));
     }
   }
@@ -101,17 +111,30 @@ class DataSearch {
     GG_ASSIGN_OR_RETURN(Listing top, ListDirectory(spec_.path, ListingExtent::kWhole));
     survey_.SetListing(spec_.path, std::move(top));
     Enqueue(spec_.path, false);
-    std::vector<Sighting> weak;
-    for (int depth = 0; depth <= kMaxSearchDepth; ++depth) {
+    std::vector<Sighting> weak;  // the least deep of those with the best evidence
+    // A doubled directory adds no depth.
+    for (int depth = 0; !next_.empty(); depth += next_.size() > 1) {
       std::vector<Sighting> sure, doubtful;
       for (const Place& place : std::exchange(next_, {})) {
         GG_RETURN_IF_ERROR(options_.may_continue());
         for (Sighting& set : Visit(place, depth < kMaxSearchDepth)) {
-          (set.evidence == Sighting::Evidence::kWeak ? doubtful : sure).push_back(std::move(set));
+          if (set.evidence > Sighting::Evidence::kWeak) {
+            sure.push_back(std::move(set));
+          } else if (doubtful.empty() || set.evidence == doubtful[0].evidence) {
+            doubtful.push_back(std::move(set));
+          } else if (set.evidence > doubtful[0].evidence) {
+            doubtful = {std::move(set)};
+          }
         }
       }
       if (!sure.empty()) return OnlySet(spec_, sure);
-      if (weak.empty()) weak = std::move(doubtful);
+      if (weak.empty() || (!doubtful.empty() && doubtful[0].evidence > weak[0].evidence))
+        weak = std::move(doubtful);
+    }
+    const Sighting flat = {"image-folder", spec_.path, Sighting::Evidence::kTables};
+    if ((weak.empty() || weak[0].evidence < flat.evidence) && HasImagesAndTables()) {
+      if (Wanted(spec_, flat)) return flat;
+      other_ = other_.value_or(flat);
     }
     if (!weak.empty()) return OnlySet(spec_, weak);
     return NothingFound();
@@ -144,8 +167,8 @@ class DataSearch {
       }
       if (Wanted(spec_, set)) {
         wanted.push_back(std::move(set));
-      } else if (!other_.has_value() || (other_->evidence == Sighting::Evidence::kWeak &&
-                                         set.evidence != Sighting::Evidence::kWeak)) {
+      } else if (!other_.has_value() || (other_->evidence <= Sighting::Evidence::kWeak &&
+                                         set.evidence > other_->evidence)) {
         other_ = std::move(set);
       }
     }
@@ -157,6 +180,11 @@ class DataSearch {
       Enqueue(PathIn(place.path, name), in_class);
     }
     return wanted;
+  }
+
+  bool HasImagesAndTables() {
+    return absl::c_any_of(searched_, [&](const auto& path) { return survey_.HoldsImages(path); }) &&
+           !FindTables(spec_.path, survey_.TableDirectories(spec_.path, "")).empty();
   }
 
   absl::Status NothingFound() {
@@ -178,6 +206,17 @@ class DataSearch {
   std::optional<Sighting> other_;  // the first set of another format
 };
 
+absl::StatusOr<Sighting> FindImagesOf(const TablePath& table, const DataSpec& spec,
+                                      const OpenOptions& options) {
+  GG_RETURN_IF_ERROR(DataFile::Open(table.file).status());
+  DataSpec root = spec;
+  root.format = "image-folder";
+  root.path = table.root;
+  const Sighting flat = {root.format, root.path, Sighting::Evidence::kTables};
+  if (!Wanted(spec, flat)) return OtherFormat(spec, flat);
+  return DataSearch(root, options).Run().value_or(flat);
+}
+
 }  // namespace
 
 absl::StatusOr<Sighting> DiscoverData(const DataSpec& spec, const OpenOptions& options) {
@@ -187,13 +226,16 @@ absl::StatusOr<Sighting> DiscoverData(const DataSpec& spec, const OpenOptions& o
         absl::StrCat("data.path is empty; set it to the directory that holds ", expected.what, "; ",
                      expected.remedy));
   }
+  if (const std::optional<TablePath> table = TableAt(spec.path))
+    return FindImagesOf(*table, spec, options);
   struct stat info {};
   if (!IsUrl(spec.path) && stat(spec.path.c_str(), &info) == 0) {
     return S_ISDIR(info.st_mode) ? DataSearch(spec, options).Run() : IdentifyFile(spec);
   }
   const int error = errno;
   if (IsUrl(spec.path) || (absl::StrContains(spec.path, '{') &&
-                           (spec.format == "webdataset" || absl::StrContains(spec.path, ".tar")))) {
+                           (spec.format == "webdataset" || absl::StrContains(spec.path, ".tar") ||
+                            IsShardName(spec.path)))) {
     const Sighting shards = {"webdataset", spec.path};
     if (Wanted(spec, shards)) return shards;
     return absl::InvalidArgumentError(absl::StrCat(

@@ -20,7 +20,10 @@
 #include "worker/data/formats/image_folder.h"
 #include "worker/data/formats/npy/npy.h"
 #include "worker/data/formats/registry/discovery.h"
+#include "worker/data/formats/registry/plausibility.h"
 #include "worker/data/formats/registry/subset.h"
+#include "worker/data/formats/registry/unused_files.h"
+#include "worker/data/formats/table/table_folder.h"
 #include "worker/data/formats/webdataset/webdataset.h"
 
 namespace gg {
@@ -40,25 +43,43 @@ absl::StatusOr<FoundData> OpenSynthetic(const DataSpec& spec, const OpenOptions&
   return found;
 }
 
-absl::StatusOr<FoundData> OpenImages(const DataSpec& spec, const OpenOptions& options) {
-  GG_ASSIGN_OR_RETURN(ImageFolderPaths paths, Survey().ImageSplitsIn(spec.path));
-  if (!spec.test_path.empty()) {
-    if (IsUrl(spec.test_path)) {
-      return absl::InvalidArgumentError(
-          "data.test_path is a URL, but image folders must be local; name a directory");
-    }
-    paths.tests = {spec.test_path};
+absl::StatusOr<FoundData> OpenImages(const DataSpec& spec, const Sighting& set,
+                                     const OpenOptions& options) {
+  if (IsUrl(spec.test_path)) {
+    return absl::InvalidArgumentError(
+        "data.test_path is a URL, but image folders must be local; name a directory");
+  }
+  Survey survey;
+  ImageFolderPaths paths;
+  if (set.evidence != Sighting::Evidence::kTables) {
+    GG_ASSIGN_OR_RETURN(paths, survey.ImageSplitsIn(set.path));
+  }
+  paths.searched = survey.TableDirectories(DirectoryOfData(spec.path), paths.train);
+  std::vector<std::string> replaced;
+  if (!spec.test_path.empty() && !TableAt(spec.test_path)) {
+    replaced = std::exchange(paths.tests, {survey.Unwrapped(spec.test_path)});
     paths.test_required = true;
     std::erase_if(paths.unused, [&](const std::string& path) {
-      return absl::StartsWith(CanonicalPath(spec.test_path) + "/", CanonicalPath(path) + "/");
+      return IsWithin(CanonicalPath(spec.test_path), CanonicalPath(path));
     });
   }
-  return OpenImageFolder(paths, options);
+  GG_ASSIGN_OR_RETURN(FoundData found, OpenImagesWithTables(spec, paths, options));
+  absl::c_copy(replaced, std::back_inserter(found.reported));
+  return found;
+}
+
+// For a reader that needs only the place where its set was found.
+template <auto kOpen>
+absl::StatusOr<FoundData> OpenAt(const DataSpec& spec, const Sighting& set,
+                                 const OpenOptions& options) {
+  DataSpec located = spec;
+  located.path = set.path;
+  return kOpen(located, options);
 }
 
 struct Format {
   absl::string_view name;
-  absl::StatusOr<FoundData> (*open)(const DataSpec&, const OpenOptions&);
+  absl::StatusOr<FoundData> (*open)(const DataSpec&, const Sighting&, const OpenOptions&);
   // Released workers and checkpoints rely on two rules for these formats: a limit keeps the first
   // samples, and the fingerprint is PixelFingerprint.
   bool hashed_whole = false;
@@ -68,12 +89,12 @@ struct Format {
 // To add a format: its reader, a line here, and its signs in Survey::SetsIn.
 constexpr Format kFormats[] = {
     {.name = "image-folder", .open = OpenImages, .takes_test_path = true},
-    {.name = "webdataset", .open = OpenWebDataset, .takes_test_path = true},
-    {.name = "npy", .open = OpenNpy},
-    {.name = "idx", .open = OpenIdx, .hashed_whole = true},
-    {.name = "cifar10", .open = OpenCifar10, .hashed_whole = true},
-    {.name = "cifar100", .open = OpenCifar100, .hashed_whole = true},
-    {.name = "synthetic", .open = OpenSynthetic, .hashed_whole = true},
+    {.name = "webdataset", .open = OpenAt<OpenWebDataset>, .takes_test_path = true},
+    {.name = "npy", .open = OpenAt<OpenNpy>},
+    {.name = "idx", .open = OpenAt<OpenIdx>, .hashed_whole = true},
+    {.name = "cifar10", .open = OpenAt<OpenCifar10>, .hashed_whole = true},
+    {.name = "cifar100", .open = OpenAt<OpenCifar100>, .hashed_whole = true},
+    {.name = "synthetic", .open = OpenAt<OpenSynthetic>, .hashed_whole = true},
 };
 
 const Format* FormatNamed(absl::string_view name) {
@@ -113,7 +134,7 @@ void WarnOfTestSibling(const std::string& path, const Format& format, OpenedData
   data.warnings.push_back({"spec.data.path",
                            absl::StrCat(PathIn(parent, tests.front()), " is not used; a share of ",
                                         path, " is held out instead"),
-                           format.takes_test_path
+                           !format.hashed_whole
                                ? absl::StrCat("set data.path to ", parent, " to use it")
                                : "put the files of both splits into one directory"});
 }
@@ -124,7 +145,7 @@ std::vector<std::string> LostClasses(const std::vector<int64_t>& before, const D
   std::vector<std::string> lost;
   for (size_t label = 0; label < before.size(); ++label) {
     if (before[label] == 0 || after[label] > 0) continue;
-    lost.push_back(set.class_names.empty() ? absl::StrCat(label) : set.class_names[label]);
+    lost.push_back(LabelName(set, static_cast<int32_t>(label)));
   }
   return lost;
 }
@@ -275,7 +296,32 @@ absl::StatusOr<uint64_t> CachedPixelFingerprint(const OpenedData& data, const st
   return words[0];
 }
 
-absl::StatusOr<OpenedData> FindAndOpen(const DataSpec& spec, const OpenOptions& options) {
+// Before a share is held out, and before the limits.
+absl::Status CheckWhole(const DataSpec& spec, const Sighting& set, OpenedData& data,
+                        const OpenOptions& options) {
+  CheckClassesAndLabels(data);
+  // Otherwise the first bad record fails the job.
+  if (spec.bad_records == "skip" && data.train->encoding == RecordEncoding::kImage) {
+    GG_ASSIGN_OR_RETURN(const auto readable, ProbeImageShapes(*data.train));
+    GG_RETURN_IF_ERROR(
+        RefuseSmallRemainder(DisplayPath(spec.path), std::ssize(readable),
+                             std::min(data.train->size(), kProbedImages) - std::ssize(readable),
+                             "they cannot be read; `ggctl data inspect DIR` lists them",
+                             "of the images that were tried"));
+  }
+  std::error_code ignored;
+  if (!std::filesystem::is_directory(spec.path, ignored)) return absl::OkStatus();
+  return CountUnusedFiles(spec.path, set.path, data, options);
+}
+
+absl::StatusOr<OpenedData> FindAndOpen(DataSpec spec, const OpenOptions& options) {
+  // Paths are compared as text.
+  for (std::string* const path : {&spec.path, &spec.test_path}) {
+    if (path->empty() || HasScheme(*path)) continue;
+    std::error_code ignored;
+    *path = std::filesystem::absolute(*path, ignored);
+    while (path->size() > 1 && path->back() == '/') path->pop_back();
+  }
   GG_RETURN_IF_ERROR(CheckDataFields(spec));
   const bool synthetic = spec.format == "synthetic";
   Sighting set = {spec.format, spec.path};
@@ -288,9 +334,7 @@ absl::StatusOr<OpenedData> FindAndOpen(const DataSpec& spec, const OpenOptions& 
         absl::StrCat("data.test_path is for image-folder and webdataset, but the data has format ",
                      format.name, "; remove it, and keep both splits under data.path"));
   }
-  DataSpec located = spec;
-  located.path = set.path;
-  GG_ASSIGN_OR_RETURN(OpenedData data, format.open(located, options));
+  GG_ASSIGN_OR_RETURN(OpenedData data, format.open(spec, set, options));
   data.format = set.format;
   if (data.test != nullptr && data.test->shape != data.train->shape) {
     return absl::InvalidArgumentError(absl::StrCat(
@@ -303,6 +347,7 @@ absl::StatusOr<OpenedData> FindAndOpen(const DataSpec& spec, const OpenOptions& 
                                           format.name, " data has ", data.train->classes),
                              "remove data.classes, or check data.path"});
   }
+  if (!synthetic) GG_RETURN_IF_ERROR(CheckWhole(spec, set, data, options));
   WarnOfPixelScale(spec, data);
   GG_RETURN_IF_ERROR(WarnOfImageSize(spec, data));
 
@@ -311,6 +356,8 @@ absl::StatusOr<OpenedData> FindAndOpen(const DataSpec& spec, const OpenOptions& 
     GG_RETURN_IF_ERROR(HoldOut(spec, options.seed, data, choice));
     WarnOfTestSibling(set.path, format, data);
   }
+  if (!synthetic)
+    GG_RETURN_IF_ERROR(CheckRecords(data, IsUrl(spec.path) || IsUrl(spec.test_path), options));
   const bool stratified = spec.subset == "auto" ? !format.hashed_whole : spec.subset != "first";
   for (const Split split : {Split::kTrain, Split::kTest}) {
     ApplyLimit(spec, stratified, options.seed, split, data, choice);
@@ -350,7 +397,9 @@ absl::StatusOr<OpenedData> OpenData(const DataSpec& spec, const OpenOptions& opt
     warning.message = PrintableText(warning.message);
     warning.remedy = PrintableText(warning.remedy);
   }
-  for (SkippedFile& file : data->skipped) file.name = PrintableText(file.name);
+  for (SkippedFile& file : data->skipped)
+    file = {PrintableText(file.name), PrintableText(file.reason)};
+  data->sources = data->reported = data->class_subdirectories = {};
   return data;
 }
 

@@ -21,6 +21,7 @@ class SubsetView final : public Dataset {
     return source_->Read(InSource(i), record);
   }
   std::string Name(int64_t i) const override { return source_->Name(InSource(i)); }
+  uint64_t Length(int64_t i) const override { return source_->Length(InSource(i)); }
 
  private:
   int64_t InSource(int64_t i) const { return samples_[static_cast<size_t>(i)]; }

@@ -5,15 +5,19 @@
 #include <array>
 #include <charconv>
 #include <filesystem>
+#include <set>
 #include <tuple>
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/first_names.h"
+#include "worker/data/formats/byte_stream.h"
 #include "worker/data/formats/cache_file.h"
 #include "worker/data/formats/found_data.h"
 #include "worker/data/formats/idx_names.h"
+#include "worker/data/formats/name_words.h"
+#include "worker/data/formats/npy/array_names.h"
 #include "worker/data/formats/webdataset/webdataset.h"
 
 namespace gg {
@@ -29,30 +33,48 @@ bool IsPlainSplitName(absl::string_view name) {
                         [&](const char* word) { return absl::EqualsIgnoreCase(name, word); });
 }
 
+// As "train" is beside "test", and "bullet_train" is not beside "test_tube".
+bool IsPairedSplit(const std::string& name, const std::vector<std::string>& siblings) {
+  return SplitNamed(name) &&
+         absl::c_any_of(siblings, [&](const auto& other) { return AreSplitPair(name, other); });
+}
+
 }  // namespace
 
-bool IsPlainTarArchive(const std::string& path) {
+TarKind KindOfTar(const std::string& path) {
+  constexpr uint64_t kMaxUnpackedBytes = 16 << 20;
   const auto file = DataFile::Open(path);
-  if (!file.ok()) return false;
+  if (!file.ok()) return TarKind::kUnknown;
+  const bool packed = !HasEnding(path, {".tar"});
+  const auto stream = packed ? ByteStream::OverFile(*file).value_or(nullptr) : nullptr;
   std::array<uint8_t, 512> block;
+  const auto read_header = [&](uint64_t at) {
+    if (stream == nullptr) return (*file)->ReadAt(at, absl::MakeSpan(block)).ok();
+    return at < kMaxUnpackedBytes && stream->Skip(at - stream->offset(), "").ok() &&
+           stream->Read(absl::MakeSpan(block), "").ok();
+  };
   const char* const header = reinterpret_cast<const char*>(block.data());
-  std::vector<std::string> keys;
-  uint64_t offset = 0;
-  for (int i = 0; i < kMaxProbedMembers && (*file)->ReadAt(offset, absl::MakeSpan(block)).ok();
-       ++i) {
+  std::set<std::string> images, labels;
+  uint64_t offset = 0, files = 0;
+  for (int i = 0; i < kMaxProbedMembers && read_header(offset); ++i) {
     uint64_t size = 0;  // octal, at byte 124 of a header; the type is at 156
     if (std::from_chars(header + 124, header + 136, size, 8).ec != std::errc()) break;
     offset += block.size() + (size + block.size() - 1) / block.size() * block.size();
     const std::string name(header, std::find(header, header + 100, '\0'));
     const size_t base = name.rfind('/') + 1;
     if ((header[156] != '0' && header[156] != '\0') || IsHiddenName(name.substr(base))) continue;
-    // A sample's members share all up to the first dot, but so do cat.1.jpg and cat.2.jpg.
-    std::string key = name.substr(0, name.find('.', base));
-    if (HasEnding(name, {".cls", ".json"})) return false;
-    if (!HasImageExtension(name) && !keys.empty() && keys.back() == key) return false;
-    keys.push_back(std::move(key));
+    if (HasEnding(name, {".cls"})) return TarKind::kShard;
+    const std::string key = name.substr(0, name.find('.', base));
+    if (HasImageExtension(name)) images.insert(key);
+    // A header holds only the beginning of a long name.
+    if (HasEnding(name, {".json", ".txt", ".label"}) || name.size() >= 99) labels.insert(key);
+    // A download of images with captions looks alike, and often lies beside what it unpacks to.
+    if (images.contains(key) && labels.contains(key))
+      return packed ? TarKind::kUnknown : TarKind::kShard;
+    ++files;
   }
-  return keys.size() >= 2;
+  return (packed || files >= 2) && labels.size() * 2 <= files ? TarKind::kArchive
+                                                              : TarKind::kUnknown;
 }
 
 const Listing& Survey::List(const std::string& directory) {
@@ -89,12 +111,39 @@ bool Survey::HoldsImages(const std::string& directory) {
   return false;
 }
 
-bool Survey::HoldsShards(const std::string& directory) {
+// The most shard-like of its first tar files, and of those in its training directories.
+TarKind Survey::TarsIn(const std::string& directory, int depth) {
+  TarKind kind = TarKind::kArchive;
   size_t probed = 0;
-  return absl::c_any_of(List(directory).files, [&](const std::string& name) {
-    return HasEnding(name, {".tar"}) && probed++ < kMaxProbedTars &&
-           !IsPlainTarArchive(PathIn(directory, name));
-  });
+  for (const std::string& name : List(directory).files) {
+    if (kind == TarKind::kShard || !IsShardName(name) || probed++ >= kMaxProbedTars) continue;
+    kind = std::max(kind, KindOfTar(PathIn(directory, name)));
+  }
+  if (depth == 2) return kind;
+  const auto below =
+      depth == 0 ? SplitDirectories(directory, Split::kTrain) : List(directory).directories;
+  for (const std::string& name : absl::MakeSpan(below).subspan(0, kMaxProbedTars)) {
+    kind = std::max(kind, TarsIn(PathIn(directory, name), depth + 1));
+  }
+  return kind;
+}
+
+void Survey::AddArrays(const std::string& directory, std::vector<Sighting>& sets) {
+  const auto holds_arrays = [&](const std::string& path) {
+    return absl::c_any_of(List(path).files, [](const auto& name) {
+      return HasEnding(name, {".npy", ".npz"});
+    });
+  };
+  if (!holds_arrays(directory) &&
+      absl::c_none_of(SplitDirectories(directory, Split::kTrain),
+                      [&](const auto& name) { return holds_arrays(PathIn(directory, name)); })) {
+    return;
+  }
+  // The reader reports a file that cannot be listed.
+  const auto arrays = ListArrays(directory, {});
+  sets.push_back({"npy", directory,
+                  !arrays.ok() || HasInputsAndLabels(*arrays) ? Sighting::Evidence::kNames
+                                                              : Sighting::Evidence::kStray});
 }
 
 std::vector<std::string> Survey::ImageDirectories(const std::string& directory) {
@@ -107,13 +156,35 @@ std::vector<std::string> Survey::ImageDirectories(const std::string& directory) 
 }
 
 // Unzipping often doubles a directory: seg_train/seg_train/CLASS.
-std::string Survey::Unwrapped(const std::string& split_directory) {
-  const Listing& listing = List(split_directory);
-  if (listing.directories.size() != 1 || listing.images > 0) return split_directory;
-  const std::string inner = PathIn(split_directory, listing.directories.front());
-  const bool wrapper = SplitNamed(listing.directories.front()) ||
-                       absl::EqualsIgnoreCase(listing.directories.front(), "images");
-  return wrapper && List(inner).images == 0 ? inner : split_directory;
+std::string Survey::Unwrapped(std::string split_directory) {
+  for (size_t depth = 0; depth < kMaxProbedNested; ++depth) {
+    const Listing& listing = List(split_directory);
+    if (listing.directories.size() != 1 || listing.images > 0) break;
+    const std::string& name = listing.directories.front();
+    const std::string inner = PathIn(split_directory, name);
+    const bool wrapper = SplitNamed(name) || IsStorageName(name) ||
+                         absl::StrContains(split_directory + "/", absl::StrCat("/", name, "/"));
+    if (!wrapper || List(inner).images > 0) break;
+    split_directory = inner;
+  }
+  return split_directory;
+}
+
+std::vector<std::string> Survey::TableDirectories(const std::string& top,
+                                                  const std::string& classes) {
+  std::vector<std::string> paths = {top};
+  for (size_t i = 0; i < paths.size(); ++i) {
+    const std::vector<std::string>& names = List(paths[i]).directories;
+    const bool any = classes.empty() || (paths[i] == classes && !WhyNotClasses(names).empty());
+    for (const std::string& name : names) {
+      const std::string path = PathIn(paths[i], name);
+      if (IsWithin(classes, path) ||
+          (paths.size() < kMaxProbedClasses && (any || SplitNamed(name) || IsStorageName(name)))) {
+        paths.push_back(path);
+      }
+    }
+  }
+  return paths;
 }
 
 // A directory "train" is a split if it holds class directories; otherwise it may be a class.
@@ -122,8 +193,7 @@ std::vector<std::string> Survey::TrainingSplits(const std::string& directory) {
   for (const std::string& name : SplitDirectories(directory, Split::kTrain)) {
     const std::string path = Unwrapped(PathIn(directory, name));
     const std::vector<std::string> classes = ImageDirectories(path);
-    const bool flat = classes.size() == 1 &&
-                      (SplitNamed(classes[0]) || absl::EqualsIgnoreCase(classes[0], "images"));
+    const bool flat = classes.size() == 1 && (SplitNamed(classes[0]) || IsStorageName(classes[0]));
     if (classes.empty() || flat) continue;
     if (IsPlainSplitName(name)) {
       paths = {path};
@@ -131,10 +201,19 @@ std::vector<std::string> Survey::TrainingSplits(const std::string& directory) {
     }
     paths.push_back(path);
   }
-  if (paths.empty() || !SplitDirectories(directory, Split::kTest).empty()) return paths;
+  if (paths.empty()) return paths;
   // bus/1.jpg, car/1.jpg and train/steam/1.jpg are three classes.
+  const std::vector<std::string>& names = List(directory).directories;
+  if (absl::c_any_of(names, [&](const auto& name) {
+        return IsPairedSplit(name, names) ||
+               (SplitNamed(name) == Split::kTest && IsStorageName(name));
+      }))
+    return paths;
+  const bool plain = IsStorageName(PathBelow(directory, paths.front()));
   const auto other_classes = absl::c_count_if(ImageDirectories(directory), [&](const auto& name) {
-    return !SplitNamed(name) && List(PathIn(directory, name)).images > 0;
+    const std::string path = PathIn(directory, name);
+    return !IsWithin(paths.front(), path) && !IsStorageName(name) &&
+           (!plain || List(path).images > 0);
   });
   if (other_classes >= 2) paths.clear();
   return paths;
@@ -158,15 +237,17 @@ void Survey::AddImageFolder(const std::string& directory, absl::string_view form
                      });
   for (const std::string& name : names) {
     const std::string path = PathIn(directory, name);
-    splits += SplitNamed(name).has_value();
+    splits += IsPairedSplit(name, names);
     direct += List(path).images > 0;
     const std::vector<std::string> inner = ImageDirectories(path);
-    class_roots += inner.size() >= 2;
+    class_roots += inner.size() > 3 || (inner.size() >= 2 && WhyNotClasses(inner).empty());
     set_below |= !TrainingSplits(path).empty() || absl::c_any_of(inner, [&](const auto& below) {
       return !TrainingSplits(PathIn(path, below)).empty();
     });
   }
   if (names.size() < 2 || (splits >= 2 && 2 * splits > names.size())) return;
+  // images/CLASS beside masks/CLASS or docs/figure.png.
+  if (direct < 2 && class_roots > 0 && names.size() <= 4 && !WhyNotClasses(names).empty()) return;
   // a/x/1.jpg, a/y/1.jpg, b/x/1.jpg, ... are two classes or two data sets: the job must tell.
   const bool told =
       format == "image-folder" ||
@@ -183,10 +264,6 @@ std::vector<Sighting> Survey::SetsIn(const std::string& directory, absl::string_
     return absl::c_binary_search(listing.files, name) ||
            absl::c_binary_search(listing.files, name + ".gz");
   };
-  const auto count = [&](absl::string_view ending) {
-    return absl::c_count_if(listing.files,
-                            [&](const std::string& name) { return HasEnding(name, {ending}); });
-  };
   std::vector<Sighting> sets;
   const auto add = [&](const char* name, bool sure, bool possible) {
     if (sure || (possible && format == name)) sets.push_back({name, directory});
@@ -197,19 +274,14 @@ std::vector<Sighting> Survey::SetsIn(const std::string& directory, absl::string_
   add("cifar10", has("data_batch_1.bin") || has("test_batch.bin"), false);
   add("cifar100", has("train.bin") && (has("test.bin") || has("fine_label_names.txt")),
       has("train.bin") || has("test.bin"));
-  const bool shards =
-      HoldsShards(directory) ||
-      absl::c_any_of(SplitDirectories(directory, Split::kTrain),
-                     [&](const auto& name) { return HoldsShards(PathIn(directory, name)); });
-  if (shards || has(std::string(kIncompleteConversionFile))) {
+  const TarKind tars = TarsIn(directory, 0);
+  if (tars == TarKind::kShard || has(std::string(kIncompleteConversionFile))) {
     sets.push_back({"webdataset", directory});
-  } else if (format == "webdataset" && count(".tar") > 0) {
-    sets.push_back({"webdataset", directory, Sighting::Evidence::kWeak});
+  } else if (tars == TarKind::kUnknown ||
+             (format == "webdataset" && absl::c_any_of(listing.files, IsShardName))) {
+    sets.push_back({"webdataset", directory, Sighting::Evidence::kStray});
   }
-  if (const auto arrays = count(".npy") + 2 * count(".npz"); arrays > 0) {
-    sets.push_back(
-        {"npy", directory, arrays > 1 ? Sighting::Evidence::kNames : Sighting::Evidence::kWeak});
-  }
+  AddArrays(directory, sets);
   AddImageFolder(directory, format, sets);
   return sets;
 }

@@ -21,7 +21,9 @@ namespace gg {
 // What may be a data set.
 struct Sighting {
   enum class Evidence {
-    kWeak,     // counts only where there is nothing else: a single .npy file, nested images
+    kStray,    // counts only where there is nothing else: arrays without labels, a doubtful tar
+    kTables,   // images in no classes, and files that may label them
+    kWeak,     // counts only where there is nothing surer: nested images
     kClasses,  // several directories of images
     kNames,    // the format's own names of files or splits
   };
@@ -29,8 +31,9 @@ struct Sighting {
   Evidence evidence = Evidence::kNames;
 };
 
-// Whether a .tar file holds files that share no names, where a shard pairs images with labels.
-bool IsPlainTarArchive(const std::string& path);
+// By its first members. A shard pairs images with labels, and an archive's files share no names.
+enum class TarKind { kArchive, kUnknown, kShard };
+TarKind KindOfTar(const std::string& path);
 
 class Survey {
  public:
@@ -49,11 +52,16 @@ class Survey {
   // Names of the directories in `directory` that stand for `split`, the likeliest first.
   std::vector<std::string> SplitDirectories(const std::string& directory, Split split);
 
- private:
+  // Where tables of labels may lie, from `top` down. `classes` holds the class directories, or is "".
+  std::vector<std::string> TableDirectories(const std::string& top, const std::string& classes);
+
+  std::string Unwrapped(std::string split_directory);
   bool HoldsImages(const std::string& directory);
-  bool HoldsShards(const std::string& directory);
+
+ private:
+  TarKind TarsIn(const std::string& directory, int depth);
+  void AddArrays(const std::string& directory, std::vector<Sighting>& sets);
   std::vector<std::string> ImageDirectories(const std::string& directory);
-  std::string Unwrapped(const std::string& split_directory);
   std::vector<std::string> TrainingSplits(const std::string& directory);
   void AddImageFolder(const std::string& directory, absl::string_view format,
                       std::vector<Sighting>& sets);

@@ -49,9 +49,11 @@ std::optional<absl::string_view> UnreadableFileHint(absl::string_view name) {
            "numpy.savez(FILE, x=samples, y=labels)";
   }
   if (IsLabelTable(name)) {
-    return "is a CSV table, which cannot be read; save its numbers with "
-           "numpy.savez(FILE, x=samples, y=labels), or sort the images that it labels into a "
-           "directory for each class";
+    return "is a CSV table without images beside it; save its numbers with "
+           "numpy.savez(FILE, x=samples, y=labels), or unpack the images that it labels";
+  }
+  if (HasEnding(name, {".xlsx", ".xls", ".ods"})) {
+    return "is a spreadsheet, which cannot be read; save it as CSV";
   }
   return std::nullopt;
 }
@@ -72,18 +74,17 @@ std::optional<std::string> UnreadableDataHint(Survey& survey,
       if (!first) first = PathIn(directory, name);
     }
   }
-  if (images && table) {
-    return absl::StrCat("labels in a CSV file such as ", *table, " cannot be read; sort the ",
-                        "images of ", *images, " into a directory for each class");
-  }
+  if (images) table.reset();
   std::vector<std::string> hints;
   if (const auto& path = unpacked ? unpacked : archive ? archive : table) {
     hints.push_back(
         absl::StrCat(*path, " ", *UnreadableFileHint(path->substr(path->rfind('/') + 1))));
   }
   if (images) {
-    hints.push_back(absl::StrCat("images lie in ", *images, ", but training needs at least 2 ",
-                                 "classes: put the images of each into a directory of its own"));
+    hints.push_back(absl::StrCat(
+        "images lie in ", *images, ", but training needs at least 2 ",
+        "classes: put the images of each into a directory of its own, or set data.path to a table ",
+        "of file names and labels (CSV, JSON Lines or text) that lies beside or above them"));
   }
   if (hints.empty()) return std::nullopt;
   return absl::StrJoin(hints, "; ");

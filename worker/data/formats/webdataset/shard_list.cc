@@ -43,16 +43,17 @@ absl::Status CheckConverted(const fs::path& directory) {
                    "convert` command again to finish it"));
 }
 
-absl::Status AddShardsIn(const fs::path& directory, bool top, std::vector<std::string>& shards) {
+absl::Status AddShardsIn(const fs::path& directory, int depth, std::vector<std::string>& shards) {
   GG_RETURN_IF_ERROR(CheckConverted(directory));
   std::error_code error, ignored;
   for (fs::directory_iterator it(directory, error), end; !error && it != end; it.increment(error)) {
     const std::string name = it->path().filename();
     if (IsHiddenName(name)) continue;
     if (it->is_directory(ignored)) {
-      if (top && SplitNamed(name)) GG_RETURN_IF_ERROR(AddShardsIn(it->path(), false, shards));
-    } else if (absl::EndsWithIgnoreCase(name, ".tar") || absl::EndsWithIgnoreCase(name, ".tgz") ||
-               absl::EndsWithIgnoreCase(name, ".tar.gz")) {
+      if (depth == 0 ? SplitNamed(name).has_value() : !it->is_symlink(ignored)) {
+        GG_RETURN_IF_ERROR(AddShardsIn(it->path(), depth + 1, shards));
+      }
+    } else if (IsShardName(name)) {
       shards.push_back(it->path());
     }
   }
@@ -91,7 +92,7 @@ absl::StatusOr<std::vector<std::string>> ShardsAt(const std::string& pattern) {
     const fs::file_status status = fs::status(path, error);
     if (fs::is_directory(status)) {
       std::vector<std::string> found;
-      GG_RETURN_IF_ERROR(AddShardsIn(path, true, found));
+      GG_RETURN_IF_ERROR(AddShardsIn(path, 0, found));
       if (found.empty()) {
         return absl::NotFoundError(absl::StrCat(
             given, ": no .tar files here or in train/, val/ or test/; name the shards' directory"));
@@ -114,7 +115,8 @@ absl::StatusOr<std::vector<std::string>> ShardsAt(const std::string& pattern) {
   return shards;
 }
 
-ShardList SortIntoSplits(const std::vector<std::string>& shards) {
+// `listed`: the shards were found in a directory, and the job has not named each.
+ShardList SortIntoSplits(const std::vector<std::string>& shards, bool listed) {
   // A directory that holds all shards, such as ~/test-run, says nothing about their splits.
   std::string shared = Locate(shards.front()).directory;
   for (const std::string& shard : shards) {
@@ -128,14 +130,17 @@ ShardList SortIntoSplits(const std::vector<std::string>& shards) {
     const ShardLocation at = Locate(shard);
     std::string name = at.name;
     if (!SplitNamed(name) && at.directory.size() > shared.size()) {
-      name = fs::path(at.directory).parent_path().filename();
+      name = at.directory.substr(shared.size());
     }
-    if (SplitNamed(name) != Split::kTest) {
+    if (listed && !SplitNamed(name)) {
+      list.unused.push_back(shard);
+    } else if (SplitNamed(name) != Split::kTest) {
       list.train.push_back(shard);
     } else {
       (NamesTestProper(name) ? list.test : list.validation).push_back(shard);
     }
   }
+  if (list.train.empty()) list.train.swap(list.unused);
   const ShardLocation first = Locate((list.train.empty() ? shards : list.train).front());
   list.class_files = {absl::StrCat(first.directory, "classes.txt", first.query)};
   // Where the hosts of URLs differ, `shared` is only their scheme.
@@ -149,7 +154,9 @@ ShardList SortIntoSplits(const std::vector<std::string>& shards) {
 
 absl::StatusOr<ShardList> ListShards(const DataSpec& spec) {
   GG_ASSIGN_OR_RETURN(const std::vector<std::string> shards, ShardsAt(spec.path));
-  ShardList list = SortIntoSplits(shards);
+  std::error_code error;
+  const bool listed = fs::is_directory(spec.path, error);
+  ShardList list = SortIntoSplits(shards, listed);
   if (list.train.empty()) {
     list.train = shards;
     list.test.clear();
@@ -158,16 +165,17 @@ absl::StatusOr<ShardList> ListShards(const DataSpec& spec) {
                              "all shards are named as test or validation data, and are trained on",
                              "name the training shards in data.path"});
   }
-  std::error_code error;
-  if (fs::is_directory(spec.path, error)) {  // it may hold nothing but train/
+  if (listed) {  // it may hold nothing but train/
     list.class_files.push_back(fs::path(spec.path) / "classes.txt");
   }
   if (spec.test_path.empty()) return list;
 
+  list.replaced = list.test;
+  list.replaced.insert(list.replaced.end(), list.validation.begin(), list.validation.end());
   GG_ASSIGN_OR_RETURN(list.test, ShardsAt(spec.test_path));
   list.validation.clear();
   if (fs::is_directory(spec.test_path, error)) {  // it may hold the training shards too
-    ShardList named = SortIntoSplits(list.test);
+    ShardList named = SortIntoSplits(list.test, true);
     if (!named.test.empty() || !named.validation.empty()) {
       list.test = std::move(named.test);
       list.validation = std::move(named.validation);
@@ -178,6 +186,7 @@ absl::StatusOr<ShardList> ListShards(const DataSpec& spec) {
   const auto is_tested = [&](const fs::path& shard) {
     return tested.contains(shard.lexically_normal());
   };
+  std::erase_if(list.unused, is_tested);
   if (std::all_of(list.train.begin(), list.train.end(), is_tested)) {
     list.warnings.push_back({"spec.data.test_path", "the test shards are the training shards",
                              "name other shards, or remove data.test_path to hold out a share"});

@@ -19,6 +19,8 @@ namespace gg {
 struct ShardList {
   std::vector<std::string> train;  // never empty
   std::vector<std::string> test, validation;
+  std::vector<std::string> unused;       // of no split, beside shards that are named for training
+  std::vector<std::string> replaced;     // by spec.test_path
   std::vector<std::string> class_files;  // where classes.txt may be, the best place first
   std::vector<DataWarning> warnings;
 };

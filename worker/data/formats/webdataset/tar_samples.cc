@@ -61,7 +61,8 @@ std::string MemberChoice(absl::string_view kind, absl::Span<const std::string> m
 
 }  // namespace
 
-TarSamples::LabelSource TarSamples::SourceOf(absl::string_view extension) {
+TarSamples::LabelSource TarSamples::SourceOf(absl::string_view name, size_t dot) {
+  const std::string extension = absl::AsciiStrToLower(name.substr(dot + 1));
   if (extension == "cls" || extension == "cls.txt" || extension == "label") {
     return LabelSource::kClassFile;
   }
@@ -79,69 +80,106 @@ bool TarSamples::OnMember(const TarMember& member) {
     return false;
   }
   const std::string extension = absl::AsciiStrToLower(name.substr(dot + 1));
-  if (name.substr(0, dot) != group_.key || group_.extensions.contains(extension)) {
+  if (name.substr(0, dot) != key_ || extensions_.contains(extension)) {
     CloseGroup();
-    group_.key = std::string(name.substr(0, dot));
-    group_.first_name = member.name;
+    key_ = std::string(name.substr(0, dot));
   }
-  group_.extensions.insert(extension);
-  if (!member.regular) {
-    group_.has_link = true;
-    return false;
-  }
-  if (HasImageExtension(name)) {
-    const bool plain = !absl::StrContains(extension, '.');
-    if (!group_.image.has_value() || (plain && !group_.plain_image)) {
-      group_.image = member;
-      group_.plain_image = plain;
-      group_.images.clear();
-    }
-    if (plain == group_.plain_image) group_.images.push_back(member.name);
-    content_.has_nested_images |= absl::StrContains(absl::StripPrefix(name, "./"), '/');
-    return false;
-  }
-  awaited_ = SourceOf(extension);
-  if (awaited_ <= std::min(group_.source, LabelSource::kNamedClassFile)) {
-    if (awaited_ < group_.source) group_.labels.clear();
-    group_.labels.push_back(member.name);
-  }
-  return awaited_ < group_.source;
+  const bool labelled =
+      extensions_.contains("cls") && !absl::StrContains(extension, '.') &&
+      std::any_of(group_.begin(), group_.end(), [](const Member& m) { return m.label; });
+  extensions_.insert(extension);
+  group_.push_back({member, std::nullopt});
+  content_.has_nested_images |= member.regular && HasImageExtension(name) &&
+                                absl::StrContains(absl::StripPrefix(name, "./"), '/');
+  return !labelled && SourceOf(name, name.rfind('.')) != LabelSource::kNone;
 }
 
 void TarSamples::OnContent(absl::string_view content) {
-  std::optional<std::string> label =
-      awaited_ == LabelSource::kJson ? LabelInJson(content) : std::string(content);
-  if (!label.has_value()) return;
-  group_.source = awaited_;
-  group_.label = *std::move(label);
-  // Text without an image may be an archive's README.txt; CloseGroup sees to the others.
-  content_.has_labels |= awaited_ != LabelSource::kText || ParseLabel(group_.label).has_value();
+  constexpr size_t kMaxLabelBytes = 256;
+  Member& member = group_.back();
+  const LabelSource source = SourceOf(member.file.name, member.file.name.rfind('.'));
+  member.label = source == LabelSource::kJson ? LabelInJson(content) : std::string(content);
+  if (!member.label.has_value()) return;
+  member.label = std::string(absl::StripAsciiWhitespace(*member.label).substr(0, kMaxLabelBytes));
+  // Text without an image may be an archive's README.txt; AddSample sees to the others.
+  content_.has_labels |= source != LabelSource::kText || ParseLabel(*member.label).has_value();
+}
+
+void TarSamples::AddSample(absl::Span<const Member> members, size_t dot, ShardContent& content) {
+  const TarMember* image = nullptr;
+  const std::string* text = nullptr;
+  LabelSource source = LabelSource::kNone;
+  bool plain_image = false, has_link = false;  // "jpg" wins over "seg.png"
+  std::vector<std::string> images, labels;     // the member that is used, then its equals
+  for (const auto& [file, label] : members) {
+    if (!file.regular) {
+      has_link = true;
+    } else if (HasImageExtension(file.name)) {
+      const bool plain = file.name.rfind('.') == dot;
+      if (image == nullptr || (plain && !plain_image)) {
+        image = &file;
+        plain_image = plain;
+        images.clear();
+      }
+      if (plain == plain_image) images.push_back(file.name);
+    } else {
+      const LabelSource own = SourceOf(file.name, dot);
+      if (own < source && label.has_value()) {
+        source = own;
+        text = &*label;
+        labels.clear();
+      }
+      if (own == source && own <= LabelSource::kNamedClassFile) labels.push_back(file.name);
+    }
+  }
+  const auto skip = [&](std::string reason) {
+    content.skipped.push_back(
+        {(image != nullptr ? *image : members[0].file).name, std::move(reason)});
+  };
+  if (has_link && (image == nullptr || text == nullptr)) {
+    return skip("a member is a link or a sparse file (tar has --dereference --hard-dereference)");
+  }
+  if (image == nullptr) return skip("the sample has no readable image");
+  if (text == nullptr) return skip("the sample has no label");
+  content.has_labels = true;
+  if (image->size > kMaxRecordBytes) {
+    return skip(absl::StrCat("the image is larger than ", kMaxRecordBytes >> 20, " MiB"));
+  }
+  const std::optional<int32_t> label = ParseLabel(*text);
+  if (!label.has_value()) {
+    return skip(absl::StrCat("the label \"", text->substr(0, 40), "\" is not an integer from 0 to ",
+                             kMaxShardLabel));
+  }
+  if (content.ambiguity.empty()) content.ambiguity = MemberChoice("images", images);
+  if (content.ambiguity.empty()) content.ambiguity = MemberChoice("labels", labels);
+  content.samples.push_back({*image, *label});
 }
 
 void TarSamples::CloseGroup() {
-  Group group = std::exchange(group_, {});
-  if (group.extensions.empty()) return;
-  const auto skip = [&](std::string reason) {
-    content_.skipped.push_back(
-        {group.image.has_value() ? group.image->name : group.first_name, std::move(reason)});
+  const std::vector<Member> group = std::exchange(group_, {});
+  extensions_.clear();
+  if (group.empty()) return;
+  const auto stem = [](const Member& m) {
+    return absl::string_view(m.file.name).substr(0, m.file.name.rfind('.'));
   };
-  if (group.has_link && (!group.image.has_value() || group.source == LabelSource::kNone)) {
-    return skip("a member is a link or a sparse file (tar has --dereference --hard-dereference)");
-  }
-  if (!group.image.has_value()) return skip("the sample has no JPEG, PNG or WebP member");
-  if (group.source == LabelSource::kNone) return skip("the sample has no label");
-  content_.has_labels = true;
-  if (group.image->size > kMaxRecordBytes) {
-    return skip(absl::StrCat("the image is larger than ", kMaxRecordBytes >> 20, " MiB"));
-  }
-  const std::optional<int32_t> label = ParseLabel(group.label);
-  if (!label.has_value()) {
-    return skip(absl::StrCat("the label \"", absl::StripAsciiWhitespace(group.label).substr(0, 40),
-                             "\" is not an integer from 0 to ", kMaxShardLabel));
-  }
-  if (content_.ambiguity.empty()) content_.ambiguity = MemberChoice("images", group.images);
-  if (content_.ambiguity.empty()) content_.ambiguity = MemberChoice("labels", group.labels);
-  content_.samples.push_back({*std::move(group.image), *label});
+  const auto add_by_last_dot = [&](ShardContent& content) {
+    for (auto first = group.begin(), end = first; first != group.end(); first = end) {
+      end = std::find_if(first, group.end(),
+                         [&](const Member& m) { return stem(m) != stem(*first); });
+      AddSample({&*first, static_cast<size_t>(end - first)}, stem(*first).size(), content);
+    }
+  };
+  const auto plain =
+      std::count_if(group.begin(), group.end(), [&](const Member& m) { return stem(m) == key_; });
+  ShardContent trial;
+  if (plain < std::ssize(group)) add_by_last_dot(trial);
+  // Beside 0.png and 0.cls, 0.left.png is another view, and 0.1.png with 0.1.cls another sample.
+  const auto stands_alone = [&](const ShardContent::Sample& sample) {
+    return plain == 0 ||
+           sample.image.name.find_first_of("0123456789", key_.size()) != std::string::npos;
+  };
+  if (std::ranges::any_of(trial.samples, stands_alone)) return add_by_last_dot(content_);
+  AddSample(group, key_.size(), content_);
 }
 
 ShardContent TarSamples::Take() {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Groups the members of a shard into samples as the webdataset package does: adjacent members whose
-// paths agree up to the first dot of the base name belong together.
+// paths agree up to the first dot of the base name belong together. Where that would merge whole
+// samples, as cat.1.jpg and cat.1.cls with cat.2.jpg and cat.2.cls, the last dot counts.
 // Thread-safety: thread-compatible.
 #ifndef GOSSIPGRAD_WORKER_DATA_FORMATS_WEBDATASET_TAR_SAMPLES_H_
 #define GOSSIPGRAD_WORKER_DATA_FORMATS_WEBDATASET_TAR_SAMPLES_H_
@@ -42,22 +43,19 @@ class TarSamples final : public TarReader::Visitor {
  private:
   // Where a label can be. The first of these that a sample has counts.
   enum class LabelSource { kClassFile, kNamedClassFile, kJson, kText, kNone };
-  struct Group {
-    std::string key, first_name;
-    std::set<std::string> extensions;
-    std::optional<TarMember> image;
-    bool plain_image = false;                 // "jpg", which wins over "seg.png"
-    std::vector<std::string> images, labels;  // the member that is used, then its equals
-    bool has_link = false;
-    LabelSource source = LabelSource::kNone;
-    std::string label;
+  struct Member {
+    TarMember file;
+    std::optional<std::string> label;
   };
 
-  static LabelSource SourceOf(absl::string_view extension);
+  // `dot` is where the extension of a name begins.
+  static LabelSource SourceOf(absl::string_view name, size_t dot);
+  static void AddSample(absl::Span<const Member> members, size_t dot, ShardContent& content);
   void CloseGroup();
 
-  Group group_;
-  LabelSource awaited_ = LabelSource::kNone;
+  std::vector<Member> group_;  // their names agree up to the first dot
+  std::string key_;
+  std::set<std::string> extensions_;
   ShardContent content_;
 };
 

@@ -16,6 +16,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "core/first_names.h"
 #include "core/spec/data_paths.h"
 #include "core/status.h"
 #include "core/utf8.h"
@@ -27,6 +28,8 @@
 namespace gg {
 namespace {
 
+// Change it with the rules of TarSamples, so that cached indexes are built again.
+constexpr absl::string_view kSampleRulesVersion = "2";
 constexpr uint64_t kMaxClassFileBytes = uint64_t{64} << 20;
 // The note of an index without samples: images lie in directories, and nothing is a label. One
 // with samples may have a ShardContent::ambiguity as its note.
@@ -64,6 +67,7 @@ struct TarDataset final : Dataset {
     const IndexEntry entry = index->entry(i);
     return MemberName(shards[entry.shard], entry.name);
   }
+  uint64_t Length(int64_t i) const override { return index->entry(i).length; }
 
   std::function<absl::Status()> may_continue = [] { return absl::OkStatus(); };
 };
@@ -104,7 +108,7 @@ absl::Status BuildTarIndex(const SplitShards& shards, const OpenOptions& options
 // It may be empty. `classes` covers its own labels.
 absl::StatusOr<std::shared_ptr<TarDataset>> IndexSplit(const SplitShards& shards,
                                                        const OpenOptions& options) {
-  std::string names, identities;
+  std::string names, identities(kSampleRulesVersion);
   for (size_t i = 0; i < shards.count; ++i) {
     absl::StrAppend(&names, shards[i].name, "\n");
     absl::StrAppend(&identities, shards[i].identity, "\n");
@@ -257,6 +261,22 @@ void AddSkippedSamples(const RecordIndex& index, FoundData& found) {
   found.skipped_count += index.skipped_count() - static_cast<int64_t>(index.skipped().size());
 }
 
+// `test` is null, or one of the lists of `list`.
+void NoteSources(const ShardList& list, const std::vector<std::string>* test, FoundData& found) {
+  for (const auto* paths : {&list.train, &list.class_files, &list.test, &list.validation,
+                            &list.unused, &list.replaced}) {
+    auto& to = paths == &list.train || paths == &list.class_files || paths == test ? found.sources
+                                                                                   : found.reported;
+    to.insert(to.end(), paths->begin(), paths->end());
+  }
+  if (list.unused.empty()) return;
+  WarnOfData(found,
+             absl::StrCat("these shards are not used, because their names have no split: ",
+                          FirstNames(list.unused, 3)),
+             "to train on them, put \"train-\" before their names; to evaluate on them, name them "
+             "in data.test_path");
+}
+
 }  // namespace
 
 absl::StatusOr<FoundData> OpenWebDataset(const DataSpec& spec, const OpenOptions& options) {
@@ -272,6 +292,11 @@ absl::StatusOr<FoundData> OpenWebDataset(const DataSpec& spec, const OpenOptions
   if (train->size() == 0) return NoSamplesError(*train);
   GG_ASSIGN_OR_RETURN(const auto test,
                       ChooseTestShards(shards[1], shards[2], spec, options, found.warnings));
+  NoteSources(list,
+              test == nullptr                                                ? nullptr
+              : shards[1].count > 0 && test->shards.first == shards[1].first ? &list.test
+                                                                             : &list.validation,
+              found);
 
   int64_t classes = std::max(train->classes, test != nullptr ? test->classes : 0);
   if (!names.empty() && std::ssize(names) < classes) {
@@ -317,6 +342,9 @@ absl::StatusOr<FoundData> OpenWebDataset(const DataSpec& spec, const OpenOptions
          absl::StrCat("samples of the shards are skipped: ", found.skipped_count, ", such as ",
                       found.skipped[0].name, " (", found.skipped[0].reason, ")"),
          std::string(kSampleRemedy)});
+    GG_RETURN_IF_ERROR(
+        RefuseSmallRemainder(DisplayPath(spec.path), train->size(), train->index->skipped_count(),
+                             absl::StrCat(found.warnings.back().message, "; ", kSampleRemedy)));
   }
   found.fingerprint = XXH3_64bits(identity.data(), identity.size());
   found.train = train;

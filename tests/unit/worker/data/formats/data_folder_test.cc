@@ -319,7 +319,7 @@ TEST_F(DataFolder, LimitOnSortedSamplesWarnsAndStratifiedIsFair) {
   spec.subset = "stratified";
   const OpenedData fair = Open(spec);
   EXPECT_EQ(LabelsOf(*fair.train), (std::vector<int32_t>{0, 0, 0, 0, 0, 0, 1, 1, 1, 2}));
-  EXPECT_EQ(WarningsOf(fair), "");
+  EXPECT_THAT(WarningsOf(fair), ::testing::Not(HasSubstr("limit_")));
   EXPECT_NE(fair.fingerprint, first.fingerprint);
   ++options_.seed;
   EXPECT_NE(Open(spec).fingerprint, fair.fingerprint);

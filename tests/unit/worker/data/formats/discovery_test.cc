@@ -93,8 +93,8 @@ TEST_F(Discovery, WhatCannotBeReadIsNamedWithItsRemedy) {
 TEST_F(Discovery, FlatSplitsAreNoClasses) {
   WriteImages({"train/0.png", "test/0.png"});
   ExpectRefused(Auto(), absl::StatusCode::kNotFound, folder_.In("train"), "at least 2 classes");
-  folder_.Write("labels.csv", "0,cat");
-  ExpectRefused(Auto(), absl::StatusCode::kNotFound, "labels.csv", "a directory for each class");
+  folder_.Write("labels.csv", "other,cat");
+  ExpectRefused(Auto(), absl::StatusCode::kNotFound, "labels.csv", "name none of the images");
 }
 
 }  // namespace

@@ -38,15 +38,16 @@ TEST_F(ImageFolder, HiddenNamesVanishAndOtherFilesAreReported) {
   WriteImages({"train/.ipynb_checkpoints/0.png", "train/__MACOSX/0.png", "train/cat/._0.png",
                "train/cat/Thumbs.db", "train/loose.png"});
   folder_.Write("train/cat/notes.txt", "text");
-  folder_.Write("train/bird/0.gif", "GIF89a");
+  folder_.Write("train/bird/0.heic", "x");
+  folder_.Write("train/dog/film.mp4", "x");
   const OpenedData data = Open(Auto());
   EXPECT_THAT(LabelsOf(*data.train), ElementsAre(0, 0, 1, 1));
-  EXPECT_EQ(data.skipped_count, 3);
+  EXPECT_EQ(data.skipped_count, 4);
   EXPECT_EQ(data.skipped.at(2).name, folder_.In("train/cat/notes.txt"));
-  EXPECT_THAT(
-      WarningsOf(data),
-      AllOf(HasSubstr("1 image(s) are NOT USED"), HasSubstr("1 image(s) lie in no class directory"),
-            HasSubstr("3 file(s) are skipped"), HasSubstr("count as no class: bird")));
+  EXPECT_THAT(WarningsOf(data), AllOf(HasSubstr("1 image(s) are NOT USED"),
+                                      HasSubstr("1 image(s) lie in no class directory"),
+                                      HasSubstr("1 file(s) are skipped, such as dog/film.mp4"),
+                                      HasSubstr("count as no class: bird")));
 }
 
 TEST_F(ImageFolder, LinksAreFollowedButNotInCircles) {

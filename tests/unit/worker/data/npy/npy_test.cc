@@ -210,22 +210,6 @@ TEST_F(NpyTest, TellsLabelsFromTargets) {
   EXPECT_EQ(OpenY(one_hot).value().train->classes, 4);
 }
 
-TEST_F(NpyTest, WarnsOfIntegersThatLookLikeTargets) {
-  const auto warnings = [&](const std::vector<int64_t>& y) {
-    const std::string labels = Npy("<i8", absl::StrCat(y.size(), ","), y);
-    return Open({{"x.npy", Inputs(y.size())}, {"y.npy", labels}}).value().warnings;
-  };
-  std::vector<int64_t> y = Counting<int64_t>(100);
-  for (const bool float_targets : {false, true}) {
-    options_.float_targets = float_targets;
-    EXPECT_THAT(warnings(y).at(0).message, HasSubstr("100 classes (0 empty) for 100 samples"));
-  }
-  for (int64_t& label : y) label = label % 20 + 1;
-  EXPECT_TRUE(warnings(y).empty());
-  for (int64_t& label : y) label += 19;
-  EXPECT_THAT(warnings(y).at(0).message, HasSubstr("40 classes (20 empty)"));
-}
-
 TEST_F(NpyTest, RefusesWhatIsNoArrayOfNumbers) {
   for (const auto& [type, text] : NamedFiles{{"|O", "pickled"},
                                              {"<U3", "strings"},

@@ -28,7 +28,7 @@ class WebDatasetTest : public ::testing::Test {
 };
 
 TEST_F(WebDatasetTest, SplitsByFileNameThenByDirectory) {
-  data_.Write("a-0.tar", ShardOf(0, 4));
+  data_.Write("a-train.tar", ShardOf(0, 4));
   data_.Write("train/1.tar", ShardOf(4, 3));
   data_.Write("val/0.tar", ShardOf(7, 2));
   data_.Write("._a-0.tar", "hidden");

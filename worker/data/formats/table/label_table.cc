@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/data/formats/table/label_table.h"
+
+#include <cmath>
+
+#include "absl/algorithm/container.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "core/first_names.h"
+#include "core/status.h"
+#include "worker/data/formats/listing.h"
+#include "worker/data/formats/table/table_layout.h"
+
+namespace gg {
+namespace {
+
+// As pandas, R and spreadsheets write a missing value. "None", "-" and "?" may be classes.
+constexpr absl::string_view kMissingValues[] = {"NA",      "N/A",     "n/a",   "#N/A", "NaN",
+                                                "nan",     "null",    "NULL",  "<NA>", "#REF!",
+                                                "#VALUE!", "#DIV/0!", "#NAME?"};
+
+absl::StatusOr<std::string> LabelOfRow(const TableLayout& layout, const TableRow& row) {
+  if (layout.labels.empty()) return "";
+  constexpr absl::string_view kRemedy =
+      "; give each image one class, or save images and targets with numpy.savez";
+  if (layout.labels.size() > 1) {
+    std::vector<std::string> marked;
+    for (const size_t column : layout.labels) {
+      if (!row[column].empty() && FlagIn(row[column]) != false)
+        marked.push_back(layout.NameOf(column));
+    }
+    if (marked.size() <= 1) return marked.empty() ? "" : marked[0];
+    return absl::InvalidArgumentError(
+        absl::StrCat("marks several classes: ", FirstNames(marked, 4), kRemedy));
+  }
+  const absl::string_view cell = row[layout.labels[0]];
+  const double number = NumberIn(cell).value_or(0);
+  if (number != std::floor(number) || absl::StrContains(cell, '\n') ||
+      (absl::StartsWith(cell, "[") && absl::EndsWith(cell, "]"))) {
+    return absl::InvalidArgumentError(absl::StrCat("\"", cell.substr(0, 40), "\" in column ",
+                                                   layout.NameOf(layout.labels[0]), " is no class",
+                                                   kRemedy));
+  }
+  return absl::c_linear_search(kMissingValues, cell) ? "" : CanonicalLabel(cell);
+}
+
+absl::Status AddRow(const TableLayout& layout, const TableRow& row, CellContext context,
+                    ImageNames& images, LabelTable& table) {
+  const auto where = [&] { return absl::StrCat(table.file.path, ": line ", row.line); };
+  const auto refuse = [&](const auto&... parts) {
+    return absl::InvalidArgumentError(absl::StrCat(where(), ": ", parts...));
+  };
+  const absl::string_view name = row[layout.file];
+  const absl::StatusOr<std::string> label = LabelOfRow(layout, row);
+  const SplitWord split = layout.SplitOf(row);
+  if (split != SplitWord::kNone) context.split = split;
+  if (label.ok()) context.label = *label;
+  const std::vector<size_t> found = images.Find(name, context);
+  if (found.empty()) {
+    if (!absl::StartsWith(row[0], "#")) {
+      table.missing.push_back(
+          {where(), absl::StrCat("no image is named \"", name.substr(0, 200), "\"")});
+    }
+    return absl::OkStatus();
+  }
+  if (found.size() > 1) {
+    return refuse(name, " may be ", images[found[0]].path, " or ", images[found.back()].path,
+                  "; write the names with their directory and extension");
+  }
+  if (layout.delimiter != kJsonLines && row.cells.size() > layout.width) {
+    return refuse("has ", row.cells.size(), " cells, but the table has ", layout.width,
+                  " columns; quote a cell that holds the delimiter, or add to the header");
+  }
+  if (layout.split && split == SplitWord::kNone) {
+    return refuse("\"", row[*layout.split], "\" in column ", layout.NameOf(*layout.split),
+                  " names no split; write train, val or test, or delete the column");
+  }
+  if (!label.ok()) table.label_problem.Update(refuse(label.status().message()));
+  table.rows.push_back(
+      {row.line, found[0], label.value_or(""), layout.split ? split : table.file.split});
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+std::string CanonicalLabel(absl::string_view label) {
+  const std::optional<double> number = NumberIn(label);
+  // "1,000" and "1.000" may be a thousand.
+  const bool grouped = absl::EndsWith(label, ",000") || absl::EndsWith(label, ".000");
+  const bool whole = number && *number == std::floor(*number) && std::abs(*number) < 1e15;
+  return whole && !grouped ? absl::StrCat(static_cast<int64_t>(*number)) : std::string(label);
+}
+
+absl::StatusOr<LabelTable> ParseLabelTable(const TableFile& file, absl::string_view text,
+                                           ImageNames& images) {
+  if (images.size() == 0) {
+    return absl::NotFoundError(
+        file.path +
+        ": no images lie beside or below the table; put it above its images, or save a table of "
+        "numbers with numpy.savez(FILE, x=samples, y=labels)");
+  }
+  const absl::StatusOr<TableLayout> layout = FindLayout(text, file.column, images);
+  if (absl::IsNotFound(layout.status()) && layout.status().message().empty()) {
+    return absl::NotFoundError(
+        absl::StrCat(file.path, ": its first rows name none of the images, such as ",
+                     images[0].path, "; give it the columns file_name and label"));
+  }
+  GG_RETURN_IF_ERROR(Annotate(layout.status(), file.path));
+  LabelTable table = {.file = file, .labels_named = layout->labels_named};
+  if (layout->labels.size() == 1)
+    table.label_header = std::string(layout->header[layout->labels[0]]);
+  for (const size_t column : layout->choices) table.choices.push_back(layout->NameOf(column));
+  if (!table.choices.empty()) {
+    table.label_problem = absl::InvalidArgumentError(absl::StrCat(
+        file.path, ": the labels may be in any of the columns ", FirstNames(table.choices, 16),
+        "; set ", file.field(), " to ", file.path, "#COLUMN"));
+  }
+  CellContext context = {.directory = DirectoryOf(file.path), .split = file.split};
+  // If train/ and test/ each have a 1.jpg, a plain labels.csv means the first.
+  const auto is_ambiguous = [&](const TableRow& row) {
+    return images.Find(row[layout->file], context).size() > 1;
+  };
+  if (file.split == SplitWord::kNone && absl::c_any_of(layout->head, is_ambiguous)) {
+    context.split = SplitWord::kTrain;
+  }
+  RowReader reader(text, layout->delimiter);
+  for (TableRow row;;) {
+    const absl::StatusOr<bool> more = reader.Next(row);
+    GG_RETURN_IF_ERROR(Annotate(more.status(), file.path));
+    if (!*more) break;
+    layout->JoinWords(row);
+    if (row.line <= layout->header.line || row.cells == layout->header.cells) continue;
+    GG_RETURN_IF_ERROR(AddRow(*layout, row, context, images, table));
+  }
+  for (LabelTable::Row& row : table.rows) {
+    if (!table.label_problem.ok()) row.label.clear();
+    table.has_labels |= !row.label.empty();
+  }
+  return table;
+}
+
+}  // namespace gg

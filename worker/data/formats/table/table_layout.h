@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Tells from the first rows of a table how to read it: which delimiter yields names of images, where
+// the header is, and which columns hold labels and splits. Thread-safety: as ImageNames.
+#ifndef GOSSIPGRAD_WORKER_DATA_FORMATS_TABLE_TABLE_LAYOUT_H_
+#define GOSSIPGRAD_WORKER_DATA_FORMATS_TABLE_TABLE_LAYOUT_H_
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "worker/data/formats/table/image_names.h"
+#include "worker/data/formats/table/text_table.h"
+
+namespace gg {
+
+struct TableLayout {
+  char delimiter = ',';
+  TableRow header;  // without cells if there is none
+  size_t width = 0;
+  size_t file = 0;
+  std::optional<size_t> split;
+  std::vector<size_t> labels;   // several: one-hot
+  bool labels_named = false;    // by the job or the header, and not merely the column that is left
+  std::vector<size_t> choices;  // without `labels`: the columns that may hold them, text first
+  std::vector<TableRow> head;   // the first rows that name images
+
+  std::string NameOf(size_t column) const;  // its header, or its number from 1
+  // Joins the words of names and labels in a list that spaces separate.
+  void JoinWords(TableRow& row) const;
+  SplitWord SplitOf(const TableRow& row) const;
+};
+
+// `column` is the name or number of the label column, or "". kNotFound: no column names images.
+// kInvalidArgument: several do, or there is no such `column`.
+absl::StatusOr<TableLayout> FindLayout(absl::string_view text, absl::string_view column,
+                                       ImageNames& images);
+
+// A number, also with a decimal comma.
+std::optional<double> NumberIn(absl::string_view cell);
+// 0 and 1, or false and true.
+std::optional<bool> FlagIn(absl::string_view cell);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_DATA_FORMATS_TABLE_TABLE_LAYOUT_H_
