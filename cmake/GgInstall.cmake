@@ -34,10 +34,15 @@ install(DIRECTORY "${help}/" DESTINATION "${share}")
 if(SKBUILD)
   # DT_RPATH, unlike DT_RUNPATH, also serves the libraries' own dependencies and wins over LD_LIBRARY_PATH.
   foreach(program IN LISTS programs)
-    set_target_properties(${program} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/gossipgrad")
-    target_link_options(${program} PRIVATE LINKER:--disable-new-dtags)
+    # As installed, and as packed, which is where auditwheel looks.
+    set_target_properties(${program} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/gossipgrad;$ORIGIN/../data/lib/gossipgrad")
+    target_link_options(${program} PRIVATE LINKER:--disable-new-dtags,--as-needed)
   endforeach()
+  set(compiled_in "${GG_CLI11_INCLUDE}/CLI/CLI.hpp" "${GG_BOOST_INCLUDE}/boost/beast.hpp" "${GG_JSON_INCLUDE}/nlohmann/json.hpp"
+                  "${GG_VERBS_INCLUDE}/infiniband/verbs.h" ${CUDA_cudart_static_LIBRARY})
   install(CODE "set(libraries_dir [[${prefix}lib/gossipgrad]])
+                set(compiled_in [[${compiled_in}]])
+                set(python [[${Python_EXECUTABLE}]])
                 set(licenses_dir [[${share}/doc/gossipgrad/licenses]])")
   install(SCRIPT cmake/bundle_libraries.cmake)
   return()

@@ -45,3 +45,16 @@ python_tools() {
     python3 -m pip --python "$1/bin/python" install --quiet --disable-pip-version-check -r "$2" &&
     cp "$2" "$1/installed.txt"
 }
+
+conda_program() { command -v micromamba || command -v mamba || command -v conda; }
+
+# in_conda COMMAND...: runs it in the environment of environment.yml, solved for the oldest glibc that the wheel supports.
+in_conda() {
+  local prefix=$PWD/build/conda-env
+  if ! cmp -s environment.yml "$prefix/environment.yml"; then
+    rm -rf "$prefix" build/conda
+    CONDA_OVERRIDE_GLIBC=2.28 "$(conda_program)" env create --yes --quiet --prefix "$prefix" --file environment.yml || return
+    cp environment.yml "$prefix"
+  fi
+  "$(conda_program)" run --prefix "$prefix" "$@"
+}
