@@ -102,6 +102,13 @@ def test_scripts_get_the_image_the_gpu_shared_memory_and_a_home():
     assert "emptyDir" in mounted[next(variable["value"] for variable in worker["env"] if variable["name"] == "HOME")]
 
 
+@pytest.mark.parametrize("other", [None, "sidecars", "initContainers"])
+def test_scripts_share_their_process_namespace_only_with_the_pause_container(other):
+    flags = (f"--set=worker.{other}[0].name=proxy,worker.{other}[0].image=proxy",) if other else ()
+    shared = any(pod["spec"].get("shareProcessNamespace") for _, pod in pod_templates(render("scripts", flags=flags)))
+    assert shared == (other is None)
+
+
 @pytest.mark.parametrize("path", sorted(CHART.glob("files/*/*")), ids=lambda path: path.name)
 def test_rules_and_dashboards_arrive_as_they_are(path):
     """Both are full of the braces that Helm would take for its own."""

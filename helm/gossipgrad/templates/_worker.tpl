@@ -117,6 +117,11 @@ capabilities: {drop: [ALL], add: [IPC_LOCK]}
 hostNetwork: true
 dnsPolicy: ClusterFirstWithHostNet
 {{- end }}
+{{- /* The pause container is then PID 1, and reaps a script's orphans. Not with sidecars, which
+init containers can be too: scripts could read their files in /proc. */}}
+{{- if and $worker.allowScripts (not $worker.sidecars) (not $worker.initContainers) }}
+shareProcessNamespace: true
+{{- end }}
 {{- if eq $worker.controller "job" }}
 subdomain: {{ include "gossipgrad.worker.name" . }}
 {{- end }}
