@@ -51,7 +51,8 @@ class ControlPlane:
         self.tls = ssl._create_unverified_context()  # its certificate is made by itself, on loopback
 
     def start(self, program, *flags):
-        with open(self.folder / f"{program}.log", "w") as log:
+        """`program` is the name of a chart tool, or an absolute path."""
+        with open(self.folder / f"{os.path.basename(program)}.log", "w") as log:
             self.processes.append(subprocess.Popen([TOOLS / "bin" / program, *map(str, flags)], cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
 
     def __enter__(self):
@@ -70,7 +71,8 @@ class ControlPlane:
                        f"--listen-peer-urls=http://127.0.0.1:{peers}", "--unsafe-no-fsync")
             self.start("kube-apiserver", f"--etcd-servers=http://127.0.0.1:{etcd}", "--bind-address=127.0.0.1", f"--secure-port={port}", "--cert-dir=certificates",
                        f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}", "--service-account-issuer=https://kubernetes.default.svc",
-                       "--token-auth-file=tokens.csv", "--authorization-mode=RBAC", "--service-cluster-ip-range=10.8.0.0/24", "--endpoint-reconciler-type=none")
+                       "--token-auth-file=tokens.csv", "--authorization-mode=RBAC", "--service-cluster-ip-range=10.8.0.0/24", "--endpoint-reconciler-type=none",
+                       "--advertise-address=10.9.0.1")  # or it needs a default route
             self.wait_for(self.ready, "the API server")
             self.start("kube-controller-manager", f"--kubeconfig={self.kubeconfig}", "--leader-elect=false", "--secure-port=0",
                        f"--service-account-private-key-file={key}", "--controllers=*,-node-lifecycle-controller")
@@ -93,6 +95,8 @@ class ControlPlane:
     def wait_for(self, condition, what):
         deadline = time.monotonic() + PATIENCE
         while not condition():
+            for process in self.processes:
+                assert process.poll() is None, f"{process.args[0]} has exited; logs are in {self.folder}"
             assert time.monotonic() < deadline, f"waited in vain for {what}; logs are in {self.folder}"
             time.sleep(0.5)
 
