@@ -39,7 +39,9 @@ def from_conda(file: Path) -> Package | None:
         return None
     texts = list(Path(record["extracted_package_dir"]).glob("info/licenses/*"))
     texts += [prefix / name for name in record["files"] if name.startswith("share/licenses/")]
-    if "GCC-exception" in record["license"] and (linker := from_conda(next(prefix.glob("bin/*-ld"), file.parent).resolve())):
+    if "GCC-exception" in record["license"] and (
+        linker := from_conda(next(prefix.glob("bin/*-ld"), file.parent).resolve())
+    ):
         texts += [text for text in linker.texts if text.name == "COPYING3"]  # GCC's packages have only the exception
     if not texts and record["license"] != "blessing":  # SQLite is in the public domain
         return None

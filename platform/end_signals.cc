@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "platform/end_signals.h"
 
-#include <cstring>
+#include <iterator>
 
 #include "absl/strings/str_cat.h"
 
@@ -20,8 +20,14 @@ sigset_t EndSignals() {
 }
 
 std::string SignalName(int number) {
-  const char* const name = sigabbrev_np(number);
-  return name == nullptr ? absl::StrCat("signal ", number) : absl::StrCat("SIG", name);
+  // sigabbrev_np needs glibc 2.32.
+  constexpr const char* kNames[] = {
+      "HUP",  "INT",  "QUIT", "ILL",    "TRAP",   "ABRT",  "BUS",  "FPE",  "KILL", "USR1", "SEGV",
+      "USR2", "PIPE", "ALRM", "TERM",   "STKFLT", "CHLD",  "CONT", "STOP", "TSTP", "TTIN", "TTOU",
+      "URG",  "XCPU", "XFSZ", "VTALRM", "PROF",   "WINCH", "POLL", "PWR",  "SYS"};
+  static_assert(SIGBUS == 7 && SIGSYS == std::size(kNames));
+  if (number < 1 || number > SIGSYS) return absl::StrCat("signal ", number);
+  return absl::StrCat("SIG", kNames[number - 1]);
 }
 
 }  // namespace gg

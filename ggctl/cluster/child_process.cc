@@ -145,7 +145,7 @@ absl::StatusOr<pid_t> Spawn(const SpawnOptions& options) {
 
 std::string ChildExit::ToString() const {
   if (!signalled) return absl::StrCat("exited with code ", code);
-  const char* description = sigdescr_np(code);
+  const char* description = code <= SIGSYS ? strsignal(code) : nullptr;
   return absl::StrCat("was killed by signal ", code,
                       description != nullptr ? absl::StrCat(" (", description, ")") : "");
 }

@@ -16,6 +16,12 @@
 
 #include "absl/strings/str_cat.h"
 
+// The headers of glibc 2.28 predate these calls.
+#ifndef SYS_pidfd_open
+#define SYS_pidfd_send_signal 424
+#define SYS_pidfd_open 434
+#endif
+
 namespace gg {
 
 std::unique_ptr<LinkServer> LinkServer::Make(int link) {

@@ -27,6 +27,11 @@
 #include "worker/script/group/launcher.h"
 #include "worker/script/link_server.h"
 
+// The headers of glibc 2.28 predate this call.
+#ifndef SYS_close_range
+#define SYS_close_range 436
+#endif
+
 namespace gg {
 namespace {
 
