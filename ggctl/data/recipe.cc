@@ -238,6 +238,7 @@ void ExplainData(const OpenedData& data, const DataSurvey& survey, DataRecipe& r
                      "; fix or remove such files (`ggctl data inspect --all` finds them), or set "
                      "data.bad_records: skip"));
   }
+  for (const std::string& table : data.tables) recipe.notes.push_back("Using " + table + ".");
   if (data.held_out) {
     recipe.notes.push_back(absl::StrCat("The data has no test split, so ", data.test->size(),
                                         " of ", data.train->size() + data.test->size(),

@@ -94,6 +94,7 @@ nlohmann::ordered_json SurveyToJson(const OpenedData& data, const DataSurvey& su
       {"train", SplitToJson(survey.train)},
       {"test", SplitToJson(survey.test)},
       {"held_out", data.held_out},
+      {"tables", data.tables},
       {"input_shape", {survey.input.channels, survey.input.height, survey.input.width}},
       {"sampled", IsSampled(survey)},
       {"image_size", survey.longest_side > 0 ? SurveyRangeToJson(survey.image_size, size) : Json()},
@@ -115,6 +116,7 @@ std::string SurveyToText(const OpenedData& data, const DataSurvey& survey) {
   };
   const Dataset& train = *data.train;
   row("Format:", data.format);
+  for (const std::string& table : data.tables) row("Table:", table);
   row(train.targets > 0 ? "Targets:" : "Classes:", train.classes,
       train.targets > 0 ? " floats per sample" : "");
   row("Train:", survey.train.samples, " samples");

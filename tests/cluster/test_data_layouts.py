@@ -173,7 +173,7 @@ class Tables(LayoutTest):
                 for file, content in files.items():
                     self.write(f"{name}/{file}", content)
                 self.expect_true_labels(name, (21, 9))
-                self.expect(name + "/images", (27, 3))
+                self.expect(name + "/images", (27, 3), "test.txt is not used" if name == "lists" else None)
 
     def test_the_job_chooses_among_folds(self):
         self.images("d/images/{c}/{i}.jpg")
@@ -181,7 +181,7 @@ class Tables(LayoutTest):
             self.write(f"d/labels/train{fold}.txt", self.rows("{c}/{i}.jpg", train))
             self.write(f"d/labels/test{fold}.txt", self.rows("{c}/{i}.jpg", test))
         self.expect("d", (27, 3), "train1.txt.*train2.txt.*set data.path to the table")
-        self.expect("d/labels/train2.txt", (24, 6), test_path="d/labels/test2.txt")
+        self.expect("d/labels/train2.txt", (24, 6))
         self.expect("d/labels/train2.txt", (15, 9), "9 image.*in both", test_path="d/labels/test1.txt")
 
     def test_a_table_that_contradicts_the_directories_is_named(self):
@@ -189,6 +189,43 @@ class Tables(LayoutTest):
         self.write("d/metadata.csv", "file_name,label\n" + self.rows("clinic{p}/{i}.jpg,{c}"))
         self.expect("d", warning="set data.path to d/metadata.csv")
         self.expect_true_labels("d/metadata.csv")
+
+    def test_a_comment_is_no_header(self):
+        self.images("d/images/pet_{i}.jpg")
+        self.write("d/annotations/list.txt", "#ID: 1:37 Class ids\n" + self.rows("pet_{i} {k} {p} 1"))
+        self.refused("d", "any of the columns 2, 3, 4")
+        self.expect_true_labels("d/annotations/list.txt#2", classes=["0", "1", "2"])
+
+    def test_a_stray_list_is_no_split(self):
+        self.images("d/{c}/{i}.jpg")
+        self.write("d/test_errors.txt", self.rows("{c}/{i}.jpg", range(6)))
+        self.expect("d", (27, 3), "test_errors.txt: lists images, and is not used")
+        self.expect("d", (24, 6), test_path="d/test_errors.txt")
+
+    def test_labels_and_numbered_splits_among_other_tables(self):
+        self.images("d/img/{i}.jpg")
+        self.write("d/attributes.csv", "image,kind,age\n" + self.rows("{i}.jpg,{c},{i}"))
+        self.write("d/credits.csv", "image,owner\n" + self.rows("{i}.jpg,owner{p}"))
+        self.write("d/list_eval_partition.txt", "".join(f"{i}.jpg {(i >= 21) + (i >= 24)}\n" for i in range(30)))
+        seen = self.expect_true_labels("d/attributes.csv#kind", (21, 6), warning="^3 validation image")
+        tables = [table.split("/")[-1] for table in seen["tables"]]
+        self.assertEqual(tables, ["attributes.csv#kind (labels)", "list_eval_partition.txt (split)"])
+
+    def test_placeholders_are_no_test_labels(self):
+        self.images("d/img/{i}.jpg")
+        for split, label, numbers in (
+            ("train", "{k}", range(21)),
+            ("val", "{k}", range(21, 27)),
+            ("test", -1, (27, 28, 29)),
+        ):
+            self.write(f"d/{split}.csv", "file,label\n" + self.rows(f"{{i}},{label}", numbers))
+        self.expect_true_labels("d", (21, 6), ["0", "1", "2"])
+
+    def test_the_remedy_for_classes_below_groups_works(self):
+        self.images("d/site{p}/images/{c}/{i}.jpg")
+        command = self.ggctl("data", "inspect", "d", code=2).stderr.split("there: ")[1]
+        subprocess.run(command, shell=True, cwd=self.folder / "d", check=True)
+        self.expect_true_labels("d/labels.csv")
 
     def test_what_is_wrong_with_a_table(self):
         self.images("d/{i}.jpg")
@@ -247,6 +284,16 @@ class Checks(LayoutTest):
                 for pattern in patterns:
                     self.images(f"{number}/{pattern}/{{i}}.jpg")
                 self.expect(str(number), warning=warning)
+
+    def test_splits_under_other_names(self):
+        for train, test in (("a/pets", "a/validation-pets"), ("b/train/images", "b/validation/images")):
+            self.images(train + "/{c}/{i}.jpg")
+            self.images(test + "/{c}/{i}.jpg", range(9))
+            self.write(train + "/../annotations/0.xml", "<a/>")
+            self.expect_true_labels(train[0], (30, 9))
+        self.images("c/{c}/train_{i}.jpg")
+        self.images("c/{c}/test_{i}.jpg", range(9))
+        self.expect("c", warning="named test_. are trained on")
 
     def test_masks_beside_their_images(self):
         self.images("d/{c}/{i}.png")
@@ -322,6 +369,8 @@ class Checks(LayoutTest):
         self.assertIn("loss: binary-cross-entropy", self.ggctl("init", "--data", "tags", "--out", "-").stdout)
 
     def test_every_shard_is_used_or_named(self):
+        self.shard("part/train-0-of-2.tar")
+        self.expect("part", warning="only 1 of the 2 shards")
         self.shard("d/train/0.tar.gz", mode="w:gz")
         self.shard("d/train/more/0.tgz", key="{c}.{i}", mode="w:gz")
         self.shard("d/val/deep/0.tar", key="a_jpg.rf.{i}")

@@ -47,7 +47,9 @@ absl::string_view LikelyCause(const JobSpec& spec) {
   return spec.data.format == "synthetic"
              ? "synthetic data depend on spec.train.seed and the sizes in spec.data, including the "
                "test set's: use the same values"
-             : "use the same files and the same limits in spec.data, including the test set's";
+             : "use the same files and the same limits in spec.data, including the test set's. An "
+               "earlier version read no tables and fewer kinds of files: set spec.data.path to "
+               "just the directory that it read (docs/upgrading.md)";
 }
 
 // Folders of runs in `folder`, for who has named the one above.

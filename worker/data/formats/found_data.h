@@ -46,6 +46,9 @@ std::string LabelName(const Dataset& set, int32_t label);
 // The later ones win as the test split.
 enum class SplitWord { kNone, kTrain, kValidation, kTest };
 SplitWord LastSplitWord(absl::string_view name);
+inline bool IsEvaluation(SplitWord split) {
+  return split > SplitWord::kTrain;
+}
 
 // The split that a name of a file, directory or array stands for, by its words in any letter case:
 // "train", "x_train", "imagenet-train-0001.tar"; "test", "t10k", "val", "valid", "eval", "dev".

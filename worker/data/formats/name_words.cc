@@ -102,7 +102,8 @@ std::string WhyNotClasses(const std::vector<std::string>& names) {
       const std::string both = absl::StrCat(a, " and ", b, " look like ");
       if (AreSplitPair(a, b)) return both + "splits";
       if (IsPartName(a) && IsPartName(b)) return both + "parts of a download";
-      if (HasAnyOf(a, kImageWords) && !IsMaskName(a) && IsMaskName(b)) {
+      if (HasAnyOf(a, kImageWords) && !IsMaskName(a) && IsMaskName(b) &&
+          (names.size() <= 3 || b.back() == 's')) {
         return both + "images and their masks";
       }
     }

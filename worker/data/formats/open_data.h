@@ -50,8 +50,9 @@ struct OpenedData {
   std::vector<DataWarning> warnings = {};
   int64_t skipped_count = 0;  // hidden and system files are not counted
   std::vector<SkippedFile> skipped = {};
-  std::string why_not_labels = {};  // the targets could not be read as class labels
-  bool binary_targets = false;      // all that were looked at are 0 or 1
+  std::vector<std::string> tables = {};  // in use: "/data/labels.csv#breed (labels)"
+  std::string why_not_labels = {};       // the targets could not be read as class labels
+  bool binary_targets = false;           // all that were looked at are 0 or 1
 
   // From the reader, for the checks that all formats share.
   std::vector<std::string> sources = {};   // files and directories that it has accounted for

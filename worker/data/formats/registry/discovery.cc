@@ -73,12 +73,18 @@ absl::StatusOr<Sighting> OnlySet(const DataSpec& spec, std::vector<Sighting> set
   for (const Sighting& set : sets) names.push_back(absl::StrCat(set.path, " (", set.format, ")"));
   const bool classes = absl::c_all_of(
       sets, [](const Sighting& set) { return set.evidence == Sighting::Evidence::kClasses; });
+  std::string remedy = classes ? absl::StrCat("; ", kInnermostRemedy) : "";
+  for (const TableFile& table : FindTables(spec.path, Survey().TableDirectories(spec.path, ""))) {
+    if (!classes || IsEvaluation(table.split) || !IsAnnotationName(BaseName(table.path))) continue;
+    remedy = absl::StrCat("; if the labels are in ", table.path, ", set data.path to that");
+    break;
+  }
   const bool together = sets.front().path == sets.back().path;
   return absl::InvalidArgumentError(absl::StrCat(
       spec.path, ": holds ", sets.size(), " data sets: ", FirstNames(names, 8), "; set ",
       together ? "data.format" : "data.path", " to the one that you mean",
-      classes && spec.format == "auto" ? ", or data.format: image-folder if they are classes"
-                                       : ""));
+      classes && spec.format == "auto" ? ", or data.format: image-folder if they are classes" : "",
+      remedy));
 }
 
 absl::StatusOr<Sighting> IdentifyFile(const DataSpec& spec) {

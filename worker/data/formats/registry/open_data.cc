@@ -18,11 +18,13 @@
 #include "worker/data/formats/formats.h"
 #include "worker/data/formats/hasher.h"
 #include "worker/data/formats/image_folder.h"
+#include "worker/data/formats/name_words.h"
 #include "worker/data/formats/npy/npy.h"
 #include "worker/data/formats/registry/discovery.h"
 #include "worker/data/formats/registry/plausibility.h"
 #include "worker/data/formats/registry/subset.h"
 #include "worker/data/formats/registry/unused_files.h"
+#include "worker/data/formats/table/table_files.h"
 #include "worker/data/formats/table/table_folder.h"
 #include "worker/data/formats/webdataset/webdataset.h"
 
@@ -52,7 +54,9 @@ absl::StatusOr<FoundData> OpenImages(const DataSpec& spec, const Sighting& set,
   Survey survey;
   ImageFolderPaths paths;
   if (set.evidence != Sighting::Evidence::kTables) {
-    GG_ASSIGN_OR_RETURN(paths, survey.ImageSplitsIn(set.path));
+    const absl::StatusOr<ImageFolderPaths> splits = survey.ImageSplitsIn(set.path);
+    if (!TableAt(spec.path)) GG_RETURN_IF_ERROR(splits.status());
+    paths = splits.value_or(ImageFolderPaths());
   }
   paths.searched = survey.TableDirectories(DirectoryOfData(spec.path), paths.train);
   std::vector<std::string> replaced;
@@ -129,7 +133,10 @@ void WarnOfTestSibling(const std::string& path, const Format& format, OpenedData
   if (!directory.has_filename()) directory = directory.parent_path();
   if (IsUrl(path) || SplitNamed(directory.filename().string()) != Split::kTrain) return;
   const std::string parent = directory.has_parent_path() ? directory.parent_path().string() : ".";
-  const std::vector<std::string> tests = Survey().SplitDirectories(parent, Split::kTest);
+  std::vector<std::string> tests = Survey().SplitDirectories(parent, Split::kTest);
+  std::erase_if(tests, [&](const auto& name) {
+    return !IsStorageName(name) && !AreSplitPair(name, BaseName(path));
+  });
   if (tests.empty()) return;
   data.warnings.push_back({"spec.data.path",
                            absl::StrCat(PathIn(parent, tests.front()), " is not used; a share of ",
@@ -137,6 +144,25 @@ void WarnOfTestSibling(const std::string& path, const Format& format, OpenedData
                            !format.hashed_whole
                                ? absl::StrCat("set data.path to ", parent, " to use it")
                                : "put the files of both splits into one directory"});
+}
+
+// `path` may be DIR/images, beside the lists of its splits.
+void WarnOfListsBeside(const std::string& path, OpenedData& data) {
+  const std::string parent(DirectoryOf(path));
+  std::vector<TableFile> lists = FindTables(parent, {parent});
+  std::erase_if(lists, [&](const TableFile& list) {
+    return !IsStorageName(BaseName(path)) && !absl::StartsWith(BaseName(list.path), BaseName(path));
+  });
+  for (const TableFile& train : lists) {
+    for (const TableFile& test : lists) {
+      if (train.split != SplitWord::kTrain ||
+          !AreSplitPair(BaseName(train.path), BaseName(test.path)))
+        continue;
+      return WarnOfData(
+          data, absl::StrCat(test.path, " is not used; a share of ", path, " is held out instead"),
+          absl::StrCat("set data.path to ", train.path, " to use it"));
+    }
+  }
 }
 
 // Names of the classes that have samples by the counts `before`, and none in `set`.
@@ -355,6 +381,7 @@ absl::StatusOr<OpenedData> FindAndOpen(DataSpec spec, const OpenOptions& options
   if (data.test == nullptr) {
     GG_RETURN_IF_ERROR(HoldOut(spec, options.seed, data, choice));
     WarnOfTestSibling(set.path, format, data);
+    if (data.class_root == spec.path) WarnOfListsBeside(spec.path, data);
   }
   if (!synthetic)
     GG_RETURN_IF_ERROR(CheckRecords(data, IsUrl(spec.path) || IsUrl(spec.test_path), options));

@@ -71,15 +71,21 @@ void CheckClassNames(OpenedData& data) {
                                    "\" differ only in letter case, punctuation or Unicode form"),
                       "if they are one class, give it one spelling");
   }
-  std::vector<std::string> lists;
+  std::vector<std::string> lists, longer;
   for (const std::string& name : names) {
     const std::vector<std::string> parts =
         absl::StrSplit(name, absl::ByAnyChar(" ,;|"), absl::SkipEmpty());
+    const size_t last = name.find_last_of(" ,;|");
+    if (last != name.npos && spellings.contains(SpellingKey(name.substr(0, last))))
+      longer.push_back(absl::StrCat("\"", name, "\""));
     if (parts.size() > 1 &&
         absl::c_all_of(parts, [&](const auto& p) { return spellings.contains(SpellingKey(p)); })) {
       lists.push_back(absl::StrCat("\"", name, "\""));
     }
   }
+  // Some tags never stand alone.
+  if (data.class_root.empty() && longer.size() > std::max<size_t>(1, names.size() / 4))
+    lists = longer;
   // Among many classes, a "tiger cat" is no list.
   if (lists.size() * 10 <= names.size()) return;
   WarnOfData(data,
@@ -149,6 +155,25 @@ void CheckForMaskFiles(OpenedData& data) {
   }
 }
 
+// train_1.jpg beside test_1.jpg.
+void CheckForSplitsInNames(OpenedData& data) {
+  constexpr int64_t kProbedNames =
+      61;  // a prime, so that equal classes are met at different places
+  std::map<Split, std::string> names;
+  for (int64_t k = 0; k < kProbedNames; ++k) {
+    const std::string name(BaseName(data.train->Name(k * data.train->size() / kProbedNames)));
+    const absl::string_view stem =
+        absl::string_view(name).substr(0, name.find_first_of(".0123456789"));
+    if (IsStorageName(stem) && SplitNamed(stem)) names.emplace(*SplitNamed(stem), stem);
+  }
+  if (names.size() < 2) return;
+  WarnOfData(data,
+             absl::StrCat("images named ", names[Split::kTest],
+                          "* are trained on like those named ", names[Split::kTrain], "*"),
+             absl::StrCat("to test on them, run in the data's directory: find . -type f -name '",
+                          names[Split::kTest], "*' > test.txt"));
+}
+
 void CheckLabels(OpenedData& data) {
   constexpr int64_t kMaxUnsuspiciousClasses = 10, kMinTestsPerClass = 2;
   const Dataset& train = *data.train;
@@ -211,6 +236,7 @@ void CheckClassesAndLabels(OpenedData& data) {
   if (data.format == "image-folder") {
     if (data.warnings.size() == before) CheckClassNames(data);
     if (data.warnings.size() == before && data.class_root.empty()) CheckForTypos(data);
+    if (data.warnings.size() == before && data.test == nullptr) CheckForSplitsInNames(data);
   }
   CheckLabels(data);
 }

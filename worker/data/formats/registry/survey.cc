@@ -159,8 +159,10 @@ std::vector<std::string> Survey::ImageDirectories(const std::string& directory) 
 std::string Survey::Unwrapped(std::string split_directory) {
   for (size_t depth = 0; depth < kMaxProbedNested; ++depth) {
     const Listing& listing = List(split_directory);
-    if (listing.directories.size() != 1 || listing.images > 0) break;
-    const std::string& name = listing.directories.front();
+    const std::vector<std::string> names =
+        listing.directories.size() > 3 ? listing.directories : ImageDirectories(split_directory);
+    if (names.size() != 1 || listing.images > 0) break;
+    const std::string& name = names.front();
     const std::string inner = PathIn(split_directory, name);
     const bool wrapper = SplitNamed(name) || IsStorageName(name) ||
                          absl::StrContains(split_directory + "/", absl::StrCat("/", name, "/"));
@@ -187,6 +189,20 @@ std::vector<std::string> Survey::TableDirectories(const std::string& top,
   return paths;
 }
 
+// pets/CLASS beside pets-test/CLASS.
+std::vector<std::string> Survey::UnnamedTrainingSplit(const std::string& directory) {
+  const std::vector<std::string> tests = SplitDirectories(directory, Split::kTest);
+  if (tests.empty()) return {};
+  std::vector<std::string> names = ImageDirectories(directory);
+  std::erase_if(names, [&](const std::string& name) { return absl::c_linear_search(tests, name); });
+  if (names.size() != 1) return {};
+  const std::string path = Unwrapped(PathIn(directory, names[0]));
+  const std::vector<std::string> classes = ImageDirectories(path);
+  if (classes.size() < 2 || classes != ImageDirectories(Unwrapped(PathIn(directory, tests[0]))))
+    return {};
+  return {path};
+}
+
 // A directory "train" is a split if it holds class directories; otherwise it may be a class.
 std::vector<std::string> Survey::TrainingSplits(const std::string& directory) {
   std::vector<std::string> paths;
@@ -201,7 +217,7 @@ std::vector<std::string> Survey::TrainingSplits(const std::string& directory) {
     }
     paths.push_back(path);
   }
-  if (paths.empty()) return paths;
+  if (paths.empty()) return UnnamedTrainingSplit(directory);
   // bus/1.jpg, car/1.jpg and train/steam/1.jpg are three classes.
   const std::vector<std::string>& names = List(directory).directories;
   if (absl::c_any_of(names, [&](const auto& name) {
@@ -239,8 +255,9 @@ void Survey::AddImageFolder(const std::string& directory, absl::string_view form
     const std::string path = PathIn(directory, name);
     splits += IsPairedSplit(name, names);
     direct += List(path).images > 0;
-    const std::vector<std::string> inner = ImageDirectories(path);
-    class_roots += inner.size() > 3 || (inner.size() >= 2 && WhyNotClasses(inner).empty());
+    const std::vector<std::string> inner = ImageDirectories(path),
+                                   classes = ImageDirectories(Unwrapped(path));
+    class_roots += classes.size() > 3 || (classes.size() >= 2 && WhyNotClasses(classes).empty());
     set_below |= !TrainingSplits(path).empty() || absl::c_any_of(inner, [&](const auto& below) {
       return !TrainingSplits(PathIn(path, below)).empty();
     });
@@ -289,9 +306,9 @@ std::vector<Sighting> Survey::SetsIn(const std::string& directory, absl::string_
 absl::StatusOr<ImageFolderPaths> Survey::ImageSplitsIn(const std::string& directory) {
   const std::vector<std::string> trains = TrainingSplits(directory);
   if (trains.size() > 1) {
-    return absl::InvalidArgumentError(
-        absl::StrCat(directory, ": has several training splits: ", FirstNames(trains, 8),
-                     "; set data.path to one, and data.test_path to its test split"));
+    return absl::InvalidArgumentError(absl::StrCat(
+        directory, ": has several training splits: ", FirstNames(trains, 8),
+        "; set data.path to one, and data.test_path to its test split; ", kInnermostRemedy));
   }
   ImageFolderPaths paths;
   paths.train = trains.empty() ? directory : trains.front();

@@ -31,6 +31,11 @@ struct Sighting {
   Evidence evidence = Evidence::kNames;
 };
 
+inline constexpr absl::string_view kInnermostRemedy =
+    "if the innermost directories are the classes, set data.path to the table that this writes "
+    "there: "
+    "find -L . -mindepth 2 -type f | awk -F/ -v OFS='|' '{print $0, $(NF-1)}' > labels.csv";
+
 // By its first members. A shard pairs images with labels, and an archive's files share no names.
 enum class TarKind { kArchive, kUnknown, kShard };
 TarKind KindOfTar(const std::string& path);
@@ -62,6 +67,7 @@ class Survey {
   TarKind TarsIn(const std::string& directory, int depth);
   void AddArrays(const std::string& directory, std::vector<Sighting>& sets);
   std::vector<std::string> ImageDirectories(const std::string& directory);
+  std::vector<std::string> UnnamedTrainingSplit(const std::string& directory);
   std::vector<std::string> TrainingSplits(const std::string& directory);
   void AddImageFolder(const std::string& directory, absl::string_view format,
                       std::vector<Sighting>& sets);

@@ -2,6 +2,7 @@
 #include "worker/data/formats/table/label_table.h"
 
 #include <cmath>
+#include <map>
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
@@ -53,7 +54,7 @@ absl::Status AddRow(const TableLayout& layout, const TableRow& row, CellContext 
   const absl::string_view name = row[layout.file];
   const absl::StatusOr<std::string> label = LabelOfRow(layout, row);
   const SplitWord split = layout.SplitOf(row);
-  if (split != SplitWord::kNone) context.split = split;
+  if (split != SplitWord::kNone && !layout.numbered_splits) context.split = split;
   if (label.ok()) context.label = *label;
   const std::vector<size_t> found = images.Find(name, context);
   if (found.empty()) {
@@ -71,7 +72,7 @@ absl::Status AddRow(const TableLayout& layout, const TableRow& row, CellContext 
     return refuse("has ", row.cells.size(), " cells, but the table has ", layout.width,
                   " columns; quote a cell that holds the delimiter, or add to the header");
   }
-  if (layout.split && split == SplitWord::kNone) {
+  if (layout.split && !layout.numbered_splits && split == SplitWord::kNone) {
     return refuse("\"", row[*layout.split], "\" in column ", layout.NameOf(*layout.split),
                   " names no split; write train, val or test, or delete the column");
   }
@@ -79,6 +80,18 @@ absl::Status AddRow(const TableLayout& layout, const TableRow& row, CellContext 
   table.rows.push_back(
       {row.line, found[0], label.value_or(""), layout.split ? split : table.file.split});
   return absl::OkStatus();
+}
+
+// 0, 1 and 2 are train, val and test, unless they are folds, which are equally large.
+void CheckNumberedSplits(const TableLayout& layout, LabelTable& table) {
+  std::map<SplitWord, int64_t> rows;
+  for (const LabelTable::Row& row : table.rows) ++rows[row.split];
+  if (rows.size() == 3 && !rows.contains(SplitWord::kNone) &&
+      rows[SplitWord::kTrain] > 2 * rows[SplitWord::kValidation])
+    return;
+  for (LabelTable::Row& row : table.rows) row.split = table.file.split;
+  table.split_problem = absl::StrCat(table.file.path, ": the column ", layout.NameOf(*layout.split),
+                                     " is not used, because its numbers name no splits");
 }
 
 }  // namespace
@@ -132,6 +145,7 @@ absl::StatusOr<LabelTable> ParseLabelTable(const TableFile& file, absl::string_v
     if (row.line <= layout->header.line || row.cells == layout->header.cells) continue;
     GG_RETURN_IF_ERROR(AddRow(*layout, row, context, images, table));
   }
+  if (layout->numbered_splits) CheckNumberedSplits(*layout, table);
   for (LabelTable::Row& row : table.rows) {
     if (!table.label_problem.ok()) row.label.clear();
     table.has_labels |= !row.label.empty();

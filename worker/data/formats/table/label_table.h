@@ -22,9 +22,7 @@ struct TableFile {
   bool named_by_job = false;
 
   // "data.path" or "data.test_path": the field that would name it.
-  absl::string_view field() const {
-    return split > SplitWord::kTrain ? "data.test_path" : "data.path";
-  }
+  absl::string_view field() const { return IsEvaluation(split) ? "data.test_path" : "data.path"; }
 };
 
 struct LabelTable {
@@ -41,6 +39,7 @@ struct LabelTable {
   absl::Status label_problem = {};
   std::vector<std::string> choices = {};  // the columns that may hold the labels
   std::string label_header = {};
+  std::string split_problem = {};  // why its column of splits is not used
   bool has_labels = false, labels_named = false;
 };
 

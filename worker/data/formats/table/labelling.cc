@@ -12,16 +12,13 @@
 #include "core/status.h"
 #include "worker/data/formats/listing.h"
 #include "worker/data/formats/name_words.h"
+#include "worker/data/formats/table/table_choice.h"
 #include "worker/data/formats/table/table_files.h"
 
 namespace gg {
 namespace {
 
 constexpr size_t kMaxTriedColumns = 8;
-
-bool IsEvaluation(SplitWord split) {
-  return split > SplitWord::kTrain;
-}
 
 class Labeller {
  public:
@@ -69,7 +66,6 @@ class Labeller {
 
   absl::Status Label() {
     GG_RETURN_IF_ERROR(ReadTables());
-    GG_RETURN_IF_ERROR(ChooseSourceOfLabels());
     const bool named = absl::c_any_of(tables_, [](const auto& t) { return t.file.named_by_job; });
     const bool optional = by_directory_ && !named;
     if (by_directory_) {
@@ -91,64 +87,21 @@ class Labeller {
     WarnOfData(result_.report, std::move(message), std::move(remedy));
   }
 
-  // Those that the job names come first, and displace their rivals.
   absl::Status ReadTables() {
-    for (TableFile file : request_.tables) {
-      const bool evaluation = IsEvaluation(file.split);
-      if (!file.named_by_job && (evaluation ? test_named_ && request_.test_directory.empty()
-                                            : train_named_ && (file.split == SplitWord::kTrain ||
-                                                               tables_[0].has_labels))) {
-        continue;
-      }
-      const bool inherits = evaluation && train_named_ && file.column.empty();
-      if (inherits) file.column = tables_[0].file.column;
-      absl::StatusOr<LabelTable> table = ReadLabelTable(file, images_);
-      if (!table.ok() && inherits && !std::exchange(file.column, "").empty()) {
-        table = ReadLabelTable(file, images_);
-      }
-      const bool annotation = IsAnnotationName(BaseName(file.path));
-      if (table.ok()) {
-        if (file.named_by_job) GG_RETURN_IF_ERROR(table->label_problem);
-        tables_.push_back(*std::move(table));
-      } else if (file.named_by_job || (annotation && !absl::IsNotFound(table.status()))) {
-        return table.status();
-      } else if (evaluation) {
-        test_problem_.Update(table.status());
-      } else if (unrelated_.ok() || annotation) {
-        unrelated_ = table.status();
-      }
-    }
-    return absl::OkStatus();
-  }
-
-  absl::Status ChooseSourceOfLabels() {
-    bool named = false, labelled = false;
-    absl::Status problem;
-    for (const LabelTable& table : tables_) {
-      (IsEvaluation(table.file.split) ? test_problem_ : problem).Update(table.label_problem);
-      if (IsEvaluation(table.file.split)) continue;
-      labelled |= table.has_labels;
-      named |= table.has_labels && (table.labels_named || table.file.named_by_job);
-    }
-    by_directory_ =
-        !labelled || (request_.plausible_classes && !(train_named_ && tables_[0].has_labels));
-    if (!request_.plausible_classes && !named) GG_RETURN_IF_ERROR(problem);
-    if (!labelled && classes_.size() < 2) {
-      GG_RETURN_IF_ERROR(unrelated_);
-      return absl::NotFoundError(absl::StrCat(
-          request_.tables.front().path,
-          ": labels no training image; write a table with the columns ",
-          "file_name and label, or put the images of each class into a directory of its own"));
-    }
-    // Beside a column "label", the only column of another table holds something else.
-    for (LabelTable& table : tables_) {
-      const bool guessed = !table.labels_named && !table.file.named_by_job &&
-                           table.label_header != tables_[0].label_header;
-      const bool rival =
-          table.file.split == SplitWord::kNone && !table.labels_named && !table.file.named_by_job;
-      if (named && (rival || (guessed && !table.label_header.empty()))) table.has_labels = false;
-    }
-    return absl::OkStatus();
+    GG_ASSIGN_OR_RETURN(
+        ChosenTables chosen,
+        ChooseTables(request_.tables, request_.plausible_classes ? classes_.size() : 0, images_));
+    tables_ = std::move(chosen.tables);
+    test_problem_ = chosen.test_problem;
+    result_.report = std::move(chosen.report);
+    by_directory_ = !chosen.label_training ||
+                    (request_.plausible_classes && !(train_named_ && tables_[0].has_labels));
+    if (!request_.plausible_classes) GG_RETURN_IF_ERROR(chosen.problem);
+    if (chosen.label_training || classes_.size() >= 2) return absl::OkStatus();
+    GG_RETURN_IF_ERROR(chosen.unrelated);
+    return absl::NotFoundError(absl::StrCat(
+        request_.tables.front().path, ": labels no training image; write a table with the columns ",
+        "file_name and label, or put the images of each class into a directory of its own"));
   }
 
   // The first row that contradicts the directories. Otherwise its labels become names for them.
@@ -194,42 +147,51 @@ class Labeller {
               : "set data.path to the table to train on, and data.test_path to the one to test "
                 "on"));
     };
-    bool used = false;
+    bool labels = false, splits = false;
+    size_t listed_before = 0;
+    absl::Status overlap;
     for (const LabelTable::Row& row : table.rows) {
       Facts& facts = facts_[row.image];
       const Mention here = {&table, &row};
       const bool repeated = facts.label.table == &table || facts.split.table == &table;
-      if (table.has_labels && !row.label.empty()) {
+      if (table.has_labels && !row.label.empty() &&
+          (!by_directory_ || request_.directory_classes[row.image].empty())) {
         if (facts.label.row != nullptr && facts.label.row->label != row.label) {
           return conflict(
               facts.label, here,
               absl::StrCat("give a label, ", facts.label.row->label, " and ", row.label, ", to"));
         }
         facts.label = here;
-        used = true;
+        labels = true;
       }
       if (repeated)
         NoteSkipped(result_.report, here.Where(), "the table has named the image before");
       if (row.split == SplitWord::kNone) continue;
-      used = true;
+      splits = true;
       lists_training_ |= row.split == SplitWord::kTrain;
       const SplitWord before =
           facts.split.row != nullptr ? facts.split.row->split : SplitWord::kNone;
       // Folds: train1.txt, train2.txt and so on.
       Mention& listed = facts.lists[static_cast<size_t>(table.file.split)];
-      if (listed.table != nullptr && listed.table != &table &&
-          (table.file.split != SplitWord::kNone || before != row.split)) {
-        return conflict(listed, here, "list");
+      if (listed.table == nullptr) listed = here;
+      if (listed.table != &table) {
+        if (listed.row->split != row.split) return conflict(listed, here, "list");
+        if (listed_before++ == 0) overlap = conflict(listed, here, "list");
       }
-      listed = here;
       if (before != SplitWord::kNone && IsEvaluation(before) != IsEvaluation(row.split)) {
         Omit("image(s) are not trained on", here.Where(), "list each in one split",
              "it is in both splits");
       }
       if (row.split > before || IsJobsTestTable(&table)) facts.split = here;
     }
-    if (!used) return absl::OkStatus();
+    if (listed_before < table.rows.size()) GG_RETURN_IF_ERROR(overlap);
+    if (!table.split_problem.empty())
+      Warn(table.split_problem, "to use it, write train, val or test there");
+    if (!labels && !splits) return absl::OkStatus();
     result_.tables.push_back(table.file.path);
+    result_.report.tables.push_back(absl::StrCat(
+        table.file.path, labels && !table.label_header.empty() ? "#" + table.label_header : "",
+        " (", labels ? "labels" : "", labels && splits ? " and " : "", splits ? "split" : "", ")"));
     for (const SkippedFile& row : table.missing) {
       Omit("row(s) name no image", row.name, "add the images, or delete the rows", row.reason);
     }
@@ -334,9 +296,9 @@ class Labeller {
         // Masks and a few figures lie in directories of their own.
         const bool sample = labelled || trained.contains(directory);
         const bool stray = !sample && (few || is_mask(i));
-        lost_ += sample;
+        lost_ += sample && !(labelled && test_split_);  // a published split may be a subset
         Omit("image(s) are not used", path, stray ? "" : "add them to the table, or move them away",
-             labelled ? "no split lists it" : "no table labels it");
+             labelled ? "no list in use has it" : "no table labels it");
       } else if (!labelled) {
         Omit("test image(s) are not used", path,
              test_split_ && SplitOf(i) != test_split_
@@ -399,7 +361,7 @@ class Labeller {
   bool by_directory_ = false;              // the directories are the classes
   bool lists_training_ = false;            // so an image in no list is in no split
   std::optional<SplitWord> test_split_;
-  absl::Status unrelated_, test_problem_;  // why a table, or one of the test split, is of no use
+  absl::Status test_problem_;
   std::map<std::string, Omission> omissions_;
   int64_t lost_ = 0;  // training samples
   Labelling result_;

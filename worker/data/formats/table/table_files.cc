@@ -25,17 +25,6 @@ constexpr size_t kMaxTablesInDirectory = 40;
 // CUB-200 and NABirds refer to images by the IDs of an images.txt.
 constexpr absl::string_view kSplitsById = "train_test_split.txt";
 
-SplitWord SplitOfTable(absl::string_view path) {
-  std::set<SplitWord> splits;
-  for (const std::string& word : WordsOf(BaseName(path))) {
-    splits.insert(word == "trainval" ? SplitWord::kTrain : LastSplitWord(word));
-  }
-  splits.erase(SplitWord::kNone);
-  if (splits.empty()) return LastSplitWord(DirectoryOf(path));
-  return splits.size() > 1 && splits.contains(SplitWord::kTest) ? SplitWord::kNone
-                                                                : *splits.begin();
-}
-
 void AddTablesIn(const std::string& directory, int depth, std::set<std::string>& paths) {
   const Listing listing = ListDirectory(directory, ListingExtent::kWhole).value_or(Listing());
   std::vector<std::string> names = listing.files;
@@ -96,6 +85,22 @@ std::string JoinSplitsById(absl::string_view splits, absl::string_view ids) {
 
 }  // namespace
 
+SplitWord SplitOfTable(absl::string_view path) {
+  if (HasWord(BaseName(path), {"partition"})) return SplitWord::kNone;
+  std::set<SplitWord> splits;
+  for (const std::string& word : WordsOf(BaseName(path))) {
+    splits.insert(word == "trainval" ? SplitWord::kTrain : LastSplitWord(word));
+  }
+  splits.erase(SplitWord::kNone);
+  if (splits.empty()) return LastSplitWord(DirectoryOf(path));
+  return splits.size() > 1 && splits.contains(SplitWord::kTest) ? SplitWord::kNone
+                                                                : *splits.begin();
+}
+
+size_t CountLines(const std::string& path) {
+  return static_cast<size_t>(absl::c_count(ReadTableText(path).value_or(""), '\n'));
+}
+
 bool IsAnnotationName(absl::string_view name) {
   return SplitNamed(name) ||
          HasWord(name, {"label", "labels", "imagelabels", "metadata", "annotations", "annos",
@@ -121,6 +126,8 @@ absl::StatusOr<LabelTable> ReadLabelTable(const TableFile& file, ImageNames& ima
     text = JoinSplitsById(text,
                           ReadTableText(PathIn(DirectoryOf(file.path), "images.txt")).value_or(""));
   }
+  // CelebA's has no header.
+  if (BaseName(file.path) == "list_eval_partition.txt") text.insert(0, "image partition\n");
   return ParseLabelTable(file, text, images);
 }
 

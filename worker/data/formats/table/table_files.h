@@ -21,6 +21,12 @@ std::vector<TableFile> FindTables(const std::string& top,
 // Errors: those of DataFile::Open and ParseLabelTable.
 absl::StatusOr<LabelTable> ReadLabelTable(const TableFile& file, ImageNames& images);
 
+// 0 if it cannot be read.
+size_t CountLines(const std::string& path);
+
+// By the name of the file, or else of its directories.
+SplitWord SplitOfTable(absl::string_view path);
+
 // Whether the name of a file suggests labels or a split.
 bool IsAnnotationName(absl::string_view name);
 

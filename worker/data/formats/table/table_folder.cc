@@ -24,7 +24,7 @@ namespace gg {
 namespace {
 
 // Change it with the rules of this directory, so that cached results are made again.
-constexpr absl::string_view kTableRulesVersion = "1";
+constexpr absl::string_view kTableRulesVersion = "2";
 // A smaller file cannot name a hundredth of the images, and is not worth a second walk.
 constexpr int64_t kMaxImagesPerTableByte = 20;
 
@@ -39,11 +39,12 @@ bool PrecedesAsLabel(const std::string& a, const std::string& b) {
 // An index's only note, as CBOR because names are any bytes.
 struct SplitNote {
   std::string root;
-  std::vector<std::string> classes;
+  std::vector<std::string> classes, tables;
   std::vector<int64_t> class_ends;
   std::vector<std::pair<std::string, std::string>> warnings;
   int64_t skipped_count = 0;
-  NLOHMANN_DEFINE_TYPE_INTRUSIVE(SplitNote, root, classes, class_ends, warnings, skipped_count)
+  NLOHMANN_DEFINE_TYPE_INTRUSIVE(SplitNote, root, classes, tables, class_ends, warnings,
+                                 skipped_count)
 };
 
 class TableFolder {
@@ -58,9 +59,12 @@ class TableFolder {
     FoundData found;
     GG_ASSIGN_OR_RETURN(ClassTree train, CachedSplit(Split::kTrain, found));
     if (train.classes.empty()) {
-      GG_ASSIGN_OR_RETURN(FoundData plain, OpenImageFolder(paths_, options_));
-      absl::c_move(found.warnings, std::back_inserter(plain.warnings));
-      return plain;
+      absl::StatusOr<FoundData> plain = OpenImageFolder(paths_, options_);
+      if (plain.ok()) absl::c_move(found.warnings, std::back_inserter(plain->warnings));
+      if (!absl::IsInvalidArgument(plain.status()) || found.warnings.empty()) return plain;
+      const DataWarning& table = found.warnings.front();
+      return Annotate(plain.status(), absl::StrCat(table.message, table.remedy.empty() ? "" : "; ",
+                                                   table.remedy, ". With the directories"));
     }
     GG_ASSIGN_OR_RETURN(ClassTree test, CachedSplit(Split::kTest, found));
     std::vector<std::string> classes = train.classes;
@@ -75,7 +79,9 @@ class TableFolder {
  private:
   absl::Status ListTables() {
     if (const auto table = TableAt(spec_.path)) {
-      request_.tables.push_back({table->file, table->column, SplitWord::kTrain, true});
+      request_.tables.push_back({table->file, table->column,
+                                 std::min(SplitOfTable(BaseName(table->file)), SplitWord::kTrain),
+                                 true});
     }
     if (const auto table = TableAt(spec_.test_path)) {
       request_.tables.push_back({table->file, table->column, SplitWord::kTest, true});
@@ -200,6 +206,7 @@ class TableFolder {
       for (const SkippedFile& file : report.skipped) builder.Skip(file.name, file.reason);
       for (const DataWarning& w : report.warnings) note.warnings.emplace_back(w.message, w.remedy);
       note.skipped_count = report.skipped_count;
+      note.tables = report.tables;
     }
     const std::vector<uint8_t> bytes = nlohmann::json::to_cbor(note);
     builder.SetNotes({std::string(bytes.begin(), bytes.end())});
@@ -222,6 +229,7 @@ class TableFolder {
       found.warnings.push_back({"spec.data.path", message, remedy});
     absl::c_copy(tree.index->skipped(), std::back_inserter(found.skipped));
     found.skipped_count += note.skipped_count;
+    for (const std::string& table : note.tables) found.tables.push_back(PrintableText(table));
     return tree;
   }
 

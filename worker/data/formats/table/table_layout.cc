@@ -71,7 +71,8 @@ TableRow HeaderAbove(const std::vector<TableRow>& rows, size_t column, ImageName
       return absl::c_linear_search(kLabelHeaders, HeaderKey(name));
     });
     const bool comment = absl::StartsWith((*row)[0], "#") && (*row)[0] != "#";
-    const bool fits = comment ? names_label && row->cells.size() == first->cells.size()
+    const bool fits = comment ? names_label && !absl::StrContains((*row)[0], ':') &&
+                                    IsFileHeader(cell) && row->cells.size() == first->cells.size()
                               : row->cells.size() >= std::min<size_t>(2, first->cells.size());
     if (!fits || HasImageExtension(cell) ||
         (absl::c_any_of(cell, absl::ascii_isdigit) && !names_label &&
@@ -182,6 +183,7 @@ void ChooseLabels(std::vector<size_t> columns, TableLayout& layout) {
   } else if (has_header && columns.size() > 1 &&
              absl::c_all_of(columns, [&](size_t c) { return AllCells(layout, c, FlagIn); })) {
     layout.labels = columns;
+    layout.labels_named = true;
     return;
   }
   if (columns.empty()) return;
@@ -242,6 +244,11 @@ SplitWord TableLayout::SplitOf(const TableRow& row) const {
   if (!split) return SplitWord::kNone;
   const SplitWord asked = LastSplitWord(header[*split]);  // as by is_valid
   const std::optional<bool> flag = FlagIn(row[*split]);
+  if (numbered_splits) {
+    constexpr SplitWord kSplits[] = {SplitWord::kTrain, SplitWord::kValidation, SplitWord::kTest};
+    const size_t number = row[*split].size() == 1 ? absl::string_view("012").find(row[*split]) : 3;
+    return number < 3 ? kSplits[number] : SplitWord::kNone;
+  }
   if (!flag || !HasWord(header[*split], {"is"})) return LastSplitWord(row[*split]);
   if (*flag) return asked;
   return asked == SplitWord::kTrain ? SplitWord::kTest : SplitWord::kTrain;
@@ -264,6 +271,7 @@ absl::StatusOr<TableLayout> FindLayout(absl::string_view text, absl::string_view
       if (HeaderKey(layout.header[c]) == "label") others.push_back(c);  // it may fill up later
     } else if (!layout.split && IsSplitColumn(layout, c)) {
       layout.split = c;
+      layout.numbered_splits = !HasWord(layout.header[c], {"is"}) && AllCells(layout, c, IsDigits);
     } else {
       others.push_back(c);
     }

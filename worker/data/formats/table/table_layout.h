@@ -22,6 +22,7 @@ struct TableLayout {
   size_t width = 0;
   size_t file = 0;
   std::optional<size_t> split;
+  bool numbered_splits = false;
   std::vector<size_t> labels;   // several: one-hot
   bool labels_named = false;    // by the job or the header, and not merely the column that is left
   std::vector<size_t> choices;  // without `labels`: the columns that may hold them, text first

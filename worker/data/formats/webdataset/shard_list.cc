@@ -2,6 +2,7 @@
 #include "worker/data/formats/webdataset/shard_list.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <optional>
 #include <set>
@@ -150,6 +151,21 @@ ShardList SortIntoSplits(const std::vector<std::string>& shards, bool listed) {
   return list;
 }
 
+// train-00001-of-00004.tar
+void WarnOfMissingShards(ShardList& list) {
+  for (const auto* shards : {&list.train, &list.test, &list.validation}) {
+    if (shards->empty()) continue;
+    const std::string name = Locate(shards->front()).name;
+    const size_t of = name.rfind("-of-");
+    const uint64_t total = of == name.npos ? 0 : std::strtoull(&name[of + 4], nullptr, 10);
+    if (total <= shards->size()) continue;
+    list.warnings.push_back({"spec.data.path",
+                             absl::StrCat("found only ", shards->size(), " of the ", total,
+                                          " shards such as ", shards->front()),
+                             "fetch the others, or name these with braces"});
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<ShardList> ListShards(const DataSpec& spec) {
@@ -157,6 +173,7 @@ absl::StatusOr<ShardList> ListShards(const DataSpec& spec) {
   std::error_code error;
   const bool listed = fs::is_directory(spec.path, error);
   ShardList list = SortIntoSplits(shards, listed);
+  if (listed) WarnOfMissingShards(list);
   if (list.train.empty()) {
     list.train = shards;
     list.test.clear();
