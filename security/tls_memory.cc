@@ -35,7 +35,7 @@ void FreeForOpenSsl(void* block, const char* /*file*/, int /*line*/) {
   std::free(block);
 }
 
-// SSL_new calls it last, when the connection has its context's settings.
+// In OpenSSL 3.0, SSL_new calls it last, when the connection has its context's settings.
 void OnNewConnection(void* parent, void* /*data*/, CRYPTO_EX_DATA* /*all*/, int /*index*/,
                      long /*number*/, void* /*pointer*/) {
   SSL* const connection = static_cast<SSL*>(parent);
@@ -48,6 +48,9 @@ void OnNewConnection(void* parent, void* /*data*/, CRYPTO_EX_DATA* /*all*/, int 
 
 void ShrinkIdleTlsConnections() {
   CRYPTO_set_mem_functions(AllocateForOpenSsl, ReallocateForOpenSsl, FreeForOpenSsl);
+  // OpenSSL 3.6 calls it before the connection is initialised, which crashes.
+  constexpr unsigned long kOpenSsl31 = 0x30100000;
+  if (OpenSSL_version_num() >= kOpenSsl31) return;
   SSL_get_ex_new_index(0, nullptr, OnNewConnection, nullptr, nullptr);
 }
 
