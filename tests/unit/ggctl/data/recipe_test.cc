@@ -99,7 +99,7 @@ TEST(Recipe, LargeTargetsGetClippedSgdAndUnevenScalesAdvice) {
   const std::string table = WriteRegressionTable(folder);
   const DataRecipe small = Proposed({.data = table});
   EXPECT_EQ(small.job.optimizer.name, "adam");
-  EXPECT_THAT(small.notes, ElementsAre());
+  EXPECT_THAT(small.notes, ElementsAre(HasSubstr("This is a regression")));
   EXPECT_THAT(small.warnings, ElementsAre(HasSubstr("inputs are constant")));
   folder.Write("table/x_train.npy", NpyOf<int32_t>("<i4", "(4, 2)", {1, 0, 2, 900, 1, 0, 2, 900}));
   folder.Write("table/y_train.npy", NpyOf<float>("<f4", "(4,)", {28, 32, 28, 32}));
@@ -107,7 +107,8 @@ TEST(Recipe, LargeTargetsGetClippedSgdAndUnevenScalesAdvice) {
   EXPECT_EQ(large.job.optimizer.name, "sgd");
   EXPECT_EQ(large.job.optimizer.clip_value, 4);
   EXPECT_EQ(large.job.train.epochs, 600);
-  EXPECT_THAT(large.notes, ElementsAre(HasSubstr("Target 0 has mean 30 and deviation 2."),
+  EXPECT_THAT(large.notes, ElementsAre(HasSubstr("This is a regression"),
+                                       HasSubstr("Target 0 has mean 30 and deviation 2."),
                                        HasSubstr("Feature 0 has deviation 0.5,")));
 }
 

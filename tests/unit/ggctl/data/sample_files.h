@@ -59,9 +59,9 @@ inline std::string WriteRegressionTable(const TestFolder& folder) {
   for (const char* split : {"train", "test"}) {
     folder.Write(absl::StrCat("table/x_", split, ".npy"),
                  NpyOf<int32_t>("<i4", "(4, 2)", {1, 5, 1, 5, 1, 5, 1, 5}));
-    folder.Write(absl::StrCat("table/y_", split, ".npy"),
-                 NpyOf<float>("<f4", "(4,)", {0.5, 1.5, 2.5, 3.5}));
   }
+  folder.Write("table/y_train.npy", NpyOf<float>("<f4", "(4,)", {0.5, 1.5, 2.5, 3.5}));
+  folder.Write("table/y_test.npy", NpyOf<float>("<f4", "(4,)", {0.75, 1.75, 2.75, 3.75}));
   return folder.In("table");
 }
 
