@@ -23,7 +23,8 @@ SLOWDOWN = 5
 ROUNDS = 5
 SLOW_MBIT = 100
 MAX_LENGTH = 3  # of a run that is to reach DDP's loss, as a multiple of DDP's steps
-NATS_PER_E_FOLD = 0.3  # that a longer run gains, roughly; it only guides the search
+NATS_PER_E_FOLD = 0.38  # that a longer run gains, roughly; it only guides the search
+CURVE_STEPS = 15  # of each worker, for one point
 PADDED_STEP_SECONDS = 0.1  # leaves the cores half idle, so that nobody gains from a slow worker's sleep
 
 
@@ -139,7 +140,7 @@ class Benchmark:
             if run["steps"] >= MAX_LENGTH * steps:
                 raise runs.Failed(f"loss {run['loss']:.3f} after {run['steps']} steps and {run['seconds']:.0f} s")
             longer = run["steps"] * math.exp((run["loss"] - target) / NATS_PER_E_FOLD)
-            run = self._train(method, mbit, min(MAX_LENGTH * steps, 20 * math.ceil(longer / 20)), seed=seed, **more)
+            run = self._train(method, mbit, min(MAX_LENGTH * steps, 10 * math.ceil(longer / 10)), seed=seed, **more)
         return {**run, "equal_loss": first["loss"]}
 
     def shaped(self) -> list[Row]:
@@ -147,8 +148,40 @@ class Benchmark:
 
     def sixteen(self) -> list[Row]:
         """The transformer of scripts/bench quality."""
-        measure = functools.partial(self._time_to_loss, SLOW_MBIT, workers=16, width=64, learning_rate=0.02)
-        return self._rows((DDP, OURS), self._rounds, measure)
+        job = {"workers": 16, "width": 64, "learning_rate": 0.02}
+
+        def measure(method: Method, seed: int) -> Figures:
+            if method in (DDP, OURS):
+                return self._time_to_loss(SLOW_MBIT, method, seed, **job)
+            run = self._train(method, 0, self._sizes.training // 2, seed=seed, **job)
+            return {"equal_loss": run["loss"], "step_ms": run["step_ms"], "settings": run["settings"]}
+
+        return self._rows((DDP, OURS, Method("the same on loopback", OURS.library)), self._rounds, measure)
+
+    def faults(self) -> list[Row]:
+        def measure(method: Method, seed: int) -> Figures:
+            sleep = (SLOWDOWN - 1) * self._step_seconds(Method("no exchange", "none"), 0, seed)
+            faults = {"checkpoint_steps": self._sizes.checkpoint, "sleep_seconds": sleep, "slow_from": 2 / 3}
+            recipe = self._recipe(method, self._sizes.training, seed=seed, **faults)
+            with runs.started(self._programs, recipe, method.exchange, MBIT) as run:
+                run.wait_for_steps(self._sizes.checkpoint * 3 // 2)
+                killed_at = time.monotonic()
+                run.kill_and_replace()
+                loss = run.loss()
+                workers = [run.events(slot) for slot in range(WORKERS)]
+                end = max(run.result(f"{slot}.done") for slot in range(WORKERS))
+            events = sorted((event for own in workers for event in own), key=lambda event: event["at"])
+            begin, size = events[0]["at"], CURVE_STEPS * WORKERS
+            windows = [events[first : first + size] for first in range(0, len(events) - size // 2, size)]
+            return {
+                "loss": loss,
+                "seconds": end - begin,
+                "killed_at": killed_at - begin,
+                "slowed_at": next(e["at"] for e in workers[LAST] if e["progress"] >= recipe.slow_from) - begin,
+                "curve": [(w[-1]["at"] - begin, statistics.mean(e["loss"] for e in w)) for w in windows],
+            }
+
+        return self._rows((OURS, DDP, METHODS["torchft"]), 1, measure)
 
     def slow(self) -> list[Row]:
         def measure(method: Method, seed: int) -> Figures:

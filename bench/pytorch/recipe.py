@@ -20,6 +20,7 @@ class Recipe:
     width: int = 128
     learning_rate: float = LEARNING_RATE  # the peak
     sleep_seconds: float = 0.0  # of worker LAST, in every step
+    slow_from: float = 0.0  # the progress at which it begins to sleep
     min_step_seconds: float = 0.0  # a shorter step sleeps for the rest, as if it waited for a GPU
     round_steps: int = 0  # GossipGraD trains in rounds; 0 = in one epoch
     checkpoint_steps: int = 0  # for the libraries that must restart after a kill; 0 = none

@@ -12,7 +12,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
-from typing import Any, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 from recipe import Recipe
 
@@ -37,6 +37,8 @@ class Event(TypedDict):
     step: int
     samples: list[int]
     pid: int
+    loss: NotRequired[float]
+    progress: NotRequired[float]
 
 
 @dataclasses.dataclass(frozen=True)

@@ -16,6 +16,10 @@ TIME = (
 PARTS = {
     "shaped": (f"Eight workers at {MBIT} Mbit/s", TIME),
     "sixteen": (f"Sixteen workers at {SLOW_MBIT} Mbit/s", TIME),
+    "faults": (
+        f"Equal samples through a kill and a slow worker, at {MBIT} Mbit/s",
+        (("final loss", "loss", ".3f"), ("seconds", "seconds", ".1f"), ("speed against DDP", "speedup", ".2f")),
+    ),
     "slow": (
         f"Pace of the others with one worker {SLOWDOWN} times slower, at {MBIT} Mbit/s",
         (

@@ -55,7 +55,7 @@ class Trainer:
         rows, _ = gpt.read(Path(recipe.text))
         self.rows = gpt.draw(rows, recipe.steps * recipe.workers * BATCH, recipe.seed)
         self.step = 0  # the one in progress
-        self.progress = 0.0
+        self.progress = self.loss = 0.0
 
     def make_optimizer(self, parameters: Iterable[Tensor]) -> torch.optim.Optimizer:
         if self.recipe.optimizer == "AccumAdamW":
@@ -87,7 +87,8 @@ class Trainer:
 
     def backward(self, samples: Tensor) -> None:
         loss = self.wrapped(self.rows[samples])
-        if self.slot == LAST and self.recipe.sleep_seconds:
+        self.loss = loss.item()
+        if self.slot == LAST and self.recipe.sleep_seconds and self.progress >= self.recipe.slow_from:
             time.sleep(self.recipe.sleep_seconds)
         loss.backward()
 
@@ -318,7 +319,7 @@ def train(recipe: Recipe, directory: Path) -> None:
         for samples in trainer.batches():
             if trainer.train(samples):
                 event = {"at": time.monotonic(), "step": trainer.step, "samples": samples.tolist(), "pid": os.getpid()}
-                events.write(json.dumps(event) + "\n")
+                events.write(json.dumps({**event, "loss": trainer.loss, "progress": trainer.progress}) + "\n")
     trainer.finish()
     end = time.monotonic()
     torch.save(nn.utils.parameters_to_vector(trainer.model.parameters()).detach(), directory / f"{slot}.weights")

@@ -98,7 +98,9 @@ def gaps(options: argparse.Namespace) -> Iterator[list[str]]:
             row = [f"{name}: {MODELS[name].figure}", str(replicas), f"{figure:.{digits}f} at {reference.rate}"]
             row.append(f"{mean(same, options.seeds) - figure:+.{digits}f}")
             if not options.same_rate:
-                best = at_best_rate(same)
+                best = at_best_rate(same)  # by one seed, which the others may overrule
+                if MODELS[name].best(same, best, key=lambda run: mean(run, options.seeds)) is same:
+                    best = same
                 row.append(f"{mean(best, options.seeds) - figure:+.{digits}f} at {best.rate}")
             yield row
 
