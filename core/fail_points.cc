@@ -29,9 +29,9 @@ std::atomic<bool> fail_points_armed = false;
 
 namespace {
 
-constexpr absl::string_view kNames[] = {"batch",      "clock",         "file.sync",
-                                        "file.write", "message.check", "message.read",
-                                        "step",       "store.commit"};
+constexpr absl::string_view kNames[] = {"batch",        "clock",      "evaluate",
+                                        "file.sync",    "file.write", "message.check",
+                                        "message.read", "step",       "store.commit"};
 
 struct Failure {
   double share = 1;  // of the times that the place is come by

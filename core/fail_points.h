@@ -24,6 +24,7 @@ namespace gg {
 enum class FailPoint {
   kBatch,         // batch: of samples, while it is put together; only `sleep` has an effect
   kClock,         // clock: of the process, at its start
+  kEvaluate,      // evaluate: before each piece of at most 256 test samples, or one batch
   kFileSync,      // file.sync: of a model or a part of a checkpoint
   kFileWrite,     // file.write: likewise
   kMessageCheck,  // message.check: a part of a message; with `return` it counts as damaged

@@ -324,8 +324,10 @@ class RollingRestart(ClusterTest):
             self.assertIn("WorkerJoined", self.reasons())
 
     def test_during_the_final_evaluation(self):
-        with self.running(2, "train.evaluate_every_epochs=0", "data.test_samples=200000", epochs=3):
+        with self.running(2, "train.evaluate_every_epochs=0", "data.test_samples=200000", epochs=3,
+                          fail_points="step=sleep(20);evaluate=sleep(10)"):  # 4 s on any machine
             wait_for(lambda: "job completing" in self.cluster.log_of("w1").read_text(), "the final evaluation")
+            self.fail_points = "step=sleep(20)"
             self.roll(volume="empty")
             self.assert_succeeds(epochs=3)
             self.assertIn("WorkerLeft", self.reasons())

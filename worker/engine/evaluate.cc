@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "core/fail_points.h"
 #include "core/status.h"
 
 namespace gg {
@@ -28,6 +29,7 @@ absl::StatusOr<Score> Evaluate(Network& network, const Dataset& data, ShardRange
   };
   Score score;
   for (int64_t done = 0; done < range.count; done += piece) {
+    GG_RETURN_IF_ERROR(FailAt(FailPoint::kEvaluate));
     GG_RETURN_IF_ERROR(may_continue());
     const auto wanted = static_cast<size_t>(std::min(piece, range.count - done));
     GG_ASSIGN_OR_RETURN(const size_t count,

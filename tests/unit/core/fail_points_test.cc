@@ -39,6 +39,7 @@ TEST_F(FailPoints, EveryPlaceHasItsName) {
   const std::vector<std::pair<FailPoint, std::string>> places = {
       {FailPoint::kBatch, "batch"},
       {FailPoint::kClock, "clock"},
+      {FailPoint::kEvaluate, "evaluate"},
       {FailPoint::kFileSync, "file.sync"},
       {FailPoint::kFileWrite, "file.write"},
       {FailPoint::kMessageCheck, "message.check"},
