@@ -33,10 +33,10 @@ SOURCES = (
 )
 VERSION = (sys.version, torch.__version__, [(ROOT / name).read_text() for name in SOURCES])
 PRICED = {
-    "defaults: two partners": Exchange(16),
+    "defaults: three partners": Exchange(16),
     "plain Adam": Exchange(16, plain_adam=True),
-    "three partners": Exchange(16, partners=3),
-    "two partners, int8": Exchange(16, int8=True),
+    "three partners, int8": Exchange(16, int8=True),
+    "two partners": Exchange(16, partners=2),
     "one partner, no overlap": Exchange(16, overlap=False),
     "one partner": Exchange(16, partners=1),
     "one partner, 3 fragments": Exchange(16, fragments=3),

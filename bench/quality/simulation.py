@@ -43,7 +43,7 @@ class Exchange:
 
     @property
     def partner_count(self) -> int:
-        by_size = 1 + (self.replicas > 8) + (self.replicas > 16)
+        by_size = 1 if self.replicas <= 8 else 3 if self.replicas <= 32 else 4
         return self.partners or (by_size if self.overlap and self.fragments == 1 else 1)
 
 

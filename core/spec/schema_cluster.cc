@@ -78,7 +78,7 @@ std::vector<Field> ClusterFields() {
           "Partners that a worker mixes with in each exchange, one after another. More keep the "
           "replicas closer, and so the result nearer to all-reduce's, but only the first overlaps "
           "with computing. 0 = one; with `tune` auto and no `overlap`, `fragments` or `period` "
-          "set, two from 9 workers and three from 17. Out of lock step it is always one."),
+          "set, three from 9 workers and four from 33. Out of lock step it is always one."),
       Float("spec.exchange.local_from_epoch", GG_REF(exchange.local_from_epoch), "epochs",
             From(0, 1e6), "Average after every step until this epoch (post-local SGD). 0 = never."),
       Choice(

@@ -37,7 +37,10 @@ constexpr double kRingLinkShare = 0.1;
 constexpr double kRingRoundTripSteps = 0.5;
 // The values of fragments and of period that are tried.
 constexpr int64_t kDivisors[] = {2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64};
-constexpr int64_t kMaxTunedPartners = 3;
+constexpr int64_t kMaxTunedPartners = 4;
+// Probes read low on busy machines, and the slowest of many reads lowest. So the default partners
+// are given up only for a gain beyond that error.
+constexpr double kFewerPartnersGain = 1.1;
 // Parts of a step that settings are charged. The first breaks ties in favour of exact values, and
 // of fragments, which need less memory than a period. int8 only halves 16-bit weights, for much work.
 constexpr double kTieCost = 1e-4, kInt8Of16BitsCost = 0.1;
@@ -275,8 +278,11 @@ ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link) {
   if (!LinkMatters(spec.exchange, link)) return {};
   ViewTuning best;
   double least = ForecastOf(spec.exchange, link, best).time_to_loss();
+  const int64_t partners = PlanOf(spec.exchange, link.workers).partners;
   for (const ViewTuning& tuning : Candidates(spec, link)) {
-    const double time = ForecastOf(spec.exchange, link, tuning).time_to_loss();
+    const ExchangeSpec tuned = WithSettings(spec.exchange, tuning.exchange, tuning.hides_latency);
+    double time = ForecastOf(spec.exchange, link, tuning).time_to_loss();
+    if (PlanOf(tuned, link.workers).partners < partners) time *= kFewerPartnersGain;
     if (time >= least) continue;
     best = tuning;
     least = time;

@@ -34,7 +34,7 @@ int64_t PartnersOf(const ExchangeSpec& exchange, const ExchangePlan& plan, int64
       std::ranges::count(exchange.tune_except, "overlap") > 0) {
     return 1;
   }
-  return workers > 16 ? 3 : workers > 8 ? 2 : 1;
+  return workers > 32 ? 4 : workers > 8 ? 3 : 1;
 }
 
 double ModelsPerExchange(const ExchangePlan& plan, double workers) {

@@ -502,7 +502,7 @@ TEST_F(TuningTest, FixedFieldsAreLeftAlone) {
       (ViewTuning{{.overlap = "step", .encoding = "bf16", .period = 4, .ring_paused = true}}));
 }
 
-TEST_F(TuningTest, OnlyALongRunGivesUpItsSecondPartnerOnAGoodLink) {
+TEST_F(TuningTest, OnlyALongRunGivesUpItsPartnersOnAGoodLink) {
   spec_.exchange.tune = "auto";
   spec_.exchange.overlap = "step";
   spec_.exchange.tune_except = {"encoding"};
@@ -512,6 +512,22 @@ TEST_F(TuningTest, OnlyALongRunGivesUpItsSecondPartnerOnAGoodLink) {
   link_.total_steps = 1000;
   EXPECT_EQ(FitToLink(spec_, link_), ViewTuning());
   EXPECT_TRUE(WaitingPays(spec_, link_));
+}
+
+TEST_F(TuningTest, ALinkThatReadsLowCostsNoPartner) {
+  spec_.exchange.tune = "auto";
+  spec_.exchange.overlap = "step";
+  const auto partners = [&](double megabits) {
+    SetLink(megabits);
+    link_.step_seconds = 0.113;
+    link_.parameters = 133000;
+    link_.workers = 16;
+    link_.total_steps = 370;
+    return PlanOf(Tuned(spec_, FitToLink(spec_, link_).exchange).exchange, 16).partners;
+  };
+  // What 16 workers on two cores read of 100 Mbit/s.
+  for (const double megabits : {36, 41, 67, 100}) EXPECT_EQ(partners(megabits), 3) << megabits;
+  EXPECT_EQ(partners(10), 1);
 }
 
 TEST_F(TuningTest, FragmentsThatLoseMoreThanTheySaveAreNotTaken) {
@@ -525,7 +541,7 @@ TEST_F(TuningTest, FragmentsThatLoseMoreThanTheySaveAreNotTaken) {
 TEST_F(TuningTest, PartnersGrowWithTheWorkersOnlyWhereTheTunerMayTakeThemBack) {
   EXPECT_EQ(PlanOf(spec_.exchange, 64).partners, 1);
   spec_.exchange.tune = "auto";
-  for (const auto& [workers, partners] : {std::pair{8, 1}, {9, 2}, {16, 2}, {17, 3}, {10000, 3}})
+  for (const auto& [workers, partners] : {std::pair{8, 1}, {9, 3}, {32, 3}, {33, 4}, {10000, 4}})
     EXPECT_EQ(PlanOf(spec_.exchange, workers).partners, partners);
   EXPECT_EQ(PlanOf(Tuned(spec_, {.shares = {64, 1}}).exchange, 64).partners, 1);
   spec_.train.deterministic = true;
