@@ -46,6 +46,7 @@ class Setting:
     model: str = "mlp"
     round_trip_ms: int = 0
     steps: int = 12
+    partners: int = 0  # the default
 
 
 # By the field that each setting calibrates, in this order.
@@ -80,6 +81,7 @@ VALIDATION = [
     Setting(8, "periodic-average", 200, steps=21),
     Setting(16, "gossip-grad", 100, steps=24),
     Setting(16, "gossip-grad", 50, "bf16", steps=24),
+    Setting(16, "gossip-grad", 100, "bf16", steps=24, partners=3),
     Setting(16, "allreduce", 140),
     Setting(16, "allreduce", 45, "int8"),
     Setting(16, "cocod", 140, steps=40),
@@ -94,6 +96,7 @@ def time_setting(running: Any, setting: Setting) -> float:
         "workers.max": setting.workers,
         "exchange.algorithm": setting.algorithm,
         "exchange.encoding": setting.encoding,
+        "exchange.partners": setting.partners,
     }
     timing, reason = equal_load.time_jobs(running, JOB, changes, 1, setting.steps)
     if timing is None:
@@ -141,7 +144,7 @@ class Predictor:
                 "latency": f"{LOCAL_LATENCY_MS + setting.round_trip_ms / 2} ms",
                 **self.network,
             },
-            "exchange": {"encoding": setting.encoding},
+            "exchange": {"encoding": setting.encoding, "partners": setting.partners},
         }
         command = [str(self.ggctl), "simulate", "-f", "-", "-o", "json"]
         command += ["--workers", str(setting.workers), "--algorithms", setting.algorithm]
@@ -172,6 +175,7 @@ def table(comparison: Row, sources: list[Row]) -> str:
     ]
     for row in comparison["results"]:
         cells = [row[key] for key in ("workers", "algorithm", "model", "encoding", "mbit", "round_trip_ms")]
+        cells[1] += f", {row['partners']} partners" if row["partners"] else ""
         cells += [f"{1e3 * row[key]:.1f}" for key in ("measured_seconds", "predicted_seconds")]
         cells.append(f"{row['error']:+.1%}" + (" (miss)" if abs(row["error"]) > GOAL else ""))
         lines.append("| " + " | ".join(map(str, cells)) + " |")

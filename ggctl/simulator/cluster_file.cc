@@ -32,7 +32,8 @@ constexpr absl::string_view kSimulatedFields[] = {
     "period",       "fragments",         "collective",
     "bucket_bytes", "encoding",          "topk_share",
     "asynchronous", "push_probability",  "proportional_batches",
-    "group_size",   "adaptive_deadline", "deadline_seconds"};
+    "group_size",   "adaptive_deadline", "deadline_seconds",
+    "partners"};
 
 // Where the value of a key goes. One without a target is a field of the job file.
 struct ClusterKey {

@@ -363,6 +363,12 @@ class MethodRun {
       bytes += transfers.back().bytes;
     }
     pattern.paced = !plan_.algorithm->push_sum && bytes >= kPacedBytes;
+    // Further partners follow the update one by one, over links like the first one's.
+    for (int64_t partner = 1; partner < plan_.partners; ++partner) {
+      transfers.push_back(
+          {kBlocking, bytes, cluster_.network.message_overhead + cluster_.network.latency});
+    }
+    bytes *= static_cast<double>(plan_.partners);
     const double round = PlayPartners(compute, pattern, transfers);
     out_.step_seconds = round / period_;
     const auto flows = static_cast<double>(

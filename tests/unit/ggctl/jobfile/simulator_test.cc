@@ -167,6 +167,8 @@ TEST(Simulator, StepTimesAreThoseWorkedOutByHand) {
       // The second half leaves a third of a step before the end, and the first half behind it.
       {"gossip-grad", {"model.layers=2"}, 2 - 1.0 / 3},
       {"gossip-grad", {"exchange.overlap=step"}, 1},
+      {"gossip-grad", {"exchange.overlap=step", "exchange.partners=3"}, 1 + 2},
+      {"allreduce", {"exchange.partners=3"}, 1 + 1.5},
       {"gossip-grad", {"exchange.overlap=step", "exchange.payload=weights-momentum"}, 2},
       {"gossip-grad", {"exchange.fragments=4", "network.bandwidth=0.5MB/s"}, 2},
       {"gossip-grad", {"exchange.average_every=10"}, 2 + 3.0 / 10},
