@@ -28,7 +28,7 @@ class Job:
 
     @property
     def rank(self) -> int:
-        """Of this worker, from 0, in all its processes. It changes when workers come and go."""
+        """This worker's number, from 0, equal in all its processes. It changes when workers come and go."""
         return self._session.ask_rank()
 
     @property

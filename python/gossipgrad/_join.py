@@ -83,9 +83,14 @@ def _connect(wrapped: bool) -> SocketLink | None:
         return GroupLink(lambda: worker_socket() or attach_group(world))
     if world > 1 and wrapped:
         raise Error(
-            "DistributedDataParallel or FSDP spans several machines or workers here. Pass the model itself to "
-            "gossipgrad.join(), or give each machine a world of its own: set script.processes in the job, or run "
-            "`torchrun --standalone` on each with GOSSIPGRAD_COORDINATOR set"
+            "DistributedDataParallel or FSDP spans several machines or workers here, as a Trainer's does under "
+            "`torchrun --nnodes`. Give each machine a world of its own. Start a coordinator on one:\n"
+            "    gg-coordinator --tls certs/coordinator --listen 0.0.0.0:7070 --store store.db\n"
+            "and then run on each (docs/torchrun.md says how to create the certificates):\n"
+            "    export GOSSIPGRAD_COORDINATOR=HOST:7070 GOSSIPGRAD_CERTS=certs GOSSIPGRAD_SET=workers.min=MACHINES\n"
+            "    torchrun --standalone --nproc-per-node GPUS train.py\n"
+            "Under ggctl, set script.processes. In a loop of your own, you can instead pass the model itself to "
+            "gossipgrad.join()"
         )
     connection = worker_socket() or attach()
     return SocketLink(connection) if connection else None

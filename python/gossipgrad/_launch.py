@@ -77,6 +77,11 @@ def attach_group(processes: int) -> socket.socket:
     machines = _number("SLURM_STEP_NUM_NODES", 1)
     if machines > 1 and not os.environ.get("GOSSIPGRAD_COORDINATOR"):
         raise Error(f"the {machines} machines of this srun would each train alone: set GOSSIPGRAD_COORDINATOR")
+    if not os.environ.get("GOSSIPGRAD_COORDINATOR"):
+        _say(
+            f"the {processes} processes of this torchrun are one worker, so nothing gossips. For {processes} workers, "
+            f"use `ggctl local run --workers {processes} -- python ...`; for other machines, set GOSSIPGRAD_COORDINATOR"
+        )
     ranks = _Ranks(_number("SLURM_NODEID", 0) if machines > 1 else 0, machines, 0, machines == 1)
     return _attach(ranks, processes)
 

@@ -274,6 +274,15 @@ def test_nothing_is_left_after_a_kill(victim, machine):
     machine.assert_nothing_is_left()
 
 
+def test_a_group_without_a_coordinator_is_told_that_it_has_no_partner(monkeypatch, capsys):
+    monkeypatch.setattr(_launch, "_attach", lambda *_: None)
+    _launch.attach_group(4)
+    assert "ggctl local run --workers 4" in capsys.readouterr().err
+    monkeypatch.setenv("GOSSIPGRAD_COORDINATOR", "127.0.0.1:1")
+    _launch.attach_group(4)
+    assert capsys.readouterr().err == ""
+
+
 def test_two_nodes_train_with_certificates(machine):
     machine.ggctl("certs", "init", "certs")
     for role in ("coordinator", "worker", "submit"):

@@ -133,7 +133,7 @@ class GroupLink(SocketLink, Group):
             poller.register(descriptor, select.POLLRDHUP)
         gone = ranks[poller.poll()[0][0]]
         if not (self.ended or self._done):
-            print(f"gossipgrad: process {gone} of this worker has ended, so process {self.rank} does", file=sys.stderr)
+            print(f"gossipgrad: process {gone} of this worker has ended; ending process {self.rank}", file=sys.stderr)
             os.kill(os.getpid(), signal.SIGKILL)
 
 

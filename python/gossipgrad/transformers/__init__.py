@@ -27,7 +27,11 @@ _GENERATING = {"GRPOTrainer", "RLOOTrainer", "PPOTrainer"}
 
 
 def prepare(trainer: _Trainer) -> _Trainer:
-    """Changes `trainer` in place, and returns it. A script that runs alone keeps it as it is."""
+    """Changes `trainer` in place, and returns it. A script that runs alone keeps it as it is.
+
+    The job then shares out the training data, each evaluation sees the workers' mean model, and only rank 0 logs and
+    saves. Settings that a job cannot serve, such as `deepspeed` and `resume_from_checkpoint`, raise gossipgrad.Error.
+    """
     own: Any = trainer
     if not isinstance(own, transformers.Trainer):
         raise Error(f"gossipgrad.transformers.prepare() takes a transformers.Trainer, not a {type(trainer).__name__}")
