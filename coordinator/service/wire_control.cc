@@ -151,6 +151,7 @@ v1::CoordinatorMessage ToWire(const command::Assign& body) {
   *assign->mutable_spec() = ToProto(*body.spec);
   assign->set_rank(body.rank);
   assign->set_joins(body.joins);
+  assign->set_first_start(body.first_start);
   return message;
 }
 

@@ -30,6 +30,7 @@ struct Assign {
   std::shared_ptr<const View> view;
   Rank rank = 0;       // -1 = joins
   bool joins = false;  // the job runs in `view` without this worker
+  bool first_start = false;
 };
 struct Begin {
   std::string job_id;

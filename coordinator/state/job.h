@@ -508,6 +508,9 @@ struct Job {
   std::deque<JobNote> notes;               // newest last, bounded
   uint64_t revision = 0;
   friend bool operator==(const Job&, const Job&) = default;
+
+  // For a job that is pending or starting.
+  bool is_first_start() const { return restarts == 0 && checkpoints.empty(); }
 };
 
 // A job or cluster with more workers than this is large: it takes changes in batches, which delays

@@ -32,7 +32,9 @@ struct WorkloadRequest {
   Device& device;
   Rank rank = 0;  // in the first view; a joining worker takes the number of members
   int size = 1;
-  uint64_t view = 0;   // the number of the one that it was assigned with
+  // For seeds: the number of the one that it was assigned with. 1 at the job's first start, since a
+  // coordinator numbers the views of all its jobs in one sequence.
+  uint64_t view = 0;
   bool joins = false;  // a job that is running
   PeerGroup* group =
       nullptr;  // of the first view, until the workload is made; null: alone, or joins

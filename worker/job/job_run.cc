@@ -397,7 +397,7 @@ absl::Status JobRun::MakeWorkload() {
            .device = *device_,
            .rank = assign_.joins() ? members : assign_.rank(),
            .size = assign_.joins() ? members + 1 : members,
-           .view = assign_.view().number(),
+           .view = assign_.first_start() ? 1 : assign_.view().number(),
            .joins = assign_.joins(),
            .group = assign_.joins() ? nullptr : here().group.get(),
            .may_continue = [this] { return orders_.stop(); },

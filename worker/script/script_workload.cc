@@ -50,6 +50,7 @@ class ScriptWorkload final : public Workload {
   absl::Status Open() {
     GG_ASSIGN_OR_RETURN(stream_, o_.device->MakeStream());
     const JobSpec& spec = o_.spec;
+    const std::string& resumed = spec.checkpoint.resume_from;
     GG_RETURN_IF_ERROR(session_.Greet(
         {{"job", spec.name},
          {"seed", spec.train.seed},
@@ -62,7 +63,8 @@ class ScriptWorkload final : public Workload {
          {"processes", spec.script.processes},
          {"joins", o_.joins},
          {"final_average", spec.exchange.final_average},
-         {"view", o_.view},
+         // A job that resumes another must not repeat its random numbers.
+         {"view", o_.view + (resumed.empty() ? 0 : StableHash(resumed))},
          {"algorithm", spec.exchange.algorithm},
          {"identical_replicas", exchange_.identical_replicas},
          {"sync", exchange_.payload == Payload::kGradients ? "gradients" : "none"}}));

@@ -147,8 +147,7 @@ void JobApplier::operator()(const event::JobAssigned& e) const {
     JobMember member;
     member.worker = info;
     // Of what was trained before it may know nothing.
-    member.midway =
-        job->restarts > 0 || !job->checkpoints.empty() || !job->spec.checkpoint.resume_from.empty();
+    member.midway = !job->is_first_start() || !job->spec.checkpoint.resume_from.empty();
     job->members.push_back(std::move(member));
     if (const auto worker = state->workers.find(info.worker_id); worker != state->workers.end()) {
       worker->second.job_id = e.job_id;

@@ -206,9 +206,10 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
   assigned.shared = ShareView(assigned.view, members, {});
   const WorkerSpecs specs(job, size);
   for (size_t rank = 0; rank < size; ++rank) {
-    decision.commands.push_back({idle[rank]->session, idle[rank]->info.worker_id,
-                                 command::Assign{job.id, specs.For(idle[rank]->info),
-                                                 assigned.shared.view, static_cast<Rank>(rank)}});
+    decision.commands.push_back(
+        {idle[rank]->session, idle[rank]->info.worker_id,
+         command::Assign{job.id, specs.For(idle[rank]->info), assigned.shared.view,
+                         static_cast<Rank>(rank), /*joins=*/false, job.is_first_start()}});
   }
   std::string without_rdma = WhyNobodyHasRdma(job.spec, assigned.members);
   decision.events.push_back(std::move(assigned));
