@@ -53,6 +53,7 @@ class Session:
         self.tracked: list[Stateful] = []
         self.logged = Logged()
         self.clock = Clock()
+        self.data_seconds = 0.0  # that the present step has waited for its batches
         self.rank: int = hello["rank"]
         self.size: int = hello["size"]
         self.replicas: int = hello.get("replicas", 1)  # the size that rounds are planned for
@@ -377,6 +378,7 @@ class Session:
         if self._gradients:
             self._gradients.armed = False
         keys = {"learning_rate": number(float(self._optimizers[0].param_groups[0].get("lr") or 0.0))}
+        keys["data_seconds"], self.data_seconds = self.data_seconds, 0.0
         state.final = op == "finish" and state.edits.converted()
         if not state.final:
             state.replica.publish()
@@ -447,8 +449,9 @@ class Session:
             and self._reseeds
             and (self.size * self.group.size > 1 or not fresh or self._hello.get("use_seed"))
         ):
+            view = self._hello.get("view", 0) if fresh else keys["view"]
             self._seeds.separate(
-                (self.rank, keys["view"], keys["step"], *self._process), keep_torch=fresh and self._seeded_by_rank
+                (self.rank, view, keys["step"], *self._process), keep_torch=fresh and self._seeded_by_rank
             )
         state.begun = True
 

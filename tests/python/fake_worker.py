@@ -216,7 +216,7 @@ class Worker:
         while True:
             keys, _ = self._receive()
             if keys["op"] in ("next", "finish"):
-                assert keys.keys() - {"warnings"} == {"op", "logged", "learning_rate", "due"}
+                assert keys.keys() - {"warnings"} == {"op", "logged", "learning_rate", "data_seconds", "due"}
                 return keys["op"] == "next"
             if keys["op"] == "update":
                 assert may_update

@@ -53,6 +53,36 @@ def test_an_exception_is_the_reason_of_the_job(tmp_path):
     assert "Traceback" in said
 
 
+def test_a_seed_repeats_on_a_used_coordinator_but_not_after_a_resume(tmp_path):
+    code = (
+        "import sys, torch, gossipgrad; torch.manual_seed(0); m = torch.nn.Linear(2, 2); "
+        "j = gossipgrad.join(m, torch.optim.SGD(m.parameters())); drawn = [torch.rand(1).item() for _ in j.steps(10)]; "
+        "j.rank or open(sys.argv[1], 'w').write(f'{j.seed} {drawn[0]}')"
+    )
+
+    def numbers(name, **fields):
+        cluster.submit(name, [sys.executable, "-c", code, str(tmp_path / name)], 2, **fields)
+        cluster.outcome(name)
+        return set((tmp_path / name).read_text().split())
+
+    with ScriptCluster(2) as cluster:
+        first = numbers("first")
+        assert numbers("second", checkpoint__folder=tmp_path / "saved") == first
+        assert not numbers("resumed", checkpoint__resume_from=min(tmp_path.glob("saved/*/checkpoint-*"))) & first
+
+
+def test_the_loader_and_the_ends_of_rounds_count_in_the_phases():
+    """Rank 1 sleeps in its loader, and nothing but the round's end makes rank 0 wait for it."""
+    code = (
+        "import time, torch, gossipgrad; m = torch.nn.Linear(2, 2); "
+        "j = gossipgrad.join(m, torch.optim.SGD(m.parameters())); "
+        "loader = j.loader(range(80), collate_fn=lambda _: time.sleep(0.05 * j.rank)); "
+        "[0 for _ in j.rounds() for _ in loader]"
+    )
+    result, _ = local_run(2, [sys.executable, "-c", code], exchange__algorithm="none")
+    assert min(result["phase_seconds"][phase] for phase in ("data", "comm_wait")) > 0.3  # each is 1 s on average
+
+
 def test_the_package_has_the_version_of_the_programs():
     assert gossipgrad.__version__ in subprocess.check_output([BIN / "gg-worker", "--version"], text=True).split()
 

@@ -26,7 +26,10 @@ absl::Status RoundEnd::Run() {
   if (ended_ == epoch) return absl::OkStatus();
   v_.MarkIdle();
   v_.Reach(reader_.end_of_epoch(), ScriptView::Place::kEvaluation);
-  if (const absl::Status averaged = Average(); !averaged.ok()) {
+  const absl::Time arrived = v_.view.clock->Now();
+  const absl::Status averaged = Average();
+  v_.c.phases->AddWaitBetweenSteps(v_.view.clock->Now() - arrived);
+  if (!averaged.ok()) {
     // A member that has stopped inside the round does not come.
     return absl::IsFailedPrecondition(averaged) && stop_.Follow() ? absl::OkStatus() : averaged;
   }
@@ -69,7 +72,7 @@ absl::Status RoundEnd::Average() {
       !std::exchange(v_.history.warned_of_short_rounds, true)) {
     v_.Warn(
         "the means at the ends of rounds take over a quarter of the time: raise round_steps in "
-        "job.loader()");
+        "job.loader(), or let the Trainer evaluate and save less often");
   }
   return absl::OkStatus();
 }

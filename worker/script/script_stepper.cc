@@ -95,6 +95,8 @@ class ScriptStepper final : public Stepper {
     }
     c_.phases->DivideExchange(stats->waited, stats->mixed);
     DiscountPause(c_.phases->total(Phase::kForward) - computed);
+    c_.phases->Move(Phase::kForward, Phase::kData,
+                    std::min(script_.data_time(), c_.phases->total(Phase::kForward) - computed));
     GG_RETURN_IF_ERROR(CheckWeights());
     const size_t samples = reader_.EndStep(*stats);
     stop_.Reach(reader_.next());

@@ -162,6 +162,9 @@ absl::Status ScriptSession::TakeNumbers(const nlohmann::json& keys) {
   if (const auto rate = keys.find("learning_rate"); rate != keys.end()) {
     learning_rate_ = NumberOf(*rate).value_or(learning_rate_);
   }
+  if (const auto seconds = keys.find("data_seconds"); seconds != keys.end()) {
+    data_time_ = absl::Seconds(std::max(0.0, NumberOf(*seconds).value_or(0)));
+  }
   const auto logged = keys.find("logged");
   if (logged == keys.end()) return absl::OkStatus();
   if (!logged->is_object()) return ProtocolViolation("\"logged\" is not an object");

@@ -90,6 +90,8 @@ class ScriptSession {
   ScriptHistory& history() { return history_; }
   LoggedNumbers& logged() { return logged_; }
   double learning_rate() const { return learning_rate_; }
+  // How long the last step waited for the job's loader.
+  absl::Duration data_time() const { return data_time_; }
 
  private:
   absl::Status Fail(const absl::Status& why);
@@ -105,6 +107,7 @@ class ScriptSession {
   LoggedNumbers logged_;
   ScriptHistory history_;
   double learning_rate_ = 0;
+  absl::Duration data_time_;
   ScriptFrame request_;  // unanswered; without an op, the script runs
   absl::Time sent_at_;   // of the last frame
   std::set<std::string> due_;

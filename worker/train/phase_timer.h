@@ -56,6 +56,20 @@ class PhaseTimer {
     earlier_ -= time;
   }
 
+  // `from` must have had that time.
+  void Move(Phase from, Phase to, absl::Duration time) {
+    spent_[static_cast<size_t>(from)] -= time;
+    spent_[static_cast<size_t>(to)] += time;
+  }
+
+  // Counts a wait that belongs to no step as kCommWait, if the timer was stopped for it.
+  void AddWaitBetweenSteps(absl::Duration time) {
+    if (running_) return;
+    Discount(Phase::kCommWait, -time);
+    between_steps_ += time;
+  }
+  absl::Duration between_steps() const { return between_steps_; }  // by this timer
+
   absl::Duration total(Phase phase) const {
     const absl::Duration ring = phase == Phase::kCommWait ? ring_wait() : absl::ZeroDuration();
     return spent_[static_cast<size_t>(phase)] + ring;
@@ -95,6 +109,7 @@ class PhaseTimer {
   absl::Time since_;        // when slot_ was entered
   absl::Time started_;      // last Start
   absl::Duration earlier_;  // wall time of earlier stretches
+  absl::Duration between_steps_;
   std::array<absl::Duration, kPhaseCount + 2> spent_{};
 };
 

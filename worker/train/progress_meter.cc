@@ -13,8 +13,8 @@ constexpr double kSmoothing = 0.3;  // weight of the newest rate
 }  // namespace
 
 void ProgressMeter::Begin(const PhaseTimer& phases) {
-  measured_wall_ = phases.wall();
-  measured_wait_ = phases.total(Phase::kCommWait);
+  measured_wall_ = phases.wall() - phases.between_steps();
+  measured_wait_ = phases.total(Phase::kCommWait) - phases.between_steps();
   measured_data_ = phases.total(Phase::kData);
   if (paused_) measured_pause_ = paused_();
   if (core_wait_) measured_core_wait_ = core_wait_();
@@ -24,8 +24,11 @@ void ProgressMeter::MeasureSteps(const PhaseTimer& phases) {
   const auto since = [](absl::Duration& measured, absl::Duration now) {
     return absl::ToDoubleSeconds(now - std::exchange(measured, now));
   };
-  const double wall = since(measured_wall_, phases.wall()) / steps_;
-  progress_.step_wait_seconds = since(measured_wait_, phases.total(Phase::kCommWait)) / steps_;
+  // The tuner compares these with the messages of a step.
+  const absl::Duration between = phases.between_steps();
+  const double wall = since(measured_wall_, phases.wall() - between) / steps_;
+  progress_.step_wait_seconds =
+      since(measured_wait_, phases.total(Phase::kCommWait) - between) / steps_;
   progress_.step_data_seconds = since(measured_data_, phases.total(Phase::kData)) / steps_;
   // A process that is stopped while it waits is slow itself.
   const double paused = paused_ ? since(measured_pause_, paused_()) / steps_ : 0;

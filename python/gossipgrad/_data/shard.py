@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import array
+import time
 from collections.abc import Iterator
 from itertools import groupby
 from typing import Any
@@ -102,11 +103,14 @@ class Shard:
         return len(self._split(self._positions[self._first : self._read]))
 
     def fetch(self, otherwise: object) -> Any:
+        began = time.perf_counter()
         if self._batches is None:
             if isinstance(self._order, Stream):
                 self._order.readers = self._session.state.readers
             self._batches = iter(self.loader)
-        return next(self._batches, otherwise)
+        batch = next(self._batches, otherwise)
+        self._session.data_seconds += time.perf_counter() - began
+        return batch
 
     def fetch_again(self) -> Any:
         """After the last batch. It reads one again, since the script may have changed the earlier ones in place."""

@@ -49,6 +49,12 @@ TEST(ProgressMeter, APauseDuringAWaitIsTheWorkersOwnTime) {
     EXPECT_NEAR(meter.last().step_uncontended_seconds, 0.75, 1e-9);
     EXPECT_NEAR(meter.last().step_seconds, 0.8, 1e-9);
     EXPECT_NEAR(meter.last().step_wait_seconds, 0.2, 1e-9);
+    phases.Stop();
+    phases.AddWaitBetweenSteps(absl::Seconds(6));
+    phases.Start();
+    step(8);
+    EXPECT_NEAR(meter.last().step_wait_seconds, 0.9, 1e-9);
+    EXPECT_NEAR(meter.last().comm_wait_ratio, (4 * 0.9 + 6) / (4 + 6), 1e-9);
   };
   ASSERT_TRUE(clock.Run({run}).ok());
 }
