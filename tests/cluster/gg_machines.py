@@ -90,10 +90,10 @@ class Network:
 class Machines(Daemons):
     """The coordinator runs on machine `c`, and so does ggctl; worker w0 on `w0` and so on."""
 
-    def __init__(self, network, worker_flags):
+    def __init__(self, network, worker_flags, coordinator_flags=("--insecure-network",)):
         self.network = network
         self.listen = f"{network.address['c']}:0"
-        super().__init__(len(worker_flags), "--insecure-network", worker_flags=worker_flags)
+        super().__init__(len(worker_flags), *coordinator_flags, worker_flags=worker_flags)
 
     def place(self, name):
         return self.network.on(name)

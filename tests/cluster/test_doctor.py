@@ -2,9 +2,10 @@
 """`ggctl doctor --server` on real clusters: a healthy one, and one with the faults that users meet."""
 import json
 import signal
+import subprocess
 import unittest
 
-from gg_cluster import LOCK_STEP, ClusterTest
+from gg_cluster import BIN, LOCK_STEP, ClusterTest
 from gg_daemons import Daemons, wait_for
 from gg_machines import Machines, Network, why_not
 
@@ -81,6 +82,18 @@ class OnSeveralMachines(ClusterTest):
                 self.assertIn("--advertise-host", remedy["w0, w1, w2 cannot reach w3"])
                 own = next(check for check in document["checks"] if check["name"] == "address")
                 self.assertIn(network.address["c"], own["found"])
+
+    def test_workers_with_certificates_reach_each_other(self):
+        certs = self.folder / "certs"
+        subprocess.run([BIN / "ggctl", "certs", "init", certs], check=True, capture_output=True)
+        for role in ("coordinator", "worker", "admin"):
+            subprocess.run([BIN / "ggctl", "certs", "issue", certs, "--role", role, "--name", role], check=True, capture_output=True)
+        with Network("c", "w0", "w1") as network:
+            flags = [("--tls", f"{certs}/worker", "--listen", f"{network.address[name]}:0") for name in ("w0", "w1")]
+            with Machines(network, flags, ("--tls", f"{certs}/coordinator")) as daemons:
+                daemons.environment["GGCTL_TLS"] = f"{certs}/admin"
+                _, document = examine(daemons, "5s")
+                self.assertEqual(self.pairs(document), {("w0", "w1"): "connected", ("w1", "w0"): "connected"})
 
     @staticmethod
     def pairs(document):

@@ -17,6 +17,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "core/clock.h"
 #include "platform/aside.h"
 #include "platform/host.h"
@@ -33,6 +34,7 @@ using Targets = absl::StatusOr<std::vector<DialTarget>>;
 // Between two looks at what else there is to do.
 constexpr absl::Duration kSlice = absl::Milliseconds(100);
 constexpr absl::Duration kSliceBesides = absl::Milliseconds(10);  // for names and certificates
+constexpr absl::Duration kGreetingSlice = absl::Milliseconds(2);
 
 // "" of a Unix socket.
 std::string HostOf(const DialTarget& target) {
@@ -222,6 +224,9 @@ class Trial {
 
   void TakeGreetings() {
     std::erase_if(greetings_, [this](const Greeting& greeting) {
+      // After KeepGrpcThreadsApart, a channel connects only while a thread waits for it.
+      greeting.channel->WaitForStateChange(GRPC_CHANNEL_CONNECTING,
+                                           absl::ToChronoTime(absl::Now() + kGreetingSlice));
       const grpc_connectivity_state state = greeting.channel->GetState(/*try_to_connect=*/true);
       if (state == GRPC_CHANNEL_READY) reaches_[greeting.peer] = greeting.reach;
       if (state == GRPC_CHANNEL_TRANSIENT_FAILURE) {
