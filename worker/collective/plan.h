@@ -80,7 +80,7 @@ absl::StatusOr<std::vector<CollectivePhase>> PlanCollective(CollectiveOp op,
 std::vector<bool> RanksBehind(CollectiveOp op, CollectiveAlgorithm algorithm, int size, Rank rank,
                               size_t count, size_t phase);
 
-// The algorithm for vectors of `bytes` between `size` ranks. docs/benchmarks/collectives.md says how
+// The algorithm for vectors of `bytes` between `size` ranks. docs/algorithms/collective.md says how
 // the bounds were found.
 CollectiveAlgorithm ChooseCollective(CollectiveOp op, int size, size_t bytes);
 

@@ -173,7 +173,7 @@ TEST(ChooseCollectiveTest, EveryChoiceCanBePlanned) {
   }
 }
 
-// docs/benchmarks/collectives.md and docs/algorithms/collective.md#allreduce have these bounds.
+// docs/algorithms/collective.md#allreduce has these bounds.
 TEST(ChooseCollectiveTest, TheBoundsAreThoseOfTheMeasurement) {
   using A = CollectiveAlgorithm;
   constexpr auto kReduce = CollectiveOp::kAllReduce;
