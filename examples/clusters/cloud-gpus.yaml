@@ -16,8 +16,8 @@ network:
   bandwidth: 25 Gbit/s        # shared by the GPUs of a host
   latency: 50 us
   message_overhead: 20 us
-  switch_cost: 48%            # over TCP; see ethernet-1g.yaml
-  collision_cost: 126%
+  switch_cost: 52%            # over TCP; see ethernet-1g.yaml
+  collision_cost: 131%
   host_bandwidth: 10 GB/s
   uplink_bandwidth: 200 Gbit/s
   uplink_latency: 20 us

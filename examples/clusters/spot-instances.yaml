@@ -14,8 +14,8 @@ network:
   bandwidth: 10 Gbit/s
   latency: 250 us
   message_overhead: 20 us
-  switch_cost: 48%            # over TCP; see ethernet-1g.yaml
-  collision_cost: 126%
+  switch_cost: 52%            # over TCP; see ethernet-1g.yaml
+  collision_cost: 131%
 failures:
   host_mtbf: 4 hours
   detection: 3 s
