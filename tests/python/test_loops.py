@@ -148,7 +148,7 @@ def test_logged_numbers():
             job.log(loss=2)
         job.log(accuracy=0.5)
     assert worker.requests[-3:] == [
-        {"op": "next", "logged": {"loss": 1.5, "odd": "nan"}, "learning_rate": 0.1, "due": []},
+        {"op": "next", "logged": {"loss": 1.5, "odd": "nan"}, "learning_rate": 0.1, "data_seconds": 0, "due": []},
         {"op": "finish", "due": []},
         {"op": "log", "logged": {"accuracy": 0.5}},
     ]
