@@ -13,6 +13,10 @@ file(MAKE_DIRECTORY "${libraries_dir}")
 foreach(library IN LISTS libraries)
   cmake_path(GET library FILENAME soname)
   file(COPY_FILE "${library}" "${libraries_dir}/${soname}")  # follows links, which a wheel cannot hold
+  # conda-forge ships GCC's libraries with debug information, a tenth of the wheel.
+  if(soname MATCHES "^lib(stdc|gcc_s|gomp)")
+    execute_process(COMMAND "${strip}" --strip-debug "${libraries_dir}/${soname}" COMMAND_ERROR_IS_FATAL ANY)
+  endif()
 endforeach()
 execute_process(COMMAND "${python}" "${CMAKE_CURRENT_LIST_DIR}/write_notices.py" "${licenses_dir}" ${libraries} ${compiled_in}
                 COMMAND_ERROR_IS_FATAL ANY)

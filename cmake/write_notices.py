@@ -15,9 +15,9 @@ import sys
 from pathlib import Path
 from typing import Any, NamedTuple
 
-PREFACE = """GossipGraD's wheel includes these works, unmodified, each under its own licence. The texts are in the
-directory of each name. Their distributors provide the source of these versions. You may replace the shared libraries in
-lib/gossipgrad.
+PREFACE = """GossipGraD's wheel includes these works, with unmodified code, each under its own licence. The texts are
+in the directory of each name. Their distributors provide the source of these versions. You may replace the shared
+libraries in lib/gossipgrad.
 """
 
 
