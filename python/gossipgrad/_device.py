@@ -28,3 +28,8 @@ def select_device() -> torch.device:
     device = torch.device("cuda", local_rank() % torch.cuda.device_count())  # a launcher may show it only one
     torch.cuda.set_device(device)
     return device
+
+
+def is_on_first_workers_gpu() -> bool:
+    """Whether GPU 0 is the current one, although select_device() would take another."""
+    return torch.cuda.current_device() == 0 and local_rank() % torch.cuda.device_count() != 0

@@ -9,11 +9,14 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import torch
 from script_cluster import ROOT, ScriptCluster, wait_for
 from test_cluster import local_run
+
+import gossipgrad
 
 FRAMEWORKS = ["transformers", "lightning", "accelerate"]
 TORCHRUN = [sys.executable, "-m", "torch.distributed.run", "--rdzv-backend", "c10d", "--rdzv-endpoint", "127.0.0.1:0"]
@@ -164,3 +167,18 @@ def test_lightning_in_a_group_leaves_a_checkpoint_at_sigterm(tmp_path, everybody
             os.kill(pid, signal.SIGTERM)
         wait_for(lambda: list(tmp_path.glob("saved/*/checkpoint-*/replica-0000.json")), "the checkpoint", seconds=6)
         wait_for(lambda: not any(os.path.exists(f"/proc/{pid}") for pid in scripts), "the scripts' end", seconds=20)
+
+
+@pytest.mark.parametrize(
+    ("worker", "gpus", "current", "refused"), [(1, 2, 0, True), (0, 2, 0, False), (1, 1, 0, False), (1, 2, 1, False)]
+)
+def test_accelerate_does_not_crowd_the_first_of_several_gpus(monkeypatch, worker, gpus, current, refused):
+    model = torch.nn.Linear(1, 1)
+    objects = model, torch.optim.SGD(model.parameters()), torch.utils.data.DataLoader([0])
+    monkeypatch.setattr(gossipgrad.accelerate, "connect", lambda wrapped: None)
+    monkeypatch.setenv("GOSSIPGRAD_LOCAL_RANK", str(worker))
+    monkeypatch.setattr(torch.cuda, "device_count", lambda: gpus)
+    monkeypatch.setattr(torch.cuda, "current_device", lambda: current)
+    accelerator = SimpleNamespace(device=torch.device("cuda"), split_batches=True)  # which the next check refuses
+    with pytest.raises(gossipgrad.Error, match="--processes" if refused else "split_batches"):
+        gossipgrad.accelerate.prepare(accelerator, *objects, epochs=1)

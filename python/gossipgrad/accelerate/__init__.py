@@ -15,6 +15,7 @@ from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 from torch.utils.data import DataLoader
 
 from .._data.feed import Feed, Opaque
+from .._device import is_on_first_workers_gpu
 from .._errors import Error, require_count
 from .._join import connect
 from .._session import Session
@@ -31,6 +32,9 @@ def prepare(accelerator: Any, *objects: Any, epochs: int) -> tuple[Any, ...]:
         raise Error(
             "gossipgrad.accelerate.prepare() needs the model, the optimizer and the training DataLoader at once"
         )
+    # Outside torch.distributed, Accelerate takes the current GPU, which is the first one in every worker.
+    if accelerator.device == torch.device("cuda") and is_on_first_workers_gpu():
+        raise Error("this machine's workers would all use its first GPU: pass --processes, the GPUs of a worker")
     session = connect(wrapped=True)
     if accelerator.split_batches or accelerator.distributed_type in ("DEEPSPEED", "MEGATRON_LM"):
         raise Error("split_batches, DeepSpeed and Megatron cannot be used in a GossipGraD job")
