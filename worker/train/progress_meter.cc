@@ -41,9 +41,11 @@ void ProgressMeter::MeasureSteps(const PhaseTimer& phases) {
         std::max(0.0, progress_.step_seconds - std::max(0.0, contended));
   }
   progress_.measured_steps = any_ ? steps_ : 0;
-  steps_ = 0;
+  view_steps_ += std::exchange(steps_, 0);
   if (wall <= 0) return;
-  const double newest = static_cast<double>(batch_size_) / wall;
+  // Spread over all steps, since the smoothing would forget a round's end within a second.
+  const double between_share = absl::ToDoubleSeconds(between) / static_cast<double>(view_steps_);
+  const double newest = static_cast<double>(batch_size_) / (wall + between_share);
   double& smooth = progress_.samples_per_second;
   smooth = any_ ? smooth + kSmoothing * (newest - smooth) : newest;
 }

@@ -68,6 +68,7 @@ class ProgressMeter {
   const NamedNumbers* logged_ = nullptr;
   bool any_ = false;  // something was reported
   absl::Time reported_at_;
+  uint64_t view_steps_ = 0;
   // Done since MeasureSteps, and what had been counted then. The loop's time leaves evaluation out.
   uint32_t steps_ = 0;
   absl::Duration measured_wall_, measured_wait_, measured_data_, measured_pause_;

@@ -55,6 +55,8 @@ TEST(ProgressMeter, APauseDuringAWaitIsTheWorkersOwnTime) {
     step(8);
     EXPECT_NEAR(meter.last().step_wait_seconds, 0.9, 1e-9);
     EXPECT_NEAR(meter.last().comm_wait_ratio, (4 * 0.9 + 6) / (4 + 6), 1e-9);
+    for (uint64_t position = 9; position < 29; ++position) step(position);
+    EXPECT_NEAR(meter.last().samples_per_second, 24 * 10.0 / (24 + 6), 0.3);
   };
   ASSERT_TRUE(clock.Run({run}).ok());
 }
