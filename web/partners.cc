@@ -110,18 +110,19 @@ absl::StatusOr<Json> PartnersToJson(const gossipgrad::v1::Job& job, std::optiona
     const gossipgrad::v1::Pairing& pairing = job.progress().pairing();
     const auto schedule = ScheduleIn(spec, view, pairing.seed());
     name = schedule.ok() ? std::string((*schedule)->name()) : spec.exchange.schedule;
+    const auto plan = PlanOf(Tuned(spec, FromProto(job.tuning())).exchange, view.size());
     if (!schedule.ok()) {
       note = std::string(schedule.status().message());
     } else if (view.size() > 1 && (*schedule)->GroupOf(0).size() == view.members.size()) {
       note =
           "all workers are in one group: each step averages all of them, so there are no partners";
     } else if (!job.progress().has_pairing()) {
-      if (view.size() > 1) note = "no worker has reported its partners yet";
+      if (view.size() > 1) {
+        note = plan.streams ? "not shown with fragments, a period or an outer optimizer"
+                            : "no worker has reported its partners yet";
+      }
     } else {
-      const int64_t partners =
-          AllHoldRotations(view)
-              ? PlanOf(Tuned(spec, FromProto(job.tuning())).exchange, view.size()).partners
-              : 1;
+      const int64_t partners = AllHoldRotations(view) ? plan.partners : 1;
       if (partners > 1) note = absl::StrCat("the first of each step's ", partners, " partners");
       for (const uint64_t step : KnownSteps(pairing, from, steps)) {
         const uint64_t round =

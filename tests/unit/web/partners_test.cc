@@ -105,6 +105,9 @@ TEST(PartnersTest, BeforeTheFirstReportItSaysSo) {
   const auto json = PartnersToJson(job, std::nullopt, 4);
   EXPECT_THAT(StepsOf(json), IsEmpty());
   EXPECT_THAT((*json)["note"].get<std::string>(), HasSubstr("no worker"));
+  job.mutable_tuning()->set_fragments(16);  // these never report any
+  EXPECT_THAT(PartnersToJson(job, std::nullopt, 4).value()["note"].get<std::string>(),
+              HasSubstr("not shown with fragments"));
 }
 
 TEST(PartnersTest, WhoHasFinishedBeforeTheOthersHasNone) {
