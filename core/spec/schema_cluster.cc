@@ -59,9 +59,9 @@ std::vector<Field> ClusterFields() {
             "How long a partner may be silent before a step continues without the exchange."),
       Bool("spec.exchange.adaptive_deadline", GG_REF(exchange.adaptive_deadline),
            "Leave lock step while the job has a straggler: no worker waits for a partner, and fast "
-           "workers take over the slow one's samples. A healthy job stays in lock step and is "
-           "reproducible. false, `train.deterministic`, schedule hierarchical and an outer "
-           "optimizer always keep lock step."),
+           "workers take over the slow one's samples. Unequal workers, or a long round trip under "
+           "`tune`, also end lock step. false, `train.deterministic`, schedule hierarchical and an "
+           "outer optimizer always keep lock step."),
       Int("spec.exchange.bucket_bytes", GG_REF(exchange.bucket_bytes), "bytes", From(0, 1 << 30),
           "Adjacent layers are sent together in buckets of up to this size. 0 = one bucket per "
           "layer."),
