@@ -66,6 +66,8 @@ set(warnings
   $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
 # Some libraries bring -pthread along, and a precompiled header fits only if all or none have it.
 target_compile_options(gg_compile_settings INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:-pthread;${warnings}>")
+# GCC otherwise spends a sixth of a large batch on collecting its garbage. In kB; the code is the same.
+target_compile_options(gg_compile_settings INTERFACE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=786432>)
 # The condition is here because a target's own -fno-sanitize=thread would come before these options, and lose.
 if(GG_SANITIZE)
   # nvcc's objects are not instrumented; the same sources are, where tests compile them as C++.
