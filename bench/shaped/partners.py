@@ -25,6 +25,7 @@ PAGE = ROOT / "docs/benchmarks/shaped.md"
 GOAL = 1.2
 ROUND_TRIP_MS = 20
 GOSSIP, ALLREDUCE = "gossip-grad", "allreduce"
+MORE_PARTNERS = "gossip-grad, 3 partners"  # as a tuned job starts beyond eight workers
 ALLREDUCE_STEPS = 4  # its partners are fixed, so all steps are alike
 JOB_TIMEOUT_SECONDS = 600
 
@@ -37,7 +38,7 @@ def time_job(args: argparse.Namespace, running: Any, method: str, workers: int) 
     def dials() -> int:
         return sum(running.net.opened_connections(host) for host in running.worker_hosts())
 
-    steps = args.steps if method == GOSSIP else ALLREDUCE_STEPS
+    steps = ALLREDUCE_STEPS if method == ALLREDUCE else args.steps
     settings = {
         "model.name": "mlp",
         "model.hidden": [args.hidden],
@@ -47,10 +48,12 @@ def time_job(args: argparse.Namespace, running: Any, method: str, workers: int) 
         "train.max_steps": steps,
         "workers.min": workers,
         "workers.max": workers,
-        "exchange.algorithm": method,
+        "exchange.algorithm": ALLREDUCE if method == ALLREDUCE else GOSSIP,
         "exchange.final_average": "false",
     }
-    if method == GOSSIP:
+    if method == MORE_PARTNERS and workers > 8:
+        settings["exchange.partners"] = 3
+    if method != ALLREDUCE:
         settings["exchange.adaptive_deadline"] = "false"
     before = dials()
     status, reason = running.run(JOB, settings, JOB_TIMEOUT_SECONDS)
@@ -71,7 +74,7 @@ def measure(args: argparse.Namespace) -> list[Row]:
         star.set_congestion_control(args.tcp)
         star.shape_all(args.mbit)
         with cluster.Cluster(star, args.bin, tls=True) as running:  # type: ignore[no-untyped-call]
-            for method in [GOSSIP] * args.rounds + [ALLREDUCE]:
+            for method in [GOSSIP] * args.rounds + [MORE_PARTNERS, ALLREDUCE]:
                 for workers in sizes:
                     timings.setdefault((method, workers), []).append(time_job(args, running, method, workers))
     medians = {
