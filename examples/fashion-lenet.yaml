@@ -31,7 +31,7 @@ spec:
     policy: cosine            # down to 0 at the last step
 
   exchange:
-    algorithm: gossip-grad    # each step, each worker exchanges with one partner: the cost does not grow with workers
+    algorithm: gossip-grad    # one partner per step; three or four beyond eight workers
     schedule: dissemination   # for any number of workers; an update reaches all workers in ceil(log2 p) steps
     rotate: true              # change partners every round
     payload: weights          # half the bytes of weights-momentum at the same accuracy; gradients alone would drift apart
