@@ -77,6 +77,11 @@ class Lint(unittest.TestCase):
         self.write({"core/a.h": MISNAMED})
         self.assertIn("lower_case", self.tidy(status=1))
 
+    def test_tidy_reads_the_new_header_of_a_program_that_is_not_built(self):
+        self.write({"CMakeLists.txt": PROJECT + "add_executable(unbuilt EXCLUDE_FROM_ALL bench/main.cc)\n",
+                    "bench/main.cc": '#include "new.h"\n', "bench/new.h": MISNAMED})
+        self.assertIn("lower_case", self.tidy(status=1))
+
     def test_a_header_that_needs_another_is_found(self):
         (self.root / "build/release/gen").mkdir(parents=True)
         self.write({"core/b.h": "std::string Name();\n"})
