@@ -53,6 +53,7 @@ def test_an_exception_is_the_reason_of_the_job(tmp_path):
     assert "Traceback" in said
 
 
+@pytest.mark.long
 def test_a_seed_repeats_on_a_used_coordinator_but_not_after_a_resume(tmp_path):
     code = (
         "import sys, torch, gossipgrad; torch.manual_seed(0); m = torch.nn.Linear(2, 2); "
@@ -137,6 +138,7 @@ def test_fast_workers_take_over_the_samples_of_a_straggler(tmp_path):
     assert status["result"]["logged"]["accuracy"] > 0.95
 
 
+@pytest.mark.long
 def test_averages_inside_the_loop_keep_a_job_with_a_straggler_in_lock_step(tmp_path):
     with ScriptCluster(3) as cluster:
         cluster.submit("job", witness(tmp_path, "--samples", 2400, "--epochs", 1, "--sleep", 0.02, "--slow-rank", 1,

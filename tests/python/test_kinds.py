@@ -67,14 +67,22 @@ def test_the_writer_decides_when_all_stop(run):
     assert run("early_stop") == [{"step": 30, "ticks": [0, 7, 14, 21, 28]}] * 2
 
 
-@pytest.mark.parametrize("end", ["break", "last-epoch"])
+@pytest.mark.parametrize("end", ["break", pytest.param("last-epoch", marks=pytest.mark.long)])
 def test_what_the_writer_loads_at_the_end_is_the_final_model_of_all(run, tmp_path, end):
     assert run("best_weights", end, model__output=tmp_path / "model.safetensors") == [[[[7], [3]]] * 2] * 2
     output = load_file(tmp_path / "model.safetensors")
     assert [output[name].unique().tolist() for name in ("weight", "bias")] == [[7], [3]]
 
 
-@pytest.mark.parametrize("habit", ["converts", "writer-dies", "writer-finishes", "writer-finishes-then-gathers"])
+@pytest.mark.parametrize(
+    "habit",
+    [
+        "converts",
+        "writer-dies",
+        pytest.param("writer-finishes", marks=pytest.mark.long),
+        "writer-finishes-then-gathers",
+    ],
+)
 def test_a_job_ends_with_one_writer_and_one_model(run, tmp_path, habit):
     writers, models = zip(*run("ending", habit, model__output=tmp_path / "model.safetensors"), strict=True)
     assert sum(writers) == len(set(models)) == 1
@@ -99,6 +107,7 @@ def test_a_buffer_written_between_epochs_reaches_all_and_parted_weights_are_name
     assert seen == [[[0, 0], [1, 1]]] * 2
 
 
+@pytest.mark.long
 def test_steps_wait_for_a_straggler_and_name_the_remedy(run):
     assert [result["seen"] for result in run("straggler", "steps")] == [list(range(80))] * 2
     assert "gaps=True" in run.said
@@ -118,6 +127,7 @@ def test_a_script_that_hangs_in_a_round_is_named_before_its_timeout(run):
     assert run("hangs", warnings=["the round cannot end: rank 1"], script__step_timeout_seconds=75) == [20]
 
 
+@pytest.mark.long
 def test_a_pause_is_not_slowness(run):
     assert run("pause") == [300, 300]
 

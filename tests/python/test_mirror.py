@@ -24,7 +24,11 @@ def copies_for_the_same_bits(out, exchange, **fields):
 
 @pytest.mark.parametrize(
     ("exchange", "down_and_up"),
-    [({"fragments": 8, "encoding": "int8"}, [2 / 8, 1 / 8]), ({"algorithm": "allreduce"}, [1, 1]), (DILOCO, [0, 0])],
+    [
+        ({"fragments": 8, "encoding": "int8"}, [2 / 8, 1 / 8]),
+        pytest.param({"algorithm": "allreduce"}, [1, 1], marks=pytest.mark.long),
+        pytest.param(DILOCO, [0, 0], marks=pytest.mark.long),
+    ],
     ids=["fragments", "allreduce", "diloco"],
 )
 def test_only_what_is_exchanged_is_copied(tmp_path, exchange, down_and_up):

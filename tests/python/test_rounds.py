@@ -9,7 +9,10 @@ import pytest
 from script_cluster import ROOT, sets
 
 
-@pytest.mark.parametrize(("algorithm", "victim_step"), [("gossip-grad", -1), ("gossip-grad", 20), ("allreduce", 20)])
+@pytest.mark.parametrize(
+    ("algorithm", "victim_step"),
+    [pytest.param("gossip-grad", -1, marks=pytest.mark.long), ("gossip-grad", 20), ("allreduce", 20)],
+)
 def test_every_round_ends_once_with_one_model(tmp_path, algorithm, victim_step):
     script = [sys.executable, str(ROOT / "tests/python/scripts/rounds.py"), str(tmp_path), str(victim_step)]
     command = ["ggctl", "local", "run", "--workers", "3", *sets(exchange__algorithm=algorithm), "--", *script]

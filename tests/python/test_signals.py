@@ -141,7 +141,10 @@ def test_ctrl_c_writes_a_checkpoint_that_resumes_under_another_name(machine):
     assert run.wait(SECONDS) == 130
 
 
-@pytest.mark.parametrize(("number", "word"), [(signal.SIGINT, ""), (signal.SIGTERM, ""), (signal.SIGTERM, "exits")])
+@pytest.mark.parametrize(
+    ("number", "word"),
+    [(signal.SIGINT, ""), pytest.param(signal.SIGTERM, "", marks=pytest.mark.long), (signal.SIGTERM, "exits")],
+)
 def test_a_signal_to_torchrun_writes_the_checkpoint(number, word, machine):
     torchrun = machine.torchrun(2, word, GOSSIPGRAD_SET=KEEP)
     machine.training(0)
