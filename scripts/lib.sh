@@ -26,13 +26,15 @@ build() {
   cmake --build "build/$preset" --parallel "$(nproc)" ${1:+--target "$@"}
 }
 
+# test_names PRESET CTEST-OPTION...: the tests that these options of ctest select.
+test_names() { ctest --test-dir "build/$1" -N "${@:2}" 2>/dev/null | sed -n 's/^ *Test *#[0-9]*: //p'; }
+
 # build_tests PRESET CTEST-OPTION...: builds only the test programs that these options of ctest select.
 build_tests() {
   local preset=$1 targets
   shift
   configure "$preset" || return
-  mapfile -t targets < <(ctest --test-dir "build/$preset" -N "$@" 2>/dev/null | sed -n 's/^ *Test *#[0-9]*: //p' |
-    grep -xFf <(ninja -C "build/$preset" -t targets all | sed -n 's/: phony$//p'))
+  mapfile -t targets < <(test_names "$preset" "$@" | grep -xFf <(ninja -C "build/$preset" -t targets all | sed -n 's/: phony$//p'))
   [ "${#targets[@]}" -gt 0 ] || { echo "no test program of preset '$preset' matches: $*" >&2; return 1; }
   build "$preset" "${targets[@]}"
 }
