@@ -75,5 +75,8 @@ if(GG_SANITIZE)
     $<$<AND:$<NOT:$<COMPILE_LANGUAGE:CUDA>>,$<NOT:$<BOOL:$<TARGET_PROPERTY:GG_NOT_INSTRUMENTED>>>>:-fsanitize=${GG_SANITIZE}>
     $<$<NOT:$<COMPILE_LANGUAGE:CUDA>>:-fno-omit-frame-pointer>
     $<$<NOT:$<COMPILE_LANGUAGE:CUDA>>:-fno-sanitize-recover=all>)
+  # A check at every member access nearly doubles the time to compile GoogleTest's macros. Test code keeps all other checks.
+  target_compile_options(gg_compile_settings INTERFACE
+    "$<$<AND:$<COMPILE_LANGUAGE:CXX>,$<BOOL:$<TARGET_PROPERTY:GG_TEST_CODE>>>:-fno-sanitize=null,alignment,vptr,pointer-overflow>")
   target_link_options(gg_compile_settings INTERFACE -fsanitize=${GG_SANITIZE})
 endif()

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import unittest
 
-from gg_cluster import BIN, LOCK_STEP, SLOW, ClusterTest
+from gg_cluster import BIN, LOCK_STEP, ClusterTest
 
 # What a method needs for a job of a few steps to learn as the others do. With its own period cocod learns or does not, by the order in which
 # messages come (docs/algorithms/collective.md#cocod).
@@ -20,6 +20,10 @@ def methods():
 
 
 class Methods(ClusterTest):
+    def killed_methods(self):
+        """One of each kind; the simulation loses workers under every method."""
+        return "allreduce", "gosgd", "reduce-scatter"
+
     def arguments(self, method):
         pairs = [f"exchange.algorithm={method}", *SETTINGS.get(method, [])]
         return [argument for pair in pairs for argument in ("--set", pair)]
@@ -38,7 +42,7 @@ class Methods(ClusterTest):
                 self.assertEqual(result["sent_bytes_per_step"] > 0, sends)
 
     def test_two_of_three_finish_whatever_the_method(self):
-        for method in ("allreduce", "gosgd", "reduce-scatter") if SLOW else methods():
+        for method in self.killed_methods():
             with self.subTest(method=method):
                 run = self.start("local", "run", "-f", self.job(samples=24000, epochs=4), "--workers", 3, "-o", "json",
                                  *self.arguments(method))
@@ -49,6 +53,11 @@ class Methods(ClusterTest):
                 result = run.json()
                 self.assertEqual(len(result["replica_accuracy"]), 2, result)
                 self.assertLess(result["train_loss"][-1], 0.8 * result["train_loss"][0])
+
+
+class AllKilled(Methods):
+    def killed_methods(self):
+        return methods()
 
 
 if __name__ == "__main__":
