@@ -29,9 +29,12 @@ void NotePace(const event::MemberProgressed& e, Job* job) {
       member.prepared.has_value()
           ? 2.0 * sizeof(float) * static_cast<double>(member.prepared->parameter_count)
           : 0;
+  // The answers return over the next rank's link, which may be the slower one.
+  const double back = job->members[(e.rank + 1) % job->members.size()].pace.link_bytes_per_second;
+  const double rate =
+      back > 0 ? std::min(back, pace.link_bytes_per_second) : pace.link_bytes_per_second;
   if (const double rise = report.link_round_trip_seconds - pace.link_round_trip_seconds;
-      pace.link_round_trip_seconds == 0 || rise < 0 ||
-      rise * pace.link_bytes_per_second > queue_bytes) {
+      pace.link_round_trip_seconds == 0 || rise < 0 || rise * rate > queue_bytes) {
     keep(report.link_round_trip_seconds, &pace.link_round_trip_seconds);
   }
   keep(report.ring_bytes_per_step, &pace.ring_bytes_per_step);

@@ -195,6 +195,8 @@ class ProbeHistory {
     estimate_.bytes_per_second = sorted[settled() ? 1 : 0];
   }
 
+  void ForgetRates() { rates_.clear(); }
+
   bool settled() const { return rates_.size() >= 3; }
   const LinkEstimate& estimate() const { return estimate_; }
 
@@ -241,6 +243,10 @@ class ProbeSender {
   // While measurements and estimate differ by kSurprise, bodies may use the share of the next kCredit.
   static constexpr double kSurprise = 1.5;
   static constexpr absl::Duration kCredit = absl::Seconds(3);
+  // A half that takes this long, at a rate this many times too low, outdates the earlier ones. To outvote them would
+  // take so long that the queue would pass for latency. If it was a hiccup, the next body corrects it.
+  static constexpr absl::Duration kCollapseTime = absl::Milliseconds(250);
+  static constexpr double kCollapse = 10;
 
   void Start(bool with_body, bool follow_up) {
     if (next_ >= acknowledged_ + kProbeWindow) return;
@@ -279,11 +285,14 @@ class ProbeSender {
     const double rate = bytes / absl::ToDoubleSeconds(took);
     // A shorter one may have fitted into the burst.
     const bool valid = took >= kBurst || half == kMaxProbeHalf;
+    const double expected = estimate().bytes_per_second;
+    const bool collapsed = took > kCollapseTime && rate * kCollapse < expected;
+    if (collapsed) history_.ForgetRates();
     if (valid) history_.AddRate(rate);
     const double fitting = std::min(rate * absl::ToDoubleSeconds(2 * kBurst), 4 * bytes);
     half_ = std::clamp(static_cast<size_t>(fitting), kMinProbeHalf, kMaxProbeHalf);
 
-    const double known = estimate().bytes_per_second;
+    const double known = collapsed ? expected : estimate().bytes_per_second;
     const absl::Time now = port_.clock.Now();
     paid_until_ =
         std::max(paid_until_, now) + absl::Seconds(2 * bytes / std::max(known, rate) / kLinkShare);

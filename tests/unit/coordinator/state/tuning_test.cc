@@ -46,6 +46,7 @@ class TuningTest : public testing::Test {
     double position = 0;
     StepTotals unreported = {};
     bool starts = true;
+    double uplink = 1;  // times the rate of the link
   };
 
   TuningTest() {
@@ -131,7 +132,7 @@ class TuningTest : public testing::Test {
     report.measured_steps = std::exchange(w.starts, false) ? 0 : std::lround(done.steps);
     report.step_seconds = done.own_step() * (0.95 + 0.001 * rng_.Below(100));
     report.step_wait_seconds = done.wait_seconds / done.steps;
-    report.link_bytes_per_second = link_.bytes_per_second;
+    report.link_bytes_per_second = w.uplink * link_.bytes_per_second;
     report.link_round_trip_seconds = link_.round_trip_seconds;
     Feed(input::WorkerProgress{From(w), About(), report});
   }
@@ -556,6 +557,7 @@ TEST_F(TuningTest, TheJobsOwnQueueIsNoRoundTrip) {
   spec_.exchange.tune = "auto";
   SetLink(200);
   Start();
+  workers_[0].uplink = 100;  // its answers still queue at the next rank
   Train(5);
   SetLink(200, 0.06);
   EXPECT_TRUE(FitToLink(spec_, link_).hides_latency);

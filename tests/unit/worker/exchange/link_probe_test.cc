@@ -139,6 +139,19 @@ TEST_F(LinkProbeTest, FollowsAChangeInEitherDirection) {
   EXPECT_GT(at_end_.bytes_per_second, 5000 * kMbit);  // the largest body fits into the burst
 }
 
+TEST_F(LinkProbeTest, OneBodyShowsACollapseAndTheNextOnesItsEnd) {
+  rate_ = 1000 * kMbit;
+  Train(absl::Seconds(3));
+  Train(absl::Seconds(3), absl::Seconds(1), 0, /*wanted=*/false);
+  rate_ = 5 * kMbit;
+  sender_->Poll(true);
+  Train(absl::Seconds(5), absl::Seconds(1), 0, /*wanted=*/false);
+  ExpectRate();
+  rate_ = 1000 * kMbit;
+  Train(absl::Seconds(1));
+  ExpectRate();
+}
+
 TEST_F(LinkProbeTest, TakesTwoPercentOfTheLink) {
   for (const int mbit : {10, 100, 1000}) {
     rate_ = mbit * kMbit;
