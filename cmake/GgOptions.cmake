@@ -75,8 +75,9 @@ if(GG_SANITIZE)
     $<$<AND:$<NOT:$<COMPILE_LANGUAGE:CUDA>>,$<NOT:$<BOOL:$<TARGET_PROPERTY:GG_NOT_INSTRUMENTED>>>>:-fsanitize=${GG_SANITIZE}>
     $<$<NOT:$<COMPILE_LANGUAGE:CUDA>>:-fno-omit-frame-pointer>
     $<$<NOT:$<COMPILE_LANGUAGE:CUDA>>:-fno-sanitize-recover=all>)
-  # A check at every member access nearly doubles the time to compile GoogleTest's macros. Test code keeps all other checks.
+  # A check at every member access is slow to compile. Tests and protoc's output keep all other checks.
+  set(fewer_checks "$<OR:$<BOOL:$<TARGET_PROPERTY:GG_TEST_CODE>>,$<BOOL:$<TARGET_PROPERTY:GG_GENERATED>>>")
   target_compile_options(gg_compile_settings INTERFACE
-    "$<$<AND:$<COMPILE_LANGUAGE:CXX>,$<BOOL:$<TARGET_PROPERTY:GG_TEST_CODE>>>:-fno-sanitize=null,alignment,vptr,pointer-overflow>")
+    "$<$<AND:$<COMPILE_LANGUAGE:CXX>,${fewer_checks}>:-fno-sanitize=null,alignment,vptr,pointer-overflow>")
   target_link_options(gg_compile_settings INTERFACE -fsanitize=${GG_SANITIZE})
 endif()

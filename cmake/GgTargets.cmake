@@ -100,6 +100,7 @@ function(gg_messages target)
   target_include_directories(${target} SYSTEM PUBLIC "${PROJECT_BINARY_DIR}/gen")
   target_link_libraries(${target} PRIVATE gg_compile_settings Threads::Threads)
   target_compile_options(${target} PRIVATE -w)
+  set_target_properties(${target} PROPERTIES GG_GENERATED TRUE)
 endfunction()
 
 # gg_binary(gg-worker FOLDER worker/daemon SRCS main.cc DEPS ... EXT ... ABSL ...)

@@ -2,22 +2,18 @@
 #include "tests/support/sim_clock.h"
 
 #include <algorithm>
-#include <chrono>
 
 #include "absl/strings/str_cat.h"
 
 namespace gg {
 
 void SimClock::Hand(int to) {
-  MutexLock lock(&mu_);
-  baton_ = to;
-  (to == kKernel ? kernel_turn_ : *workers_[static_cast<size_t>(to)].turn).NotifyAll();
+  sem_post(&(to == kKernel ? kernel_turn_ : workers_[static_cast<size_t>(to)].turn).given);
 }
 
 void SimClock::AwaitBaton(int self) {
-  MutexLock lock(&mu_);
-  CondVar& turn = self == kKernel ? kernel_turn_ : *workers_[static_cast<size_t>(self)].turn;
-  while (baton_ != self) turn.WaitFor(&mu_, std::chrono::seconds(1));
+  Turn& turn = self == kKernel ? kernel_turn_ : workers_[static_cast<size_t>(self)].turn;
+  while (sem_wait(&turn.given) != 0) continue;  // a signal
 }
 
 bool SimClock::Await(Monitor& monitor, absl::FunctionRef<bool()> ready, absl::Time deadline) {

@@ -11,6 +11,8 @@
 #ifndef GOSSIPGRAD_TESTS_SUPPORT_SIM_CLOCK_H_
 #define GOSSIPGRAD_TESTS_SUPPORT_SIM_CLOCK_H_
 
+#include <semaphore.h>
+
 #include <functional>
 #include <map>
 #include <memory>
@@ -47,10 +49,18 @@ class SimClock final : public Clock {
 
  private:
   static constexpr int kKernel = -1;
+  // A semaphore needs fewer system calls than a mutex and a condition, and a run has millions of turns.
+  struct Turn {
+    Turn() { sem_init(&given, 0, 0); }
+    ~Turn() { sem_destroy(&given); }
+    Turn(const Turn&) = delete;
+    Turn& operator=(const Turn&) = delete;
+    sem_t given;
+  };
   struct Worker {
     std::thread thread;
     // Its own, so that handing the baton on wakes one thread and not all of a large cluster.
-    std::unique_ptr<CondVar> turn = std::make_unique<CondVar>();
+    Turn turn;
     bool done = false;
     bool waiting = false;  // in Await with the three below
     Monitor* monitor = nullptr;
@@ -73,9 +83,7 @@ class SimClock final : public Clock {
   int running_ = kKernel;
   bool over_ = false;  // after an error: nobody waits any more
 
-  Mutex mu_;
-  CondVar kernel_turn_;
-  int baton_ ABSL_GUARDED_BY(mu_) = kKernel;
+  Turn kernel_turn_;
 };
 
 }  // namespace gg
