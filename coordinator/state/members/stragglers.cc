@@ -82,7 +82,7 @@ std::string Tale(const Job& job, Rank rank, const Slowness& slow) {
       "%s is slow: %s takes %.1f times as long as on the other workers (%.3f s per step, against "
       "%.3f s)",
       Describe(job, rank),
-      slow.cause == "data"      ? "loading data"
+      slow.cause == "data"      ? "a step, mostly loading data,"
       : slow.cause == "compute" ? "computing"
                                 : "exchanging",
       slow.factor, slow.seconds, slow.others);
