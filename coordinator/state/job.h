@@ -126,6 +126,7 @@ struct ProgressReport {
   double link_round_trip_seconds = 0;
   double ring_bytes_per_step = 0;
   double step_uncontended_seconds = 0;  // step_seconds without waiting for a free core
+  double evaluation_ratio = 0;
   friend bool operator==(const ProgressReport&, const ProgressReport&) = default;
 };
 
@@ -299,6 +300,7 @@ struct JobProgress {
   bool regression = false;  // the job has no accuracy; known from its first epoch report
   double test_loss = -1;    // of the last evaluation; negative = not known
   LoggedValues logged = {};
+  double evaluation_ratio = 0;
   friend bool operator==(const JobProgress&, const JobProgress&) = default;
 };
 

@@ -28,7 +28,7 @@ namespace v1 = gossipgrad::v1;
   X(cpu_threads) X(rdma) X(identity) X(runs_scripts) X(takes_tuning) X(takes_tickets)
 #define GG_MEMBER_FIELDS(X) \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
-  X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio)
+  X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) X(evaluation_ratio)
 // clang-format on
 
 pb::Worker WriteWorker(const WorkerInfo& from) {

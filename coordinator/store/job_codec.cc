@@ -20,7 +20,8 @@ namespace v1 = gossipgrad::v1;
   X(ring_messages_per_step) X(classes) X(regression)
 #define GG_JOB_PROGRESS_FIELDS(X) \
   X(step) X(total_steps) X(epoch) X(total_epochs) X(loss) X(learning_rate) X(samples_per_second) \
-  X(comm_wait_ratio) X(test_accuracy) X(eta_seconds) X(ring_wait_ratio) X(regression)
+  X(comm_wait_ratio) X(test_accuracy) X(eta_seconds) X(ring_wait_ratio) X(regression) \
+  X(evaluation_ratio)
 #define GG_POINT_FIELDS(X) \
   X(epoch) X(step) X(train_seconds) X(sent_bytes) X(train_loss) X(test_accuracy) \
   X(consensus_distance) X(comm_wait_ratio) X(ring_wait_ratio) X(ring_sent_bytes)

@@ -217,6 +217,10 @@ OutcomeRows SummaryRows(const v1::Job& job) {
                         absl::StrFormat("%.4f in the last epoch", *r.train_loss().rbegin()));
     }
     rows.emplace_back("throughput", ThroughputText(job, r.samples_per_second()));
+    if (const double share = job.progress().evaluation_ratio(); RunsScript(job) && share >= 0.01) {
+      rows.emplace_back("evaluation",
+                        Percent(share) + " of the time, with saving; not counted above");
+    }
     rows.emplace_back("communication",
                       absl::StrCat(absl::StrFormat("%.1f", r.messages_per_step()), " messages, ",
                                    Bytes(r.sent_bytes_per_step()), " per worker and step; exposed ",

@@ -73,6 +73,7 @@ Json OutcomeToJson(const RunOutcome& outcome) {
     for (const char* key : {"model", "loss", "batch_size", "precision"}) json[key] = nullptr;
     json["command"] = spec.script.command;
     json["warnings"] = ScriptWarnings(job);
+    json["evaluation_ratio"] = NumberToJson(job.progress().evaluation_ratio());
   }
   v1::JobResult result = job.result();
   const bool known = job.has_result();

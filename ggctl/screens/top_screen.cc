@@ -321,6 +321,9 @@ std::vector<std::string> TopScreen::DrawJob(const TopStyle& style) const {
     lines.push_back(Named("command", ScriptCommandText(job.spec().script().command()), style));
   Append(Curves(job, data_.history, style), &lines);
   Append(StepBars(data_.history, style), &lines);
+  if (const double share = job.progress().evaluation_ratio(); share > 0) {
+    lines.push_back(Named("evaluation", Percent(share) + " of the time, outside the steps", style));
+  }
   if (data_.history.workers_size() > 1) Append(NamedLines("slow", SlowText(job), style), &lines);
   if (job.has_tuning()) lines.push_back(Named("tuning", TuningText(job.tuning()), style));
   if (OmittedMembers(job) > 0) {

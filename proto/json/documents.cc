@@ -80,6 +80,7 @@ Json ProgressToJson(const v1::JobProgress& p) {
           {"eta_seconds", KnownToJson(p.eta_seconds())},
           {"last_updated", TimeToJson(p.has_last_updated(), p.last_updated())},
           {"regression", p.regression()},
+          {"evaluation_ratio", NumberToJson(p.evaluation_ratio())},
           {"curve", CurveToJson(p)}};
 }
 

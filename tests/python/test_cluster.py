@@ -72,15 +72,16 @@ def test_a_seed_repeats_on_a_used_coordinator_but_not_after_a_resume(tmp_path):
         assert not numbers("resumed", checkpoint__resume_from=min(tmp_path.glob("saved/*/checkpoint-*"))) & first
 
 
-def test_the_loader_and_the_ends_of_rounds_count_in_the_phases():
+def test_the_loader_the_ends_of_rounds_and_evaluation_are_counted():
     """Rank 1 sleeps in its loader, and nothing but the round's end makes rank 0 wait for it."""
     code = (
         "import time, torch, gossipgrad; m = torch.nn.Linear(2, 2); "
         "j = gossipgrad.join(m, torch.optim.SGD(m.parameters())); "
         "loader = j.loader(range(80), collate_fn=lambda _: time.sleep(0.05 * j.rank)); "
-        "[0 for _ in j.rounds() for _ in loader]"
+        "[([0 for _ in loader], time.sleep(1)) for _ in j.rounds()]"
     )
     result, _ = local_run(2, [sys.executable, "-c", code], exchange__algorithm="none")
+    assert result["evaluation_ratio"] == pytest.approx(1 / (1 + result["train_seconds"]), abs=0.15)
     assert min(result["phase_seconds"][phase] for phase in ("data", "comm_wait")) > 0.3  # each is 1 s on average
 
 

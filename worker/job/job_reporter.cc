@@ -65,6 +65,7 @@ void JobReporter::OnProgress(const TrainProgress& progress) {
   out.set_samples_per_second(progress.samples_per_second);
   out.set_comm_wait_ratio(progress.comm_wait_ratio);
   out.set_ring_wait_ratio(progress.ring_wait_ratio);
+  out.set_evaluation_ratio(progress.evaluation_ratio);
   out.set_skipped_exchanges(progress.skipped_exchanges);
   out.set_partner_distance(progress.partner_distance);
   out.set_staleness_steps(progress.staleness_steps);

@@ -327,8 +327,9 @@ class ScriptStepper final : public Stepper {
   // A worker that has become slow stays so, and counts as that from its second slow step on.
   void DiscountPause(absl::Duration step) {
     const absl::Duration before = std::exchange(v_.last_step, step);
-    if (step > kMinPause && step / kPauseFactor > before)
-      c_.phases->Discount(Phase::kForward, step - before);
+    if (step <= kMinPause || step / kPauseFactor <= before) return;
+    c_.phases->Discount(Phase::kForward, step - before);
+    c_.phases->AddEvaluation(step - before);
   }
 
   absl::Status CheckWeights() const {

@@ -26,13 +26,19 @@ absl::string_view PhaseName(Phase phase) {
 }
 
 PhaseTimer::PhaseTimer(Clock& clock, const PhaseTotals& earlier)
-    : clock_(clock), earlier_(earlier.wall) {
+    : clock_(clock),
+      earlier_(earlier.wall),
+      evaluation_(earlier.evaluation),
+      restored_(earlier.wall - earlier.observed_wall) {
   std::copy(earlier.spent.begin(), earlier.spent.end(), spent_.begin());
   spent_[kRing] = earlier.ring_wait;
 }
 
 PhaseTotals PhaseTimer::totals() const {
-  PhaseTotals totals{.ring_wait = ring_wait(), .wall = wall()};
+  PhaseTotals totals{.ring_wait = ring_wait(),
+                     .wall = wall(),
+                     .evaluation = evaluation_,
+                     .observed_wall = wall() - restored_};
   std::copy_n(spent_.begin(), kPhaseCount, totals.spent.begin());
   return totals;
 }
@@ -71,6 +77,11 @@ void PhaseTimer::DivideExchange(absl::Duration waited, absl::Duration mixed) {
   give(Phase::kCommWait, waited);
   give(Phase::kMix, mixed);
   give(Phase::kOther, rest);
+}
+
+double PhaseTimer::evaluation_ratio() const {
+  if (evaluation_ <= absl::ZeroDuration()) return 0;
+  return absl::FDivDuration(evaluation_, evaluation_ + wall() - restored_);
 }
 
 absl::Duration PhaseTimer::wall() const {

@@ -31,6 +31,8 @@ struct PhaseTotals {
   std::array<absl::Duration, kPhaseCount> spent{};  // by Phase; kCommWait without the ring
   absl::Duration ring_wait = {};
   absl::Duration wall = {};
+  // Not in checkpoints: the time of evaluations, and the part of `wall` in which they were counted.
+  absl::Duration evaluation = {}, observed_wall = {};
 };
 
 class PhaseTimer {
@@ -69,6 +71,10 @@ class PhaseTimer {
     between_steps_ += time;
   }
   absl::Duration between_steps() const { return between_steps_; }  // by this timer
+
+  // For time that is in no phase, because the timer was stopped or it was discounted.
+  void AddEvaluation(absl::Duration time) { evaluation_ += time; }
+  double evaluation_ratio() const;  // of training and evaluation together, 0..1
 
   absl::Duration total(Phase phase) const {
     const absl::Duration ring = phase == Phase::kCommWait ? ring_wait() : absl::ZeroDuration();
@@ -110,6 +116,8 @@ class PhaseTimer {
   absl::Time started_;      // last Start
   absl::Duration earlier_;  // wall time of earlier stretches
   absl::Duration between_steps_;
+  absl::Duration evaluation_;
+  absl::Duration restored_;  // wall time that came from a checkpoint
   std::array<absl::Duration, kPhaseCount + 2> spent_{};
 };
 

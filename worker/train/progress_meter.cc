@@ -78,6 +78,7 @@ void ProgressMeter::AfterStep(uint64_t finished, double epoch, double loss, doub
     progress_.comm_wait_ratio = absl::FDivDuration(phases.total(Phase::kCommWait), wall);
     progress_.ring_wait_ratio = absl::FDivDuration(phases.ring_wait(), wall);
   }
+  progress_.evaluation_ratio = phases.evaluation_ratio();
   MeasureSteps(phases);
   any_ = true;
   reported_at_ = now;
@@ -85,7 +86,8 @@ void ProgressMeter::AfterStep(uint64_t finished, double epoch, double loss, doub
   reporter_.OnProgress(progress_);
 }
 
-void ProgressMeter::Completing() {
+void ProgressMeter::Completing(const PhaseTimer& phases) {
+  progress_.evaluation_ratio = phases.evaluation_ratio();
   progress_.completing = true;
   reporter_.OnProgress(progress_);
 }

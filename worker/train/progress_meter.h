@@ -50,7 +50,7 @@ class ProgressMeter {
                  const ExchangeStats& totals, double partner_distance, const PhaseTimer& phases);
 
   // The last report again, now as completing.
-  void Completing();
+  void Completing(const PhaseTimer& phases);
 
  private:
   // Since the last time.

@@ -52,6 +52,7 @@ struct TrainProgress {
   Partners partners = {};                         // in the last step, where it has one
   NamedNumbers logged = {};                       // the newest
   double step_uncontended_seconds = 0;            // as gossipgrad.v1.Progress
+  double evaluation_ratio = 0;                    // likewise
 };
 
 struct EpochSummary {

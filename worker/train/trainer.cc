@@ -360,10 +360,13 @@ absl::Status Trainer::ReportEpoch(uint64_t step) {
     GG_RETURN_IF_ERROR(Settle());
     phases_.Stop();
     const absl::Time begin = view_.clock->Now();
+    const absl::Duration waited = phases_.between_steps();
     // Before a step the algorithm has no model of its own.
     GG_RETURN_IF_ERROR(
         stepper_->Evaluate(numbers_.done() > 0 ? exchange_->Model() : ConstFlat(), summary));
-    state_.evaluation = std::max(state_.evaluation, view_.clock->Now() - begin);
+    const absl::Duration took = view_.clock->Now() - begin;
+    state_.evaluation = std::max(state_.evaluation, took);
+    phases_.AddEvaluation(took - (phases_.between_steps() - waited));
     phases_.Start();
   }
   stepper_->UpdateState();
@@ -418,7 +421,7 @@ absl::Status Trainer::SaveLast() {
 }
 
 Trainer::Exit Trainer::Complete() {
-  meter_.Completing();
+  meter_.Completing(phases_);
   GG_RETURN_IF_ERROR(stepper_->EndTraining());
   const bool averages = view_.size > 1 && view_.spec.exchange.final_average;
   if (view_.size > 1) result_.squared_distance = -1;

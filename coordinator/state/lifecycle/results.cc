@@ -333,6 +333,7 @@ JobProgress Summarise(const Job& job, absl::Time now) {
     progress.samples_per_second += report.samples_per_second;
     progress.comm_wait_ratio += report.comm_wait_ratio / size;
     progress.ring_wait_ratio += report.ring_wait_ratio / size;
+    progress.evaluation_ratio += report.evaluation_ratio / size;
     if (report.step == 0) continue;
     if (report.pairing.has_value() &&
         (!progress.pairing.has_value() || report.pairing->last_step > progress.pairing->last_step))
@@ -365,6 +366,7 @@ JobProgress AtRest(JobProgress progress) {
   progress.eta_seconds = -1;
   progress.pairing.reset();
   progress.samples_per_second = progress.comm_wait_ratio = progress.ring_wait_ratio = 0;
+  progress.evaluation_ratio = 0;
   return progress;
 }
 

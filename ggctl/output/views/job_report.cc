@@ -133,6 +133,8 @@ std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
                                                        : Grouped(absl::StrFormat("%.0f", rate))));
   facts.emplace_back("Waiting for partners, whole run",
                      OrUnknown(measured, Percent(done ? ExposedRatio(r) : ExposedRatio(p))));
+  if (p.evaluation_ratio() > 0)
+    facts.emplace_back("Evaluation, outside the steps", Percent(p.evaluation_ratio()));
   facts.emplace_back("Epochs",
                      OrUnknown(begun, absl::StrFormat("%.4g of %d", p.epoch(), p.total_epochs())));
   if (job.has_started() && job.has_finished()) {

@@ -163,6 +163,7 @@ items:
         eta_seconds: 72.0
         last_updated: null
         regression: false
+        evaluation_ratio: 0.0
         curve: []
       result:
         test_accuracy: 0.9034

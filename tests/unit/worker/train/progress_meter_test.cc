@@ -19,6 +19,17 @@ class NoReports final : public Reporter {
   void OnBadRecord(uint64_t, const std::string&) override {}
 };
 
+TEST(PhaseTimer, EvaluationCountsAcrossViewsSinceTheLastRestore) {
+  SimClock clock;
+  PhaseTimer restored(clock, {.wall = absl::Hours(1)});
+  restored.AddWaitBetweenSteps(absl::Seconds(3));
+  restored.AddEvaluation(absl::Seconds(1));
+  EXPECT_DOUBLE_EQ(restored.evaluation_ratio(), 0.25);
+  PhaseTimer next(clock, restored.totals());
+  next.AddEvaluation(absl::Seconds(2));
+  EXPECT_DOUBLE_EQ(next.evaluation_ratio(), 0.5);
+}
+
 TEST(ProgressMeter, APauseDuringAWaitIsTheWorkersOwnTime) {
   SimClock clock(absl::Hours(1));
   NoReports reporter;
