@@ -557,8 +557,8 @@ TEST_F(TuningTest, TheJobsOwnQueueIsNoRoundTrip) {
   spec_.exchange.tune = "auto";
   SetLink(200);
   Start();
-  workers_[0].uplink = 100;  // its answers still queue at the next rank
   Train(5);
+  workers_[0].uplink = 100;  // its answers still queue at the next rank
   SetLink(200, 0.06);
   EXPECT_TRUE(FitToLink(spec_, link_).hides_latency);
   Train(10);
