@@ -36,7 +36,7 @@
 #include "worker/job/gpu_watch.h"
 #include "worker/job/job_runner.h"
 #include "worker/job/saved_model.h"
-#include "worker/script/attached_script.h"
+#include "worker/script/process/attached_script.h"
 #include "worker/transport/grpc/grpc_transport.h"
 
 namespace gg {

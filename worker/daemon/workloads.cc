@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "worker/engine/engine.h"
-#include "worker/script/attached_script.h"
+#include "worker/script/process/attached_script.h"
 #include "worker/script/script_workload.h"
 
 namespace gg {

@@ -13,7 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "worker/job/job_parts.h"
-#include "worker/script/process.h"
+#include "worker/script/process/process.h"
 
 namespace gg {
 

@@ -13,9 +13,9 @@
 #include <cstdint>
 #include <optional>
 
-#include "worker/script/early_stop.h"
-#include "worker/script/script_collectives.h"
-#include "worker/script/shard_reader.h"
+#include "worker/script/collectives/early_stop.h"
+#include "worker/script/collectives/script_collectives.h"
+#include "worker/script/samples/shard_reader.h"
 
 namespace gg {
 

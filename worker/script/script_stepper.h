@@ -8,22 +8,10 @@
 
 #include <memory>
 
-#include "worker/script/declaration.h"
-#include "worker/script/replica/script_replica.h"
-#include "worker/script/session.h"
+#include "worker/script/collectives/script_view.h"
 #include "worker/train/workload.h"
 
 namespace gg {
-
-// Borrowed parts must outlive the stepper.
-struct ScriptParts {
-  ScriptSession* session = nullptr;  // parked
-  const ScriptDeclaration* declared = nullptr;
-  Device* device = nullptr;  // computes in host memory
-  ParamArena* arena = nullptr;
-  ScriptReplica* replica = nullptr;
-  bool all_encode = false;  // the members have the same ScriptDeclaration::codec
-};
 
 // Whether a script that can encodes the messages itself.
 bool GossipsThroughSlots(const ExchangeSpec& spec);

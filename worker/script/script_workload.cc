@@ -19,9 +19,9 @@
 #include "worker/arena/lazy_device.h"
 #include "worker/elastic/all_gather.h"
 #include "worker/samples/deal.h"
+#include "worker/script/protocol/session.h"
+#include "worker/script/replica/shared_arena.h"
 #include "worker/script/script_stepper.h"
-#include "worker/script/session.h"
-#include "worker/script/shared_arena.h"
 
 namespace gg {
 namespace {

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "worker/script/process.h"
+#include "worker/script/process/process.h"
 #include "worker/train/workload.h"
 
 namespace gg {

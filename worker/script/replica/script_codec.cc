@@ -11,7 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
-#include "worker/script/shared_arena.h"
+#include "worker/script/replica/shared_arena.h"
 
 namespace gg {
 

@@ -16,8 +16,8 @@
 
 #include "core/sync.h"
 #include "worker/exchange/messaging/fragment_codec.h"
-#include "worker/script/descriptor.h"
-#include "worker/script/session.h"
+#include "worker/script/link/descriptor.h"
+#include "worker/script/protocol/session.h"
 
 namespace gg {
 

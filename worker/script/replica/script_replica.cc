@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "model/file.h"
-#include "worker/script/descriptor.h"
+#include "worker/script/link/descriptor.h"
 
 namespace gg {
 

@@ -12,7 +12,7 @@
 
 #include "worker/arena/lazy_device.h"
 #include "worker/arena/spill_file.h"
-#include "worker/script/session.h"
+#include "worker/script/protocol/session.h"
 
 namespace gg {
 

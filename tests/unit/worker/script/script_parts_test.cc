@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "worker/script/output.h"
-#include "worker/script/sample_ledger.h"
+#include "worker/script/process/output.h"
+#include "worker/script/samples/sample_ledger.h"
 
 namespace gg {
 namespace {

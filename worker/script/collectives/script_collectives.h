@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Runs a script up to its next step or update, and serves what it does together with the others:
+// means, gathered values, and the state that all take from rank 0.
+// Errors: as in session.h, unless said otherwise. Thread-safety: for the job thread.
+#ifndef GOSSIPGRAD_WORKER_SCRIPT_COLLECTIVES_SCRIPT_COLLECTIVES_H_
+#define GOSSIPGRAD_WORKER_SCRIPT_COLLECTIVES_SCRIPT_COLLECTIVES_H_
+
+#include <cstdint>
+
+#include "worker/script/collectives/script_view.h"
+
+namespace gg {
+
+class ScriptCollectives {
+ public:
+  // `v` must outlive this.
+  explicit ScriptCollectives(ScriptView& v) : v_(v) {}
+
+  // Until the script is parked in next, update or finish. In the last of the bare steps, which all
+  // workers take, a collective needs no lock step.
+  absl::Status Await(bool last_bare_step = false);
+  // Likewise, where no update is due.
+  absl::Status AwaitNext(bool last_bare_step = false);
+  // Before each step: rank 0 posts what its script has changed, and the others take it. They wait
+  // for it if all are at the `same_step`.
+  absl::Status Feed(uint64_t step, bool same_step);
+  // After a meeting of all: the others get the state `what` of rank 0. Also the errors of meetings.
+  absl::Status Broadcast(const char* what);
+  // Asks the coordinator, once, to keep the job in lock step.
+  void AskForLockStep(const char* why);
+  void ReportWarnings();
+  // Answers `done`, and serves the script until it has exited with status 0.
+  absl::Status Release();
+
+ private:
+  absl::StatusOr<ScriptFrame> Meet();
+
+  ScriptView& v_;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_SCRIPT_COLLECTIVES_SCRIPT_COLLECTIVES_H_

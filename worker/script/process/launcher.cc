@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/script/process/launcher.h"
+
+#include <netinet/in.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "core/status.h"
+#include "worker/script/link/descriptor.h"
+
+namespace gg {
+namespace {
+
+constexpr int kMaxGroupProcesses = 64;
+// After one process has failed, the others may still be printing their errors, or saving.
+constexpr int kGroupGraceMs = 5000, kGroupPollMs = 10;
+
+std::string ValueOf(const Variables& environment, const char* name) {
+  const auto found = environment.find(name);
+  return found == environment.end() ? "" : found->second;
+}
+
+absl::StatusOr<int> FreeLoopbackPort() {
+  const Descriptor probe(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  socklen_t length = sizeof(address);
+  auto* const generic = reinterpret_cast<sockaddr*>(&address);
+  if (bind(probe.get(), generic, length) == 0 && getsockname(probe.get(), generic, &length) == 0)
+    return int{ntohs(address.sin_port)};
+  return absl::ResourceExhaustedError(
+      absl::StrCat("no port for the script's processes: ", std::strerror(errno)));
+}
+
+std::vector<std::string> VisibleDevices(const Variables& environment) {
+  if (environment.contains("CUDA_VISIBLE_DEVICES"))
+    return absl::StrSplit(ValueOf(environment, "CUDA_VISIBLE_DEVICES"), ',', absl::SkipEmpty());
+  std::vector<std::string> numbers;  // CUDA counts from 0, whichever devices a container has
+  for (int device = 0; device < kMaxGroupProcesses; ++device) {
+    if (access(absl::StrCat("/dev/nvidia", device).c_str(), R_OK) == 0)
+      numbers.push_back(absl::StrCat(numbers.size()));
+  }
+  return numbers;
+}
+
+// Frameworks take the GPU of LOCAL_RANK, so each worker of a machine must see only its own. Workers
+// share GPUs if there are too few. Empty: there is nothing to choose from.
+std::string GpusOfGroup(const Variables& environment, int first, int processes) {
+  const std::vector<std::string> visible = VisibleDevices(environment);
+  if (std::ssize(visible) <= processes) return "";
+  std::vector<std::string> own;
+  for (int gpu = first; gpu < first + processes; ++gpu)
+    own.push_back(visible[static_cast<size_t>(gpu) % visible.size()]);
+  return absl::StrJoin(own, ",");
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<Variables>> GroupVariables(int processes, int threads,
+                                                      const Variables& environment) {
+  if (processes == 0) return std::vector<Variables>(1);
+  if (const std::string own = ValueOf(environment, "GOSSIPGRAD_PROCESSES");
+      !own.empty() &&
+      !(absl::SimpleAtoi(own, &processes) && processes > 0 && processes <= kMaxGroupProcesses)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("this worker's GOSSIPGRAD_PROCESSES must be from 1 to ", kMaxGroupProcesses));
+  }
+  GG_ASSIGN_OR_RETURN(const int port, FreeLoopbackPort());
+  Variables common = {{"MASTER_ADDR", "127.0.0.1"},
+                      {"MASTER_PORT", absl::StrCat(port)},
+                      {"WORLD_SIZE", absl::StrCat(processes)},
+                      {"LOCAL_WORLD_SIZE", absl::StrCat(processes)},
+                      {"GROUP_RANK", "0"},
+                      {"OMP_NUM_THREADS", absl::StrCat(std::max(1, threads / processes))}};
+  if (!environment.contains("GLOO_SOCKET_IFNAME")) common["GLOO_SOCKET_IFNAME"] = "lo";
+  if (int worker = 0;
+      absl::SimpleAtoi(ValueOf(environment, "GOSSIPGRAD_LOCAL_RANK"), &worker) && worker >= 0) {
+    const std::string gpus = GpusOfGroup(environment, worker * processes, processes);
+    if (!gpus.empty()) common["CUDA_VISIBLE_DEVICES"] = gpus;
+  }
+  std::vector<Variables> all(static_cast<size_t>(processes), common);
+  for (size_t rank = 0; rank < all.size(); ++rank)
+    all[rank]["RANK"] = all[rank]["LOCAL_RANK"] = absl::StrCat(rank);
+  return all;
+}
+
+int ForkGroup(int processes, int descriptors) {
+  const pid_t launcher = getpid();
+  for (int rank = 0; rank < processes; ++rank) {
+    const pid_t child = fork();
+    if (child < 0) _exit(128 + SIGKILL);  // as if memory had run out
+    if (child > 0) continue;
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (getppid() != launcher) _exit(1);
+    return rank;
+  }
+  for (int descriptor = 3; descriptor < descriptors; ++descriptor) close(descriptor);
+  for (const int number : {SIGINT, SIGTERM}) signal(number, SIG_IGN);  // the children decide
+  int status = 0;
+  while (status == 0 && wait(&status) > 0) {
+  }
+  const int grace = WIFSIGNALED(status) ? 0 : kGroupGraceMs;
+  for (int waited = 0; waited < grace && waitpid(-1, nullptr, WNOHANG) >= 0; waited += kGroupPollMs)
+    poll(nullptr, 0, kGroupPollMs);
+  _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
+}
+
+}  // namespace gg

@@ -1,0 +1,307 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/script/process/process.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/eventfd.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <cerrno>
+#include <cstring>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "core/clock.h"
+#include "core/status.h"
+#include "worker/script/link/frames.h"
+#include "worker/script/link/link_server.h"
+#include "worker/script/process/launcher.h"
+
+// The headers of glibc 2.28 predate this call.
+#ifndef SYS_close_range
+#define SYS_close_range 436
+#endif
+
+namespace gg {
+namespace {
+
+// Within what the daemon gives a job to end.
+constexpr absl::Duration kStopGrace = absl::Milliseconds(1500);
+constexpr absl::Duration kReapTimeout = absl::Seconds(5);
+constexpr absl::Duration kSignalPoll = absl::Milliseconds(50);
+// A supervisor signals the launcher and the worker one after the other.
+constexpr absl::Duration kSignalSkew = absl::Seconds(1);
+// Tells a script that the worker is ending. Programs ignore it by default.
+constexpr int kWorkerEndsSignal = SIGURG;
+// In the child, after the three standard descriptors.
+constexpr int kChildSocket = 3, kChildReport = 4, kChildDescriptors = 5;
+
+bool IsWorkersOwn(absl::string_view name) {
+  if (name == "GOSSIPGRAD_LOCAL_RANK") return false;
+  constexpr absl::string_view kPrefixes[] = {
+      "GOSSIPGRAD_",   "GG_",        "GRPC_",        "OMP_WAIT_POLICY",
+      "OMP_PROC_BIND", "OMP_PLACES", "KMP_AFFINITY", "GOMP_CPU_AFFINITY"};
+  return std::ranges::any_of(kPrefixes,
+                             [&](absl::string_view own) { return absl::StartsWith(name, own); });
+}
+
+struct CommandLine {
+  std::vector<std::string> words, environment;
+};
+
+CommandLine CommandLineOf(const ScriptLaunch& launch, const LinkServer& server,
+                          const Variables& of_process) {
+  std::map<std::string, std::string> variables = launch.environment;
+  std::erase_if(variables, [](const auto& variable) { return IsWorkersOwn(variable.first); });
+  variables.insert_or_assign("PYTHONUNBUFFERED", std::string("1"));
+  variables["OMP_NUM_THREADS"] = absl::StrCat(launch.threads);
+  for (const auto& [name, value] : of_process) variables[name] = value;
+  CommandLine line{launch.wrapper, {}};
+  // The job's variables must not reach a wrapper: LD_PRELOAD would run code outside its sandbox.
+  if (!launch.wrapper.empty()) line.words.insert(line.words.end(), {"/usr/bin/env", "--"});
+  for (const auto& [name, value] : launch.spec.env) {
+    if (launch.wrapper.empty()) {
+      variables[name] = value;
+    } else {
+      line.words.push_back(absl::StrCat(name, "=", value));
+    }
+  }
+  variables["GOSSIPGRAD_FD"] = absl::StrCat(kChildSocket);
+  variables["GOSSIPGRAD_LINK"] = server.address();
+  line.words.insert(line.words.end(), launch.spec.command.begin(), launch.spec.command.end());
+  for (const auto& [name, value] : variables) {
+    line.environment.push_back(absl::StrCat(name, "=", value));
+  }
+  return line;
+}
+
+std::vector<char*> PointersTo(std::vector<std::string>& texts) {
+  std::vector<char*> pointers;
+  pointers.reserve(texts.size() + 1);
+  for (std::string& text : texts) pointers.push_back(text.data());
+  pointers.push_back(nullptr);
+  return pointers;
+}
+
+struct ExecFailure {
+  int in_directory = 0;  // else in exec
+  int error = 0;
+};
+
+// Between fork and exec, so only async-signal-safe calls. `from[i]` becomes descriptor i.
+[[noreturn]] void BecomeScript(pid_t worker, std::array<int, kChildDescriptors> from,
+                               const std::string& directory, char** words,
+                               std::vector<std::vector<char*>>& environments) {
+  setsid();
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (getppid() != worker) _exit(1);
+  for (int number = 1; number < NSIG; ++number) signal(number, SIG_DFL);
+  sigset_t none;
+  sigemptyset(&none);
+  sigprocmask(SIG_SETMASK, &none, nullptr);
+  for (int& fd : from) fd = fcntl(fd, F_DUPFD, kChildDescriptors);
+  for (int fd = 0; fd < kChildDescriptors; ++fd) dup2(from[static_cast<size_t>(fd)], fd);
+  fcntl(kChildReport, F_SETFD, FD_CLOEXEC);
+  if (syscall(SYS_close_range, kChildDescriptors, ~0U, 0) != 0) {
+    const int64_t end = std::min<int64_t>(sysconf(_SC_OPEN_MAX), 1 << 20);
+    for (int fd = kChildDescriptors; fd < end; ++fd) close(fd);
+  }
+  ExecFailure failure;
+  failure.in_directory = !directory.empty() && chdir(directory.c_str()) != 0 ? 1 : 0;
+  if (failure.in_directory == 0) {
+    const auto processes = static_cast<int>(environments.size());
+    const int rank = processes > 1 ? ForkGroup(processes, kChildDescriptors) : 0;
+    environ = environments[static_cast<size_t>(rank)].data();  // whose PATH counts
+    execvp(words[0], words);
+  }
+  failure.error = errno;
+  _exit(write(kChildReport, &failure, sizeof(failure)) < 0 ? 126 : 127);
+}
+
+class ChildScript final : public ScriptProcess {
+ public:
+  ChildScript(pid_t pid, Descriptor socket, std::unique_ptr<ScriptOutput> output,
+              std::unique_ptr<LinkServer> server, const ScriptLaunch& launch)
+      : pid_(pid),
+        socket_(std::move(socket)),
+        output_(std::move(output)),
+        server_(std::move(server)),
+        worker_signal_(launch.worker_signal ? launch.worker_signal : [] { return WorkerSignal(); }),
+        thread_([this, start = launch.on_thread_start] {
+          if (start) start();
+          while (serving_) {
+            server_->Serve(kSignalPoll);
+            AnnounceSignal();
+          }
+        }) {}
+  ~ChildScript() override {
+    if (!exit_.has_value()) EndGroup();
+  }
+
+  int socket() const override { return socket_.get(); }
+  int pid() const override { return server_->joined_pid() > 0 ? server_->joined_pid() : pid_; }
+
+  std::optional<ScriptExit> Exited(bool /*closed*/) override {
+    if (exit_.has_value()) return exit_;
+    // Not reaped yet, so that the group's id cannot be reused before it is signalled.
+    siginfo_t info{};
+    const bool known =
+        waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT) == 0;
+    if ((known && info.si_pid == 0) || MayOutliveLauncher()) return std::nullopt;
+    EndGroup();
+    exit_ = ScriptExit{.last_error = output_->Finish()};
+    if (known && info.si_code == CLD_EXITED) {
+      exit_->code = info.si_status;
+    } else {
+      exit_->signal = info.si_status;
+    }
+    return exit_;
+  }
+
+  void Stop(absl::string_view reason) override {
+    if (exit_.has_value()) return;
+    StopServing();
+    AnnounceSignal();
+    const WorkerSignal signal = worker_signal_();
+    // Only now: a script's own handler must not cut a handover short.
+    if (signal.number == SIGTERM) SignalScript(SIGTERM);
+    SendScriptStop(socket(), reason);
+    shutdown(socket(), SHUT_WR);  // which a script notices in the middle of a step
+    const auto exited = [this] { return Exited(false).has_value(); };
+    Within(kStopGrace, exited);
+    if (signal.number != 0 && !exited()) SignalScript(kWorkerEndsSignal);  // wakes it, as below
+    Within(signal.deadline - RealClock().Now(), exited);
+  }
+
+ private:
+  static void Within(absl::Duration timeout, absl::FunctionRef<bool()> done) {
+    const absl::Time deadline = RealClock().Now() + timeout;
+    while (!done() && RealClock().Now() < deadline) poll(nullptr, 0, 5);
+  }
+
+  // Without the launcher, which may kill its child when it is signalled itself.
+  void SignalScript(int signal) const {
+    if (!server_->SignalJoined(signal)) kill(-pid_, signal);
+  }
+
+  void AnnounceSignal() {
+    const int number = worker_signal_().number;
+    if (number == 0 || std::exchange(announced_, true)) return;
+    SignalScript(kWorkerEndsSignal);
+    if (number != SIGINT) return;
+    // A signal that follows another closely may go to any thread, and Python then handles it only
+    // when its main thread wakes up. The pauses avoid that, and the last signal wakes that thread.
+    for (const int next : {SIGINT, kWorkerEndsSignal}) {
+      poll(nullptr, 0, static_cast<int>(absl::ToInt64Milliseconds(kSignalPoll)));
+      SignalScript(next);
+    }
+  }
+
+  // The command has ended. If the worker is ending too, the script still has a checkpoint to give.
+  bool MayOutliveLauncher() {
+    const absl::Time now = RealClock().Now();
+    launcher_ended_ = std::min(launcher_ended_, now);
+    return server_->JoinedRuns() &&
+           now < std::max(launcher_ended_ + kSignalSkew, worker_signal_().deadline);
+  }
+
+  void StopServing() {
+    if (serving_.exchange(false)) thread_.join();
+  }
+
+  void EndGroup() {
+    StopServing();
+    server_->SignalJoined(SIGKILL);  // torchrun gives it a session of its own
+    kill(-pid_, SIGKILL);
+    Within(kReapTimeout, [this] { return waitpid(pid_, nullptr, WNOHANG) != 0; });
+  }
+
+  const pid_t pid_;
+  const Descriptor socket_;
+  const std::unique_ptr<ScriptOutput> output_;
+  const std::unique_ptr<LinkServer> server_;
+  const std::function<WorkerSignal()> worker_signal_;
+  std::optional<ScriptExit> exit_;
+  absl::Time launcher_ended_ = absl::InfiniteFuture();
+  bool announced_ = false;  // belongs to thread_ while that runs
+  std::atomic<bool> serving_ = true;
+  std::thread thread_;
+};
+
+struct Ends {
+  Descriptor worker, script;
+};
+
+bool OpenEnds(Ends& ends, bool both_ways) {
+  int fds[2] = {-1, -1};
+  const int result =
+      both_ways ? socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) : pipe2(fds, O_CLOEXEC);
+  ends = {Descriptor(fds[0]), Descriptor(fds[1])};
+  return result == 0;
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& launch) {
+  const auto refused = [] {
+    return absl::ResourceExhaustedError(
+        absl::StrCat("cannot start the script: ", std::strerror(errno)));
+  };
+  const Descriptor input(open("/dev/null", O_RDONLY | O_CLOEXEC));
+  Descriptor wake(eventfd(0, EFD_CLOEXEC));
+  Ends link, out, err, report;
+  const bool opened = input.get() >= 0 && wake.get() >= 0 && OpenEnds(link, true) &&
+                      OpenEnds(out, false) && OpenEnds(err, false) && OpenEnds(report, false);
+  std::unique_ptr<LinkServer> server = opened ? LinkServer::Make(link.script.get()) : nullptr;
+  if (server == nullptr) return refused();
+  GG_ASSIGN_OR_RETURN(
+      const std::vector<Variables> group,
+      GroupVariables(static_cast<int>(launch.spec.processes), launch.threads, launch.environment));
+  std::vector<CommandLine> lines(group.size());
+  std::vector<std::vector<char*>> environments(group.size());
+  for (size_t rank = 0; rank < group.size(); ++rank) {
+    lines[rank] = CommandLineOf(launch, *server, group[rank]);
+    environments[rank] = PointersTo(lines[rank].environment);
+  }
+  CommandLine& line = lines.front();
+  std::vector<char*> words = PointersTo(line.words);
+  const pid_t worker = getpid();
+  const pid_t pid = fork();
+  if (pid < 0) return refused();
+  if (pid == 0) {
+    BecomeScript(
+        worker,
+        {input.get(), out.script.get(), err.script.get(), link.script.get(), report.script.get()},
+        launch.spec.directory, words.data(), environments);
+  }
+  report.script.Close();
+  ExecFailure failure;
+  while (read(report.worker.get(), &failure, sizeof(failure)) < 0 && errno == EINTR) {
+  }
+  auto script = std::make_unique<ChildScript>(
+      pid, std::move(link.worker),
+      std::make_unique<ScriptOutput>(std::move(out.worker), std::move(err.worker), std::move(wake),
+                                     launch.sink, launch.on_thread_start),
+      std::move(server), launch);
+  if (failure.error == 0) return script;
+  const std::string what =
+      failure.in_directory != 0
+          ? absl::StrCat("spec.script.directory: cannot enter ", launch.spec.directory)
+          : absl::StrCat(launch.wrapper.empty() ? "spec.script.command" : "--script-wrapper",
+                         ": cannot run ", line.words.front());
+  return absl::InvalidArgumentError(absl::StrCat(what,
+                                                 " on this worker: ", std::strerror(failure.error),
+                                                 "; it must be there on every worker"));
+}
+
+}  // namespace gg

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The process of a script, as the protocol sees it. It is watched by its pid, since the children of
+// a DataLoader inherit its socket. Thread-safety: for the job thread.
+#ifndef GOSSIPGRAD_WORKER_SCRIPT_PROCESS_PROCESS_H_
+#define GOSSIPGRAD_WORKER_SCRIPT_PROCESS_PROCESS_H_
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "core/spec/job_spec.h"
+#include "worker/script/process/output.h"
+
+namespace gg {
+
+struct ScriptExit {
+  std::optional<int> code = std::nullopt;  // none: killed, or not known
+  int signal = 0;
+  std::string last_error = {};  // its last line on stderr
+};
+
+class ScriptProcess {
+ public:
+  virtual ~ScriptProcess() = default;
+  virtual int socket() const = 0;
+  // Of the process that has joined; 0 = not known.
+  virtual int pid() const { return 0; }
+  // None while it runs. `closed`: its end of the socket is.
+  virtual std::optional<ScriptExit> Exited(bool closed) = 0;
+  // It is about to be told `done`.
+  virtual void OnDone() {}
+  // The job is over: a script that still runs is told `reason` and gets a moment to exit.
+  virtual void Stop(absl::string_view /*reason*/) {}
+};
+
+// A SIGTERM or SIGINT that ends the worker, and that its script is to get too.
+struct WorkerSignal {
+  int number = 0;                              // 0: none has come
+  absl::Time deadline = absl::InfinitePast();  // for the script to exit by itself
+};
+
+struct ScriptLaunch {
+  ScriptSpec spec;
+  std::vector<std::string> wrapper = {};                // words before the command
+  std::map<std::string, std::string> environment = {};  // the worker's
+  int threads = 1;
+  ScriptLineSink sink = nullptr;
+  std::function<void()> on_thread_start = nullptr;        // as in ScriptOutput
+  std::function<WorkerSignal()> worker_signal = nullptr;  // polled, from several threads
+};
+
+// Starts the script in a session of its own, on the calling thread's CPUs. It is killed when that
+// thread ends, and its whole process group when the result is destroyed. The command may be a
+// launcher: signals then go to the process that has joined (docs/checkpoints.md#signals).
+// kInvalidArgument: no such program or directory. kResourceExhausted: the system refuses a process.
+absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& launch);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_SCRIPT_PROCESS_PROCESS_H_

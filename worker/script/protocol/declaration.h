@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a script declares in its `open` request.
+// Thread-safety: a value.
+#ifndef GOSSIPGRAD_WORKER_SCRIPT_PROTOCOL_DECLARATION_H_
+#define GOSSIPGRAD_WORKER_SCRIPT_PROTOCOL_DECLARATION_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+#include "absl/status/statusor.h"
+#include "worker/arena/param_arena.h"
+
+namespace gg {
+
+// The tags of a mean number its pieces in 16 bits.
+inline constexpr size_t kMaxScriptFloats = 64'000'000'000;
+
+struct ScriptDeclaration {
+  // Offsets count from the start of their kind, and are multiples of 64 bytes.
+  std::vector<TensorInfo> weights = {}, buffers = {};
+  size_t scratch_offset = 0;  // behind the last weight
+  size_t weight_floats = 0;   // with padding and scratch
+  size_t buffer_floats = 0;
+  uint64_t model = 0;        // fingerprint of names, shapes and layouts
+  std::string tensors = {};  // those names and shapes
+  bool mirrored = false;     // some weights live elsewhere, and must be fetched
+  uint64_t codec = 0;        // fingerprint of the messages that the script can encode; 0: none
+  bool has_16_bits = false;  // most weights have
+  bool has_unmixed_buffers = false;
+
+  uint64_t epochs = 0;
+  uint64_t steps = 0;  // of the job, if the script draws its own batches; else 0
+  // With `steps`, each step of an epoch stands for one sample, which all workers read.
+  int64_t samples = 0;
+  int64_t last_samples = 0;  // of the last epoch
+  int64_t batch_size = 1;
+  int64_t global_batch = 0;  // samples of all workers in a step, if that is fixed
+  uint64_t dataset = 0;      // its length, where an epoch is only a slice of it
+  uint64_t start = 0;        // where a new run begins: a step with `steps`, else an epoch
+  bool rounds = false;
+  bool gaps = false;  // bare steps may be skipped or repeated
+
+  // Of one worker among `size`: whole batches, as near to its part of `global_batch` as they come.
+  int64_t StepSamples(int size) const {
+    const int64_t batch_of_all = batch_size * size;
+    return batch_size * std::max<int64_t>(1, (global_batch + batch_of_all / 2) / batch_of_all);
+  }
+};
+
+// kFailedPrecondition: malformed. kInvalidArgument: nothing to train, or too much.
+absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_SCRIPT_PROTOCOL_DECLARATION_H_

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The worker's side of the conversation with a script (docs/formats/script-protocol.md). The script
+// is *parked* while one of its requests is unanswered; only then may the shared memory be touched.
+//
+// Errors are final, and their codes tell the coordinator what to do:
+//   kFailedPrecondition, kInvalidArgument   the script is wrong: the job fails
+//   kResourceExhausted, kUnknown            it was killed or hangs: the job loses this worker
+// Thread-safety: for the job thread.
+#ifndef GOSSIPGRAD_WORKER_SCRIPT_PROTOCOL_SESSION_H_
+#define GOSSIPGRAD_WORKER_SCRIPT_PROTOCOL_SESSION_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "core/clock.h"
+#include "worker/script/link/frames.h"
+#include "worker/script/process/process.h"
+#include "worker/script/protocol/logged_numbers.h"
+
+namespace gg {
+
+inline constexpr int kScriptProtocolVersion = 3;
+
+// The answers to `gather`.
+ScriptFrame GatheredAnswer(const std::vector<std::string>& by_rank, int rank);
+ScriptFrame AloneAnswer(absl::string_view reason);
+
+// What the steppers of successive views remember of one script.
+struct ScriptHistory {
+  uint64_t reached = 0;  // the position after its last step
+  bool left_lock_step = false;
+  bool asked_for_lock_step = false;
+  bool met_after_epoch = false;  // it asked for a collective after the last one that it has ended
+  bool in_round = false;         // it has had a step since the last end of a round
+  bool warned_of_short_rounds = false;
+};
+
+class ScriptSession {
+ public:
+  // Polled by waits, which end with its error.
+  using MayContinue = std::function<absl::Status()>;
+  struct Options {
+    absl::Duration start_timeout;  // until `open`
+    absl::Duration step_timeout;   // for each later request
+    MayContinue job_continues;
+  };
+
+  // `metrics` must outlive the session.
+  ScriptSession(std::unique_ptr<ScriptProcess> process, Options options, MetricSink& metrics)
+      : process_(std::move(process)), options_(std::move(options)), logged_(metrics) {}
+  ~ScriptSession();
+
+  absl::Status Greet(nlohmann::json hello);
+  // Waits until the script is parked: in gather or open at first, and from then on in next, update,
+  // bucket, average, gather or finish. Answers `log` by itself.
+  absl::Status Await(const MayContinue& may_continue);
+  bool parked_in(absl::string_view op) const { return request_.op == op; }
+  const ScriptFrame& request() const { return request_; }
+  // Of that request: it came from the body of the training loop, not from between two epochs.
+  bool in_loop_body() const;
+  // Whether the script has said, since the last call, that the state `what` is due to be passed on.
+  bool TakeDue(const char* what) { return due_.erase(what) > 0; }
+  std::vector<std::string> TakeWarnings() { return std::exchange(warnings_, {}); }
+  // Whether it takes no more steps: it has called finish, or follows members that have.
+  bool finishing() const { return joined_finishing_ || parked_in("finish"); }
+  void JoinFinishing() { joined_finishing_ = true; }
+  // To the request in which the script is parked. `descriptor` as for WriteScriptFrame.
+  absl::Status Answer(const ScriptFrame& answer, int descriptor = -1);
+  // It is about to be told `done`, after which an exit with status 0 is clean.
+  void OnDone();
+  bool exited_cleanly() const { return exited_cleanly_; }
+
+  // While it is parked. They outlast the job's end for a while, which may want a last checkpoint.
+  absl::StatusOr<std::string> GetState(const char* what);
+  // kInvalidArgument, which is not final: the script has refused it.
+  absl::Status SetState(const char* what, std::string state);
+
+  // Any other message that the script replies to. `descriptor` as for WriteScriptFrame.
+  absl::StatusOr<ScriptFrame> Call(const ScriptFrame& question, int descriptor = -1);
+
+  int pid() const { return process_->pid(); }
+  ScriptHistory& history() { return history_; }
+  LoggedNumbers& logged() { return logged_; }
+  double learning_rate() const { return learning_rate_; }
+  // How long the last step waited for the job's loader.
+  absl::Duration data_time() const { return data_time_; }
+
+ private:
+  absl::Status Fail(const absl::Status& why);
+  absl::Status Watch(bool closed, const MayContinue& may_continue);
+  absl::Status Explain(const ScriptExit& exit) const;
+  absl::Status Send(const ScriptFrame& frame, const MayContinue& may_continue, int descriptor = -1);
+  absl::StatusOr<ScriptFrame> Receive(const MayContinue& may_continue);
+  absl::Status TakeNumbers(const nlohmann::json& keys);
+  MayContinue WithGrace() const;
+
+  const std::unique_ptr<ScriptProcess> process_;
+  const Options options_;
+  LoggedNumbers logged_;
+  ScriptHistory history_;
+  double learning_rate_ = 0;
+  absl::Duration data_time_;
+  ScriptFrame request_;  // unanswered; without an op, the script runs
+  absl::Time sent_at_;   // of the last frame
+  std::set<std::string> due_;
+  std::vector<std::string> warnings_;
+  bool opened_ = false, done_ = false, exited_cleanly_ = false, joined_finishing_ = false;
+  bool grouped_ = false;  // the script has several processes
+  absl::Status failed_;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_SCRIPT_PROTOCOL_SESSION_H_
