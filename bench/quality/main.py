@@ -29,7 +29,7 @@ SOURCES = (
     "bench/quality/models.py",
     "bench/quality/simulation.py",
     "examples/pytorch/gpt.py",
-    "python/gossipgrad/_second_moment.py",
+    "python/gossipgrad/_optim/adam_correction.py",
 )
 VERSION = (sys.version, torch.__version__, [(ROOT / name).read_text() for name in SOURCES])
 PRICED = {

@@ -12,7 +12,7 @@ from torch import Tensor, nn
 from torch.func import functional_call, vmap
 from torch.nn.attention import SDPBackend, sdpa_kernel
 
-from gossipgrad._second_moment import SecondMoment, workers_to_match
+from gossipgrad._optim.adam_correction import SecondMoment, workers_to_match
 
 Batch = tuple[Tensor, ...]
 

@@ -24,12 +24,11 @@ except ModuleNotFoundError as missing:
         name="torch",
     ) from None
 
+from ._base.device import local_rank, select_device
+from ._base.errors import Error
+from ._data.loader import Loader
 from ._data.streams import Shards
-from ._device import local_rank, select_device
-from ._errors import Error
-from ._job import Job
-from ._join import join
-from ._loader import Loader
+from ._job import Job, join
 
 if TYPE_CHECKING:
     from . import optim

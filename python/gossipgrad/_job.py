@@ -3,17 +3,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, SupportsFloat, TypeVar
 
+import torch
+from torch.nn.parallel import DistributedDataParallel
+
+from ._base.device import local_rank
+from ._base.dtensor import is_fsdp
+from ._base.errors import Error, require_count
 from ._data.length import Length
+from ._data.loader import Loader
 from ._data.shard import Shard
-from ._device import local_rank
-from ._errors import Error, require_count
-from ._extras import Stateful
-from ._loader import Loader
-from ._session import Session
+from ._session.connection import connect
+from ._session.session import Session
+from ._state.resume_state import Stateful
 
 _Value = TypeVar("_Value")
 _ONE_LOOP = "a job has one job.loader() or one job.steps(). To validate, use a plain DataLoader"
@@ -189,3 +194,30 @@ class Job:
             raise Error("job.finish() came before any loop over job.loader() or job.steps()")
         self._session.end_loop()
         self._session.finish(called=True)
+
+
+def join(
+    model: torch.nn.Module, optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer], *, reseed: bool = True
+) -> Job:
+    """Joins the job that this script was started for. Started alone, the script trains alone.
+
+    The model gets the parameters and buffers of rank 0, and is not wrapped. Under DDP or FSDP, the processes of
+    one machine are one worker. The parameters must be final when the training loop begins.
+    With `reseed=False`, the random generators stay as the script has seeded them.
+    """
+    wrapped = isinstance(model, torch.nn.Module) and any(
+        isinstance(layer, DistributedDataParallel) or is_fsdp(layer) for layer in model.modules()
+    )
+    session = connect(wrapped)
+    session.adopt(model, _optimizers(model, optimizer), reseed)
+    return Job(session)
+
+
+def _optimizers(model: object, optimizer: object) -> list[torch.optim.Optimizer]:
+    if not isinstance(model, torch.nn.Module):
+        raise Error(f"gossipgrad.join() takes one torch.nn.Module, such as a ModuleDict, not a {type(model).__name__}")
+    optimizers = list(optimizer) if isinstance(optimizer, (list, tuple)) else [optimizer]
+    known = [item for item in optimizers if isinstance(item, torch.optim.Optimizer)]
+    if not known or len(known) != len(optimizers):
+        raise Error(f"gossipgrad.join() takes a torch.optim.Optimizer or a list of them, not {optimizer!r}")
+    return known

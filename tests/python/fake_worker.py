@@ -15,8 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 import torch
 
 from gossipgrad import Job
-from gossipgrad._link import SocketLink
-from gossipgrad._session import Session
+from gossipgrad._protocol.link import SocketLink
+from gossipgrad._session.session import Session
 
 TIMEOUT_SECONDS = 60
 

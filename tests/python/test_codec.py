@@ -7,11 +7,11 @@ import pytest
 import torch
 from safetensors.torch import load_file
 
-from gossipgrad import _files, _safetensors, _staging
+from gossipgrad._base import files, safetensors, staging
 from gossipgrad._exchange.codec import Codec
-from gossipgrad._group.link import Group
-from gossipgrad._model import Model
-from gossipgrad._replica import Replica
+from gossipgrad._protocol.group import Group
+from gossipgrad._replica.model import Model
+from gossipgrad._replica.replica import Replica
 
 
 class Side:
@@ -54,7 +54,7 @@ def test_values_arrive_within_a_step_and_without_bias(encoding, step, scale):
 def test_a_gpu_and_a_cpu_write_the_same_values(monkeypatch):
     values = torch.randn(3001, 301)
     on_cpu = Side(values, "int8").encode()
-    monkeypatch.setattr(_staging, "_HOST_PIECE", _staging._DEVICE_PIECE)
+    monkeypatch.setattr(staging, "_HOST_PIECE", staging._DEVICE_PIECE)
     assert Side(values, "int8", rank=1).encode()[64:].equal(on_cpu[64:])
 
 
@@ -87,12 +87,12 @@ def test_pruned_weights_come_to_rest():
 
 
 def test_a_file_in_pieces_is_the_same_file(tmp_path, monkeypatch):
-    monkeypatch.setattr(_files, "PIECE_BYTES", 40)
+    monkeypatch.setattr(files, "PIECE_BYTES", 40)
     tensors = {"a": torch.randn(3, 50, 7).permute(2, 0, 1), "b": torch.randn(99).bfloat16(), "c": torch.tensor(True)}
     tensors["empty"] = torch.zeros(0, 3)
     with open(tmp_path / "file", "w+b") as file:
-        _files.write(file.fileno(), _files.content(tensors))
-        reader = _files.Reader(file.fileno())
+        files.write(file.fileno(), files.content(tensors))
+        reader = files.Reader(file.fileno())
         torch.testing.assert_close({n: reader.read_into(n, torch.empty_like(t)) for n, t in tensors.items()}, tensors)
-    assert (tmp_path / "file").read_bytes() == _safetensors.dump(tensors)
+    assert (tmp_path / "file").read_bytes() == safetensors.dump(tensors)
     torch.testing.assert_close(load_file(tmp_path / "file"), tensors)

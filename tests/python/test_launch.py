@@ -16,7 +16,8 @@ from unittest import mock
 import pytest
 import torch
 
-from gossipgrad import Error, _launch, _programs, select_device
+from gossipgrad import Error, select_device
+from gossipgrad._launch import attach, programs
 
 SECONDS = 180
 TORCHRUN = [sys.executable, "-m", "torch.distributed.run", "--local-addr=127.0.0.1"]
@@ -115,7 +116,7 @@ class Machine:
         return log
 
     def ggctl(self, *arguments):
-        return self.ends(self.start(_programs.program("ggctl"), *arguments))
+        return self.ends(self.start(programs.program("ggctl"), *arguments))
 
     def training(self, name):
         """The pid of that script, once it takes steps."""
@@ -170,7 +171,7 @@ def coordinator(machine):
     """The address of one that runs already."""
     addresses = machine.directory / "addresses.json"
     listen = ["--insecure", "--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", f"--port-file={addresses}"]
-    machine.start(_programs.program("gg-coordinator"), *listen, "--store=:memory:", "--settle-seconds=0.1")
+    machine.start(programs.program("gg-coordinator"), *listen, "--store=:memory:", "--settle-seconds=0.1")
     return json.loads(wait_for(lambda: addresses.exists() and addresses.read_text(), "the coordinator"))["grpc"]
 
 
@@ -178,7 +179,7 @@ def coordinator(machine):
 def test_a_single_script_runs_alone(variables, monkeypatch):
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
-    assert _launch.attach() is None
+    assert attach.attach() is None
 
 
 ONE_NODE = {"SLURM_STEP_NUM_TASKS": "2", "SLURM_STEP_NUM_NODES": "1"}
@@ -203,7 +204,7 @@ def test_a_mistake_is_named_before_anything_starts(variables, said, monkeypatch)
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
     with pytest.raises(Error, match=said):
-        _launch.attach()
+        attach.attach()
 
 
 @pytest.mark.parametrize("variable", ["GOSSIPGRAD_LOCAL_RANK", "LOCAL_RANK", "SLURM_LOCALID"])
@@ -222,14 +223,14 @@ def test_a_name_may_appear_late(monkeypatch):
     found = socket.getaddrinfo("127.0.0.1", None)
     monkeypatch.setattr(socket, "getaddrinfo", mock.Mock(side_effect=[socket.gaierror(), socket.gaierror(), found]))
     with pytest.raises(Error, match="MASTER_ADDR: cannot resolve pod-0"):
-        _launch._resolve("pod-0", "MASTER_ADDR")
-    assert _launch._resolve("pod-0", "MASTER_ADDR", SECONDS) == "127.0.0.1"
+        attach._resolve("pod-0", "MASTER_ADDR")
+    assert attach._resolve("pod-0", "MASTER_ADDR", SECONDS) == "127.0.0.1"
 
 
 def test_a_master_address_of_no_interface_gives_way_to_the_route_to_the_ranks(monkeypatch):
-    assert _launch._listen_ip(["127.0.0.9"], ["127.0.0.1"]) == "127.0.0.9"
+    assert attach._listen_ip(["127.0.0.9"], ["127.0.0.1"]) == "127.0.0.9"
     monkeypatch.setattr(socket.socket, "bind", mock.Mock(side_effect=OSError("Cannot assign requested address")))
-    assert _launch._listen_ip(["127.0.0.9"], ["127.0.0.1"]) == "127.0.0.1"
+    assert attach._listen_ip(["127.0.0.9"], ["127.0.0.1"]) == "127.0.0.1"
 
 
 @pytest.mark.parametrize("words", [["group-before"], ["group-after", "rank-1-lingers"]])
@@ -275,11 +276,11 @@ def test_nothing_is_left_after_a_kill(victim, machine):
 
 
 def test_a_group_without_a_coordinator_is_told_that_it_has_no_partner(monkeypatch, capsys):
-    monkeypatch.setattr(_launch, "_attach", lambda *_: None)
-    _launch.attach_group(4)
+    monkeypatch.setattr(attach, "_attach", lambda *_: None)
+    attach.attach_group(4)
     assert "ggctl local run --workers 4" in capsys.readouterr().err
     monkeypatch.setenv("GOSSIPGRAD_COORDINATOR", "127.0.0.1:1")
-    _launch.attach_group(4)
+    attach.attach_group(4)
     assert capsys.readouterr().err == ""
 
 

@@ -10,7 +10,7 @@ from safetensors.torch import load_file
 from script_cluster import ROOT
 from test_cluster import local_run
 
-from gossipgrad._second_moment import SecondMoment, workers_to_match
+from gossipgrad._optim.adam_correction import SecondMoment, workers_to_match
 
 sys.path += [str(ROOT / "bench/quality"), str(ROOT / "tests/python/scripts")]
 import simulated

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from test_launch import SECONDS, TORCHRUN, machine, no_launcher  # noqa: F401 (fixtures)
 
-from gossipgrad._programs import program
+from gossipgrad._launch.programs import program
 
 # ruff: noqa: F811 (fixtures)
 

@@ -11,7 +11,8 @@ from torch import nn
 from torch.optim import lr_scheduler
 
 import gossipgrad
-from gossipgrad import Error, _safetensors
+from gossipgrad import Error
+from gossipgrad._base import safetensors
 
 X = torch.linspace(-1, 1, 96).view(2, 3, 4, 4).sin()
 
@@ -132,16 +133,16 @@ def test_nested_state_survives():
         torch.ones(0, 2),
     ]
     tensors = {}
-    text = json.dumps(_safetensors.pack([plain, special], "state", tensors), allow_nan=False)
-    loaded, metadata = _safetensors.load(_safetensors.dump(tensors, {"state": text}))
-    back = _safetensors.unpack(json.loads(metadata["state"]), lambda name, _: loaded[name])
+    text = json.dumps(safetensors.pack([plain, special], "state", tensors), allow_nan=False)
+    loaded, metadata = safetensors.load(safetensors.dump(tensors, {"state": text}))
+    back = safetensors.unpack(json.loads(metadata["state"]), lambda name, _: loaded[name])
     assert repr(back[0]) == repr(plain)
     torch.testing.assert_close(back[1], special)
 
 
 def test_all_types_survive():
-    tensors = {code: torch.ones(3, 5).tril().to(dtype).t() for dtype, code in _safetensors.DTYPES.items()}
-    loaded, _ = _safetensors.load(_safetensors.dump(tensors))
+    tensors = {code: torch.ones(3, 5).tril().to(dtype).t() for dtype, code in safetensors.DTYPES.items()}
+    loaded, _ = safetensors.load(safetensors.dump(tensors))
     assert {k: (t.dtype, t.tolist()) for k, t in loaded.items()} == {
         k: (t.dtype, t.tolist()) for k, t in tensors.items()
     }
@@ -150,5 +151,5 @@ def test_all_types_survive():
 def test_files_are_those_of_the_safetensors_library():
     library = pytest.importorskip("safetensors.torch", reason="the safetensors package is not installed")
     tensors = {"a": torch.ones(3, dtype=torch.bool), "b": torch.rand(2, 3).bfloat16(), "c": torch.tensor(7)}
-    torch.testing.assert_close(library.load(bytes(_safetensors.dump(tensors))), tensors)
-    torch.testing.assert_close(_safetensors.load(bytearray(library.save(tensors)))[0], tensors)
+    torch.testing.assert_close(library.load(bytes(safetensors.dump(tensors))), tensors)
+    torch.testing.assert_close(safetensors.load(bytearray(library.save(tensors)))[0], tensors)

@@ -13,7 +13,8 @@ from torch.utils.checkpoint import checkpoint
 from torch.utils.data import DataLoader, DistributedSampler, TensorDataset
 
 import gossipgrad
-from gossipgrad import Error, _safetensors
+from gossipgrad import Error
+from gossipgrad._base import safetensors
 
 SYNCS = ["none", "gradients"]
 X = torch.linspace(-1, 1, 88).view(22, 4).sin()
@@ -248,7 +249,7 @@ def test_a_compiled_model_keeps_its_names(sync):
             step(model, optimizer)
             step(plain, sgd(plain))
     assert worker.plan["weights"][0]["name"] == "0.weight"
-    torch.testing.assert_close(_safetensors.load(bytearray(saved["file"]))[0], dict(plain.state_dict()))
+    torch.testing.assert_close(safetensors.load(bytearray(saved["file"]))[0], dict(plain.state_dict()))
 
 
 def test_autocast_and_autograd_notice_a_mix():

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What job.loader() reads: the job deals positions, and these modules say which samples they stand for."""
+"""job.loader(): the job shares out positions, and these modules turn them into the script's batches."""

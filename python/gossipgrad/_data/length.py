@@ -6,7 +6,7 @@ from __future__ import annotations
 from dataclasses import dataclass, fields
 from typing import Any
 
-from .._errors import Error, require_count
+from .._base.errors import Error, require_count
 
 _DEFAULT_ROUNDS = 10  # of a job whose length is given in steps
 

@@ -12,8 +12,8 @@ from typing import Any, cast
 import torch
 from torch.utils.data import DistributedSampler
 
-from .._errors import Error
-from .._seeds import derive
+from .._base.errors import Error
+from .._base.seeds import derive
 
 _MAX_PADDING = 0.05  # of an epoch: the number of batches of equal length varies a little
 

@@ -11,9 +11,9 @@ from typing import Any
 
 from torch.utils.data import DataLoader, IterableDataset
 
-from .._errors import Error
-from .._link import Frame
-from .._session import Session
+from .._base.errors import Error
+from .._protocol.link import Frame
+from .._session.session import Session
 from .order import Sampled, Shuffled, order_of
 from .streams import ENDLESS, Stream
 

@@ -17,9 +17,9 @@ from typing import Any
 
 from torch.utils.data import DataLoader, IterableDataset
 
-from .._errors import Error
-from .._seeds import derive
-from .repeats import changes_order
+from .._base.errors import Error
+from .._base.seeds import derive
+from .stream_order import changes_order
 
 ENDLESS = 2**62
 _MIN_SHARDS_OF_UNEVEN_LANE = 16  # the records of a shorter lane come round more often

@@ -4,15 +4,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import torch
 
-from .. import _staging
+from .._base import staging
+from .._replica.replica import Replica
 from .bus import Bus
-
-if TYPE_CHECKING:
-    from .._replica import Replica
 
 _SAMPLE_STRIDE = 4099
 
@@ -75,7 +73,7 @@ class Buckets:
             if zeros or weight.grad is None:
                 host.zero_()
             else:
-                pairs.append((_staging.flat(_staging.lay_out_like(weight, weight.grad))[first:last], host))
+                pairs.append((staging.flat(staging.lay_out_like(weight, weight.grad))[first:last], host))
             self.sent.add(name)
         self._downloads.append((pairs, self._bus.download(pairs)))
 

@@ -9,8 +9,8 @@ from typing import Any
 
 import torch
 
-from .. import _staging
-from .._errors import warn
+from .._base import staging
+from .._base.errors import warn
 
 _PORTABLE = 1  # cudaHostRegisterPortable
 _cuda: Any = torch.cuda  # torch has no types for most of it
@@ -30,7 +30,7 @@ class Bus:
     """Any thread may use it. Each call selects the device first, or torch would make a context on GPU 0."""
 
     def __init__(self, weight: torch.Tensor) -> None:
-        self.device, self.is_cuda = weight.device, _staging.device_type(weight) == "cuda"
+        self.device, self.is_cuda = weight.device, staging.device_type(weight) == "cuda"
         self._pinned: set[int] = set()
         self._down, self._up = (_cuda.Stream(self.device) if self.is_cuda else None for _ in range(2))
 
@@ -58,7 +58,7 @@ class Bus:
 
     def mark(self) -> Any:
         """An event behind the work of the current stream."""
-        return _staging.record(self.device) if self.is_cuda else _Past()
+        return staging.record(self.device) if self.is_cuda else _Past()
 
     def wait(self, event: Any) -> None:
         """The current stream waits, not the host."""

@@ -10,17 +10,14 @@ import random
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import accumulate, groupby
-from typing import TYPE_CHECKING
 
 import torch
 
-from .. import _staging
-from .._group.shards import first_value, gathered, local
-from .._mirror import needs_twin
-from .._seeds import derive
-
-if TYPE_CHECKING:
-    from .._replica import Replica
+from .._base import staging
+from .._base.dtensor import first_value, gathered, local
+from .._base.seeds import derive
+from .._replica.mirror import needs_twin
+from .._replica.replica import Replica
 
 _HEADER = 64  # bytes
 _BLOCK = 64  # values of int8 that share an exponent
@@ -36,8 +33,8 @@ def describe(replica: Replica) -> str:
     """Equal for scripts whose messages are alike. Empty if the worker is to mix the weights."""
     weights = replica.model.weights.values()
     first = next(iter(weights))
-    fits = all(w.device == first.device and w.stride() == _staging.dense_strides(w) for w in weights)
-    if not (fits and _staging.device_type(first) in ("cpu", "cuda") and any(map(needs_twin, weights))):
+    fits = all(w.device == first.device and w.stride() == staging.dense_strides(w) for w in weights)
+    if not (fits and staging.device_type(first) in ("cpu", "cuda") and any(map(needs_twin, weights))):
         return ""
     return " ".join(str(weight.dtype) for weight in weights)
 
@@ -76,7 +73,7 @@ class _Piece:
     exponents_at: int
 
     def of(self, tensor: torch.Tensor) -> torch.Tensor:
-        return _staging.flat(tensor)[self.begin : self.begin + self.count]
+        return staging.flat(tensor)[self.begin : self.begin + self.count]
 
     def held(self, weight: torch.Tensor) -> tuple[slice, slice]:
         """What this process holds of the piece: its place in the piece, and in the process's part of the weight."""
@@ -106,7 +103,7 @@ def _lay_out(replica: Replica, types: Mapping[str, torch.dtype], begin: int, end
     pieces, at = [], _HEADER
     for name, first, last in replica.spans(begin, end):
         weight = replica.model.weights[name]
-        size, whole = _staging.piece_size(weight), last - (last - first) % _BLOCK
+        size, whole = staging.piece_size(weight), last - (last - first) % _BLOCK
         for start, count, dtype in ((first, whole - first, types[name]), (whole, last - whole, weight.dtype)):
             values = at + (_padded(count // _BLOCK) if dtype == torch.int8 else 0)
             for i in range(0, count, size):
@@ -192,7 +189,7 @@ class Codec:
         for piece in self._pieces[fragment]:
             weight, (inside, held) = local(self._weights[piece.name]), piece.held(self._weights[piece.name])
             moving = [masters.get(piece.name, weight), *companions.get(piece.name, ())]
-            places = [_staging.flat(_staging.lay_out_like(weight, tensor))[held] for tensor in moving]
+            places = [staging.flat(staging.lay_out_like(weight, tensor))[held] for tensor in moving]
             targets = list(places)
             for index, place in enumerate(places):
                 if len(place) < piece.count or place.device != weight.device:  # a shard, or offloaded state
@@ -203,7 +200,7 @@ class Codec:
                 if place is not target:
                     place.copy_(target[inside])
             if piece.name in masters:
-                _staging.flat(weight)[held] = places[0]
+                staging.flat(weight)[held] = places[0]
 
     def _write(self, piece: _Piece, values: torch.Tensor, shift: int, message: torch.Tensor) -> torch.Tensor:
         """Returns their norm."""

@@ -22,7 +22,7 @@ import torch
 import torch.distributed as dist
 
 from .. import Error, join, local_rank, select_device
-from .._programs import ggctl
+from .._launch.programs import ggctl
 
 _STEPS, _LAYERS, _SECONDS = 24, 8, 150
 _MAX_ERROR = {"float32": 1e-4, "bfloat16": 0.03}  # root mean square, of weights near 1

@@ -17,7 +17,7 @@ from typing import Any
 
 import torch
 
-from .._errors import Error
+from .._base.errors import Error
 from .bus import Bus
 from .codec import Codec
 

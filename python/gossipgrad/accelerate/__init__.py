@@ -14,11 +14,11 @@ from accelerate.utils import send_to_device
 from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 from torch.utils.data import DataLoader
 
-from .._data.feed import Feed, Opaque
-from .._device import is_on_first_workers_gpu
-from .._errors import Error, require_count
-from .._join import connect
-from .._session import Session
+from .._adapter.feed import Feed, Opaque
+from .._base.device import is_on_first_workers_gpu
+from .._base.errors import Error, require_count
+from .._session.connection import connect
+from .._session.session import Session
 
 __all__ = ["prepare"]
 

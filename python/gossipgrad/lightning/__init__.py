@@ -16,12 +16,12 @@ from typing import Any
 
 import torch
 
-from .. import _safetensors
-from .._device import select_device
-from .._errors import Error
-from .._join import connect, runs_alone
-from .._session import Session
-from ._fit import Fit, pl
+from .._base import safetensors
+from .._base.device import select_device
+from .._base.errors import Error
+from .._session.connection import connect, runs_alone
+from .._session.session import Session
+from ._fit_loop import Fit, pl
 
 __all__ = ["Strategy"]
 
@@ -107,7 +107,7 @@ class _Replica(abc.ABC):  # Python changes a class only for one with the same fi
         if self._session is None:
             return value
         try:
-            _safetensors.pack(value, "", {})
+            safetensors.pack(value, "", {})
             offered = [value]
         except Error:
             offered = []

@@ -13,11 +13,11 @@ from typing import Any, TypeVar
 
 import transformers
 
-from .._data.feed import Feed
-from .._errors import Error
-from .._join import connect, runs_alone
-from .._session import Session
-from ._flow import Flow, Gate
+from .._adapter.feed import Feed
+from .._base.errors import Error
+from .._session.connection import connect, runs_alone
+from .._session.session import Session
+from ._callbacks import Flow, Gate
 
 __all__ = ["prepare"]
 

@@ -15,7 +15,7 @@ from torch import nn
 from torch.optim.swa_utils import AveragedModel
 
 import gossipgrad
-from gossipgrad._session import Session
+from gossipgrad._session.session import Session
 
 OUT, LOCAL_RANK = Path(sys.argv[1]), int(os.environ["GOSSIPGRAD_LOCAL_RANK"])
 

@@ -7,10 +7,10 @@ import torch
 from torch import nn
 
 import gossipgrad
-from gossipgrad import _staging
+from gossipgrad._base import staging
 
 out, device = sys.argv[1:]
-pieces, copied = _staging.pieces, [[0, 0]]  # by step: values down and up, as shares of the model
+pieces, copied = staging.pieces, [[0, 0]]  # by step: values down and up, as shares of the model
 
 
 def counted(*arguments, writes=False):
@@ -19,7 +19,7 @@ def counted(*arguments, writes=False):
         yield piece, host
 
 
-_staging.device_type, _staging.pieces, _staging._DEVICE_PIECE = lambda _: device, counted, 1000
+staging.device_type, staging.pieces, staging._DEVICE_PIECE = lambda _: device, counted, 1000
 torch.manual_seed(gossipgrad.local_rank())
 model = nn.Sequential(nn.Conv2d(4, 64, 3), nn.BatchNorm2d(64), nn.Flatten(), nn.Linear(64, 32))
 model.to(memory_format=torch.channels_last)

@@ -19,7 +19,7 @@ import torch
 from torch.utils._python_dispatch import TorchDispatchMode
 from torch.utils._pytree import tree_leaves
 
-from gossipgrad import _staging
+from gossipgrad._base import staging
 from gossipgrad._exchange.buckets import Buckets
 from gossipgrad._exchange.slots import Slots
 
@@ -177,7 +177,7 @@ def in_mode(run, thread):
 
 
 def install():
-    _staging.device_type = lambda _: "cuda"
+    staging.device_type = lambda _: "cuda"
     torch.cuda.Stream, torch.cuda.Event, torch.cuda.current_stream = Stream, Event, lambda _: here.stream
     torch.cuda.device, torch.cuda.stream = lambda _: setting("selected", True), lambda s: setting("stream", s)
     torch.cuda.cudart = lambda: types.SimpleNamespace(cudaHostRegister=register, cudaHostUnregister=pinned.pop)

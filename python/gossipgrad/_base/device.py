@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which device is this process's own. A script needs that before it builds its model, and so before join()."""
+
+from __future__ import annotations
+
+import os
+
+import torch
+
+from .errors import Error
+
+
+def local_rank() -> int:
+    """This process's number on its machine, under ggctl, torchrun or srun; 0 alone."""
+    in_group = os.environ.get("LOCAL_WORLD_SIZE", "1") != "1"  # whose processes share the worker's number
+    for variable in ("GOSSIPGRAD_LOCAL_RANK", "LOCAL_RANK", "SLURM_LOCALID")[in_group:]:
+        if text := os.environ.get(variable):
+            if not text.isdecimal():
+                raise Error(f"{variable} must be a whole number, not {text!r}")
+            return int(text)
+    return 0
+
+
+def select_device() -> torch.device:
+    """Makes this process's GPU the current one, and returns it; the CPU if there is none."""
+    if not torch.cuda.is_available():
+        return torch.device("cpu")
+    device = torch.device("cuda", local_rank() % torch.cuda.device_count())  # a launcher may show it only one
+    torch.cuda.set_device(device)
+    return device
+
+
+def is_on_first_workers_gpu() -> bool:
+    """Whether GPU 0 is the current one, although select_device() would take another."""
+    return torch.cuda.current_device() == 0 and local_rank() % torch.cuda.device_count() != 0

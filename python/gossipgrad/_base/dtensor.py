@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The rows of a DTensor that this process holds. Each function takes a plain tensor too."""
+
+from __future__ import annotations
+
+import math
+import sys
+from typing import Any
+
+import torch
+
+from .errors import Error
+
+
+def is_sharded(tensor: object) -> bool:
+    return isinstance(tensor, torch.Tensor) and hasattr(tensor, "placements")
+
+
+def is_fsdp(module: torch.nn.Module) -> bool:
+    return isinstance(module, getattr(sys.modules.get("torch.distributed.fsdp"), "FSDPModule", ()))
+
+
+def reshard(module: torch.nn.Module) -> None:
+    """After a forward pass alone, FSDP's root has other parameters, and ignores writes to its shards."""
+    if "torch.distributed.fsdp" in sys.modules:
+        layer: Any
+        for layer in filter(is_fsdp, module.modules()):
+            layer.reshard()
+
+
+def require_rows(name: str, tensor: Any) -> None:
+    if is_sharded(tensor) and not (len(tensor.placements) == 1 and tensor.placements[0].is_shard(0)):
+        raise Error(
+            f"{name} is placed as {tensor.placements}, but a group takes only fully_shard() on a mesh of one dimension"
+        )
+
+
+def local(tensor: Any) -> torch.Tensor:
+    result: torch.Tensor = tensor.detach()
+    return tensor.detach().to_local() if is_sharded(tensor) else result
+
+
+def first_value(tensor: Any) -> int:
+    """Where local() begins in the whole, in row-major order."""
+    if not is_sharded(tensor) or not tensor.placements[0].is_shard(0):
+        return 0
+    rows, mesh = tensor.shape[0], tensor.device_mesh
+    return int(min(rows, -(-rows // mesh.size()) * mesh.get_local_rank()) * math.prod(tensor.shape[1:]))
+
+
+def part_of(whole: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
+    """The values of `whole` that local(tensor) stands for."""
+    if not is_sharded(tensor):
+        return whole
+    return whole.reshape(-1).narrow(0, first_value(tensor), local(tensor).numel()).view(local(tensor).shape)
+
+
+def gathered(tensor: Any) -> torch.Tensor:
+    """All processes of the group must call it."""
+    result: torch.Tensor = tensor.detach()
+    return tensor.detach().full_tensor() if is_sharded(tensor) else result
+
+
+def assign(tensor: torch.Tensor, whole: torch.Tensor) -> torch.Tensor:
+    local(tensor).copy_(local(whole) if is_sharded(whole) else part_of(whole, tensor))
+    return tensor

@@ -1,0 +1,338 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The loop over the batches that the job gives this worker, and that over its epochs or rounds."""
+
+from __future__ import annotations
+
+import math
+import sys
+from collections import deque
+from collections.abc import Iterator
+from typing import Any
+
+from .._base.errors import Error, require_count
+from .._protocol.link import Frame
+from .._session.session import Session
+from .length import Length
+from .prefetch import Lookahead, is_progress_bar
+from .shard import Shard
+from .streams import ENDLESS
+
+_PLAIN = "To validate or to look at a batch, use a plain DataLoader"
+_LEFT = (
+    "the loop over the loader was left early, or is nested in itself. The other workers count on this one to read "
+    f"its share of the epoch: to stop early, leave both loops and call job.finish(). {_PLAIN}"
+)
+_END = object()
+_SLACK = 1.25  # of a length without lock step, for the next change of the shares
+
+
+class _Loop:
+    """One loop over the loader. Counts are in batches."""
+
+    def __init__(self, length: int) -> None:
+        self.length = length  # len(loader) at its start
+        self.taken = self.steps = 0
+        self.in_step = 0  # of the present step, that have not begun
+        # What a prefetcher has taken before it begins. False marks a spare batch, which belongs to no step.
+        self.held: deque[bool] = deque()
+        self.is_read = False  # a prefetcher has got the last batch
+        self.is_over = False  # the worker has no further step for it
+
+
+def _option(name: str) -> Any:
+    """An attribute of the DataLoader inside, which scripts read or set."""
+    return property(
+        lambda self: getattr(self._shard.loader, name), lambda self, value: setattr(self._shard.loader, name, value)
+    )
+
+
+class Loader:
+    """Made by job.loader(). Each loop over it is the job's next epoch or round.
+
+    Attributes:
+        is_last_of_step: the present batch is the last of its step, so call optimizer.step() after it.
+        batches_in_step: the batches of the present step: as `accumulate` or `global_batch` say, or fewer at the end.
+    """
+
+    collate_fn, num_workers, pin_memory = _option("collate_fn"), _option("num_workers"), _option("pin_memory")
+
+    def __init__(self, session: Session, dataset: Any, length: Length, shard: Shard) -> None:
+        if shard.samples == ENDLESS and not length.steps:
+            raise Error(f"this {type(dataset).__name__} has no length: give job.loader() steps=, and use job.rounds()")
+        self.dataset, self.batch_size, self.drop_last = dataset, length.batch_size, shard.fill
+        self.sampler, self.batch_sampler = shard.samplers
+        self.is_last_of_step = True
+        self.batches_in_step = self._per_step = shard.batches_of(length.width * length.batch_size * length.accumulate)
+        self._session, self._length, self._shard = session, length, shard
+        self._pending: Frame | None = None  # a step that has begun, but of which the script has no batch yet
+        self._in_epochs = False  # job.epochs() has begun
+        self._own_epochs: Iterator[int] | None = None  # if the script does not call it
+        self._loops_begun = 0
+        self._may_loop = False  # it has yielded an epoch whose loop has not begun
+        self._loop: _Loop | None = None  # that has begun and is not complete
+        self._told: set[int] = set()  # by len()
+        self._promised: int | None = None  # for this loop, or the next
+        self._lookahead: Lookahead | None = None
+        session.end_loop = self._end_held_loop
+
+    def _workers(self) -> int:
+        """Slices must not depend on when a worker has joined."""
+        return self._session.replicas if self._length.sliced or self._shard.whole_steps else self._session.size
+
+    def __len__(self) -> int:
+        """The batches of an epoch with the present workers, or more if this worker has taken over those of others.
+
+        In job.epochs(), the present or next loop is no longer than this. A round, and the last loop of a script that
+        counts its epochs itself, cannot leave samples to another loop: a fault makes them and this number grow.
+        """
+        if self._shard.samples == ENDLESS:
+            raise TypeError("a stream without a length gives a loader without one")
+        self._session.asked_length = True
+        length = self._length_of(self._loop) if self._loop else self._next_length()
+        if not is_progress_bar(sys._getframe(1)):  # which can overrun, while a cut may cost a further loop
+            self._promised = length
+            self._told.add(length)
+        return length
+
+    def _length_of(self, loop: _Loop) -> int:
+        if self._has_next_loop():
+            return loop.length
+        return max(loop.length, loop.taken - sum(loop.held) + loop.in_step + self._shard.batches_left)
+
+    def _next_length(self) -> int:
+        session, shard = self._session, self._shard
+        steps = -(-shard.samples // self._length.step_samples(self._workers()))
+        if not self._in_epochs or session.done or session.clock.in_rounds:
+            return max(steps * self._per_step, 0 if session.done else shard.batches_left)
+        behind, slack = session.state.epoch - shard.epoch, 1 if shard.pace == 1 else _SLACK
+        own = math.ceil((shard.steps_left + behind * math.ceil(steps * shard.pace)) * slack)
+        spare = behind * self._lookahead.depth if self._lookahead and shard.left else 0
+        return max(steps * self._per_step, own * self._per_step + spare)
+
+    def __iter__(self) -> Iterator[Any]:
+        loop = self._begin_loop()
+        try:
+            yield from self._batches(loop)
+        finally:
+            if self._loop is loop:
+                self._shard.release()
+                self._session.note_trained()
+
+    def epochs(self, start: int = 0) -> Iterator[int]:
+        """The same as job.epochs()."""
+        if self._length.sliced:
+            raise Error("a loader with steps= or round_steps= has rounds instead of epochs: loop over job.rounds()")
+        return self._loops(start, {})
+
+    def rounds(self, start: int = 0) -> Iterator[int]:
+        """The same as job.rounds()."""
+        return self._loops(start, {"rounds": True})
+
+    def _loops(self, start: int, kind: dict[str, Any]) -> Iterator[int]:
+        require_count("start", start, 0)
+        session = self._session
+        if self._in_epochs:
+            raise Error("a job has one loop over job.epochs() or job.rounds(), and it has begun already")
+        self._in_epochs = True
+        if self._own_epochs is None:
+            self._promised = None  # that was for a schedule
+        samples = self._shard.samples
+        plan, steps, per_epoch = self._length.plan(0 if samples == ENDLESS else samples, self._workers())
+        self._shard.slice = plan["samples"]
+        session.accumulates = bool(self._length.global_batch) or self._per_step > self._length.accumulate
+        session.open({**plan, **kind}, steps, per_epoch, min(start, plan["epochs"]))
+        state = session.state
+        while not session.done:
+            if self._may_loop:
+                raise Error(f"epoch {state.epoch} had no loop over the loader; to stop early, call job.finish()")
+            if self._loop:
+                self._end_left_loop(self._loop)
+            elif (answer := self._next()).keys["op"] == "step":
+                self._may_loop = True
+                if state.epoch >= plan["epochs"]:  # the script's schedule has ended, perhaps at 0
+                    state.schedulers.reopen_epoch()
+                state.epoch = min(max(state.epoch, answer.keys["epoch"]), plan["epochs"] - 1)
+                yield state.epoch
+        if not self._shard.whole_steps:  # a framework may yet load its best model
+            session.finish()
+
+    def _next(self) -> Frame:
+        """A `step` stays pending until it is begun."""
+        if self._pending:
+            return self._pending
+        answer = self._session.next()
+        if answer.keys["op"] == "step":
+            self._pending = answer
+            loop = self._loop
+            if self._shard.deal(answer, bool(loop and loop.held)) and loop:
+                loop.held = deque([False] * len(loop.held))
+        return answer
+
+    def _begin_loop(self) -> _Loop:
+        if not self._in_epochs:
+            if self._length.sliced:
+                raise Error(f"with steps= or round_steps=, put this loop inside `for _ in job.rounds()`. {_PLAIN}")
+            self._own_epochs = self.epochs()
+        if self._own_epochs is not None:
+            self._begin_own_epoch(self._own_epochs)
+        elif self._loop:
+            raise Error(_LEFT)
+        elif not self._may_loop:
+            raise Error(f"the loader can be read only once in each of job.epochs(). {_PLAIN}")
+        self._may_loop, self._loop = False, _Loop(self._promised or self._next_length())
+        return self._loop
+
+    def _begin_own_epoch(self, epochs: Iterator[int]) -> None:
+        epoch = None if self._session.done else next(epochs, None)
+        if self._loops_begun >= (self._length.epochs or 1):
+            raise Error(f"the loader can be read only once for each of its epochs={self._loops_begun}. {_PLAIN}")
+        if epoch and not self._loops_begun:
+            self._session.warn(
+                "a worker has joined or resumed after epoch 0, but its script counts the epochs itself, so its numbers "
+                "are behind and its last loops are empty. Loop over job.epochs() instead of range()"
+            )
+        self._loops_begun += 1
+
+    def _batches(self, loop: _Loop) -> Iterator[Any]:
+        if self._lookahead is None:
+            reader = None if self._shard.whole_steps else sys._getframe()
+            self._lookahead = Lookahead(self._session.state.replica.model, reader, self._after_update)
+        self._lookahead.begin_loop()
+        while self._loop is loop:
+            if loop.taken:
+                self._lookahead.note_read()
+            if loop.taken and self._lookahead.depth:
+                if loop.taken > self._lookahead.depth:
+                    self._begin_held(loop)
+                batch = self._fetch_ahead(loop)
+            else:
+                while loop.held:  # it was no prefetcher after all
+                    self._begin_held(loop)
+                if not self._continues(loop) or (not loop.in_step and self._exceeds(loop.steps * self._per_step + 1)):
+                    self._end_loop()
+                    return
+                self._begin_batch(loop)
+                batch = self._shard.fetch(_END)
+            if batch is _END:
+                loop.is_read = True
+                return
+            loop.taken += 1
+            yield batch
+
+    def _fetch_ahead(self, loop: _Loop) -> Any:
+        shard = self._shard
+        beyond = sum(loop.held) - loop.in_step  # the present step
+        rest_of_step = -beyond % shard.step_batches or min(shard.step_batches, shard.batches_left - beyond)
+        if loop.is_over or (beyond >= 0 and self._exceeds(loop.taken + max(1, rest_of_step))):
+            return _END
+        is_dealt = beyond < shard.batches_left
+        if not is_dealt and shard.epoch >= self._session.state.epoch:
+            return _END
+        # The loop's own epoch is dealt only once the rest of an earlier one is trained, so spare batches bridge that.
+        loop.held.append(is_dealt)
+        return shard.fetch(_END) if is_dealt else shard.fetch_again()
+
+    def _has_next_loop(self) -> bool:
+        return not self._session.clock.in_rounds and self._loops_begun < (self._length.epochs or 1)
+
+    def _exceeds(self, batches: int) -> bool:
+        return self._has_next_loop() and self._promised is not None and batches > self._promised
+
+    def _continues(self, loop: _Loop) -> bool:
+        loop.is_over = loop.is_over or self._session.done or not (loop.in_step or self._has_step())
+        return not loop.is_over
+
+    def _has_step(self) -> bool:
+        """Ends the present step. Returns whether the next belongs to this loop's epoch, or an earlier one."""
+        session = self._session
+        while not session.done:
+            keys = self._next().keys
+            if keys["op"] == "step":
+                return bool(keys["epoch"] <= session.state.epoch)
+            if session.done or keys["epoch"] >= session.state.epoch:
+                break
+        return False
+
+    def _begin_held(self, loop: _Loop) -> None:
+        continues = self._continues(loop)
+        if loop.held.popleft() and continues:
+            self._begin_batch(loop)
+        else:
+            self.is_last_of_step = True  # so that the script clears its gradients
+            self._session.begin_spare(continues)
+
+    def _begin_batch(self, loop: _Loop) -> None:
+        first = not loop.in_step
+        if first:
+            self.batches_in_step = loop.in_step = self._begin_step(self._next().keys)
+            loop.steps += 1
+        loop.in_step -= 1
+        self.is_last_of_step = not loop.in_step
+        self._session.begin_batch(first, self.is_last_of_step)
+
+    def _begin_step(self, keys: dict[str, Any]) -> int:
+        shard, clock, self._pending = self._shard, self._session.clock, None
+        if not shard.left or keys["epoch"] != shard.epoch:
+            raise Error(f"gg-worker began step {clock.step} without samples for it")
+        if keys.get("no_wait"):  # shares differ in length
+            progress = keys["step"] / keys["total_steps"]
+        else:
+            progress = (shard.epoch + max(0.0, 1 - shard.left * self._session.size / shard.samples)) / clock.plan[
+                "epochs"
+            ]
+        if not clock.in_rounds:
+            clock.progress = max(clock.progress, progress)
+        return shard.begin_step()
+
+    def _after_update(self) -> None:
+        """A prefetcher asks for nothing more while its last batches are trained."""
+        if (loop := self._loop) and loop.is_read:
+            (self._begin_held if loop.held else self._end_left_loop)(loop)
+
+    def _end_held_loop(self) -> None:
+        if self._loop and self._loop.is_read:
+            self._end_left_loop(self._loop)
+        is_complete = self._loop is None or self._loop.taken in self._told
+        if (
+            is_complete
+            and self._shard.left
+            and self._loops_begun == (self._length.epochs or 1)
+            and not self._session.done
+        ):
+            self._session.warn(
+                "the last loop has ended at len(loader), and samples of a lost or slow worker stay unread. Loop over "
+                "job.epochs() instead of range(): it adds a loop for them"
+            )
+
+    def _end_left_loop(self, loop: _Loop) -> None:
+        if not (loop.is_read or loop.taken in self._told) and (loop.in_step or self._shard.left):
+            raise Error(_LEFT)
+        if loop.held and loop.in_step:
+            self._session.warn(
+                "a prefetcher holds several batches and a step has several, so loader.is_last_of_step is wrong at the "
+                "end of a loop. Prefetch one batch, and pass num_workers= for more"
+            )
+        while loop.held:
+            self._begin_held(loop)
+        if not loop.is_over and self._has_step() and self._session.clock.in_rounds:
+            self._session.warn(
+                "a round grew by the samples of a lost or slow worker after its loop had ended, so the code behind "
+                "that loop has this worker's replica instead of the mean. Loop over the loader itself, to its end"
+            )
+        self._end_loop()
+
+    def _end_loop(self) -> None:
+        self._loop = self._promised = None
+        self._shard.release()
+        self._session.note_trained()
+        self._session.end_epoch()
+        if self._lookahead and self._session.size > 1 and not self._shard.whole_steps:
+            self._lookahead.end_loop(self._warn_of_late_updates)
+
+    def _warn_of_late_updates(self) -> None:
+        if not self._session.closed:
+            self._session.warn(
+                "the script trains after its loop over the loader has ended, as with list(loader) or a prefetcher of "
+                "over 8 batches. Those steps are not mixed, and a lost worker's samples are not read again. Train "
+                "inside the loop, and pass num_workers= to read ahead"
+            )

@@ -1,0 +1,185 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`sync: gradients`: replaces the gradients by their means at the end of a step's last backward pass.
+
+The scratch floats are one flag per weight, "has a gradient", and one for "not finite". They are averaged too.
+"""
+
+from __future__ import annotations
+
+import functools
+import math
+import mmap
+from collections.abc import Callable
+from typing import Any
+
+import torch
+
+from .._base.errors import Error
+from .._replica.replica import Replica, views
+from .._replica.training_checks import Sample
+from .buckets import Buckets
+
+_INSTEAD = "or take an algorithm that exchanges weights, such as gossip-grad"
+_GAP = 64  # zeros before each kind of flag: int8 would round a flag to 0 in a block with larger values
+
+
+def scratch_floats(weights: int) -> int:
+    return _GAP + weights + _GAP + 1
+
+
+def _after_backward(callback: Callable[[], None]) -> None:
+    autograd: Any = torch.autograd
+    # Older versions of torch have only the name that DDP uses.
+    (getattr(autograd.graph, "queue_callback", None) or autograd.Variable._execution_engine.queue_callback)(callback)
+
+
+def refuse_sparse(module: torch.nn.Module) -> None:
+    for name, layer in module.named_modules():
+        if (
+            isinstance(layer, (torch.nn.Embedding, torch.nn.EmbeddingBag))
+            and layer.sparse
+            and layer.weight.requires_grad
+        ):
+            raise _sparse(name or "the model")
+
+
+def _sparse(name: str) -> Error:
+    return Error(f"{name} has sparse gradients, which cannot be averaged: set sparse=False, {_INSTEAD}")
+
+
+class Gradients:
+    def __init__(
+        self,
+        replica: Replica,
+        memory: mmap.mmap,
+        opened: dict[str, Any],
+        update: Callable[[], bool],
+        bucket: Callable[..., dict[str, Any]],
+    ) -> None:
+        """`update` and `bucket` send their requests. The first returns false if the exchange was abandoned."""
+        self._weights = replica.model.weights
+        self._staging = replica.staging
+        self._update = update
+        self._shared = views(memory, self._weights, opened["gradients"])
+        count = scratch_floats(len(self._weights))
+        self._flags = torch.frombuffer(memory, dtype=torch.float32, count=count, offset=opened["scratch"])
+        first = opened["gradients"][0]
+        region = torch.frombuffer(memory, dtype=torch.float32, count=(opened["scratch"] - first) // 4, offset=first)
+        self._buckets_of = functools.cache(lambda size: Buckets(replica, region, size, bucket))
+        self._buckets: Buckets | None = None  # if this step has them
+        self._mirrored, self._stays = bool(replica.mirrored), False
+        self.armed = False  # the script works on the last batch of a step
+        self._queued = self._exchanged = self._abandoned = self._in_closure = False
+        self._sample = Sample(self._shared.values())
+        self.own: float | None = None  # the sum of a sample of this step's own gradients; None if it had none
+        weight: Any  # torch has no types for this method
+        for name, weight in self._weights.items():
+            weight.register_post_accumulate_grad_hook(functools.partial(self._on_gradient, name))
+
+    def begin_step(self, bucket_size: int, alone: bool) -> None:
+        self._stays = alone and self._mirrored
+        self._buckets = self._buckets_of(bucket_size) if bucket_size else None
+        if self._buckets:
+            self._buckets.begin_step()
+        self.own = None
+        self._queued = self._exchanged = self._abandoned = self._in_closure = False
+
+    def before_optimizer(self, has_closure: bool) -> None:
+        if not self.armed:
+            raise Error(
+                "optimizer.step() came before the last batch of a step, or outside the loop, so the gradients are "
+                "not averaged. With accumulate=, call it only `if loader.is_last_of_step`"
+            )
+        self._in_closure = has_closure
+        if not self._exchanged and not has_closure:  # the script has set .grad itself
+            self._exchange()
+        if self._abandoned:
+            self._drop()
+
+    def require_backward(self) -> None:
+        """Ends a step of replicas that must stay equal: all of them may skip it, but not some."""
+        if self._exchanged:
+            return
+        self._exchanged = True
+        if self._buckets:
+            self._buckets.finish(zeros=True)
+        self._write({}, overflow=False)
+        if self._update() and any(self._read_flags()):
+            raise Error(
+                "this worker skipped backward() in a step in which others did not, so the replicas would differ "
+                f"from now on. Multiply the loss by 0 instead, {_INSTEAD}"
+            )
+
+    def _on_gradient(self, name: str, weight: torch.Tensor) -> None:
+        if not self.armed:
+            return
+        if self._exchanged or (self._buckets and name in self._buckets.sent):
+            raise Error(
+                "a second backward pass came after this step's gradients were averaged. The cause is a second loss, "
+                "accumulation by hand, a closure as of LBFGS, or checkpoint(use_reentrant=True). Add the losses up, "
+                f"use job.loader(accumulate=) or use_reentrant=False, {_INSTEAD}"
+            )
+        if not self._queued:
+            self._queued = True
+            # Twice, to come after a DDP wrapper, which ends the pass by writing its own gradients back.
+            _after_backward(lambda: _after_backward(self._exchange))
+        if self._buckets and weight.grad is not None and weight.grad.layout == torch.strided:
+            self._buckets.add(name)
+
+    def _exchange(self) -> None:
+        self._exchanged = True
+        own = {name: weight.grad for name, weight in self._weights.items() if weight.grad is not None}
+        for name, gradient in own.items():
+            if gradient.layout != torch.strided:
+                raise _sparse(name)
+        with torch.no_grad():
+            overflow = self._hand_over(own)
+            if not self._update():
+                # The script may still clip and unscale its own gradients; the optimizer will not get them.
+                self._abandoned = True
+                if self._in_closure:
+                    self._drop()
+                return
+            flags = self._read_flags()
+            means = {}
+            for index, (name, weight) in enumerate(self._weights.items()):
+                if flags[index] or name in own:
+                    means[name] = weight.grad = own[name] if name in own else torch.empty_like(weight)
+            if overflow or flags[-1]:
+                for gradient in means.values():
+                    gradient.fill_(math.inf)
+            else:
+                may_have_ddp = torch.distributed.is_available() and torch.distributed.is_initialized()
+                in_place = self._stays or (self._buckets and not may_have_ddp)
+                for name, gradient in means.items():
+                    if name not in own or not in_place:
+                        self._staging.upload(gradient, self._shared[name])
+
+    def _hand_over(self, own: dict[str, torch.Tensor]) -> bool:
+        """Returns whether zeros travel in place of gradients that are not finite."""
+        overflow, self.own = False, 0.0
+        if self._buckets:
+            self._buckets.finish()
+            self.own = self._buckets.sample
+        elif not self._stays:
+            for name, value in own.items():
+                self._staging.download(value, self._shared[name])
+            overflow = not all(math.isfinite(self._shared[name].sum()) for name in own)
+        self._write(own, overflow)
+        if not (self._buckets or self._stays):
+            self.own = float(self._sample.read().sum())
+        return overflow
+
+    def _write(self, own: dict[str, torch.Tensor], overflow: bool) -> None:
+        for name, shared in self._shared.items():
+            if (overflow or name not in own) and not (self._buckets or self._stays):
+                shared.zero_()
+        flags = [False] * _GAP + [name in own for name in self._weights] + [False] * _GAP + [overflow]
+        self._flags.copy_(torch.tensor(flags, device="cpu"))
+
+    def _read_flags(self) -> list[bool]:
+        return [mean > 0 for mean in self._flags[_GAP:].tolist()]
+
+    def _drop(self) -> None:
+        for weight in self._weights.values():
+            weight.grad = None

@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gives a replica's Adam the step sizes that it has under DDP. docs/design.md#adam has the reasons.
+
+For a gradient s with one worker's noise n, Adam divides by the root of s² + n² / p under DDP, and of s² + n² on a
+replica. The first moment m stands in for s: the second moment collects g² + (p - 1) m², which is p times DDP's, and
+the learning rate grows by √p for the duration of step(). A constant gradient moves the weights as far as without it.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import Any
+
+import torch
+
+from .._base.dtensor import local
+
+# In each parameter group, so that any state_dict() says in which unit its second moments are.
+_SCALE = "gossipgrad_moment_scale"
+# Replicas drift apart with p times the steps between two exchanges of a weight. Beyond this, a larger p does harm.
+_MAX_DRIFT = 8
+_OPTIMIZERS = (torch.optim.Adam, torch.optim.AdamW)  # a subclass may step in its own way
+
+
+def workers_to_match(workers: int, mix_steps: float) -> float:
+    """`mix_steps` lie between two exchanges of a weight; 0 if the algorithm is no gossip of weights."""
+    return max(1, min(workers, _MAX_DRIFT / mix_steps)) if mix_steps else 1
+
+
+class SecondMoment:
+    """Hooks into an Adam or AdamW, and leaves any other optimizer alone.
+
+    Attributes:
+    workers: the p to match.
+    """
+
+    def __init__(self, optimizer: torch.optim.Optimizer) -> None:
+        self.workers = 1.0
+        self._settings: list[tuple[dict[str, Any], dict[str, Any]]] = []  # groups, with the script's own values
+        if type(optimizer) in _OPTIMIZERS:
+            optimizer.register_step_pre_hook(self._before_step)
+            hook: Any = optimizer.register_step_post_hook(self._restore)
+            hook.hooks_dict_ref().move_to_end(hook.id, last=False)  # the script's own may change the settings
+
+    def _before_step(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        if torch.compiler.is_compiling():  # it would compile again for each new scale
+            return None
+        self._restore()  # the last step may have raised
+        closure: Callable[[], Any] | None = next(iter(args[1:]), kwargs.get("closure"))
+        with torch.enable_grad():
+            loss = closure() if closure else None  # first, since it may read the settings
+        for group in optimizer.param_groups:
+            if not group.get("capturable") and max(self.workers, group.get(_SCALE, 1)) > 1:
+                self._correct(optimizer, group)
+        return (args[:1], {"closure": lambda: loss}) if closure else None
+
+    def _correct(self, optimizer: Any, group: dict[str, Any]) -> None:
+        beta1, beta2 = map(float, group["betas"])
+        stepping = [optimizer.state.get(weight) for weight in group["params"] if weight.grad is not None]
+        if not stepping or not beta1 or not beta2:
+            return
+        # A new first moment says nothing of the gradient yet, so the scale grows as that fills.
+        before = group.get(_SCALE, 1)
+        scale = group[_SCALE] = min(self.workers, before / beta1) if all(stepping) else 1
+        if scale != before:
+            states = [optimizer.state.get(weight, {}) for weight in group["params"]]
+            moments = [
+                local(state[key]) for state in states for key in ("exp_avg_sq", "max_exp_avg_sq") if key in state
+            ]
+            torch._foreach_mul_(moments, scale / before)
+        if scale == 1:
+            return
+        first, second = ([local(state[key]) for state in stepping] for key in ("exp_avg", "exp_avg_sq"))
+        torch._foreach_addcmul_(second, first, first, (scale - 1) * (1 - beta2) / beta2)
+        self._settings.append((group, {key: group[key] for key in ("lr", "eps", "weight_decay")}))
+        root = math.sqrt(scale)
+        group.update(lr=group["lr"] * root, eps=group["eps"] * root)
+        if group.get("decoupled_weight_decay", isinstance(optimizer, torch.optim.AdamW)):
+            group["weight_decay"] = group["weight_decay"] / root
+
+    def _restore(self, *_: object) -> None:
+        while self._settings:
+            group, own = self._settings.pop()
+            group.update(own)

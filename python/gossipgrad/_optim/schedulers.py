@@ -1,0 +1,210 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keeps learning-rate schedulers valid when workers come and go, or take different numbers of steps."""
+
+from __future__ import annotations
+
+import copy
+import gc
+from collections import Counter
+from collections.abc import Callable, Sequence
+from types import ModuleType
+from typing import Any
+
+import torch
+from torch.optim.lr_scheduler import CosineAnnealingLR, LambdaLR, LRScheduler, OneCycleLR, ReduceLROnPlateau
+
+from .._base.errors import warn
+from .pacing import OwnSchedule, Paced, TorchSchedule, nested
+
+_SCHEDULED = ("lr", "momentum", "betas")  # what schedulers write into an optimizer's groups
+_MAX_DRIFT = 0.02  # of the job's length
+_MIN_LED_STEPS = 5
+
+
+def schedulers_in(item: object, depth: int = 3) -> list[Any]:
+    """The item if it is a scheduler, or else those that it wraps."""
+    if isinstance(item, (LRScheduler, ReduceLROnPlateau)):
+        return [item]
+    if depth == 0 or isinstance(item, (torch.nn.Module, torch.optim.Optimizer, type)):
+        return []
+    parts = item if isinstance(item, (list, tuple)) else (item if isinstance(item, dict) else _fields(item)).values()
+    return list({id(found): found for part in parts for found in schedulers_in(part, depth - 1)}.values())
+
+
+def drives(scheduler: object, optimizer: torch.optim.Optimizer) -> bool:
+    """Also through a framework's wrapper of the optimizer."""
+    return getattr(getattr(scheduler, "optimizer", None), "param_groups", None) is optimizer.param_groups
+
+
+def _fields(item: object) -> dict[str, Any]:
+    return {} if isinstance(item, ModuleType) else dict(getattr(item, "__dict__", {}))
+
+
+def _stretched(function: Callable[[int], float], ratio: float) -> Callable[[int], float]:
+    return lambda step: function(int(step * ratio))
+
+
+def own_schedule(item: object, optimizers: Sequence[torch.optim.Optimizer]) -> OwnSchedule | None:
+    """An object counts as a schedule if it holds an optimizer, and no model as a trainer would."""
+    fields = [part for f in _fields(item).values() for part in (f if isinstance(f, (list, tuple)) else [f])]
+    if schedulers_in(item) or any(isinstance(part, torch.nn.Module) for part in (item, *fields)):
+        return None
+    if isinstance(item, torch.optim.Optimizer):  # it counts updates, not the job's progress
+        return None
+    return next((OwnSchedule(item, each) for each in optimizers if any(field is each for field in fields)), None)
+
+
+def _rates(optimizer: torch.optim.Optimizer) -> list[float]:
+    return [float(group.get("lr") or 0.0) for group in optimizer.param_groups]
+
+
+class Schedulers:
+    def __init__(self, optimizers: Sequence[torch.optim.Optimizer], objects: Sequence[object], planned: int) -> None:
+        self._optimizers = optimizers
+        self.planned = planned  # steps, for the size that the schedulers were made for
+        self.taken = 0  # steps that they have seen, also on the workers that their state came from
+        self.sized_by_loader = False  # the script has asked for len(loader) before the loop
+        tracked = [*objects, *(found for item in objects for found in schedulers_in(item) if found is not item)]
+        tracked = list({id(item): item for item in tracked}.values())
+        self._untracked = [o for o in optimizers if not any(drives(t, o) for t in tracked)]
+        self._all: list[Any] | None = None
+        self._steps_seen = 0
+        self._held = False
+        inner = {id(part) for item in tracked for part in nested(item)}
+        self._own = [found for item in objects if (found := own_schedule(item, optimizers))]
+        self._watched: list[Paced] = [
+            TorchSchedule(item, item.optimizer)
+            for item in tracked
+            if isinstance(item, LRScheduler) and not isinstance(item, ReduceLROnPlateau) and id(item) not in inner
+        ]
+        self._watched += self._own
+        self._saved: list[dict[str, Any]] | None = None  # the groups before the last step
+        self._at_epoch_end: list[list[float]] = []  # the learning rates
+        self._disturbed = False
+        self._drift = 0  # positions that the job has gained on this worker's own count
+        self._led: Counter[str] = Counter()  # steps in which a schedule without a count has changed the rate
+
+    @property
+    def periods(self) -> list[int]:
+        return [watched.period for watched in self._watched]
+
+    def resume(self, planned: int, taken: int, ratio: float, periods: Sequence[int]) -> None:
+        """Call when their state is loaded. This process has planned `ratio` times as many steps as that state."""
+        self.planned, self.taken, self._saved = planned, taken, None
+        for watched, period in zip(self._watched, periods):
+            watched.period = period
+        parts = [part for watched in self._watched for part in (watched.schedule, *nested(watched.schedule))]
+        for scheduler in parts if ratio != 1 else ():
+            if not isinstance(scheduler, LambdaLR) or scheduler.last_epoch < taken // 2:
+                continue
+            # Its functions are no part of its state, and may count in this process's steps. The last rate tells.
+            step, function, base = scheduler.last_epoch, scheduler.lr_lambdas[0], float(scheduler.base_lrs[0])
+            rate = float(scheduler.get_last_lr()[0])
+            as_is, stretched = (abs(base * f(step) - rate) for f in (function, _stretched(function, ratio)))
+            if stretched < as_is or (stretched == as_is and self.sized_by_loader):
+                scheduler.lr_lambdas = [_stretched(each, ratio) for each in scheduler.lr_lambdas]
+
+    def begin_step(self, position: int, may_repeat: bool, own_steps: int) -> None:
+        """Moves the per-step schedulers to `position`. Untracked ones have seen `own_steps`."""
+        moved = position - self.taken
+        if moved < 0:  # only the last step can be undone
+            moved = -1 if self._saved is not None else 0
+        elif self._steps_seen < 2:  # it is not known yet which ones the script steps
+            moved = 0
+        self._move(moved)
+        self.taken, self._drift, self._disturbed = self.taken + moved + 1, self._drift + moved, may_repeat
+        if max(self.taken - 1, own_steps) >= self.planned:
+            self._hold()
+        for watched in self._watched:
+            watched.begin_step()
+            if may_repeat:
+                watched.save()
+        if may_repeat:
+            self._saved = copy.deepcopy([{k: group[k] for k in _SCHEDULED if k in group} for group in self._groups()])
+
+    def end_step(self) -> None:
+        self._steps_seen += 1
+        for watched in self._watched:
+            watched.end_step(self._disturbed)
+        for own in self._own if self._saved else ():
+            counted = any(other.counts for other in self._watched if other.optimizer is own.optimizer)
+            if not counted and any(now.get("lr") != then.get("lr") for now, then in self._changes(own.optimizer)):
+                self._led[type(own.schedule).__name__] += 1
+
+    def astray(self) -> str | None:
+        """A schedule that takes its position from the script, whose own count is no longer the job's."""
+        if not self._led or abs(self._drift) <= max(2, _MAX_DRIFT * self.planned):
+            return None
+        return next((name for name, steps in self._led.items() if steps >= _MIN_LED_STEPS), None)
+
+    def end_epoch(self) -> None:
+        """The script may change the learning rate now, which undoing the last step would lose."""
+        self._saved, self._at_epoch_end = None, [_rates(optimizer) for optimizer in self._optimizers]
+
+    def reopen_epoch(self) -> None:
+        """Returns to the learning rates of end_epoch()."""
+        for optimizer, rates in zip(self._optimizers, self._at_epoch_end):
+            for group, rate in zip(optimizer.param_groups, rates):
+                if rate:
+                    group["lr"] = group["lr"].fill_(rate) if isinstance(group["lr"], torch.Tensor) else rate
+
+    def _move(self, positions: int) -> None:
+        due = {each: each.correction(positions, self._saved is not None) for each in self._watched}
+        for optimizer in {each.optimizer for each, count in due.items() if count}:
+            counts = {each: count for each, count in due.items() if each.optimizer is optimizer and each.advanced}
+            if min(counts.values()) < 0:  # they share the optimizer's groups, so all go back
+                for each in counts:
+                    each.undo()
+                    counts[each] += 1
+                for group, saved in self._changes(optimizer):
+                    for key, value in saved.items():
+                        # A compiled or captured optimizer holds on to its tensor.
+                        group[key] = group[key].copy_(value) if isinstance(group[key], torch.Tensor) else value
+            before = _rates(optimizer)
+            for turn in range(max(counts.values())):
+                for each, count in counts.items():
+                    if turn < count:
+                        each.repeat()
+            for own in self._own:
+                if own in counts:
+                    own.replace_rates(before, _rates(optimizer))
+
+    def _groups(self) -> list[dict[str, Any]]:
+        return [group for watched in self._watched for group in watched.optimizer.param_groups]
+
+    def _changes(self, optimizer: torch.optim.Optimizer) -> list[tuple[dict[str, Any], dict[str, Any]]]:
+        """Its groups, each with its values before the last step."""
+        own = set(map(id, optimizer.param_groups))
+        return [(group, saved) for group, saved in zip(self._groups(), self._saved or ()) if id(group) in own]
+
+    def warn_if_untracked(self) -> None:
+        if any("initial_lr" in group for optimizer in self._untracked for group in optimizer.param_groups):
+            self._untracked = []
+            warn(
+                "the optimizer has a scheduler that is not tracked, so a worker that joins or resumes would start "
+                "the schedule again, and a slow worker would fall behind in it. Call job.track(scheduler) before "
+                "the loop"
+            )
+
+    def _hold(self) -> None:
+        """Call before each step beyond the planned number. OneCycleLR would raise, and a cosine would climb again."""
+        if self._all is None:
+            # An optimizer does not know its schedulers, and this finds the nested and untracked ones too.
+            found: list[Any] = [item for item in gc.get_objects() if issubclass(type(item), LRScheduler)]
+            self._all = [item for item in found if getattr(item, "optimizer", None) in self._optimizers]
+        for scheduler in self._all:
+            if isinstance(scheduler, OneCycleLR):
+                last = scheduler.total_steps - 1
+            elif isinstance(scheduler, CosineAnnealingLR):
+                last = scheduler.T_max
+            else:
+                continue
+            if scheduler.last_epoch == last + 1:
+                scheduler.last_epoch = last - 1
+                scheduler.step()
+                if not self._held:
+                    self._held = True
+                    warn(
+                        f"the job takes more steps than planned, and {type(scheduler).__name__} stays at its last "
+                        "learning rate. A tracked schedule stretches when workers are lost"
+                    )

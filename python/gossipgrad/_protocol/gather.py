@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""job.gather() and job.agree().
+
+Between rounds the worker repeats a request until it succeeds, also with other members. Some of them may have got the
+answer already, so each call is numbered, and every request carries the result of the one before it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from .._base import safetensors
+
+_FINISHING = b"gossipgrad.finish"
+
+
+def _finishes(part: object) -> bool:
+    return isinstance(part, bytes) and part == _FINISHING
+
+
+class Gathers:
+    def __init__(self, request: Callable[[bytearray], list[Any] | None]) -> None:
+        """`request` returns the members' parts by rank, None for an empty one; or None if they could not meet."""
+        self._request = request
+        self._call = (0, 0)  # the round, and the number within its end
+        self._settled: tuple[tuple[int, int], list[Any]] | None = None
+
+    def plain(self, value: Any) -> list[Any] | None:
+        while (parts := self._request(safetensors.dumps(value))) and any(map(_finishes, parts)):
+            pass  # only some workers have called job.finish()
+        return parts
+
+    def all_finish(self) -> bool:
+        parts = self._request(safetensors.dumps(_FINISHING))
+        return parts is not None and all(map(_finishes, parts))
+
+    def end_round(self, number: int) -> None:
+        self._call, self._settled = (number, 0), None
+
+    def settled(self) -> bytearray | None:
+        """For the request that follows the round's last call."""
+        settled, self._settled = self._settled, None
+        return settled and safetensors.dumps({"call": None, "settled": settled})
+
+    def between_rounds(self, value: Any, first_only: bool) -> list[Any]:
+        call = self._call = (self._call[0], self._call[1] + 1)
+        while True:
+            answer = self.plain({"call": call, "value": value, "settled": self._settled}) or []
+            parts = [part for part in answer if part]
+            values = next((p["settled"][1] for p in parts if p["settled"] and p["settled"][0] == call), None)
+            if values is None and any(part["call"] and part["call"] < call for part in parts):
+                continue  # that member catches up in this pass
+            values = values or [part["value"] for part in parts if part["call"] == call]
+            self._settled = (call, values[:1] if first_only else values)
+            return list(values)

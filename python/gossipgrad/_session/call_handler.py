@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Replies to what the worker asks of a script that waits for an answer."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from typing import Any
+
+import torch
+
+from .._base.errors import Error
+from .._exchange.bus import Bus
+from .._exchange.codec import Codec
+from .._exchange.slots import Slots
+from .._protocol.link import Frame
+from .._state.script_state import State
+
+OPS = ("fetch", "evict", "attach", "slot", "get_state", "set_state", "measure", "save", "load")
+
+
+class Calls:
+    def __init__(self, state: State, rank: int, warn: Callable[[str], None]) -> None:
+        self._state, self._rank, self._warn = state, rank, warn
+        self.slots: Slots | None = None
+
+    def detach(self) -> None:
+        if self.slots:
+            self.slots.close()
+        self.slots = None
+
+    def reply(self, call: Frame) -> tuple[dict[str, Any], bytearray | None]:
+        op = call.keys["op"]
+        if op == "get_state":
+            return {"op": "state"}, self._state.get(call.keys["what"])
+        try:
+            # What is allocated here outlives the script's present mode.
+            with torch.inference_mode(False):
+                return {"op": "state", **self._serve(op, call)}, None
+        except Exception as error:  # load_state_dict() is the user's code
+            if op not in ("set_state", "load") and not (op == "save" and isinstance(error, OSError)):
+                raise
+            return {
+                "op": "refused",
+                "message": str(error) if isinstance(error, (Error, OSError)) else repr(error),
+            }, None
+        finally:
+            if call.descriptor is not None:
+                os.close(call.descriptor)
+
+    def _serve(self, op: str, call: Frame) -> dict[str, Any]:
+        keys, state, mirror = call.keys, self._state, self._state.replica.mirror
+        if op == "fetch":
+            mirror.fetch((keys["begin"], keys["end"]), keys["writes"])
+        elif op == "evict":
+            mirror.evict()
+        elif op == "measure":
+            return {"bytes": state.measure(keys["what"])}
+        elif op == "set_state":
+            for name in state.set(keys["what"], call.blob)[:1]:
+                self._warn(
+                    f"the frozen parameter {name} has changed on some workers, but not on rank 0, so the final "
+                    "models differ. Change it on rank 0 too"
+                )
+        elif call.descriptor is None:
+            raise Error("a file did not arrive from gg-worker; the script may have too many open files")
+        elif op == "save":
+            state.save(keys["what"], call.descriptor)
+        elif op == "load":
+            state.load(keys["what"], call.descriptor, keys["check"])
+        elif op == "attach":
+            return {"bytes": self._attach(keys, call.descriptor)}
+        elif self.slots is None:
+            return {"detached": True}
+        else:
+            mirror.evict()
+            self.slots.serve(keys, call.descriptor)
+        return {}
+
+    def _attach(self, keys: dict[str, Any], descriptor: int) -> list[int]:
+        self.detach()
+        replica = self._state.replica
+        codec = Codec(replica, keys["fragments"], keys["encoding"], keys["seed"], self._rank)
+        bus = Bus(next(iter(replica.model.weights.values())))
+        try:
+            self.slots = Slots(codec, bus, descriptor, keys, leads=replica.model.group.rank == 0)
+        except torch.cuda.OutOfMemoryError:
+            raise Error(
+                f"{bus.device} has no room for two messages of {max(codec.sizes) / 1e9:.2f} GB: raise "
+                "exchange.fragments, or set exchange.encoding to int8"
+            ) from None
+        return codec.sizes

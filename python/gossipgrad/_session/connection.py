@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Connects the process to its worker, and tells the worker how the script ends."""
+
+from __future__ import annotations
+
+import atexit
+import bdb
+import contextlib
+import os
+import sys
+import traceback
+from types import TracebackType
+
+import torch
+
+from .._base.errors import Error
+from .._launch.attach import attach, attach_group, is_launched
+from .._launch.signals import Signals
+from .._protocol.alone import Alone
+from .._protocol.group import GroupLink
+from .._protocol.link import SocketLink, worker_socket
+from .restart import restart, resumed_link
+from .session import Session
+
+_DIRECTORY = os.path.dirname(__file__)
+_MAX_MESSAGE = 1000  # characters
+_joined = False  # a process has one worker; a second join() would otherwise train alone, unnoticed
+
+
+def connect(wrapped: bool) -> Session:
+    """The first half of join(). `wrapped`: torch's world, if there is one, keeps its models equal."""
+    global _joined
+    if _joined:
+        raise Error(
+            "gossipgrad.join() was called twice: pass all modules in one torch.nn.ModuleDict, and a list of "
+            "optimizers. With an adapter, a job is one train() or fit(), without a join() of your own"
+        )
+    link = _connect(wrapped)
+    if link is None:
+        return Session(Alone())
+    _joined = True
+    # A DataLoader's processes must not keep the socket open when the script is gone.
+    os.register_at_fork(after_in_child=lambda: link.forget("a forked process cannot use its parent's job"))
+    ending = _Ending(link)
+    session = ending.session = Session(resumed_link(link))
+    session.restart = lambda cause: restart(link, session.replay, session.state, session.calls, cause)
+    return session
+
+
+def runs_alone() -> bool:
+    return not (_joined or _is_started() or is_launched())
+
+
+def _is_started() -> bool:
+    """By a worker."""
+    return "GOSSIPGRAD_FD" in os.environ or "GOSSIPGRAD_LINK" in os.environ
+
+
+def _connect(wrapped: bool) -> SocketLink | None:
+    dist = torch.distributed
+    world = dist.get_world_size() if dist.is_available() and dist.is_initialized() else 1
+    if world > 1 and os.environ.get("LOCAL_WORLD_SIZE") == str(world) and (wrapped or _is_started()):
+        return GroupLink(lambda: worker_socket() or attach_group(world))
+    if world > 1 and wrapped:
+        raise Error(
+            "DistributedDataParallel or FSDP spans several machines or workers here, as a Trainer's does under "
+            "`torchrun --nnodes`. Give each machine a world of its own. Start a coordinator on one:\n"
+            "    gg-coordinator --tls certs/coordinator --listen 0.0.0.0:7070 --store store.db\n"
+            "and then run on each (docs/torchrun.md says how to create the certificates):\n"
+            "    export GOSSIPGRAD_COORDINATOR=HOST:7070 GOSSIPGRAD_CERTS=certs GOSSIPGRAD_SET=workers.min=MACHINES\n"
+            "    torchrun --standalone --nproc-per-node GPUS train.py\n"
+            "Under ggctl, set script.processes. In a loop of your own, you can instead pass the model itself to "
+            "gossipgrad.join()"
+        )
+    connection = worker_socket() or attach()
+    return SocketLink(connection) if connection else None
+
+
+class _Ending:
+    """Installs the hooks that report an exception or an early exit."""
+
+    def __init__(self, link: SocketLink) -> None:
+        self.session: Session | None = None
+        self._link = link
+        self._reported = False
+        self._signals = Signals(link, self._trains, self._leave)
+        self._previous, sys.excepthook = sys.excepthook, self._on_exception
+        atexit.register(self._on_exit)
+
+    def _trains(self) -> bool:
+        return self.session is not None and bool(self.session.clock.plan) and not self.session.done
+
+    def _leave(self) -> None:
+        if self.session is not None:
+            self.session.leave()
+
+    def _serve_ending_worker(self) -> None:
+        """Ends the present step, so that a signalled worker gets its checkpoint however the script exits."""
+        self._signals.drop_held()
+        if self.session is not None and self._signals.worker_ends and self._trains():
+            with contextlib.suppress(SystemExit, Error):
+                self.session.next()
+
+    def _on_exception(self, kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
+        # The cause of a DataLoader's exception is in its last line.
+        lines = str(error).strip().splitlines()
+        message = ": ".join([kind.__name__, *lines[:1], *lines[1:][-1:]])[:_MAX_MESSAGE] + _where(trace)
+        if kind is bdb.BdbQuit or lines == ["EOF when reading a line"]:
+            message += "; a job's script has no standard input: to use a debugger or input(), run the script alone"
+        try:
+            self._previous(kind, error, trace)
+            if self.session is not None:
+                self.session.set_up.close()
+        finally:
+            self._link.await_cause()
+            self._serve_ending_worker()
+            session = None if self._link.ended or not isinstance(error, Exception) else self.session
+            if session and session.promoted and session.clock.plan:
+                session.state.epoch = min(session.state.epoch, session.replay.step.keys.get("epoch", 0))
+                session.restart(f"failed with {message}")
+            if session is None or session.group.size == 1:  # the others may wait in a collective
+                self._save_last_checkpoint()
+            self._report(message)
+
+    def _save_last_checkpoint(self) -> None:
+        if self.session is not None and self.session.done and not self._link.ended and not self._reported:
+            with contextlib.suppress(SystemExit, Error):
+                self.session.close()
+
+    def _on_exit(self) -> None:
+        self._serve_ending_worker()
+        self._save_last_checkpoint()
+        session = self.session
+        if self._reported or self._link.ended or session is None or session.done:
+            return
+        if session.clock.in_last_step:  # it left the loop in the last step
+            with contextlib.suppress(SystemExit):
+                session.finish()
+            return
+        if session.clock.plan and session.state.begun:
+            message = (
+                f"the script exited in step {session.clock.step} of {session.clock.planned}; "
+                "to stop early, leave the loop and call job.finish()"
+            )
+        else:
+            message = (
+                "the script exited before its first step: its loop must be over job.loader() or job.steps(). A Trainer "
+                "takes gossipgrad.transformers.prepare(trainer), or strategy=gossipgrad.lightning.Strategy(), instead"
+            )
+        print(f"gossipgrad: {message}", file=sys.stderr)
+        self._report(message)
+
+    def _report(self, message: str) -> None:
+        self._reported = True
+        with contextlib.suppress(SystemExit):
+            self._link.send({"op": "error", "message": message.encode(errors="replace").decode()})
+
+
+def _where(trace: TracebackType | None) -> str:
+    """Names the innermost line that is not torch's or ours."""
+    frames = traceback.extract_tb(trace)
+    libraries = tuple(os.path.dirname(path) + os.sep for path in (torch.__file__, _DIRECTORY, contextlib.__file__))
+    own = [frame for frame in frames if not frame.filename.startswith(libraries)] or frames
+    return f" ({os.path.basename(own[-1].filename)}:{own[-1].lineno})" if own else ""

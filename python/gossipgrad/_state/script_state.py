@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Everything of a script that its worker reads and writes: small states as bytes, large ones as files."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable
+from itertools import chain
+from typing import Any
+
+import torch
+
+from .._base import files, safetensors
+from .._base.dtensor import gathered, is_sharded
+from .._base.fingerprint import fingerprint
+from .._optim.schedulers import Schedulers
+from .._replica.buffers_and_frozen import Unmixed
+from .._replica.final_model import Edits
+from .._replica.model import Model, plain
+from .._replica.replica import Replica
+from .._replica.training_checks import FIRST_STEPS, Checks
+from .clock import Clock
+from .resume_state import Extras, Stateful, is_extras
+from .tracked_objects import Tracked
+
+_MAX_SPARE_FROZEN_BYTES = 1 << 26
+_Content = tuple[dict[str, torch.Tensor], dict[str, str]]  # of a file: tensors and metadata
+
+
+class State:
+    """Attributes:
+    epoch: of the script's present loop over the loader, or its next one.
+    order_seed: of the sample order.
+    inherited: the job had trained before this process got its state.
+    """
+
+    # Set by watch().
+    checks: Checks
+    tracked: Tracked
+
+    def __init__(
+        self, model: Model, objects: list[Stateful], clock: Clock, hello: dict[str, Any], unshared: Iterable[str]
+    ) -> None:
+        self._model, self._objects, self._clock, self._hello = model, objects, clock, hello
+        # Where the replicas stay equal, running statistics are rank 0's, as under DDP.
+        mixes_statistics = not hello.get("identical_replicas")
+        self.replica = Replica(model, mixes_statistics)
+        self.edits = Edits(self.replica)
+        self.unmixed = Unmixed(model, mixes_statistics, unshared)
+        self.extras = Extras(model, objects, self.unmixed, is_first=hello["rank"] == 0)
+        self.schedulers = Schedulers(model.optimizers, objects, clock.planned)
+        self.epoch = self.order_seed = 0
+        self.readers = 1  # the lanes of a stream
+        self.begun = self.inherited = self.final = False
+        self._after_epoch: int | None = None  # the one that has ended since the last step
+        self._steps = 0
+
+    def watch(self, warn: Callable[[str], None]) -> None:
+        """Call when the memory is shared."""
+        self.checks = Checks(self._model, self._hello, warn)
+        self.tracked = Tracked(self._objects, self._model, self.unmixed, self.checks, warn)
+
+    def due(self, stepped: bool, after_epoch: int | None, is_writer: bool) -> list[str]:
+        """The states that travel from rank 0 before the next step."""
+        self._after_epoch = after_epoch
+        self._steps += stepped
+        changing = self.unmixed.end_step(after_epoch is not None)
+        # Rank 0 alone may have changed one. The others wait to hear of that where they have just met anyway.
+        met = after_epoch is not None or self._hello.get("identical_replicas")
+        due = ["buffers"] if changing or (met and not is_writer and self.unmixed.began_with_buffers) else []
+        if after_epoch is not None or (is_writer and (self._steps == FIRST_STEPS or self.tracked.is_due())):
+            due.append("tracked")
+        return due
+
+    def get(self, what: str) -> bytearray:
+        if what == "checksum":
+            return bytearray(self._model.checksum(frozen=True).encode())
+        if what == "fingerprint":
+            return bytearray(
+                repr([fingerprint(gathered(tensor)) for tensor in self.replica.stored().values()]).encode()
+            )
+        if what == "finite":
+            self.replica.mirror.flush()
+            return bytearray(b"1" if self.replica.is_finite() else b"0")
+        if what == "buffers":
+            return safetensors.dump(self.unmixed.changing_buffers())
+        if what == "tracked":
+            return self.tracked.dump(self._after_epoch)
+        if what == "unmixed":
+            return safetensors.dumps({"buffers": self.unmixed.buffers(), "frozen": self.unmixed.changed_frozen()})
+        modules = {name: module.get_extra_state() for name, module in self._model.with_extra_state().items()}
+        final = {**self.tracked.state(), "buffers": self.unmixed.buffers(), "modules": modules}
+        return safetensors.dumps({**final, "constants": self.unmixed.constants()})
+
+    def measure(self, what: str) -> int:
+        return sum(safetensors.lay_out(*content)[2] for content in self._contents(what))
+
+    def save(self, what: str, descriptor: int) -> None:
+        contents = self._contents(what)
+        if self._model.group.rank:  # only to take part in the gathers
+            contents = [({name: t for name, t in tensors.items() if is_sharded(t)}, {}) for tensors, _ in contents]
+        parts = chain.from_iterable(files.content(*content) for content in contents)
+        try:
+            if not self._model.group.rank:
+                files.write(descriptor, parts)
+        finally:
+            deque(parts, maxlen=0)
+
+    def load(self, what: str, descriptor: int, check: bool) -> None:
+        file = files.Reader(descriptor)
+        if what == "model" or (what == "replica" and not is_extras(file)):
+            self.replica.load(file, check)
+            if what == "model":
+                return
+            file = file.following()
+        self.replica.mirror.flush()
+        loop = self.extras.load(file, check, self._hello.get("joins", False))
+        if not check:
+            self._set_loop(loop)
+
+    def _contents(self, what: str) -> list[_Content]:
+        if not self.final:  # after that the script may convert its model
+            self.replica.verify()
+        self.replica.mirror.flush()
+        if what in ("whole", "spare"):
+            self.replica.adopt()
+            return [(self._model.whole() if what == "whole" else self._spare(), {})]
+        model: list[_Content] = [] if what == "extra" else [(self.replica.stored(), {})]
+        return model if what == "model" else [*model, self._extra()]
+
+    def _spare(self) -> dict[str, torch.Tensor]:
+        """The whole model, without a large part that the script can build again."""
+        frozen = {id(t): t.numel() * t.itemsize for t in map(self.unmixed.frozen.__getitem__, self.unmixed.constants())}
+        large = frozen if sum(frozen.values()) > _MAX_SPARE_FROZEN_BYTES else {}
+        skipped = {plain(name) for name, t in self._model.module.state_dict(keep_vars=True).items() if id(t) in large}
+        return {name: tensor for name, tensor in self._model.whole().items() if name not in skipped}
+
+    def _extra(self) -> _Content:
+        clock = self._clock
+        loop = {"epoch": self.epoch, "progress": clock.progress, "plan": clock.plan, "seed": self.order_seed}
+        pace = {"planned_per_epoch": clock.per_epoch, "left_lock_step": clock.disturbed, "local": clock.local_step}
+        schedules = {name: getattr(self.schedulers, name) for name in ("planned", "taken", "periods")}
+        return self.extras.content(
+            {**loop, **pace, **schedules, "readers": self.readers, "companions": list(self.replica.companions.keys)}
+        )
+
+    def set(self, what: str, file: bytearray) -> list[str]:
+        """Returns the names of frozen parameters that were to become rank 0's, and could not."""
+        if what == "buffers":
+            buffers, _ = safetensors.load(file)
+            self.unmixed.load(buffers, resize=False)
+            self.unmixed.changed.update(buffers)
+        elif what == "tracked":
+            self.tracked.receive(file)
+        else:
+            return self._set_unmixed(safetensors.loads(file))
+        return []
+
+    def _set_unmixed(self, state: dict[str, Any]) -> list[str]:
+        self.unmixed.load({**state["buffers"], **state["frozen"]})
+        self.unmixed.changed.update(state["frozen"])
+        if "constants" not in state:
+            return []
+        self.tracked.take_all(state)
+        for name, module in self._model.with_extra_state().items():
+            module.set_extra_state(state["modules"][name])
+        return [name for name in self.unmixed.changed_frozen() if name in state["constants"]]
+
+    def _set_loop(self, loop: dict[str, Any]) -> None:
+        clock, own_per_epoch = self._clock, self._clock.per_epoch
+        clock.rescale(loop.get("planned_per_epoch", 0))
+        clock.disturbed |= loop.get("left_lock_step", False)
+        clock.local_step = loop.get("local", loop["taken"])
+        self.inherited = clock.local_step > 0
+        self.order_seed = loop.get("seed", int(self._hello["seed"]))
+        self.readers = loop.get("readers", self.readers)
+        ratio = own_per_epoch / (clock.per_epoch or 1) or 1.0
+        self.schedulers.resume(loop["planned"], loop["taken"], ratio, loop.get("periods", ()))
+        self.replica.companions.note_loaded(loop.get("companions", []))
+        self.tracked.note_loaded()
+        if loop["plan"] == clock.plan:  # a resumed job may have been given more epochs
+            clock.progress = loop["progress"]
+            self.epoch = self.epoch if self.begun else loop["epoch"]

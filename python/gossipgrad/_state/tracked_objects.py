@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Rank 0's tracked objects on the other workers: kept for its successor, taken over, or compared with their own."""
+
+from __future__ import annotations
+
+import json
+import math
+import time
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import torch
+from torch.optim.lr_scheduler import ReduceLROnPlateau
+
+from .._base import safetensors
+from .._base.dtensor import assign, is_sharded, local
+from .._base.fingerprint import fingerprint, is_plain
+from .._optim.schedulers import drives, own_schedule, schedulers_in
+from .._replica.broadcast import tensors_of
+from .._replica.buffers_and_frozen import Unmixed
+from .._replica.model import Model
+from .._replica.training_checks import Checks
+from .resume_state import Stateful
+
+# Between the ends of epochs, rank 0 sends its objects as often as these allow.
+_MIN_INTERVAL_SECONDS = 10.0
+_MAX_BYTES_PER_SECOND = 1e6
+_MAX_SHARE_OF_TIME = 0.01
+
+
+class Tracked:
+    def __init__(
+        self,
+        objects: Sequence[Stateful],
+        model: Model,
+        unmixed: Unmixed,
+        checks: Checks,
+        warn: Callable[[str], None],
+    ) -> None:
+        self._objects, self._optimizers, self._unmixed = objects, model.optimizers, unmixed
+        self._module, self._checks, self._warn = model.module, checks, warn
+        self._due_at = time.monotonic() + _MIN_INTERVAL_SECONDS
+        self._post: dict[str, Any] | None = None  # rank 0's newest, until it is applied
+        self._loaded: list[object] = []
+        self.note_loaded()
+
+    def note_loaded(self) -> None:
+        """The objects hold nothing of this worker's own."""
+        self._loaded = [self._digest(item) for item in self._objects]
+
+    def is_due(self) -> bool:
+        return bool(self._objects or self._unmixed.frozen) and time.monotonic() >= self._due_at
+
+    def dump(self, after_epoch: int | None) -> bytearray:
+        began = time.monotonic()
+        file = safetensors.dumps({**self.state(), "after_epoch": after_epoch, "checks": self._checks.facts()})
+        now = time.monotonic()
+        self._due_at = now + max(
+            _MIN_INTERVAL_SECONDS, len(file) / _MAX_BYTES_PER_SECOND, (now - began) / _MAX_SHARE_OF_TIME
+        )
+        return file
+
+    def state(self) -> dict[str, Any]:
+        states = [item.state_dict() for item in self._objects]
+        return {"states": states, "rates": self._rates(), "frozen": self._unmixed.changed_frozen()}
+
+    def receive(self, file: bytearray) -> None:
+        self._post = safetensors.loads(file)
+        self._checks.compare_updates(self._post["checks"])
+
+    def begin_step(self, epoch: int, comparable: bool, has_epochs: bool) -> None:
+        """`comparable`: this is the epoch's first step, and all workers have taken the same steps."""
+        post = self._post
+        if post is None or post["after_epoch"] != epoch - 1:
+            return
+        if comparable and not has_epochs:  # it is then stepped inside the loop, and has differed for a while
+            self._compare_rates(post)
+        self.take_over()
+        if comparable:
+            self._compare_rates(post)
+            self._compare_objects(post)
+            self._checks.compare_scales(post["checks"])
+            self._checks.compare_weights(post["checks"])
+
+    def take_over(self) -> None:
+        """Takes what only rank 0 changes, and its decisions on the learning rate."""
+        post, self._post = self._post, None
+        if post is None:
+            return
+        for index, item in enumerate(self._objects):
+            plateau = any(isinstance(scheduler, ReduceLROnPlateau) for scheduler in schedulers_in(item))
+            if plateau or self._digest(item) == self._loaded[index]:
+                self._load(index, post)
+        frozen = {name: value for name, value in post["frozen"].items() if self._unmixed.untouched(name)}
+        self._unmixed.load(frozen)
+        self._unmixed.changed.update(frozen)
+
+    def take_all(self, state: dict[str, Any]) -> None:
+        self._post = None
+        for index in range(len(self._objects)):
+            self._load(index, state)
+
+    def _load(self, index: int, post: dict[str, Any]) -> None:
+        item = self._objects[index]
+        item.load_state_dict(_with_live(post["states"][index], item.state_dict(), self._live()))
+        self._loaded[index] = self._digest(item)
+        # A scheduler keeps its result in the optimizer.
+        for optimizer, rates in zip(self._optimizers, post["rates"]):
+            scheduled = any(drives(scheduler, optimizer) for scheduler in schedulers_in(item))
+            for group, rate in zip(optimizer.param_groups, rates if scheduled else ()):
+                group["lr"] = group["lr"].fill_(rate) if isinstance(group["lr"], torch.Tensor) else rate
+
+    def _live(self) -> set[int]:
+        """The addresses of the model's tensors. A moving average may list those in its state beside its own."""
+        return {local(tensor).data_ptr() for tensor in tensors_of(self._module).values() if tensor.numel()}
+
+    def _digest(self, item: Stateful) -> object:
+        tensors: dict[str, torch.Tensor] = {}
+        text, live = _pack(item.state_dict(), tensors), self._live()
+        return text, [fingerprint(tensor) for tensor in tensors.values() if local(tensor).data_ptr() not in live]
+
+    def _rates(self) -> list[list[float]]:
+        return [[float(group.get("lr") or 0.0) for group in item.param_groups] for item in self._optimizers]
+
+    def _compare_rates(self, post: dict[str, Any]) -> None:
+        pairs = (pair for own, first in zip(self._rates(), post["rates"]) for pair in zip(own, first))
+        if not all(math.isclose(own, first, rel_tol=1e-6) for own, first in pairs):
+            self._warn(
+                "the workers' learning rates differ. If a measured number decides them, as with ReduceLROnPlateau, "
+                "pass it through job.agree()"
+            )
+
+    def _compare_objects(self, post: dict[str, Any]) -> None:
+        # Tensors are left out: an average of a replica differs as the replicas do. So may a scaler, and
+        # a schedule that notes the last loss: its learning rates are compared instead.
+        for item, first in zip(self._objects, post["states"]):
+            may_differ = isinstance(item, torch.amp.GradScaler) or own_schedule(item, self._optimizers)
+            if not may_differ and _pack(item.state_dict(), {}) != _pack(first, {}):
+                self._warn(
+                    f"the tracked {type(item).__name__} differs between the workers, and a joining worker gets that of "
+                    "any one. Update it from numbers that went through job.agree() or job.gather()"
+                )
+
+
+def _pack(state: object, tensors: dict[str, torch.Tensor]) -> str:
+    return json.dumps(safetensors.pack(state, "", tensors)).replace('"device_tensor"', '"tensor"')
+
+
+def _with_live(saved: Any, own: Any, live: set[int]) -> Any:
+    """`saved`, but with this worker's own tensors where those are the model's."""
+    if isinstance(own, torch.Tensor):
+        if is_plain(own) and local(own).data_ptr() in live:
+            return own
+        return assign(own, saved) if is_sharded(own) else saved
+    if isinstance(own, dict) and isinstance(saved, dict):
+        for key in saved.keys() & own.keys():
+            saved[key] = _with_live(saved[key], own[key], live)
+    return saved
