@@ -11,18 +11,12 @@ job.finish()
 
 from __future__ import annotations
 
-import importlib
+import importlib.util
 from typing import TYPE_CHECKING, Any
 
-try:
-    importlib.import_module("torch")
-except ModuleNotFoundError as missing:
-    if missing.name != "torch":
-        raise
-    raise ModuleNotFoundError(
-        "gossipgrad needs PyTorch 2.4 or newer: run `pip install torch`, or see https://pytorch.org/get-started",
-        name="torch",
-    ) from None
+if importlib.util.find_spec("torch") is None:
+    _ADVICE = "gossipgrad needs PyTorch 2.4 or newer: run `pip install torch`, or see https://pytorch.org/get-started"
+    raise ModuleNotFoundError(_ADVICE, name="torch")
 
 from ._base.device import local_rank, select_device
 from ._base.errors import Error

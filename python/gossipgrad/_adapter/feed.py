@@ -36,10 +36,8 @@ def shard_of(session: Session, loader: Any) -> tuple[Shard, int]:
     else:
         options["batch_sampler"] = batches
     is_whole = getattr(sampler, "data_source", None) is loader.dataset and len(sampler) == len(sampler.data_source)
-    is_plain = (
-        is_whole and type(sampler) in (RandomSampler, SequentialSampler) and not getattr(sampler, "replacement", 0)
-    )
-    if not (is_plain or isinstance(loader.dataset, IterableDataset)):
+    is_plain = type(sampler) in (RandomSampler, SequentialSampler) and not getattr(sampler, "replacement", False)
+    if not ((is_whole and is_plain) or isinstance(loader.dataset, IterableDataset)):
         options["sampler"] = sampler
     return Shard(session, loader.dataset, size, type(sampler) is not SequentialSampler, fill, options), size
 

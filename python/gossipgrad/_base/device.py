@@ -10,15 +10,18 @@ import torch
 from .errors import Error
 
 
+def environment_number(variable: str, default: int) -> int:
+    text = os.environ.get(variable) or str(default)
+    if not text.isdecimal():
+        raise Error(f"{variable} must be a whole number, not {text!r}")
+    return int(text)
+
+
 def local_rank() -> int:
     """This process's number on its machine, under ggctl, torchrun or srun; 0 alone."""
     in_group = os.environ.get("LOCAL_WORLD_SIZE", "1") != "1"  # whose processes share the worker's number
-    for variable in ("GOSSIPGRAD_LOCAL_RANK", "LOCAL_RANK", "SLURM_LOCALID")[in_group:]:
-        if text := os.environ.get(variable):
-            if not text.isdecimal():
-                raise Error(f"{variable} must be a whole number, not {text!r}")
-            return int(text)
-    return 0
+    variables = ("GOSSIPGRAD_LOCAL_RANK", "LOCAL_RANK", "SLURM_LOCALID")[in_group:]
+    return next((environment_number(variable, 0) for variable in variables if os.environ.get(variable)), 0)
 
 
 def select_device() -> torch.device:

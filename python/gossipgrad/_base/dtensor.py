@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import math
 import sys
-from typing import Any
+from typing import Any, cast
 
 import torch
 
@@ -30,14 +30,11 @@ def reshard(module: torch.nn.Module) -> None:
 
 def require_rows(name: str, tensor: Any) -> None:
     if is_sharded(tensor) and not (len(tensor.placements) == 1 and tensor.placements[0].is_shard(0)):
-        raise Error(
-            f"{name} is placed as {tensor.placements}, but a group takes only fully_shard() on a mesh of one dimension"
-        )
+        raise Error(f"{name} is placed as {tensor.placements}, but a group takes only fully_shard() on a 1-D mesh")
 
 
 def local(tensor: Any) -> torch.Tensor:
-    result: torch.Tensor = tensor.detach()
-    return tensor.detach().to_local() if is_sharded(tensor) else result
+    return cast(torch.Tensor, tensor.detach().to_local() if is_sharded(tensor) else tensor.detach())
 
 
 def first_value(tensor: Any) -> int:
@@ -57,8 +54,7 @@ def part_of(whole: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
 
 def gathered(tensor: Any) -> torch.Tensor:
     """All processes of the group must call it."""
-    result: torch.Tensor = tensor.detach()
-    return tensor.detach().full_tensor() if is_sharded(tensor) else result
+    return cast(torch.Tensor, tensor.detach().full_tensor() if is_sharded(tensor) else tensor.detach())
 
 
 def assign(tensor: torch.Tensor, whole: torch.Tensor) -> torch.Tensor:

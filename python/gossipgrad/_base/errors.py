@@ -6,6 +6,9 @@ from __future__ import annotations
 import sys
 import traceback
 import warnings
+from collections.abc import Callable
+
+Warn = Callable[[str], None]  # gives each warning once, here and as an event of the job
 
 
 class Error(RuntimeError):

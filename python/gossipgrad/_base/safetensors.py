@@ -17,6 +17,7 @@ import torch
 from .dtensor import gathered
 from .errors import Error
 
+Tensors = dict[str, torch.Tensor]
 _NAMES = {
     "float64": "F64", "float32": "F32", "float16": "F16", "bfloat16": "BF16", "complex64": "C64", "bool": "BOOL",
     "int64": "I64", "int32": "I32", "int16": "I16", "int8": "I8",
@@ -31,7 +32,7 @@ _MAPPINGS: dict[str, Any] = {"counter": Counter, "ordered": OrderedDict, "dict":
 _SEQUENCES: dict[str, Any] = {"size": torch.Size, "tuple": tuple, "list": list, "set": set, "frozenset": frozenset}
 
 
-def lay_out(tensors: dict[str, torch.Tensor], metadata: dict[str, str] | None) -> tuple[bytes, dict[str, int], int]:
+def lay_out(tensors: Tensors, metadata: dict[str, str] | None) -> tuple[bytes, dict[str, int], int]:
     """Returns a file's header, the offsets of its tensors in their order, and its size."""
     header: dict[str, Any] = {"__metadata__": {"format": "pt", **(metadata or {})}}
     end = 0
@@ -48,7 +49,7 @@ def lay_out(tensors: dict[str, torch.Tensor], metadata: dict[str, str] | None) -
     return len(text).to_bytes(8, "little") + text, offsets, base + end
 
 
-def dump(tensors: dict[str, torch.Tensor], metadata: dict[str, str] | None = None) -> bytearray:
+def dump(tensors: Tensors, metadata: dict[str, str] | None = None) -> bytearray:
     header, offsets, size = lay_out(tensors, metadata)
     file = bytearray(size)
     file[: len(header)] = header
@@ -59,9 +60,7 @@ def dump(tensors: dict[str, torch.Tensor], metadata: dict[str, str] | None = Non
     return file
 
 
-def parse(
-    first: Callable[[int], bytes | bytearray], size: int
-) -> tuple[dict[str, torch.Tensor], dict[str, int], dict[str, str]]:
+def parse(first: Callable[[int], bytes | bytearray], size: int) -> tuple[Tensors, dict[str, int], dict[str, str]]:
     """`first` reads so many bytes from the start. Returns meta tensors, their offsets, and the metadata."""
     base = 8 + int.from_bytes(first(8), "little")
     if base > size:
@@ -80,7 +79,7 @@ def parse(
     return shapes, offsets, metadata
 
 
-def load(file: bytearray) -> tuple[dict[str, torch.Tensor], dict[str, str]]:
+def load(file: bytearray) -> tuple[Tensors, dict[str, str]]:
     """Returns tensors that own their memory, and the metadata."""
     shapes, offsets, metadata = parse(lambda count: file[:count], len(file))
     tensors = {name: torch.empty(like.shape, dtype=like.dtype, device="cpu") for name, like in shapes.items()}
@@ -93,7 +92,7 @@ def load(file: bytearray) -> tuple[dict[str, torch.Tensor], dict[str, str]]:
 
 def dumps(value: Any, path: str = "the value") -> bytearray:
     """One file for anything that pack() takes."""
-    tensors: dict[str, torch.Tensor] = {}
+    tensors: Tensors = {}
     return dump(tensors, {"value": json.dumps(pack(value, path, tensors))})
 
 
@@ -103,7 +102,7 @@ def loads(file: bytearray) -> Any:
     return unpack(json.loads(metadata["value"]), lambda name, _: tensors[name])
 
 
-def pack(value: Any, path: str, tensors: dict[str, torch.Tensor]) -> Any:
+def pack(value: Any, path: str, tensors: Tensors) -> Any:
     """Returns `value` as JSON, in which every list is [tag, ...]. Its tensors go to `tensors`, uncopied."""
     if type(value).__module__ == "numpy" and getattr(value, "ndim", None) == 0:
         value = value.item()
@@ -129,7 +128,7 @@ def pack(value: Any, path: str, tensors: dict[str, torch.Tensor]) -> Any:
     )
 
 
-def _pack_tensor(tensor: torch.Tensor, path: str, tensors: dict[str, torch.Tensor]) -> Any:
+def _pack_tensor(tensor: torch.Tensor, path: str, tensors: Tensors) -> Any:
     if tensor.is_sparse:
         tensor = tensor.coalesce()
         return ["sparse", pack([tensor.indices(), tensor.values(), tensor.shape], path, tensors)]

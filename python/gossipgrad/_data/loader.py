@@ -22,6 +22,10 @@ _LEFT = (
     "the loop over the loader was left early, or is nested in itself. The other workers count on this one to read "
     f"its share of the epoch: to stop early, leave both loops and call job.finish(). {_PLAIN}"
 )
+COUNTS_EPOCHS = (
+    "a worker has joined or resumed after epoch 0, but its script counts the epochs itself, so its numbers are behind "
+    "and its last loops are empty. Loop over {}.epochs() instead of range()"
+)
 _END = object()
 _SLACK = 1.25  # of a length without lock step, for the next change of the shares
 
@@ -67,7 +71,7 @@ class Loader:
         self._pending: Frame | None = None  # a step that has begun, but of which the script has no batch yet
         self._in_epochs = False  # job.epochs() has begun
         self._own_epochs: Iterator[int] | None = None  # if the script does not call it
-        self._loops_begun = 0
+        self._loops_begun, self._epochs = 0, length.epochs or 1
         self._may_loop = False  # it has yielded an epoch whose loop has not begun
         self._loop: _Loop | None = None  # that has begun and is not complete
         self._told: set[int] = set()  # by len()
@@ -184,13 +188,10 @@ class Loader:
 
     def _begin_own_epoch(self, epochs: Iterator[int]) -> None:
         epoch = None if self._session.done else next(epochs, None)
-        if self._loops_begun >= (self._length.epochs or 1):
+        if self._loops_begun >= self._epochs:
             raise Error(f"the loader can be read only once for each of its epochs={self._loops_begun}. {_PLAIN}")
         if epoch and not self._loops_begun:
-            self._session.warn(
-                "a worker has joined or resumed after epoch 0, but its script counts the epochs itself, so its numbers "
-                "are behind and its last loops are empty. Loop over job.epochs() instead of range()"
-            )
+            self._session.warn(COUNTS_EPOCHS.format("job"))
         self._loops_begun += 1
 
     def _batches(self, loop: _Loop) -> Iterator[Any]:
@@ -233,7 +234,7 @@ class Loader:
         return shard.fetch(_END) if is_dealt else shard.fetch_again()
 
     def _has_next_loop(self) -> bool:
-        return not self._session.clock.in_rounds and self._loops_begun < (self._length.epochs or 1)
+        return not self._session.clock.in_rounds and self._loops_begun < self._epochs
 
     def _exceeds(self, batches: int) -> bool:
         return self._has_next_loop() and self._promised is not None and batches > self._promised
@@ -274,13 +275,10 @@ class Loader:
         shard, clock, self._pending = self._shard, self._session.clock, None
         if not shard.left or keys["epoch"] != shard.epoch:
             raise Error(f"gg-worker began step {clock.step} without samples for it")
-        if keys.get("no_wait"):  # shares differ in length
-            progress = keys["step"] / keys["total_steps"]
-        else:
-            progress = (shard.epoch + max(0.0, 1 - shard.left * self._session.size / shard.samples)) / clock.plan[
-                "epochs"
-            ]
         if not clock.in_rounds:
+            epochs = shard.epoch + max(0.0, 1 - shard.left * self._session.size / shard.samples)
+            # Without lock step, shares differ in length.
+            progress = keys["step"] / keys["total_steps"] if keys.get("no_wait") else epochs / clock.plan["epochs"]
             clock.progress = max(clock.progress, progress)
         return shard.begin_step()
 
@@ -293,12 +291,7 @@ class Loader:
         if self._loop and self._loop.is_read:
             self._end_left_loop(self._loop)
         is_complete = self._loop is None or self._loop.taken in self._told
-        if (
-            is_complete
-            and self._shard.left
-            and self._loops_begun == (self._length.epochs or 1)
-            and not self._session.done
-        ):
+        if is_complete and self._shard.left and self._loops_begun == self._epochs and not self._session.done:
             self._session.warn(
                 "the last loop has ended at len(loader), and samples of a lost or slow worker stay unread. Loop over "
                 "job.epochs() instead of range(): it adds a loop for them"

@@ -6,13 +6,13 @@ from __future__ import annotations
 import contextlib
 import random
 import sys
-from collections.abc import Callable, Iterator, Sized
+from collections.abc import Iterator, Sized
 from typing import Any, cast
 
 import torch
 from torch.utils.data import DistributedSampler
 
-from .._base.errors import Error
+from .._base.errors import Error, Warn
 from .._base.seeds import derive
 
 _MAX_PADDING = 0.05  # of an epoch: the number of batches of equal length varies a little
@@ -42,14 +42,12 @@ class Shuffled:
 class Sampled:
     """A position is one draw of the script's sampler, or with `batches` one batch."""
 
-    def __init__(self, sampler: Any, batches: bool, warn: Callable[[str], None]) -> None:
+    def __init__(self, sampler: Any, batches: bool, warn: Warn) -> None:
         self._sampler, self._batches, self._warn, self._name = sampler, batches, warn, type(sampler).__name__
         if isinstance(sampler, Iterator):
             raise Error(f"the sampler is a {self._name}, which can be read only once: pass a list, or a Sampler")
         if any((getattr(part, "num_replicas", None) or 1) > 1 for part in _parts(sampler)):
-            raise Error(
-                f"this {self._name} gives one rank's share, but the job shares it out: set num_replicas=1, rank=0"
-            )
+            raise Error(f"the job does the sharding, so give this {self._name} num_replicas=1, rank=0")
         self.length = len(sampler) if hasattr(sampler, "__len__") else len(self._unroll(0, 0))
         self._order: tuple[tuple[int, int], list[Any]] | None = None
 
@@ -109,9 +107,7 @@ def _global_seed(seed: int) -> Iterator[None]:
         yield
 
 
-def order_of(
-    dataset: Any, shuffle: bool, sampler: Any, batch_sampler: Any, warn: Callable[[str], None]
-) -> Shuffled | Sampled:
+def order_of(dataset: Any, shuffle: bool, sampler: Any, batch_sampler: Any, warn: Warn) -> Shuffled | Sampled:
     if batch_sampler is not None:
         return Sampled(batch_sampler, True, warn)
     if type(sampler) is DistributedSampler:
@@ -119,7 +115,5 @@ def order_of(
     if sampler is not None:
         return Sampled(sampler, False, warn)
     if not hasattr(dataset, "__len__"):
-        raise Error(
-            f"job.loader() takes a data set with a length, or an IterableDataset, not a {type(dataset).__name__}"
-        )
+        raise Error(f"job.loader() takes a sized data set or an IterableDataset, not a {type(dataset).__name__}")
     return Shuffled(len(dataset), shuffle)

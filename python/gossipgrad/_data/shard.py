@@ -44,9 +44,7 @@ class Shard:
             if sampler is not None or batch_sampler is not None:
                 raise Error("an IterableDataset has no indices, so it takes no sampler= or batch_sampler=")
             if session.group.size > 1 and type(dataset).__module__.startswith("webdataset"):
-                raise Error(
-                    "a WebDataset would split itself among a worker's processes: pass gossipgrad.Shards instead"
-                )
+                raise Error("a WebDataset would split itself among a worker's processes: use gossipgrad.Shards")
             processes = {name: options.pop(name) for name in OF_PROCESSES if name in options}
             processes["prefetch_factor"] = (processes.get("prefetch_factor") or 2) * batch_size
             options.pop("persistent_workers", None)

@@ -17,7 +17,7 @@ from typing import Any
 
 from torch.utils.data import DataLoader, IterableDataset
 
-from .._base.errors import Error
+from .._base.errors import Error, Warn
 from .._base.seeds import derive
 from .stream_order import changes_order
 
@@ -37,9 +37,8 @@ class Shards(IterableDataset[Any]):
         self, names: Iterable[Any], open: Callable[[Any, int], Iterable[Any]], counts: Sequence[int] | int | None = None
     ) -> None:
         self.names, self.open = list(names), open
-        self.counts = (
-            [counts] * len(self.names) if isinstance(counts, int) else None if counts is None else list(counts)
-        )
+        counts = [counts] * len(self.names) if isinstance(counts, int) else counts
+        self.counts = None if counts is None else list(counts)
         if isinstance(names, str) or not self.names:
             raise Error(f"Shards takes a list of at least one name, not {names!r}")
         if self.counts is not None and len(self.counts) != len(self.names):
@@ -85,10 +84,10 @@ class Stream:
     readers: the processes that the job was planned for.
     """
 
-    def __init__(self, stream: Any, shuffle: bool, processes: dict[str, Any], warn: Callable[[str], None]) -> None:
+    def __init__(self, stream: Any, shuffle: bool, processes: dict[str, Any], warn: Warn) -> None:
         """`processes` are the DataLoader's arguments for them."""
         self._stream, self._shuffle, self._processes, self._warn = stream, shuffle, processes, warn
-        self.length, self.readers = stream_length(stream), 1
+        self.length, self.readers, self._name = stream_length(stream), 1, type(stream).__name__
         self._cursors: dict[int, tuple[object, int, Iterator[Any]]] = {}  # by lane: what is open, and the next record
         self._layout: tuple[int, list[int], list[int]] | None = None  # an epoch, its shards, and their ends
         self._unchecked = isinstance(stream, Shards)
@@ -103,9 +102,8 @@ class Stream:
             return self._counted(stream.counts, seed, epoch, place)
         if not shards and self.readers > 1:
             self._warn(
-                f"the samples of the {type(stream).__name__} are split between the workers, but not accounted for: "
-                "each must get all of it, and keeps its turns. "
-                "Use gossipgrad.Shards, or a stream of the datasets library"
+                f"the samples of the {self._name} are split between the workers, but not accounted for: each must get "
+                "all of it, and keeps its turns. Use gossipgrad.Shards, or a stream of the datasets library"
             )
         even = math.gcd(shards or 1, self.readers)
         lanes = self.readers if shards >= _MIN_SHARDS_OF_UNEVEN_LANE * self.readers else even
@@ -149,9 +147,7 @@ class Stream:
             for sample in self._pass(seed, epoch, lane, lanes):
                 yield sample
             if sample is _END:
-                raise Error(
-                    f"the {type(self._stream).__name__} gave no sample in pass {epoch + 1}; it must start again"
-                )
+                raise Error(f"the {self._name} gave no sample in pass {epoch + 1}; it must start again")
 
     def _pass(self, seed: int, epoch: int, lane: int, lanes: int) -> Iterator[Any]:
         if isinstance(self._stream, Shards):

@@ -7,7 +7,7 @@ Nothing here waits for the device. docs/formats/script-protocol.md#slots has the
 from __future__ import annotations
 
 import random
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from itertools import accumulate, groupby
 
@@ -120,9 +120,7 @@ class Codec:
     sizes: of each fragment's message, in bytes.
     """
 
-    def __init__(
-        self, replica: Replica, fragments: Sequence[Sequence[int]], encoding: str, seed: int, rank: int
-    ) -> None:
+    def __init__(self, replica: Replica, fragments: list[list[int]], encoding: str, seed: int, rank: int) -> None:
         self._replica, self._weights, self._seed = replica, replica.model.weights, seed
         types = _wire_types(self._weights, encoding)
         layouts = [_lay_out(replica, types, *fragment) for fragment in fragments]
@@ -185,10 +183,10 @@ class Codec:
 
     def _walk(self, fragment: int) -> Iterator[tuple[_Piece, list[torch.Tensor], torch.Tensor, torch.Tensor]]:
         """Each piece with the values that are to move, of its weight or master first, and two scratch vectors."""
-        masters, companions = self._replica.followers()
+        masters, iterates = self._replica.followers()
         for piece in self._pieces[fragment]:
             weight, (inside, held) = local(self._weights[piece.name]), piece.held(self._weights[piece.name])
-            moving = [masters.get(piece.name, weight), *companions.get(piece.name, ())]
+            moving = [masters.get(piece.name, weight), *iterates.get(piece.name, ())]
             places = [staging.flat(staging.lay_out_like(weight, tensor))[held] for tensor in moving]
             targets = list(places)
             for index, place in enumerate(places):
@@ -206,11 +204,8 @@ class Codec:
         """Returns their norm."""
         a, b = (scratch[: piece.count] for scratch in self._scratch)
         # The norm of bfloat16 is summed in float32, and has its range.
-        wide = (
-            values
-            if values.dtype == torch.float32 or values.dtype == piece.dtype == torch.bfloat16
-            else a.copy_(values)
-        )
+        is_wide = values.dtype == torch.float32 or values.dtype == piece.dtype == torch.bfloat16
+        wide = values if is_wide else a.copy_(values)
         if piece.dtype == torch.int8:
             largest = torch.abs(wide, out=b).view(-1, _BLOCK).amax(1).div_(126.99)
             piece.exponents(message).copy_(largest.view(torch.int32).bitwise_right_shift_(23).add_(1))

@@ -20,6 +20,7 @@ from .._replica.training_checks import Sample
 from .buckets import Buckets
 
 _INSTEAD = "or take an algorithm that exchanges weights, such as gossip-grad"
+_EMBEDDINGS = (torch.nn.Embedding, torch.nn.EmbeddingBag)
 _GAP = 64  # zeros before each kind of flag: int8 would round a flag to 0 in a block with larger values
 
 
@@ -35,11 +36,7 @@ def _after_backward(callback: Callable[[], None]) -> None:
 
 def refuse_sparse(module: torch.nn.Module) -> None:
     for name, layer in module.named_modules():
-        if (
-            isinstance(layer, (torch.nn.Embedding, torch.nn.EmbeddingBag))
-            and layer.sparse
-            and layer.weight.requires_grad
-        ):
+        if isinstance(layer, _EMBEDDINGS) and layer.sparse and layer.weight.requires_grad:
             raise _sparse(name or "the model")
 
 

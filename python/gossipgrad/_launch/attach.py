@@ -16,38 +16,26 @@ import json
 import os
 import shlex
 import socket
-import struct
 import subprocess
 import sys
 import time
 import uuid
 from typing import Any
 
+from .._base.device import environment_number
 from .._base.errors import Error
-from .programs import (
-    PROGRAM_SECONDS,
-    Cluster,
-    allows_plain_network,
-    any_port,
-    die_with_parent,
-    environment,
-    ggctl,
-    polls,
-    program,
-    readable,
-    release,
-    start_supervisor,
-)
+from .._protocol.link import LENGTHS
+from . import programs
+from .programs import PROGRAM_SECONDS, Cluster, Process, ggctl, polls
 
 _MAX_WORKERS = 10000  # the limit of workers.max
 _STATUS_SECONDS = 2  # between two questions to the coordinator
 _RESOLVE_SECONDS = 0.5  # between two attempts
-_FRAME_HEADER = struct.Struct("<IQ")
 _EXIT_EXISTS, _EXIT_FAILED, _EXIT_CANCELLED = 5, 8, 9  # of ggctl
 
 # Rank 0 may be the server, which must stay for slower ranks and for a later init_process_group().
 _stores: list[Any] = []
-_workers: list[subprocess.Popen[bytes]] = []  # the one that attach() has started
+_workers: list[Process] = []  # the one that attach() has started
 
 
 @dataclasses.dataclass(frozen=True)
@@ -74,7 +62,7 @@ def is_launched() -> bool:
 
 def attach_group(processes: int) -> socket.socket:
     """As attach(), for process 0 of a machine's own torchrun."""
-    machines = _number("SLURM_STEP_NUM_NODES", 1)
+    machines = environment_number("SLURM_STEP_NUM_NODES", 1)
     if machines > 1 and not os.environ.get("GOSSIPGRAD_COORDINATOR"):
         raise Error(f"the {machines} machines of this srun would each train alone: set GOSSIPGRAD_COORDINATOR")
     if not os.environ.get("GOSSIPGRAD_COORDINATOR"):
@@ -82,21 +70,21 @@ def attach_group(processes: int) -> socket.socket:
             f"the {processes} processes of this torchrun are one worker, so nothing gossips. For {processes} workers, "
             f"use `ggctl local run --workers {processes} -- python ...`; for other machines, set GOSSIPGRAD_COORDINATOR"
         )
-    ranks = _Ranks(_number("SLURM_NODEID", 0) if machines > 1 else 0, machines, 0, machines == 1)
+    ranks = _Ranks(environment_number("SLURM_NODEID", 0) if machines > 1 else 0, machines, 0, machines == 1)
     return _attach(ranks, processes)
 
 
 def _attach(ranks: _Ranks, processes: int = 0) -> socket.socket:
     named = os.environ.get("GOSSIPGRAD_COORDINATOR", "")
     if "TORCHELASTIC_RUN_ID" in os.environ:
-        die_with_parent()  # torchrun puts each script into its own session, where it would survive a SIGKILL
+        programs.die_with_parent()  # torchrun puts each script into its own session, where it would survive a SIGKILL
     os.environ["GOSSIPGRAD_LOCAL_RANK"] = str(ranks.local_rank)
-    timeout = _number("GOSSIPGRAD_LAUNCH_TIMEOUT", 600)
+    timeout = environment_number("GOSSIPGRAD_LAUNCH_TIMEOUT", 600)
 
     certs = os.environ.get("GOSSIPGRAD_CERTS", "")
     certs = certs and os.path.abspath(certs)
     local = _is_loopback(_resolve(_host(named), "GOSSIPGRAD_COORDINATOR", timeout)) if named else ranks.one_node
-    if not (local or certs or allows_plain_network()):
+    if not (local or certs or programs.allows_plain_network()):
         raise Error(
             "this job spans several machines, so it needs certificates. Create them with\n"
             "    ggctl certs init certs\n"
@@ -105,18 +93,15 @@ def _attach(ranks: _Ranks, processes: int = 0) -> socket.socket:
             "may read and change the model, set GOSSIPGRAD_INSECURE_NETWORK=1"
         )
     # Every rank finds its own mistakes before it waits for the others.
-    program("gg-worker")
+    programs.program("gg-worker")
     submit = _submit_arguments(ranks.size, elastic=bool(named))
     if processes and not _spec(submit)["script"].get("processes"):
         submit = ["--set", f"script.processes={processes}", *submit]
     name = ggctl("submit", "--dry-run", "client", "-o", "name", *submit).stdout.strip().removeprefix("job/")
 
-    supervisor = None
-    if named:
-        cluster = Cluster(named, certs)
-    else:
-        cluster, supervisor = _rendezvous(ranks, certs, timeout)
-    try:
+    cluster, supervisor = (Cluster(named, certs), None) if named else _rendezvous(ranks, certs, timeout)
+    with contextlib.ExitStack() as on_failure:
+        on_failure.callback(programs.release, supervisor)
         if named:
             _raise_if_over(name, cluster.job(name))  # a late replica must not train the job again
         if ranks.rank == 0:
@@ -125,24 +110,13 @@ def _attach(ranks: _Ranks, processes: int = 0) -> socket.socket:
                 raise Error(f"cannot submit job {name} to {cluster.address}: {submitted.stderr.strip()}")
             _say(f"follow the job with: {shlex.join(['ggctl', *cluster.client_flags(), 'watch', name])}")
         link, worker = _start_worker(cluster, ranks, elastic=bool(named))
-        try:
-            _await_hello(link, worker, cluster, name, timeout)
-        except BaseException:
-            link.close()
-            worker.kill()
-            worker.wait()
-            raise
-    except BaseException:
-        release(supervisor)
-        raise
+        for undo in (worker.wait, worker.kill, link.close):
+            on_failure.callback(undo)
+        _await_hello(link, worker, cluster, name, timeout)
+        on_failure.pop_all()
 
-    script = os.getpid()
-
-    def detach() -> None:
-        if os.getpid() == script:  # not in a forked child
-            _detach(link, worker, supervisor, cluster, name, timeout)
-
-    atexit.register(detach)
+    atexit.register(_detach, link, worker, supervisor, cluster, name, timeout)
+    os.register_at_fork(after_in_child=lambda: atexit.unregister(_detach))
     _workers.append(worker)
     return link
 
@@ -158,11 +132,8 @@ def _say(text: str) -> None:
     print(f"gossipgrad: {text}", file=sys.stderr, flush=True)
 
 
-def _number(variable: str, default: int) -> int:
-    text = os.environ.get(variable) or str(default)
-    if not text.isdecimal():
-        raise Error(f"{variable} must be a whole number, not {text!r}")
-    return int(text)
+def _within(seconds: int) -> str:
+    return f"within {seconds} s (GOSSIPGRAD_LAUNCH_TIMEOUT)"
 
 
 def _words(variable: str) -> list[str]:
@@ -174,11 +145,12 @@ def _words(variable: str) -> list[str]:
 
 def _ranks() -> _Ranks:
     # Not SLURM_NTASKS, which the batch script of a whole allocation has too.
-    rank, size = _number("SLURM_PROCID", 0), _number("SLURM_STEP_NUM_TASKS", 1)
+    rank, size = environment_number("SLURM_PROCID", 0), environment_number("SLURM_STEP_NUM_TASKS", 1)
     if "RANK" in os.environ and "WORLD_SIZE" in os.environ:  # these win, because srun may have started torchrun
-        rank, size = _number("RANK", 0), _number("WORLD_SIZE", 1)
-    local_rank = _number("LOCAL_RANK", _number("SLURM_LOCALID", 0))
-    local_size = _number("LOCAL_WORLD_SIZE", size if _number("SLURM_STEP_NUM_NODES", 0) == 1 else 1)
+        rank, size = environment_number("RANK", 0), environment_number("WORLD_SIZE", 1)
+    local_rank = environment_number("LOCAL_RANK", environment_number("SLURM_LOCALID", 0))
+    one_node = environment_number("SLURM_STEP_NUM_NODES", 0) == 1
+    local_size = environment_number("LOCAL_WORLD_SIZE", size if one_node else 1)
     return _Ranks(rank if size > 1 else 0, size, local_rank, local_size == size)
 
 
@@ -255,11 +227,11 @@ def _listen_ip(master_ips: list[str], rank_ips: list[str]) -> str:
     return _own_ip(min(rank_ips, key=_is_loopback))  # it is a Service or a floating address
 
 
-def _rendezvous(ranks: _Ranks, certs: str, timeout: int) -> tuple[Cluster, subprocess.Popen[bytes] | None]:
+def _rendezvous(ranks: _Ranks, certs: str, timeout: int) -> tuple[Cluster, Process | None]:
     """Waits for all ranks. Rank 0 then starts a coordinator, whose supervisor it gets as well."""
     if ranks.size == 1:
-        return start_supervisor("127.0.0.1", certs, temporary_certs=not certs)
-    host, port = os.environ.get("MASTER_ADDR"), _number("MASTER_PORT", 0)
+        return programs.start_supervisor("127.0.0.1", certs, temporary_certs=not certs)
+    host, port = os.environ.get("MASTER_ADDR"), environment_number("MASTER_PORT", 0)
     if not host or not port:
         raise Error(
             f"this is rank {ranks.rank} of {ranks.size}, and cannot find the others: set MASTER_ADDR and MASTER_PORT "
@@ -289,9 +261,7 @@ def _rendezvous(ranks: _Ranks, certs: str, timeout: int) -> tuple[Cluster, subpr
 
 # The store keeps its keys when torchrun restarts the scripts, and nodes count restarts differently. So each rank asks
 # with a new random word, and rank 0 answers with its own, which prefixes the keys of this attempt.
-def _lead(
-    store: Any, ranks: _Ranks, master_ip: str, certs: str, timeout: int
-) -> tuple[Cluster, subprocess.Popen[bytes]]:
+def _lead(store: Any, ranks: _Ranks, master_ip: str, certs: str, timeout: int) -> tuple[Cluster, Process]:
     attempt = uuid.uuid4().hex
     missing = list(range(1, ranks.size))
     for _ in polls(timeout):
@@ -302,12 +272,10 @@ def _lead(
         if not missing:
             break
     else:
-        raise Error(
-            f"these ranks did not join within {timeout} s (GOSSIPGRAD_LAUNCH_TIMEOUT): {', '.join(map(str, missing))}"
-        )
+        raise Error(f"these ranks did not join {_within(timeout)}: {', '.join(map(str, missing))}")
     seen, own = zip(*(store.get(f"{attempt}/{rank}").decode().split() for rank in range(1, ranks.size)))
     ip = master_ip if ranks.one_node else _listen_ip([master_ip, *seen], list(own))
-    cluster, supervisor = start_supervisor(ip, certs, temporary_certs=ranks.one_node and not certs)
+    cluster, supervisor = programs.start_supervisor(ip, certs, temporary_certs=ranks.one_node and not certs)
     store.set(f"{attempt}/cluster", json.dumps(dataclasses.asdict(cluster)))
     return cluster, supervisor
 
@@ -317,7 +285,7 @@ def _follow(store: Any, ranks: _Ranks, master_ip: str, certs: str, timeout: int)
         for _ in polls(seconds):
             if store.check([key]):
                 return str(store.get(key).decode())
-        raise Error(f"{failure} within {seconds} s (GOSSIPGRAD_LAUNCH_TIMEOUT)")
+        raise Error(f"{failure} {_within(seconds)}")
 
     question = uuid.uuid4().hex
     store.set(f"question/{ranks.rank}", question)
@@ -333,9 +301,9 @@ def _follow(store: Any, ranks: _Ranks, master_ip: str, certs: str, timeout: int)
     return cluster
 
 
-def _start_worker(cluster: Cluster, ranks: _Ranks, elastic: bool) -> tuple[socket.socket, subprocess.Popen[bytes]]:
+def _start_worker(cluster: Cluster, ranks: _Ranks, elastic: bool) -> tuple[socket.socket, Process]:
     own_ip = _own_ip(_resolve(_host(cluster.address), "GOSSIPGRAD_COORDINATOR"))
-    defaults = {"--listen": any_port(own_ip), "--pin": "off", "--log-level": "warning"}
+    defaults = {"--listen": programs.any_port(own_ip), "--pin": "off", "--log-level": "warning"}
     defaults["--threads"] = "1"  # it only mixes vectors; the CPUs are the script's
     flags = _words("GOSSIPGRAD_WORKER_FLAGS")
     if ranks.size > 1:
@@ -345,16 +313,11 @@ def _start_worker(cluster: Cluster, ranks: _Ranks, elastic: bool) -> tuple[socke
         flags.append("--no-handover")  # no successor will come
     given = {flag.partition("=")[0] for flag in flags}
     flags += [f"{flag}={value}" for flag, value in defaults.items() if flag not in given]
-    command = [program("gg-worker"), "--coordinator", cluster.address, *cluster.daemon_flags("worker"), *flags]
+    flags = ["--coordinator", cluster.address, *cluster.daemon_flags("worker"), *flags]
     ours, theirs = socket.socketpair()
     with theirs:
-        worker = subprocess.Popen(
-            [*command, "--script-fd", str(theirs.fileno())],
-            env=environment(),
-            stdin=subprocess.DEVNULL,
-            pass_fds=[theirs.fileno()],
-        )
-    return ours, worker
+        flags += ["--script-fd", str(theirs.fileno())]
+        return ours, programs.start("gg-worker", flags, pass_fds=[theirs.fileno()])
 
 
 def _raise_if_over(name: str, status: dict[str, Any]) -> None:
@@ -366,21 +329,16 @@ def _raise_if_over(name: str, status: dict[str, Any]) -> None:
         raise Error(f"job {name} is over ({status['state']}: {status['reason']}); {again}")
 
 
-def _await_hello(
-    link: socket.socket, worker: subprocess.Popen[bytes], cluster: Cluster, name: str, timeout: int
-) -> None:
+def _await_hello(link: socket.socket, worker: Process, cluster: Cluster, name: str, timeout: int) -> None:
     status: dict[str, Any] = {}
     for _ in polls(timeout):
-        if readable(link, _STATUS_SECONDS):
+        if programs.readable(link, _STATUS_SECONDS):
             break
         status = cluster.job(name)
         _raise_if_over(name, status)
     else:
         state = f"{status['state']}: {status['reason']}" if status else "the coordinator does not show it"
-        raise Error(
-            f"job {name} at {cluster.address} did not take this worker within {timeout} s "
-            f"(GOSSIPGRAD_LAUNCH_TIMEOUT); {state}"
-        )
+        raise Error(f"job {name} at {cluster.address} did not take this worker {_within(timeout)}; {state}")
     first = _peek_message(link)
     if first is None:
         _raise_if_over(name, cluster.job(name))
@@ -401,13 +359,13 @@ def _peek_message(link: socket.socket) -> dict[str, Any] | None:
             return None
         if not data:
             return None
-        header, text = data[: _FRAME_HEADER.size], data[_FRAME_HEADER.size :]
-        if text and len(text) >= (length := _FRAME_HEADER.unpack(header)[0]):
+        header, text = data[: LENGTHS.size], data[LENGTHS.size :]
+        if text and len(text) >= (length := LENGTHS.unpack(header)[0]):
             return dict(json.loads(text[:length]))
     raise Error(f"gg-worker did not complete its first message within {PROGRAM_SECONDS} s")
 
 
-def _reap(process: subprocess.Popen[bytes]) -> int:
+def _reap(process: Process) -> int:
     try:
         return process.wait(PROGRAM_SECONDS)
     except subprocess.TimeoutExpired:
@@ -417,12 +375,7 @@ def _reap(process: subprocess.Popen[bytes]) -> int:
 
 
 def _detach(
-    link: socket.socket,
-    worker: subprocess.Popen[bytes],
-    supervisor: subprocess.Popen[bytes] | None,
-    cluster: Cluster,
-    name: str,
-    timeout: int,
+    link: socket.socket, worker: Process, supervisor: Process | None, cluster: Cluster, name: str, timeout: int
 ) -> None:
     """Runs when the script exits. Slurm kills what a task leaves behind, so the task waits for its processes."""
     with contextlib.suppress(OSError):
@@ -434,11 +387,11 @@ def _detach(
         status = cluster.job(name)
         if status.get("state") in ("Failed", "Cancelled"):
             _say(f"job {name}: {status['state']}: {status['reason']}")
-        release(supervisor)
+        programs.release(supervisor)
         return
     wait = ["wait", name, "--timeout", str(timeout)]
     outcome = ggctl(*cluster.client_flags(), *wait, check=False, seconds=timeout + PROGRAM_SECONDS)
-    release(supervisor)
+    programs.release(supervisor)
     if outcome.returncode != 0:
         _say(outcome.stderr.strip())
     if outcome.returncode in (0, _EXIT_FAILED, _EXIT_CANCELLED):

@@ -31,6 +31,7 @@ if TYPE_CHECKING or __package__:
 else:  # the supervisor, which must not wait for torch to load
     Error = RuntimeError
 
+Process = subprocess.Popen[bytes]
 PROGRAM_SECONDS = 60  # for a program to start, answer or exit
 _POLL_SECONDS = 0.05
 _PR_SET_PDEATHSIG = 1
@@ -87,22 +88,20 @@ def program(name: str) -> str:
     return os.path.abspath(found)
 
 
-def environment() -> dict[str, str]:
-    """For the programs: without the certificates and contexts of other clusters."""
-    return {key: value for key, value in os.environ.items() if key != "GOSSIPGRAD_TLS" and not key.startswith("GGCTL_")}
+def _start_options() -> dict[str, Any]:
+    """A program gets no input, and not the certificates and contexts of other clusters."""
+    kept = {key: value for key, value in os.environ.items() if key != "GOSSIPGRAD_TLS" and not key.startswith("GGCTL_")}
+    return {"env": kept, "stdin": subprocess.DEVNULL}
+
+
+def start(name: str, flags: list[str], **options: Any) -> Process:
+    return subprocess.Popen([program(name), *flags], **_start_options(), **options)
 
 
 def ggctl(*arguments: str, check: bool = True, seconds: float = PROGRAM_SECONDS) -> subprocess.CompletedProcess[str]:
+    options = {**_start_options(), "encoding": "utf-8", "errors": "replace"}
     try:
-        done = subprocess.run(
-            [program("ggctl"), *arguments],
-            env=environment(),
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            encoding="utf-8",
-            errors="replace",
-            timeout=seconds,
-        )
+        done = subprocess.run([program("ggctl"), *arguments], capture_output=True, timeout=seconds, **options)
     except subprocess.TimeoutExpired:
         raise Error(f"`ggctl {shlex.join(arguments)}` did not end within {seconds} s") from None
     if check and done.returncode != 0:
@@ -123,16 +122,11 @@ def polls(seconds: float) -> Iterator[None]:
         yield
 
 
-def start_supervisor(ip: str, certs: str, temporary_certs: bool) -> tuple[Cluster, subprocess.Popen[bytes]]:
+def start_supervisor(ip: str, certs: str, temporary_certs: bool) -> tuple[Cluster, Process]:
     order = json.dumps({"script": os.getpid(), "ip": ip, "certs": certs, "temporary_certs": temporary_certs})
+    command, pipe = [sys.executable, "-I", "-S", __file__, order], subprocess.PIPE
     # Its own session keeps it from the signals that torchrun and the terminal send to rank 0's process group.
-    supervisor = subprocess.Popen(
-        [sys.executable, "-I", "-S", __file__, order],
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        bufsize=0,
-        start_new_session=True,
-    )
+    supervisor = subprocess.Popen(command, stdin=pipe, stdout=pipe, bufsize=0, start_new_session=True)
     assert supervisor.stdout is not None
     with supervisor.stdout as answers:
         line = answers.readline() if readable(answers, 2 * PROGRAM_SECONDS) else b""
@@ -149,7 +143,7 @@ def readable(file: Any, seconds: float) -> bool:
     return bool(poller.poll(1000 * seconds))
 
 
-def release(supervisor: subprocess.Popen[bytes] | None) -> None:
+def release(supervisor: Process | None) -> None:
     """Lets the supervisor end the coordinator once no worker is left."""
     if supervisor is not None and supervisor.stdin is not None:
         # A byte, because forked children of the script keep the pipe open.
@@ -172,16 +166,10 @@ def _supervise(script: int, ip: str, certs: str, temporary_certs: bool) -> None:
             for role in ("coordinator", "worker", "submit"):
                 ggctl("certs", "issue", certs, "--role", role, "--name", role)
         port_file = directory / "addresses.json"
-        command = [program("gg-coordinator"), *Cluster("", certs).daemon_flags("coordinator")]
-        command += ["--listen", any_port(ip), "--http-listen", "127.0.0.1:0", "--port-file", str(port_file)]
-        command += ["--store", ":memory:", "--log-level", "warning", "--lease-seconds", "5"]  # as in `ggctl local run`
-        coordinator = subprocess.Popen(
-            command,
-            env=environment(),
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.DEVNULL,
-            preexec_fn=die_with_parent,
-        )
+        flags = Cluster("", certs).daemon_flags("coordinator")
+        flags += ["--listen", any_port(ip), "--http-listen", "127.0.0.1:0", "--port-file", str(port_file)]
+        flags += ["--store", ":memory:", "--log-level", "warning", "--lease-seconds", "5"]  # as in `ggctl local run`
+        coordinator = start("gg-coordinator", flags, stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
         cleanup.callback(coordinator.wait)
         cleanup.callback(coordinator.kill)
         for _ in polls(PROGRAM_SECONDS):

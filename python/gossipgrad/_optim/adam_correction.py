@@ -20,6 +20,7 @@ from .._base.dtensor import local
 _SCALE = "gossipgrad_moment_scale"
 # Replicas drift apart with p times the steps between two exchanges of a weight. Beyond this, a larger p does harm.
 _MAX_DRIFT = 8
+_SECOND_MOMENTS = ("exp_avg_sq", "max_exp_avg_sq")
 _OPTIMIZERS = (torch.optim.Adam, torch.optim.AdamW)  # a subclass may step in its own way
 
 
@@ -65,9 +66,7 @@ class SecondMoment:
         scale = group[_SCALE] = min(self.workers, before / beta1) if all(stepping) else 1
         if scale != before:
             states = [optimizer.state.get(weight, {}) for weight in group["params"]]
-            moments = [
-                local(state[key]) for state in states for key in ("exp_avg_sq", "max_exp_avg_sq") if key in state
-            ]
+            moments = [local(state[key]) for state in states for key in _SECOND_MOMENTS if key in state]
             torch._foreach_mul_(moments, scale / before)
         if scale == 1:
             return

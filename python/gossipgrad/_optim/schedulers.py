@@ -17,6 +17,7 @@ from .._base.errors import warn
 from .pacing import OwnSchedule, Paced, TorchSchedule, nested
 
 _SCHEDULED = ("lr", "momentum", "betas")  # what schedulers write into an optimizer's groups
+_HELD = (OneCycleLR, CosineAnnealingLR)
 _MAX_DRIFT = 0.02  # of the job's length
 _MIN_LED_STEPS = 5
 
@@ -54,7 +55,7 @@ def own_schedule(item: object, optimizers: Sequence[torch.optim.Optimizer]) -> O
     return next((OwnSchedule(item, each) for each in optimizers if any(field is each for field in fields)), None)
 
 
-def _rates(optimizer: torch.optim.Optimizer) -> list[float]:
+def learning_rates(optimizer: torch.optim.Optimizer) -> list[float]:
     return [float(group.get("lr") or 0.0) for group in optimizer.param_groups]
 
 
@@ -72,11 +73,8 @@ class Schedulers:
         self._held = False
         inner = {id(part) for item in tracked for part in nested(item)}
         self._own = [found for item in objects if (found := own_schedule(item, optimizers))]
-        self._watched: list[Paced] = [
-            TorchSchedule(item, item.optimizer)
-            for item in tracked
-            if isinstance(item, LRScheduler) and not isinstance(item, ReduceLROnPlateau) and id(item) not in inner
-        ]
+        outer = [item for item in tracked if id(item) not in inner and not isinstance(item, ReduceLROnPlateau)]
+        self._watched: list[Paced] = [TorchSchedule(s, s.optimizer) for s in outer if isinstance(s, LRScheduler)]
         self._watched += self._own
         self._saved: list[dict[str, Any]] | None = None  # the groups before the last step
         self._at_epoch_end: list[list[float]] = []  # the learning rates
@@ -139,7 +137,7 @@ class Schedulers:
 
     def end_epoch(self) -> None:
         """The script may change the learning rate now, which undoing the last step would lose."""
-        self._saved, self._at_epoch_end = None, [_rates(optimizer) for optimizer in self._optimizers]
+        self._saved, self._at_epoch_end = None, [learning_rates(optimizer) for optimizer in self._optimizers]
 
     def reopen_epoch(self) -> None:
         """Returns to the learning rates of end_epoch()."""
@@ -160,14 +158,14 @@ class Schedulers:
                     for key, value in saved.items():
                         # A compiled or captured optimizer holds on to its tensor.
                         group[key] = group[key].copy_(value) if isinstance(group[key], torch.Tensor) else value
-            before = _rates(optimizer)
+            before = learning_rates(optimizer)
             for turn in range(max(counts.values())):
                 for each, count in counts.items():
                     if turn < count:
                         each.repeat()
             for own in self._own:
                 if own in counts:
-                    own.replace_rates(before, _rates(optimizer))
+                    own.replace_rates(before, learning_rates(optimizer))
 
     def _groups(self) -> list[dict[str, Any]]:
         return [group for watched in self._watched for group in watched.optimizer.param_groups]
@@ -190,15 +188,10 @@ class Schedulers:
         """Call before each step beyond the planned number. OneCycleLR would raise, and a cosine would climb again."""
         if self._all is None:
             # An optimizer does not know its schedulers, and this finds the nested and untracked ones too.
-            found: list[Any] = [item for item in gc.get_objects() if issubclass(type(item), LRScheduler)]
+            found: list[Any] = [item for item in gc.get_objects() if issubclass(type(item), _HELD)]
             self._all = [item for item in found if getattr(item, "optimizer", None) in self._optimizers]
         for scheduler in self._all:
-            if isinstance(scheduler, OneCycleLR):
-                last = scheduler.total_steps - 1
-            elif isinstance(scheduler, CosineAnnealingLR):
-                last = scheduler.T_max
-            else:
-                continue
+            last = scheduler.total_steps - 1 if isinstance(scheduler, OneCycleLR) else scheduler.T_max
             if scheduler.last_epoch == last + 1:
                 scheduler.last_epoch = last - 1
                 scheduler.step()

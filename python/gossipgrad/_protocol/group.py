@@ -152,14 +152,11 @@ def _meet(rank: int, size: int) -> tuple[list[socket.socket], list[int]]:
         return [own], pids
     by_pid: dict[int, socket.socket] = {}  # any user may connect, so the kernel says who has
     with own:
-        while missing := [str(index) for index, pid in enumerate(pids) if index and pid not in by_pid]:
+        while missing := ", ".join(str(index) for index, pid in enumerate(pids) if index and pid not in by_pid):
             try:
                 peer, _ = own.accept()
             except OSError:
-                raise Error(
-                    f"these processes did not reach process 0 in {_MEET_SECONDS} s: {', '.join(missing)}"
-                ) from None
-            by_pid[
-                _CREDENTIALS.unpack(peer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size))[0]
-            ] = peer
+                raise Error(f"these processes did not reach process 0 in {_MEET_SECONDS} s: {missing}") from None
+            pid, _, _ = _CREDENTIALS.unpack(peer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size))
+            by_pid[pid] = peer
     return [by_pid[pid] for pid in pids[1:]], pids

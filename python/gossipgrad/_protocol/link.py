@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import array
 import contextlib
 import fcntl
 import json
@@ -19,7 +18,7 @@ from .._base.errors import Error
 
 VERSION = 3
 _SPIN_SECONDS = 0.0003
-_LENGTHS = struct.Struct("<IQ")
+LENGTHS = struct.Struct("<IQ")
 _FETCH_SECONDS = 60
 _TAKEN = (
     "another process has already joined this gg-worker, which serves one. Let the launcher start one process "
@@ -132,7 +131,7 @@ class SocketLink:
     def send(self, keys: dict[str, Any], blob: bytearray | None = None, descriptor: int | None = None) -> None:
         self.before_send()
         text = json.dumps(keys, allow_nan=False).encode()
-        head = _LENGTHS.pack(len(text), len(blob or b"")) + text
+        head = LENGTHS.pack(len(text), len(blob or b"")) + text
         try:
             if descriptor is not None:
                 head = head[socket.send_fds(self._socket, [head[:1]], [descriptor]) :]
@@ -144,16 +143,13 @@ class SocketLink:
             self.end()
 
     def receive(self) -> Frame:
-        descriptors = array.array("i")
         # Most answers come sooner than a sleeping process would wake up.
         until = time.monotonic() + _SPIN_SECONDS
         while not self.ended and not self._readable.poll(0) and time.monotonic() < until:
             os.sched_yield()
         try:
-            first, control, _, _ = self._socket.recvmsg(_LENGTHS.size, socket.CMSG_SPACE(descriptors.itemsize))
-            for _, _, data in control:
-                descriptors.frombytes(data)
-            text_bytes, blob_bytes = _LENGTHS.unpack(first + self._read(_LENGTHS.size - len(first)))
+            first, descriptors, _, _ = socket.recv_fds(self._socket, LENGTHS.size, 1)
+            text_bytes, blob_bytes = LENGTHS.unpack(first + self._read(LENGTHS.size - len(first)))
             frame = Frame(json.loads(self._read(text_bytes)), self._read(blob_bytes))
         except OSError:
             self.end()

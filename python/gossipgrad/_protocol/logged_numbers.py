@@ -64,8 +64,4 @@ class Logged:
         steps, self.held, self._values = [self.held, self._values], {}, {}
         if late and any(isinstance(value, _OnItsWay) for values in steps[-1].values() for value in values):
             self.held = steps.pop()
-        return [
-            {name: number(sum(map(float, values)) / len(values)) for name, values in step.items()}
-            for step in steps
-            if step
-        ]
+        return [{name: number(sum(map(float, v)) / len(v)) for name, v in step.items()} for step in steps if step]

@@ -13,7 +13,7 @@ from .._base.dtensor import first_value, is_sharded, local, part_of
 from .._protocol.group import Group
 
 _Range = tuple[int, int]  # floats from the start of the shared memory
-Followers = tuple[dict[str, torch.Tensor], dict[str, list[torch.Tensor]]]  # by weight: its master; its companions
+Followers = tuple[dict[str, torch.Tensor], dict[str, list[torch.Tensor]]]  # by weight: its master; its iterates
 _PAGE = mmap.PAGESIZE // torch.float32.itemsize
 
 
@@ -51,10 +51,10 @@ class Mirror:
 
     def flush(self) -> None:
         """Copies back what was written. Call before the script continues."""
-        masters, companions = self._followers() if self._written else ({}, {})
+        masters, iterates = self._followers() if self._written else ({}, {})
         for name, tensor, part in self._parts(self._written):
-            for companion in companions.get(name, ()):
-                values, at = staging.flat(staging.lay_out_like(part[0], companion)), part[1]
+            for iterate in iterates.get(name, ()):
+                values, at = staging.flat(staging.lay_out_like(part[0], iterate)), part[1]
                 for old, new in staging.pieces(_finer(tensor, masters.get(name, tensor)), *part):
                     values[at : at + len(old)].add_((new.to(old) - old).to(values.device))
                     at += len(old)

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Sequence
-from itertools import chain, zip_longest
+from itertools import chain
 from typing import Any
 
 import torch
@@ -62,14 +62,10 @@ class Model:
     def verify(self) -> None:
         """Fails if the script trains anything that the job does not know of."""
         self.reshard()
-        for now, then in zip_longest(self.module.parameters(), self._parameters.values()):
-            if now is not then:
-                present = {id(p): plain(name) for name, p in self.module.named_parameters()}
-                changed = [
-                    name for key, name in {**self.names, **present}.items() if (key in present) != (key in self.names)
-                ]
-                if changed:
-                    raise _replaced(changed[0])
+        if {id(parameter) for parameter in self.module.parameters()} != self.names.keys():
+            present = {id(p): plain(name) for name, p in self.module.named_parameters()}
+            named = {**self.names, **present}
+            raise _replaced(next(name for key, name in named.items() if (key in present) != (key in self.names)))
         for name, (layer, key) in self._owners.items():
             if getattr(layer, key) is not self.statistics[name]:
                 raise _replaced(name)

@@ -16,10 +16,9 @@ import torch
 from .._base import files, staging
 from .._base.dtensor import local
 from .._base.errors import Error
-from .master_weights import Masters
 from .mirror import Followers, Mirror, needs_twin
 from .model import Model
-from .optimizer_iterates import Companions
+from .weight_copies import WeightCopies
 
 _VERIFY_EVERY = 16  # requests, after as many first ones: a walk through the model costs 1 % of a small step
 
@@ -45,8 +44,7 @@ def require_shapes(what: str, saved: Mapping[str, torch.Tensor], own: Mapping[st
 class Replica:
     def __init__(self, model: Model, mixes_statistics: bool = True) -> None:
         self.model = model
-        self.masters = Masters(model)
-        self.companions = Companions(model)
+        self.copies = WeightCopies(model)
         self.staging = staging.Staging()
         self.mirror = Mirror(self.staging, self.followers, model.group)
         self._tensors: dict[str, torch.Tensor] = {**model.weights, **(model.statistics if mixes_statistics else {})}
@@ -84,11 +82,11 @@ class Replica:
 
     def followers(self) -> Followers:
         """The optimizer's state that moves with the mirrored weights. adopt() sees to that of the others."""
-        masters, companions = self.masters.tensors(), dict[str, list[torch.Tensor]]()
-        for name, tensor in self.companions.tensors(masters):
+        masters, iterates = self.copies.masters(), dict[str, list[torch.Tensor]]()
+        for name, tensor in self.copies.iterates():
             if name in self.mirrored:
-                companions.setdefault(name, []).append(tensor)
-        return {name: master for name, master in masters.items() if name in self.mirrored}, companions
+                iterates.setdefault(name, []).append(tensor)
+        return {name: master for name, master in masters.items() if name in self.mirrored}, iterates
 
     def is_finite(self) -> bool:
         """Computed where the weights are."""
@@ -115,19 +113,14 @@ class Replica:
         self._published += 1
         if self._published <= _VERIFY_EVERY or self._published % _VERIFY_EVERY == 0:
             self.verify()
-        if self.companions.keys:
-            self.companions.before_mixing(self._shared, self.masters.tensors())
+        self.copies.before_mixing(self._shared)
 
     def adopt(self) -> None:
         """Call after the worker may have written the memory."""
         if not self.offsets:
             return
         self.mirror.flush()
-        for name, master in self.masters.tensors().items():
-            if name in self._shared:
-                master.detach().copy_(self._shared[name])
-        if self.companions.keys:
-            self.companions.after_mixing(self._shared, self.masters.tensors())
+        self.copies.after_mixing(self._shared)
         # Neither autograd nor autocast's cache sees a write by another process.
         for tensor in self._tensors.values():
             torch.autograd.graph.increment_version(tensor)
@@ -137,9 +130,9 @@ class Replica:
     def restored(self) -> Iterator[Callable[[], None]]:
         """Undoes on exit, and on request, whatever was done to the tensors."""
         self.publish()
-        masters, companions = self.followers()
+        masters, iterates = self.followers()
         own = {**self._tensors, **self._shared}.values()
-        backup = files.Backup([*own, *masters.values(), *chain(*companions.values())])
+        backup = files.Backup([*own, *masters.values(), *chain(*iterates.values())])
 
         def undo() -> None:
             self.mirror.evict()

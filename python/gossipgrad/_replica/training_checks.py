@@ -4,12 +4,13 @@
 from __future__ import annotations
 
 import gc
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import Any
 
 import torch
 
 from .._base.dtensor import local
+from .._base.errors import Warn
 from .model import Model
 
 FIRST_STEPS = 4  # whose updates the workers compare
@@ -36,7 +37,7 @@ class Sample:
 
 
 class Checks:
-    def __init__(self, model: Model, hello: dict[str, Any], warn: Callable[[str], None]) -> None:
+    def __init__(self, model: Model, hello: dict[str, Any], warn: Warn) -> None:
         weights = model.weights.values()
         self._model, self._weights, self._warn = model, Sample(weights), warn
         self._gradients = hello["sync"] == "gradients"  # they travel instead of the weights

@@ -4,12 +4,11 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
 from typing import Any
 
 import torch
 
-from .._base.errors import Error
+from .._base.errors import Error, Warn
 from .._exchange.bus import Bus
 from .._exchange.codec import Codec
 from .._exchange.slots import Slots
@@ -20,7 +19,7 @@ OPS = ("fetch", "evict", "attach", "slot", "get_state", "set_state", "measure", 
 
 
 class Calls:
-    def __init__(self, state: State, rank: int, warn: Callable[[str], None]) -> None:
+    def __init__(self, state: State, rank: int, warn: Warn) -> None:
         self._state, self._rank, self._warn = state, rank, warn
         self.slots: Slots | None = None
 
@@ -40,10 +39,8 @@ class Calls:
         except Exception as error:  # load_state_dict() is the user's code
             if op not in ("set_state", "load") and not (op == "save" and isinstance(error, OSError)):
                 raise
-            return {
-                "op": "refused",
-                "message": str(error) if isinstance(error, (Error, OSError)) else repr(error),
-            }, None
+            message = str(error) if isinstance(error, (Error, OSError)) else repr(error)
+            return {"op": "refused", "message": message}, None
         finally:
             if call.descriptor is not None:
                 os.close(call.descriptor)

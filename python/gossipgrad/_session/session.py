@@ -368,8 +368,7 @@ class Session:
             state.schedulers.end_step()
             self.clock.local_step += 1
             if not self._gradients and not self._alone:
-                state.replica.masters.end_step()
-                state.replica.companions.end_step()
+                state.replica.copies.end_step()
             if not self.clock.consulted and (name := state.schedulers.astray()):
                 self.warn(
                     f"the tracked {name} takes its position from the script, but this worker's steps are no longer "

@@ -113,9 +113,7 @@ class Extras:
         """Reads a large tensor into the one that it is to replace, so that no device holds the state twice."""
         own: dict[str, torch.Tensor] = {}
         self._pack(own)
-        safetensors.pack(
-            {n: t for n, t in self._unmixed.frozen.items() if t.dtype in safetensors.DTYPES}, "rest", own
-        )
+        safetensors.pack({n: t for n, t in self._unmixed.frozen.items() if t.dtype in safetensors.DTYPES}, "rest", own)
         uses = Counter(local(tensor).data_ptr() for tensor in [*own.values(), *self._model.weights.values()])
         device = next(iter(self._model.weights.values())).device
 

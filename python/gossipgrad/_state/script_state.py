@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from itertools import chain
 from typing import Any
 
@@ -12,6 +12,7 @@ import torch
 
 from .._base import files, safetensors
 from .._base.dtensor import gathered, is_sharded
+from .._base.errors import Warn
 from .._base.fingerprint import fingerprint
 from .._optim.schedulers import Schedulers
 from .._replica.buffers_and_frozen import Unmixed
@@ -55,7 +56,7 @@ class State:
         self._after_epoch: int | None = None  # the one that has ended since the last step
         self._steps = 0
 
-    def watch(self, warn: Callable[[str], None]) -> None:
+    def watch(self, warn: Warn) -> None:
         """Call when the memory is shared."""
         self.checks = Checks(self._model, self._hello, warn)
         self.tracked = Tracked(self._objects, self._model, self.unmixed, self.checks, warn)
@@ -76,9 +77,7 @@ class State:
         if what == "checksum":
             return bytearray(self._model.checksum(frozen=True).encode())
         if what == "fingerprint":
-            return bytearray(
-                repr([fingerprint(gathered(tensor)) for tensor in self.replica.stored().values()]).encode()
-            )
+            return bytearray(repr([fingerprint(gathered(t)) for t in self.replica.stored().values()]).encode())
         if what == "finite":
             self.replica.mirror.flush()
             return bytearray(b"1" if self.replica.is_finite() else b"0")
@@ -140,9 +139,8 @@ class State:
         loop = {"epoch": self.epoch, "progress": clock.progress, "plan": clock.plan, "seed": self.order_seed}
         pace = {"planned_per_epoch": clock.per_epoch, "left_lock_step": clock.disturbed, "local": clock.local_step}
         schedules = {name: getattr(self.schedulers, name) for name in ("planned", "taken", "periods")}
-        return self.extras.content(
-            {**loop, **pace, **schedules, "readers": self.readers, "companions": list(self.replica.companions.keys)}
-        )
+        replica = {"readers": self.readers, "companions": list(self.replica.copies.iterate_keys)}
+        return self.extras.content({**loop, **pace, **schedules, **replica})
 
     def set(self, what: str, file: bytearray) -> list[str]:
         """Returns the names of frozen parameters that were to become rank 0's, and could not."""
@@ -176,7 +174,7 @@ class State:
         self.readers = loop.get("readers", self.readers)
         ratio = own_per_epoch / (clock.per_epoch or 1) or 1.0
         self.schedulers.resume(loop["planned"], loop["taken"], ratio, loop.get("periods", ()))
-        self.replica.companions.note_loaded(loop.get("companions", []))
+        self.replica.copies.note_loaded(loop.get("companions", []))
         self.tracked.note_loaded()
         if loop["plan"] == clock.plan:  # a resumed job may have been given more epochs
             clock.progress = loop["progress"]

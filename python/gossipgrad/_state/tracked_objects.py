@@ -6,7 +6,7 @@ from __future__ import annotations
 import json
 import math
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import torch
@@ -14,8 +14,9 @@ from torch.optim.lr_scheduler import ReduceLROnPlateau
 
 from .._base import safetensors
 from .._base.dtensor import assign, is_sharded, local
+from .._base.errors import Warn
 from .._base.fingerprint import fingerprint, is_plain
-from .._optim.schedulers import drives, own_schedule, schedulers_in
+from .._optim.schedulers import drives, learning_rates, own_schedule, schedulers_in
 from .._replica.broadcast import tensors_of
 from .._replica.buffers_and_frozen import Unmixed
 from .._replica.model import Model
@@ -29,19 +30,11 @@ _MAX_SHARE_OF_TIME = 0.01
 
 
 class Tracked:
-    def __init__(
-        self,
-        objects: Sequence[Stateful],
-        model: Model,
-        unmixed: Unmixed,
-        checks: Checks,
-        warn: Callable[[str], None],
-    ) -> None:
+    def __init__(self, objects: Sequence[Stateful], model: Model, unmixed: Unmixed, checks: Checks, warn: Warn) -> None:
         self._objects, self._optimizers, self._unmixed = objects, model.optimizers, unmixed
         self._module, self._checks, self._warn = model.module, checks, warn
         self._due_at = time.monotonic() + _MIN_INTERVAL_SECONDS
         self._post: dict[str, Any] | None = None  # rank 0's newest, until it is applied
-        self._loaded: list[object] = []
         self.note_loaded()
 
     def note_loaded(self) -> None:
@@ -55,9 +48,8 @@ class Tracked:
         began = time.monotonic()
         file = safetensors.dumps({**self.state(), "after_epoch": after_epoch, "checks": self._checks.facts()})
         now = time.monotonic()
-        self._due_at = now + max(
-            _MIN_INTERVAL_SECONDS, len(file) / _MAX_BYTES_PER_SECOND, (now - began) / _MAX_SHARE_OF_TIME
-        )
+        pause = max(_MIN_INTERVAL_SECONDS, len(file) / _MAX_BYTES_PER_SECOND, (now - began) / _MAX_SHARE_OF_TIME)
+        self._due_at = now + pause
         return file
 
     def state(self) -> dict[str, Any]:
@@ -120,7 +112,7 @@ class Tracked:
         return text, [fingerprint(tensor) for tensor in tensors.values() if local(tensor).data_ptr() not in live]
 
     def _rates(self) -> list[list[float]]:
-        return [[float(group.get("lr") or 0.0) for group in item.param_groups] for item in self._optimizers]
+        return [learning_rates(optimizer) for optimizer in self._optimizers]
 
     def _compare_rates(self, post: dict[str, Any]) -> None:
         pairs = (pair for own, first in zip(self._rates(), post["rates"]) for pair in zip(own, first))

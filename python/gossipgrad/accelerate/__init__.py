@@ -17,6 +17,7 @@ from torch.utils.data import DataLoader
 from .._adapter.feed import Feed, Opaque
 from .._base.device import is_on_first_workers_gpu
 from .._base.errors import Error, require_count
+from .._data.loader import COUNTS_EPOCHS
 from .._session.connection import connect
 from .._session.session import Session
 
@@ -29,9 +30,7 @@ def prepare(accelerator: Any, *objects: Any, epochs: int) -> tuple[Any, ...]:
     kinds: Any = (torch.nn.Module, torch.optim.Optimizer, DataLoader, (LRScheduler, ReduceLROnPlateau))
     models, optimizers, loaders, schedulers = ([each for each in objects if isinstance(each, kind)] for kind in kinds)
     if not (models and optimizers and loaders):
-        raise Error(
-            "gossipgrad.accelerate.prepare() needs the model, the optimizer and the training DataLoader at once"
-        )
+        raise Error("gossipgrad.accelerate.prepare() needs the model, the optimizer and the DataLoader at once")
     # Outside torch.distributed, Accelerate takes the current GPU, which is the first one in every worker.
     if accelerator.device == torch.device("cuda") and is_on_first_workers_gpu():
         raise Error("this machine's workers would all use its first GPU: pass --processes, the GPUs of a worker")
@@ -64,6 +63,10 @@ def _state_of(scheduler: Any) -> Opaque:
     return state
 
 
+def _on_first_worker(name: str) -> Callable[..., Any]:
+    return lambda self, *args, **kwargs: None if self.gossipgrad.rank else getattr(self._base, name)(*args, **kwargs)
+
+
 class _Replica:
     """Comes before the accelerator's own class."""
 
@@ -88,17 +91,7 @@ class _Replica:
         self.gossipgrad.end_loop()
         self._base.wait_for_everyone()
 
-    def print(self, *args: Any, **kwargs: Any) -> None:
-        self._on_first_worker("print", args, kwargs)
-
-    def save(self, *args: Any, **kwargs: Any) -> None:
-        self._on_first_worker("save", args, kwargs)
-
-    def save_model(self, *args: Any, **kwargs: Any) -> None:
-        self._on_first_worker("save_model", args, kwargs)
-
-    def save_state(self, *args: Any, **kwargs: Any) -> Any:
-        return self._on_first_worker("save_state", args, kwargs)
+    print, save, save_model, save_state = map(_on_first_worker, ("print", "save", "save_model", "save_state"))
 
     def load_state(self, *_: Any, **__: Any) -> None:
         raise Error("load_state() cannot be used in a GossipGraD job: set checkpoint.folder and checkpoint.resume_from")
@@ -108,9 +101,6 @@ class _Replica:
         if self.gossipgrad.clock.plan:
             self.gossipgrad.finish(called=True)
         self._base.end_training()
-
-    def _on_first_worker(self, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        return getattr(self._base, method)(*args, **kwargs) if self.gossipgrad.rank == 0 else None
 
 
 class _Scheduler:
@@ -127,9 +117,8 @@ class _Scheduler:
         session, scheduler = self._session, self.scheduler
         processes, session.clock.consulted = session.replicas * session.width, True
         goal = scheduler.last_epoch + processes if session.clock.between_rounds else (self._feed.step + 1) * processes
-        while self._accelerator.sync_gradients and scheduler.last_epoch < min(
-            goal, getattr(scheduler, "total_steps", goal)
-        ):
+        goal = min(goal, getattr(scheduler, "total_steps", goal))
+        while self._accelerator.sync_gradients and scheduler.last_epoch < goal:
             scheduler.step()
 
 
@@ -163,21 +152,16 @@ class _Loader:
         return self._feed.resume()
 
     def __iter__(self) -> Iterator[Any]:
-        session, feed, self._counts_itself = self._session, self._feed, True
+        accelerator, session, feed, self._counts_itself = self._accelerator, self._session, self._feed, True
         if self._loops >= self._epochs:
             raise Error(f"the script reads its training data more often than epochs={self._epochs} of prepare() says")
         if self._resume() and session.state.epoch > self._loops:
-            session.warn(
-                "a worker has joined or resumed after epoch 0, but its script counts the epochs itself, so its numbers "
-                "are behind and its last loops are empty. Loop over loader.epochs() instead of range()"
-            )
+            session.warn(COUNTS_EPOCHS.format("loader"))
         while feed.batches:
             for index, batch in enumerate(feed.batches):
                 feed.begin_batch(index)
                 try:
-                    yield (
-                        send_to_device(batch, self._accelerator.device) if self._accelerator.device_placement else batch
-                    )
+                    yield send_to_device(batch, accelerator.device) if accelerator.device_placement else batch
                 except GeneratorExit:
                     self._leave()
                     raise

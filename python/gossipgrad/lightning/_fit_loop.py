@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 else:
     Callback = pl.Callback
 
+_REFUSED = ("GradientAccumulationScheduler", "StochasticWeightAveraging", "BatchSizeFinder", "LearningRateFinder")
 _ENDLESS = 2**40
 _UNLIMITED_EPOCHS = 100_000
 
@@ -61,12 +62,7 @@ class Fit(Callback):
             "a time as val_check_interval": not isinstance(getattr(trainer, "val_check_interval", None), (int, float)),
             "estimated_stepping_batches before configure_optimizers()": trainer.train_dataloader is not None,
         }
-        for name in (
-            "GradientAccumulationScheduler",
-            "StochasticWeightAveraging",
-            "BatchSizeFinder",
-            "LearningRateFinder",
-        ):
+        for name in _REFUSED:
             refused[name] = any(isinstance(callback, getattr(pl.callbacks, name)) for callback in trainer.callbacks)
         for name in filter(refused.get, refused):
             raise Error(f"{name} cannot be used in a GossipGraD job")

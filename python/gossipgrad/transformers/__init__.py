@@ -12,6 +12,7 @@ import math
 from typing import Any, TypeVar
 
 import transformers
+from transformers import DefaultFlowCallback
 
 from .._adapter.feed import Feed
 from .._base.errors import Error
@@ -89,9 +90,7 @@ class _Replica:
             )
         if self.gossipgrad.session.clock.plan:
             raise Error("a job is one call of train(): start a job for each")
-        others = [
-            each for each in self.callback_handler.callbacks if type(each) is not transformers.DefaultFlowCallback
-        ]
+        others = [each for each in self.callback_handler.callbacks if type(each) is not DefaultFlowCallback]
         self.callback_handler.callbacks = [self.gossipgrad, *others, Gate(self.gossipgrad)]
         output = self._base.train(None, *args, **kwargs)
         return type(output)(output.global_step, output.metrics["train_loss"], output.metrics)
