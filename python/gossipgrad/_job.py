@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, SupportsFloat, TypeVar
 
@@ -12,7 +12,8 @@ from torch.nn.parallel import DistributedDataParallel
 
 from ._base.device import local_rank
 from ._base.dtensor import is_fsdp
-from ._base.errors import Error, require_count
+from ._base.errors import Error, require_count, require_flag
+from ._base.overrides import Overrides
 from ._data.length import Length
 from ._data.loader import Loader
 from ._data.shard import Shard
@@ -21,6 +22,7 @@ from ._session.session import Session
 from ._state.resume_state import Stateful
 
 _Value = TypeVar("_Value")
+_Callback = TypeVar("_Callback", bound=Callable[[], object])
 _ONE_LOOP = "a job has one job.loader() or one job.steps(). To validate, use a plain DataLoader"
 
 
@@ -34,12 +36,12 @@ class Job:
     @property
     def rank(self) -> int:
         """This worker's number, from 0, equal in all its processes. It changes when workers come and go."""
-        return self._session.ask_rank()
+        return self._session.ask_rank(self)
 
     @property
     def is_writer(self) -> bool:
         """True in one process, which logs and saves. If its worker is lost, it becomes true on another."""
-        return self._session.ask_rank() == 0 and self._session.group.rank == 0
+        return self._session.ask_rank(self) == 0 and self._session.group.rank == 0
 
     @property
     def size(self) -> int:
@@ -89,6 +91,8 @@ class Job:
         shuffle: bool = True,
         drop_last: bool = False,
         accumulate: int = 1,
+        prefetched: int | None = None,
+        cap_at_len: bool | None = None,
         **dataloader_kwargs: Any,
     ) -> Loader:
         """Takes the place of DataLoader and DistributedSampler.
@@ -100,7 +104,8 @@ class Job:
         """
         if self._loader is not None or self._session.clock.plan:
             raise Error(_ONE_LOOP)
-        length = Length(epochs, steps, round_steps, batch_size, accumulate, global_batch, self._session.width)
+        sizes = (batch_size, accumulate, global_batch, self._session.width)
+        length = Length(epochs, steps, round_steps, *sizes, prefetched, cap_at_len)
         if global_batch and dataloader_kwargs.get("batch_sampler") is not None:
             raise Error("the batches of a batch_sampler= have no fixed size: use accumulate= in place of global_batch=")
         shard = Shard(self._session, dataset, batch_size, shuffle, drop_last, dataloader_kwargs)
@@ -164,15 +169,27 @@ class Job:
         values: list[_Value] = self._session.gather(value, "agree")
         return values[0]
 
-    def track(self, *objects: Stateful) -> None:
+    def track(self, *objects: Stateful, pace: bool | None = None) -> None:
         """Adds the state of schedulers, scalers and the like to checkpoints, and hands it to joining workers."""
         if self._session.clock.plan:
             raise Error("call job.track() before the training loop: a joining worker gets its state when that begins")
+        require_flag("pace", pace, optional=True)
         for item in objects:
             if not (hasattr(item, "state_dict") and hasattr(item, "load_state_dict")):
                 raise Error(f"job.track(): a {type(item).__name__} has no state_dict() and load_state_dict()")
+            if pace and not hasattr(item, "__dict__"):
+                raise Error(f"job.track(pace=True): a {type(item).__name__} has no attributes to advance")
             if not any(item is known for known in self._session.tracked):
                 self._session.tracked.append(item)
+            if pace is not None:
+                self._session.paces[id(item)] = pace
+
+    def on_writer(self, callback: _Callback) -> _Callback:
+        """Calls `callback` once in the process that is the writer: at once, or when this one succeeds it."""
+        if not callable(callback):
+            raise Error(f"job.on_writer() takes a function without arguments, not {callback!r}")
+        self._session.on_writer(callback)
+        return callback
 
     def log(self, /, **numbers: SupportsFloat) -> None:
         """Reports numbers or one-element tensors. Several values of one name in one step count as their mean."""
@@ -197,7 +214,13 @@ class Job:
 
 
 def join(
-    model: torch.nn.Module, optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer], *, reseed: bool = True
+    model: torch.nn.Module,
+    optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer],
+    *,
+    reseed: bool = True,
+    adam_correction: bool = True,
+    weight_copies: list[str] | tuple[str, ...] | None = None,
+    keep_zeros: bool = True,
 ) -> Job:
     """Joins the job that this script was started for. Started alone, the script trains alone.
 
@@ -209,7 +232,7 @@ def join(
         isinstance(layer, DistributedDataParallel) or is_fsdp(layer) for layer in model.modules()
     )
     session = connect(wrapped)
-    session.adopt(model, _optimizers(model, optimizer), reseed)
+    session.adopt(model, _optimizers(model, optimizer), Overrides(reseed, adam_correction, weight_copies, keep_zeros))
     return Job(session)
 
 

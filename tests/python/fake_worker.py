@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 import torch
 
 from gossipgrad import Job
+from gossipgrad._base.overrides import Overrides
 from gossipgrad._protocol.link import SocketLink
 from gossipgrad._session.session import Session
 
@@ -47,11 +48,11 @@ class Worker:
     runs before that answer.
     """
 
-    def __init__(self, rank=0, size=1, sync="none", group=None, on=None, start=(0, 0), view=0, version=3):
+    def __init__(self, rank=0, size=1, sync="none", group=None, on=None, start=(0, 0), view=0, version=3, mix_steps=0):
         self.rank, self.size, self.sync, self.group, self.view = rank, size, sync, group, view
         self.on = on or {}
         self.epoch, self.step = start
-        self.version = version
+        self.version, self.mix_steps = version, mix_steps
         self.requests, self.unread = [], []
         self.deal = False
         self.update_answer = "ok"
@@ -72,10 +73,10 @@ class Worker:
         if self.failure:
             raise self.failure
 
-    def join(self, model, optimizer):
+    def join(self, model, optimizer, **overrides):
         optimizers = optimizer if isinstance(optimizer, list) else [optimizer]
         session = Session(SocketLink(self.script_socket))
-        session.adopt(model, optimizers)
+        session.adopt(model, optimizers, Overrides(**overrides))
         return Job(session)
 
     def ops(self, op):
@@ -252,7 +253,7 @@ class Worker:
         if self.sync == "none":
             self._mix(self.weights)
         keys, blob = {"steps_per_epoch": self.per_epoch, "total_steps": self.total}, b""
-        keys["batch_size"] = self.plan.get("batch_size", 1)
+        keys.update(batch_size=self.plan.get("batch_size", 1), mix_steps=self.mix_steps)
         if self.unread and self.deal:
             count = -(-len(self.unread) // self.size) * self.size
             mine = (self.unread * self.size)[self.rank : count : self.size]

@@ -8,6 +8,7 @@ import torch
 from safetensors.torch import load_file
 
 from gossipgrad._base import files, safetensors, staging
+from gossipgrad._base.overrides import Overrides
 from gossipgrad._exchange.codec import Codec
 from gossipgrad._protocol.group import Group
 from gossipgrad._replica.model import Model
@@ -15,9 +16,9 @@ from gossipgrad._replica.replica import Replica
 
 
 class Side:
-    def __init__(self, values, encoding, rank=0):
+    def __init__(self, values, encoding, rank=0, **overrides):
         model = torch.nn.ParameterList([values.clone()])
-        replica = Replica(Model(model, [torch.optim.SGD(model.parameters())], Group()))
+        replica = Replica(Model(model, [torch.optim.SGD(model.parameters())], Group(), Overrides(**overrides)))
         replica.share(mmap.mmap(-1, 4 * values.numel()), [0], [])
         self.weight, self.codec = model[0].detach(), Codec(replica, [(0, values.numel())], encoding, 1, rank)
 
@@ -76,14 +77,15 @@ def test_an_answer_keeps_the_sum_of_both_sides():
     assert (asking.weight - answering.weight).abs().max() < 0.15
 
 
-def test_pruned_weights_come_to_rest():
-    sides = [Side(torch.randn(8, 8), "fp32", rank) for rank in range(2)]
+@pytest.mark.parametrize("keep_zeros", [True, False])
+def test_pruned_weights_come_to_rest(keep_zeros):
+    sides = [Side(torch.randn(8, 8), "fp32", rank, keep_zeros=keep_zeros) for rank in range(2)]
     for draw in range(10):
         messages = [side.encode(draw) for side in sides]
         for rank, side in enumerate(sides):
             side.weight[0] = 0
             side.codec.mix(0, messages[1 - rank], messages[rank])
-    assert not sides[0].weight[0].any() and sides[0].weight[1].all()
+    assert sides[0].weight[0].any() != keep_zeros and sides[0].weight[1].all()
 
 
 def test_a_file_in_pieces_is_the_same_file(tmp_path, monkeypatch):

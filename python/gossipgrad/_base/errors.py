@@ -27,3 +27,8 @@ def warn(message: str) -> None:
 def require_count(name: str, value: object, least: int = 1) -> None:
     if isinstance(value, bool) or not isinstance(value, int) or value < least:
         raise Error(f"{name} must be an int of at least {least}, not {value!r}")
+
+
+def require_flag(name: str, value: object, optional: bool = False) -> None:
+    if not (isinstance(value, bool) or (optional and value is None)):
+        raise Error(f"{name} must be {'None, ' * optional}True or False, not {value!r}")

@@ -3,17 +3,17 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 from typing import Any
 
-from .._base.errors import Error, require_count
+from .._base.errors import Error, require_count, require_flag
 
 _DEFAULT_ROUNDS = 10  # of a job whose length is given in steps
 
 
 @dataclass(frozen=True)
 class Length:
-    """The arguments of job.loader() that say how long steps, rounds and the job are."""
+    """The arguments of job.loader() that say how long steps, loops, rounds and the job are."""
 
     epochs: int | None
     steps: int | None
@@ -22,11 +22,14 @@ class Length:
     accumulate: int
     global_batch: int | None
     width: int = 1  # the processes of a worker that steps are planned for
+    prefetched: int | None = 0
+    cap_at_len: bool | None = None
 
     def __post_init__(self) -> None:
-        for field in fields(self):
-            if getattr(self, field.name) is not None or field.name in ("batch_size", "accumulate"):
-                require_count(field.name, getattr(self, field.name))
+        for name in ("epochs", "steps", "round_steps", "batch_size", "accumulate", "global_batch", "prefetched"):
+            if getattr(self, name) is not None or name in ("batch_size", "accumulate"):
+                require_count(name, getattr(self, name), least=int(name != "prefetched"))
+        require_flag("cap_at_len", self.cap_at_len, optional=True)
         if self.epochs and self.steps:
             raise Error("job.loader() takes epochs= or steps=, not both")
         if self.global_batch and self.accumulate > 1:

@@ -93,8 +93,10 @@ class Loader:
             raise TypeError("a stream without a length gives a loader without one")
         self._session.asked_length = True
         length = self._length_of(self._loop) if self._loop else self._next_length()
-        if not is_progress_bar(sys._getframe(1)):  # which can overrun, while a cut may cost a further loop
-            self._promised = length
+        caps = self._length.cap_at_len
+        # A progress bar can overrun, while a cut may cost a further loop.
+        if caps is not None or not is_progress_bar(sys._getframe(1)):
+            self._promised = None if caps is False else length
             self._told.add(length)
         return length
 
@@ -196,8 +198,7 @@ class Loader:
 
     def _batches(self, loop: _Loop) -> Iterator[Any]:
         if self._lookahead is None:
-            reader = None if self._shard.whole_steps else sys._getframe()
-            self._lookahead = Lookahead(self._session.state.replica.model, reader, self._after_update)
+            self._lookahead = Lookahead(self._session.state.replica.model, self._length.prefetched, self._after_update)
         self._lookahead.begin_loop()
         while self._loop is loop:
             if loop.taken:
@@ -327,5 +328,5 @@ class Loader:
             self._session.warn(
                 "the script trains after its loop over the loader has ended, as with list(loader) or a prefetcher of "
                 "over 8 batches. Those steps are not mixed, and a lost worker's samples are not read again. Train "
-                "inside the loop, and pass num_workers= to read ahead"
+                "inside the loop and pass num_workers= to read ahead, or give the prefetcher's depth as prefetched="
             )

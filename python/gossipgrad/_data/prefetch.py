@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import inspect
 import itertools
+import sys
 import threading
 from collections.abc import Callable
 from types import FrameType
@@ -15,6 +16,7 @@ import torch
 from .._base.errors import Error
 from .._replica.model import Model
 
+_uncompiled: Any = torch.compiler.disable
 _MAX_DEPTH = 8  # a script that takes more batches without training skips them
 
 
@@ -34,37 +36,35 @@ class Lookahead:
     depth: the batches that the wrapper has taken beyond the one in training.
     """
 
-    def __init__(self, model: Model, reader: FrameType | None, after_update: Callable[[], None]) -> None:
-        """Call when `reader` takes the job's first batch."""
-        self.depth = 0
-        self._optimizer, self._after_update = model.optimizers[-1], after_update
-        self._learns, self._thread = _is_wrapper(reader), threading.current_thread()
+    def __init__(self, model: Model, depth: int | None, after_update: Callable[[], None]) -> None:
+        """Call when the script takes the job's first batch. Without a `depth`, its first reads tell."""
+        self.depth, self._optimizer, self._after_update = depth or 0, model.optimizers[-1], after_update
+        self._learns, self._thread = depth is None and _is_wrapper(sys._getframe()), threading.current_thread()
         self._hooks: list[Any] = []
         self._between_loops: Any = None  # a hook
-        compiler: Any = torch.compiler
         if self._learns:
             weights: list[Any] = [weight for weight in model.weights.values() if weight.requires_grad]
             self._hooks = [weight.register_post_accumulate_grad_hook(self._on_training) for weight in weights]
-            self._hooks.append(self._optimizer.register_step_pre_hook(compiler.disable(self._on_training)))
+            self._hooks.append(self._optimizer.register_step_pre_hook(_uncompiled(self._on_training)))
+        elif self.depth:
+            self._optimizer.register_step_post_hook(_uncompiled(lambda *_: self._after_update()))
         if self._thread is not threading.main_thread():
-            self._optimizer.register_step_pre_hook(compiler.disable(self._require_thread))
+            self._optimizer.register_step_pre_hook(_uncompiled(self._require_thread))
 
     def note_read(self) -> None:
         """Call before each later batch."""
         if self._learns and not self.depth:
-            compiler: Any = torch.compiler
-            self._optimizer.register_step_post_hook(compiler.disable(lambda *_: self._after_update()))
+            self._optimizer.register_step_post_hook(_uncompiled(lambda *_: self._after_update()))
         self.depth += self._learns
-        if self.depth > _MAX_DEPTH:
+        if self._learns and self.depth > _MAX_DEPTH:
             self.depth, self._learns = 0, False
         while self._hooks and not self._learns:
             self._hooks.pop().remove()
 
     def end_loop(self, on_training: Callable[[], None]) -> None:
         """Watches for a wrapper that holds too many batches to be followed. One update may end an accumulation."""
-        compiler: Any = torch.compiler
         updates = itertools.count()
-        hook = compiler.disable(lambda *_: on_training() if next(updates) else None)
+        hook = _uncompiled(lambda *_: on_training() if next(updates) else None)
         self._between_loops = self._optimizer.register_step_pre_hook(hook)
 
     def begin_loop(self) -> None:

@@ -149,7 +149,7 @@ class Codec:
             if inspects:
                 self._distances.append(torch.linalg.vector_norm(a))
                 # A weight that the script prunes after each step would pass its last difference to and fro for ever.
-                if _may_be_pruned(targets[0]):
+                if self._replica.model.overrides.keep_zeros and _may_be_pruned(targets[0]):
                     a.masked_fill_((targets[0] == 0) & (b != 0), 0)
             self._add(piece, targets, a, 0.5)
 

@@ -101,9 +101,10 @@ class OwnSchedule(Paced):
     One that sums up or collects values is a meter, and is left alone.
     """
 
-    def __init__(self, schedule: Any, optimizer: torch.optim.Optimizer) -> None:
+    def __init__(self, schedule: Any, optimizer: torch.optim.Optimizer, declared: bool) -> None:
+        """`declared`: the script has said that it is a schedule."""
         super().__init__(schedule, optimizer)
-        self._is_meter = False
+        self._declared, self._is_meter = declared, False
         self._sizes: dict[str, float] = {}  # before the step
         self._gains: dict[str, float] = {}  # the first of each counter
 
@@ -125,7 +126,7 @@ class OwnSchedule(Paced):
         settings = [value for group in self.optimizer.param_groups for value in group.values() if type(value) is float]
         for key, value in self._measure().items():
             gain = value - self._sizes.get(key, value)
-            if gain > 0 and self._sizes[key] and value not in settings:
+            if gain > 0 and self._sizes[key] and value not in settings and not self._declared:
                 self._is_meter |= key not in counters or self._gains.setdefault(key, gain) != gain
         super().end_step(disturbed)
 

@@ -8,15 +8,17 @@ import gc
 from collections import Counter
 from collections.abc import Callable, Sequence
 from types import ModuleType
-from typing import Any
+from typing import Any, Optional
 
 import torch
+from torch.optim import Optimizer
 from torch.optim.lr_scheduler import CosineAnnealingLR, LambdaLR, LRScheduler, OneCycleLR, ReduceLROnPlateau
 
 from .._base.errors import warn
 from .pacing import OwnSchedule, Paced, TorchSchedule, nested
 
 _SCHEDULED = ("lr", "momentum", "betas")  # what schedulers write into an optimizer's groups
+Paces = dict[int, Optional[bool]]  # the `pace` of job.track(), by the id of the object
 _HELD = (OneCycleLR, CosineAnnealingLR)
 _MAX_DRIFT = 0.02  # of the job's length
 _MIN_LED_STEPS = 5
@@ -26,13 +28,13 @@ def schedulers_in(item: object, depth: int = 3) -> list[Any]:
     """The item if it is a scheduler, or else those that it wraps."""
     if isinstance(item, (LRScheduler, ReduceLROnPlateau)):
         return [item]
-    if depth == 0 or isinstance(item, (torch.nn.Module, torch.optim.Optimizer, type)):
+    if depth == 0 or isinstance(item, (torch.nn.Module, Optimizer, type)):
         return []
     parts = item if isinstance(item, (list, tuple)) else (item if isinstance(item, dict) else _fields(item)).values()
     return list({id(found): found for part in parts for found in schedulers_in(part, depth - 1)}.values())
 
 
-def drives(scheduler: object, optimizer: torch.optim.Optimizer) -> bool:
+def drives(scheduler: object, optimizer: Optimizer) -> bool:
     """Also through a framework's wrapper of the optimizer."""
     return getattr(getattr(scheduler, "optimizer", None), "param_groups", None) is optimizer.param_groups
 
@@ -45,22 +47,22 @@ def _stretched(function: Callable[[int], float], ratio: float) -> Callable[[int]
     return lambda step: function(int(step * ratio))
 
 
-def own_schedule(item: object, optimizers: Sequence[torch.optim.Optimizer]) -> OwnSchedule | None:
-    """An object counts as a schedule if it holds an optimizer, and no model as a trainer would."""
+def own_schedule(item: object, optimizers: Sequence[Optimizer], pace: bool | None = None) -> OwnSchedule | None:
+    """Unless `pace` says so, an object is a schedule if it holds an optimizer, and no model as a trainer would."""
     fields = [part for f in _fields(item).values() for part in (f if isinstance(f, (list, tuple)) else [f])]
-    if schedulers_in(item) or any(isinstance(part, torch.nn.Module) for part in (item, *fields)):
-        return None
-    if isinstance(item, torch.optim.Optimizer):  # it counts updates, not the job's progress
-        return None
-    return next((OwnSchedule(item, each) for each in optimizers if any(field is each for field in fields)), None)
+    held = [each for each in optimizers if any(field is each for field in fields)]
+    # An optimizer counts updates, not the job's progress.
+    is_other = isinstance(item, Optimizer) or any(isinstance(part, torch.nn.Module) for part in (item, *fields))
+    is_schedule = bool(held) and not is_other if pace is None else pace
+    return OwnSchedule(item, (held or optimizers)[0], bool(pace)) if is_schedule and not schedulers_in(item) else None
 
 
-def learning_rates(optimizer: torch.optim.Optimizer) -> list[float]:
+def learning_rates(optimizer: Optimizer) -> list[float]:
     return [float(group.get("lr") or 0.0) for group in optimizer.param_groups]
 
 
 class Schedulers:
-    def __init__(self, optimizers: Sequence[torch.optim.Optimizer], objects: Sequence[object], planned: int) -> None:
+    def __init__(self, optimizers: Sequence[Optimizer], objects: Sequence[object], paces: Paces, planned: int) -> None:
         self._optimizers = optimizers
         self.planned = planned  # steps, for the size that the schedulers were made for
         self.taken = 0  # steps that they have seen, also on the workers that their state came from
@@ -71,9 +73,11 @@ class Schedulers:
         self._all: list[Any] | None = None
         self._steps_seen = 0
         self._held = False
-        inner = {id(part) for item in tracked for part in nested(item)}
-        self._own = [found for item in objects if (found := own_schedule(item, optimizers))]
-        outer = [item for item in tracked if id(item) not in inner and not isinstance(item, ReduceLROnPlateau)]
+        unpaced = [found for item in objects if paces.get(id(item)) is False for found in schedulers_in(item)]
+        self._unpaced = {id(part) for item in unpaced for part in (item, *nested(item))}
+        skipped = self._unpaced | {id(part) for item in tracked for part in nested(item)}
+        self._own = [found for item in objects if (found := own_schedule(item, optimizers, paces.get(id(item))))]
+        outer = [item for item in tracked if id(item) not in skipped and not isinstance(item, ReduceLROnPlateau)]
         self._watched: list[Paced] = [TorchSchedule(s, s.optimizer) for s in outer if isinstance(s, LRScheduler)]
         self._watched += self._own
         self._saved: list[dict[str, Any]] | None = None  # the groups before the last step
@@ -170,7 +174,7 @@ class Schedulers:
     def _groups(self) -> list[dict[str, Any]]:
         return [group for watched in self._watched for group in watched.optimizer.param_groups]
 
-    def _changes(self, optimizer: torch.optim.Optimizer) -> list[tuple[dict[str, Any], dict[str, Any]]]:
+    def _changes(self, optimizer: Optimizer) -> list[tuple[dict[str, Any], dict[str, Any]]]:
         """Its groups, each with its values before the last step."""
         own = set(map(id, optimizer.param_groups))
         return [(group, saved) for group, saved in zip(self._groups(), self._saved or ()) if id(group) in own]
@@ -192,7 +196,7 @@ class Schedulers:
             self._all = [item for item in found if getattr(item, "optimizer", None) in self._optimizers]
         for scheduler in self._all:
             last = scheduler.total_steps - 1 if isinstance(scheduler, OneCycleLR) else scheduler.T_max
-            if scheduler.last_epoch == last + 1:
+            if scheduler.last_epoch == last + 1 and id(scheduler) not in self._unpaced:
                 scheduler.last_epoch = last - 1
                 scheduler.step()
                 if not self._held:

@@ -58,7 +58,7 @@ class Edits:
 
     def note_zeros(self) -> None:
         """Call after the last step. A few zeros are chance."""
-        pieces = enumerate(self._pieces())
+        pieces = enumerate(self._pieces() if self._replica.model.overrides.keep_zeros else ())
         self._zeros = {i: piece == 0 for i, piece in pieces if piece.count_nonzero() < _MAX_KEPT * piece.numel()}
 
     def restore_zeros(self) -> None:

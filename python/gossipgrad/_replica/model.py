@@ -12,8 +12,10 @@ import torch
 
 from .._base import dtensor, files
 from .._base.errors import Error
+from .._base.overrides import Overrides
 from .._protocol.group import Group
 
+Optimizers = Sequence[torch.optim.Optimizer]
 _REFUSED = {
     "FullyShardedDataParallel": "use torch.distributed.fsdp.fully_shard() instead",
     "SyncBatchNorm": "it would wait for all workers in every layer. Use BatchNorm or GroupNorm",
@@ -29,11 +31,10 @@ def plain(name: str) -> str:
 class Model:
     """The model as it is when training begins."""
 
-    def __init__(self, module: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer], group: Group) -> None:
-        self.module, self.group = module, group
+    def __init__(self, module: torch.nn.Module, optimizers: Optimizers, group: Group, overrides: Overrides) -> None:
+        self.module, self.optimizers, self.group, self.overrides = module, optimizers, group, overrides
         self.is_sharded = any(map(dtensor.is_fsdp, module.modules()))
         self.reshard()
-        self.optimizers = optimizers
         for name, part in chain(module.named_modules(), module.named_parameters(), module.named_buffers()):
             dtensor.require_rows(name, part)
             for kind in type(part).__mro__:

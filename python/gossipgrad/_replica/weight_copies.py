@@ -30,10 +30,10 @@ class WeightCopies:
     """
 
     def __init__(self, model: Model) -> None:
-        self._model = model
+        self._model, self._named = model, model.overrides.weight_copies
         self._steps = self._changed_at = 0
         self._master_keys: dict[str, tuple[int, str]] = {}  # by weight
-        self.iterate_keys: set[tuple[int, str]] = set()
+        self.iterate_keys = {(index, key) for index in range(len(model.optimizers)) for key in self._named or ()}
         self._before: dict[str, torch.Tensor] = {}  # the weights that the iterates belong to
 
     def end_step(self) -> None:
@@ -43,7 +43,8 @@ class WeightCopies:
         if self._steps & (self._steps - 1) == 0:  # state may appear after some steps
             states = list(enumerate(optimizer.state for optimizer in self._model.optimizers))
             candidates = [(name, (i, key)) for name, w in weights.items() for i, s in states for key in s.get(w, ())]
-            self.iterate_keys |= {place for place in {place for _, place in candidates} if self._is_near(*place)}
+            if self._named is None:
+                self.iterate_keys |= {place for place in {place for _, place in candidates} if self._is_near(*place)}
         is_trusted = self._steps > self._changed_at + _TRUSTED_STEPS and self._steps % _TRUSTED_STEPS
         if next(iter(weights.values())).is_cpu or not is_trusted:  # a comparison waits for the device
             keys = {name: place for name, place in candidates if self._is_master(name, *place)}
@@ -75,14 +76,21 @@ class WeightCopies:
 
     def note_loaded(self, keys: list[tuple[int, str]]) -> None:
         """Weights and state were replaced together."""
-        self.iterate_keys, self._before = {(index, key) for index, key in keys}, {}
+        self.iterate_keys = {(index, key) for index, key in keys} if self._named is None else self.iterate_keys
+        self._before = {}
+
+    def absent(self) -> set[str]:
+        """The keys that the script has named, and that no optimizer's state has."""
+        states = (each.state.get(w, ()) for each in self._model.optimizers for w in self._model.weights.values())
+        return set(self._named or ()).difference(*states)
 
     def _value(self, name: str, index: int, key: str) -> Any:
         return self._model.optimizers[index].state.get(self._model.weights[name], {}).get(key)
 
     def _is_master(self, name: str, index: int, key: str) -> bool:
         weight, value = self._model.weights[name], self._value(name, index, key)
-        is_equal = _is_like(value, weight) and local(weight).equal(local(value).to(local(weight)))
+        may_be = (self._named is None or key in self._named) and _is_like(value, weight)
+        is_equal = may_be and local(weight).equal(local(value).to(local(weight)))
         return is_equal and (name in self._master_keys or bool(local(weight).any()))  # moments and biases begin as 0
 
     def _is_near(self, index: int, key: str) -> bool:

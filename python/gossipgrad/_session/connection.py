@@ -110,7 +110,7 @@ class _Ending:
         try:
             self._previous(kind, error, trace)
             if self.session is not None:
-                self.session.set_up.close()
+                self.session.old_files.end_set_up()
         finally:
             self._link.await_cause()
             self._serve_ending_worker()

@@ -1,25 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where a script reads its rank, which tells whether it would notice that it has succeeded rank 0."""
+"""Whether a script would notice that it has succeeded rank 0: by its reads of job.rank and job.is_writer."""
 
 from __future__ import annotations
 
+import dis
 import functools
-import linecache
-import re
+import gc
+import inspect
 import sys
 import traceback
-
-_READS_RANK = re.compile(r"[^#]*(\.is_writer|job\.rank)\b")
-
-
-@functools.cache
-def _places(file: str) -> set[tuple[str, int]]:
-    return {(file, number) for number, line in enumerate(linecache.getlines(file), 1) if _READS_RANK.match(line)}
+from collections.abc import Iterator
+from types import CodeType, FrameType, FunctionType
+from typing import Any
 
 
-class RankUses:
+def _script_frames() -> list[FrameType]:
+    frames = (frame for frame, _ in traceback.walk_stack(sys._getframe()))
+    return [frame for frame in frames if not frame.f_globals.get("__name__", "").startswith("gossipgrad.")]
+
+
+class RankReads:
     """Attributes:
-    early: the files and lines through which the script has read it before its loop.
+    early: the files and lines through which the script has read its rank before its loop.
     late: it has read it since.
     """
 
@@ -27,12 +29,46 @@ class RankUses:
         self.early: set[tuple[str, int]] = set()
         self.late = False
 
-    def note(self, in_set_up: bool) -> None:
-        self.late |= not in_set_up
-        for frame, line in traceback.walk_stack(sys._getframe()) if in_set_up else ():
-            if frame.f_globals.get("__package__") not in ("gossipgrad", __package__):
-                self.early.add((frame.f_code.co_filename, line))
+    def note(self, job: object, in_set_up: bool) -> None:
+        self._job, self.late = job, self.late or not in_set_up
+        if in_set_up:
+            self.early.update((frame.f_code.co_filename, frame.f_lineno) for frame in _script_frames())
 
-    def keeps_first_rank(self) -> bool:
-        """Not if its source has a read that is still to come: a needless restart would lose untracked variables."""
-        return not self.late and all(_places(file) <= self.early for file, _ in self.early)
+    @functools.cached_property
+    def to_come(self) -> bool:
+        """Whether the files that have read the rank can read it at a further place. Ask from inside the loop.
+
+        A read counts by the object that it is made on, so the names of variables do not matter.
+        """
+        files = {file for file, _ in self.early}
+        frames = [frame for frame in _script_frames() if frame.f_code.co_filename in files]
+        self._running = {frame.f_code: dict(frame.f_locals) for frame in frames}
+        self._held = [value for frame in frames for value in (*frame.f_globals.values(), *frame.f_locals.values())]
+        roots = [(item.__code__, item.__globals__) for item in gc.get_objects() if type(item) is FunctionType]
+        roots += [(frame.f_code, frame.f_globals) for frame in frames]
+        reads = {read for code, names in roots if code.co_filename in files for read in self._reads(code, names)}
+        self._running, self._held = {}, []
+        return not reads <= self.early
+
+    def _reads(self, code: CodeType, outer: dict[str, Any]) -> Iterator[tuple[str, int]]:
+        names = {name: value for name, value in outer.items() if name not in code.co_varnames + code.co_cellvars}
+        names.update(self._running.get(code, {}))
+        lines, line, variable, path = dict(dis.findlinestarts(code)), 0, "", list[str]()
+        for op in dis.get_instructions(code):
+            line = lines.get(op.offset) or line
+            if op.opname == "LOAD_ATTR":
+                path.append(op.argval)
+                # A parameter may be anything that the script holds. But layers and process groups have a `rank` too.
+                values = [names[variable]] if variable in names else [] if path == ["rank"] else self._held
+                if op.argval in ("rank", "is_writer") and self._ends_at_job(values, path):
+                    yield code.co_filename, line
+            elif op.opname != "EXTENDED_ARG":  # one instruction may load two variables
+                variable, path = op.argval[-1] if op.opname.count("FAST") == 2 else op.argval, []
+        yield from (read for inner in code.co_consts if type(inner) is CodeType for read in self._reads(inner, names))
+
+    def _ends_at_job(self, values: list[Any], path: list[str]) -> bool:
+        """Whether, from any of the values, that chain of attributes can only be the job's."""
+        for name in path[:-1]:
+            values = [inspect.getattr_static(value, name, None) for value in values]
+        owners = {id(value) for value in values if inspect.getattr_static(value, path[-1], None) is not None}
+        return owners == {id(self._job)}

@@ -14,6 +14,7 @@ import torch
 from .._base import safetensors
 from .._base.dtensor import reshard
 from .._base.errors import Error, warn
+from .._base.overrides import Overrides
 from .._base.seeds import Seeds, derive
 from .._exchange import codec
 from .._exchange.gradients import Gradients, refuse_sparse, scratch_floats
@@ -30,8 +31,8 @@ from .._state.resume_state import Stateful
 from .._state.script_state import State
 from . import adapter_hint
 from .call_handler import OPS, Calls
-from .old_files import over_old_files
-from .rank_reads import RankUses
+from .old_files import OldFiles
+from .rank_reads import RankReads
 from .restart import Replay
 
 _BEHIND = "the others had passed this step when the job changed its members or its tuning"
@@ -77,28 +78,30 @@ class Session:
         self._in_body = False  # the script has got a batch or the number of the present step
         self._last_of_step = True  # that batch is the step's last
         self._in_spare = self._drops_update = self._watches_optimizers = self._behind = False
-        self._rank_uses = RankUses()
+        self._rank_reads = RankReads()
         self.restart: Callable[[str], None] = lambda _: None  # returns if it cannot
         self._gradients: Gradients | None = None
         self._moments: list[SecondMoment] = []
         self.replay = Replay(hello)
-        self.set_up = contextlib.ExitStack()
+        self.old_files = OldFiles()
+        self._on_writer: list[Callable[[], object]] | None = None
+        self.paces: dict[int, bool | None] = {}
         if "restarted" in hello:
-            self.set_up.enter_context(over_old_files())
+            self.old_files.begin_set_up()
             self.warn(
                 f"rank 0 was lost, and the script of its successor {hello['restarted']}. It was started "
                 "again from the top as rank 0, with its model and tracked objects, and repeats its last step. Other "
-                "variables, such as a best score, start afresh. To avoid that, let the worker that finds "
-                "job.is_writer true open its logs then"
+                "variables, such as a best score, start afresh. To avoid that, set up logs and the like in "
+                "job.on_writer(callback)"
             )
 
-    def adopt(self, module: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer], reseed: bool = True) -> None:
+    def adopt(self, module: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer], overrides: Overrides) -> None:
         """Once, before open()."""
         if isinstance(inner := getattr(module, "_orig_mod", module), torch.nn.parallel.DistributedDataParallel):
             module = inner.module
         if self.group.size > 1 and self._hello["sync"] == "gradients":
             raise Error("a worker of several processes exchanges weights, not gradients: use gossip-grad or local-sgd")
-        self._module, self._optimizers, self._reseeds = module, optimizers, reseed
+        self._module, self._optimizers, self._overrides = module, optimizers, overrides
         reshard(module)
         self._unshared = self._broadcast(broadcast.tensors_of(module))
 
@@ -112,10 +115,18 @@ class Session:
     @property
     def promoted(self) -> bool:
         """This worker has succeeded rank 0, after the script had been told another rank for its set-up."""
-        return self.rank == 0 and self._hello["rank"] != 0 and bool(self._rank_uses.early)
+        return self.rank == 0 and self._hello["rank"] != 0 and bool(self._rank_reads.early) and self._on_writer is None
 
-    def ask_rank(self) -> int:
-        self._rank_uses.note(in_set_up=not self.clock.plan)
+    def on_writer(self, callback: Callable[[], object]) -> None:
+        self._on_writer = [*(self._on_writer or ()), callback]
+        self._tell_writer()
+
+    def _tell_writer(self) -> None:
+        while self._on_writer and self.rank == self.group.rank == 0:
+            self._on_writer.pop(0)()
+
+    def ask_rank(self, job: object) -> int:
+        self._rank_reads.note(job, in_set_up=not self.clock.plan)
         return self.rank
 
     def seed(self) -> int:
@@ -132,9 +143,9 @@ class Session:
 
     def open(self, plan: dict[str, Any], steps: int, per_epoch: int, start: int, gaps: bool = False) -> None:
         """`steps` and `per_epoch` are the planned ones. `start` counts epochs if there is a `per_epoch`, else steps."""
-        self.set_up.close()
+        self.old_files.end_set_up()
         adapter_hint.stop()
-        model = Model(self._module, self._optimizers, self.group)
+        model = Model(self._module, self._optimizers, self.group, self._overrides)
         # The script may have loaded something since join(). The worker hands over the trained weights.
         tensors = {name: t for name, t in broadcast.tensors_of(self._module).items() if name not in model.weights}
         self._unshared |= self._broadcast(tensors)
@@ -143,7 +154,7 @@ class Session:
         members = (self._meets() and self._gathers.plain(own)) or [own]
         self._seeded_by_rank = len({seed for seed, _ in members}) == self.size and self.group.size == 1
         self.clock.open(plan, steps, per_epoch)
-        self.state = state = State(model, self.tracked, self.clock, self._hello, self._unshared)
+        self.state = state = State(model, self.tracked, self.paces, self.clock, self._hello, self._unshared)
         self.calls = Calls(state, self.rank, self.warn)
         seed, start = members[0]
         state.order_seed = seed if self.order_seed is None else self.order_seed
@@ -226,6 +237,8 @@ class Session:
             if self.clock.in_rounds:
                 self.clock.end_round(answer.keys["epoch"])
                 self._gathers.end_round(answer.keys["epoch"])
+        self.old_files.continue_logs()
+        self._tell_writer()
         return answer
 
     def note_trained(self) -> None:
@@ -247,6 +260,7 @@ class Session:
                     broadcast.broadcast(broadcast.tensors_of(self._module), self.rank, self._gathers.plain)
             self.closed &= not called  # the script may have edited its model again
             self.close()
+            self._tell_writer()
 
     def close(self) -> None:
         """After the last step. The worker saves the last checkpoint now; nobody waits for another."""
@@ -321,10 +335,10 @@ class Session:
 
     def gather(self, value: Any, method: str) -> list[Any]:
         if self.clock.between_rounds and not self.done:
-            return self._gathers.between_rounds(value, first_only=method == "agree")
-        values = self._gathers.plain(value)
-        if values is None:
+            values: list[Any] | None = self._gathers.between_rounds(value, first_only=method == "agree")
+        elif (values := self._gathers.plain(value)) is None:
             self.warn(f"job.{method}() has only this worker's own value: {self._why_alone}")
+        self._tell_writer()
         return values or [value]
 
     def _gather(self, file: bytearray) -> list[Any] | None:
@@ -401,7 +415,7 @@ class Session:
         answer = self._request(op, answers, self._gathers.settled(), logged=logged, due=due, **keys)
         state.replica.adopt()
         self._set_members(answer.keys["rank"], answer.keys["size"])
-        if op == "next" and self.promoted and self._rank_uses.keeps_first_rank():
+        if op == "next" and self.promoted and not (self._rank_reads.late or self._rank_reads.to_come):
             self.restart("reads its rank only before its loop")
         if answer.keys["op"] == "done":
             self._end_training()
@@ -423,11 +437,13 @@ class Session:
         self._match_workers(1)
         if not self._alone:
             self.state.edits.mark_final()
-        if self.promoted and not self._rank_uses.late:
+        if self.promoted and not self._rank_reads.late:
             self.warn(
                 "rank 0 was lost, and the script has asked for its rank only before the loop. Whatever it left to "
                 "rank 0 then, such as logging or saving, has not run since. Test job.is_writer each time instead"
             )
+        for key in sorted(self.state.replica.copies.absent()):
+            self.warn(f"weight_copies names {key!r}, but no optimizer has had that key in its state")
         self.calls.detach()
         if self._warnings or self.logged.held:
             self.send_logged()
@@ -447,7 +463,7 @@ class Session:
         fresh = not state.inherited and not self._hello.get("joins") and (keys["step"] == 0 or self.size > 1)
         if (
             not state.begun
-            and self._reseeds
+            and self._overrides.reseed
             and (self.size * self.group.size > 1 or not fresh or self._hello.get("use_seed"))
         ):
             view = self._hello.get("view", 0) if fresh else keys["view"]
@@ -458,7 +474,7 @@ class Session:
 
     def _match_workers(self, workers: float) -> None:
         for moment in self._moments:
-            moment.workers = workers
+            moment.workers = workers if self._overrides.adam_correction else 1
 
     def _before_optimizer(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         has_closure = any(map(callable, [*args[1:], kwargs.get("closure")]))

@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
 from itertools import chain
 from typing import Any
 
@@ -14,7 +13,7 @@ from .._base import files, safetensors
 from .._base.dtensor import gathered, is_sharded
 from .._base.errors import Warn
 from .._base.fingerprint import fingerprint
-from .._optim.schedulers import Schedulers
+from .._optim.schedulers import Paces, Schedulers
 from .._replica.buffers_and_frozen import Unmixed
 from .._replica.final_model import Edits
 from .._replica.model import Model, plain
@@ -40,7 +39,7 @@ class State:
     tracked: Tracked
 
     def __init__(
-        self, model: Model, objects: list[Stateful], clock: Clock, hello: dict[str, Any], unshared: Iterable[str]
+        self, model: Model, objects: list[Stateful], paces: Paces, clock: Clock, hello: Any, unshared: set[str]
     ) -> None:
         self._model, self._objects, self._clock, self._hello = model, objects, clock, hello
         # Where the replicas stay equal, running statistics are rank 0's, as under DDP.
@@ -49,7 +48,7 @@ class State:
         self.edits = Edits(self.replica)
         self.unmixed = Unmixed(model, mixes_statistics, unshared)
         self.extras = Extras(model, objects, self.unmixed, is_first=hello["rank"] == 0)
-        self.schedulers = Schedulers(model.optimizers, objects, clock.planned)
+        self.schedulers = Schedulers(model.optimizers, objects, paces, clock.planned)
         self.epoch = self.order_seed = 0
         self.readers = 1  # the lanes of a stream
         self.begun = self.inherited = self.final = False

@@ -16,7 +16,8 @@ from torch.utils.data import DataLoader
 
 from .._adapter.feed import Feed, Opaque
 from .._base.device import is_on_first_workers_gpu
-from .._base.errors import Error, require_count
+from .._base.errors import Error, require_count, require_flag
+from .._base.overrides import Overrides
 from .._data.loader import COUNTS_EPOCHS
 from .._session.connection import connect
 from .._session.session import Session
@@ -24,9 +25,11 @@ from .._session.session import Session
 __all__ = ["prepare"]
 
 
-def prepare(accelerator: Any, *objects: Any, epochs: int) -> tuple[Any, ...]:
+def prepare(accelerator: Any, *objects: Any, epochs: int, pace: bool | None = None, **options: Any) -> tuple[Any, ...]:
     """Takes the place of accelerator.prepare(). The first DataLoader has the training data, for so many `epochs`."""
     require_count("epochs", epochs)
+    require_flag("pace", pace, optional=True)
+    overrides = Overrides(**options)
     kinds: Any = (torch.nn.Module, torch.optim.Optimizer, DataLoader, (LRScheduler, ReduceLROnPlateau))
     models, optimizers, loaders, schedulers = ([each for each in objects if isinstance(each, kind)] for kind in kinds)
     if not (models and optimizers and loaders):
@@ -46,9 +49,10 @@ def prepare(accelerator: Any, *objects: Any, epochs: int) -> tuple[Any, ...]:
         paced = accelerator.step_scheduler_with_optimizer and not isinstance(scheduler, ReduceLROnPlateau)
         ours[id(scheduler)] = _Scheduler(accelerator, session, feed, scheduler) if paced else scheduler
         session.tracked.append(_state_of(scheduler) if paced else scheduler)
+        session.paces[id(scheduler)] = pace
         accelerator.register_for_checkpointing(scheduler)
     theirs = iter(accelerator.prepare(*(each for each in objects if id(each) not in ours)))
-    session.adopt(models[0] if len(models) == 1 else torch.nn.ModuleList(models), optimizers)
+    session.adopt(models[0] if len(models) == 1 else torch.nn.ModuleList(models), optimizers, overrides)
     session.tracked += filter(None, [accelerator.scaler])
     accelerator.gossipgrad = session
     accelerator.__class__ = type(type(accelerator).__name__, (_Replica, type(accelerator)), {})

@@ -18,7 +18,8 @@ import torch
 
 from .._base import safetensors
 from .._base.device import select_device
-from .._base.errors import Error
+from .._base.errors import Error, require_flag
+from .._base.overrides import Overrides
 from .._session.connection import connect, runs_alone
 from .._session.session import Session
 from ._fit_loop import Fit, pl
@@ -26,11 +27,13 @@ from ._fit_loop import Fit, pl
 __all__ = ["Strategy"]
 
 
-def Strategy(inner: Any = None) -> Any:
+def Strategy(inner: Any = None, *, pace: bool | None = None, **options: Any) -> Any:
     """Returns a strategy for Trainer(strategy=). A script that runs alone gets `inner`, or Lightning's own choice.
 
     `inner` serves the processes of one worker: a DDPStrategy, which is the default, or a ModelParallelStrategy.
     """
+    require_flag("pace", pace, optional=True)
+    overrides = Overrides(**options)
     if runs_alone():
         return inner or "auto"
     strategies, processes = pl.strategies, int(os.environ.get("LOCAL_WORLD_SIZE") or 1)
@@ -46,7 +49,7 @@ def Strategy(inner: Any = None) -> Any:
         inner.parallel_devices = [device if device.type == "cpu" else torch.device("cuda", i) for i in range(processes)]
         environments = importlib.import_module(".plugins.environments", pl.__name__)
         inner.cluster_environment = environments.TorchElasticEnvironment()  # also under Slurm
-    inner.__class__ = type("GossipGradStrategy", (_Replica, type(inner)), {})
+    inner.__class__ = type("GossipGradStrategy", (_Replica, type(inner)), {"_options": (overrides, pace)})
     return inner
 
 
@@ -66,6 +69,7 @@ class _Replica(abc.ABC):  # Python changes a class only for one with the same fi
     lightning_module: Any
     _session: Session | None = None
     _fit: Fit | None = None
+    _options: tuple[Overrides, bool | None]
 
     @property
     def _base(self) -> Any:
@@ -90,7 +94,7 @@ class _Replica(abc.ABC):  # Python changes a class only for one with the same fi
     def setup_optimizers(self, trainer: Any) -> None:
         if self._session is None or self._fit is not None:
             raise Error("a job is one call of fit(), without Tuner: start a job for each")
-        self._fit = Fit(trainer, self._session)
+        self._fit = Fit(trainer, self._session, *self._options)
         self._fit.plan()  # before configure_optimizers() asks for estimated_stepping_batches
         self._base.setup_optimizers(trainer)
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from .._adapter.feed import Feed, Opaque
 from .._base.errors import Error
+from .._base.overrides import Overrides
 from .._session.session import Session
 
 _NAMES = ("lightning", "pytorch_lightning")  # of one library, whose classes do not mix
@@ -50,7 +51,8 @@ class _Batches:
 class Fit(Callback):
     """The first callback."""
 
-    def __init__(self, trainer: Any, session: Session) -> None:
+    def __init__(self, trainer: Any, session: Session, overrides: Overrides, pace: bool | None) -> None:
+        self._overrides, self._pace = overrides, pace
         self._trainer, self._session, self._loop = trainer, session, trainer.fit_loop.epoch_loop
         self.plans, self._log_every = False, trainer.log_every_n_steps or _ENDLESS
         self._step = self._batch = 0
@@ -95,7 +97,8 @@ class Fit(Callback):
         session, feed = self._session, self._feed
         if session.group.size > 1 and threading.current_thread() is threading.main_thread():
             signal.signal(signal.SIGTERM, self._on_sigterm)
-        session.adopt(module, trainer.optimizers)
+        session.adopt(module, trainer.optimizers, self._overrides)
+        session.paces.update({id(each.scheduler): self._pace for each in trainer.lr_scheduler_configs})
         tracked = [
             *(each.scheduler for each in trainer.lr_scheduler_configs),
             getattr(trainer.precision_plugin, "scaler", None),

@@ -15,7 +15,8 @@ import transformers
 from transformers import DefaultFlowCallback
 
 from .._adapter.feed import Feed
-from .._base.errors import Error
+from .._base.errors import Error, require_flag
+from .._base.overrides import Overrides
 from .._session.connection import connect, runs_alone
 from .._session.session import Session
 from ._callbacks import Flow, Gate
@@ -27,21 +28,23 @@ _ENDLESS = 2**40  # steps of an epoch, as far as the Trainer knows: the job ends
 _GENERATING = {"GRPOTrainer", "RLOOTrainer", "PPOTrainer"}
 
 
-def prepare(trainer: _Trainer) -> _Trainer:
+def prepare(trainer: _Trainer, *, pace: bool | None = None, **options: Any) -> _Trainer:
     """Changes `trainer` in place, and returns it. A script that runs alone keeps it as it is.
 
     The job then shares out the training data, each evaluation sees the workers' mean model, and only rank 0 logs and
     saves. Settings that a job cannot serve, such as `deepspeed` and `resume_from_checkpoint`, raise gossipgrad.Error.
     """
+    require_flag("pace", pace, optional=True)
+    overrides = Overrides(**options)
     own: Any = trainer
     if not isinstance(own, transformers.Trainer):
         raise Error(f"gossipgrad.transformers.prepare() takes a transformers.Trainer, not a {type(trainer).__name__}")
     if not hasattr(own, "gossipgrad") and not runs_alone():
-        _adapt(own)
+        _adapt(own, overrides, pace)
     return trainer
 
 
-def _adapt(trainer: Any) -> None:
+def _adapt(trainer: Any, overrides: Overrides, pace: bool | None) -> None:
     session, args = connect(wrapped=True), trainer.args
     refused = {
         "deepspeed": args.deepspeed,
@@ -56,7 +59,7 @@ def _adapt(trainer: Any) -> None:
         raise Error(f"this Trainer would use DataParallel on {args.n_gpu} GPUs: pass --processes, the GPUs of a worker")
     if len(inspect.signature(trainer.set_initial_training_values).parameters) != 2:
         raise Error(f"transformers {transformers.__version__} is too old: run `pip install 'gossipgrad[transformers]'`")
-    trainer.gossipgrad = Flow(trainer, session)
+    trainer.gossipgrad = Flow(trainer, session, overrides, pace)
     trainer.__class__ = type(type(trainer).__name__, (_Replica, type(trainer)), {})
     trainer.state.is_world_process_zero = trainer.is_world_process_zero()
     session.order_seed = args.data_seed

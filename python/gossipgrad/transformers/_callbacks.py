@@ -13,6 +13,7 @@ from transformers.trainer_callback import ExportableState
 from transformers.trainer_utils import SaveStrategy
 
 from .._adapter.feed import Feed, Opaque
+from .._base.overrides import Overrides
 from .._session.session import Session
 
 if TYPE_CHECKING:
@@ -29,8 +30,8 @@ class Flow(TrainerCallback):
 
     feed: Feed  # set when train() knows its data
 
-    def __init__(self, trainer: Any, session: Session) -> None:
-        self._trainer, self.session = trainer, session
+    def __init__(self, trainer: Any, session: Session, overrides: Overrides, pace: bool | None) -> None:
+        self._trainer, self.session, self._overrides, self._pace = trainer, session, overrides, pace
         self._saving = trainer.args.save_strategy
         self._step = self._batch = 0
         self._save_is_due = False
@@ -40,7 +41,8 @@ class Flow(TrainerCallback):
 
     def on_train_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         trainer, session = self._trainer, self.session
-        session.adopt(trainer.model, [getattr(trainer.optimizer, "optimizer", trainer.optimizer)])
+        session.adopt(trainer.model, [getattr(trainer.optimizer, "optimizer", trainer.optimizer)], self._overrides)
+        session.paces[id(trainer.lr_scheduler)] = self._pace
         tracked = (trainer.lr_scheduler, trainer.accelerator.scaler)
         session.tracked += [Opaque(self._records, self._load_records), *filter(None, tracked)]
         self._saving, self._per_epoch = args.save_strategy, self.feed.epoch_steps or state.max_steps
