@@ -86,6 +86,7 @@ nav:
       - Report a vulnerability: repository/SECURITY.md
   - Reference:
       - python.md
+      - guesses.md
       - job-file.md
       - ggctl.md
       - environment.md
