@@ -36,17 +36,18 @@ class Job:
     @property
     def rank(self) -> int:
         """This worker's number, from 0, equal in all its processes. It changes when workers come and go."""
-        return self._session.ask_rank(self)
+        self._session.succession.reads.note(self, in_set_up=not self._session.clock.plan)
+        return self._session.worker.rank
 
     @property
     def is_writer(self) -> bool:
         """True in one process, which logs and saves. If its worker is lost, it becomes true on another."""
-        return self._session.ask_rank(self) == 0 and self._session.group.rank == 0
+        return self.rank == 0 and self._session.worker.group.rank == 0
 
     @property
     def size(self) -> int:
         """The present number of workers."""
-        return self._session.size
+        return self._session.worker.size
 
     @property
     def local_rank(self) -> int:
@@ -104,7 +105,7 @@ class Job:
         """
         if self._loader is not None or self._session.clock.plan:
             raise Error(_ONE_LOOP)
-        sizes = (batch_size, accumulate, global_batch, self._session.width)
+        sizes = (batch_size, accumulate, global_batch, self._session.worker.width)
         length = Length(epochs, steps, round_steps, *sizes, prefetched, cap_at_len)
         if global_batch and dataloader_kwargs.get("batch_sampler") is not None:
             raise Error("the batches of a batch_sampler= have no fixed size: use accumulate= in place of global_batch=")
@@ -162,7 +163,7 @@ class Job:
 
     def gather(self, value: _Value) -> list[_Value]:
         """Returns the values of all workers by rank: numbers, strings, small tensors, or plain containers of them."""
-        return self._session.gather(value, "gather")
+        return self._session.gather(value)
 
     def agree(self, value: _Value) -> _Value:
         """Returns the writer's value on all workers, so that they decide alike. All must call it, as for gather()."""
@@ -179,16 +180,16 @@ class Job:
                 raise Error(f"job.track(): a {type(item).__name__} has no state_dict() and load_state_dict()")
             if pace and not hasattr(item, "__dict__"):
                 raise Error(f"job.track(pace=True): a {type(item).__name__} has no attributes to advance")
-            if not any(item is known for known in self._session.tracked):
-                self._session.tracked.append(item)
+            if not any(item is known for known in self._session.script.tracked):
+                self._session.script.tracked.append(item)
             if pace is not None:
-                self._session.paces[id(item)] = pace
+                self._session.script.paces[id(item)] = pace
 
     def on_writer(self, callback: _Callback) -> _Callback:
         """Calls `callback` once in the process that is the writer: at once, or when this one succeeds it."""
         if not callable(callback):
             raise Error(f"job.on_writer() takes a function without arguments, not {callback!r}")
-        self._session.on_writer(callback)
+        self._session.succession.on_writer(callback)
         return callback
 
     def log(self, /, **numbers: SupportsFloat) -> None:

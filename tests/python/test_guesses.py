@@ -76,7 +76,7 @@ def test_a_restart_depends_on_what_the_script_reads_and_not_on_its_names(case, n
     source, causes = textwrap.dedent({**KEEPS_ITS_RANK, **READS_IT_AGAIN}[case]).replace("JOB", name), []
     with successor() as worker:
         variables = {name: join(worker)[0]}
-        variables[name]._session.restart = causes.append
+        variables[name]._session.succession.restart = causes.append
         code = compile(source, f"{case} {name}.py", "exec")
         with ThreadPoolExecutor(1) as pool:  # so that the script is the only one on its stack
             pool.submit(exec, code, variables).result()

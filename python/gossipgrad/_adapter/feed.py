@@ -63,19 +63,22 @@ class Feed:
     """Attributes:
     batches: of the step that has begun; none between rounds, and at the end.
     per_step: their number.
+    replicas: the workers that steps are planned for.
     epoch_steps: of one pass over the data, as under DDP; 0 for a stream without a length.
     """
 
     def __init__(self, session: Session, loader: Any, accumulate: int) -> None:
-        self._session, self._accumulate = session, accumulate
+        self._session, self._accumulate, worker = session, accumulate, session.worker
+        self.replicas, self._processes = worker.replicas, worker.replicas * worker.width
         self._shard, self._batch_size = shard_of(session, loader)
         self._shard.whole_steps = True  # a framework counts batches to find a step's end
         self._dataset = loader.dataset
-        self._all = session.replicas * session.width * self._batch_size  # positions of one batch in each process
-        self.global_batch, self.per_step = self._all * accumulate, -(-session.width * accumulate // session.group.size)
+        self._all = self._processes * self._batch_size  # positions of one batch in each process
+        self.global_batch, self.per_step = self._all * accumulate, -(-worker.width * accumulate // worker.group.size)
         if loader.drop_last and self._all <= self._shard.samples < ENDLESS:
             self._shard.samples -= self._shard.samples % self._all
         self.batches: list[Any] = []
+        self._is_left = False
 
     @property
     def epoch_batches(self) -> int:
@@ -91,16 +94,42 @@ class Feed:
         clock = self._session.clock
         return clock.step * self._planned // clock.planned
 
+    @property
+    def epoch(self) -> int:
+        return self._session.state.epoch
+
+    def scheduler_goal(self, taken: int) -> int:
+        """For a scheduler that takes one step for each process of the job, and has `taken` so many."""
+        self._session.clock.consulted = True
+        return taken + self._processes if self._session.clock.between_rounds else (self.step + 1) * self._processes
+
+    def leave(self) -> None:
+        """Call when the script breaks out of its loop. If that is in the last step, what it saves must be the mean."""
+        if self._session.clock.in_last_step:
+            self.advance()
+        self._is_left = bool(self.batches)
+
+    def finish_if_left(self) -> None:
+        if not self._is_left:
+            return
+        if self._session.clock.disturbed:
+            self._session.worker.warn(
+                "the script has left its loop before the job's end, so samples stay unread. If it stops by a count of "
+                "its own steps, remove that: a worker takes more of them when another is slow or lost"
+            )
+        self._is_left, self.batches = False, []
+        self._session.finish()
+
     def limit(self, batches: int) -> None:
         """Before start(): an epoch has no more."""
         self._shard.samples = min(self._shard.samples, batches * self._all)
 
-    def start(self, steps: int, intervals: Sequence[int]) -> None:
+    def start(self, steps: int, intervals: Sequence[int], order_seed: int | None = None) -> None:
         """Begins the first step. A round ends at each multiple of the `intervals`."""
-        shard, per_epoch = self._shard, self.epoch_steps
-        self._planned, self._session.asked_length = steps, True
+        shard, script, per_epoch = self._shard, self._session.script, self.epoch_steps
+        self._planned, script.asked_length, script.order_seed = steps, True, order_seed
         round_steps = math.gcd(*(each for each in intervals if each < steps)) or min(per_epoch or steps, steps)
-        sizes = (self._batch_size, self._accumulate, None, self._session.width)
+        sizes = (self._batch_size, self._accumulate, None, self._session.worker.width)
         if round_steps == per_epoch and steps % per_epoch == 0:
             length = Length(steps // per_epoch, None, None, *sizes)
         else:

@@ -18,8 +18,19 @@ def derive(*parts: object) -> int:
 
 
 class Seeds:
-    def __init__(self, job_seed: int, job_decides: bool) -> None:
-        self._job_seed, self._job_decides = job_seed, job_decides
+    """Attributes:
+    differ: the script has given each of the first workers another seed.
+    """
+
+    def __init__(self, job_seed: int, job_decides: bool, process: int) -> None:
+        self._job_seed, self._job_decides, self._process = job_seed, job_decides, [process] if process else []
+        self._own: int | None = None
+        self.differ = False
+
+    def own(self, rank: int, view: int) -> int:
+        """job.seed, which the first call fixes."""
+        self._own = derive(self.base(), rank, view, *self._process) if self._own is None else self._own
+        return self._own
 
     def base(self) -> int:
         """That of torch.manual_seed(); the job's if the job file sets one, or the script has set none."""
@@ -27,10 +38,11 @@ class Seeds:
         unseeded = seed == _SEED_AT_IMPORT and seed >= 2**32  # torch starts with 53 or more random bits
         return self._job_seed if self._job_decides or unseeded else seed
 
-    def separate(self, place: tuple[int, ...], keep_torch: bool) -> None:
-        """Gives the global generators streams of their own for `place`: rank, view, step and process."""
+    def separate(self, rank: int, view: int, step: int, fresh: bool) -> None:
+        """Gives the global generators streams of their own. `fresh`: the job begins with this step."""
+        place = (rank, view, step, *self._process)
         seed = derive(self.base(), *place)
-        if self._job_decides or not keep_torch:
+        if self._job_decides or not (fresh and self.differ):
             torch.manual_seed(seed)
         # Each follows from its own state, since a script may seed one of them alone. All are Mersenne Twisters, so
         # they must not share a seed.

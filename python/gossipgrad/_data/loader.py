@@ -11,7 +11,7 @@ from typing import Any
 
 from .._base.errors import Error, require_count
 from .._protocol.link import Frame
-from .._session.session import Session
+from .._session.session import Phase, Session
 from .length import Length
 from .prefetch import Lookahead, is_progress_bar
 from .shard import Shard
@@ -67,7 +67,7 @@ class Loader:
         self.sampler, self.batch_sampler = shard.samplers
         self.is_last_of_step = True
         self.batches_in_step = self._per_step = shard.batches_of(length.width * length.batch_size * length.accumulate)
-        self._session, self._length, self._shard = session, length, shard
+        self._session, self._worker, self._length, self._shard = session, session.worker, length, shard
         self._pending: Frame | None = None  # a step that has begun, but of which the script has no batch yet
         self._in_epochs = False  # job.epochs() has begun
         self._own_epochs: Iterator[int] | None = None  # if the script does not call it
@@ -81,7 +81,7 @@ class Loader:
 
     def _workers(self) -> int:
         """Slices must not depend on when a worker has joined."""
-        return self._session.replicas if self._length.sliced or self._shard.whole_steps else self._session.size
+        return self._worker.replicas if self._length.sliced or self._shard.whole_steps else self._worker.size
 
     def __len__(self) -> int:
         """The batches of an epoch with the present workers, or more if this worker has taken over those of others.
@@ -91,7 +91,7 @@ class Loader:
         """
         if self._shard.samples == ENDLESS:
             raise TypeError("a stream without a length gives a loader without one")
-        self._session.asked_length = True
+        self._session.script.asked_length = True
         length = self._length_of(self._loop) if self._loop else self._next_length()
         caps = self._length.cap_at_len
         # A progress bar can overrun, while a cut may cost a further loop.
@@ -145,7 +145,7 @@ class Loader:
         samples = self._shard.samples
         plan, steps, per_epoch = self._length.plan(0 if samples == ENDLESS else samples, self._workers())
         self._shard.slice = plan["samples"]
-        session.accumulates = bool(self._length.global_batch) or self._per_step > self._length.accumulate
+        session.updates.accumulates = bool(self._length.global_batch) or self._per_step > self._length.accumulate
         session.open({**plan, **kind}, steps, per_epoch, min(start, plan["epochs"]))
         state = session.state
         while not session.done:
@@ -193,7 +193,7 @@ class Loader:
         if self._loops_begun >= self._epochs:
             raise Error(f"the loader can be read only once for each of its epochs={self._loops_begun}. {_PLAIN}")
         if epoch and not self._loops_begun:
-            self._session.warn(COUNTS_EPOCHS.format("job"))
+            self._worker.warn(COUNTS_EPOCHS.format("job"))
         self._loops_begun += 1
 
     def _batches(self, loop: _Loop) -> Iterator[Any]:
@@ -277,7 +277,7 @@ class Loader:
         if not shard.left or keys["epoch"] != shard.epoch:
             raise Error(f"gg-worker began step {clock.step} without samples for it")
         if not clock.in_rounds:
-            epochs = shard.epoch + max(0.0, 1 - shard.left * self._session.size / shard.samples)
+            epochs = shard.epoch + max(0.0, 1 - shard.left * self._worker.size / shard.samples)
             # Without lock step, shares differ in length.
             progress = keys["step"] / keys["total_steps"] if keys.get("no_wait") else epochs / clock.plan["epochs"]
             clock.progress = max(clock.progress, progress)
@@ -293,7 +293,7 @@ class Loader:
             self._end_left_loop(self._loop)
         is_complete = self._loop is None or self._loop.taken in self._told
         if is_complete and self._shard.left and self._loops_begun == self._epochs and not self._session.done:
-            self._session.warn(
+            self._worker.warn(
                 "the last loop has ended at len(loader), and samples of a lost or slow worker stay unread. Loop over "
                 "job.epochs() instead of range(): it adds a loop for them"
             )
@@ -302,14 +302,14 @@ class Loader:
         if not (loop.is_read or loop.taken in self._told) and (loop.in_step or self._shard.left):
             raise Error(_LEFT)
         if loop.held and loop.in_step:
-            self._session.warn(
+            self._worker.warn(
                 "a prefetcher holds several batches and a step has several, so loader.is_last_of_step is wrong at the "
                 "end of a loop. Prefetch one batch, and pass num_workers= for more"
             )
         while loop.held:
             self._begin_held(loop)
         if not loop.is_over and self._has_step() and self._session.clock.in_rounds:
-            self._session.warn(
+            self._worker.warn(
                 "a round grew by the samples of a lost or slow worker after its loop had ended, so the code behind "
                 "that loop has this worker's replica instead of the mean. Loop over the loader itself, to its end"
             )
@@ -320,12 +320,12 @@ class Loader:
         self._shard.release()
         self._session.note_trained()
         self._session.end_epoch()
-        if self._lookahead and self._session.size > 1 and not self._shard.whole_steps:
+        if self._lookahead and self._worker.size > 1 and not self._shard.whole_steps:
             self._lookahead.end_loop(self._warn_of_late_updates)
 
     def _warn_of_late_updates(self) -> None:
-        if not self._session.closed:
-            self._session.warn(
+        if self._session.phase is not Phase.CLOSED:
+            self._worker.warn(
                 "the script trains after its loop over the loader has ended, as with list(loader) or a prefetcher of "
                 "over 8 batches. Those steps are not mixed, and a lost worker's samples are not read again. Train "
                 "inside the loop and pass num_workers= to read ahead, or give the prefetcher's depth as prefetched="

@@ -43,19 +43,19 @@ class Shard:
         if isinstance(dataset, IterableDataset):
             if sampler is not None or batch_sampler is not None:
                 raise Error("an IterableDataset has no indices, so it takes no sampler= or batch_sampler=")
-            if session.group.size > 1 and type(dataset).__module__.startswith("webdataset"):
+            if session.worker.group.size > 1 and type(dataset).__module__.startswith("webdataset"):
                 raise Error("a WebDataset would split itself among a worker's processes: use gossipgrad.Shards")
             processes = {name: options.pop(name) for name in OF_PROCESSES if name in options}
             processes["prefetch_factor"] = (processes.get("prefetch_factor") or 2) * batch_size
             options.pop("persistent_workers", None)
-            self._order = dataset = Stream(dataset, shuffle, processes, session.warn)
+            self._order = dataset = Stream(dataset, shuffle, processes, session.worker.warn)
         else:
-            self._order = order_of(dataset, shuffle, sampler, batch_sampler, session.warn)
+            self._order = order_of(dataset, shuffle, sampler, batch_sampler, session.worker.warn)
         length = self._order.length
         self.samples = self.slice = length - (length % batch_size if fill and length != ENDLESS else 0)
         if not 0 < self.samples < 2**31 and length != ENDLESS:
             raise Error(f"the dataset has {length} samples; it needs {batch_size if fill else 1} to 2**31 - 1")
-        self._session, self._group, self._batch_size, self.fill = session, session.group, batch_size, fill
+        self._session, self._group, self._batch_size, self.fill = session, session.worker.group, batch_size, fill
         self.loader: Any = DataLoader(dataset, batch_sampler=self, **options)
         self._batches: Iterator[Any] | None = None
         self._positions = array.array("I")
@@ -107,7 +107,7 @@ class Shard:
                 self._order.readers = self._session.state.readers
             self._batches = iter(self.loader)
         batch = next(self._batches, otherwise)
-        self._session.data_seconds += time.perf_counter() - began
+        self._session.logged.data_seconds += time.perf_counter() - began
         return batch
 
     def fetch_again(self) -> Any:
@@ -133,7 +133,7 @@ class Shard:
         size, count = self._group.size, self.batches_of(self._step if self.whole_steps else len(step))
         each = max(count, -(-len(step) // size))
         own = (step + step[-1:] * (each * size - len(step)))[self._group.rank :: size]
-        if size == self._session.width and not self.whole_steps:
+        if size == self._session.worker.width and not self.whole_steps:
             return [own[start : start + self._batch_size] for start in range(0, each, self._batch_size)]
         return [own[index * each // count : (index + 1) * each // count] for index in range(count)]
 

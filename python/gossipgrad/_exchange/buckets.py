@@ -12,6 +12,7 @@ from .._base import staging
 from .._replica.replica import Replica
 from .bus import Bus
 
+Send = Callable[[dict[str, Any]], dict[str, Any]]  # a request for the exchange of gradients
 _SAMPLE_STRIDE = 4099
 
 
@@ -21,11 +22,9 @@ class Buckets:
     sample: the sum of some of this worker's own gradients.
     """
 
-    def __init__(
-        self, replica: Replica, shared: torch.Tensor, size: int, request: Callable[..., dict[str, Any]]
-    ) -> None:
-        """`shared` has all gradients, and a bucket `size` of them. `request` sends `bucket`."""
-        self._replica, self._weights, self._shared, self._request = replica, replica.model.weights, shared, request
+    def __init__(self, replica: Replica, shared: torch.Tensor, size: int, send: Send) -> None:
+        """`shared` has all gradients, and a bucket `size` of them."""
+        self._replica, self._weights, self._shared, self._send = replica, replica.model.weights, shared, send
         self._bus = Bus(next(iter(self._weights.values())))
         self._bus.pin(shared)
         starts = range(0, len(shared), size)[::-1]
@@ -83,7 +82,8 @@ class Buckets:
         self._collect(needed=0)
 
     def _collect(self, needed: int) -> None:
-        done = min(self._request(ready=self._ready, needed=needed).get("done", self._ready), self._ready)
+        answer = self._send({"op": "bucket", "ready": self._ready, "needed": needed})
+        done = min(answer.get("done", self._ready), self._ready)
         for pairs, downloaded in self._downloads[self._done : done]:
             self._uploaded = self._bus.upload(pairs, after=downloaded)
         self._done = done

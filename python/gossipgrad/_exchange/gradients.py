@@ -17,7 +17,7 @@ import torch
 from .._base.errors import Error
 from .._replica.replica import Replica, views
 from .._replica.training_checks import Sample
-from .buckets import Buckets
+from .buckets import Buckets, Send
 
 _INSTEAD = "or take an algorithm that exchanges weights, such as gossip-grad"
 _EMBEDDINGS = (torch.nn.Embedding, torch.nn.EmbeddingBag)
@@ -45,24 +45,14 @@ def _sparse(name: str) -> Error:
 
 
 class Gradients:
-    def __init__(
-        self,
-        replica: Replica,
-        memory: mmap.mmap,
-        opened: dict[str, Any],
-        update: Callable[[], bool],
-        bucket: Callable[..., dict[str, Any]],
-    ) -> None:
-        """`update` and `bucket` send their requests. The first returns false if the exchange was abandoned."""
-        self._weights = replica.model.weights
-        self._staging = replica.staging
-        self._update = update
+    def __init__(self, replica: Replica, memory: mmap.mmap, opened: dict[str, Any], send: Send) -> None:
+        self._weights, self._staging, self._send = replica.model.weights, replica.staging, send
         self._shared = views(memory, self._weights, opened["gradients"])
         count = scratch_floats(len(self._weights))
         self._flags = torch.frombuffer(memory, dtype=torch.float32, count=count, offset=opened["scratch"])
         first = opened["gradients"][0]
         region = torch.frombuffer(memory, dtype=torch.float32, count=(opened["scratch"] - first) // 4, offset=first)
-        self._buckets_of = functools.cache(lambda size: Buckets(replica, region, size, bucket))
+        self._buckets_of = functools.cache(lambda size: Buckets(replica, region, size, send))
         self._buckets: Buckets | None = None  # if this step has them
         self._mirrored, self._stays = bool(replica.mirrored), False
         self.armed = False  # the script works on the last batch of a step
@@ -151,6 +141,10 @@ class Gradients:
                 for name, gradient in means.items():
                     if name not in own or not in_place:
                         self._staging.upload(gradient, self._shared[name])
+
+    def _update(self) -> bool:
+        """False if the exchange was abandoned."""
+        return bool(self._send({"op": "update"})["op"] == "ok")
 
     def _hand_over(self, own: dict[str, torch.Tensor]) -> bool:
         """Returns whether zeros travel in place of gradients that are not finite."""

@@ -66,7 +66,6 @@ class Schedulers:
         self._optimizers = optimizers
         self.planned = planned  # steps, for the size that the schedulers were made for
         self.taken = 0  # steps that they have seen, also on the workers that their state came from
-        self.sized_by_loader = False  # the script has asked for len(loader) before the loop
         tracked = [*objects, *(found for item in objects for found in schedulers_in(item) if found is not item)]
         tracked = list({id(item): item for item in tracked}.values())
         self._untracked = [o for o in optimizers if not any(drives(t, o) for t in tracked)]
@@ -90,8 +89,11 @@ class Schedulers:
     def periods(self) -> list[int]:
         return [watched.period for watched in self._watched]
 
-    def resume(self, planned: int, taken: int, ratio: float, periods: Sequence[int]) -> None:
-        """Call when their state is loaded. This process has planned `ratio` times as many steps as that state."""
+    def resume(self, planned: int, taken: int, ratio: float, periods: Sequence[int], sized_by_loader: bool) -> None:
+        """Call when their state is loaded. This process has planned `ratio` times as many steps as that state.
+
+        `sized_by_loader`: the script has asked for len(loader) before the loop.
+        """
         self.planned, self.taken, self._saved = planned, taken, None
         for watched, period in zip(self._watched, periods):
             watched.period = period
@@ -103,7 +105,7 @@ class Schedulers:
             step, function, base = scheduler.last_epoch, scheduler.lr_lambdas[0], float(scheduler.base_lrs[0])
             rate = float(scheduler.get_last_lr()[0])
             as_is, stretched = (abs(base * f(step) - rate) for f in (function, _stretched(function, ratio)))
-            if stretched < as_is or (stretched == as_is and self.sized_by_loader):
+            if stretched < as_is or (stretched == as_is and sized_by_loader):
                 scheduler.lr_lambdas = [_stretched(each, ratio) for each in scheduler.lr_lambdas]
 
     def begin_step(self, position: int, may_repeat: bool, own_steps: int) -> None:

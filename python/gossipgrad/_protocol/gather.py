@@ -22,7 +22,7 @@ def _finishes(part: object) -> bool:
 class Gathers:
     def __init__(self, request: Callable[[bytearray], list[Any] | None]) -> None:
         """`request` returns the members' parts by rank, None for an empty one; or None if they could not meet."""
-        self._request = request
+        self._request, self.why_alone = request, ""  # `request` sets the reason for its None
         self._call = (0, 0)  # the round, and the number within its end
         self._settled: tuple[tuple[int, int], list[Any]] | None = None
 

@@ -40,6 +40,7 @@ class Logged:
         self._names: set[str] = set()
         self._values: dict[str, list[Any]] = {}
         self.held: dict[str, list[Any]] = {}  # of the step before
+        self.data_seconds = 0.0  # that the present step has waited for its batches
 
     def add(self, name: str, value: Any) -> None:
         if isinstance(value, torch.Tensor):

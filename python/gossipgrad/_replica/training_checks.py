@@ -49,15 +49,15 @@ class Checks:
         self._steps = self._probe_at = self._undone = 0
         self._wrapped = False  # which explains identical updates
 
-    def end_step(self, exchanged: bool, gradient: float) -> None:
-        """Call when the step's weights are published. `gradient` stands for this worker's own."""
+    def end_step(self, gradient: float | None) -> None:
+        """Call when the step's weights are published. `gradient` stands for this worker's own, if it sent any."""
         self._steps += 1
         if self._steps == 1:
             self._look_around()
         if self._steps <= FIRST_STEPS:
-            self._updates.append(gradient if self._gradients else float(self._weights.read().cpu().double().sum()))
+            self._updates.append(float(gradient or 0 if self._gradients else self._weights.read().cpu().double().sum()))
         if self._gradients:
-            if not exchanged and self._mixed is not None and not self._mixed.equal(self._weights.read()):
+            if gradient is None and self._mixed is not None and not self._mixed.equal(self._weights.read()):
                 self._replicated = []  # this explains why they differ
                 self._warn(
                     "the weights changed in a step that exchanged no gradients, so the replicas train apart. The "

@@ -8,7 +8,7 @@ from typing import Any
 
 import torch
 
-from .._base.errors import Error, Warn
+from .._base.errors import Error
 from .._exchange.bus import Bus
 from .._exchange.codec import Codec
 from .._exchange.slots import Slots
@@ -19,8 +19,8 @@ OPS = ("fetch", "evict", "attach", "slot", "get_state", "set_state", "measure", 
 
 
 class Calls:
-    def __init__(self, state: State, rank: int, warn: Warn) -> None:
-        self._state, self._rank, self._warn = state, rank, warn
+    def __init__(self, state: State, rank: int) -> None:
+        self._state, self._rank = state, rank
         self.slots: Slots | None = None
 
     def detach(self) -> None:
@@ -54,11 +54,7 @@ class Calls:
         elif op == "measure":
             return {"bytes": state.measure(keys["what"])}
         elif op == "set_state":
-            for name in state.set(keys["what"], call.blob)[:1]:
-                self._warn(
-                    f"the frozen parameter {name} has changed on some workers, but not on rank 0, so the final "
-                    "models differ. Change it on rank 0 too"
-                )
+            state.set(keys["what"], call.blob)
         elif call.descriptor is None:
             raise Error("a file did not arrive from gg-worker; the script may have too many open files")
         elif op == "save":

@@ -43,7 +43,8 @@ def connect(wrapped: bool) -> Session:
     os.register_at_fork(after_in_child=lambda: link.forget("a forked process cannot use its parent's job"))
     ending = _Ending(link)
     session = ending.session = Session(resumed_link(link))
-    session.restart = lambda cause: restart(link, session.replay, session.state, session.calls, cause)
+    worker = session.worker
+    session.succession.restart = lambda cause: restart(link, worker.replay, session.state, worker.calls, cause)
     return session
 
 
@@ -110,15 +111,15 @@ class _Ending:
         try:
             self._previous(kind, error, trace)
             if self.session is not None:
-                self.session.old_files.end_set_up()
+                self.session.succession.old_files.end_set_up()
         finally:
             self._link.await_cause()
             self._serve_ending_worker()
             session = None if self._link.ended or not isinstance(error, Exception) else self.session
-            if session and session.promoted and session.clock.plan:
-                session.state.epoch = min(session.state.epoch, session.replay.step.keys.get("epoch", 0))
-                session.restart(f"failed with {message}")
-            if session is None or session.group.size == 1:  # the others may wait in a collective
+            if session and session.succession.lacks_set_up and session.clock.plan:
+                session.state.epoch = min(session.state.epoch, session.worker.replay.step.keys.get("epoch", 0))
+                session.succession.restart(f"failed with {message}")
+            if session is None or session.worker.group.size == 1:  # the others may wait in a collective
                 self._save_last_checkpoint()
             self._report(message)
 

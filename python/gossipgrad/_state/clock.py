@@ -23,6 +23,7 @@ class Clock:
         self.in_last_step = self.disturbed = self.between_rounds = self.consulted = False
         self._highest = self._passed = -1  # of `step`: up to this step, and before it
         self._round_began = 0
+        self.ended_epoch: int | None = None  # since the last step
         self._view: int | None = None
 
     @property

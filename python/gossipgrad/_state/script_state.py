@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from collections import deque
+from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any
 
@@ -13,10 +14,11 @@ from .._base import files, safetensors
 from .._base.dtensor import gathered, is_sharded
 from .._base.errors import Warn
 from .._base.fingerprint import fingerprint
+from .._base.overrides import Overrides
 from .._optim.schedulers import Paces, Schedulers
 from .._replica.buffers_and_frozen import Unmixed
 from .._replica.final_model import Edits
-from .._replica.model import Model, plain
+from .._replica.model import Model, Optimizers, plain
 from .._replica.replica import Replica
 from .._replica.training_checks import FIRST_STEPS, Checks
 from .clock import Clock
@@ -25,6 +27,20 @@ from .tracked_objects import Tracked
 
 _MAX_SPARE_FROZEN_BYTES = 1 << 26
 _Content = tuple[dict[str, torch.Tensor], dict[str, str]]  # of a file: tensors and metadata
+
+
+@dataclass
+class Script:
+    """What the script has handed over or said before its loop."""
+
+    module: torch.nn.Module
+    optimizers: Optimizers
+    overrides: Overrides
+    tracked: list[Stateful] = field(default_factory=list)
+    paces: Paces = field(default_factory=dict)
+    unshared: set[str] = field(default_factory=set)  # names of tensors that differed between the first workers
+    order_seed: int | None = None  # if it has one for its data alone
+    asked_length: bool = False  # of its loader
 
 
 class State:
@@ -38,31 +54,47 @@ class State:
     checks: Checks
     tracked: Tracked
 
-    def __init__(
-        self, model: Model, objects: list[Stateful], paces: Paces, clock: Clock, hello: Any, unshared: set[str]
-    ) -> None:
-        self._model, self._objects, self._clock, self._hello = model, objects, clock, hello
+    def __init__(self, model: Model, script: Script, clock: Clock, hello: dict[str, Any], warn: Warn) -> None:
+        self._model, self._objects, self._clock, self._hello, self._warn = model, script.tracked, clock, hello, warn
         # Where the replicas stay equal, running statistics are rank 0's, as under DDP.
         mixes_statistics = not hello.get("identical_replicas")
         self.replica = Replica(model, mixes_statistics)
         self.edits = Edits(self.replica)
-        self.unmixed = Unmixed(model, mixes_statistics, unshared)
-        self.extras = Extras(model, objects, self.unmixed, is_first=hello["rank"] == 0)
-        self.schedulers = Schedulers(model.optimizers, objects, paces, clock.planned)
+        self.unmixed = Unmixed(model, mixes_statistics, script.unshared)
+        self.extras = Extras(model, script.tracked, self.unmixed, is_first=hello["rank"] == 0)
+        self.schedulers = Schedulers(model.optimizers, script.tracked, script.paces, clock.planned)
         self.epoch = self.order_seed = 0
         self.readers = 1  # the lanes of a stream
         self.begun = self.inherited = self.final = False
         self._after_epoch: int | None = None  # the one that has ended since the last step
-        self._steps = 0
+        self._steps, self._verified, self._asked_length = 0, False, script.asked_length
 
-    def watch(self, warn: Warn) -> None:
+    def watch(self) -> None:
         """Call when the memory is shared."""
-        self.checks = Checks(self._model, self._hello, warn)
-        self.tracked = Tracked(self._objects, self._model, self.unmixed, self.checks, warn)
+        self.checks = Checks(self._model, self._hello, self._warn)
+        self.tracked = Tracked(self._objects, self._model, self.unmixed, self.checks, self._warn)
 
-    def due(self, stepped: bool, after_epoch: int | None, is_writer: bool) -> list[str]:
+    def verify_first_step(self) -> None:
+        """Only after that has the optimizer a state."""
+        if not self._verified:
+            self._verified = True
+            self.extras.verify()
+
+    def end_step(self, mixes_weights: bool) -> None:
+        """Call when the script has trained a step."""
+        self.schedulers.end_step()
+        self._clock.local_step += 1
+        if mixes_weights:
+            self.replica.copies.end_step()
+        if not self._clock.consulted and (name := self.schedulers.astray()):
+            self._warn(
+                f"the tracked {name} takes its position from the script, but this worker's steps are no longer "
+                "the planned ones. Pass it int(job.progress * total_steps) instead of a count of your own"
+            )
+
+    def due(self, stepped: bool, is_writer: bool) -> list[str]:
         """The states that travel from rank 0 before the next step."""
-        self._after_epoch = after_epoch
+        self._after_epoch = after_epoch = self._clock.ended_epoch
         self._steps += stepped
         changing = self.unmixed.end_step(after_epoch is not None)
         # Rank 0 alone may have changed one. The others wait to hear of that where they have just met anyway.
@@ -141,8 +173,7 @@ class State:
         replica = {"readers": self.readers, "companions": list(self.replica.copies.iterate_keys)}
         return self.extras.content({**loop, **pace, **schedules, **replica})
 
-    def set(self, what: str, file: bytearray) -> list[str]:
-        """Returns the names of frozen parameters that were to become rank 0's, and could not."""
+    def set(self, what: str, file: bytearray) -> None:
         if what == "buffers":
             buffers, _ = safetensors.load(file)
             self.unmixed.load(buffers, resize=False)
@@ -150,18 +181,20 @@ class State:
         elif what == "tracked":
             self.tracked.receive(file)
         else:
-            return self._set_unmixed(safetensors.loads(file))
-        return []
+            self._set_unmixed(safetensors.loads(file))
 
-    def _set_unmixed(self, state: dict[str, Any]) -> list[str]:
+    def _set_unmixed(self, state: dict[str, Any]) -> None:
         self.unmixed.load({**state["buffers"], **state["frozen"]})
         self.unmixed.changed.update(state["frozen"])
-        if "constants" not in state:
-            return []
-        self.tracked.take_all(state)
-        for name, module in self._model.with_extra_state().items():
-            module.set_extra_state(state["modules"][name])
-        return [name for name in self.unmixed.changed_frozen() if name in state["constants"]]
+        if "constants" in state:  # the final state
+            self.tracked.take_all(state)
+            for name, module in self._model.with_extra_state().items():
+                module.set_extra_state(state["modules"][name])
+            for name in [name for name in self.unmixed.changed_frozen() if name in state["constants"]][:1]:
+                self._warn(
+                    f"the frozen parameter {name} has changed on some workers, but not on rank 0, so the final "
+                    "models differ. Change it on rank 0 too"
+                )
 
     def _set_loop(self, loop: dict[str, Any]) -> None:
         clock, own_per_epoch = self._clock, self._clock.per_epoch
@@ -172,7 +205,7 @@ class State:
         self.order_seed = loop.get("seed", int(self._hello["seed"]))
         self.readers = loop.get("readers", self.readers)
         ratio = own_per_epoch / (clock.per_epoch or 1) or 1.0
-        self.schedulers.resume(loop["planned"], loop["taken"], ratio, loop.get("periods", ()))
+        self.schedulers.resume(loop["planned"], loop["taken"], ratio, loop.get("periods", ()), self._asked_length)
         self.replica.copies.note_loaded(loop.get("companions", []))
         self.tracked.note_loaded()
         if loop["plan"] == clock.plan:  # a resumed job may have been given more epochs

@@ -15,12 +15,10 @@ from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 from torch.utils.data import DataLoader
 
 from .._adapter.feed import Feed, Opaque
+from .._adapter.member import Member
 from .._base.device import is_on_first_workers_gpu
-from .._base.errors import Error, require_count, require_flag
-from .._base.overrides import Overrides
+from .._base.errors import Error, require_count
 from .._data.loader import COUNTS_EPOCHS
-from .._session.connection import connect
-from .._session.session import Session
 
 __all__ = ["prepare"]
 
@@ -28,8 +26,7 @@ __all__ = ["prepare"]
 def prepare(accelerator: Any, *objects: Any, epochs: int, pace: bool | None = None, **options: Any) -> tuple[Any, ...]:
     """Takes the place of accelerator.prepare(). The first DataLoader has the training data, for so many `epochs`."""
     require_count("epochs", epochs)
-    require_flag("pace", pace, optional=True)
-    overrides = Overrides(**options)
+    member = Member(pace, options)
     kinds: Any = (torch.nn.Module, torch.optim.Optimizer, DataLoader, (LRScheduler, ReduceLROnPlateau))
     models, optimizers, loaders, schedulers = ([each for each in objects if isinstance(each, kind)] for kind in kinds)
     if not (models and optimizers and loaders):
@@ -37,26 +34,26 @@ def prepare(accelerator: Any, *objects: Any, epochs: int, pace: bool | None = No
     # Outside torch.distributed, Accelerate takes the current GPU, which is the first one in every worker.
     if accelerator.device == torch.device("cuda") and is_on_first_workers_gpu():
         raise Error("this machine's workers would all use its first GPU: pass --processes, the GPUs of a worker")
-    session = connect(wrapped=True)
+    member.connect()
     if accelerator.split_batches or accelerator.distributed_type in ("DEEPSPEED", "MEGATRON_LM"):
         raise Error("split_batches, DeepSpeed and Megatron cannot be used in a GossipGraD job")
-    feed = Feed(session, loaders[0], accelerator.gradient_accumulation_steps)
+    feed = member.feed(loaders[0], accelerator.gradient_accumulation_steps)
     if not feed.epoch_steps:
         raise Error("the training data has no length: use gossipgrad.Shards with counts, or job.loader(steps=)")
     accelerator.gradient_accumulation_steps = feed.per_step
-    ours: dict[int, Any] = {id(loaders[0]): _Loader(accelerator, session, feed, loaders[0], epochs)}
+    ours: dict[int, Any] = {id(loaders[0]): _Loader(accelerator, member, feed, loaders[0], epochs)}
+    tracked = []
     for scheduler in schedulers:
         paced = accelerator.step_scheduler_with_optimizer and not isinstance(scheduler, ReduceLROnPlateau)
-        ours[id(scheduler)] = _Scheduler(accelerator, session, feed, scheduler) if paced else scheduler
-        session.tracked.append(_state_of(scheduler) if paced else scheduler)
-        session.paces[id(scheduler)] = pace
+        ours[id(scheduler)] = _Scheduler(accelerator, feed, scheduler) if paced else scheduler
+        tracked.append(_state_of(scheduler) if paced else scheduler)
         accelerator.register_for_checkpointing(scheduler)
     theirs = iter(accelerator.prepare(*(each for each in objects if id(each) not in ours)))
-    session.adopt(models[0] if len(models) == 1 else torch.nn.ModuleList(models), optimizers, overrides)
-    session.tracked += filter(None, [accelerator.scaler])
-    accelerator.gossipgrad = session
+    model = models[0] if len(models) == 1 else torch.nn.ModuleList(models)
+    member.adopt(model, optimizers, [*tracked, accelerator.scaler], schedulers)
     accelerator.__class__ = type(type(accelerator).__name__, (_Replica, type(accelerator)), {})
-    if session.rank:
+    accelerator.gossipgrad, accelerator._feed = member, feed
+    if not member.status.leads:
         accelerator.log_with, accelerator.trackers = [], []
     return tuple(ours[id(each)] if id(each) in ours else next(theirs) for each in objects)
 
@@ -68,13 +65,14 @@ def _state_of(scheduler: Any) -> Opaque:
 
 
 def _on_first_worker(name: str) -> Callable[..., Any]:
-    return lambda self, *args, **kwargs: None if self.gossipgrad.rank else getattr(self._base, name)(*args, **kwargs)
+    return lambda self, *args, **kw: getattr(self._base, name)(*args, **kw) if self.gossipgrad.status.leads else None
 
 
 class _Replica:
     """Comes before the accelerator's own class."""
 
-    gossipgrad: Session
+    gossipgrad: Member
+    _feed: Feed
 
     @property
     def _base(self) -> Any:
@@ -82,7 +80,7 @@ class _Replica:
 
     @property
     def is_main_process(self) -> bool:
-        return self.gossipgrad.rank == 0 and self._base.is_main_process
+        return self.gossipgrad.status.leads and self._base.is_main_process
 
     is_local_main_process = is_main_process
 
@@ -92,7 +90,7 @@ class _Replica:
     on_local_main_process = on_main_process
 
     def wait_for_everyone(self) -> None:
-        self.gossipgrad.end_loop()
+        self._feed.finish_if_left()
         self._base.wait_for_everyone()
 
     print, save, save_model, save_state = map(_on_first_worker, ("print", "save", "save_model", "save_state"))
@@ -101,8 +99,8 @@ class _Replica:
         raise Error("load_state() cannot be used in a GossipGraD job: set checkpoint.folder and checkpoint.resume_from")
 
     def end_training(self) -> None:
-        self.gossipgrad.end_loop()
-        if self.gossipgrad.clock.plan:
+        self._feed.finish_if_left()
+        if self.gossipgrad.status.started:
             self.gossipgrad.finish(called=True)
         self._base.end_training()
 
@@ -110,17 +108,14 @@ class _Replica:
 class _Scheduler:
     """As under Accelerate, a step of the optimizer moves it once for each process of the job."""
 
-    def __init__(self, accelerator: Any, session: Session, feed: Feed, scheduler: Any) -> None:
-        self._feed = feed
-        self._accelerator, self._session, self.scheduler = accelerator, session, scheduler
+    def __init__(self, accelerator: Any, feed: Feed, scheduler: Any) -> None:
+        self._accelerator, self._feed, self.scheduler = accelerator, feed, scheduler
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.scheduler, name)
 
     def step(self) -> None:
-        session, scheduler = self._session, self.scheduler
-        processes, session.clock.consulted = session.replicas * session.width, True
-        goal = scheduler.last_epoch + processes if session.clock.between_rounds else (self._feed.step + 1) * processes
+        scheduler, goal = self.scheduler, self._feed.scheduler_goal(self.scheduler.last_epoch)
         goal = min(goal, getattr(scheduler, "total_steps", goal))
         while self._accelerator.sync_gradients and scheduler.last_epoch < goal:
             scheduler.step()
@@ -129,10 +124,10 @@ class _Scheduler:
 class _Loader:
     """Each loop is the job's next epoch, after which all workers hold the mean model."""
 
-    def __init__(self, accelerator: Any, session: Session, feed: Feed, loader: Any, epochs: int) -> None:
-        self._accelerator, self._session, self._feed, self._epochs = accelerator, session, feed, epochs
+    def __init__(self, accelerator: Any, member: Member, feed: Feed, loader: Any, epochs: int) -> None:
+        self._accelerator, self._member, self._feed, self._epochs = accelerator, member, feed, epochs
         self.dataset, self.batch_size, self._loops = loader.dataset, loader.batch_size, 0
-        self._left = self._counts_itself = False
+        self._counts_itself = False
 
     def __len__(self) -> int:
         return self._feed.epoch_steps * self._feed.per_step
@@ -143,48 +138,30 @@ class _Loader:
     def epochs(self) -> Iterator[int]:
         """Takes the place of range(epochs): a joining or resumed worker starts where the job is."""
         while self._resume():
-            self._loops = self._session.state.epoch
+            self._loops = self._feed.epoch
             yield self._loops
 
     def _resume(self) -> list[Any]:
-        if not self._session.clock.plan:
+        if not self._member.status.started:
             self._feed.start(self._epochs * self._feed.epoch_steps, [])
-            self._session.end_loop = self._stop_if_left
-            if self._counts_itself and self._feed.step == 0 and self._session.size > 1:
-                self._session.gather(None, "gather")  # which keeps the job in lock step, and such counts equal
-        self._stop_if_left()
+            if self._counts_itself and self._feed.step == 0 and self._member.status.size > 1:
+                self._member.gather(None)  # which keeps the job in lock step, and such counts equal
+        self._feed.finish_if_left()
         return self._feed.resume()
 
     def __iter__(self) -> Iterator[Any]:
-        accelerator, session, feed, self._counts_itself = self._accelerator, self._session, self._feed, True
+        accelerator, member, feed, self._counts_itself = self._accelerator, self._member, self._feed, True
         if self._loops >= self._epochs:
             raise Error(f"the script reads its training data more often than epochs={self._epochs} of prepare() says")
-        if self._resume() and session.state.epoch > self._loops:
-            session.warn(COUNTS_EPOCHS.format("loader"))
+        if self._resume() and feed.epoch > self._loops:
+            member.warn(COUNTS_EPOCHS.format("loader"))
         while feed.batches:
             for index, batch in enumerate(feed.batches):
                 feed.begin_batch(index)
                 try:
                     yield send_to_device(batch, accelerator.device) if accelerator.device_placement else batch
                 except GeneratorExit:
-                    self._leave()
+                    feed.leave()
                     raise
             feed.advance()
         self._loops += 1
-
-    def _leave(self) -> None:
-        """Scripts often count their steps, and `break` in the last. What they save then must be the mean."""
-        if self._session.clock.in_last_step:
-            self._feed.advance()
-        self._left = bool(self._feed.batches)
-
-    def _stop_if_left(self) -> None:
-        if not self._left:
-            return
-        if self._session.clock.disturbed:
-            self._session.warn(
-                "the script has left its loop before the job's end, so samples stay unread. If it stops by a count of "
-                "its own steps, remove that: a worker takes more of them when another is slow or lost"
-            )
-        self._left, self._feed.batches = False, []
-        self._session.finish()

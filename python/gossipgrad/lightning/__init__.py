@@ -16,12 +16,10 @@ from typing import Any
 
 import torch
 
+from .._adapter.member import Member, refuse
 from .._base import safetensors
 from .._base.device import select_device
-from .._base.errors import Error, require_flag
-from .._base.overrides import Overrides
-from .._session.connection import connect, runs_alone
-from .._session.session import Session
+from .._base.errors import Error
 from ._fit_loop import Fit, pl
 
 __all__ = ["Strategy"]
@@ -32,15 +30,13 @@ def Strategy(inner: Any = None, *, pace: bool | None = None, **options: Any) -> 
 
     `inner` serves the processes of one worker: a DDPStrategy, which is the default, or a ModelParallelStrategy.
     """
-    require_flag("pace", pace, optional=True)
-    overrides = Overrides(**options)
-    if runs_alone():
+    member = Member(pace, options)
+    if member.runs_alone():
         return inner or "auto"
     strategies, processes = pl.strategies, int(os.environ.get("LOCAL_WORLD_SIZE") or 1)
     if not isinstance(inner, (type(None), strategies.DDPStrategy, strategies.ModelParallelStrategy)):
         raise Error(f"Strategy() takes a DDPStrategy or a ModelParallelStrategy, not a {type(inner).__name__}")
-    if isinstance(inner, strategies.DeepSpeedStrategy):
-        raise Error("DeepSpeed cannot be used in a GossipGraD job")
+    refuse({"DeepSpeed": isinstance(inner, strategies.DeepSpeedStrategy)})
     device = select_device()
     if processes == 1 and not isinstance(inner, strategies.ModelParallelStrategy):
         inner = strategies.SingleDeviceStrategy(device)
@@ -49,7 +45,7 @@ def Strategy(inner: Any = None, *, pace: bool | None = None, **options: Any) -> 
         inner.parallel_devices = [device if device.type == "cpu" else torch.device("cuda", i) for i in range(processes)]
         environments = importlib.import_module(".plugins.environments", pl.__name__)
         inner.cluster_environment = environments.TorchElasticEnvironment()  # also under Slurm
-    inner.__class__ = type("GossipGradStrategy", (_Replica, type(inner)), {"_options": (overrides, pace)})
+    inner.__class__ = type("GossipGradStrategy", (_Replica, type(inner)), {"_unconnected": member})
     return inner
 
 
@@ -67,9 +63,9 @@ class _Replica(abc.ABC):  # Python changes a class only for one with the same fi
     """Comes before Lightning's class, whose barriers and reductions span the processes of this worker."""
 
     lightning_module: Any
-    _session: Session | None = None
+    _member: Member | None = None
     _fit: Fit | None = None
-    _options: tuple[Overrides, bool | None]
+    _unconnected: Member
 
     @property
     def _base(self) -> Any:
@@ -77,11 +73,11 @@ class _Replica(abc.ABC):  # Python changes a class only for one with the same fi
 
     @property
     def is_global_zero(self) -> bool:
-        return bool(self._base.is_global_zero) and (self._session is None or self._session.rank == 0)
+        return bool(self._base.is_global_zero) and (self._member is None or self._member.status.leads)
 
     def setup_environment(self) -> None:
         self._base.setup_environment()
-        self._session = self._session or connect(wrapped=True)
+        self._member = self._member or self._unconnected.connect()
         self.follow_writer()
 
     def follow_writer(self) -> None:
@@ -92,9 +88,9 @@ class _Replica(abc.ABC):  # Python changes a class only for one with the same fi
                 _continue_file(logger)
 
     def setup_optimizers(self, trainer: Any) -> None:
-        if self._session is None or self._fit is not None:
+        if self._member is None or self._fit is not None:
             raise Error("a job is one call of fit(), without Tuner: start a job for each")
-        self._fit = Fit(trainer, self._session, *self._options)
+        self._fit = Fit(trainer, self._member)
         self._fit.plan()  # before configure_optimizers() asks for estimated_stepping_batches
         self._base.setup_optimizers(trainer)
 
@@ -108,17 +104,17 @@ class _Replica(abc.ABC):  # Python changes a class only for one with the same fi
         return bool(self._first_value(bool(self._base.reduce_boolean_decision(decision, all))))
 
     def _first_value(self, value: Any) -> Any:
-        if self._session is None:
+        if self._member is None:
             return value
         try:
             safetensors.pack(value, "", {})
             offered = [value]
         except Error:
             offered = []
-        first = self._session.first_value(offered)
+        first = self._member.first_value(offered)
         self.follow_writer()
         return value if not first else first[0].to(value.device) if isinstance(value, torch.Tensor) else first[0]
 
     def save_checkpoint(self, *args: Any, **kwargs: Any) -> None:
-        if self._session is None or self._session.rank == 0:
+        if self._member is None or self._member.status.leads:
             self._base.save_checkpoint(*args, **kwargs)

@@ -10,20 +10,15 @@ import signal
 import sys
 import threading
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._adapter.feed import Feed, Opaque
+from .._adapter.member import Member, refuse
 from .._base.errors import Error
-from .._base.overrides import Overrides
-from .._session.session import Session
 
 _NAMES = ("lightning", "pytorch_lightning")  # of one library, whose classes do not mix
 _name = next(filter(sys.modules.get, _NAMES), None) or next(filter(importlib.util.find_spec, _NAMES), "lightning")
 pl: Any = importlib.import_module("lightning.pytorch" if _name == "lightning" else _name)
-if TYPE_CHECKING:
-    Callback = object
-else:
-    Callback = pl.Callback
 
 _REFUSED = ("GradientAccumulationScheduler", "StochasticWeightAveraging", "BatchSizeFinder", "LearningRateFinder")
 _ENDLESS = 2**40
@@ -48,12 +43,11 @@ class _Batches:
                 yield batch
 
 
-class Fit(Callback):
+class Fit(pl.Callback):  # type: ignore[misc]  # it has no types
     """The first callback."""
 
-    def __init__(self, trainer: Any, session: Session, overrides: Overrides, pace: bool | None) -> None:
-        self._overrides, self._pace = overrides, pace
-        self._trainer, self._session, self._loop = trainer, session, trainer.fit_loop.epoch_loop
+    def __init__(self, trainer: Any, member: Member) -> None:
+        self._trainer, self._member, self._loop = trainer, member, trainer.fit_loop.epoch_loop
         self.plans, self._log_every = False, trainer.log_every_n_steps or _ENDLESS
         self._step = self._batch = 0
         self._scripts_handler = signal.getsignal(signal.SIGTERM)
@@ -66,8 +60,7 @@ class Fit(Callback):
         }
         for name in _REFUSED:
             refused[name] = any(isinstance(callback, getattr(pl.callbacks, name)) for callback in trainer.callbacks)
-        for name in filter(refused.get, refused):
-            raise Error(f"{name} cannot be used in a GossipGraD job")
+        refuse(refused)
 
     def plan(self) -> None:
         trainer = self._trainer
@@ -89,21 +82,17 @@ class Fit(Callback):
         wrapped = getattr(getattr(getattr(loader, "sampler", None), "dataset", None), "_sampler", None)
         if wrapped is not None:
             loader.batch_sampler.sampler = wrapped
-        self._feed = Feed(self._session, loader, self._trainer.accumulate_grad_batches)
+        self._feed = self._member.feed(loader, self._trainer.accumulate_grad_batches)
         self._batches = _Batches(self._feed, loader)
         return self._batches
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
-        session, feed = self._session, self._feed
-        if session.group.size > 1 and threading.current_thread() is threading.main_thread():
+        member, feed = self._member, self._feed
+        if member.status.processes > 1 and threading.current_thread() is threading.main_thread():
             signal.signal(signal.SIGTERM, self._on_sigterm)
-        session.adopt(module, trainer.optimizers, self._overrides)
-        session.paces.update({id(each.scheduler): self._pace for each in trainer.lr_scheduler_configs})
-        tracked = [
-            *(each.scheduler for each in trainer.lr_scheduler_configs),
-            getattr(trainer.precision_plugin, "scaler", None),
-        ]
-        session.tracked += [Opaque(self._records, self._load_records), *filter(None, tracked)]
+        schedulers = [each.scheduler for each in trainer.lr_scheduler_configs]
+        records, scaler = Opaque(self._records, self._load_records), getattr(trainer.precision_plugin, "scaler", None)
+        member.adopt(module, trainer.optimizers, [records, *schedulers, scaler], schedulers)
         self._updates = 1 if module.automatic_optimization else len(trainer.optimizers)  # global_step counts each
         epochs = trainer.max_epochs if trainer.max_epochs > 0 else _UNLIMITED_EPOCHS
         steps = min(each for each in (epochs * feed.epoch_steps, -(-trainer.max_steps // self._updates)) if each > 0)
@@ -137,7 +126,7 @@ class Fit(Callback):
 
     def on_train_batch_end(self, trainer: Any, module: Any, outputs: Any, *_: Any) -> None:
         if isinstance(outputs, dict) and "loss" in outputs:
-            self._session.logged.add("loss", outputs["loss"] * self._feed.per_step)
+            self._member.log("loss", outputs["loss"] * self._feed.per_step)
         self._batch = (self._batch + 1) % self._feed.per_step
         if self._batch:
             return
@@ -156,16 +145,16 @@ class Fit(Callback):
         self._loop._batches_that_stepped = max(0, self._step - 1)  # the loggers' step has no public name
 
     def on_train_epoch_end(self, trainer: Any, _: Any) -> None:
-        if self._session.done:  # another worker has stopped
+        if self._member.status.done:  # another worker has stopped
             trainer.fit_loop.max_epochs = 0
 
     def on_train_end(self, trainer: Any, _: Any) -> None:
         trainer.log_every_n_steps = self._log_every
-        self._session.finish(called=True)
+        self._member.finish(called=True)
         trainer.strategy.follow_writer()
 
     def on_validation_end(self, trainer: Any, _: Any) -> None:
-        if self._session.clock.between_rounds and not self._session.done:
+        if self._member.status.at_round_end:
             metrics = trainer.callback_metrics
             for name, value in trainer.strategy.broadcast(dict(metrics)).items():
                 metrics[name] = value.to(metrics.get(name, value).device)

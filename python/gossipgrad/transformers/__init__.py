@@ -14,11 +14,8 @@ from typing import Any, TypeVar
 import transformers
 from transformers import DefaultFlowCallback
 
-from .._adapter.feed import Feed
-from .._base.errors import Error, require_flag
-from .._base.overrides import Overrides
-from .._session.connection import connect, runs_alone
-from .._session.session import Session
+from .._adapter.member import Member, refuse
+from .._base.errors import Error
 from ._callbacks import Flow, Gate
 
 __all__ = ["prepare"]
@@ -34,18 +31,17 @@ def prepare(trainer: _Trainer, *, pace: bool | None = None, **options: Any) -> _
     The job then shares out the training data, each evaluation sees the workers' mean model, and only rank 0 logs and
     saves. Settings that a job cannot serve, such as `deepspeed` and `resume_from_checkpoint`, raise gossipgrad.Error.
     """
-    require_flag("pace", pace, optional=True)
-    overrides = Overrides(**options)
+    member = Member(pace, options)
     own: Any = trainer
     if not isinstance(own, transformers.Trainer):
         raise Error(f"gossipgrad.transformers.prepare() takes a transformers.Trainer, not a {type(trainer).__name__}")
-    if not hasattr(own, "gossipgrad") and not runs_alone():
-        _adapt(own, overrides, pace)
+    if not hasattr(own, "gossipgrad") and not member.runs_alone():
+        _adapt(own, member.connect())
     return trainer
 
 
-def _adapt(trainer: Any, overrides: Overrides, pace: bool | None) -> None:
-    session, args = connect(wrapped=True), trainer.args
+def _adapt(trainer: Any, member: Member) -> None:
+    args = trainer.args
     refused = {
         "deepspeed": args.deepspeed,
         "auto_find_batch_size": args.auto_find_batch_size,
@@ -53,25 +49,23 @@ def _adapt(trainer: Any, overrides: Overrides, pace: bool | None) -> None:
         "train_sampling_strategy='batch_rebalance'": getattr(args, "train_sampling_strategy", "") == "batch_rebalance",
         "a trainer that generates its samples": any(kind.__name__ in _GENERATING for kind in type(trainer).__mro__),
     }
-    for name in filter(refused.get, refused):
-        raise Error(f"{name} cannot be used in a GossipGraD job")
+    refuse(refused)
     if args.n_gpu > 1:
         raise Error(f"this Trainer would use DataParallel on {args.n_gpu} GPUs: pass --processes, the GPUs of a worker")
     if len(inspect.signature(trainer.set_initial_training_values).parameters) != 2:
         raise Error(f"transformers {transformers.__version__} is too old: run `pip install 'gossipgrad[transformers]'`")
-    trainer.gossipgrad = Flow(trainer, session, overrides, pace)
+    trainer.gossipgrad = Flow(trainer, member)
     trainer.__class__ = type(type(trainer).__name__, (_Replica, type(trainer)), {})
     trainer.state.is_world_process_zero = trainer.is_world_process_zero()
-    session.order_seed = args.data_seed
-    _keep_to_writer(type(args), "should_save", session)
+    _keep_to_writer(type(args), "should_save", member)
     for name in ("is_main_process", "is_local_main_process"):
-        _keep_to_writer(type(trainer.accelerator), name, session)
+        _keep_to_writer(type(trainer.accelerator), name, member)
 
 
-def _keep_to_writer(owner: type, name: str, session: Session) -> None:
+def _keep_to_writer(owner: type, name: str, member: Member) -> None:
     """In the class itself, since a Trainer pickles its arguments, and a process has one job."""
     of_group = getattr(owner, name).fget
-    setattr(owner, name, property(lambda self: session.rank == 0 and of_group(self)))
+    setattr(owner, name, property(lambda self: member.status.leads and of_group(self)))
 
 
 class _Replica:
@@ -91,7 +85,7 @@ class _Replica:
                 "resume_from_checkpoint cannot be used in a GossipGraD job, since a Trainer's checkpoint lacks the "
                 "record of the samples read: set checkpoint.folder in the job, and resume with checkpoint.resume_from"
             )
-        if self.gossipgrad.session.clock.plan:
+        if self.gossipgrad.member.status.started:
             raise Error("a job is one call of train(): start a job for each")
         others = [each for each in self.callback_handler.callbacks if type(each) is not DefaultFlowCallback]
         self.callback_handler.callbacks = [self.gossipgrad, *others, Gate(self.gossipgrad)]
@@ -111,7 +105,7 @@ class _Replica:
     def set_initial_training_values(self, args: Any, dataloader: Any) -> tuple[Any, ...]:
         examples = self._base.set_initial_training_values(args, dataloader)[2]
         flow = self.gossipgrad
-        flow.feed = feed = Feed(flow.session, self._whole_loader, args.gradient_accumulation_steps)
+        flow.feed = feed = flow.member.feed(self._whole_loader, args.gradient_accumulation_steps)
         args.gradient_accumulation_steps = feed.per_step
         steps = args.max_steps if args.max_steps > 0 else math.ceil(args.num_train_epochs * feed.epoch_steps)
         epochs = -(-steps // (feed.epoch_steps or steps))
@@ -132,11 +126,11 @@ class _Replica:
         self._base.log(logs, *args, **kwargs)
 
     def is_world_process_zero(self) -> bool:
-        return self.gossipgrad.session.rank == 0 and self._base.is_world_process_zero()
+        return self.gossipgrad.member.status.leads and self._base.is_world_process_zero()
 
     def is_local_process_zero(self) -> bool:
         return self.is_world_process_zero()
 
     def save_model(self, *args: Any, **kwargs: Any) -> None:
-        if self.gossipgrad.session.rank == 0:
+        if self.gossipgrad.member.status.leads:
             self._base.save_model(*args, **kwargs)

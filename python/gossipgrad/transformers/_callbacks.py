@@ -6,32 +6,27 @@ from __future__ import annotations
 import json
 import math
 import os
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import torch
+from transformers import TrainerCallback
 from transformers.trainer_callback import ExportableState
 from transformers.trainer_utils import SaveStrategy
 
 from .._adapter.feed import Feed, Opaque
-from .._base.overrides import Overrides
-from .._session.session import Session
-
-if TYPE_CHECKING:
-    TrainerCallback = object  # it has no types
-else:
-    from transformers import TrainerCallback
+from .._adapter.member import Member
 
 _KEPT = ("best_metric", "best_global_step", "log_history", "total_flos", "num_input_tokens_seen")
 _MIN_ROUND_STEPS = 10  # for saves that do not fall on an evaluation
 
 
-class Flow(TrainerCallback):
+class Flow(TrainerCallback):  # type: ignore[misc]  # it has no types
     """The first callback."""
 
     feed: Feed  # set when train() knows its data
 
-    def __init__(self, trainer: Any, session: Session, overrides: Overrides, pace: bool | None) -> None:
-        self._trainer, self.session, self._overrides, self._pace = trainer, session, overrides, pace
+    def __init__(self, trainer: Any, member: Member) -> None:
+        self._trainer, self.member = trainer, member
         self._saving = trainer.args.save_strategy
         self._step = self._batch = 0
         self._save_is_due = False
@@ -40,11 +35,9 @@ class Flow(TrainerCallback):
         self._totals = [0.0, 0.0]
 
     def on_train_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
-        trainer, session = self._trainer, self.session
-        session.adopt(trainer.model, [getattr(trainer.optimizer, "optimizer", trainer.optimizer)], self._overrides)
-        session.paces[id(trainer.lr_scheduler)] = self._pace
-        tracked = (trainer.lr_scheduler, trainer.accelerator.scaler)
-        session.tracked += [Opaque(self._records, self._load_records), *filter(None, tracked)]
+        trainer, optimizer = self._trainer, getattr(self._trainer.optimizer, "optimizer", self._trainer.optimizer)
+        tracked = [Opaque(self._records, self._load_records), trainer.lr_scheduler, trainer.accelerator.scaler]
+        self.member.adopt(trainer.model, [optimizer], tracked, [trainer.lr_scheduler])
         self._saving, self._per_epoch = args.save_strategy, self.feed.epoch_steps or state.max_steps
         self._every: dict[str, int] = {}
         for kind in ("logging", "eval", "save"):
@@ -52,7 +45,7 @@ class Flow(TrainerCallback):
             self._every[kind] = int(intervals.get(getattr(args, f"{kind}_strategy"), 0))
         evaluations, saves = self._every["eval"], self._every["save"]
         apart = math.gcd(evaluations, saves) < min(evaluations, saves, _MIN_ROUND_STEPS)
-        self.feed.start(state.max_steps, [evaluations] if apart else [evaluations, saves])
+        self.feed.start(state.max_steps, [evaluations] if apart else [evaluations, saves], args.data_seed)
         self._show_step(state)
         args.eval_on_start &= self._step == 0
         state.is_world_process_zero = state.is_local_process_zero = trainer.is_world_process_zero()
@@ -75,12 +68,12 @@ class Flow(TrainerCallback):
         """The Trainer divides by the advance of global_step, which is not the number of this worker's steps."""
         for name in logs.keys() & ("loss", "train_loss") if self._is_due_to_log(logs) else ():
             own = [float(self._loss) * self.feed.per_step, float(self._batches)]
-            sums = [sum(map(float, each)) for each in zip(*self.session.group.gather(list(map(repr, own))))]
+            sums = [sum(map(float, each)) for each in zip(*self.member.gather_processes(list(map(repr, own))))]
             self._totals, self._loss, self._batches = [a + b for a, b in zip(self._totals, sums)], 0.0, 0
             loss, batches = sums if name == "loss" else self._totals
             logs[name] = loss / batches if batches else math.nan
-        for name in logs.keys() & ("loss", "eval_loss", "eval_accuracy") if not self.session.done else ():
-            self.session.logged.add(name, logs[name])
+        for name in logs.keys() & ("loss", "eval_loss", "eval_accuracy") if not self.member.status.done else ():
+            self.member.log(name, logs[name])
 
     def _is_due_to_log(self, logs: dict[str, float]) -> bool:
         """Not if a subclass logs a loss of its own."""
@@ -90,9 +83,9 @@ class Flow(TrainerCallback):
         before = self._step
         self.feed.advance()
         self._show_step(state)
-        self._count_for_all(state, (self._step - before) * self.session.replicas)
+        self._count_for_all(state, (self._step - before) * self.feed.replicas)
         self._follow_writer()
-        is_last = self.session.done or self._step == state.max_steps
+        is_last = self.member.status.done or self._step == state.max_steps
         due = {kind: bool(every) and (self._step // every > before // every) for kind, every in self._every.items()}
         delay = state.epoch if args.eval_strategy == "epoch" else self._step
         control.should_log |= due["logging"] or (args.logging_first_step and before == 0)
@@ -104,8 +97,8 @@ class Flow(TrainerCallback):
         self._save_is_due = False
 
     def on_evaluate(self, args: Any, state: Any, control: Any, metrics: dict[str, Any], **_: Any) -> None:
-        if self.session.clock.between_rounds and not self.session.done:  # unlike GPUs round differently
-            metrics.update(self.session.first_value({k: v for k, v in metrics.items() if isinstance(v, float)}))
+        if self.member.status.at_round_end:  # unlike GPUs round differently
+            metrics.update(self.member.first_value({k: v for k, v in metrics.items() if isinstance(v, float)}))
             self._follow_writer()
 
     def on_save(self, *_: Any, **__: Any) -> None:
@@ -113,31 +106,31 @@ class Flow(TrainerCallback):
 
     def on_epoch_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         if control.should_training_stop:
-            self.session.note_trained()
+            self.member.note_trained()
 
     def on_train_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         lacks_best = args.load_best_model_at_end and state.best_global_step and not state.best_model_checkpoint
-        if lacks_best and self.session.rank == 0:
-            self.session.warn(
+        if lacks_best and self.member.status.leads:
+            self.member.warn(
                 f"load_best_model_at_end found no checkpoint-{state.best_global_step} in {args.output_dir}, so the "
                 "result is the last model. Keep output_dir on storage that all workers share"
             )
-        self.session.finish(called=True)  # all get the model that rank 0 has loaded
+        self.member.finish(called=True)  # all get the model that rank 0 has loaded
         self._follow_writer()
         args.save_strategy = self._saving
-        state.best_model_checkpoint = self.session.first_value(state.best_model_checkpoint)
+        state.best_model_checkpoint = self.member.first_value(state.best_model_checkpoint)
 
     def keep_saves_to_writer(self, control: Any) -> None:
         self._save_is_due |= control.should_save
-        control.should_save = self._save_is_due and self.session.rank == 0
+        control.should_save = self._save_is_due and self.member.status.leads
 
     def _count_for_all(self, state: Any, shares: int) -> None:
         """This worker's step stands for so many. In lock step, the mean of all such estimates is the exact count."""
-        trainer, session, (tokens, flos) = self._trainer, self.session, self._counted
+        trainer, member, (tokens, flos) = self._trainer, self.member, self._counted
         trainer.current_flos = flos + (trainer.current_flos - flos) * shares
         counts = [tokens + (state.num_input_tokens_seen - tokens) * shares]
-        if trainer.args.include_num_input_tokens_seen != "no" and session.clock.between_rounds and not session.done:
-            counts = session.gather(counts[0], "gather")
+        if trainer.args.include_num_input_tokens_seen != "no" and member.status.at_round_end:
+            counts = member.gather(counts[0])
         state.num_input_tokens_seen = sum(counts) // len(counts)
 
     def _show_step(self, state: Any) -> None:
@@ -145,7 +138,7 @@ class Flow(TrainerCallback):
         state.epoch = self._step / self._per_epoch
 
     def _follow_writer(self) -> None:
-        trainer, leads = self._trainer, self.session.rank == 0
+        trainer, leads = self._trainer, self.member.status.leads
         args, state = trainer.args, trainer.state
         if self._saving == "best":  # with that, the Trainer saves without asking
             args.save_strategy = self._saving if leads else SaveStrategy.STEPS
@@ -179,7 +172,7 @@ def _plain(value: Any) -> Any:
     return value.tolist() if hasattr(value, "tolist") else str(value)
 
 
-class Gate(TrainerCallback):
+class Gate(TrainerCallback):  # type: ignore[misc]
     """The last callback: any other may have asked for a save."""
 
     def __init__(self, flow: Flow) -> None:

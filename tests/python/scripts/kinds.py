@@ -57,7 +57,7 @@ def first_weights_break():
     def broken(session, file):
         if next(calls) != 2:
             return gather(session, file)
-        session._why_alone = "the connection broke"
+        session._gathers.why_alone = "the connection broke"
 
     Session._gather = broken
     torch.manual_seed(LOCAL_RANK)

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What happens at the script's optimizer.step(): averaging its gradients, dropping it, or correcting Adam."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import torch
+
+from .._base.errors import Error
+from .._exchange.gradients import Gradients
+from .._optim.adam_correction import SecondMoment, workers_to_match
+from .._replica.model import Model
+
+
+class Updates:
+    """Attributes:
+    gradients: if the algorithm exchanges those.
+    accumulates: a step may have more batches than the script has asked for.
+    in_spare: the present batch belongs to no step.
+    drops: its update would part equal replicas.
+    """
+
+    def __init__(self) -> None:
+        self.gradients: Gradients | None = None
+        self.accumulates = self.in_spare = self.drops = self._is_early = self._is_over = False
+        self._moments: list[SecondMoment] = []
+
+    def open(self, model: Model, mixes_weights: bool) -> None:
+        self._unwatched, self._corrects = list(model.optimizers), model.overrides.adam_correction
+        # Also without the correction, since a checkpoint may hold scaled moments.
+        self._moments = [SecondMoment(optimizer) for optimizer in model.optimizers if mixes_weights]
+        if self.gradients or self.accumulates:
+            self.watch()
+
+    def watch(self) -> None:
+        compiler: Any = torch.compiler
+        while self._unwatched:
+            self._unwatched.pop().register_step_pre_hook(compiler.disable(self._before_optimizer))
+
+    def begin_step(self, keys: dict[str, Any]) -> None:
+        for moment in self._moments if self._corrects else ():
+            moment.workers = workers_to_match(keys["size"], keys.get("mix_steps", 0))
+        if self.gradients:
+            self.gradients.begin_step(keys.get("bucket", 0), alone=keys["size"] == 1)
+
+    def set_batch(self, is_last: bool | None) -> None:
+        """Whether the script's present batch is the last of its step; None between steps."""
+        self._is_early = is_last is False
+        if self.gradients:
+            self.gradients.armed = bool(is_last)
+
+    def end(self) -> None:
+        """From here on, the optimizers are the script's alone."""
+        self._is_over = True
+        self.set_batch(None)
+        for moment in self._moments:
+            moment.workers = 1
+
+    def _before_optimizer(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        has_closure = any(map(callable, [*args[1:], kwargs.get("closure")]))
+        if self.drops and not has_closure:
+            optimizer.zero_grad()
+        elif self._is_early and self.accumulates and not self._is_over:
+            raise Error(
+                "optimizer.step() came before the last batch of a step. With global_batch=, or fewer processes than "
+                "script.processes, a step may be several batches: "
+                "divide the loss by loader.batches_in_step, and step only `if loader.is_last_of_step`"
+            )
+        elif self.gradients and not self._is_over:
+            self.gradients.before_optimizer(has_closure)

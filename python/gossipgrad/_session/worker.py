@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The script's view of its worker: its place in the job, and the requests that it answers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from .._base.errors import Error, warn
+from .._protocol.alone import Alone
+from .._protocol.group import Group
+from .._protocol.link import VERSION, Frame, Link
+from .call_handler import OPS, Calls
+from .restart import Replay
+
+
+class Worker:
+    """Attributes:
+    replicas, width: the workers that rounds are planned for, and the processes of each.
+    is_absent: the script was started alone.
+    warnings: those that the worker has not got yet.
+    has_finished: it has answered a `finish`.
+    """
+
+    calls: Calls  # set when the loop begins
+
+    def __init__(self, link: Link) -> None:
+        self.link, self.is_absent = link, isinstance(link, Alone)
+        self.group = link if isinstance(link, Group) else Group()
+        self.hello = hello = link.receive().keys
+        if hello.get("version") != VERSION:
+            raise Error(
+                f"gg-worker speaks version {hello.get('version')} of the script protocol, and this package "
+                f"{VERSION}: install both from one release"
+            )
+        self.rank, self.size = int(hello["rank"]), int(hello["size"])
+        self.replicas, self.width = int(hello.get("replicas", 1)), int(hello.get("processes") or self.group.size)
+        self.replay, self.has_finished = Replay(hello), False
+        self.before_request: Callable[[], None] = lambda: None
+        self._warned: set[str] = set()
+        self.warnings: list[str] = []
+
+    def warn(self, message: str) -> None:
+        """Once, here and as an event of the job."""
+        if message not in self._warned:
+            self._warned.add(message)
+            self.warnings.append(message)
+            warn(message)
+
+    def request(self, keys: dict[str, Any], *answers: str, blob: bytearray | None = None) -> Frame:
+        """Serves the worker's calls until one of the `answers` comes."""
+        self.before_request()
+        if self.warnings:
+            keys["warnings"], self.warnings = self.warnings, []
+        self.link.send(keys, blob)
+        while (frame := self.link.receive()).keys["op"] not in answers:
+            if frame.keys["op"] not in OPS:
+                raise Error(f"gg-worker answered `{keys['op']}` with {frame.keys}: use a package of its release")
+            self.link.send(*self.calls.reply(frame))
+        self.replay.note(keys["op"], frame)
+        self.has_finished |= keys["op"] == "finish"
+        return frame
