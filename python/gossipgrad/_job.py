@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
-from typing import Any, SupportsFloat, TypeVar
+from typing import Any, SupportsFloat, TypeVar, cast
 
 import torch
 from torch.nn.parallel import DistributedDataParallel
@@ -13,10 +13,10 @@ from torch.nn.parallel import DistributedDataParallel
 from ._base.device import local_rank
 from ._base.dtensor import is_fsdp
 from ._base.errors import Error, require_count, require_flag
-from ._base.overrides import Overrides
 from ._data.length import Length
 from ._data.loader import Loader
 from ._data.shard import Shard
+from ._replica.model import Overrides
 from ._session.connection import connect
 from ._session.session import Session
 from ._state.resume_state import Stateful
@@ -167,8 +167,7 @@ class Job:
 
     def agree(self, value: _Value) -> _Value:
         """Returns the writer's value on all workers, so that they decide alike. All must call it, as for gather()."""
-        values: list[_Value] = self._session.gather(value, "agree")
-        return values[0]
+        return cast(_Value, self._session.gather(value, "agree")[0])
 
     def track(self, *objects: Stateful, pace: bool | None = None) -> None:
         """Adds the state of schedulers, scalers and the like to checkpoints, and hands it to joining workers."""

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Any, overload
+from typing import Any
 
 import torch
 
@@ -52,13 +52,7 @@ class AccumAdamW(torch.optim.Optimizer):
             raise ValueError(f"AccumAdamW: window must be a whole number of steps, at least 1, not {values['window']}")
         super().add_param_group(param_group)
 
-    @overload
-    def step(self, closure: None = None) -> None: ...
-
-    @overload
-    def step(self, closure: Callable[[], float]) -> float: ...
-
-    def step(self, closure: Callable[[], float] | None = None) -> float | None:
+    def step(self, closure: Callable[[], float] | None = None) -> Any:
         """Updates the parameters that have a gradient. Each counts its own steps."""
         with torch.enable_grad():
             loss = closure() if closure else None

@@ -15,8 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 import torch
 
 from gossipgrad import Job
-from gossipgrad._base.overrides import Overrides
 from gossipgrad._protocol.link import SocketLink
+from gossipgrad._replica.model import Overrides
 from gossipgrad._session.session import Session
 
 TIMEOUT_SECONDS = 60

@@ -8,10 +8,9 @@ import torch
 from safetensors.torch import load_file
 
 from gossipgrad._base import files, safetensors, staging
-from gossipgrad._base.overrides import Overrides
 from gossipgrad._exchange.codec import Codec
 from gossipgrad._protocol.group import Group
-from gossipgrad._replica.model import Model
+from gossipgrad._replica.model import Model, Overrides
 from gossipgrad._replica.replica import Replica
 
 

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import torch
 
 from .._base.errors import Error, require_flag
-from .._base.overrides import Overrides
+from .._replica.model import Overrides
 from .._session.connection import connect, runs_alone
 from .feed import Feed
 

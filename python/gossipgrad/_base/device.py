@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which device is this process's own. A script needs that before it builds its model, and so before join()."""
 
-from __future__ import annotations
-
 import os
 
 import torch
@@ -31,8 +29,3 @@ def select_device() -> torch.device:
     device = torch.device("cuda", local_rank() % torch.cuda.device_count())  # a launcher may show it only one
     torch.cuda.set_device(device)
     return device
-
-
-def is_on_first_workers_gpu() -> bool:
-    """Whether GPU 0 is the current one, although select_device() would take another."""
-    return torch.cuda.current_device() == 0 and local_rank() % torch.cuda.device_count() != 0

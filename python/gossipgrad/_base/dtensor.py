@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The rows of a DTensor that this process holds. Each function takes a plain tensor too."""
 
-from __future__ import annotations
-
 import math
 import sys
 from typing import Any, cast

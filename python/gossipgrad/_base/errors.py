@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The package's exception, and its warnings."""
 
-from __future__ import annotations
-
 import sys
 import traceback
 import warnings

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A checksum of a tensor's bits, computed on its device. It finds changes; it is no defence against intent."""
 
-from __future__ import annotations
-
 import zlib
 
 import torch

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import random
 import sys
 from collections.abc import Iterator, Sized
@@ -27,16 +28,14 @@ class Shuffled:
 
     def __init__(self, length: int, shuffle: bool) -> None:
         self.length, self._shuffle = length, shuffle
-        self._order: tuple[int, torch.Tensor] | None = None  # with its seed
 
     def keys(self, seed: int, epoch: int, places: list[int]) -> list[Any]:
-        if not self._shuffle:
-            return places
-        seed = (seed + epoch) % 2**64
-        if self._order is None or self._order[0] != seed:
-            generator = torch.Generator().manual_seed(seed)
-            self._order = (seed, torch.randperm(self.length, generator=generator, device="cpu"))
-        return list(self._order[1][places].tolist())
+        return _permutation(self.length, (seed + epoch) % 2**64)[places].tolist() if self._shuffle else places
+
+
+@functools.lru_cache(maxsize=1)
+def _permutation(length: int, seed: int) -> torch.Tensor:
+    return torch.randperm(length, generator=torch.Generator().manual_seed(seed), device="cpu")
 
 
 class Sampled:

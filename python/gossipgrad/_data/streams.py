@@ -8,22 +8,27 @@ each process follows one lane. After a fault it opens others too, and skips what
 from __future__ import annotations
 
 import bisect
+import hashlib
+import io
 import itertools
 import math
+import pickle
 import random
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
+import torch
 from torch.utils.data import DataLoader, IterableDataset
 
 from .._base.errors import Error, Warn
+from .._base.fingerprint import fingerprint
 from .._base.seeds import derive
-from .stream_order import changes_order
 
 ENDLESS = 2**62
 _MIN_SHARDS_OF_UNEVEN_LANE = 16  # the records of a shorter lane come round more often
 _END = object()
+_FEW, _MANY = 8, 256  # samples. Two draws of so many from a shuffle of 10,000 have about six in common
 
 
 class Shards(IterableDataset[Any]):
@@ -135,7 +140,7 @@ class Stream:
 
     def _check_order(self) -> None:
         self._unchecked = False
-        if changes_order(lambda: self._stream.open(self._stream.names[0], 1)):
+        if _changes_order(lambda: self._stream.open(self._stream.names[0], 1)):
             self._warn(
                 "open() of the Shards gives another order for the same seed, so some samples of a shard with several "
                 "readers stay unread, and others repeat. Shuffle only by the seed that open() gets"
@@ -169,3 +174,27 @@ class Stream:
         if not (count := min(self._processes.get("num_workers", 0), max_processes)):
             return itertools.chain(part)
         return iter(DataLoader(part, None, collate_fn=_unchanged, **{**self._processes, "num_workers": count}))
+
+
+class _Pickler(pickle.Pickler):
+    def persistent_id(self, value: Any) -> Any:
+        return repr(fingerprint(value)) if isinstance(value, torch.Tensor) else None  # its pickle has its address
+
+
+def _identity(sample: Any) -> object:
+    file = io.BytesIO()
+    try:
+        _Pickler(file).dump(sample.get("__key__", sample) if isinstance(sample, dict) else sample)
+    except Exception:  # a sample may be anything
+        return object()
+    return hashlib.sha256(file.getbuffer()).digest()
+
+
+def _changes_order(open: Callable[[], Iterable[Any]]) -> bool:
+    """True only if most samples that can be recognized have moved. Random augmentation may change the samples."""
+    for count in (_FEW, _MANY):
+        first, second = (list(map(_identity, itertools.islice(open(), count))) for _ in range(2))
+        if first == second:
+            return False
+    moved = [second.index(each) != at for at, each in enumerate(first) if first.count(each) == second.count(each) == 1]
+    return 2 * sum(moved) > len(moved)

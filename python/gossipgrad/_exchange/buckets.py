@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """allreduce beside the backward pass: a bucket of gradients leaves when it is complete, and returns as their mean."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Copies between a GPU and shared memory, on streams of their own. On the CPU they happen at once."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable
 from typing import Any

@@ -4,8 +4,6 @@
 Nothing here waits for the device. docs/formats/script-protocol.md#slots has the format.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ Two workers pull their weights to different targets, first under DDP and then as
 the replicas must be DDP's model, whatever is exchanged and when. Prints the verdict as JSON.
 """
 
-from __future__ import annotations
-
 import copy
 import datetime
 import json
@@ -47,9 +45,7 @@ class _Model(torch.nn.Module):
         return torch.stack([(w - target).square().sum() for w, target in zip(self.weights, self.targets)]).sum() / 2
 
 
-def _train(
-    model: torch.nn.Module, optimizer: torch.optim.Optimizer, steps: Iterable[int]
-) -> tuple[torch.Tensor, float]:
+def _train(model: torch.nn.Module, optimizer: torch.optim.SGD, steps: Iterable[int]) -> tuple[torch.Tensor, float]:
     """Returns the weights after the last step, and the seconds of a step."""
     marks = []
     for step in steps:

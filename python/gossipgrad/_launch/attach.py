@@ -63,9 +63,9 @@ def is_launched() -> bool:
 def attach_group(processes: int) -> socket.socket:
     """As attach(), for process 0 of a machine's own torchrun."""
     machines = environment_number("SLURM_STEP_NUM_NODES", 1)
-    if machines > 1 and not os.environ.get("GOSSIPGRAD_COORDINATOR"):
-        raise Error(f"the {machines} machines of this srun would each train alone: set GOSSIPGRAD_COORDINATOR")
     if not os.environ.get("GOSSIPGRAD_COORDINATOR"):
+        if machines > 1:
+            raise Error(f"the {machines} machines of this srun would each train alone: set GOSSIPGRAD_COORDINATOR")
         _say(
             f"the {processes} processes of this torchrun are one worker, so nothing gossips. For {processes} workers, "
             f"use `ggctl local run --workers {processes} -- python ...`; for other machines, set GOSSIPGRAD_COORDINATOR"
@@ -81,8 +81,7 @@ def _attach(ranks: _Ranks, processes: int = 0) -> socket.socket:
     os.environ["GOSSIPGRAD_LOCAL_RANK"] = str(ranks.local_rank)
     timeout = environment_number("GOSSIPGRAD_LAUNCH_TIMEOUT", 600)
 
-    certs = os.environ.get("GOSSIPGRAD_CERTS", "")
-    certs = certs and os.path.abspath(certs)
+    certs = os.path.abspath(given) if (given := os.environ.get("GOSSIPGRAD_CERTS")) else ""
     local = _is_loopback(_resolve(_host(named), "GOSSIPGRAD_COORDINATOR", timeout)) if named else ranks.one_node
     if not (local or certs or programs.allows_plain_network()):
         raise Error(
@@ -339,8 +338,7 @@ def _await_hello(link: socket.socket, worker: Process, cluster: Cluster, name: s
     else:
         state = f"{status['state']}: {status['reason']}" if status else "the coordinator does not show it"
         raise Error(f"job {name} at {cluster.address} did not take this worker {_within(timeout)}; {state}")
-    first = _peek_message(link)
-    if first is None:
+    if (first := _peek_message(link)) is None:
         _raise_if_over(name, cluster.job(name))
         raise Error(f"gg-worker ended with status {_reap(worker)} before job {name} began; its log is above")
     if first["op"] == "hello" and first["job"] != name:
@@ -353,10 +351,9 @@ def _await_hello(link: socket.socket, worker: Process, cluster: Cluster, name: s
 def _peek_message(link: socket.socket) -> dict[str, Any] | None:
     """The first message, which stays unread; None if the worker has gone."""
     for _ in polls(PROGRAM_SECONDS):
-        try:
+        data = b""
+        with contextlib.suppress(ConnectionError):
             data = link.recv(1 << 16, socket.MSG_PEEK)
-        except ConnectionError:
-            return None
         if not data:
             return None
         header, text = data[: LENGTHS.size], data[LENGTHS.size :]
@@ -384,8 +381,7 @@ def _detach(
     if supervisor is None:
         return
     if not finished:  # exit at once, so that the launcher learns of it
-        status = cluster.job(name)
-        if status.get("state") in ("Failed", "Cancelled"):
+        if (status := cluster.job(name)).get("state") in ("Failed", "Cancelled"):
             _say(f"job {name}: {status['state']}: {status['reason']}")
         programs.release(supervisor)
         return

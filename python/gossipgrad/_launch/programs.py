@@ -64,9 +64,7 @@ class Cluster:
     def job(self, name: str) -> dict[str, Any]:
         """The status of the newest job of that name; empty if the coordinator has none or does not answer."""
         done = ggctl(*self.client_flags(), "get", f"job/{name}", "-o", "json", check=False)
-        if done.returncode != 0:
-            return {}
-        found = json.loads(done.stdout)
+        found = json.loads(done.stdout) if done.returncode == 0 else {"status": {}}
         return dict(found.get("items", [found])[-1]["status"])
 
 

@@ -5,8 +5,6 @@ Optimizer.load_state_dict() replaces the groups and all tensors, and casts the s
 script, a wrapper or a captured CUDA graph may hold on to the old objects, and float32 masters must stay float32.
 """
 
-from __future__ import annotations
-
 import warnings
 from itertools import chain
 from typing import Any

@@ -1,10 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """One tracked schedule: how the script advances it inside the training steps, and how to repeat or undo that."""
 
-from __future__ import annotations
-
 import copy
-from abc import ABC, abstractmethod
 from collections import deque
 from typing import Any
 
@@ -15,8 +12,10 @@ def nested(scheduler: object) -> list[Any]:
     return [item for part in getattr(scheduler, "_schedulers", ()) for item in (part, *nested(part))]
 
 
-class Paced(ABC):
-    """Attributes:
+class Paced:
+    """A torch scheduler, which is moved through its own methods.
+
+    Attributes:
     advanced: in the last step.
     period: the steps between two advances, if that was regular while all workers took the same steps; else 0.
     """
@@ -31,19 +30,22 @@ class Paced(ABC):
         self._idle = self._gap = 0  # steps since its last advance, and between the last two
         self._moved = self._lag = 0  # positions that the job has gained on it: since its last advance, and before
 
-    @abstractmethod
-    def _counters(self) -> dict[str, int]: ...
+    def _counters(self) -> dict[str, int]:
+        # ChainedScheduler has no count of its own.
+        parts = (self.schedule, *nested(self.schedule))
+        return {"steps": next((int(part.last_epoch) for part in parts if hasattr(part, "last_epoch")), 0)}
 
-    @abstractmethod
-    def save(self) -> None: ...
+    def save(self) -> None:
+        self._saved = copy.deepcopy(self.schedule.state_dict())
 
-    @abstractmethod
     def undo(self) -> None:
         """Returns to save()."""
+        self.schedule.load_state_dict(self._saved)
 
-    @abstractmethod
     def repeat(self) -> None:
         """Advances once more, as in the last step."""
+        for _ in range(self._advance["steps"]):
+            self.schedule.step()
 
     @property
     def counts(self) -> bool:
@@ -76,23 +78,6 @@ class Paced(ABC):
         correction = max(-can_undo, round(self._lag / self.period))
         self._lag -= correction * self.period
         return correction
-
-
-class TorchSchedule(Paced):
-    def _counters(self) -> dict[str, int]:
-        # ChainedScheduler has no count of its own.
-        parts = (self.schedule, *nested(self.schedule))
-        return {"steps": next((int(part.last_epoch) for part in parts if hasattr(part, "last_epoch")), 0)}
-
-    def save(self) -> None:
-        self._saved = copy.deepcopy(self.schedule.state_dict())
-
-    def undo(self) -> None:
-        self.schedule.load_state_dict(self._saved)
-
-    def repeat(self) -> None:
-        for _ in range(self._advance["steps"]):
-            self.schedule.step()
 
 
 class OwnSchedule(Paced):

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import copy
+import functools
 import gc
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -15,7 +16,7 @@ from torch.optim import Optimizer
 from torch.optim.lr_scheduler import CosineAnnealingLR, LambdaLR, LRScheduler, OneCycleLR, ReduceLROnPlateau
 
 from .._base.errors import warn
-from .pacing import OwnSchedule, Paced, TorchSchedule, nested
+from .pacing import OwnSchedule, Paced, nested
 
 _SCHEDULED = ("lr", "momentum", "betas")  # what schedulers write into an optimizer's groups
 Paces = dict[int, Optional[bool]]  # the `pace` of job.track(), by the id of the object
@@ -69,7 +70,6 @@ class Schedulers:
         tracked = [*objects, *(found for item in objects for found in schedulers_in(item) if found is not item)]
         tracked = list({id(item): item for item in tracked}.values())
         self._untracked = [o for o in optimizers if not any(drives(t, o) for t in tracked)]
-        self._all: list[Any] | None = None
         self._steps_seen = 0
         self._held = False
         unpaced = [found for item in objects if paces.get(id(item)) is False for found in schedulers_in(item)]
@@ -77,8 +77,7 @@ class Schedulers:
         skipped = self._unpaced | {id(part) for item in tracked for part in nested(item)}
         self._own = [found for item in objects if (found := own_schedule(item, optimizers, paces.get(id(item))))]
         outer = [item for item in tracked if id(item) not in skipped and not isinstance(item, ReduceLROnPlateau)]
-        self._watched: list[Paced] = [TorchSchedule(s, s.optimizer) for s in outer if isinstance(s, LRScheduler)]
-        self._watched += self._own
+        self._watched = [Paced(item, item.optimizer) for item in outer if isinstance(item, LRScheduler)] + self._own
         self._saved: list[dict[str, Any]] | None = None  # the groups before the last step
         self._at_epoch_end: list[list[float]] = []  # the learning rates
         self._disturbed = False
@@ -190,15 +189,17 @@ class Schedulers:
                 "the loop"
             )
 
+    @functools.cached_property
+    def _to_hold(self) -> list[Any]:
+        """An optimizer does not know its schedulers, and this finds the nested and untracked ones too."""
+        found = [item for item in gc.get_objects() if issubclass(type(item), _HELD) and id(item) not in self._unpaced]
+        return [item for item in found if getattr(item, "optimizer", None) in self._optimizers]
+
     def _hold(self) -> None:
         """Call before each step beyond the planned number. OneCycleLR would raise, and a cosine would climb again."""
-        if self._all is None:
-            # An optimizer does not know its schedulers, and this finds the nested and untracked ones too.
-            found: list[Any] = [item for item in gc.get_objects() if issubclass(type(item), _HELD)]
-            self._all = [item for item in found if getattr(item, "optimizer", None) in self._optimizers]
-        for scheduler in self._all:
+        for scheduler in self._to_hold:
             last = scheduler.total_steps - 1 if isinstance(scheduler, OneCycleLR) else scheduler.T_max
-            if scheduler.last_epoch == last + 1 and id(scheduler) not in self._unpaced:
+            if scheduler.last_epoch == last + 1:
                 scheduler.last_epoch = last - 1
                 scheduler.step()
                 if not self._held:

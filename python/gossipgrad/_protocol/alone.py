@@ -21,8 +21,7 @@ class Alone:
     def send(self, keys: dict[str, Any], blob: bytearray | None = None) -> None:
         done = Frame({"op": "done", **_MEMBERS})
         if keys["op"] == "open":
-            self._steps = _steps(keys)
-            self._answer = Frame({"op": "opened"})
+            self._steps, self._answer = _steps(keys), Frame({"op": "opened"})
         elif keys["op"] == "next":
             self._answer = next(self._steps, done)
         elif keys["op"] == "gather":

@@ -51,16 +51,13 @@ def broadcast(tensors: Mapping[str, torch.Tensor], rank: int, gather: Callable[[
                     assign(tensors[name], tensor)
         return values is not None
 
-    batch: list[tuple[str, int]] = []
-    size = 0
+    batches: list[list[tuple[str, int]]] = []
+    room = 0  # values, in the last batch
     for name in sorted(differing):
         for index, piece in enumerate(files.pieces(torch.empty(first[name][0], device="meta"), _BATCH_VALUES)):
-            if size + piece.numel() > _BATCH_VALUES:
-                if not send(batch):
-                    return differing
-                batch, size = [], 0
-            batch.append((name, index))
-            size += piece.numel()
-    if batch:
-        send(batch)
+            if piece.numel() > room:
+                batches, room = [*batches, []], _BATCH_VALUES
+            batches[-1].append((name, index))
+            room -= piece.numel()
+    all(map(send, batches))  # up to the first that fails
     return differing

@@ -23,8 +23,7 @@ class Unmixed:
     """
 
     def __init__(self, model: Model, mixes_statistics: bool, unshared: Iterable[str]) -> None:
-        self._model = model
-        self._mixes_statistics = mixes_statistics
+        self._model, self._mixes_statistics = model, mixes_statistics
         self.unshared, self.changed = set(unshared), set[str]()
         self.frozen = {name: tensor for name, tensor in model.frozen.items() if is_plain(tensor)}
         self._frozen_prints = {name: fingerprint(gathered(tensor)) for name, tensor in self.frozen.items()}

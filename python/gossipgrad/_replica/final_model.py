@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a script does to its model between its last step and job.finish(), such as loading its best weights."""
 
-from __future__ import annotations
-
 import torch
 
 from .._base import files
@@ -71,14 +69,12 @@ class Edits:
             pieces[index].masked_fill_(zeros.to(size.device) & (size < residue * size.max()), 0)
 
     def mark_final(self) -> None:
-        self._final = self._fingerprints()
+        self._final = {name: fingerprint(tensor) for name, tensor in tensors_of(self._replica.model.module).items()}
 
     def publish_final(self) -> bool:
         """Returns whether the worker's copy of the final model is out of date."""
         if self._anywhere(not self._is_intact()):  # the job's result stays the trained model
             return False
-        before, self._final = self._final, self._fingerprints()
+        before = self._final
+        self.mark_final()
         return self._anywhere(self._final != before)
-
-    def _fingerprints(self) -> dict[str, int]:
-        return {name: fingerprint(tensor) for name, tensor in tensors_of(self._replica.model.module).items()}

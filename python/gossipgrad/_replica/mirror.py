@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The float32 twins, in the shared memory, of tensors that cannot live there. Only what the worker uses is copied."""
 
-from __future__ import annotations
-
 import mmap
 from collections.abc import Callable, Iterator
 

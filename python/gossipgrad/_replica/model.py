@@ -1,18 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sorts a model's tensors into trained, averaged, frozen and other ones, and refuses what a job cannot train."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
+from dataclasses import dataclass
 from itertools import chain
-from typing import Any
+from typing import Any, Optional
 
 import torch
 
 from .._base import dtensor, files
-from .._base.errors import Error
-from .._base.overrides import Overrides
+from .._base.errors import Error, require_flag
 from .._protocol.group import Group
 
 Optimizers = Sequence[torch.optim.Optimizer]
@@ -26,6 +24,23 @@ _REFUSED = {
 def plain(name: str) -> str:
     """The name that a tensor has without torch.compile."""
     return name.replace("_orig_mod.", "")
+
+
+@dataclass(frozen=True)
+class Overrides:
+    """The keyword arguments of gossipgrad.join(), which the adapters take too (docs/guesses.md)."""
+
+    reseed: bool = True
+    adam_correction: bool = True
+    weight_copies: Optional[Sequence[str]] = None
+    keep_zeros: bool = True
+
+    def __post_init__(self) -> None:
+        require_flag("adam_correction", self.adam_correction)
+        require_flag("keep_zeros", self.keep_zeros)
+        keys = () if self.weight_copies is None else self.weight_copies
+        if not isinstance(keys, (list, tuple)) or not all(isinstance(key, str) for key in keys):
+            raise Error(f"weight_copies must be None or a list of keys of optimizer.state, not {keys!r}")
 
 
 class Model:

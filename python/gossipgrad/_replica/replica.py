@@ -4,8 +4,6 @@
 A float32 tensor on the CPU lives there. Any other is mirrored: the worker fetches what it needs of it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import mmap
 from collections.abc import Callable, Iterator, Mapping, Sequence

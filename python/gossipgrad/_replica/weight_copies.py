@@ -6,8 +6,6 @@ parameter from it, so it is mixed in the parameter's place. An iterate lies near
 weights and Schedule-Free's z do. The optimizer pulls the weights towards it, so it is shifted as far as they are.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -5,8 +5,6 @@ It only prints, since a script may train something by itself before it joins. go
 script that never imports the package.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import traceback
@@ -20,16 +18,14 @@ _REMEDIES = {
     "lightning.pytorch.trainer.trainer": _STRATEGY,
     "pytorch_lightning.trainer.trainer": _STRATEGY,
 }
-_told = False
 
 
 def _tell(*_: object) -> None:
-    global _told
     if torch.compiler.is_compiling():
         return
     for frame, _line in traceback.walk_stack(sys._getframe()):
-        if not _told and (remedy := _REMEDIES.get(frame.f_globals.get("__name__", ""))):
-            _told = True
+        if remedy := _REMEDIES.get(frame.f_globals.get("__name__", "")):
+            _REMEDIES.clear()  # once is enough
             print(f"\ngossipgrad: this Trainer trains alone, outside the job. To join, {remedy}", file=sys.stderr)
 
 

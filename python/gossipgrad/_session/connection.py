@@ -81,24 +81,19 @@ class _Ending:
     """Installs the hooks that report an exception or an early exit."""
 
     def __init__(self, link: SocketLink) -> None:
-        self.session: Session | None = None
-        self._link = link
-        self._reported = False
-        self._signals = Signals(link, self._trains, self._leave)
+        self.session = Session(Alone())  # until the real one has accepted the worker's hello
+        self._link, self._reported = link, False
+        self._signals = Signals(link, self._trains, lambda: self.session.leave())
         self._previous, sys.excepthook = sys.excepthook, self._on_exception
         atexit.register(self._on_exit)
 
     def _trains(self) -> bool:
-        return self.session is not None and bool(self.session.clock.plan) and not self.session.done
-
-    def _leave(self) -> None:
-        if self.session is not None:
-            self.session.leave()
+        return bool(self.session.clock.plan) and not self.session.done
 
     def _serve_ending_worker(self) -> None:
         """Ends the present step, so that a signalled worker gets its checkpoint however the script exits."""
         self._signals.drop_held()
-        if self.session is not None and self._signals.worker_ends and self._trains():
+        if self._signals.worker_ends and self._trains():
             with contextlib.suppress(SystemExit, Error):
                 self.session.next()
 
@@ -110,21 +105,20 @@ class _Ending:
             message += "; a job's script has no standard input: to use a debugger or input(), run the script alone"
         try:
             self._previous(kind, error, trace)
-            if self.session is not None:
-                self.session.succession.old_files.end_set_up()
+            self.session.succession.old_files.end_set_up()
         finally:
             self._link.await_cause()
             self._serve_ending_worker()
-            session = None if self._link.ended or not isinstance(error, Exception) else self.session
-            if session and session.succession.lacks_set_up and session.clock.plan:
+            session, is_fault = self.session, isinstance(error, Exception) and not self._link.ended
+            if is_fault and session.succession.lacks_set_up and session.clock.plan:
                 session.state.epoch = min(session.state.epoch, session.worker.replay.step.keys.get("epoch", 0))
                 session.succession.restart(f"failed with {message}")
-            if session is None or session.worker.group.size == 1:  # the others may wait in a collective
+            if not is_fault or session.worker.group.size == 1:  # the others may wait in a collective
                 self._save_last_checkpoint()
             self._report(message)
 
     def _save_last_checkpoint(self) -> None:
-        if self.session is not None and self.session.done and not self._link.ended and not self._reported:
+        if self.session.done and not self._link.ended and not self._reported:
             with contextlib.suppress(SystemExit, Error):
                 self.session.close()
 
@@ -132,7 +126,7 @@ class _Ending:
         self._serve_ending_worker()
         self._save_last_checkpoint()
         session = self.session
-        if self._reported or self._link.ended or session is None or session.done:
+        if self._reported or self._link.ended or session.done:
             return
         if session.clock.in_last_step:  # it left the loop in the last step
             with contextlib.suppress(SystemExit):

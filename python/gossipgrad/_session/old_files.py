@@ -6,8 +6,6 @@ Between join() and the loop, making a directory or link that exists succeeds. A 
 stays as the script has written it; if it loses lines, NAME.old keeps them.
 """
 
-from __future__ import annotations
-
 import atexit
 import builtins
 import contextlib

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Whether a script would notice that it has succeeded rank 0: by its reads of job.rank and job.is_writer."""
 
-from __future__ import annotations
-
 import dis
 import functools
 import gc

@@ -15,7 +15,6 @@ import torch
 from .._base import safetensors
 from .._base.dtensor import reshard
 from .._base.errors import Error, warn
-from .._base.overrides import Overrides
 from .._base.seeds import Seeds
 from .._exchange import codec
 from .._exchange.gradients import Gradients, refuse_sparse, scratch_floats
@@ -24,7 +23,7 @@ from .._protocol.gather import Gathers
 from .._protocol.link import VERSION, Frame, Link, Stopped
 from .._protocol.logged_numbers import Logged, number
 from .._replica.broadcast import broadcast, tensors_of
-from .._replica.model import Model, Optimizers
+from .._replica.model import Model, Optimizers, Overrides
 from .._state.clock import Clock
 from .._state.script_state import Script, State
 from . import adapter_hint

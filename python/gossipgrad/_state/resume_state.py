@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The state that a joining or resumed worker needs besides the weights, as one safetensors file."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Callable

@@ -14,11 +14,10 @@ from .._base import files, safetensors
 from .._base.dtensor import gathered, is_sharded
 from .._base.errors import Warn
 from .._base.fingerprint import fingerprint
-from .._base.overrides import Overrides
 from .._optim.schedulers import Paces, Schedulers
 from .._replica.buffers_and_frozen import Unmixed
 from .._replica.final_model import Edits
-from .._replica.model import Model, Optimizers, plain
+from .._replica.model import Model, Optimizers, Overrides, plain
 from .._replica.replica import Replica
 from .._replica.training_checks import FIRST_STEPS, Checks
 from .clock import Clock
@@ -55,7 +54,7 @@ class State:
     tracked: Tracked
 
     def __init__(self, model: Model, script: Script, clock: Clock, hello: dict[str, Any], warn: Warn) -> None:
-        self._model, self._objects, self._clock, self._hello, self._warn = model, script.tracked, clock, hello, warn
+        self._model, self._script, self._clock, self._hello, self._warn = model, script, clock, hello, warn
         # Where the replicas stay equal, running statistics are rank 0's, as under DDP.
         mixes_statistics = not hello.get("identical_replicas")
         self.replica = Replica(model, mixes_statistics)
@@ -67,12 +66,12 @@ class State:
         self.readers = 1  # the lanes of a stream
         self.begun = self.inherited = self.final = False
         self._after_epoch: int | None = None  # the one that has ended since the last step
-        self._steps, self._verified, self._asked_length = 0, False, script.asked_length
+        self._steps, self._verified = 0, False
 
     def watch(self) -> None:
         """Call when the memory is shared."""
         self.checks = Checks(self._model, self._hello, self._warn)
-        self.tracked = Tracked(self._objects, self._model, self.unmixed, self.checks, self._warn)
+        self.tracked = Tracked(self._script.tracked, self._model, self.unmixed, self.checks, self._warn)
 
     def verify_first_step(self) -> None:
         """Only after that has the optimizer a state."""
@@ -204,8 +203,8 @@ class State:
         self.inherited = clock.local_step > 0
         self.order_seed = loop.get("seed", int(self._hello["seed"]))
         self.readers = loop.get("readers", self.readers)
-        ratio = own_per_epoch / (clock.per_epoch or 1) or 1.0
-        self.schedulers.resume(loop["planned"], loop["taken"], ratio, loop.get("periods", ()), self._asked_length)
+        ratio, periods = own_per_epoch / (clock.per_epoch or 1) or 1.0, loop.get("periods", ())
+        self.schedulers.resume(loop["planned"], loop["taken"], ratio, periods, self._script.asked_length)
         self.replica.copies.note_loaded(loop.get("companions", []))
         self.tracked.note_loaded()
         if loop["plan"] == clock.plan:  # a resumed job may have been given more epochs

@@ -53,8 +53,8 @@ class Tracked:
         return file
 
     def state(self) -> dict[str, Any]:
-        states = [item.state_dict() for item in self._objects]
-        return {"states": states, "rates": self._rates(), "frozen": self._unmixed.changed_frozen()}
+        states, rates = [item.state_dict() for item in self._objects], list(map(learning_rates, self._optimizers))
+        return {"states": states, "rates": rates, "frozen": self._unmixed.changed_frozen()}
 
     def receive(self, file: bytearray) -> None:
         self._post = safetensors.loads(file)
@@ -111,11 +111,8 @@ class Tracked:
         text, live = _pack(item.state_dict(), tensors), self._live()
         return text, [fingerprint(tensor) for tensor in tensors.values() if local(tensor).data_ptr() not in live]
 
-    def _rates(self) -> list[list[float]]:
-        return [learning_rates(optimizer) for optimizer in self._optimizers]
-
     def _compare_rates(self, post: dict[str, Any]) -> None:
-        pairs = (pair for own, first in zip(self._rates(), post["rates"]) for pair in zip(own, first))
+        pairs = (p for own, first in zip(self._optimizers, post["rates"]) for p in zip(learning_rates(own), first))
         if not all(math.isclose(own, first, rel_tol=1e-6) for own, first in pairs):
             self._warn(
                 "the workers' learning rates differ. If a measured number decides them, as with ReduceLROnPlateau, "

@@ -16,7 +16,7 @@ from torch.utils.data import DataLoader
 
 from .._adapter.feed import Feed, Opaque
 from .._adapter.member import Member
-from .._base.device import is_on_first_workers_gpu
+from .._base.device import local_rank
 from .._base.errors import Error, require_count
 from .._data.loader import COUNTS_EPOCHS
 
@@ -32,7 +32,8 @@ def prepare(accelerator: Any, *objects: Any, epochs: int, pace: bool | None = No
     if not (models and optimizers and loaders):
         raise Error("gossipgrad.accelerate.prepare() needs the model, the optimizer and the DataLoader at once")
     # Outside torch.distributed, Accelerate takes the current GPU, which is the first one in every worker.
-    if accelerator.device == torch.device("cuda") and is_on_first_workers_gpu():
+    on_first_gpu = accelerator.device == torch.device("cuda") and torch.cuda.current_device() == 0
+    if on_first_gpu and local_rank() % torch.cuda.device_count():
         raise Error("this machine's workers would all use its first GPU: pass --processes, the GPUs of a worker")
     member.connect()
     if accelerator.split_batches or accelerator.distributed_type in ("DEEPSPEED", "MEGATRON_LM"):

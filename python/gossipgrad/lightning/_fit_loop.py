@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Leads Lightning's fit loop through the job's steps. Its counters follow the job, not this worker."""
 
-from __future__ import annotations
-
 import importlib
 import importlib.util
 import math

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """When a Trainer logs, evaluates, saves and stops. DefaultFlowCallback would go by the steps of one worker."""
 
-from __future__ import annotations
-
 import json
 import math
 import os
