@@ -68,11 +68,10 @@ class Feed:
     """
 
     def __init__(self, session: Session, loader: Any, accumulate: int) -> None:
-        self._session, self._accumulate, worker = session, accumulate, session.worker
+        self._session, self._dataset, self._accumulate, worker = session, loader.dataset, accumulate, session.worker
         self.replicas, self._processes = worker.replicas, worker.replicas * worker.width
         self._shard, self._batch_size = shard_of(session, loader)
         self._shard.whole_steps = True  # a framework counts batches to find a step's end
-        self._dataset = loader.dataset
         self._all = self._processes * self._batch_size  # positions of one batch in each process
         self.global_batch, self.per_step = self._all * accumulate, -(-worker.width * accumulate // worker.group.size)
         if loader.drop_last and self._all <= self._shard.samples < ENDLESS:

@@ -4,9 +4,9 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Any
 
 from .._base.errors import Error, require_count, require_flag
+from .._protocol.messages import Plan
 
 _DEFAULT_ROUNDS = 10  # of a job whose length is given in steps
 
@@ -45,10 +45,10 @@ class Length:
     def step_samples(self, workers: int) -> int:
         return self.global_batch or workers * self.width * self.batch_size * self.accumulate
 
-    def plan(self, samples: int, workers: int) -> tuple[dict[str, Any], int, int]:
+    def plan(self, samples: int, workers: int) -> tuple[Plan, int, int]:
         """Returns the keys for `open`, and the planned steps of the job and of an epoch or round."""
         batch, own = self.step_samples(workers), self.width * self.batch_size * self.accumulate
-        plan = {"samples": samples, "batch_size": own, "epochs": self.epochs or 1}
+        plan: Plan = {"samples": samples, "batch_size": own, "epochs": self.epochs or 1}
         if self.global_batch:
             plan["global_batch"] = self.global_batch
         if not self.sliced:
@@ -58,5 +58,5 @@ class Length:
         round_steps = self.round_steps or -(-steps // _DEFAULT_ROUNDS)
         rounds = -(-steps // round_steps)
         last = total - (rounds - 1) * round_steps * batch
-        plan.update(samples=round_steps * batch, last_samples=last, epochs=rounds, dataset=samples)
+        plan.update({"samples": round_steps * batch, "last_samples": last, "epochs": rounds, "dataset": samples})
         return plan, steps, round_steps

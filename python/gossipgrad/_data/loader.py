@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._base.errors import Error, require_count
-from .._protocol.link import Frame
+from .._protocol.messages import Frame, Message, Plan
 from .._session.session import Phase, Session
 from .length import Length
 from .prefetch import Lookahead, is_progress_bar
@@ -134,7 +134,7 @@ class Loader:
         """The same as job.rounds()."""
         return self._loops(start, {"rounds": True})
 
-    def _loops(self, start: int, kind: dict[str, Any]) -> Iterator[int]:
+    def _loops(self, start: int, kind: Plan) -> Iterator[int]:
         require_count("start", start, 0)
         session = self._session
         if self._in_epochs:
@@ -168,8 +168,7 @@ class Loader:
             return self._pending
         answer = self._session.next()
         if answer.keys["op"] == "step":
-            self._pending = answer
-            loop = self._loop
+            self._pending, loop = answer, self._loop
             if self._shard.deal(answer, bool(loop and loop.held)) and loop:
                 loop.held = deque([False] * len(loop.held))
         return answer
@@ -250,7 +249,7 @@ class Loader:
         while not session.done:
             keys = self._next().keys
             if keys["op"] == "step":
-                return bool(keys["epoch"] <= session.state.epoch)
+                return keys["epoch"] <= session.state.epoch
             if session.done or keys["epoch"] >= session.state.epoch:
                 break
         return False
@@ -272,7 +271,7 @@ class Loader:
         self.is_last_of_step = not loop.in_step
         self._session.begin_batch(first, self.is_last_of_step)
 
-    def _begin_step(self, keys: dict[str, Any]) -> int:
+    def _begin_step(self, keys: Message) -> int:
         shard, clock, self._pending = self._shard, self._session.clock, None
         if not shard.left or keys["epoch"] != shard.epoch:
             raise Error(f"gg-worker began step {clock.step} without samples for it")

@@ -12,7 +12,7 @@ from typing import Any
 from torch.utils.data import DataLoader, IterableDataset
 
 from .._base.errors import Error
-from .._protocol.link import Frame
+from .._protocol.messages import Frame
 from .._session.session import Session
 from .order import Sampled, Shuffled, order_of
 from .streams import ENDLESS, Stream
@@ -82,8 +82,7 @@ class Shard:
 
     def deal(self, step: Frame, is_prefetched: bool) -> bool:
         """Returns whether that `step` brings other positions."""
-        keys = step.keys
-        if not keys.get("deal"):
+        if not (keys := step.keys).get("deal"):
             return False
         dealt = (keys["epoch"], array.array("I", step.blob), keys["batch_size"])
         if is_prefetched and self.left and not self._session.clock.disturbed:

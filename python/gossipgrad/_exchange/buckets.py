@@ -7,10 +7,11 @@ from typing import Any
 import torch
 
 from .._base import staging
+from .._protocol.messages import Message, Request
 from .._replica.replica import Replica
 from .bus import Bus
 
-Send = Callable[[dict[str, Any]], dict[str, Any]]  # a request for the exchange of gradients
+Send = Callable[[Request], Message]  # a request for the exchange of gradients
 _SAMPLE_STRIDE = 4099
 
 

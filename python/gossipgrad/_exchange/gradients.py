@@ -15,6 +15,7 @@ from typing import Any
 import torch
 
 from .._base.errors import Error
+from .._protocol.messages import Message
 from .._replica.replica import Replica, views
 from .._replica.training_checks import Sample
 from .buckets import Buckets, Send
@@ -45,7 +46,7 @@ def _sparse(name: str) -> Error:
 
 
 class Gradients:
-    def __init__(self, replica: Replica, memory: mmap.mmap, opened: dict[str, Any], send: Send) -> None:
+    def __init__(self, replica: Replica, memory: mmap.mmap, opened: Message, send: Send) -> None:
         self._weights, self._staging, self._send = replica.model.weights, replica.staging, send
         self._shared = views(memory, self._weights, opened["gradients"])
         count = scratch_floats(len(self._weights))
@@ -144,7 +145,7 @@ class Gradients:
 
     def _update(self) -> bool:
         """False if the exchange was abandoned."""
-        return bool(self._send({"op": "update"})["op"] == "ok")
+        return self._send({"op": "update"})["op"] == "ok"
 
     def _hand_over(self, own: dict[str, torch.Tensor]) -> bool:
         """Returns whether zeros travel in place of gradients that are not finite."""

@@ -18,6 +18,7 @@ from typing import Any
 import torch
 
 from .._base.errors import Error
+from .._protocol.messages import Message
 from .bus import Bus
 from .codec import Codec
 
@@ -27,10 +28,9 @@ _POLL_SECONDS = 0.0002
 
 
 class Slots:
-    def __init__(self, codec: Codec, bus: Bus, descriptor: int, attach: dict[str, Any], leads: bool) -> None:
+    def __init__(self, codec: Codec, bus: Bus, descriptor: int, attach: Message, leads: bool) -> None:
         """Borrows the `descriptor` of the socket for notices. Only the process that `leads` a group fills slots."""
-        self._leads = leads
-        self._codec, self._bus, self._awaited = codec, bus, attach["awaited"] and leads
+        self._codec, self._bus, self._leads, self._awaited = codec, bus, leads, attach["awaited"] and leads
         self._notices = socket.socket(fileno=os.dup(descriptor))
         self._notices.settimeout(None)
         self._slots: dict[int, torch.Tensor] = {}
@@ -66,7 +66,7 @@ class Slots:
             while self._heard == self._taken and not end.query():
                 self._changed.wait(_POLL_SECONDS)
 
-    def serve(self, keys: dict[str, Any], descriptor: int) -> None:
+    def serve(self, keys: Message, descriptor: int) -> None:
         action, fragment = keys["action"], keys["fragment"]
         slot = self._map(keys, descriptor)[: self._codec.sizes[fragment]]
         if action in ("encode", "pull"):
@@ -83,7 +83,7 @@ class Slots:
         if action != "encode":
             self._consumed = self._bus.mark()
 
-    def _map(self, keys: dict[str, Any], descriptor: int) -> torch.Tensor:
+    def _map(self, keys: Message, descriptor: int) -> torch.Tensor:
         with self._changed:
             self._keep_only(keys["slots"])
             if keys["slot"] not in self._slots:
@@ -95,7 +95,7 @@ class Slots:
         for number in self._slots.keys() - live:
             self._bus.unpin(self._slots.pop(number))
 
-    def _fill(self, slot: torch.Tensor, keys: dict[str, Any]) -> None:
+    def _fill(self, slot: torch.Tensor, keys: Message) -> None:
         if not self._bus.is_cuda and self._leads:
             self._own = slot
         self._bus.wait(self._downloaded)

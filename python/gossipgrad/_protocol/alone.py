@@ -5,20 +5,19 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Iterator
-from typing import Any
 
-from .link import VERSION, Frame
+from .messages import VERSION, Frame, Message, Request
 
 SEED = 1  # the default of spec.train.seed
-_MEMBERS = {"rank": 0, "size": 1}
+_MEMBERS: Message = {"rank": 0, "size": 1, "view": 0}
 
 
 class Alone:
     def __init__(self) -> None:
-        self._answer = Frame({"op": "hello", "version": VERSION, "view": 0, "seed": SEED, "sync": "none", **_MEMBERS})
+        self._answer = Frame({"op": "hello", "version": VERSION, "seed": SEED, "sync": "none", **_MEMBERS})
         self._steps: Iterator[Frame] = iter(())
 
-    def send(self, keys: dict[str, Any], blob: bytearray | None = None) -> None:
+    def send(self, keys: Request, blob: bytearray | None = None) -> None:
         done = Frame({"op": "done", **_MEMBERS})
         if keys["op"] == "open":
             self._steps, self._answer = _steps(keys), Frame({"op": "opened"})
@@ -33,13 +32,13 @@ class Alone:
         return self._answer
 
 
-def _steps(plan: dict[str, Any]) -> Iterator[Frame]:
+def _steps(plan: Request) -> Iterator[Frame]:
     samples, epochs = plan.get("samples", 0), plan["epochs"]
     batch_size = plan.get("global_batch") or plan.get("batch_size", 1)
     last_samples = plan.get("last_samples", samples)
     per_epoch = -(-samples // batch_size) if samples else -(-plan["steps"] // epochs)
     total = per_epoch * (epochs - 1) - (-last_samples // batch_size) if samples else plan["steps"]
-    same = {"steps_per_epoch": per_epoch, "total_steps": total, "batch_size": batch_size, "view": 0, **_MEMBERS}
+    same: Message = {"steps_per_epoch": per_epoch, "total_steps": total, "batch_size": batch_size, **_MEMBERS}
     for step in range(plan.get("start", 0) * (per_epoch if samples else 1), total):
         epoch, within = divmod(step, per_epoch)
         frame = Frame({"op": "step", "step": step, "epoch": epoch, **same})

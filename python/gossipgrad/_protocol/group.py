@@ -16,12 +16,13 @@ import struct
 import sys
 import threading
 from collections.abc import Callable
-from typing import Any
+from typing import Any, cast
 
 import torch.distributed as dist
 
 from .._base.errors import Error
-from .link import Frame, SocketLink
+from .link import SocketLink
+from .messages import Frame, Request
 
 _MEET_SECONDS = 60
 _DEATH_SECONDS = 1  # within which the death of one process has reached all
@@ -43,7 +44,7 @@ class GroupLink(SocketLink, Group):
         """All processes of torch's world must call it. Only process 0 calls `connect`, for the worker's socket."""
         self.rank, self.size = dist.get_rank(), dist.get_world_size()
         sockets, self._pids = _meet(self.rank, self.size)
-        self._peers = [SocketLink(each) for each in sockets]
+        self._peers: list[Any] = [SocketLink(each) for each in sockets]  # they pass on messages of both directions
         if self.rank == 0:
             worker = connect()
             for peer in self._peers:
@@ -80,7 +81,7 @@ class GroupLink(SocketLink, Group):
             peer.send({"op": "met", "values": values})
         return values
 
-    def send(self, keys: dict[str, Any], blob: bytearray | None = None, descriptor: int | None = None) -> None:
+    def send(self, keys: Request, blob: bytearray | None = None, descriptor: int | None = None) -> None:
         op = keys["op"]
         self._private = op == "log"  # often only one process logs
         if self.ended or op == "error" or (self._private and self.rank == 0):
@@ -97,13 +98,13 @@ class GroupLink(SocketLink, Group):
             self.end()
         if self.rank and self._private:
             return Frame({"op": "ok"})
-        frame = self._peers[0].receive() if self.rank else super().receive()
+        frame: Any = self._peers[0].receive() if self.rank else super().receive()
         self._done |= frame.keys["op"] == "done"
         for peer in () if self.rank or self._private else self._peers:
             peer.send(frame.keys, frame.blob, frame.descriptor)
         if frame.keys["op"] == "ended":
             self.end(frame.keys["reason"])
-        return frame
+        return cast(Frame, frame)
 
     def close(self, reason: str) -> None:
         tells, self.ended = self.rank == 0 and not self.ended and os.getpid() == self._pids[0], self.ended or reason
@@ -112,7 +113,7 @@ class GroupLink(SocketLink, Group):
                 peer.send({"op": "ended", "reason": reason})
         super().close(reason)
 
-    def _collect(self, op: str) -> list[dict[str, Any]]:
+    def _collect(self, op: str) -> list[Any]:
         frames = [peer.receive().keys for peer in self._peers]
         for rank, keys in enumerate(frames, 1):
             if keys["op"] != op and {keys["op"], op} != {"state", "refused"}:

@@ -11,12 +11,11 @@ import select
 import socket
 import struct
 import time
-from dataclasses import dataclass, field
-from typing import Any, Callable, NoReturn, Protocol
+from typing import Callable, NoReturn, Protocol
 
 from .._base.errors import Error
+from .messages import Frame, Request
 
-VERSION = 3
 _SPIN_SECONDS = 0.0003
 LENGTHS = struct.Struct("<IQ")
 _FETCH_SECONDS = 60
@@ -30,15 +29,8 @@ class Stopped(SystemExit):
     """The job has ended here for a signal whose handler, the script's own, has returned."""
 
 
-@dataclass
-class Frame:
-    keys: dict[str, Any]
-    blob: bytearray = field(default_factory=bytearray)
-    descriptor: int | None = None  # the receiver closes it
-
-
 class Link(Protocol):
-    def send(self, keys: dict[str, Any], blob: bytearray | None = None) -> None: ...
+    def send(self, keys: Request, blob: bytearray | None = None) -> None: ...
 
     def receive(self) -> Frame: ...
 
@@ -128,7 +120,7 @@ class SocketLink:
             poller.register(self._socket, select.POLLRDHUP)
         return bool(poller.poll(0))
 
-    def send(self, keys: dict[str, Any], blob: bytearray | None = None, descriptor: int | None = None) -> None:
+    def send(self, keys: Request, blob: bytearray | None = None, descriptor: int | None = None) -> None:
         self.before_send()
         text = json.dumps(keys, allow_nan=False).encode()
         head = LENGTHS.pack(len(text), len(blob or b"")) + text

@@ -19,6 +19,7 @@ _CHEAP_VALUES = 64  # a buffer of this size is read in every step
 class Unmixed:
     """Attributes:
     unshared: names of tensors that differed between the first workers, so that a new process cannot rebuild them.
+    slots: the module and key of each buffer.
     changed: names of tensors that have changed since training began, here or on rank 0.
     """
 
@@ -28,9 +29,9 @@ class Unmixed:
         self.frozen = {name: tensor for name, tensor in model.frozen.items() if is_plain(tensor)}
         self._frozen_prints = {name: fingerprint(gathered(tensor)) for name, tensor in self.frozen.items()}
         self._steps = 0
-        self._slots = self._find_slots()
-        self.began_with_buffers = bool(self._slots)
-        self._seen = {name: _look(layer._buffers[key]) for name, (layer, key) in self._slots.items()}
+        self.slots = self._find_slots()
+        self.began_with_buffers = bool(self.slots)
+        self._seen = {name: _look(layer._buffers[key]) for name, (layer, key) in self.slots.items()}
 
     def _find_slots(self, counters: bool = False) -> dict[str, tuple[torch.nn.Module, str]]:
         skipped = {"running_mean", "running_var", *(() if counters else ("num_batches_tracked",))}
@@ -44,11 +45,8 @@ class Unmixed:
     def buffers(self) -> dict[str, torch.Tensor]:
         return _values(self._find_slots(counters=True))
 
-    def has_slot(self, name: str) -> bool:
-        return name in self._slots
-
     def is_persistent(self, name: str) -> bool:
-        layer, key = self._slots.get(name, (None, ""))
+        layer, key = self.slots.get(name, (None, ""))
         return layer is None or key not in layer._non_persistent_buffers_set
 
     def end_step(self, after_epoch: bool) -> bool:
@@ -56,8 +54,8 @@ class Unmixed:
         self._steps += 1
         scan = after_epoch or self._steps <= _SCAN_EVERY or self._steps % _SCAN_EVERY == 0
         if self._steps & (self._steps - 1) == 0:  # a forward pass may register buffers
-            self._slots = self._find_slots()
-        for name, (layer, key) in self._slots.items():
+            self.slots = self._find_slots()
+        for name, (layer, key) in self.slots.items():
             tensor = layer._buffers.get(key)
             if name in self.changed or tensor is None:
                 continue
@@ -67,10 +65,10 @@ class Unmixed:
                 # One that is not persistent and changes its shape is a cache, such as of rotary embeddings.
                 if now[2] != bits and (now[1] == shape or self.is_persistent(name)):
                     self.changed.add(name)
-        return not self.changed.isdisjoint(self._slots)
+        return not self.changed.isdisjoint(self.slots)
 
     def changing_buffers(self) -> dict[str, torch.Tensor]:
-        return _values({name: slot for name, slot in self._slots.items() if name in self.changed})
+        return _values({name: slot for name, slot in self.slots.items() if name in self.changed})
 
     def changed_frozen(self) -> dict[str, torch.Tensor]:
         """Reads all frozen parameters."""
@@ -98,7 +96,7 @@ class Unmixed:
 
     def load(self, values: Mapping[str, torch.Tensor], resize: bool = True) -> None:
         """A buffer of another shape gets it if `resize` is set, and load_state_dict() allows it."""
-        slots = self._slots if values.keys() <= self._slots.keys() else self._find_slots(counters=True)
+        slots = self.slots if values.keys() <= self.slots.keys() else self._find_slots(counters=True)
         resized = {}
         for name, value in values.items():
             layer, key = slots.get(name, (None, ""))

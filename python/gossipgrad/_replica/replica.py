@@ -41,9 +41,7 @@ def require_shapes(what: str, saved: Mapping[str, torch.Tensor], own: Mapping[st
 
 class Replica:
     def __init__(self, model: Model, mixes_statistics: bool = True) -> None:
-        self.model = model
-        self.copies = WeightCopies(model)
-        self.staging = staging.Staging()
+        self.model, self.copies, self.staging = model, WeightCopies(model), staging.Staging()
         self.mirror = Mirror(self.staging, self.followers, model.group)
         self._tensors: dict[str, torch.Tensor] = {**model.weights, **(model.statistics if mixes_statistics else {})}
         self._shared: dict[str, torch.Tensor] = {}  # those that live in the memory

@@ -11,6 +11,7 @@ import torch
 
 from .._base.dtensor import local
 from .._base.errors import Warn
+from .._protocol.messages import Hello
 from .model import Model
 
 FIRST_STEPS = 4  # whose updates the workers compare
@@ -37,7 +38,7 @@ class Sample:
 
 
 class Checks:
-    def __init__(self, model: Model, hello: dict[str, Any], warn: Warn) -> None:
+    def __init__(self, model: Model, hello: Hello, warn: Warn) -> None:
         weights = model.weights.values()
         self._model, self._weights, self._warn = model, Sample(weights), warn
         self._gradients = hello["sync"] == "gradients"  # they travel instead of the weights

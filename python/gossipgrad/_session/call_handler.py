@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import os
-from typing import Any
 
 import torch
 
@@ -12,10 +11,8 @@ from .._base.errors import Error
 from .._exchange.bus import Bus
 from .._exchange.codec import Codec
 from .._exchange.slots import Slots
-from .._protocol.link import Frame
+from .._protocol.messages import Frame, Message, Request
 from .._state.script_state import State
-
-OPS = ("fetch", "evict", "attach", "slot", "get_state", "set_state", "measure", "save", "load")
 
 
 class Calls:
@@ -28,7 +25,7 @@ class Calls:
             self.slots.close()
         self.slots = None
 
-    def reply(self, call: Frame) -> tuple[dict[str, Any], bytearray | None]:
+    def reply(self, call: Frame) -> tuple[Request, bytearray | None]:
         op = call.keys["op"]
         if op == "get_state":
             return {"op": "state"}, self._state.get(call.keys["what"])
@@ -45,7 +42,7 @@ class Calls:
             if call.descriptor is not None:
                 os.close(call.descriptor)
 
-    def _serve(self, op: str, call: Frame) -> dict[str, Any]:
+    def _serve(self, op: str, call: Frame) -> Request:
         keys, state, mirror = call.keys, self._state, self._state.replica.mirror
         if op == "fetch":
             mirror.fetch((keys["begin"], keys["end"]), keys["writes"])
@@ -70,7 +67,7 @@ class Calls:
             self.slots.serve(keys, call.descriptor)
         return {}
 
-    def _attach(self, keys: dict[str, Any], descriptor: int) -> list[int]:
+    def _attach(self, keys: Message, descriptor: int) -> list[int]:
         self.detach()
         replica = self._state.replica
         codec = Codec(replica, keys["fragments"], keys["encoding"], keys["seed"], self._rank)

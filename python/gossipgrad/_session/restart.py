@@ -17,7 +17,8 @@ import torch
 
 from .._base import files, safetensors
 from .._base.errors import Error
-from .._protocol.link import Frame, Link, SocketLink
+from .._protocol.link import Link, SocketLink
+from .._protocol.messages import Frame, Hello, Message, Request
 from .._state.script_state import State
 from .call_handler import Calls
 
@@ -29,13 +30,12 @@ _DIRECTORY = os.getcwd()
 class Replay:
     """The answers of the worker that a new process needs."""
 
-    def __init__(self, hello: dict[str, Any]) -> None:
-        self.hello = hello
-        self.final_broadcasts: int = hello.get("final_broadcasts", 0)  # which a new process must not repeat
+    def __init__(self, hello: Hello) -> None:
+        self.hello, self.final_broadcasts = hello, hello.get("final_broadcasts", 0)  # a new process repeats none
         self.opened = self.step = Frame({})
         self.shard, self.shard_read = bytearray(), 0  # in bytes, before `step`
         self.updated = False  # the worker has got the gradients of that step
-        self.after: dict[str, Any] | None = None  # the `epoch_end` or `done` that has followed it
+        self.after: Message | None = None  # the `epoch_end` or `done` that has followed it
 
     def note(self, request: str, answer: Frame) -> None:
         op = answer.keys["op"]
@@ -73,8 +73,7 @@ def restart(link: SocketLink, replay: Replay, state: State, calls: Calls, cause:
             "shard": shard,
         }
         descriptor = os.memfd_create("gossipgrad-restart")
-        with open(descriptor, "wb", closefd=False) as file:
-            file.write(safetensors.dumps(saved))
+        files.write(descriptor, [memoryview(safetensors.dumps(saved))])
         for inherited in (descriptor, replica, link.fileno(), replay.opened.descriptor):
             os.set_inheritable(inherited, True)
         for child in multiprocessing.active_children():  # of a DataLoader
@@ -109,7 +108,7 @@ class _Resumed:
     def _load(self) -> Frame:
         return Frame({"op": "load", "what": "replica", "check": False}, descriptor=os.dup(self._saved["replica"]))
 
-    def send(self, keys: dict[str, Any], blob: bytearray | None = None) -> None:
+    def send(self, keys: Request, blob: bytearray | None = None) -> None:
         op, saved = keys["op"], self._saved
         self._steps += op in ("next", "finish")
         if op == "refused" and self._answers:

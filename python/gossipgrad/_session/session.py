@@ -20,8 +20,9 @@ from .._exchange import codec
 from .._exchange.gradients import Gradients, refuse_sparse, scratch_floats
 from .._protocol.alone import Alone
 from .._protocol.gather import Gathers
-from .._protocol.link import VERSION, Frame, Link, Stopped
+from .._protocol.link import Link, Stopped
 from .._protocol.logged_numbers import Logged, number
+from .._protocol.messages import VERSION, AnswerOp, Frame, Message, Plan, Request
 from .._replica.broadcast import broadcast, tensors_of
 from .._replica.model import Model, Optimizers, Overrides
 from .._state.clock import Clock
@@ -91,7 +92,7 @@ class Session:
     def seed(self) -> int:
         return self._seeds.own(self.worker.hello["rank"], self.worker.hello.get("view", 0))
 
-    def open(self, plan: dict[str, Any], steps: int, per_epoch: int, start: int, gaps: bool = False) -> None:
+    def open(self, plan: Plan, steps: int, per_epoch: int, start: int, gaps: bool = False) -> None:
         """`steps` and `per_epoch` are the planned ones. `start` counts epochs if there is a `per_epoch`, else steps."""
         worker, script = self.worker, self.script
         self.succession.old_files.end_set_up()
@@ -115,7 +116,7 @@ class Session:
             state.replica.require_float32_range()
         if gradients:
             refuse_sparse(script.module)
-        request: dict[str, Any] = {
+        request: Request = {
             "op": "open",
             "version": VERSION,
             "weights": [{"name": name, "shape": list(t.shape)} for name, t in model.weights.items()],
@@ -289,7 +290,7 @@ class Session:
             yield
             return
         with self.state.replica.restored() as undo:
-            answer: dict[str, Any] = {"op": "alone", "reason": _BEHIND}
+            answer: Message = {"op": "alone", "reason": _BEHIND}
             if self.phase is not Phase.CATCHING_UP:
                 answer = self._exchange({"op": "average", "in_step": self.phase is Phase.IN_STEP}, "ok", "alone")
             if answer["op"] == "alone":
@@ -301,7 +302,7 @@ class Session:
             finally:
                 self._averaging = False
 
-    def _end_step(self, op: Literal["next", "finish"], *answers: str) -> Frame:
+    def _end_step(self, op: Literal["next", "finish"], *answers: AnswerOp) -> Frame:
         worker, state, clock, stepped = self.worker, self.state, self.clock, self.phase is Phase.IN_STEP
         gradients, leads_others = self.updates.gradients, worker.rank == 0 and worker.size > 1
         self._require_own_weights()
@@ -326,7 +327,7 @@ class Session:
         if stepped and worker.calls.slots:
             worker.calls.slots.end_step()
         logged = self._take_logged(late=stepped and not is_last)
-        keys: dict[str, Any] = {"op": op, "logged": logged, "due": due, "learning_rate": rate, "data_seconds": seconds}
+        keys: Request = {"op": op, "logged": logged, "due": due, "learning_rate": rate, "data_seconds": seconds}
         answer = worker.request(keys, *answers, blob=self._gathers.settled())
         state.replica.adopt()
         self._set_members(answer.keys["rank"], answer.keys["size"])
@@ -359,7 +360,7 @@ class Session:
         if self.worker.warnings or self.logged.held:
             self.send_logged()
 
-    def _begin_step(self, keys: dict[str, Any]) -> None:
+    def _begin_step(self, keys: Message) -> None:
         worker, hello, state, clock = self.worker, self.worker.hello, self.state, self.clock
         clock.begin_step(keys)
         self._enter(Phase.STEP_BEGUN)
@@ -375,7 +376,7 @@ class Session:
             self._seeds.separate(worker.rank, hello.get("view", 0) if fresh else keys["view"], keys["step"], fresh)
         state.begun = True
 
-    def _send_gradients(self, keys: dict[str, Any]) -> dict[str, Any]:
+    def _send_gradients(self, keys: Request) -> Message:
         if keys["op"] == "update":
             return self._exchange(keys, "ok", "abandoned")
         return self.worker.request(keys, "ok", "abandoned").keys
@@ -384,7 +385,7 @@ class Session:
         if self._averaging:
             raise Error("the script trains or finishes inside `with job.averaged()`, whose changes are undone on exit")
 
-    def _exchange(self, keys: dict[str, Any], *answers: str) -> dict[str, Any]:
+    def _exchange(self, keys: Request, *answers: AnswerOp) -> Message:
         """A request during which the worker may read and write the weights."""
         self._require_own_weights()
         self.state.replica.publish()

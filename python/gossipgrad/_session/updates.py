@@ -10,6 +10,7 @@ import torch
 from .._base.errors import Error
 from .._exchange.gradients import Gradients
 from .._optim.adam_correction import SecondMoment, workers_to_match
+from .._protocol.messages import Message
 from .._replica.model import Model
 
 
@@ -38,7 +39,7 @@ class Updates:
         while self._unwatched:
             self._unwatched.pop().register_step_pre_hook(compiler.disable(self._before_optimizer))
 
-    def begin_step(self, keys: dict[str, Any]) -> None:
+    def begin_step(self, keys: Message) -> None:
         for moment in self._moments if self._corrects else ():
             moment.workers = workers_to_match(keys["size"], keys.get("mix_steps", 0))
         if self.gradients:

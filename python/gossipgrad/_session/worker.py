@@ -4,13 +4,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
+from typing import get_args
 
 from .._base.errors import Error, warn
 from .._protocol.alone import Alone
 from .._protocol.group import Group
-from .._protocol.link import VERSION, Frame, Link
-from .call_handler import OPS, Calls
+from .._protocol.link import Link
+from .._protocol.messages import VERSION, AnswerOp, CallOp, Frame, Request
+from .call_handler import Calls
 from .restart import Replay
 
 
@@ -33,8 +34,8 @@ class Worker:
                 f"gg-worker speaks version {hello.get('version')} of the script protocol, and this package "
                 f"{VERSION}: install both from one release"
             )
-        self.rank, self.size = int(hello["rank"]), int(hello["size"])
-        self.replicas, self.width = int(hello.get("replicas", 1)), int(hello.get("processes") or self.group.size)
+        self.rank, self.size = hello["rank"], hello["size"]
+        self.replicas, self.width = hello.get("replicas", 1), hello.get("processes") or self.group.size
         self.replay, self.has_finished = Replay(hello), False
         self.before_request: Callable[[], None] = lambda: None
         self._warned: set[str] = set()
@@ -47,14 +48,14 @@ class Worker:
             self.warnings.append(message)
             warn(message)
 
-    def request(self, keys: dict[str, Any], *answers: str, blob: bytearray | None = None) -> Frame:
+    def request(self, keys: Request, *answers: AnswerOp, blob: bytearray | None = None) -> Frame:
         """Serves the worker's calls until one of the `answers` comes."""
         self.before_request()
         if self.warnings:
             keys["warnings"], self.warnings = self.warnings, []
         self.link.send(keys, blob)
         while (frame := self.link.receive()).keys["op"] not in answers:
-            if frame.keys["op"] not in OPS:
+            if frame.keys["op"] not in get_args(CallOp):
                 raise Error(f"gg-worker answered `{keys['op']}` with {frame.keys}: use a package of its release")
             self.link.send(*self.calls.reply(frame))
         self.replay.note(keys["op"], frame)

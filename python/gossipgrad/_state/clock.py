@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from .._protocol.messages import Message, Plan
 
 
 class Clock:
@@ -15,7 +15,7 @@ class Clock:
     """
 
     def __init__(self) -> None:
-        self.plan: dict[str, Any] = {}  # the keys of `open` that say how long the job is; empty before
+        self.plan: Plan = {}  # the keys of `open` that say how long the job is; empty before
         self.planned = 0  # steps
         self.per_epoch = 0  # planned steps; 0 without a loader
         self.step = self.position = self.local_step = 0
@@ -30,7 +30,7 @@ class Clock:
     def in_rounds(self) -> bool:
         return bool(self.plan.get("rounds"))
 
-    def open(self, plan: dict[str, Any], planned: int, per_epoch: int) -> None:
+    def open(self, plan: Plan, planned: int, per_epoch: int) -> None:
         self.plan, self.planned, self.per_epoch = plan, planned, per_epoch
 
     def rescale(self, per_epoch: int) -> None:
@@ -38,7 +38,7 @@ class Clock:
         if self.per_epoch and per_epoch and "dataset" not in self.plan:
             self.planned, self.per_epoch = per_epoch * self.plan["epochs"], per_epoch
 
-    def begin_step(self, keys: dict[str, Any]) -> None:
+    def begin_step(self, keys: Message) -> None:
         step, total, epoch = keys["step"], keys["total_steps"], keys["epoch"]
         self.in_last_step = step + 1 == total
         position = step

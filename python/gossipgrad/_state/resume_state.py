@@ -16,12 +16,8 @@ from .._replica.buffers_and_frozen import Unmixed
 from .._replica.model import Model
 from .._replica.replica import require_shapes
 
-_KEY = "gossipgrad.extra.1"  # in the file's metadata; the number is the format's version
+KEY = "gossipgrad.extra.1"  # in the file's metadata; the number is the format's version
 _LARGE_BYTES = 1 << 16
-
-
-def is_extras(file: files.Reader) -> bool:
-    return _KEY in file.metadata
 
 
 class Stateful(Protocol):
@@ -62,13 +58,13 @@ class Extras:
         """The file's tensors, uncopied, and metadata. `loop` is the package's own state, as JSON."""
         tensors: dict[str, torch.Tensor] = {}
         state = {**self._pack(tensors), **self._pack_unmixed(tensors), "loop": loop}
-        return tensors, {_KEY: json.dumps(state)}
+        return tensors, {KEY: json.dumps(state)}
 
     def load(self, file: files.Reader, check: bool, joins: bool) -> dict[str, Any]:
         """Returns `loop`. Changes nothing if `check` is set, or if names, shapes or classes differ."""
-        if not is_extras(file):
+        if KEY not in file.metadata:
             raise Error("the file holds no optimizer state that this release can read")
-        saved = json.loads(file.metadata[_KEY])
+        saved = json.loads(file.metadata[KEY])
         parts = ["list", [saved.get("rest", ["dict", []]), saved["buffers"], saved["modules"], *saved["states"]]]
         rest, buffers, modules, *states = safetensors.unpack(parts, lambda name, _: file.shapes[name])
         if not self._is_first:
@@ -77,7 +73,7 @@ class Extras:
         own_buffers, own_modules = self._model.other_buffers(), self._model.with_extra_state()
         # Shapes are for load_state_dict() to judge, and a buffer may be None until the first forward pass.
         for name in sorted(buffers.keys() ^ own_buffers.keys()):
-            if name in own_buffers or not self._unmixed.has_slot(name):
+            if name in own_buffers or name not in self._unmixed.slots:
                 where = "this script" if name in own_buffers else "the saved state"
                 raise Error(f"the model's buffers: only {where} has {name}")
         if "constants" in saved:

@@ -15,13 +15,14 @@ from .._base.dtensor import gathered, is_sharded
 from .._base.errors import Warn
 from .._base.fingerprint import fingerprint
 from .._optim.schedulers import Paces, Schedulers
+from .._protocol.messages import Hello
 from .._replica.buffers_and_frozen import Unmixed
 from .._replica.final_model import Edits
 from .._replica.model import Model, Optimizers, Overrides, plain
 from .._replica.replica import Replica
 from .._replica.training_checks import FIRST_STEPS, Checks
 from .clock import Clock
-from .resume_state import Extras, Stateful, is_extras
+from .resume_state import KEY, Extras, Stateful
 from .tracked_objects import Tracked
 
 _MAX_SPARE_FROZEN_BYTES = 1 << 26
@@ -53,7 +54,7 @@ class State:
     checks: Checks
     tracked: Tracked
 
-    def __init__(self, model: Model, script: Script, clock: Clock, hello: dict[str, Any], warn: Warn) -> None:
+    def __init__(self, model: Model, script: Script, clock: Clock, hello: Hello, warn: Warn) -> None:
         self._model, self._script, self._clock, self._hello, self._warn = model, script, clock, hello, warn
         # Where the replicas stay equal, running statistics are rank 0's, as under DDP.
         mixes_statistics = not hello.get("identical_replicas")
@@ -137,7 +138,7 @@ class State:
 
     def load(self, what: str, descriptor: int, check: bool) -> None:
         file = files.Reader(descriptor)
-        if what == "model" or (what == "replica" and not is_extras(file)):
+        if what == "model" or (what == "replica" and KEY not in file.metadata):
             self.replica.load(file, check)
             if what == "model":
                 return

@@ -25,9 +25,8 @@ class Flow(TrainerCallback):  # type: ignore[misc]  # it has no types
 
     def __init__(self, trainer: Any, member: Member) -> None:
         self._trainer, self.member = trainer, member
-        self._saving = trainer.args.save_strategy
         self._step = self._batch = 0
-        self._save_is_due = False
+        self._saving, self._save_is_due = trainer.args.save_strategy, False
         self._loss: Any = 0.0  # the sum and number of own batches since the last log, and of all before
         self._batches: Any = 0
         self._totals = [0.0, 0.0]

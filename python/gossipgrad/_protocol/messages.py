@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The keys of the messages. docs/formats/script-protocol.md gives their meaning, and says which `op` has which."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, Literal, TypedDict
+
+VERSION = 3
+AnswerOp = Literal["opened", "step", "epoch_end", "done", "gathered", "alone", "ok", "abandoned"]
+CallOp = Literal["fetch", "evict", "attach", "slot", "get_state", "set_state", "measure", "save", "load"]
+
+
+class Plan(TypedDict, total=False):
+    """The keys of `open` that say how long the job is."""
+
+    epochs: int
+    steps: int
+    samples: int
+    last_samples: int
+    dataset: int
+    batch_size: int
+    global_batch: int
+    rounds: bool
+
+
+class Request(Plan, total=False):
+    """From the script: a request, or the reply to a call."""
+
+    op: Literal["open", "gather", "next", "bucket", "update", "average", "finish", "log", "error", "state", "refused"]
+    warnings: list[str]
+    # open
+    version: int
+    weights: list[dict[str, Any]]
+    buffers: list[dict[str, Any]]
+    unmixed_buffers: bool
+    mirrored: bool
+    scratch: int
+    layout: str
+    codec: str
+    has_16_bits: bool
+    start: int
+    processes: int
+    gaps: bool
+    # next, finish, log
+    logged: dict[str, float | str]
+    due: list[str]
+    learning_rate: float | str
+    data_seconds: float
+    # gather, average
+    in_step: bool
+    # bucket
+    ready: int
+    needed: int
+    # error, refused
+    message: str
+    # state
+    bytes: int | list[int]
+    detached: bool
+
+
+class Hello(TypedDict, total=False):
+    version: int
+    rank: int
+    size: int
+    view: int
+    seed: int
+    use_seed: bool
+    joins: bool
+    replicas: int
+    processes: int
+    sync: Literal["none", "gradients"]
+    final_average: bool
+    identical_replicas: bool
+    # Only in what a restarted script gets from its predecessor.
+    restarted: str
+    final_broadcasts: int
+
+
+class Message(Hello, total=False):
+    """From the worker: an answer, or a call. They share `rank`, `size`, `view` and `seed` with `hello`."""
+
+    op: Literal["hello", "stop"] | AnswerOp | CallOp
+    # opened
+    bytes: int
+    weights: list[int]
+    buffers: list[int]
+    gradients: list[int]
+    scratch: int
+    # step, epoch_end
+    step: int
+    epoch: int
+    steps_per_epoch: int
+    total_steps: int
+    batch_size: int
+    deal: bool
+    no_wait: bool
+    bucket: int
+    mix_steps: float
+    # gathered
+    sizes: list[int]
+    # alone, stop
+    reason: str
+    # ok, after bucket
+    done: int
+    # get_state, set_state, measure, save, load
+    what: str
+    check: bool
+    # fetch
+    begin: int
+    end: int
+    writes: bool
+    # attach
+    fragments: list[list[int]]
+    encoding: str
+    awaited: bool
+    arrivals: int
+    # slot
+    action: Literal["encode", "take", "pull", "mix", "subtract", "replace"]
+    fragment: int
+    slot: int
+    slots: list[int]
+    arrival: int
+    draw: int
+    share: float
+
+
+@dataclass
+class Frame:
+    keys: Message
+    blob: bytearray = field(default_factory=bytearray)
+    descriptor: int | None = None  # the receiver closes it
