@@ -19,7 +19,7 @@ if importlib.util.find_spec("torch") is None:
     raise ModuleNotFoundError(_ADVICE, name="torch")
 
 from ._base.device import local_rank, select_device
-from ._base.errors import Error
+from ._base.errors import Error, JobError, LaunchError, ScriptWarning, StateError, UsageError, VersionError
 from ._data.loader import Loader
 from ._data.streams import Shards
 from ._job import Job, join
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
 __version__ = "0.2.0"
 __all__ = ["Error", "Job", "Loader", "Shards", "export_onnx", "join", "local_rank", "optim", "select_device"]
+__all__ += ["JobError", "LaunchError", "ScriptWarning", "StateError", "UsageError", "VersionError"]
 
 
 def __getattr__(name: str) -> Any:

@@ -12,7 +12,7 @@ from torch.nn.parallel import DistributedDataParallel
 
 from ._base.device import local_rank
 from ._base.dtensor import is_fsdp
-from ._base.errors import Error, require_count, require_flag
+from ._base.errors import UsageError, require_count, require_flag
 from ._data.length import Length
 from ._data.loader import Loader
 from ._data.shard import Shard
@@ -27,7 +27,11 @@ _ONE_LOOP = "a job has one job.loader() or one job.steps(). To validate, use a p
 
 
 class Job:
-    """This script's part in a training job. Made by gossipgrad.join()."""
+    """This script's part in a training job. Made by gossipgrad.join().
+
+    Whatever waits for the worker raises SystemExit if the job is stopped or `gg-worker` dies, and JobError
+    if the link to it fails in another way.
+    """
 
     def __init__(self, session: Session) -> None:
         self._session = session
@@ -98,46 +102,87 @@ class Job:
     ) -> Loader:
         """Takes the place of DataLoader and DistributedSampler.
 
-        `batch_size` is per worker, and a step is `accumulate` batches. With `drop_last`, all batches are full.
-        With `global_batch`, a step is as many batches as it takes for all workers to read that many samples.
-        The job lasts `epochs` (1 by default) or `steps`. One of job.rounds() lasts `round_steps`; by default an epoch,
-        or a tenth of `steps`.
+        Args:
+            dataset: One with a length, an `IterableDataset`, or `gossipgrad.Shards`.
+            batch_size: The samples of a batch in each process.
+            epochs: The length of the job; 1 by default.
+            steps: The length of the job in global batches, instead of `epochs`. Needs job.rounds().
+            round_steps: The length of one of job.rounds(). By default that is an epoch, or a tenth of `steps`.
+            global_batch: The samples of all workers in a step, which takes as many batches as that needs.
+            shuffle: Each epoch has another order, that of `DistributedSampler` with rank 0's seed. A `sampler` or
+                `batch_sampler` takes its place.
+            drop_last: An epoch is cut to a multiple of `batch_size`, and short batches are filled up.
+            accumulate: The batches of a step, instead of `global_batch`.
+            prefetched: The batches that a wrapper of the loader holds beyond the one in training. By default, the first
+                reads tell.
+            cap_at_len: Whether a loop ends at the `len(loader)` that was last asked for, so that samples left by a
+                fault move to the next loop. By default it does, unless a progress bar has asked.
+            **dataloader_kwargs: Further arguments of `DataLoader`, such as `num_workers`, `collate_fn` or `sampler`.
+
+        Returns:
+            The loader. Each loop over it is the job's next epoch or round.
+
+        Raises:
+            UsageError: An argument is wrong or contradicts another, or the job has a loader or job.steps() already.
         """
         if self._loader is not None or self._session.clock.plan:
-            raise Error(_ONE_LOOP)
+            raise UsageError(_ONE_LOOP)
         sizes = (batch_size, accumulate, global_batch, self._session.worker.width)
         length = Length(epochs, steps, round_steps, *sizes, prefetched, cap_at_len)
         if global_batch and dataloader_kwargs.get("batch_sampler") is not None:
-            raise Error("the batches of a batch_sampler= have no fixed size: use accumulate= in place of global_batch=")
+            raise UsageError("the batches of a batch_sampler= have no fixed size: use accumulate=, not global_batch=")
         shard = Shard(self._session, dataset, batch_size, shuffle, drop_last, dataloader_kwargs)
         self._loader = Loader(self._session, dataset, length, shard)
         return self._loader
 
     def epochs(self, start: int = 0) -> Iterator[int]:
-        """Yields rising epoch numbers from `start`. A joining or resumed worker starts where the job is."""
+        """Yields rising epoch numbers from `start`. A joining or resumed worker starts where the job is.
+
+        Args:
+            start: The first epoch, for a script that has loaded a checkpoint of its own.
+
+        Raises:
+            UsageError: The job has no loader or cannot train the model, or the loops do not follow the plan.
+            StateError: The optimizer or a tracked object has a state that would need pickle.
+        """
         return self._own_loader("epochs").epochs(start)
 
     def rounds(self, start: int = 0) -> Iterator[int]:
-        """As epochs(), but after each loop over the loader all workers hold the mean model and the same job.step."""
+        """As epochs(), but after each loop over the loader all workers hold the mean model and the same job.step.
+
+        Args:
+            start: The first round, for a script that has loaded a checkpoint of its own.
+
+        Raises:
+            UsageError: The job has no loader or cannot train the model, or the loops do not follow the plan.
+            StateError: The optimizer or a tracked object has a state that would need pickle.
+        """
         return self._own_loader("rounds").rounds(start)
 
     def _own_loader(self, method: str) -> Loader:
         if self._loader is None:
-            raise Error(f"call job.loader(dataset, batch_size=, epochs=) before job.{method}(), or use job.steps(n)")
+            raise UsageError(f"call job.loader(dataset, ...) before job.{method}(), or use job.steps(n)")
         return self._loader
 
     def steps(self, n: int, epochs: int = 10, *, start: int = 0, gaps: bool = False) -> Iterator[int]:
         """Yields each step number from `start` to below `n` once, for a script that draws its own batches.
 
-        With `gaps`, nobody waits for a straggler, which skips numbers, but not the last one. `epochs` only sets the
-        intervals of reports and checkpoints.
+        Args:
+            n: The length of the job.
+            epochs: Only sets the intervals of reports and checkpoints.
+            start: The first step, for a script that has loaded a checkpoint of its own.
+            gaps: Nobody waits for a straggler, which skips numbers, but not the last one.
+
+        Raises:
+            UsageError: A number is out of range, the model cannot be trained in a job, or the job has a loop already.
+            StateError: The optimizer or a tracked object has a state that would need pickle.
         """
         require_count("the number of steps", n)
         require_count("epochs", epochs)
         require_count("start", start, 0)
         session = self._session
         if self._loader is not None or session.clock.plan:
-            raise Error(_ONE_LOOP)
+            raise UsageError(_ONE_LOOP)
         per_epoch = -(-n // epochs)
         session.open({"steps": n, "epochs": -(-n // per_epoch)}, n, 0, min(start, n), gaps)  # no epoch is empty
         session.clock.consulted = True
@@ -157,42 +202,97 @@ class Job:
         session.finish()
 
     def every(self, n: int) -> bool:
-        """True in the one step, or at the one end of a round, in which job.step reaches or passes a multiple of `n`."""
+        """True in the one step, or at the one end of a round, in which job.step reaches or passes a multiple of `n`.
+
+        Args:
+            n: The interval in steps.
+
+        Raises:
+            UsageError: `n` is no int of at least 1.
+        """
         require_count("n", n)
         return self._session.clock.every(n)
 
     def gather(self, value: _Value) -> list[_Value]:
-        """Returns the values of all workers by rank: numbers, strings, small tensors, or plain containers of them."""
+        """Collects a value from each worker. All must call it at the same step.
+
+        Args:
+            value: Numbers, strings, small tensors, or plain containers of them.
+
+        Returns:
+            The values by rank. If the workers cannot meet, it warns and returns only this worker's.
+
+        Raises:
+            StateError: The value would need pickle.
+        """
         return self._session.gather(value)
 
     def agree(self, value: _Value) -> _Value:
-        """Returns the writer's value on all workers, so that they decide alike. All must call it, as for gather()."""
+        """Gives all workers the writer's value, so that they decide alike. All must call it at the same step.
+
+        Args:
+            value: Numbers, strings, small tensors, or plain containers of them.
+
+        Returns:
+            The writer's value. If the workers cannot meet, it warns and returns only this worker's.
+
+        Raises:
+            StateError: The value would need pickle.
+        """
         return cast(_Value, self._session.gather(value, "agree")[0])
 
     def track(self, *objects: Stateful, pace: bool | None = None) -> None:
-        """Adds the state of schedulers, scalers and the like to checkpoints, and hands it to joining workers."""
+        """Adds the state of schedulers, scalers and the like to checkpoints, and hands it to joining workers.
+
+        Args:
+            *objects: Each has `state_dict()` and `load_state_dict()`, with a state that needs no pickle.
+            pace: Whether they are schedules, which the job advances or holds back so that both end together. True
+                moves the whole-number attributes of any class, and False leaves even a torch scheduler alone. By
+                default, what they hold and how the script steps them decides.
+
+        Raises:
+            UsageError: The training loop has begun, an object lacks those methods, or `pace` is wrong.
+        """
         if self._session.clock.plan:
-            raise Error("call job.track() before the training loop: a joining worker gets its state when that begins")
+            raise UsageError("call job.track() before the training loop: a joining worker gets its state there")
         require_flag("pace", pace, optional=True)
         for item in objects:
             if not (hasattr(item, "state_dict") and hasattr(item, "load_state_dict")):
-                raise Error(f"job.track(): a {type(item).__name__} has no state_dict() and load_state_dict()")
+                raise UsageError(f"job.track(): a {type(item).__name__} has no state_dict() and load_state_dict()")
             if pace and not hasattr(item, "__dict__"):
-                raise Error(f"job.track(pace=True): a {type(item).__name__} has no attributes to advance")
+                raise UsageError(f"job.track(pace=True): a {type(item).__name__} has no attributes to advance")
             if not any(item is known for known in self._session.script.tracked):
                 self._session.script.tracked.append(item)
             if pace is not None:
                 self._session.script.paces[id(item)] = pace
 
     def on_writer(self, callback: _Callback) -> _Callback:
-        """Calls `callback` once in the process that is the writer: at once, or when this one succeeds it."""
+        """Sets up what only the writer needs, such as a log. A script that calls this never restarts as a successor.
+
+        Args:
+            callback: Runs once, without arguments: at once in the writer, or between two steps when this process
+                succeeds it. It must not call agree(), gather() or averaged(), which need all workers.
+
+        Returns:
+            `callback`, so that this can be a decorator.
+
+        Raises:
+            UsageError: `callback` cannot be called.
+        """
         if not callable(callback):
-            raise Error(f"job.on_writer() takes a function without arguments, not {callback!r}")
+            raise UsageError(f"job.on_writer() takes a function without arguments, not {callback!r}")
         self._session.succession.on_writer(callback)
         return callback
 
     def log(self, /, **numbers: SupportsFloat) -> None:
-        """Reports numbers or one-element tensors. Several values of one name in one step count as their mean."""
+        """Reports numbers to the job. Several values of one name in one step count as their mean.
+
+        Args:
+            **numbers: Numbers or one-element tensors. A name has 1 to 63 characters of `A-Za-z0-9_./-`.
+
+        Raises:
+            UsageError: A name or value is wrong, or the job would have more than 32 names.
+        """
         for name, value in numbers.items():
             self._session.logged.add(name, value)
         if self._session.done:
@@ -202,13 +302,23 @@ class Job:
         """Inside the block the model is the mean of all workers' models. All must enter it at the same step.
 
         A call inside a step, rather than between epochs, keeps the job in lock step: it then waits for stragglers.
+
+        Returns:
+            A context manager, which undoes all changes to the model on exit. If no mean can be formed, it warns.
+
+        Raises:
+            UsageError: The script trains or finishes inside the block.
         """
         return self._session.averaged()
 
     def finish(self) -> None:
-        """Ends training, early if the loop was left. All workers call it, and then hold the same final model."""
+        """Ends training, early if the loop was left. All workers call it, and then hold the same final model.
+
+        Raises:
+            UsageError: No loop has begun, or the call is inside job.averaged().
+        """
         if not self._session.clock.plan:
-            raise Error("job.finish() came before any loop over job.loader() or job.steps()")
+            raise UsageError("job.finish() came before any loop over job.loader() or job.steps()")
         self._session.end_loop()
         self._session.finish(called=True)
 
@@ -226,7 +336,25 @@ def join(
 
     The model gets the parameters and buffers of rank 0, and is not wrapped. Under DDP or FSDP, the processes of
     one machine are one worker. The parameters must be final when the training loop begins.
-    With `reseed=False`, the random generators stay as the script has seeded them.
+
+    Args:
+        model: All modules that train, such as a `ModuleDict`.
+        optimizer: One optimizer of its parameters, or a list of them.
+        reseed: False leaves the random generators as the script has seeded them. Otherwise each worker derives its own
+            streams when training begins.
+        adam_correction: False keeps the step sizes that `Adam` and `AdamW` have on one worker, instead of DDP's.
+        weight_copies: The keys of `optimizer.state` whose tensors stand for the weights, and move when those are mixed.
+            By default they are found by their values.
+        keep_zeros: False treats a weight that is exactly 0 like any other, instead of as pruned.
+
+    Returns:
+        The job. Use it from one thread.
+
+    Raises:
+        UsageError: An argument is wrong, or the process has joined already.
+        LaunchError: The worker or the coordinator cannot be started or reached.
+        VersionError: `gg-worker` is from another release.
+        JobError: Under torchrun or srun, the job has failed or was cancelled already.
     """
     wrapped = isinstance(model, torch.nn.Module) and any(
         isinstance(layer, DistributedDataParallel) or is_fsdp(layer) for layer in model.modules()
@@ -238,9 +366,9 @@ def join(
 
 def _optimizers(model: object, optimizer: object) -> list[torch.optim.Optimizer]:
     if not isinstance(model, torch.nn.Module):
-        raise Error(f"gossipgrad.join() takes one torch.nn.Module, such as a ModuleDict, not a {type(model).__name__}")
+        raise UsageError(f"gossipgrad.join() takes one nn.Module, such as a ModuleDict, not a {type(model).__name__}")
     optimizers = list(optimizer) if isinstance(optimizer, (list, tuple)) else [optimizer]
     known = [item for item in optimizers if isinstance(item, torch.optim.Optimizer)]
     if not known or len(known) != len(optimizers):
-        raise Error(f"gossipgrad.join() takes a torch.optim.Optimizer or a list of them, not {optimizer!r}")
+        raise UsageError(f"gossipgrad.join() takes a torch.optim.Optimizer or a list of them, not {optimizer!r}")
     return known

@@ -18,6 +18,8 @@ import torch
 from torch.nn import functional
 from torch.overrides import TorchFunctionMode
 
+from ._base.errors import ScriptWarning
+
 _RECORD_KEY = "gossipgrad.training"
 _RECORD_VERSION = 1
 # A protocol buffer holds 2 GiB; the rest is for the graph.
@@ -28,12 +30,20 @@ _SCRIPT_JOBS = "a script job trains any PyTorch model (docs/pytorch.md)"
 def export_onnx(model: torch.nn.Module, example: torch.Tensor, path: str | os.PathLike[str]) -> None:
     """Writes `model` to an ONNX file that the built-in engine trains as PyTorch would.
 
-    `example` is one input batch, of any size. Layers keep their modes, so call this where your training loop would
-    start; a model that is entirely in eval mode is exported as after `model.train()`. The file records frozen
-    parameters, buffers, tied weights and padding rows. The model and the random generators are left as they were.
+    The file records frozen parameters, buffers, tied weights and padding rows. The model and the random generators are
+    left as they were. `ggctl model inspect` says whether the engine has all of its operators.
 
-    Raises ImportError without the `onnx` package, and ValueError for a model that ONNX cannot describe.
-    `ggctl model inspect` says whether the engine has all of its operators.
+    Args:
+        model: Its layers keep their modes, so call this where your training loop would start. A model that is entirely
+            in eval mode is exported as after `model.train()`.
+        example: One input batch, of any size.
+        path: Of the file. A model of about 2 GB or more keeps its tensors in `PATH.data`.
+
+    Raises:
+        ImportError: The `onnx` package is missing.
+        TypeError: `example` is no tensor.
+        ValueError: `example` is no batch, or ONNX cannot describe the model.
+        FileNotFoundError: The directory of `path` does not exist.
     """
     try:
         onnx = importlib.import_module("onnx")
@@ -175,7 +185,7 @@ def _observe(model: torch.nn.Module, clone: torch.nn.Module, batch: torch.Tensor
     if partly := trained & _leaves(seen.cut):
         warnings.warn(f"the model uses detach(), no_grad() or its own autograd function behind "
                       f"{min(names[key] for key in partly)}. ONNX loses that: the built-in engine differentiates "
-                      f"the whole forward pass; {_SCRIPT_JOBS}", stacklevel=3)
+                      f"the whole forward pass; {_SCRIPT_JOBS}", ScriptWarning, stacklevel=3)
     parameters = {id(parameter) for parameter in clone.parameters()}
     return {
         "version": _RECORD_VERSION,

@@ -26,7 +26,18 @@ class AccumAdamW(torch.optim.Optimizer):
     back with any window. With `window=1` this is AdamW.
 
     The state is three tensors per parameter, one more than AdamW's. Parameters must be real and gradients dense.
-    Every argument can be set per parameter group; change `window` only between windows. Bad values raise ValueError.
+    Every argument can be set per parameter group; change `window` only between windows.
+
+    Args:
+        params: Parameters or parameter groups.
+        lr: The learning rate.
+        betas: The decay of the two moments, per step.
+        eps: Added to the denominator.
+        weight_decay: Decoupled, as in AdamW.
+        window: The steps whose gradients are averaged.
+
+    Raises:
+        ValueError: A value is out of range, or step() meets a complex parameter or a sparse gradient.
     """
 
     def __init__(

@@ -77,6 +77,14 @@ def test_settings_mean_what_they_do_under_ddp(tmp_path, framework, settings):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("framework", FRAMEWORKS)
+def test_an_adapter_passes_the_overrides_on(tmp_path, framework):
+    overrides = json.dumps({"weight_copies": ["slow"], "pace": False})
+    result, _ = local_run(1, script(tmp_path, framework, "--epochs", 1, "--overrides", overrides))
+    assert ["weight_copies names 'slow'" in warning for warning in result["warnings"]] == [True]
+
+
+@pytest.mark.long
 def test_a_trainers_data_seed_decides_the_order(tmp_path):
     settings = json.dumps({"train_sampling_strategy": "random", "data_seed": 3})
     local_run(1, script(tmp_path, "transformers", "--epochs", 1, "--set", settings))

@@ -14,7 +14,10 @@ from test_no_wait import HALF_PACE, Linear
 from torch.optim import lr_scheduler
 
 import gossipgrad
+from gossipgrad._adapter import member
+from gossipgrad._protocol.link import SocketLink
 from gossipgrad._session.old_files import OldFiles
+from gossipgrad._session.session import Session
 
 
 def join(worker=gossipgrad, kind=torch.optim.SGD, **overrides):
@@ -220,6 +223,18 @@ def test_pace_says_what_is_a_schedule(make, pace, count, recwarn):
     assert (vars(schedule).get("count") or schedule.last_epoch, len(recwarn)) == (count, 0)
 
 
+@pytest.mark.parametrize(("pace", "count"), [(None, 120), (False, len(HALF_PACE))])
+def test_an_adapters_pace_applies_to_its_schedulers(monkeypatch, pace, count):
+    with NoWaitWorker(HALF_PACE, locked=12) as worker:
+        monkeypatch.setattr(member, "connect", lambda wrapped: Session(SocketLink(worker.script_socket)))
+        adapter, model = member.Member(pace, {}).connect(), torch.nn.Linear(1, 1)
+        schedule = Linear(optimizer := torch.optim.SGD(model.parameters()))
+        adapter.adopt(model, [optimizer], [schedule, None], [schedule])
+        for _ in gossipgrad.Job(adapter._session).loader(range(120)):
+            schedule.step()
+    assert schedule.count == count
+
+
 def test_a_cosine_without_pace_is_not_held_at_its_end(recwarn):
     with Worker(size=2, on={2: lambda worker: worker.new_view(1)}) as worker:
         job, _, optimizer = join(worker)
@@ -277,6 +292,7 @@ def test_keep_zeros_decides_on_the_residue_of_the_final_average(keep_zeros, valu
         (lambda: join(keep_zeros=None), "keep_zeros must be True or False"),
         (lambda: join(weight_copies="slow"), "a list of keys of optimizer.state, not 'slow'"),
         (lambda: join(weight_copies=[1]), "a list of keys"),
+        (lambda: member.Member("no", {}), "pace must be None, True or False"),
         (lambda: join()[0].on_writer(None), "takes a function"),
         (lambda: join()[0].track(torch.nn.ReLU(), pace=1), "pace must be None, True or False"),
         (lambda: join()[0].loader(range(3), prefetched=-1), "prefetched must be an int of at least 0"),
@@ -285,5 +301,5 @@ def test_keep_zeros_decides_on_the_residue_of_the_final_average(keep_zeros, valu
     ],
 )
 def test_a_bad_override_is_refused(misuse, cause):
-    with pytest.raises(gossipgrad.Error, match=cause):
+    with pytest.raises(gossipgrad.UsageError, match=cause):
         misuse()

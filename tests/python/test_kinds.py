@@ -63,6 +63,12 @@ def test_a_successor_that_will_read_its_rank_again_is_not_restarted(run):
     assert True in run("idle_successor")
 
 
+@pytest.mark.long
+def test_a_successor_with_a_callback_logs_without_a_restart(run, tmp_path):
+    run("told_successor")
+    assert (tmp_path / "log").read_text().split() == list("012")
+
+
 def test_the_writer_decides_when_all_stop(run):
     assert run("early_stop") == [{"step": 30, "ticks": [0, 7, 14, 21, 28]}] * 2
 

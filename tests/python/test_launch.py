@@ -16,7 +16,7 @@ from unittest import mock
 import pytest
 import torch
 
-from gossipgrad import Error, select_device
+from gossipgrad import LaunchError, select_device
 from gossipgrad._launch import attach, programs
 
 SECONDS = 180
@@ -203,7 +203,7 @@ def test_a_mistake_is_named_before_anything_starts(variables, said, monkeypatch)
     monkeypatch.setattr(sys, "argv", ["train.py"])
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
-    with pytest.raises(Error, match=said):
+    with pytest.raises(LaunchError, match=said):
         attach.attach()
 
 
@@ -222,7 +222,7 @@ def test_the_device_is_known_before_join(variable, visible, expected, monkeypatc
 def test_a_name_may_appear_late(monkeypatch):
     found = socket.getaddrinfo("127.0.0.1", None)
     monkeypatch.setattr(socket, "getaddrinfo", mock.Mock(side_effect=[socket.gaierror(), socket.gaierror(), found]))
-    with pytest.raises(Error, match="MASTER_ADDR: cannot resolve pod-0"):
+    with pytest.raises(LaunchError, match="MASTER_ADDR: cannot resolve pod-0"):
         attach._resolve("pod-0", "MASTER_ADDR")
     assert attach._resolve("pod-0", "MASTER_ADDR", SECONDS) == "127.0.0.1"
 

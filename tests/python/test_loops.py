@@ -11,7 +11,7 @@ from torch.optim import lr_scheduler
 from torch.utils.data import ChainDataset, DataLoader, DistributedSampler
 
 import gossipgrad
-from gossipgrad import Error
+from gossipgrad import UsageError
 
 
 def join(worker=gossipgrad):
@@ -136,7 +136,7 @@ def test_break_and_finish():
 )
 def test_misuse_names_its_cause(misuse, cause):
     job = join()
-    with pytest.raises(Error, match=cause):
+    with pytest.raises(UsageError, match=cause):
         misuse(job, job.loader(range(4), epochs=2))
 
 

@@ -2,8 +2,10 @@
 """How a script's process starts and ends."""
 
 import os
+import pickle
 import subprocess
 import sys
+import traceback
 from pathlib import Path
 
 import pytest
@@ -77,7 +79,7 @@ def test_a_vanished_worker_ends_the_script_at_every_request():
 
 
 def test_another_version_is_refused():
-    with Worker(version=4) as worker, pytest.raises(gossipgrad.Error, match="version 4"):
+    with Worker(version=4) as worker, pytest.raises(gossipgrad.VersionError, match="version 4"):
         worker.join(None, None)
 
 
@@ -85,3 +87,17 @@ def test_import_without_torch_says_how_to_get_it():
     command = [sys.executable, "-S", "-c", "import gossipgrad"]
     result = subprocess.run(command, env=ENVIRONMENT, capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
     assert "pip install torch" in result.stderr.splitlines()[-1]
+
+
+def test_the_kinds_of_errors_and_warnings_are_public_and_caught_by_their_bases():
+    for name in ("UsageError", "LaunchError", "VersionError", "JobError", "StateError"):
+        error = pickle.loads(pickle.dumps(getattr(gossipgrad, name)("why")))
+        assert isinstance(error, gossipgrad.Error) and isinstance(error, RuntimeError)
+        assert traceback.format_exception_only(error) == [f"gossipgrad.{name}: why\n"]
+    model = torch.nn.Linear(1, 1)
+    with Worker(size=2) as worker, pytest.warns(UserWarning, match="^gossipgrad: job.gather") as caught:
+        job = worker.join(model, torch.optim.SGD(model.parameters(), 0.1))
+        job.gather(1)
+        with pytest.raises(gossipgrad.StateError, match="without pickle"):
+            job.gather(object())
+    assert [(warning.category, warning.filename) for warning in caught] == [(gossipgrad.ScriptWarning, __file__)]

@@ -12,7 +12,7 @@ import torch
 from torch.utils.data import BatchSampler, DataLoader, IterableDataset, RandomSampler, SequentialSampler
 
 from .._base import safetensors
-from .._base.errors import Error
+from .._base.errors import UsageError
 from .._data.length import Length
 from .._data.loader import Loader
 from .._data.shard import OF_PROCESSES, Shard
@@ -25,7 +25,7 @@ _COPIED = ("collate_fn", "pin_memory", "persistent_workers", *OF_PROCESSES)
 def shard_of(session: Session, loader: Any) -> tuple[Shard, int]:
     """Returns the job's share of what `loader` would read, and the positions of a batch."""
     if not isinstance(loader, DataLoader) or type(loader).__iter__ is not DataLoader.__iter__:
-        raise Error(f"the training data must come from one plain torch DataLoader, not from a {type(loader).__name__}")
+        raise UsageError(f"the training data must come from one plain DataLoader, not from a {type(loader).__name__}")
     options = {name: getattr(loader, name) for name in _COPIED}
     sampler: Any = loader.sampler
     size, fill, batches = 1, False, loader.batch_sampler

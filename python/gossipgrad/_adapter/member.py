@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 import torch
 
-from .._base.errors import Error, require_flag
+from .._base.errors import UsageError, require_flag
 from .._replica.model import Overrides
 from .._session.connection import connect, runs_alone
 from .feed import Feed
@@ -60,4 +60,4 @@ class Member:
 def refuse(settings: dict[str, object]) -> None:
     """Fails for the first that is true."""
     for name in filter(settings.get, settings):
-        raise Error(f"{name} cannot be used in a GossipGraD job")
+        raise UsageError(f"{name} cannot be used in a GossipGraD job")

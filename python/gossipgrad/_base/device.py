@@ -5,25 +5,36 @@ import os
 
 import torch
 
-from .errors import Error
+from .errors import LaunchError
 
 
 def environment_number(variable: str, default: int) -> int:
     text = os.environ.get(variable) or str(default)
     if not text.isdecimal():
-        raise Error(f"{variable} must be a whole number, not {text!r}")
+        raise LaunchError(f"{variable} must be a whole number, not {text!r}")
     return int(text)
 
 
 def local_rank() -> int:
-    """This process's number on its machine, under ggctl, torchrun or srun; 0 alone."""
+    """This process's number on its machine, under ggctl, torchrun or srun; 0 alone.
+
+    Raises:
+        LaunchError: The launcher's variable is no whole number.
+    """
     in_group = os.environ.get("LOCAL_WORLD_SIZE", "1") != "1"  # whose processes share the worker's number
     variables = ("GOSSIPGRAD_LOCAL_RANK", "LOCAL_RANK", "SLURM_LOCALID")[in_group:]
     return next((environment_number(variable, 0) for variable in variables if os.environ.get(variable)), 0)
 
 
 def select_device() -> torch.device:
-    """Makes this process's GPU the current one, and returns it; the CPU if there is none."""
+    """Makes this process's GPU the current one.
+
+    Returns:
+        That GPU, or the CPU if there is none.
+
+    Raises:
+        LaunchError: As for local_rank().
+    """
     if not torch.cuda.is_available():
         return torch.device("cpu")
     device = torch.device("cuda", local_rank() % torch.cuda.device_count())  # a launcher may show it only one

@@ -7,7 +7,7 @@ from typing import Any, cast
 
 import torch
 
-from .errors import Error
+from .errors import UsageError
 
 
 def is_sharded(tensor: object) -> bool:
@@ -28,7 +28,7 @@ def reshard(module: torch.nn.Module) -> None:
 
 def require_rows(name: str, tensor: Any) -> None:
     if is_sharded(tensor) and not (len(tensor.placements) == 1 and tensor.placements[0].is_shard(0)):
-        raise Error(f"{name} is placed as {tensor.placements}, but a group takes only fully_shard() on a 1-D mesh")
+        raise UsageError(f"{name} is placed as {tensor.placements}, but a group takes only fully_shard() on a 1-D mesh")
 
 
 def local(tensor: Any) -> torch.Tensor:

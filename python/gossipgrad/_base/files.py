@@ -13,7 +13,7 @@ import torch
 
 from . import safetensors
 from .dtensor import first_value, gathered, local
-from .errors import Error
+from .errors import StateError
 
 PIECE_BYTES = 1 << 22
 _MAX_BACKUP_IN_MEMORY = 1 << 26  # bytes
@@ -85,7 +85,7 @@ class Reader:
         at = self._start + self._offsets[name] + first_value(tensor) * self.shapes[name].itemsize
         for piece, host, data in _staged(local(tensor), self.shapes[name].dtype):
             if os.preadv(self._descriptor, [data], at) != len(data):
-                raise Error(f"the safetensors file is cut off in {name}")
+                raise StateError(f"the safetensors file is cut off in {name}")
             piece.copy_(host)
             at += len(data)
         return tensor

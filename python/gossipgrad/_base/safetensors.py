@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Safetensors files (github.com/huggingface/safetensors), and nested state as tagged JSON beside their tensors.
 
-Nothing is unpickled, so a file cannot run code. Bad input raises Error.
+Nothing is unpickled, so a file cannot run code. Bad input raises StateError.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Any
 import torch
 
 from .dtensor import gathered
-from .errors import Error
+from .errors import StateError
 
 Tensors = dict[str, torch.Tensor]
 _NAMES = {
@@ -39,7 +39,7 @@ def lay_out(tensors: Tensors, metadata: dict[str, str] | None) -> tuple[bytes, d
     # The format allows no padding, so the widest types go first and all are aligned.
     for name, tensor in sorted(tensors.items(), key=lambda item: -item[1].element_size()):
         if tensor.dtype not in DTYPES:
-            raise Error(f"{name} is {tensor.dtype}, which a safetensors file cannot hold")
+            raise StateError(f"{name} is {tensor.dtype}, which a safetensors file cannot hold")
         start, end = end, end + tensor.numel() * tensor.element_size()
         header[name] = {"dtype": DTYPES[tensor.dtype], "shape": list(tensor.shape), "data_offsets": [start, end]}
     text = json.dumps(header, separators=(",", ":")).encode()
@@ -64,7 +64,7 @@ def parse(first: Callable[[int], bytes | bytearray], size: int) -> tuple[Tensors
     """`first` reads so many bytes from the start. Returns meta tensors, their offsets, and the metadata."""
     base = 8 + int.from_bytes(first(8), "little")
     if base > size:
-        raise Error("the safetensors file is cut off in its header")
+        raise StateError("the safetensors file is cut off in its header")
     shapes, offsets = {}, {}
     try:
         header = json.loads(first(base)[8:])
@@ -75,7 +75,7 @@ def parse(first: Callable[[int], bytes | bytearray], size: int) -> tuple[Tensors
                 raise ValueError(f"the bytes of {name} do not fit its shape or the file")
             shapes[name], offsets[name] = torch.empty(shape, dtype=dtype, device="meta"), base + start
     except (AttributeError, KeyError, RuntimeError, TypeError, ValueError) as error:
-        raise Error(f"the safetensors file is corrupt: {error!r}") from None
+        raise StateError(f"the safetensors file is corrupt: {error!r}") from None
     return shapes, offsets, metadata
 
 
@@ -122,7 +122,7 @@ def pack(value: Any, path: str, tensors: Tensors) -> Any:
     for tag, kind in _SEQUENCES.items():
         if type(value) is kind:
             return [tag, [pack(item, f"{path}[{i}]", tensors) for i, item in enumerate(value)]]
-    raise Error(
+    raise StateError(
         f"{path} is a {type(value).__name__}, which cannot be stored without pickle: "
         "state_dict() must return tensors, numbers, strings and plain containers of them"
     )
@@ -135,7 +135,7 @@ def _pack_tensor(tensor: torch.Tensor, path: str, tensors: Tensors) -> Any:
     if tensor.is_complex():
         return ["complex", pack(torch.view_as_real(tensor.resolve_conj()), path, tensors)]
     if tensor.dtype not in DTYPES or tensor.layout != torch.strided or tensor.is_meta:
-        raise Error(f"{path} cannot be stored: it is a {tensor.dtype}, {tensor.layout} tensor on {tensor.device}")
+        raise StateError(f"{path} cannot be stored: it is a {tensor.dtype}, {tensor.layout} tensor on {tensor.device}")
     name = path if path not in tensors else f"{path}#{len(tensors)}"
     tensors[name] = tensor
     return ["tensor" if tensor.is_cpu else "device_tensor", name]
@@ -165,4 +165,4 @@ def unpack(value: Any, read: Callable[[str, bool], torch.Tensor]) -> Any:
         return bytes.fromhex(body)
     if tag == "dtype" and isinstance(vars(torch).get(body), torch.dtype):
         return getattr(torch, body)
-    raise Error(f"the saved state has an unknown value, tagged {tag!r}")
+    raise StateError(f"the saved state has an unknown value, tagged {tag!r}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from .._base.errors import Error, require_count, require_flag
+from .._base.errors import UsageError, require_count, require_flag
 from .._protocol.messages import Plan
 
 _DEFAULT_ROUNDS = 10  # of a job whose length is given in steps
@@ -31,11 +31,11 @@ class Length:
                 require_count(name, getattr(self, name), least=int(name != "prefetched"))
         require_flag("cap_at_len", self.cap_at_len, optional=True)
         if self.epochs and self.steps:
-            raise Error("job.loader() takes epochs= or steps=, not both")
+            raise UsageError("job.loader() takes epochs= or steps=, not both")
         if self.global_batch and self.accumulate > 1:
-            raise Error("job.loader() takes global_batch= or accumulate=, not both: the first sets the second")
+            raise UsageError("job.loader() takes global_batch= or accumulate=, not both: the first sets the second")
         if self.global_batch and self.global_batch % self.batch_size:
-            raise Error(f"global_batch={self.global_batch} must be a multiple of batch_size={self.batch_size}")
+            raise UsageError(f"global_batch={self.global_batch} must be a multiple of batch_size={self.batch_size}")
 
     @property
     def sliced(self) -> bool:

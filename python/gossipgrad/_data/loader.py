@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Iterator
 from typing import Any
 
-from .._base.errors import Error, require_count
+from .._base.errors import JobError, UsageError, require_count
 from .._protocol.messages import Frame, Message, Plan
 from .._session.session import Phase, Session
 from .length import Length
@@ -62,7 +62,7 @@ class Loader:
 
     def __init__(self, session: Session, dataset: Any, length: Length, shard: Shard) -> None:
         if shard.samples == ENDLESS and not length.steps:
-            raise Error(f"this {type(dataset).__name__} has no length: give job.loader() steps=, and use job.rounds()")
+            raise UsageError(f"this {type(dataset).__name__} has no length: use job.loader(steps=) and job.rounds()")
         self.dataset, self.batch_size, self.drop_last = dataset, length.batch_size, shard.fill
         self.sampler, self.batch_sampler = shard.samplers
         self.is_last_of_step = True
@@ -125,20 +125,34 @@ class Loader:
                 self._session.note_trained()
 
     def epochs(self, start: int = 0) -> Iterator[int]:
-        """The same as job.epochs()."""
+        """The same as job.epochs().
+
+        Args:
+            start: The first epoch.
+
+        Raises:
+            UsageError: As for job.epochs().
+        """
         if self._length.sliced:
-            raise Error("a loader with steps= or round_steps= has rounds instead of epochs: loop over job.rounds()")
+            raise UsageError("a loader with steps= or round_steps= has rounds, not epochs: loop over job.rounds()")
         return self._loops(start, {})
 
     def rounds(self, start: int = 0) -> Iterator[int]:
-        """The same as job.rounds()."""
+        """The same as job.rounds().
+
+        Args:
+            start: The first round.
+
+        Raises:
+            UsageError: As for job.rounds().
+        """
         return self._loops(start, {"rounds": True})
 
     def _loops(self, start: int, kind: Plan) -> Iterator[int]:
         require_count("start", start, 0)
         session = self._session
         if self._in_epochs:
-            raise Error("a job has one loop over job.epochs() or job.rounds(), and it has begun already")
+            raise UsageError("a job has one loop over job.epochs() or job.rounds(), and it has begun already")
         self._in_epochs = True
         if self._own_epochs is None:
             self._promised = None  # that was for a schedule
@@ -150,7 +164,7 @@ class Loader:
         state = session.state
         while not session.done:
             if self._may_loop:
-                raise Error(f"epoch {state.epoch} had no loop over the loader; to stop early, call job.finish()")
+                raise UsageError(f"epoch {state.epoch} had no loop over the loader; to stop early, call job.finish()")
             if self._loop:
                 self._end_left_loop(self._loop)
             elif (answer := self._next()).keys["op"] == "step":
@@ -176,21 +190,21 @@ class Loader:
     def _begin_loop(self) -> _Loop:
         if not self._in_epochs:
             if self._length.sliced:
-                raise Error(f"with steps= or round_steps=, put this loop inside `for _ in job.rounds()`. {_PLAIN}")
+                raise UsageError(f"with steps= or round_steps=, put this loop inside `for _ in job.rounds()`. {_PLAIN}")
             self._own_epochs = self.epochs()
         if self._own_epochs is not None:
             self._begin_own_epoch(self._own_epochs)
         elif self._loop:
-            raise Error(_LEFT)
+            raise UsageError(_LEFT)
         elif not self._may_loop:
-            raise Error(f"the loader can be read only once in each of job.epochs(). {_PLAIN}")
+            raise UsageError(f"the loader can be read only once in each of job.epochs(). {_PLAIN}")
         self._may_loop, self._loop = False, _Loop(self._promised or self._next_length())
         return self._loop
 
     def _begin_own_epoch(self, epochs: Iterator[int]) -> None:
         epoch = None if self._session.done else next(epochs, None)
         if self._loops_begun >= self._epochs:
-            raise Error(f"the loader can be read only once for each of its epochs={self._loops_begun}. {_PLAIN}")
+            raise UsageError(f"the loader can be read only once for each of its epochs={self._loops_begun}. {_PLAIN}")
         if epoch and not self._loops_begun:
             self._worker.warn(COUNTS_EPOCHS.format("job"))
         self._loops_begun += 1
@@ -274,7 +288,7 @@ class Loader:
     def _begin_step(self, keys: Message) -> int:
         shard, clock, self._pending = self._shard, self._session.clock, None
         if not shard.left or keys["epoch"] != shard.epoch:
-            raise Error(f"gg-worker began step {clock.step} without samples for it")
+            raise JobError(f"gg-worker began step {clock.step} without samples for it")
         if not clock.in_rounds:
             epochs = shard.epoch + max(0.0, 1 - shard.left * self._worker.size / shard.samples)
             # Without lock step, shares differ in length.
@@ -299,7 +313,7 @@ class Loader:
 
     def _end_left_loop(self, loop: _Loop) -> None:
         if not (loop.is_read or loop.taken in self._told) and (loop.in_step or self._shard.left):
-            raise Error(_LEFT)
+            raise UsageError(_LEFT)
         if loop.held and loop.in_step:
             self._worker.warn(
                 "a prefetcher holds several batches and a step has several, so loader.is_last_of_step is wrong at the "

@@ -13,7 +13,7 @@ from typing import Any, cast
 import torch
 from torch.utils.data import DistributedSampler
 
-from .._base.errors import Error, Warn
+from .._base.errors import UsageError, Warn
 from .._base.seeds import derive
 
 _MAX_PADDING = 0.05  # of an epoch: the number of batches of equal length varies a little
@@ -44,9 +44,9 @@ class Sampled:
     def __init__(self, sampler: Any, batches: bool, warn: Warn) -> None:
         self._sampler, self._batches, self._warn, self._name = sampler, batches, warn, type(sampler).__name__
         if isinstance(sampler, Iterator):
-            raise Error(f"the sampler is a {self._name}, which can be read only once: pass a list, or a Sampler")
+            raise UsageError(f"the sampler is a {self._name}, which can be read only once: pass a list, or a Sampler")
         if any((getattr(part, "num_replicas", None) or 1) > 1 for part in _parts(sampler)):
-            raise Error(f"the job does the sharding, so give this {self._name} num_replicas=1, rank=0")
+            raise UsageError(f"the job does the sharding, so give this {self._name} num_replicas=1, rank=0")
         self.length = len(sampler) if hasattr(sampler, "__len__") else len(self._unroll(0, 0))
         self._order: tuple[tuple[int, int], list[Any]] | None = None
 
@@ -54,7 +54,7 @@ class Sampled:
         if self._order is None or self._order[0] != (seed, epoch):
             draws = self._unroll(seed, epoch)
             if not draws:
-                raise Error(f"the {self._name} gave nothing in epoch {epoch}")
+                raise UsageError(f"the {self._name} gave nothing in epoch {epoch}")
             if self._order is None and repr(draws[:100]) != repr(self._unroll(seed, epoch)[:100]):
                 self._warn(
                     f"the {self._name} does not repeat its order, so the workers' shares may overlap and leave samples "
@@ -114,5 +114,5 @@ def order_of(dataset: Any, shuffle: bool, sampler: Any, batch_sampler: Any, warn
     if sampler is not None:
         return Sampled(sampler, False, warn)
     if not hasattr(dataset, "__len__"):
-        raise Error(f"job.loader() takes a sized data set or an IterableDataset, not a {type(dataset).__name__}")
+        raise UsageError(f"job.loader() takes a sized data set or an IterableDataset, not a {type(dataset).__name__}")
     return Shuffled(len(dataset), shuffle)

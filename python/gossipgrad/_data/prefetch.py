@@ -13,7 +13,7 @@ from typing import Any
 
 import torch
 
-from .._base.errors import Error
+from .._base.errors import UsageError
 from .._replica.model import Model
 
 _uncompiled: Any = torch.compiler.disable
@@ -76,7 +76,7 @@ class Lookahead:
 
     def _require_thread(self, *_: object) -> None:
         if threading.current_thread() is not self._thread:
-            raise Error(
+            raise UsageError(
                 "another thread reads job.loader(), so the weights would be mixed in the middle of a step. Remove "
                 "that prefetcher, and pass num_workers= and pin_memory= instead"
             )

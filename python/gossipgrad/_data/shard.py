@@ -11,7 +11,7 @@ from typing import Any
 
 from torch.utils.data import DataLoader, IterableDataset
 
-from .._base.errors import Error
+from .._base.errors import UsageError
 from .._protocol.messages import Frame
 from .._session.session import Session
 from .order import Sampled, Shuffled, order_of
@@ -34,17 +34,17 @@ class Shard:
     ) -> None:
         self.samplers = sampler, batch_sampler = options.pop("sampler", None), options.pop("batch_sampler", None)
         if isinstance(dataset, DataLoader):
-            raise Error("job.loader() takes the place of the DataLoader: pass it the dataset")
+            raise UsageError("job.loader() takes the place of the DataLoader: pass it the dataset")
         if not options.get("in_order", True):
-            raise Error("job.loader() needs in_order=True to know which samples were read")
+            raise UsageError("job.loader() needs in_order=True to know which samples were read")
         if batch_sampler is not None and (batch_size != 1 or sampler is not None or fill):
-            raise Error("batch_sampler= takes the place of batch_size=, sampler= and drop_last=")
+            raise UsageError("batch_sampler= takes the place of batch_size=, sampler= and drop_last=")
         self._order: Shuffled | Sampled | Stream
         if isinstance(dataset, IterableDataset):
             if sampler is not None or batch_sampler is not None:
-                raise Error("an IterableDataset has no indices, so it takes no sampler= or batch_sampler=")
+                raise UsageError("an IterableDataset has no indices, so it takes no sampler= or batch_sampler=")
             if session.worker.group.size > 1 and type(dataset).__module__.startswith("webdataset"):
-                raise Error("a WebDataset would split itself among a worker's processes: use gossipgrad.Shards")
+                raise UsageError("a WebDataset would split itself among a worker's processes: use gossipgrad.Shards")
             processes = {name: options.pop(name) for name in OF_PROCESSES if name in options}
             processes["prefetch_factor"] = (processes.get("prefetch_factor") or 2) * batch_size
             options.pop("persistent_workers", None)
@@ -54,7 +54,7 @@ class Shard:
         length = self._order.length
         self.samples = self.slice = length - (length % batch_size if fill and length != ENDLESS else 0)
         if not 0 < self.samples < 2**31 and length != ENDLESS:
-            raise Error(f"the dataset has {length} samples; it needs {batch_size if fill else 1} to 2**31 - 1")
+            raise UsageError(f"the dataset has {length} samples; it needs {batch_size if fill else 1} to 2**31 - 1")
         self._session, self._group, self._batch_size, self.fill = session, session.worker.group, batch_size, fill
         self.loader: Any = DataLoader(dataset, batch_sampler=self, **options)
         self._batches: Iterator[Any] | None = None

@@ -21,7 +21,7 @@ from typing import Any
 import torch
 from torch.utils.data import DataLoader, IterableDataset
 
-from .._base.errors import Error, Warn
+from .._base.errors import UsageError, Warn
 from .._base.fingerprint import fingerprint
 from .._base.seeds import derive
 
@@ -34,8 +34,14 @@ _FEW, _MANY = 8, 256  # samples. Two draws of so many from a shuffle of 10,000 h
 class Shards(IterableDataset[Any]):
     """A stream in files, whose samples job.loader() accounts for.
 
-    `open(name, seed)` returns the samples of one shard, in the same order whenever it gets the same seed. `counts` has
-    the number of samples of each shard, or one number for all. Without it, the job's length must be given in steps.
+    Args:
+        names: Of the shards, such as paths or URLs.
+        open: `open(name, seed)` returns the samples of one shard, in the same order whenever it gets the same seed.
+        counts: The number of samples of each shard, or one number for all. Without it, the job's length must be given
+            in steps.
+
+    Raises:
+        UsageError: `names` is empty or a string, or `counts` has another length. A wrong count raises when it is read.
     """
 
     def __init__(
@@ -45,9 +51,9 @@ class Shards(IterableDataset[Any]):
         counts = [counts] * len(self.names) if isinstance(counts, int) else counts
         self.counts = None if counts is None else list(counts)
         if isinstance(names, str) or not self.names:
-            raise Error(f"Shards takes a list of at least one name, not {names!r}")
+            raise UsageError(f"Shards takes a list of at least one name, not {names!r}")
         if self.counts is not None and len(self.counts) != len(self.names):
-            raise Error(f"Shards has {len(self.names)} names, but {len(self.counts)} counts")
+            raise UsageError(f"Shards has {len(self.names)} names, but {len(self.counts)} counts")
 
     def __iter__(self) -> Iterator[Any]:
         return (sample for name in self.names for sample in self.open(name, 0))
@@ -126,7 +132,7 @@ class Stream:
         sample = self._read(lane, (epoch, shard), counts[shard] - left, lambda: self._open(shard, seed, epoch))
         if sample is _END or (left == 1 and next(self._cursors[lane][2], _END) is not _END):
             how = "fewer" if sample is _END else "more"
-            raise Error(f"the shard {self._stream.names[shard]} has {how} samples than its count of {counts[shard]}")
+            raise UsageError(f"shard {self._stream.names[shard]} has {how} samples than its count of {counts[shard]}")
         return sample
 
     def _read(self, lane: int, source: object, record: int, open: Callable[[], Iterator[Any]]) -> Any:
@@ -152,7 +158,7 @@ class Stream:
             for sample in self._pass(seed, epoch, lane, lanes):
                 yield sample
             if sample is _END:
-                raise Error(f"the {self._name} gave no sample in pass {epoch + 1}; it must start again")
+                raise UsageError(f"the {self._name} gave no sample in pass {epoch + 1}; it must start again")
 
     def _pass(self, seed: int, epoch: int, lane: int, lanes: int) -> Iterator[Any]:
         if isinstance(self._stream, Shards):

@@ -14,7 +14,7 @@ from typing import Any
 
 import torch
 
-from .._base.errors import Error
+from .._base.errors import UsageError
 from .._protocol.messages import Message
 from .._replica.replica import Replica, views
 from .._replica.training_checks import Sample
@@ -41,8 +41,8 @@ def refuse_sparse(module: torch.nn.Module) -> None:
             raise _sparse(name or "the model")
 
 
-def _sparse(name: str) -> Error:
-    return Error(f"{name} has sparse gradients, which cannot be averaged: set sparse=False, {_INSTEAD}")
+def _sparse(name: str) -> UsageError:
+    return UsageError(f"{name} has sparse gradients, which cannot be averaged: set sparse=False, {_INSTEAD}")
 
 
 class Gradients:
@@ -74,7 +74,7 @@ class Gradients:
 
     def before_optimizer(self, has_closure: bool) -> None:
         if not self.armed:
-            raise Error(
+            raise UsageError(
                 "optimizer.step() came before the last batch of a step, or outside the loop, so the gradients are "
                 "not averaged. With accumulate=, call it only `if loader.is_last_of_step`"
             )
@@ -93,7 +93,7 @@ class Gradients:
             self._buckets.finish(zeros=True)
         self._write({}, overflow=False)
         if self._update() and any(self._read_flags()):
-            raise Error(
+            raise UsageError(
                 "this worker skipped backward() in a step in which others did not, so the replicas would differ "
                 f"from now on. Multiply the loss by 0 instead, {_INSTEAD}"
             )
@@ -102,7 +102,7 @@ class Gradients:
         if not self.armed:
             return
         if self._exchanged or (self._buckets and name in self._buckets.sent):
-            raise Error(
+            raise UsageError(
                 "a second backward pass came after this step's gradients were averaged. The cause is a second loss, "
                 "accumulation by hand, a closure as of LBFGS, or checkpoint(use_reentrant=True). Add the losses up, "
                 f"use job.loader(accumulate=) or use_reentrant=False, {_INSTEAD}"

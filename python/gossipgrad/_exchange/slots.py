@@ -17,7 +17,7 @@ from typing import Any
 
 import torch
 
-from .._base.errors import Error
+from .._base.errors import JobError
 from .._protocol.messages import Message
 from .bus import Bus
 from .codec import Codec
@@ -142,7 +142,7 @@ class Slots:
             return
         with self._changed:
             if not self._changed.wait_for(lambda: self._heard >= arrival, _THREAD_SECONDS):
-                raise Error(f"the thread that copies messages to {self._bus.device} has stopped; see its error above")
+                raise JobError(f"the thread that copies messages to {self._bus.device} has stopped; its error is above")
             if not arrival or self._loaded != arrival:
                 self._upload(slot, arrival)
             self._taken = self._heard

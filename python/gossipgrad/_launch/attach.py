@@ -23,7 +23,7 @@ import uuid
 from typing import Any
 
 from .._base.device import environment_number
-from .._base.errors import Error
+from .._base.errors import Error, JobError, LaunchError
 from .._protocol.link import LENGTHS
 from . import programs
 from .programs import PROGRAM_SECONDS, Cluster, Process, ggctl, polls
@@ -65,7 +65,7 @@ def attach_group(processes: int) -> socket.socket:
     machines = environment_number("SLURM_STEP_NUM_NODES", 1)
     if not os.environ.get("GOSSIPGRAD_COORDINATOR"):
         if machines > 1:
-            raise Error(f"the {machines} machines of this srun would each train alone: set GOSSIPGRAD_COORDINATOR")
+            raise LaunchError(f"the {machines} machines of this srun would train alone: set GOSSIPGRAD_COORDINATOR")
         _say(
             f"the {processes} processes of this torchrun are one worker, so nothing gossips. For {processes} workers, "
             f"use `ggctl local run --workers {processes} -- python ...`; for other machines, set GOSSIPGRAD_COORDINATOR"
@@ -84,7 +84,7 @@ def _attach(ranks: _Ranks, processes: int = 0) -> socket.socket:
     certs = os.path.abspath(given) if (given := os.environ.get("GOSSIPGRAD_CERTS")) else ""
     local = _is_loopback(_resolve(_host(named), "GOSSIPGRAD_COORDINATOR", timeout)) if named else ranks.one_node
     if not (local or certs or programs.allows_plain_network()):
-        raise Error(
+        raise LaunchError(
             "this job spans several machines, so it needs certificates. Create them with\n"
             "    ggctl certs init certs\n"
             "    for role in coordinator worker submit; do ggctl certs issue certs --role $role --name $role; done\n"
@@ -106,7 +106,7 @@ def _attach(ranks: _Ranks, processes: int = 0) -> socket.socket:
         if ranks.rank == 0:
             submitted = ggctl(*cluster.client_flags(), "submit", *submit, check=False)
             if submitted.returncode not in (0, _EXIT_EXISTS):
-                raise Error(f"cannot submit job {name} to {cluster.address}: {submitted.stderr.strip()}")
+                raise LaunchError(f"cannot submit job {name} to {cluster.address}: {submitted.stderr.strip()}")
             _say(f"follow the job with: {shlex.join(['ggctl', *cluster.client_flags(), 'watch', name])}")
         link, worker = _start_worker(cluster, ranks, elastic=bool(named))
         for undo in (worker.wait, worker.kill, link.close):
@@ -139,7 +139,7 @@ def _words(variable: str) -> list[str]:
     try:
         return shlex.split(os.environ.get(variable, ""))
     except ValueError as error:
-        raise Error(f"{variable}: {error}") from None
+        raise LaunchError(f"{variable}: {error}") from None
 
 
 def _ranks() -> _Ranks:
@@ -178,7 +178,7 @@ def _spec(submit: list[str]) -> Any:
 def _host(address: str) -> str:
     host, _, port = address.rpartition(":")
     if not host or not port.isdecimal():
-        raise Error(f"GOSSIPGRAD_COORDINATOR must be HOST:PORT, not {address!r}")
+        raise LaunchError(f"GOSSIPGRAD_COORDINATOR must be HOST:PORT, not {address!r}")
     return host.strip("[]")
 
 
@@ -192,7 +192,7 @@ def _resolve(host: str, variable: str, timeout: int = 0) -> str:
         except OSError as error:
             failure = f"{variable}: cannot resolve {host}: {error}"
         if time.monotonic() >= deadline:
-            raise Error(failure)
+            raise LaunchError(failure)
         if not told:
             _say(f"{failure}; trying for {timeout} s (GOSSIPGRAD_LAUNCH_TIMEOUT)")
         told = True
@@ -213,7 +213,7 @@ def _own_ip(peer_ip: str) -> str:
         try:
             probe.connect((peer_ip, 1))  # sends nothing
         except OSError as error:
-            raise Error(f"no route to {peer_ip}, a machine of this job: {error}") from None
+            raise LaunchError(f"no route to {peer_ip}, a machine of this job: {error}") from None
         return str(probe.getsockname()[0])
 
 
@@ -232,7 +232,7 @@ def _rendezvous(ranks: _Ranks, certs: str, timeout: int) -> tuple[Cluster, Proce
         return programs.start_supervisor("127.0.0.1", certs, temporary_certs=not certs)
     host, port = os.environ.get("MASTER_ADDR"), environment_number("MASTER_PORT", 0)
     if not host or not port:
-        raise Error(
+        raise LaunchError(
             f"this is rank {ranks.rank} of {ranks.size}, and cannot find the others: set MASTER_ADDR and MASTER_PORT "
             "to the host of rank 0 and a free port there, or GOSSIPGRAD_COORDINATOR to a coordinator's HOST:PORT"
         )
@@ -255,7 +255,7 @@ def _rendezvous(ranks: _Ranks, certs: str, timeout: int) -> tuple[Cluster, Proce
         raise
     except RuntimeError as error:
         cause = str(error).partition("\n")[0]
-        raise Error(f"rank {ranks.rank} cannot use the store of rank 0 at {host}:{port}: {cause}") from None
+        raise LaunchError(f"rank {ranks.rank} cannot use the store of rank 0 at {host}:{port}: {cause}") from None
 
 
 # The store keeps its keys when torchrun restarts the scripts, and nodes count restarts differently. So each rank asks
@@ -271,7 +271,7 @@ def _lead(store: Any, ranks: _Ranks, master_ip: str, certs: str, timeout: int) -
         if not missing:
             break
     else:
-        raise Error(f"these ranks did not join {_within(timeout)}: {', '.join(map(str, missing))}")
+        raise LaunchError(f"these ranks did not join {_within(timeout)}: {', '.join(map(str, missing))}")
     seen, own = zip(*(store.get(f"{attempt}/{rank}").decode().split() for rank in range(1, ranks.size)))
     ip = master_ip if ranks.one_node else _listen_ip([master_ip, *seen], list(own))
     cluster, supervisor = programs.start_supervisor(ip, certs, temporary_certs=ranks.one_node and not certs)
@@ -284,7 +284,7 @@ def _follow(store: Any, ranks: _Ranks, master_ip: str, certs: str, timeout: int)
         for _ in polls(seconds):
             if store.check([key]):
                 return str(store.get(key).decode())
-        raise Error(f"{failure} {_within(seconds)}")
+        raise LaunchError(f"{failure} {_within(seconds)}")
 
     question = uuid.uuid4().hex
     store.set(f"question/{ranks.rank}", question)
@@ -296,7 +296,7 @@ def _follow(store: Any, ranks: _Ranks, master_ip: str, certs: str, timeout: int)
         return Cluster(cluster.address, certs)
     # Anybody can write to the store.
     if not os.path.isdir(cluster.certs) or os.stat(cluster.certs).st_uid != os.geteuid():
-        raise Error(f"the certificates of rank 0, {cluster.certs!r}, are not a directory of this user")
+        raise LaunchError(f"the certificates of rank 0, {cluster.certs!r}, are not a directory of this user")
     return cluster
 
 
@@ -325,7 +325,7 @@ def _raise_if_over(name: str, status: dict[str, Any]) -> None:
         _say(f"job {name} has already succeeded; {again}")
         raise SystemExit(0)
     if status.get("state") in ("Failed", "Cancelled"):
-        raise Error(f"job {name} is over ({status['state']}: {status['reason']}); {again}")
+        raise JobError(f"job {name} is over ({status['state']}: {status['reason']}); {again}")
 
 
 def _await_hello(link: socket.socket, worker: Process, cluster: Cluster, name: str, timeout: int) -> None:
@@ -337,12 +337,12 @@ def _await_hello(link: socket.socket, worker: Process, cluster: Cluster, name: s
         _raise_if_over(name, status)
     else:
         state = f"{status['state']}: {status['reason']}" if status else "the coordinator does not show it"
-        raise Error(f"job {name} at {cluster.address} did not take this worker {_within(timeout)}; {state}")
+        raise LaunchError(f"job {name} at {cluster.address} did not take this worker {_within(timeout)}; {state}")
     if (first := _peek_message(link)) is None:
         _raise_if_over(name, cluster.job(name))
-        raise Error(f"gg-worker ended with status {_reap(worker)} before job {name} began; its log is above")
+        raise LaunchError(f"gg-worker ended with status {_reap(worker)} before job {name} began; its log is above")
     if first["op"] == "hello" and first["job"] != name:
-        raise Error(
+        raise LaunchError(
             f"the coordinator at {cluster.address} gave this worker to job {first['job']}, not to {name}: "
             "give each torchrun job a coordinator of its own"
         )
@@ -359,7 +359,7 @@ def _peek_message(link: socket.socket) -> dict[str, Any] | None:
         header, text = data[: LENGTHS.size], data[LENGTHS.size :]
         if text and len(text) >= (length := LENGTHS.unpack(header)[0]):
             return dict(json.loads(text[:length]))
-    raise Error(f"gg-worker did not complete its first message within {PROGRAM_SECONDS} s")
+    raise LaunchError(f"gg-worker did not complete its first message within {PROGRAM_SECONDS} s")
 
 
 def _reap(process: Process) -> int:

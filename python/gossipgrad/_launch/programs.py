@@ -27,9 +27,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING or __package__:
-    from .._base.errors import Error
+    from .._base.errors import LaunchError
 else:  # the supervisor, which must not wait for torch to load
-    Error = RuntimeError
+    LaunchError = RuntimeError
 
 Process = subprocess.Popen[bytes]
 PROGRAM_SECONDS = 60  # for a program to start, answer or exit
@@ -48,7 +48,7 @@ class Cluster:
         for name in names:
             if Path(self.certs, name, "tls.key").is_file():
                 return str(Path(self.certs, name))
-        raise Error(
+        raise LaunchError(
             f"GOSSIPGRAD_CERTS: {Path(self.certs, names[0], 'tls.key')} is missing on {socket.gethostname()}; create "
             f"it with `ggctl certs issue {shlex.quote(self.certs)} --role {names[0]} --name {names[0]}`"
         )
@@ -82,7 +82,7 @@ def program(name: str) -> str:
     found = shutil.which(name, path=given or os.pathsep.join([beside, *os.get_exec_path()]))
     if found is None:
         where = f"in GOSSIPGRAD_BIN ({given})" if given else f"in {beside} or on PATH"
-        raise Error(f"cannot find {name} {where}: install the gossipgrad wheel, or set GOSSIPGRAD_BIN to its directory")
+        raise LaunchError(f"cannot find {name} {where}: install the gossipgrad wheel, or set GOSSIPGRAD_BIN")
     return os.path.abspath(found)
 
 
@@ -101,9 +101,9 @@ def ggctl(*arguments: str, check: bool = True, seconds: float = PROGRAM_SECONDS)
     try:
         done = subprocess.run([program("ggctl"), *arguments], capture_output=True, timeout=seconds, **options)
     except subprocess.TimeoutExpired:
-        raise Error(f"`ggctl {shlex.join(arguments)}` did not end within {seconds} s") from None
+        raise LaunchError(f"`ggctl {shlex.join(arguments)}` did not end within {seconds} s") from None
     if check and done.returncode != 0:
-        raise Error(f"`ggctl {shlex.join(arguments)}` failed: {done.stderr.strip()}")
+        raise LaunchError(f"`ggctl {shlex.join(arguments)}` failed: {done.stderr.strip()}")
     return done
 
 
@@ -131,7 +131,7 @@ def start_supervisor(ip: str, certs: str, temporary_certs: bool) -> tuple[Cluste
     answer = json.loads(line or '{"error": "its supervisor did not answer"}')
     if "error" in answer:
         supervisor.terminate()
-        raise Error(f"cannot start a coordinator: {answer['error']}")
+        raise LaunchError(f"cannot start a coordinator: {answer['error']}")
     return Cluster(**answer), supervisor
 
 
@@ -172,12 +172,12 @@ def _supervise(script: int, ip: str, certs: str, temporary_certs: bool) -> None:
         cleanup.callback(coordinator.kill)
         for _ in polls(PROGRAM_SECONDS):
             if coordinator.poll() is not None:
-                raise Error(f"gg-coordinator ended with status {coordinator.returncode}; its log is above")
+                raise LaunchError(f"gg-coordinator ended with status {coordinator.returncode}; its log is above")
             with contextlib.suppress(FileNotFoundError, ValueError):
                 cluster = Cluster(json.loads(port_file.read_text())["grpc"], certs)
                 break
         else:
-            raise Error(f"gg-coordinator did not listen within {PROGRAM_SECONDS} s")
+            raise LaunchError(f"gg-coordinator did not listen within {PROGRAM_SECONDS} s")
         _answer(dataclasses.asdict(cluster))
 
         while os.getppid() == script and not readable(sys.stdin, 0.2):
@@ -196,6 +196,6 @@ if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     try:
         _supervise(**json.loads(sys.argv[1]))
-    except (Error, OSError) as failure:
+    except (LaunchError, OSError) as failure:
         _answer({"error": str(failure)})
         sys.exit(1)

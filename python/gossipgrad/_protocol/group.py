@@ -20,7 +20,7 @@ from typing import Any, cast
 
 import torch.distributed as dist
 
-from .._base.errors import Error
+from .._base.errors import LaunchError, UsageError
 from .link import SocketLink
 from .messages import Frame, Request
 
@@ -117,7 +117,7 @@ class GroupLink(SocketLink, Group):
         frames = [peer.receive().keys for peer in self._peers]
         for rank, keys in enumerate(frames, 1):
             if keys["op"] != op and {keys["op"], op} != {"state", "refused"}:
-                raise Error(
+                raise UsageError(
                     f"process {rank} of this worker is at `{keys['op']}` while process 0 is at `{op}`: all its "
                     "processes must loop alike, and call job.averaged(), job.agree(), job.gather() and job.finish()"
                 )
@@ -157,7 +157,7 @@ def _meet(rank: int, size: int) -> tuple[list[socket.socket], list[int]]:
             try:
                 peer, _ = own.accept()
             except OSError:
-                raise Error(f"these processes did not reach process 0 in {_MEET_SECONDS} s: {missing}") from None
+                raise LaunchError(f"these processes did not reach process 0 in {_MEET_SECONDS} s: {missing}") from None
             pid, _, _ = _CREDENTIALS.unpack(peer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size))
             by_pid[pid] = peer
     return [by_pid[pid] for pid in pids[1:]], pids

@@ -13,7 +13,7 @@ import struct
 import time
 from typing import Callable, NoReturn, Protocol
 
-from .._base.errors import Error
+from .._base.errors import LaunchError
 from .messages import Frame, Request
 
 _SPIN_SECONDS = 0.0003
@@ -51,7 +51,7 @@ def worker_socket() -> socket.socket | None:
     except (OSError, ValueError) as error:
         if fetched:
             return fetched
-        raise Error(
+        raise LaunchError(
             f"GOSSIPGRAD_FD={descriptor} is not the worker's socket ({error}), and GOSSIPGRAD_LINK does not reach the "
             "worker. A program between gg-worker and Python must pass that descriptor on, or stay in the worker's "
             "network namespace"
@@ -62,7 +62,7 @@ def worker_socket() -> socket.socket | None:
         fcntl.lockf(inherited, fcntl.LOCK_EX | fcntl.LOCK_NB)  # for processes that could not ask the worker
     except BlockingIOError:
         inherited.close()
-        raise Error(_TAKEN) from None
+        raise LaunchError(_TAKEN) from None
     return inherited
 
 
@@ -75,7 +75,7 @@ def _fetch(name: str, secret: str) -> socket.socket | None:
         asking.send(secret.encode())
         _, descriptors, _, _ = socket.recv_fds(asking, 1, 1)
         if not descriptors:
-            raise Error(_TAKEN)
+            raise LaunchError(_TAKEN)
         return socket.socket(fileno=descriptors[0])
     return None
 

@@ -10,7 +10,7 @@ from typing import Any
 import torch
 
 from .._base import staging
-from .._base.errors import Error
+from .._base.errors import UsageError
 
 _MAX_NAMES = 32
 _NAME = re.compile(r"[A-Za-z0-9_./-]{1,63}")
@@ -45,18 +45,18 @@ class Logged:
     def add(self, name: str, value: Any) -> None:
         if isinstance(value, torch.Tensor):
             if value.numel() != 1:
-                raise Error(f"job.log: {name} has shape {list(value.shape)}; log one number, such as its mean")
+                raise UsageError(f"job.log: {name} has shape {list(value.shape)}; log one number, such as its mean")
             kind, value = staging.device_type(value), value.detach()
             value = _OnItsWay(value) if kind == "cuda" else float(value) if kind == "cpu" else value.clone()
         elif hasattr(value, "__float__"):
             value = float(value)
         else:
-            raise Error(f"job.log: {name} is a {type(value).__name__}, not a number")
+            raise UsageError(f"job.log: {name} is a {type(value).__name__}, not a number")
         if name not in self._names:
             if not _NAME.fullmatch(name):
-                raise Error(f"job.log: the name {name!r} must be 1 to 63 characters of A-Z a-z 0-9 _ . / -")
+                raise UsageError(f"job.log: the name {name!r} must be 1 to 63 characters of A-Z a-z 0-9 _ . / -")
             if len(self._names) == _MAX_NAMES:
-                raise Error(f"job.log: a job has at most {_MAX_NAMES} names, and {name!r} is one more")
+                raise UsageError(f"job.log: a job has at most {_MAX_NAMES} names, and {name!r} is one more")
             self._names.add(name)
         self._values.setdefault(name, []).append(value)
 

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 import torch
 
 from .._base.dtensor import assign, gathered
-from .._base.errors import Error
+from .._base.errors import StateError
 from .._base.fingerprint import fingerprint, is_plain
 from .model import Model, plain
 
@@ -89,7 +89,7 @@ class Unmixed:
     def require_constants(self, saved: Mapping[str, int], carried: Iterable[str]) -> None:
         for name in sorted((self.frozen.keys() - set(carried)) | saved.keys()):
             if saved.get(name) != self._frozen_prints.get(name):
-                raise Error(
+                raise StateError(
                     f"the frozen parameter {name} is not the one that the job was trained with; build the model from "
                     "the same pretrained weights and seed"
                 )
@@ -117,7 +117,7 @@ class Unmixed:
             try:
                 self._model.module.load_state_dict(state)
             except RuntimeError as error:
-                raise Error(" ".join(str(error).split())) from None
+                raise StateError(" ".join(str(error).split())) from None
 
 
 def _values(slots: Mapping[str, tuple[torch.nn.Module, str]]) -> dict[str, torch.Tensor]:

@@ -10,7 +10,7 @@ from typing import Any, Optional
 import torch
 
 from .._base import dtensor, files
-from .._base.errors import Error, require_flag
+from .._base.errors import UsageError, require_flag
 from .._protocol.group import Group
 
 Optimizers = Sequence[torch.optim.Optimizer]
@@ -40,7 +40,7 @@ class Overrides:
         require_flag("keep_zeros", self.keep_zeros)
         keys = () if self.weight_copies is None else self.weight_copies
         if not isinstance(keys, (list, tuple)) or not all(isinstance(key, str) for key in keys):
-            raise Error(f"weight_copies must be None or a list of keys of optimizer.state, not {keys!r}")
+            raise UsageError(f"weight_copies must be None or a list of keys of optimizer.state, not {keys!r}")
 
 
 class Model:
@@ -54,12 +54,12 @@ class Model:
             dtensor.require_rows(name, part)
             for kind in type(part).__mro__:
                 if kind.__name__ in _REFUSED and not (kind is torch.nn.SyncBatchNorm and group.size > 1):
-                    raise Error(f"{name or 'the model'} is a {type(part).__name__}: {_REFUSED[kind.__name__]}")
+                    raise UsageError(f"{name or 'the model'} is a {type(part).__name__}: {_REFUSED[kind.__name__]}")
         self._parameters = {plain(name): parameter for name, parameter in module.named_parameters()}
         self.names = {id(parameter): name for name, parameter in self._parameters.items()}
         self.weights = {name: p for name, p in self._parameters.items() if p.requires_grad and p.numel()}
         if not self.weights:
-            raise Error("the model has no parameter with requires_grad=True")
+            raise UsageError("the model has no parameter with requires_grad=True")
         self.frozen = {name: p for name, p in self._parameters.items() if name not in self.weights and p.numel()}
         self._owners = {
             plain(f"{prefix}.{key}" if prefix else key): (layer, key)
@@ -87,7 +87,7 @@ class Model:
                 raise _replaced(name)
         for name, parameter in self.frozen.items():
             if parameter.requires_grad:
-                raise Error(
+                raise UsageError(
                     f"{name} was unfrozen after training began, and frozen parameters are not exchanged. "
                     "Leave it trainable until the loop has begun, and freeze it inside the loop"
                 )
@@ -95,7 +95,7 @@ class Model:
             for index, group in enumerate(optimizer.param_groups):
                 for parameter in group["params"]:
                     if id(parameter) not in self.names:
-                        raise Error(
+                        raise UsageError(
                             f"group {index} of {type(optimizer).__name__} has a parameter of shape "
                             f"{list(parameter.shape)} that is not in the model, so it would not be exchanged. "
                             "Pass all modules to gossipgrad.join() in one torch.nn.ModuleDict"
@@ -130,22 +130,22 @@ class Model:
         spans = []
         for name, p in {**self.weights, **self.frozen}.items():
             if p.is_meta:
-                raise Error(f"{name} is on the meta device: load the model before the training loop")
+                raise UsageError(f"{name} is on the meta device: load the model before the training loop")
             if p.layout == torch.strided and not dtensor.is_sharded(p) and p.data_ptr():
                 length = 1 + sum((size - 1) * p.stride(i) for i, size in enumerate(p.shape))
                 spans.append((str(p.device), p.data_ptr(), p.data_ptr() + length * p.element_size(), name))
         last = ("", 0, "")
         for device, start, end, name in sorted(spans):
             if device == last[0] and start < last[1] and (name in self.weights or last[2] in self.weights):
-                raise Error(
+                raise UsageError(
                     f"{last[2]} and {name} are different Parameters on the same memory. "
                     "Tie them by assigning the Parameter itself, as in `head.weight = embedding.weight`"
                 )
             last = max(last, (device, end, name))
 
 
-def _replaced(name: str) -> Error:
-    return Error(
+def _replaced(name: str) -> UsageError:
+    return UsageError(
         f"{name} was added, removed or replaced after training began, for example by load_state_dict(assign=True) "
         "or .to(). Do that before the training loop"
     )

@@ -13,7 +13,7 @@ import torch
 
 from .._base import files, staging
 from .._base.dtensor import local
-from .._base.errors import Error
+from .._base.errors import StateError, UsageError
 from .mirror import Followers, Mirror, needs_twin
 from .model import Model
 from .weight_copies import WeightCopies
@@ -34,9 +34,9 @@ def views(memory: mmap.mmap, tensors: Mapping[str, torch.Tensor], offsets: Seque
 def require_shapes(what: str, saved: Mapping[str, torch.Tensor], own: Mapping[str, torch.Tensor]) -> None:
     for name in {**own, **saved}:
         if name not in saved or name not in own:
-            raise Error(f"{what}: only {'this script' if name in own else 'the saved state'} has {name}")
+            raise StateError(f"{what}: only {'this script' if name in own else 'the saved state'} has {name}")
         if saved[name].shape != own[name].shape:
-            raise Error(f"{what}: {name} is {list(own[name].shape)} here, but {list(saved[name].shape)} was saved")
+            raise StateError(f"{what}: {name} is {list(own[name].shape)} here, but {list(saved[name].shape)} was saved")
 
 
 class Replica:
@@ -54,7 +54,7 @@ class Replica:
     def require_float32_range(self) -> None:
         for name, tensor in self._tensors.items():
             if tensor.dtype not in (torch.float32, torch.bfloat16, torch.float16) or tensor.layout != torch.strided:
-                raise Error(
+                raise UsageError(
                     f"{name} is {tensor.dtype}, {tensor.layout}, but workers exchange dense float32 tensors. "
                     "Train it in float32, bfloat16 or float16"
                 )
@@ -99,7 +99,7 @@ class Replica:
         self.model.verify()
         for name, place in self._places.items():
             if self._place(name) != place:
-                raise Error(
+                raise UsageError(
                     f"{name} left the memory that it shares with the worker, by .to(), .half() or `.data = ...`. "
                     "Do that before the training loop, or write in place with .copy_()"
                 )

@@ -7,7 +7,7 @@ import os
 
 import torch
 
-from .._base.errors import Error
+from .._base.errors import Error, JobError, UsageError
 from .._exchange.bus import Bus
 from .._exchange.codec import Codec
 from .._exchange.slots import Slots
@@ -53,7 +53,7 @@ class Calls:
         elif op == "set_state":
             state.set(keys["what"], call.blob)
         elif call.descriptor is None:
-            raise Error("a file did not arrive from gg-worker; the script may have too many open files")
+            raise JobError("a file did not arrive from gg-worker; the script may have too many open files")
         elif op == "save":
             state.save(keys["what"], call.descriptor)
         elif op == "load":
@@ -75,7 +75,7 @@ class Calls:
         try:
             self.slots = Slots(codec, bus, descriptor, keys, leads=replica.model.group.rank == 0)
         except torch.cuda.OutOfMemoryError:
-            raise Error(
+            raise UsageError(
                 f"{bus.device} has no room for two messages of {max(codec.sizes) / 1e9:.2f} GB: raise "
                 "exchange.fragments, or set exchange.encoding to int8"
             ) from None

@@ -13,7 +13,7 @@ from types import TracebackType
 
 import torch
 
-from .._base.errors import Error
+from .._base.errors import Error, LaunchError, UsageError
 from .._launch.attach import attach, attach_group, is_launched
 from .._launch.signals import Signals
 from .._protocol.alone import Alone
@@ -31,7 +31,7 @@ def connect(wrapped: bool) -> Session:
     """The first half of join(). `wrapped`: torch's world, if there is one, keeps its models equal."""
     global _joined
     if _joined:
-        raise Error(
+        raise UsageError(
             "gossipgrad.join() was called twice: pass all modules in one torch.nn.ModuleDict, and a list of "
             "optimizers. With an adapter, a job is one train() or fit(), without a join() of your own"
         )
@@ -63,7 +63,7 @@ def _connect(wrapped: bool) -> SocketLink | None:
     if world > 1 and os.environ.get("LOCAL_WORLD_SIZE") == str(world) and (wrapped or _is_started()):
         return GroupLink(lambda: worker_socket() or attach_group(world))
     if world > 1 and wrapped:
-        raise Error(
+        raise LaunchError(
             "DistributedDataParallel or FSDP spans several machines or workers here, as a Trainer's does under "
             "`torchrun --nnodes`. Give each machine a world of its own. Start a coordinator on one:\n"
             "    gg-coordinator --tls certs/coordinator --listen 0.0.0.0:7070 --store store.db\n"

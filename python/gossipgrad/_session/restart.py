@@ -16,7 +16,7 @@ from typing import Any
 import torch
 
 from .._base import files, safetensors
-from .._base.errors import Error
+from .._base.errors import Error, StateError
 from .._protocol.link import Link, SocketLink
 from .._protocol.messages import Frame, Hello, Message, Request
 from .._state.script_state import State
@@ -112,7 +112,7 @@ class _Resumed:
         op, saved = keys["op"], self._saved
         self._steps += op in ("next", "finish")
         if op == "refused" and self._answers:
-            raise Error(f"the script cannot continue after its restart: {keys['message']}")
+            raise StateError(f"the script cannot continue after its restart: {keys['message']}")
         if op == "state" and self._answers:
             return
         if op == "open":

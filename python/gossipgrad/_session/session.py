@@ -14,7 +14,7 @@ import torch
 
 from .._base import safetensors
 from .._base.dtensor import reshard
-from .._base.errors import Error, warn
+from .._base.errors import JobError, UsageError, warn
 from .._base.seeds import Seeds
 from .._exchange import codec
 from .._exchange.gradients import Gradients, refuse_sparse, scratch_floats
@@ -77,7 +77,7 @@ class Session:
         if isinstance(inner := getattr(module, "_orig_mod", module), torch.nn.parallel.DistributedDataParallel):
             module = inner.module
         if self.worker.group.size > 1 and self.worker.hello["sync"] == "gradients":
-            raise Error("a worker of several processes exchanges weights, not gradients: use gossip-grad or local-sgd")
+            raise UsageError("a worker of several processes cannot exchange gradients: use gossip-grad or local-sgd")
         self.script = Script(module, optimizers, overrides)
         reshard(module)
         self._broadcast(tensors_of(module))
@@ -151,7 +151,7 @@ class Session:
 
     def _share(self, opened: Frame, gradients: bool) -> None:
         if opened.descriptor is None:
-            raise Error("the shared memory did not arrive from gg-worker; the script may have too many open files")
+            raise JobError("the shared memory did not arrive from gg-worker; the script may have too many open files")
         memory, replica = mmap.mmap(opened.descriptor, opened.keys["bytes"]), self.state.replica
         replica.share(memory, opened.keys["weights"], opened.keys["buffers"])
         self.state.watch()
@@ -383,7 +383,7 @@ class Session:
 
     def _require_own_weights(self) -> None:
         if self._averaging:
-            raise Error("the script trains or finishes inside `with job.averaged()`, whose changes are undone on exit")
+            raise UsageError("the script trains or finishes inside `with job.averaged()`, which undoes that on exit")
 
     def _exchange(self, keys: Request, *answers: AnswerOp) -> Message:
         """A request during which the worker may read and write the weights."""

@@ -7,7 +7,7 @@ from typing import Any
 
 import torch
 
-from .._base.errors import Error
+from .._base.errors import UsageError
 from .._exchange.gradients import Gradients
 from .._optim.adam_correction import SecondMoment, workers_to_match
 from .._protocol.messages import Message
@@ -63,7 +63,7 @@ class Updates:
         if self.drops and not has_closure:
             optimizer.zero_grad()
         elif self._is_early and self.accumulates and not self._is_over:
-            raise Error(
+            raise UsageError(
                 "optimizer.step() came before the last batch of a step. With global_batch=, or fewer processes than "
                 "script.processes, a step may be several batches: "
                 "divide the loss by loader.batches_in_step, and step only `if loader.is_last_of_step`"

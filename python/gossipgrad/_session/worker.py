@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import get_args
 
-from .._base.errors import Error, warn
+from .._base.errors import VersionError, warn
 from .._protocol.alone import Alone
 from .._protocol.group import Group
 from .._protocol.link import Link
@@ -30,7 +30,7 @@ class Worker:
         self.group = link if isinstance(link, Group) else Group()
         self.hello = hello = link.receive().keys
         if hello.get("version") != VERSION:
-            raise Error(
+            raise VersionError(
                 f"gg-worker speaks version {hello.get('version')} of the script protocol, and this package "
                 f"{VERSION}: install both from one release"
             )
@@ -56,7 +56,7 @@ class Worker:
         self.link.send(keys, blob)
         while (frame := self.link.receive()).keys["op"] not in answers:
             if frame.keys["op"] not in get_args(CallOp):
-                raise Error(f"gg-worker answered `{keys['op']}` with {frame.keys}: use a package of its release")
+                raise VersionError(f"gg-worker answered `{keys['op']}` with {frame.keys}: use a package of its release")
             self.link.send(*self.calls.reply(frame))
         self.replay.note(keys["op"], frame)
         self.has_finished |= keys["op"] == "finish"

@@ -10,7 +10,7 @@ import torch
 
 from .._base import files, safetensors
 from .._base.dtensor import is_sharded, local
-from .._base.errors import Error
+from .._base.errors import StateError
 from .._optim.load_in_place import load_in_place
 from .._replica.buffers_and_frozen import Unmixed
 from .._replica.model import Model
@@ -63,7 +63,7 @@ class Extras:
     def load(self, file: files.Reader, check: bool, joins: bool) -> dict[str, Any]:
         """Returns `loop`. Changes nothing if `check` is set, or if names, shapes or classes differ."""
         if KEY not in file.metadata:
-            raise Error("the file holds no optimizer state that this release can read")
+            raise StateError("the file holds no optimizer state that this release can read")
         saved = json.loads(file.metadata[KEY])
         parts = ["list", [saved.get("rest", ["dict", []]), saved["buffers"], saved["modules"], *saved["states"]]]
         rest, buffers, modules, *states = safetensors.unpack(parts, lambda name, _: file.shapes[name])
@@ -75,13 +75,13 @@ class Extras:
         for name in sorted(buffers.keys() ^ own_buffers.keys()):
             if name in own_buffers or name not in self._unmixed.slots:
                 where = "this script" if name in own_buffers else "the saved state"
-                raise Error(f"the model's buffers: only {where} has {name}")
+                raise StateError(f"the model's buffers: only {where} has {name}")
         if "constants" in saved:
             self._unmixed.require_constants(saved["constants"], rest)
         frozen = {name: tensor for name, tensor in self._unmixed.frozen.items() if name in rest}
         require_shapes("the frozen parameters", {name: rest[name] for name in frozen}, frozen)
         if modules.keys() != own_modules.keys():
-            raise Error(f"the modules with extra state are {list(own_modules)} here, but {list(modules)} were saved")
+            raise StateError(f"modules with extra state are {list(own_modules)} here, but {list(modules)} were saved")
         if not check:
             rest, buffers, modules, *states = safetensors.unpack(parts, self._reader(file, self._owners(states)))
             self._load_unmixed(saved, {**buffers, **rest}, joins)
@@ -174,11 +174,11 @@ class Extras:
 
     def _compare(self, saved: dict[str, Any], states: list[Any]) -> None:
         if saved["classes"] != self._classes():
-            raise Error(f"this script tracks {self._classes()}, but the state of {saved['classes']} was saved")
+            raise StateError(f"this script tracks {self._classes()}, but the state of {saved['classes']} was saved")
         theirs = [*saved["groups"], "nothing more"]
         for index, own in enumerate([*self._groups(), "nothing more"]):
             if own != theirs[index]:
-                raise Error(f"the optimizer has {own} where the saved one has {theirs[index]}")
+                raise StateError(f"the optimizer has {own} where the saved one has {theirs[index]}")
         for index, item in enumerate(self._objects):
             if isinstance(item, torch.nn.Module):
                 require_shapes(type(item).__name__, _tensors(states[index]), _tensors(item.state_dict()))

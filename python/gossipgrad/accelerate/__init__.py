@@ -17,30 +17,45 @@ from torch.utils.data import DataLoader
 from .._adapter.feed import Feed, Opaque
 from .._adapter.member import Member
 from .._base.device import local_rank
-from .._base.errors import Error, require_count
+from .._base.errors import UsageError, require_count
 from .._data.loader import COUNTS_EPOCHS
 
 __all__ = ["prepare"]
 
 
 def prepare(accelerator: Any, *objects: Any, epochs: int, pace: bool | None = None, **options: Any) -> tuple[Any, ...]:
-    """Takes the place of accelerator.prepare(). The first DataLoader has the training data, for so many `epochs`."""
+    """Takes the place of accelerator.prepare(), and joins the job.
+
+    Args:
+        accelerator: It is changed in place, so that only the job's writer is the main process.
+        *objects: The model, the optimizer, the DataLoaders and the schedulers. The first DataLoader is for training.
+        epochs: The length of the job.
+        pace: As for job.track(), for schedulers that do not step with the optimizer.
+        **options: The keyword arguments of gossipgrad.join(), such as `adam_correction`.
+
+    Returns:
+        The prepared objects, in their order. Loop over `epochs()` of the training loader.
+
+    Raises:
+        UsageError: An object is missing, or a setting such as `split_batches` or DeepSpeed cannot be used in a job.
+        LaunchError: As for gossipgrad.join(), like VersionError and JobError.
+    """
     require_count("epochs", epochs)
     member = Member(pace, options)
     kinds: Any = (torch.nn.Module, torch.optim.Optimizer, DataLoader, (LRScheduler, ReduceLROnPlateau))
     models, optimizers, loaders, schedulers = ([each for each in objects if isinstance(each, kind)] for kind in kinds)
     if not (models and optimizers and loaders):
-        raise Error("gossipgrad.accelerate.prepare() needs the model, the optimizer and the DataLoader at once")
+        raise UsageError("gossipgrad.accelerate.prepare() needs the model, the optimizer and the DataLoader at once")
     # Outside torch.distributed, Accelerate takes the current GPU, which is the first one in every worker.
     on_first_gpu = accelerator.device == torch.device("cuda") and torch.cuda.current_device() == 0
     if on_first_gpu and local_rank() % torch.cuda.device_count():
-        raise Error("this machine's workers would all use its first GPU: pass --processes, the GPUs of a worker")
+        raise UsageError("this machine's workers would all use its first GPU: pass --processes, the GPUs of a worker")
     member.connect()
     if accelerator.split_batches or accelerator.distributed_type in ("DEEPSPEED", "MEGATRON_LM"):
-        raise Error("split_batches, DeepSpeed and Megatron cannot be used in a GossipGraD job")
+        raise UsageError("split_batches, DeepSpeed and Megatron cannot be used in a GossipGraD job")
     feed = member.feed(loaders[0], accelerator.gradient_accumulation_steps)
     if not feed.epoch_steps:
-        raise Error("the training data has no length: use gossipgrad.Shards with counts, or job.loader(steps=)")
+        raise UsageError("the training data has no length: use gossipgrad.Shards with counts, or job.loader(steps=)")
     accelerator.gradient_accumulation_steps = feed.per_step
     ours: dict[int, Any] = {id(loaders[0]): _Loader(accelerator, member, feed, loaders[0], epochs)}
     tracked = []
@@ -97,7 +112,7 @@ class _Replica:
     print, save, save_model, save_state = map(_on_first_worker, ("print", "save", "save_model", "save_state"))
 
     def load_state(self, *_: Any, **__: Any) -> None:
-        raise Error("load_state() cannot be used in a GossipGraD job: set checkpoint.folder and checkpoint.resume_from")
+        raise UsageError("load_state() cannot be used in a job: set checkpoint.folder and checkpoint.resume_from")
 
     def end_training(self) -> None:
         self._feed.finish_if_left()
@@ -153,7 +168,7 @@ class _Loader:
     def __iter__(self) -> Iterator[Any]:
         accelerator, member, feed, self._counts_itself = self._accelerator, self._member, self._feed, True
         if self._loops >= self._epochs:
-            raise Error(f"the script reads its training data more often than epochs={self._epochs} of prepare() says")
+            raise UsageError(f"the script reads its data more often than epochs={self._epochs} of prepare() says")
         if self._resume() and feed.epoch > self._loops:
             member.warn(COUNTS_EPOCHS.format("loader"))
         while feed.batches:

@@ -19,23 +19,32 @@ import torch
 from .._adapter.member import Member, refuse
 from .._base import safetensors
 from .._base.device import select_device
-from .._base.errors import Error
+from .._base.errors import Error, UsageError
 from ._fit_loop import Fit, pl
 
 __all__ = ["Strategy"]
 
 
 def Strategy(inner: Any = None, *, pace: bool | None = None, **options: Any) -> Any:
-    """Returns a strategy for Trainer(strategy=). A script that runs alone gets `inner`, or Lightning's own choice.
+    """Makes a Lightning Trainer a worker of the job. It joins in fit(), which raises as gossipgrad.join() does.
 
-    `inner` serves the processes of one worker: a DDPStrategy, which is the default, or a ModelParallelStrategy.
+    Args:
+        inner: Serves the processes of one worker: a DDPStrategy, which is the default, or a ModelParallelStrategy.
+        pace: As for job.track(), for the module's schedulers.
+        **options: The keyword arguments of gossipgrad.join(), such as `adam_correction`.
+
+    Returns:
+        A strategy for `Trainer(strategy=)`. A script that runs alone gets `inner`, or Lightning's own choice.
+
+    Raises:
+        UsageError: `inner` is of another kind, or an option has a wrong value.
     """
     member = Member(pace, options)
     if member.runs_alone():
         return inner or "auto"
     strategies, processes = pl.strategies, int(os.environ.get("LOCAL_WORLD_SIZE") or 1)
     if not isinstance(inner, (type(None), strategies.DDPStrategy, strategies.ModelParallelStrategy)):
-        raise Error(f"Strategy() takes a DDPStrategy or a ModelParallelStrategy, not a {type(inner).__name__}")
+        raise UsageError(f"Strategy() takes a DDPStrategy or a ModelParallelStrategy, not a {type(inner).__name__}")
     refuse({"DeepSpeed": isinstance(inner, strategies.DeepSpeedStrategy)})
     device = select_device()
     if processes == 1 and not isinstance(inner, strategies.ModelParallelStrategy):
@@ -89,7 +98,7 @@ class _Replica(abc.ABC):  # Python changes a class only for one with the same fi
 
     def setup_optimizers(self, trainer: Any) -> None:
         if self._member is None or self._fit is not None:
-            raise Error("a job is one call of fit(), without Tuner: start a job for each")
+            raise UsageError("a job is one call of fit(), without Tuner: start a job for each")
         self._fit = Fit(trainer, self._member)
         self._fit.plan()  # before configure_optimizers() asks for estimated_stepping_batches
         self._base.setup_optimizers(trainer)

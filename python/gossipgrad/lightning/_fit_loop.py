@@ -12,7 +12,7 @@ from typing import Any
 
 from .._adapter.feed import Feed, Opaque
 from .._adapter.member import Member, refuse
-from .._base.errors import Error
+from .._base.errors import UsageError
 
 _NAMES = ("lightning", "pytorch_lightning")  # of one library, whose classes do not mix
 _name = next(filter(sys.modules.get, _NAMES), None) or next(filter(importlib.util.find_spec, _NAMES), "lightning")
@@ -68,14 +68,14 @@ class Fit(pl.Callback):  # type: ignore[misc]  # it has no types
         if isinstance(limit, int) or limit < 1:
             feed.limit(max(1, limit if isinstance(limit, int) else int(limit * feed.epoch_batches)))
         if not feed.epoch_steps and trainer.max_steps < 0:
-            raise Error("the training data has no length: set max_steps, or limit_train_batches to a whole number")
+            raise UsageError("the training data has no length: set max_steps, or limit_train_batches to a whole number")
         self._accumulate, trainer.accumulate_grad_batches = trainer.accumulate_grad_batches, feed.per_step
         trainer.fit_loop.max_batches, self._batches.endless = feed.epoch_steps * feed.per_step or float("inf"), False
         trainer.callbacks.insert(0, self)
 
     def take_over(self, loader: Any) -> _Batches:
         if hasattr(self, "_feed"):
-            raise Error("several training DataLoaders cannot be used in a GossipGraD job: join them in one data set")
+            raise UsageError("a GossipGraD job cannot use several training DataLoaders: join them in one data set")
         # Lightning wraps a sampler of the script's to share it out among the processes.
         wrapped = getattr(getattr(getattr(loader, "sampler", None), "dataset", None), "_sampler", None)
         if wrapped is not None:

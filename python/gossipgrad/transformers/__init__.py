@@ -15,7 +15,7 @@ import transformers
 from transformers import DefaultFlowCallback
 
 from .._adapter.member import Member, refuse
-from .._base.errors import Error
+from .._base.errors import UsageError, VersionError
 from ._callbacks import Flow, Gate
 
 __all__ = ["prepare"]
@@ -26,15 +26,28 @@ _GENERATING = {"GRPOTrainer", "RLOOTrainer", "PPOTrainer"}
 
 
 def prepare(trainer: _Trainer, *, pace: bool | None = None, **options: Any) -> _Trainer:
-    """Changes `trainer` in place, and returns it. A script that runs alone keeps it as it is.
+    """Makes a Trainer a worker of the job. A script that runs alone keeps it as it is.
 
     The job then shares out the training data, each evaluation sees the workers' mean model, and only rank 0 logs and
-    saves. Settings that a job cannot serve, such as `deepspeed` and `resume_from_checkpoint`, raise gossipgrad.Error.
+    saves.
+
+    Args:
+        trainer: A `transformers.Trainer` or a subclass, before train(). It is changed in place.
+        pace: As for job.track(), for the Trainer's scheduler.
+        **options: The keyword arguments of gossipgrad.join(), such as `adam_correction`.
+
+    Returns:
+        `trainer`.
+
+    Raises:
+        UsageError: A setting cannot be used in a job, such as `deepspeed`, or `resume_from_checkpoint` in train().
+        VersionError: Transformers is too old, or `gg-worker` is from another release.
+        LaunchError: As for gossipgrad.join(), like JobError.
     """
     member = Member(pace, options)
     own: Any = trainer
     if not isinstance(own, transformers.Trainer):
-        raise Error(f"gossipgrad.transformers.prepare() takes a transformers.Trainer, not a {type(trainer).__name__}")
+        raise UsageError(f"gossipgrad.transformers.prepare() takes a Trainer, not a {type(trainer).__name__}")
     if not hasattr(own, "gossipgrad") and not member.runs_alone():
         _adapt(own, member.connect())
     return trainer
@@ -51,9 +64,9 @@ def _adapt(trainer: Any, member: Member) -> None:
     }
     refuse(refused)
     if args.n_gpu > 1:
-        raise Error(f"this Trainer would use DataParallel on {args.n_gpu} GPUs: pass --processes, the GPUs of a worker")
+        raise UsageError(f"DataParallel would span {args.n_gpu} GPUs here: pass --processes, the GPUs of a worker")
     if len(inspect.signature(trainer.set_initial_training_values).parameters) != 2:
-        raise Error(f"transformers {transformers.__version__} is too old: run `pip install 'gossipgrad[transformers]'`")
+        raise VersionError(f"transformers {transformers.__version__} is too old: install 'gossipgrad[transformers]'")
     trainer.gossipgrad = Flow(trainer, member)
     trainer.__class__ = type(type(trainer).__name__, (_Replica, type(trainer)), {})
     trainer.state.is_world_process_zero = trainer.is_world_process_zero()
@@ -81,12 +94,12 @@ class _Replica:
 
     def train(self, resume_from_checkpoint: Any = None, *args: Any, **kwargs: Any) -> Any:
         if resume_from_checkpoint:
-            raise Error(
+            raise UsageError(
                 "resume_from_checkpoint cannot be used in a GossipGraD job, since a Trainer's checkpoint lacks the "
                 "record of the samples read: set checkpoint.folder in the job, and resume with checkpoint.resume_from"
             )
         if self.gossipgrad.member.status.started:
-            raise Error("a job is one call of train(): start a job for each")
+            raise UsageError("a job is one call of train(): start a job for each")
         others = [each for each in self.callback_handler.callbacks if type(each) is not DefaultFlowCallback]
         self.callback_handler.callbacks = [self.gossipgrad, *others, Gate(self.gossipgrad)]
         output = self._base.train(None, *args, **kwargs)

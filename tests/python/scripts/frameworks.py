@@ -19,6 +19,7 @@ parser.add_argument("--plain", action="store_true")
 parser.add_argument("--epochs", type=int, default=3)
 parser.add_argument("--sleep", type=float, default=0)
 parser.add_argument("--set", type=json.loads, default={}, help="arguments of the framework's trainer")
+parser.add_argument("--overrides", type=json.loads, default={}, help="arguments of the adapter")
 options = parser.parse_args()
 torch.manual_seed(0)
 X = torch.randn(192, 8)
@@ -73,7 +74,7 @@ def with_transformers(model):
     )  # fmt: skip
     callbacks = [Notes(), transformers.EarlyStoppingCallback(2 if "greater_is_better" in settings else 100)]
     trainer = transformers.Trainer(model, args, train_dataset=DATA, eval_dataset=DATA[:32], callbacks=callbacks)
-    (trainer if options.plain else gossipgrad.transformers.prepare(trainer)).train()
+    (trainer if options.plain else gossipgrad.transformers.prepare(trainer, **options.overrides)).train()
 
 
 def with_lightning(model):
@@ -108,7 +109,9 @@ def with_lightning(model):
 
     mode = options.set.pop("mode", "min")
     stop = pl.callbacks.EarlyStopping("score", patience=2 if mode == "max" else 100, mode=mode)
-    strategy = {"strategy": "ddp", "devices": 2} if options.plain else {"strategy": gossipgrad.lightning.Strategy()}
+    strategy = {"strategy": "ddp", "devices": 2}
+    if not options.plain:
+        strategy = {"strategy": gossipgrad.lightning.Strategy(**options.overrides)}
     trainer = pl.Trainer(
         default_root_dir=f"{options.out}/run", max_epochs=options.epochs, accumulate_grad_batches=2,
         callbacks=[stop, pl.callbacks.ModelCheckpoint(monitor="score", save_top_k=-1)], **strategy, **options.set,
@@ -127,7 +130,7 @@ def with_accelerate(model):
     wrapped, optimizer, loader, scheduler = (
         accelerator.prepare(*parts)
         if options.plain
-        else gossipgrad.accelerate.prepare(accelerator, *parts, epochs=options.epochs)
+        else gossipgrad.accelerate.prepare(accelerator, *parts, epochs=options.epochs, **options.overrides)
     )
     for epoch in range(options.epochs) if options.plain else loader.epochs():
         for batch in loader:

@@ -122,6 +122,24 @@ def idle_successor():
     return job, is_writer
 
 
+def told_successor():
+    """It reads its rank only before the loop, and says what a writer sets up."""
+    model, optimizer = linear()
+    job, logs = gossipgrad.join(model, optimizer), []
+    dies = job.rank == 0
+    job.on_writer(lambda: logs.append(OUT / "log"))
+    loader = job.loader(range(80), 4, epochs=3)
+    for epoch in job.rounds():
+        for _ in loader:
+            if dies and epoch == 1:
+                die()
+            step(model, optimizer)
+        for log in logs:
+            with log.open("a") as file:
+                print(epoch, file=file)
+    return job, None
+
+
 def early_stop():
     model, optimizer = linear()
     job = gossipgrad.join(model, optimizer)
