@@ -24,11 +24,11 @@ constexpr char kInGather = 'g', kInNext = 'n', kInFinish = 'f';
 absl::Status RoundEnd::Run() {
   const uint64_t epoch = reader_.epoch();
   if (ended_ == epoch) return absl::OkStatus();
-  v_.MarkIdle();
-  v_.Reach(reader_.end_of_epoch(), ScriptView::Place::kEvaluation);
-  const absl::Time arrived = v_.view.clock->Now();
+  shared_.MarkIdle();
+  shared_.Reach(reader_.end_of_epoch(), ScriptView::Place::kEvaluation);
+  const absl::Time arrived = shared_.view.clock->Now();
   const absl::Status averaged = Average();
-  v_.c.phases->AddWaitBetweenSteps(v_.view.clock->Now() - arrived);
+  shared_.context.phases->AddWaitBetweenSteps(shared_.view.clock->Now() - arrived);
   if (!averaged.ok()) {
     // A member that has stopped inside the round does not come.
     return absl::IsFailedPrecondition(averaged) && stop_.Follow() ? absl::OkStatus() : averaged;
@@ -36,41 +36,42 @@ absl::Status RoundEnd::Run() {
   reader_.AllHaveReached(ReadMark(epoch, std::numeric_limits<uint32_t>::max()));
   stop_.Reach(reader_.end_of_epoch());
   // A worker that has joined after the round's last step has no loop to end.
-  if (std::exchange(v_.history.in_round, false) && !v_.script.finishing()) {
-    GG_RETURN_IF_ERROR(v_.script.Answer(
-        {"epoch_end", {{"epoch", epoch}, {"rank", v_.view.rank}, {"size", v_.view.size}}}));
+  if (std::exchange(shared_.history.in_round, false) && !shared_.script.finishing()) {
+    GG_RETURN_IF_ERROR(shared_.script.Answer(
+        {"epoch_end",
+         {{"epoch", epoch}, {"rank", shared_.view.rank}, {"size", shared_.view.size}}}));
   }
   GG_RETURN_IF_ERROR(ServeScripts());
-  if (v_.in_lock_step()) v_.exchange->stragglers().AllMet();
+  if (shared_.in_lock_step()) shared_.exchange->stragglers().AllMet();
   reader_.AllHaveReached(ReadMark(epoch + 1, 0));
   ended_ = epoch;
   return absl::OkStatus();
 }
 
 absl::Status RoundEnd::Average() {
-  if (v_.alone()) return absl::OkStatus();
+  if (shared_.alone()) return absl::OkStatus();
   // Only time tells a hang from a long compilation, so the user learns what is being waited for.
   const auto name_stall = [this](const std::string& missing) {
-    v_.Warn(absl::StrCat("the round cannot end: ", missing, " took no step for ",
-                         absl::FormatDuration(ScriptMeetings::kStallTime),
-                         ". If a script hangs, kill it, and the others read its samples; they "
-                         "continue by themselves after spec.script.step_timeout_seconds (",
-                         absl::FormatDuration(v_.step_timeout()), ")"));
+    shared_.Warn(absl::StrCat("the round cannot end: ", missing, " took no step for ",
+                              absl::FormatDuration(ScriptMeetings::kStallTime),
+                              ". If a script hangs, kill it, and the others read its samples; they "
+                              "continue by themselves after spec.script.step_timeout_seconds (",
+                              absl::FormatDuration(shared_.step_timeout()), ")"));
   };
-  const bool steps_are_short = v_.last_step < ScriptMeetings::kStallTime / 10;
-  GG_RETURN_IF_ERROR(v_.meetings->AwaitAll(
-      v_.step_timeout(), steps_are_short ? name_stall : ScriptMeetings::OnStall()));
-  const absl::Time met = v_.view.clock->Now();
-  if (!v_.equal_replicas()) {
-    GG_RETURN_IF_ERROR(
-        v_.meetings->Average(*v_.parts.device, *v_.parts.arena, v_.collective_timeout()));
+  const bool steps_are_short = shared_.last_step < ScriptMeetings::kStallTime / 10;
+  GG_RETURN_IF_ERROR(shared_.meetings->AwaitAll(
+      shared_.step_timeout(), steps_are_short ? name_stall : ScriptMeetings::OnStall()));
+  const absl::Time met = shared_.view.clock->Now();
+  if (!shared_.equal_replicas()) {
+    GG_RETURN_IF_ERROR(shared_.meetings->Average(*shared_.parts.device, *shared_.parts.arena,
+                                                 shared_.collective_timeout()));
   }
   GG_RETURN_IF_ERROR(collectives_.Broadcast("unmixed"));
-  const absl::Time now = v_.view.clock->Now();
+  const absl::Time now = shared_.view.clock->Now();
   averaging_ += now - met;
   if (averaging_ > std::max(kCostlyAveraging, (now - began_) / 4) &&
-      !std::exchange(v_.history.warned_of_short_rounds, true)) {
-    v_.Warn(
+      !std::exchange(shared_.history.warned_of_short_rounds, true)) {
+    shared_.Warn(
         "the means at the ends of rounds take over a quarter of the time: raise round_steps in "
         "job.loader(), or let the Trainer evaluate and save less often");
   }
@@ -79,18 +80,19 @@ absl::Status RoundEnd::Average() {
 
 // Every member takes part in every pass, whatever its script asks for, so none can be missed.
 absl::Status RoundEnd::ServeScripts() {
-  ScriptSession& script = v_.script;
+  ScriptSession& script = shared_.script;
   for (;;) {
-    GG_RETURN_IF_ERROR(script.Await(v_.c.may_finish));
+    GG_RETURN_IF_ERROR(script.Await(shared_.context.may_finish));
     collectives_.ReportWarnings();
-    if (script.parked_in("update") || script.parked_in("average"))
+    if (script.parked_in(ScriptRequest::kUpdate) || script.parked_in(ScriptRequest::kAverage))
       return ProtocolViolation("it asked for a mean between two rounds");
-    const char place = script.parked_in("gather") ? kInGather
-                       : script.finishing()       ? kInFinish
-                                                  : kInNext;
+    const char place = script.parked_in(ScriptRequest::kGather) ? kInGather
+                       : script.finishing()                     ? kInFinish
+                                                                : kInNext;
     std::vector<std::string> all = {place + script.request().blob};
-    if (!v_.alone()) {
-      GG_ASSIGN_OR_RETURN(all, v_.meetings->Gather(std::move(all.front()), v_.step_timeout()));
+    if (!shared_.alone()) {
+      GG_ASSIGN_OR_RETURN(all,
+                          shared_.meetings->Gather(std::move(all.front()), shared_.step_timeout()));
     }
     const auto any = [&](char wanted) {
       return std::ranges::any_of(all, [&](const auto& part) { return part.starts_with(wanted); });
@@ -100,7 +102,8 @@ absl::Status RoundEnd::ServeScripts() {
       return absl::OkStatus();
     }
     for (std::string& part : all) part.erase(0, 1);
-    if (place == kInGather) GG_RETURN_IF_ERROR(script.Answer(GatheredAnswer(all, v_.view.rank)));
+    if (place == kInGather)
+      GG_RETURN_IF_ERROR(script.Answer(GatheredAnswer(all, shared_.view.rank)));
   }
 }
 

@@ -22,8 +22,8 @@ namespace gg {
 class RoundEnd {
  public:
   // All must outlive this.
-  RoundEnd(ScriptView& v, ShardReader& reader, ScriptCollectives& collectives, EarlyStop& stop)
-      : v_(v), reader_(reader), collectives_(collectives), stop_(stop) {}
+  RoundEnd(ScriptView& shared, ShardReader& reader, ScriptCollectives& collectives, EarlyStop& stop)
+      : shared_(shared), reader_(reader), collectives_(collectives), stop_(stop) {}
 
   // Ends the reader's epoch, unless it has done so.
   absl::Status Run();
@@ -32,12 +32,12 @@ class RoundEnd {
   absl::Status Average();
   absl::Status ServeScripts();
 
-  ScriptView& v_;
+  ScriptView& shared_;
   ShardReader& reader_;
   ScriptCollectives& collectives_;
   EarlyStop& stop_;
   std::optional<uint64_t> ended_;
-  absl::Time began_ = v_.view.clock->Now();
+  absl::Time began_ = shared_.view.clock->Now();
   absl::Duration averaging_;  // since then
 };
 

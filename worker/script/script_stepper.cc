@@ -43,11 +43,11 @@ absl::Status Diverged(absl::string_view what) {
 class ScriptStepper final : public Stepper {
  public:
   ScriptStepper(const ScriptParts& parts, const StepperContext& context)
-      : v_(parts, context),
+      : shared_(parts, context),
         gradients_(view_.exchange.payload == Payload::kGradients),
-        step_metrics_(*view_.metrics, *c_.phases) {
-    v_.history.left_lock_step |= v_.no_wait();
-    if (v_.declared.rounds) round_end_.emplace(v_, reader_, collectives_, stop_);
+        step_metrics_(*view_.metrics, *context_.phases) {
+    shared_.history.left_lock_step |= shared_.no_wait();
+    if (shared_.declared.rounds) round_end_.emplace(shared_, reader_, collectives_, stop_);
   }
 
   ~ScriptStepper() override {
@@ -58,22 +58,22 @@ class ScriptStepper final : public Stepper {
       ExchangeContext exchange) override {
     exchange.update = [this](BlockIndex, uint64_t) { return Update(); };
     const ExchangeSpec& spec = view_.spec.exchange;
-    if (v_.alone() || !v_.parts.all_encode) return MakeExchange(std::move(exchange));
-    if (v_.equal_replicas()) {
-      GG_ASSIGN_OR_RETURN(
-          auto made, BucketedAllReduce::Create(std::move(exchange), v_.declared.scratch_offset));
+    if (shared_.alone() || !shared_.parts.all_encode) return MakeExchange(std::move(exchange));
+    if (shared_.equal_replicas()) {
+      GG_ASSIGN_OR_RETURN(auto made, BucketedAllReduce::Create(std::move(exchange),
+                                                               shared_.declared.scratch_offset));
       buckets_ = made.get();
       return made;
     }
     if (GossipsThroughSlots(spec)) {
       exchange.codec = codec_ = std::make_shared<ScriptCodec>(
-          *v_.parts.device, script_, exchange.seed, !v_.no_wait() && spec.period <= 1);
+          *shared_.parts.device, script_, exchange.seed, !shared_.no_wait() && spec.period <= 1);
     }
     return MakeExchange(std::move(exchange));
   }
 
   absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch, ExchangeStrategy& exchange) override {
-    if (std::exchange(v_.exchange, &exchange) == nullptr) Enter();
+    if (std::exchange(shared_.exchange, &exchange) == nullptr) Enter();
     const EpochShare share = reader_.BeginEpoch(epoch);
     if (round_end_.has_value() && share.steps == 0) GG_RETURN_IF_ERROR(round_end_->Run());
     return share;
@@ -81,22 +81,23 @@ class ScriptStepper final : public Stepper {
 
   absl::StatusOr<StepOutcome> Step(uint64_t position) override {
     const absl::Time begin = view_.clock->Now();
-    const absl::Duration computed = c_.phases->total(Phase::kForward);
+    const absl::Duration computed = context_.phases->total(Phase::kForward);
     reader_.BeginStep(position);
     const absl::StatusOr<ExchangeStats> stats = RunStep();
-    c_.phases->Enter(Phase::kOther);
+    context_.phases->Enter(Phase::kOther);
     if (!stats.ok()) {
-      if (script_.parked_in("update") && IsAbandoned(stats.status())) {
-        if (!v_.alone()) v_.meetings->Abort(stats.status());
+      if (script_.parked_in(ScriptRequest::kUpdate) && IsAbandoned(stats.status())) {
+        if (!shared_.alone()) shared_.meetings->Abort(stats.status());
         GG_RETURN_IF_ERROR(script_.Answer({"abandoned"}));
         GG_RETURN_IF_ERROR(AwaitEndOfStep());
       }
       return IsDiverged(stats.status()) ? Diverged("weights or gradients") : stats.status();
     }
-    c_.phases->DivideExchange(stats->waited, stats->mixed);
-    DiscountPause(c_.phases->total(Phase::kForward) - computed);
-    c_.phases->Move(Phase::kForward, Phase::kData,
-                    std::min(script_.data_time(), c_.phases->total(Phase::kForward) - computed));
+    context_.phases->DivideExchange(stats->waited, stats->mixed);
+    DiscountPause(context_.phases->total(Phase::kForward) - computed);
+    context_.phases->Move(
+        Phase::kForward, Phase::kData,
+        std::min(script_.data_time(), context_.phases->total(Phase::kForward) - computed));
     GG_RETURN_IF_ERROR(CheckWeights());
     const size_t samples = reader_.EndStep(*stats);
     stop_.Reach(reader_.next());
@@ -107,7 +108,7 @@ class ScriptStepper final : public Stepper {
   }
 
   absl::Status EndEpoch(uint64_t /*step*/) override {
-    v_.MarkIdle();
+    shared_.MarkIdle();
     if (!round_end_.has_value()) reader_.Pass(reader_.epoch());
     return absl::OkStatus();
   }
@@ -115,8 +116,8 @@ class ScriptStepper final : public Stepper {
   absl::Status Evaluate(ConstFlat /*model*/, EpochSummary& summary) override {
     if (round_end_.has_value()) {
       if (!EndsEarly()) GG_RETURN_IF_ERROR(round_end_->Run());
-    } else if (summary.step < c_.plan.total_steps && script_.parked_in("next") &&
-               !script_.finishing()) {
+    } else if (summary.step < context_.plan.total_steps &&
+               script_.parked_in(ScriptRequest::kNext) && !script_.finishing()) {
       // The last epoch ends with `done`: until the final average, a lost member may leave it steps.
       GG_RETURN_IF_ERROR(EndScriptsEpoch(summary.step));
     }
@@ -133,26 +134,26 @@ class ScriptStepper final : public Stepper {
   absl::Status EndTraining() override { return stop_.EndTraining(); }
 
   absl::Status Finish(bool averaged, TrainingResult& /*result*/) override {
-    if (!v_.alone()) v_.meetings->EndTraining();
+    if (!shared_.alone()) shared_.meetings->EndTraining();
     WarnIfMixedLittle();
     // Some members may be done already, so a failure cannot wait for another view.
     if (const absl::Status taken = averaged ? collectives_.Broadcast("final") : absl::OkStatus();
         !taken.ok() && view_.rank != 0) {
-      v_.Warn(absl::StrCat("rank ", view_.rank,
-                           " keeps its own buffers and tracked objects: ", taken.message()));
+      shared_.Warn(absl::StrCat("rank ", view_.rank,
+                                " keeps its own buffers and tracked objects: ", taken.message()));
     }
     if (view_.spec.model.output.empty()) return absl::OkStatus();
-    return v_.parts.replica->KeepOutput(view_.rank == 0);
+    return shared_.parts.replica->KeepOutput(view_.rank == 0);
   }
 
   absl::Status Release(TrainingResult& result) override {
-    std::vector<EpochSummary>& epochs = c_.state->epochs;
+    std::vector<EpochSummary>& epochs = context_.state->epochs;
     const auto last =
         std::ranges::max_element(epochs.rbegin(), epochs.rend(), {}, &EpochSummary::epoch);
     if (last != epochs.rend()) script_.logged().SetEpoch(last->epoch - 1);
     // Now, since the script's own evaluation may fail. The job writes it again, and reports errors.
-    if (view_.rank == 0 && v_.parts.replica->has_output()) {
-      v_.parts.replica->WriteOutput(view_.spec.model.output).IgnoreError();
+    if (view_.rank == 0 && shared_.parts.replica->has_output()) {
+      shared_.parts.replica->WriteOutput(view_.spec.model.output).IgnoreError();
     }
     GG_RETURN_IF_ERROR(collectives_.Release());
     if (last != epochs.rend()) {
@@ -164,28 +165,28 @@ class ScriptStepper final : public Stepper {
   }
 
   void UpdateState() override { reader_.UpdateState(); }
-  void StopWaiting() override { v_.StopWaiting(); }
+  void StopWaiting() override { shared_.StopWaiting(); }
 
  private:
   using Place = ScriptView::Place;
 
   // Whether the job may continue after it, so that the script must get to the end of its step.
   bool IsAbandoned(const absl::Status& why) const {
-    return c_.may_finish().ok() && !absl::IsFailedPrecondition(why);
+    return context_.may_finish().ok() && !absl::IsFailedPrecondition(why);
   }
 
   void Enter() {
-    if (v_.alone()) return;
-    v_.gossip->Start();
-    if (v_.declared.steps > 0 && !v_.declared.gaps && !view_.spec.script.step_gaps) {
+    if (shared_.alone()) return;
+    shared_.gossip->Start();
+    if (shared_.declared.steps > 0 && !shared_.declared.gaps && !view_.spec.script.step_gaps) {
       collectives_.AskForLockStep(
           "job.steps() gives every worker each number, so the job stays in lock step and waits for "
           "stragglers; job.rounds(), or job.steps(n, gaps=True) with job.every(), avoids the wait");
     }
     if (AwaitsHandover()) {
-      const PhaseTimer::Scope scope(*c_.phases, Phase::kCommWait);
+      const PhaseTimer::Scope scope(*context_.phases, Phase::kCommWait);
       // Whoever is missing is the coordinator's business.
-      v_.meetings->AwaitAll(v_.step_timeout()).IgnoreError();
+      shared_.meetings->AwaitAll(shared_.step_timeout()).IgnoreError();
     }
   }
 
@@ -193,65 +194,67 @@ class ScriptStepper final : public Stepper {
   // would gain nothing by running ahead, and would mix with a model that is stale by that much.
   bool AwaitsHandover() const {
     return view_.standing.has_value() && std::ranges::count(view_.standing->has_model, false) > 0 &&
-           (view_.standing->updates == 0 || v_.in_lock_step());
+           (view_.standing->updates == 0 || shared_.in_lock_step());
   }
 
   absl::Status EndScriptsEpoch(uint64_t end) {
-    v_.MarkIdle();
+    shared_.MarkIdle();
     // A script that is about to meet the others would wait for the slowest anyway. It waits here,
     // within the epoch, so that a view with new shares gives it more samples instead of aborting
     // its meeting.
-    if (v_.no_wait() && !v_.alone() && v_.history.met_after_epoch) {
-      v_.Reach(end - 1, Place::kEpochEnd);
-      absl::Status met = v_.meetings->AwaitAll(v_.collective_timeout());
+    if (shared_.no_wait() && !shared_.alone() && shared_.history.met_after_epoch) {
+      shared_.Reach(end - 1, Place::kEpochEnd);
+      absl::Status met = shared_.meetings->AwaitAll(shared_.collective_timeout());
       if (absl::IsAborted(met)) return met;
     }
-    v_.history.met_after_epoch = false;
-    v_.Reach(end, Place::kEvaluation);
+    shared_.history.met_after_epoch = false;
+    shared_.Reach(end, Place::kEvaluation);
     GG_RETURN_IF_ERROR(script_.Answer(
         {"epoch_end", {{"epoch", reader_.epoch()}, {"rank", view_.rank}, {"size", view_.size}}}));
     GG_RETURN_IF_ERROR(collectives_.AwaitNext());
-    v_.Reach(end, Place::kEvaluated);
+    shared_.Reach(end, Place::kEvaluated);
     // Often one rank alone evaluates or saves between epochs. Partners do not wait for an idle
     // worker, so they would train on without it. Whoever is missing is the coordinator's business.
-    if (!v_.alone() && v_.declared.steps == 0 && v_.in_lock_step() &&
-        v_.meetings->AwaitAll(v_.step_timeout()).ok()) {
-      v_.exchange->stragglers().AllMet();
+    if (!shared_.alone() && shared_.declared.steps == 0 && shared_.in_lock_step() &&
+        shared_.meetings->AwaitAll(shared_.step_timeout()).ok()) {
+      shared_.exchange->stragglers().AllMet();
     }
     return absl::OkStatus();
   }
 
   absl::StatusOr<ExchangeStats> RunStep() {
     const auto exchanging = [this](auto call) {
-      const auto scope = PhaseTimer::Scope::Exchange(*c_.phases);
+      const auto scope = PhaseTimer::Scope::Exchange(*context_.phases);
       return call();
     };
-    ExchangeStrategy& exchange = *v_.exchange;
-    const uint64_t number = c_.numbers->done(), step = reader_.step();
-    v_.Reach(step, Place::kBeforeUpdate);
-    GG_RETURN_IF_ERROR(
-        collectives_.Feed(step, v_.in_lock_step() || (v_.declared.rounds && !v_.history.in_round)));
+    ExchangeStrategy& exchange = *shared_.exchange;
+    const uint64_t number = context_.numbers->done(), step = reader_.step();
+    shared_.Reach(step, Place::kBeforeUpdate);
+    GG_RETURN_IF_ERROR(collectives_.Feed(
+        step, shared_.in_lock_step() || (shared_.declared.rounds && !shared_.history.in_round)));
     GG_RETURN_IF_ERROR(exchanging([&] { return exchange.BeginStep(number); }));
     GG_RETURN_IF_ERROR(exchanging([&] { return exchange.BlockNeeded(0); }));
     // sgp scales the weights around their update. The script never sees that: its update is taken
     // back, and applied again at the right moment.
-    const Flat weights = v_.parts.arena->weights();
+    const Flat weights = shared_.parts.arena->weights();
     if (view_.size > 1 && view_.exchange.algorithm->push_sum) {
-      GG_RETURN_IF_ERROR(MakeCurrent(*v_.parts.device, weights));
+      GG_RETURN_IF_ERROR(MakeCurrent(*shared_.parts.device, weights));
       delta_.assign(weights.begin(), weights.end());
     }
-    c_.phases->Enter(Phase::kForward);
+    context_.phases->Enter(Phase::kForward);
     script_.logged().SetEpoch(reader_.epoch());
-    v_.history.in_round = true;
+    shared_.history.in_round = true;
     GG_RETURN_IF_ERROR(script_.Answer(StepAnswer()));
     if (gradients_) {
       GG_RETURN_IF_ERROR(AwaitGradients());
-      if (!script_.parked_in("update")) std::ranges::fill(v_.parts.arena->gradients(), 0.0f);
-      v_.Reach(step, script_.parked_in("update") ? Place::kAfterUpdate : Place::kStepped);
+      if (!script_.parked_in(ScriptRequest::kUpdate))
+        std::ranges::fill(shared_.parts.arena->gradients(), 0.0f);
+      shared_.Reach(
+          step, script_.parked_in(ScriptRequest::kUpdate) ? Place::kAfterUpdate : Place::kStepped);
     } else {
       GG_RETURN_IF_ERROR(AwaitEndOfStep());
     }
-    GG_RETURN_IF_ERROR(MakeCurrent(*v_.parts.device, {}, weights.first(delta_.size())));
+    GG_RETURN_IF_ERROR(MakeCurrent(*shared_.parts.device, {}, weights.first(delta_.size())));
     for (size_t i = 0; i < delta_.size(); ++i) {
       const float before = delta_[i];
       delta_[i] = std::exchange(weights[i], before) - before;
@@ -263,14 +266,14 @@ class ScriptStepper final : public Stepper {
   absl::Status AwaitGradients() {
     for (;;) {
       GG_RETURN_IF_ERROR(collectives_.Await(IsLastBareStep()));
-      if (!script_.parked_in("bucket")) return absl::OkStatus();
+      if (!script_.parked_in(ScriptRequest::kBucket)) return absl::OkStatus();
       nlohmann::json keys = script_.request().keys;
       const nlohmann::json &ready = keys["ready"], &needed = keys["needed"];
       if (buckets_ == nullptr || !ready.is_number_unsigned() || !needed.is_number_unsigned())
         return ProtocolViolation("it sent a bucket that is not due");
       if (needed > 0) {
-        v_.Reach(reader_.step(), Place::kAfterUpdate);
-        const auto scope = PhaseTimer::Scope::Exchange(*c_.phases);
+        shared_.Reach(reader_.step(), Place::kAfterUpdate);
+        const auto scope = PhaseTimer::Scope::Exchange(*context_.phases);
         buckets_->Advance(ready.get<size_t>(), needed.get<size_t>());
       }
       GG_RETURN_IF_ERROR(script_.Answer({"ok", {{"done", buckets_->done()}}}));
@@ -279,17 +282,17 @@ class ScriptStepper final : public Stepper {
   }
 
   ScriptFrame StepAnswer() {
-    const bool deals = v_.declared.steps == 0 && reader_.first_of_epoch();
+    const bool deals = shared_.declared.steps == 0 && reader_.first_of_epoch();
     return {"step",
             {{"step", reader_.step()},
              {"epoch", reader_.epoch()},
-             {"steps_per_epoch", c_.plan.steps_per_epoch},
-             {"total_steps", c_.plan.total_steps},
+             {"steps_per_epoch", context_.plan.steps_per_epoch},
+             {"total_steps", context_.plan.total_steps},
              {"batch_size", reader_.batch_size()},
              {"rank", view_.rank},
              {"size", view_.size},
              {"view", view_.number},
-             {"no_wait", v_.no_wait()},
+             {"no_wait", shared_.no_wait()},
              {"mix_steps", view_.exchange.mix_steps},
              {"bucket", buckets_ == nullptr ? 0 : buckets_->bucket_floats()},
              {"deal", deals}},
@@ -298,15 +301,15 @@ class ScriptStepper final : public Stepper {
 
   // The exchange's call, once in a step. Where weights travel, the script has updated them already.
   absl::Status Update() {
-    const PhaseTimer::Scope scope(*c_.phases, Phase::kOptimizer);
-    const Flat weights = v_.parts.arena->weights();
+    const PhaseTimer::Scope scope(*context_.phases, Phase::kOptimizer);
+    const Flat weights = shared_.parts.arena->weights();
     for (size_t i = 0; i < delta_.size(); ++i) weights[i] += delta_[i];
-    if (script_.parked_in("update")) {
+    if (script_.parked_in(ScriptRequest::kUpdate)) {
       GG_RETURN_IF_ERROR(script_.Answer({"ok"}));
       return AwaitEndOfStep();
     }
     const auto nonzero = [](float value) { return value != 0; };
-    if (gradients_ && !warned_ && std::ranges::any_of(v_.parts.arena->gradients(), nonzero)) {
+    if (gradients_ && !warned_ && std::ranges::any_of(shared_.parts.arena->gradients(), nonzero)) {
       warned_ = true;
       view_.reporter->OnDataWarning(absl::StrCat(
           "the script of rank ", view_.rank, " computed no gradient in step ", reader_.step(),
@@ -316,34 +319,34 @@ class ScriptStepper final : public Stepper {
     return absl::OkStatus();
   }
 
-  bool IsLastBareStep() const { return v_.declared.steps > 0 && reader_.last_of_job(); }
+  bool IsLastBareStep() const { return shared_.declared.steps > 0 && reader_.last_of_job(); }
 
   absl::Status AwaitEndOfStep() {
     GG_RETURN_IF_ERROR(collectives_.AwaitNext(IsLastBareStep()));
-    v_.Reach(reader_.step(), Place::kStepped);
+    shared_.Reach(reader_.step(), Place::kStepped);
     return absl::OkStatus();
   }
 
   // A worker that has become slow stays so, and counts as that from its second slow step on.
   void DiscountPause(absl::Duration step) {
-    const absl::Duration before = std::exchange(v_.last_step, step);
+    const absl::Duration before = std::exchange(shared_.last_step, step);
     if (step <= kMinPause || step / kPauseFactor <= before) return;
-    c_.phases->Discount(Phase::kForward, step - before);
-    c_.phases->AddEvaluation(step - before);
+    context_.phases->Discount(Phase::kForward, step - before);
+    context_.phases->AddEvaluation(step - before);
   }
 
   absl::Status CheckWeights() const {
     const uint64_t step = reader_.step();
-    bool due = c_.numbers->done() % kFiniteCheckSteps == 0 || reader_.last_of_job() ||
+    bool due = context_.numbers->done() % kFiniteCheckSteps == 0 || reader_.last_of_job() ||
                reader_.last_of_epoch();
     for (uint64_t passed = step + 1; passed <= std::max(reader_.next(), step + 1); ++passed) {
-      due = due || CheckpointDue(view_.spec.checkpoint, c_.plan, passed);
+      due = due || CheckpointDue(view_.spec.checkpoint, context_.plan, passed);
     }
     if (!due) return absl::OkStatus();
-    if (v_.declared.mirrored) {
-      GG_ASSIGN_OR_RETURN(const bool finite, v_.parts.replica->WeightsAreFinite());
+    if (shared_.declared.mirrored) {
+      GG_ASSIGN_OR_RETURN(const bool finite, shared_.parts.replica->WeightsAreFinite());
       if (finite) return absl::OkStatus();
-    } else if (AllFinite(v_.parts.arena->weights())) {
+    } else if (AllFinite(shared_.parts.arena->weights())) {
       return absl::OkStatus();
     }
     view_.metrics->Add(CounterId::kNonFinite, 1, "weights");
@@ -352,14 +355,14 @@ class ScriptStepper final : public Stepper {
 
   void WarnIfMixedLittle() const {
     for (const FieldError& never : AveragesThatNeverCome(
-             view_.spec.exchange, view_.size, static_cast<int64_t>(c_.plan.total_steps))) {
+             view_.spec.exchange, view_.size, static_cast<int64_t>(context_.plan.total_steps))) {
       // The tuner's event has explained its own choice.
-      if (view_.tuning.fragments == 0 && view_.tuning.period == 0) v_.Warn(ToString(never));
+      if (view_.tuning.fragments == 0 && view_.tuning.period == 0) shared_.Warn(ToString(never));
     }
-    const uint64_t done = c_.state->exchange.exchanges_done;
-    const uint64_t all = done + c_.state->exchange.exchanges_skipped;
+    const uint64_t done = context_.state->exchange.exchanges_done;
+    const uint64_t all = done + context_.state->exchange.exchanges_skipped;
     if (4 * done >= all || (done > 0 && all < kMinExchangesJudged)) return;
-    v_.Warn(
+    shared_.Warn(
         "a worker completed under a quarter of its exchanges, so the result is a mean of models "
         "that trained mostly apart: raise spec.exchange.deadline_seconds, or use local-sgd");
   }
@@ -371,15 +374,15 @@ class ScriptStepper final : public Stepper {
     summary.train_loss = LossIn(summary.logged).value_or(0);
   }
 
-  ScriptView v_;
-  ScriptSession& script_ = v_.script;
-  const StepperContext& c_ = v_.c;
-  const ViewContext& view_ = v_.view;
+  ScriptView shared_;
+  ScriptSession& script_ = shared_.script;
+  const StepperContext& context_ = shared_.context;
+  const ViewContext& view_ = shared_.view;
   const bool gradients_;
   StepMetrics step_metrics_;
-  ShardReader reader_{v_};
-  ScriptCollectives collectives_{v_};
-  EarlyStop stop_{v_};
+  ShardReader reader_{shared_};
+  ScriptCollectives collectives_{shared_};
+  EarlyStop stop_{shared_};
   std::optional<RoundEnd> round_end_;  // if the script has rounds
   std::shared_ptr<ScriptCodec> codec_;
   BucketedAllReduce* buckets_ = nullptr;  // the exchange, if it is that

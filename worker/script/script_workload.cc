@@ -40,31 +40,31 @@ bool SendsInPieces(const ExchangePlan& plan) {
 class ScriptWorkload final : public Workload {
  public:
   ScriptWorkload(ScriptOptions options, std::unique_ptr<ScriptProcess> process)
-      : o_(std::move(options)),
+      : options_(std::move(options)),
         session_(std::move(process),
-                 {.start_timeout = absl::Seconds(o_.spec.workers.start_timeout_seconds),
-                  .step_timeout = absl::Seconds(o_.spec.script.step_timeout_seconds),
-                  .job_continues = o_.may_continue},
-                 *o_.metrics) {}
+                 {.start_timeout = absl::Seconds(options_.spec.workers.start_timeout_seconds),
+                  .step_timeout = absl::Seconds(options_.spec.script.step_timeout_seconds),
+                  .job_continues = options_.may_continue},
+                 *options_.metrics) {}
 
   absl::Status Open() {
-    GG_ASSIGN_OR_RETURN(stream_, o_.device->MakeStream());
-    const JobSpec& spec = o_.spec;
+    GG_ASSIGN_OR_RETURN(stream_, options_.device->MakeStream());
+    const JobSpec& spec = options_.spec;
     const std::string& resumed = spec.checkpoint.resume_from;
     GG_RETURN_IF_ERROR(session_.Greet(
         {{"job", spec.name},
          {"seed", spec.train.seed},
          // A job that an earlier release has stored says so only by its value.
          {"use_seed", spec.script.use_job_seed || spec.train.seed != TrainSpec().seed},
-         {"rank", o_.rank},
-         {"size", o_.size},
+         {"rank", options_.rank},
+         {"size", options_.size},
          // The size that rounds are planned for, which a joining worker must know too.
          {"replicas", spec.workers.max < limits::kMaxWorkers ? spec.workers.max : spec.workers.min},
          {"processes", spec.script.processes},
-         {"joins", o_.joins},
+         {"joins", options_.joins},
          {"final_average", spec.exchange.final_average},
          // A job that resumes another must not repeat its random numbers.
-         {"view", o_.view + (resumed.empty() ? 0 : StableHash(resumed))},
+         {"view", options_.view + (resumed.empty() ? 0 : StableHash(resumed))},
          {"algorithm", spec.exchange.algorithm},
          {"identical_replicas", exchange_.identical_replicas},
          {"sync", exchange_.payload == Payload::kGradients ? "gradients" : "none"}}));
@@ -77,8 +77,9 @@ class ScriptWorkload final : public Workload {
           "spec.exchange.algorithm allreduce or local-sgd, or gossip-grad with payload weights"));
     }
     all_encode_ = declared_.codec != 0;
-    GG_ASSIGN_OR_RETURN(const TrainingPlan plan,
-                        Plan(std::vector<int64_t>(static_cast<size_t>(o_.size), batch_size())));
+    GG_ASSIGN_OR_RETURN(
+        const TrainingPlan plan,
+        Plan(std::vector<int64_t>(static_cast<size_t>(options_.size), batch_size())));
     GG_ASSIGN_OR_RETURN(SharedArena shared, MakeSharedArena(declared_));
     arena_ = std::move(shared.arena);
     replica_ =
@@ -88,14 +89,16 @@ class ScriptWorkload final : public Workload {
     shared.layout["total_steps"] = plan.total_steps;
     GG_RETURN_IF_ERROR(session_.Answer({"opened", std::move(shared.layout)}, shared.memory.get()));
     for (;;) {
-      GG_RETURN_IF_ERROR(session_.Await(o_.may_continue));
-      if (session_.parked_in("update")) return ProtocolViolation("it sent an update before a step");
-      if (session_.parked_in("next") || session_.parked_in("finish")) return absl::OkStatus();
+      GG_RETURN_IF_ERROR(session_.Await(options_.may_continue));
+      if (session_.parked_in(ScriptRequest::kUpdate))
+        return ProtocolViolation("it sent an update before a step");
+      if (session_.parked_in(ScriptRequest::kNext) || session_.parked_in(ScriptRequest::kFinish))
+        return absl::OkStatus();
       GG_RETURN_IF_ERROR(session_.Answer(AloneAnswer("training has not begun")));
     }
   }
 
-  Device& device() override { return *o_.device; }
+  Device& device() override { return *options_.device; }
   ParamArena& arena() override { return *arena_; }
   Stream& stream() override { return *stream_; }
   int64_t samples() const override { return declared_.samples; }
@@ -119,7 +122,7 @@ class ScriptWorkload final : public Workload {
                 " ")),
             .starts_unequal = true,
             .sends_16_bits =
-                all_encode_ && declared_.has_16_bits && GossipsThroughSlots(o_.spec.exchange),
+                all_encode_ && declared_.has_16_bits && GossipsThroughSlots(options_.spec.exchange),
             .prefers_lock_step = !declared_.rounds,
             .compute_pid = session_.pid()};
   }
@@ -146,7 +149,7 @@ class ScriptWorkload final : public Workload {
   absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) override {
     return MakeScriptStepper({.session = &session_,
                               .declared = &declared_,
-                              .device = o_.device,
+                              .device = options_.device,
                               .arena = arena_.get(),
                               .replica = replica_.get(),
                               .all_encode = all_encode_},
@@ -194,7 +197,7 @@ class ScriptWorkload final : public Workload {
   absl::Status CheckOutput() override {
     const size_t floats = arena_->parameter_count() + declared_.buffer_floats;
     return Annotate(
-        model::CheckWritable(o_.spec.model.output,
+        model::CheckWritable(options_.spec.model.output,
                              static_cast<int64_t>(floats * (declared_.has_16_bits ? 2 : 4))),
         "spec.model.output");
   }
@@ -208,9 +211,10 @@ class ScriptWorkload final : public Workload {
  private:
   // The checkpoints' volume is sized for the state; a container's temporary directory may not be.
   std::vector<std::string> SpillDirectories() const {
-    if (!o_.cache_dir.empty()) model::MakeFolder(o_.cache_dir).IgnoreError();
+    if (!options_.cache_dir.empty()) model::MakeFolder(options_.cache_dir).IgnoreError();
     std::error_code none;
-    return {o_.spec.checkpoint.folder, o_.cache_dir, std::filesystem::temp_directory_path(none)};
+    return {options_.spec.checkpoint.folder, options_.cache_dir,
+            std::filesystem::temp_directory_path(none)};
   }
 
   // The last byte says whether the member's script has stopped early.
@@ -227,14 +231,15 @@ class ScriptWorkload final : public Workload {
     const absl::Status loaded =
         Annotate(replica_->Load("replica", state.descriptor(), false), "another member's state");
     // A running job loses a worker that does not fit, and continues.
-    if (o_.joins && absl::IsInvalidArgument(loaded)) return absl::UnknownError(loaded.message());
+    if (options_.joins && absl::IsInvalidArgument(loaded))
+      return absl::UnknownError(loaded.message());
     GG_RETURN_IF_ERROR(loaded);
     GG_ASSIGN_OR_RETURN(const bool finite, replica_->WeightsAreFinite());
     return finite ? absl::OkStatus() : absl::DataLossError("another member's model is not finite");
   }
 
   absl::Status FetchOnDemand() {
-    auto* const lazy = dynamic_cast<LazyDevice*>(o_.device);
+    auto* const lazy = dynamic_cast<LazyDevice*>(options_.device);
     if (lazy == nullptr) return absl::FailedPreconditionError("this device cannot mirror weights");
     lazy->Mirror({arena_->weights(), arena_->buffers()}, *replica_);
     return absl::OkStatus();
@@ -244,17 +249,18 @@ class ScriptWorkload final : public Workload {
   absl::Status AwaitOpen() {
     absl::Status broken;  // the first members will not all meet again
     for (uint64_t pass = 0;; ++pass) {
-      GG_RETURN_IF_ERROR(session_.Await(o_.may_continue));
-      if (session_.parked_in("open")) return absl::OkStatus();
+      GG_RETURN_IF_ERROR(session_.Await(options_.may_continue));
+      if (session_.parked_in(ScriptRequest::kOpen)) return absl::OkStatus();
       absl::StatusOr<std::vector<std::string>> all = std::vector{session_.request().blob};
-      if (o_.joins) broken = absl::FailedPreconditionError("this worker joins a running job");
-      if (broken.ok() && o_.group != nullptr) {
-        all = AllGather(*o_.group, RealClock(), pass, std::move(all->front()),
-                        absl::Seconds(o_.spec.workers.start_timeout_seconds), o_.may_continue);
+      if (options_.joins) broken = absl::FailedPreconditionError("this worker joins a running job");
+      if (broken.ok() && options_.group != nullptr) {
+        all = AllGather(*options_.group, RealClock(), pass, std::move(all->front()),
+                        absl::Seconds(options_.spec.workers.start_timeout_seconds),
+                        options_.may_continue);
         broken = all.status();
       }
-      GG_RETURN_IF_ERROR(o_.may_continue());
-      GG_RETURN_IF_ERROR(session_.Answer(broken.ok() ? GatheredAnswer(*all, o_.rank)
+      GG_RETURN_IF_ERROR(options_.may_continue());
+      GG_RETURN_IF_ERROR(session_.Answer(broken.ok() ? GatheredAnswer(*all, options_.rank)
                                                      : AloneAnswer(broken.message())));
     }
   }
@@ -288,8 +294,8 @@ class ScriptWorkload final : public Workload {
     return replica_->LoadFile("extra", stored.optimizer_path, check_only);
   }
 
-  const ScriptOptions o_;
-  const ExchangePlan exchange_ = PlanOf(o_.spec.exchange);
+  const ScriptOptions options_;
+  const ExchangePlan exchange_ = PlanOf(options_.spec.exchange);
   ScriptSession session_;
   ScriptDeclaration declared_;
   std::unique_ptr<Stream> stream_;

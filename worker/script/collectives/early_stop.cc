@@ -8,43 +8,43 @@
 namespace gg {
 
 std::optional<uint64_t> EarlyStop::Announced() const {
-  return v_.alone() ? std::nullopt : v_.meetings->AnnouncedStop();
+  return shared_.alone() ? std::nullopt : shared_.meetings->AnnouncedStop();
 }
 
 void EarlyStop::Reach(uint64_t position) {
-  at_end_ = position == v_.c.plan.total_steps;
-  v_.history.reached = position;
-  if (!at_end_ && Announced().value_or(position + 1) <= position) v_.script.JoinFinishing();
+  at_end_ = position == shared_.context.plan.total_steps;
+  shared_.history.reached = position;
+  if (!at_end_ && Announced().value_or(position + 1) <= position) shared_.script.JoinFinishing();
 }
 
 bool EarlyStop::Follow() {
   if (!Announced().has_value()) return false;
-  v_.script.JoinFinishing();
+  shared_.script.JoinFinishing();
   return true;
 }
 
 absl::Status EarlyStop::EndTraining() {
-  v_.MarkIdle();
+  shared_.MarkIdle();
   absl::Status agreed;
   if (!stops()) {
-    v_.Reach(v_.c.plan.total_steps, ScriptView::Place::kEvaluated);
-  } else if (!v_.alone() && v_.view.spec.exchange.final_average) {
+    shared_.Reach(shared_.context.plan.total_steps, ScriptView::Place::kEvaluated);
+  } else if (!shared_.alone() && shared_.view.spec.exchange.final_average) {
     // Scripts that have seen different steps cannot be expected to decide alike.
-    if (v_.history.left_lock_step || v_.declared.rounds || Announced().has_value()) {
-      v_.meetings->AnnounceStop(v_.history.reached);
+    if (shared_.history.left_lock_step || shared_.declared.rounds || Announced().has_value()) {
+      shared_.meetings->AnnounceStop(shared_.history.reached);
     } else {
-      agreed = v_.meetings->AgreeToStop(std::max(kFinalTimeout, v_.step_timeout()));
+      agreed = shared_.meetings->AgreeToStop(std::max(kFinalTimeout, shared_.step_timeout()));
     }
   }
   if (Announced().has_value()) {
     // The final average then does not expect equally many steps of all.
-    if (!v_.no_wait() && !v_.equal_replicas() && v_.exchange != nullptr)
-      v_.exchange->stragglers().StopWaiting();
+    if (!shared_.no_wait() && !shared_.equal_replicas() && shared_.exchange != nullptr)
+      shared_.exchange->stragglers().StopWaiting();
     return absl::OkStatus();
   }
   if (!absl::IsFailedPrecondition(agreed)) return agreed;
   return absl::FailedPreconditionError(absl::StrCat(
-      "the script of rank ", v_.view.rank, " called job.finish() before the last step, but ",
+      "the script of rank ", shared_.view.rank, " called job.finish() before the last step, but ",
       agreed.message(), ": all must stop at the same step, so decide with job.agree()"));
 }
 

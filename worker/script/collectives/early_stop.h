@@ -14,21 +14,21 @@ namespace gg {
 
 class EarlyStop {
  public:
-  // `v` must outlive this.
-  explicit EarlyStop(ScriptView& v) : v_(v) {}
+  // `shared` must outlive this.
+  explicit EarlyStop(ScriptView& shared) : shared_(shared) {}
 
   // Follows the others if one has stopped at or before `position`, which this worker has reached.
   void Reach(uint64_t position);
   // Follows the others, wherever they have stopped. False if none has.
   bool Follow();
-  bool stops() const { return v_.script.finishing() && !at_end_; }
+  bool stops() const { return shared_.script.finishing() && !at_end_; }
   // As Stepper::EndTraining. kFailedPrecondition: scripts in lock step have decided differently.
   absl::Status EndTraining();
 
  private:
   std::optional<uint64_t> Announced() const;
 
-  ScriptView& v_;
+  ScriptView& shared_;
   bool at_end_ = false;
 };
 

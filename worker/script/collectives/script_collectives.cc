@@ -12,13 +12,14 @@
 namespace gg {
 
 absl::Status ScriptCollectives::Await(bool last_bare_step) {
-  ScriptSession& script = v_.script;
+  ScriptSession& script = shared_.script;
   for (;;) {
-    GG_RETURN_IF_ERROR(script.Await(v_.c.may_finish));
+    GG_RETURN_IF_ERROR(script.Await(shared_.context.may_finish));
     ReportWarnings();
-    if (!script.parked_in("average") && !script.parked_in("gather")) return absl::OkStatus();
-    const bool needs_lock_step = !v_.alone() && script.in_loop_body() && !last_bare_step;
-    v_.history.met_after_epoch |= !script.in_loop_body();
+    if (!script.parked_in(ScriptRequest::kAverage) && !script.parked_in(ScriptRequest::kGather))
+      return absl::OkStatus();
+    const bool needs_lock_step = !shared_.alone() && script.in_loop_body() && !last_bare_step;
+    shared_.history.met_after_epoch |= !script.in_loop_body();
     if (needs_lock_step) {
       AskForLockStep(
           "the script calls job.averaged(), job.agree() or job.gather() inside its training loop, "
@@ -27,7 +28,7 @@ absl::Status ScriptCollectives::Await(bool last_bare_step) {
     }
     absl::StatusOr<ScriptFrame> answer =
         AloneAnswer("the workers were not in lock step; the job now returns to it");
-    if (!needs_lock_step || !v_.no_wait()) answer = Meet();
+    if (!needs_lock_step || !shared_.no_wait()) answer = Meet();
     GG_RETURN_IF_ERROR(answer.status());
     GG_RETURN_IF_ERROR(script.Answer(*answer));
   }
@@ -35,7 +36,8 @@ absl::Status ScriptCollectives::Await(bool last_bare_step) {
 
 absl::Status ScriptCollectives::AwaitNext(bool last_bare_step) {
   GG_RETURN_IF_ERROR(Await(last_bare_step));
-  if (v_.script.parked_in("update") || v_.script.parked_in("bucket"))
+  if (shared_.script.parked_in(ScriptRequest::kUpdate) ||
+      shared_.script.parked_in(ScriptRequest::kBucket))
     return ProtocolViolation("it sent an update that is not due");
   return absl::OkStatus();
 }
@@ -43,17 +45,17 @@ absl::Status ScriptCollectives::AwaitNext(bool last_bare_step) {
 // Without Settle: the script would undo its mixing when it restores its own weights, and an open
 // exchange does not move the mean.
 absl::StatusOr<ScriptFrame> ScriptCollectives::Meet() {
-  const PhaseTimer::Scope scope(*v_.c.phases, Phase::kCommWait);
-  if (v_.script.parked_in("gather")) {
-    const std::string& own = v_.script.request().blob;
+  const PhaseTimer::Scope scope(*shared_.context.phases, Phase::kCommWait);
+  if (shared_.script.parked_in(ScriptRequest::kGather)) {
+    const std::string& own = shared_.script.request().blob;
     // The others may wait for the whole of an evaluation.
     const absl::StatusOr<std::vector<std::string>> all =
-        v_.alone() ? std::vector{own} : v_.meetings->Gather(own, v_.step_timeout());
-    return all.ok() ? GatheredAnswer(*all, v_.view.rank) : AloneAnswer(all.status().message());
+        shared_.alone() ? std::vector{own} : shared_.meetings->Gather(own, shared_.step_timeout());
+    return all.ok() ? GatheredAnswer(*all, shared_.view.rank) : AloneAnswer(all.status().message());
   }
-  if (v_.alone()) return ScriptFrame{"ok"};
-  const absl::Status averaged =
-      v_.meetings->Average(*v_.parts.device, *v_.parts.arena, v_.collective_timeout());
+  if (shared_.alone()) return ScriptFrame{"ok"};
+  const absl::Status averaged = shared_.meetings->Average(
+      *shared_.parts.device, *shared_.parts.arena, shared_.collective_timeout());
   if (!averaged.ok()) return AloneAnswer(averaged.message());
   // The weights are the mean even if this fails.
   if (const absl::Status taken = Broadcast("unmixed"); absl::IsInvalidArgument(taken)) return taken;
@@ -61,78 +63,81 @@ absl::StatusOr<ScriptFrame> ScriptCollectives::Meet() {
 }
 
 absl::Status ScriptCollectives::Broadcast(const char* what) {
-  if (v_.alone()) return absl::OkStatus();
+  if (shared_.alone()) return absl::OkStatus();
   std::string own;
-  if (v_.view.rank == 0) {
-    GG_ASSIGN_OR_RETURN(own, v_.script.GetState(what));
+  if (shared_.view.rank == 0) {
+    GG_ASSIGN_OR_RETURN(own, shared_.script.GetState(what));
   }
   GG_ASSIGN_OR_RETURN(std::vector<std::string> all,
-                      v_.meetings->GatherAtOnce(std::move(own), v_.collective_timeout()));
-  if (v_.view.rank == 0) return absl::OkStatus();
-  return v_.script.SetState(what, std::move(all.front()));
+                      shared_.meetings->GatherAtOnce(std::move(own), shared_.collective_timeout()));
+  if (shared_.view.rank == 0) return absl::OkStatus();
+  return shared_.script.SetState(what, std::move(all.front()));
 }
 
 absl::Status ScriptCollectives::Feed(uint64_t step, bool same_step) {
-  if (v_.alone()) return absl::OkStatus();
-  const ExchangeSpec& spec = v_.view.spec.exchange;
-  const absl::Duration timeout =
-      v_.equal_replicas() ? v_.collective_timeout() : absl::Seconds(spec.deadline_seconds);
+  if (shared_.alone()) return absl::OkStatus();
+  const ExchangeSpec& spec = shared_.view.spec.exchange;
+  const absl::Duration timeout = shared_.equal_replicas() ? shared_.collective_timeout()
+                                                          : absl::Seconds(spec.deadline_seconds);
   for (const auto& [topic, what] :
        {std::pair(StateFeed::kBuffers, "buffers"), std::pair(StateFeed::kTracked, "tracked")}) {
-    const bool due = v_.script.TakeDue(what);
-    if (v_.view.rank != 0) {
+    const bool due = shared_.script.TakeDue(what);
+    if (shared_.view.rank != 0) {
       std::string post;
       {
-        const PhaseTimer::Scope scope(*v_.c.phases, Phase::kCommWait);
-        post = v_.feed->Take(topic, same_step ? step : std::numeric_limits<uint64_t>::max(),
-                             same_step && due ? timeout : absl::ZeroDuration());
+        const PhaseTimer::Scope scope(*shared_.context.phases, Phase::kCommWait);
+        post = shared_.feed->Take(topic, same_step ? step : std::numeric_limits<uint64_t>::max(),
+                                  same_step && due ? timeout : absl::ZeroDuration());
       }
-      if (!post.empty()) GG_RETURN_IF_ERROR(v_.script.SetState(what, std::move(post)));
+      if (!post.empty()) GG_RETURN_IF_ERROR(shared_.script.SetState(what, std::move(post)));
     } else if (due) {
-      GG_ASSIGN_OR_RETURN(std::string post, v_.script.GetState(what));
-      v_.feed->Post(topic, step, std::move(post));
-    } else if (topic == StateFeed::kBuffers && v_.declared.has_unmixed_buffers && same_step) {
-      v_.feed->Post(topic, step, "");  // for a member whose buffers have changed all the same
+      GG_ASSIGN_OR_RETURN(std::string post, shared_.script.GetState(what));
+      shared_.feed->Post(topic, step, std::move(post));
+    } else if (topic == StateFeed::kBuffers && shared_.declared.has_unmixed_buffers && same_step) {
+      shared_.feed->Post(topic, step, "");  // for a member whose buffers have changed all the same
     }
   }
   return absl::OkStatus();
 }
 
 void ScriptCollectives::AskForLockStep(const char* why) {
-  if (!MayStopWaiting(v_.view.spec) || (v_.history.asked_for_lock_step && !v_.no_wait())) return;
-  v_.history.asked_for_lock_step = true;
-  v_.Report(IncidentKind::kLockStep, why);
+  if (!MayStopWaiting(shared_.view.spec) ||
+      (shared_.history.asked_for_lock_step && !shared_.no_wait()))
+    return;
+  shared_.history.asked_for_lock_step = true;
+  shared_.Report(IncidentKind::kLockStep, why);
 }
 
 void ScriptCollectives::ReportWarnings() {
-  for (std::string& text : v_.script.TakeWarnings()) v_.Warn(std::move(text));
+  for (std::string& text : shared_.script.TakeWarnings()) shared_.Warn(std::move(text));
 }
 
 absl::Status ScriptCollectives::Release() {
-  ScriptSession& script = v_.script;
+  ScriptSession& script = shared_.script;
   script.OnDone();
   bool saved = false;
   absl::Status status;
   while (status.ok()) {
-    ScriptFrame answer{"done", {{"rank", v_.view.rank}, {"size", v_.view.size}}};
-    if (script.parked_in("gather")) {
+    ScriptFrame answer{"done", {{"rank", shared_.view.rank}, {"size", shared_.view.size}}};
+    if (script.parked_in(ScriptRequest::kGather)) {
       GG_ASSIGN_OR_RETURN(answer, Meet());
       // No view follows the last step, but somebody must save the model.
-      if (answer.op == "alone" && v_.view.rank == 1 && v_.meetings->IsLost(0))
+      if (answer.op == "alone" && shared_.view.rank == 1 && shared_.meetings->IsLost(0))
         answer.keys["rank"] = 0;
-    } else if (script.parked_in("average") || script.parked_in("update")) {
+    } else if (script.parked_in(ScriptRequest::kAverage) ||
+               script.parked_in(ScriptRequest::kUpdate)) {
       answer = {"ok"};  // the weights are the members' mean already
-    } else if (script.parked_in("finish") && !std::exchange(saved, true)) {
-      GG_RETURN_IF_ERROR(v_.c.save_last());
+    } else if (script.parked_in(ScriptRequest::kFinish) && !std::exchange(saved, true)) {
+      GG_RETURN_IF_ERROR(shared_.context.save_last());
     }
-    if (script.TakeDue("whole") && v_.parts.replica->has_output()) {
-      GG_RETURN_IF_ERROR(v_.parts.replica->KeepOutput(v_.view.rank == 0));
+    if (script.TakeDue("whole") && shared_.parts.replica->has_output()) {
+      GG_RETURN_IF_ERROR(shared_.parts.replica->KeepOutput(shared_.view.rank == 0));
     }
     status = script.Answer(answer);
-    if (status.ok()) status = script.Await(v_.c.may_finish);
+    if (status.ok()) status = script.Await(shared_.context.may_finish);
     ReportWarnings();
   }
-  if (script.exited_cleanly() && !v_.alone()) v_.meetings->AnnounceExit();
+  if (script.exited_cleanly() && !shared_.alone()) shared_.meetings->AnnounceExit();
   return script.exited_cleanly() ? absl::OkStatus() : status;
 }
 

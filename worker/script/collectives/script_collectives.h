@@ -14,8 +14,8 @@ namespace gg {
 
 class ScriptCollectives {
  public:
-  // `v` must outlive this.
-  explicit ScriptCollectives(ScriptView& v) : v_(v) {}
+  // `shared` must outlive this.
+  explicit ScriptCollectives(ScriptView& shared) : shared_(shared) {}
 
   // Until the script is parked in next, update or finish. In the last of the bare steps, which all
   // workers take, a collective needs no lock step.
@@ -36,7 +36,7 @@ class ScriptCollectives {
  private:
   absl::StatusOr<ScriptFrame> Meet();
 
-  ScriptView& v_;
+  ScriptView& shared_;
 };
 
 }  // namespace gg

@@ -33,11 +33,11 @@ struct ScriptParts {
 struct ScriptView {
   using Place = ScriptMeetings::Place;
 
-  ScriptView(const ScriptParts& script_parts, const StepperContext& context)
-      : parts(script_parts), c(context) {
+  ScriptView(const ScriptParts& script_parts, const StepperContext& stepper_context)
+      : parts(script_parts), context(stepper_context) {
     if (view.size == 1) return;
     gossip.emplace(*view.group);
-    meetings.emplace(*view.group, *gossip, *view.clock, c.may_continue);
+    meetings.emplace(*view.group, *gossip, *view.clock, context.may_continue);
     feed.emplace(*view.group);
   }
 
@@ -76,8 +76,8 @@ struct ScriptView {
   }
 
   const ScriptParts parts;
-  const StepperContext c;
-  const ViewContext& view = *c.view;
+  const StepperContext context;
+  const ViewContext& view = *context.view;
   const ScriptDeclaration& declared = *parts.declared;
   ScriptSession& script = *parts.session;
   ScriptHistory& history = script.history();

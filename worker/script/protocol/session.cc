@@ -46,6 +46,17 @@ std::vector<std::string> LinesIn(const ScriptFrame& frame, const char* key) {
   return lines;
 }
 
+std::optional<ScriptRequest> RequestOf(const ScriptFrame& frame) {
+  using enum ScriptRequest;
+  constexpr std::pair<const char*, ScriptRequest> kRequests[] = {
+      {"open", kOpen},       {"next", kNext},     {"update", kUpdate}, {"bucket", kBucket},
+      {"average", kAverage}, {"gather", kGather}, {"finish", kFinish}};
+  for (const auto& [op, request] : kRequests) {
+    if (frame.op == op) return request;
+  }
+  return std::nullopt;
+}
+
 absl::Status Unexpected(const ScriptFrame& frame, absl::string_view expected) {
   return ProtocolViolation(
       absl::StrCat("it sent ", LogLineOf(frame.op.substr(0, 32)), " instead of ", expected));
@@ -182,23 +193,24 @@ absl::Status ScriptSession::Greet(nlohmann::json hello) {
 }
 
 absl::Status ScriptSession::Await(const MayContinue& may_continue) {
-  while (request_.op.empty()) {
+  while (!parked_.has_value()) {
     GG_ASSIGN_OR_RETURN(ScriptFrame frame, Receive(may_continue));
-    const std::string& op = frame.op;
-    if (op == "log") {
+    if (frame.op == "log") {
       GG_RETURN_IF_ERROR(Send({"ok"}, may_continue));
       continue;
     }
-    const bool of_loop =
-        op == "next" || op == "update" || op == "bucket" || op == "average" || op == "finish";
-    if (op != "gather" && (opened_ ? !of_loop : op != "open"))
+    const std::optional<ScriptRequest> request = RequestOf(frame);
+    const bool opens = request == ScriptRequest::kOpen;
+    // `open` comes once, and only `gather` may precede it.
+    if (!request.has_value() || (request != ScriptRequest::kGather && opens == opened_))
       return Fail(Unexpected(frame, opened_ ? "a request" : "open"));
-    if (op == "open" && frame.keys["version"] != kScriptProtocolVersion) {
+    if (opens && frame.keys["version"] != kScriptProtocolVersion) {
       return Fail(
           ProtocolViolation(absl::StrCat("it does not speak version ", kScriptProtocolVersion)));
     }
-    if (op == "open") grouped_ = frame.keys["processes"] > 1;
-    opened_ |= op == "open";
+    if (opens) grouped_ = frame.keys["processes"] > 1;
+    opened_ |= opens;
+    parked_ = request;
     request_ = std::move(frame);
   }
   return failed_;
@@ -219,6 +231,7 @@ ScriptSession::MayContinue ScriptSession::WithGrace() const {
 }
 
 absl::Status ScriptSession::Answer(const ScriptFrame& answer, int descriptor) {
+  parked_.reset();
   request_ = {};
   return Send(answer, WithGrace(), descriptor);
 }

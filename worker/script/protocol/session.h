@@ -29,6 +29,9 @@ namespace gg {
 
 inline constexpr int kScriptProtocolVersion = 3;
 
+// The requests that a script can be parked in, named as the `op` of their frames.
+enum class ScriptRequest { kOpen, kNext, kUpdate, kBucket, kAverage, kGather, kFinish };
+
 // The answers to `gather`.
 ScriptFrame GatheredAnswer(const std::vector<std::string>& by_rank, int rank);
 ScriptFrame AloneAnswer(absl::string_view reason);
@@ -62,7 +65,7 @@ class ScriptSession {
   // Waits until the script is parked: in gather or open at first, and from then on in next, update,
   // bucket, average, gather or finish. Answers `log` by itself.
   absl::Status Await(const MayContinue& may_continue);
-  bool parked_in(absl::string_view op) const { return request_.op == op; }
+  bool parked_in(ScriptRequest request) const { return parked_ == request; }
   const ScriptFrame& request() const { return request_; }
   // Of that request: it came from the body of the training loop, not from between two epochs.
   bool in_loop_body() const;
@@ -70,7 +73,7 @@ class ScriptSession {
   bool TakeDue(const char* what) { return due_.erase(what) > 0; }
   std::vector<std::string> TakeWarnings() { return std::exchange(warnings_, {}); }
   // Whether it takes no more steps: it has called finish, or follows members that have.
-  bool finishing() const { return joined_finishing_ || parked_in("finish"); }
+  bool finishing() const { return joined_finishing_ || parked_in(ScriptRequest::kFinish); }
   void JoinFinishing() { joined_finishing_ = true; }
   // To the request in which the script is parked. `descriptor` as for WriteScriptFrame.
   absl::Status Answer(const ScriptFrame& answer, int descriptor = -1);
@@ -108,8 +111,9 @@ class ScriptSession {
   ScriptHistory history_;
   double learning_rate_ = 0;
   absl::Duration data_time_;
-  ScriptFrame request_;  // unanswered; without an op, the script runs
-  absl::Time sent_at_;   // of the last frame
+  std::optional<ScriptRequest> parked_;  // none while the script runs
+  ScriptFrame request_;                  // the frame of that request
+  absl::Time sent_at_;                   // of the last frame
   std::set<std::string> due_;
   std::vector<std::string> warnings_;
   bool opened_ = false, done_ = false, exited_cleanly_ = false, joined_finishing_ = false;

@@ -18,8 +18,8 @@ namespace gg {
 
 class ShardReader {
  public:
-  // `v` must outlive this.
-  explicit ShardReader(ScriptView& v);
+  // `shared` must outlive this.
+  explicit ShardReader(ScriptView& shared);
 
   EpochShare BeginEpoch(uint64_t epoch);
   void BeginStep(uint64_t position);
@@ -40,7 +40,7 @@ class ShardReader {
   uint64_t next() const { return next_; }  // the position after it; the same one if that repeats
   bool first_of_epoch() const { return taken_ == 0; }
   bool last_of_epoch() const { return taken_ + 1 == share_.own_steps; }
-  bool last_of_job() const { return next_ == v_.c.plan.total_steps; }
+  bool last_of_job() const { return next_ == shared_.context.plan.total_steps; }
   // The shard's positions, as the protocol writes them.
   std::string ShardBytes() const;
 
@@ -50,7 +50,7 @@ class ShardReader {
   uint64_t MarkOfFullShares() const;
   void NoteShared(const ExchangeStats& stats);
 
-  ScriptView& v_;
+  ScriptView& shared_;
   const bool has_samples_;
   const size_t batch_size_;
   std::optional<SampleLedger> ledger_;  // from the first epoch on
