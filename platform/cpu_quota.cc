@@ -17,7 +17,7 @@ namespace gg {
 namespace {
 
 // "" when it cannot be read. Files of the cgroup file system are a line or two.
-std::string ReadSmallFile(const std::string& path) {
+std::string ReadOrEmpty(const std::string& path) {
   std::ifstream in(path);
   std::ostringstream out;
   if (in) out << in.rdbuf();
@@ -33,7 +33,7 @@ double Tighter(double a, double b) {
 
 // v2 "cpu.max": "200000 100000" or "max 100000".
 double CpusV2(const std::string& folder) {
-  const std::string text = ReadSmallFile(absl::StrCat(folder, "/cpu.max"));
+  const std::string text = ReadOrEmpty(absl::StrCat(folder, "/cpu.max"));
   const std::vector<std::string> parts = absl::StrSplit(absl::StripAsciiWhitespace(text), ' ');
   double quota = 0, period = 0;
   if (parts.size() != 2 || !absl::SimpleAtod(parts[0], &quota) ||
@@ -45,9 +45,8 @@ double CpusV2(const std::string& folder) {
 // v1: two files; a quota of -1 means none.
 double CpusV1(const std::string& folder) {
   double quota = 0, period = 0;
-  if (!absl::SimpleAtod(ReadSmallFile(absl::StrCat(folder, "/cpu.cfs_quota_us")), &quota)) return 0;
-  if (!absl::SimpleAtod(ReadSmallFile(absl::StrCat(folder, "/cpu.cfs_period_us")), &period))
-    return 0;
+  if (!absl::SimpleAtod(ReadOrEmpty(absl::StrCat(folder, "/cpu.cfs_quota_us")), &quota)) return 0;
+  if (!absl::SimpleAtod(ReadOrEmpty(absl::StrCat(folder, "/cpu.cfs_period_us")), &period)) return 0;
   return quota > 0 && period > 0 ? quota / period : 0;
 }
 
@@ -55,7 +54,7 @@ double CpusV1(const std::string& folder) {
 double BytesIn(const std::string& path) {
   constexpr double kNone = 1e18;
   double bytes = 0;
-  return absl::SimpleAtod(ReadSmallFile(path), &bytes) && bytes < kNone ? bytes : 0;
+  return absl::SimpleAtod(ReadOrEmpty(path), &bytes) && bytes < kNone ? bytes : 0;
 }
 double BytesV2(const std::string& folder) {
   return BytesIn(absl::StrCat(folder, "/memory.max"));
@@ -81,7 +80,7 @@ double LimitUpwards(const std::string& mount, absl::string_view group,
 double LimitOf(const CgroupPaths& paths, absl::string_view controller,
                double (*v2)(const std::string&), double (*v1)(const std::string&)) {
   double limit = 0;
-  const std::string table = ReadSmallFile(paths.proc_self_cgroup);
+  const std::string table = ReadOrEmpty(paths.proc_self_cgroup);
   for (const absl::string_view line : absl::StrSplit(table, '\n', absl::SkipEmpty())) {
     // "0::/group" (v2) or "4:cpu,cpuacct:/group" (v1).
     const std::vector<absl::string_view> parts = absl::StrSplit(line, absl::MaxSplits(':', 2));

@@ -55,7 +55,7 @@ constexpr StatusText kStatusTexts[] = {
     {WorkStatus::kGeneral, StatusCode::kUnavailable, "general error", "see dmesg"},
 };
 
-StatusText TextOf(WorkStatus status) {
+StatusText Explain(WorkStatus status) {
   for (const StatusText& text : kStatusTexts) {
     if (text.status == status) return text;
   }
@@ -65,12 +65,12 @@ StatusText TextOf(WorkStatus status) {
 }  // namespace
 
 absl::string_view WordsOf(WorkStatus status) {
-  return status == WorkStatus::kSuccess ? "success" : TextOf(status).words;
+  return status == WorkStatus::kSuccess ? "success" : Explain(status).words;
 }
 
 absl::Status CompletionError(const Completion& completion, absl::string_view what) {
   if (completion.ok()) return absl::OkStatus();
-  const StatusText text = TextOf(completion.status);
+  const StatusText text = Explain(completion.status);
   const std::string vendor =
       completion.vendor_error == 0
           ? ""

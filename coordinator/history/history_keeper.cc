@@ -17,7 +17,7 @@ namespace {
 namespace v1 = gossipgrad::v1;
 
 constexpr uint32_t kVersion = 1;
-constexpr float kAbsent = -1;
+constexpr float kAbsentValue = -1;
 // A worker takes the track of another one when its steps take so much longer: of many that are alike, always the same are shown.
 constexpr double kSlower = 1.25;
 
@@ -86,7 +86,7 @@ double Slowness(const v1::WorkerTrack& track) {
 // RepeatedField::Resize has another name in newer Protobuf.
 void SetLength(int points, Series* series) {
   series->Truncate(std::min(points, series->size()));
-  while (series->size() < points) series->Add(kAbsent);
+  while (series->size() < points) series->Add(kAbsentValue);
 }
 
 // The worker's pace belongs to the last of `points` points, which stands for `weight` samples without it.
@@ -124,7 +124,7 @@ void DeriveSlowness(const v1::JobHistory& history, v1::WorkerTrack* track) {
         others.push_back(other.step_seconds(point));
     }
     const double own = track->step_seconds(point), median = UpperMedian(std::move(others));
-    track->add_slowness(own < 0 || median == 0 ? kAbsent : static_cast<float>(own / median));
+    track->add_slowness(own < 0 || median == 0 ? kAbsentValue : static_cast<float>(own / median));
   }
 }
 

@@ -17,7 +17,7 @@ int Up(int position, int k, int size) {
 }  // namespace
 
 // The two differ in the direction only.
-const Topology kDissemination = {"dissemination", AnySize, CeilLog2, CeilLog2, Down, Up};
-const Topology kExponential = {"exponential", AnySize, CeilLog2, CeilLog2, Up, Down};
+const PartnerTopology kDissemination = {"dissemination", AnySize, CeilLog2, CeilLog2, Down, Up};
+const PartnerTopology kExponential = {"exponential", AnySize, CeilLog2, CeilLog2, Up, Down};
 
 }  // namespace gg

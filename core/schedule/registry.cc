@@ -17,7 +17,7 @@ namespace {
 
 using Made = absl::StatusOr<std::unique_ptr<PartnerSchedule>>;
 
-template <const Topology& topology>
+template <const PartnerTopology& topology>
 Made FromTopology(const ScheduleOptions& options) {
   GG_RETURN_IF_ERROR(topology.check(options.size));
   return RotatedSchedule::Of(topology, options);

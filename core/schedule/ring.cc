@@ -19,6 +19,6 @@ int Previous(int position, int /*k*/, int size) {
 
 }  // namespace
 
-const Topology kRing = {"ring", AnySize, AllButOne, One, Next, Previous};
+const PartnerTopology kRing = {"ring", AnySize, AllButOne, One, Next, Previous};
 
 }  // namespace gg

@@ -28,7 +28,7 @@ RotatedSchedule::RotatedSchedule(absl::string_view name, const ScheduleOptions& 
       rounds_per_rotation_(
           RoundsPerRotation(options, static_cast<int>(stages_.size()), round_length)) {}
 
-std::unique_ptr<RotatedSchedule> RotatedSchedule::Of(const Topology& topology,
+std::unique_ptr<RotatedSchedule> RotatedSchedule::Of(const PartnerTopology& topology,
                                                      const ScheduleOptions& options) {
   const int size = options.size;
   if (size == 1) {

@@ -30,7 +30,7 @@ class RotatedSchedule final : public PartnerSchedule {
   // `stages` as often as it lasts; both are empty for size 1.
   RotatedSchedule(absl::string_view name, const ScheduleOptions& options, std::vector<Stage> stages,
                   int round_length);
-  static std::unique_ptr<RotatedSchedule> Of(const Topology& topology,
+  static std::unique_ptr<RotatedSchedule> Of(const PartnerTopology& topology,
                                              const ScheduleOptions& options);
 
   absl::string_view name() const override { return name_; }

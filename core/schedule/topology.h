@@ -2,7 +2,7 @@
 //
 // The part in which most schedules differ: who is whose partner among positions 0 .. size-1 at stage
 // k of a round. Rotation, ranks and steps are added by RotatedSchedule. To add a topology: one file
-// with a `const Topology`, a declaration here, a line in registry.cc and a sheet in
+// with a `const PartnerTopology`, a declaration here, a line in registry.cc and a sheet in
 // docs/algorithms; the property suite (tests/conformance/schedule) runs by itself.
 //
 // Thread-safety: constants.
@@ -14,7 +14,7 @@
 
 namespace gg {
 
-struct Topology {
+struct PartnerTopology {
   absl::string_view name;
   // Whether `size` (>= 1) can be served; kInvalidArgument says which sizes can.
   absl::Status (*check)(int size);
@@ -27,10 +27,10 @@ struct Topology {
   int (*recv_from)(int position, int k, int size);
 };
 
-extern const Topology kDissemination;
-extern const Topology kExponential;
-extern const Topology kHypercube;
-extern const Topology kRing;
+extern const PartnerTopology kDissemination;
+extern const PartnerTopology kExponential;
+extern const PartnerTopology kHypercube;
+extern const PartnerTopology kRing;
 
 // For the tables.
 absl::Status AnySize(int size);

@@ -37,7 +37,7 @@ void CheckSyntheticSize(const DataSpec& data, Errors& errors) {
   }
 }
 
-void CheckShape(const DataSpec& data, Errors& errors) {
+void CheckDataShape(const DataSpec& data, Errors& errors) {
   const std::string path(kShape);
   if (data.shape.size() != 3) {
     errors.push_back(
@@ -46,7 +46,7 @@ void CheckShape(const DataSpec& data, Errors& errors) {
          "for example [1, 28, 28]"});
     return;
   }
-  const Range& range = FindField(kShape)->range;
+  const FieldRange& range = FindField(kShape)->range;
   if (!std::all_of(data.shape.begin(), data.shape.end(),
                    [&](int64_t side) { return range.ContainsWhole(side); })) {
     return;  // said already, and a product of such numbers says nothing
@@ -113,7 +113,7 @@ std::vector<FieldError> DataErrors(const JobSpec& spec) {
   CheckTestPath(data, errors);
   CheckEnoughSamples("spec.data.limit_train", data.limit_train, spec.workers.max, errors);
   if (data.format == "synthetic") {
-    CheckShape(data, errors);
+    CheckDataShape(data, errors);
     CheckEnoughSamples("spec.data.train_samples", data.train_samples, spec.workers.max, errors);
   } else if (data.path.empty()) {
     errors.push_back(

@@ -147,11 +147,11 @@ absl::string_view FieldTypeName(FieldType type) {
   return "unknown";
 }
 
-bool Range::Contains(double v) const {
+bool FieldRange::Contains(double v) const {
   return (min_open ? v > min : v >= min) && (max_open ? v < max : v <= max);
 }
 
-bool Range::ContainsWhole(int64_t v) const {
+bool FieldRange::ContainsWhole(int64_t v) const {
   // Bounds of whole numbers are whole, and below 2^63 in size.
   constexpr double kEnd = 9.2e18;
   if (min > -kEnd) {
@@ -165,7 +165,7 @@ bool Range::ContainsWhole(int64_t v) const {
   return true;
 }
 
-std::string Range::ToString() const {
+std::string FieldRange::ToString() const {
   std::string out;
   if (std::isfinite(min)) absl::StrAppend(&out, NumberText(min), min_open ? " < " : " <= ");
   if (std::isfinite(min) || std::isfinite(max)) absl::StrAppend(&out, "value");

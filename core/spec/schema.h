@@ -52,7 +52,7 @@ using FieldRef =
 
 // Which numbers a field takes; for a list or map, each of its values. Open ends exclude the bound
 // itself.
-struct Range {
+struct FieldRange {
   double min = -std::numeric_limits<double>::infinity();
   double max = std::numeric_limits<double>::infinity();
   bool min_open = false;
@@ -67,7 +67,7 @@ struct Field {
   absl::string_view path;
   FieldType type;
   absl::string_view unit;                  // "samples", "seconds", ...; "" = none
-  Range range;                             // numbers only
+  FieldRange range;                        // numbers only
   std::vector<absl::string_view> choices;  // strings only; empty = any text
   absl::string_view help;                  // one or more sentences
   FieldRef (*ref)(JobSpec& spec);          // the member itself

@@ -9,7 +9,7 @@
 namespace gg::internal {
 
 std::vector<Field> DataFields() {
-  constexpr Range kSide = From(1, kMaxTransformSide);
+  constexpr FieldRange kSide = From(1, kMaxTransformSide);
   constexpr double kMaxMib = 1 << 30;
   return {
       Choice(

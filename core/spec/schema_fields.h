@@ -15,13 +15,13 @@
 namespace gg::internal {
 
 inline constexpr double kInf = std::numeric_limits<double>::infinity();
-constexpr Range From(double min, double max = kInf) {
+constexpr FieldRange From(double min, double max = kInf) {
   return {min, max, false, false};
 }
-constexpr Range Above(double min, double max = kInf) {
+constexpr FieldRange Above(double min, double max = kInf) {
   return {min, max, true, false};
 }
-constexpr Range HalfOpen(double min, double max) {
+constexpr FieldRange HalfOpen(double min, double max) {
   return {min, max, false, true};
 }
 
@@ -44,7 +44,7 @@ inline Field Words(Str path, Ref ref, Str help) {
 inline Field Map(Str path, Ref ref, Str help) {
   return {path, FieldType::kStringMap, "", {}, {}, help, ref};
 }
-inline Field FloatMap(Str path, Ref ref, Str unit, Range range, Str help) {
+inline Field FloatMap(Str path, Ref ref, Str unit, FieldRange range, Str help) {
   return {path, FieldType::kFloatMap, unit, range, {}, help, ref};
 }
 inline Field Bool(Str path, Ref ref, Str help) {
@@ -53,19 +53,19 @@ inline Field Bool(Str path, Ref ref, Str help) {
 inline Field Uint(Str path, Ref ref, Str help) {
   return {path, FieldType::kUint, "", {}, {}, help, ref};
 }
-inline Field Int(Str path, Ref ref, Str unit, Range range, Str help) {
+inline Field Int(Str path, Ref ref, Str unit, FieldRange range, Str help) {
   return {path, FieldType::kInt, unit, range, {}, help, ref};
 }
-inline Field Ints(Str path, Ref ref, Str unit, Range range, Str help) {
+inline Field Ints(Str path, Ref ref, Str unit, FieldRange range, Str help) {
   return {path, FieldType::kIntList, unit, range, {}, help, ref};
 }
-inline Field Float(Str path, Ref ref, Str unit, Range range, Str help) {
+inline Field Float(Str path, Ref ref, Str unit, FieldRange range, Str help) {
   return {path, FieldType::kFloat, unit, range, {}, help, ref};
 }
-inline Field Floats(Str path, Ref ref, Range range, Str help) {
+inline Field Floats(Str path, Ref ref, FieldRange range, Str help) {
   return {path, FieldType::kFloatList, "", range, {}, help, ref};
 }
-inline Field FloatOrList(Str path, Ref ref, Range range, Str help) {
+inline Field FloatOrList(Str path, Ref ref, FieldRange range, Str help) {
   return {path, FieldType::kFloatOrList, "", range, {}, help, ref};
 }
 

@@ -223,13 +223,13 @@ OutcomeRows SummaryRows(const v1::Job& job) {
     }
     rows.emplace_back("communication",
                       absl::StrCat(absl::StrFormat("%.1f", r.messages_per_step()), " messages, ",
-                                   Bytes(r.sent_bytes_per_step()), " per worker and step; exposed ",
-                                   Percent(ExposedRatio(r))));
+                                   FormatBytes(r.sent_bytes_per_step()),
+                                   " per worker and step; exposed ", Percent(ExposedRatio(r))));
     if (r.ring_messages_per_step() > 0) {
       rows.emplace_back(
           "sample ring",
           absl::StrCat(absl::StrFormat("%.1f", r.ring_messages_per_step()), " messages, ",
-                       Bytes(r.ring_sent_bytes_per_step()), " per worker and step; waited ",
+                       FormatBytes(r.ring_sent_bytes_per_step()), " per worker and step; waited ",
                        Percent(r.ring_wait_ratio())));
     }
     if (const std::string& output = job.spec().model().output(); !output.empty())

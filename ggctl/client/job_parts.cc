@@ -19,9 +19,9 @@ using Json = nlohmann::ordered_json;
 
 // Without a space, so that awk can read the table.
 std::string SizeText(const Json& bytes) {
-  return absl::StrReplaceAll(Bytes(bytes.get<double>()), {{" ", ""}});
+  return absl::StrReplaceAll(FormatBytes(bytes.get<double>()), {{" ", ""}});
 }
-std::string EpochText(const Json& epoch) {
+std::string EpochLine(const Json& epoch) {
   return absl::StrFormat("%.2f", epoch.get<double>());
 }
 
@@ -42,7 +42,7 @@ const std::vector<JsonColumn>& CheckpointColumns() {
   static const auto& columns = *new std::vector<JsonColumn>{KeyColumn("NAME", "name"),
                                                             KeyColumn("JOB", "job"),
                                                             KeyColumn("STEP", "step"),
-                                                            KeyColumn("EPOCH", "epoch", EpochText),
+                                                            KeyColumn("EPOCH", "epoch", EpochLine),
                                                             KeyColumn("REPLICAS", "replicas"),
                                                             KeyColumn("WORKERS", "workers"),
                                                             KeyColumn("SIZE", "bytes", SizeText),

@@ -45,7 +45,7 @@ ExchangeSpec AsRead(const ExchangeSpec& exchange) {
 }
 
 // The parts of `text` between separators that stand outside of brackets.
-absl::StatusOr<std::vector<absl::string_view>> Split(absl::string_view text, char separator) {
+absl::StatusOr<std::vector<absl::string_view>> SplitList(absl::string_view text, char separator) {
   std::vector<absl::string_view> parts;
   size_t begin = 0;
   int depth = 0;
@@ -69,7 +69,7 @@ absl::StatusOr<CompareItem> ParseItem(absl::string_view text) {
   CompareItem item;
   item.label = std::string(text);
   bool first = true;
-  GG_ASSIGN_OR_RETURN(const std::vector<absl::string_view> parts, Split(text, ':'));
+  GG_ASSIGN_OR_RETURN(const std::vector<absl::string_view> parts, SplitList(text, ':'));
   for (const absl::string_view part : parts) {
     if (first) {
       GG_ASSIGN_OR_RETURN(const FieldValue name,
@@ -144,7 +144,7 @@ std::vector<Override> CompareItem::overrides() const {
 
 absl::StatusOr<std::vector<CompareItem>> ParseCompareItems(absl::string_view list) {
   std::vector<CompareItem> items;
-  GG_ASSIGN_OR_RETURN(const std::vector<absl::string_view> texts, Split(list, ','));
+  GG_ASSIGN_OR_RETURN(const std::vector<absl::string_view> texts, SplitList(list, ','));
   for (absl::string_view text : texts) {
     text = absl::StripAsciiWhitespace(text);
     if (text.empty()) {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Checkpoints as files that can be reached from this machine, and what they are made into. The file behind this header is the only one of
-// ggctl that sees worker/checkpoint, whose headers have other meanings for some names of ggctl.
+// Checkpoints as files that can be reached from this machine, and what they are made into.
 // Thread-safety: pure functions but for the files.
 // Errors: kFailedPrecondition: there are none here. kNotFound: none of that name. kDataLoss: damaged. kInvalidArgument: of another network.
 #ifndef GOSSIPGRAD_GGCTL_INPUT_JOB_CHECKPOINTS_H_

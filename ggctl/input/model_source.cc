@@ -126,10 +126,10 @@ absl::StatusOr<std::string> WriteModelFiles(const model::ModelFiles& files) {
   for (const model::FileToWrite& file : files) {
     GG_RETURN_IF_ERROR(WriteOutFile(file.path, file.content));
     if (&file == &files.back()) break;
-    absl::StrAppend(&beside, " and ", Bytes(static_cast<double>(file.content.size())), " in ",
+    absl::StrAppend(&beside, " and ", FormatBytes(static_cast<double>(file.content.size())), " in ",
                     file.path);
   }
-  return Bytes(static_cast<double>(files.back().content.size())) + beside;
+  return FormatBytes(static_cast<double>(files.back().content.size())) + beside;
 }
 
 }  // namespace gg

@@ -20,9 +20,9 @@ std::string TypePhrase(FieldType type) {
   return absl::StrCat(name[0] == 'i' || name[0] == 'u' ? "an " : "a ", name);
 }
 
-class Reader {
+class FieldReader {
  public:
-  explicit Reader(const Field& field) : field_(field) {}
+  explicit FieldReader(const Field& field) : field_(field) {}
 
   ReadValue Run(const YamlNode& node) && {
     const bool is_list = node.kind == YamlNode::Kind::kList;
@@ -136,7 +136,7 @@ class Reader {
 }  // namespace
 
 ReadValue ReadFieldValue(const Field& field, const YamlNode& node) {
-  return Reader(field).Run(node);
+  return FieldReader(field).Run(node);
 }
 
 }  // namespace gg

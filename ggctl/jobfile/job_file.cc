@@ -43,7 +43,7 @@ std::string Absolute(const std::string& path, const std::string& folder) {
 }
 
 // A URL stays as it is. So does everything from the first brace on: "{../../a,b}" has no normal form.
-std::string AbsoluteDataPath(const std::string& path, const std::string& folder) {
+std::string DataPathFromFile(const std::string& path, const std::string& folder) {
   if (HasScheme(path)) return path;
   const size_t brace = path.find('{');
   if (brace == std::string::npos) return Absolute(path, folder);
@@ -62,9 +62,9 @@ constexpr PathField kPathFields[] = {
     {"spec.model.file", [](JobSpec& spec) -> std::string& { return spec.model.file; }},
     {"spec.model.output", [](JobSpec& spec) -> std::string& { return spec.model.output; }},
     {"spec.data.path", [](JobSpec& spec) -> std::string& { return spec.data.path; },
-     AbsoluteDataPath},
+     DataPathFromFile},
     {"spec.data.test_path", [](JobSpec& spec) -> std::string& { return spec.data.test_path; },
-     AbsoluteDataPath},
+     DataPathFromFile},
     {"spec.exchange.graph_file",
      [](JobSpec& spec) -> std::string& { return spec.exchange.graph_file; }},
     {"spec.checkpoint.folder",

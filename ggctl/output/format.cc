@@ -30,7 +30,7 @@ std::string Percent(double fraction, int digits) {
   return absl::StrFormat("%.*f%%", digits, fraction * 100);
 }
 
-std::string Bytes(double bytes) {
+std::string FormatBytes(double bytes) {
   constexpr const char* kUnits[] = {"B", "kB", "MB", "GB", "TB", "PB"};
   size_t unit = 0;
   while (bytes >= 1000 && unit + 1 < std::size(kUnits)) {

@@ -30,7 +30,7 @@ double ExposedRatio(const Message& message) {
 }
 
 // Three or so significant digits, with the unit's prefix: "1.23 MB", "456 B".
-std::string Bytes(double bytes);
+std::string FormatBytes(double bytes);
 
 // "12,345".
 std::string Thousands(double value);

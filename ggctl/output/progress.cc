@@ -52,7 +52,7 @@ std::string StepText(const v1::JobProgress& p) {
                       p.total_steps() > 0 ? absl::StrCat("/", p.total_steps()) : "");
 }
 
-std::vector<std::string> Facts(const v1::Job& job) {
+std::vector<std::string> ProgressFacts(const v1::Job& job) {
   const v1::JobProgress& p = job.progress();
   std::vector<std::string> facts;
   for (const JobNumber& number : NumbersOf(job)) facts.push_back(number.name + " " + number.text);
@@ -286,7 +286,7 @@ std::vector<std::string> RenderFrame(const v1::Job& job, const FrameStyle& style
       Fit(absl::StrCat(bar, rows[0].substr(std::min(rows[0].size(), static_cast<size_t>(width)))),
           columns);
   for (std::string& row : rows) lines.push_back(std::move(row));
-  for (std::string& row : Flow("", Facts(job), columns)) lines.push_back(std::move(row));
+  for (std::string& row : Flow("", ProgressFacts(job), columns)) lines.push_back(std::move(row));
   // Why it ended is told once, by whoever reports the outcome.
   if (!job.reason().empty() && !IsFinal(job.state())) {
     lines.push_back(Fit(job.reason(), columns));
@@ -299,7 +299,7 @@ std::string RenderLine(const v1::Job& job) {
   std::string line = absl::StrCat(job.spec().name(), ": ", StateName(job.state()));
   if (Trains(job.state()) && p.step() > 0) {
     absl::StrAppend(&line, "  ", EpochText(p), "  ", StepText(p), "  ",
-                    absl::StrJoin(Facts(job), "  "));
+                    absl::StrJoin(ProgressFacts(job), "  "));
   }
   if (!job.reason().empty() && !IsFinal(job.state())) absl::StrAppend(&line, "  ", job.reason());
   return Fit(line, 4000);  // with room for all logged numbers

@@ -11,13 +11,6 @@
 #include "core/status.h"
 
 namespace gg::model::onnx {
-namespace {
-
-// Numbers of ONNX's AttributeProto.AttributeType.
-enum AttributeType { kFloatAttribute = 1, kIntAttribute = 2, kTextAttribute = 3 };
-enum ListType { kTensorAttribute = 4, kGraphAttribute = 5, kIntsAttribute = 7 };
-
-}  // namespace
 
 Call::Call(const pb::Node& node, int opset, Assembly* assembly)
     : node_(node), opset_(opset), assembly_(*assembly) {

@@ -28,12 +28,12 @@ constexpr int64_t kOldestIr = 3;
 constexpr int kMostDepth = 100;  // as protobuf's parser
 
 template <typename... Parts>
-absl::Status Refuse(const Parts&... parts) {
+absl::Status RefuseFile(const Parts&... parts) {
   return absl::InvalidArgumentError(absl::StrCat(parts...));
 }
 
 absl::Status NotOnnx(absl::string_view why) {
-  return Refuse("is not an ONNX model: ", why);
+  return RefuseFile("is not an ONNX model: ", why);
 }
 
 // Counts what the parser would make, without making it.
@@ -45,7 +45,7 @@ class PartCounter {
     in.SetTotalBytesLimit(std::numeric_limits<int>::max());
     const bool read = CountMessage(*pb::Model::descriptor(), in, 0);
     if (parts_ > kMostParts) {
-      return Refuse("has more than ", kMostParts, " nodes, attributes, names and other parts");
+      return RefuseFile("has more than ", kMostParts, " nodes, attributes, names and other parts");
     }
     return read ? absl::OkStatus() : NotOnnx("its bytes are no message");
   }
@@ -102,8 +102,8 @@ absl::StatusOr<int> OperatorSet(const pb::Model& model) {
   }
   if (opset == 0) return NotOnnx("it names no version of the standard operators (opset_import)");
   if (opset < kOldestOpset || opset > kNewestOpset) {
-    return Refuse("uses operators of version ", opset, ", ", kOldestOpset, " to ", kNewestOpset,
-                  " are read: export again with opset_version=17");
+    return RefuseFile("uses operators of version ", opset, ", ", kOldestOpset, " to ", kNewestOpset,
+                      " are read: export again with opset_version=17");
   }
   return static_cast<int>(opset);
 }
@@ -111,18 +111,20 @@ absl::StatusOr<int> OperatorSet(const pb::Model& model) {
 absl::Status CheckModel(const pb::Model& model) {
   if (!model.has_graph()) return NotOnnx("it has no graph");
   if (model.ir_version() < kOldestIr) {
-    return Refuse("is of ONNX IR version ", model.ir_version(), ", from ", kOldestIr,
-                  " on are read: export again");
+    return RefuseFile("is of ONNX IR version ", model.ir_version(), ", from ", kOldestIr,
+                      " on are read: export again");
   }
   if (model.graph().node_size() > kMostNodes) {
-    return Refuse("has ", model.graph().node_size(), " nodes, at most ", kMostNodes, " are read");
+    return RefuseFile("has ", model.graph().node_size(), " nodes, at most ", kMostNodes,
+                      " are read");
   }
   if (model.functions_size() > 0) {
-    return WithScriptJobs(Refuse("has functions of its own, such as ", model.functions(0).name(),
-                                 ": inline them (onnx.inliner.inline_local_functions)"));
+    return WithScriptJobs(RefuseFile("has functions of its own, such as ",
+                                     model.functions(0).name(),
+                                     ": inline them (onnx.inliner.inline_local_functions)"));
   }
   if (model.graph().sparse_initializer_size() > 0) {
-    return WithScriptJobs(Refuse("has sparse weights: store them densely"));
+    return WithScriptJobs(RefuseFile("has sparse weights: store them densely"));
   }
   return absl::OkStatus();
 }
@@ -153,14 +155,14 @@ int BytesOf(int data_type) {
 
 absl::StatusOr<Shape> ShapeOf(const pb::Tensor& tensor) {
   if (tensor.dims_size() > kMostRank) {
-    return Refuse("has ", tensor.dims_size(), " dimensions, at most ", kMostRank, " are read");
+    return RefuseFile("has ", tensor.dims_size(), " dimensions, at most ", kMostRank, " are read");
   }
   Shape shape(tensor.dims().begin(), tensor.dims().end());
   for (const int64_t dimension : shape) {
-    if (dimension < 0) return Refuse("is ", ToString(shape), ": a dimension is below 0");
+    if (dimension < 0) return RefuseFile("is ", ToString(shape), ": a dimension is below 0");
   }
   if (Elements(shape) > kMostElements) {
-    return Refuse("is ", ToString(shape), ": a tensor has at most 2^40 elements");
+    return RefuseFile("is ", ToString(shape), ": a tensor has at most 2^40 elements");
   }
   return shape;
 }
@@ -236,8 +238,8 @@ std::vector<int64_t> WholesFromLists(const pb::Tensor& t) {
 absl::StatusOr<int64_t> Number(const pb::StringPair& entry) {
   int64_t number = 0;
   if (!absl::SimpleAtoi(entry.value(), &number) || number < 0) {
-    return Refuse("its external ", entry.key(), " is \"", entry.value(),
-                  "\", must be a number of at least 0");
+    return RefuseFile("its external ", entry.key(), " is \"", entry.value(),
+                      "\", must be a number of at least 0");
   }
   return number;
 }
@@ -246,16 +248,16 @@ absl::StatusOr<std::string> ExternalBytes(const pb::Tensor& tensor,
                                           const std::optional<std::string>& folder) {
   GG_ASSIGN_OR_RETURN(const ExternalRange range, ExternalRangeOf(tensor));
   if (!folder.has_value()) {
-    return Refuse("its values are in the file ", range.location,
-                  ", which cannot be read from here: export again with external_data=False");
+    return RefuseFile("its values are in the file ", range.location,
+                      ", which cannot be read from here: export again with external_data=False");
   }
   return ReadRangeInFolder(*folder, range.location, range.offset, range.bytes, range.bytes);
 }
 
 absl::Status CheckType(int type) {
   if (IsReal(type) || IsWhole(type)) return absl::OkStatus();
-  return Refuse("is of type ", DataTypeName(type),
-                ", which is not read: convert it to float or int64");
+  return RefuseFile("is of type ", DataTypeName(type),
+                    ", which is not read: convert it to float or int64");
 }
 
 absl::StatusOr<Tensor> Values(const pb::Tensor& tensor, const std::optional<std::string>& folder) {
@@ -273,13 +275,14 @@ absl::StatusOr<Tensor> Values(const pb::Tensor& tensor, const std::optional<std:
   }
   const bool is_raw = external || !raw.empty();
   if (is_raw && static_cast<int64_t>(raw.size()) != bytes) {
-    return Refuse("is ", ToString(shape), " of ", DataTypeName(type), ", ", bytes,
-                  " bytes, its data has ", raw.size());
+    return RefuseFile("is ", ToString(shape), " of ", DataTypeName(type), ", ", bytes,
+                      " bytes, its data has ", raw.size());
   }
   const auto check = [&](size_t count) {
     return static_cast<int64_t>(count) == elements
                ? absl::OkStatus()
-               : Refuse("is ", ToString(shape), ", ", elements, " elements, its data has ", count);
+               : RefuseFile("is ", ToString(shape), ", ", elements, " elements, its data has ",
+                            count);
   };
   if (real) {
     std::vector<float> values = is_raw ? RealsFromRaw(type, raw) : RealsFromLists(tensor);
@@ -287,7 +290,7 @@ absl::StatusOr<Tensor> Values(const pb::Tensor& tensor, const std::optional<std:
     return FloatTensor(std::move(shape), std::move(values));
   }
   if (!is_raw && (type == kUint32 || type == kUint64)) {
-    return Refuse("is of type ", DataTypeName(type), " in a list: store it as int64");
+    return RefuseFile("is of type ", DataTypeName(type), " in a list: store it as int64");
   }
   std::vector<int64_t> values = is_raw ? WholesFromRaw(type, raw) : WholesFromLists(tensor);
   GG_RETURN_IF_ERROR(check(values.size()));
@@ -317,13 +320,13 @@ std::string DataTypeName(int data_type) {
 
 absl::Status WithScriptJobs(const absl::Status& status) {
   if (!absl::IsInvalidArgument(status)) return status;
-  return Refuse(status.message(), "; a script job trains any PyTorch model (docs/pytorch.md)");
+  return RefuseFile(status.message(), "; a script job trains any PyTorch model (docs/pytorch.md)");
 }
 
 absl::StatusOr<Decoded> Decode(absl::string_view bytes) {
   if (static_cast<int64_t>(bytes.size()) > kMostFileBytes) {
-    return Refuse("has ", bytes.size(), " bytes, at most ", kMostFileBytes,
-                  " are read: keep the weights in a file of their own (external data)");
+    return RefuseFile("has ", bytes.size(), " bytes, at most ", kMostFileBytes,
+                      " are read: keep the weights in a file of their own (external data)");
   }
   if (bytes.empty()) return NotOnnx("it is empty");
   GG_RETURN_IF_ERROR(PartCounter().Count(bytes));
@@ -352,8 +355,8 @@ absl::StatusOr<ExternalRange> ExternalRangeOf(const pb::Tensor& tensor) {
     }
   }
   if (length != range.bytes) {
-    return Refuse("takes ", length, " bytes of ", range.location, ", its shape needs ",
-                  range.bytes);
+    return RefuseFile("takes ", length, " bytes of ", range.location, ", its shape needs ",
+                      range.bytes);
   }
   return range;
 }

@@ -43,6 +43,16 @@ enum DataType {
   kUint64 = 13,
   kBfloat16 = 16
 };
+
+// Numbers of ONNX's AttributeProto.AttributeType.
+enum AttributeType {
+  kFloatAttribute = 1,
+  kIntAttribute = 2,
+  kTextAttribute = 3,
+  kTensorAttribute = 4,
+  kGraphAttribute = 5,
+  kIntsAttribute = 7
+};
 bool IsReal(int data_type);
 bool IsWhole(int data_type);  // with truth values
 std::string DataTypeName(int data_type);

@@ -9,9 +9,6 @@
 namespace gg::model::onnx {
 namespace {
 
-// Numbers of ONNX's AttributeProto.AttributeType.
-enum { kFloatAttribute = 1, kIntAttribute = 2, kTensorAttribute = 4, kIntsAttribute = 7 };
-
 template <typename T>
 std::string Raw(absl::Span<const T> values) {
   return std::string(reinterpret_cast<const char*>(values.data()), values.size() * sizeof(T));

@@ -350,7 +350,7 @@ class Writer {
     return absl::OkStatus();
   }
 
-  absl::Status Write(const Node& node, const Constant& op) {
+  absl::Status Write(const Node& node, const model::Constant& op) {
     emit_.Constant(Out(node), op.options.shape, op.options.values);
     return absl::OkStatus();
   }

@@ -42,7 +42,7 @@ bool PassesGradients(const pb::Node& node) {
                       [](const pb::Attribute& a) { return a.name() == "to" && a.i() == kBool; });
 }
 
-void Reach(const pb::Graph& graph, absl::flat_hash_set<std::string>* reached) {
+void CollectReached(const pb::Graph& graph, absl::flat_hash_set<std::string>* reached) {
   for (const pb::ValueInfo& output : graph.output()) reached->insert(output.name());
   for (auto node = graph.node().rbegin(); node != graph.node().rend(); ++node) {
     const bool needed =
@@ -50,7 +50,7 @@ void Reach(const pb::Graph& graph, absl::flat_hash_set<std::string>* reached) {
                     [&](const std::string& name) { return reached->contains(name); });
     if (!needed || !PassesGradients(*node)) continue;
     reached->insert(node->input().begin(), node->input().end());
-    for (const pb::Attribute& attribute : node->attribute()) Reach(attribute.g(), reached);
+    for (const pb::Attribute& attribute : node->attribute()) CollectReached(attribute.g(), reached);
   }
 }
 
@@ -94,7 +94,7 @@ SourceModel SourceOf(const pb::Model& model, std::optional<Record> record) {
   if (model.producer_name() == "pytorch") {
     source.exporter = source.listed || numbered ? SourceModel::kDynamo : SourceModel::kTracer;
   }
-  Reach(graph, &source.reached);
+  CollectReached(graph, &source.reached);
   source.in_training =
       std::any_of(graph.node().begin(), graph.node().end(), [&](const pb::Node& node) {
         // The tracer writes no dropout for inference.

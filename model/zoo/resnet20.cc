@@ -16,8 +16,8 @@
 namespace gg::model::zoo {
 namespace {
 
-void ConvolutionNorm(Net& net, const std::string& convolution, const std::string& norm,
-                     int64_t channels, int64_t stride) {
+void CifarConvolutionNorm(Net& net, const std::string& convolution, const std::string& norm,
+                          int64_t channels, int64_t stride) {
   const auto fan_in = static_cast<double>(net.shape()[1] * 3 * 3);
   net.Add<Convolution>(convolution, {.out_channels = channels,
                                      .window = Square(3, stride, 1),
@@ -41,7 +41,7 @@ void Shortcut(Net& net, const std::string& name, int64_t channels, int64_t strid
 absl::StatusOr<Graph> ResNet20(const ZooOptions& options) {
   constexpr int kStages = 3, kBlocks = 3;
   Net net("resnet20", options);
-  ConvolutionNorm(net, "conv1", "bn1", 16, 1);
+  CifarConvolutionNorm(net, "conv1", "bn1", 16, 1);
   net.Relu("relu");
   for (int stage = 0; stage < kStages; ++stage) {
     const int64_t channels = int64_t{16} << stage;
@@ -49,10 +49,11 @@ absl::StatusOr<Graph> ResNet20(const ZooOptions& options) {
       const std::string name = absl::StrCat("layer", stage + 1, ".", block);
       const int64_t stride = stage > 0 && block == 0 ? 2 : 1;
       const ValueId input = net.value();
-      ConvolutionNorm(net, absl::StrCat(name, ".conv1"), absl::StrCat(name, ".bn1"), channels,
-                      stride);
+      CifarConvolutionNorm(net, absl::StrCat(name, ".conv1"), absl::StrCat(name, ".bn1"), channels,
+                           stride);
       net.Relu(absl::StrCat(name, ".relu1"));
-      ConvolutionNorm(net, absl::StrCat(name, ".conv2"), absl::StrCat(name, ".bn2"), channels, 1);
+      CifarConvolutionNorm(net, absl::StrCat(name, ".conv2"), absl::StrCat(name, ".bn2"), channels,
+                           1);
       const ValueId residual = net.value();
       net.GoOnFrom(input);
       Shortcut(net, absl::StrCat(name, ".shortcut"), channels, stride);

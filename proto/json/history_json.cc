@@ -11,7 +11,7 @@ namespace {
 namespace v1 = gossipgrad::v1;
 using Json = nlohmann::ordered_json;
 
-Json PointToJson(const v1::HistoryPoint& p) {
+Json HistoryPointToJson(const v1::HistoryPoint& p) {
   return {{"time", TimeToJson(p.has_time(), p.time())},
           {"step", p.step()},
           {"epoch", NumberToJson(p.epoch())},
@@ -46,7 +46,7 @@ Json SecondsToJson(const google::protobuf::RepeatedField<float>& series) {
 Json HistoryToJson(const v1::JobHistory& history) {
   Json points = Json::array(), workers = Json::array();
   for (const v1::HistoryPoint& point : history.points())
-    points.push_back(WithLogged(point, PointToJson(point)));
+    points.push_back(WithLogged(point, HistoryPointToJson(point)));
   for (const v1::WorkerTrack& track : history.workers()) {
     workers.push_back({{"worker_id", track.worker_id()},
                        {"step_seconds", SecondsToJson(track.step_seconds())},

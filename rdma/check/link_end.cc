@@ -18,7 +18,7 @@
 namespace gg::rdma {
 namespace {
 
-constexpr absl::string_view kGreeting = "GG-RDMA1";
+constexpr absl::string_view kLinkGreeting = "GG-RDMA1";
 constexpr int kReceives = 2;
 // A polled completion is seen sooner than a reported one; two ends on one processor must let each other run.
 constexpr absl::Duration kSpin = absl::Microseconds(200);
@@ -56,14 +56,14 @@ absl::StatusOr<uint64_t> LinkEnd::Meet(SideLine& line, uint64_t note) {
   const absl::Time deadline = RealClock().Now() + patience_;
   // Every release reads this greeting. The key's unused upper half offers a newer endpoint.
   const uint64_t key_and_version = region_->remote_key() | uint64_t{kEndpointVersion} << 32;
-  const std::string own = absl::StrCat(kGreeting, EncodeEndpoint(pair_->local(), 1),
+  const std::string own = absl::StrCat(kLinkGreeting, EncodeEndpoint(pair_->local(), 1),
                                        WordBytes(reinterpret_cast<uint64_t>(memory_.data())),
                                        WordBytes(key_and_version), WordBytes(note));
   line_fd_ = line.fd();
   GG_RETURN_IF_ERROR(line.Write(own, deadline));
   GG_ASSIGN_OR_RETURN(const std::string text, line.Read(own.size(), deadline));
   absl::string_view rest = text;
-  if (!absl::ConsumePrefix(&rest, kGreeting)) {
+  if (!absl::ConsumePrefix(&rest, kLinkGreeting)) {
     return absl::FailedPreconditionError(
         "the other end is not a compatible version of `ggctl doctor rdma`");
   }

@@ -14,16 +14,16 @@
 namespace gg {
 namespace {
 
-absl::Status SystemError() {
+absl::Status MemoryFileError() {
   return absl::UnavailableError(
       absl::StrCat("cannot keep a certificate in memory: ", strerror(errno)));
 }
 
 absl::StatusOr<int> Write(absl::string_view text) {
   const int fd = memfd_create("gossipgrad-tls", MFD_CLOEXEC);
-  if (fd < 0) return SystemError();
+  if (fd < 0) return MemoryFileError();
   if (write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size())) return fd;
-  const absl::Status why = SystemError();
+  const absl::Status why = MemoryFileError();
   close(fd);
   return why;
 }
@@ -42,7 +42,7 @@ std::string MemoryFile::path() const {
 absl::Status MemoryFile::Replace(absl::string_view text) {
   GG_ASSIGN_OR_RETURN(const int fd, Write(text));
   const bool replaced = dup3(fd, fd_, O_CLOEXEC) == fd_;  // in one piece
-  const absl::Status why = replaced ? absl::OkStatus() : SystemError();
+  const absl::Status why = replaced ? absl::OkStatus() : MemoryFileError();
   close(fd);
   return why;
 }

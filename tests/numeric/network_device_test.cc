@@ -31,7 +31,7 @@ struct Trained {
 };
 
 // Steps of plain SGD on the same samples.
-void Train(Device& device, const Small& small, DataType precision, Trained& trained) {
+void TrainOn(Device& device, const Small& small, DataType precision, Trained& trained) {
   const InputShape& in = small.input;
   auto graph = model::MakeZooModel(
       small.name, {.input = {in.channels, in.height, in.width}, .classes = kClasses});
@@ -80,7 +80,7 @@ class NetworkDeviceTest : public testing::TestWithParam<Small> {
     device_ = *std::move(device);
     auto reference = MakeDevice("reference", {});
     ASSERT_TRUE(reference.ok()) << reference.status();
-    Train(**reference, GetParam(), DataType::kFloat32, want_);
+    TrainOn(**reference, GetParam(), DataType::kFloat32, want_);
   }
 
   void ExpectNear(const Trained& got, double tolerance) {
@@ -110,7 +110,7 @@ INSTANTIATE_TEST_SUITE_P(Networks, NetworkDeviceTest,
 
 TEST_P(NetworkDeviceTest, TrainsAsTheReferenceDevice) {
   Trained got;
-  Train(*device_, GetParam(), DataType::kFloat32, got);
+  TrainOn(*device_, GetParam(), DataType::kFloat32, got);
   if (!HasFatalFailure()) ExpectNear(got, 1e-4);
 }
 
@@ -118,7 +118,7 @@ TEST_P(NetworkDeviceTest, TrainsInLowPrecision) {
   for (const DataType precision : {DataType::kBfloat16, DataType::kFloat16}) {
     SCOPED_TRACE(std::string(ToString(precision)));
     Trained got;
-    Train(*device_, GetParam(), precision, got);
+    TrainOn(*device_, GetParam(), precision, got);
     if (HasFatalFailure()) return;
     // Three decimal digits, over all layers and steps.
     ExpectNear(got, precision == DataType::kBfloat16 ? 0.1 : 0.03);

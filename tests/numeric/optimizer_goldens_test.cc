@@ -12,9 +12,9 @@
 namespace gg {
 namespace {
 
-constexpr int kSteps = 20;
+constexpr int kOptimizerSteps = 20;
 // fp32 against double, relative to the largest value of a parameter.
-constexpr double kTolerance = 1e-6;
+constexpr double kOptimizerTolerance = 1e-6;
 
 // The problem of `optimizer` in scripts/goldens/optimizers.py: the same parameters, gradients and rates.
 class OptimizerGoldensTest : public NumericTest {
@@ -52,7 +52,7 @@ class OptimizerGoldensTest : public NumericTest {
       tensors.insert(tensors.end(), of_block.begin(), of_block.end());
     }
     for (const TensorInfo& t : tensors) Fill(t.name, 1.0f, arena.weights(t));
-    for (int step = 0; step < kSteps; ++step) {
+    for (int step = 0; step < kOptimizerSteps; ++step) {
       for (const TensorInfo& t : tensors) {
         const auto target = Filled("target." + t.name, t.count);
         const auto noise = Filled(absl::StrCat("noise", step, ".", t.name), t.count, 0.5f);
@@ -76,14 +76,14 @@ class OptimizerGoldensTest : public NumericTest {
       }
       if (step > 0) continue;
       for (const TensorInfo& t : tensors) {
-        golden.Expect(absl::StrCat("step0.", t.name), arena.weights(t), kTolerance);
+        golden.Expect(absl::StrCat("step0.", t.name), arena.weights(t), kOptimizerTolerance);
       }
     }
     for (const TensorInfo& t : tensors) {
-      golden.Expect(absl::StrCat("final.", t.name), arena.weights(t), kTolerance);
+      golden.Expect(absl::StrCat("final.", t.name), arena.weights(t), kOptimizerTolerance);
       for (int i = 0; i < arena.state_count(); ++i) {
         golden.Expect(absl::StrCat("state", i, ".", t.name),
-                      arena.state(i).subspan(t.offset, t.count), kTolerance);
+                      arena.state(i).subspan(t.offset, t.count), kOptimizerTolerance);
       }
     }
   }

@@ -15,7 +15,7 @@
 #include "tests/support/dense_cluster.h"
 #include "tests/support/sim_cluster.h"
 
-namespace gg {
+namespace gg::sim_consensus_test {
 namespace {
 
 using Vectors = DenseCluster::Vectors;
@@ -275,4 +275,4 @@ TEST(SimModel, OfMethodsWithoutACentreIsTheReplica) {
 }
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::sim_consensus_test

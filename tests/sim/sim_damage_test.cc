@@ -10,7 +10,7 @@
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_method.h"
 
-namespace gg {
+namespace gg::sim_damage_test {
 namespace {
 
 constexpr int kSize = 4;
@@ -108,4 +108,4 @@ INSTANTIATE_TEST_SUITE_P(
     });
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::sim_damage_test

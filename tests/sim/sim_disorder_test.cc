@@ -10,7 +10,7 @@
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
 
-namespace gg {
+namespace gg::sim_disorder_test {
 namespace {
 
 struct Rule {
@@ -133,4 +133,4 @@ INSTANTIATE_TEST_SUITE_P(
     });
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::sim_disorder_test

@@ -14,7 +14,7 @@
 #include "tests/support/sim_cluster.h"
 #include "tests/support/test_files.h"
 
-namespace gg {
+namespace gg::sim_exchange_test {
 namespace {
 
 void ExpectTranscript(const std::string& name, const std::string& transcript) {
@@ -281,4 +281,4 @@ TEST(Sim, APartitionHealsAndTheReplicasMeetAgain) {
 }
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::sim_exchange_test

@@ -12,7 +12,7 @@
 #include "tests/support/sim_cluster.h"
 #include "worker/exchange/messaging/inflight.h"
 
-namespace gg {
+namespace gg::sim_frozen_test {
 namespace {
 
 constexpr Rank kFrozen = 1;
@@ -139,4 +139,4 @@ INSTANTIATE_TEST_SUITE_P(LargeMessages, Frozen, testing::Values(std::make_tuple(
 INSTANTIATE_TEST_SUITE_P(TwoPartners, Frozen, testing::Values(std::make_tuple(5, "partners")));
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::sim_frozen_test

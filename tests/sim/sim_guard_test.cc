@@ -14,7 +14,7 @@
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
 
-namespace gg {
+namespace gg::sim_guard_test {
 namespace {
 
 constexpr float kNan = std::numeric_limits<float>::quiet_NaN();
@@ -203,4 +203,4 @@ INSTANTIATE_TEST_SUITE_P(All, Diverged,
                          });
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::sim_guard_test

@@ -19,7 +19,7 @@
 #include "worker/exchange/algorithms/gosgd.h"
 #include "worker/exchange/messaging/round_notes.h"
 
-namespace gg {
+namespace gg::sim_loss_test {
 namespace {
 
 // Of the mailbox and its methods.
@@ -398,4 +398,4 @@ TEST_P(SimLossSgp, TheWeightsComeBackToTheNumberOfWorkers) {
 INSTANTIATE_TEST_SUITE_P(Overlaps, SimLossSgp, testing::Values("none", "layerwise", "step"));
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::sim_loss_test

@@ -12,7 +12,7 @@
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
 
-namespace gg {
+namespace gg::sim_mean_test {
 namespace {
 
 SimScenario Scenario(absl::string_view payload, absl::string_view overlap,
@@ -109,4 +109,4 @@ INSTANTIATE_TEST_SUITE_P(All, Consensus,
                                           testing::Values("dissemination", "hypercube")));
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::sim_mean_test

@@ -14,7 +14,7 @@
 #include "tests/support/sim_threads.h"
 #include "worker/exchange/messaging/inflight.h"
 
-namespace gg {
+namespace gg::sim_pacing_test {
 namespace {
 
 constexpr SimMethod kMethods[] = {{"gossip-grad", "none"},
@@ -141,4 +141,4 @@ INSTANTIATE_TEST_SUITE_P(All, Pacing,
                          });
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::sim_pacing_test

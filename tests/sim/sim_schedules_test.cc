@@ -14,7 +14,7 @@
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_oracle.h"
 
-namespace gg {
+namespace gg::sim_schedules_test {
 namespace {
 
 // Stages in which workers rest, only send or only receive are among them.
@@ -306,4 +306,4 @@ TEST(GroupsOfOne, AreDisseminationBitForBit) {
 }
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::sim_schedules_test

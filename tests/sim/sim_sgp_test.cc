@@ -16,7 +16,7 @@
 #include "worker/exchange/messaging/round_notes.h"
 #include "worker/exchange/schedule_of.h"
 
-namespace gg {
+namespace gg::sim_sgp_test {
 namespace {
 
 SimScenario Scenario(const char* overlap, int size) {
@@ -243,4 +243,4 @@ TEST_P(SimSgpDisorder, PushesOvertakenByLaterOnesCountOnce) {
 INSTANTIATE_TEST_SUITE_P(Overlaps, SimSgpDisorder, testing::Values("none", "layerwise", "step"));
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::sim_sgp_test

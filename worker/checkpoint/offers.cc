@@ -11,7 +11,7 @@ namespace gg {
 namespace {
 
 // Says which version speaks: "gg-ckpt1".
-constexpr uint64_t kMagic = 0x3174706b632d6767;
+constexpr uint64_t kOfferMagic = 0x3174706b632d6767;
 constexpr size_t kHeadNumbers = 3;  // magic, whether somebody trains, how many offers there are
 
 // Part of the protocol: views of up to 4,096 members all have this many words of replicas.
@@ -79,7 +79,7 @@ int CheckpointOffers::WorkersOf(const CheckpointId& id) const {
 
 // For each offer number, view, workers and a bit for each replica; numbers as this machine has them, which all workers share.
 std::vector<uint8_t> CheckpointOffers::Write() const {
-  std::vector<uint64_t> words = {kMagic, trained_ ? 1u : 0u, offers_.size()};
+  std::vector<uint64_t> words = {kOfferMagic, trained_ ? 1u : 0u, offers_.size()};
   for (const auto& [id, offer] : offers_) {
     words.insert(words.end(), {id.number, id.view, offer.workers});
     words.insert(words.end(), offer.replicas.begin(), offer.replicas.end());
@@ -96,7 +96,7 @@ absl::Status CheckpointOffers::MergeWritten(const std::vector<uint8_t>& bytes) {
     return absl::DataLossError("a checkpoint message has the wrong length");
   }
   std::memcpy(words.data(), bytes.data(), bytes.size());
-  if (words[0] != kMagic || words[1] > 1 || words[2] > kMost) {
+  if (words[0] != kOfferMagic || words[1] > 1 || words[2] > kMost) {
     return absl::DataLossError("not a checkpoint message");
   }
   trained_ = trained_ || words[1] == 1;

@@ -29,7 +29,7 @@ namespace gg {
 namespace {
 
 namespace v1 = gossipgrad::v1;
-using Targets = absl::StatusOr<std::vector<DialTarget>>;
+using DialTargets = absl::StatusOr<std::vector<DialTarget>>;
 
 // Between two looks at what else there is to do.
 constexpr absl::Duration kSlice = absl::Milliseconds(100);
@@ -83,7 +83,7 @@ class Trial {
       if (IsIpAddress(peers_[i].host)) {
         Dial(i, ResolveTargets(peers_[i], own_id_));
       } else {
-        lookups_.emplace_back(i, Aside<Targets>([peer = peers_[i], own = own_id_] {
+        lookups_.emplace_back(i, Aside<DialTargets>([peer = peers_[i], own = own_id_] {
                                 return ResolveTargets(peer, own);
                               }));
       }
@@ -135,13 +135,13 @@ class Trial {
 
   void TakeNames() {
     std::erase_if(lookups_, [this](const auto& lookup) {
-      const std::optional<Targets> targets = lookup.second.Wait(absl::InfinitePast());
+      const std::optional<DialTargets> targets = lookup.second.Wait(absl::InfinitePast());
       if (targets.has_value()) Dial(lookup.first, *targets);
       return targets.has_value();
     });
   }
 
-  void Dial(size_t peer, const Targets& targets) {
+  void Dial(size_t peer, const DialTargets& targets) {
     if (!targets.ok()) {
       return Fail(peer, v1::REACH_OUTCOME_UNKNOWN_NAME, std::string(targets.status().message()));
     }
@@ -260,7 +260,7 @@ class Trial {
   int own_port_ = 0;
   std::vector<GrpcAddress> peers_;
   std::vector<v1::Reach> reaches_;
-  std::vector<std::pair<size_t, Aside<Targets>>> lookups_;
+  std::vector<std::pair<size_t, Aside<DialTargets>>> lookups_;
   std::vector<Attempt> attempts_;    // under way
   std::vector<Greeting> greetings_;  // likewise
 };

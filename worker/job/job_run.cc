@@ -63,18 +63,18 @@ JobRun::JobRun(const JobParts& parts, const gossipgrad::v1::Assign& assign, JobO
       spec_(FromProto(assign.spec())),
       membership_(parts, assign, spec_, orders, pairs) {}
 
-absl::StatusOr<JobState> JobRun::Run() {
+absl::StatusOr<JobRunState> JobRun::Run() {
   parts_.metrics->BeginJob(spec_.name);
   const auto end_series = absl::MakeCleanup([this] {
     if (parts_.gpu != nullptr) parts_.gpu->End();
     parts_.metrics->EndJob();
   });
   if (parts_.clock == &RealClock()) pauses_.emplace();  // simulated time has none
-  Next state = JobState::kPreparing;
-  while (state.ok() && *state != JobState::kFinished && *state != JobState::kStopped) {
+  Next state = JobRunState::kPreparing;
+  while (state.ok() && *state != JobRunState::kFinished && *state != JobRunState::kStopped) {
     state = Advance(*state);
     // Whatever a command to stop has broken is no failure.
-    if (!state.ok() && !orders_.stop().ok()) state = JobState::kStopping;
+    if (!state.ok() && !orders_.stop().ok()) state = JobRunState::kStopping;
   }
   if (lacks_only_average_ && !spec_.model.output.empty()) {
     const std::string where = SaveOwnReplica();
@@ -87,21 +87,21 @@ absl::StatusOr<JobState> JobRun::Run() {
   return state;
 }
 
-JobRun::Next JobRun::Advance(JobState state) {
+JobRun::Next JobRun::Advance(JobRunState state) {
   switch (state) {
-    case JobState::kPreparing:
+    case JobRunState::kPreparing:
       return Prepare();
-    case JobState::kStarting:
+    case JobRunState::kStarting:
       return Start();
-    case JobState::kTraining:
+    case JobRunState::kTraining:
       return Train();
-    case JobState::kAwaitingView:
+    case JobRunState::kAwaitingView:
       return AwaitView();
-    case JobState::kRendezvous:
+    case JobRunState::kRendezvous:
       return Rendezvous();
-    case JobState::kFinishing:
+    case JobRunState::kFinishing:
       return Finish();
-    case JobState::kStopping:
+    case JobRunState::kStopping:
       return Stop();
     default:
       return state;
@@ -132,7 +132,7 @@ JobRun::Next JobRun::Prepare() {
     transport_ = std::string(parts_.transports.plain->name());
     ReportPrepared(view);
     carried_ = {.standing = Standing::OfNewcomer(workload_->batch_size())};
-    return JobState::kAwaitingView;
+    return JobRunState::kAwaitingView;
   }
   GG_RETURN_IF_ERROR(Enter(view, assign_.rank()));
   GG_RETURN_IF_ERROR(MakeWorkload());
@@ -144,7 +144,7 @@ JobRun::Next JobRun::Prepare() {
     if (here().rank == 0) parts_.log->Warning(warning, {{"job", job_id_}});
   }
   ReportPrepared(view);
-  return JobState::kStarting;
+  return JobRunState::kStarting;
 }
 
 JobRun::Next JobRun::Start() {
@@ -164,7 +164,7 @@ JobRun::Next JobRun::Start() {
   workload_->SkipToStart(start);
   const bool needs_rendezvous =
       workload_->facts().starts_unequal && (here().group != nullptr || start != Standing());
-  if (!resumed->has_value() && !needs_rendezvous) return JobState::kTraining;
+  if (!resumed->has_value() && !needs_rendezvous) return JobRunState::kTraining;
   trainer_.reset();
   carried_ = std::move(*resumed).value_or(Untrained());
   return NextInterval(Occasion::kResume);
@@ -203,20 +203,20 @@ JobRun::Next JobRun::Train() {
   using Kind = TrainingOutcome::Kind;
   if (outcome->kind == Kind::kFinished) {
     result_ = std::move(outcome->result);
-    return JobState::kFinishing;
+    return JobRunState::kFinishing;
   }
   carried_ = std::move(outcome->state);
   carried_->standing.Leave(view());
   cause_ = std::move(outcome->cause);
   // A worker that is suspended but not stopped hands its model over in the next view.
-  if (outcome->kind == Kind::kSuspended && !orders_.stop().ok()) return JobState::kStopping;
+  if (outcome->kind == Kind::kSuspended && !orders_.stop().ok()) return JobRunState::kStopping;
   if (outcome->kind == Kind::kCheckpointDue) return NextInterval(Occasion::kCheckpoint);
   if (outcome->kind == Kind::kDiverged) here().reporter->OnSickness(cause_);
-  return JobState::kAwaitingView;
+  return JobRunState::kAwaitingView;
 }
 
 JobRun::Next JobRun::AwaitView() {
-  if (!orders_.stop().ok()) return JobState::kStopping;
+  if (!orders_.stop().ok()) return JobRunState::kStopping;
   const absl::StatusOr<gossipgrad::v1::NewView> order = membership_.AwaitView(cause_);
   if (!order.ok()) {
     // A coordinator that returns can resume the job from here.
@@ -243,7 +243,7 @@ JobRun::Next JobRun::AwaitView() {
        {"reason", cause_.ok() ? "not a member of the job yet" : std::string(cause_.message())}});
   if (order->left_in_order()) membership_.InheritSamples(carried_->standing, workload_->samples());
   occasion_ = Occasion::kNewView;
-  return JobState::kRendezvous;
+  return JobRunState::kRendezvous;
 }
 
 JobRun::Next JobRun::Rendezvous() {
@@ -307,7 +307,7 @@ JobRun::Next JobRun::Rendezvous() {
     if (!plan_.note.empty()) parts_.log->Warning(plan_.note, {{"job", job_id_}});
     ReportPrepared(here().view);
   }
-  return JobState::kTraining;
+  return JobRunState::kTraining;
 }
 
 JobRun::Next JobRun::Finish() {
@@ -332,23 +332,23 @@ JobRun::Next JobRun::Finish() {
   workload_.reset();
   placed_.reset();
   if (here().group != nullptr) orders_.WaitForRelease(kLinger);
-  return JobState::kFinished;
+  return JobRunState::kFinished;
 }
 
 JobRun::Next JobRun::Stop() {
   if (carried_.has_value()) membership_.HandOverSamples(*carried_);
   if (carried_.has_value() && orders_.suspended())
     recovery_->SaveLast(*std::move(carried_), orders_.keeps_state());
-  return JobState::kStopped;
+  return JobRunState::kStopped;
 }
 
 JobRun::Next JobRun::NextInterval(Occasion occasion) {
-  if (!orders_.stop().ok()) return JobState::kStopping;
+  if (!orders_.stop().ok()) return JobRunState::kStopping;
   View view = here().view;
   ++view.section;
   GG_RETURN_IF_ERROR(Enter(std::move(view), here().rank));
   occasion_ = occasion;
-  return JobState::kRendezvous;
+  return JobRunState::kRendezvous;
 }
 
 JobRun::Next JobRun::ReturnToCheckpoint() {
@@ -371,7 +371,7 @@ JobRun::Next JobRun::AfterBrokenTalk(absl::Status status) {
   trainer_.reset();
   if (!carried_.has_value()) carried_ = Untrained();
   cause_ = std::move(status);
-  return JobState::kAwaitingView;
+  return JobRunState::kAwaitingView;
 }
 
 TrainingState JobRun::Untrained() const {

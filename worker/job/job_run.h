@@ -24,7 +24,7 @@
 
 namespace gg {
 
-enum class JobState {
+enum class JobRunState {
   kPreparing,  // makes the workload         -> kStarting; kAwaitingView if it joins a running job
   kStarting,   // waits for all, resumes     -> kTraining; kRendezvous if resumed; kAwaitingView
   kTraining,  // steps, in one view         -> kFinishing; kRendezvous for a checkpoint; kAwaitingView
@@ -43,13 +43,13 @@ class JobRun {
          PairWatch& pairs);
 
   // Once. kFinished when nobody needs this worker's links any more, or kStopped.
-  absl::StatusOr<JobState> Run();
+  absl::StatusOr<JobRunState> Run();
 
   uint64_t view() const { return membership_.view_number(); }
 
  private:
-  using Next = absl::StatusOr<JobState>;
-  Next Advance(JobState state);
+  using Next = absl::StatusOr<JobRunState>;
+  Next Advance(JobRunState state);
   Next Prepare();
   Next Start();
   Next Train();

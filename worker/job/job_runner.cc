@@ -46,13 +46,13 @@ bool JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
                                     {"workers", absl::StrCat(assign.view().members_size())},
                                     {"view", absl::StrCat(assign.view().number())}});
   JobRun run(parts_, assign, orders_, pairs_);
-  absl::StatusOr<JobState> end;
+  absl::StatusOr<JobRunState> end;
   try {
     end = run.Run();
   } catch (const std::bad_alloc&) {
     end = absl::ResourceExhaustedError("not enough memory for this job's data and model");
   }
-  if (end.ok() && *end == JobState::kFinished) return true;
+  if (end.ok() && *end == JobRunState::kFinished) return true;
   absl::Status status = end.status();
   if (absl::Status stopped = orders_.stop(); !stopped.ok()) {
     if (!orders_.failed_here()) {

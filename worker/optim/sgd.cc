@@ -35,7 +35,7 @@ class Sgd : public ElementwiseRule {
   const bool rate_in_momentum_;
 };
 
-absl::StatusOr<std::unique_ptr<Optimizer>> Make(RuleParts parts, bool rate_in_momentum) {
+absl::StatusOr<std::unique_ptr<Optimizer>> MakeSgdVariant(RuleParts parts, bool rate_in_momentum) {
   const int vectors = parts.spec.momentum > 0 ? 1 : 0;
   GG_RETURN_IF_ERROR(parts.AllocateState(vectors));
   return std::make_unique<Sgd>(std::move(parts), rate_in_momentum);
@@ -44,11 +44,11 @@ absl::StatusOr<std::unique_ptr<Optimizer>> Make(RuleParts parts, bool rate_in_mo
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Optimizer>> MakeSgd(RuleParts parts) {
-  return Make(std::move(parts), /*rate_in_momentum=*/true);
+  return MakeSgdVariant(std::move(parts), /*rate_in_momentum=*/true);
 }
 
 absl::StatusOr<std::unique_ptr<Optimizer>> MakeSgdPyTorch(RuleParts parts) {
-  return Make(std::move(parts), /*rate_in_momentum=*/false);
+  return MakeSgdVariant(std::move(parts), /*rate_in_momentum=*/false);
 }
 
 }  // namespace gg

@@ -31,7 +31,7 @@ bool IsSick(const Job& job, Rank rank) {
   return !job.members[rank].sickness.empty() || IsRefused(job, job.members[rank]);
 }
 
-std::string Tale(const Job& job, Rank rank) {
+std::string DescribeDivergence(const Job& job, Rank rank) {
   const JobMember& member = job.members[rank];
   return absl::StrCat(Describe(job, rank), ": ",
                       member.sickness.empty() ? absl::StrCat("its updates are rejected by ",
@@ -85,7 +85,7 @@ Decision RenewModels(const ClusterState& state, absl::Time now) {
     std::vector<std::string> tales;
     for (const Rank rank : sick) {
       how.renewed.push_back(job.members[rank].worker.worker_id);
-      tales.push_back(Tale(job, rank));
+      tales.push_back(DescribeDivergence(job, rank));
     }
     how.note = "ModelRenewed";
     how.message =

@@ -72,7 +72,7 @@ Slowness SlownessOf(const JobMember& member, const SortedPaces& all, double limi
   return member.pace.typical_step > 0 ? against(all.typical, member.pace.typical_step) : slow;
 }
 
-std::string Tale(const Job& job, Rank rank, const Slowness& slow) {
+std::string DescribeStraggler(const Job& job, Rank rank, const Slowness& slow) {
   if (const double freeze = LastFreeze(job.members[rank].pace); freeze > 0) {
     return absl::StrFormat("%s is slow: it stood still for about %.1f s while the others ran%s",
                            Describe(job, rank), freeze,
@@ -166,7 +166,8 @@ Decision JudgeMember(const Job& job, Rank rank, const SortedPaces& all, absl::Ti
   const bool is_news = !named || (member.slow_cause == "network" && slow.cause != "network");
   if (!slow.cause.empty() && is_news) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, slow.cause, true, now});
-    tell(true, "Straggler", Tale(job, rank, Measure(job, rank, all)) + all.why_waited_for);
+    tell(true, "Straggler",
+         DescribeStraggler(job, rank, Measure(job, rank, all)) + all.why_waited_for);
   } else if (named && lately.cause.empty() && HasRecovered(member.pace) &&
              now >= member.pace.named_at + kMinNamedTime) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, ""});
@@ -178,7 +179,7 @@ Decision JudgeMember(const Job& job, Rank rank, const SortedPaces& all, absl::Ti
   if (for_long && job.spec.workers.stragglers == "evict" &&
       CountRemaining(job, rank) >= LeastLeft(job.spec) + evicted->size() &&
       CountWithModel(job, rank) > evicted->size()) {
-    evicted->push_back({rank, MemberPhase::kStopped, Tale(job, rank, slow)});
+    evicted->push_back({rank, MemberPhase::kStopped, DescribeStraggler(job, rank, slow)});
   }
   return decision;
 }

@@ -22,7 +22,7 @@ constexpr int kPutBackMax = 3;
 constexpr absl::Duration kLossQuietTime = absl::Milliseconds(250);
 constexpr absl::Duration kMaxLossGathering = absl::Seconds(2);
 
-std::string Tale(const Job& job, const WorkerLoss& loss) {
+std::string DescribeLoss(const Job& job, const WorkerLoss& loss) {
   return absl::StrCat(Describe(job, loss.rank),
                       loss.way == Way::kLeft     ? " left"
                       : loss.way == Way::kFailed ? " failed"
@@ -59,7 +59,7 @@ Decision End(const ClusterState& state, const Job& job, const WorkerLoss& loss,
   ending.culprit_reason = loss.how;
   ending.but_not = loss.rank;
   ending.note = NoteOf(loss);
-  ending.reason = absl::StrCat(Tale(job, loss), because.empty() ? "" : "; ", because,
+  ending.reason = absl::StrCat(DescribeLoss(job, loss), because.empty() ? "" : "; ", because,
                                WhereReplicasAre(job, loss));
   return EndJob(state, job, ending, now);
 }
@@ -69,7 +69,7 @@ Decision PutBack(const ClusterState& state, const Job& job, const WorkerLoss& lo
   Decision decision;
   decision.job_id = job.id;
   const std::string reason =
-      absl::StrCat(Tale(job, loss), "; the job is waiting for workers again");
+      absl::StrCat(DescribeLoss(job, loss), "; the job is waiting for workers again");
   const std::string culprit = loss.way == Way::kLeft ? "" : job.members[loss.rank].worker.worker_id;
   decision.events.push_back(event::JobPutBack{job.id, now, reason, culprit,
                                               /*restarts=*/false,
@@ -83,8 +83,9 @@ Decision AwaitSavedModel(const ClusterState& state, const Job& job, const Worker
                          absl::Time now) {
   Decision decision;
   decision.job_id = job.id;
-  const std::string reason = absl::StrCat(
-      Tale(job, loss), "; it had the last copy of the model, which it saves for its successor");
+  const std::string reason =
+      absl::StrCat(DescribeLoss(job, loss),
+                   "; it had the last copy of the model, which it saves for its successor");
   decision.events.emplace_back(event::JobPutBack{
       job.id, now, reason, job.members[loss.rank].worker.worker_id, /*restarts=*/true});
   StopAll(state, job, reason, loss.rank, &decision);
@@ -101,7 +102,7 @@ Decision BeginAgain(const ClusterState& state, const Job& job, const WorkerLoss&
                            job.members[loss.rank].joined == absl::InfiniteFuture();
   if (would_again || job.spec.checkpoint.folder.empty()) return End(state, job, loss, why, now);
   if (MayRestart(job)) {
-    return Restart(state, job, absl::StrCat(Tale(job, loss), why.empty() ? "" : "; ", why),
+    return Restart(state, job, absl::StrCat(DescribeLoss(job, loss), why.empty() ? "" : "; ", why),
                    loss.rank, now, /*unfit=*/loss.code == absl::StatusCode::kInternal);
   }
   absl::StrAppend(
@@ -136,7 +137,7 @@ Decision ContinueWithout(const ClusterState& state, const Job& job,
   std::vector<std::string> tales;
   for (const WorkerLoss& one : losses) {
     how.leavers.push_back({one.rank, one.phase(), one.how});
-    tales.push_back(Tale(job, one));
+    tales.push_back(DescribeLoss(job, one));
   }
   how.message = ListSome(job, tales, "; ");
   if (losses.size() == 1) how.worker_id = job.members[loss.rank].worker.worker_id;

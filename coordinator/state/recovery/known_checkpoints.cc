@@ -7,7 +7,7 @@
 namespace gg {
 namespace {
 
-void Place(const JobCheckpoint& checkpoint, std::vector<JobCheckpoint>* known) {
+void InsertCheckpoint(const JobCheckpoint& checkpoint, std::vector<JobCheckpoint>* known) {
   const auto same = std::find_if(known->begin(), known->end(), [&](const JobCheckpoint& other) {
     return other.name == checkpoint.name;
   });
@@ -38,7 +38,7 @@ size_t KeptCheckpoints(const JobSpec& spec) {
 }
 
 void Learn(const JobCheckpoint& checkpoint, size_t most, std::vector<JobCheckpoint>* known) {
-  Place(checkpoint, known);
+  InsertCheckpoint(checkpoint, known);
   if (known->size() > most) known->erase(known->begin());
 }
 
@@ -59,7 +59,7 @@ std::vector<JobCheckpoint> KnownCheckpoints(const ClusterState& state, const Job
   std::vector<JobCheckpoint> known = job.checkpoints;
   const auto unfinished = state.unfinished_checkpoints.find(job.id);
   if (unfinished == state.unfinished_checkpoints.end()) return known;
-  for (const JobCheckpoint& checkpoint : unfinished->second) Place(checkpoint, &known);
+  for (const JobCheckpoint& checkpoint : unfinished->second) InsertCheckpoint(checkpoint, &known);
   const size_t most = KeptCheckpoints(job.spec);
   if (known.size() <= most) return known;
   // The newest whole one stays, however many have been begun since.

@@ -22,14 +22,14 @@
 namespace gg {
 namespace {
 
-struct Options {
+struct DoctorFlags {
   std::vector<std::string> folders;
   std::string wait = "3s", output;
   bool self_test = false;
   std::string report_file, bin_folder, part_timeout = "3m";
 };
 
-ExitCode StartSelfTest(Session& session, const Options& options) {
+ExitCode StartSelfTest(Session& session, const DoctorFlags& options) {
   const auto timeout = ParseTimeOption("--part-timeout", options.part_timeout, "3m");
   if (!timeout.ok()) return session.Fail(timeout.status());
   if (*timeout <= absl::ZeroDuration()) {
@@ -54,7 +54,7 @@ ExitCode StartSelfTest(Session& session, const Options& options) {
                             .doctor_arguments = std::move(doctor)});
 }
 
-ExitCode Examine(Session& session, const Options& options) {
+ExitCode Examine(Session& session, const DoctorFlags& options) {
   absl::Duration wait;
   if (!ParseTimeout(options.wait, &wait) || wait < absl::Milliseconds(100) ||
       wait > absl::Seconds(30)) {
@@ -90,7 +90,7 @@ ExitCode Examine(Session& session, const Options& options) {
 }  // namespace
 
 Action AddDoctor(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+  auto options = std::make_shared<DoctorFlags>();
   app.add_option("--folder", options->folders,
                  "Also check free space in this data, checkpoint or store directory (repeatable)")
       ->allow_extra_args(false)

@@ -65,11 +65,12 @@ void ShowConverted(Session& session, const DataConvertOptions& options, const Op
     session.Hint(absl::StrCat("... and ", more, " more"));
   if (result.resumed_shards > 0)
     session.Hint(absl::StrCat("Resumed after ", result.resumed_shards, " complete shards."));
-  session.Hint(absl::StrCat("Wrote ", result.train.samples, " training and ", result.test.samples,
-                            data.held_out ? " held-out" : "", " test samples in ",
-                            result.train.shards + result.test.shards, " shards (",
-                            Bytes(static_cast<double>(result.train.bytes + result.test.bytes)),
-                            "). For the job file:"));
+  session.Hint(
+      absl::StrCat("Wrote ", result.train.samples, " training and ", result.test.samples,
+                   data.held_out ? " held-out" : "", " test samples in ",
+                   result.train.shards + result.test.shards, " shards (",
+                   FormatBytes(static_cast<double>(result.train.bytes + result.test.bytes)),
+                   "). For the job file:"));
   session.Print(JsonToYaml(WithEscapedVariables({{"data", section}})));
 }
 

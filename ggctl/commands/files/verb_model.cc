@@ -23,13 +23,13 @@ namespace {
 // Beyond, it is a mistake.
 constexpr int64_t kMostBatch = int64_t{1} << 24;
 
-struct Options {
+struct ModelInspectOptions {
   ModelRequest request;
   int64_t batch = 1;
   std::string output;
 };
 
-absl::StatusOr<ModelView> View(const ModelRequest& request, int64_t batch) {
+absl::StatusOr<ModelView> InspectModel(const ModelRequest& request, int64_t batch) {
   GG_ASSIGN_OR_RETURN(ModelSource source, LoadModel(request));
   GG_ASSIGN_OR_RETURN(ModelView view, ViewModel(source.graph, batch));
   view.source = std::move(source.source);
@@ -42,7 +42,8 @@ absl::StatusOr<ModelView> View(const ModelRequest& request, int64_t batch) {
 absl::StatusOr<std::vector<ModelView>> List() {
   std::vector<ModelView> views;
   for (const model::ZooEntry& entry : model::Zoo()) {
-    GG_ASSIGN_OR_RETURN(ModelView view, View({.model = absl::StrCat("zoo:", entry.name)}, 1));
+    GG_ASSIGN_OR_RETURN(ModelView view,
+                        InspectModel({.model = absl::StrCat("zoo:", entry.name)}, 1));
     views.push_back(std::move(view));
   }
   return views;
@@ -59,7 +60,7 @@ absl::StatusOr<Shown> InspectWeights(const std::string& path) {
   return Shown{WeightsToText(path, header), WeightsToJson(path, header)};
 }
 
-absl::StatusOr<Shown> Inspect(const Options& options) {
+absl::StatusOr<Shown> Inspect(const ModelInspectOptions& options) {
   const ModelRequest& request = options.request;
   if (IsSafetensors(request.model)) {
     if (!request.input.empty() || request.classes.has_value() || options.batch != 1) {
@@ -68,7 +69,7 @@ absl::StatusOr<Shown> Inspect(const Options& options) {
     }
     return InspectWeights(request.model);
   }
-  GG_ASSIGN_OR_RETURN(const ModelView view, View(options.request, options.batch));
+  GG_ASSIGN_OR_RETURN(const ModelView view, InspectModel(options.request, options.batch));
   return Shown{ModelToText(view), ModelToJson(view)};
 }
 
@@ -83,7 +84,7 @@ void Show(Session& session, const Shown& shown, const std::string& output) {
 }  // namespace
 
 Action AddModelInspect(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+  auto options = std::make_shared<ModelInspectOptions>();
   AddModelRequest(app, &options->request,
                   "zoo:NAME (`ggctl model list` shows the names), FILE.onnx or FILE.safetensors");
   app.add_option("--batch", options->batch, "Batch size for the shapes shown")

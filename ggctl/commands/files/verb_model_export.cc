@@ -21,7 +21,7 @@
 namespace gg {
 namespace {
 
-struct Options {
+struct ModelExportOptions {
   ModelRequest request;
   std::string out, weights;
   uint64_t seed = 1;
@@ -39,7 +39,7 @@ absl::StatusOr<model::ModelFiles> Content(const std::string& path, const model::
 }
 
 // Returns what to say.
-absl::StatusOr<std::string> Export(const Options& options, Session& session) {
+absl::StatusOr<std::string> Export(const ModelExportOptions& options, Session& session) {
   GG_RETURN_IF_ERROR(CheckExportName("-o", options.out));
   GG_ASSIGN_OR_RETURN(ModelSource source, LoadModel(options.request));
   for (const std::string& note : source.notes) session.Warn(note);
@@ -59,7 +59,7 @@ absl::StatusOr<std::string> Export(const Options& options, Session& session) {
 }  // namespace
 
 Action AddModelExport(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+  auto options = std::make_shared<ModelExportOptions>();
   AddModelRequest(app, &options->request,
                   "zoo:NAME (`ggctl model list` shows the names) or FILE.onnx");
   app.add_option("-o,--out", options->out,

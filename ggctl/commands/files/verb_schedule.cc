@@ -28,7 +28,7 @@ namespace {
 constexpr int kMostWorkers = 256;
 constexpr uint64_t kMostSteps = 10000;
 
-struct Options {
+struct ScheduleExplainOptions {
   std::string schedule;
   std::optional<int> workers;
   std::optional<uint64_t> steps;
@@ -39,7 +39,7 @@ struct Options {
   std::string output;
 };
 
-absl::StatusOr<std::unique_ptr<PartnerSchedule>> Make(const Options& options) {
+absl::StatusOr<std::unique_ptr<PartnerSchedule>> Make(const ScheduleExplainOptions& options) {
   const auto wrong = [](const auto&... parts) {
     return absl::InvalidArgumentError(absl::StrCat(parts...));
   };
@@ -88,7 +88,7 @@ std::string NameMistake(const std::string& name) {
 }  // namespace
 
 Action AddScheduleExplain(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+  auto options = std::make_shared<ScheduleExplainOptions>();
   app.add_option("--schedule", options->schedule,
                  absl::StrCat("One of ", absl::StrJoin(ScheduleNames(), ", ")))
       ->required();

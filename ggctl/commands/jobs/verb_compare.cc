@@ -34,7 +34,7 @@ namespace {
 
 constexpr int64_t kMostSeeds = 1000;
 
-struct Options {
+struct CompareOptions {
   JobInput input;
   std::optional<int64_t> workers;
   std::string algorithms;
@@ -56,7 +56,7 @@ std::string NoNan(const std::string& text) {
 
 class Compare {
  public:
-  Compare(Session& session, const Options& options) : session_(session), options_(options) {}
+  Compare(Session& session, const CompareOptions& options) : session_(session), options_(options) {}
 
   ExitCode Execute() {
     ExitCode code = Prepare();
@@ -229,7 +229,7 @@ class Compare {
   }
 
   Session& session_;
-  const Options& options_;
+  const CompareOptions& options_;
   Signals signals_;
   Comparison comparison_;
   WorkerPlaces places_;
@@ -238,7 +238,7 @@ class Compare {
 }  // namespace
 
 Action AddCompare(CLI::App& app) {
-  auto options = std::make_shared<Options>();
+  auto options = std::make_shared<CompareOptions>();
   AddJobInput(app, &options->input);
   app.add_option("--algorithms", options->algorithms,
                  "Comma-separated methods to compare, each with optional settings after colons: "

@@ -78,7 +78,7 @@ std::string Describe(v1::Job job, bool wide, bool all) {
     for (const v1::Checkpoint& c : job.checkpoints()) {
       rows.push_back({c.name(), absl::StrCat(c.step()), absl::StrFormat("%.2f", c.epoch()),
                       absl::StrCat(c.replicas(), " of ", c.workers()),
-                      Bytes(static_cast<double>(c.bytes())), Rfc3339(c.time())});
+                      FormatBytes(static_cast<double>(c.bytes())), Rfc3339(c.time())});
     }
     absl::StrAppend(&out, "Checkpoints:\n", Indented(Table(rows)));
   }

@@ -102,7 +102,7 @@ std::vector<DiffLine> OutcomesOf(const std::vector<v1::Job>& jobs) {
 }
 
 // As the user may call them: by the id where two have the same name.
-std::vector<std::string> NamesOf(const std::vector<v1::Job>& jobs) {
+std::vector<std::string> JobNames(const std::vector<v1::Job>& jobs) {
   std::set<std::string> distinct;
   for (const v1::Job& job : jobs) distinct.insert(job.spec().name());
   std::vector<std::string> names;
@@ -162,7 +162,7 @@ Action AddDiff(CLI::App& app) {
       jobs.push_back(*std::move(job));
     }
     const std::vector<DiffLine> settings = SettingsOf(jobs), outcomes = OutcomesOf(jobs);
-    const std::vector<std::string> names = NamesOf(jobs);
+    const std::vector<std::string> names = JobNames(jobs);
     if (IsDocument(options->output)) {
       const Json document = {{"apiVersion", kApiVersion},
                              {"kind", "JobDifference"},

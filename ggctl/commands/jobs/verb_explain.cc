@@ -44,7 +44,7 @@ bool IsMemberOf(absl::string_view path, absl::string_view section) {
          !absl::StrContains(path, ".");
 }
 
-std::string Facts(const Field& field, absl::string_view separator) {
+std::string FieldFacts(const Field& field, absl::string_view separator) {
   std::vector<std::string> facts;
   if (!field.unit.empty()) facts.push_back(absl::StrCat("unit: ", field.unit));
   if (!field.choices.empty())
@@ -64,7 +64,7 @@ std::string Head() {
 std::string ExplainField(const Field& field) {
   std::string out = absl::StrCat(Head(), "FIELD:    ", field.path, " <", FieldTypeName(field.type),
                                  ">\n\nDESCRIPTION:\n", Wrapped(Meaning(field), 4, kTextWidth));
-  if (const std::string facts = Facts(field, "\n    "); !facts.empty())
+  if (const std::string facts = FieldFacts(field, "\n    "); !facts.empty())
     absl::StrAppend(&out, "\n    ", facts, "\n");
   return out;
 }
@@ -95,7 +95,7 @@ std::string ExplainSection(absl::string_view path, absl::string_view help, bool 
     if (!is_below(field.path)) continue;
     absl::StrAppend(&out, "    ", shown(field.path), "  <", FieldTypeName(field.type), ">\n",
                     Wrapped(Meaning(field), 8, kTextWidth));
-    if (const std::string facts = Facts(field, "; "); !facts.empty())
+    if (const std::string facts = FieldFacts(field, "; "); !facts.empty())
       absl::StrAppend(&out, Wrapped(facts, 8, kTextWidth));
   }
   return out;
@@ -195,8 +195,9 @@ std::string ExplainPath(const std::string& path, bool recursive) {
   return "";
 }
 
-nlohmann::ordered_json FieldsToJson(const std::string& path) {
-  using Json = nlohmann::ordered_json;
+using Json = nlohmann::ordered_json;
+
+Json FieldsToJson(const std::string& path) {
   const std::string full = FullPath(path);
   const auto bound = [](double v) { return std::isfinite(v) ? Json(v) : Json(nullptr); };
   std::vector<Json> items;

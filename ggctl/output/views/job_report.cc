@@ -146,7 +146,7 @@ std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
   return facts;
 }
 
-void AddCourse(const JobReport& report, const std::vector<Chart::Mark>& events, Page& page) {
+void AddCourseOfJob(const JobReport& report, const std::vector<Chart::Mark>& events, Page& page) {
   const std::vector<Chart> charts = TrainingCharts(report.job, report.history, events);
   page.Heading("Training curves");
   if (charts.empty()) {
@@ -263,7 +263,7 @@ std::string ReportToHtml(const JobReport& report) {
   page.Paragraph(Introduction(job));
   if (!job.reason().empty()) page.Paragraph(job.reason());
   page.Facts(Headline(job));
-  AddCourse(report, events, page);
+  AddCourseOfJob(report, events, page);
   AddNumbers(report, page);
   AddStragglers(report, events, page);
   AddOutcome(job, page);

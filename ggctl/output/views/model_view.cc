@@ -61,7 +61,7 @@ std::string BlocksText(const ModelView& view) {
   for (const ModelView::Layer& layer : view.layers) layers[layer.block].push_back(layer.name);
   for (const ModelView::Block& block : view.blocks) {
     rows.push_back({block.name, Number(block.parameters),
-                    Bytes(static_cast<double>(block.parameters) * kFloatBytes),
+                    FormatBytes(static_cast<double>(block.parameters) * kFloatBytes),
                     absl::StrJoin(layers[block.name], ", ")});
   }
   return absl::StrCat(Table(rows), "\n");
@@ -136,9 +136,9 @@ std::string ModelToText(const ModelView& view) {
                   "\nMultiply-adds:  ", Number(view.multiply_adds), " per sample",
                   "\nFLOPs:          ", Number(Flops(view)), " per sample forward, ",
                   Number(model::CappedProduct(Flops(view), 3)), " in training",
-                  "\nActivations:    ", Bytes(static_cast<double>(view.activation_bytes)),
+                  "\nActivations:    ", FormatBytes(static_cast<double>(view.activation_bytes)),
                   " per sample in fp32",
-                  "\nArenas:         ", Bytes(static_cast<double>(view.arena_bytes)),
+                  "\nArenas:         ", FormatBytes(static_cast<double>(view.arena_bytes)),
                   " each of parameters, gradients and momentum\n");
   for (size_t i = 0; i < view.heads.size(); ++i) {
     absl::StrAppend(&text, i == 0 ? "Heads:          " : "                ",

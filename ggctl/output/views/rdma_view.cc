@@ -17,7 +17,7 @@ using rdma::GidEntry;
 using rdma::GidText;
 using rdma::Memlock;
 
-std::string KindName(GidEntry::Kind kind) {
+std::string GidKindName(GidEntry::Kind kind) {
   switch (kind) {
     case GidEntry::Kind::kRoceV1:
       return "RoCE v1";
@@ -77,7 +77,7 @@ std::vector<std::vector<std::string>> PortRows(const rdma::Survey& survey) {
       }
       for (const GidEntry& gid : port.gids) {
         add({absl::StrCat(gid.index), GidText(gid.gid),
-             absl::StrCat(KindName(gid.kind), gid.own ? "" : ", other namespace"),
+             absl::StrCat(GidKindName(gid.kind), gid.own ? "" : ", other namespace"),
              chosen && survey.port->gid.index == gid.index ? "yes" : "no"});
       }
     }
@@ -87,10 +87,10 @@ std::vector<std::vector<std::string>> PortRows(const rdma::Survey& survey) {
 
 std::string MemoryText(const RdmaView& view) {
   const Memlock& memlock = view.survey.memlock;
-  return absl::StrCat(Bytes(static_cast<double>(view.need_bytes)), " needed; limit ",
+  return absl::StrCat(FormatBytes(static_cast<double>(view.need_bytes)), " needed; limit ",
                       memlock.limit_bytes == Memlock::kUnlimited
                           ? "none"
-                          : Bytes(static_cast<double>(memlock.limit_bytes)),
+                          : FormatBytes(static_cast<double>(memlock.limit_bytes)),
                       memlock.may_exceed ? ", which IPC_LOCK lifts" : ", no IPC_LOCK");
 }
 
@@ -99,7 +99,7 @@ Json PortToJson(const rdma::PortDescription& port) {
   for (const GidEntry& gid : port.gids) {
     gids.push_back({{"index", gid.index},
                     {"address", GidText(gid.gid)},
-                    {"kind", KindName(gid.kind)},
+                    {"kind", GidKindName(gid.kind)},
                     {"own", gid.own}});
   }
   return {{"number", port.number},       {"link", LinkName(port.link)},
@@ -182,10 +182,11 @@ std::string RdmaToText(const RdmaView& view) {
   }
   if (view.figures.has_value() && view.figures->ok()) {
     const rdma::LinkFigures& figures = **view.figures;
-    absl::StrAppend(&text, "\n",
-                    absl::StrFormat("Test of %s: %.1f us, %s/s, %s compared\n", view.test,
-                                    figures.latency_seconds * 1e6, Bytes(figures.bytes_per_second),
-                                    Bytes(static_cast<double>(figures.checked_bytes))));
+    absl::StrAppend(
+        &text, "\n",
+        absl::StrFormat("Test of %s: %.1f us, %s/s, %s compared\n", view.test,
+                        figures.latency_seconds * 1e6, FormatBytes(figures.bytes_per_second),
+                        FormatBytes(static_cast<double>(figures.checked_bytes))));
   }
   const std::vector<std::string> problems = ProblemsOf(view);
   absl::StrAppend(&text, "\n", problems.empty() ? "Workers of this machine can use RDMA.\n" : "");

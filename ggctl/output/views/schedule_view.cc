@@ -46,7 +46,7 @@ std::string After(const char* what, const std::optional<uint64_t>& steps) {
   return absl::StrCat(what, " after ", *steps, *steps == 1 ? " step" : " steps");
 }
 
-Json Number(const std::optional<uint64_t>& steps) {
+Json StepsOrNull(const std::optional<uint64_t>& steps) {
   return steps ? Json(*steps) : Json(nullptr);
 }
 
@@ -147,8 +147,8 @@ Json ScheduleToJson(const ScheduleView& view) {
           {"rotate", view.rotate},
           {"round_length", view.round_length},
           {"groups", view.groups},
-          {"steps_until_influenced", Number(view.spread.influenced)},
-          {"steps_until_met", Number(view.spread.met)},
+          {"steps_until_influenced", StepsOrNull(view.spread.influenced)},
+          {"steps_until_met", StepsOrNull(view.spread.met)},
           {"doubly_stochastic", !view.one_way.has_value()},
           {"steps", std::move(steps)}};
 }

@@ -21,18 +21,19 @@ namespace {
 using simulator::Prediction;
 using simulator::Simulation;
 
-std::string Rounded(double value) {
+std::string RoundedText(double value) {
   return value >= 100 ? Thousands(value) : absl::StrFormat("%.3g", value);
 }
 
 std::string StepTime(double seconds) {
-  return seconds >= 1 ? Rounded(seconds) + " s" : Rounded(1e3 * seconds) + " ms";
+  return seconds >= 1 ? RoundedText(seconds) + " s" : RoundedText(1e3 * seconds) + " ms";
 }
 
 std::string Choice(const Prediction& result) {
   return absl::StrCat(result.algorithm, " on ", Thousands(result.workers),
-                      result.workers == 1 ? " worker (" : " workers (", Rounded(result.speedup()),
-                      " times one worker, ", Percent(result.efficiency(), 0), " efficient)");
+                      result.workers == 1 ? " worker (" : " workers (",
+                      RoundedText(result.speedup()), " times one worker, ",
+                      Percent(result.efficiency(), 0), " efficient)");
 }
 
 std::string Recommendation(const Simulation& simulation) {
@@ -99,8 +100,8 @@ std::vector<std::vector<std::string>> ResultRows(const Simulation& simulation) {
     if (result.failure_share >= 0.001)
       notes.push_back(Percent(result.failure_share) + " in recovery");
     rows.push_back({result.algorithm, Thousands(result.workers), StepTime(result.step_seconds),
-                    Percent(result.efficiency()), Rounded(result.samples_per_second()),
-                    Bytes(result.bytes_per_step), Rounded(result.messages_per_step),
+                    Percent(result.efficiency()), RoundedText(result.samples_per_second()),
+                    FormatBytes(result.bytes_per_step), RoundedText(result.messages_per_step),
                     notes.empty() ? "-" : absl::StrJoin(notes, ", ")});
   }
   return rows;

@@ -64,7 +64,7 @@ void AppendRecord(const std::string& content, std::string* out) {
   absl::StrAppend(out, length, MaskedChecksum(length), content, MaskedChecksum(content));
 }
 
-double Seconds(absl::Time time) {
+double WallSeconds(absl::Time time) {
   return absl::ToDoubleSeconds(time - absl::UnixEpoch());
 }
 
@@ -92,7 +92,7 @@ uint32_t Crc32c(absl::string_view bytes) {
 std::string MetricsToEvents(const JobMetrics& metrics) {
   std::string out;
   WireMessage first;
-  first.AddDouble(1, Seconds(Begin(metrics)));
+  first.AddDouble(1, WallSeconds(Begin(metrics)));
   first.AddBytes(3, "brain.Event:2");
   AppendRecord(first.bytes(), &out);
   for (const JobMetrics::Point& point : metrics.points) {
@@ -105,7 +105,7 @@ std::string MetricsToEvents(const JobMetrics& metrics) {
       summary.AddBytes(1, value.bytes());
     }
     WireMessage event;
-    event.AddDouble(1, Seconds(point.time));
+    event.AddDouble(1, WallSeconds(point.time));
     event.AddVarint(2, point.step);
     event.AddBytes(5, summary.bytes());
     AppendRecord(event.bytes(), &out);

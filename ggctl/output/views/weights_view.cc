@@ -40,7 +40,7 @@ std::string WeightsToText(const std::string& path, const model::SafetensorsHeade
   std::string text = absl::StrCat("Weights:        ", Printable(path), "\n\n", Table(rows),
                                   "\nTensors:        ", header.tensors.size(), ", ",
                                   Thousands(static_cast<double>(totals.elements)), " elements, ",
-                                  Bytes(static_cast<double>(totals.bytes)), "\n");
+                                  FormatBytes(static_cast<double>(totals.bytes)), "\n");
   for (const auto& [key, value] : header.metadata) {
     absl::StrAppend(&text, "Metadata:       ", Printable(key), " = ", Printable(value), "\n");
   }

@@ -9,7 +9,7 @@
 namespace gg::onednn {
 namespace {
 
-constexpr int64_t kLanes = kSliverLanes, kBlockFloats = kLanes * kLanes;
+constexpr int64_t kPanelLanes = kSliverLanes, kBlockFloats = kPanelLanes * kPanelLanes;
 // Of a sliver. With kMostHeld lanes they fill half of a second-level cache of 1 MB.
 constexpr int64_t kMostVectors = 256, kMostTerms = 2 * kMostVectors, kMostHeld = 512;
 // Lanes that are packed together as they pass: of a matrix with long rows, whole cache lines side by side.
@@ -17,7 +17,7 @@ constexpr int64_t kPanel = 64;
 // Sums that wait for further terms, of one thread: they stay in the last cache.
 constexpr int64_t kMostSums = int64_t{1} << 19;
 // Below so many multiplications the work is done before a second thread has woken up.
-constexpr int64_t kParallelFrom = int64_t{1} << 19;
+constexpr int64_t kParallelGemmFrom = int64_t{1} << 19;
 
 // The size of the fewest equal parts of at most `most`, a multiple of `unit`.
 int64_t EvenParts(int64_t n, int64_t most, int64_t unit) {
@@ -51,12 +51,12 @@ void FindRows(const MatrixLayout& m, Range rows, int64_t* row_at) {
 // Of the strip that begins with this column.
 int64_t StripByte(const MatrixLayout& m, int64_t column) {
   const int64_t element = m.bfloat16 ? sizeof(uint16_t) : sizeof(float);
-  return column / kLanes * m.strip * element;
+  return column / kPanelLanes * m.strip * element;
 }
 
 constexpr auto kRowsOfSums = [] {
-  std::array<int64_t, kLanes> rows = {};
-  for (size_t r = 0; r < rows.size(); ++r) rows[r] = static_cast<int64_t>(r) * kLanes;
+  std::array<int64_t, kPanelLanes> rows = {};
+  for (size_t r = 0; r < rows.size(); ++r) rows[r] = static_cast<int64_t>(r) * kPanelLanes;
   return rows;
 }();
 
@@ -74,8 +74,8 @@ class Product::Share {
         relu_(relu),
         c_(static_cast<char*>(c)),
         held_slivers_(scratch),
-        panel_slivers_(held_slivers_ + p_.held_ / kLanes * p_.sliver_floats_),
-        sums_(panel_slivers_ + kPanel / kLanes * p_.sliver_floats_) {}
+        panel_slivers_(held_slivers_ + p_.held_ / kPanelLanes * p_.sliver_floats_),
+        sums_(panel_slivers_ + kPanel / kPanelLanes * p_.sliver_floats_) {}
 
   void Run(Range rows, Range columns) {
     const Range held = p_.holds_a_ ? rows : columns, passing = p_.holds_a_ ? columns : rows;
@@ -141,21 +141,21 @@ class Product::Share {
     const float* const a = a_held ? held_slivers_ : panel_slivers_;
     const float* const b = a_held ? panel_slivers_ : held_slivers_;
     const int64_t floats = SliverFloats(p_.factors_, terms.size());
-    for (int64_t r = 0; r < rows.size(); r += kLanes) {
-      for (int64_t c = 0; c < columns.size(); c += kLanes) {
+    for (int64_t r = 0; r < rows.size(); r += kPanelLanes) {
+      for (int64_t c = 0; c < columns.size(); c += kPanelLanes) {
         BlockTarget target = {sums, /*bfloat16=*/false, kRowsOfSums.data()};
         if (last) {
           target = {.data = c_ + StripByte(p_.c_, columns.begin + c),
                     .bfloat16 = p_.c_.bfloat16,
                     .row_at = result_rows_ + r,
-                    .rows = std::min(kLanes, rows.size() - r),
-                    .columns = std::min(kLanes, columns.size() - c),
+                    .rows = std::min(kPanelLanes, rows.size() - r),
+                    .columns = std::min(kPanelLanes, columns.size() - c),
                     .bias = bias_ == nullptr ? nullptr : bias_ + columns.begin + c,
                     .relu = relu_};
         }
         if (terms.begin > 0) target.sums = sums;
-        MultiplySlivers(p_.factors_, terms.size(), a + r / kLanes * floats, b + c / kLanes * floats,
-                        target, ahead);
+        MultiplySlivers(p_.factors_, terms.size(), a + r / kPanelLanes * floats,
+                        b + c / kPanelLanes * floats, target, ahead);
         if (terms.begin > 0 || !last) sums += kBlockFloats;
       }
     }
@@ -178,19 +178,21 @@ Product::Product(const Context& context, Factors factors, const ProductFactor& a
       a_{a.layout, !a.transposed},
       b_{b.layout, b.transposed},
       divides_a_(DividesRows(c, a_.terms(), context.threads)) {
-  const int64_t terms = a_.terms(), slivers = Parts(divides_a_ ? c.rows : c.columns, kLanes);
-  threads_ =
-      c.rows * c.columns * terms < kParallelFrom ? 1 : std::min<int64_t>(context.threads, slivers);
-  const int64_t own = Parts(slivers, threads_) * kLanes;
+  const int64_t terms = a_.terms(), slivers = Parts(divides_a_ ? c.rows : c.columns, kPanelLanes);
+  threads_ = c.rows * c.columns * terms < kParallelGemmFrom
+                 ? 1
+                 : std::min<int64_t>(context.threads, slivers);
+  const int64_t own = Parts(slivers, threads_) * kPanelLanes;
   const int64_t rows = divides_a_ ? own : c.rows, columns = divides_a_ ? c.columns : own;
   holds_a_ = rows < columns;
-  terms_ = EvenParts(terms, factors == Factors::kFloat32 ? kMostVectors : kMostTerms, 2 * kLanes);
-  held_ = EvenParts(std::min(rows, columns), kMostHeld, kLanes);
+  terms_ =
+      EvenParts(terms, factors == Factors::kFloat32 ? kMostVectors : kMostTerms, 2 * kPanelLanes);
+  held_ = EvenParts(std::min(rows, columns), kMostHeld, kPanelLanes);
   passing_ = RoundUp(std::max(rows, columns), kPanel);
   if (terms_ < terms) passing_ = EvenParts(passing_, kMostSums / held_, kPanel);
   sliver_floats_ = SliverFloats(factors, terms_);
   share_floats_ =
-      (held_ + kPanel) / kLanes * sliver_floats_ + (terms_ < terms ? held_ * passing_ : 0);
+      (held_ + kPanel) / kPanelLanes * sliver_floats_ + (terms_ < terms ? held_ * passing_ : 0);
   context.TakeThreadMemory();
 }
 
@@ -202,8 +204,8 @@ void Product::Run(const void* a, const void* b, const float* bias, bool relu, fl
                   void* c) const {
   const auto share = [&](int64_t t) {
     const int64_t lanes = (divides_a_ ? a_ : b_).lanes();
-    const Range slivers = Range{0, Parts(lanes, kLanes)}.Part(t, threads_);
-    const Range own = {slivers.begin * kLanes, std::min(slivers.end * kLanes, lanes)};
+    const Range slivers = Range{0, Parts(lanes, kPanelLanes)}.Part(t, threads_);
+    const Range own = {slivers.begin * kPanelLanes, std::min(slivers.end * kPanelLanes, lanes)};
     Share(*this, a, b, bias, relu, ThreadMemory(share_floats_, scratch + t * share_floats_), c)
         .Run(divides_a_ ? own : Range{0, c_.rows}, divides_a_ ? Range{0, c_.columns} : own);
   };

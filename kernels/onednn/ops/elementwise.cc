@@ -19,9 +19,6 @@
 namespace gg::onednn {
 namespace {
 
-constexpr Place kX{Place::kInput, 0}, kY{Place::kOutput, 0}, kDy{Place::kOutputGradient, 0},
-    kDx{Place::kInputGradient, 0};
-
 // A function of oneDNN whose slope, at x, is PyTorch's.
 std::optional<EltwiseShape> FunctionOf(const model::UnaryOptions& options, const Desc& x) {
   using Kind = model::UnaryOptions;

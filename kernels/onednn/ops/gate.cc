@@ -12,7 +12,7 @@ namespace gg::onednn {
 namespace {
 
 // The images' own layout, unless that is one of several samples together.
-TensorDesc ImagesOf(const TensorDesc& given) {
+TensorDesc AsImages(const TensorDesc& given) {
   if (HasView(given) && FormatOf(DescOf(given)) != Format::kSamplesInnermost) return given;
   return TensorOf(DescOf(given.shape, given.type, Format::kChannelBlocks), given.shape, given.type);
 }
@@ -91,7 +91,7 @@ std::optional<size_t> GateOf(const model::Shape& a, const model::Shape& b) {
 
 PreparedKernel PrepareGate(const Environment& env, const Request& request, size_t gate) {
   const KernelRequest& asked = request.kernel;
-  const TensorDesc images = ImagesOf(asked.inputs[1 - gate]);
+  const TensorDesc images = AsImages(asked.inputs[1 - gate]);
   auto kernel = std::make_unique<ProgramKernel>(env.context, asked, request.desc);
   KernelTraits& traits = kernel->edit_traits();
   traits.inputs.resize(2);

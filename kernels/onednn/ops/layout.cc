@@ -35,7 +35,7 @@ std::vector<size_t> ChannelsLast(size_t rank) {
 }
 
 // A scalar is a vector of one for oneDNN.
-Dims DimsOf(const model::Shape& shape) {
+Dims LayoutDims(const model::Shape& shape) {
   return shape.empty() ? Dims{1} : Dims(shape.begin(), shape.end());
 }
 
@@ -87,12 +87,12 @@ dnnl::memory::data_type TypeOf(DataType type) {
 }
 
 Desc DenseDesc(const model::Shape& shape, DataType type) {
-  const Dims dims = DimsOf(shape);
+  const Dims dims = LayoutDims(shape);
   return Desc(dims, TypeOf(type), StridesOf(dims, RowMajor(dims.size())));
 }
 
 Desc DescOf(const model::Shape& shape, DataType type, Format format) {
-  const Dims dims = DimsOf(shape);
+  const Dims dims = LayoutDims(shape);
   switch (format) {
     case Format::kChannelsLast:
       return Desc(dims, TypeOf(type), StridesOf(dims, ChannelsLast(dims.size())));

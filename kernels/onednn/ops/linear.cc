@@ -22,9 +22,6 @@
 namespace gg::onednn {
 namespace {
 
-constexpr Place kX{Place::kInput, 0}, kY{Place::kOutput, 0}, kDx{Place::kInputGradient, 0},
-    kDw{Place::kParameterGradient, 0}, kDb{Place::kParameterGradient, 1};
-
 // kPlain: weights as they lie in the arena, where their type allows. kPacked: as the product prefers. kGemm: plain weights and oneDNN's
 // older code for products, which is faster where the result is much larger than the factors (gradients of wide layers). It takes
 // working memory with each call. kBlas: OpenBLAS, in fp32. kOwn: base/product.h. kDirect:
@@ -37,9 +34,9 @@ absl::string_view ImplementationOf(Way way) {
   return way == Way::kGemm ? "gemm:" : "";
 }
 
-class Builder {
+class LinearBuilder {
  public:
-  Builder(const Environment& environment, const Request& request)
+  LinearBuilder(const Environment& environment, const Request& request)
       : env_(environment),
         engine_(environment.context.engine),
         request_(request),
@@ -290,8 +287,8 @@ class Builder {
   const DirectPasses direct_;
 };
 
-PreparedKernel PrepareExactly(const Environment& env, const Request& request) {
-  Builder builder(env, request);
+PreparedKernel PrepareLinearExactly(const Environment& env, const Request& request) {
+  LinearBuilder builder(env, request);
   GG_ASSIGN_OR_RETURN(const Ways ways,
                       FastestWays(env, KeyOf(request.kernel), request, std::size(kWays),
                                   [&](const Ways& some) { return builder.Build(some); }));
@@ -301,7 +298,8 @@ PreparedKernel PrepareExactly(const Environment& env, const Request& request) {
 }  // namespace
 
 PreparedKernel PrepareLinear(const Environment& env, const Request& request, const model::Linear&) {
-  return PrepareOrInFloat32(request, [&](const Request& r) { return PrepareExactly(env, r); });
+  return PrepareOrInFloat32(request,
+                            [&](const Request& r) { return PrepareLinearExactly(env, r); });
 }
 
 }  // namespace gg::onednn

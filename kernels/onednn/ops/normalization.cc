@@ -13,12 +13,9 @@
 namespace gg::onednn {
 namespace {
 
-using Kind = dnnl::prop_kind;
+using PropKind = dnnl::prop_kind;
 
 constexpr int64_t kBlock = 16;
-
-constexpr Place kX{Place::kInput, 0}, kY{Place::kOutput, 0}, kDy{Place::kOutputGradient, 0},
-    kDx{Place::kInputGradient, 0};
 
 void Describe(ProgramKernel& kernel, const Request& request, const Desc& desc,
               const char* implementation) {
@@ -53,7 +50,8 @@ PreparedKernel LayerNormIn(const Environment& env, const Request& request,
     arguments.push_back({DNNL_ARG_SHIFT, per_column, {Place::kParameter, 1}});
     return arguments;
   };
-  const auto inference = LayerNormForward(engine, Kind::forward_inference, desc, epsilon, flags);
+  const auto inference =
+      LayerNormForward(engine, PropKind::forward_inference, desc, epsilon, flags);
   GG_RETURN_IF_ERROR(RefuseReference("layer_norm inference", inference.impl_info_str()));
   Describe(*kernel, request, desc, inference.impl_info_str());
   KernelTraits& traits = kernel->edit_traits();
@@ -63,7 +61,7 @@ PreparedKernel LayerNormIn(const Environment& env, const Request& request,
       .Add(dnnl::layer_normalization_forward(inference), inference.scratchpad_desc(),
            with_parameters({{DNNL_ARG_SRC, desc, kX}, {DNNL_ARG_DST, desc, kY}}));
   if (request.kernel.training) {
-    const auto forward = LayerNormForward(engine, Kind::forward_training, desc, epsilon, flags);
+    const auto forward = LayerNormForward(engine, PropKind::forward_training, desc, epsilon, flags);
     const auto backward = LayerNormBackward(engine, desc, epsilon, flags, forward);
     GG_RETURN_IF_ERROR(RefuseReference("layer_norm forward", forward.impl_info_str()));
     GG_RETURN_IF_ERROR(RefuseReference("layer_norm backward", backward.impl_info_str()));
@@ -97,14 +95,14 @@ PreparedKernel LrnIn(const Environment& env, const Request& request, const model
   const LrnShape shape{desc, op.options.size, static_cast<float>(op.options.alpha),
                        static_cast<float>(op.options.beta), static_cast<float>(op.options.bias)};
   auto kernel = std::make_unique<ProgramKernel>(env.context, request.kernel, request.desc);
-  const auto inference = LrnForward(engine, Kind::forward_inference, shape);
+  const auto inference = LrnForward(engine, PropKind::forward_inference, shape);
   GG_RETURN_IF_ERROR(RefuseReference("lrn inference", inference.impl_info_str()));
   Describe(*kernel, request, desc, inference.impl_info_str());
   (request.kernel.training ? kernel->infer : kernel->forward)
       .Add(dnnl::lrn_forward(inference), inference.scratchpad_desc(),
            {{DNNL_ARG_SRC, desc, kX}, {DNNL_ARG_DST, desc, kY}});
   if (request.kernel.training) {
-    const auto forward = LrnForward(engine, Kind::forward_training, shape);
+    const auto forward = LrnForward(engine, PropKind::forward_training, shape);
     const auto backward = LrnBackward(engine, shape, forward);
     GG_RETURN_IF_ERROR(RefuseReference("lrn forward", forward.impl_info_str()));
     GG_RETURN_IF_ERROR(RefuseReference("lrn backward", backward.impl_info_str()));

@@ -26,8 +26,8 @@ bool MeanDiffers(const model::Pool& op, const model::Window& window, const PoolS
          (shape.pad_end[0] > window.pad[2] || shape.pad_end[1] > window.pad[3]);
 }
 
-PoolShape ShapeOf(const model::Pool& op, const model::Window& window, const model::Shape& x,
-                  const model::Shape& y, const Desc& x_desc, DataType type) {
+PoolShape PoolShapeOf(const model::Pool& op, const model::Window& window, const model::Shape& x,
+                      const model::Shape& y, const Desc& x_desc, DataType type) {
   // What the last window reaches over the edge.
   const auto end = [&](size_t d) {
     const int64_t last =
@@ -68,11 +68,11 @@ absl::StatusOr<PoolForwardPrimitive::primitive_desc> AddForward(Program& program
   return pd;
 }
 
-PreparedKernel PrepareIn(const Desc& x_desc, const Environment& env, const Request& request,
-                         const model::Pool& op) {
+PreparedKernel PreparePoolIn(const Desc& x_desc, const Environment& env, const Request& request,
+                             const model::Pool& op) {
   const TensorDesc& x = request.x();
   const model::Window window = WindowOf(op, x.shape);
-  const PoolShape shape = ShapeOf(op, window, x.shape, request.y(), x_desc, x.type);
+  const PoolShape shape = PoolShapeOf(op, window, x.shape, request.y(), x_desc, x.type);
   if (MeanDiffers(op, window, shape)) {
     return absl::UnavailableError("pool: oneDNN counts what lies beyond the padding");
   }
@@ -121,7 +121,7 @@ PreparedKernel PreparePool(const Environment& env, const Request& request, const
     return PrepareLanePool(env, request, op, window);
   }
   return InFirstFormat(x, false,
-                       [&](const Desc& format) { return PrepareIn(format, env, request, op); });
+                       [&](const Desc& format) { return PreparePoolIn(format, env, request, op); });
 }
 
 }  // namespace gg::onednn

@@ -38,6 +38,11 @@ struct Place {
   size_t at = 0;
 };
 
+// The first input, output and parameter of an op, and their gradients; kDb is that of the bias.
+inline constexpr Place kX{Place::kInput, 0}, kY{Place::kOutput, 0}, kW{Place::kParameter, 0},
+    kDx{Place::kInputGradient, 0}, kDy{Place::kOutputGradient, 0},
+    kDw{Place::kParameterGradient, 0}, kDb{Place::kParameterGradient, 1};
+
 // Null where the memory has nothing there.
 void* Find(const KernelMemory& memory, Place place);
 template <typename T>

@@ -9,11 +9,7 @@
 #include "kernels/onednn/ops/program.h"
 
 namespace gg::onednn {
-namespace {
-
-constexpr Place kY{Place::kOutput, 0}, kDx{Place::kInputGradient, 0};
-
-}  // namespace
+namespace {}  // namespace
 
 PreparedKernel PrepareSoftmax(const Environment& env, const Request& request,
                               const model::Softmax& op) {

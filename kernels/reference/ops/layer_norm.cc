@@ -14,7 +14,7 @@
 namespace gg::reference {
 namespace {
 
-struct Statistics {
+struct RowStatistics {
   double mean, inverse;  // 1 / deviation
 };
 
@@ -27,7 +27,7 @@ class LayerNormKernel final : public DenseKernel {
     rows_ = static_cast<int64_t>(input_floats()) / width_;
     KeepInput(0);
     if (training()) {
-      traits_.state_bytes = static_cast<size_t>(rows_) * sizeof(Statistics);
+      traits_.state_bytes = static_cast<size_t>(rows_) * sizeof(RowStatistics);
       if (options_.affine) {
         traits_.backward_scratch_bytes = 2 * static_cast<size_t>(width_) * sizeof(double);
       }
@@ -41,8 +41,8 @@ class LayerNormKernel final : public DenseKernel {
     ForRows([&](int64_t row) {
       const float* x = Input(m) + row * width_;
       float* y = Output(m) + row * width_;
-      const Statistics s = Measure(x);
-      if (pass == Pass::kForward) static_cast<Statistics*>(m.state)[row] = s;
+      const RowStatistics s = Measure(x);
+      if (pass == Pass::kForward) static_cast<RowStatistics*>(m.state)[row] = s;
       for (int64_t i = 0; i < width_; ++i) {
         const double normal = (x[i] - s.mean) * s.inverse;
         y[i] = static_cast<float>(options_.affine ? normal * m.parameters[0][i] + m.parameters[1][i]
@@ -59,7 +59,7 @@ class LayerNormKernel final : public DenseKernel {
     ForRows([&](int64_t row) {
       const float *x = Input(m) + row * width_, *dy = OutputGradient(m) + row * width_;
       float* dx = InputGradient(m) + row * width_;
-      const Statistics s = static_cast<const Statistics*>(m.state)[row];
+      const RowStatistics s = static_cast<const RowStatistics*>(m.state)[row];
       const auto g = [&](int64_t i) {
         return options_.affine ? static_cast<double>(dy[i]) * m.parameters[0][i] : dy[i];
       };
@@ -85,7 +85,7 @@ class LayerNormKernel final : public DenseKernel {
                });
   }
 
-  Statistics Measure(const float* x) const {
+  RowStatistics Measure(const float* x) const {
     const double n = static_cast<double>(width_);
     double sum = 0, squares = 0;
     for (int64_t i = 0; i < width_; ++i) sum += x[i];
@@ -100,7 +100,7 @@ class LayerNormKernel final : public DenseKernel {
     std::fill_n(dweight, 2 * width_, 0.0);
     for (int64_t row = 0; row < rows_; ++row) {
       const float *x = Input(m) + row * width_, *dy = OutputGradient(m) + row * width_;
-      const Statistics s = static_cast<const Statistics*>(m.state)[row];
+      const RowStatistics s = static_cast<const RowStatistics*>(m.state)[row];
       for (int64_t i = 0; i < width_; ++i) {
         dweight[i] += dy[i] * ((x[i] - s.mean) * s.inverse);
         dbias[i] += dy[i];

@@ -35,7 +35,7 @@ using RowLoss = double (*)(int64_t n, const float* logits, RowTarget target, con
                            double factor, float* gradient);
 
 // A fixed number of partial results: vectorises, and the order of additions is the same for every vector width.
-constexpr int64_t kLanes = 16;
+constexpr int64_t kLossLanes = 16;
 
 // NaN is passed over.
 GG_VECTOR_CLONES
@@ -62,10 +62,10 @@ float Largest(int64_t n, const float* x) {
 // Of e^(x - top), which go to `each` unless it is null.
 GG_VECTOR_CLONES
 double SumOfExponentials(int64_t n, const float* x, float top, float* each) {
-  double sums[kLanes] = {};
-  float some[kLanes];
-  for (int64_t first = 0; first < n; first += kLanes) {
-    const int64_t count = std::min(kLanes, n - first);
+  double sums[kLossLanes] = {};
+  float some[kLossLanes];
+  for (int64_t first = 0; first < n; first += kLossLanes) {
+    const int64_t count = std::min(kLossLanes, n - first);
     float* const to = each == nullptr ? some : each + first;
 #pragma omp simd
     for (int64_t i = 0; i < count; ++i) {
@@ -73,7 +73,7 @@ double SumOfExponentials(int64_t n, const float* x, float top, float* each) {
       sums[i] += to[i];
     }
   }
-  return std::accumulate(sums, sums + kLanes, 0.0);
+  return std::accumulate(sums, sums + kLossLanes, 0.0);
 }
 
 // - sum of target log softmax(logits), target = (1 - smoothing) one-hot + smoothing / n.

@@ -22,15 +22,15 @@ void AddRow(int64_t n, float a, const float* b, float* c) {
 }
 
 // Sixteen partial sums: vectorises without leaving the order of the additions to the width of the vectors.
-constexpr int64_t kLanes = 16;
+constexpr int64_t kDotLanes = 16;
 
 GG_VECTOR_CLONES
 float Dot(int64_t n, const float* a, const float* b) {
-  float lanes[kLanes] = {};
+  float lanes[kDotLanes] = {};
   int64_t i = 0;
-  for (; i + kLanes <= n; i += kLanes) {
+  for (; i + kDotLanes <= n; i += kDotLanes) {
 #pragma omp simd
-    for (int64_t lane = 0; lane < kLanes; ++lane) lanes[lane] += a[i + lane] * b[i + lane];
+    for (int64_t lane = 0; lane < kDotLanes; ++lane) lanes[lane] += a[i + lane] * b[i + lane];
   }
   for (int64_t lane = 0; i < n; ++i, ++lane) lanes[lane] += a[i] * b[i];
   float sum = 0;

@@ -17,7 +17,7 @@
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_threads.h"
 
-namespace gg {
+namespace gg::async_methods_test {
 namespace {
 
 constexpr uint64_t kSteps = 13;
@@ -409,4 +409,4 @@ TEST_P(AsyncMethods, AloneItIsPlainSgdBitForBit) {
 INSTANTIATE_TEST_SUITE_P(All, AsyncMethods, testing::ValuesIn(Cases(1)), CaseName);
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::async_methods_test

@@ -11,7 +11,7 @@
 #include "tests/support/encoding_bounds.h"
 #include "tests/support/sim_threads.h"
 
-namespace gg {
+namespace gg::encoding_collectives_test {
 namespace {
 
 constexpr uint64_t kSteps = 9;
@@ -301,4 +301,4 @@ TEST(EncodingDrift, TheMeanGradientOfInt8IsUnbiased) {
 }
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::encoding_collectives_test

@@ -14,7 +14,7 @@
 #include "worker/exchange/messaging/units.h"
 #include "worker/wire/encoding.h"
 
-namespace gg {
+namespace gg::encoding_partners_test {
 namespace {
 
 constexpr uint64_t kSteps = 9;
@@ -144,4 +144,4 @@ INSTANTIATE_TEST_SUITE_P(All, PartnerEncoding, testing::ValuesIn(Cases()), [](co
 });
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::encoding_partners_test

@@ -19,7 +19,7 @@
 #include "tests/support/sim_threads.h"
 #include "worker/exchange/algorithms/gosgd.h"
 
-namespace gg {
+namespace gg::encoding_push_test {
 namespace {
 
 constexpr uint64_t kSteps = 13;
@@ -187,4 +187,4 @@ INSTANTIATE_TEST_SUITE_P(All, PushEncoding, testing::ValuesIn(Cases()), [](const
 });
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::encoding_push_test

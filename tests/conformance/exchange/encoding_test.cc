@@ -17,7 +17,7 @@
 #include "worker/exchange/messaging/units.h"
 #include "worker/wire/float_link.h"
 
-namespace gg {
+namespace gg::encoding_test {
 namespace {
 
 constexpr uint64_t kSteps = 9;
@@ -211,4 +211,4 @@ INSTANTIATE_TEST_SUITE_P(All, GossipEncoding, testing::ValuesIn(Cases()), [](con
 });
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::encoding_test

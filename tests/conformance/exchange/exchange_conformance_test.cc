@@ -10,7 +10,7 @@
 #include "tests/support/sim_oracle.h"
 #include "tests/support/sim_threads.h"
 
-namespace gg {
+namespace gg::exchange_conformance_test {
 namespace {
 
 constexpr int kSteps = 9;
@@ -188,4 +188,4 @@ TEST_P(ExchangeConformance, FinalAverageIsTheSameBitsEverywhereAndTheTrueMean) {
 INSTANTIATE_TEST_SUITE_P(All, ExchangeConformance, testing::ValuesIn(Cases()), CaseName);
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::exchange_conformance_test

@@ -17,7 +17,7 @@
 #include "tests/support/sim_threads.h"
 #include "worker/exchange/schedule_of.h"
 
-namespace gg {
+namespace gg::methods_test {
 namespace {
 
 constexpr uint64_t kSteps = 13;
@@ -294,4 +294,4 @@ INSTANTIATE_TEST_SUITE_P(All, ExchangeMethods, testing::ValuesIn(Cases()), [](co
 });
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::methods_test

@@ -13,7 +13,7 @@
 #include "tests/support/dense_cluster.h"
 #include "tests/support/sim_threads.h"
 
-namespace gg {
+namespace gg::optimizer_state_test {
 namespace {
 
 constexpr uint64_t kSteps = 11;
@@ -248,4 +248,4 @@ TEST(StateVectors, MomentumThatIsNotThereIsLeftOutOfWhatTravels) {
 }
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::optimizer_state_test

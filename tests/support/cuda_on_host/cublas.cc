@@ -12,7 +12,7 @@
 namespace gg::cuda_on_host {
 namespace {
 
-std::optional<DataType> TypeOf(cudaDataType type) {
+std::optional<DataType> CublasTypeOf(cudaDataType type) {
   switch (type) {
     case CUDA_R_16BF:
       return DataType::kBfloat16;
@@ -30,7 +30,7 @@ struct Handle {
   cublasMath_t math = CUBLAS_DEFAULT_MATH;
 };
 
-Handle& Of(cublasHandle_t handle) {
+Handle& HandleOf(cublasHandle_t handle) {
   return *reinterpret_cast<Handle*>(handle);
 }
 
@@ -46,7 +46,7 @@ cublasStatus_t Gemm(cublasHandle_t handle, cublasOperation_t op_a, cublasOperati
                     cudaDataType b_type, int64_t ldb, long long b_step, const void* beta, void* c,
                     cudaDataType c_type, int64_t ldc, long long c_step, int64_t count,
                     cublasComputeType_t compute, cublasGemmAlgo_t) {
-  const auto ta = TypeOf(a_type), tb = TypeOf(b_type), tc = TypeOf(c_type);
+  const auto ta = CublasTypeOf(a_type), tb = CublasTypeOf(b_type), tc = CublasTypeOf(c_type);
   if (handle == nullptr) return CUBLAS_STATUS_NOT_INITIALIZED;
   if (!ta || !tb || !tc || ta != tb || (tc != ta && tc != DataType::kFloat32)) {
     return CUBLAS_STATUS_NOT_SUPPORTED;
@@ -62,9 +62,10 @@ cublasStatus_t Gemm(cublasHandle_t handle, cublasOperation_t op_a, cublasOperati
   }
   const float scale = *static_cast<const float*>(alpha), keep = *static_cast<const float*>(beta);
   // cuBLAS may cut a sum into parts, and keep those in the type of the result.
-  const bool in_parts = tc != DataType::kFloat32 &&
-                        (Of(handle).math & CUBLAS_MATH_DISALLOW_REDUCED_PRECISION_REDUCTION) == 0;
-  Enqueue(Of(handle).stream, [=, ta = *ta, tb = *tb, tc = *tc] {
+  const bool in_parts =
+      tc != DataType::kFloat32 &&
+      (HandleOf(handle).math & CUBLAS_MATH_DISALLOW_REDUCED_PRECISION_REDUCTION) == 0;
+  Enqueue(HandleOf(handle).stream, [=, ta = *ta, tb = *tb, tc = *tc] {
     for (int64_t batch = 0; batch < count; ++batch) {
       for (int64_t j = 0; j < n; ++j) {
         for (int64_t i = 0; i < m; ++i) {
@@ -95,15 +96,15 @@ cuda::CublasTable Cublas() {
     return CUBLAS_STATUS_SUCCESS;
   };
   table.cublasDestroy_v2 = [](cublasHandle_t handle) {
-    delete &Of(handle);
+    delete &HandleOf(handle);
     return CUBLAS_STATUS_SUCCESS;
   };
   table.cublasSetStream_v2 = [](cublasHandle_t handle, cudaStream_t stream) {
-    Of(handle).stream = stream;
+    HandleOf(handle).stream = stream;
     return CUBLAS_STATUS_SUCCESS;
   };
   table.cublasSetMathMode = [](cublasHandle_t handle, cublasMath_t math) {
-    Of(handle).math = math;
+    HandleOf(handle).math = math;
     return CUBLAS_STATUS_SUCCESS;
   };
   table.cublasSetWorkspace_v2 = [](cublasHandle_t, void*, size_t) { return CUBLAS_STATUS_SUCCESS; };

@@ -10,7 +10,7 @@
 namespace gg::cuda_on_host {
 namespace {
 
-std::optional<DataType> TypeOf(cudnnDataType_t type) {
+std::optional<DataType> CudnnTypeOf(cudnnDataType_t type) {
   switch (type) {
     case CUDNN_DATA_BFLOAT16:
       return DataType::kBfloat16;
@@ -25,10 +25,10 @@ std::optional<DataType> TypeOf(cudnnDataType_t type) {
 
 cudnnStatus_t SetSizes(Tensor& tensor, cudnnTensorFormat_t format, cudnnDataType_t type, int n,
                        int c, int h, int w) {
-  if (format == CUDNN_TENSOR_NCHW_VECT_C || !TypeOf(type)) return CUDNN_STATUS_NOT_SUPPORTED;
+  if (format == CUDNN_TENSOR_NCHW_VECT_C || !CudnnTypeOf(type)) return CUDNN_STATUS_NOT_SUPPORTED;
   if (n < 1 || c < 1 || h < 1 || w < 1) return CUDNN_STATUS_BAD_PARAM;
   if (1.0 * n * c * h * w > std::numeric_limits<int32_t>::max()) return CUDNN_STATUS_NOT_SUPPORTED;
-  tensor = {*TypeOf(type), {n, c, h, w}, format == CUDNN_TENSOR_NHWC};
+  tensor = {*CudnnTypeOf(type), {n, c, h, w}, format == CUDNN_TENSOR_NHWC};
   return CUDNN_STATUS_SUCCESS;
 }
 

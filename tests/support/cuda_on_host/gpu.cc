@@ -195,10 +195,10 @@ Gpu& TheGpu() {
   return gpu;
 }
 
-std::shared_ptr<Queue>& Of(cudaStream_t stream) {
+std::shared_ptr<Queue>& QueueOfStream(cudaStream_t stream) {
   return *reinterpret_cast<std::shared_ptr<Queue>*>(stream);
 }
-Place& Of(cudaEvent_t event) {
+Place& QueueOfStream(cudaEvent_t event) {
   return *reinterpret_cast<Place*>(event);
 }
 
@@ -211,7 +211,7 @@ void CheckCaller() {
 
 void Add(cudaStream_t stream, Work work) {
   CheckCaller();
-  if (stream != nullptr) return TheGpu().Enqueue(Of(stream), std::move(work));
+  if (stream != nullptr) return TheGpu().Enqueue(QueueOfStream(stream), std::move(work));
   const GpuMemory::Access access(TheGpu().memory());
   work.run();
 }
@@ -224,8 +224,8 @@ cudaError_t MakeStream(cudaStream_t* stream) {
 }
 
 cudaError_t EndStream(cudaStream_t stream) {
-  TheGpu().Remove(Of(stream));
-  delete &Of(stream);
+  TheGpu().Remove(QueueOfStream(stream));
+  delete &QueueOfStream(stream);
   return cudaSuccess;
 }
 
@@ -242,7 +242,7 @@ cudaError_t Query(cudaStream_t stream) {
   CheckCaller();
   if (const cudaError_t error = Forbid(); error != cudaSuccess) return error;
   if (stream == nullptr) return cudaSuccess;
-  return TheGpu().Reach(TheGpu().Now(Of(stream))) ? cudaSuccess : cudaErrorNotReady;
+  return TheGpu().Reach(TheGpu().Now(QueueOfStream(stream))) ? cudaSuccess : cudaErrorNotReady;
 }
 
 void FinishAll() {
@@ -263,25 +263,25 @@ cudaError_t MakeEvent(cudaEvent_t* event) {
 }
 
 cudaError_t EndEvent(cudaEvent_t event) {
-  delete &Of(event);
+  delete &QueueOfStream(event);
   return cudaSuccess;
 }
 
 cudaError_t Record(cudaEvent_t event, cudaStream_t stream) {
   if (const cudaError_t error = Forbid(); error != cudaSuccess) return error;
-  Of(event) = TheGpu().Now(Of(stream));
+  QueueOfStream(event) = TheGpu().Now(QueueOfStream(stream));
   return cudaSuccess;
 }
 
 cudaError_t WaitFor(cudaStream_t stream, cudaEvent_t event) {
   if (const cudaError_t error = Forbid(); error != cudaSuccess) return error;
-  TheGpu().Enqueue(Of(stream), {.run = nullptr, .after = Of(event)});
+  TheGpu().Enqueue(QueueOfStream(stream), {.run = nullptr, .after = QueueOfStream(event)});
   return cudaSuccess;
 }
 
 cudaError_t Query(cudaEvent_t event) {
   CheckCaller();
-  return TheGpu().Reach(Of(event)) ? cudaSuccess : cudaErrorNotReady;
+  return TheGpu().Reach(QueueOfStream(event)) ? cudaSuccess : cudaErrorNotReady;
 }
 
 cudaError_t AllocateGpuMemory(void** pointer, size_t bytes) {

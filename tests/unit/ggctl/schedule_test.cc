@@ -20,7 +20,7 @@ using ::testing::Not;
 
 const std::vector<std::string> kVerb = {"schedule", "explain"};
 
-std::string Golden(const std::vector<std::string>& arguments) {
+std::string ScheduleGolden(const std::vector<std::string>& arguments) {
   return OutputOf(Joined(kVerb, arguments));
 }
 
@@ -34,27 +34,28 @@ std::vector<std::string> As(std::vector<std::string> arguments, const char* form
 }
 
 TEST(ScheduleExplain, TheTableIsStable) {
-  ExpectGolden(GG_TESTDATA "/schedule-random.txt", Golden(kRandom));
-  ExpectGolden(GG_TESTDATA "/schedule-hierarchical.txt", Golden(kHierarchical));
+  ExpectGolden(GG_TESTDATA "/schedule-random.txt", ScheduleGolden(kRandom));
+  ExpectGolden(GG_TESTDATA "/schedule-hierarchical.txt", ScheduleGolden(kHierarchical));
   ExpectGolden(GG_TESTDATA "/schedule-ring.txt",
-               Golden({"--schedule", "ring", "--workers", "4", "--no-rotate"}));
+               ScheduleGolden({"--schedule", "ring", "--workers", "4", "--no-rotate"}));
 }
 
 TEST(ScheduleExplain, DocumentsAreStable) {
-  ExpectGolden(GG_TESTDATA "/schedule-random.json", Golden(As(kRandom, "json")));
-  ExpectGolden(GG_TESTDATA "/schedule-hierarchical.yaml", Golden(As(kHierarchical, "yaml")));
+  ExpectGolden(GG_TESTDATA "/schedule-random.json", ScheduleGolden(As(kRandom, "json")));
+  ExpectGolden(GG_TESTDATA "/schedule-hierarchical.yaml",
+               ScheduleGolden(As(kHierarchical, "yaml")));
 }
 
 TEST(ScheduleExplain, PicturesAreStable) {
-  ExpectGolden(GG_TESTDATA "/schedule-hierarchical.dot", Golden(As(kHierarchical, "dot")));
-  ExpectGolden(GG_TESTDATA "/schedule-hierarchical.svg", Golden(As(kHierarchical, "svg")));
-  ExpectGolden(GG_TESTDATA "/schedule-random.dot", Golden(As(kRandom, "dot")));
+  ExpectGolden(GG_TESTDATA "/schedule-hierarchical.dot", ScheduleGolden(As(kHierarchical, "dot")));
+  ExpectGolden(GG_TESTDATA "/schedule-hierarchical.svg", ScheduleGolden(As(kHierarchical, "svg")));
+  ExpectGolden(GG_TESTDATA "/schedule-random.dot", ScheduleGolden(As(kRandom, "dot")));
 }
 
 // Nothing is fetched, there are colours for dark pages, and a panel per step.
 TEST(ScheduleExplain, ASvgStandsAlone) {
   const std::string svg =
-      Golden({"--schedule", "exponential", "--workers", "9", "--steps", "20", "-o", "svg"});
+      ScheduleGolden({"--schedule", "exponential", "--workers", "9", "--steps", "20", "-o", "svg"});
   EXPECT_THAT(svg, HasSubstr("prefers-color-scheme: dark"));
   EXPECT_THAT(svg, HasSubstr(">step 19<"));
   EXPECT_THAT(svg, Not(HasSubstr(">step 20<")));
@@ -65,7 +66,7 @@ TEST(ScheduleExplain, ASvgStandsAlone) {
 
 TEST(ScheduleExplain, ASvgSaysWhatItLeavesOut) {
   const std::string svg =
-      Golden({"--schedule", "ring", "--workers", "4", "--steps", "100", "-o", "svg"});
+      ScheduleGolden({"--schedule", "ring", "--workers", "4", "--steps", "100", "-o", "svg"});
   EXPECT_THAT(svg, HasSubstr(">step 31<"));
   EXPECT_THAT(svg, Not(HasSubstr(">step 32<")));
   EXPECT_THAT(svg, HasSubstr(">not shown: steps 32 to 99<"));
@@ -74,24 +75,24 @@ TEST(ScheduleExplain, ASvgSaysWhatItLeavesOut) {
 // Three digits fit into a dot, and dots do not touch.
 TEST(ScheduleExplain, ASvgOfManyWorkersIsLarger) {
   const std::string svg =
-      Golden({"--schedule", "ring", "--workers", "256", "--steps", "1", "-o", "svg"});
+      ScheduleGolden({"--schedule", "ring", "--workers", "256", "--steps", "1", "-o", "svg"});
   EXPECT_THAT(svg, HasSubstr(">255</text>"));
   EXPECT_THAT(svg, HasSubstr("r=\"8.0\""));
   EXPECT_THAT(svg, HasSubstr("width=\"1686\""));
 }
 
 TEST(ScheduleExplain, OneOfAThingIsNotMany) {
-  const std::string one = Golden({"--schedule", "ring", "--workers", "1"});
+  const std::string one = ScheduleGolden({"--schedule", "ring", "--workers", "1"});
   EXPECT_THAT(one, HasSubstr("ring, 1 worker, seed 1"));
-  EXPECT_THAT(Golden({"--schedule", "ring", "--workers", "1", "-o", "svg"}),
+  EXPECT_THAT(ScheduleGolden({"--schedule", "ring", "--workers", "1", "-o", "svg"}),
               HasSubstr("ring, 1 worker<"));
-  EXPECT_THAT(Golden({"--schedule", "ring", "--workers", "2"}),
+  EXPECT_THAT(ScheduleGolden({"--schedule", "ring", "--workers", "2"}),
               HasSubstr("Round:        1 step\n"));
 }
 
 TEST(ScheduleExplain, ASingleWorkerMeetsNobody) {
   for (const char* name : {"ring", "random", "dissemination"}) {
-    EXPECT_EQ(Golden({"--schedule", name, "--workers", "1"}),
+    EXPECT_EQ(ScheduleGolden({"--schedule", name, "--workers", "1"}),
               std::string("Schedule:     ") + name +
                   ", 1 worker, seed 1\nA single worker has no partners: it trains without an "
                   "exchange.\n");
@@ -103,29 +104,31 @@ TEST(ScheduleExplain, AMeanThatIsNotKeptIsSaid) {
   const std::vector<std::string> graph = {"--schedule", "graph", "--graph-file", path,
                                           "--no-rotate"};
   std::ofstream(path) << "workers 3\n0-1\n2>0\n0>2\n1-2\n";
-  EXPECT_THAT(Golden(graph), HasSubstr("Mean:         not kept, worker 0 receives and sends "
-                                       "nothing in step 1; only sgp corrects for this\n"));
-  EXPECT_EQ(nlohmann::json::parse(Golden(As(graph, "json")))["doubly_stochastic"], false);
+  EXPECT_THAT(ScheduleGolden(graph),
+              HasSubstr("Mean:         not kept, worker 0 receives and sends "
+                        "nothing in step 1; only sgp corrects for this\n"));
+  EXPECT_EQ(nlohmann::json::parse(ScheduleGolden(As(graph, "json")))["doubly_stochastic"], false);
   std::ofstream(path) << "workers 3\n0-1\n0>2 2>1 1>0\n";
-  EXPECT_THAT(Golden(graph), HasSubstr("Mean:         kept, every mixing matrix is doubly"));
-  EXPECT_EQ(nlohmann::json::parse(Golden(As(graph, "json")))["doubly_stochastic"], true);
+  EXPECT_THAT(ScheduleGolden(graph),
+              HasSubstr("Mean:         kept, every mixing matrix is doubly"));
+  EXPECT_EQ(nlohmann::json::parse(ScheduleGolden(As(graph, "json")))["doubly_stochastic"], true);
 }
 
 TEST(ScheduleExplain, DefaultsToOneRoundAndKnowsEverySchedule) {
   for (const char* name : {"dissemination", "hypercube", "ring", "exponential", "random"}) {
     const auto json =
-        nlohmann::json::parse(Golden({"--schedule", name, "--workers", "8", "-o", "json"}));
+        nlohmann::json::parse(ScheduleGolden({"--schedule", name, "--workers", "8", "-o", "json"}));
     EXPECT_EQ(json["steps"].size(), json["round_length"]) << name;
     EXPECT_EQ(json["workers"], 8);
     EXPECT_GE(json["steps_until_influenced"], 3) << name;
   }
   const auto alone =
-      nlohmann::json::parse(Golden({"--schedule", "ring", "--workers", "1", "-o", "json"}));
+      nlohmann::json::parse(ScheduleGolden({"--schedule", "ring", "--workers", "1", "-o", "json"}));
   EXPECT_EQ(alone["steps_until_influenced"], 0);
 }
 
 TEST(ScheduleExplain, WhatNeverMeetsIsSaid) {
-  const std::string text = Golden({"--schedule", "ring", "--workers", "5", "--no-rotate"});
+  const std::string text = ScheduleGolden({"--schedule", "ring", "--workers", "5", "--no-rotate"});
   EXPECT_THAT(text, HasSubstr("Influenced:   every worker by every other after 4 steps\n"));
   EXPECT_THAT(text, HasSubstr("Met directly: not every pair within 20000 steps\n"));
 }
@@ -133,7 +136,8 @@ TEST(ScheduleExplain, WhatNeverMeetsIsSaid) {
 TEST(ScheduleExplain, ATableCanBecomeAGraphFile) {
   const std::string path = ::testing::TempDir() + "/ggctl-schedule-test.txt";
   std::ofstream(path) << "workers 4\n0>3 1>0 2>1 3>2\n0-2 1-3\n";
-  const std::string text = Golden({"--schedule", "graph", "--graph-file", path, "--no-rotate"});
+  const std::string text =
+      ScheduleGolden({"--schedule", "graph", "--graph-file", path, "--no-rotate"});
   EXPECT_THAT(text, HasSubstr("0     0      0>3 1>0 2>1 3>2\n1     0      0-2 1-3\n"));
 }
 

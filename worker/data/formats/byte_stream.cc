@@ -17,7 +17,7 @@ namespace {
 constexpr size_t kChunk = 256 << 10;
 // Deflate's best: a 258-byte match in 2 bits, rounded up.
 constexpr uint64_t kMostInflation = 1032;
-constexpr absl::string_view kRemedy = "replace the file with an intact copy";
+constexpr absl::string_view kCorruptFileRemedy = "replace the file with an intact copy";
 
 // Reads up to out.size() bytes at `*at` and advances it; 0 at the end of the file.
 absl::StatusOr<size_t> ReadStored(const DataFile& file, uint64_t* at, absl::Span<uint8_t> out) {
@@ -122,7 +122,7 @@ absl::Status ByteStream::Damage(uint64_t offset, absl::string_view what, absl::s
                                 absl::string_view found) const {
   return absl::DataLossError(
       absl::StrCat(name_, ": byte ", offset, packed() ? " of the unpacked content: " : ": ", what,
-                   ": expected ", expected, ", found ", found, "; ", kRemedy));
+                   ": expected ", expected, ", found ", found, "; ", kCorruptFileRemedy));
 }
 
 absl::Status ByteStream::Read(absl::Span<uint8_t> out, absl::string_view what) {
@@ -185,7 +185,7 @@ absl::StatusOr<std::unique_ptr<ByteStream>> ByteStream::OverFile(
     const std::shared_ptr<const DataFile>& file) {
   if (file->size() == 0) {
     return absl::DataLossError(
-        absl::StrCat(file->name(), ": byte 0: the file is empty; ", kRemedy));
+        absl::StrCat(file->name(), ": byte 0: the file is empty; ", kCorruptFileRemedy));
   }
   std::array<uint8_t, 2> magic{};
   uint64_t at = 0;

@@ -38,7 +38,7 @@ constexpr size_t kHashDigits = 16;
 
 using SharedFile = std::shared_ptr<const DataFile>;
 
-void PauseFor(absl::Duration time) {
+void Sleep(absl::Duration time) {
   Monitor monitor;
   const MutexLock lock(&monitor.mu);
   RealClock().Await(
@@ -95,7 +95,7 @@ absl::StatusOr<SharedFile> LockKey(const OpenOptions& options, const std::string
           directory, "/lock: another process has held this lock for ",
           absl::FormatDuration(kMaxLockWait), "; end it, or use another cache directory"));
     }
-    PauseFor(kLockPollInterval);
+    Sleep(kLockPollInterval);
   }
 }
 
@@ -208,7 +208,7 @@ std::string FileVersion(const struct stat& info) {
 void AwaitStableVersion(const struct stat& info) {
   const absl::Duration tick = info.st_ctim.tv_nsec == 0 ? absl::Seconds(2) : absl::Milliseconds(20);
   const absl::Duration age = absl::Now() - absl::TimeFromTimespec(info.st_ctim);
-  if (age > -tick && age < tick) PauseFor(tick - age);
+  if (age > -tick && age < tick) Sleep(tick - age);
 }
 
 std::string CanonicalPath(const std::string& path) {

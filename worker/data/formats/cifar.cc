@@ -22,7 +22,7 @@ constexpr SampleShape kShape{.channels = 3, .height = 32, .width = 32};
 constexpr int64_t kCoarseClasses = 20;
 
 // One name a line. The files are optional, so one that does not fit is ignored.
-std::vector<std::string> ReadClassNames(const std::string& path, int64_t classes) {
+std::vector<std::string> ReadCifarClassNames(const std::string& path, int64_t classes) {
   constexpr uint64_t kMaxNamesBytes = 64 << 10;
   const auto file = DataFile::Open(path);
   if (!file.ok() || (*file)->size() > kMaxNamesBytes) return {};
@@ -44,7 +44,7 @@ absl::StatusOr<std::shared_ptr<const Dataset>> OpenCifarSplit(const CifarLayout&
   auto set = std::make_shared<PixelFiles>();
   set->shape = kShape;
   set->classes = layout.classes;
-  set->class_names = ReadClassNames(names_path, layout.classes);
+  set->class_names = ReadCifarClassNames(names_path, layout.classes);
   set->first_byte = static_cast<uint64_t>(layout.label_bytes);
   set->stride = set->first_byte + kShape.bytes();
   for (const std::string& path : paths) {

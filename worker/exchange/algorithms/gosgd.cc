@@ -11,13 +11,14 @@
 namespace gg {
 namespace {
 
-constexpr int kPool = 8;  // models in each direction
+constexpr int kModelsInFlight = 8;  // models in each direction
 constexpr uint64_t kModel = 16;
 
 }  // namespace
 
 GoSgd::GoSgd(ExchangeContext context, size_t floats, WireFormat format)
-    : PushMethod(std::move(context), floats, kPool, format), weight_(1.0 / context_.size) {}
+    : PushMethod(std::move(context), floats, kModelsInFlight, format),
+      weight_(1.0 / context_.size) {}
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> GoSgd::Create(ExchangeContext context) {
   GG_ASSIGN_OR_RETURN(const WireFormat format, ParseEncoding(context.spec, context.seed));

@@ -218,8 +218,8 @@ absl::StatusOr<Flat> PartnerExchange::Collect(int unit, const UnitExchange& exch
 bool PartnerExchange::Acceptable(int unit, const UnitExchange& exchange, uint64_t age) {
   const Rank partner = exchange.partners.recv_from;
   const auto norm = [&] { return inflight_->ReceivedNorm(unit); };
-  const Verdict verdict = guard_.Check(partner, norm, own_norms_[unit], age);
-  if (verdict == Verdict::kTake) return true;
+  const ReceiptVerdict verdict = guard_.Check(partner, norm, own_norms_[unit], age);
+  if (verdict == ReceiptVerdict::kTake) return true;
   watch_.Refused(partner, exchange.step, unit, verdict, guard_, stats_);
   return false;
 }

@@ -150,8 +150,8 @@ absl::StatusOr<bool> PushMethod::Acceptable(const Inbox::Arrival& arrival, Const
 
 bool PushMethod::PassesGuard(Rank from, absl::FunctionRef<double()> norm, double own_norm,
                              uint64_t age) {
-  const Verdict verdict = guard_.Check(from, norm, own_norm, age);
-  if (verdict == Verdict::kTake) return true;
+  const ReceiptVerdict verdict = guard_.Check(from, norm, own_norm, age);
+  if (verdict == ReceiptVerdict::kTake) return true;
   watch_.Refused(from, step_, 0, verdict, guard_, stats_);
   return false;
 }

@@ -28,16 +28,16 @@ SkipReason ReasonOf(const absl::Status& status) {
   }
 }
 
-SkipReason ReasonOf(Verdict verdict) {
+SkipReason ReasonOf(ReceiptVerdict verdict) {
   switch (verdict) {
-    case Verdict::kNonFinite:
+    case ReceiptVerdict::kNonFinite:
       return SkipReason::kNonFinite;
-    case Verdict::kNorm:
+    case ReceiptVerdict::kNorm:
       return SkipReason::kNorm;
-    case Verdict::kStale:
+    case ReceiptVerdict::kStale:
       return SkipReason::kStale;
-    case Verdict::kTake:
-    case Verdict::kQuarantine:
+    case ReceiptVerdict::kTake:
+    case ReceiptVerdict::kQuarantine:
       break;
   }
   return SkipReason::kQuarantine;
@@ -156,14 +156,14 @@ void PartnerWatch::MissedPassed(Rank partner, uint64_t step, int unit, ExchangeS
                     ", which has moved on to a later one: its message was lost or skipped"));
 }
 
-void PartnerWatch::Refused(Rank partner, uint64_t step, int unit, Verdict verdict,
+void PartnerWatch::Refused(Rank partner, uint64_t step, int unit, ReceiptVerdict verdict,
                            const ReceiptGuard& guard, ExchangeStats& stats) {
   const SkipReason reason = ReasonOf(verdict);
   Skip(reason, stats);
   // Whatever it sends, it is there.
   health_.Alive(partner);
-  if (verdict == Verdict::kQuarantine) return;  // told when it began
-  if (verdict == Verdict::kNonFinite) {
+  if (verdict == ReceiptVerdict::kQuarantine) return;  // told when it began
+  if (verdict == ReceiptVerdict::kNonFinite) {
     context_.metrics->Add(CounterId::kNonFinite, 1, "exchange");
   }
   if (guard.begun()) told_.erase({step, partner});

@@ -68,8 +68,8 @@ class PartnerWatch {
   void Missed(Rank partner, uint64_t step, int unit, const absl::Status& status,
               ExchangeStats& stats);
   // The guard's last Check, of this unit, said `verdict`, which is no kTake.
-  void Refused(Rank partner, uint64_t step, int unit, Verdict verdict, const ReceiptGuard& guard,
-               ExchangeStats& stats);
+  void Refused(Rank partner, uint64_t step, int unit, ReceiptVerdict verdict,
+               const ReceiptGuard& guard, ExchangeStats& stats);
   // As Missed, because the partner stands aside.
   void MissedAside(Rank partner, uint64_t step, int unit, ExchangeStats& stats);
   // As Missed, because the partner has passed that round: its message is lost, or was never sent.

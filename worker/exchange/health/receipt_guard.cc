@@ -13,40 +13,40 @@ ReceiptGuard::ReceiptGuard(const ExchangeContext& context)
   ShowQuarantined();
 }
 
-Verdict ReceiptGuard::Check(Rank peer, absl::FunctionRef<double()> norm, double own_norm,
-                            uint64_t age) {
+ReceiptVerdict ReceiptGuard::Check(Rank peer, absl::FunctionRef<double()> norm, double own_norm,
+                                   uint64_t age) {
   Peer& p = peers_[peer];
   begun_ = false;
   if (p.pause > 0) {
     why_ = "it is in quarantine";
     if (--p.pause == 0) ShowQuarantined();
-    return Verdict::kQuarantine;
+    return ReceiptVerdict::kQuarantine;
   }
-  const Verdict verdict = Judge(norm, own_norm, age);
-  if (verdict == Verdict::kTake) Taken(p);
-  if (verdict == Verdict::kNonFinite || verdict == Verdict::kNorm) Refused(p);
+  const ReceiptVerdict verdict = Judge(norm, own_norm, age);
+  if (verdict == ReceiptVerdict::kTake) Taken(p);
+  if (verdict == ReceiptVerdict::kNonFinite || verdict == ReceiptVerdict::kNorm) Refused(p);
   return verdict;
 }
 
-Verdict ReceiptGuard::Judge(absl::FunctionRef<double()> norm_of_message, double own_norm,
-                            uint64_t age) {
+ReceiptVerdict ReceiptGuard::Judge(absl::FunctionRef<double()> norm_of_message, double own_norm,
+                                   uint64_t age) {
   const ExchangeSpec& spec = context_.spec;
   if (spec.staleness_bound > 0 && age > static_cast<uint64_t>(spec.staleness_bound)) {
     why_ = absl::StrCat("it is ", age, " steps old, at most ", spec.staleness_bound,
                         " are allowed (spec.exchange.staleness_bound)");
-    return Verdict::kStale;
+    return ReceiptVerdict::kStale;
   }
   const double norm = norm_of_message();
   if (!std::isfinite(norm)) {
     why_ = "it holds NaN or infinite values, so that worker has probably diverged";
-    return Verdict::kNonFinite;
+    return ReceiptVerdict::kNonFinite;
   }
   if (spec.norm_limit > 0 && own_norm > 0 && norm > spec.norm_limit * own_norm) {
     why_ = absl::StrCat("its norm is ", norm, " where our own is ", own_norm, ", more than ",
                         spec.norm_limit, " times as much (spec.exchange.norm_limit)");
-    return Verdict::kNorm;
+    return ReceiptVerdict::kNorm;
   }
-  return Verdict::kTake;
+  return ReceiptVerdict::kTake;
 }
 
 void ReceiptGuard::Refused(Peer& peer) {

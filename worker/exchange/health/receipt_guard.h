@@ -22,7 +22,7 @@
 
 namespace gg {
 
-enum class Verdict { kTake, kNonFinite, kNorm, kStale, kQuarantine };
+enum class ReceiptVerdict { kTake, kNonFinite, kNorm, kStale, kQuarantine };
 
 class ReceiptGuard {
  public:
@@ -35,7 +35,7 @@ class ReceiptGuard {
 
   // Whether a message of `peer` may be used. `norm` is that of the message, asked for where it matters. `own_norm` is the norm of the same parts of our own, of some
   // steps ago if need be; 0 where there is nothing to compare with (gradients). `age`: our step minus the sender's.
-  Verdict Check(Rank peer, absl::FunctionRef<double()> norm, double own_norm, uint64_t age);
+  ReceiptVerdict Check(Rank peer, absl::FunctionRef<double()> norm, double own_norm, uint64_t age);
 
   // Of the last Check, when it refused: half a sentence about the message, and what it means for its sender.
   const std::string& why() const { return why_; }
@@ -50,7 +50,7 @@ class ReceiptGuard {
     int quarantines = 0;  // since it last behaved for some time
     uint64_t pause = 0;   // exchanges left
   };
-  Verdict Judge(absl::FunctionRef<double()> norm_of_message, double own_norm, uint64_t age);
+  ReceiptVerdict Judge(absl::FunctionRef<double()> norm_of_message, double own_norm, uint64_t age);
   void Refused(Peer& peer);
   void Taken(Peer& peer);
   void ShowQuarantined();

@@ -10,9 +10,6 @@
 namespace gg::onednn {
 namespace {
 
-constexpr Place kX{Place::kInput, 0}, kY{Place::kOutput, 0}, kW{Place::kParameter, 0},
-    kDx{Place::kInputGradient, 0}, kDw{Place::kParameterGradient, 0};
-
 Factors FactorsOf(bool bfloat16) {
   return bfloat16 ? Factors::kBfloat16 : Factors::kFloat32;
 }

@@ -13,7 +13,7 @@ namespace gg::onednn {
 namespace {
 
 // Counts up when the ways of an op, or their order, change: choices are numbers of ways.
-constexpr int kWays = 8;
+constexpr int kAlgorithmsVersion = 8;
 
 std::string ProcessorName() {
   std::ifstream info("/proc/cpuinfo");
@@ -36,7 +36,7 @@ std::string ChoiceIdentity(int threads) {
   const std::string identity =
       absl::StrCat(ProcessorName(), ", isa ", static_cast<int>(dnnl::get_effective_cpu_isa()),
                    ", oneDNN ", version->major, ".", version->minor, ".", version->patch, ", ways ",
-                   kWays, ", threads ", threads);
+                   kAlgorithmsVersion, ", threads ", threads);
   return absl::StrReplaceAll(identity, {{"\t", " "}, {"\n", " "}});
 }
 

@@ -13,7 +13,7 @@
 #include "tests/unit/coordinator/service/fake_worker.h"
 #include "tests/unit/coordinator/service/server_fixture.h"
 
-namespace gg {
+namespace gg::secured_server_test {
 namespace {
 
 namespace v1 = gossipgrad::v1;
@@ -321,4 +321,4 @@ TEST_F(SecuredServer, FilesThatAreBeingWrittenLeaveTheOldCertificateInUse) {
 }
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::secured_server_test

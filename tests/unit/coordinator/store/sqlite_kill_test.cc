@@ -19,7 +19,7 @@
 namespace gg {
 namespace {
 
-event::JobSubmitted Submitted(const std::string& id) {
+event::JobSubmitted SubmittedJob(const std::string& id) {
   event::JobSubmitted e;
   e.job_id = id;
   e.spec.name = std::string(50, 'n');
@@ -34,8 +34,8 @@ event::JobSubmitted Submitted(const std::string& id) {
   absl::StatusOr<std::unique_ptr<JobStore>> store = OpenSqliteStore(options);
   if (!store.ok()) _exit(2);
   while (true) {
-    const std::vector<Event> pair = {Submitted(absl::StrCat("a", next)),
-                                     Submitted(absl::StrCat("b", next))};
+    const std::vector<Event> pair = {SubmittedJob(absl::StrCat("a", next)),
+                                     SubmittedJob(absl::StrCat("b", next))};
     if (!(*store)->Append(pair).ok()) _exit(3);
     const char byte = 1;
     if (write(ack, &byte, 1) != 1) _exit(4);

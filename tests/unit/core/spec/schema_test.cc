@@ -85,13 +85,13 @@ TEST(Schema, MembersAreListedInTheOrderOfTheFile) {
                           "lost", "min_left", "stragglers", "straggler_factor", "partition"));
 }
 
-TEST(Range, OpenEndsExcludeTheBound) {
-  const Range range{0, 1, false, true};
+TEST(FieldRange, OpenEndsExcludeTheBound) {
+  const FieldRange range{0, 1, false, true};
   EXPECT_TRUE(range.Contains(0));
   EXPECT_FALSE(range.Contains(1));
   EXPECT_FALSE(range.Contains(std::numeric_limits<double>::quiet_NaN()));
   EXPECT_EQ(range.ToString(), "0 <= value < 1");
-  EXPECT_EQ(Range().ToString(), "");
+  EXPECT_EQ(FieldRange().ToString(), "");
 }
 
 struct BadScalar {
@@ -188,12 +188,12 @@ TEST(Schema, EveryNameIsFoundInAnotherSpelling) {
   EXPECT_EQ(CanonicalPath("Optimizer.rateFactors.Head.Std"), "optimizer.rate_factors.Head.Std");
 }
 
-TEST(Range, CountsWholeNumbersExactly) {
-  const Range& range = FindField("spec.train.max_steps")->range;
+TEST(FieldRange, CountsWholeNumbersExactly) {
+  const FieldRange& range = FindField("spec.train.max_steps")->range;
   EXPECT_TRUE(range.ContainsWhole(9007199254740992));
   EXPECT_FALSE(range.ContainsWhole(9007199254740993));
   EXPECT_FALSE(range.ContainsWhole(-1));
-  EXPECT_TRUE(Range().ContainsWhole(std::numeric_limits<int64_t>::min()));
+  EXPECT_TRUE(FieldRange().ContainsWhole(std::numeric_limits<int64_t>::min()));
 }
 
 TEST(ParseScalar, KeepsAllBitsOfTheSeed) {

@@ -26,7 +26,7 @@ compute: {step_time: 1 s}
 network: {bandwidth: 4 MB/s, latency: 0, goodput: 100%}
 )";
 
-ClusterFile Parse(const std::string& text, const Sets& sets = {}) {
+ClusterFile ParseCluster(const std::string& text, const Sets& sets = {}) {
   JobFileInput input;
   input.name = "c.yaml";
   input.text = text;
@@ -35,7 +35,7 @@ ClusterFile Parse(const std::string& text, const Sets& sets = {}) {
 }
 
 std::string Errors(const std::string& text, const Sets& sets = {}) {
-  const ClusterFile file = Parse(text, sets);
+  const ClusterFile file = ParseCluster(text, sets);
   std::string all;
   for (const Problem& problem : file.errors) all += FormatProblem(problem, file.text, false);
   return all;
@@ -43,7 +43,7 @@ std::string Errors(const std::string& text, const Sets& sets = {}) {
 
 Cluster Plain(const Sets& sets = {}) {
   EXPECT_EQ(Errors(kPlain, sets), "");
-  return Parse(kPlain, sets).cluster;
+  return ParseCluster(kPlain, sets).cluster;
 }
 
 Prediction On(const std::string& algorithm, int workers, const Sets& sets = {}, uint64_t seed = 1) {
@@ -191,7 +191,7 @@ TEST(Simulator, GossipCostsTheSameAtAnySizeAndARingDoesNot) {
 }
 
 TEST(Simulator, TrafficOfLeNetIsThatOfRealJobs) {
-  const Cluster cluster = Parse(R"({model: {name: lenet}, compute: {flops: 10G},
+  const Cluster cluster = ParseCluster(R"({model: {name: lenet}, compute: {flops: 10G},
                                     network: {bandwidth: 1Gbps, latency: 0}})")
                               .cluster;
   // docs/benchmarks/convergence.md
@@ -204,7 +204,7 @@ TEST(Simulator, TrafficOfLeNetIsThatOfRealJobs) {
 }
 
 TEST(Simulator, HybridSendsWhatItsFormulaSays) {
-  Cluster cluster = Parse(R"({model: {name: cd-dnn, batch_size: 64}, compute: {flops: 1T},
+  Cluster cluster = ParseCluster(R"({model: {name: cd-dnn, batch_size: 64}, compute: {flops: 1T},
                                     network: {bandwidth: 1Gbps, latency: 0}})")
                         .cluster;
   HybridModel dense = {.layers = {}, .parameters = cluster.model.parameters};

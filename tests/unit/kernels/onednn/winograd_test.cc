@@ -31,7 +31,7 @@ constexpr WinogradTable kPlainLoops = MakeWinogradTable();
 constexpr float kNan = std::numeric_limits<float>::quiet_NaN();
 
 using onednn_test::TypedValues;
-using Floats = std::vector<float>;
+using WinogradFloats = std::vector<float>;
 using Doubles = std::vector<double>;
 
 struct Case {
@@ -56,7 +56,7 @@ Tensors ZerosFor(const Case& c) {
 }
 
 // Of x, w, b and the gradient of y: their gradients, and y.
-Tensors ByDefinition(const Case& c, const Tensors& given) {
+Tensors ConvolutionByDefinition(const Case& c, const Tensors& given) {
   const auto& [batch, x, y, taps, stride, top, left, bfloat16, tile] = c.shape;
   Tensors result = ZerosFor(c);
   for (int64_t out = 0; out < std::ssize(given.y); ++out) {
@@ -80,15 +80,15 @@ Tensors ByDefinition(const Case& c, const Tensors& given) {
   return result;
 }
 
-Floats Rounded(const Doubles& values) {
-  return Floats(values.begin(), values.end());
+WinogradFloats Rounded(const Doubles& values) {
+  return WinogradFloats(values.begin(), values.end());
 }
 
-Floats InLayout(const Doubles& dense, const WinogradShape::Images& images, int64_t width) {
+WinogradFloats InLayout(const Doubles& dense, const WinogradShape::Images& images, int64_t width) {
   const int64_t block = images.channels_last ? images.channels : width;
   const int64_t blocks = (images.channels + block - 1) / block,
                 pixels = images.height * images.width;
-  Floats laid(std::ssize(dense) / images.channels * blocks * block);
+  WinogradFloats laid(std::ssize(dense) / images.channels * blocks * block);
   for (int64_t i = 0; i < std::ssize(dense); ++i) {
     const int64_t n = i / pixels / images.channels, c = i / pixels % images.channels;
     laid[((n * blocks + c / block) * pixels + i % pixels) * block + c % block] =
@@ -98,7 +98,7 @@ Floats InLayout(const Doubles& dense, const WinogradShape::Images& images, int64
 }
 
 // The largest difference, as a share of the largest value.
-float ErrorOf(const Floats& got, const Floats& want) {
+float ErrorOf(const WinogradFloats& got, const WinogradFloats& want) {
   float worst = 0, most = 0;
   for (size_t i = 0; i < want.size(); ++i) {
     if (std::isnan(got[i])) return kNan;
@@ -109,8 +109,8 @@ float ErrorOf(const Floats& got, const Floats& want) {
 }
 
 // It and the threads' own memory are full of NaN.
-Floats SpoiledScratch(const Context& context, size_t bytes) {
-  Floats scratch(bytes / sizeof(float), kNan);
+WinogradFloats SpoiledScratch(const Context& context, size_t bytes) {
+  WinogradFloats scratch(bytes / sizeof(float), kNan);
   context.ForEach(context.threads, [&](int64_t) {
     const int64_t floats = std::min<int64_t>(std::ssize(scratch), 1 << 20);
     std::fill_n(ThreadMemory(floats, nullptr), floats, kNan);
@@ -145,7 +145,7 @@ class WinogradTest : public testing::TestWithParam<Case> {
                                     ", division ", static_cast<int>(division), ", products ",
                                     static_cast<int>(products)));
           const Winograd winograd(context, *loops, shape_, division, products);
-          Floats scratch = SpoiledScratch(context, winograd.scratch_bytes());
+          WinogradFloats scratch = SpoiledScratch(context, winograd.scratch_bytes());
           fn(winograd, loops->width, scratch);
         }
       }
@@ -154,14 +154,15 @@ class WinogradTest : public testing::TestWithParam<Case> {
 
   // Of an input that begins with NaN. Returns the output.
   template <typename AnyWinograd>
-  Floats ExpectRelu(const AnyWinograd& winograd, TypedValues x, int64_t width, Floats& scratch) {
-    const Floats w = Rounded(given_.w);
+  WinogradFloats ExpectRelu(const AnyWinograd& winograd, TypedValues x, int64_t width,
+                            WinogradFloats& scratch) {
+    const WinogradFloats w = Rounded(given_.w);
     const auto forward = [&](bool relu) {
       TypedValues y(shape_.bfloat16, InLayout(given_.y, shape_.y, width));
       winograd.Forward(x.data(), w.data(), nullptr, relu, scratch.data(), y.data());
       return y.Values();
     };
-    const Floats plain = forward(false), cut = forward(true);
+    const WinogradFloats plain = forward(false), cut = forward(true);
     EXPECT_TRUE(std::any_of(cut.begin(), cut.end(), [](float v) { return std::isnan(v); }));
     EXPECT_FALSE(std::isnan(cut.back()));
     EXPECT_TRUE(std::equal(plain.begin(), plain.end(), cut.begin(), [](float z, float y) {
@@ -181,18 +182,18 @@ class WinogradTest : public testing::TestWithParam<Case> {
 };
 
 TEST_P(WinogradTest, AllPassesAreThoseOfTheDefinitionWhateverTheMemoryHeld) {
-  const Tensors want = ByDefinition(GetParam(), given_);
+  const Tensors want = ConvolutionByDefinition(GetParam(), given_);
   for (const int threads : {1, 3}) {
-    ForAllLoops(threads, [&](const Winograd& winograd, int64_t width, Floats& scratch) {
+    ForAllLoops(threads, [&](const Winograd& winograd, int64_t width, WinogradFloats& scratch) {
       TypedValues x(shape_.bfloat16, InLayout(given_.x, shape_.x, width)),
           dy(shape_.bfloat16, InLayout(given_.y, shape_.y, width));
-      const Floats w = Rounded(given_.w), b = Rounded(given_.b);
-      TypedValues y(shape_.bfloat16, Floats(dy.Values().size(), kNan)),
-          dx(shape_.bfloat16, Floats(x.Values().size(), kNan));
-      Floats dw(w.size(), kNan), db(b.size(), kNan);
-      winograd.Forward(x.data(), w.data(), b.data(), /*relu=*/false, Floats(scratch).data(),
+      const WinogradFloats w = Rounded(given_.w), b = Rounded(given_.b);
+      TypedValues y(shape_.bfloat16, WinogradFloats(dy.Values().size(), kNan)),
+          dx(shape_.bfloat16, WinogradFloats(x.Values().size(), kNan));
+      WinogradFloats dw(w.size(), kNan), db(b.size(), kNan);
+      winograd.Forward(x.data(), w.data(), b.data(), /*relu=*/false, WinogradFloats(scratch).data(),
                        y.data());
-      winograd.BackwardData(dy.data(), w.data(), Floats(scratch).data(), dx.data());
+      winograd.BackwardData(dy.data(), w.data(), WinogradFloats(scratch).data(), dx.data());
       winograd.BackwardParameters(x.data(), dy.data(), scratch.data(), dw.data(), db.data());
       EXPECT_LE(ErrorOf(y.Values(), InLayout(want.y, shape_.y, width)), bound_ + rounding_);
       EXPECT_LE(ErrorOf(dx.Values(), InLayout(want.x, shape_.x, width)), bound_ + 2 * rounding_);
@@ -204,7 +205,7 @@ TEST_P(WinogradTest, AllPassesAreThoseOfTheDefinitionWhateverTheMemoryHeld) {
 
 TEST_P(WinogradTest, ReluCutsWhatIsNegativeAndLetsNanPass) {
   given_.x[0] = kNan;
-  ForAllLoops(1, [&](const Winograd& winograd, int64_t width, Floats& scratch) {
+  ForAllLoops(1, [&](const Winograd& winograd, int64_t width, WinogradFloats& scratch) {
     ExpectRelu(winograd, {shape_.bfloat16, InLayout(given_.x, shape_.x, width)}, width, scratch);
   });
 }
@@ -252,31 +253,32 @@ class NarrowWinogradTest : public WinogradTest {
 };
 
 TEST_P(NarrowWinogradTest, BothPassesAreThoseOfTheDefinitionWhateverTheMemoryHeld) {
-  const Tensors want = ByDefinition(GetParam(), given_);
+  const Tensors want = ConvolutionByDefinition(GetParam(), given_);
   // The rounding of a sum in fp32 grows with the root of its terms, one for each tile.
   const auto tiles = static_cast<float>(shape_.batch * shape_.y.height * shape_.y.width) / 16;
   const float of_sums = bound_ * std::max(1.0f, std::sqrt(tiles / 1000));
   for (const int threads : {1, 3}) {
-    ForNarrowLoops(threads, [&](const NarrowWinograd& winograd, int64_t width, Floats scratch) {
-      TypedValues x = Input(), dy(shape_.bfloat16, InLayout(given_.y, shape_.y, width));
-      TypedValues y(shape_.bfloat16, Floats(dy.Values().size(), kNan));
-      const Floats w = Rounded(given_.w), b = Rounded(given_.b);
-      Floats dw(w.size(), kNan), db(b.size(), kNan);
-      winograd.Forward(x.data(), w.data(), b.data(), /*relu=*/false, Floats(scratch).data(),
-                       y.data());
-      winograd.BackwardParameters(x.data(), dy.data(), scratch.data(), dw.data(), db.data());
-      EXPECT_LE(ErrorOf(y.Values(), InLayout(want.y, shape_.y, width)), bound_ + rounding_);
-      EXPECT_LE(ErrorOf(dw, Rounded(want.w)), of_sums);
-      EXPECT_LE(ErrorOf(db, Rounded(want.b)), bound_);
-    });
+    ForNarrowLoops(
+        threads, [&](const NarrowWinograd& winograd, int64_t width, WinogradFloats scratch) {
+          TypedValues x = Input(), dy(shape_.bfloat16, InLayout(given_.y, shape_.y, width));
+          TypedValues y(shape_.bfloat16, WinogradFloats(dy.Values().size(), kNan));
+          const WinogradFloats w = Rounded(given_.w), b = Rounded(given_.b);
+          WinogradFloats dw(w.size(), kNan), db(b.size(), kNan);
+          winograd.Forward(x.data(), w.data(), b.data(), /*relu=*/false,
+                           WinogradFloats(scratch).data(), y.data());
+          winograd.BackwardParameters(x.data(), dy.data(), scratch.data(), dw.data(), db.data());
+          EXPECT_LE(ErrorOf(y.Values(), InLayout(want.y, shape_.y, width)), bound_ + rounding_);
+          EXPECT_LE(ErrorOf(dw, Rounded(want.w)), of_sums);
+          EXPECT_LE(ErrorOf(db, Rounded(want.b)), bound_);
+        });
   }
 }
 
 // The other images have shared their vectors with the first.
 TEST_P(NarrowWinogradTest, ReluCutsWhatIsNegativeAndNanStaysInItsImage) {
   given_.x[0] = kNan;
-  ForNarrowLoops(1, [&](const NarrowWinograd& winograd, int64_t width, Floats scratch) {
-    const Floats cut = ExpectRelu(winograd, Input(), width, scratch);
+  ForNarrowLoops(1, [&](const NarrowWinograd& winograd, int64_t width, WinogradFloats scratch) {
+    const WinogradFloats cut = ExpectRelu(winograd, Input(), width, scratch);
     const auto second = cut.begin() + std::ssize(cut) / shape_.batch;
     EXPECT_TRUE(std::none_of(second, cut.end(), [](float v) { return std::isnan(v); }));
   });

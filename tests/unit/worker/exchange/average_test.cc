@@ -101,7 +101,7 @@ TEST(RingAverage, EverySurvivorNamesTheWorkerThatIsMissing) {
   }
 }
 
-SimScenario Scenario(int size) {
+SimScenario AverageScenario(int size) {
   SimScenario scenario;
   scenario.size = size;
   scenario.spec.bucket_bytes = 400;
@@ -111,7 +111,7 @@ SimScenario Scenario(int size) {
 }
 
 TEST(FinalAverage, AFailureLeavesTheReplicasOwnWeights) {
-  SimScenario scenario = Scenario(3);
+  SimScenario scenario = AverageScenario(3);
   scenario.average = false;
   SimCluster cluster(scenario);
   ASSERT_TRUE(cluster.Run().ok());
@@ -132,7 +132,7 @@ TEST(FinalAverage, AFailureLeavesTheReplicasOwnWeights) {
 }
 
 TEST(FinalAverage, AReplicaThatHasDivergedSpoilsNobody) {
-  SimScenario scenario = Scenario(3);
+  SimScenario scenario = AverageScenario(3);
   scenario.average = false;
   SimCluster cluster(scenario);
   ASSERT_TRUE(cluster.Run().ok());
@@ -153,7 +153,7 @@ TEST(FinalAverage, AReplicaThatHasDivergedSpoilsNobody) {
 }
 
 TEST(FinalAverage, CanBeAskedForTwice) {
-  SimCluster cluster(Scenario(3));
+  SimCluster cluster(AverageScenario(3));
   ASSERT_TRUE(cluster.Run().ok());
   std::vector<double> distances(3, -1);
   std::vector<std::function<void()>> bodies;
@@ -170,7 +170,7 @@ TEST(FinalAverage, CanBeAskedForTwice) {
 TEST(PeriodicAverage, MakesTheReplicasEqualEveryNSteps) {
   for (const char* algorithm : {"gossip-grad", "none"}) {
     for (const char* overlap : {"none", "layerwise", "step"}) {
-      SimScenario scenario = Scenario(3);
+      SimScenario scenario = AverageScenario(3);
       scenario.spec.algorithm = algorithm;
       scenario.spec.payload = "gradients";
       scenario.spec.overlap = overlap;
@@ -189,7 +189,7 @@ TEST(PeriodicAverage, MakesTheReplicasEqualEveryNSteps) {
 }
 
 TEST(PeriodicAverage, GoesOnWithoutAWorkerThatIsMissing) {
-  SimScenario scenario = Scenario(3);
+  SimScenario scenario = AverageScenario(3);
   scenario.spec.algorithm = "none";
   scenario.spec.average_every = 4;
   scenario.average = false;

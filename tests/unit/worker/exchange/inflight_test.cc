@@ -9,7 +9,7 @@
 #include "tests/support/holding_group.h"
 #include "worker/exchange/messaging/round_notes.h"
 
-namespace gg {
+namespace gg::inflight_test {
 namespace {
 
 Tag NoteTag(uint64_t number) {
@@ -151,4 +151,4 @@ TEST(RoundNotes, AfterABrokenConnectionThePeerIsListenedToAtEachStep) {
 }
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::inflight_test

@@ -21,8 +21,8 @@ class ReceiptGuardTest : public testing::Test {
     context_.size = 4;
     context_.metrics = &sink_;
   }
-  Verdict Check(ReceiptGuard& guard, const std::vector<float>& values, double own = 0,
-                uint64_t age = 0, Rank peer = 1) {
+  ReceiptVerdict Check(ReceiptGuard& guard, const std::vector<float>& values, double own = 0,
+                       uint64_t age = 0, Rank peer = 1) {
     const ConstFlat part = values;
     return guard.Check(
         peer,
@@ -64,32 +64,32 @@ TEST(NormOf, FiniteValuesHaveAFiniteNormAndOthersHaveNot) {
 
 TEST_F(ReceiptGuardTest, WhatIsNotFiniteIsRefused) {
   ReceiptGuard guard(context_);
-  EXPECT_EQ(Check(guard, good_), Verdict::kTake);
-  EXPECT_EQ(Check(guard, bad_), Verdict::kNonFinite);
-  EXPECT_EQ(Check(guard, {kInf, 1}), Verdict::kNonFinite);
-  EXPECT_EQ(Check(guard, good_), Verdict::kTake);
+  EXPECT_EQ(Check(guard, good_), ReceiptVerdict::kTake);
+  EXPECT_EQ(Check(guard, bad_), ReceiptVerdict::kNonFinite);
+  EXPECT_EQ(Check(guard, {kInf, 1}), ReceiptVerdict::kNonFinite);
+  EXPECT_EQ(Check(guard, good_), ReceiptVerdict::kTake);
 }
 
 TEST_F(ReceiptGuardTest, ANormOutOfProportionIsRefused) {
   context_.spec.norm_limit = 10;
   ReceiptGuard guard(context_);
-  EXPECT_EQ(Check(guard, good_, 0.5), Verdict::kTake) << "exactly ten times";
-  EXPECT_EQ(Check(guard, good_, 0.49), Verdict::kNorm);
+  EXPECT_EQ(Check(guard, good_, 0.5), ReceiptVerdict::kTake) << "exactly ten times";
+  EXPECT_EQ(Check(guard, good_, 0.49), ReceiptVerdict::kNorm);
   EXPECT_NE(guard.why().find("norm_limit"), std::string::npos) << guard.why();
-  EXPECT_EQ(Check(guard, good_, 0), Verdict::kTake) << "nothing to compare with";
-  EXPECT_EQ(Check(guard, good_, double{kNan}), Verdict::kTake) << "we are the sick one";
+  EXPECT_EQ(Check(guard, good_, 0), ReceiptVerdict::kTake) << "nothing to compare with";
+  EXPECT_EQ(Check(guard, good_, double{kNan}), ReceiptVerdict::kTake) << "we are the sick one";
   context_.spec.norm_limit = 0;
-  EXPECT_EQ(Check(guard, good_, 1e-9), Verdict::kTake) << "no limit";
+  EXPECT_EQ(Check(guard, good_, 1e-9), ReceiptVerdict::kTake) << "no limit";
 }
 
 TEST_F(ReceiptGuardTest, WhatIsTooOldIsRefusedButNobodysSickness) {
   context_.spec.staleness_bound = 2;
   ReceiptGuard guard(context_);
-  EXPECT_EQ(Check(guard, good_, 0, 2), Verdict::kTake);
-  for (int i = 0; i < 20; ++i) EXPECT_EQ(Check(guard, good_, 0, 3), Verdict::kStale);
+  EXPECT_EQ(Check(guard, good_, 0, 2), ReceiptVerdict::kTake);
+  for (int i = 0; i < 20; ++i) EXPECT_EQ(Check(guard, good_, 0, 3), ReceiptVerdict::kStale);
   EXPECT_FALSE(guard.quarantined(1));
   context_.spec.staleness_bound = 0;
-  EXPECT_EQ(Check(guard, good_, 0, 1000), Verdict::kTake);
+  EXPECT_EQ(Check(guard, good_, 0, 1000), ReceiptVerdict::kTake);
 }
 
 TEST_F(ReceiptGuardTest, QuarantineBeginsAfterSoManyInARowAndDoubles) {
@@ -102,7 +102,7 @@ TEST_F(ReceiptGuardTest, QuarantineBeginsAfterSoManyInARowAndDoubles) {
   Check(guard, bad_);
   Check(guard, bad_);
   EXPECT_FALSE(guard.quarantined(1)) << "not in a row";
-  EXPECT_EQ(Check(guard, bad_), Verdict::kNonFinite);
+  EXPECT_EQ(Check(guard, bad_), ReceiptVerdict::kNonFinite);
   EXPECT_TRUE(guard.begun());
   EXPECT_EQ(gauge(), 1);
   uint64_t pause = ReceiptGuard::kFirstPause;
@@ -110,12 +110,12 @@ TEST_F(ReceiptGuardTest, QuarantineBeginsAfterSoManyInARowAndDoubles) {
     EXPECT_NE(guard.why().find(std::to_string(pause) + " exchanges"), std::string::npos);
     for (uint64_t i = 0; i < pause; ++i) {
       EXPECT_TRUE(guard.quarantined(1));
-      ASSERT_EQ(Check(guard, good_), Verdict::kQuarantine) << i << " of " << pause;
+      ASSERT_EQ(Check(guard, good_), ReceiptVerdict::kQuarantine) << i << " of " << pause;
       EXPECT_FALSE(guard.begun());
     }
     EXPECT_EQ(gauge(), 0);
     // One chance, and it is wasted.
-    ASSERT_EQ(Check(guard, bad_), Verdict::kNonFinite);
+    ASSERT_EQ(Check(guard, bad_), ReceiptVerdict::kNonFinite);
     EXPECT_TRUE(guard.begun());
     if (again < ReceiptGuard::kDoublings) pause *= 2;
   }
@@ -127,9 +127,9 @@ TEST_F(ReceiptGuardTest, WhoBehavesForSomeTimeIsTreatedAsAtFirst) {
   Check(guard, bad_);
   Check(guard, bad_);
   for (uint64_t i = 0; i < ReceiptGuard::kFirstPause; ++i) Check(guard, good_);
-  EXPECT_EQ(Check(guard, good_), Verdict::kTake);
-  EXPECT_EQ(Check(guard, good_), Verdict::kTake);
-  EXPECT_EQ(Check(guard, bad_), Verdict::kNonFinite);
+  EXPECT_EQ(Check(guard, good_), ReceiptVerdict::kTake);
+  EXPECT_EQ(Check(guard, good_), ReceiptVerdict::kTake);
+  EXPECT_EQ(Check(guard, bad_), ReceiptVerdict::kNonFinite);
   EXPECT_FALSE(guard.quarantined(1));
 }
 
@@ -139,10 +139,10 @@ TEST_F(ReceiptGuardTest, EachPeerAnswersForItselfAndZeroMeansNever) {
   Check(guard, bad_, 0, 0, 1);
   Check(guard, bad_, 0, 0, 3);
   EXPECT_EQ(gauge(), 2);
-  EXPECT_EQ(Check(guard, good_, 0, 0, 2), Verdict::kTake);
+  EXPECT_EQ(Check(guard, good_, 0, 0, 2), ReceiptVerdict::kTake);
   context_.spec.quarantine_after = 0;
   ReceiptGuard lenient(context_);
-  for (int i = 0; i < 100; ++i) EXPECT_EQ(Check(lenient, bad_), Verdict::kNonFinite);
+  for (int i = 0; i < 100; ++i) EXPECT_EQ(Check(lenient, bad_), ReceiptVerdict::kNonFinite);
 }
 
 }  // namespace

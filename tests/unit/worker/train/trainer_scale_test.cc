@@ -14,7 +14,7 @@
 #include "tests/unit/worker/train/trainer_jobs.h"
 #include "worker/engine/updater.h"
 
-namespace gg {
+namespace gg::trainer_scale_test {
 namespace {
 
 // In these calls of Unscale, counted from 0, the gradient has an infinite value in its last element.
@@ -211,4 +211,4 @@ TEST(TrainerScale, AGradientThatNoScaleHelpsEndsTheJob) {
 }
 
 }  // namespace
-}  // namespace gg
+}  // namespace gg::trainer_scale_test

@@ -17,7 +17,7 @@ namespace {
 
 constexpr Tag kTag{Channel::kExchange, 3, 1};
 
-std::vector<float> Values(size_t count) {
+std::vector<float> LinkValues(size_t count) {
   Rng rng(1, "values");
   std::vector<float> values(count);
   for (float& v : values) v = rng.Normal();
@@ -52,7 +52,7 @@ class FloatLinkTest : public testing::TestWithParam<const char*> {
 };
 
 TEST_P(FloatLinkTest, WhatTheSenderKeepsIsWhatTheReceiverGets) {
-  const std::vector<float> values = Values(150);
+  const std::vector<float> values = LinkValues(150);
   std::vector<float> sent = values, received(150, -1.0f);
   std::optional<absl::Status> send_status, recv_status;
   Run([&] {
@@ -67,7 +67,7 @@ TEST_P(FloatLinkTest, WhatTheSenderKeepsIsWhatTheReceiverGets) {
 }
 
 TEST_P(FloatLinkTest, SendsTheSameAsSendRoundedAndLeavesTheValues) {
-  const std::vector<float> values = Values(150);
+  const std::vector<float> values = LinkValues(150);
   std::vector<float> rounded = values, received(150);
   links_[0]->Round(kTag, absl::MakeSpan(rounded), FloatLink::Draw::kOwn);
   Run([&] {
@@ -75,11 +75,11 @@ TEST_P(FloatLinkTest, SendsTheSameAsSendRoundedAndLeavesTheValues) {
     links_[0]->Send(1, kTag, values, [](absl::Status) {});
   });
   EXPECT_EQ(received, rounded);
-  EXPECT_EQ(Values(150), values);
+  EXPECT_EQ(LinkValues(150), values);
 }
 
 TEST_P(FloatLinkTest, TheBytesAreThoseOfTheEncoding) {
-  std::vector<float> values = Values(150), received(150);
+  std::vector<float> values = LinkValues(150), received(150);
   Tag told{};
   Run([&] {
     std::vector<uint8_t> bytes(links_[0]->WireBytes(150));
@@ -128,7 +128,7 @@ TEST(FloatLinkDraw, CommonDrawsAreEqualAndOwnOnesAreNot) {
   const WireFormat format = *ParseWireFormat("int8", 1, 5);
   const auto first = FloatLink::Create(*a, format), second = FloatLink::Create(*b, format);
   const auto rounded = [](FloatLink& link, Tag tag, FloatLink::Draw draw) {
-    std::vector<float> values = Values(1000);
+    std::vector<float> values = LinkValues(1000);
     link.Round(tag, absl::MakeSpan(values), draw);
     return values;
   };

@@ -14,8 +14,8 @@ namespace {
 using ::testing::AllOf;
 using ::testing::HasSubstr;
 
-void ExpectDamage(const absl::StatusOr<MemoryDataset>& set, const std::string& file,
-                  const std::string& where, const std::string& what) {
+void ExpectCorruptIdx(const absl::StatusOr<MemoryDataset>& set, const std::string& file,
+                      const std::string& where, const std::string& what) {
   ASSERT_FALSE(set.ok());
   EXPECT_EQ(set.status().code(), absl::StatusCode::kDataLoss) << set.status();
   EXPECT_THAT(std::string(set.status().message()),
@@ -74,28 +74,28 @@ TEST(Idx, FourDimensionsNeedChannelsAtOneEnd) {
 TEST(Idx, WrongMagicNumberIsNamedWithWhatItIs) {
   FileBytes images = IdxImages(3);
   images[0] = 'P';
-  ExpectDamage(ParsedIdx(images, IdxLabels(3)), "the-images", "byte 0", "not an IDX file");
+  ExpectCorruptIdx(ParsedIdx(images, IdxLabels(3)), "the-images", "byte 0", "not an IDX file");
   images = IdxImages(3);
   images[2] = 0x0d;
-  ExpectDamage(ParsedIdx(images, IdxLabels(3)), "the-images", "byte 0",
-               "expected 0x00000803, found 0x00000d03 (elements are not unsigned bytes)");
+  ExpectCorruptIdx(ParsedIdx(images, IdxLabels(3)), "the-images", "byte 0",
+                   "expected 0x00000803, found 0x00000d03 (elements are not unsigned bytes)");
 }
 
 TEST(Idx, WrongNumberOfDimensions) {
   FileBytes images = IdxImages(3);
   images[3] = 5;
-  ExpectDamage(ParsedIdx(images, IdxLabels(3)), "the-images", "byte 0",
-               "wrong number of dimensions");
+  ExpectCorruptIdx(ParsedIdx(images, IdxLabels(3)), "the-images", "byte 0",
+                   "wrong number of dimensions");
 }
 
 TEST(Idx, InterchangedFilesAreRecognised) {
-  ExpectDamage(ParsedIdx(IdxLabels(3), IdxImages(3)), "the-images", "magic number", "swapped");
-  ExpectDamage(ParsedIdx(IdxImages(3), IdxImages(3)), "the-labels", "magic number", "swapped");
+  ExpectCorruptIdx(ParsedIdx(IdxLabels(3), IdxImages(3)), "the-images", "magic number", "swapped");
+  ExpectCorruptIdx(ParsedIdx(IdxImages(3), IdxImages(3)), "the-labels", "magic number", "swapped");
 }
 
 TEST(Idx, DifferentNumbersOfImagesAndLabelsNameBothFiles) {
-  ExpectDamage(ParsedIdx(IdxImages(64), IdxLabels(63)), "the-labels",
-               "expected 64, the number of images in the-images", "found 63");
+  ExpectCorruptIdx(ParsedIdx(IdxImages(64), IdxLabels(63)), "the-labels",
+                   "expected 64, the number of images in the-images", "found 63");
 }
 
 TEST(Idx, TruncationAtEveryOffsetOfAPlainFileIsAnError) {
@@ -124,36 +124,37 @@ TEST(Idx, TruncationAtEveryOffsetOfAGzipFileIsAnError) {
 TEST(Idx, TrailingBytesAreAnError) {
   FileBytes images = IdxImages(3);
   images.push_back(0);
-  ExpectDamage(ParsedIdx(images, IdxLabels(3)), "the-images",
-               "byte 76: bytes after the last sample", "1 more bytes");
-  ExpectDamage(ParsedIdx(Gzip(images), IdxLabels(3)), "the-images", "byte 76", "more content");
+  ExpectCorruptIdx(ParsedIdx(images, IdxLabels(3)), "the-images",
+                   "byte 76: bytes after the last sample", "1 more bytes");
+  ExpectCorruptIdx(ParsedIdx(Gzip(images), IdxLabels(3)), "the-images", "byte 76", "more content");
   FileBytes labels = IdxLabels(3);
   labels.push_back(0);
-  ExpectDamage(ParsedIdx(IdxImages(3), labels), "the-labels", "byte 11", "end of the file");
+  ExpectCorruptIdx(ParsedIdx(IdxImages(3), labels), "the-labels", "byte 11", "end of the file");
 }
 
 TEST(Idx, BytesAfterTheGzipDataAreAnError) {
   FileBytes packed = Gzip(IdxImages(3));
   packed.insert(packed.end(), {'t', 'a', 'i', 'l'});
-  ExpectDamage(ParsedIdx(packed, IdxLabels(3)), "the-images", "gzip data near stored byte",
-               "incorrect header check");
+  ExpectCorruptIdx(ParsedIdx(packed, IdxLabels(3)), "the-images", "gzip data near stored byte",
+                   "incorrect header check");
 }
 
 TEST(Idx, DamagedGzipChecksumIsAnError) {
   FileBytes packed = Gzip(IdxImages(3));
   packed[packed.size() - 8] ^= 0x40;
-  ExpectDamage(ParsedIdx(packed, IdxLabels(3)), "the-images", "gzip data", "incorrect data check");
+  ExpectCorruptIdx(ParsedIdx(packed, IdxLabels(3)), "the-images", "gzip data",
+                   "incorrect data check");
   packed[packed.size() - 8] ^= 0x40;
   packed[packed.size() - 1] ^= 0x40;
-  ExpectDamage(ParsedIdx(packed, IdxLabels(3)), "the-images", "gzip data",
-               "incorrect length check");
+  ExpectCorruptIdx(ParsedIdx(packed, IdxLabels(3)), "the-images", "gzip data",
+                   "incorrect length check");
 }
 
 TEST(Idx, LabelOutOfRangeNamesSampleOffsetAndRemedy) {
   FileBytes labels = IdxLabels(5);
   labels[8 + 3] = 200;
-  ExpectDamage(ParsedIdx(IdxImages(5), labels), "the-labels", "byte 11: label of sample 3",
-               "expected 0 .. 9, found 200 (data.classes is 10: raise it");
+  ExpectCorruptIdx(ParsedIdx(IdxImages(5), labels), "the-labels", "byte 11: label of sample 3",
+                   "expected 0 .. 9, found 200 (data.classes is 10: raise it");
   EXPECT_TRUE(ParsedIdx(IdxImages(5), labels, 201).ok());
   EXPECT_FALSE(ParsedIdx(IdxImages(5), labels, 200).ok());
 }
@@ -162,34 +163,36 @@ TEST(Idx, AbsurdCountsAreRefusedBeforeMemoryIsAllocated) {
   for (const uint32_t count : {0xffffffffu, 0x80000000u, 4000000000u}) {
     FileBytes images = IdxHeader(0x803, {count, 0xffffffff, 0xffffffff});
     images.resize(4096);
-    ExpectDamage(ParsedIdx(images, IdxLabels(3)), "the-images", "byte 4", "room for at most 4080");
-    ExpectDamage(ParsedIdx(Gzip(images), IdxLabels(3)), "the-images", "byte 4", "room for at most");
+    ExpectCorruptIdx(ParsedIdx(images, IdxLabels(3)), "the-images", "byte 4",
+                     "room for at most 4080");
+    ExpectCorruptIdx(ParsedIdx(Gzip(images), IdxLabels(3)), "the-images", "byte 4",
+                     "room for at most");
     FileBytes labels = IdxHeader(0x801, {count});
     labels.resize(100);
-    ExpectDamage(ParsedIdx(IdxImages(3), labels), "the-labels", "byte 4", absl::StrCat(count));
+    ExpectCorruptIdx(ParsedIdx(IdxImages(3), labels), "the-labels", "byte 4", absl::StrCat(count));
   }
 }
 
 TEST(Idx, ClaimBeyondWhatGzipCanHoldIsRefusedBeforeUnpacking) {
   // A little gzip file whose header claims a terabyte.
   const FileBytes bomb = Gzip(IdxHeader(0x803, {1 << 20, 1 << 10, 1 << 10}));
-  ExpectDamage(ParsedIdx(bomb, IdxLabels(3)), "the-images", "byte 4", "room for at most");
+  ExpectCorruptIdx(ParsedIdx(bomb, IdxLabels(3)), "the-images", "byte 4", "room for at most");
 }
 
 TEST(Idx, ContentBeyondTheClaimedSizeIsNotUnpacked) {
   FileBytes images = IdxImages(3);
   images.resize(50 << 20);  // zeros: some 50 KiB when packed
-  ExpectDamage(ParsedIdx(Gzip(images), IdxLabels(3)), "the-images", "byte 76", "more content");
+  ExpectCorruptIdx(ParsedIdx(Gzip(images), IdxLabels(3)), "the-images", "byte 76", "more content");
 }
 
 TEST(Idx, NoSamplesAndEmptyImagesAreErrors) {
-  ExpectDamage(ParsedIdx(IdxImages(0), IdxLabels(0)), "the-images", "byte 4", "at least 1");
-  ExpectDamage(ParsedIdx(IdxHeader(0x803, {3, 0, 4}), IdxLabels(3)), "the-images", "byte 8",
-               "at least 1 each");
+  ExpectCorruptIdx(ParsedIdx(IdxImages(0), IdxLabels(0)), "the-images", "byte 4", "at least 1");
+  ExpectCorruptIdx(ParsedIdx(IdxHeader(0x803, {3, 0, 4}), IdxLabels(3)), "the-images", "byte 8",
+                   "at least 1 each");
 }
 
 TEST(Idx, EmptyFileIsAnError) {
-  ExpectDamage(ParsedIdx({}, IdxLabels(3)), "the-images", "byte 0", "the file is empty");
+  ExpectCorruptIdx(ParsedIdx({}, IdxLabels(3)), "the-images", "byte 0", "the file is empty");
 }
 
 // A flipped bit of a plain file's pixel or label can look sound: then exactly that one value

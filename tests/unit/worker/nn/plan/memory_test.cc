@@ -9,7 +9,7 @@ namespace {
 
 using testing::Pair;
 
-constexpr ProgramMaker::Options kTrained = {.parameters = true, .keeps_input = true};
+constexpr ProgramMaker::Options kTrainedOptions = {.parameters = true, .keeps_input = true};
 
 class MemoryTest : public testing::Test {
  protected:
@@ -37,7 +37,7 @@ class MemoryTest : public testing::Test {
 // Times: 0 input, 1 fc1, 2 relu, 3 fc2, 4 loss, 5 fc2 back, 6 relu back, 7 fc1 back.
 TEST_F(MemoryTest, ActivationsLiveUntilTheirLastReaderForwardOrBackward) {
   ProgramMaker m;
-  const auto fc1 = m.Add("fc1", {m.input()}, kTrained);
+  const auto fc1 = m.Add("fc1", {m.input()}, kTrainedOptions);
   const auto relu = m.Add("relu", {fc1}, {.keeps_output = true});
   const auto fc2 = m.Add("fc2", {relu}, {.parameters = true});
   m.AddLoss(fc2);
@@ -87,10 +87,10 @@ TEST_F(MemoryTest, AtInferencePackedParametersKeepFromSliceToSlice) {
 
 TEST_F(MemoryTest, AChainInPlaceHasOnePlaceBothWays) {
   ProgramMaker m;
-  const auto fc1 = m.Add("fc1", {m.input()}, kTrained);
+  const auto fc1 = m.Add("fc1", {m.input()}, kTrainedOptions);
   const auto relu = m.Add("relu", {fc1}, {.keeps_output = false, .in_place = true});
   const auto drop = m.Add("drop", {relu}, {.in_place = true});
-  const auto fc2 = m.Add("fc2", {drop}, kTrained);
+  const auto fc2 = m.Add("fc2", {drop}, kTrainedOptions);
   m.AddLoss(fc2);
   Plan(m);
   EXPECT_TRUE(SamePlace(plan_.tensors[fc1], plan_.tensors[relu]));
@@ -168,7 +168,7 @@ TEST_F(MemoryTest, NotInPlaceWhereSizesDiffer) {
 // What is added to another gradient cannot lie where the output's gradient does: the sum would.
 TEST_F(MemoryTest, AddendsHaveMemoryForAMomentAndAreNotInPlace) {
   ProgramMaker m;
-  const auto fc1 = m.Add("fc1", {m.input()}, kTrained);
+  const auto fc1 = m.Add("fc1", {m.input()}, kTrainedOptions);
   const auto left = m.Add("left", {fc1}, {.in_place = true});
   const auto right = m.Add("right", {fc1}, {.in_place = true});
   m.AddLoss(m.Add("add", {left, right}, {}));
@@ -186,7 +186,7 @@ TEST_F(MemoryTest, WithoutSharingNothingHasAPlaceInCommon) {
   ProgramMaker m;
   const auto fc1 = m.Add("fc1", {m.input()}, {.parameters = true, .packed = 8, .state = 8});
   const auto relu = m.Add("relu", {fc1}, {.in_place = true});
-  m.AddLoss(m.Add("fc2", {relu}, kTrained));
+  m.AddLoss(m.Add("fc2", {relu}, kTrainedOptions));
   Plan(m, Sharing::kNone);
   for (size_t i = 0; i < plan_.offsets.size(); ++i) {
     for (size_t j = 0; j < i; ++j) EXPECT_NE(plan_.offsets[i], plan_.offsets[j]);
