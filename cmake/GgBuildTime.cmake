@@ -1,18 +1,47 @@
 # SPDX-License-Identifier: Apache-2.0
-# What keeps the build short. Control code and tests get cheap optimisation and large unity batches. Code that a
-# training step runs (kernels, engine, data, exchange, transports) keeps the flags of the build type. All of them
-# share precompiled third-party headers.
+# What keeps the build short (docs/benchmarks/build.md). Most of a compilation goes into third-party headers and their
+# templates, so a unity build compiles related libraries as one batch. Each target is optimised only as far as it pays.
+# The many test programs share a precompiled header.
 
-# Runs once per command, job or control message, never per step.
-set(GG_CONTROL_TARGETS
-    "^(ggctl|gg-coordinator|gg-worker|gg_(ggctl|coordinator|proto|web|telemetry|security|core_spec|model_(onnx|zoo|safetensors)|platform_flags|kernels_check|rdma_check|worker_(daemon|control|job|data_formats_table))(_.*)?)$")
+# Loops over weights or samples: the flags of the build type.
+string(JOIN "|" GG_HOT_TARGETS gg_core "gg_kernels(_reference.*|_onednn.*|_cuda.*)?" "gg_batch_(reference|step|samples)"
+       "gg_worker_(arena|collective|data|data_image|exchange|nn|optim|samples|trade|wire)" gg-bench-.* kernel_cases cuda_on_host)
+# Runs once per command or job, or does next to nothing in a step: -Og. All else, such as the transports and the
+# coordinator, gets -O1.
+string(JOIN "|" GG_COLD_TARGETS ggctl.* gg-coordinator gg-worker "gg_batch_(base|documents|tools|worker)"
+       "gg_(ggctl.*|kernels_check|model_onnx.*|platform_flags|telemetry.*)")
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)  # the whole target
+
+# gg_library_batch(NAME FOLDER...): gg_library compiles these folders' sources in the one target gg_batch_NAME. Not where
+# a build has only some folders, or gives them different flags, as ThreadSanitizer's does.
+macro(gg_library_batch name)
+  if(CMAKE_UNITY_BUILD AND NOT GG_COMPONENTS AND NOT GG_SANITIZE STREQUAL "thread")
+    foreach(folder ${ARGN})
+      set(GG_BATCH_${folder} gg_batch_${name})
+    endforeach()
+  endif()
+endmacro()
+gg_library_batch(base        core/metrics core/schedule core/spec platform proto/json/spec model model/ops model/zoo model/safetensors)
+gg_library_batch(reference   kernels/reference kernels/reference/ops)
+gg_library_batch(step        kernels worker/arena worker/wire worker/collective worker/nn worker/optim)
+gg_library_batch(samples     worker/samples worker/data worker/data/image worker/trade)
+gg_library_batch(formats     worker/data/formats worker/data/formats/npy worker/data/formats/table
+                             worker/data/formats/webdataset worker/data/formats/registry)
+gg_library_batch(transport   rdma rdma/check worker/transport worker/transport/verbs worker/transport/grpc worker/control
+                             proto/codec security security/grpc)
+gg_library_batch(train       worker/elastic worker/train worker/checkpoint)
+gg_library_batch(engine      worker/nn/plan worker/nn/models worker/hybrid worker/engine worker/engine/state)
+gg_library_batch(worker      worker/job worker/daemon worker/daemon/self_test)
+gg_library_batch(documents   proto/json web)
+gg_library_batch(coordinator coordinator/history coordinator/store coordinator/service coordinator/daemon)
+gg_library_batch(tools       ggctl/cluster ggctl/data ggctl/jobfile ggctl/report ggctl/simulator)
 
 set(GG_HEADERS_base
     <algorithm> <array> <atomic> <chrono> <cmath> <condition_variable> <deque> <filesystem> <fstream> <functional>
     <map> <memory> <mutex> <optional> <set> <sstream> <string> <thread> <variant> <vector>
     <absl/functional/function_ref.h> <absl/status/statusor.h> <absl/strings/str_cat.h> <absl/strings/str_format.h>
-    <absl/strings/str_join.h> <absl/strings/str_split.h> <absl/time/time.h> <absl/types/span.h>)
-set(GG_HEADERS_onednn ${GG_HEADERS_base} <oneapi/dnnl/dnnl.hpp>)
+    <absl/strings/str_join.h> <absl/strings/str_split.h> <absl/time/time.h> <absl/types/span.h>
+    <gmock/gmock.h> <gtest/gtest.h>)
 set(GG_HEADERS_grpc ${GG_HEADERS_base} <google/protobuf/message.h> <grpcpp/grpcpp.h>)
 
 # gg_batch(OUT NAME SOURCE...): in a unity build, OUT is one generated file that includes all sources; otherwise it is
@@ -32,33 +61,27 @@ function(gg_test_code target)
   set_target_properties(${target} PROPERTIES GG_TEST_CODE TRUE)
 endfunction()
 
-# Gives TARGET, of KIND step, control or test, the precompiled header that fits what it links. LEVEL may be empty.
-function(gg_precompile target kind level)
-  get_target_property(links ${target} LINK_LIBRARIES)
+# Gives the test code TARGET, compiled at LEVEL, the precompiled header that fits what it links.
+function(gg_precompile target level)
   # Under ThreadSanitizer, flags differ from target to target (gg_link).
-  if(NOT GG_PRECOMPILE OR GG_SANITIZE STREQUAL "thread" OR NOT "gg_compile_settings" IN_LIST links)
+  if(NOT GG_PRECOMPILE OR GG_SANITIZE STREQUAL "thread")
     return()
   endif()
   get_target_property(sees_grpc ${target} GG_SEES_PROTOBUF)
   set(headers base)
-  if(sees_grpc AND NOT kind STREQUAL "step")  # too few to pay for one more header
+  if(sees_grpc)
     set(headers grpc)
-  elseif(target MATCHES "kernels_onednn")
-    set(headers onednn)
   endif()
-  set(pch gg_pch_${kind}_${headers})
+  set(pch gg_pch_${headers})
   if(NOT TARGET ${pch})
     file(CONFIGURE OUTPUT "${PROJECT_BINARY_DIR}/pch.cc" CONTENT "")
     add_library(${pch} OBJECT EXCLUDE_FROM_ALL "${PROJECT_BINARY_DIR}/pch.cc")
     set_target_properties(${pch} PROPERTIES UNITY_BUILD OFF)
+    gg_test_code(${pch})
     target_compile_options(${pch} PRIVATE ${level})
-    target_link_libraries(${pch} PRIVATE gg_compile_settings Threads::Threads absl::statusor $<TARGET_NAME_IF_EXISTS:gg_ext_${headers}>)
+    target_link_libraries(${pch} PRIVATE gg_compile_settings Threads::Threads absl::statusor gg_ext_gtest
+                          $<TARGET_NAME_IF_EXISTS:gg_ext_${headers}>)
     target_precompile_headers(${pch} PRIVATE ${GG_HEADERS_${headers}})
-    if(kind STREQUAL "test")
-      gg_test_code(${pch})
-      target_link_libraries(${pch} PRIVATE gg_ext_gtest)
-      target_precompile_headers(${pch} PRIVATE <gmock/gmock.h> <gtest/gtest.h>)
-    endif()
   endif()
   target_precompile_headers(${target} REUSE_FROM ${pch})
   # GCC rejects the header in an executable compiled with -fPIE; ccache needs the second option.
@@ -77,19 +100,13 @@ function(gg_precompile target kind level)
   endforeach()
 endfunction()
 
-function(gg_compile_cheaply target kind level)
-  target_compile_options(${target} PRIVATE ${level})
-  # Instantiating the headers' templates is most of the work, and a batch does it once.
-  set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE 32)
-  gg_precompile(${target} ${kind} ${level})
-endfunction()
-
 # gg_shorten_build(): call once, after every target is declared.
 function(gg_shorten_build)
-  set(control_level -O1)
+  # Vectorising costs next to nothing, and serves the few loops over values outside the hot targets.
+  set(cheap_level -O1 $<$<CXX_COMPILER_ID:GNU>:-ftree-loop-vectorize>)
   set(test_level -Og)
   if(GG_SANITIZE MATCHES "address")  # instrumented code costs far more to optimise
-    set(control_level -Og)
+    set(cheap_level -Og)
     set(test_level -O0)
   endif()
   set(folders "${PROJECT_SOURCE_DIR}")
@@ -105,11 +122,12 @@ function(gg_shorten_build)
       if(type MATCHES "INTERFACE_LIBRARY|UTILITY")
         continue()
       elseif(is_test)
-        gg_compile_cheaply(${target} test ${test_level})
-      elseif(target MATCHES "${GG_CONTROL_TARGETS}")
-        gg_compile_cheaply(${target} control ${control_level})
-      elseif(target MATCHES "^gg_(core|platform|model|kernels|rdma|worker|test)" AND type STREQUAL "STATIC_LIBRARY")
-        gg_precompile(${target} step "")
+        target_compile_options(${target} PRIVATE ${test_level})
+        gg_precompile(${target} ${test_level})
+      elseif(target MATCHES "^(${GG_COLD_TARGETS})$")
+        target_compile_options(${target} PRIVATE -Og)
+      elseif(NOT target MATCHES "^(${GG_HOT_TARGETS})$")
+        target_compile_options(${target} PRIVATE ${cheap_level})
       endif()
     endforeach()
   endwhile()

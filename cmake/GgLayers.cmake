@@ -88,7 +88,7 @@ gg_layer(coordinator/service core core/spec core/metrics proto proto/codec proto
 gg_layer(coordinator/daemon  core core/spec core/metrics telemetry telemetry/grpc proto proto/codec coordinator/state coordinator/store coordinator/service web platform platform/flags security security/grpc)
 gg_layer(ggctl               worker/train core core/spec core/schedule model model/ops model/zoo model/onnx model/safetensors proto proto/codec platform platform/flags worker/checkpoint worker/data worker/data/formats
                              worker/data/image worker/data/formats/registry ggctl/data
-                             proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web kernels kernels/cuda/base
+                             proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web
                              ggctl/jobfile ggctl/cluster ggctl/report ggctl/doctor ggctl/simulator)
 gg_layer(ggctl/jobfile       core core/spec proto/json/spec)
 gg_layer(ggctl/data          core core/spec platform worker/data worker/data/image worker/data/formats worker/data/formats/webdataset worker/data/formats/registry worker/samples)

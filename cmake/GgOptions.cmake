@@ -6,8 +6,8 @@ option(GG_TSAN_GRPC "Let ThreadSanitizer see also what uses gRPC and protobuf" O
 set(GG_WITH_ONEDNN AUTO CACHE STRING "CPU device on oneDNN: AUTO, ON or OFF")
 set(GG_WITH_CUDA AUTO CACHE STRING "NVIDIA device: AUTO (where CUDA 12 or later and cuDNN 9 are), ON or OFF")
 set(GG_CUDA_ARCHITECTURES auto CACHE STRING "GPUs to compile for: auto, native, all-major, all, or a list such as 80-real;90")
-option(GG_WERROR "Treat warnings as errors; scripts/test and the developer presets turn it on" OFF)
-option(GG_PRECOMPILE "Precompile third-party headers for control code and tests" ${CMAKE_UNITY_BUILD})
+option(GG_WERROR "Treat warnings as errors; .ci/run and the developer presets turn it on" OFF)
+option(GG_PRECOMPILE "Precompile third-party headers for the tests" ${CMAKE_UNITY_BUILD})
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -42,7 +42,7 @@ set(CMAKE_JOB_POOL_COMPILE compile)
 
 find_program(GG_CCACHE ccache)
 if(GG_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  # With these settings it caches what uses a precompiled header too, though only per build directory.
+  # With these settings it caches what uses a precompiled header too.
   set(CMAKE_CXX_COMPILER_LAUNCHER env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1
       CCACHE_SLOPPINESS=include_file_ctime,include_file_mtime,time_macros,pch_defines "${GG_CCACHE}")
   set(CMAKE_CUDA_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
@@ -66,6 +66,8 @@ set(warnings
   $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
 # Some libraries bring -pthread along, and a precompiled header fits only if all or none have it.
 target_compile_options(gg_compile_settings INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:-pthread;${warnings}>")
+# With __FILE__ relative to the checkout, ccache serves one checkout's objects to another.
+target_compile_options(gg_compile_settings INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=>")
 # GCC otherwise spends a sixth of a large batch on collecting its garbage. In kB; the code is the same.
 target_compile_options(gg_compile_settings INTERFACE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=786432>)
 # The condition is here because a target's own -fno-sanitize=thread would come before these options, and lose.

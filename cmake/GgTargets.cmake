@@ -18,36 +18,39 @@ function(gg_check_edges folder deps)
   endforeach()
 endfunction()
 
-# gg_alone(a.cc b.cc): all presets but `dev` compile sources in groups (CMAKE_UNITY_BUILD), which takes half the
-# time; not these of the folder, whose local names are also local names of other files.
-function(gg_alone)
-  set_source_files_properties(${ARGN} PROPERTIES SKIP_UNITY_BUILD_INCLUSION TRUE)
-endfunction()
-
 # gg_library(core/spec SRCS a.cc b.cc DEPS core EXT yaml ABSL status strings)
 #   The folder is the name. DEPS are folders, EXT third-party libraries (cmake/GgDependencies.cmake), ABSL Abseil targets.
 #   PRIVATE_DEPS and PRIVATE_EXT stay invisible to users of the library.
+#   Sets `compiled_in` to the target that compiles the sources: the library, or its batch (cmake/GgBuildTime.cmake).
 function(gg_library folder)
   cmake_parse_arguments(ARG "" "" "SRCS;DEPS;PRIVATE_DEPS;EXT;PRIVATE_EXT;ABSL" ${ARGN})
   gg_check_edges("${folder}" "${ARG_DEPS}")
   gg_check_edges("${folder}" "${ARG_PRIVATE_DEPS}")
   gg_target_name("${folder}" target)
-  set(kind PUBLIC)
-  if(ARG_SRCS)
-    add_library(${target} STATIC ${ARG_SRCS})
-  else()
+  set(compiled_in ${GG_BATCH_${folder}})
+  if(compiled_in)
+    if(NOT TARGET ${compiled_in})
+      add_library(${compiled_in} STATIC)
+    endif()
+    target_sources(${compiled_in} PRIVATE ${ARG_SRCS})
+    gg_link(${compiled_in} PRIVATE "${ARG_DEPS}" "${ARG_EXT}" "${ARG_ABSL}")
     add_library(${target} INTERFACE)
-    set(kind INTERFACE)
+    target_link_libraries(${target} INTERFACE ${compiled_in})
+    gg_link(${target} INTERFACE "${ARG_DEPS}" "${ARG_EXT}" "${ARG_ABSL}")
+  else()
+    set(compiled_in ${target})
+    add_library(${target} STATIC ${ARG_SRCS})
+    gg_link(${target} PUBLIC "${ARG_DEPS}" "${ARG_EXT}" "${ARG_ABSL}")
   endif()
-  gg_link(${target} ${kind} "${ARG_DEPS}" "${ARG_EXT}" "${ARG_ABSL}")
   foreach(dep IN LISTS ARG_PRIVATE_DEPS)
     gg_target_name("${dep}" lib)
-    target_link_libraries(${target} PRIVATE ${lib})
+    target_link_libraries(${compiled_in} PRIVATE ${lib})
   endforeach()
   foreach(ext IN LISTS ARG_PRIVATE_EXT)
     gg_need(${ext})
-    target_link_libraries(${target} PRIVATE gg_ext_${ext})
+    target_link_libraries(${compiled_in} PRIVATE gg_ext_${ext})
   endforeach()
+  set(compiled_in ${compiled_in} PARENT_SCOPE)
 endfunction()
 
 # The system's gRPC, protobuf and Abseil are not built for ThreadSanitizer: it cannot see the order in which their queues hand objects from
@@ -90,10 +93,25 @@ function(gg_link target kind deps exts absls)
   endforeach()
 endfunction()
 
+add_custom_target(messages)  # all headers that protoc generates, which is what the linters need
+
 # gg_messages(TARGET SOURCE...): a library of what protoc has generated. The caller links what it needs.
 function(gg_messages target)
   add_library(${target} STATIC ${ARGN})
-  set_target_properties(${target} PROPERTIES UNITY_BUILD OFF)  # generated files share local names
+  # Each generated file has these two local names. Later versions of protoc may add others, so they get no batch.
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_UNIQUE_ID GG_SOURCE_ID UNITY_BUILD_CODE_BEFORE_INCLUDE [[
+#include <google/protobuf/generated_message_reflection.h>
+#define GG_PASTE(a, b) a##b
+#define GG_OWN(name, id) GG_PASTE(name, id)
+#define schemas GG_OWN(schemas_, GG_SOURCE_ID)
+#define file_default_instances GG_OWN(instances_, GG_SOURCE_ID)]])
+  if(NOT Protobuf_VERSION VERSION_LESS 4)
+    set_target_properties(${target} PROPERTIES UNITY_BUILD OFF)
+  endif()
+  list(TRANSFORM ARGN REPLACE "\\.cc$" ".h" OUTPUT_VARIABLE headers)
+  add_custom_target(${target}_headers DEPENDS ${headers})
+  add_dependencies(${target} ${target}_headers)
+  add_dependencies(messages ${target}_headers)
   if(GG_SANITIZE STREQUAL "thread")
     set_target_properties(${target} PROPERTIES GG_NOT_INSTRUMENTED TRUE)
   endif()
@@ -126,7 +144,16 @@ function(gg_sanitizer_defaults name)
   endif()
 endfunction()
 
+# gg_part_needs(unit TARGET...): that part of scripts/test runs these. The target needs-unit builds them.
+function(gg_part_needs part)
+  if(NOT TARGET needs-${part})
+    add_custom_target(needs-${part})
+  endif()
+  add_dependencies(needs-${part} ${ARGN})
+endfunction()
+
 # gg_test(core_test SRCS clock_test.cc rng_test.cc DEPS core LABELS unit [SUPPORT sim] [TURNS] [TIMEOUT 60] [ENV A=b] [RESOURCE name])
+#   LABELS is the one part of scripts/test that runs it.
 #   Tests may use any folder, SUPPORT those of tests/support. One program for the tests of a folder: each costs a build the headers of GoogleTest.
 #   TURNS: its threads run one after another (a simulated clock, one thread alone), or it runs only code that ThreadSanitizer
 #   does not see (gg_link), so that there is nothing to find; such tests are not part of its preset.
@@ -159,6 +186,7 @@ function(gg_test name)
     return()
   endif()
   add_test(NAME ${name} COMMAND ${name})
+  gg_part_needs(${ARG_LABELS} ${name})
   set_tests_properties(${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT})
   # What each case came to, for scripts/skipped-tests: to ctest an entry passes although cases of it were skipped.
   set_tests_properties(${name} PROPERTIES

@@ -17,12 +17,13 @@ gg_library(kernels
 # Arithmetic is optimised in every build type, or tests of real networks would take minutes; the sanitizers see it
 # as the rest. No contraction to fused multiply-add: a result must not depend on which vector width runs it. Without
 # errno a square root is one instruction of a vector.
+set(GG_HOT_OPTIONS -fopenmp-simd -ffp-contract=off -fno-math-errno)
+if(NOT GG_SANITIZE)
+  list(APPEND GG_HOT_OPTIONS -O3)
+endif()
+# For a part of a library. CMake batches no source that has options of its own.
 function(gg_hot_sources)
-  set(options -fopenmp-simd -ffp-contract=off -fno-math-errno)
-  if(NOT GG_SANITIZE)
-    list(APPEND options -O3)
-  endif()
-  set_source_files_properties(${ARGN} PROPERTIES COMPILE_OPTIONS "${options}")
+  set_source_files_properties(${ARGN} PROPERTIES COMPILE_OPTIONS "${GG_HOT_OPTIONS}")
 endfunction()
 
 add_subdirectory(reference/ops)

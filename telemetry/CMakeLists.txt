@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(http_server.cc)
 if(GG_SANITIZE STREQUAL "thread" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC warns that the sanitizer does not see Asio's fences. That can add reports, and hides none.
   set_property(SOURCE http_server.cc APPEND PROPERTY COMPILE_OPTIONS -Wno-tsan)
@@ -11,8 +10,7 @@ gg_library(telemetry
   DEPS core core/metrics
   ABSL status statusor strings str_format span time any_invocable
   PRIVATE_EXT boost prometheus spdlog json)
-set_source_files_properties(build_version.cc PROPERTIES
-  COMPILE_DEFINITIONS "GG_VERSION=\"${PROJECT_VERSION}\"")
+target_compile_definitions(gg_telemetry PRIVATE "GG_VERSION=\"${PROJECT_VERSION}\"")
 if(TARGET gg_proto)
   add_subdirectory(grpc)
 endif()

@@ -34,11 +34,10 @@ absl::Span<const EmbeddedFile> EmbeddedFiles() { return kFiles; }
 }  // namespace gg
 ]])
 list(TRANSFORM page_files PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/page/")
-gg_alone("${embedded}")
-set_source_files_properties("${embedded}" PROPERTIES OBJECT_DEPENDS "${page_files}")
 
 gg_library(web
   SRCS answer.cc host_names.cc partners.cc static_files.cc "${embedded}"
   DEPS core core/schedule core/spec proto proto/codec proto/json telemetry
   EXT json
   ABSL status statusor strings span)
+set_source_files_properties("${embedded}" TARGET_DIRECTORY ${compiled_in} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON OBJECT_DEPENDS "${page_files}")

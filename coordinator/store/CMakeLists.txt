@@ -21,4 +21,4 @@ gg_library(coordinator/store
   DEPS core core/spec coordinator/state proto proto/codec
   PRIVATE_EXT sqlite
   ABSL status statusor strings span function_ref)
-target_link_libraries(gg_coordinator_store PRIVATE gg_coordinator_store_events)
+target_link_libraries(${compiled_in} PRIVATE gg_coordinator_store_events)

@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(field_value.cc)
 gg_library(ggctl/jobfile
   SRCS environment.cc field_value.cc job_file.cc problem.cc read_file.cc spec_writer.cc text.cc yaml_tree.cc
   DEPS core core/spec proto/json/spec

@@ -7,6 +7,5 @@ if(GG_HAVE_CUDA)
   list(APPEND devices kernels/cuda)
 endif()
 gg_library(kernels/registry SRCS registry.cc DEPS core kernels PRIVATE_DEPS ${devices} ABSL status statusor strings)
-set_target_properties(gg_kernels_registry PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)  # it is compiled with oneDNN's -fopenmp
 target_compile_definitions(gg_kernels_registry PRIVATE
   $<$<BOOL:${GG_HAVE_ONEDNN}>:GG_HAVE_ONEDNN> $<$<BOOL:${GG_HAVE_CUDA}>:GG_HAVE_CUDA>)

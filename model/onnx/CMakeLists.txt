@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(decode.cc emitter.cc message.cc)
 # The file's messages: nobody but this folder, and its tests, reads them.
 gg_need(protobuf)
 find_program(GG_PROTOC protoc REQUIRED)

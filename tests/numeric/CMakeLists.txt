@@ -2,14 +2,12 @@
 if(NOT GG_BUILD_TESTS)
   return()
 endif()
-gg_alone(network_gradient_test.cc optimizer_goldens_test.cc precision_test.cc)
-# They make and compare hundreds of millions of weights.
-set_source_files_properties(../../kernels/check/fill.cc ../support/golden.cc PROPERTIES COMPILE_OPTIONS -O3 SKIP_UNITY_BUILD_INCLUSION TRUE)
 gg_test(numeric_test
-  SRCS golden.cc golden_graph.cc ../../kernels/check/fill.cc ../support/golden.cc network_goldens_test.cc optimizer_goldens_test.cc
+  SRCS golden.cc golden_graph.cc network_goldens_test.cc optimizer_goldens_test.cc
        network_gradient_test.cc precision_test.cc
   DEPS core core/spec kernels kernels/registry model model/ops model/zoo worker/nn worker/nn/models worker/nn/plan worker/optim
   LABELS numeric TURNS)
+target_link_libraries(numeric_test PRIVATE kernel_cases)
 target_compile_definitions(numeric_test PRIVATE GG_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/testdata")
 # Every network of the zoo, some with tens of millions of parameters: minutes under a sanitizer.
 gg_test(numeric_zoo_test
@@ -21,9 +19,10 @@ if(GG_SANITIZE)  # they see the reference device's loops over these networks in 
   set(devices ENV "GTEST_FILTER=-*/reference")
 endif()
 gg_test(numeric_zoo_goldens_test
-  SRCS golden.cc golden_graph.cc ../../kernels/check/fill.cc ../support/golden.cc zoo_goldens_test.cc
+  SRCS golden.cc golden_graph.cc zoo_goldens_test.cc
   DEPS core core/spec kernels kernels/registry model model/ops model/zoo worker/nn worker/nn/plan
   LABELS numeric TURNS TIMEOUT 600 ${devices})
+target_link_libraries(numeric_zoo_goldens_test PRIVATE kernel_cases)
 target_compile_definitions(numeric_zoo_goldens_test PRIVATE GG_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/testdata")
 # For scripts/check-onnx.
 add_executable(gg_onnx_steps onnx_steps_main.cc)
@@ -38,6 +37,6 @@ if(GG_HAVE_CUDA)
   gg_test(numeric_network_cuda_on_host_test
     SRCS capture_test.cc cuda_plan_test.cc loss_scaling_test.cc network_device_test.cc
     DEPS core core/spec kernels model model/zoo worker/nn worker/nn/plan worker/optim
-    LABELS numeric TURNS TIMEOUT 600)
+    LABELS cuda TURNS TIMEOUT 600)
   target_link_libraries(numeric_network_cuda_on_host_test PRIVATE cuda_on_host)
 endif()

@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(workloads.cc)
 add_subdirectory(self_test)
 gg_library(worker/daemon
   SRCS environment.cc flags.cc log_reader.cc peer_probe.cc peer_reach.cc rdma_start.cc worker_daemon.cc workloads.cc

@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(algorithms/gosgd.cc algorithms/pull_method.cc algorithms/push_method.cc)
 gg_library(worker/exchange
   SRCS norm.cc schedule_of.cc stats.cc
        algorithms/ad_psgd.cc algorithms/allreduce.cc algorithms/cocod.cc algorithms/d_psgd.cc algorithms/easgd.cc

@@ -4,6 +4,4 @@ gg_library(worker/wire
   DEPS core kernels worker/transport
   ABSL any_invocable core_headers memory status statusor strings time)
 # Else the compiler keeps a branch around the one addition of the loop to fp16, and makes no vector code.
-if(TARGET gg_worker_wire)
-  set_source_files_properties(half.cc PROPERTIES COMPILE_OPTIONS -fno-trapping-math)
-endif()
+set_source_files_properties(half.cc TARGET_DIRECTORY ${compiled_in} PROPERTIES COMPILE_OPTIONS -fno-trapping-math)

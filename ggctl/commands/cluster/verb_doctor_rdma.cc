@@ -8,8 +8,8 @@
 #include "absl/time/time.h"
 #include "core/clock.h"
 #include "core/status.h"
-#include "ggctl/checks/gpu_probe.h"
 #include "ggctl/commands/verb.h"
+#include "ggctl/doctor/gpu_probe.h"
 #include "ggctl/input/option_checks.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/output.h"
@@ -47,7 +47,7 @@ absl::StatusOr<rdma::LinkFigures> TestWithOther(Session& session, const DoctorOp
   return rdma::AnswerLinkTest(survey.verbs, *survey.port, line, test);
 }
 
-ExitCode Examine(Session& session, const DoctorOptions& options) {
+ExitCode ExamineRdma(Session& session, const DoctorOptions& options) {
   const absl::StatusOr<absl::Duration> wait = ParseTimeOption("--wait", options.wait, "1m");
   if (!wait.ok()) return session.Fail(wait.status());
   rdma::PortWish wish{.port = options.port, .fabric = options.fabric};
@@ -112,7 +112,7 @@ Action AddDoctorRdma(CLI::App& app) {
   app.add_option("--wait", options->wait, "How long to wait for the other machine")
       ->capture_default_str();
   AddOutput(app, &options->output, {kJsonForm, kYamlForm});
-  return [options](Session& session) { return Examine(session, *options); };
+  return [options](Session& session) { return ExamineRdma(session, *options); };
 }
 
 }  // namespace gg

@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(products.cc)
 # The .cu sources are compiled once more, as C++, by tests/support/cuda_on_host.
 set(kernels
     batch_norm.cu bias.cu binary.cu dropout.cu layer_norm.cu loss.cu loss_scale.cu lrn.cu moves.cu padding.cu pooling.cu reduce.cu

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 set(vector_sources batch_avx512.cc batch_avx2.cc direct_loops.cc pool_loops.cc slivers.cc winograd_avx512.cc winograd_avx2.cc)
 gg_hot_sources(${vector_sources} narrow_winograd.cc)
-gg_alone(${vector_sources} product.cc)
 # They leave fused multiply-adds to the compiler.
 set_property(SOURCE direct_loops.cc winograd_avx512.cc winograd_avx2.cc APPEND PROPERTY COMPILE_OPTIONS -ffp-contract=fast)
 # GCC 12 takes its own _mm512_undefined_ps() for a mistake of ours.

@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(batch_norm.cc lane_pool.cc linear.cc normalization.cc pool.cc passes/product_passes.cc samples_convolution.cc softmax.cc)
 gg_hot_sources(passes/channel_loops.cc passes/loops.cc samples_convolution.cc passes/moving.cc)
 set(row_sources rows/attention.cc rows/broadcast.cc rows/direct_passes.cc rows/group_convolution.cc rows/row_norm.cc)
 gg_hot_sources(rows/row_loops.cc)
-gg_alone(rows/row_loops.cc)
 set_property(SOURCE rows/row_loops.cc APPEND PROPERTY COMPILE_OPTIONS -ffp-contract=fast)
 # Without masks, GCC vectorises arithmetic behind a comparison only if it may not trap.
 set_property(SOURCE passes/channel_loops.cc passes/loops.cc rows/row_loops.cc APPEND PROPERTY COMPILE_OPTIONS -fno-trapping-math)

@@ -20,6 +20,6 @@ if(GG_HAVE_CUDA)
   gg_test(conformance_device_cuda_on_host_test
     SRCS $<TARGET_OBJECTS:device_suite> cuda_devices.cc cuda_on_host_test.cc
     DEPS core kernels
-    LABELS conformance)
+    LABELS cuda)
   target_link_libraries(conformance_device_cuda_on_host_test PRIVATE cuda_on_host)
 endif()

@@ -5,7 +5,6 @@ endif()
 # What the tests and the table share.
 add_library(kernel_cases STATIC compare.cc ../../support/golden.cc)
 gg_link(kernel_cases PUBLIC "core;model;model/ops;kernels;kernels/check" "" "memory;status;statusor;strings;span")
-target_compile_options(kernel_cases PRIVATE -O1)
 target_compile_definitions(kernel_cases PRIVATE GG_KERNEL_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/testdata")
 
 # The suite is compiled once and linked with the devices of each program.
@@ -30,14 +29,14 @@ if(GG_HAVE_CUDA)
   gg_test(conformance_kernel_cuda_on_host_test
     SRCS $<TARGET_OBJECTS:kernel_suite> ../device/cuda_devices.cc cuda_test.cc cuda_convolution_test.cc cuda_ways_test.cc
     DEPS core kernels
-    LABELS conformance TURNS TIMEOUT 900)  # minutes under a sanitizer
+    LABELS cuda TURNS TIMEOUT 900)  # minutes under a sanitizer
   target_link_libraries(conformance_kernel_cuda_on_host_test PRIVATE kernel_cases cuda_on_host)
   # The ops that cuDNN takes, once more by the own kernels that stand behind it.
   gg_test(conformance_kernel_cuda_own_on_host_test
     SRCS $<TARGET_OBJECTS:kernel_suite> cuda_own_devices.cc
     DEPS core kernels
     ENV "GTEST_FILTER=*_pool_*:*_batch_norm_*:*_lrn_*:*_unary_*:*ValuesTest*"
-    LABELS conformance TURNS TIMEOUT 900)
+    LABELS cuda TURNS TIMEOUT 900)
   target_link_libraries(conformance_kernel_cuda_own_on_host_test PRIVATE kernel_cases cuda_on_host)
 endif()
 

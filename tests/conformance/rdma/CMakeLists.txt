@@ -28,5 +28,5 @@ gg_test(conformance_rdma_gpu_test
 gg_test(conformance_rdma_gpu_on_host_test
   SRCS gpu_transfer_test.cc verbs_suite.cc gpu_fake_instance.cc
   DEPS core rdma rdma/fake kernels SUPPORT rdma
-  LABELS conformance)
+  LABELS cuda)
 target_link_libraries(conformance_rdma_gpu_on_host_test PRIVATE cuda_on_host)

@@ -6,10 +6,8 @@ endif()
 set(device "${PROJECT_SOURCE_DIR}/kernels/cuda")
 file(GLOB kernels CONFIGURE_DEPENDS "${device}/ops/*.cu")
 file(GLOB_RECURSE plain CONFIGURE_DEPENDS "${device}/ops/*.cc")
-gg_alone("${device}/ops/products.cc")
 gg_batch(kernels kernels.cu ${kernels})
 set_source_files_properties(${kernels} PROPERTIES LANGUAGE CXX COMPILE_OPTIONS "-xc++;-ffp-contract=off")
-gg_alone(registry.cc)
 add_library(cuda_on_host STATIC
   ${kernels} ${plain} "${device}/cuda_device.cc" capture.cc card.cc cublas.cc cudnn.cc cudnn_activations.cc cudnn_convolutions.cc cudnn_normalizations.cc
   cudnn_pooling.cc gpu.cc gpu_memory.cc registry.cc runtime.cc)
@@ -30,4 +28,6 @@ if(TARGET gg_worker_daemon)
   gg_sanitizer_defaults(gg_worker_cuda_on_host)
   set_target_properties(gg_worker_cuda_on_host PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
   add_dependencies(gg_worker_cuda_on_host nvml_on_host)  # by which it hears of its GPU
+  gg_part_needs(cluster gg_worker_cuda_on_host)
+  gg_part_needs(monitoring gg_worker_cuda_on_host)
 endif()

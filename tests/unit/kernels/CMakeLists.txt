@@ -7,9 +7,6 @@ if(GG_HAVE_ONEDNN)
   target_compile_definitions(kernels_test PRIVATE GG_HAVE_ONEDNN)
 endif()
 if(GG_HAVE_ONEDNN)
-  gg_alone(onednn/direct_loops_test.cc onednn/product_test.cc onednn/winograd_test.cc)
-  # Its vectors are wider than the processor's, and leave no file.
-  set_source_files_properties(onednn/winograd_test.cc PROPERTIES COMPILE_OPTIONS -Wno-psabi)
   gg_test(kernels_onednn_test
     SRCS onednn/batch_kernels_test.cc onednn/choice_file_test.cc onednn/edges_test.cc onednn/ops_test.cc onednn/sgemm_test.cc onednn/trial_memory_test.cc
          onednn/direct_loops_test.cc onednn/op_cases.cc onednn/pool_loops_test.cc onednn/product_test.cc onednn/winograd_test.cc
@@ -17,12 +14,14 @@ if(GG_HAVE_ONEDNN)
     EXT onednn
     LABELS unit)
   target_link_libraries(kernels_onednn_test PRIVATE kernel_cases)
+  # winograd_test.cc has vectors that are wider than the processor's, and leave no file.
+  target_compile_options(kernels_onednn_test PRIVATE -Wno-psabi)
 endif()
 if(GG_HAVE_CUDA)
   gg_test(kernels_cuda_test
     SRCS cuda/gpu_pages_test.cc cuda/libraries_test.cc
     DEPS core kernels kernels/cuda/base kernels/registry
     ABSL strings
-    LABELS unit)
+    LABELS cuda)
   gg_use_nvml_on_host(kernels_cuda_test)
 endif()

@@ -9,3 +9,4 @@ foreach(name install lint steps)
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
   set_tests_properties(scripts_${name}_test PROPERTIES LABELS unit TIMEOUT 300 ENVIRONMENT "GG_BUILD_DIR=${PROJECT_BINARY_DIR}")
 endforeach()
+set_tests_properties(scripts_lint_test PROPERTIES LABELS lint)  # it needs the linters

@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(synthetic.cc)
 gg_library(worker/data/formats
   SRCS byte_stream.cc cache_file.cc cifar.cc class_tree.cc data_folder.cc found_data.cc hasher.cc idx.cc idx_names.cc
        image_folder.cc listing.cc name_words.cc near_names.cc pixel_files.cc record_index.cc synthetic.cc

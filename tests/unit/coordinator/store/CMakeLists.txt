@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(sqlite_kill_test.cc)
 gg_test(coordinator_store_test
   SRCS event_codec_test.cc sqlite_store_test.cc sqlite_kill_test.cc
   DEPS core coordinator/state coordinator/store

@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(simulator_test.cc)  # worker/collective and core/spec each have a Range
 gg_test(ggctl_jobfile_test SRCS job_file_test.cc script_job_test.cc simulator_test.cc spec_writer_test.cc spellings_test.cc text_test.cc tune_except_test.cc DEPS core core/spec ggctl/jobfile ggctl/simulator EXT json ABSL status strings
         LABELS unit TURNS)
 target_compile_definitions(ggctl_jobfile_test PRIVATE

@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_alone(memory_test.cc)
 gg_test(worker_nn_plan_test
   SRCS placement_test.cc live_test.cc order_test.cc fusion_test.cc program_test.cc backward_test.cc memory_test.cc parameters_test.cc
        planned_network_test.cc replay_test.cc random_networks_test.cc random_graph.cc odd_layout_device.cc

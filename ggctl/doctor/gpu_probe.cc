@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "ggctl/checks/gpu_probe.h"
+#include "ggctl/doctor/gpu_probe.h"
 
 #ifdef GG_HAVE_CUDA
 #include "core/status.h"

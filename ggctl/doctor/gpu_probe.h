@@ -2,8 +2,8 @@
 //
 // Tries how an RDMA card of this machine reaches the memory of its GPU, as a worker would.
 // Thread-safety: thread-safe.
-#ifndef GOSSIPGRAD_GGCTL_CHECKS_GPU_PROBE_H_
-#define GOSSIPGRAD_GGCTL_CHECKS_GPU_PROBE_H_
+#ifndef GOSSIPGRAD_GGCTL_DOCTOR_GPU_PROBE_H_
+#define GOSSIPGRAD_GGCTL_DOCTOR_GPU_PROBE_H_
 
 #include <memory>
 #include <string>
@@ -19,4 +19,4 @@ absl::StatusOr<rdma::GpuReach> ProbeGpu(const std::shared_ptr<const rdma::VerbsT
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_GGCTL_CHECKS_GPU_PROBE_H_
+#endif  // GOSSIPGRAD_GGCTL_DOCTOR_GPU_PROBE_H_
