@@ -30,12 +30,19 @@ class Lint(unittest.TestCase):
             shutil.copy(ROOT / name, self.root)
         self.write({"old.py": "import os\n" + UNTYPED, "CMakeLists.txt": PROJECT, "core/a.h": "int One();\n",
                     "core/a.cc": '#include "core/a.h"\n', "tests/old_test.cc": MISNAMED})
-        self.call("git", "init")
+        self.call("git", "init", "--initial-branch=main")
+        self.environment["GG_LINT_RELEASE"] = self.environment["GG_LINT_BASE"] = self.commit({}, hour=0)
+
+    def commit(self, files, hour):
+        self.write(files)
+        self.environment["GIT_COMMITTER_DATE"] = f"2020-01-01T{hour:02}:00:00Z"
         self.call("git", "add", ".")
-        self.call("git", "-c", "user.name=test", "-c", "user.email=test@example.invalid", "commit", "-m", "release")
-        release = self.call("git", "rev-parse", "HEAD")
-        self.environment["GG_LINT_RELEASE"] = release.strip()
-        self.write({"scripts/lint-base": release})
+        self.call("git", "-c", "user.name=test", "-c", "user.email=test@example.invalid", "commit", "-m", "work")
+        return self.call("git", "rev-parse", "HEAD").strip()
+
+    def changed(self, base=""):
+        self.environment["GG_LINT_BASE"] = base
+        return self.call("scripts/lint-files", "changed").split()
 
     def write(self, files):
         for name, text in files.items():
@@ -47,9 +54,11 @@ class Lint(unittest.TestCase):
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
+    def configure(self):
+        self.call("cmake", "-G", "Ninja", "-B", "build/release", "-DCMAKE_UNITY_BUILD=ON")
+
     def tidy(self, status):
-        self.call("cmake", "-G", "Ninja", "-B", "build/release")
-        self.call("cmake", "--build", "build/release")
+        self.configure()
         return self.call("scripts/check-tidy", status=status)
 
     def test_old_python_is_exempt_even_when_moved_or_changed(self):
@@ -76,6 +85,25 @@ class Lint(unittest.TestCase):
     def test_tidy_reads_a_source_whose_header_changed(self):
         self.write({"core/a.h": MISNAMED})
         self.assertIn("lower_case", self.tidy(status=1))
+
+    def test_tidy_reads_only_the_changed_sources_of_a_batch_and_only_once(self):
+        self.write({"core/b.cc": "int Two();\n"})
+        self.assertIn("1 sources in 1 batches", self.tidy(status=0))
+        self.assertIn("0 sources", self.tidy(status=0))
+
+    def test_a_local_function_may_not_overload_that_of_another_source(self):
+        def source(namespace, code):
+            return f"namespace {namespace} {{\nnamespace {{\n{code}\n}}  // namespace\n}}\n"
+
+        self.write({"core/b.cc": source("gg", "int One(int) {}\nint Half(int) {}"), "core/c.cc": ""})
+        self.configure()
+        for namespace, code, clash in (("gg", "int Half(double) {}", "Half"), ("gg::inner", "int Half(double) {}", ""),
+                                       ("gg", 'int x = box.Half(1);  // Half(2)', ""),
+                                       ("gg", '#include "core/a.h"\nint x = One();', "One")):
+            with self.subTest(code):
+                self.write({"core/c.cc": source(namespace, code)})
+                expected = clash and f"core/c.cc: {clash}() is also a local function of core/b.cc: rename one\n"
+                self.assertEqual(self.call("scripts/check-batches", status=int(bool(clash))), expected)
 
     def test_tidy_reads_the_new_header_of_a_program_that_is_not_built(self):
         self.write({"CMakeLists.txt": PROJECT + "add_executable(unbuilt EXCLUDE_FROM_ALL bench/main.cc)\n",
@@ -118,5 +146,20 @@ class Lint(unittest.TestCase):
 
     def test_without_the_base_commit_everything_counts_as_changed(self):
         self.assertNotIn("core/a.cc", self.call("scripts/lint-files", "changed"))
-        self.write({"scripts/lint-base": "0" * 40})
-        self.assertIn("core/a.cc", self.call("scripts/lint-files", "changed"))
+        self.assertIn("core/a.cc", self.changed(base="0" * 40))
+
+    def test_the_base_is_where_the_work_left_main(self):
+        self.call("git", "update-ref", "refs/remotes/origin/main", self.commit({"pushed": ""}, hour=1))
+        self.commit({"first": ""}, hour=2)
+        self.commit({"second": ""}, hour=20)
+        self.assertEqual(self.changed(), ["first", "second"])
+        self.call("git", "update-ref", "-d", "refs/remotes/origin/main")
+        self.call("git", "switch", "-c", "topic")
+        self.commit({"third": ""}, hour=21)
+        self.assertEqual(self.changed(), ["third"])
+
+    def test_on_main_the_last_hours_of_work_count_as_changed(self):
+        self.commit({"morning": ""}, hour=8)
+        self.commit({"afternoon": ""}, hour=15)
+        self.call("git", "update-ref", "refs/remotes/origin/main", self.commit({"evening": ""}, hour=20))
+        self.assertEqual(self.changed(), ["afternoon", "evening"])
