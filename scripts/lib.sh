@@ -17,6 +17,20 @@ configure() {
   cmake --preset "$preset" "$@" >"$log" 2>&1 || { cat "$log"; return 1; }
 }
 
+# configure_release [OPTION...]: the one build of scripts/quickstart and scripts/test. It keeps its settings, so that
+# nothing is compiled twice. GG_WITH_CUDA and GG_WERROR in the environment change them; a GPU turns CUDA on.
+configure_release() {
+  local options=()
+  [ -f build/release/build.ninja ] || options=(-DGG_BUILD_TESTS=OFF -DGG_WITH_CUDA=OFF)
+  if [ -n "${GG_WITH_CUDA:-}" ]; then
+    options+=("-DGG_WITH_CUDA=$GG_WITH_CUDA")
+  elif [ -e /dev/nvidiactl ] || nvidia-smi -L >/dev/null 2>&1; then
+    options+=(-DGG_WITH_CUDA=AUTO)
+  fi
+  configure release "${options[@]}" ${GG_WERROR:+"-DGG_WERROR=$GG_WERROR"} "$@" || return
+  sed -n 's/^-- \(Building without CUDA\)/\1/p' build/configure-release.log >&2
+}
+
 # build PRESET [TARGET...]: configures where needed and builds.
 build() {
   local preset=$1
@@ -29,12 +43,15 @@ build() {
 # test_names PRESET CTEST-OPTION...: the tests that these options of ctest select.
 test_names() { ctest --test-dir "build/$1" -N "${@:2}" 2>/dev/null | sed -n 's/^ *Test *#[0-9]*: //p'; }
 
+# known_targets PRESET: those lines of the standard input that name a target.
+known_targets() { grep -xFf <(ninja -C "build/$1" -t targets all | sed -n 's/: phony$//p'); }
+
 # build_tests PRESET CTEST-OPTION...: builds only the test programs that these options of ctest select.
 build_tests() {
   local preset=$1 targets
   shift
   configure "$preset" || return
-  mapfile -t targets < <(test_names "$preset" "$@" | grep -xFf <(ninja -C "build/$preset" -t targets all | sed -n 's/: phony$//p'))
+  mapfile -t targets < <(test_names "$preset" "$@" | known_targets "$preset")
   [ "${#targets[@]}" -gt 0 ] || { echo "no test program of preset '$preset' matches: $*" >&2; return 1; }
   build "$preset" "${targets[@]}"
 }

@@ -24,14 +24,16 @@ start_step() {
   log=$(log_of "$name")
   shift 2
   : >"$log"
-  timeout --kill-after=30 0 "$@" </dev/null >>"$log" 2>&1 &
+  : >"$log.time"
+  # shellcheck disable=SC2016  # for the inner shell
+  timeout --kill-after=30 0 bash -c 'TIMEFORMAT="%0R %0U %0S"; { time "$@" 2>&1; } 2>"$0"' "$log.time" "$@" </dev/null >>"$log" 2>&1 &
   step_pids[$name]=$!
 }
 
 # Shows the step's output as it comes, and books its end. The deadline counts from here, since other steps may have had
 # the CPUs so far. SIGALRM makes the step's own timeout expire.
 end_step() {
-  local name=$1 log status began=$SECONDS
+  local name=$1 log status wall user system began=$SECONDS
   log=$(log_of "$name")
   say "$name"
   {
@@ -42,7 +44,8 @@ end_step() {
   status=$?
   wait $!
   unset 'step_pids[$name]'
-  times+=("$name $((SECONDS - began)) s")
+  read -r wall user system < <(tail -n 1 "$log.time")
+  times+=("$(printf '%6s %6s %6s  %s' $((SECONDS - began)) "${wall:--}" $((user + system)) "$name")")
   case $status in
     0) passed=$((passed + 1)) ;;
     77) skip "$name" "$(tail -n 1 "$log")" ;;
@@ -71,7 +74,7 @@ wait_for_background_steps() {
 finish() {
   wait_for_background_steps
   say "summary"
-  printf 'waited for %s\n' "${times[@]}"
+  printf '%s\n' "waited    ran    CPU  (seconds)" "${times[@]}"
   # By program and reason: a CPU without bf16 alone skips hundreds.
   [ "${#skipped_cases[@]}" -eq 0 ] || printf '%s\n' "${skipped_cases[@]}" | sort | uniq -c | sed -E 's/^ *([0-9]+) /skipped cases: \1 of /'
   [ "${#skipped[@]}" -eq 0 ] || printf 'SKIPPED %s\n' "${skipped[@]}"

@@ -23,7 +23,14 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - {name: tests, command: .ci/run, output: build/steps}
+          # Together, these are .ci/run.
+          - {name: quick, command: .ci/run quick, output: build/steps}
+          - {name: lint, command: .ci/run lint, output: build/steps}
+          - {name: cluster, command: .ci/run cluster fuzz, output: build/steps}
+          - {name: cuda, command: .ci/run cuda gpu compile, output: build/steps}
+          - {name: python, command: .ci/run python, output: build/steps}
+          - {name: sanitizers, command: .ci/run asan, output: build/steps}
+          - {name: chart-and-docs, command: .ci/run chart docs, output: build/steps}
           - {name: packages, command: scripts/package, output: dist}
     runs-on: ubuntu-24.04
     timeout-minutes: 180
@@ -32,6 +39,7 @@ jobs:
       options: --init --shm-size 2g  # the tests look for leaked processes, so orphans must be reaped
     env:
       CCACHE_DIR: /var/cache/ccache
+      GG_LINT_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
     steps:
       - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
       - uses: actions/checkout@v4

@@ -3,6 +3,7 @@
 
 import os
 import pathlib
+import re
 import subprocess
 import tempfile
 import unittest
@@ -49,3 +50,15 @@ class Steps(unittest.TestCase):
         self.assertIn("SKIPPED gpu: no driver\n", output)
         self.assertIn("skipped cases: 2 of a: no bf16\n", output)
         self.assertTrue(output.endswith("steps: 1 passed, 0 failed, 1 skipped\n"), output)
+
+    def test_the_summary_gives_each_steps_time(self):
+        _, output = self.run_steps("background_step early 1 sleep 1; step late 1 sleep 2")
+        for name, seconds in (("early", 1), ("late", 2)):
+            self.assertGreaterEqual(int(re.search(rf"^ +\d+ +(\d+) +\d+  {name}$", output, re.M)[1]), seconds, output)
+
+
+class Workflow(unittest.TestCase):
+    def test_its_jobs_run_every_part_of_ci_once(self):
+        jobs = re.findall(r"command: \.ci/run ([a-z ]+),", (ROOT / ".github/workflows/ci.yml").read_text())
+        parts = re.search(r"^ci=\((.*)\)", (ROOT / "scripts/test").read_text(), re.M)[1]
+        self.assertCountEqual(" ".join(jobs).split(), ["quick", *parts.split()])
