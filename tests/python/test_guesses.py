@@ -46,8 +46,12 @@ KEEPS_ITS_RANK = {
         trainer = Trainer()
         for _ in JOB.steps(4): trainer.save()""",
     "layer": """
-        class LowRank:
+        import torch
+        class LowRank(torch.nn.Module):
+            rank = 4
             def forward(self): return self.rank
+        model = torch.nn.Sequential(LowRank())
+        del LowRank
         main = JOB.is_writer
         for _ in JOB.steps(4): pass""",
 }
@@ -61,6 +65,7 @@ READS_IT_AGAIN = {
             other, JOB.rank
         train(None, globals().pop("JOB"))""",
     "parameter": "def save(it): return it.is_writer\nJOB.rank\nfor _ in JOB.steps(4): pass\nsave(JOB)",
+    "rank of a parameter": "def save(it): return it.rank == 0\nJOB.rank\nfor _ in JOB.steps(4): pass\nsave(JOB)",
     "method": """
         class Trainer:
             def save(self): return self.JOB.rank

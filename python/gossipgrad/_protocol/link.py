@@ -67,7 +67,7 @@ def worker_socket() -> socket.socket | None:
 
 
 def _fetch(name: str, secret: str) -> socket.socket | None:
-    """Asks the worker for the link (worker/script/link_server.h). None if a sandbox hides the worker."""
+    """Asks the worker for the link (worker/script/link/link_server.h). None if a sandbox hides the worker."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as asking, contextlib.suppress(OSError):
         asking.settimeout(_FETCH_SECONDS)
         asking.bind("")  # any free name, for the answer

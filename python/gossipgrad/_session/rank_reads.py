@@ -5,15 +5,16 @@ import dis
 import functools
 import gc
 import inspect
-import sys
 import traceback
 from collections.abc import Iterator
 from types import CodeType, FrameType, FunctionType
 from typing import Any
 
+from torch.nn import Module
+
 
 def _script_frames() -> list[FrameType]:
-    frames = (frame for frame, _ in traceback.walk_stack(sys._getframe()))
+    frames = (frame for frame, _ in traceback.walk_stack(inspect.currentframe()))
     return [frame for frame in frames if not frame.f_globals.get("__name__", "").startswith("gossipgrad.")]
 
 
@@ -41,7 +42,9 @@ class RankReads:
         files = {file for file, _ in self.early}
         frames = [frame for frame in _script_frames() if frame.f_code.co_filename in files]
         self._running = {frame.f_code: dict(frame.f_locals) for frame in frames}
-        self._held = [value for frame in frames for value in (*frame.f_globals.values(), *frame.f_locals.values())]
+        held = [value for frame in frames for value in (*frame.f_globals.values(), *frame.f_locals.values())]
+        # Layers may have a `rank` too.
+        self._held = held + [layer for value in held if issubclass(type(value), Module) for layer in value.modules()]
         roots = [(item.__code__, item.__globals__) for item in gc.get_objects() if type(item) is FunctionType]
         roots += [(frame.f_code, frame.f_globals) for frame in frames]
         reads = {read for code, names in roots if code.co_filename in files for read in self._reads(code, names)}
@@ -56,8 +59,7 @@ class RankReads:
             line = lines.get(op.offset) or line
             if op.opname == "LOAD_ATTR":
                 path.append(op.argval)
-                # A parameter may be anything that the script holds. But layers and process groups have a `rank` too.
-                values = [names[variable]] if variable in names else [] if path == ["rank"] else self._held
+                values = [names[variable]] if variable in names else self._held  # a parameter may be any of them
                 if op.argval in ("rank", "is_writer") and self._ends_at_job(values, path):
                     yield code.co_filename, line
             elif op.opname != "EXTENDED_ARG":  # one instruction may load two variables
