@@ -14,6 +14,7 @@ if(GG_HAVE_ONEDNN)
     EXT onednn
     LABELS unit)
   target_link_libraries(kernels_onednn_test PRIVATE kernel_cases)
+  set_target_properties(kernels_onednn_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)  # it is compiled with oneDNN's -fopenmp
   # winograd_test.cc has vectors that are wider than the processor's, and leave no file.
   target_compile_options(kernels_onednn_test PRIVATE -Wno-psabi)
 endif()

@@ -74,6 +74,15 @@ class Lint(unittest.TestCase):
         self.assertIn("F401", said)
         self.assertRegex(said, r"tool:2: .*no-untyped-def")
 
+    def test_the_python_package_keeps_its_order(self):
+        shutil.copytree(ROOT / "python", self.root / "python")
+        self.write({"python/gossipgrad/_base/upward.py": "from .._session import session\n",
+                    "python/gossipgrad/_nameless/a.py": ""})
+        self.environment["GG_LINT_RELEASE"] = self.commit({}, hour=1)  # so that mypy and torch stay out
+        said = self.call("scripts/check-python", status=1)
+        self.assertIn("gossipgrad._base is not allowed to import gossipgrad._session", said)
+        self.assertIn("_nameless needs an __init__.py", said)
+
     def test_tidy_reads_new_tests_and_not_old_ones(self):
         self.write({"tests/old_test.cc": MISNAMED + "\n"})
         self.assertIn("0 batches", self.tidy(status=0))
@@ -91,18 +100,20 @@ class Lint(unittest.TestCase):
         self.assertIn("1 sources in 1 batches", self.tidy(status=0))
         self.assertIn("0 sources", self.tidy(status=0))
 
-    def test_a_local_function_may_not_overload_that_of_another_source(self):
+    def test_a_local_name_may_not_leak_into_another_source_of_its_batch(self):
         def source(namespace, code):
             return f"namespace {namespace} {{\nnamespace {{\n{code}\n}}  // namespace\n}}\n"
 
-        self.write({"core/b.cc": source("gg", "int One(int) {}\nint Half(int) {}"), "core/c.cc": ""})
+        self.write({"core/b.cc": source("gg", "int One(int) {}\nint Half(int) {}\nconstexpr int kA = 1, kB = 2;"),
+                    "core/c.cc": "", "core/c.h": "inline constexpr int kB = 3;\n"})
         self.configure()
         for namespace, code, clash in (("gg", "int Half(double) {}", "Half"), ("gg::inner", "int Half(double) {}", ""),
                                        ("gg", 'int x = box.Half(1);  // Half(2)', ""),
+                                       ("gg", '#include "core/c.h"\nint x = kB;', "kB"),
                                        ("gg", '#include "core/a.h"\nint x = One();', "One")):
             with self.subTest(code):
                 self.write({"core/c.cc": source(namespace, code)})
-                expected = clash and f"core/c.cc: {clash}() is also a local function of core/b.cc: rename one\n"
+                expected = clash and f"core/c.cc: {clash} is also a local name of core/b.cc: rename one\n"
                 self.assertEqual(self.call("scripts/check-batches", status=int(bool(clash))), expected)
 
     def test_tidy_reads_the_new_header_of_a_program_that_is_not_built(self):

@@ -13,12 +13,12 @@
 namespace gg::onednn {
 namespace {
 
-struct Product {
+struct SgemmProduct {
   int threads;
   int64_t rows, columns, terms;
 };
 
-class SgemmTest : public testing::TestWithParam<std::tuple<Product, bool, bool, bool>> {};
+class SgemmTest : public testing::TestWithParam<std::tuple<SgemmProduct, bool, bool, bool>> {};
 
 std::vector<float> Random(const char* stream, int64_t count) {
   Rng rng(7, stream);
@@ -74,9 +74,9 @@ TEST(SgemmThreadsTest, SeveralCallersDoNotMeet) {
 // More threads than strips, sizes that are no multiples of anything, vectors.
 INSTANTIATE_TEST_SUITE_P(
     All, SgemmTest,
-    testing::Combine(testing::Values(Product{1, 17, 33, 5}, Product{2, 64, 48, 31},
-                                     Product{3, 100, 7, 12}, Product{4, 5, 130, 9},
-                                     Product{2, 1, 1, 1}),
+    testing::Combine(testing::Values(SgemmProduct{1, 17, 33, 5}, SgemmProduct{2, 64, 48, 31},
+                                     SgemmProduct{3, 100, 7, 12}, SgemmProduct{4, 5, 130, 9},
+                                     SgemmProduct{2, 1, 1, 1}),
                      testing::Bool(), testing::Bool(), testing::Bool()));
 
 }  // namespace
