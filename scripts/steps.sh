@@ -25,8 +25,9 @@ start_step() {
   shift 2
   : >"$log"
   : >"$log.time"
+  # The inner shell outlives SIGTERM, so that timeout still kills a command that ignores it.
   # shellcheck disable=SC2016  # for the inner shell
-  timeout --kill-after=30 0 bash -c 'TIMEFORMAT="%0R %0U %0S"; { time "$@" 2>&1; } 2>"$0"' "$log.time" "$@" </dev/null >>"$log" 2>&1 &
+  timeout --kill-after=30 0 bash -c 'trap : TERM; TIMEFORMAT="%0R %0U %0S"; { time "$@" 2>&1; } 2>"$0"' "$log.time" "$@" </dev/null >>"$log" 2>&1 &
   step_pids[$name]=$!
 }
 

@@ -17,7 +17,7 @@ constexpr double kGradientTolerance = 5e-5;
 constexpr double kWeightTolerance = 1e-5;
 constexpr double kNoGradient = 1e-6;
 
-constexpr int kSteps = 3;
+constexpr int kGoldenSteps = 3;
 constexpr double kRate = 0.05;
 
 class NetworkGoldensTest : public NumericTest {
@@ -35,7 +35,7 @@ class NetworkGoldensTest : public NumericTest {
     ASSERT_TRUE(sgd.ok()) << sgd.status();
     const auto x = Filled("x", static_cast<size_t>(batch * model::Elements(options.input)));
     const std::vector<int32_t> labels = GoldenLabels(batch);
-    for (int step = 0; step < kSteps; ++step) {
+    for (int step = 0; step < kGoldenSteps; ++step) {
       auto loss = net.Forward(step, x, labels, [](BlockIndex) { return absl::OkStatus(); });
       ASSERT_TRUE(loss.ok()) << loss.status();
       const double want = golden.scalar(absl::StrCat("step", step, ".loss"));

@@ -17,6 +17,8 @@ if(GG_BUILD_TESTS AND TARGET gg_test_network AND TARGET gg_coordinator_service A
   gg_test(sim_faults_test SRCS cluster/sim_coordinator.cc cluster/sim_daemon.cc cluster/sim_fabric.cc cluster/sim_faults_test.cc cluster/sim_job.cc cluster/sim_ledger.cc
           DEPS core core/metrics core/spec kernels coordinator/service coordinator/state coordinator/store proto/codec worker/control worker/daemon worker/data worker/exchange worker/transport
           ABSL strings time SUPPORT network LABELS sim TURNS TIMEOUT 2400)
+  # The coordinator and the kernels each have an Event.
+  set_source_files_properties(cluster/sim_coordinator.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   # A thousand schedules of faults. The first 40 try every method, with and without corrupt messages; two use checkpoints.
   set(seeds 40)
   if(GG_SANITIZE)

@@ -99,7 +99,7 @@ struct StuckPort final : WorkerPort {
 TEST(Sessions, FewViewsAreInFlightAndNoCommandOvertakesOne) {
   using gossipgrad::v1::CoordinatorMessage;
   ViewedJob large(1, 0, 99);
-  for (Member& member : large.view.members) member.address.assign(5000, 'x');
+  for (gg::Member& member : large.view.members) member.address.assign(5000, 'x');
   const auto view = WireViews("").Of(large.job, large.view);
   FakeClock clock;
   Sessions sessions("c", {}, &clock);
