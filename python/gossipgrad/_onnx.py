@@ -54,8 +54,7 @@ def export_onnx(model: torch.nn.Module, example: torch.Tensor, path: str | os.Pa
                         f"{_SCRIPT_JOBS}")
     if example.dim() < 2 or len(example) == 0:
         raise ValueError(f"example has shape {tuple(example.shape)}: pass a batch, with the samples in dimension 0")
-    target = Path(path)
-    if not target.parent.is_dir():
+    if not (target := Path(path)).parent.is_dir():
         raise FileNotFoundError(f"cannot write {target}: there is no directory {target.parent}")
     _check_no_shared_memory(model)
 
@@ -63,8 +62,7 @@ def export_onnx(model: torch.nn.Module, example: torch.Tensor, path: str | os.Pa
     clone = copy.deepcopy(model).cpu().float()
     if not any(module.training for module in clone.modules()):
         clone.train()
-    batch = example.detach().cpu()
-    batch = batch.float() if batch.is_floating_point() else batch
+    batch = _for_engine(example)
     # With one sample, batch normalisation fails and squeeze() drops the batch.
     batch = torch.cat([batch, batch]) if len(batch) == 1 else batch.clone()
 
@@ -87,6 +85,10 @@ def export_onnx(model: torch.nn.Module, example: torch.Tensor, path: str | os.Pa
         if (done / data).exists():
             os.replace(done / data, target.parent / data)
         os.replace(done / target.name, target)
+
+
+def _for_engine(tensor: torch.Tensor) -> torch.Tensor:
+    return tensor.detach().to("cpu", torch.float32 if tensor.is_floating_point() else None)
 
 
 def _unsupported(what: str) -> ValueError:
@@ -241,11 +243,9 @@ def _store_state(onnx: Any, graph: Any, model: torch.nn.Module, record: Mapping[
         raise _unsupported(f"its forward pass reads {min(unknown)}, which the engine does not keep")
     del graph.initializer[:]
     del graph.input[1:]
-    state = model.state_dict()
-    size = 0
+    state, size = model.state_dict(), 0
     for name in names:
-        tensor = state[name].cpu()
-        values = (tensor.float() if tensor.is_floating_point() else tensor).numpy()
+        values = _for_engine(state[name]).numpy()
         graph.initializer.append(onnx.numpy_helper.from_array(values, name))
         size += values.nbytes
     return size

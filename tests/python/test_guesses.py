@@ -37,21 +37,19 @@ KEEPS_ITS_RANK = {
     "comment": "main = JOB.rank == 0\nfor _ in JOB.steps(4): 'job.rank, job.is_writer'",
     "arguments": """
         class args: rank = JOB.rank
-        def validate(args): return args.rank
+        def validate(args): return args.rank == 0 and args.verbose
         for _ in JOB.steps(4): args.rank""",
     "attribute": """
         class Trainer:
             def __init__(self): self.is_writer = JOB.is_writer
-            def save(self): return self.is_writer
+            def save(self): return self.is_writer and self.path
+        Trainer.path = ""
         trainer = Trainer()
         for _ in JOB.steps(4): trainer.save()""",
     "layer": """
-        import torch
-        class LowRank(torch.nn.Module):
-            rank = 4
-            def forward(self): return self.rank
-        model = torch.nn.Sequential(LowRank())
-        del LowRank
+        class LowRank:
+            def forward(self): return self.scale if self.rank > 0 else 0
+        def build(config): return dict(width=config.rank, bias=False)
         main = JOB.is_writer
         for _ in JOB.steps(4): pass""",
 }
@@ -68,12 +66,25 @@ READS_IT_AGAIN = {
     "rank of a parameter": "def save(it): return it.rank == 0\nJOB.rank\nfor _ in JOB.steps(4): pass\nsave(JOB)",
     "method": """
         class Trainer:
-            def save(self): return self.JOB.rank
+            def save(self): return self.JOB.rank == 0
         trainer = Trainer()
         trainer.JOB = JOB
         JOB.rank
         for _ in JOB.steps(4): pass
         trainer.save()""",
+    "beside a copy": """
+        class args: rank = JOB.rank
+        def save(it):
+            if it.rank: return
+        for _ in JOB.steps(4): pass
+        save(JOB)""",
+    "dictionary": "held = {'a': JOB}\nJOB.rank\nfor _ in JOB.steps(4): pass\nheld['a'].is_writer",
+    "named tuple": """
+        import collections
+        held = collections.namedtuple("Held", "a")(JOB)
+        JOB.rank
+        for _ in JOB.steps(4): pass
+        held.a.is_writer""",
     "on_writer": "JOB.rank\nJOB.on_writer(list)\nfor _ in JOB.steps(4): pass",
 }
 
@@ -103,7 +114,7 @@ def test_on_writer_runs_once_where_the_writer_is(rank, on, expected):
     assert calls == expected
 
 
-def after_restart(path, old, set_up, loop="", close=False):
+def after_restart(path, old, set_up, loop="", close=False, rewind=False):
     path.write_text(old)
     files = OldFiles()
     files.begin_set_up()
@@ -115,10 +126,13 @@ def after_restart(path, old, set_up, loop="", close=False):
     finally:
         files.end_set_up()
     files.continue_logs()
-    for line in loop.splitlines(keepends=True):
+    for line in loop if rewind else loop.splitlines(keepends=True):
+        if rewind:
+            file.seek(0)
         file.write(line)
         files.continue_logs()
     file.close()
+    files.continue_logs(appends=0)  # as at the exit
     return path.read_text()
 
 
@@ -137,10 +151,16 @@ def test_a_rewritten_document_is_what_the_successor_wrote(tmp_path, old, new, cl
     assert after_restart(tmp_path / "file", old, new, close=close) == new
 
 
+@pytest.mark.parametrize("end", ["", "\n"])
 @pytest.mark.parametrize("indent", [None, 1])
-def test_a_json_file_that_is_opened_early_and_written_late_is_one_document(tmp_path, indent):
-    old, new = (json.dumps({"best": best}, indent=indent) for best in (1, 2))
+def test_a_json_file_that_is_opened_early_and_written_late_is_one_document(tmp_path, indent, end):
+    old, new = (json.dumps({"best": best}, indent=indent) + end for best in (1, 2))
     assert after_restart(tmp_path / "file", old, "", new) == new
+
+
+@pytest.mark.parametrize(("set_up", "text"), [("", '{"step": %d}\n'), ("rate: 1\n", "rate: 1\nstep: %d\n")])
+def test_a_file_that_the_loop_writes_over_is_no_log(tmp_path, set_up, text):
+    assert after_restart(tmp_path / "file", text % 100, set_up, [text % 7, text % 8], rewind=True) == text % 8
 
 
 @pytest.mark.parametrize(
@@ -150,10 +170,12 @@ def test_a_json_file_that_is_opened_early_and_written_late_is_one_document(tmp_p
         ("epoch\n0\n", "epoch\n", "epoch\n0\n1\n2\n"),
         ('{"epoch": 0}\n', "", '{"epoch": 0}\n1\n2\n'),
         ("began at 9\n0\n", "began at 10\n", "began at 9\n0\nbegan at 10\n1\n2\n"),
+        ("first: 0 ", "second: ", "first: 0 second: 1\n2\n"),
     ],
 )
 def test_a_log_continues(tmp_path, old, set_up, expected):
     assert after_restart(tmp_path / "log", old, set_up, "1\n2\n") == expected
+    assert not (tmp_path / "log.old").exists()
 
 
 def test_lines_that_a_rewrite_drops_are_kept_beside_it(tmp_path):
@@ -308,3 +330,8 @@ def test_keep_zeros_decides_on_the_residue_of_the_final_average(keep_zeros, valu
 def test_a_bad_override_is_refused(misuse, cause):
     with pytest.raises(gossipgrad.UsageError, match=cause):
         misuse()
+
+
+def test_an_adapter_names_an_unknown_keyword():
+    with pytest.raises(gossipgrad.UsageError, match=r"adam_corection=.*adam_correction"):
+        member.Member(None, {"adam_corection": False})

@@ -31,6 +31,8 @@ class Member:
     def __init__(self, pace: bool | None, options: dict[str, Any]) -> None:
         """Only checks the script's overrides."""
         require_flag("pace", pace, optional=True)
+        if unknown := options.keys() - vars(Overrides()):
+            raise UsageError(f"unknown keyword {min(unknown)}=: the adapters take pace, {', '.join(vars(Overrides()))}")
         self._pace, self._overrides = pace, Overrides(**options)
 
     def connect(self) -> Member:

@@ -77,10 +77,8 @@ def die_with_parent() -> None:
 
 
 def program(name: str) -> str:
-    given = os.environ.get("GOSSIPGRAD_BIN")
-    beside = os.path.dirname(sys.executable)
-    found = shutil.which(name, path=given or os.pathsep.join([beside, *os.get_exec_path()]))
-    if found is None:
+    given, beside = os.environ.get("GOSSIPGRAD_BIN"), os.path.dirname(sys.executable)
+    if (found := shutil.which(name, path=given or os.pathsep.join([beside, *os.get_exec_path()]))) is None:
         where = f"in GOSSIPGRAD_BIN ({given})" if given else f"in {beside} or on PATH"
         raise LaunchError(f"cannot find {name} {where}: install the gossipgrad wheel, or set GOSSIPGRAD_BIN")
     return os.path.abspath(found)

@@ -46,12 +46,10 @@ class Signals:
 
     def __init__(self, link: SocketLink, trains: Callable[[], bool], leave: Callable[[], None]) -> None:
         """`trains`: whether the loop has yet to end. `leave`: called when a signal ends the job here."""
-        self.worker_ends = False
+        self.worker_ends, self._due, self._last_request = False, False, 0.0
         self._link, self._trains, self._leave = link, trains, leave
         self._received: dict[int, float] = {}  # when each signal last came
         self._held: tuple[int, BaseException | None] | None = None  # None: the default action
-        self._due = False
-        self._last_request = 0.0
         self._on_child: Any = None  # the handler of SIGCHLD, while it is off
         link.before_send, link.on_end = self._before_send, self._on_end
         os.register_at_fork(after_in_child=self._uninstall)

@@ -67,11 +67,10 @@ class Schedulers:
         self._optimizers = optimizers
         self.planned = planned  # steps, for the size that the schedulers were made for
         self.taken = 0  # steps that they have seen, also on the workers that their state came from
-        tracked = [*objects, *(found for item in objects for found in schedulers_in(item) if found is not item)]
-        tracked = list({id(item): item for item in tracked}.values())
+        inner = (found for item in objects for found in schedulers_in(item))
+        tracked = list({id(item): item for item in (*objects, *inner)}.values())
         self._untracked = [o for o in optimizers if not any(drives(t, o) for t in tracked)]
-        self._steps_seen = 0
-        self._held = False
+        self._steps_seen, self._held, self._disturbed = 0, False, False
         unpaced = [found for item in objects if paces.get(id(item)) is False for found in schedulers_in(item)]
         self._unpaced = {id(part) for item in unpaced for part in (item, *nested(item))}
         skipped = self._unpaced | {id(part) for item in tracked for part in nested(item)}
@@ -80,7 +79,6 @@ class Schedulers:
         self._watched = [Paced(item, item.optimizer) for item in outer if isinstance(item, LRScheduler)] + self._own
         self._saved: list[dict[str, Any]] | None = None  # the groups before the last step
         self._at_epoch_end: list[list[float]] = []  # the learning rates
-        self._disturbed = False
         self._drift = 0  # positions that the job has gained on this worker's own count
         self._led: Counter[str] = Counter()  # steps in which a schedule without a count has changed the rate
 

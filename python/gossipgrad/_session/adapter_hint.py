@@ -12,12 +12,9 @@ import traceback
 import torch
 from torch.optim.optimizer import register_optimizer_step_pre_hook
 
-_STRATEGY = "pass `strategy=gossipgrad.lightning.Strategy()` to it"
-_REMEDIES = {
-    "transformers.trainer": "call `gossipgrad.transformers.prepare(trainer)` before train()",
-    "lightning.pytorch.trainer.trainer": _STRATEGY,
-    "pytorch_lightning.trainer.trainer": _STRATEGY,
-}
+_LIGHTNING = ("lightning.pytorch.trainer.trainer", "pytorch_lightning.trainer.trainer")
+_REMEDIES = dict.fromkeys(_LIGHTNING, "pass `strategy=gossipgrad.lightning.Strategy()` to it")
+_REMEDIES["transformers.trainer"] = "call `gossipgrad.transformers.prepare(trainer)` before train()"
 
 
 def _tell(*_: object) -> None:
@@ -29,10 +26,5 @@ def _tell(*_: object) -> None:
             print(f"\ngossipgrad: this Trainer trains alone, outside the job. To join, {remedy}", file=sys.stderr)
 
 
-def stop() -> None:
-    """Call when the job's loop begins."""
-    if _hook:
-        _hook.remove()
-
-
-_hook = register_optimizer_step_pre_hook(_tell) if "GOSSIPGRAD_FD" in os.environ else None
+# Call it when the job's loop begins.
+stop = register_optimizer_step_pre_hook(_tell).remove if "GOSSIPGRAD_FD" in os.environ else _REMEDIES.clear

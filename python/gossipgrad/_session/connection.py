@@ -35,8 +35,7 @@ def connect(wrapped: bool) -> Session:
             "gossipgrad.join() was called twice: pass all modules in one torch.nn.ModuleDict, and a list of "
             "optimizers. With an adapter, a job is one train() or fit(), without a join() of your own"
         )
-    link = _connect(wrapped)
-    if link is None:
+    if (link := _connect(wrapped)) is None:
         return Session(Alone())
     _joined = True
     # A DataLoader's processes must not keep the socket open when the script is gone.

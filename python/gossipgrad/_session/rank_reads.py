@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from types import CodeType, FrameType, FunctionType
 from typing import Any
 
-from torch.nn import Module
+_Names = dict[str, Any]
 
 
 def _script_frames() -> list[FrameType]:
@@ -35,40 +35,45 @@ class RankReads:
 
     @functools.cached_property
     def to_come(self) -> bool:
-        """Whether the files that have read the rank can read it at a further place. Ask from inside the loop.
-
-        A read counts by the object that it is made on, so the names of variables do not matter.
-        """
+        """Whether the files that have read the rank can read it at a further place. Ask from inside the loop."""
         files = {file for file, _ in self.early}
         frames = [frame for frame in _script_frames() if frame.f_code.co_filename in files]
-        self._running = {frame.f_code: dict(frame.f_locals) for frame in frames}
-        held = [value for frame in frames for value in (*frame.f_globals.values(), *frame.f_locals.values())]
-        # Layers may have a `rank` too.
-        self._held = held + [layer for value in held if issubclass(type(value), Module) for layer in value.modules()]
+        running = {frame.f_code: dict(frame.f_locals) for frame in frames}
         roots = [(item.__code__, item.__globals__) for item in gc.get_objects() if type(item) is FunctionType]
         roots += [(frame.f_code, frame.f_globals) for frame in frames]
-        reads = {read for code, names in roots if code.co_filename in files for read in self._reads(code, names)}
-        self._running, self._held = {}, []
-        return not reads <= self.early
+        reads = (read for code, at in roots if code.co_filename in files for read in self._reads(code, at, running))
+        return not self.early.issuperset(reads)
 
-    def _reads(self, code: CodeType, outer: dict[str, Any]) -> Iterator[tuple[str, int]]:
+    def _reads(self, code: CodeType, outer: _Names, running: dict[CodeType, _Names]) -> Iterator[tuple[str, int]]:
+        """A read counts by the object that it is made on, so the names of variables do not matter.
+
+        An object that is not known yet, such as a parameter, is the job if the code uses it as one. Layers and
+        configurations have a `rank` too, which they do not compare with 0.
+        """
         names = {name: value for name, value in outer.items() if name not in code.co_varnames + code.co_cellvars}
-        names.update(self._running.get(code, {}))
-        lines, line, variable, path = dict(dis.findlinestarts(code)), 0, "", list[str]()
-        for op in dis.get_instructions(code):
-            line = lines.get(op.offset) or line
-            if op.opname == "LOAD_ATTR":
-                path.append(op.argval)
-                values = [names[variable]] if variable in names else self._held  # a parameter may be any of them
-                if op.argval in ("rank", "is_writer") and self._ends_at_job(values, path):
-                    yield code.co_filename, line
-            elif op.opname != "EXTENDED_ARG":  # one instruction may load two variables
-                variable, path = op.argval[-1] if op.opname.count("FAST") == 2 else op.argval, []
-        yield from (read for inner in code.co_consts if type(inner) is CodeType for read in self._reads(inner, names))
+        names.update(running.get(code, {}))
+        for (variable, *path), uses in _attribute_uses(code).items():
+            owner = functools.reduce(lambda to, name: inspect.getattr_static(to, name, None), path, names.get(variable))
+            unknown = owner is None or inspect.isdatadescriptor(owner)
+            if owner is self._job or (unknown and all(hasattr(type(self._job), name) for name, _, _ in uses)):
+                for name, line, is_tested in uses:
+                    if name == "is_writer" or (name == "rank" and (is_tested or not unknown)):
+                        yield code.co_filename, line
+        for inner in code.co_consts:
+            yield from self._reads(inner, names, running) if type(inner) is CodeType else ()
 
-    def _ends_at_job(self, values: list[Any], path: list[str]) -> bool:
-        """Whether, from any of the values, that chain of attributes can only be the job's."""
-        for name in path[:-1]:
-            values = [inspect.getattr_static(value, name, None) for value in values]
-        owners = {id(value) for value in values if inspect.getattr_static(value, path[-1], None) is not None}
-        return owners == {id(self._job)}
+
+def _attribute_uses(code: CodeType) -> dict[tuple[str, ...], list[tuple[str, int, bool]]]:
+    """By owner, such as ("self", "job"): each attribute that is read, its line, and whether it is tested against 0."""
+    uses: dict[tuple[str, ...], list[tuple[str, int, bool]]] = {}
+    lines, line, owner, ops = dict(dis.findlinestarts(code)), 0, tuple[str, ...](), list(dis.get_instructions(code))
+    for op, after in zip(ops, ops[1:]):
+        line = lines.get(op.offset) or line
+        if op.opname in ("LOAD_ATTR", "LOAD_METHOD"):
+            is_tested = repr(after.argval) == "0" or any(word in after.opname for word in ("_IF_", "BOOL", "NOT"))
+            uses.setdefault(owner, []).append((op.argval, line, is_tested))
+            owner = (*owner, op.argval)
+        elif op.opname != "EXTENDED_ARG":  # one instruction may load two variables
+            variable = op.argval[-1] if op.opname.count("FAST") == 2 else op.argval
+            owner = (str(variable if "LOAD" in op.opname else op.offset),)
+    return uses

@@ -88,8 +88,7 @@ def restart(link: SocketLink, replay: Replay, state: State, calls: Calls, cause:
 
 
 def resumed_link(link: Link) -> Link:
-    descriptor = os.environ.pop(_VARIABLE, None)
-    if descriptor is None:
+    if (descriptor := os.environ.pop(_VARIABLE, None)) is None:
         return link
     with open(int(descriptor), "rb") as file:
         file.seek(0)

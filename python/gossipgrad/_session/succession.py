@@ -45,6 +45,7 @@ class Succession:
             self.restart("reads its rank only before its loop")
 
     def end_training(self) -> None:
+        self.old_files.continue_logs(appends=1)
         if self.lacks_set_up and not self.reads.late:
             self._worker.warn(
                 "rank 0 was lost, and the script has asked for its rank only before the loop. Whatever it left to "
