@@ -132,9 +132,9 @@ std::string SimulationToText(const simulator::Cluster& cluster, const Simulation
   return absl::StrCat(text, Recommendation(simulation), "\n");
 }
 
-nlohmann::ordered_json SimulationToJson(const simulator::Cluster& cluster,
-                                        const Simulation& simulation) {
-  using Json = nlohmann::ordered_json;
+using Json = nlohmann::ordered_json;
+
+Json SimulationToJson(const simulator::Cluster& cluster, const Simulation& simulation) {
   Json results = Json::array(), skipped = Json::array();
   for (const Prediction& result : simulation.results) {
     results.push_back({{"algorithm", result.algorithm},
