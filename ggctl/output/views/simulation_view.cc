@@ -18,6 +18,8 @@
 namespace gg {
 namespace {
 
+using Json = nlohmann::ordered_json;
+
 using simulator::Prediction;
 using simulator::Simulation;
 
@@ -132,9 +134,8 @@ std::string SimulationToText(const simulator::Cluster& cluster, const Simulation
   return absl::StrCat(text, Recommendation(simulation), "\n");
 }
 
-using Json = nlohmann::ordered_json;
-
-Json SimulationToJson(const simulator::Cluster& cluster, const Simulation& simulation) {
+nlohmann::ordered_json SimulationToJson(const simulator::Cluster& cluster,
+                                        const Simulation& simulation) {
   Json results = Json::array(), skipped = Json::array();
   for (const Prediction& result : simulation.results) {
     results.push_back({{"algorithm", result.algorithm},
