@@ -1,24 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 """The messages that a script encodes and adds on its device, and files that move in pieces."""
 
-import mmap
+import subprocess
+import sys
 
 import pytest
 import torch
+from codec_tools import Kernels, replica_of
 from safetensors.torch import load_file
+from script_cluster import ROOT
 
 from gossipgrad._base import files, safetensors, staging
 from gossipgrad._exchange.codec import Codec
-from gossipgrad._protocol.group import Group
-from gossipgrad._replica.model import Model, Overrides
-from gossipgrad._replica.replica import Replica
+from gossipgrad._exchange.flat_weights import Entry, FlatWeights, Rounding
 
 
 class Side:
     def __init__(self, values, encoding, rank=0, **overrides):
         model = torch.nn.ParameterList([values.clone()])
-        replica = Replica(Model(model, [torch.optim.SGD(model.parameters())], Group(), Overrides(**overrides)))
-        replica.share(mmap.mmap(-1, 4 * values.numel()), [0], [])
+        replica = replica_of(model, **overrides)
         self.weight, self.codec = model[0].detach(), Codec(replica, [(0, values.numel())], encoding, 1, rank)
 
     def encode(self, draw=0):
@@ -85,6 +85,55 @@ def test_pruned_weights_come_to_rest(keep_zeros):
             side.weight[0] = 0
             side.codec.mix(0, messages[1 - rank], messages[rank])
     assert sides[0].weight[0].any() != keep_zeros and sides[0].weight[1].all()
+
+
+def kernels_of_a_step(tensors, dtype, encoding, followed):
+    """Of a step that inspects its mix, which takes the most."""
+    model = torch.nn.ParameterList(torch.randn(shape).to(dtype) for shape in [(33, 31), (50,)] * (tensors // 2))
+    replica = replica_of(model)
+    for weight in model if followed else ():
+        replica.model.optimizers[0].state[weight].update(master=weight.detach().float(), z=weight.detach() * 1.1)
+    replica.copies.end_step()
+    assert [len(each) for each in replica.followers()] == [tensors * followed] * 2
+    codec = Codec(replica, [(0, sum(weight.numel() for weight in model))], encoding, 1, 0)
+    message = torch.zeros(codec.sizes[0], dtype=torch.uint8)
+    codec.mix(0, message, message)
+    with Kernels() as kernels:
+        codec.encode(0, 0, message)
+        codec.mix(0, message, message)
+    return kernels.count
+
+
+@pytest.mark.parametrize("encoding", ["fp32", "int8"])
+@pytest.mark.parametrize(
+    ("dtype", "followed"), [(torch.float32, False), (torch.bfloat16, False), (torch.bfloat16, True)]
+)
+def test_kernels_do_not_grow_with_the_number_of_tensors(monkeypatch, dtype, followed, encoding):
+    monkeypatch.setattr(torch.Tensor, "is_cpu", False)
+    few, many = (kernels_of_a_step(tensors, dtype, encoding, followed) for tensors in (30, 300))
+    assert few == many <= (90 if followed else 72)
+
+
+def test_fsdp_processes_write_the_message_of_a_single_process_without_gathering(tmp_path):
+    command = [sys.executable, ROOT / "tests/python/scripts/sharded_codec.py", tmp_path / "store"]
+    subprocess.run(command, check=True, timeout=300)
+
+
+def test_flat_weights_move_followers_that_appear_later_and_leave_gaps_alone():
+    weights = {"a": torch.ones(4, 6).bfloat16(), "b": torch.ones(6, 4).t(), "c": torch.ones(9).half()}
+    entries = [Entry("a", 2, 20, 1), Entry("b", 0, 24, 30), Entry("c", 8, 1, 60)]
+    flat, out = FlatWeights(weights, entries, Rounding(64, torch.device("cpu"), 0)), torch.full((64,), torch.nan)
+    flat.read(out, {})
+    assert out.isfinite().nonzero().flatten().tolist() == [*range(1, 21), *range(30, 54), 60]
+    change = out * torch.arange(64)
+    flat.add(change, ({}, {}), 0, 2)
+    weights["c"].data = weights["c"].clone()
+    masters, iterates = {"a": weights["a"].float() + 2**-12}, {"b": [torch.zeros(4, 6), torch.zeros(4, 6).bfloat16()]}
+    flat.add(change, (masters, iterates), 0, -1)
+    assert weights["a"].flatten().tolist() == [1, 1, *range(2, 22), 1, 1] and weights["c"].tolist() == [1] * 8 + [61]
+    assert all(iterate.equal((1 - weights["b"]).to(iterate.dtype)) for iterate in iterates["b"])
+    flat.read(out, masters)
+    assert (out - change).nan_to_num().tolist() == [0, *[1 + 2**-12] * 20, *[0] * 9, *[1] * 24, *[0] * 6, 1, 0, 0, 0]
 
 
 def test_a_file_in_pieces_is_the_same_file(tmp_path, monkeypatch):

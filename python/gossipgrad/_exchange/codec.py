@@ -1,30 +1,37 @@
 # SPDX-License-Identifier: Apache-2.0
 """Encodes fragments of the weights, and adds the messages of others, on the weights' device.
 
-Nothing here waits for the device. docs/formats/script-protocol.md#slots has the format.
+Nothing here waits for the device. docs/formats/script-protocol.md#slots has the format. The unit of work is a chunk:
+as many blocks of one type as the scratch holds, of any number of tensors. Under FSDP a process works on the blocks of
+its own shards.
 """
+
+from __future__ import annotations
 
 import random
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
-from itertools import accumulate, groupby
+from itertools import accumulate
+from typing import Any, NamedTuple
 
 import torch
+import torch.distributed as dist
+from torch import Tensor
 
 from .._base import staging
-from .._base.dtensor import first_value, gathered, local
+from .._base.dtensor import first_value, is_sharded, local
 from .._base.seeds import derive
 from .._replica.mirror import needs_twin
 from .._replica.replica import Replica
+from .flat_weights import NOISE, Entry, FlatWeights, Rounding
 
 _HEADER = 64  # bytes
-_BLOCK = 64  # values of int8 that share an exponent
-_NOISE = 1 << 17  # random numbers, which repeat along a tensor: drawing them would cost more than all the rest
+_BLOCK = 64  # values; in int8 they share an exponent
 _MAX_VECTOR = 1 << 16
 _EXACT_SHARE = 0.02
 _INSPECT_EVERY = 8  # mixes of a fragment
 _TYPES = {"bf16": torch.bfloat16, "fp16": torch.float16, "int8": torch.int8}
-_QUIET_NAN, _EXPONENT = 0x7FC00000, 0x7F800000  # bits of a float32
+# The holders of a block's values: every process has all; this process alone has them; the shards of several meet in it.
+_REPLICATED, _OWN, _SPLIT = range(3)
 
 
 def describe(replica: Replica) -> str:
@@ -37,7 +44,7 @@ def describe(replica: Replica) -> str:
     return " ".join(str(weight.dtype) for weight in weights)
 
 
-def _wire_types(weights: Mapping[str, torch.Tensor], encoding: str) -> dict[str, torch.dtype]:
+def _wire_types(weights: Mapping[str, Tensor], encoding: str) -> dict[str, torch.dtype]:
     """Scales, biases and small tables keep their type: they cost little, and often lie far from zero."""
     names = sorted(weights, key=lambda name: weights[name].numel())
     sums = list(accumulate(weights[name].numel() for name in names))
@@ -49,195 +56,288 @@ def _wire_types(weights: Mapping[str, torch.Tensor], encoding: str) -> dict[str,
     return types
 
 
-def _may_be_pruned(values: torch.Tensor) -> bool:
-    """Masks are slow on the CPU, but there a look at the values waits for nothing."""
-    sample = values[:: len(values) // 4096 | 1]
-    return not values.is_cpu or bool(sample.count_nonzero() < 0.998 * len(sample))
+def _blocks(values: int) -> int:
+    return -(-values // _BLOCK)
 
 
-def _padded(size: int) -> int:
-    return -(-size // 64) * 64
+class _Section(NamedTuple):
+    """All blocks of one type in a message."""
+
+    dtype: torch.dtype
+    at: int  # bytes
+    blocks: int
+
+    @property
+    def exponents_at(self) -> int:
+        return self.at + self.blocks * _BLOCK * self.dtype.itemsize
+
+    @property
+    def end(self) -> int:
+        return self.exponents_at + (_blocks(self.blocks) * _BLOCK if self.dtype == torch.int8 else 0)
+
+    def values(self, message: Tensor) -> Tensor:
+        return message[self.at : self.exponents_at].view(self.dtype).view(-1, _BLOCK)
+
+    def exponents(self, message: Tensor) -> Tensor:
+        return message[self.exponents_at : self.exponents_at + self.blocks]
 
 
-@dataclass(frozen=True)
-class _Piece:
-    """Values of one weight, in the order of its memory, and their place in a message."""
+class _Span(NamedTuple):
+    """The values of a weight in a fragment. Block b of the weight is block `base` + b of its section."""
 
     name: str
-    begin: int
-    count: int
-    dtype: torch.dtype
-    values_at: int  # bytes, as is the next
-    exponents_at: int
+    first: int
+    last: int
+    base: int
 
-    def of(self, tensor: torch.Tensor) -> torch.Tensor:
-        return staging.flat(tensor)[self.begin : self.begin + self.count]
+    def runs(self, weight: Any) -> Iterator[tuple[int, range]]:
+        """The weight's blocks that this process works on, by their holders. All processes work on a split block."""
+        if not is_sharded(weight):
+            yield _REPLICATED, range(self.first // _BLOCK, _blocks(self.last))
+            return
+        shard = -(-weight.shape[0] // weight.device_mesh.size()) * (weight.numel() // weight.shape[0])
+        split = {cut // _BLOCK for cut in range(0, self.last, shard) if cut > self.first and cut % _BLOCK}
+        yield from ((_SPLIT, range(block, block + 1)) for block in sorted(split))
+        start = first_value(weight)
+        first, last = max(self.first, start), min(self.last, start + local(weight).numel())
+        if first < last:
+            begin, end = first // _BLOCK, _blocks(last)
+            yield _OWN, range(begin + (begin in split), end - (end - 1 in split))
 
-    def held(self, weight: torch.Tensor) -> tuple[slice, slice]:
-        """What this process holds of the piece: its place in the piece, and in the process's part of the weight."""
-        start = first_value(weight) - self.begin
-        first = max(0, start)
-        last = max(first, min(self.count, start + local(weight).numel()))
-        return slice(first, last), slice(first - start, last - start)
 
-    def values(self, message: torch.Tensor) -> torch.Tensor:
-        return message[self.values_at : self.values_at + self.count * self.dtype.itemsize].view(self.dtype)
+_Run = tuple[_Span, range]
 
-    def exponents(self, message: torch.Tensor) -> torch.Tensor:
-        return message[self.exponents_at : self.exponents_at + self.count // _BLOCK]
 
-    def scales(self, message: torch.Tensor) -> torch.Tensor:
-        return self.exponents(message).int().bitwise_left_shift_(23).view(torch.float32).unsqueeze(1)
+def _pack(runs: list[_Run], capacity: int) -> Iterator[list[_Run]]:
+    """Cuts the runs into lists of up to `capacity` blocks."""
+    packed, room = [], capacity
+    for span, blocks in runs:
+        rest = blocks
+        while rest:
+            packed.append((span, rest[:room]))
+            rest, room = rest[room:], max(0, room - len(rest))
+            if not room:
+                yield packed
+                packed, room = [], capacity
+    if packed:
+        yield packed
 
-    def decode(self, message: torch.Tensor, out: torch.Tensor) -> torch.Tensor:
-        out.copy_(self.values(message))
-        if self.dtype == torch.int8:
-            out.view(-1, _BLOCK).mul_(self.scales(message))
+
+class _Chunk:
+    """Blocks of one section, which lie side by side in the scratch."""
+
+    def __init__(self, replica: Replica, section: _Section, holders: int, runs: list[_Run], rounding: Rounding) -> None:
+        self.section, self.holders, self._device = section, holders, rounding.scratch.device
+        entries, jumps, count, previous = [], {}, 0, 0
+        for span, blocks in runs:
+            start = blocks.start * _BLOCK
+            first, last = max(span.first, start), min(span.last, blocks.stop * _BLOCK)
+            entries.append(Entry(span.name, first, last - first, count * _BLOCK + first - start))
+            if (jump := span.base + blocks.start - previous) != 1 or not count:
+                jumps[count] = jump
+            count, previous = count + len(blocks), span.base + blocks[-1]
+        self.size, self.position = count * _BLOCK, jumps[0] * _BLOCK  # in values; the latter in the section
+        self._jumps = torch.tensor([*zip(*jumps.items())], device=self._device) if len(jumps) > 1 else None
+        self.weights = FlatWeights(replica.model.weights, entries, rounding)
+        self._has_gaps = sum(entry.length for entry in self.weights.held) < self.size
+        self._foreign = None  # the values of split blocks that this process does not hold
+        if holders == _SPLIT:
+            foreign = torch.ones(self.size, dtype=torch.bool, device="cpu")
+            for entry in self.weights.held:
+                foreign[entry.offset : entry.offset + entry.length] = False
+            self._foreign = foreign.to(self._device)
+
+    def rows(self) -> slice | Tensor:
+        """The blocks' numbers in their section. Stored for all chunks, they would grow with the model."""
+        if self._jumps is None:
+            return slice(self.position // _BLOCK, (self.position + self.size) // _BLOCK)
+        steps = torch.ones(self.size // _BLOCK, dtype=torch.int64, device=self._device)
+        return steps.index_copy_(0, self._jumps[0], self._jumps[1]).cumsum_(0)
+
+    def read(self, out: Tensor, masters: Mapping[str, Tensor]) -> Tensor:
+        self.weights.read(out.zero_() if self._has_gaps else out, masters)
         return out
 
+    def decode(self, message: Tensor, rows: slice | Tensor, out: Tensor) -> Tensor:
+        blocks = out.view(-1, _BLOCK).copy_(_get(self.section.values(message), rows))
+        if self.section.dtype == torch.int8:
+            blocks.mul_(_scales(_get(self.section.exponents(message), rows)))
+        return out if self._foreign is None else out.masked_fill_(self._foreign, 0)
 
-def _lay_out(replica: Replica, types: Mapping[str, torch.dtype], begin: int, end: int) -> tuple[list[_Piece], int]:
-    """Returns the pieces of a fragment, and its bytes, which do not depend on the size of the pieces."""
-    pieces, at = [], _HEADER
+
+def _get(table: Tensor, rows: slice | Tensor) -> Tensor:
+    return table[rows] if isinstance(rows, slice) else table.index_select(0, rows)
+
+
+def _put(table: Tensor, rows: slice | Tensor, values: Tensor) -> None:
+    if isinstance(rows, slice):
+        table[rows].copy_(values)
+    else:
+        table.index_copy_(0, rows, values.to(table.dtype))
+
+
+def _scales(exponents: Tensor) -> Tensor:
+    return exponents.int().bitwise_left_shift_(23).view(torch.float32).unsqueeze(1)
+
+
+def _keep_zeros(change: Tensor, present: Tensor, sent: Tensor) -> None:
+    """Drops the change of values that became zero after they were sent. Overwrites the other two."""
+    if not present.is_cpu or present.abs_().amin() == 0:  # on the CPU, a look at the values waits for nothing
+        change.mul_(torch.maximum(present.ne_(0), sent.eq_(0), out=sent))  # boolean masks are slow there
+
+
+def _lay_out(replica: Replica, types: Mapping[str, torch.dtype], begin: int, end: int) -> dict[_Section, list[_Span]]:
+    """Depends on neither the device nor the group."""
+    spans: dict[torch.dtype, list[_Span]] = {}
     for name, first, last in replica.spans(begin, end):
-        weight = replica.model.weights[name]
-        size, whole = staging.piece_size(weight), last - (last - first) % _BLOCK
-        for start, count, dtype in ((first, whole - first, types[name]), (whole, last - whole, weight.dtype)):
-            values = at + (_padded(count // _BLOCK) if dtype == torch.int8 else 0)
-            for i in range(0, count, size):
-                place = (values + i * dtype.itemsize, at + i // _BLOCK)
-                pieces.append(_Piece(name, start + i, min(size, count - i), dtype, *place))
-            at = values + _padded(count * dtype.itemsize)
-    return pieces, at
+        before = spans.setdefault(types[name], [])
+        taken = before[-1].base + _blocks(before[-1].last) if before else 0
+        before.append(_Span(name, first, last, taken - first // _BLOCK))
+    sections, at = {}, _HEADER
+    for dtype, members in spans.items():
+        section = _Section(dtype, at, members[-1].base + _blocks(members[-1].last))
+        sections[section], at = members, section.end
+    return sections
 
 
 class Codec:
     """Messages are uint8 tensors on the weights' device.
+
+    All processes of a group make the same calls. Under FSDP, only process 0 gets the whole of a written message.
 
     Attributes:
     sizes: of each fragment's message, in bytes.
     """
 
     def __init__(self, replica: Replica, fragments: list[list[int]], encoding: str, seed: int, rank: int) -> None:
-        self._replica, self._weights, self._seed = replica, replica.model.weights, seed
-        types = _wire_types(self._weights, encoding)
+        self._replica, self._seed, weights = replica, seed, replica.model.weights
+        first = next(iter(weights.values()))
+        sharded: Any = next(filter(is_sharded, weights.values()), None)
+        self._group = None if sharded is None else sharded.device_mesh.get_group()
+        types = _wire_types(weights, encoding)
         layouts = [_lay_out(replica, types, *fragment) for fragment in fragments]
-        self._pieces, self.sizes = [pieces for pieces, _ in layouts], [size for _, size in layouts]
-        device = next(iter(self._weights.values())).device
-        longest = max(piece.count for pieces in self._pieces for piece in pieces)
-        self._scratch = torch.empty(2, longest, dtype=torch.float32, device=device).unbind()
-        generator = torch.Generator().manual_seed(derive(seed))
-        bits = torch.randperm(_NOISE, generator=generator, dtype=torch.int32, device="cpu") % (1 << 16)
-        self._bits = bits.to(device).repeat(1 - (-longest // _NOISE))
-        self._dither = self._bits.float().div_(1 << 16)  # so few bits that 127 plus any stays below 128
+        self.sizes = [max((section.end for section in layout), default=_HEADER) for layout in layouts]
+        size = min(staging.piece_size(first), _BLOCK * max(section.blocks for each in layouts for section in each))
+        self._rounding = Rounding(size, first.device, derive(seed))
+        self._scratch = torch.empty(2, size, dtype=torch.float32, device=first.device).unbind()
+        self._dither = self._rounding.noise.float().div_(1 << 16)  # so few bits that 127 plus any stays below 128
+        self._chunks = [list(self._cut(layout, size // _BLOCK)) for layout in layouts]
         self._random = random.Random(derive(seed, rank))
         self._mixes = [0] * len(fragments)
-        self._distances: list[torch.Tensor] = []  # of the pieces of the last inspected mix
+        self._distance: Tensor | None = None  # this process's share of the square, in the last inspected mix
 
-    def encode(self, fragment: int, draw: int, message: torch.Tensor) -> None:
-        shift = derive(self._seed, draw)
-        norms = [self._write(piece, values, shift, message) for piece, values in self._whole(fragment)]
-        self._write_header(message, norms, self._distances)
-        self._distances = []
+    def encode(self, fragment: int, draw: int, message: Tensor) -> None:
+        shift, norms = derive(self._seed, draw), []
+        self._clear(fragment, message)
+        for chunk, rows, a, b in self._walk(fragment):
+            if isinstance(rows, slice) and chunk.section.dtype in (torch.float32, torch.bfloat16):  # one pass less
+                norms += self._norm(chunk, chunk.read(chunk.section.values(message)[rows].view(-1), {}))
+            else:
+                norms += self._norm(chunk, chunk.read(a, {}))
+                self._write(chunk, rows, a, b, shift, message)
+        self._complete(fragment, message, self._square(norms), self._distance)
+        self._distance = None
 
-    def mix(self, fragment: int, theirs: torch.Tensor, own: torch.Tensor) -> None:
-        inspects = self._inspects(fragment)
-        for piece, targets, a, b in self._walk(fragment):
-            piece.decode(theirs, a).sub_(piece.decode(own, b))
+    def mix(self, fragment: int, theirs: Tensor, own: Tensor) -> None:
+        inspects, followers, shift, norms = self._inspects(fragment), self._replica.followers(), self._draw(), []
+        for chunk, rows, a, b in self._walk(fragment):
+            chunk.decode(theirs, rows, a).sub_(chunk.decode(own, rows, b))
             if inspects:
-                self._distances.append(torch.linalg.vector_norm(a))
+                norms += self._norm(chunk, a)
                 # A weight that the script prunes after each step would pass its last difference to and fro for ever.
-                if self._replica.model.overrides.keep_zeros and _may_be_pruned(targets[0]):
-                    a.masked_fill_((targets[0] == 0) & (b != 0), 0)
-            self._add(piece, targets, a, 0.5)
+                if self._replica.model.overrides.keep_zeros:
+                    _keep_zeros(a, chunk.read(self._scratch[1][: chunk.size], followers[0]), b)
+            chunk.weights.add(a, followers, shift + chunk.position, 0.5)
+        if inspects:
+            self._distance = self._square(norms) + (0 if self._distance is None else self._distance)
 
-    def pull(self, fragment: int, theirs: torch.Tensor, share: float, difference: torch.Tensor) -> None:
-        norms = []
-        for (piece, targets, a, _), (_, values) in zip(self._walk(fragment), self._whole(fragment)):
-            piece.decode(theirs, a).sub_(values).mul_(share)
-            norms.append(self._write(piece, a, self._random.randrange(_NOISE), difference))
-            self._add(piece, targets, piece.decode(difference, a), 1)
-        self._write_header(difference, norms, [])
+    def pull(self, fragment: int, theirs: Tensor, share: float, difference: Tensor) -> None:
+        followers, dither, shift, norms = self._replica.followers(), self._draw(), self._draw(), []
+        self._clear(fragment, difference)
+        for chunk, rows, a, b in self._walk(fragment):
+            norms += self._norm(chunk, chunk.decode(theirs, rows, a).sub_(chunk.read(b, {})).mul_(share))
+            self._write(chunk, rows, a, b, dither, difference)
+            chunk.weights.add(chunk.decode(difference, rows, a), followers, shift + chunk.position)
+        square = self._square(norms)
+        self._complete(fragment, difference, square, None)
         if self._inspects(fragment):
-            self._distances = [norm / share for norm in norms]
+            self._distance = square / share**2
 
-    def subtract(self, fragment: int, difference: torch.Tensor) -> None:
-        for piece, targets, a, _ in self._walk(fragment):
-            self._add(piece, targets, piece.decode(difference, a), -1)
+    def subtract(self, fragment: int, difference: Tensor) -> None:
+        followers, shift = self._replica.followers(), self._draw()
+        for chunk, rows, a, _ in self._walk(fragment):
+            chunk.weights.add(chunk.decode(difference, rows, a), followers, shift + chunk.position, -1)
 
-    def replace(self, fragment: int, theirs: torch.Tensor) -> None:
-        for piece, targets, a, _ in self._walk(fragment):
-            self._add(piece, targets, piece.decode(theirs, a).sub_(targets[0]), 1)
+    def replace(self, fragment: int, theirs: Tensor) -> None:
+        followers, shift = self._replica.followers(), self._draw()
+        for chunk, rows, a, b in self._walk(fragment):
+            chunk.decode(theirs, rows, a).sub_(chunk.read(b, followers[0]))
+            chunk.weights.add(a, followers, shift + chunk.position)
+
+    def _cut(self, layout: dict[_Section, list[_Span]], capacity: int) -> Iterator[_Chunk]:
+        for section, spans in layout.items():
+            runs: dict[int, list[_Run]] = {_REPLICATED: [], _OWN: [], _SPLIT: []}
+            for span in spans:
+                for holders, blocks in span.runs(self._replica.model.weights[span.name]):
+                    runs[holders].append((span, blocks))
+            for holders, each in runs.items():
+                for packed in _pack(each, capacity):
+                    yield _Chunk(self._replica, section, holders, packed, self._rounding)
+
+    def _draw(self) -> int:
+        return self._random.randrange(NOISE)
 
     def _inspects(self, fragment: int) -> bool:
         self._mixes[fragment] += 1
         return self._mixes[fragment] % _INSPECT_EVERY == 2  # in the first, the replicas of a new run are equal
 
-    def _whole(self, fragment: int) -> Iterator[tuple[_Piece, torch.Tensor]]:
-        """Each process of a group encodes all of a fragment, so that no message depends on the group's size."""
-        for name, pieces in groupby(self._pieces[fragment], key=lambda piece: piece.name):
-            weight = gathered(self._weights[name])
-            yield from ((piece, piece.of(weight)) for piece in pieces)
+    def _walk(self, fragment: int) -> Iterator[tuple[_Chunk, slice | Tensor, Tensor, Tensor]]:
+        """Each chunk with its rows and two scratch vectors. Adding to the weights overwrites the second."""
+        for chunk in self._chunks[fragment]:
+            yield chunk, chunk.rows(), self._scratch[0][: chunk.size], self._rounding.scratch[: chunk.size]
 
-    def _walk(self, fragment: int) -> Iterator[tuple[_Piece, list[torch.Tensor], torch.Tensor, torch.Tensor]]:
-        """Each piece with the values that are to move, of its weight or master first, and two scratch vectors."""
-        masters, iterates = self._replica.followers()
-        for piece in self._pieces[fragment]:
-            weight, (inside, held) = local(self._weights[piece.name]), piece.held(self._weights[piece.name])
-            moving = [masters.get(piece.name, weight), *iterates.get(piece.name, ())]
-            places = [staging.flat(staging.lay_out_like(weight, tensor))[held] for tensor in moving]
-            targets = list(places)
-            for index, place in enumerate(places):
-                if len(place) < piece.count or place.device != weight.device:  # a shard, or offloaded state
-                    targets[index] = weight.new_zeros(piece.count, dtype=place.dtype)
-                    targets[index][inside] = place
-            yield piece, targets, self._scratch[0][: piece.count], self._scratch[1][: piece.count]
-            for place, target in zip(places, targets):
-                if place is not target:
-                    place.copy_(target[inside])
-            if piece.name in masters:
-                staging.flat(weight)[held] = places[0]
+    def _norm(self, chunk: _Chunk, values: Tensor) -> list[Tensor]:
+        """Nothing where another process counts the same values."""
+        is_counted = self._group is None or chunk.holders != _REPLICATED or self._group.rank() == 0
+        return [torch.linalg.vector_norm(values).float()] if is_counted else []
 
-    def _write(self, piece: _Piece, values: torch.Tensor, shift: int, message: torch.Tensor) -> torch.Tensor:
-        """Returns their norm."""
-        a, b = (scratch[: piece.count] for scratch in self._scratch)
-        # The norm of bfloat16 is summed in float32, and has its range.
-        is_wide = values.dtype == torch.float32 or values.dtype == piece.dtype == torch.bfloat16
-        wide = values if is_wide else a.copy_(values)
-        if piece.dtype == torch.int8:
-            largest = torch.abs(wide, out=b).view(-1, _BLOCK).amax(1).div_(126.99)
-            piece.exponents(message).copy_(largest.view(torch.int32).bitwise_right_shift_(23).add_(1))
-            dither = self._dither.narrow(0, (shift + piece.begin) % _NOISE, piece.count).view(-1, _BLOCK)
-            torch.addcdiv(dither, wide.view(-1, _BLOCK), piece.scales(message), out=b.view(-1, _BLOCK))
-            values = b.floor_()
-        elif piece.dtype == torch.float16 != values.dtype:
-            limit = torch.finfo(torch.float16).max
-            values = torch.clamp(wide, -limit, limit, out=b)
-        piece.values(message).copy_(values)
-        norm: torch.Tensor = torch.linalg.vector_norm(wide)
-        return norm.float()
+    def _square(self, norms: list[Tensor]) -> Tensor:
+        return torch.stack(norms).square_().sum() if norms else self._dither.new_zeros(())
 
-    @staticmethod
-    def _write_header(message: torch.Tensor, norms: list[torch.Tensor], distances: list[torch.Tensor]) -> None:
-        header = message[:_HEADER].view(torch.float32).fill_(-1)
-        if norms:
-            header[0].copy_(torch.linalg.vector_norm(torch.stack(norms)))
-        if distances:
-            header[1].copy_(torch.stack(distances).square().sum())
-
-    def _add(self, piece: _Piece, targets: list[torch.Tensor], change: torch.Tensor, factor: float) -> None:
-        """A 16-bit target is rounded up or down at random, so that a change below its spacing counts on average."""
-        for target in targets:
-            if target.element_size() > 2:
-                target.add_(change, alpha=factor)
-                continue
-            total = self._scratch[1][: piece.count].copy_(target).add_(change, alpha=factor)
-            bits, noise = total.view(torch.int32), self._bits.narrow(0, self._random.randrange(_NOISE), piece.count)
-            if target.dtype == torch.float16:  # its spacing stops shrinking at the subnormal numbers
-                spacing = (bits & _EXPONENT).view(torch.float32).mul_(2**-10).clamp_(min=2**-24)
-                total.div_(spacing).add_(noise >> 3, alpha=2**-13).floor_().mul_(spacing)
+    def _write(self, chunk: _Chunk, rows: slice | Tensor, a: Tensor, b: Tensor, shift: int, message: Tensor) -> None:
+        """Encodes `a`, and overwrites `b`."""
+        section, values, spare = chunk.section, a.view(-1, _BLOCK), b.view(-1, _BLOCK)
+        if section.dtype == torch.int8:
+            exponents = torch.abs(values, out=spare).view(torch.int32).amax(1)  # faster than among floats, and the same
+            exponents.view(torch.float32).div_(126.99)
+            exponents.bitwise_right_shift_(23).add_(1)
+            if chunk.holders == _SPLIT:
+                dist.all_reduce(exponents, dist.ReduceOp.MAX, self._group)
+            _put(section.exponents(message), rows, exponents)
+            # A value's dither follows from its place in the message, wherever it is in the scratch.
+            if isinstance(rows, slice):
+                dither = self._dither.narrow(0, (shift + chunk.position) % NOISE, chunk.size).view(-1, _BLOCK)
             else:
-                if not target.is_cpu:
-                    bits.clamp_(max=_QUIET_NAN)  # a GPU's NaN has all bits set, and would wrap around to zero
-                bits.add_(noise).bitwise_and_(-1 << 16)
-            target.copy_(total)
+                period = self._dither.narrow(0, shift % NOISE, NOISE).view(-1, _BLOCK)
+                dither = torch.index_select(period, 0, rows % len(period), out=spare)
+            values = torch.addcdiv(dither, values, _scales(exponents), out=spare).floor_()
+        elif section.dtype == torch.float16:
+            limit = torch.finfo(torch.float16).max
+            values = torch.clamp(values, -limit, limit, out=spare)
+        _put(section.values(message), rows, values)
+
+    def _clear(self, fragment: int, message: Tensor) -> None:
+        if self._group is not None:
+            message[: self.sizes[fragment]].zero_()
+
+    def _complete(self, fragment: int, message: Tensor, square: Tensor, distance: Tensor | None) -> None:
+        """Writes the header. Process 0 has the message only after all others have written their parts."""
+        sums = torch.stack([square] if distance is None else [square, distance])
+        if self._group is not None:
+            dist.all_reduce(sums, group=self._group)
+            # Each process has zeros for the bytes of others, or the same bytes. Were each to download its own shards
+            # to the slot, that would take one copy for each tensor.
+            leader = min(dist.get_process_group_ranks(self._group))
+            dist.reduce(message[_HEADER : self.sizes[fragment]], leader, dist.ReduceOp.MAX, self._group)
+        sums[0].sqrt_()
+        message[:_HEADER].view(torch.float32).fill_(-1)[: len(sums)].copy_(sums)
