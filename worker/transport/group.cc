@@ -198,6 +198,10 @@ void Group::Connect(Rank peer) {
   Begin({.kind = Operation::Kind::kConnect, .peer = peer, .from = {}, .into = {}, .done = nullptr});
 }
 
+void Group::KeepLinks() {
+  if (state_->large) loop_->RunSync([this] { wire_->KeepLinks(); });
+}
+
 bool Group::Watch(const PeerWatcher& watcher) {
   if (!state_->large) return false;
   loop_->RunSync([&] {

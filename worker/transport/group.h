@@ -60,6 +60,7 @@ class Wire {
   virtual void Send(Rank to, OutgoingMessage message) = 0;
   // As PeerGroup has it; nothing where there are no connections.
   virtual void Connect(Rank to) { (void)to; }
+  virtual void KeepLinks() {}
   // In a large view, now and then while a Send or Recv waits for `from`: if closing an idle
   // connection has left nothing that would show the peer's death, makes one.
   virtual void Probe(Rank from) { (void)from; }
@@ -82,6 +83,7 @@ class Group final : public PeerGroup {
   void Send(Rank to, Tag tag, ConstBytes from, Done done) override;
   void Recv(Rank from, Tag tag, Bytes into, Done done) override;
   void Connect(Rank peer) override;
+  void KeepLinks() override;
   bool Watch(const PeerWatcher& watcher) override;
   void CancelRecv(Rank from, Tag tag) override;
   void Expire(Channel channel, uint64_t step) override;

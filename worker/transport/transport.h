@@ -143,6 +143,9 @@ class PeerGroup {
   // out.
   virtual void Connect(Rank peer) { (void)peer; }
 
+  // This member talks to its peers in every step, however many they are: no link is closed for being idle.
+  virtual void KeepLinks() {}
+
   // For messages that any peer may send at any time, in place of a Recv posted for each peer. `watcher` also hears of the messages
   // that wait already, and of the peers that are lost. False: the view is small, or the group cannot do it; post those Recvs.
   virtual bool Watch(const PeerWatcher& watcher) {

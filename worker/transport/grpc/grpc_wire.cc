@@ -164,7 +164,7 @@ void GrpcWire::SetPresent(Rank peer) {
 
 void GrpcWire::LimitStreams() {
   // Twice the bound, so that a sender's own order decides where partners rotate.
-  if (closable_.size() < 2 * bound_) return;
+  if (closable_.size() < 2 * links_.bound()) return;
   const auto oldest = std::ranges::min_element(closable_, {}, &InStream::last_used);
   (*oldest)->AskToClose();
   closable_.erase(oldest);

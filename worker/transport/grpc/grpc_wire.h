@@ -48,6 +48,7 @@ class GrpcWire final : public Wire, public InStreamOwner {
   void Open() override;
   void Send(Rank to, OutgoingMessage message) override;
   void Connect(Rank to) override { links_.Connect(to); }
+  void KeepLinks() override { links_.KeepAll(); }
   void Probe(Rank from) override;
   void Resume(Rank from) override;
   void Close(Loop::Task closed) override;

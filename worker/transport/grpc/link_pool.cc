@@ -2,6 +2,7 @@
 #include "worker/transport/grpc/link_pool.h"
 
 #include <algorithm>
+#include <limits>
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
@@ -41,6 +42,11 @@ void LinkPool::Close(const absl::Status& why) {
     }
   }
   if (timer_) loop_->CancelTimer(*std::exchange(timer_, std::nullopt));
+}
+
+void LinkPool::KeepAll() {
+  if (bound_ > 0) bound_ = std::numeric_limits<Rank>::max();
+  TidySoon();
 }
 
 std::string LinkPool::Describe(Rank to) const {

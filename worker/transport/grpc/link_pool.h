@@ -43,6 +43,10 @@ class LinkPool {
   void Close(const absl::Status& why);  // all; the last call
   std::string Describe(Rank to) const;
 
+  // Lifts the bound beyond any number of peers.
+  void KeepAll();
+  size_t bound() const { return bound_; }
+
   // For the events of the links: one may be ready to be closed, or have made room.
   void TidySoon() { TidyAfter(absl::ZeroDuration()); }
 
@@ -63,7 +67,7 @@ class LinkPool {
   void AdmitQueued();
 
   Loop* const loop_;
-  const size_t bound_;
+  size_t bound_;
   const MakeLink make_;
   std::map<Rank, Entry> links_;
   uint64_t uses_ = 0;

@@ -111,6 +111,10 @@ class VerbsGroup final : public PeerGroup {
     Of(from).Recv(from, tag, into, std::move(done));
   }
   void Connect(Rank peer) override { Of(peer).Connect(peer); }
+  void KeepLinks() override {
+    group_->KeepLinks();
+    if (plain_.group != nullptr) plain_.group->KeepLinks();
+  }
   bool Watch(const PeerWatcher& watcher) override {
     // The plain one first: it may be unable to where the other is able.
     return (plain_.group == nullptr || plain_.group->Watch(watcher)) && group_->Watch(watcher);
