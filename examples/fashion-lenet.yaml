@@ -31,11 +31,11 @@ spec:
     policy: cosine            # down to 0 at the last step
 
   exchange:
-    algorithm: gossip-grad    # one partner per step; three or four beyond eight workers
+    # The default algorithm, gossip-grad, has one partner per step, and three or four beyond eight workers.
     schedule: dissemination   # for any number of workers; an update reaches all workers in ceil(log2 p) steps
     rotate: true              # change partners every round
     payload: weights          # half the bytes of weights-momentum at the same accuracy; gradients alone would drift apart
-    tune: auto                # on slow links, choose overlap, encoding, fragments and period to hide the exchange
+    tune: auto                # on slow links, choose the algorithm and settings that hide the exchange
 
   train:
     epochs: 10

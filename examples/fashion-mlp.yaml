@@ -31,7 +31,6 @@ spec:
     policy: cosine
 
   exchange:
-    algorithm: gossip-grad
     payload: weights
     tune: auto                # fits the exchange to slow links
 

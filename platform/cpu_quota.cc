@@ -63,6 +63,34 @@ double BytesV1(const std::string& folder) {
   return BytesIn(absl::StrCat(folder, "/memory.limit_in_bytes"));
 }
 
+// Of the first line of `text` that begins with `name`; 0 if there is none.
+double NumberAfter(absl::string_view text, absl::string_view name) {
+  for (const absl::string_view line : absl::StrSplit(text, '\n')) {
+    const std::vector<absl::string_view> words = absl::StrSplit(line, ' ', absl::SkipEmpty());
+    if (double number = 0;
+        words.size() > 1 && words[0] == name && absl::SimpleAtod(words[1], &number))
+      return number;
+  }
+  return 0;
+}
+
+// The page cache counts as free. At least 1 where there is a limit.
+double SpareUnder(double limit, const std::string& folder, absl::string_view anonymous,
+                  absl::string_view shared) {
+  const std::string usage = ReadOrEmpty(absl::StrCat(folder, "/memory.stat"));
+  return limit == 0
+             ? 0
+             : std::max(1.0, limit - NumberAfter(usage, anonymous) - NumberAfter(usage, shared));
+}
+
+double SpareV2(const std::string& folder) {
+  return SpareUnder(BytesV2(folder), folder, "anon", "shmem");
+}
+
+double SpareV1(const std::string& folder) {
+  return SpareUnder(BytesV1(folder), folder, "total_rss", "total_shmem");
+}
+
 // From the process's group up to the root: the kernel enforces every level. Inside a container the
 // path of /proc may not exist below the mount; then only the root, which is the container's own
 // group, answers.
@@ -106,6 +134,11 @@ double CgroupCpuLimit(const CgroupPaths& paths) {
 
 double CgroupMemoryLimit(const CgroupPaths& paths) {
   return LimitOf(paths, "memory", BytesV2, BytesV1);
+}
+
+double SpareMemory(const CgroupPaths& paths) {
+  return Tighter(1024 * NumberAfter(ReadOrEmpty("/proc/meminfo"), "MemAvailable:"),
+                 LimitOf(paths, "memory", SpareV2, SpareV1));
 }
 
 }  // namespace gg

@@ -20,6 +20,8 @@ struct CgroupPaths {
 double CgroupCpuLimit(const CgroupPaths& paths = {});
 // The tightest memory limit, in bytes; 0 = no limit, or none that can be read.
 double CgroupMemoryLimit(const CgroupPaths& paths = {});
+// The bytes that the machine and those groups can still give without swapping. 0 = not known.
+double SpareMemory(const CgroupPaths& paths = {});
 
 }  // namespace gg
 

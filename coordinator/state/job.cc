@@ -133,14 +133,17 @@ WorkerSpecs::WorkerSpecs(const Job& job, size_t workers) {
   if (spec.runs_script()) spec.workers = job.first_workers.value_or(spec.workers);
   if (workers > kMaxSmallSize)
     spec.workers.start_timeout_seconds = absl::ToDoubleSeconds(StartTimeout(spec, workers));
+  std::erase(spec.exchange.tune_except, "algorithm");  // earlier releases refuse it; none reads it
   current_ = std::make_shared<const JobSpec>(spec);
   spec.exchange.adaptive_deadline = false;
   earlier_ = std::make_shared<const JobSpec>(std::move(spec));
 }
 
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec) {
-  return (worker.runs_scripts || !spec.runs_script()) &&
-         (worker.takes_tuning || !NeedsTuningWorkers(spec));
+  const bool is_new_enough = AlgorithmOf(spec.exchange.algorithm).sends_signs
+                                 ? worker.takes_signs
+                                 : worker.takes_tuning || !NeedsTuningWorkers(spec);
+  return (worker.runs_scripts || !spec.runs_script()) && is_new_enough;
 }
 
 Member MemberOf(const WorkerInfo& worker) {

@@ -75,6 +75,7 @@ struct WorkerInfo {
   bool runs_scripts = false;
   bool takes_tuning = false;  // it follows a view's tuning, and knows what NeedsTuningWorkers names
   bool takes_tickets = false;  // in place of pair keys (security/view_ticket.h)
+  bool takes_signs = false;    // it runs sign-mean
   friend bool operator==(const WorkerInfo&, const WorkerInfo&) = default;
 };
 
@@ -127,6 +128,7 @@ struct ProgressReport {
   double ring_bytes_per_step = 0;
   double step_uncontended_seconds = 0;  // step_seconds without waiting for a free core
   double evaluation_ratio = 0;
+  double signs_seconds = 0;
   friend bool operator==(const ProgressReport&, const ProgressReport&) = default;
 };
 

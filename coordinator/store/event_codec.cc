@@ -25,7 +25,8 @@ namespace v1 = gossipgrad::v1;
 // clang-format off
 #define GG_WORKER_FIELDS(X) \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) X(device) \
-  X(cpu_threads) X(rdma) X(identity) X(runs_scripts) X(takes_tuning) X(takes_tickets)
+  X(cpu_threads) X(rdma) X(identity) X(runs_scripts) X(takes_tuning) X(takes_tickets) \
+  X(takes_signs)
 #define GG_MEMBER_FIELDS(X) \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) X(evaluation_ratio)

@@ -30,14 +30,15 @@ std::vector<FieldError> AveragesThatNeverCome(const ExchangeSpec& exchange, int6
   const bool from_the_first_step =
       IsUsed(exchange, "spec.exchange.local_from_epoch") && exchange.local_from_epoch > 0;
   const ExchangePlan plan = PlanOf(exchange, workers);
-  const int64_t period = plan.period;
+  const int64_t period = std::max<int64_t>(1, plan.period);
   if (period > std::max<int64_t>(steps, 1) && !from_the_first_step) {
     out.push_back(
         NeverComes("spec.exchange.period", period, exchange.period <= 0, steps,
                    exchange.algorithm + (plan.algorithm->has_centre
                                              ? " would end with its initial model"
                                              : " would average only at the end, if at all")));
-  } else if (plan.streams && steps > 0 && exchange.fragments > steps / period) {
+  } else if ((plan.streams || plan.algorithm->sends_signs) && steps > 0 &&
+             exchange.fragments > steps / period) {
     out.push_back({"spec.exchange.fragments",
                    absl::StrCat("the whole training run has only ", steps / period,
                                 " exchanges, so some of the ", exchange.fragments,

@@ -296,12 +296,14 @@ void WarnOfStreaming(const JobSpec& spec, std::vector<FieldError>& out) {
                    "set spec.exchange.period (NoLoCo) or spec.exchange.average_every (SlowMo), for "
                    "example to 50"});
   }
-  if (IsTunable(spec) && std::ranges::none_of(kTunableFields, tuned)) {
-    out.push_back({"spec.exchange.tune",
-                   absl::StrCat("has nothing left to choose: the job fixes ",
-                                absl::StrJoin(kTunableFields, ", ")),
-                   "remove some of them from the job and from spec.exchange.tune_except, or set "
-                   "tune to none"});
+  // Another algorithm is chosen only where all of these are free.
+  const auto of_gossip = absl::MakeConstSpan(kTunableFields).subspan(1);
+  if (IsTunable(spec) && std::ranges::none_of(of_gossip, tuned)) {
+    out.push_back(
+        {"spec.exchange.tune",
+         absl::StrCat("has nothing left to choose: the job fixes ", absl::StrJoin(of_gossip, ", ")),
+         "remove some of them from the job and from spec.exchange.tune_except, or set "
+         "tune to none"});
   }
 }
 

@@ -134,7 +134,7 @@ struct ExchangeSpec {
   bool proportional_batches = false;  // cocod: batches by the measured speed of the workers
   int64_t fragments = 1;              // parts of the model, of which one travels at a time
   std::string tune = "none";          // none | auto: the coordinator fits the exchange to the links
-  std::vector<std::string> tune_except = {};  // of overlap, encoding, fragments, period
+  std::vector<std::string> tune_except = {};  // of kTunableFields
   std::string outer_optimizer = "none";       // none | nesterov | heavy-ball: behind each average
   double outer_learning_rate = 0.7;
   double outer_momentum = 0.9;
@@ -156,6 +156,7 @@ struct ExchangeTuning {
   int64_t period = 0;
   bool ring_paused = false;  // samples stay with their workers
   int64_t partners = 0;
+  std::string algorithm = {};
   bool no_wait() const { return !shares.empty(); }
   friend bool operator==(const ExchangeTuning&, const ExchangeTuning&) = default;
 };

@@ -20,7 +20,8 @@ std::vector<Field> ClusterFields() {
           "with "
           "linear layers split across groups of `group_size` workers. periodic-average, "
           "local-sgd: models are averaged every `period` steps. cocod: the same, overlapped with "
-          "the next steps. d-psgd: each step averages with both ring neighbours. sgp: each step "
+          "the next steps. sign-mean: the mean of all, one step late and as signs, for slow links. "
+          "d-psgd: each step averages with both ring neighbours. sgp: each step "
           "pushes half of the model's push-sum weight to one partner. ad-psgd: pairs average when "
           "both are ready. gosgd: a worker occasionally pushes its model to a random peer. easgd: "
           "every `period` steps, each model and a shared centre move towards each other. none: "
@@ -73,7 +74,7 @@ std::vector<Field> ClusterFields() {
           "Split the model into this many parts, which travel in turn. gossip-grad sends one per "
           "exchange, which divides the bytes but costs accuracy, so set `encoding` first. "
           "local-sgd averages one every `period` / `fragments` steps, which spreads the same bytes "
-          "over the period."),
+          "over the period. sign-mean sends one per step, which divides its two bits a parameter."),
       Int("spec.exchange.partners", GG_REF(exchange.partners), "", From(0, 8),
           "Partners that a worker mixes with in each exchange, one after another. More keep the "
           "replicas closer, and so the result nearer to all-reduce's, but only the first overlaps "
@@ -116,12 +117,14 @@ std::vector<Field> ClusterFields() {
           "spec.exchange.tune", GG_REF(exchange.tune), {"none", "auto"},
           "auto: measure the links and the steps while the job runs, and choose the "
           "`partners`, `overlap`, `encoding`, `fragments` and `period` that reach a loss soonest. "
+          "If the job sets none of these, nor `algorithm`, a slow link may also get sign-mean. "
           "An event states the choice and its price in steps. Fields that you set stay as they "
           "are. Nothing is tuned "
           "with `train.deterministic`, payload gradients, schedule hierarchical or an outer "
           "optimizer. Script jobs default to auto."),
       Words("spec.exchange.tune_except", GG_REF(exchange.tune_except),
-            "Fields that `tune` leaves alone, out of overlap, encoding, fragments and period. "
+            "Fields that `tune` leaves alone, out of algorithm, overlap, encoding, fragments and "
+            "period. "
             "ggctl adds those that the job file or --set names."),
       Float("spec.exchange.push_probability", GG_REF(exchange.push_probability), "", Above(0, 1),
             "Probability that a worker pushes its model after a step."),

@@ -356,6 +356,8 @@ class Reader {
     const bool printed = IsPrinted();
     for (const absl::string_view leaf : kTunableFields) {
       const std::string name(leaf), path = Join("spec.exchange", leaf);
+      // No algorithm but the default is ever replaced.
+      if (leaf == "algorithm" && exchange.algorithm != ExchangeSpec().algorithm) continue;
       const bool chosen =
           overridden_.contains(path) ||
           (printed ? !HasDefault(file_.spec, *FindField(path)) : places_.contains(path));

@@ -14,6 +14,7 @@
 #include "core/schedule/hybrid_groups.h"
 #include "core/schedule/schedule.h"
 #include "core/spec/exchange/plan.h"
+#include "core/spec/exchange/signs.h"
 #include "core/spec/exchange_rules.h"
 #include "core/spec/exchange_use.h"
 #include "core/status.h"
@@ -140,10 +141,24 @@ class MethodRun {
     return AverageModels(model_.values(), period_, kWholeRound);
   }
 
+  absl::Status SignMean() {
+    if (StopsWaiting()) Rebalance();
+    const int owners = SignOwners(workers_);
+    const double strip = SignBytes(static_cast<double>(model_.values())) /
+                         static_cast<double>(spec_.fragments) / owners;
+    // An owner's link is as full as if all were owners of such a strip.
+    const CollectiveCost hop = fabric_.AllToAll(workers_, strip);
+    const double of_worker = 2.0 * owners / workers_;
+    collectives_.push_back(
+        {kWholeRound,
+         {2 * hop.busy, 2 * hop.latency, of_worker * hop.bytes, of_worker * hop.messages}});
+    out_.every_step = spec_.fragments == 1;
+    return PlayAll(Compute(1), 1);
+  }
+
   absl::Status GossipGrad() {
     const int64_t values = PayloadParts() * model_.values();
-    if (MayStopWaiting(job_) && stragglers_ > 0 && 2 * stragglers_ <= workers_ &&
-        cluster_.straggler_slowdown >= job_.workers.straggler_factor) {
+    if (StopsWaiting()) {
       Rebalance();
       // docs/protocols.md#no-wait-gossip
       job_.exchange.average_every = 0;
@@ -228,6 +243,10 @@ class MethodRun {
   }
 
  private:
+  bool StopsWaiting() const {
+    return MayStopWaiting(job_) && stragglers_ > 0 && 2 * stragglers_ <= workers_ &&
+           cluster_.straggler_slowdown >= job_.workers.straggler_factor;
+  }
   int64_t PayloadParts() const { return plan_.payload == Payload::kWeightsAndMomentum ? 2 : 1; }
   int64_t Fragment(int64_t values) const {
     return (values + spec_.fragments - 1) / spec_.fragments;
@@ -433,6 +452,7 @@ constexpr Method kMethods[] = {
     {"reduce-scatter", &MethodRun::ReduceScatter},
     {"hybrid", &MethodRun::Hybrid},
     {"gossip-grad", &MethodRun::GossipGrad},
+    {"sign-mean", &MethodRun::SignMean},
     {"sgp", &MethodRun::Sgp},
     {"d-psgd", &MethodRun::DPsgd},
     {"periodic-average", &MethodRun::PeriodicAverage},

@@ -218,6 +218,7 @@ v1::ExchangeTuning ToProto(const ExchangeTuning& tuning) {
   proto.set_period(tuning.period);
   proto.set_ring_paused(tuning.ring_paused);
   proto.set_partners(tuning.partners);
+  proto.set_algorithm(tuning.algorithm);
   return proto;
 }
 
@@ -228,7 +229,8 @@ ExchangeTuning FromProto(const v1::ExchangeTuning& proto) {
           .fragments = proto.fragments(),
           .period = proto.period(),
           .ring_paused = proto.ring_paused(),
-          .partners = proto.partners()};
+          .partners = proto.partners(),
+          .algorithm = proto.algorithm()};
 }
 
 }  // namespace gg

@@ -92,6 +92,7 @@ Json TuningToJson(const v1::Job& job) {
       std::ranges::count_if(job.workers(), [](const auto& worker) { return worker.rank() >= 0; });
   return {{"mode", tuning.no_wait() ? "no-wait" : "lock-step"},
           {"shares", tuning.shares},
+          {"algorithm", exchange.algorithm},
           {"overlap", exchange.overlap},
           {"encoding", exchange.encoding},
           {"partners", PlanOf(exchange, std::max<int64_t>(1, workers)).partners},

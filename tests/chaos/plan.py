@@ -8,7 +8,7 @@ WITH_DEADLINE = ("gossip-grad", "ad-psgd", "sgp", "d-psgd")
 METHODS = (
     [{"algorithm": "gossip-grad", "overlap": overlap, "payload": payload}
      for overlap in ("none", "layerwise", "step") for payload in ("weights", "weights-momentum", "gradients")]
-    + [{"algorithm": name} for name in ("allreduce", "d-psgd", "easgd", "gosgd", "local-sgd", "ad-psgd", "sgp", "cocod")] * 2
+    + [{"algorithm": name} for name in ("allreduce", "d-psgd", "easgd", "gosgd", "local-sgd", "ad-psgd", "sgp", "cocod", "sign-mean")] * 2
     + [{"algorithm": name} for name in ("allreduce-layerwise", "reduce-scatter", "periodic-average", "none")]
     + [{"algorithm": "gossip-grad", "schedule": "hypercube"}, {"algorithm": "easgd", "asynchronous": "false"},
        {"algorithm": "sgp", "overlap": "step"}])

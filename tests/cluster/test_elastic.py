@@ -294,7 +294,7 @@ class RollingRestart(ClusterTest):
 
     def test_early_with_every_algorithm(self):
         for algorithm in ("gossip-grad", "allreduce", "allreduce-layerwise", "reduce-scatter", "periodic-average",
-                          "local-sgd", "cocod", "d-psgd", "ad-psgd", "sgp", "gosgd", "easgd", "hybrid", "none"):
+                          "local-sgd", "cocod", "sign-mean", "d-psgd", "ad-psgd", "sgp", "gosgd", "easgd", "hybrid", "none"):
             with self.subTest(algorithm), self.running(2, f"exchange.algorithm={algorithm}"):
                 self.roll(volume="empty")
                 self.assert_trains_on()

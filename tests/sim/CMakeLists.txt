@@ -3,7 +3,7 @@ if(GG_BUILD_TESTS AND TARGET gg_test_sim)
   set(deps core core/schedule core/metrics kernels/reference worker/nn worker/collective worker/data worker/exchange worker/trade worker/transport)
   gg_test(sim_methods_test
     SRCS sim_async_test.cc sim_consensus_test.cc sim_encoding_test.cc sim_mean_test.cc sim_methods_test.cc sim_partners_test.cc
-         sim_schedules_test.cc sim_sgp_test.cc
+         sim_schedules_test.cc sim_sgp_test.cc sim_signs_test.cc
     DEPS ${deps} coordinator/state SUPPORT sim LABELS sim TURNS TIMEOUT 900)
   gg_test(sim_exchange_test
     SRCS sim_clock_test.cc sim_damage_test.cc sim_disorder_test.cc sim_exchange_test.cc sim_frozen_test.cc sim_guard_test.cc

@@ -331,6 +331,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     auto& hello = options.registration;
     hello.set_awaits_ready(true);
     hello.set_takes_tuning(true);
+    hello.set_takes_signs(true);
     if (signing_key_.has_value()) hello.set_public_key(signing_key_->public_key());
     hello.set_runs_scripts(flags_.allow_scripts);
     hello.set_software_version(std::string(SoftwareVersion()));

@@ -5,7 +5,7 @@
 // add an algorithm: a row in core/spec/exchange/algorithms.cc, and a class with its line in
 // algorithms/registry.cc.
 //
-// The loop promises this order for every step:
+// The loop calls Enter(), and then promises this order for every step:
 //   BeginStep(t), BlockNeeded(b) for every block (first layer first), GradientReady(b) for every
 //   block (last layer first), EndStep(t); Settle() at any point between EndStep and the next
 //   BeginStep, or before a step's first GradientReady; MarkIdle() between steps;
@@ -42,6 +42,7 @@
 namespace gg {
 
 class FragmentCodec;
+class SignReplica;
 
 // Whom a step's exchange was with, in which round of the schedule (rounds.h).
 struct Meeting {
@@ -98,8 +99,11 @@ struct ExchangeContext {
       0;  // of earlier views, equal on all: periods that outlast a view count them
   // Of this replica in every mean over all workers, relative to the others'; they add up to `size`.
   double weight = 1;
-  std::string transport;  // name of what `group` runs over, for the metrics
-  bool no_wait = false;   // gossip-grad leaves lock step (algorithms/no_wait_gossip.h)
+  std::string transport;        // name of what `group` runs over, for the metrics
+  bool no_wait = false;         // gossip-grad leaves lock step (algorithms/no_wait_gossip.h)
+  std::vector<int64_t> shares;  // as in ExchangeTuning
+  // Of sign-mean, from the view before. Null: a new one is made on the host.
+  std::shared_ptr<SignReplica> sign_replica;
   // If set, gossip-grad mixes the weights through it, and not in the arena.
   std::shared_ptr<FragmentCodec> codec;
   // Applies the optimizer to one block with the rate of `step`, which may be the step before the
@@ -148,6 +152,10 @@ class ExchangeStrategy {
  public:
   virtual ~ExchangeStrategy() = default;
 
+  // All members call it before a view's first step, and again before the first after Unite, since
+  // a script may have edited the weights. `timeout` is on silence.
+  virtual absl::Status Enter(absl::Duration /*timeout*/) { return absl::OkStatus(); }
+
   virtual absl::Status BeginStep(uint64_t step) = 0;
   virtual absl::Status BlockNeeded(BlockIndex block) = 0;
   virtual absl::Status GradientReady(BlockIndex block) = 0;
@@ -156,6 +164,10 @@ class ExchangeStrategy {
   // Completes what the last step left open, so that arena().weights() is this replica's model.
   // Idempotent.
   virtual absl::StatusOr<ExchangeStats> Settle() = 0;
+
+  // Where all members have met between two steps: gives their weights and buffers the same bits,
+  // nearly those of the mean. False: the algorithm knows no cheaper way than an exact mean.
+  virtual absl::StatusOr<bool> Unite() { return false; }
 
   // The algorithm's current result, as far as this worker knows it without asking: the centre of
   // easgd. Empty: arena().weights(). After the first BeginStep; valid until the next call.

@@ -44,6 +44,7 @@ uint64_t FingerprintOfSchedule(const JobSpec& spec, const View& view) {
 std::string TuningText(const ExchangeTuning& tuning) {
   std::vector<std::string> words;
   if (tuning.no_wait()) words.push_back("shares=" + absl::StrJoin(tuning.shares, ","));
+  if (!tuning.algorithm.empty()) words.push_back("algorithm=" + tuning.algorithm);
   if (!tuning.overlap.empty()) words.push_back("overlap=" + tuning.overlap);
   if (!tuning.encoding.empty()) words.push_back("encoding=" + tuning.encoding);
   if (tuning.fragments > 0) words.push_back(absl::StrCat("fragments=", tuning.fragments));
@@ -275,7 +276,8 @@ JobRun::Next JobRun::Rendezvous() {
   carried_->standing.epoch = own.epoch;
   if (!all.ok()) return broken(all.status());
   const absl::Status compared = workload_->CompareMembers(
-      *all, [&](std::vector<uint64_t>& traits) { return membership_.KeepCommon(traits, timeout); });
+      *all, Tuned(spec_, tuning_).exchange,
+      [&](std::vector<uint64_t>& traits) { return membership_.KeepCommon(traits, timeout); });
   if (!compared.ok()) return broken(compared);
   if (workload_->facts().starts_unequal && all->epoch == 0 &&
       all->SamplesRead(workload_->samples()) == 0 &&

@@ -42,6 +42,8 @@ absl::Status RoundEnd::Run() {
          {{"epoch", epoch}, {"rank", shared_.view.rank}, {"size", shared_.view.size}}}));
   }
   GG_RETURN_IF_ERROR(ServeScripts());
+  if (united_ && !shared_.script.finishing())
+    GG_RETURN_IF_ERROR(shared_.exchange->Enter(shared_.step_timeout()));
   if (shared_.in_lock_step()) shared_.exchange->stragglers().AllMet();
   reader_.AllHaveReached(ReadMark(epoch + 1, 0));
   ended_ = epoch;
@@ -62,7 +64,8 @@ absl::Status RoundEnd::Average() {
   GG_RETURN_IF_ERROR(shared_.meetings->AwaitAll(
       shared_.step_timeout(), steps_are_short ? name_stall : ScriptMeetings::OnStall()));
   const absl::Time met = shared_.view.clock->Now();
-  if (!shared_.equal_replicas()) {
+  GG_ASSIGN_OR_RETURN(united_, shared_.exchange->Unite());
+  if (!united_ && !shared_.equal_replicas()) {
     GG_RETURN_IF_ERROR(shared_.meetings->Average(*shared_.parts.device, *shared_.parts.arena,
                                                  shared_.collective_timeout()));
   }

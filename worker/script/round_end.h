@@ -37,6 +37,7 @@ class RoundEnd {
   ScriptCollectives& collectives_;
   EarlyStop& stop_;
   std::optional<uint64_t> ended_;
+  bool united_ = false;  // by the exchange, in place of an exact mean
   absl::Time began_ = shared_.view.clock->Now();
   absl::Duration averaging_;  // since then
 };

@@ -20,6 +20,7 @@
 #include "worker/elastic/all_gather.h"
 #include "worker/samples/deal.h"
 #include "worker/script/protocol/session.h"
+#include "worker/script/replica/script_signs.h"
 #include "worker/script/replica/shared_arena.h"
 #include "worker/script/script_stepper.h"
 
@@ -30,6 +31,9 @@ namespace {
 constexpr uint64_t kMaxScriptSteps = uint64_t{1} << 40;
 // Parameters with their optimizer state, on a disk of 50 MB/s. A member is silent while it saves.
 constexpr double kMinSavedPerSecond = 4e6;
+// As kHostSignSeconds, in torch's operations: measured on a CPU, and for a GPU estimated from the
+// bytes that they move.
+constexpr double kTorchSignSeconds = 15e-9, kGpuSignSeconds = 0.3e-9;
 
 // The others send all weights or gradients as one message.
 bool SendsInPieces(const ExchangePlan& plan) {
@@ -77,6 +81,7 @@ class ScriptWorkload final : public Workload {
           "spec.exchange.algorithm allreduce or local-sgd, or gossip-grad with payload weights"));
     }
     all_encode_ = declared_.codec != 0;
+    all_keep_signs_ = declared_.cuts.has_value();
     GG_ASSIGN_OR_RETURN(
         const TrainingPlan plan,
         Plan(std::vector<int64_t>(static_cast<size_t>(options_.size), batch_size())));
@@ -156,17 +161,43 @@ class ScriptWorkload final : public Workload {
                              context);
   }
 
-  absl::Status CompareMembers(const Standing& all, const KeepCommon& keep_common) override {
+  absl::Status CompareMembers(const Standing& all, const ExchangeSpec& exchange,
+                              const KeepCommon& keep_common) override {
     std::vector<uint64_t> traits = {declared_.codec, 0};
     // The scripts of a new run have made their weights equal, unless they loaded others since.
     if (std::ranges::count(all.has_model, true) == 0) {
       GG_ASSIGN_OR_RETURN(const std::string weights, session_.GetState("fingerprint"));
       traits[1] = weights.empty() ? 0 : StableHash(weights);
     }
+    // Only then, because earlier releases compare two.
+    const bool signs = AlgorithmOf(exchange.algorithm).sends_signs;
+    if (signs)
+      traits.push_back(declared_.cuts.has_value() ? StableHash(absl::StrJoin(*declared_.cuts, " "))
+                                                  : 0);
     GG_RETURN_IF_ERROR(keep_common(traits));
+    const bool keep_signs = signs && traits[0] != 0 && traits[2] != 0;
+    if (std::exchange(all_keep_signs_, keep_signs) != keep_signs) sign_replica = nullptr;
     all_encode_ = traits[0] != 0;
     all_equal_ = traits[1] != 0;
     return absl::OkStatus();
+  }
+
+  absl::StatusOr<std::unique_ptr<SignReplica>> MakeSignReplica() override {
+    if (!all_keep_signs_) return Workload::MakeSignReplica();
+    return MakeScriptSigns(session_, SignLayout(*arena_, *declared_.cuts));
+  }
+
+  SignsCost CostOfSigns(int workers) override {
+    const auto values = static_cast<double>(arena_->size());
+    if (!declared_.cuts.has_value()) {
+      const double copy = declared_.mirrored ? sizeof(float) : 0;
+      return {HostHasRoomForSigns(*arena_, workers, kSignStateBytes + copy),
+              kHostSignSeconds * values};
+    }
+    const std::optional<bool> on_gpu = session_.gpu_has_room();
+    if (on_gpu.has_value())
+      return {*on_gpu && HostHasRoomForSigns(*arena_, workers, 0), kGpuSignSeconds * values};
+    return {HostHasRoomForSigns(*arena_, workers, kSignStateBytes), kTorchSignSeconds * values};
   }
 
   ExtraState extra_state() override {
@@ -301,7 +332,8 @@ class ScriptWorkload final : public Workload {
   std::unique_ptr<Stream> stream_;
   std::unique_ptr<ParamArena> arena_;
   std::unique_ptr<ScriptReplica> replica_;
-  bool all_encode_ = false, all_equal_ = false;  // of the members, at the last rendezvous
+  // Of the members, at the last rendezvous.
+  bool all_encode_ = false, all_equal_ = false, all_keep_signs_ = false;
 };
 
 }  // namespace

@@ -43,6 +43,7 @@ class ProgressMeter {
     progress_.link = link;
     progress_.ring_bytes_per_step = ring_bytes_per_step;
   }
+  void SetSignsSeconds(double seconds) { progress_.signs_seconds = seconds; }
   const TrainProgress& last() const { return progress_; }
 
   // `totals` are those of the run so far.

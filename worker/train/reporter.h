@@ -53,6 +53,7 @@ struct TrainProgress {
   NamedNumbers logged = {};                       // the newest
   double step_uncontended_seconds = 0;            // as gossipgrad.v1.Progress
   double evaluation_ratio = 0;                    // likewise
+  double signs_seconds = 0;                       // likewise
 };
 
 struct EpochSummary {

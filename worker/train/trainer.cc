@@ -26,6 +26,7 @@ constexpr absl::Duration kNoWaitFinalTimeout = absl::Minutes(30);
 constexpr double kProbeWaitShare = 0.1;
 // A job that may be tuned probes during its first steps, so that a slow link costs few of them.
 constexpr uint64_t kProbeSteps = 8;
+constexpr uint64_t kMemorySteps = 256;  // between two looks at the free memory
 // The exchange would hold up those probes, so the idle link is measured before the first step.
 constexpr absl::Duration kFirstProbeTimeout = absl::Seconds(10);
 constexpr absl::Duration kAdviceProbeTime = absl::Seconds(5), kAdviceInterval = absl::Minutes(1);
@@ -128,6 +129,13 @@ absl::Status Trainer::Build() {
   ExchangeContext exchange = AmongAll();
   exchange.network_stream = &workload.stream();
   exchange.no_wait = view_.tuning.no_wait();
+  exchange.shares = view_.tuning.shares;
+  if (!view_.exchange.algorithm->sends_signs || view_.size == 1) {
+    workload.sign_replica = nullptr;
+  } else if (workload.sign_replica == nullptr) {
+    GG_ASSIGN_OR_RETURN(workload.sign_replica, workload.MakeSignReplica());
+  }
+  exchange.sign_replica = workload.sign_replica;
   exchange.steps_per_epoch = plan_.steps_per_epoch;
   exchange.steps_before = resumed() ? view_.standing->updates : 0;
   const int64_t all = std::accumulate(view_.batches.begin(), view_.batches.end(), int64_t{0});
@@ -282,7 +290,15 @@ absl::Status Trainer::Enter() {
     own.broken_off |= view_.standing->broken_off && c_.workload->extra_state().replicated;
   }
   if (view_.witness != nullptr) view_.witness->OnEntered(own.epoch);
-  return absl::OkStatus();
+  const PhaseTimer::Scope scope(phases_, Phase::kCommWait);
+  return Annotate(NoteDivergence(exchange_->Enter(SilenceTimeout())), "entering the view");
+}
+
+// A member is silent for as long as its script evaluates, or loads what it was handed.
+absl::Duration Trainer::SilenceTimeout() const {
+  const JobSpec& spec = view_.spec;
+  return absl::Seconds(std::max(spec.exchange.collective_seconds,
+                                spec.runs_script() ? spec.script.step_timeout_seconds : 0));
 }
 
 Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, const EpochShare& share) {
@@ -338,6 +354,11 @@ void Trainer::ProbeLink(double ring_bytes) {
                        phases_.wall() % kAdviceInterval < kAdviceProbeTime;
   probe_->Poll(IsTunable(view_.spec) ? waits || follows : waits && advises);
   meter_.SetLink(probe_->estimate(), ring_bytes);
+  if (IsTunable(view_.spec) && (numbers_.done() - 1) % kMemorySteps == 0) {
+    Workload& workload = *c_.workload;
+    const Workload::SignsCost cost = workload.CostOfSigns(view_.size);
+    meter_.SetSignsSeconds(cost.fits || workload.sign_replica != nullptr ? cost.seconds : 0);
+  }
 }
 
 Trainer::Exit Trainer::WaitWhileCutOff() {
@@ -431,12 +452,8 @@ Trainer::Exit Trainer::Complete() {
       averaging_ = true;
     }
     GG_RETURN_IF_EXIT(Requested());
-    // A member is silent for as long as it evaluates, which a script may do in its last step.
-    const JobSpec& spec = view_.spec;
     const absl::Duration timeout =
-        std::max({view_.tuning.no_wait() ? kNoWaitFinalTimeout : kFinalTimeout,
-                  absl::Seconds(spec.exchange.collective_seconds),
-                  absl::Seconds(spec.runs_script() ? spec.script.step_timeout_seconds : 0)});
+        std::max(view_.tuning.no_wait() ? kNoWaitFinalTimeout : kFinalTimeout, SilenceTimeout());
     const absl::StatusOr<double> distance =
         exchange_->AverageReplicas(view_.clock->Now() + timeout);
     lacks_only_average_ = !distance.ok() && !absl::IsInternal(distance.status()) &&
@@ -468,10 +485,21 @@ absl::StatusOr<TrainingOutcome> Trainer::Leave(Kind kind, absl::Status cause) {
   const bool meets = overruled(kind) == Kind::kCheckpointDue;
   exchange_->stragglers().MarkIdle();
   // Where all are needed and some are gone, the last exchange cannot be completed.
-  const absl::Status settled =
-      meets || !view_.exchange.waits_for_all ? Consolidate() : absl::OkStatus();
-  if (!settled.ok() && !IsMembershipChange(settled)) return settled;
-  if (!settled.ok() && meets) kind = Kind::kViewChanged;
+  absl::Status settled = meets || !view_.exchange.waits_for_all ? Consolidate() : absl::OkStatus();
+  // A resumed run then finds equal weights, and begins with the same state as this one.
+  if (meets && settled.ok()) {
+    const PhaseTimer::Scope scope(phases_, Phase::kCommWait);
+    settled = exchange_->Unite().status();
+    if (!settled.ok()) cause = settled;
+  }
+  if (IsDiverged(settled) && view_.size > 1) {
+    kind = Kind::kDiverged;
+    cause = settled;
+  } else if (!settled.ok() && !IsMembershipChange(settled)) {
+    return settled;
+  } else if (!settled.ok() && meets) {
+    kind = Kind::kViewChanged;
+  }
   WholeParts whole;
   if (!meets || !settled.ok()) {
     whole = exchange_->GatherOnLeaving(/*continues=*/kind != Kind::kDiverged);
@@ -496,7 +524,7 @@ absl::Status Trainer::Settle() {
     const auto scope = PhaseTimer::Scope::Exchange(phases_);
     return exchange_->Settle();
   }();
-  if (!stats.ok()) return Annotate(stats.status(), "settling the exchange");
+  if (!stats.ok()) return Annotate(NoteDivergence(stats.status()), "settling the exchange");
   phases_.DivideExchange(stats->waited, stats->mixed);
   state_.exchange += *stats;
   return absl::OkStatus();

@@ -106,6 +106,7 @@ class Trainer {
 
   Exit Train();
   absl::Status Enter();
+  absl::Duration SilenceTimeout() const;
   Exit TrainEpoch(uint64_t begin, uint64_t end, const EpochShare& share);
   void MeasureLink();
   void ProbeLink(double ring_bytes);

@@ -30,11 +30,13 @@
 #include "core/clock.h"
 #include "core/ids.h"
 #include "core/metrics/sink.h"
+#include "core/spec/exchange/signs.h"
 #include "core/spec/job_spec.h"
 #include "kernels/device.h"
 #include "worker/arena/param_arena.h"
 #include "worker/elastic/view_entry.h"
 #include "worker/exchange/exchange.h"
+#include "worker/exchange/signs/replica.h"
 #include "worker/samples/sample_witness.h"
 #include "worker/train/phase_timer.h"
 #include "worker/train/reporter.h"
@@ -166,13 +168,29 @@ class Workload {
   virtual absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const = 0;
   virtual absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) = 0;
   // After each rendezvous. `keep_common` takes equally many numbers on all members, and sets those
-  // that differ to 0.
+  // that differ to 0. `exchange` is that of the view.
   using KeepCommon = std::function<absl::Status(std::vector<uint64_t>&)>;
-  virtual absl::Status CompareMembers(const Standing& /*all*/, const KeepCommon& /*keep_common*/) {
+  virtual absl::Status CompareMembers(const Standing& /*all*/, const ExchangeSpec& /*exchange*/,
+                                      const KeepCommon& /*keep_common*/) {
     return absl::OkStatus();
   }
   // What a joining worker needs beside the arena.
   virtual ExtraState extra_state() { return {}; }
+
+  // For sign-mean. The trainer makes the replica when a view needs it, and drops it when one does not.
+  virtual absl::StatusOr<std::unique_ptr<SignReplica>> MakeSignReplica() {
+    return MakeHostSignReplica(device(), arena());
+  }
+  struct SignsCost {
+    bool fits;       // into the free memory
+    double seconds;  // of a step, beyond gossip's
+  };
+  virtual SignsCost CostOfSigns(int workers) {
+    const double copy = device().uses_host_memory() ? 0 : sizeof(float);
+    return {HostHasRoomForSigns(arena(), workers, kSignStateBytes + copy),
+            kHostSignSeconds * static_cast<double>(arena().size())};
+  }
+  std::shared_ptr<SignReplica> sign_replica;
 
   // The rest is called only if the job asks for it.
 

@@ -16,6 +16,7 @@
 #include "coordinator/state/lifecycle/job_life.h"
 #include "coordinator/state/scheduling/rdma_fit.h"
 #include "coordinator/state/scheduling/view_fit.h"
+#include "core/spec/exchange/algorithms.h"
 
 namespace gg {
 namespace {
@@ -137,7 +138,7 @@ struct Claims {
 
 // Of the registered workers, counted once for all waiting jobs.
 struct Census {
-  size_t busy = 0, run_scripts = 0, old = 0;
+  size_t busy = 0, run_scripts = 0, old = 0, without_signs = 0;
   bool lacks_launcher_rank = false;  // among the idle ones
   Group with_saved_models;
 
@@ -148,6 +149,7 @@ struct Census {
       busy += worker.job_id.empty() ? 0 : 1;
       run_scripts += worker.info.runs_scripts ? 1 : 0;
       old += worker.info.takes_tuning ? 0 : 1;
+      without_signs += worker.info.takes_signs ? 0 : 1;
       if (!worker.saved_jobs.empty()) with_saved_models.push_back(&worker);
     }
     OrderByLauncherRank(&idle);
@@ -256,6 +258,10 @@ std::string NeedsScriptWorkers(const ClusterState& state, const Census& census, 
 
 // "" unless workers of an earlier release may be why the job waits.
 std::string NeedsNewerWorkers(const ClusterState& state, const Census& census, const Job& job) {
+  if (AlgorithmOf(job.spec.exchange.algorithm).sends_signs && census.without_signs > 0) {
+    return absl::StrCat("; ", census.without_signs, " of ", state.workers.size(),
+                        " registered workers are too old for sign-mean: upgrade them");
+  }
   const auto old = census.old;
   if (!NeedsTuningWorkers(job.spec) || old == 0) return "";
   return absl::StrCat("; ", old, " of ", state.workers.size(),

@@ -5,12 +5,14 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <string>
 #include <vector>
 
 #include "absl/strings/string_view.h"
 #include "coordinator/state/tuning/price.h"
 #include "core/spec/exchange/plan.h"
+#include "core/spec/exchange/signs.h"
 
 namespace gg {
 namespace {
@@ -44,10 +46,18 @@ constexpr double kFewerPartnersGain = 1.1;
 // Parts of a step that settings are charged. The first breaks ties in favour of exact values, and
 // of fragments, which need less memory than a period. int8 only halves 16-bit weights, for much work.
 constexpr double kTieCost = 1e-4, kInt8Of16BitsCost = 0.1;
+// Signs take the memory of an anchor and need their owners, so gossip stays where it is as good.
+constexpr double kSignsCost = 0.02;
+// Of each message, with its acknowledgement. It counts where a small model has many owners.
+constexpr double kPacketBytes = 200;
 // Settings stay while they would be chosen for a link that is so many times as slow.
 constexpr double kLinkMargins[] = {1, 0.9, 1.12, 0.8, 1.25, 1.4};
 
 double BytesPerValue(const ExchangeSpec& exchange, const LinkFacts& link) {
+  if (AlgorithmOf(exchange.algorithm).sends_signs) {
+    const double packets = static_cast<double>(exchange.fragments) * SignOwners(link.workers);
+    return (SignBytes(link.parameters) + packets * kPacketBytes) / link.parameters;
+  }
   if (exchange.encoding == "bf16" || exchange.encoding == "fp16") return 2;
   if (exchange.encoding == "int8") return 1 + 1.0 / 64;  // an exponent for each block
   if (exchange.encoding == "topk") return 8 * exchange.topk_share;
@@ -55,6 +65,7 @@ double BytesPerValue(const ExchangeSpec& exchange, const LinkFacts& link) {
 }
 
 ExchangeSpec WithSettings(ExchangeSpec exchange, const ExchangeTuning& settings, bool no_wait) {
+  if (!settings.algorithm.empty()) exchange.algorithm = settings.algorithm;
   if (!settings.overlap.empty()) exchange.overlap = settings.overlap;
   if (!settings.encoding.empty()) exchange.encoding = settings.encoding;
   if (settings.fragments > 0) exchange.fragments = settings.fragments;
@@ -118,8 +129,26 @@ bool SuitsNoWait(const ExchangeSpec& exchange, const LinkFacts& link) {
          t.transfer + t.latency > link.step_seconds;
 }
 
+// Whether the job has said nothing that only gossip could honour.
+bool MayBecomeSignMean(const ExchangeSpec& exchange) {
+  const FreeFields free = FreeFieldsOf(exchange);
+  return exchange.tune_except.empty() && free.encoding && free.fragments && free.period &&
+         free.partners && exchange.overlap != "none" && exchange.payload == "weights" &&
+         exchange.schedule == ExchangeSpec().schedule && exchange.rotate &&
+         exchange.average_every == 0 && exchange.staleness_bound == 0;
+}
+
+// `algorithm` is empty if the job's own is sign-mean.
+std::vector<ViewTuning> SignCandidates(const ExchangeSpec& exchange, const std::string& algorithm) {
+  std::vector<ViewTuning> all = {{{.algorithm = algorithm}}};
+  if (!FreeFieldsOf(exchange).fragments) return all;
+  for (const int64_t divisor : kDivisors)
+    all.push_back({{.fragments = divisor, .algorithm = algorithm}});
+  return all;
+}
+
 // The spec's own settings first.
-std::vector<ViewTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
+std::vector<ViewTuning> GossipCandidates(const JobSpec& spec, const LinkFacts& link) {
   const FreeFields free = FreeFieldsOf(spec.exchange);
   std::vector<ViewTuning> all(1);
   const auto vary = [&](auto field, const auto& values) {
@@ -161,6 +190,14 @@ std::vector<ViewTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
   return all;
 }
 
+std::vector<ViewTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
+  if (AlgorithmOf(spec.exchange.algorithm).sends_signs) return SignCandidates(spec.exchange, "");
+  std::vector<ViewTuning> all = GossipCandidates(spec, link);
+  if (link.signs_seconds > 0 && MayBecomeSignMean(spec.exchange))
+    std::ranges::move(SignCandidates(spec.exchange, "sign-mean"), std::back_inserter(all));
+  return all;
+}
+
 bool RingIsTooCostly(const JobSpec& spec, const LinkFacts& link) {
   if (spec.data.exchange == "none" || (spec.runs_script() && link.ring_bytes_per_step == 0))
     return false;
@@ -196,7 +233,7 @@ void RaiseToAchieved(const Job& job, LinkFacts& link) {
 std::optional<LinkFacts> MeasuredLinks(const Job& job) {
   LinkFacts link;
   const size_t size = job.members.size();
-  std::vector<double> steps, waits;
+  std::vector<double> steps, waits, signs;
   size_t measured = 0, remote = 0, remote_measured = 0;
   for (size_t rank = 0; rank < size; ++rank) {
     const JobMember& member = job.members[rank];
@@ -204,6 +241,7 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
     const StepTotals recent = pace.reports.empty() ? StepTotals{1, member.progress.step_seconds}
                                                    : RecentSteps(pace, kLinkWindowSeconds);
     steps.push_back(recent.own_step());
+    signs.push_back(member.progress.signs_seconds);
     waits.push_back(recent.wait_seconds / recent.steps);
     link.ring_bytes_per_step = std::max(link.ring_bytes_per_step, pace.ring_bytes_per_step);
     if (member.prepared.has_value()) {
@@ -231,6 +269,12 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
     link.bytes_per_second /= on_host * (link.workers - on_host) / (link.workers - 1);
   }
   if (!job.members.front().pace.reports.empty()) RaiseToAchieved(job, link);
+  if (std::ranges::min(signs) > 0) link.signs_seconds = std::ranges::max(signs);
+  if (!job.tuning.exchange.algorithm.empty()) {
+    // The measured steps include it.
+    link.signs_seconds = std::min(std::ranges::max(signs), link.step_seconds / 2);
+    link.step_seconds -= link.signs_seconds;
+  }
   return link;
 }
 
@@ -264,6 +308,12 @@ Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link, const V
   if (tuned.encoding == "int8")
     seconds *= 1 + (link.parameter_bytes == 2 ? kInt8Of16BitsCost : kTieCost);
   if (tuned.period > 1) seconds *= 1 + kTieCost;
+  if (!tuning.exchange.algorithm.empty()) {
+    // The first anchor is an exact mean.
+    const double mean_seconds = 2 * sizeof(float) * link.parameters / link.bytes_per_second;
+    seconds = seconds * (1 + kSignsCost) + link.signs_seconds +
+              mean_seconds / std::max(1.0, link.total_steps);
+  }
   if (const Timing t = TimingOf(tuned, link); tuning.hides_latency) {
     // What the link cannot carry is not sent, so each weight's turn comes later.
     const double backlog = std::max(0.0, t.transfer - link.step_seconds) * t.plan.mix_steps;

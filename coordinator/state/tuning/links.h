@@ -23,7 +23,8 @@ struct LinkFacts {
   int workers = 0;
   double total_steps = 0;
   bool no_wait = false;
-  bool keeps_up = false;  // the link carries the present exchange in time
+  bool keeps_up = false;     // the link carries the present exchange in time
+  double signs_seconds = 0;  // that sign-mean adds to a step; 0: some member cannot run it
 };
 
 // Empty until enough members have measured their link. Either every member has measured steps, or

@@ -61,6 +61,7 @@ std::string Remedy(const Job& job, const LinkFacts& link, const std::string& obs
                         exchange.tune == "auto" ? ", which tunes no other algorithm" : "");
   }
   if (obstacle.empty()) return "set spec.exchange.tune: auto";
+  if (AlgorithmOf(exchange.algorithm).sends_signs) return "raise spec.exchange.fragments";
   std::string remedy = "raise spec.exchange.period";
   if (!encoding.empty() || (exchange.encoding != "int8" && exchange.encoding != "topk")) {
     remedy = absl::StrCat("set spec.exchange.encoding: ", encoding.empty() ? "int8" : encoding);
@@ -96,7 +97,8 @@ std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewT
   std::vector<std::string> parts;
   const int64_t partners =
       chosen.hides_latency ? 1 : PlanOf(Tuned(spec, settings).exchange, link.workers).partners;
-  if (partners != PlanOf(spec.exchange, link.workers).partners)
+  if (!settings.algorithm.empty()) parts.push_back("algorithm " + settings.algorithm);
+  if (settings.algorithm.empty() && partners != PlanOf(spec.exchange, link.workers).partners)
     parts.push_back(absl::StrCat("partners ", partners));
   if (!settings.overlap.empty()) parts.push_back("overlap " + settings.overlap);
   if (!settings.encoding.empty()) parts.push_back("encoding " + settings.encoding);

@@ -15,6 +15,7 @@ constexpr double kWorkersWithoutDrift = 1.5;
 constexpr double kDriftPerPartner = 0.32;   // factor of each but the first
 constexpr double kDriftIfFresh = 0.6;       // the message holds this step's update
 constexpr double kIntervalExponent = 0.84;  // of the steps between two exchanges of a weight
+constexpr double kSignDriftPerWorker = 0.022, kSignIntervalExponent = 1.3;  // of sign-mean
 
 constexpr double kDriftExponent = 2.0 / 3;
 // The length of the runs that these are from. Four times as long a run pays half.
@@ -27,9 +28,12 @@ double StepsToLoss(const ExchangeSpec& exchange, int workers, double total_steps
   const ExchangePlan plan = PlanOf(exchange, workers);
   const double interval = static_cast<double>(plan.fragments) * plan.steps_per_exchange;
   const bool fresh = !plan.streams && plan.overlap != OverlapMode::kStep;
-  const double drift = kDriftPerWorker * (workers - kWorkersWithoutDrift) *
-                       std::pow(kDriftPerPartner, plan.partners - 1) * (fresh ? kDriftIfFresh : 1) *
-                       std::pow(interval + delay_steps, kIntervalExponent);
+  const double drift =
+      plan.algorithm->sends_signs
+          ? kSignDriftPerWorker * (workers - 1) * std::pow(interval, kSignIntervalExponent)
+          : kDriftPerWorker * (workers - kWorkersWithoutDrift) *
+                std::pow(kDriftPerPartner, plan.partners - 1) * (fresh ? kDriftIfFresh : 1) *
+                std::pow(interval + delay_steps, kIntervalExponent);
   const double more = std::pow(1 + drift, kDriftExponent) - 1;
   return 1 + more * std::sqrt(kFittedSteps / std::max(kFittedSteps, total_steps));
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What gossip's settings cost in quality, as the steps that reach all-reduce's loss. An estimate,
+// What the settings of gossip and sign-mean cost in quality, as the steps that reach all-reduce's loss. An estimate,
 // fitted to docs/benchmarks/quality.md#prices. Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_PRICE_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_TUNING_PRICE_H_

@@ -31,7 +31,7 @@ struct Algorithm {
   enum class Peers { kNone, kOne, kNeighbours, kAll };
   enum class Waits { kNever, kForPartners, kForAll, kForAllIfSynchronous };
   enum class Sends { kGradients, kWeights, kWeightsOrMomentum, kAnyPayload, kWholeState };
-  enum class Fragments { kNone, kOnePerExchange, kAllPerPeriod };
+  enum class Fragments { kNone, kOnePerExchange, kAllPerPeriod, kOnePerStep };
   static constexpr int64_t kLog2Period = -1;  // log2 of the number of workers, rounded up
 
   absl::string_view name;
@@ -46,6 +46,7 @@ struct Algorithm {
   bool splits_layers = false;        // groups of workers share the linear layers
   bool push_sum = false;             // replicas carry a weight, and are scaled around their update
   bool has_centre = false;           // the result is a shared centre, not the replicas' mean
+  bool sends_signs = false;          // of each replica's lead over a common anchor (signs.h)
   std::vector<FieldUse> reads = {};  // a field that no row lists is read by all
   // Why a script cannot use it, and what it can use; empty if it can.
   absl::string_view not_for_scripts = {}, scripts_use = {};

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "core/spec/exchange/signs.h"
 #include "core/spec/exchange_use.h"
 #include "core/spec/validate.h"
 #include "core/status.h"
@@ -42,6 +43,10 @@ double ModelsPerExchange(const ExchangePlan& plan, double workers) {
   const Algorithm::Peers peers = plan.algorithm->peers;
   const double parts = plan.payload == Payload::kWeightsAndMomentum ? 2 : 1;
   if (peers == kNone) return 0;
+  // An owner's link carries the most: a strip from each other member, and its answer to each.
+  if (plan.algorithm->sends_signs)
+    return 2 * (workers - 1) / SignOwners(static_cast<int>(workers)) /
+           static_cast<double>(plan.fragments);
   if (plan.may_stream)
     return parts * static_cast<double>(plan.partners) / static_cast<double>(plan.fragments);
   if (peers == kOne) return parts;
@@ -85,6 +90,11 @@ ExchangePlan PlanOf(const ExchangeSpec& exchange, int64_t workers, uint64_t para
     plan.mix_steps = static_cast<double>(plan.fragments) * static_cast<double>(plan.period) /
                      static_cast<double>(plan.partners);
   }
+  if (row.sends_signs) {
+    plan.overlap = OverlapMode::kStep;
+    // A mean of all keeps the replicas as close as four partners do.
+    plan.mix_steps = static_cast<double>(plan.fragments) / 4;
+  }
   plan.steps_per_exchange = row.UseOf("push_probability") != nullptr
                                 ? 1 / exchange.push_probability
                                 : static_cast<double>(std::max<int64_t>(1, plan.period));
@@ -103,6 +113,7 @@ absl::StatusOr<ExchangePlan> ResolveExchange(const JobSpec& spec, const Exchange
 
 JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning) {
   ExchangeSpec& exchange = spec.exchange;
+  if (!tuning.algorithm.empty()) exchange.algorithm = tuning.algorithm;
   if (!tuning.overlap.empty()) exchange.overlap = tuning.overlap;
   if (!tuning.encoding.empty()) exchange.encoding = tuning.encoding;
   if (tuning.fragments > 0) exchange.fragments = tuning.fragments;

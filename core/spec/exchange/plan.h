@@ -34,7 +34,8 @@ struct ExchangePlan {
   // That an exchange mixes with: the first as `overlap` says, the others in turn after the update.
   int64_t partners = 1;
   double steps_per_exchange = 1;
-  // Steps between two mixes of a weight; 0 unless weights are gossiped without an outer optimizer.
+  // Steps between two mixes of a weight; 0 unless they are gossiped without an outer optimizer,
+  // or travel as signs.
   double mix_steps = 0;
   double models_per_exchange = 0;  // copies of the weights that one worker sends
 

@@ -148,6 +148,7 @@ void SimDaemon::Connect() {
   standing_ = true;
   Message hello;
   auto& own = *hello.mutable_register_();
+  own.set_takes_signs(true);
   own.set_protocol_version(kProtocolVersion);
   own.set_worker_id(worker_id_);
   own.set_incarnation(incarnation_);

@@ -101,6 +101,23 @@ TEST(SimFaults, AJobComesToItsEndWhateverHappens) {
   EXPECT_GE(sums.resumed, seeds.count / kCheckpointsEvery / 2);
 }
 
+// Each view compares the anchors' checksums, and fails the job if it cannot make them equal.
+TEST(SimFaults, AJobComesToItsEndWithSignMeanToo) {
+  const Seeds seeds = SeedsOr({1, 40});
+  uint64_t views = 0;
+  for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; ++seed) {
+    FaultyRun run = RunOf(seed, seed % 10 == 0 ? 20 : 8);
+    run.spec.exchange.algorithm = "sign-mean";
+    run.spec.exchange.fragments = static_cast<int64_t>(1 + seed % 2);
+    run.spec.model.hidden = {70, 70};  // too large to travel exactly
+    const FaultyOutcome outcome = RunWithFiles(run, seed % 5 < 3, /*checkpoints=*/seed % 7 == 0);
+    ASSERT_EQ(absl::StrJoin(outcome.violations, "; "), "") << "seed " << seed << "\n"
+                                                           << outcome.story;
+    views += outcome.views;
+  }
+  EXPECT_GT(views, 2 * seeds.count) << "the faults must change something";
+}
+
 // Whether there is a schedule that violates `invariant` with the `mistake`, and ends well without it.
 bool Noticed(bool FaultyRun::*mistake, absl::string_view invariant, bool checkpoints) {
   for (uint64_t seed = 1; seed <= 100; ++seed) {

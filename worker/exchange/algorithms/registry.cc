@@ -25,6 +25,7 @@
 #include "worker/exchange/algorithms/periodic_average.h"
 #include "worker/exchange/algorithms/reduce_scatter.h"
 #include "worker/exchange/algorithms/sgp.h"
+#include "worker/exchange/algorithms/sign_mean.h"
 #include "worker/exchange/exchange.h"
 #include "worker/exchange/messaging/stream_order.h"
 #include "worker/exchange/schedule_of.h"
@@ -59,6 +60,7 @@ constexpr StrategyFactory kFactories[] = {
     {"periodic-average", Unscheduled<MakePeriodicAverage>},
     {"local-sgd", Unscheduled<MakeLocalSgd>},
     {"cocod", Unscheduled<MakeCocod>},
+    {"sign-mean", Unscheduled<MakeSignMean>},
     {"d-psgd", Unscheduled<MakeDPsgd>},
     {"sgp", MakeSgp},
     {"gosgd", Unscheduled<GoSgd::Create>},

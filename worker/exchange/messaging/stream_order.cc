@@ -21,6 +21,9 @@ class StreamOrder final : public ExchangeStrategy {
   // What is enqueued refers to the exchange.
   ~StreamOrder() override { own_.Synchronize().IgnoreError(); }
 
+  absl::Status Enter(absl::Duration timeout) override {
+    return Between([&] { return inner_->Enter(timeout); });
+  }
   absl::Status BeginStep(uint64_t step) override {
     return Between([&] { return inner_->BeginStep(step); });
   }
@@ -37,6 +40,15 @@ class StreamOrder final : public ExchangeStrategy {
   }
   absl::StatusOr<ExchangeStats> Settle() override {
     return Between([&] { return inner_->Settle(); });
+  }
+  absl::StatusOr<bool> Unite() override {
+    return Between([&] { return inner_->Unite(); });
+  }
+  WholeParts GatherOnLeaving(bool continues) override {
+    const auto gather = [&] {
+      return absl::StatusOr<WholeParts>(inner_->GatherOnLeaving(continues));
+    };
+    return Between(gather).value_or(WholeParts());
   }
   ConstFlat Model() override { return inner_->Model(); }
   absl::StatusOr<double> AverageReplicas(absl::Time deadline) override {

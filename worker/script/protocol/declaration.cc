@@ -76,6 +76,22 @@ absl::StatusOr<size_t> ParseTensors(const nlohmann::json& open, const char* key,
   return floats;
 }
 
+// `lists` has, for each weight, the values at which a shard begins.
+absl::StatusOr<std::vector<size_t>> ParseCuts(const nlohmann::json& lists,
+                                              const std::vector<TensorInfo>& weights) {
+  const auto malformed = [] { return ProtocolViolation("\"cuts\" does not fit the weights"); };
+  if (!lists.is_array() || lists.size() != weights.size()) return malformed();
+  std::vector<size_t> cuts;
+  for (size_t i = 0; i < weights.size(); ++i) {
+    for (const nlohmann::json& cut : lists[i]) {
+      if (!cut.is_number_unsigned() || cut > weights[i].count) return malformed();
+      cuts.push_back(weights[i].offset + cut.get<size_t>());
+    }
+  }
+  std::ranges::sort(cuts);
+  return cuts;
+}
+
 }  // namespace
 
 absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
@@ -93,6 +109,9 @@ absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
   declared.mirrored = FlagIn(open, "mirrored");
   if (const std::string codec = TextIn(open, "codec"); !codec.empty())
     declared.codec = StableHash(codec);
+  if (declared.codec != 0 && open.contains("cuts")) {
+    GG_ASSIGN_OR_RETURN(declared.cuts, ParseCuts(open["cuts"], declared.weights));
+  }
   declared.has_16_bits = FlagIn(open, "has_16_bits");
   declared.has_unmixed_buffers = FlagIn(open, "unmixed_buffers");
   GG_ASSIGN_OR_RETURN(declared.start, CountOr(open, "start", 0));

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,9 @@ struct ScriptDeclaration {
   bool mirrored = false;     // some weights live elsewhere, and must be fetched
   uint64_t codec = 0;        // fingerprint of the messages that the script can encode; 0: none
   bool has_16_bits = false;  // most weights have
+  // Where the shards of the weights begin, as ascending offsets. None: the script cannot keep the
+  // state of sign-mean.
+  std::optional<std::vector<size_t>> cuts = std::nullopt;
   bool has_unmixed_buffers = false;
 
   uint64_t epochs = 0;

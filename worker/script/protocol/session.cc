@@ -176,6 +176,7 @@ absl::Status ScriptSession::TakeNumbers(const nlohmann::json& keys) {
   if (const auto seconds = keys.find("data_seconds"); seconds != keys.end()) {
     data_time_ = absl::Seconds(std::max(0.0, NumberOf(*seconds).value_or(0)));
   }
+  if (const auto room = keys.find("has_room"); room != keys.end()) gpu_has_room_ = *room == true;
   const auto logged = keys.find("logged");
   if (logged == keys.end()) return absl::OkStatus();
   if (!logged->is_object()) return ProtocolViolation("\"logged\" is not an object");

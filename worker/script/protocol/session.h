@@ -95,6 +95,8 @@ class ScriptSession {
   double learning_rate() const { return learning_rate_; }
   // How long the last step waited for the job's loader.
   absl::Duration data_time() const { return data_time_; }
+  // Whether its GPU can hold the state of sign-mean. None: it trains on the CPU.
+  std::optional<bool> gpu_has_room() const { return gpu_has_room_; }
 
  private:
   absl::Status Fail(const absl::Status& why);
@@ -111,6 +113,7 @@ class ScriptSession {
   ScriptHistory history_;
   double learning_rate_ = 0;
   absl::Duration data_time_;
+  std::optional<bool> gpu_has_room_;
   std::optional<ScriptRequest> parked_;  // none while the script runs
   ScriptFrame request_;                  // the frame of that request
   absl::Time sent_at_;                   // of the last frame

@@ -89,7 +89,7 @@ class TuningTest : public testing::Test {
     in.session = w.session;
     in.info.worker_id = w.id;
     in.info.transport = "grpc";
-    in.info.takes_tuning = takes_tuning;
+    in.info.takes_tuning = in.info.takes_signs = takes_tuning;
     in.job_id = view > 0 ? "j" : "";
     in.view = view;
     Feed(in);
@@ -134,6 +134,7 @@ class TuningTest : public testing::Test {
     report.step_wait_seconds = done.wait_seconds / done.steps;
     report.link_bytes_per_second = w.uplink * link_.bytes_per_second;
     report.link_round_trip_seconds = link_.round_trip_seconds;
+    report.signs_seconds = w.id == lacks_memory_ ? 0 : signs_seconds_;
     Feed(input::WorkerProgress{From(w), About(), report});
   }
   void Train(double seconds) {
@@ -184,7 +185,8 @@ class TuningTest : public testing::Test {
   JobSpec spec_;
   uint64_t total_steps_ = 100000;
   LinkFacts link_;
-  double busy_wait_ = 0;
+  double busy_wait_ = 0, signs_seconds_ = 0;
+  std::string lacks_memory_;
   std::vector<ModelledWorker> workers_;
   std::vector<Event> stored_;
   std::vector<command::NewView> sent_;
@@ -414,6 +416,60 @@ TEST_F(TuningTest, TheSettingsFollowTheLink) {
   EXPECT_EQ(tuning(), ExchangeTuning());
   EXPECT_EQ(views_, 3);
   EXPECT_THAT(Notes("LinkBound"), IsEmpty());
+}
+
+TEST_F(TuningTest, ASlowLinkGetsSignsWhileItLastsAndNoOldWorkerJoins) {
+  spec_.exchange.tune = "auto";
+  signs_seconds_ = 0.001;
+  total_steps_ = 5000;
+  SetLink(80);  // 3.7 bits a parameter and step
+  Start();
+  Train(10);
+  EXPECT_EQ(tuning(), ExchangeTuning{.algorithm = "sign-mean"});
+  EXPECT_THAT(Notes("ExchangeTuned"), ElementsAre(HasSubstr("With algorithm sign-mean a whole")));
+  SetLink(25);
+  Train(10);
+  EXPECT_EQ(tuning(), (ExchangeTuning{.fragments = 2, .algorithm = "sign-mean"}));
+  WorkerInfo earlier = job().members[0].worker;
+  earlier.takes_signs = false;
+  EXPECT_EQ(CarriedTuning(job(), {&job().members[1].worker, &earlier}), ViewTuning());
+  SetLink(10000);
+  Train(10);
+  EXPECT_EQ(tuning(), ExchangeTuning());
+  EXPECT_EQ(views_, 3);
+}
+
+TEST_F(TuningTest, AWorkerWithoutTheMemoryKeepsItsJobOnGossip) {
+  spec_.exchange.tune = "auto";
+  signs_seconds_ = 0.001;
+  total_steps_ = 5000;
+  lacks_memory_ = "w2";
+  SetLink(80);
+  Start();
+  Train(10);
+  EXPECT_EQ(tuning().encoding, "int8");
+}
+
+TEST_F(TuningTest, SignsReplaceNothingThatTheJobHasSet) {
+  total_steps_ = 5000;
+  SetLink(80);
+  link_.signs_seconds = 0.001;
+  ASSERT_EQ(FitToLink(spec_, link_).exchange.algorithm, "sign-mean");
+  std::vector<ExchangeSpec> chosen(6);
+  chosen[0].schedule = "ring";
+  chosen[1].average_every = 50;
+  chosen[2].encoding = "int8";
+  chosen[3].fragments = 2;
+  chosen[4].tune_except = {"algorithm"};
+  chosen[5].partners = 2;
+  for (const ExchangeSpec& exchange : chosen) {
+    spec_.exchange = exchange;
+    EXPECT_EQ(FitToLink(spec_, link_).exchange.algorithm, "");
+  }
+  spec_.exchange = ExchangeSpec();
+  spec_.exchange.algorithm = "sign-mean";
+  SetLink(25);
+  EXPECT_EQ(FitToLink(spec_, link_), ViewTuning{{.fragments = 2}});
 }
 
 TEST_F(TuningTest, TheIdleLinkTunesTheJobBeforeAStepHasWaited) {

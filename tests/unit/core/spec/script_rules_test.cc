@@ -34,8 +34,8 @@ JobSpec ScriptJobWith(const std::vector<std::string>& assignments) {
 
 TEST(ScriptRules, EveryOfferedAlgorithmIsValidWithoutWarnings) {
   EXPECT_THAT(ScriptAlgorithms(),
-              ElementsAre("gossip-grad", "allreduce", "local-sgd", "cocod", "d-psgd", "ad-psgd",
-                          "sgp", "gosgd", "easgd", "none"));
+              ElementsAre("gossip-grad", "allreduce", "local-sgd", "cocod", "sign-mean", "d-psgd",
+                          "ad-psgd", "sgp", "gosgd", "easgd", "none"));
   for (const absl::string_view view : ScriptAlgorithms()) {
     const std::string name(view);
     const JobSpec spec = ScriptJobWith({"exchange.algorithm=" + name, "workers.max=4",

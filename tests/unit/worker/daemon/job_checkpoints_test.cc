@@ -60,7 +60,7 @@ std::vector<Method> Methods() {
          spec.exchange.asynchronous = false;
        }}};
   for (const char* name : {"allreduce", "allreduce-layerwise", "reduce-scatter", "periodic-average",
-                           "local-sgd", "cocod", "d-psgd", "sgp"}) {
+                           "local-sgd", "cocod", "sign-mean", "d-psgd", "sgp"}) {
     methods.push_back({name, [name](JobSpec& spec) { spec.exchange.algorithm = name; }});
   }
   return methods;

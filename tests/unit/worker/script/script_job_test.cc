@@ -67,7 +67,8 @@ TEST_F(ScriptJobTest, TrainsAloneAndPassesOnNumbersAndOutput) {
 }
 
 TEST_F(ScriptJobTest, MembersBeginWithTheWeightsOfRankZeroAndAverageOnRequest) {
-  for (const char* algorithm : {"gossip-grad", "allreduce", "local-sgd", "cocod", "sgp", "gosgd"}) {
+  for (const char* algorithm :
+       {"gossip-grad", "allreduce", "local-sgd", "cocod", "sign-mean", "sgp", "gosgd"}) {
     SCOPED_TRACE(algorithm);
     for (const WorkerMessage& end : {Train(FakeScriptJob("train", algorithm), 2), EndOf(1)}) {
       ASSERT_TRUE(end.has_finished()) << end.DebugString();

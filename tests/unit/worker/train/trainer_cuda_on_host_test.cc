@@ -99,7 +99,8 @@ INSTANTIATE_TEST_SUITE_P(
                                      Method{"gossip-grad", "step"},
                                      Method{"allreduce-layerwise", "none", "lars"},
                                      Method{"reduce-scatter"}, Method{"easgd"}, Method{"local-sgd"},
-                                     Method{"cocod"}, Method{"sgp"}, Method{"d-psgd"}),
+                                     Method{"cocod"}, Method{"sign-mean"}, Method{"sgp"},
+                                     Method{"d-psgd"}),
                      testing::Values(2, 4)),
     [](const auto& test) {
       const Method& m = std::get<0>(test.param);

@@ -30,8 +30,9 @@ void PrintTo(const Method& method, std::ostream* out) {
 
 std::vector<Method> Methods() {
   std::vector<Method> methods;
-  for (const char* name : {"allreduce", "allreduce-layerwise", "reduce-scatter", "periodic-average",
-                           "local-sgd", "cocod", "d-psgd", "sgp", "gosgd", "ad-psgd", "none"}) {
+  for (const char* name :
+       {"allreduce", "allreduce-layerwise", "reduce-scatter", "periodic-average", "local-sgd",
+        "cocod", "sign-mean", "d-psgd", "sgp", "gosgd", "ad-psgd", "none"}) {
     methods.push_back({name, [name](JobSpec& spec) { spec.exchange.algorithm = name; }});
   }
   for (const bool asynchronous : {false, true}) {

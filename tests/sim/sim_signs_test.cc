@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: Apache-2.0
+// sign-mean within one view. tests/sim/cluster takes it through changes of the members.
+#include <algorithm>
+#include <cmath>
+#include <set>
+#include <tuple>
+#include <vector>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "tests/support/sim_cluster.h"
+
+namespace gg::sim_signs_test {
+namespace {
+
+using ::testing::HasSubstr;
+
+constexpr size_t kLarge = 6000;  // the last tensor, and the only one that travels as signs
+
+// Each rank is pulled to a target of its own. That is linear, so the mean is all-reduce's model.
+SimScenario Signs(int size, uint64_t steps) {
+  SimScenario scenario;
+  scenario.size = size;
+  scenario.steps = steps;
+  scenario.spec.algorithm = "sign-mean";
+  scenario.spec.deadline_seconds = 0.5;
+  scenario.model.blocks = {70, 300, 3, kLarge};
+  scenario.model.curvature = 0.05;
+  scenario.model.noise = false;
+  return scenario;
+}
+
+Flat Large(SimCluster& cluster, Rank rank) {
+  return cluster.worker(rank).arena().weights(3).first(kLarge);
+}
+
+double Rms(ConstFlat a, ConstFlat b) {
+  double squared = 0;
+  for (size_t i = 0; i < a.size(); ++i) squared += (a[i] - b[i]) * (a[i] - b[i]);
+  return std::sqrt(squared / static_cast<double>(a.size()));
+}
+
+std::vector<float> Start(const SimScenario& scenario) {
+  SimCluster cluster(scenario);
+  return SimWorker::Values(Large(cluster, 0));
+}
+
+std::vector<float> AllReduce(SimScenario scenario) {
+  scenario.spec = ExchangeSpec();
+  scenario.spec.algorithm = "allreduce";
+  scenario.compute = SimScenario().compute;
+  scenario.model.no_wait = false;
+  SimCluster cluster(scenario);
+  EXPECT_TRUE(cluster.Run().ok());
+  return SimWorker::Values(Large(cluster, 0));
+}
+
+// Of rank 0's result, as a share of the way that all-reduce has come.
+double Miss(SimCluster& cluster, const SimScenario& scenario) {
+  for (Rank r = 0; r < scenario.size; ++r) {
+    EXPECT_EQ(cluster.steps_done(r), scenario.steps) << cluster.transcript();
+    EXPECT_EQ(cluster.average_status(r), absl::OkStatus());
+  }
+  const std::vector<float> wanted = AllReduce(scenario);
+  return Rms(Large(cluster, 0), wanted) / Rms(Start(scenario), wanted);
+}
+
+// Each rank at once, between two steps.
+void OnAll(SimCluster& cluster, int size, const std::function<void(SimWorker&)>& body) {
+  std::vector<std::function<void()>> bodies;
+  for (Rank r = 0; r < size; ++r) bodies.emplace_back([&, r] { body(cluster.worker(r)); });
+  ASSERT_TRUE(cluster.clock().Run(std::move(bodies)).ok());
+}
+
+TEST(SignMeanSim, EndsWithAllReducesModelAndNeverWaits) {
+  for (const auto& [size, fragments] : {std::pair{2, 1}, {5, 1}, {5, 3}, {18, 1}}) {
+    SimScenario scenario = Signs(size, 60);
+    scenario.spec.fragments = fragments;
+    scenario.network = {.seed = 3, .max_delay = absl::Milliseconds(2)};
+    SimCluster cluster(scenario);
+    ASSERT_TRUE(cluster.RunSteps(0, 10).ok());
+    const absl::Duration waited = cluster.stats(1).waited;
+    ASSERT_TRUE(cluster.RunSteps(10, 50).ok());
+    EXPECT_LE(cluster.stats(1).waited - waited, absl::Milliseconds(4));
+    EXPECT_EQ(cluster.stats(1).exchanges_done, 59);
+    OnAll(cluster, size, [&](SimWorker& worker) {
+      EXPECT_TRUE(worker.exchange().AverageReplicas(cluster.clock().Now() + absl::Seconds(9)).ok());
+    });
+    EXPECT_LT(Miss(cluster, scenario), 0.06 * fragments) << size << " " << fragments;
+  }
+}
+
+TEST(SignMeanSim, SendsLittleMoreThanTwoBitsAParameter) {
+  SimScenario scenario = Signs(4, 12);
+  scenario.model.blocks = {64, 64, 64, 50000};
+  SimCluster cluster(scenario);
+  ASSERT_TRUE(cluster.RunSteps(0, 4).ok());
+  const uint64_t before = cluster.stats(0).bytes_sent;
+  ASSERT_TRUE(cluster.RunSteps(4, 8).ok());
+  const auto bits = static_cast<double>(cluster.stats(0).bytes_sent - before) / 50000;
+  EXPECT_NEAR(bits, 2 * 0.75 * 1.2, 0.2);  // a quarter of each hop stays with the worker
+}
+
+TEST(SignMeanSim, BeyondTheBoundOnLinksOnlyOwnersTalkToAll) {
+  SimCluster cluster(Signs(24, 3));
+  std::vector<std::set<Rank>> peers(24);
+  cluster.network().on_send = [&](Rank from, Rank to, const Tag& tag, ConstBytes) {
+    if (tag.channel == Channel::kExchange) peers[from].insert(to);
+  };
+  ASSERT_TRUE(cluster.Run().ok());
+  EXPECT_EQ(std::ranges::count(peers, 23, &std::set<Rank>::size), 16);
+  EXPECT_EQ(std::ranges::count(peers, 16, &std::set<Rank>::size), 8);
+}
+
+// Each rank has a target of its own. Without the guard, each of these but the first diverges.
+TEST(SignMeanSim, IsStableWhereAllReduceIs) {
+  for (const auto& [curvature, momentum] : std::vector<std::pair<float, float>>{
+           {0.05, 0.9}, {1.9, 0}, {0.6, 0.9}, {1.5, 0.9}, {3.4, 0.9}}) {
+    SimScenario scenario = Signs(4, 200);
+    scenario.model.blocks = {70, 3, 3, kLarge};
+    scenario.model.curvature = 0;
+    scenario.average = false;
+    SimCluster cluster(scenario);
+    std::vector<std::vector<float>> velocities(
+        4, std::vector<float>(cluster.worker(0).arena().size()));
+    for (Rank r = 0; r < 4; ++r) {
+      SimWorker& worker = cluster.worker(r);
+      worker.after_block = [&, r, places = worker.ParameterOffsets(), c = curvature,
+                            m = momentum](BlockIndex block) {
+        for (const size_t i : block == 3 ? places : std::vector<size_t>()) {
+          float& weight = worker.arena().weights()[i];
+          const auto target = static_cast<float>((i * 7 + r * 13) % 17) / 170;
+          weight -= velocities[r][i] = m * velocities[r][i] + c * (weight - target);
+        }
+      };
+    }
+    ASSERT_TRUE(cluster.Run().ok());
+    ASSERT_EQ(cluster.steps_done(0), 200) << curvature << " " << momentum;
+    const std::vector<float> weights = cluster.worker(0).Weights();
+    EXPECT_LT(Rms(weights, std::vector<float>(weights.size(), 0.05f)), 0.15)
+        << curvature << " " << momentum;
+  }
+}
+
+TEST(SignMeanSim, FrozenValuesKeepTheirBitsAndPrunedOnesStayZero) {
+  const SimScenario scenario = Signs(4, 80);
+  const std::vector<float> start = Start(scenario);
+  SimCluster cluster(scenario);
+  for (Rank r = 0; r < 4; ++r) {
+    cluster.worker(r).after_block = [&, r](BlockIndex block) {
+      for (size_t i = 0; block == 3 && i < kLarge; ++i) {
+        if (i % 10 == 1) Large(cluster, r)[i] = start[i];
+        if (i % 10 > 1 && cluster.steps_done(r) >= 20) Large(cluster, r)[i] = 0;
+      }
+    };
+  }
+  ASSERT_TRUE(cluster.RunSteps(0, 80).ok());
+  OnAll(cluster, 4, [](SimWorker& worker) { EXPECT_TRUE(worker.exchange().Unite().ok()); });
+  const std::vector<float> free = AllReduce(scenario);
+  double missed = 0, moved = 0;
+  for (size_t i = 0; i < kLarge; ++i) {
+    const float weight = Large(cluster, 2)[i];
+    if (i % 10 > 0) {
+      ASSERT_EQ(weight, i % 10 == 1 ? start[i] : 0) << i;
+      continue;
+    }
+    missed += std::abs(weight - free[i]);
+    moved += std::abs(start[i] - free[i]);
+  }
+  EXPECT_LT(missed, 0.1 * moved);
+}
+
+TEST(SignMeanSim, UnitingGivesAllTheSameBitsForAFractionOfAModel) {
+  SimScenario scenario = Signs(5, 30);
+  scenario.model.blocks = {70, 300, 3, 40000};
+  scenario.model.buffer_floats = 4;
+  SimCluster cluster(scenario);
+  ASSERT_TRUE(cluster.RunSteps(0, 30).ok());
+  size_t bytes = 0;
+  cluster.network().on_send = [&](Rank from, Rank, const Tag&, ConstBytes sent) {
+    bytes += from == 1 ? sent.size() : 0;
+  };
+  for (Rank r = 0; r < 5; ++r) cluster.worker(r).arena().buffers()[0] = static_cast<float>(5 * r);
+  OnAll(cluster, 5,
+        [](SimWorker& worker) { EXPECT_TRUE(worker.exchange().Unite().value_or(false)); });
+  for (Rank r = 0; r < 5; ++r) {
+    EXPECT_EQ(cluster.worker(r).Weights(), cluster.worker(0).Weights());
+    EXPECT_FLOAT_EQ(cluster.worker(r).arena().buffers()[0], 10);
+  }
+  EXPECT_LT(bytes, 0.4 * sizeof(float) * 40000);
+  EXPECT_LT(Miss(cluster, scenario), 0.03);
+}
+
+TEST(SignMeanSim, AnchorsThatDifferCostOnlyTheirPieces) {
+  SimScenario scenario = Signs(3, 0);
+  scenario.model.blocks = {70, 300, 3, 40000};
+  SimCluster cluster(scenario);
+  const float first = Large(cluster, 0)[0];
+  Large(cluster, 1)[0] += 3;
+  size_t bytes = 0;
+  cluster.network().on_send = [&](Rank, Rank, const Tag&, ConstBytes sent) {
+    bytes += sent.size();
+  };
+  OnAll(cluster, 3,
+        [](SimWorker& worker) { EXPECT_TRUE(worker.exchange().Enter(absl::Seconds(1)).ok()); });
+  for (Rank r = 0; r < 3; ++r) EXPECT_EQ(cluster.worker(r).Weights(), cluster.worker(0).Weights());
+  EXPECT_FLOAT_EQ(Large(cluster, 2)[0], first + 1);
+  EXPECT_LT(bytes / 3, 0.15 * sizeof(float) * 40000);
+}
+
+TEST(SignMeanSim, AStalledWorkerCostsOneDeadlineAndLosesNoProgress) {
+  SimScenario scenario = Signs(4, 120);
+  scenario.compute = [](Rank rank, uint64_t step) {
+    return absl::Milliseconds(rank == 2 && step == 10 ? 1000 : 10);
+  };
+  SimCluster cluster(scenario);
+  ASSERT_TRUE(cluster.Run().ok());
+  EXPECT_LT(Miss(cluster, scenario), 0.06);
+  EXPECT_LT(cluster.stats(0).waited, absl::Milliseconds(600));
+  ASSERT_THAT(cluster.worker(0).incidents(), testing::SizeIs(1));
+  EXPECT_THAT(cluster.worker(0).incidents()[0].detail, HasSubstr("left out rank 2"));
+}
+
+TEST(SignMeanSim, BesideASlowWorkerTheOthersKeepTheirPaceAndItOwnsNothing) {
+  SimScenario scenario = Signs(4, 60);
+  scenario.model.no_wait = true;
+  scenario.model.shares = {64, 13, 64, 64};
+  scenario.compute = [](Rank rank, uint64_t step) {
+    return absl::Microseconds(rank == 1 ? 50000 : 10000 + 100 * ((step + rank) % 4));
+  };
+  SimCluster cluster(scenario);
+  std::set<uint32_t> to_slow;
+  cluster.network().on_send = [&](Rank from, Rank to, const Tag& tag, ConstBytes) {
+    if (tag.channel == Channel::kExchange && to == 1) to_slow.insert(tag.block & 3);
+  };
+  ASSERT_TRUE(cluster.Run().ok());
+  EXPECT_LT(Miss(cluster, scenario), 0.1);  // 0.25 without the slow worker's progress
+  EXPECT_THAT(to_slow, testing::ElementsAre(1)) << "it gets only answers";
+  EXPECT_LT(cluster.stats(0).waited, absl::Milliseconds(60));
+  EXPECT_GE(cluster.stats(0).exchanges_done, 57);
+}
+
+TEST(SignMeanSim, ALostOwnerOrMessageEndsTheViewBetweenTwoSteps) {
+  for (const auto kind : {SimFate::kArrives, SimFate::kVanishes, SimFate::kIsCorrupt}) {
+    SimCluster cluster(Signs(3, 1000));
+    cluster.network().fate = [&](Rank from, Rank to, const Tag& tag) {
+      const bool hit = from == 2 && to == 0 && tag.channel == Channel::kExchange && tag.step == 5;
+      return SimFate{.kind = hit ? kind : SimFate::kArrives, .extra_delay = {}};
+    };
+    if (kind == SimFate::kArrives)
+      cluster.clock().After(absl::Milliseconds(75), [&] { cluster.network().Kill(2); });
+    ASSERT_TRUE(cluster.RunSteps(0, 12).ok());
+    EXPECT_THAT(cluster.transcript(),
+                testing::ContainsRegex("r0 step . error: UNAVAILABLE: .*rank 2"));
+  }
+}
+
+TEST(SignMeanSim, AWildWorkerIsRefusedAndThenCountsAsDiverged) {
+  for (const float wild : {1e6f, NAN}) {
+    SimCluster cluster(Signs(3, 20));
+    cluster.worker(1).after_block = [&](BlockIndex) {
+      if (cluster.steps_done(1) == 5) std::ranges::fill(Large(cluster, 1), wild);
+    };
+    ASSERT_TRUE(cluster.RunSteps(0, 20).ok());
+    EXPECT_THAT(cluster.transcript(), testing::ContainsRegex("r1 step . error: INTERNAL"));
+    EXPECT_EQ(cluster.steps_done(0), 20);
+    EXPECT_LT(Rms(Large(cluster, 0), AllReduce(Signs(3, 20))), 0.2);
+  }
+}
+
+}  // namespace
+}  // namespace gg::sim_signs_test

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/exchange/signs/rule.h"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+#include <cstdint>
+#include <cstring>
+#include <limits>
+
+#include "core/half.h"
+#include "kernels/clones.h"
+
+// A clone for wider vectors must take its helpers along.
+#define GG_SIGN_LOOP __attribute__((always_inline)) inline
+
+namespace gg {
+namespace {
+
+constexpr float kSignGain = 1.5f;
+constexpr float kPeakedBlock = 3;  // mean square over squared mean magnitude; normal: 1.57
+constexpr float kLeadJump = 3, kLevelGrowth = 1.25f;
+// Correlations of the lead with the last message and with an older one, below which the gain falls.
+constexpr float kSwing = -0.35f, kOldSwing = -0.27f;
+constexpr float kGainRecovery = 0.02f, kMinSendGain = 1.0f / 32;
+constexpr float kNearlyZero = 3;  // levels
+constexpr float kTinyFloat = std::numeric_limits<float>::min();
+constexpr float kMinDrift = 1e-30f;  // subnormal numbers are slow, and would not decay further
+
+// Keeps NaN and infinity.
+GG_SIGN_LOOP uint16_t RoundedBf16(float value) {
+  const auto bits = std::bit_cast<uint32_t>(value);
+  const uint32_t rounded = (bits + 0x7FFFu + ((bits >> 16) & 1u)) >> 16;
+  return static_cast<uint16_t>((bits & 0x7FFFFFFFu) > 0x7F800000u ? 0x7FC0u : rounded);
+}
+
+// Every loop below runs over a whole block and selects by integers, which compilers vectorise.
+GG_SIGN_LOOP int32_t MagnitudeBits(float value) {
+  return std::bit_cast<int32_t>(value) & 0x7FFFFFFF;
+}
+
+GG_SIGN_LOOP float OrZero(bool keeps, float value) {
+  return std::bit_cast<float>(std::bit_cast<int32_t>(value) & -static_cast<int32_t>(keeps));
+}
+
+// Adds the second half of the first kCount values to the first, until kLeft are left.
+template <size_t kCount, size_t kLeft, typename T>
+GG_SIGN_LOOP void FoldHalves(std::array<T, kSignBlock>& values) {
+  if constexpr (kCount > kLeft) {
+    for (size_t i = 0; i < kCount / 2; ++i) values[i] += values[i + kCount / 2];
+    FoldHalves<kCount / 2, kLeft>(values);
+  }
+}
+
+template <typename Term>
+GG_SIGN_LOOP float SumOver(Term term) {
+  SignValues terms;
+  for (size_t i = 0; i < kSignBlock; ++i) terms[i] = term(i);
+  FoldHalves<kSignBlock, 1>(terms);
+  return terms[0];
+}
+
+GG_SIGN_LOOP bool HasZero(const SignValues& values) {
+  int32_t least = 1;
+  for (const float value : values) least = std::min(least, MagnitudeBits(value));
+  return least == 0;
+}
+
+// Of each value, its bit in its byte of a plane.
+constexpr auto kPlaneBits = [] {
+  std::array<uint8_t, kSignBlock> bits{};
+  for (size_t i = 0; i < kSignBlock; ++i)
+    bits[i] = static_cast<uint8_t>(1 << (i / kSignPlaneBytes));
+  return bits;
+}();
+
+template <typename Test>
+GG_SIGN_LOOP SignPlane PlaneWhere(Test test) {
+  std::array<uint8_t, kSignBlock> bits;
+  for (size_t i = 0; i < kSignBlock; ++i) bits[i] = kPlaneBits[i] & -static_cast<int32_t>(test(i));
+  FoldHalves<kSignBlock, kSignPlaneBytes>(bits);
+  SignPlane plane;
+  std::memcpy(plane.data(), bits.data(), kSignPlaneBytes);
+  return plane;
+}
+
+// values = scale * (positive - negative)
+GG_SIGN_LOOP void DecodePlanes(const SignPlane& positive, const SignPlane& negative, float scale,
+                               SignValues& values) {
+  std::array<int8_t, kSignBlock> signs;
+  for (size_t at = 0; at < kSignBlock; at += kSignPlaneBytes) {
+    for (size_t i = 0; i < kSignPlaneBytes; ++i) {
+      const uint8_t bit = kPlaneBits[at + i];
+      signs[at + i] = static_cast<int8_t>(((positive[i] & bit) != 0) - ((negative[i] & bit) != 0));
+    }
+  }
+  for (size_t i = 0; i < kSignBlock; ++i) values[i] = scale * static_cast<float>(signs[i]);
+}
+
+GG_SIGN_LOOP void DecodeBlock(BlockRef block, SignValues& values) {
+  if (block.exact == nullptr)
+    return DecodePlanes(block.signs->positive, block.signs->negative, block.signs->scale, values);
+  for (size_t i = 0; i < kSignBlock; ++i) values[i] = FloatOfBf16((*block.exact)[i]);
+}
+
+struct Magnitudes {
+  float total;    // their sum
+  float typical;  // their mean, weighted by themselves, so that zeros do not count
+};
+
+GG_SIGN_LOOP Magnitudes MagnitudesOf(const SignValues& values) {
+  const float total = SumOver([&](size_t i) { return std::abs(values[i]); });
+  const float squared = SumOver([&](size_t i) { return values[i] * values[i]; });
+  return {total, squared / std::max(total, kTinyFloat)};
+}
+
+// block = gain * values, as far as it can say that.
+GG_SIGN_LOOP void EncodeBlock(const SignValues& values, Magnitudes sizes, bool wide, float gain,
+                              BlockRef block) {
+  if (block.exact != nullptr) {
+    for (size_t i = 0; i < kSignBlock; ++i) (*block.exact)[i] = RoundedBf16(gain * values[i]);
+    return;
+  }
+  const auto [total, typical] = sizes;
+  wide = wide || HasZero(values) || typical * kSignBlock > kPeakedBlock * total;
+  const int32_t least = wide ? MagnitudeBits(typical / 2) : 0;
+  float scale = std::min(kSignGain * total / kSignBlock, typical);
+  if (wide) {
+    const auto kept = [&](size_t i, float term) {
+      return OrZero(MagnitudeBits(values[i]) > least, term);
+    };
+    scale = SumOver([&](size_t i) { return kept(i, std::abs(values[i])); }) /
+            std::max(1.0f, SumOver([&](size_t i) { return kept(i, 1); }));
+  }
+  block.signs->positive =
+      PlaneWhere([&](size_t i) { return std::bit_cast<int32_t>(values[i]) > least; });
+  block.signs->negative =
+      PlaneWhere([&](size_t i) { return std::bit_cast<int32_t>(-values[i]) > least; });
+  block.signs->scale = FloatOfBf16(RoundedBf16(std::isfinite(typical) ? gain * scale : typical));
+}
+
+// Lowers the gain if the lead swings against earlier messages, and slowly raises it otherwise.
+GG_SIGN_LOOP void GuardBlock(const SignValues& lead, float total, const SignValues& last,
+                             BlockState& state) {
+  SignValues old;
+  DecodePlanes({}, state.old_signs, 2, old);
+  const float along_last = SumOver([&](size_t i) {
+    return OrZero(MagnitudeBits(last[i]) != 0, lead[i] * std::copysign(1.0f, last[i]));
+  });
+  const float along_old = SumOver([&](size_t i) { return lead[i] * (old[i] + 1); });
+  const float norm = std::max(total, kTinyFloat);
+  const float old_margin = state.old_signs == SignPlane() ? 1 : along_old / norm - kOldSwing;
+  const float margin = std::min({kGainRecovery, along_last / norm - kSwing, old_margin});
+  state.gain = std::clamp(state.gain * (1 + margin), kMinSendGain, 1.0f);
+}
+
+// A value that the script has set to zero, and whose anchor has followed it there. It stays zero,
+// unlike one that has never moved.
+GG_SIGN_LOOP bool IsPruned(float weight, float anchor, float level) {
+  return (MagnitudeBits(weight) == 0) & (MagnitudeBits(anchor) != 0) &
+         (MagnitudeBits(anchor) <= MagnitudeBits(kNearlyZero * level));
+}
+
+}  // namespace
+
+bool IsWide(const SignBlock& block) {
+  uint8_t all = 0xFF;
+  for (size_t i = 0; i < kSignPlaneBytes; ++i) all &= block.positive[i] | block.negative[i];
+  return all != 0xFF;
+}
+
+double SquaredNormOf(BlockRef block) {
+  if (block.exact == nullptr && !IsWide(*block.signs))
+    return double{block.signs->scale} * block.signs->scale * kSignBlock;
+  SignValues values;
+  DecodeBlock(block, values);
+  return SumOver([&](size_t i) { return values[i] * values[i]; });
+}
+
+GG_VECTOR_CLONES void AddBlock(BlockRef block, float factor, SignValues& sum) {
+  SignValues values;
+  DecodeBlock(block, values);
+  for (size_t i = 0; i < kSignBlock; ++i) sum[i] += factor * values[i];
+}
+
+GG_VECTOR_CLONES void AnswerBlock(SignValues& remainder, bool wide, BlockRef answer) {
+  EncodeBlock(remainder, MagnitudesOf(remainder), wide, 1, answer);
+  AddBlock(answer, -1, remainder);
+}
+
+GG_VECTOR_CLONES void StepBlock(const SignStep& step, size_t block, SignValues& weights,
+                                BlockState& state, BlockRef answer, BlockRef own) {
+  const bool answered = step.answered.Contains(block), sent = step.sent.Contains(block);
+  const bool masked = sent && HasZero(weights);
+  const float decay = step.decay, drifts = decay != 1 ? 1 : 0, level = state.level;
+  const float share = answered ? answer.signs->share : 0, included = share > 0 ? 1 : 0;
+  const float pull = included * step.pull;
+  SignValues last, values;
+  DecodeBlock(own, last);
+  answered ? DecodeBlock(answer, values) : values.fill(0);
+  for (size_t i = 0; i < kSignBlock; ++i) {
+    const float weight = weights[i], decayed = decay * FloatOfBf16(state.drift[i]);
+    // Drift must not lift a value that is zero.
+    const float drift =
+        OrZero((MagnitudeBits(weight) != 0) & (MagnitudeBits(decayed) > MagnitudeBits(kMinDrift)),
+               decayed);
+    const float move = drifts * drift + (values[i] - included * last[i]);
+    weights[i] = weight + OrZero(!IsPruned(weight, state.anchor[i], level), move);
+    state.anchor[i] += values[i];
+    state.drift[i] = RoundedBf16(drift + pull * (values[i] - share * last[i]));
+    values[i] = weights[i] - state.anchor[i];
+  }
+  if (!sent) return;
+
+  const Magnitudes sizes = MagnitudesOf(values);
+  if (step.unites) return EncodeBlock(values, sizes, /*wide=*/true, 1, own);
+  GuardBlock(values, sizes.total, last, state);
+  if (step.renews_old_signs)
+    state.old_signs = PlaneWhere([&](size_t i) { return std::bit_cast<int32_t>(-last[i]) > 0; });
+  state.level = level == 0 ? sizes.typical : std::min(sizes.typical, kLevelGrowth * level);
+  EncodeBlock(values, sizes, masked || sizes.typical > kLeadJump * level, state.gain, own);
+}
+
+void AdoptBlock(const BlockState& state, SignValues& weights) {
+  for (size_t i = 0; i < kSignBlock; ++i) {
+    if (!IsPruned(weights[i], state.anchor[i], state.level)) weights[i] = state.anchor[i];
+  }
+}
+
+}  // namespace gg
+
+#undef GG_SIGN_LOOP
