@@ -22,7 +22,7 @@ pytestmark = pytest.mark.long
     [
         *(
             {"exchange__algorithm": name}
-            for name in ("local-sgd", "cocod", "d-psgd", "ad-psgd", "sgp", "gosgd", "easgd")
+            for name in ("local-sgd", "cocod", "sign-mean", "d-psgd", "ad-psgd", "sgp", "gosgd", "easgd")
         ),
         {"exchange__algorithm": "none"},
         {"exchange__payload": "gradients", "exchange__average_every": 8},

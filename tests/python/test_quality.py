@@ -118,3 +118,31 @@ def test_the_simulation_ends_with_the_model_of_real_workers(tmp_path, algorithm,
     exchange = simulation.Exchange(workers, all_reduce=algorithm == "allreduce", rotate=False, partners=partners)
     simulation.train(training, exchange)
     torch.testing.assert_close(load_file(output), training.model.state_dict(), atol=1e-4, rtol=0)
+
+
+@pytest.mark.parametrize(
+    ("workers", "fragments", "device"),
+    [
+        (3, 1, []),
+        pytest.param(3, 2, ["--cuda"], marks=pytest.mark.long),
+        pytest.param(12, 1, [], marks=pytest.mark.long),
+    ],
+)
+def test_the_simulation_of_sign_mean_follows_real_workers(tmp_path, workers, fragments, device):
+    def simulate(**settings):
+        training = simulation.Training(simulated.Model(True), simulated.adam, simulated.batch, simulated.RATES, 1)
+        simulation.train(training, simulation.Exchange(workers, **settings))
+        return training.model.state_dict()["layers.3.weight"]
+
+    output = tmp_path / "model.safetensors"
+    fields = {
+        "exchange__adaptive_deadline": "false",
+        "exchange__deadline_seconds": 60,
+        "exchange__fragments": fragments,
+    }
+    command = [sys.executable, simulated.__file__, "--wide", *device]
+    local_run(workers, command, exchange__algorithm="sign-mean", model__output=output, **fields)
+    real = load_file(output)["layers.3.weight"]
+    error, other = (real - simulate(signs=True, fragments=fragments)).norm(), (real - simulate(all_reduce=True)).norm()
+    print(error, other)
+    assert error < 0.2 * other  # a rounding that flips one sign changes all later ones

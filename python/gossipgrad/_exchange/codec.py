@@ -24,6 +24,7 @@ from .._replica.mirror import needs_twin
 from .._replica.replica import Replica
 from .flat_weights import NOISE, Entry, FlatWeights, Rounding
 
+_FORMAT = "sections"  # differs between releases that lay a message out differently
 _HEADER = 64  # bytes
 _BLOCK = 64  # values; in int8 they share an exponent
 _MAX_VECTOR = 1 << 16
@@ -41,7 +42,7 @@ def describe(replica: Replica) -> str:
     fits = all(w.device == first.device and w.stride() == staging.dense_strides(w) for w in weights)
     if not (fits and staging.device_type(first) in ("cpu", "cuda") and any(map(needs_twin, weights))):
         return ""
-    return " ".join(str(weight.dtype) for weight in weights)
+    return " ".join([_FORMAT, *(str(weight.dtype) for weight in weights)])
 
 
 def _wire_types(weights: Mapping[str, Tensor], encoding: str) -> dict[str, torch.dtype]:

@@ -39,14 +39,19 @@ class Rounding:
         noise: 16 random bits in each of at least NOISE + `size` integers, with a period of NOISE.
     """
 
-    def __init__(self, size: int, device: torch.device, seed: int) -> None:
-        self.scratch = torch.zeros(size, dtype=torch.float32, device=device)
+    def __init__(self, size: int, device: torch.device, seed: int | None) -> None:
+        """Without a seed it has no noise, and values are rounded to the nearest."""
+        self.scratch, self._is_random = torch.zeros(size, dtype=torch.float32, device=device), seed is not None
+        if seed is None:
+            return
         generator = torch.Generator().manual_seed(seed)
         bits = torch.randperm(NOISE, generator=generator, dtype=torch.int32, device="cpu") % (1 << 16)
         self.noise = bits.to(device).repeat(1 - (-size // NOISE))
 
     def round_(self, values: Tensor, dtype: torch.dtype, shift: int) -> None:
-        """Leaves float32 values that `dtype` holds exactly."""
+        """Leaves float32 values that `dtype` holds exactly, or that a copy will round."""
+        if not self._is_random:
+            return
         bits, noise = values.view(torch.int32), self.noise.narrow(0, shift % NOISE, values.numel())
         if dtype == torch.float16:  # its spacing stops shrinking at the subnormal numbers
             spacing = (bits & _EXPONENT).view(torch.float32).mul_(2**-10).clamp_(min=2**-24)

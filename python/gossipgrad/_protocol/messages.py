@@ -8,7 +8,7 @@ from typing import Any, Literal, TypedDict
 
 VERSION = 3
 AnswerOp = Literal["opened", "step", "epoch_end", "done", "gathered", "alone", "ok", "abandoned"]
-CallOp = Literal["fetch", "evict", "attach", "slot", "get_state", "set_state", "measure", "save", "load"]
+CallOp = Literal["fetch", "evict", "attach", "slot", "signs", "get_state", "set_state", "measure", "save", "load"]
 
 
 class Plan(TypedDict, total=False):
@@ -38,6 +38,7 @@ class Request(Plan, total=False):
     scratch: int
     layout: str
     codec: str
+    cuts: list[list[int]]
     has_16_bits: bool
     start: int
     processes: int
@@ -47,6 +48,7 @@ class Request(Plan, total=False):
     due: list[str]
     learning_rate: float | str
     data_seconds: float
+    has_room: bool
     # gather, average
     in_step: bool
     # bucket
@@ -115,14 +117,28 @@ class Message(Hello, total=False):
     encoding: str
     awaited: bool
     arrivals: int
+    # slot, signs
+    action: Literal[
+        "encode", "take", "pull", "mix", "subtract", "replace", "attach", "step", "reset", "adopt", "digest"
+    ]
     # slot
-    action: Literal["encode", "take", "pull", "mix", "subtract", "replace"]
     fragment: int
     slot: int
     slots: list[int]
     arrival: int
     draw: int
     share: float
+    # signs
+    segments: list[list[int]]
+    blocks: int
+    exact_blocks: int
+    decay: float
+    answered: list[int]
+    pull: float
+    sent: list[int]
+    renews: bool
+    unites: bool
+    anchored: list[list[int]]
 
 
 @dataclass

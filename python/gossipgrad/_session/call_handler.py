@@ -10,6 +10,7 @@ import torch
 from .._base.errors import Error, JobError, UsageError
 from .._exchange.bus import Bus
 from .._exchange.codec import Codec
+from .._exchange.signs import Signs
 from .._exchange.slots import Slots
 from .._protocol.messages import Frame, Message, Request
 from .._state.script_state import State
@@ -19,11 +20,14 @@ class Calls:
     def __init__(self, state: State, rank: int) -> None:
         self._state, self._rank = state, rank
         self.slots: Slots | None = None
+        self.signs: Signs | None = None
 
     def detach(self) -> None:
         if self.slots:
             self.slots.close()
-        self.slots = None
+        if self.signs:
+            self.signs.close()
+        self.slots = self.signs = None
 
     def reply(self, call: Frame) -> tuple[Request, bytearray | None]:
         op = call.keys["op"]
@@ -52,6 +56,11 @@ class Calls:
             return {"bytes": state.measure(keys["what"])}
         elif op == "set_state":
             state.set(keys["what"], call.blob)
+        elif op == "signs" and keys["action"] != "attach":
+            if self.signs is None:
+                return {"detached": True}
+            mirror.evict()
+            self.signs.serve(keys)
         elif call.descriptor is None:
             raise JobError("a file did not arrive from gg-worker; the script may have too many open files")
         elif op == "save":
@@ -60,6 +69,10 @@ class Calls:
             state.load(keys["what"], call.descriptor, keys["check"])
         elif op == "attach":
             return {"bytes": self._attach(keys, call.descriptor)}
+        elif op == "signs":
+            self.detach()
+            mirror.evict()
+            self.signs = Signs(state.replica, keys, call.descriptor)
         elif self.slots is None:
             return {"detached": True}
         else:

@@ -7,7 +7,7 @@ import contextlib
 import enum
 import mmap
 from collections.abc import Callable, Iterator
-from itertools import accumulate
+from itertools import accumulate, count
 from typing import Any, Literal
 
 import torch
@@ -16,7 +16,7 @@ from .._base import safetensors
 from .._base.dtensor import reshard
 from .._base.errors import JobError, UsageError, warn
 from .._base.seeds import Seeds
-from .._exchange import codec
+from .._exchange import codec, signs
 from .._exchange.gradients import Gradients, refuse_sparse, scratch_floats
 from .._protocol.alone import Alone
 from .._protocol.gather import Gathers
@@ -33,6 +33,7 @@ from .succession import Succession
 from .updates import Updates
 from .worker import Worker
 
+_ROOM_STEPS = 256  # between two looks at the free memory of the GPU
 _BEHIND = "the others had passed this step when the job changed its members or its tuning"
 
 
@@ -59,6 +60,7 @@ class Session:
         self.succession, self.updates, self._gathers = Succession(worker), Updates(), Gathers(self._gather)
         self._seeds = Seeds(int(worker.hello["seed"]), worker.hello.get("use_seed", False), worker.group.rank)
         self.end_loop: Callable[[], None] = lambda: None  # one whose last batches a prefetcher has taken
+        self._steps = count()  # of this process, beside other workers
         self._averaging = False  # which may be so in any phase before DONE
 
     @property
@@ -126,6 +128,7 @@ class Session:
             "scratch": scratch_floats(len(model.weights)) if gradients else 0,
             "layout": model.checksum(frozen=False),
             "codec": "" if worker.is_absent else codec.describe(state.replica),
+            "cuts": [signs.cuts(weight) for weight in model.weights.values()],
             "has_16_bits": sum(t.numel() * (t.element_size() - 3) for t in model.weights.values()) < 0,
             "start": start,
             "processes": worker.group.size,
@@ -326,8 +329,12 @@ class Session:
             state.edits.note_zeros()
         if stepped and worker.calls.slots:
             worker.calls.slots.end_step()
+        if stepped and worker.calls.signs:
+            worker.calls.signs.end_step()
         logged = self._take_logged(late=stepped and not is_last)
         keys: Request = {"op": op, "logged": logged, "due": due, "learning_rate": rate, "data_seconds": seconds}
+        if stepped and worker.size > 1 and next(self._steps) % _ROOM_STEPS == 0:
+            keys.update(signs.room(state.replica))
         answer = worker.request(keys, *answers, blob=self._gathers.settled())
         state.replica.adopt()
         self._set_members(answer.keys["rank"], answer.keys["size"])

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A training with batch norm, clipping and AdamW that runs as a job, and in the simulation of bench/quality."""
 
+import sys
+
+import strict_cuda
 import torch
 from torch import nn
 
@@ -10,10 +13,12 @@ RATES = [0.05 * (1 - step / 30) for step in range(30)]
 
 
 class Model(nn.Module):
-    def __init__(self):
+    def __init__(self, wide=False):
+        """Only a `wide` one has a tensor that sign-mean sends as signs."""
         super().__init__()
         torch.manual_seed(0)
-        self.layers = nn.Sequential(nn.Linear(4, 8, bias=False), nn.BatchNorm1d(8), nn.Tanh(), nn.Linear(8, 1))
+        head = [nn.Linear(8, 600), nn.Tanh(), nn.Linear(600, 1)] if wide else [nn.Linear(8, 1)]
+        self.layers = nn.Sequential(nn.Linear(4, 8, bias=False), nn.BatchNorm1d(8), nn.Tanh(), *head)
 
     def forward(self, x):
         return (self.layers(x) - x.prod(1, keepdim=True)).square().mean()
@@ -28,8 +33,10 @@ def batch(step):
 
 
 if __name__ == "__main__":
-    model = Model()
+    model = Model("--wide" in sys.argv)
     optimizer = adam(model.parameters())
+    if "--cuda" in sys.argv:
+        strict_cuda.install()
     job = gossipgrad.join(model, optimizer)
     for step in job.steps(len(RATES), epochs=1):
         optimizer.param_groups[0]["lr"] = RATES[step]

@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""sign-mean on real workers, beside all-reduce: scripts/signs.py."""
+
+import sys
+
+import pytest
+import torch
+from script_cluster import ROOT
+from test_cluster import local_run
+
+LOCK_STEP = {"exchange__deadline_seconds": 60, "exchange__adaptive_deadline": "false"}
+long = pytest.mark.long
+
+
+def command(out, *arguments):
+    out.mkdir()
+    return [sys.executable, ROOT / "tests/python/scripts/signs.py", out, *arguments]
+
+
+def results_in(out, workers):
+    """Rank 0's, once all are known to have had the same bits at the end of each round."""
+    results = [torch.load(out / f"{rank}.pt") for rank in range(workers)]
+    for result in results:
+        own = len(result["rounds"])
+        torch.testing.assert_close(result["rounds"], results[0]["rounds"][-own:], atol=0, rtol=0)
+    return results[0]
+
+
+def train(out, *arguments, workers=2, algorithm="sign-mean", **fields):
+    fields = {**fields, **(LOCK_STEP if algorithm == "sign-mean" else {})}
+    status, _ = local_run(workers, command(out, *arguments), exchange__algorithm=algorithm, **fields)
+    assert status["warnings"] == []
+    return results_in(out, workers)
+
+
+def beside_all_reduce(tmp_path, *arguments, workers=2, **fields):
+    ours = train(tmp_path / "ours", *arguments, workers=workers, **fields)
+    plain = [argument for argument in arguments if argument != "--cuda"]
+    theirs = train(tmp_path / "theirs", *plain, workers=workers, algorithm="allreduce")
+    print(*([f"{each['loss']:.5f}" for each in result["rounds"]] for result in (ours, theirs)))
+    assert ours["rounds"][-1]["loss"] < 1.1 * theirs["rounds"][-1]["loss"]
+    return ours
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ("--mask-from", 0, "--frozen", "--cuda", "--steps", 60),
+        pytest.param(("--mask-from", 0, "--frozen"), marks=long),
+        pytest.param(("--mask-from", 30), marks=long),
+        pytest.param(("--mask-from", 30, "--dtype", "bfloat16"), marks=long),
+    ],
+)
+def test_a_masked_network_ends_as_under_all_reduce(tmp_path, arguments):
+    result = beside_all_reduce(tmp_path, *arguments)
+    for weights in (each["0.weight"] for each in result["rounds"]):
+        assert (weights == 0).float().mean() == pytest.approx(0.9, abs=0.01)
+        if "--frozen" in arguments:
+            assert weights[:, ::2].equal(result["first"]["0.weight"][:, ::2] * (weights[:, ::2] != 0))
+
+
+@long
+@pytest.mark.parametrize("rate", [0.01, 0.6, 1.5])
+def test_a_linear_regression_ends_as_under_all_reduce(tmp_path, rate):
+    beside_all_reduce(tmp_path, "--task", "regression", "--rate", rate, "--steps", 210, workers=4)
+
+
+@long
+@pytest.mark.parametrize("dtype", ["float32", "bfloat16"])
+def test_weights_that_all_load_between_rounds_take_effect(tmp_path, dtype):
+    result = beside_all_reduce(tmp_path, "--reload", "--dtype", dtype, "--steps", 240, workers=3, exchange__fragments=2)
+    assert result["rounds"][1]["loss"] > 0.7 * result["rounds"][0]["loss"]
+
+
+@long
+@pytest.mark.parametrize("arguments", [(), ("--dtype", "bfloat16")])
+def test_a_resumed_run_has_the_same_bits(tmp_path, arguments):
+    saving = {"checkpoint__folder": tmp_path / "saved", "checkpoint__every_steps": 50}
+    whole = train(tmp_path / "whole", *arguments, **saving)
+    again = {"checkpoint__folder": tmp_path / "again", "checkpoint__every_steps": 50}
+    resumed = train(
+        tmp_path / "resumed", *arguments, checkpoint__resume_from=min(tmp_path.glob("saved/*/checkpoint-*")), **again
+    )
+    torch.testing.assert_close(resumed["rounds"][-1], whole["rounds"][-1], atol=0, rtol=0)
