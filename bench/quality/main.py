@@ -8,6 +8,7 @@ simulation changes, so an interrupted command continues, and commands can run si
 import argparse
 import functools
 import hashlib
+import itertools
 import statistics
 import sys
 from collections.abc import Iterator
@@ -27,8 +28,10 @@ LENGTHS = {"short": 1, "long": 4}
 REPLICAS = (4, 16, 64)
 SOURCES = (
     "bench/quality/models.py",
+    "bench/quality/sign_mean.py",
     "bench/quality/simulation.py",
     "examples/pytorch/gpt.py",
+    "python/gossipgrad/_exchange/sign_rule.py",
     "python/gossipgrad/_optim/adam_correction.py",
 )
 VERSION = (sys.version, torch.__version__, [(ROOT / name).read_text() for name in SOURCES])
@@ -52,18 +55,20 @@ class Run(NamedTuple):
     seed: int = 1
 
 
-def measure(run: Run) -> float:
+def measure(run: Run) -> tuple[float, float]:
+    """The model's figure, and sign-mean's bits."""
     kept = ROOT / "build/bench/quality" / hashlib.sha256(repr((run, VERSION)).encode()).hexdigest()
     if not kept.exists():
         model = MODELS[run.model]
         training = model.build(run.seed, [run.rate * gpt.schedule(step / run.steps) for step in range(run.steps)])
-        train(training, run.exchange)
+        bits = train(training, run.exchange)
         with torch.no_grad():
             figure = model.evaluate(training.model.eval())
         print(f"{run}: {figure:.3f}", file=sys.stderr, flush=True)
         kept.parent.mkdir(parents=True, exist_ok=True)
-        page.replace_file(kept, str(figure))
-    return float(kept.read_text())
+        page.replace_file(kept, f"{figure} {bits}")
+    figure, bits = map(float, kept.read_text().split())
+    return figure, bits
 
 
 def at_best_rate(run: Run, seeds: int = 1) -> Run:
@@ -81,11 +86,12 @@ def all_reduce(name: str, replicas: int, options: argparse.Namespace) -> Run:
     """Without batch norm, it does the same at every size."""
     exchange = Exchange(replicas if name == "batch-norm" else 1, all_reduce=True)
     steps = MODELS[name].short_steps * LENGTHS[options.length]
-    return at_best_rate(Run(name, steps, exchange, MODELS[name].rate), options.seeds)
+    run = Run(name, steps, exchange, options.rate or MODELS[name].rate)
+    return run if options.rate else at_best_rate(run, options.seeds)
 
 
 def mean(run: Run, seeds: int) -> float:
-    return statistics.mean(measure(run._replace(seed=seed + 1)) for seed in range(seeds))
+    return statistics.mean(measure(run._replace(seed=seed + 1))[0] for seed in range(seeds))
 
 
 def gaps(options: argparse.Namespace) -> Iterator[list[str]]:
@@ -103,6 +109,16 @@ def gaps(options: argparse.Namespace) -> Iterator[list[str]]:
                     best = same
                 row.append(f"{mean(best, options.seeds) - figure:+.{digits}f} at {best.rate}")
             yield row
+
+
+def signs(options: argparse.Namespace) -> Iterator[list[str]]:
+    yield ["model", "replicas", "fragments", "bits", "all-reduce", "sign-mean, same rate"]
+    for name, replicas, fragments in itertools.product(options.models, options.replicas, options.signs):
+        reference, digits = all_reduce(name, replicas, options), 3 if MODELS[name].figure == "loss" else 2
+        run = reference._replace(exchange=Exchange(replicas, signs=True, fragments=fragments))
+        figure = mean(reference, options.seeds)
+        row = [f"{name}: {MODELS[name].figure}", str(replicas), str(fragments), f"{measure(run)[1]:.2f}"]
+        yield [*row, f"{figure:.{digits}f} at {run.rate}", f"{mean(run, options.seeds) - figure:+.{digits}f}"]
 
 
 def prices(options: argparse.Namespace) -> Iterator[list[str]]:
@@ -123,6 +139,8 @@ def main() -> int:
     add("--seeds", type=int, default=3)
     add("--same-rate", action="store_true", help="do not search for gossip's best learning rate")
     add("--prices", action="store_true", help="compare settings instead, for the transformer with 16 replicas")
+    add("--signs", nargs="+", type=int, metavar="FRAGMENTS", help="measure sign-mean instead, with so many fragments")
+    add("--rate", type=float, help="the peak learning rate of all-reduce, instead of a search for the best")
     add("--record", action="store_true", help="replace its table in docs/benchmarks/quality.md")
     options = parser.parse_args()
     if options.seeds < 1:
@@ -132,12 +150,13 @@ def main() -> int:
         return 3
     entry = provenance.Source(options.bin, ROOT, ["ggctl"]).entry(provenance.command_line("quality"))
     torch.set_num_threads(1)
-    headings, *body = (prices if options.prices else gaps)(options)
+    headings, *body = (prices if options.prices else signs if options.signs else gaps)(options)
     table = "\n".join(f"| {' | '.join(row)} |" for row in (headings, ["---"] * len(headings), *body))
     text = f"{table}\n\n{provenance.in_words([entry])}"
     print(text)
     if options.record:
         part = "prices" if options.prices else options.length
+        part = "-".join(["signs", part, *options.models]) if options.signs else part
         page.update(ROOT / "docs/benchmarks/quality.md", "quality", {part: text})
     return 0
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 import torch
+from sign_mean import SignMean
 from torch import Tensor, nn
 from torch.func import functional_call, vmap
 from torch.nn.attention import SDPBackend, sdpa_kernel
@@ -34,6 +35,7 @@ class Exchange:
 
     replicas: int
     all_reduce: bool = False
+    signs: bool = False  # sign-mean, which reads only `fragments`
     plain_adam: bool = False
     rotate: bool = True
     overlap: bool = True
@@ -65,18 +67,21 @@ def in_int8(rows: Tensor) -> Tensor:
     return (blocks / scales).add_(torch.rand(blocks.shape[1:])).floor_().mul_(scales).flatten(1)[:, : rows.shape[1]]
 
 
-def train(training: Training, exchange: Exchange) -> None:
-    """Leaves the job's final model in `training.model`."""
+def train(training: Training, exchange: Exchange) -> float:
+    """Leaves the job's final model in `training.model`. Returns sign-mean's bits for each parameter and step, else 0."""
     model, size = training.model, exchange.replicas
     named = dict(model.named_parameters())
     weights = nn.Parameter(nn.utils.parameters_to_vector(named.values()).detach().repeat(size, 1))
     buffers = {name: torch.stack([buffer] * size) for name, buffer in model.named_buffers()}
     optimizer = training.optimizer([weights])
     if not (exchange.all_reduce or exchange.plain_adam):
-        SecondMoment(optimizer).workers = workers_to_match(size, exchange.fragments / exchange.partner_count)
+        mix_steps = exchange.fragments / (4 if exchange.signs else exchange.partner_count)
+        SecondMoment(optimizer).workers = workers_to_match(size, mix_steps)
+    sizes = [weight.numel() for weight in named.values()]
+    signs = SignMean(weights.detach(), sizes, exchange.fragments) if exchange.signs else None
 
     def loss(flat: Tensor, own_buffers: dict[str, Tensor], batch: Batch) -> Tensor:
-        parts = torch.split(flat, [weight.numel() for weight in named.values()])
+        parts = torch.split(flat, sizes)
         own = {name: part.view(weight.shape) for (name, weight), part in zip(named.items(), parts, strict=True)}
         result: Tensor = functional_call(model, (own, own_buffers), batch)
         return result
@@ -96,14 +101,21 @@ def train(training: Training, exchange: Exchange) -> None:
             gradient = gradient.mean(0).repeat(size, 1)
         norms = torch.linalg.vector_norm(gradient, dim=1, keepdim=True)
         weights.grad = gradient.mul_((training.max_norm / (norms + 1e-6)).clamp(max=1))
+        optimizer.param_groups[0]["lr"] = rate
+        if signs:
+            optimizer.step()
+            signs.exchange(step)
+            continue
         fragment = fragments[step % exchange.fragments]
         early = difference(fragment, first) if exchange.overlap else None
-        optimizer.param_groups[0]["lr"] = rate
         optimizer.step()
         fragment.add_(difference(fragment, first) if early is None else early, alpha=0.5)
         for source in later if step and not exchange.all_reduce else ():
             fragment.add_(difference(fragment, source), alpha=0.5)
 
+    if signs:
+        signs.exchange(None)
     nn.utils.vector_to_parameters(weights.detach().mean(0), named.values())
     for name, buffer in model.named_buffers():
         buffer.copy_(buffers[name][0] if exchange.all_reduce else buffers[name].double().mean(0))
+    return signs.bits / len(training.rates) if signs else 0
