@@ -12,7 +12,6 @@
 #include "core/first_names.h"
 #include "core/status.h"
 #include "worker/exchange/average/mean_distance.h"
-#include "worker/exchange/average/replica_average.h"
 #include "worker/exchange/health/partner_watch.h"
 #include "worker/exchange/messaging/traffic.h"
 #include "worker/exchange/signs/anchors.h"
@@ -47,7 +46,7 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
 
   absl::Status BeginStep(uint64_t step) override {
     step_ = step;
-    GG_RETURN_IF_ERROR(average_.aborted());
+    GG_RETURN_IF_ERROR(links_->aborted());
     if (!entered_) GG_RETURN_IF_ERROR(Enter(collective_timeout_));
     // Here, between two steps, the view can end without the loss of one.
     return error_;
@@ -58,7 +57,7 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
   absl::StatusOr<ExchangeStats> EndStep(uint64_t step) override {
     steps_done_ = step + 1;
     const bool answered = AwaitOwn(/*to_the_end=*/!context_.no_wait);
-    GG_RETURN_IF_ERROR(average_.aborted());
+    GG_RETURN_IF_ERROR(links_->aborted());
     SignStep pass = {.decay = kDriftDecay};
     if (answered) GG_RETURN_IF_ERROR(ApplyAnswers(&pass));
     const bool sends = answered && !over_ && error_.ok();
@@ -83,7 +82,7 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
 
   absl::StatusOr<ExchangeStats> Settle() override {
     const bool answered = context_.no_wait ? PollOwn() : AwaitOwn(/*to_the_end=*/true);
-    GG_RETURN_IF_ERROR(average_.aborted());
+    GG_RETURN_IF_ERROR(links_->aborted());
     if (answered) GG_RETURN_IF_ERROR(ApplyAnswers());
     return TakeStats();
   }
@@ -101,6 +100,7 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
         GG_RETURN_IF_ERROR(Run(std::exchange(pass, {})));
         GG_RETURN_IF_ERROR(WhyOver());
         GG_ASSIGN_OR_RETURN(const double norm, NormOf(fragment));
+        if (round == 1) lead_ = std::hypot(fragment == 0 ? 0 : lead_, norm);
         const bool more = round < kMinUnitingRounds ||
                           (round < kMaxUnitingRounds && norm > kUnitedShare * model_norm_);
         Send({.norm = static_cast<float>(norm),
@@ -127,16 +127,10 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
   absl::StatusOr<double> AverageReplicas(absl::Time deadline) override {
     const absl::Duration timeout = deadline - context_.clock->Now();
     if (!entered_) GG_RETURN_IF_ERROR(Enter(timeout));
-    AwaitOwn(/*to_the_end=*/true);
-    GG_RETURN_IF_ERROR(error_);
-    // An answer keeps the mean only if all apply it, also those who have had their last step.
+    // Until all are here, this worker's daemon goes on serving those that still train.
     GG_RETURN_IF_ERROR(anchors_.AwaitAll(timeout, stats_));
-    links_->Leave();
-    if (!Note(links_->AwaitEnds(collective_timeout_))) GiveUp();
-    GG_RETURN_IF_ERROR(error_);
-    GG_RETURN_IF_ERROR(ApplyAnswers());
-    return average_.Run(0, context_.clock->Now() + timeout, std::nullopt,
-                        ReplicaAverage::When::kClosing);
+    GG_RETURN_IF_ERROR(Unite().status());
+    return lead_;
   }
 
   WholeParts GatherOnLeaving(bool continues) override {
@@ -151,7 +145,6 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
   }
 
   void Abort(absl::Status why) override {
-    average_.Abort(why);
     anchors_.Abort(why);
     links_->Abort(why);
   }
@@ -354,11 +347,11 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
       std::make_shared<SignLinks>(context_, replica_.layout());
   const SignRoles& roles_ = links_->roles();
   SignAnchors anchors_{context_, replica_};
-  ReplicaAverage average_{context_};
   PartnerWatch watch_{context_};
 
   bool entered_ = false, uniting_ = false, wants_more_ = false;
   double model_norm_ = 0;
+  double lead_ = 0;  // the norm of this replica's, when the last Unite began
   uint64_t step_ = 0, steps_done_ = 0;
   absl::Time step_ended_ = context_.clock->Now();
   uint64_t round_ = 0;     // of the next message; it decides the fragment

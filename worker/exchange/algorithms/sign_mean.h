@@ -7,6 +7,8 @@
 // A member that is late is left out of an answer. A lost owner or message ends the view: the next
 // BeginStep fails with kUnavailable, and the next view's Enter repairs the anchors.
 //
+// AverageReplicas is Unite: the optimizer's state stays with each worker.
+//
 // Thread-safety: as ExchangeStrategy.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_SIGN_MEAN_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_SIGN_MEAN_H_

@@ -264,8 +264,14 @@ SignLinks::Answers SignLinks::TakeAnswers() {
 
 void SignLinks::Abort(const absl::Status& why) {
   MutexLock lock(&monitor_.mu);
+  aborted_.Update(why);
   state_.error.Update(why);
   monitor_.changed.NotifyAll();
+}
+
+absl::Status SignLinks::aborted() {
+  MutexLock lock(&monitor_.mu);
+  return aborted_;
 }
 
 void SignLinks::StopWaiting() {

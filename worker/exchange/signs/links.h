@@ -73,6 +73,7 @@ class SignLinks : public std::enable_shared_from_this<SignLinks> {
   std::map<Rank, CollectiveTraffic> TakeTraffic();
 
   void Abort(const absl::Status& why);
+  absl::Status aborted();
   void StopWaiting();
   // Ends the thread. Before the group is destroyed.
   void CloseThread() { thread_.Close(); }
@@ -126,6 +127,7 @@ class SignLinks : public std::enable_shared_from_this<SignLinks> {
   HostQueue thread_;
 
   Monitor monitor_;
+  absl::Status aborted_ ABSL_GUARDED_BY(monitor_.mu);
   State state_ ABSL_GUARDED_BY(monitor_.mu);
   std::map<Rank, CollectiveTraffic> traffic_ ABSL_GUARDED_BY(monitor_.mu);
   uint64_t sent_ ABSL_GUARDED_BY(monitor_.mu) = 0;
