@@ -14,6 +14,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Any
 
+import bits
 import parts
 import runs
 import tables
@@ -90,7 +91,7 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
     net.check()
     python, versions = peer_python(options.peer_python)
     source = provenance.Source(options.bin, runs.ROOT)
-    benchmark = parts.Benchmark(
+    benchmark = bits.Bits(
         runs.Programs(options.bin.resolve(), python),
         str(options.text.resolve()),
         parts.QUICK if options.quick else parts.FULL,
@@ -109,7 +110,11 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
         report[part] = {"source": entry, "rows": rows}
         save(options.out, part, report[part])
         if options.record:
-            page.update(PAGE, "pytorch", {part: f"{tables.markdown(part, rows)}\n\n{provenance.in_words([entry])}"})
+            page.update(
+                PAGE.with_name("bits.md") if part.startswith("bits") else PAGE,
+                "pytorch",
+                {part: f"{tables.markdown(part, rows)}\n\n{provenance.in_words([entry])}"},
+            )
         if part == "faults" and not any("failed" in row for row in rows):
             picture = PICTURE if options.record else options.out.with_suffix(".png")
             subprocess.run([python, Path(__file__).with_name("plot.py"), options.out, picture], check=True, timeout=120)

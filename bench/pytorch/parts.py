@@ -34,6 +34,7 @@ class Method:
     library: str
     optimizer: str = "AdamW"
     exchange: Mapping[str, object] = dataclasses.field(default_factory=dict)
+    recipe: Mapping[str, Any] = dataclasses.field(default_factory=dict)
 
 
 OURS = Method("GossipGraD, defaults", "gossipgrad")
@@ -88,7 +89,7 @@ class Benchmark:
         self._timed: dict[tuple[str, int, int], float] = {}
 
     def _recipe(self, method: Method, steps: int, **more: Any) -> Recipe:
-        return Recipe(method.library, self._text, steps, method.optimizer, **more)
+        return Recipe(method.library, self._text, steps, method.optimizer, **method.recipe, **more)
 
     def _train(self, method: Method, mbit: int, steps: int, **more: Any) -> Figures:
         recipe = self._recipe(method, steps, **more)

@@ -9,6 +9,11 @@ LEARNING_RATE = 0.006  # DDP's best of 0.0035, 0.006 and 0.012, with four worker
 LAST = WORKERS - 1  # the worker that is slow, or is killed
 
 
+def parameters(width: int) -> int:
+    """Of the example GPT."""
+    return 24 * width**2 + 540 * width + 256
+
+
 @dataclasses.dataclass(frozen=True)
 class Recipe:
     library: str  # a key of train.TRAINERS
@@ -22,6 +27,10 @@ class Recipe:
     sleep_seconds: float = 0.0  # of worker LAST, in every step
     slow_from: float = 0.0  # the progress at which it begins to sleep
     min_step_seconds: float = 0.0  # a shorter step sleeps for the rest, as if it waited for a GPU
+    hides_traffic: bool = True  # that sleep comes last, so that the exchange shortens it; else before the backward pass
+    # With two fragments: period, delay, outer rate and momentum, as in torchft's train_diloco.py.
+    diloco: tuple[int, int, float, float] = (20, 5, 0.7, 0.9)
+    rank: int = 0  # of PowerSGD
     round_steps: int = 0  # GossipGraD trains in rounds; 0 = in one epoch
     checkpoint_steps: int = 0  # for the libraries that must restart after a kill; 0 = none
     job_checkpoint_steps: int = 0  # GossipGraD's own; 0 = none

@@ -48,6 +48,16 @@ class Programs:
     script: tuple[str, ...] = ("train.py",)  # of this directory, with the arguments before the role
 
 
+@dataclasses.dataclass(frozen=True)
+class Link:
+    """Of each worker, beside its rate."""
+
+    round_trip_ms: int = 0
+    tls: bool = False
+    burst: int = net.LEAST_BURST  # bytes
+    queue_ms: int = net.QUEUE_MS
+
+
 class Run:
     """Host 0 has the coordinator or the lighthouse. Without a rate the workers are there too, on its loopback."""
 
@@ -58,6 +68,7 @@ class Run:
         self.children: dict[str, subprocess.Popen[bytes]] = {}  # by the name of their log
         self.attempt = 0
         self.coordinator = ""
+        self.tls = False
         self.environment = {
             "PYTHONPATH": f"{ROOT / 'python'}:{ROOT / 'examples/pytorch'}",
             "OMP_NUM_THREADS": "1",
@@ -73,6 +84,19 @@ class Run:
 
     def program(self, name: str, *arguments: str) -> list[str]:
         return [str(self.programs.bin / name), *arguments]
+
+    def security(self, role: str) -> list[str]:
+        plain = [] if role == "admin" else ["--insecure-network"]
+        return ["--tls", str(self.directory / "certs" / role)] if self.tls else plain
+
+    def issue_certificates(self) -> None:
+        certs, self.tls = str(self.directory / "certs"), True
+        issues = [["issue", certs, "--role", role, "--name", role] for role in ("coordinator", "worker", "admin")]
+        for words in (["init", certs], *issues):
+            subprocess.run(self.program("ggctl", "certs", *words), check=True, capture_output=True, timeout=30)
+
+    def ggctl(self, *arguments: str) -> list[str]:
+        return self.program("ggctl", "--server", self.coordinator, *self.security("admin"), *arguments)
 
     def spawn(self, name: str, host: int, command: list[str], **variables: str) -> None:
         environment = {
@@ -90,7 +114,7 @@ class Run:
         host = slot + 1 if self.shaped else 0
         command = self.script(self.role)
         if self.recipe.library == "gossipgrad":
-            command = self.program("gg-worker", "--allow-scripts", "--insecure-network", "--no-handover")
+            command = self.program("gg-worker", "--allow-scripts", *self.security("worker"), "--no-handover")
             command += ["--coordinator", self.coordinator, "--listen", f"{self.address(host)}:0", "--threads", "1"]
             command += ["--worker-id", f"worker-{slot}-{self.attempt}", "--cache-dir", str(self.directory / "cache")]
         else:
@@ -104,7 +128,7 @@ class Run:
             self.spawn("lighthouse", 0, self.script("lighthouse"))
             self.result("lighthouse.json")
         if self.recipe.library == "gossipgrad":
-            command = self.program("gg-coordinator", "--insecure-network", "--store", ":memory:")
+            command = self.program("gg-coordinator", *self.security("coordinator"), "--store", ":memory:")
             command += ["--listen", f"{self.address(0)}:0", "--http-listen", "127.0.0.1:0"]
             self.spawn("coordinator", 0, [*command, "--port-file", str(self.directory / "ports.json")])
             self.coordinator = self.result("ports.json")["grpc"]
@@ -118,14 +142,14 @@ class Run:
             "script": {"command": self.script(self.role), "env": self.environment, "processes": self.recipe.processes},
             "train": {"seed": self.recipe.seed},
             "workers": {"min": self.size, "max": self.size},
-            "exchange": {"algorithm": "gossip-grad", **exchange},
+            "exchange": dict(exchange),
         }
         if every := self.recipe.job_checkpoint_steps:
             spec["checkpoint"] = {"folder": str(self.directory / "checkpoints"), "every_steps": every, "keep": 2}
         job = {"apiVersion": "gossipgrad.dev/v1", "kind": "TrainingJob", "metadata": {"name": "bench"}, "spec": spec}
         file = self.directory / "job.yaml"
         file.write_text(json.dumps(job))
-        command = self.program("ggctl", "--server", self.coordinator, "submit", "-f", str(file))
+        command = self.ggctl("submit", "-f", str(file))
         self.spawn("ggctl", 0, [*command, "--wait", "--timeout", "0"])
 
     def events(self, slot: int) -> list[Event]:
@@ -161,7 +185,7 @@ class Run:
 
     def tuning(self) -> str:
         """Of our job, at its end."""
-        command = self.program("ggctl", "--server", self.coordinator, "describe", "job", "bench", "-o", "json")
+        command = self.ggctl("describe", "job", "bench", "-o", "json")
         status = json.loads(processes.output([*self.hosts.inside(0), *command], 60)[1])["status"]
         for event in status["events"]:
             if event["reason"] in ("ExchangeTuned", "NoWait", "LinkBound"):
@@ -169,7 +193,13 @@ class Run:
         if not (chosen := status.get("tuning")):
             return "no change"
         counts = (f"{name} {chosen[name]}" for name in ("partners", "fragments", "period") if chosen[name] > 1)
-        return ", ".join([chosen["mode"], chosen["encoding"], *counts])
+        return ", ".join(
+            [
+                chosen["mode"],
+                chosen["encoding"] if chosen["algorithm"] == "gossip-grad" else chosen["algorithm"],
+                *counts,
+            ]
+        )
 
     def loss(self) -> float:
         """Waits for the end of training, so that the evaluation takes no time from it."""
@@ -196,14 +226,22 @@ class Run:
 
 @contextlib.contextmanager
 def started(
-    programs: Programs, recipe: Recipe, exchange: Mapping[str, object], mbit: int, role: str = "train"
+    programs: Programs,
+    recipe: Recipe,
+    exchange: Mapping[str, object],
+    mbit: float,
+    role: str = "train",
+    link: Link | None = None,
 ) -> Iterator[Run]:
     """A run over links of `mbit` Mbit/s, or over loopback with 0. Its processes and namespaces end with it."""
-    size = recipe.workers + 1 if mbit else 1
-    with tempfile.TemporaryDirectory(prefix="gg-bench-") as directory, net.Net(size) as hosts:
-        hosts.shape_all(mbit)
+    link = link or Link()
+    network = net.Net(recipe.workers + 1 if mbit else 1, link.round_trip_ms, programs.bin / "gg-bench-delay")
+    with tempfile.TemporaryDirectory(prefix="gg-bench-") as directory, network as hosts:
+        hosts.shape_all(mbit, link.burst, link.queue_ms)
         run = Run(programs, recipe, hosts, Path(directory), role)
         try:
+            if link.tls:
+                run.issue_certificates()
             run.start(exchange)
             yield run
         finally:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A part's rows as Markdown."""
 
+from bits import BITS
 from parts import DDP, MBIT, ROUNDS, SLOW_MBIT, SLOWDOWN, Row
 
 TIME = (
@@ -12,8 +13,18 @@ TIME = (
     ("speed against DDP", "speedup", ".2f"),
     ("tuned to", "settings", "s"),
 )
+BITS_COLUMNS = (
+    *TIME[:3],
+    ("step against alone", "step", ".2f"),
+    ("seconds", "seconds", ".0f"),
+    ("speed against the first", "speedup", ".2f"),
+    TIME[-1],
+)
 # By part, in the order in which they run: the title, and each column's heading, key and format.
 PARTS = {
+    "bits": (f"Eight workers at {BITS} bits", BITS_COLUMNS),
+    "bits_sixteen": (f"Sixteen workers at {BITS} bits", BITS_COLUMNS),
+    "bits_wide": (f"Eight workers at {BITS} bits, width 256", BITS_COLUMNS),
     "shaped": (f"Eight workers at {MBIT} Mbit/s", TIME),
     "sixteen": (f"Sixteen workers at {SLOW_MBIT} Mbit/s", TIME),
     "faults": (

@@ -23,14 +23,14 @@ import torch
 import torch.distributed as dist
 from recipe import BATCH, LAST, WORKERS, Recipe
 from torch import Tensor, nn
-from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook
+from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook, fp16_compress_wrapper
+from torch.distributed.algorithms.ddp_comm_hooks.powerSGD_hook import PowerSGDState, powerSGD_hook
 from torch.utils.data import DataLoader
 
 import gossipgrad
 from gossipgrad.optim import AccumAdamW
 
 TIMEOUT = datetime.timedelta(seconds=120)
-DILOCO_PERIOD, DILOCO_DELAY = 20, 5  # steps, with two fragments, as in torchft's train_diloco.py
 MAX_NORM = 1.0
 VALIDATION_ROWS = 512
 LEASE_MS = 3000  # gg-coordinator's default; torchft's own is 5000
@@ -55,7 +55,7 @@ class Trainer:
         rows, _ = gpt.read(Path(recipe.text))
         self.rows = gpt.draw(rows, recipe.steps * recipe.workers * BATCH, recipe.seed)
         self.step = 0  # the one in progress
-        self.progress = self.loss = 0.0
+        self.progress = self.loss = self.until = 0.0
 
     def make_optimizer(self, parameters: Iterable[Tensor]) -> torch.optim.Optimizer:
         if self.recipe.optimizer == "AccumAdamW":
@@ -90,6 +90,8 @@ class Trainer:
         self.loss = loss.item()
         if self.slot == LAST and self.recipe.sleep_seconds and self.progress >= self.recipe.slow_from:
             time.sleep(self.recipe.sleep_seconds)
+        if not self.recipe.hides_traffic:
+            time.sleep(max(0, self.until - time.monotonic()))
         loss.backward()
 
     def update(self) -> None:
@@ -100,11 +102,11 @@ class Trainer:
     def train(self, samples: Tensor) -> bool:
         """One step. Returns whether the samples went into the model."""
         own_sleep = self.recipe.sleep_seconds if self.slot == LAST else 0
-        until = time.monotonic() + self.recipe.min_step_seconds + own_sleep
+        self.until = time.monotonic() + self.recipe.min_step_seconds + own_sleep
         self.optimizer.zero_grad()
         self.backward(samples)
         self.update()
-        if (rest := until - time.monotonic()) > 0:
+        if (rest := self.until - time.monotonic()) > 0:
             time.sleep(rest)
         return True
 
@@ -168,6 +170,9 @@ class Ddp(Restarting):
         self.wrapped = ddp = nn.parallel.DistributedDataParallel(self.model, gradient_as_bucket_view=True)
         if self.recipe.library == "ddp-fp16":
             ddp.register_comm_hook(None, fp16_compress_hook)
+        if self.recipe.library == "powersgd":
+            state = PowerSGDState(None, self.recipe.rank, start_powerSGD_iter=2, orthogonalization_epsilon=1e-6)
+            ddp.register_comm_hook(state, fp16_compress_wrapper(powerSGD_hook))
 
 
 class DecentDp(Restarting):
@@ -260,7 +265,13 @@ class Torchft(Trainer):
 
 
 @contextlib.contextmanager
-def diloco(model: nn.Module, optimizer: torch.optim.Optimizer, directory: Path, slot: int) -> Iterator[None]:
+def diloco(
+    model: nn.Module,
+    optimizer: torch.optim.Optimizer,
+    directory: Path,
+    slot: int,
+    settings: tuple[int, int, float, float] = Recipe.diloco,
+) -> Iterator[None]:
     import torchft
     from torchft.local_sgd import DiLoCo
 
@@ -282,10 +293,11 @@ def diloco(model: nn.Module, optimizer: torch.optim.Optimizer, directory: Path, 
         init_sync=False,
     )
     fragments = [nn.ParameterList(list(model.parameters())[first::2]) for first in range(2)]
-    outer = [torch.optim.SGD(fragment.parameters(), 0.7, momentum=0.9, nesterov=True) for fragment in fragments]
-    with DiLoCo(
-        manager, fragments, optimizer, outer, DILOCO_PERIOD, pin_memory=False, fragment_sync_delay=DILOCO_DELAY
-    ):
+    period, delay, rate, momentum = settings
+    outer = [
+        torch.optim.SGD(fragment.parameters(), rate, momentum=momentum, nesterov=momentum > 0) for fragment in fragments
+    ]
+    with DiLoCo(manager, fragments, optimizer, outer, period, pin_memory=False, fragment_sync_delay=delay):
         yield
     manager.shutdown()
 
@@ -293,7 +305,7 @@ def diloco(model: nn.Module, optimizer: torch.optim.Optimizer, directory: Path, 
 class Diloco(Trainer):
     def join(self) -> None:
         self.stack = contextlib.ExitStack()
-        self.stack.enter_context(diloco(self.model, self.optimizer, self.directory, self.slot))
+        self.stack.enter_context(diloco(self.model, self.optimizer, self.directory, self.slot, self.recipe.diloco))
         super().join()
 
     def finish(self) -> None:
@@ -305,6 +317,7 @@ TRAINERS: dict[str, type[Trainer]] = {
     "gossipgrad": GossipGrad,
     "ddp": Ddp,
     "ddp-fp16": Ddp,
+    "powersgd": Ddp,
     "decent-dp": DecentDp,
     "torchft": Torchft,
     "torchft-diloco": Diloco,

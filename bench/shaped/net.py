@@ -146,12 +146,12 @@ class Net:
         while self.made:
             subprocess.run(["ip", "netns", "del", self.made.pop()], capture_output=True)
 
-    def shape(self, host, mbit):
+    def shape(self, host, mbit, least_burst=LEAST_BURST, queue_ms=QUEUE_MS):
         """Limits the link of a host in both directions."""
-        burst = max(LEAST_BURST, int(mbit * 1e6 / 8 * BURST_SECONDS))
+        burst = max(least_burst, int(mbit * 1e6 / 8 * BURST_SECONDS))
         for namespace, device in ((self.name(host), "eth0"), (self.name(None), f"to{host}")):
             tool("tc", "-n", namespace, "qdisc", "replace", "dev", device, "root", "tbf", "rate", f"{mbit}mbit", "burst", str(burst),
-                 "latency", f"{QUEUE_MS}ms")
+                 "latency", f"{queue_ms}ms")
 
     def sent_bytes(self, host):
         """All that the host has sent over its link, with headers."""
@@ -173,7 +173,7 @@ class Net:
             for namespace, device in ((self.name(host), "eth0"), (self.name(None), f"to{host}")):
                 tool("ip", "-n", namespace, "link", "set", device, "mtu", str(mtu))
 
-    def shape_all(self, mbit):
+    def shape_all(self, mbit, *bucket):
         """The links of all hosts but the first."""
         for host in range(1, self.hosts):
-            self.shape(host, mbit)
+            self.shape(host, mbit, *bucket)

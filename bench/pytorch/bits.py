@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The parts in which the link is the limit and the cores are not. docs/benchmarks/bits.md gives the method."""
+
+import functools
+import itertools
+import math
+import statistics
+import sys
+from typing import Any
+
+import runs
+from parts import DDP, MAX_LENGTH, NATS_PER_E_FOLD, OURS, Benchmark, Figures, Method, Row
+from recipe import parameters
+
+BITS = 4  # that a link carries for each parameter in the time of a step
+ROUND_TRIP_MS = 20
+FP16_STEPS = 5  # that are timed: each takes eight times as long as alone
+DILOCO_PERIOD = 20  # the shortest whose float32 all-reduce fits into the link
+# A link that could save up a whole message would hide that the hops follow each other.
+SHAPING = {"burst": 3000, "queue_ms": 300}
+
+FP16 = Method("DDP, fp16 hook", "ddp-fp16", recipe={"hides_traffic": False})
+FP16_HIDDEN = Method("the same, all traffic beside the computing", "ddp-fp16")
+FAR = Method(f"the same with TLS and a round trip of {ROUND_TRIP_MS} ms", "gossipgrad")
+DILOCOS = [
+    Method(
+        f"torchft DiLoCo, outer rate {rate} and momentum {momentum}",
+        "torchft-diloco",
+        recipe={"diloco": (DILOCO_PERIOD, DILOCO_PERIOD // 2 - 1, rate, momentum)},
+    )
+    for rate, momentum in ((1.0, 0.0), (0.7, 0.5), (0.7, 0.9))
+]
+POWER_SGDS = [Method(f"PowerSGD, rank {rank}", "powersgd", recipe={"rank": rank}) for rank in (16, 32)]
+
+
+class Bits(Benchmark):
+    def _shaped(self, method: Method, steps: int, job: dict[str, Any]) -> Figures:
+        mbit = BITS * parameters(job["width"]) / job["min_step_seconds"] / 1e6
+        far = {"round_trip_ms": ROUND_TRIP_MS, "tls": True} if method is FAR else {}
+        recipe = self._recipe(method, steps, **job)
+        with runs.started(self._programs, recipe, method.exchange, mbit, link=runs.Link(**SHAPING, **far)) as run:
+            loss = run.loss()
+            times = [[event["at"] for event in run.events(slot)] for slot in range(run.size)]
+            end = max(run.result(f"{slot}.done") for slot in range(run.size))
+            settings = run.tuning() if method.library == "gossipgrad" else ""
+        # The mean of the second half: it has neither start nor tuning, and DiLoCo's rare waits count.
+        step = statistics.median((own[-1] - own[len(own) // 2]) / (len(own) - 1 - len(own) // 2) for own in times)
+        seconds = end - min(itertools.chain(*times)) + job["min_step_seconds"]
+        result = {"loss": loss, "steps": steps, "step": step / job["min_step_seconds"], "seconds": seconds}
+        print(f"{method.name}: {result} {settings}", file=sys.stderr)
+        return {**result, "settings": settings}
+
+    def _race(self, method: Method, seed: int, job: dict[str, Any]) -> Figures:
+        """A peer's loss does not depend on the link, so it trains on loopback, and only its step is timed on the link."""
+        job, steps = {**job, "seed": seed}, self._sizes.training // 2
+        unpadded = {**job, "min_step_seconds": 0}
+        target = self._train(DDP, 0, steps, **unpadded)["loss"]
+        if method.library == "ddp-fp16":  # it differs from DDP only by rounding
+            step = self._shaped(method, FP16_STEPS, job)["step"]
+            return {
+                "equal_loss": target,
+                "steps": steps,
+                "step": step,
+                "seconds": steps * step * job["min_step_seconds"],
+            }
+        if method is FAR:
+            return {
+                key: value
+                for key, value in self._shaped(method, steps // 3, job).items()
+                if key in ("step", "settings")
+            }
+
+        def train(length: int) -> Figures:
+            ours = method.library == "gossipgrad"
+            return self._shaped(method, length, job) if ours else self._train(method, 0, length, **unpadded)
+
+        run = first = train(steps)
+        while run["loss"] > target and run["steps"] < MAX_LENGTH * steps:
+            longer = run["steps"] * math.exp((run["loss"] - target) / NATS_PER_E_FOLD)
+            run = train(min(MAX_LENGTH * steps, 20 * math.ceil(longer / 20 + 0.5)))
+        if method.library != "gossipgrad":
+            step = self._shaped(method, 2 * DILOCO_PERIOD, job)["step"]
+            run = {**run, "step": step, "seconds": run["steps"] * step * job["min_step_seconds"], "settings": ""}
+        return {**run, "equal_loss": first["loss"]}
+
+    def _best(self, methods: list[Method], job: dict[str, Any]) -> Method:
+        """The settings with the least loss after DDP's steps."""
+        unpadded = {**job, "min_step_seconds": 0, "seed": 1}
+        return min(methods, key=lambda method: self._train(method, 0, self._sizes.training // 2, **unpadded)["loss"])
+
+    def _table(self, methods: list[Method], **job: Any) -> list[Row]:
+        rows = self._rows([FP16, FP16_HIDDEN, *methods], self._rounds, functools.partial(self._race, job=job))
+        for row in rows:
+            if "seconds" in row and "seconds" in rows[0]:
+                row["speedup"] = rows[0]["seconds"] / row["seconds"]
+        return rows
+
+    def _small(self, workers: int) -> list[Row]:
+        job = {"workers": workers, "width": 64, "learning_rate": 0.02, "min_step_seconds": 0.3}
+        return self._table([self._best(DILOCOS, {**job, "workers": 8}), OURS, FAR], **job)
+
+    def bits(self) -> list[Row]:
+        return self._small(8)
+
+    def bits_sixteen(self) -> list[Row]:
+        return self._small(16)
+
+    def bits_wide(self) -> list[Row]:
+        job = {"workers": 8, "width": 256, "learning_rate": 0.004, "min_step_seconds": 0.6}
+        return self._table([*POWER_SGDS, OURS], **job)
