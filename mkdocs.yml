@@ -96,6 +96,7 @@ nav:
       - Algorithms:
           - algorithms/README.md
           - algorithms/gossip-grad.md
+          - algorithms/sign-mean.md
           - algorithms/collective.md
           - algorithms/peer-to-peer.md
           - algorithms/hybrid.md
@@ -119,6 +120,7 @@ nav:
       - Changelog: repository/CHANGELOG.md
   - Benchmarks:
       - benchmarks/README.md
+      - benchmarks/bits.md
       - benchmarks/pytorch.md
       - benchmarks/quality.md
       - benchmarks/convergence.md

@@ -56,7 +56,8 @@ class SignMean:
         self, values: Tensor, sizes: rule.Magnitudes, wide: Tensor, gain: Tensor, at: slice
     ) -> tuple[Tensor, Tensor]:
         """What the receiver decodes, and which blocks are wide."""
-        signs, scale = rule.quantize(values, sizes, wide)
+        boost = rule.SEND_BOOST if values.dim() == 3 else rule.ANSWER_BOOST  # only messages have a row for each replica
+        signs, scale = rule.quantize(values, sizes, wide, boost)
         message, exact = signs * rounded(scale * gain), self._exact[at]
         message[..., : len(exact), :] = rounded((values * gain)[..., : len(exact), :])
         is_wide = signs.abs().amin(-1, keepdim=True) == 0
@@ -73,7 +74,7 @@ class SignMean:
         move = self._drift.mul_(DECAY).masked_fill_(is_zero, 0) * (step is not None)
         change = self._answer[self._open] - self._sent[:, self._open]
         self._anchor[self._open] += self._answer[self._open]
-        move[:, self._open] += change
+        move[:, self._open] += change * (1 + PULL / self._fragments * rule.haste(self._gain[:, self._open]))
         weights += move.masked_fill_(is_pruned, 0)
         self._drift[:, self._open] += PULL / self._fragments * change
         self._drift = rounded(self._drift)
@@ -83,7 +84,7 @@ class SignMean:
         at = self._open = self._ranges[step % self._fragments]
         lead, last_signs = weights[:, at] - self._anchor[at], self._sent[:, at].sign().to(torch.int8)
         sizes = rule.magnitudes(lead)
-        rule.guard(lead, sizes.total, last_signs, self._old[:, at], self._gain[:, at])
+        rule.guard(lead, sizes, last_signs, self._old[:, at], self._gain[:, at])
         if step // self._fragments % OLD_SIGNS_EVERY == 0:
             self._old[:, at] = last_signs < 0
         wide = rule.has_jumped(sizes.typical, self._level[:, at]) | is_zero[:, at].any(-1, keepdim=True)

@@ -13,10 +13,11 @@ import torch
 from torch import Tensor
 
 BLOCK = 256
-_GAIN = 1.5
-_PEAKED = 3.0  # mean square over squared mean magnitude; that of a normal distribution is 1.57
+SEND_BOOST, ANSWER_BOOST = 1.25, 1.5
+_PEAKED = 6.0  # mean square over squared mean magnitude; that of a normal distribution is 1.57
 _JUMP, _LEVEL_GROWTH = 3.0, 1.25
-_SWING, _OLD_SWING, _RECOVERY, _MIN_GAIN = -0.35, -0.27, 0.02, 1 / 32
+_CHANCE, _MAX_CHANCE = 2.5, 0.55  # standard deviations of a correlation; its value
+_SWING, _OLD_SWING, _RECOVERY, _MIN_GAIN = -0.17, -0.08, 0.02, 1 / 32
 _NEARLY_ZERO = 3  # levels
 _TINY = torch.finfo(torch.float32).tiny
 
@@ -40,22 +41,28 @@ def magnitudes(values: Tensor) -> Magnitudes:
     return Magnitudes(total, _norm(values, 2).square_().div_(total.clamp(min=_TINY)))
 
 
-def quantize(values: Tensor, sizes: Magnitudes, wide: Tensor | bool) -> tuple[Tensor, Tensor]:
-    """Returns signs and scales. Only a block that is `wide`, peaked or has a zero gets zeros."""
+def quantize(values: Tensor, sizes: Magnitudes, wide: Tensor | bool, boost: float) -> tuple[Tensor, Tensor]:
+    """Returns signs and scales. `boost` is on the scale of signs alone. Only a block that is `wide`, peaked or has a zero gets zeros."""
     total, typical = sizes
     is_wide = (values == 0).any(-1, keepdim=True) | wide | (typical > _PEAKED / BLOCK * total)
     least = typical * is_wide / 2
     signs = (values > least).view(torch.int8).sub_((values < -least).view(torch.int8))
     mean = _along(values, signs).div_(signs.abs().sum(-1, keepdim=True).clamp_(min=1))
-    return signs, torch.where(is_wide, mean, torch.minimum(_GAIN * mean, typical)).add_(typical, alpha=0)
+    return signs, torch.where(is_wide, mean, torch.minimum(boost * mean, typical)).add_(typical, alpha=0)
 
 
-def guard(lead: Tensor, total: Tensor, last_signs: Tensor, old_negative: Tensor, gain: Tensor) -> None:
+def guard(lead: Tensor, sizes: Magnitudes, last_signs: Tensor, old_negative: Tensor, gain: Tensor) -> None:
     """Lowers the `gain` of a block whose lead swings against earlier messages, and slowly raises that of the others."""
     along_old = _along(lead, 1 - 2 * old_negative) * old_negative.amax(-1, keepdim=True)
-    norm = total.clamp(min=_TINY)
+    norm = sizes.total.clamp(min=_TINY)
+    chance = (sizes.typical / norm).sqrt_().mul_(_CHANCE).clamp_(max=_MAX_CHANCE)
     margin = torch.minimum(_along(lead, last_signs) / norm - _SWING, along_old / norm - _OLD_SWING)
-    gain.mul_(margin.clamp_(max=_RECOVERY).add_(1)).clamp_(_MIN_GAIN, 1)
+    gain.mul_(margin.add_(chance).clamp_(max=_RECOVERY).add_(1)).clamp_(_MIN_GAIN, 1)
+
+
+def haste(gain: Tensor) -> Tensor:
+    """The share of new drift that moves the weights at once. That helps training, but feeds a swing."""
+    return (4 * gain - 3).clamp_(min=0)
 
 
 def has_jumped(typical: Tensor, level: Tensor) -> Tensor:

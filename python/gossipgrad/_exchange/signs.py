@@ -206,7 +206,9 @@ class Signs:
                 share = records.view(torch.float32)[:, _SHARE]
                 included = share.sign()
                 anchor += answer
-                drift.addcmul_(answer, included, value=keys["pull"]).addcmul_(last, share, value=-keys["pull"])
+                apart = (answer * included).addcmul_(last, share, value=-1)
+                drift.add_(apart, alpha=keys["pull"])
+                move.addcmul_(apart, rule.haste(self._gain[rows]), value=keys["pull"])
                 move += answer.addcmul_(last, included, value=-1)
             self._drift[rows] = drift
             self._flat(rows.start, rows.stop).add(move.masked_fill_(is_pruned, 0).view(-1), followers, 0)
@@ -219,7 +221,7 @@ class Signs:
         wide: Tensor | bool = True
         if not keys["unites"]:
             gain = self._gain[rows]
-            rule.guard(lead, sizes.total, last_signs, self._bits(self._old[rows]), gain)
+            rule.guard(lead, sizes, last_signs, self._bits(self._old[rows]), gain)
             if keys["renews"]:
                 self._old[rows] = self._plane(last_signs < 0)
             wide = rule.has_jumped(sizes.typical, self._level[rows]) | masked
@@ -227,7 +229,7 @@ class Signs:
             self._own_exact[rows] = lead.mul_(gain)
             self._download(self._own_exact[rows], self._own_slot.exact, rows)
             return
-        signs, scale = rule.quantize(lead, sizes, wide)
+        signs, scale = rule.quantize(lead, sizes, wide, rule.SEND_BOOST)
         own = self._own[rows]
         own[:, :_PLANE], own[:, _PLANE : 2 * _PLANE] = self._plane(signs > 0), self._plane(signs < 0)
         own.view(torch.float32)[:, _SCALE] = scale.mul_(gain).bfloat16()

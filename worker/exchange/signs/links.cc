@@ -44,9 +44,9 @@ size_t LargestSignMessage(const SignLayout& layout, const SignRoles& roles, size
 
 SignRoles::SignRoles(const ExchangeContext& context, const SignLayout& layout) {
   const std::vector<int64_t>& shares = context.shares;
+  const auto most = static_cast<double>(shares.empty() ? 0 : std::ranges::max(shares));
   const auto has_share = [&](Rank rank, double least) {
-    return shares.empty() || static_cast<double>(shares[rank]) >=
-                                 least * static_cast<double>(std::ranges::max(shares));
+    return shares.empty() || static_cast<double>(shares[rank]) >= least * most;
   };
   std::vector<Rank> fit;
   for (Rank rank = 0; rank < context.size; ++rank) {

@@ -17,11 +17,12 @@
 namespace gg {
 namespace {
 
-constexpr float kSignGain = 1.5f;
-constexpr float kPeakedBlock = 3;  // mean square over squared mean magnitude; normal: 1.57
+constexpr float kSendBoost = 1.25f, kAnswerBoost = 1.5f;  // of the scale of signs
+constexpr float kPeakedBlock = 6;  // mean square over squared mean magnitude; normal: 1.57
 constexpr float kLeadJump = 3, kLevelGrowth = 1.25f;
-// Correlations of the lead with the last message and with an older one, below which the gain falls.
-constexpr float kSwing = -0.35f, kOldSwing = -0.27f;
+// The gain falls where the lead's correlation with the last message, or with an older one, is below
+// these by more than chance: so many standard deviations, up to a limit.
+constexpr float kSwing = -0.17f, kOldSwing = -0.08f, kChance = 2.5f, kMaxChance = 0.55f;
 constexpr float kGainRecovery = 0.02f, kMinSendGain = 1.0f / 32;
 constexpr float kNearlyZero = 3;  // levels
 constexpr float kTinyFloat = std::numeric_limits<float>::min();
@@ -115,8 +116,8 @@ GG_SIGN_LOOP Magnitudes MagnitudesOf(const SignValues& values) {
 }
 
 // block = gain * values, as far as it can say that.
-GG_SIGN_LOOP void EncodeBlock(const SignValues& values, Magnitudes sizes, bool wide, float gain,
-                              BlockRef block) {
+GG_SIGN_LOOP void EncodeBlock(const SignValues& values, Magnitudes sizes, bool wide, float boost,
+                              float gain, BlockRef block) {
   if (block.exact != nullptr) {
     for (size_t i = 0; i < kSignBlock; ++i) (*block.exact)[i] = RoundedBf16(gain * values[i]);
     return;
@@ -124,7 +125,7 @@ GG_SIGN_LOOP void EncodeBlock(const SignValues& values, Magnitudes sizes, bool w
   const auto [total, typical] = sizes;
   wide = wide || HasZero(values) || typical * kSignBlock > kPeakedBlock * total;
   const int32_t least = wide ? MagnitudeBits(typical / 2) : 0;
-  float scale = std::min(kSignGain * total / kSignBlock, typical);
+  float scale = std::min(boost * total / kSignBlock, typical);
   if (wide) {
     const auto kept = [&](size_t i, float term) {
       return OrZero(MagnitudeBits(values[i]) > least, term);
@@ -140,7 +141,7 @@ GG_SIGN_LOOP void EncodeBlock(const SignValues& values, Magnitudes sizes, bool w
 }
 
 // Lowers the gain if the lead swings against earlier messages, and slowly raises it otherwise.
-GG_SIGN_LOOP void GuardBlock(const SignValues& lead, float total, const SignValues& last,
+GG_SIGN_LOOP void GuardBlock(const SignValues& lead, Magnitudes sizes, const SignValues& last,
                              BlockState& state) {
   SignValues old;
   DecodePlanes({}, state.old_signs, 2, old);
@@ -148,9 +149,11 @@ GG_SIGN_LOOP void GuardBlock(const SignValues& lead, float total, const SignValu
     return OrZero(MagnitudeBits(last[i]) != 0, lead[i] * std::copysign(1.0f, last[i]));
   });
   const float along_old = SumOver([&](size_t i) { return lead[i] * (old[i] + 1); });
-  const float norm = std::max(total, kTinyFloat);
+  const float norm = std::max(sizes.total, kTinyFloat);
+  const float chance = std::min(kMaxChance, kChance * std::sqrt(sizes.typical / norm));
   const float old_margin = state.old_signs == SignPlane() ? 1 : along_old / norm - kOldSwing;
-  const float margin = std::min({kGainRecovery, along_last / norm - kSwing, old_margin});
+  const float margin =
+      std::min(kGainRecovery, chance + std::min(along_last / norm - kSwing, old_margin));
   state.gain = std::clamp(state.gain * (1 + margin), kMinSendGain, 1.0f);
 }
 
@@ -184,7 +187,7 @@ GG_VECTOR_CLONES void AddBlock(BlockRef block, float factor, SignValues& sum) {
 }
 
 GG_VECTOR_CLONES void AnswerBlock(SignValues& remainder, bool wide, BlockRef answer) {
-  EncodeBlock(remainder, MagnitudesOf(remainder), wide, 1, answer);
+  EncodeBlock(remainder, MagnitudesOf(remainder), wide, kAnswerBoost, 1, answer);
   AddBlock(answer, -1, remainder);
 }
 
@@ -195,6 +198,8 @@ GG_VECTOR_CLONES void StepBlock(const SignStep& step, size_t block, SignValues& 
   const float decay = step.decay, drifts = decay != 1 ? 1 : 0, level = state.level;
   const float share = answered ? answer.signs->share : 0, included = share > 0 ? 1 : 0;
   const float pull = included * step.pull;
+  // The share of new drift that moves the weights at once. That helps training, but feeds a swing.
+  const float haste = std::max(0.0f, 4 * state.gain - 3);
   SignValues last, values;
   DecodeBlock(own, last);
   answered ? DecodeBlock(answer, values) : values.fill(0);
@@ -204,21 +209,23 @@ GG_VECTOR_CLONES void StepBlock(const SignStep& step, size_t block, SignValues& 
     const float drift =
         OrZero((MagnitudeBits(weight) != 0) & (MagnitudeBits(decayed) > MagnitudeBits(kMinDrift)),
                decayed);
-    const float move = drifts * drift + (values[i] - included * last[i]);
+    const float pulled = pull * (values[i] - share * last[i]);
+    const float move = drifts * drift + haste * pulled + (values[i] - included * last[i]);
     weights[i] = weight + OrZero(!IsPruned(weight, state.anchor[i], level), move);
     state.anchor[i] += values[i];
-    state.drift[i] = RoundedBf16(drift + pull * (values[i] - share * last[i]));
+    state.drift[i] = RoundedBf16(drift + pulled);
     values[i] = weights[i] - state.anchor[i];
   }
   if (!sent) return;
 
   const Magnitudes sizes = MagnitudesOf(values);
-  if (step.unites) return EncodeBlock(values, sizes, /*wide=*/true, 1, own);
-  GuardBlock(values, sizes.total, last, state);
+  if (step.unites) return EncodeBlock(values, sizes, /*wide=*/true, kSendBoost, 1, own);
+  GuardBlock(values, sizes, last, state);
   if (step.renews_old_signs)
     state.old_signs = PlaneWhere([&](size_t i) { return std::bit_cast<int32_t>(-last[i]) > 0; });
   state.level = level == 0 ? sizes.typical : std::min(sizes.typical, kLevelGrowth * level);
-  EncodeBlock(values, sizes, masked || sizes.typical > kLeadJump * level, state.gain, own);
+  EncodeBlock(values, sizes, masked || sizes.typical > kLeadJump * level, kSendBoost, state.gain,
+              own);
 }
 
 void AdoptBlock(const BlockState& state, SignValues& weights) {
