@@ -137,8 +137,8 @@ const Line kLines[] = {
     {"spec.learning_rate.max_scaled", "... but never above this"},
     {"spec.learning_rate.warmup_epochs", "linear warm-up"},
     {"spec.learning_rate.policy", "then decays to 0 at the last step"},
-    {"spec.exchange.algorithm", "each worker exchanges with one partner per step"},
-    {"spec.exchange.schedule", "picks the partner: `ggctl schedule explain`"},
+    // Naming the algorithm would keep the tuner from choosing it.
+    {"spec.exchange.schedule", "picks each step's partner: `ggctl schedule explain`"},
     {"spec.exchange.tune", "fits the exchange to slow links"},
     {"spec.train.epochs", "passes over the training set"},
     {"spec.train.batch_size", "per worker"},

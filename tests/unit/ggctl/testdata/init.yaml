@@ -28,8 +28,7 @@ spec:
     policy: cosine                   # then decays to 0 at the last step
 
   exchange:
-    algorithm: gossip-grad           # each worker exchanges with one partner per step
-    schedule: dissemination          # picks the partner: `ggctl schedule explain`
+    schedule: dissemination          # picks each step's partner: `ggctl schedule explain`
     tune: auto                       # fits the exchange to slow links
 
   train:
