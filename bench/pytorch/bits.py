@@ -17,7 +17,7 @@ ROUND_TRIP_MS = 20
 FP16_STEPS = 5  # that are timed: each takes eight times as long as alone
 DILOCO_PERIOD = 20  # the shortest whose float32 all-reduce fits into the link
 # A link that could save up a whole message would hide that the hops follow each other.
-SHAPING = {"burst": 3000, "queue_ms": 300}
+BURST_BYTES, QUEUE_MS = 3000, 300
 
 FP16 = Method("DDP, fp16 hook", "ddp-fp16", recipe={"hides_traffic": False})
 FP16_HIDDEN = Method("the same, all traffic beside the computing", "ddp-fp16")
@@ -36,9 +36,9 @@ POWER_SGDS = [Method(f"PowerSGD, rank {rank}", "powersgd", recipe={"rank": rank}
 class Bits(Benchmark):
     def _shaped(self, method: Method, steps: int, job: dict[str, Any]) -> Figures:
         mbit = BITS * parameters(job["width"]) / job["min_step_seconds"] / 1e6
-        far = {"round_trip_ms": ROUND_TRIP_MS, "tls": True} if method is FAR else {}
+        link = runs.Link(ROUND_TRIP_MS * (method is FAR), method is FAR, BURST_BYTES, QUEUE_MS)
         recipe = self._recipe(method, steps, **job)
-        with runs.started(self._programs, recipe, method.exchange, mbit, link=runs.Link(**SHAPING, **far)) as run:
+        with runs.started(self._programs, recipe, method.exchange, mbit, link=link) as run:
             loss = run.loss()
             times = [[event["at"] for event in run.events(slot)] for slot in range(run.size)]
             end = max(run.result(f"{slot}.done") for slot in range(run.size))
@@ -51,7 +51,7 @@ class Bits(Benchmark):
         return {**result, "settings": settings}
 
     def _race(self, method: Method, seed: int, job: dict[str, Any]) -> Figures:
-        """A peer's loss does not depend on the link, so it trains on loopback, and only its step is timed on the link."""
+        """A peer's loss does not depend on the link, so it trains on loopback. Only its step is timed on the link."""
         job, steps = {**job, "seed": seed}, self._sizes.training // 2
         unpadded = {**job, "min_step_seconds": 0}
         target = self._train(DDP, 0, steps, **unpadded)["loss"]

@@ -24,7 +24,7 @@ def lay_out(sizes: list[int]) -> tuple[Tensor, list[int]]:
         places[index] = blocks * BLOCK + torch.arange(sizes[index])
         blocks -= -sizes[index] // BLOCK
         if values <= max(4096, sum(sizes) // 100) and sizes[index] <= 1 << 16:
-            exact += [len(part) for part in places[index].split(BLOCK)]
+            exact += [len(part) for part in torch.split(places[index], BLOCK)]
     return torch.cat([places[index] for index in range(len(sizes))]), exact
 
 
@@ -50,7 +50,7 @@ class SignMean:
 
     def _blocks(self) -> Tensor:
         flat = self.weights.new_zeros(len(self.weights), self._count * BLOCK)
-        return flat.index_copy_(1, self._places, self.weights).unflatten(1, (-1, BLOCK))
+        return flat.index_copy_(1, self._places, self.weights).view(len(flat), -1, BLOCK)
 
     def _encode(
         self, values: Tensor, sizes: rule.Magnitudes, wide: Tensor, gain: Tensor, at: slice

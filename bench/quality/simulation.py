@@ -68,7 +68,7 @@ def in_int8(rows: Tensor) -> Tensor:
 
 
 def train(training: Training, exchange: Exchange) -> float:
-    """Leaves the job's final model in `training.model`. Returns sign-mean's bits for each parameter and step, else 0."""
+    """Leaves the job's final model in `training.model`. Returns sign-mean's bits a parameter and step, else 0."""
     model, size = training.model, exchange.replicas
     named = dict(model.named_parameters())
     weights = nn.Parameter(nn.utils.parameters_to_vector(named.values()).detach().repeat(size, 1))

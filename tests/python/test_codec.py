@@ -3,6 +3,7 @@
 
 import subprocess
 import sys
+import tempfile
 
 import pytest
 import torch
@@ -13,6 +14,7 @@ from script_cluster import ROOT
 from gossipgrad._base import files, safetensors, staging
 from gossipgrad._exchange.codec import Codec
 from gossipgrad._exchange.flat_weights import Entry, FlatWeights, Rounding
+from gossipgrad._exchange.signs import Signs
 
 
 class Side:
@@ -112,6 +114,27 @@ def test_kernels_do_not_grow_with_the_number_of_tensors(monkeypatch, dtype, foll
     monkeypatch.setattr(torch.Tensor, "is_cpu", False)
     few, many = (kernels_of_a_step(tensors, dtype, encoding, followed) for tensors in (30, 300))
     assert few == many <= (90 if followed else 72)
+
+
+def kernels_of_signs(tensors, dtype):
+    """Of a step with exact blocks and others, each of which is answered and sent."""
+    model = torch.nn.ParameterList(torch.randn(500).to(dtype) for _ in range(tensors))
+    blocks, exact = 2 * tensors, 4
+    with tempfile.TemporaryFile() as slots:
+        slots.truncate(2 * (72 * blocks + 512 * exact))
+        attach = {"blocks": blocks, "exact_blocks": exact, "segments": [[500 * k, 500, 2 * k] for k in range(tensors)]}
+        signs = Signs(replica_of(model), attach, slots.fileno())
+    everything = {"answered": [0, blocks], "sent": [0, blocks], "renews": True, "unites": False}
+    with Kernels() as kernels:
+        signs.serve({"action": "step", "decay": 0.9, "pull": 0.1, **everything})
+    return kernels.count
+
+
+@pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])
+def test_kernels_of_signs_do_not_grow_with_the_number_of_tensors(monkeypatch, dtype):
+    monkeypatch.setattr(torch.Tensor, "is_cpu", False)
+    few, many = (kernels_of_signs(tensors, dtype) for tensors in (30, 300))
+    assert few == many <= 210
 
 
 def test_fsdp_processes_write_the_message_of_a_single_process_without_gathering(tmp_path):

@@ -15,9 +15,9 @@ from test_frameworks import TORCHRUN, notes
 EXACT = {"exchange__deadline_seconds": 60, "exchange__adaptive_deadline": "false"}
 
 
-def script(out, kinds, dtype="float32", epochs=3):
+def script(out, kinds, dtype="float32", epochs=3, width=37):
     out.mkdir(exist_ok=True)
-    return [sys.executable, str(ROOT / "tests/python/scripts/group.py"), str(out), kinds, dtype, str(epochs)]
+    return [sys.executable, *map(str, (ROOT / "tests/python/scripts/group.py", out, kinds, dtype, epochs, width))]
 
 
 def train(out, kinds, processes, *arguments, **fields):
@@ -42,6 +42,15 @@ def test_an_fsdp_group_with_a_ddp_group_equals_two_plain_replicas(tmp_path, dtyp
     groups, plain = train(tmp_path / "groups", "fsdp,ddp", 2, dtype), train(tmp_path / "plain", "plain", 0, dtype)
     torch.testing.assert_close(groups, plain, atol=error, rtol=0)
     assert [epoch for epoch, _ in notes(tmp_path / "groups", "evaluated")] == [0, 1, 2]
+
+
+def test_fsdp_processes_send_the_signs_of_their_own_shards(tmp_path):
+    """Shards begin new blocks, so the signs are not those of plain replicas."""
+    fields = {"exchange__algorithm": "sign-mean"}
+    train(tmp_path / "groups", "fsdp,ddp", 2, "float32", 3, 601, **fields)
+    train(tmp_path / "plain", "plain", 0, "float32", 3, 601, **fields)
+    groups, plain = ([loss for _, loss in notes(tmp_path / name, "evaluated")] for name in ("groups", "plain"))
+    assert groups == pytest.approx(plain, rel=0.02) and groups[-1] < 0.6 * groups[0]
 
 
 @pytest.mark.long

@@ -53,16 +53,25 @@ def beside_all_reduce(tmp_path, *arguments, workers=2, **fields):
 )
 def test_a_masked_network_ends_as_under_all_reduce(tmp_path, arguments):
     result = beside_all_reduce(tmp_path, *arguments)
-    for weights in (each["0.weight"] for each in result["rounds"]):
-        assert (weights == 0).float().mean() == pytest.approx(0.9, abs=0.01)
+    # The first round ends ten steps after a late mask, when some anchors are still on their way to zero.
+    for weights in (each["0.weight"] for each in result["rounds"][1 if arguments[1] else 0 :]):
+        assert (weights != 0).equal(result["masks"][0])
         if "--frozen" in arguments:
             assert weights[:, ::2].equal(result["first"]["0.weight"][:, ::2] * (weights[:, ::2] != 0))
 
 
 @long
-@pytest.mark.parametrize("rate", [0.01, 0.6, 1.5])
+@pytest.mark.parametrize("rate", [0.01, 0.6])
 def test_a_linear_regression_ends_as_under_all_reduce(tmp_path, rate):
     beside_all_reduce(tmp_path, "--task", "regression", "--rate", rate, "--steps", 210, workers=4)
+
+
+@long
+def test_a_regression_that_a_delayed_mean_would_blow_up_converges(tmp_path):
+    """The guard sends less, so the end is not all-reduce's. The noise of the targets alone is 0.0025."""
+    result = train(tmp_path / "out", "--task", "regression", "--rate", 1.5, "--steps", 210, workers=4)
+    losses = [each["loss"] for each in result["rounds"]]
+    assert losses == sorted(losses, reverse=True) and losses[-1] < 0.005
 
 
 @long

@@ -193,8 +193,10 @@ std::vector<ViewTuning> GossipCandidates(const JobSpec& spec, const LinkFacts& l
 std::vector<ViewTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
   if (AlgorithmOf(spec.exchange.algorithm).sends_signs) return SignCandidates(spec.exchange, "");
   std::vector<ViewTuning> all = GossipCandidates(spec, link);
-  if (link.signs_seconds > 0 && MayBecomeSignMean(spec.exchange))
-    std::ranges::move(SignCandidates(spec.exchange, "sign-mean"), std::back_inserter(all));
+  if (link.signs_seconds > 0 && MayBecomeSignMean(spec.exchange)) {
+    const std::string name(std::ranges::find(Algorithms(), true, &Algorithm::sends_signs)->name);
+    std::ranges::move(SignCandidates(spec.exchange, name), std::back_inserter(all));
+  }
   return all;
 }
 

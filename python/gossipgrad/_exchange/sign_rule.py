@@ -42,7 +42,7 @@ def magnitudes(values: Tensor) -> Magnitudes:
 
 
 def quantize(values: Tensor, sizes: Magnitudes, wide: Tensor | bool, boost: float) -> tuple[Tensor, Tensor]:
-    """Returns signs and scales. `boost` is on the scale of signs alone. Only a block that is `wide`, peaked or has a zero gets zeros."""
+    """Returns signs and scales. A block that is `wide`, peaked or has a zero gets zeros, and any other the `boost`."""
     total, typical = sizes
     is_wide = (values == 0).any(-1, keepdim=True) | wide | (typical > _PEAKED / BLOCK * total)
     least = typical * is_wide / 2
@@ -73,5 +73,5 @@ def has_jumped(typical: Tensor, level: Tensor) -> Tensor:
 
 
 def is_pruned(is_zero: Tensor, anchor: Tensor, level: Tensor) -> Tensor:
-    """Values that the script has set to zero, and whose anchor has followed. They stay, unlike those that never moved."""
+    """Values that the script has set to zero, and whose anchor has followed. They stay, unlike untrained ones."""
     return (anchor.abs() <= _NEARLY_ZERO * level) & (anchor != 0) & is_zero

@@ -182,7 +182,7 @@ class Signs:
         """Returns the values and their signs."""
         if exact is not None:
             return exact.float(), exact.sign().to(torch.int8)
-        positive, negative = self._bits(records[:, : 2 * _PLANE].unflatten(1, (2, _PLANE))).unbind(1)
+        positive, negative = self._bits(records[:, : 2 * _PLANE].view(-1, 2, _PLANE)).unbind(1)
         signs = positive - negative
         return signs * records.view(torch.float32)[:, _SCALE], signs
 

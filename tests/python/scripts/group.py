@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""group.py OUT KINDS DTYPE EPOCHS: worker k wraps its model as the k-th of KINDS says: plain, ddp or fsdp."""
+"""group.py OUT KINDS DTYPE EPOCHS WIDTH: worker k wraps its model as the k-th of KINDS says: plain, ddp or fsdp."""
 
 import json
 import os
@@ -28,8 +28,9 @@ torch.manual_seed(0)
 x = torch.randn(240, 16).to(dtype)
 y = (x @ torch.randn(16, 2).to(dtype) / 4).tanh()
 torch.manual_seed(worker)
-# 37 rows split unevenly, and 2 rows leave a third process an empty shard.
-model = nn.Sequential(nn.Linear(16, 37), nn.Tanh(), nn.Linear(37, 2)).to(dtype)
+# An odd number of rows splits unevenly, and 2 rows leave a third process an empty shard.
+width = int(sys.argv[5])
+model = nn.Sequential(nn.Linear(16, width), nn.Tanh(), nn.Linear(width, 2)).to(dtype)
 model[0].bias.requires_grad_(False)
 if kind != "plain":
     dist.init_process_group("gloo")

@@ -66,4 +66,4 @@ for _ in job.rounds():
     if options.reload and len(rounds) == 1:
         model.load_state_dict(first)
 job.finish()
-torch.save({"first": first, "rounds": rounds}, options.out / f"{job.rank}.pt")
+torch.save({"first": first, "masks": masks, "rounds": rounds}, options.out / f"{job.rank}.pt")

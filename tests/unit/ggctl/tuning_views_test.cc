@@ -22,7 +22,8 @@ TEST(TuningViews, JsonHasTheEffectiveValues) {
   EXPECT_FALSE(JobToJson(job)["status"].contains("tuning"));
   *job.mutable_tuning() = ToProto(ExchangeTuning{.shares = {64, 13}, .encoding = "int8"});
   EXPECT_EQ(JobToJson(job)["status"]["tuning"].dump(),
-            R"({"mode":"no-wait","shares":[64,13],"overlap":"layerwise","encoding":"int8",)"
+            R"({"mode":"no-wait","shares":[64,13],"algorithm":"gossip-grad",)"
+            R"("overlap":"layerwise","encoding":"int8",)"
             R"("partners":1,"fragments":1,"period":1,"ring_paused":true})");
 }
 

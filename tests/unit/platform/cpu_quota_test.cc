@@ -2,6 +2,7 @@
 #include "platform/cpu_quota.h"
 #include "tests/support/test_files.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <string>
@@ -69,6 +70,15 @@ TEST_F(CgroupCpuLimitTest, MemoryHasTheTightestLevelToo) {
   Write("fs/a/memory.max", "1073741824\n");
   Write("fs/memory.max", "4294967296\n");
   EXPECT_DOUBLE_EQ(CgroupMemoryLimit(paths_), 1073741824);
+}
+
+TEST_F(CgroupCpuLimitTest, CachedFilesCountAsSpareMemory) {
+  Write("self", "0::/a\n");
+  Write("fs/a/memory.max", "1000000\n");
+  Write("fs/a/memory.stat", "anon 300000\nfile 600000\nshmem 100000\nanon_thp 0\n");
+  EXPECT_DOUBLE_EQ(SpareMemory(paths_), 600000);
+  Write("fs/a/memory.max", "400000\n");
+  EXPECT_THAT(SpareMemory(paths_), testing::AllOf(testing::Gt(0), testing::Lt(100)));  // 0: unknown
 }
 
 TEST_F(CgroupCpuLimitTest, V1HasANumberForNoMemoryLimit) {

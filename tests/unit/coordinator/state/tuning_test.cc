@@ -427,9 +427,9 @@ TEST_F(TuningTest, ASlowLinkGetsSignsWhileItLastsAndNoOldWorkerJoins) {
   Train(10);
   EXPECT_EQ(tuning(), ExchangeTuning{.algorithm = "sign-mean"});
   EXPECT_THAT(Notes("ExchangeTuned"), ElementsAre(HasSubstr("With algorithm sign-mean a whole")));
-  SetLink(25);
+  SetLink(25);  // 1.15 bits, with no room for the headers of two fragments
   Train(10);
-  EXPECT_EQ(tuning(), (ExchangeTuning{.fragments = 2, .algorithm = "sign-mean"}));
+  EXPECT_EQ(tuning(), (ExchangeTuning{.fragments = 3, .algorithm = "sign-mean"}));
   WorkerInfo earlier = job().members[0].worker;
   earlier.takes_signs = false;
   EXPECT_EQ(CarriedTuning(job(), {&job().members[1].worker, &earlier}), ViewTuning());

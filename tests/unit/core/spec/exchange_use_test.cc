@@ -64,11 +64,13 @@ TEST(ExchangeUse, ASettingThatTheMethodDoesNotReadIsWarnedOf) {
       {"push_probability", "0.5", {"gosgd"}},
       {"elastic_beta", "0.5", {"easgd"}},
       {"asynchronous", "false", {"easgd"}},
-      {"fragments", "2", {"gossip-grad", "local-sgd"}},
+      {"fragments", "2", {"gossip-grad", "local-sgd", "sign-mean"}},
       {"outer_learning_rate", "1", {}},
       {"outer_momentum", "0.5", {}},
       {"staleness_bound", "4", {"gossip-grad", "gosgd", "ad-psgd", "easgd"}},
-      {"norm_limit", "7", {"gossip-grad", "d-psgd", "sgp", "gosgd", "ad-psgd", "easgd"}},
+      {"norm_limit",
+       "7",
+       {"gossip-grad", "d-psgd", "sgp", "gosgd", "ad-psgd", "easgd", "sign-mean"}},
       {"graph_file", "g.graph", {}},
       {"topology", "rack", {}},
       {"topk_share", "0.5", {}},
@@ -178,7 +180,7 @@ TEST(ExchangeUse, TheTableKnowsFieldsAndTheHelpTextsLeaveIt) {
     EXPECT_THAT(std::string(field.help), Not(HasSubstr("Used by"))) << field.path;
   }
   EXPECT_EQ(UseSentence("spec.exchange.schedule"), "Used by gossip-grad and sgp.");
-  EXPECT_EQ(UseSentence("spec.exchange.encoding"), "Used by all but none.");
+  EXPECT_EQ(UseSentence("spec.exchange.encoding"), "Used by all but sign-mean and none.");
   EXPECT_EQ(UseSentence("spec.exchange.topk_share"), "Used with `encoding` topk.");
   EXPECT_EQ(UseSentence("spec.exchange.graph_file"),
             "Used by gossip-grad and sgp with `schedule` graph.");
