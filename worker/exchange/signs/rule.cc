@@ -160,8 +160,9 @@ GG_SIGN_LOOP void GuardBlock(const SignValues& lead, Magnitudes sizes, const Sig
 // A value that the script has set to zero, and whose anchor has followed it there. It stays zero,
 // unlike one that has never moved.
 GG_SIGN_LOOP bool IsPruned(float weight, float anchor, float level) {
-  return (MagnitudeBits(weight) == 0) & (MagnitudeBits(anchor) != 0) &
-         (MagnitudeBits(anchor) <= MagnitudeBits(kNearlyZero * level));
+  const bool is_zero = MagnitudeBits(weight) == 0, has_moved = MagnitudeBits(anchor) != 0;
+  const bool has_followed = MagnitudeBits(anchor) <= MagnitudeBits(kNearlyZero * level);
+  return is_zero & has_moved & has_followed;  // && would branch
 }
 
 }  // namespace
@@ -206,9 +207,9 @@ GG_VECTOR_CLONES void StepBlock(const SignStep& step, size_t block, SignValues& 
   for (size_t i = 0; i < kSignBlock; ++i) {
     const float weight = weights[i], decayed = decay * FloatOfBf16(state.drift[i]);
     // Drift must not lift a value that is zero.
-    const float drift =
-        OrZero((MagnitudeBits(weight) != 0) & (MagnitudeBits(decayed) > MagnitudeBits(kMinDrift)),
-               decayed);
+    const bool may_drift = MagnitudeBits(weight) != 0;
+    const bool has_drift = MagnitudeBits(decayed) > MagnitudeBits(kMinDrift);
+    const float drift = OrZero(may_drift & has_drift, decayed);
     const float pulled = pull * (values[i] - share * last[i]);
     const float move = drifts * drift + haste * pulled + (values[i] - included * last[i]);
     weights[i] = weight + OrZero(!IsPruned(weight, state.anchor[i], level), move);
