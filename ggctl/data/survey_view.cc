@@ -80,33 +80,33 @@ bool IsSampled(const DataSurvey& survey) {
 }  // namespace
 
 nlohmann::ordered_json SurveyToJson(const OpenedData& data, const DataSurvey& survey) {
-  using Json = nlohmann::ordered_json;
-  Json warnings = Json::array();
+  using Object = nlohmann::ordered_json;
+  Object warnings = Object::array();
   for (const DataWarning& warning : SurveyWarnings(data, survey)) {
     warnings.push_back(
         {{"field", warning.field}, {"message", warning.message}, {"remedy", warning.remedy}});
   }
-  const auto size = [](SurveyedSize s) { return Json{{"width", s.width}, {"height", s.height}}; };
-  return {
-      {"format", data.format},
-      {"classes", ClassNamesOrNumbers(*data.train)},
-      {"targets", data.train->targets},
-      {"train", SplitToJson(survey.train)},
-      {"test", SplitToJson(survey.test)},
-      {"held_out", data.held_out},
-      {"tables", data.tables},
-      {"input_shape", {survey.input.channels, survey.input.height, survey.input.width}},
-      {"sampled", IsSampled(survey)},
-      {"image_size", survey.longest_side > 0 ? SurveyRangeToJson(survey.image_size, size) : Json()},
-      {"record_bytes", SurveyRangeToJson(survey.record_bytes, [](int64_t n) { return n; })},
-      {"mean", survey.mean},
-      {"stddev", survey.stddev},
-      {"target_mean", survey.target_mean},
-      {"target_stddev", survey.target_stddev},
-      {"measured_samples", survey.measured},
-      {"skipped", FileListToJson(data.skipped_count, data.skipped)},
-      {"bad_records", BadRecordsToJson(survey.bad_count, survey.bad)},
-      {"warnings", warnings}};
+  const auto size = [](SurveyedSize s) { return Object{{"width", s.width}, {"height", s.height}}; };
+  return {{"format", data.format},
+          {"classes", ClassNamesOrNumbers(*data.train)},
+          {"targets", data.train->targets},
+          {"train", SplitToJson(survey.train)},
+          {"test", SplitToJson(survey.test)},
+          {"held_out", data.held_out},
+          {"tables", data.tables},
+          {"input_shape", {survey.input.channels, survey.input.height, survey.input.width}},
+          {"sampled", IsSampled(survey)},
+          {"image_size",
+           survey.longest_side > 0 ? SurveyRangeToJson(survey.image_size, size) : Object()},
+          {"record_bytes", SurveyRangeToJson(survey.record_bytes, [](int64_t n) { return n; })},
+          {"mean", survey.mean},
+          {"stddev", survey.stddev},
+          {"target_mean", survey.target_mean},
+          {"target_stddev", survey.target_stddev},
+          {"measured_samples", survey.measured},
+          {"skipped", FileListToJson(data.skipped_count, data.skipped)},
+          {"bad_records", BadRecordsToJson(survey.bad_count, survey.bad)},
+          {"warnings", warnings}};
 }
 
 std::string SurveyToText(const OpenedData& data, const DataSurvey& survey) {

@@ -134,9 +134,9 @@ absl::Status InflateZipMember(const ZipBytes& zip, const ZipMember& member, Appe
     return absl::ResourceExhaustedError("no memory for zlib");
   }
   const std::unique_ptr<z_stream, int (*)(z_stream*)> cleanup(&z, inflateEnd);
-  constexpr uint64_t kChunk = 256 << 10;
-  std::vector<uint8_t> in(std::min(kChunk, member.packed_size));
-  std::vector<uint8_t> out(std::min(kChunk, member.size) + 1);
+  constexpr uint64_t kInflateBytes = 256 << 10;
+  std::vector<uint8_t> in(std::min(kInflateBytes, member.packed_size));
+  std::vector<uint8_t> out(std::min(kInflateBytes, member.size) + 1);
   uint64_t read = 0, written = 0;
   uLong crc = 0;
   for (int result = Z_OK; result != Z_STREAM_END;) {
