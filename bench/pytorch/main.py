@@ -54,7 +54,7 @@ def parse() -> argparse.Namespace:
     add("--text", type=Path, default=Path("/usr/share/doc/python3.11/html/_sources"), help="a file or a directory")
     add("--peer-python", metavar="PY", help="a Python with bench/pytorch/requirements.txt; default: install one")
     add("--out", type=Path, help="JSON file that gets each finished part; default: build/bench/pytorch[-quick].json")
-    add("--record", action="store_true", help="replace the table of each finished part in docs/benchmarks/pytorch.md")
+    add("--record", action="store_true", help="replace the table of each finished part in docs/benchmarks")
     add("-o", "--output", choices=("table", "json"), default="table")
     options = parser.parse_args()
     if options.rounds < 1:
