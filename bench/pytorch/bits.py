@@ -3,18 +3,18 @@
 
 import functools
 import itertools
-import math
 import statistics
 import sys
 from typing import Any
 
 import runs
-from parts import DDP, MAX_LENGTH, NATS_PER_E_FOLD, OURS, Benchmark, Figures, Method, Row
+from parts import DDP, OURS, Benchmark, Figures, Method, Row, until_loss
 from recipe import parameters
 
 BITS = 4  # that a link carries for each parameter in the time of a step
 ROUND_TRIP_MS = 20
 FP16_STEPS = 5  # that are timed: each takes eight times as long as alone
+SPARE_STEPS = 10  # in a longer schedule, because a near miss costs a whole run
 DILOCO_PERIOD = 20  # the shortest whose float32 all-reduce fits into the link
 # A link that could save up a whole message would hide that the hops follow each other.
 BURST_BYTES, QUEUE_MS = 3000, 300
@@ -42,7 +42,7 @@ class Bits(Benchmark):
             loss = run.loss()
             times = [[event["at"] for event in run.events(slot)] for slot in range(run.size)]
             end = max(run.result(f"{slot}.done") for slot in range(run.size))
-            settings = run.tuning() if method.library == "gossipgrad" else ""
+            settings = run.tuning() if method in (OURS, FAR) else ""
         # The mean of the second half: it has neither start nor tuning, and DiLoCo's rare waits count.
         step = statistics.median((own[-1] - own[len(own) // 2]) / (len(own) - 1 - len(own) // 2) for own in times)
         seconds = end - min(itertools.chain(*times)) + job["min_step_seconds"]
@@ -55,33 +55,18 @@ class Bits(Benchmark):
         job, steps = {**job, "seed": seed}, self._sizes.training // 2
         unpadded = {**job, "min_step_seconds": 0}
         target = self._train(DDP, 0, steps, **unpadded)["loss"]
-        if method.library == "ddp-fp16":  # it differs from DDP only by rounding
-            step = self._shaped(method, FP16_STEPS, job)["step"]
-            return {
-                "equal_loss": target,
-                "steps": steps,
-                "step": step,
-                "seconds": steps * step * job["min_step_seconds"],
-            }
         if method is FAR:
-            return {
-                key: value
-                for key, value in self._shaped(method, steps // 3, job).items()
-                if key in ("step", "settings")
-            }
-
-        def train(length: int) -> Figures:
-            ours = method.library == "gossipgrad"
-            return self._shaped(method, length, job) if ours else self._train(method, 0, length, **unpadded)
-
-        run = first = train(steps)
-        while run["loss"] > target and run["steps"] < MAX_LENGTH * steps:
-            longer = run["steps"] * math.exp((run["loss"] - target) / NATS_PER_E_FOLD)
-            run = train(min(MAX_LENGTH * steps, 20 * math.ceil(longer / 20 + 0.5)))
-        if method.library != "gossipgrad":
-            step = self._shaped(method, 2 * DILOCO_PERIOD, job)["step"]
-            run = {**run, "step": step, "seconds": run["steps"] * step * job["min_step_seconds"], "settings": ""}
-        return {**run, "equal_loss": first["loss"]}
+            run = self._shaped(method, steps // 3, job)
+            return {"step": run["step"], "settings": run["settings"]}
+        search = functools.partial(until_loss, steps=steps, target=target, unit=DILOCO_PERIOD, spare=SPARE_STEPS)
+        if method is OURS:
+            return search(lambda length: self._shaped(method, length, job))
+        if method in (FP16, FP16_HIDDEN):  # it differs from DDP only by rounding
+            run, timed = {"equal_loss": target, "steps": steps}, FP16_STEPS
+        else:
+            run, timed = search(lambda length: self._train(method, 0, length, **unpadded)), 2 * DILOCO_PERIOD
+        step = self._shaped(method, timed, job)["step"]
+        return {**run, "step": step, "seconds": run["steps"] * step * job["min_step_seconds"]}
 
     def _best(self, methods: list[Method], job: dict[str, Any]) -> Method:
         """The settings with the least loss after DDP's steps."""

@@ -80,6 +80,17 @@ FULL = Sizes(600, timing=61, slow_seconds=16, checkpoint=50, kill_pass=160)
 QUICK = Sizes(80, timing=31, slow_seconds=6, checkpoint=24, kill_pass=60)
 
 
+def until_loss(train: Callable[[int], Figures], steps: int, target: float, unit: int = 10, spare: int = 0) -> Figures:
+    """Trains with longer schedules, in whole `unit`s and with `spare` steps, until one ends at the target."""
+    run = first = train(steps)
+    while run["loss"] > target:
+        if run["steps"] >= MAX_LENGTH * steps:
+            raise runs.Failed(f"loss {run['loss']:.3f} after {run['steps']} steps and {run['seconds']:.0f} s")
+        longer = run["steps"] * math.exp((run["loss"] - target) / NATS_PER_E_FOLD) + spare
+        run = train(min(MAX_LENGTH * steps, unit * math.ceil(longer / unit)))
+    return {**run, "equal_loss": first["loss"]}
+
+
 class Benchmark:
     """Each public method is a part. Parts share the runs that they have in common."""
 
@@ -133,16 +144,11 @@ class Benchmark:
         return rows
 
     def _time_to_loss(self, mbit: int, method: Method, seed: int, **more: Any) -> Figures:
-        """Trains again with a longer schedule until the run ends at DDP's loss."""
         steps = self._sizes.training // 2
         target = self._train(DDP, mbit, steps, seed=seed, **more)["loss"]
-        run = first = self._train(method, mbit, steps, seed=seed, **more)
-        while run["loss"] > target and not method.library.startswith("ddp"):  # the hook differs only by rounding
-            if run["steps"] >= MAX_LENGTH * steps:
-                raise runs.Failed(f"loss {run['loss']:.3f} after {run['steps']} steps and {run['seconds']:.0f} s")
-            longer = run["steps"] * math.exp((run["loss"] - target) / NATS_PER_E_FOLD)
-            run = self._train(method, mbit, min(MAX_LENGTH * steps, 10 * math.ceil(longer / 10)), seed=seed, **more)
-        return {**run, "equal_loss": first["loss"]}
+        if method.library.startswith("ddp"):  # the hook differs only by rounding
+            target = math.inf
+        return until_loss(lambda length: self._train(method, mbit, length, seed=seed, **more), steps, target)
 
     def shaped(self) -> list[Row]:
         return self._rows(RACING, self._rounds, functools.partial(self._time_to_loss, MBIT, workers=8))
