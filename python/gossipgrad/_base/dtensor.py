@@ -35,12 +35,22 @@ def local(tensor: Any) -> torch.Tensor:
     return cast(torch.Tensor, tensor.detach().to_local() if is_sharded(tensor) else tensor.detach())
 
 
+def shard(tensor: Any) -> Any:
+    """local() without its detach(), which DTensor dispatches slowly. Under no_grad() this is only a look-up."""
+    return tensor.to_local() if is_sharded(tensor) else tensor
+
+
+def shard_size(tensor: Any) -> int:
+    """The values in a full shard. The last ones may have fewer."""
+    processes = tensor.device_mesh.size() if is_sharded(tensor) else 1
+    return int(-(-tensor.shape[0] // processes) * math.prod(tensor.shape[1:]))
+
+
 def first_value(tensor: Any) -> int:
     """Where local() begins in the whole, in row-major order."""
     if not is_sharded(tensor) or not tensor.placements[0].is_shard(0):
         return 0
-    rows, mesh = tensor.shape[0], tensor.device_mesh
-    return int(min(rows, -(-rows // mesh.size()) * mesh.get_local_rank()) * math.prod(tensor.shape[1:]))
+    return int(min(tensor.numel(), shard_size(tensor) * tensor.device_mesh.get_local_rank()))
 
 
 def part_of(whole: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:

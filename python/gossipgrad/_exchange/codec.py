@@ -18,7 +18,7 @@ import torch.distributed as dist
 from torch import Tensor
 
 from .._base import staging
-from .._base.dtensor import first_value, is_sharded, local
+from .._base.dtensor import first_value, is_sharded, local, shard_size
 from .._base.seeds import derive
 from .._replica.mirror import needs_twin
 from .._replica.replica import Replica
@@ -96,8 +96,7 @@ class _Span(NamedTuple):
         if not is_sharded(weight):
             yield _REPLICATED, range(self.first // _BLOCK, _blocks(self.last))
             return
-        shard = -(-weight.shape[0] // weight.device_mesh.size()) * (weight.numel() // weight.shape[0])
-        split = {cut // _BLOCK for cut in range(0, self.last, shard) if cut > self.first and cut % _BLOCK}
+        split = {cut // _BLOCK for cut in range(0, self.last, shard_size(weight)) if cut > self.first and cut % _BLOCK}
         yield from ((_SPLIT, range(block, block + 1)) for block in sorted(split))
         start = first_value(weight)
         first, last = max(self.first, start), min(self.last, start + local(weight).numel())

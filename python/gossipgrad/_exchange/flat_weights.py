@@ -15,7 +15,7 @@ import torch
 from torch import Tensor
 
 from .._base import staging
-from .._base.dtensor import first_value, is_sharded, local
+from .._base.dtensor import first_value, local, shard
 from .._replica.mirror import Followers
 
 NOISE = 1 << 17  # random numbers, which repeat along a vector: drawing them would cost more than all the rest
@@ -117,9 +117,8 @@ class FlatWeights:
                 torch._foreach_copy_(weights, finer)
 
     def _view(self, part: Entry, follower: Tensor | None = None) -> Tensor:
-        weight: Any = self._weights[part.name]
-        shard = weight.to_local() if is_sharded(weight) else weight  # local() would dispatch a slow detach()
-        tensor: Tensor = shard if follower is None else staging.lay_out_like(shard, follower)
+        weight = shard(self._weights[part.name])
+        tensor: Tensor = weight if follower is None else staging.lay_out_like(weight, follower)
         return tensor.as_strided((part.length,), (1,), tensor.storage_offset() + part.first)
 
 

@@ -8,7 +8,6 @@ shards, and reads and writes only those in the slots. A *row* is a block that th
 from __future__ import annotations
 
 import functools
-import math
 import mmap
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -17,7 +16,7 @@ import torch
 from torch import Tensor
 
 from .._base import staging
-from .._base.dtensor import first_value, is_sharded, local
+from .._base.dtensor import first_value, is_sharded, local, shard_size
 from .._base.errors import UsageError
 from .._protocol.messages import Message, Request
 from .._replica.replica import Replica
@@ -37,7 +36,7 @@ def cuts(weight: Any) -> list[int]:
     """The values at which the shards of a weight begin."""
     if not is_sharded(weight):
         return []
-    step = -(-len(weight) // weight.device_mesh.size()) * math.prod(weight.shape[1:])
+    step = shard_size(weight)
     return list(range(step, weight.numel(), step or 1))
 
 

@@ -14,7 +14,7 @@ from typing import Any
 
 import torch
 
-from .._base.dtensor import is_sharded
+from .._base.dtensor import shard
 
 # In each parameter group, so that any state_dict() says in which unit its second moments are.
 _SCALE = "gossipgrad_moment_scale"
@@ -27,11 +27,6 @@ _OPTIMIZERS = (torch.optim.Adam, torch.optim.AdamW)  # a subclass may step in it
 def workers_to_match(workers: int, mix_steps: float) -> float:
     """`mix_steps` lie between two exchanges of a weight; 0 if the algorithm is no gossip of weights."""
     return max(1, min(workers, _MAX_DRIFT / mix_steps)) if mix_steps else 1
-
-
-def _shard(moment: Any) -> Any:
-    """local() without its detach(), which DTensor dispatches slowly. Without autograd, to_local() is only a look-up."""
-    return moment.to_local() if is_sharded(moment) else moment
 
 
 class SecondMoment:
@@ -72,11 +67,11 @@ class SecondMoment:
         scale = group[_SCALE] = min(self.workers, before / beta1) if all(stepping) else 1
         if scale != before:
             states = [optimizer.state.get(weight, {}) for weight in group["params"]]
-            moments = [_shard(state[key]) for state in states for key in _SECOND_MOMENTS if key in state]
+            moments = [shard(state[key]) for state in states for key in _SECOND_MOMENTS if key in state]
             torch._foreach_mul_(moments, scale / before)
         if scale == 1:
             return
-        first, second = ([_shard(state[key]) for state in stepping] for key in ("exp_avg", "exp_avg_sq"))
+        first, second = ([shard(state[key]) for state in stepping] for key in ("exp_avg", "exp_avg_sq"))
         torch._foreach_addcmul_(second, first, first, (scale - 1) * (1 - beta2) / beta2)
         self._settings.append((group, {key: group[key] for key in ("lr", "eps", "weight_decay")}))
         root = math.sqrt(scale)
