@@ -50,6 +50,9 @@ constexpr double kTieCost = 1e-4, kInt8Of16BitsCost = 0.1;
 constexpr double kSignsCost = 0.02;
 // Of each message, with its acknowledgement. It counts where a small model has many owners.
 constexpr double kPacketBytes = 200;
+// All members probe the idle link at once, which lowers single readings by up to this factor. A
+// choice that proves too bold is corrected, but nothing shows that a cautious one was needless.
+constexpr double kIdleProbeError = 1.5;
 // Settings stay while they would be chosen for a link that is so many times as slow.
 constexpr double kLinkMargins[] = {1, 0.9, 1.12, 0.8, 1.25, 1.4};
 
@@ -235,8 +238,8 @@ void RaiseToAchieved(const Job& job, LinkFacts& link) {
 std::optional<LinkFacts> MeasuredLinks(const Job& job) {
   LinkFacts link;
   const size_t size = job.members.size();
-  std::vector<double> steps, waits, signs;
-  size_t measured = 0, remote = 0, remote_measured = 0;
+  std::vector<double> steps, waits, signs, rates;
+  size_t remote = 0, remote_measured = 0;
   for (size_t rank = 0; rank < size; ++rank) {
     const JobMember& member = job.members[rank];
     const MemberPace& pace = member.pace;
@@ -254,13 +257,16 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
     remote += is_remote ? 1 : 0;
     if (pace.link_bytes_per_second == 0 || pace.link_round_trip_seconds == 0) continue;
     remote_measured += is_remote ? 1 : 0;
-    if (++measured == 1 || pace.link_bytes_per_second < link.bytes_per_second)
-      link.bytes_per_second = pace.link_bytes_per_second;
+    rates.push_back(pace.link_bytes_per_second);
     link.round_trip_seconds = std::max(link.round_trip_seconds, pace.link_round_trip_seconds);
   }
   // A member probes the next rank, and only on another host: with several on each, few do.
-  const bool enough = 2 * measured > size || 2 * remote_measured > remote;
+  const bool enough = 2 * rates.size() > size || 2 * remote_measured > remote;
   if (!enough || link.parameters == 0) return std::nullopt;
+  const bool is_idle = job.members.front().pace.reports.empty();
+  link.bytes_per_second = std::ranges::min(rates);
+  if (is_idle)
+    link.bytes_per_second = std::min(kIdleProbeError * link.bytes_per_second, UpperMedian(rates));
   link.step_seconds = UpperMedian(steps);
   link.wait_seconds = UpperMedian(waits);
   link.workers = static_cast<int>(size);
@@ -270,7 +276,7 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
     const double on_host = link.workers / static_cast<double>(remote);
     link.bytes_per_second /= on_host * (link.workers - on_host) / (link.workers - 1);
   }
-  if (!job.members.front().pace.reports.empty()) RaiseToAchieved(job, link);
+  if (!is_idle) RaiseToAchieved(job, link);
   if (std::ranges::min(signs) > 0) link.signs_seconds = std::ranges::max(signs);
   if (!job.tuning.exchange.algorithm.empty()) {
     // The measured steps include it.

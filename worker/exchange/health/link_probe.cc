@@ -229,6 +229,9 @@ class ProbeSender {
     Start(answered_ && now >= body_due_, /*follow_up=*/true);
   }
 
+  // On an idle link, the round trip comes first: answers queue behind the next rank's own bodies.
+  void DelayBodies() { bodies_from_ = next_ + kIdleMarkers; }
+
   Rank to() const { return to_; }
   bool settled() const { return history_.settled() && answered_; }
   const LinkEstimate& estimate() const { return history_.estimate(); }
@@ -236,6 +239,7 @@ class ProbeSender {
  private:
   static constexpr absl::Duration kTimeout = absl::Seconds(2);
   static constexpr absl::Duration kMarkerInterval = absl::Milliseconds(200);
+  static constexpr uint64_t kIdleMarkers = 2;  // the first may wait for the connection
   // A half should take twice as long as a shaper's burst lasts, which is commonly one 250 Hz tick.
   static constexpr absl::Duration kBurst = absl::Milliseconds(4);
   static constexpr double kLinkShare = 0.02;
@@ -248,25 +252,26 @@ class ProbeSender {
   static constexpr absl::Duration kCollapseTime = absl::Milliseconds(250);
   static constexpr double kCollapse = 10;
 
-  void Start(bool with_body, bool follow_up) {
+  void Start(bool needs_body, bool follow_up) {
     if (next_ >= acknowledged_ + kProbeWindow) return;
     const uint64_t number = next_++;
+    const bool with_body = needs_body && number >= bodies_from_;
     const size_t half = with_body ? half_ : 0;
     if (zeros_->size() < half) zeros_ = std::make_shared<const std::vector<uint8_t>>(half);
     answered_ = false;
     follow_up_ = follow_up;
     started_at_ = port_.clock.Now();
     port_.SendWord(to_, ProbeTag(number, ProbePart::kMarker), half);
-    port_.RecvWord(
-        to_, ProbeTag(number, ProbePart::kAck),
-        [this, number, with_body, sent_at = started_at_](const absl::Status& status, uint64_t at) {
-          if (!status.ok()) return;
-          const absl::Time now = port_.clock.Now();
-          const absl::Time there = absl::FromUnixNanos(static_cast<int64_t>(at));
-          history_.AddDelays(now, there - sent_at, now - there);
-          acknowledged_ = std::max(acknowledged_, number + 1);
-          if (!with_body) OnAnswered(number, /*needs_body=*/false);
-        });
+    port_.RecvWord(to_, ProbeTag(number, ProbePart::kAck),
+                   [this, number, with_body, needs_body, sent_at = started_at_](
+                       const absl::Status& status, uint64_t at) {
+                     if (!status.ok()) return;
+                     const absl::Time now = port_.clock.Now();
+                     const absl::Time there = absl::FromUnixNanos(static_cast<int64_t>(at));
+                     history_.AddDelays(now, there - sent_at, now - there);
+                     acknowledged_ = std::max(acknowledged_, number + 1);
+                     if (!with_body) OnAnswered(number, needs_body);
+                   });
     if (!with_body) return;
     for (const ProbePart part : {ProbePart::kFirstHalf, ProbePart::kSecondHalf}) {
       port_.group->Send(to_, ProbeTag(number, part), ConstBytes(zeros_->data(), half),
@@ -283,6 +288,9 @@ class ProbeSender {
   void OnReport(size_t half, absl::Duration took) {
     const auto bytes = static_cast<double>(half);
     const double rate = bytes / absl::ToDoubleSeconds(took);
+    fprintf(stderr, "PROBE %.2f to %d rate %.2f rtt %.1f\n",
+            fmod(absl::ToUnixMillis(port_.clock.Now()) / 1e3, 1000), to_, rate * 8e-6,
+            estimate().round_trip_seconds * 1e3);
     // A shorter one may have fitted into the burst.
     const bool valid = took >= kBurst || half == kMaxProbeHalf;
     const double expected = estimate().bytes_per_second;
@@ -312,7 +320,7 @@ class ProbeSender {
   size_t half_;  // of the next body
   std::shared_ptr<const std::vector<uint8_t>> zeros_ = std::make_shared<std::vector<uint8_t>>();
   ProbeHistory history_;
-  uint64_t next_ = 0;
+  uint64_t next_ = 0, bodies_from_ = 0;
   uint64_t acknowledged_ = 0;  // one above the highest number
   bool wanted_ = false;
   bool answered_ = true, follow_up_ = false;  // of the last probe
@@ -391,6 +399,10 @@ void LinkProbe::Measure(absl::Duration timeout, absl::FunctionRef<bool()> stop) 
     return !*state_->next_is_remote || state_->sender.settled();
   };
   const absl::Time deadline = clock.Now() + timeout;
+  {
+    MutexLock lock(&state_->port.mu);
+    state_->sender.DelayBodies();
+  }
   Poll(true);  // each answer starts the next probe
   while (!done() && !stop() && clock.Now() < deadline) {
     Monitor idle;

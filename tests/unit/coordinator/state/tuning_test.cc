@@ -130,6 +130,21 @@ TEST_F(TuningTest, TheIdleLinkTunesTheJobBeforeAStepHasWaited) {
   EXPECT_THAT(Notes("ExchangeTuned"), SizeIs(1));
 }
 
+TEST_F(TuningTest, OneLowReadingOfTheIdleLinkCountsOnlyBeyondTheProbesError) {
+  Start();
+  SetLink(200);
+  for (const auto& [uplink, megabits] : {std::pair{0.7, 200}, {0.1, 30}}) {
+    workers_[2].uplink = uplink;
+    for (ModelledWorker& w : workers_) {
+      w.starts = true;
+      w.unreported = {1, w.step_seconds};
+      Report(w);
+    }
+    EXPECT_NEAR(MeasuredLinks(job()).value_or(LinkFacts()).bytes_per_second / kMegabit, megabits,
+                1);
+  }
+}
+
 TEST_F(TuningTest, LongerStepsLeadToOneMilderRung) {
   spec_.exchange.tune = "auto";
   SetLink(200);

@@ -127,6 +127,18 @@ TEST_F(LinkProbeTest, QueueingBehindTheExchangeIsNotLatency) {
   EXPECT_NEAR(at_end_.round_trip_seconds, 0.001, 0.001);
 }
 
+TEST_F(LinkProbeTest, RanksThatMeasureAtOnceDoNotTakeEachOthersBodiesForLatency) {
+  rate_ = 2 * kMbit;
+  const auto measure = [](LinkProbe& probe) {
+    return [&probe] { probe.Measure(absl::Seconds(10), [] { return false; }); };
+  };
+  ASSERT_TRUE(clock_.Run({measure(*sender_), measure(*receiver_)}).ok());
+  for (const LinkEstimate& estimate : {sender_->estimate(), receiver_->estimate()}) {
+    EXPECT_NEAR(estimate.round_trip_seconds, 0.001, 0.001);
+    EXPECT_NEAR(estimate.bytes_per_second / rate_, 1, 0.05);
+  }
+}
+
 TEST_F(LinkProbeTest, FollowsAChangeInEitherDirection) {
   for (const auto& [mbit, milliseconds] :
        {std::pair{1000, 1}, {100, 50}, {500, 2}, {200, 20}, {10000, 1}}) {
