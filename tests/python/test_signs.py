@@ -53,8 +53,7 @@ def beside_all_reduce(tmp_path, *arguments, workers=2, **fields):
 )
 def test_a_masked_network_ends_as_under_all_reduce(tmp_path, arguments):
     result = beside_all_reduce(tmp_path, *arguments)
-    # The first round ends ten steps after a late mask, when some anchors are still on their way to zero.
-    for weights in (each["0.weight"] for each in result["rounds"][1 if arguments[1] else 0 :]):
+    for weights in (each["0.weight"] for each in result["rounds"]):
         assert (weights != 0).equal(result["masks"][0])
         if "--frozen" in arguments:
             assert weights[:, ::2].equal(result["first"]["0.weight"][:, ::2] * (weights[:, ::2] != 0))

@@ -48,7 +48,8 @@ def quantize(values: Tensor, sizes: Magnitudes, wide: Tensor | bool, boost: floa
     least = typical * is_wide / 2
     signs = (values > least).view(torch.int8).sub_((values < -least).view(torch.int8))
     mean = _along(values, signs).div_(signs.abs().sum(-1, keepdim=True).clamp_(min=1))
-    return signs, torch.where(is_wide, mean, torch.minimum(boost * mean, typical)).add_(typical, alpha=0)
+    scale = torch.where(is_wide, mean, torch.minimum(boost * mean, typical))
+    return signs, scale.add_(typical, alpha=0)  # NaN if a value is not finite, so that the worker sees it
 
 
 def guard(lead: Tensor, sizes: Magnitudes, last_signs: Tensor, old_negative: Tensor, gain: Tensor) -> None:

@@ -27,6 +27,7 @@ from .sign_rule import BLOCK
 _PLANE = BLOCK // 8  # bytes
 _RECORD = 2 * _PLANE + 8  # of a block in a slot: both planes, scale and share
 _SCALE, _SHARE = slice(16, 17), slice(17, 18)  # in its float32 view
+_WAS_ZERO = -0x8000  # the bits of -0.0, as the drift of a value that the script left at zero
 _STATE_BYTES = 6.5  # a parameter
 _SCRATCH_BYTES = 200e6
 _PEAK_MARGIN = 1.1  # for what the allocator cannot use
@@ -185,6 +186,10 @@ class Signs:
         signs = positive - negative
         return signs * records.view(torch.float32)[:, _SCALE], signs
 
+    def _was_zero(self, is_zero: Tensor, rows: slice) -> Tensor:
+        """Includes the values that an answer has lifted since the script's last update."""
+        return is_zero | (self._drift[rows].view(torch.int16) == _WAS_ZERO)
+
     def _step(self, keys: Message) -> None:
         answered, sent = (range(*map(self._row, keys[name])) for name in ("answered", "sent"))
         followers = self._replica.followers()
@@ -195,7 +200,9 @@ class Signs:
             weights, anchor = self._read(rows, followers[0]), self._anchor[rows]
             is_zero = weights == 0
             is_pruned = rule.is_pruned(is_zero, anchor, self._level[rows])
-            drift = self._drift[rows].float().mul_(keys["decay"]).masked_fill_(is_zero, 0)
+            was_zero = is_zero if keys["decay"] != 1 and not keys["unites"] else self._was_zero(is_zero, rows)
+            # A product could be -0.0, which a sum with 0.0 is not.
+            drift = torch.zeros_like(weights).add_(self._drift[rows], alpha=keys["decay"]).masked_fill_(is_zero, 0)
             move = drift * (keys["decay"] != 1)
             if is_answered or is_sent:
                 last, last_signs = self._decode(self._own[rows], self._own_exact[rows] if is_exact else None)
@@ -209,7 +216,7 @@ class Signs:
                 drift.add_(apart, alpha=keys["pull"])
                 move.addcmul_(apart, rule.haste(self._gain[rows]), value=keys["pull"])
                 move += answer.addcmul_(last, included, value=-1)
-            self._drift[rows] = drift
+            self._drift[rows] = drift.masked_fill_(was_zero, -0.0)
             self._flat(rows.start, rows.stop).add(move.masked_fill_(is_pruned, 0).view(-1), followers, 0)
             if is_sent:
                 self._encode(rows, weights.add_(move).sub_(anchor), is_zero.any(1, keepdim=True), last_signs, keys)
@@ -247,7 +254,7 @@ class Signs:
     def _adopt(self) -> None:
         followers = self._replica.followers()
         for rows in self._chunks(0, self._rows):
-            is_zero, anchor = self._read(rows, followers[0]) == 0, self._anchor[rows]
+            is_zero, anchor = self._was_zero(self._read(rows, followers[0]) == 0, rows), self._anchor[rows]
             wanted = anchor.masked_fill(rule.is_pruned(is_zero, anchor, self._level[rows]), 0)
             for _ in range(2):  # the first difference may be rounded, and the second is exact
                 change = wanted - self._read(rows, followers[0])

@@ -27,6 +27,8 @@ constexpr float kGainRecovery = 0.02f, kMinSendGain = 1.0f / 32;
 constexpr float kNearlyZero = 3;  // levels
 constexpr float kTinyFloat = std::numeric_limits<float>::min();
 constexpr float kMinDrift = 1e-30f;  // subnormal numbers are slow, and would not decay further
+// The drift of a value that the script left at zero, which an answer may have lifted since.
+constexpr uint16_t kWasZero = 0x8000;  // -0.0
 
 // Keeps NaN and infinity.
 GG_SIGN_LOOP uint16_t RoundedBf16(float value) {
@@ -201,6 +203,7 @@ GG_VECTOR_CLONES void StepBlock(const SignStep& step, size_t block, SignValues& 
   const float pull = included * step.pull;
   // The share of new drift that moves the weights at once. That helps training, but feeds a swing.
   const float haste = std::max(0.0f, 4 * state.gain - 3);
+  const bool keeps_marks = decay == 1 || step.unites;  // no update came before this pass
   SignValues last, values;
   DecodeBlock(own, last);
   answered ? DecodeBlock(answer, values) : values.fill(0);
@@ -214,7 +217,9 @@ GG_VECTOR_CLONES void StepBlock(const SignStep& step, size_t block, SignValues& 
     const float move = drifts * drift + haste * pulled + (values[i] - included * last[i]);
     weights[i] = weight + OrZero(!IsPruned(weight, state.anchor[i], level), move);
     state.anchor[i] += values[i];
-    state.drift[i] = RoundedBf16(drift + pulled);
+    const bool stays_marked = keeps_marks & (state.drift[i] == kWasZero);
+    const bool was_zero = stays_marked | (MagnitudeBits(weight) == 0);
+    state.drift[i] = RoundedBf16(OrZero(!was_zero, drift + pulled)) | (kWasZero * was_zero);
     values[i] = weights[i] - state.anchor[i];
   }
   if (!sent) return;
@@ -231,7 +236,8 @@ GG_VECTOR_CLONES void StepBlock(const SignStep& step, size_t block, SignValues& 
 
 void AdoptBlock(const BlockState& state, SignValues& weights) {
   for (size_t i = 0; i < kSignBlock; ++i) {
-    if (!IsPruned(weights[i], state.anchor[i], state.level)) weights[i] = state.anchor[i];
+    const float left = OrZero(state.drift[i] != kWasZero, weights[i]);
+    weights[i] = OrZero(!IsPruned(left, state.anchor[i], state.level), state.anchor[i]);
   }
 }
 
