@@ -108,7 +108,7 @@ MadeKernel MakeBinaryOf(const CudaRequest& made_from) {
       [&]<typename Function>(Function) -> MadeKernel {
         return std::make_unique<BinaryKernel<T, Function>>(made_from, walk);
       },
-      MadeKernel(absl::UnimplementedError("unknown kind of binary op")));
+      absl::UnimplementedError("unknown kind of binary op"));
 }
 
 MadeKernel MakeBinary(const CudaRequest& made_from) {

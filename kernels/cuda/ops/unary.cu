@@ -63,7 +63,7 @@ MadeKernel MakeUnaryOf(const CudaRequest& made_from) {
       [&]<typename Function>(Function function) -> MadeKernel {
         return std::make_unique<UnaryKernel<T, Function>>(made_from, function);
       },
-      MadeKernel(absl::UnimplementedError("unknown kind of unary op")));
+      absl::UnimplementedError("unknown kind of unary op"));
 }
 
 MadeKernel MakeUnary(const CudaRequest& made_from) {

@@ -94,7 +94,7 @@ MadeKernel MakeBinary(const DenseRequest& made_from) {
       [&]<typename Function>(Function) -> MadeKernel {
         return std::make_unique<BinaryKernel<Function>>(made_from);
       },
-      MadeKernel(absl::UnimplementedError("unknown kind of binary op")));
+      absl::UnimplementedError("unknown kind of binary op"));
 }
 
 }  // namespace gg::reference

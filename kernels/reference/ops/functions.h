@@ -155,8 +155,8 @@ struct Affine {
 };
 
 // fn(the function of the options), whose results are of one type; fn of nothing known is not called, and `otherwise` returned.
-template <typename Real, typename Fn, typename Result>
-Result WithUnary(const model::UnaryOptions& options, Fn fn, Result otherwise) {
+template <typename Real, typename Fn, typename Error>
+auto WithUnary(const model::UnaryOptions& options, Fn fn, Error otherwise) -> decltype(fn(Relu{})) {
   using Options = model::UnaryOptions;
   const double a = options.a;
   const float low = static_cast<float>(a), high = static_cast<float>(options.b);
@@ -235,8 +235,9 @@ struct Divide {
   }
 };
 
-template <typename Fn, typename Result>
-Result WithBinary(const model::BinaryOptions& options, Fn fn, Result otherwise) {
+template <typename Fn, typename Error>
+auto WithBinary(const model::BinaryOptions& options, Fn fn, Error otherwise)
+    -> decltype(fn(Add{})) {
   using Options = model::BinaryOptions;
   switch (options.kind) {
     case Options::kAdd:

@@ -57,7 +57,7 @@ MadeKernel MakeUnary(const DenseRequest& made_from) {
       [&]<typename Function>(Function function) -> MadeKernel {
         return std::make_unique<UnaryKernel<Function>>(made_from, function);
       },
-      MadeKernel(absl::UnimplementedError("unknown kind of unary op")));
+      absl::UnimplementedError("unknown kind of unary op"));
 }
 
 }  // namespace gg::reference
