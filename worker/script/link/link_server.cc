@@ -17,8 +17,10 @@
 #include "absl/strings/str_cat.h"
 
 // The headers of glibc 2.28 predate these calls.
-#ifndef SYS_pidfd_open
+#ifndef SYS_pidfd_send_signal
 #define SYS_pidfd_send_signal 424
+#endif
+#ifndef SYS_pidfd_open
 #define SYS_pidfd_open 434
 #endif
 
