@@ -266,7 +266,9 @@ class CommandLine {
       // `doctor --self-test rdma`: a command's options mean nothing to the one below it.
       if (const CLI::App* const parent = app->get_parent(); parent != &app_) {
         for (const CLI::Option* option : parent->get_options()) {
-          if (option->count() == 0) continue;
+          // Newer versions of CLI11 list ggctl's own options here too.
+          if (option->count() == 0 || app_.get_option_no_throw(option->get_name()) == option)
+            continue;
           return Usage(session, absl::StrCat(option->get_name(), " is an option of `",
                                              FullName(parent), "`, not of `", FullName(app), "`"));
         }
