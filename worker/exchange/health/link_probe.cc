@@ -288,9 +288,6 @@ class ProbeSender {
   void OnReport(size_t half, absl::Duration took) {
     const auto bytes = static_cast<double>(half);
     const double rate = bytes / absl::ToDoubleSeconds(took);
-    fprintf(stderr, "PROBE %.2f to %d rate %.2f rtt %.1f\n",
-            fmod(absl::ToUnixMillis(port_.clock.Now()) / 1e3, 1000), to_, rate * 8e-6,
-            estimate().round_trip_seconds * 1e3);
     // A shorter one may have fitted into the burst.
     const bool valid = took >= kBurst || half == kMaxProbeHalf;
     const double expected = estimate().bytes_per_second;
