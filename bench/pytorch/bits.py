@@ -1,26 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
 """The parts in which the link is the limit and the cores are not. docs/benchmarks/bits.md gives the method."""
 
+import dataclasses
 import functools
 import itertools
 import statistics
-import sys
 from typing import Any
 
+import figures
 import runs
-from parts import DDP, OURS, Benchmark, Figures, Method, Row, until_loss
+from parts import DDP, OURS, Benchmark, Figures, Method, Row, show, until_loss
 from recipe import parameters
 
 BITS = 4  # that a link carries for each parameter in the time of a step
 ROUND_TRIP_MS = 20
-FP16_STEPS = 5  # that are timed: each takes eight times as long as alone
+FP16_STEPS, POWER_SGD_STEPS = 5, 12  # that are timed: all are equally long
 SPARE_STEPS = 10  # in a longer schedule, because a near miss costs a whole run
 DILOCO_PERIOD = 20  # the shortest whose float32 all-reduce fits into the link
 # A link that could save up a whole message would hide that the hops follow each other.
 BURST_BYTES, QUEUE_MS = 3000, 300
+UNPADDED = {"min_step_seconds": 0, "hides_traffic": True}  # so that both rows of a hook share their trainings
 
-FP16 = Method("DDP, fp16 hook", "ddp-fp16", recipe={"hides_traffic": False})
-FP16_HIDDEN = Method("the same, all traffic beside the computing", "ddp-fp16")
+FP16 = Method("DDP, fp16 hook", "ddp-fp16")
 FAR = Method(f"the same with TLS and a round trip of {ROUND_TRIP_MS} ms", "gossipgrad")
 DILOCOS = [
     Method(
@@ -30,7 +31,15 @@ DILOCOS = [
     )
     for rate, momentum in ((1.0, 0.0), (0.7, 0.5), (0.7, 0.9))
 ]
-POWER_SGDS = [Method(f"PowerSGD, rank {rank}", "powersgd", recipe={"rank": rank}) for rank in (16, 32)]
+POWER_SGDS = [Method(f"PowerSGD, rank {rank}", "powersgd", recipe={"rank": rank}) for rank in (8, 24)]
+
+
+def with_best_case(hook: Method) -> list[Method]:
+    """A hook of DDP needs the gradients before it sends, and its result before the update. So it hides only a part."""
+    return [
+        dataclasses.replace(hook, recipe={**hook.recipe, "hides_traffic": False}),
+        dataclasses.replace(hook, name=f"{hook.name}, best case"),
+    ]
 
 
 class Bits(Benchmark):
@@ -40,41 +49,46 @@ class Bits(Benchmark):
         recipe = self._recipe(method, steps, **job)
         with runs.started(self._programs, recipe, method.exchange, mbit, link=link) as run:
             loss = run.loss()
-            times = [[event["at"] for event in run.events(slot)] for slot in range(run.size)]
+            events = [run.events(slot) for slot in range(run.size)]
             end = max(run.result(f"{slot}.done") for slot in range(run.size))
             settings = run.tuning() if method in (OURS, FAR) else ""
+        times = [[event["at"] for event in own] for own in events]
         # The mean of the second half: it has neither start nor tuning, and DiLoCo's rare waits count.
         step = statistics.median((own[-1] - own[len(own) // 2]) / (len(own) - 1 - len(own) // 2) for own in times)
         seconds = end - min(itertools.chain(*times)) + job["min_step_seconds"]
         result = {"loss": loss, "steps": steps, "step": step / job["min_step_seconds"], "seconds": seconds}
-        print(f"{method.name}: {result} {settings}", file=sys.stderr)
-        return {**result, "settings": settings}
+        show(f"{method.name} {settings}", result)
+        return {**result, "settings": settings, "curve": figures.curve(events)}
 
     def _race(self, method: Method, seed: int, job: dict[str, Any]) -> Figures:
         """A peer's loss does not depend on the link, so it trains on loopback. Only its step is timed on the link."""
         job, steps = {**job, "seed": seed}, self._sizes.training // 2
-        unpadded = {**job, "min_step_seconds": 0}
-        target = self._train(DDP, 0, steps, **unpadded)["loss"]
+        unpadded = {**job, **UNPADDED}
+        ddp = self._train(DDP, 0, steps, **unpadded)
+        target = ddp["loss"]
         if method is FAR:
             run = self._shaped(method, steps // 3, job)
             return {"step": run["step"], "settings": run["settings"]}
         search = functools.partial(until_loss, steps=steps, target=target, unit=DILOCO_PERIOD, spare=SPARE_STEPS)
         if method is OURS:
             return search(lambda length: self._shaped(method, length, job))
-        if method in (FP16, FP16_HIDDEN):  # it differs from DDP only by rounding
-            run, timed = {"equal_loss": target, "steps": steps}, FP16_STEPS
+        if method.library == FP16.library:  # it differs from DDP only by rounding
+            run, timed = {**ddp, "equal_loss": target}, FP16_STEPS
         else:
-            run, timed = search(lambda length: self._train(method, 0, length, **unpadded)), 2 * DILOCO_PERIOD
+            run = search(lambda length: self._train(method, 0, length, **unpadded))
+            timed = 2 * DILOCO_PERIOD if method in DILOCOS else POWER_SGD_STEPS
         step = self._shaped(method, timed, job)["step"]
-        return {**run, "step": step, "seconds": run["steps"] * step * job["min_step_seconds"]}
+        seconds = run["steps"] * step * job["min_step_seconds"]
+        curve = [(seconds * point / len(run["curve"]), loss) for point, (_, loss) in enumerate(run["curve"], 1)]
+        return {**run, "step": step, "seconds": seconds, "curve": curve}
 
     def _best(self, methods: list[Method], job: dict[str, Any]) -> Method:
         """The settings with the least loss after DDP's steps."""
-        unpadded = {**job, "min_step_seconds": 0, "seed": 1}
+        unpadded = {**job, **UNPADDED, "seed": 1}
         return min(methods, key=lambda method: self._train(method, 0, self._sizes.training // 2, **unpadded)["loss"])
 
     def _table(self, methods: list[Method], **job: Any) -> list[Row]:
-        rows = self._rows([FP16, FP16_HIDDEN, *methods], self._rounds, functools.partial(self._race, job=job))
+        rows = self._rows([*with_best_case(FP16), *methods], self._rounds, functools.partial(self._race, job=job))
         for row in rows:
             if "seconds" in row and "seconds" in rows[0]:
                 row["speedup"] = rows[0]["seconds"] / row["seconds"]
@@ -92,4 +106,4 @@ class Bits(Benchmark):
 
     def bits_wide(self) -> list[Row]:
         job = {"workers": 8, "width": 256, "learning_rate": 0.004, "min_step_seconds": 0.6}
-        return self._table([*POWER_SGDS, OURS], **job)
+        return self._table([*itertools.chain(*map(with_best_case, POWER_SGDS)), OURS], **job)

@@ -117,14 +117,15 @@ def finetune(options: argparse.Namespace) -> Rows:
         model = subprocess.check_output([options.python, "-c", download], text=True, timeout=1800).strip()
     except subprocess.SubprocessError:
         raise net.Unavailable(f"could not download {PRETRAINED}") from None
-    yield ["method", "s in all", "s a step, median", "validation loss"]
+    yield ["method", "s in all", "s a step, median", "validation loss", "tuned to"]
     for name, library in {"one worker alone": "none", "DDP": "ddp", "ours": "gossipgrad"}.items():
         recipe = Recipe(library, str(options.text.resolve()), FINETUNE_STEPS, workers=2)
         with runs.started(programs(options, model), recipe, {}, FINETUNE_MBIT, "finetune") as run:
             run.wait_for_steps(FINETUNE_STEPS // 2)
             result = run.result("0.done")
             step = statistics.median(b["at"] - a["at"] for a, b in itertools.pairwise(run.events(0)))
-        yield [name, f"{result['seconds']:.0f}", f"{step:.1f}", f"{result['loss']:.3f}"]
+            tuned = run.tuning() if library == "gossipgrad" else ""
+        yield [name, f"{result['seconds']:.0f}", f"{step:.1f}", f"{result['loss']:.3f}", tuned]
 
 
 PARTS = {part.__name__: part for part in (steps, memory, billion, finetune, groups)}

@@ -26,7 +26,7 @@ import provenance  # type: ignore[import-not-found]
 
 STOPPING = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 PAGE = runs.ROOT / "docs/benchmarks/pytorch.md"
-PICTURE = PAGE.with_name("loss-through-faults.png")
+PICTURES = {"faults": "loss-through-faults.png", "bits": "loss-on-a-slow-link.png"}
 QUICK_PARTS = ("slow", "overhead")
 VERSIONS = """
 import importlib.metadata, json
@@ -115,9 +115,10 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
                 "pytorch",
                 {part: f"{tables.markdown(part, rows)}\n\n{provenance.in_words([entry])}"},
             )
-        if part == "faults" and not any("failed" in row for row in rows):
-            picture = PICTURE if options.record else options.out.with_suffix(".png")
-            subprocess.run([python, Path(__file__).with_name("plot.py"), options.out, picture], check=True, timeout=120)
+        if part in PICTURES and not any("failed" in row for row in rows):
+            picture = (PAGE if options.record else options.out).with_name(PICTURES[part])
+            plot = Path(__file__).with_name("plot.py")
+            subprocess.run([python, plot, options.out, part, picture], check=True, timeout=120)
         if options.output == "table":
             print(tables.markdown(part, rows), end="\n\n", flush=True)
     print(provenance.in_words([entry]) if options.output == "table" else json.dumps(report, indent=1))

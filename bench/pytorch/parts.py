@@ -24,7 +24,6 @@ ROUNDS = 5
 SLOW_MBIT = 100
 MAX_LENGTH = 3  # of a run that is to reach DDP's loss, as a multiple of DDP's steps
 NATS_PER_E_FOLD = 0.38  # that a longer run gains, roughly; it only guides the search
-CURVE_STEPS = 15  # of each worker, for one point
 PADDED_STEP_SECONDS = 0.1  # leaves the cores half idle, so that nobody gains from a slow worker's sleep
 
 
@@ -38,6 +37,7 @@ class Method:
 
 
 OURS = Method("GossipGraD, defaults", "gossipgrad")
+SIGNS = Method("GossipGraD, sign-mean", "gossipgrad", exchange={"algorithm": "sign-mean"})
 DDP = Method("DDP", "ddp")
 METHODS = {
     "ours": OURS,
@@ -80,15 +80,19 @@ FULL = Sizes(600, timing=61, slow_seconds=16, checkpoint=50, kill_pass=160)
 QUICK = Sizes(80, timing=31, slow_seconds=6, checkpoint=24, kill_pass=60)
 
 
+def show(what: str, result: Figures) -> None:
+    print(f"{what}:", {key: value for key, value in result.items() if key != "curve"}, file=sys.stderr)
+
+
 def until_loss(train: Callable[[int], Figures], steps: int, target: float, unit: int = 10, spare: int = 0) -> Figures:
     """Trains with longer schedules, in whole `unit`s and with `spare` steps, until one ends at the target."""
     run = first = train(steps)
     while run["loss"] > target:
         if run["steps"] >= MAX_LENGTH * steps:
-            raise runs.Failed(f"loss {run['loss']:.3f} after {run['steps']} steps and {run['seconds']:.0f} s")
+            return {**run, "equal_loss": first["loss"], "missed": True}
         longer = run["steps"] * math.exp((run["loss"] - target) / NATS_PER_E_FOLD) + spare
         run = train(min(MAX_LENGTH * steps, unit * math.ceil(longer / unit)))
-    return {**run, "equal_loss": first["loss"]}
+    return {**run, "equal_loss": first["loss"], "missed": False}
 
 
 class Benchmark:
@@ -100,7 +104,7 @@ class Benchmark:
         self._timed: dict[tuple[str, int, int], float] = {}
 
     def _recipe(self, method: Method, steps: int, **more: Any) -> Recipe:
-        return Recipe(method.library, self._text, steps, method.optimizer, **method.recipe, **more)
+        return Recipe(method.library, self._text, steps, method.optimizer, **{**method.recipe, **more})
 
     def _train(self, method: Method, mbit: int, steps: int, **more: Any) -> Figures:
         recipe = self._recipe(method, steps, **more)
@@ -115,8 +119,9 @@ class Benchmark:
                     "step_ms": 1000 * figures.step_seconds(events),
                     "seconds": end - min(own[0]["at"] for own in events),
                     "settings": run.tuning() if method.library == "gossipgrad" else "",
+                    "curve": figures.curve(events),
                 }
-            print(f"{method.name}: {self._trained[key]}", file=sys.stderr)
+            show(method.name, self._trained[key])
         return self._trained[key]
 
     def _step_seconds(self, method: Method, mbit: int, seed: int) -> float:
@@ -134,7 +139,7 @@ class Benchmark:
             for method, row in zip(methods, rows, strict=True):
                 try:
                     row["rounds"].append(outcome := measure(method, seed))
-                    print(f"{method.name}, seed {seed}: {outcome}", file=sys.stderr)
+                    show(f"{method.name}, seed {seed}", outcome)
                 except runs.Failed as error:
                     row["failed"] = str(error)
                     print(f"{method.name}, seed {seed}: failed: {error}", file=sys.stderr)
@@ -177,15 +182,13 @@ class Benchmark:
                 loss = run.loss()
                 workers = [run.events(slot) for slot in range(WORKERS)]
                 end = max(run.result(f"{slot}.done") for slot in range(WORKERS))
-            events = sorted((event for own in workers for event in own), key=lambda event: event["at"])
-            begin, size = events[0]["at"], CURVE_STEPS * WORKERS
-            windows = [events[first : first + size] for first in range(0, len(events) - size // 2, size)]
+            begin = min(own[0]["at"] for own in workers)
             return {
                 "loss": loss,
                 "seconds": end - begin,
                 "killed_at": killed_at - begin,
                 "slowed_at": next(e["at"] for e in workers[LAST] if e["progress"] >= recipe.slow_from) - begin,
-                "curve": [(w[-1]["at"] - begin, statistics.mean(e["loss"] for e in w)) for w in windows],
+                "curve": figures.curve(workers),
             }
 
         return self._rows((OURS, DDP, METHODS["torchft"]), 1, measure)
@@ -228,7 +231,7 @@ class Benchmark:
             equal, slowed = self._in_rounds(method, seed, 1)["pace"], self._in_rounds(method, seed, SLOWDOWN)
             return {**slowed, "equal_pace": equal, "kept_percent": 100 * slowed["pace"] / equal}
 
-        return self._rows([OURS], self._rounds, measure)
+        return self._rows([OURS, SIGNS], self._rounds, measure)
 
     def kill(self) -> list[Row]:
         def measure(method: Method, seed: int) -> Figures:

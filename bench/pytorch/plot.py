@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Draws the part `faults` from the benchmark's JSON file:   plot.py RESULTS PICTURE"""
+"""Draws the curves of a part from the benchmark's JSON file:   plot.py RESULTS PART PICTURE"""
 
 import json
 import sys
@@ -9,20 +9,24 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
 MARKS = {"killed_at": ("X", "a worker is killed"), "slowed_at": ("v", "a worker becomes five times slower")}
-COLOURS = ("#0072b2", "#d55e00", "#666666")  # apart for the colour-blind too
+COLOURS = {"GossipGraD": "#0072b2", "DDP": "#d55e00", "torchft": "#666666"}  # apart for the colour-blind too
 
 
-def draw(results: Path, picture: Path) -> None:
+def draw(results: Path, part: str, picture: Path) -> None:
     figure = Figure(figsize=(8, 3.2), layout="constrained")
     axes = figure.subplots()
     handles = []
-    for row, colour in zip(json.loads(results.read_text())["faults"]["rows"], COLOURS, strict=True):
+    rows = [row for row in json.loads(results.read_text())[part]["rows"] if "curve" in row]
+    marks = {key: mark for key, mark in MARKS.items() if key in rows[0]}
+    for row in sorted(rows, key=lambda row: row["seconds"]):
+        colour = next(colour for name, colour in COLOURS.items() if row["method"].startswith(name))
+        style = ":" if row["method"].endswith("best case") else "-"
         label = f"{row['method']}: {row['seconds']:.0f} s, validation loss {row['loss']:.2f}"
-        handles += axes.plot(*zip(*row["curve"], strict=True), color=colour, label=label)
-        for key, (marker, _) in MARKS.items():
+        handles += axes.plot(*zip(*row["curve"], strict=True), style, color=colour, label=label)
+        for key, (marker, _) in marks.items():
             _, nearest = min((abs(point[0] - row[key]), point) for point in row["curve"])
             axes.plot(*nearest, marker, color=colour, markersize=8)
-    handles += [Line2D([], [], color="black", marker=mark, linestyle="", label=text) for mark, text in MARKS.values()]
+    handles += [Line2D([], [], color="black", marker=mark, linestyle="", label=text) for mark, text in marks.values()]
     axes.legend(handles=handles, frameon=False)
     axes.set(xlabel="seconds", ylabel="training loss", xlim=0, ylim=(None, 3.2))
     axes.spines[["top", "right"]].set_visible(False)
@@ -30,4 +34,4 @@ def draw(results: Path, picture: Path) -> None:
 
 
 if __name__ == "__main__":
-    draw(Path(sys.argv[1]), Path(sys.argv[2]))
+    draw(Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3]))

@@ -20,6 +20,7 @@ BITS_COLUMNS = (
     ("speed against the first", "speedup", ".2f"),
     TIME[-1],
 )
+BOUNDS = {"steps": "over ", "seconds": "over ", "speedup": "under "}  # of a run that has not reached its loss
 # By part, in the order in which they run: the title, and each column's heading, key and format.
 PARTS = {
     "bits": (f"Eight workers at {BITS} bits", BITS_COLUMNS),
@@ -92,6 +93,7 @@ def markdown(part: str, rows: list[Row]) -> str:
         if "failed" in row:
             cells = ["failed: " + row["failed"].replace("|", "\\|"), *[""] * (len(columns) - 1)]
         else:
-            cells = [format(row[key], style) if key in row else "" for _, key, style in columns]
+            bounds = BOUNDS if row.get("missed") else {}
+            cells = [bounds.get(key, "") + format(row[key], style) if key in row else "" for _, key, style in columns]
         lines.append([row["method"], *cells])
     return f"**{title}**\n\n" + "\n".join(f"| {' | '.join(line)} |" for line in lines)

@@ -156,7 +156,7 @@ def main() -> int:
     print(text)
     if options.record:
         part = "prices" if options.prices else options.length
-        part = "-".join(["signs", part, *options.models]) if options.signs else part
+        part = "-".join(["signs", part, *options.models, *map(str, options.replicas)]) if options.signs else part
         page.update(ROOT / "docs/benchmarks/quality.md", "quality", {part: text})
     return 0
 

@@ -121,7 +121,7 @@ def test_jobs_survive_faults_with_every_sample_read(tmp_path):
         if injected.total() >= wanted:
             break
         out = tmp_path / str(number)
-        fields = {"exchange__algorithm": ("gossip-grad", "allreduce", "gossip-grad", "local-sgd")[number % 4]}
+        fields = {"exchange__algorithm": ("sign-mean", "gossip-grad", "allreduce", "local-sgd")[number % 4]}
         if number % 3 == 2:
             fields["checkpoint__folder"] = out
         with ScriptCluster(4) as cluster:
