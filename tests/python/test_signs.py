@@ -47,16 +47,14 @@ def beside_all_reduce(tmp_path, *arguments, workers=2, **fields):
     [
         ("--mask-from", 0, "--frozen", "--cuda", "--steps", 60),
         pytest.param(("--mask-from", 0, "--frozen"), marks=long),
-        pytest.param(("--mask-from", 30), marks=long),
+        pytest.param(("--mask-from", 39), marks=long),
         pytest.param(("--mask-from", 30, "--dtype", "bfloat16"), marks=long),
     ],
 )
 def test_a_masked_network_ends_as_under_all_reduce(tmp_path, arguments):
     result = beside_all_reduce(tmp_path, *arguments)
-    for index, weights in enumerate(each["0.weight"] for each in result["rounds"]):
-        # The first round ends ten steps after a late mask, when a few anchors can still be too far from zero.
-        allowed = weights.numel() // 2000 if index == 0 and arguments[1] else 0
-        assert ((weights != 0) != result["masks"][0]).sum() <= allowed
+    for weights in (each["0.weight"] for each in result["rounds"]):
+        assert (weights != 0).equal(result["masks"][0])
         if "--frozen" in arguments:
             assert weights[:, ::2].equal(result["first"]["0.weight"][:, ::2] * (weights[:, ::2] != 0))
 

@@ -142,6 +142,68 @@ TEST(SignMeanSim, IsStableWhereAllReduceIs) {
   }
 }
 
+TEST(SignMeanSim, ASlowSwingOfHighMomentumDiesDown) {
+  SimScenario scenario = Signs(3, 500);
+  scenario.model.curvature = 0;
+  SimCluster cluster(scenario);
+  std::vector<std::vector<float>> velocities(3, std::vector<float>(kLarge));
+  for (Rank r = 0; r < 3; ++r) {
+    cluster.worker(r).after_block = [&, r](BlockIndex block) {
+      const Flat weights = Large(cluster, r);
+      for (size_t i = 0; block == 3 && i < kLarge; ++i) {
+        const float target = 1e-4f * static_cast<float>((i * 7 + r * 13) % 17);
+        weights[i] -= velocities[r][i] = 0.99f * velocities[r][i] + 0.01f * (weights[i] - target);
+      }
+    };
+  }
+  ASSERT_TRUE(cluster.Run().ok());
+  const std::vector<float> bottom(kLarge);
+  EXPECT_LT(Rms(Large(cluster, 0), bottom), 0.3 * Rms(Start(scenario), bottom));
+}
+
+// Nobody applies the mask again, as in a script that gives zeros no gradient.
+TEST(SignMeanSim, ValuesThatAllPruneOnceNeverLeaveZero) {
+  for (const auto& [fragments, pruned_at] : {std::pair{1, 10u}, {1, 19u}, {3, 10u}, {3, 19u}}) {
+    SimScenario scenario = Signs(3, 20);
+    scenario.spec.fragments = fragments;
+    scenario.model.curvature = 0;
+    SimCluster cluster(scenario);
+    const std::vector<size_t> places = cluster.worker(0).ParameterOffsets();
+    for (Rank r = 0; r < 3; ++r) {
+      cluster.worker(r).after_block = [&, r, at = pruned_at](BlockIndex block) {
+        for (const size_t i : block == 3 ? places : std::vector<size_t>()) {
+          float& weight = cluster.worker(r).arena().weights()[i];
+          if (weight != 0) weight += 1e-3f * static_cast<float>((i * 7 + r * 13) % 17);
+          if (i % 3 > 0 && cluster.steps_done(r) == at) weight = 0;
+        }
+      };
+    }
+    ASSERT_TRUE(cluster.Run().ok());
+    for (const size_t i : places)
+      ASSERT_EQ(cluster.worker(1).arena().weights()[i] == 0, i % 3 > 0) << i << " " << fragments;
+  }
+}
+
+// As rare rows of an embedding that must not be negative.
+TEST(SignMeanSim, AClampedValueFollowsTheOneWorkerThatTrainsIt) {
+  SimScenario scenario = Signs(4, 100);
+  scenario.model.curvature = 0;
+  SimCluster cluster(scenario);
+  for (Rank r = 0; r < 4; ++r) {
+    cluster.worker(r).after_block = [&, r](BlockIndex block) {
+      const Flat weights = Large(cluster, r);
+      for (size_t i = 0; block == 3 && i < kLarge; ++i) {
+        const bool trains = cluster.steps_done(r) >= 20 && static_cast<Rank>(i % 4) == r;
+        weights[i] = std::max(0.0f, weights[i] + (trains ? 0.01f : 0));
+      }
+    };
+  }
+  ASSERT_TRUE(cluster.Run().ok());
+  std::vector<float> wanted = Start(scenario);
+  for (float& weight : wanted) weight = std::max(0.0f, weight) + 80 * 0.01f / 4;
+  EXPECT_LT(Rms(Large(cluster, 0), wanted), 0.02);
+}
+
 TEST(SignMeanSim, FrozenValuesKeepTheirBitsAndPrunedOnesStayZero) {
   const SimScenario scenario = Signs(4, 80);
   const std::vector<float> start = Start(scenario);

@@ -18,7 +18,6 @@ _PEAKED = 6.0  # mean square over squared mean magnitude; that of a normal distr
 _JUMP, _LEVEL_GROWTH = 3.0, 1.25
 _CHANCE, _MAX_CHANCE = 2.5, 0.55  # standard deviations of a correlation; its value
 _SWING, _OLD_SWING, _RECOVERY, _MIN_GAIN = -0.17, -0.08, 0.02, 1 / 32
-_NEARLY_ZERO = 3  # levels
 _TINY = torch.finfo(torch.float32).tiny
 
 
@@ -41,14 +40,18 @@ def magnitudes(values: Tensor) -> Magnitudes:
     return Magnitudes(total, _norm(values, 2).square_().div_(total.clamp(min=_TINY)))
 
 
-def quantize(values: Tensor, sizes: Magnitudes, wide: Tensor | bool, boost: float) -> tuple[Tensor, Tensor]:
+def quantize(
+    values: Tensor, sizes: Magnitudes, wide: Tensor | bool, boost: float, min_scale: Tensor | None = None
+) -> tuple[Tensor, Tensor]:
     """Returns signs and scales. A block that is `wide`, peaked or has a zero gets zeros, and any other the `boost`."""
     total, typical = sizes
     is_wide = (values == 0).any(-1, keepdim=True) | wide | (typical > _PEAKED / BLOCK * total)
-    least = typical * is_wide / 2
+    least = (typical if min_scale is None else typical.clamp(min=min_scale)) * is_wide / 2
     signs = (values > least).view(torch.int8).sub_((values < -least).view(torch.int8))
     mean = _along(values, signs).div_(signs.abs().sum(-1, keepdim=True).clamp_(min=1))
     scale = torch.where(is_wide, mean, torch.minimum(boost * mean, typical))
+    if min_scale is not None:
+        scale.clamp_(min=min_scale)
     return signs, scale.add_(typical, alpha=0)  # NaN if a value is not finite, so that the worker sees it
 
 
@@ -71,8 +74,3 @@ def has_jumped(typical: Tensor, level: Tensor) -> Tensor:
     jumped = typical > _JUMP * level
     level.copy_(torch.where(level == 0, typical, torch.minimum(typical, _LEVEL_GROWTH * level)))
     return jumped
-
-
-def is_pruned(is_zero: Tensor, anchor: Tensor, level: Tensor) -> Tensor:
-    """Values that the script has set to zero, and whose anchor has followed. They stay, unlike untrained ones."""
-    return (anchor.abs() <= _NEARLY_ZERO * level) & (anchor != 0) & is_zero

@@ -27,7 +27,7 @@ from .sign_rule import BLOCK
 _PLANE = BLOCK // 8  # bytes
 _RECORD = 2 * _PLANE + 8  # of a block in a slot: both planes, scale and share
 _SCALE, _SHARE = slice(16, 17), slice(17, 18)  # in its float32 view
-_WAS_ZERO = -0x8000  # the bits of -0.0, as the drift of a value that the script left at zero
+_PRUNED = -0x8000  # the bits of -0.0, which marks an exact value as pruned
 _STATE_BYTES = 6.5  # a parameter
 _SCRATCH_BYTES = 200e6
 _PEAK_MARGIN = 1.1  # for what the allocator cannot use
@@ -176,19 +176,15 @@ class Signs:
         return (planes.unsqueeze(-2) >> self._shifts).bitwise_and_(1).flatten(-2).view(torch.int8)
 
     def _plane(self, bits: Tensor) -> Tensor:
-        return (bits.view(torch.uint8).view(-1, 8, _PLANE) << self._shifts).sum(1, dtype=torch.uint8)
+        shifted = bits.view(torch.uint8).view(len(bits), -1, 8, _PLANE) << self._shifts
+        return shifted.sum(2, dtype=torch.uint8).flatten(1)
 
     def _decode(self, records: Tensor, exact: Tensor | None) -> tuple[Tensor, Tensor]:
-        """Returns the values and their signs."""
+        """Returns the values, and which of them are marked as pruned."""
         if exact is not None:
-            return exact.float(), exact.sign().to(torch.int8)
+            return exact.float(), exact.view(torch.int16) == _PRUNED
         positive, negative = self._bits(records[:, : 2 * _PLANE].view(-1, 2, _PLANE)).unbind(1)
-        signs = positive - negative
-        return signs * records.view(torch.float32)[:, _SCALE], signs
-
-    def _was_zero(self, is_zero: Tensor, rows: slice) -> Tensor:
-        """Includes the values that an answer has lifted since the script's last update."""
-        return is_zero | (self._drift[rows].view(torch.int16) == _WAS_ZERO)
+        return (positive - negative) * records.view(torch.float32)[:, _SCALE], (positive & negative).view(torch.bool)
 
     def _step(self, keys: Message) -> None:
         answered, sent = (range(*map(self._row, keys[name])) for name in ("answered", "sent"))
@@ -199,29 +195,36 @@ class Signs:
                 continue
             weights, anchor = self._read(rows, followers[0]), self._anchor[rows]
             is_zero = weights == 0
-            is_pruned = rule.is_pruned(is_zero, anchor, self._level[rows])
-            was_zero = is_zero if keys["decay"] != 1 and not keys["unites"] else self._was_zero(is_zero, rows)
-            # A product could be -0.0, which a sum with 0.0 is not.
-            drift = torch.zeros_like(weights).add_(self._drift[rows], alpha=keys["decay"]).masked_fill_(is_zero, 0)
-            move = drift * (keys["decay"] != 1)
+            drift = self._drift[rows].float().mul_(keys["decay"])
+            move = drift.masked_fill(is_zero, 0) if keys["decay"] != 1 else torch.zeros_like(drift)
             if is_answered or is_sent:
-                last, last_signs = self._decode(self._own[rows], self._own_exact[rows] if is_exact else None)
-            if is_answered:
+                last, marked = self._decode(self._own[rows], self._own_exact[rows] if is_exact else None)
+            if not is_answered:
+                is_pruned = is_zero.logical_and(anchor)
+            else:
                 records = self._upload(self._answer_slot.records, rows)
-                answer, _ = self._decode(records, self._upload(self._answer_slot.exact, rows) if is_exact else None)
+                exact = self._upload(self._answer_slot.exact, rows) if is_exact else None
+                answer, cleared = self._decode(records, exact)
                 share = records.view(torch.float32)[:, _SHARE]
                 included = share.sign()
+                anchor.masked_fill_(cleared, 0)
+                last.masked_fill_(cleared, 0)
+                # A new zero stays until its mark is answered. If the owner has declined it, it follows the others.
+                is_pruned = is_zero.logical_and(anchor).masked_fill_(marked.logical_and_(included), False)
                 anchor += answer
                 apart = (answer * included).addcmul_(last, share, value=-1)
                 drift.add_(apart, alpha=keys["pull"])
                 move.addcmul_(apart, rule.haste(self._gain[rows]), value=keys["pull"])
                 move += answer.addcmul_(last, included, value=-1)
-            self._drift[rows] = drift.masked_fill_(was_zero, -0.0)
+            self._drift[rows] = drift
             self._flat(rows.start, rows.stop).add(move.masked_fill_(is_pruned, 0).view(-1), followers, 0)
             if is_sent:
-                self._encode(rows, weights.add_(move).sub_(anchor), is_zero.any(1, keepdim=True), last_signs, keys)
+                lead = weights.add_(move).sub_(anchor).masked_fill_(is_pruned, 0)
+                self._encode(rows, lead, is_zero.any(1, keepdim=True), is_pruned, last.sign_(), keys)
 
-    def _encode(self, rows: slice, lead: Tensor, masked: Tensor, last_signs: Tensor, keys: Message) -> None:
+    def _encode(
+        self, rows: slice, lead: Tensor, masked: Tensor, is_pruned: Tensor, last_signs: Tensor, keys: Message
+    ) -> None:
         sizes = rule.magnitudes(lead)
         gain: Tensor | float = 1.0
         wide: Tensor | bool = True
@@ -232,12 +235,13 @@ class Signs:
                 self._old[rows] = self._plane(last_signs < 0)
             wide = rule.has_jumped(sizes.typical, self._level[rows]) | masked
         if rows.start < self._exact_rows:
-            self._own_exact[rows] = lead.mul_(gain)
+            # Adding 0 turns a lead of -0.0 into 0.0.
+            self._own_exact[rows].copy_(lead.mul_(gain)).add_(0).masked_fill_(is_pruned, -0.0)
             self._download(self._own_exact[rows], self._own_slot.exact, rows)
             return
         signs, scale = rule.quantize(lead, sizes, wide, rule.SEND_BOOST)
         own = self._own[rows]
-        own[:, :_PLANE], own[:, _PLANE : 2 * _PLANE] = self._plane(signs > 0), self._plane(signs < 0)
+        own[:, : 2 * _PLANE] = self._plane(torch.stack([signs > 0, signs < 0], 1) | is_pruned.unsqueeze(1))
         own.view(torch.float32)[:, _SCALE] = scale.mul_(gain).bfloat16()
         self._download(own, self._own_slot.records, rows)
 
@@ -254,10 +258,8 @@ class Signs:
     def _adopt(self) -> None:
         followers = self._replica.followers()
         for rows in self._chunks(0, self._rows):
-            is_zero, anchor = self._was_zero(self._read(rows, followers[0]) == 0, rows), self._anchor[rows]
-            wanted = anchor.masked_fill(rule.is_pruned(is_zero, anchor, self._level[rows]), 0)
             for _ in range(2):  # the first difference may be rounded, and the second is exact
-                change = wanted - self._read(rows, followers[0])
+                change = self._anchor[rows] - self._read(rows, followers[0])
                 self._flat(rows.start, rows.stop).add(change.view(-1), followers, 0)
 
     def _digest(self) -> None:

@@ -47,7 +47,7 @@ class HostSignReplica final : public SignReplica {
 
   absl::Status Adopt(Stream& stream) override {
     return Visit(stream, /*writes=*/true, {all_},
-                 [this](size_t block, SignValues& weights) { AdoptBlock(state(block), weights); });
+                 [this](size_t block, SignValues& weights) { weights = state(block).anchor; });
   }
 
   absl::Status Digest() override {

@@ -21,7 +21,8 @@ inline constexpr size_t kSignPlaneBytes = kSignBlock / 8;
 // Value i is bit i / 32 of byte i % 32, so that a loop over the bytes has one shift.
 using SignPlane = std::array<uint8_t, kSignPlaneBytes>;
 
-// Its values are scale * (positive - negative). An exact block uses only `share`.
+// Its values are scale * (positive - negative), and pruned where both bits are set. An exact block
+// uses only `share`, and its pruned values are -0.0.
 struct SignBlock {
   SignPlane positive, negative;
   float scale;  // a bfloat16

@@ -66,7 +66,7 @@ void SignMessage::Writer::Write(size_t block, BlockRef from) {
   if (from.exact != nullptr)
     return append(from.exact, sizeof(uint16_t) * layout_.exact_count(block));
   auto scale = static_cast<uint16_t>(std::bit_cast<uint32_t>(std::abs(from.signs->scale)) >> 16);
-  if (scale != 0 && IsWide(*from.signs)) scale |= kWideMark;
+  if (scale != 0 ? IsWide(*from.signs) : PrunedIn(from) != SignPlane()) scale |= kWideMark;
   append(&scale, sizeof(scale));
   if (PlanesAfter(scale) > 0) append(&from.signs->negative, kSignPlaneBytes);
   if (PlanesAfter(scale) > 1) append(&from.signs->positive, kSignPlaneBytes);

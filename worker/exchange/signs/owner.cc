@@ -2,6 +2,7 @@
 #include "worker/exchange/signs/owner.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace gg {
@@ -13,7 +14,7 @@ SignOwner::SignOwner(std::shared_ptr<const SignLayout> layout, std::vector<Block
       norm_limit_(norm_limit),
       usual_norm_(model_norm) {
   for (const bool is_fast : fast) members_.push_back({.fast = is_fast, .awaited = is_fast});
-  for (const BlockRange strip : strips_) remainders_.emplace_back(strip.end - strip.begin);
+  for (const BlockRange strip : strips_) blocks_.emplace_back(strip.end - strip.begin);
 }
 
 void SignOwner::Receive(Rank from, std::shared_ptr<const SignMessage> message) {
@@ -89,28 +90,38 @@ void SignOwner::Judge(Batch& batch) {
 
 void SignOwner::Answer(const Batch& batch, SignMessage& answer) {
   const BlockRange strip = strips_[batch.header.fragment];
-  std::vector<SignValues>& remainders = remainders_[batch.header.fragment];
+  std::vector<OwnedBlock>& blocks = blocks_[batch.header.fragment];
   std::vector<SignMessage::Reader> readers;
   for (const auto& message : batch.included) readers.emplace_back(*layout_, *message, 0);
   SignMessage::Writer writer(*layout_, answer, batch.header, batch.verdicts);
   // By all members, not by those included: the mean of the replicas then stays what it was.
   const float factor = 1 / static_cast<float>(batch.verdicts.size());
+  const bool unites = batch.header.kind == SignHeader::kUniting;
   SignBlock signs = {};
   ExactBlock exact = {};
   for (size_t block = strip.begin; block < strip.end; ++block) {
     const BlockRef scratch(&signs, block < layout_->exact_blocks() ? &exact : nullptr);
-    SignValues& remainder = remainders[block - strip.begin];
+    OwnedBlock& state = blocks[block - strip.begin];
+    SignValues mean = {};
     size_t wide = 0;
+    std::array<uint32_t, kSignBlock> marks = {};
+    SignPlane pruned = {};
     for (SignMessage::Reader& reader : readers) {
       reader.Read(block, scratch);
       wide += IsWide(signs) ? 1 : 0;
-      AddBlock(scratch, factor, remainder);
+      AddBlock(scratch, factor, mean);
+      // Half suffice, since members that prune at different steps may mark in turns.
+      ForEachIn(PrunedIn(scratch), [&](size_t i) {
+        if (2 * size_t{++marks[i]} >= readers.size())
+          pruned[i % kSignPlaneBytes] |= 1 << (i / kSignPlaneBytes);
+      });
     }
-    AnswerBlock(remainder, 2 * wide >= readers.size(), scratch);
+    ForEachIn(pruned, [&](size_t i) { mean[i] = state.remainder[i] = 0; });
+    AnswerBlock(mean, 2 * wide >= readers.size(), unites, state, scratch);
+    MarkPruned(pruned, scratch);
     writer.Write(block, scratch);
   }
-  if (batch.header.kind == SignHeader::kUniting && batch.header.wants_more == 0)
-    std::ranges::fill(remainders, SignValues());
+  if (unites && batch.header.wants_more == 0) std::ranges::fill(blocks, OwnedBlock());
 }
 
 }  // namespace gg

@@ -56,7 +56,7 @@ class SignOwner {
   double usual_norm_;
   std::vector<Sender> members_;
   uint64_t answers_ = 0;
-  std::vector<std::vector<SignValues>> remainders_;  // by fragment
+  std::vector<std::vector<OwnedBlock>> blocks_;  // by fragment
 };
 
 }  // namespace gg

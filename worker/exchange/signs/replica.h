@@ -34,7 +34,7 @@ class SignReplica {
   virtual absl::Status Step(Stream& stream, const SignStep& step) = 0;
   // Forgets all but the anchor. In `anchored`, the anchor becomes the weights.
   virtual absl::Status Reset(Stream& stream, const std::vector<BlockRange>& anchored) = 0;
-  // As AdoptBlock.
+  // The weights become the anchor.
   virtual absl::Status Adopt(Stream& stream) = 0;
   // Describes the anchor in answer(): a block's `scale` is its squared norm, and its positive plane
   // begins with the sum of its bits as 32-bit integers.

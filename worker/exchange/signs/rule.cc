@@ -18,17 +18,19 @@ namespace gg {
 namespace {
 
 constexpr float kSendBoost = 1.25f, kAnswerBoost = 1.5f;  // of the scale of signs
+// Answers that lag behind the mean, by this share of a step, make a high momentum swing ever wider.
+// So many that follow have a scale of at least this share of their largest value.
+constexpr float kMaxLag = 0.2f, kLagReach = 0.75f;
+constexpr int kLagAnswers = 128;
 constexpr float kPeakedBlock = 6;  // mean square over squared mean magnitude; normal: 1.57
 constexpr float kLeadJump = 3, kLevelGrowth = 1.25f;
 // The gain falls where the lead's correlation with the last message, or with an older one, is below
 // these by more than chance: so many standard deviations, up to a limit.
 constexpr float kSwing = -0.17f, kOldSwing = -0.08f, kChance = 2.5f, kMaxChance = 0.55f;
 constexpr float kGainRecovery = 0.02f, kMinSendGain = 1.0f / 32;
-constexpr float kNearlyZero = 3;  // levels
 constexpr float kTinyFloat = std::numeric_limits<float>::min();
 constexpr float kMinDrift = 1e-30f;  // subnormal numbers are slow, and would not decay further
-// The drift of a value that the script left at zero, which an answer may have lifted since.
-constexpr uint16_t kWasZero = 0x8000;  // -0.0
+constexpr uint16_t kPrunedExact = 0x8000;  // -0.0
 
 // Keeps NaN and infinity.
 GG_SIGN_LOOP uint16_t RoundedBf16(float value) {
@@ -119,14 +121,17 @@ GG_SIGN_LOOP Magnitudes MagnitudesOf(const SignValues& values) {
 
 // block = gain * values, as far as it can say that.
 GG_SIGN_LOOP void EncodeBlock(const SignValues& values, Magnitudes sizes, bool wide, float boost,
-                              float gain, BlockRef block) {
+                              float min_scale, float gain, BlockRef block) {
   if (block.exact != nullptr) {
-    for (size_t i = 0; i < kSignBlock; ++i) (*block.exact)[i] = RoundedBf16(gain * values[i]);
+    for (size_t i = 0; i < kSignBlock; ++i) {
+      const uint16_t bits = RoundedBf16(gain * values[i]);
+      (*block.exact)[i] = bits == kPrunedExact ? 0 : bits;
+    }
     return;
   }
   const auto [total, typical] = sizes;
   wide = wide || HasZero(values) || typical * kSignBlock > kPeakedBlock * total;
-  const int32_t least = wide ? MagnitudeBits(typical / 2) : 0;
+  const int32_t least = wide ? MagnitudeBits(std::max(typical, min_scale) / 2) : 0;
   float scale = std::min(boost * total / kSignBlock, typical);
   if (wide) {
     const auto kept = [&](size_t i, float term) {
@@ -135,6 +140,7 @@ GG_SIGN_LOOP void EncodeBlock(const SignValues& values, Magnitudes sizes, bool w
     scale = SumOver([&](size_t i) { return kept(i, std::abs(values[i])); }) /
             std::max(1.0f, SumOver([&](size_t i) { return kept(i, 1); }));
   }
+  scale = std::max(scale, min_scale);
   block.signs->positive =
       PlaneWhere([&](size_t i) { return std::bit_cast<int32_t>(values[i]) > least; });
   block.signs->negative =
@@ -159,19 +165,36 @@ GG_SIGN_LOOP void GuardBlock(const SignValues& lead, Magnitudes sizes, const Sig
   state.gain = std::clamp(state.gain * (1 + margin), kMinSendGain, 1.0f);
 }
 
-// A value that the script has set to zero, and whose anchor has followed it there. It stays zero,
-// unlike one that has never moved.
-GG_SIGN_LOOP bool IsPruned(float weight, float anchor, float level) {
-  const bool is_zero = MagnitudeBits(weight) == 0, has_moved = MagnitudeBits(anchor) != 0;
-  const bool has_followed = MagnitudeBits(anchor) <= MagnitudeBits(kNearlyZero * level);
-  return is_zero & has_moved & has_followed;  // && would branch
+}  // namespace
+
+SignPlane PrunedIn(BlockRef block) {
+  if (block.exact != nullptr)
+    return PlaneWhere([&](size_t i) { return (*block.exact)[i] == kPrunedExact; });
+  SignPlane both;
+  for (size_t i = 0; i < kSignPlaneBytes; ++i)
+    both[i] = block.signs->positive[i] & block.signs->negative[i];
+  return both;
 }
 
-}  // namespace
+void MarkPruned(const SignPlane& pruned, BlockRef block) {
+  if (block.exact != nullptr)
+    return ForEachIn(pruned, [&](size_t i) { (*block.exact)[i] = kPrunedExact; });
+  for (size_t i = 0; i < kSignPlaneBytes; ++i) {
+    block.signs->positive[i] |= pruned[i];
+    block.signs->negative[i] |= pruned[i];
+  }
+}
+
+void ForEachIn(const SignPlane& plane, absl::FunctionRef<void(size_t)> visit) {
+  if (plane == SignPlane()) return;
+  for (size_t i = 0; i < kSignBlock; ++i) {
+    if ((plane[i % kSignPlaneBytes] & kPlaneBits[i]) != 0) visit(i);
+  }
+}
 
 bool IsWide(const SignBlock& block) {
   uint8_t all = 0xFF;
-  for (size_t i = 0; i < kSignPlaneBytes; ++i) all &= block.positive[i] | block.negative[i];
+  for (size_t i = 0; i < kSignPlaneBytes; ++i) all &= block.positive[i] ^ block.negative[i];
   return all != 0xFF;
 }
 
@@ -189,56 +212,68 @@ GG_VECTOR_CLONES void AddBlock(BlockRef block, float factor, SignValues& sum) {
   for (size_t i = 0; i < kSignBlock; ++i) sum[i] += factor * values[i];
 }
 
-GG_VECTOR_CLONES void AnswerBlock(SignValues& remainder, bool wide, BlockRef answer) {
-  EncodeBlock(remainder, MagnitudesOf(remainder), wide, kAnswerBoost, 1, answer);
+GG_VECTOR_CLONES void AnswerBlock(const SignValues& mean, bool wide, bool unites, OwnedBlock& state,
+                                  BlockRef answer) {
+  SignValues& remainder = state.remainder;
+  const bool lags =
+      SumOver([&](size_t i) { return (remainder[i] - kMaxLag * mean[i]) * mean[i]; }) > 0;
+  state.lagging = unites ? 0 : lags ? kLagAnswers : std::max(0, state.lagging - 1);
+  int32_t largest = 0;
+  for (size_t i = 0; i < kSignBlock; ++i) {
+    remainder[i] += mean[i];
+    largest = std::max(largest, MagnitudeBits(remainder[i]));
+  }
+  const float min_scale = state.lagging > 0 ? kLagReach * std::bit_cast<float>(largest) : 0;
+  EncodeBlock(remainder, MagnitudesOf(remainder), wide || state.lagging > 0, kAnswerBoost,
+              min_scale, 1, answer);
   AddBlock(answer, -1, remainder);
 }
 
 GG_VECTOR_CLONES void StepBlock(const SignStep& step, size_t block, SignValues& weights,
                                 BlockState& state, BlockRef answer, BlockRef own) {
   const bool answered = step.answered.Contains(block), sent = step.sent.Contains(block);
-  const bool masked = sent && HasZero(weights);
+  const bool masked = HasZero(weights);
   const float decay = step.decay, drifts = decay != 1 ? 1 : 0, level = state.level;
   const float share = answered ? answer.signs->share : 0, included = share > 0 ? 1 : 0;
   const float pull = included * step.pull;
   // The share of new drift that moves the weights at once. That helps training, but feeds a swing.
   const float haste = std::max(0.0f, 4 * state.gain - 3);
-  const bool keeps_marks = decay == 1 || step.unites;  // no update came before this pass
   SignValues last, values;
   DecodeBlock(own, last);
   answered ? DecodeBlock(answer, values) : values.fill(0);
+  if (answered) ForEachIn(PrunedIn(answer), [&](size_t i) { state.anchor[i] = last[i] = 0; });
+  // A new zero stays until its mark is answered. If the owner has declined it, it follows the others.
+  SignPlane pruned = {};
+  if (masked) {
+    pruned = PlaneWhere([&](size_t i) {
+      return MagnitudeBits(OrZero(MagnitudeBits(weights[i]) == 0, state.anchor[i])) != 0;
+    });
+    const SignPlane settled = share > 0 ? PrunedIn(own) : SignPlane();
+    for (size_t i = 0; i < kSignPlaneBytes; ++i) pruned[i] &= ~settled[i];
+  }
   for (size_t i = 0; i < kSignBlock; ++i) {
     const float weight = weights[i], decayed = decay * FloatOfBf16(state.drift[i]);
-    // Drift must not lift a value that is zero.
-    const bool may_drift = MagnitudeBits(weight) != 0;
-    const bool has_drift = MagnitudeBits(decayed) > MagnitudeBits(kMinDrift);
-    const float drift = OrZero(may_drift & has_drift, decayed);
+    const float drift = OrZero(MagnitudeBits(decayed) > MagnitudeBits(kMinDrift), decayed);
+    const float drifted = OrZero(MagnitudeBits(weight) != 0, drifts * drift);  // it lifts no zero
     const float pulled = pull * (values[i] - share * last[i]);
-    const float move = drifts * drift + haste * pulled + (values[i] - included * last[i]);
-    weights[i] = weight + OrZero(!IsPruned(weight, state.anchor[i], level), move);
+    weights[i] = weight + (drifted + haste * pulled + (values[i] - included * last[i]));
     state.anchor[i] += values[i];
-    const bool stays_marked = keeps_marks & (state.drift[i] == kWasZero);
-    const bool was_zero = stays_marked | (MagnitudeBits(weight) == 0);
-    state.drift[i] = RoundedBf16(OrZero(!was_zero, drift + pulled)) | (kWasZero * was_zero);
+    state.drift[i] = RoundedBf16(drift + pulled);
     values[i] = weights[i] - state.anchor[i];
   }
+  ForEachIn(pruned, [&](size_t i) { weights[i] = values[i] = 0; });
   if (!sent) return;
 
   const Magnitudes sizes = MagnitudesOf(values);
-  if (step.unites) return EncodeBlock(values, sizes, /*wide=*/true, kSendBoost, 1, own);
-  GuardBlock(values, sizes, last, state);
-  if (step.renews_old_signs)
-    state.old_signs = PlaneWhere([&](size_t i) { return std::bit_cast<int32_t>(-last[i]) > 0; });
-  state.level = level == 0 ? sizes.typical : std::min(sizes.typical, kLevelGrowth * level);
-  EncodeBlock(values, sizes, masked || sizes.typical > kLeadJump * level, kSendBoost, state.gain,
-              own);
-}
-
-void AdoptBlock(const BlockState& state, SignValues& weights) {
-  for (size_t i = 0; i < kSignBlock; ++i) {
-    const float left = OrZero(state.drift[i] != kWasZero, weights[i]);
-    weights[i] = OrZero(!IsPruned(left, state.anchor[i], state.level), state.anchor[i]);
+  if (!step.unites) {
+    GuardBlock(values, sizes, last, state);
+    if (step.renews_old_signs)
+      state.old_signs = PlaneWhere([&](size_t i) { return std::bit_cast<int32_t>(-last[i]) > 0; });
+    state.level = level == 0 ? sizes.typical : std::min(sizes.typical, kLevelGrowth * level);
   }
+  const bool wide = step.unites || masked || sizes.typical > kLeadJump * level;
+  EncodeBlock(values, sizes, wide, kSendBoost, /*min_scale=*/0, step.unites ? 1 : state.gain, own);
+  MarkPruned(pruned, own);
 }
 
 }  // namespace gg

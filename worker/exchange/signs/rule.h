@@ -9,6 +9,7 @@
 #include <array>
 #include <cstddef>
 
+#include "absl/functional/function_ref.h"
 #include "worker/exchange/signs/layout.h"
 
 namespace gg {
@@ -38,6 +39,12 @@ struct BlockState {
   float level;          // the usual magnitude of the lead
 };
 
+// What an owner keeps of a block.
+struct OwnedBlock {
+  SignValues remainder;
+  int lagging;  // so many more answers are wide, and reach the largest value
+};
+
 // A block of a slot.
 struct BlockRef {
   SignBlock* signs;
@@ -49,18 +56,23 @@ struct BlockRef {
                  block < layout.exact_blocks() ? &slot.exact[block] : nullptr) {}
 };
 
+// Values that are marked as pruned count as zero. A message marks those that the script has set to
+// zero, and an answer those whose anchor becomes zero.
+SignPlane PrunedIn(BlockRef block);
+void MarkPruned(const SignPlane& pruned, BlockRef block);
+void ForEachIn(const SignPlane& plane, absl::FunctionRef<void(size_t)> visit);
+
 // Whether some of its values are zero, so that both planes travel.
 bool IsWide(const SignBlock& block);
 double SquaredNormOf(BlockRef block);
 // sum += factor * block
 void AddBlock(BlockRef block, float factor, SignValues& sum);
-// The owner's answer for `remainder`, which keeps what that misses.
-void AnswerBlock(SignValues& remainder, bool wide, BlockRef answer);
+// The owner's answer for `mean` and its remainder, which keeps what that misses.
+void AnswerBlock(const SignValues& mean, bool wide, bool unites, OwnedBlock& state,
+                 BlockRef answer);
 // The part of `step` that concerns `block`. `own` is its last message, and becomes the next.
 void StepBlock(const SignStep& step, size_t block, SignValues& weights, BlockState& state,
                BlockRef answer, BlockRef own);
-// The weights become the anchor, except for zeros that the script has set.
-void AdoptBlock(const BlockState& state, SignValues& weights);
 
 }  // namespace gg
 
