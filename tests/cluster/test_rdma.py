@@ -67,6 +67,16 @@ class OverRdma(ClusterTest):
                 self.assertEqual([result["skipped_exchanges"] for result in results], [0, 0])
                 self.assertEqual(results[0]["model_checksum"], results[1]["model_checksum"])
 
+    def test_sign_mean_has_the_same_bits_as_over_grpc(self):
+        """Its messages are shorter than the memory that receives them, and LeNet's are too long for one SEND."""
+        checksums = []
+        for transport in ("rdma", "grpc"):
+            run = self.start("local", "run", "-f", LENET, "--workers", 2, *FEW_STEPS[:-2], "-o", "json", "--set", "exchange.algorithm=sign-mean",
+                             "--set", "exchange.deadline_seconds=120", "--set", f"workers.transport={transport}")
+            self.assertEqual(run.finish(400), 0, run.stderr())
+            checksums.append(run.json()["model_checksum"])
+        self.assertEqual(*checksums)
+
     def test_nothing_of_a_model_goes_over_grpc(self):
         with Daemons(2, worker_flags=[ANY, ANY]) as daemons:
             self.submit(daemons, "--set", "workers.transport=rdma")
