@@ -28,13 +28,13 @@ LENGTHS = {"short": 1, "long": 4}
 REPLICAS = (4, 16, 64)
 SOURCES = (
     "bench/quality/models.py",
-    "bench/quality/sign_mean.py",
     "bench/quality/simulation.py",
     "examples/pytorch/gpt.py",
-    "python/gossipgrad/_exchange/sign_rule.py",
     "python/gossipgrad/_optim/adam_correction.py",
 )
 VERSION = (sys.version, torch.__version__, [(ROOT / name).read_text() for name in SOURCES])
+SIGN_SOURCES = ("bench/quality/sign_mean.py", "python/gossipgrad/_exchange/sign_rule.py")
+SIGN_VERSION = (VERSION, [(ROOT / name).read_text() for name in SIGN_SOURCES])
 PRICED = {
     "defaults: three partners": Exchange(16),
     "plain Adam": Exchange(16, plain_adam=True),
@@ -57,7 +57,8 @@ class Run(NamedTuple):
 
 def measure(run: Run) -> tuple[float, float]:
     """The model's figure, and sign-mean's bits."""
-    kept = ROOT / "build/bench/quality" / hashlib.sha256(repr((run, VERSION)).encode()).hexdigest()
+    version = SIGN_VERSION if run.exchange.signs else VERSION
+    kept = ROOT / "build/bench/quality" / hashlib.sha256(repr((run, version)).encode()).hexdigest()
     if not kept.exists():
         model = MODELS[run.model]
         training = model.build(run.seed, [run.rate * gpt.schedule(step / run.steps) for step in range(run.steps)])
