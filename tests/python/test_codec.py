@@ -134,7 +134,7 @@ def kernels_of_signs(tensors, dtype):
 def test_kernels_of_signs_do_not_grow_with_the_number_of_tensors(monkeypatch, dtype):
     monkeypatch.setattr(torch.Tensor, "is_cpu", False)
     few, many = (kernels_of_signs(tensors, dtype) for tensors in (30, 300))
-    assert few == many <= 210
+    assert few == many <= 245
 
 
 def test_fsdp_processes_write_the_message_of_a_single_process_without_gathering(tmp_path):

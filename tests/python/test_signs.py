@@ -60,6 +60,13 @@ def test_a_masked_network_ends_as_under_all_reduce(tmp_path, arguments):
 
 
 @long
+@pytest.mark.parametrize("device", [(), ("--cuda",)])
+def test_weights_that_are_clamped_above_zero_stay_positive(tmp_path, device):
+    result = beside_all_reduce(tmp_path, "--positive", *device)
+    assert all(each["0.weight"].min() > 0 for each in result["rounds"])
+
+
+@long
 @pytest.mark.parametrize("rate", [0.01, 0.6])
 def test_a_linear_regression_ends_as_under_all_reduce(tmp_path, rate):
     beside_all_reduce(tmp_path, "--task", "regression", "--rate", rate, "--steps", 210, workers=4)

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <vector>
 
+#include "core/rng.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
@@ -140,6 +141,43 @@ TEST(SignMeanSim, IsStableWhereAllReduceIs) {
     EXPECT_LT(Rms(weights, std::vector<float>(weights.size(), 0.05f)), 0.15)
         << curvature << " " << momentum;
   }
+}
+
+// A batch passes the error of one value on to the gradients of the others, as noise.
+TEST(SignMeanSim, IsStableWhereAFewValuesOfABlockHaveAHighCurvature) {
+  SimScenario scenario = Signs(4, 200);
+  scenario.model.curvature = 0;
+  SimCluster cluster(scenario);
+  for (Rank r = 0; r < 4; ++r) {
+    cluster.worker(r).after_block = [&, r](BlockIndex block) {
+      if (block != 3) return;
+      Rng rng(r, "batch", cluster.steps_done(r));
+      const Flat weights = Large(cluster, r);
+      float error = 0;
+      for (size_t i = 0; i < kLarge; ++i) {
+        const bool is_sharp = i % 128 == 0;
+        if (is_sharp) error = 0.01f + std::abs(weights[i]);
+        const float noise = error * (static_cast<float>(rng.NextU64() % 201) - 100) / 5000;
+        weights[i] -= (is_sharp ? 1.8f : 0.018f) * weights[i] + noise;
+      }
+    };
+  }
+  ASSERT_TRUE(cluster.Run().ok());
+  ASSERT_EQ(cluster.steps_done(0), 200);
+  const std::vector<float> bottom(kLarge);
+  EXPECT_LT(Rms(Large(cluster, 0), bottom), 0.2 * Rms(Start(scenario), bottom));
+}
+
+TEST(SignMeanSim, ATensorThatIsClampedAboveZeroStaysPositive) {
+  SimCluster cluster(Signs(3, 30));
+  for (Rank r = 0; r < 3; ++r) {
+    cluster.worker(r).after_block = [&, r](BlockIndex) {
+      for (float& weight : Large(cluster, r)) weight = std::max(weight, 1e-6f);
+    };
+  }
+  ASSERT_TRUE(cluster.Run().ok());
+  EXPECT_EQ(cluster.worker(1).Weights(), cluster.worker(0).Weights());
+  EXPECT_GT(std::ranges::min(Large(cluster, 0)), 0);
 }
 
 TEST(SignMeanSim, ASlowSwingOfHighMomentumDiesDown) {

@@ -32,7 +32,7 @@ constexpr uint64_t kMaxScriptSteps = uint64_t{1} << 40;
 // Parameters with their optimizer state, on a disk of 50 MB/s. A member is silent while it saves.
 constexpr double kMinSavedPerSecond = 4e6;
 // As kHostSignSeconds, in torch's operations: measured on a CPU, and estimated for a GPU.
-constexpr double kTorchSignSeconds = 40e-9, kGpuSignSeconds = 0.3e-9;
+constexpr double kTorchSignSeconds = 50e-9, kGpuSignSeconds = 0.3e-9;
 
 // The others send all weights or gradients as one message.
 bool SendsInPieces(const ExchangePlan& plan) {

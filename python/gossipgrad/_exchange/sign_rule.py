@@ -18,6 +18,7 @@ _PEAKED = 6.0  # mean square over squared mean magnitude; that of a normal distr
 _JUMP, _LEVEL_GROWTH = 3.0, 1.25
 _CHANCE, _MAX_CHANCE = 2.5, 0.55  # standard deviations of a correlation; its value
 _SWING, _OLD_SWING, _RECOVERY, _MIN_GAIN = -0.17, -0.08, 0.02, 1 / 32
+_PEAK_SWING = -0.65
 _TINY = torch.finfo(torch.float32).tiny
 
 
@@ -57,11 +58,14 @@ def quantize(
 
 def guard(lead: Tensor, sizes: Magnitudes, last_signs: Tensor, old_negative: Tensor, gain: Tensor) -> None:
     """Lowers the `gain` of a block whose lead swings against earlier messages, and slowly raises that of the others."""
-    along_old = _along(lead, 1 - 2 * old_negative) * old_negative.amax(-1, keepdim=True)
+    old_signs = old_negative.amax(-1, keepdim=True).sub(old_negative, alpha=2)  # all 0 before the first message
     norm = sizes.total.clamp(min=_TINY)
     chance = (sizes.typical / norm).sqrt_().mul_(_CHANCE).clamp_(max=_MAX_CHANCE)
-    margin = torch.minimum(_along(lead, last_signs) / norm - _SWING, along_old / norm - _OLD_SWING)
-    gain.mul_(margin.add_(chance).clamp_(max=_RECOVERY).add_(1)).clamp_(_MIN_GAIN, 1)
+    margin = torch.minimum(_along(lead, last_signs) / norm - _SWING, _along(lead, old_signs) / norm - _OLD_SWING)
+    peaks = lead.abs().mul_(lead)
+    of_peaks = torch.minimum(_along(peaks, last_signs), _along(peaks, old_signs))
+    of_peaks.div_((norm * sizes.typical).clamp_(min=_TINY)).sub_(_PEAK_SWING)
+    gain.mul_(torch.minimum(margin.add_(chance), of_peaks).clamp_(max=_RECOVERY).add_(1)).clamp_(_MIN_GAIN, 1)
 
 
 def haste(gain: Tensor) -> Tensor:

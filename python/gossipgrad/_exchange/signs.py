@@ -28,6 +28,7 @@ _PLANE = BLOCK // 8  # bytes
 _RECORD = 2 * _PLANE + 8  # of a block in a slot: both planes, scale and share
 _SCALE, _SHARE = slice(16, 17), slice(17, 18)  # in its float32 view
 _PRUNED = -0x8000  # the bits of -0.0, which marks an exact value as pruned
+_MIN_POSITIVE_TENSOR = 16  # values; fewer may be positive by chance
 _STATE_BYTES = 6.5  # a parameter
 _SCRATCH_BYTES = 200e6
 _PEAK_MARGIN = 1.1  # for what the allocator cannot use
@@ -75,6 +76,28 @@ class _Slot:
         self.exact = memory[blocks * _RECORD :].view(torch.bfloat16).view(-1, BLOCK)
 
 
+class _PositiveTensors:
+    """Keeps a tensor without negative values so, since the script may take its root or logarithm.
+
+    A tensor may span chunks, so a pass goes by the values that the last one has seen.
+    """
+
+    def __init__(self, entries: list[Entry], device: torch.device) -> None:
+        lengths = torch.tensor([entry.length for entry in entries], dtype=torch.int64, device="cpu")
+        self._tensor_of = torch.repeat_interleave(-(-lengths // BLOCK)).to(device)  # by row
+        self._start = torch.where(lengths < _MIN_POSITIVE_TENSOR, -1, 0).to(device, torch.float32)
+        self._least = self._start.new_full(self._tensor_of.shape, -1)
+
+    def begin_pass(self) -> None:
+        least = self._start.scatter_reduce(0, self._tensor_of, self._least, "amin")
+        self._above = least.masked_fill_(least < 0, torch.inf)[self._tensor_of, None]
+
+    def spare(self, rows: slice, weights: Tensor, move: Tensor) -> Tensor:
+        """Drops each move that takes over half of a value of such a tensor."""
+        torch.amin(weights, 1, out=self._least[rows])
+        return move.masked_fill_((weights > self._above[rows]) & (weights.add(move, alpha=2) < 0), 0)
+
+
 class Signs:
     def __init__(self, replica: Replica, attach: Message, descriptor: int) -> None:
         self._replica, self._copies = replica, replica.staging
@@ -107,6 +130,7 @@ class Signs:
         )
         self._old = rows(self._rows, _PLANE, torch.uint8)
         self._gain, self._level = rows(self._rows, 1), rows(self._rows, 1)
+        self._positive = _PositiveTensors(self._entries, self._device)
         self._shifts = torch.arange(8, dtype=torch.uint8, device=self._device).view(8, 1)
         # To the nearest: random rounding would feed the exchange, and never let 16-bit weights come to rest.
         self._rounding = Rounding(min(self._rows, self._chunk) * BLOCK, self._device, seed=None)
@@ -189,6 +213,7 @@ class Signs:
     def _step(self, keys: Message) -> None:
         answered, sent = (range(*map(self._row, keys[name])) for name in ("answered", "sent"))
         followers = self._replica.followers()
+        self._positive.begin_pass()
         for rows in self._chunks(0, self._rows, [answered.start, answered.stop, sent.start, sent.stop]):
             is_answered, is_sent, is_exact = rows.start in answered, rows.start in sent, rows.start < self._exact_rows
             if not (is_answered or is_sent or keys["decay"] != 1):
@@ -217,7 +242,8 @@ class Signs:
                 move.addcmul_(apart, rule.haste(self._gain[rows]), value=keys["pull"])
                 move += answer.addcmul_(last, included, value=-1)
             self._drift[rows] = drift
-            self._flat(rows.start, rows.stop).add(move.masked_fill_(is_pruned, 0).view(-1), followers, 0)
+            self._positive.spare(rows, weights, move.masked_fill_(is_pruned, 0))
+            self._flat(rows.start, rows.stop).add(move.view(-1), followers, 0)
             if is_sent:
                 lead = weights.add_(move).sub_(anchor).masked_fill_(is_pruned, 0)
                 self._encode(rows, lead, is_zero.any(1, keepdim=True), is_pruned, last.sign_(), keys)
@@ -259,7 +285,8 @@ class Signs:
         followers = self._replica.followers()
         for rows in self._chunks(0, self._rows):
             for _ in range(2):  # the first difference may be rounded, and the second is exact
-                change = self._anchor[rows] - self._read(rows, followers[0])
+                weights = self._read(rows, followers[0])
+                change = self._positive.spare(rows, weights, self._anchor[rows] - weights)
                 self._flat(rows.start, rows.stop).add(change.view(-1), followers, 0)
 
     def _digest(self) -> None:

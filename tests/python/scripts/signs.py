@@ -17,6 +17,7 @@ parser.add_argument("out", type=Path)
 parser.add_argument("--task", choices=("network", "regression"), default="network")
 parser.add_argument("--mask-from", type=int, help="the step from which nine tenths of the weights are set to zero")
 parser.add_argument("--frozen", action="store_true", help="every other column of the first layer gets no gradient")
+parser.add_argument("--positive", action="store_true", help="the first layer is clamped above zero")
 parser.add_argument("--reload", action="store_true", help="all return to the first weights after the first round")
 parser.add_argument("--cuda", action="store_true")
 parser.add_argument("--dtype", default="float32")
@@ -37,6 +38,8 @@ model = (nn.Linear(64, 128) if regresses else nn.Sequential(nn.Linear(64, 200), 
 )
 matrices = [weight for weight in model.parameters() if weight.dim() == 2]
 masks = [torch.rand(weight.shape) < 0.1 for weight in matrices]
+if options.positive:
+    matrices[0].data.abs_()
 first = {name: tensor.clone() for name, tensor in model.state_dict().items()}
 optimizer = torch.optim.SGD(model.parameters(), momentum=0.9) if regresses else torch.optim.Adam(model.parameters())
 if options.cuda:
@@ -54,7 +57,10 @@ for _ in job.rounds():
         (errors.square().sum(1).mean() / 2).backward()  # in the regression, each curvature is 1
         if options.frozen:
             matrices[0].grad[:, ::2] = 0
+        assert not options.positive or matrices[0].min() > 0
         optimizer.step()
+        if options.positive:
+            matrices[0].data.clamp_(min=1e-5)
         if options.mask_from is not None and job.step >= options.mask_from:
             for weight, mask in zip(matrices, masks, strict=True):
                 weight.data.mul_(mask)

@@ -12,6 +12,20 @@
 namespace gg {
 namespace {
 
+constexpr size_t kMinPositiveTensor = 16;  // values; fewer may be positive by chance
+
+// A script that keeps a tensor positive may take its root or logarithm.
+bool StaysPositive(ConstFlat tensor) {
+  return tensor.size() >= kMinPositiveTensor &&
+         std::ranges::none_of(tensor, [](float value) { return value < 0; });
+}
+
+void UndoHalvings(ConstFlat before, SignValues& after) {
+  for (size_t i = 0; i < before.size(); ++i) {
+    if (before[i] > 0 && 2 * after[i] < before[i]) after[i] = before[i];
+  }
+}
+
 class HostSignReplica final : public SignReplica {
  public:
   HostSignReplica(Device& device, ParamArena& arena)
@@ -78,12 +92,14 @@ class HostSignReplica final : public SignReplica {
     GG_RETURN_IF_ERROR(stream.Synchronize());
     for (const BlockRange range : ranges) {
       layout()->ForEach(range, [&](const SignLayout::Segment& segment) {
+        const Flat tensor = weights.subspan(segment.offset, segment.count);
+        const bool stays_positive = writes && StaysPositive(tensor);
         for (size_t done = 0; done < segment.count; done += kSignBlock) {
-          const Flat part =
-              weights.subspan(segment.offset, segment.count).subspan(done, kSignBlock);
+          const Flat part = tensor.subspan(done, kSignBlock);
           SignValues values;
           std::fill(std::ranges::copy(part, values.begin()).out, values.end(), 0.0f);
           visit(segment.first_block + done / kSignBlock, values);
+          if (stays_positive) UndoHalvings(part, values);
           if (writes) std::copy_n(values.begin(), part.size(), part.begin());
         }
       });

@@ -27,6 +27,9 @@ constexpr float kLeadJump = 3, kLevelGrowth = 1.25f;
 // The gain falls where the lead's correlation with the last message, or with an older one, is below
 // these by more than chance: so many standard deviations, up to a limit.
 constexpr float kSwing = -0.17f, kOldSwing = -0.08f, kChance = 2.5f, kMaxChance = 0.55f;
+// Also where either is below this, with the values weighted by their squares. A few values of a high
+// curvature swing while the rest of their block hides that.
+constexpr float kPeakSwing = -0.65f;
 constexpr float kGainRecovery = 0.02f, kMinSendGain = 1.0f / 32;
 constexpr float kTinyFloat = std::numeric_limits<float>::min();
 constexpr float kMinDrift = 1e-30f;  // subnormal numbers are slow, and would not decay further
@@ -148,20 +151,28 @@ GG_SIGN_LOOP void EncodeBlock(const SignValues& values, Magnitudes sizes, bool w
   block.signs->scale = FloatOfBf16(RoundedBf16(std::isfinite(typical) ? gain * scale : typical));
 }
 
+// Negative if the lead swings against a message. `along` is the lead times that message's signs.
+GG_SIGN_LOOP float SwingMargin(const SignValues& along, Magnitudes sizes, float limit) {
+  const float norm = std::max(sizes.total, kTinyFloat);
+  const float chance = std::min(kMaxChance, kChance * std::sqrt(sizes.typical / norm));
+  const float of_all = SumOver([&](size_t i) { return along[i]; }) / norm;
+  const float of_peaks = SumOver([&](size_t i) { return along[i] * std::abs(along[i]); }) /
+                         std::max(norm * sizes.typical, kTinyFloat);
+  return std::min(of_all - limit + chance, of_peaks - kPeakSwing);
+}
+
 // Lowers the gain if the lead swings against earlier messages, and slowly raises it otherwise.
 GG_SIGN_LOOP void GuardBlock(const SignValues& lead, Magnitudes sizes, const SignValues& last,
                              BlockState& state) {
-  SignValues old;
-  DecodePlanes({}, state.old_signs, 2, old);
-  const float along_last = SumOver([&](size_t i) {
-    return OrZero(MagnitudeBits(last[i]) != 0, lead[i] * std::copysign(1.0f, last[i]));
-  });
-  const float along_old = SumOver([&](size_t i) { return lead[i] * (old[i] + 1); });
-  const float norm = std::max(sizes.total, kTinyFloat);
-  const float chance = std::min(kMaxChance, kChance * std::sqrt(sizes.typical / norm));
-  const float old_margin = state.old_signs == SignPlane() ? 1 : along_old / norm - kOldSwing;
-  const float margin =
-      std::min(kGainRecovery, chance + std::min(along_last / norm - kSwing, old_margin));
+  SignValues along;
+  for (size_t i = 0; i < kSignBlock; ++i)
+    along[i] = OrZero(MagnitudeBits(last[i]) != 0, lead[i] * std::copysign(1.0f, last[i]));
+  float margin = std::min(kGainRecovery, SwingMargin(along, sizes, kSwing));
+  if (state.old_signs != SignPlane()) {
+    DecodePlanes({}, state.old_signs, 2, along);
+    for (size_t i = 0; i < kSignBlock; ++i) along[i] = lead[i] * (along[i] + 1);
+    margin = std::min(margin, SwingMargin(along, sizes, kOldSwing));
+  }
   state.gain = std::clamp(state.gain * (1 + margin), kMinSendGain, 1.0f);
 }
 
