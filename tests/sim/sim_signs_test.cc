@@ -181,21 +181,23 @@ TEST(SignMeanSim, ATensorThatIsClampedAboveZeroStaysPositive) {
 }
 
 TEST(SignMeanSim, ASlowSwingOfHighMomentumDiesDown) {
-  SimScenario scenario = Signs(3, 500);
+  SimScenario scenario = Signs(8, 500);
   scenario.model.curvature = 0;
   SimCluster cluster(scenario);
-  std::vector<std::vector<float>> velocities(3, std::vector<float>(kLarge));
-  for (Rank r = 0; r < 3; ++r) {
+  std::vector<std::vector<float>> velocities(8, std::vector<float>(kLarge));
+  std::vector<float> bottom(kLarge);  // some values have much further to go than most
+  for (size_t i = 0; i < kLarge; ++i) bottom[i] = std::log(static_cast<float>(1 + i % 97) / 40);
+  for (Rank r = 0; r < 8; ++r) {
     cluster.worker(r).after_block = [&, r](BlockIndex block) {
+      Rng rng(r, "batch", cluster.steps_done(r));
       const Flat weights = Large(cluster, r);
       for (size_t i = 0; block == 3 && i < kLarge; ++i) {
-        const float target = 1e-4f * static_cast<float>((i * 7 + r * 13) % 17);
+        const float target = bottom[i] + (static_cast<float>(rng.NextU64() % 201) - 100) / 500;
         weights[i] -= velocities[r][i] = 0.99f * velocities[r][i] + 0.01f * (weights[i] - target);
       }
     };
   }
   ASSERT_TRUE(cluster.Run().ok());
-  const std::vector<float> bottom(kLarge);
   EXPECT_LT(Rms(Large(cluster, 0), bottom), 0.3 * Rms(Start(scenario), bottom));
 }
 
