@@ -31,7 +31,7 @@ DILOCOS = [
     )
     for rate, momentum in ((1.0, 0.0), (0.7, 0.5), (0.7, 0.9))
 ]
-POWER_SGDS = [Method(f"PowerSGD, rank {rank}", "powersgd", recipe={"rank": rank}) for rank in (8, 24)]
+POWER_SGD = Method("PowerSGD, rank 16", "powersgd", recipe={"rank": 16})  # 2.6 bits at width 256
 
 
 def with_best_case(hook: Method) -> list[Method]:
@@ -94,16 +94,16 @@ class Bits(Benchmark):
                 row["speedup"] = rows[0]["seconds"] / row["seconds"]
         return rows
 
-    def _small(self, workers: int) -> list[Row]:
-        job = {"workers": workers, "width": 64, "learning_rate": 0.02, "min_step_seconds": 0.3}
+    def _small(self, workers: int, step_seconds: float) -> list[Row]:
+        job = {"workers": workers, "width": 64, "learning_rate": 0.02, "min_step_seconds": step_seconds}
         return self._table([self._best(DILOCOS, {**job, "workers": 8}), OURS, FAR], **job)
 
     def bits(self) -> list[Row]:
-        return self._small(8)
+        return self._small(8, 0.3)
 
     def bits_sixteen(self) -> list[Row]:
-        return self._small(16)
+        return self._small(16, 0.6)  # at 0.3 s, two cores would be the limit
 
     def bits_wide(self) -> list[Row]:
         job = {"workers": 8, "width": 256, "learning_rate": 0.004, "min_step_seconds": 0.6}
-        return self._table([*itertools.chain(*map(with_best_case, POWER_SGDS)), OURS], **job)
+        return self._table([*with_best_case(POWER_SGD), OURS], **job)
