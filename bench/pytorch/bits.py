@@ -14,7 +14,9 @@ from recipe import parameters
 
 BITS = 4  # that a link carries for each parameter in the time of a step
 ROUND_TRIP_MS = 20
-FP16_STEPS, POWER_SGD_STEPS = 5, 12  # that are timed: all are equally long
+FP16_STEPS, POWER_SGD_STEPS = 5, 7  # that are timed: all are equally long
+# Its fp16 products would fill the cores, so its timed steps are so much longer, on a link as much slower.
+POWER_SGD_STRETCH = 4
 SPARE_STEPS = 10  # in a longer schedule, because a near miss costs a whole run
 DILOCO_PERIOD = 20  # the shortest whose float32 all-reduce fits into the link
 # A link that could save up a whole message would hide that the hops follow each other.
@@ -77,7 +79,8 @@ class Bits(Benchmark):
         else:
             run = search(lambda length: self._train(method, 0, length, **unpadded))
             timed = 2 * DILOCO_PERIOD if method in DILOCOS else POWER_SGD_STEPS
-        step = self._shaped(method, timed, job)["step"]
+        stretch = POWER_SGD_STRETCH if method.library == POWER_SGD.library else 1
+        step = self._shaped(method, timed, {**job, "min_step_seconds": stretch * job["min_step_seconds"]})["step"]
         seconds = run["steps"] * step * job["min_step_seconds"]
         curve = [(seconds * point / len(run["curve"]), loss) for point, (_, loss) in enumerate(run["curve"], 1)]
         return {**run, "step": step, "seconds": seconds, "curve": curve}

@@ -167,7 +167,10 @@ class Ddp(Restarting):
     def join(self) -> None:
         super().join()
         self.restore_optimizer()
-        self.wrapped = ddp = nn.parallel.DistributedDataParallel(self.model, gradient_as_bucket_view=True)
+        # One bucket for PowerSGD: over gloo, the chained collectives of several would overtake each other.
+        cap = 1000 if self.recipe.library == "powersgd" else None
+        ddp = nn.parallel.DistributedDataParallel(self.model, bucket_cap_mb=cap, gradient_as_bucket_view=True)
+        self.wrapped = ddp
         if self.recipe.library == "ddp-fp16":
             ddp.register_comm_hook(None, fp16_compress_hook)
         if self.recipe.library == "powersgd":
