@@ -29,6 +29,12 @@ WARM_UP = 4
 STEPS = {"none": 10, "ddp": 9, "ddp-bf16": 9, "torchft": 24, "gossipgrad": 24}  # DiLoCo's period is 20
 FRUGAL: dict[str, object] = {"encoding": "int8", "fragments": 8}
 PRETRAINED, FINETUNE_STEPS, FINETUNE_MBIT = "distilbert/distilgpt2", 30, 200
+FINETUNINGS: dict[str, tuple[str, dict[str, str]]] = {
+    "one worker alone": ("none", {}),
+    "DDP": ("ddp", {}),
+    "ours": ("gossipgrad", {}),
+    "ours, sign-mean": ("gossipgrad", {"algorithm": "sign-mean"}),
+}
 CHECKPOINT_STEPS = 6
 Rows = Iterator[list[str]]
 
@@ -118,9 +124,9 @@ def finetune(options: argparse.Namespace) -> Rows:
     except subprocess.SubprocessError:
         raise net.Unavailable(f"could not download {PRETRAINED}") from None
     yield ["method", "s in all", "s a step, median", "validation loss", "tuned to"]
-    for name, library in {"one worker alone": "none", "DDP": "ddp", "ours": "gossipgrad"}.items():
+    for name, (library, exchange) in FINETUNINGS.items():
         recipe = Recipe(library, str(options.text.resolve()), FINETUNE_STEPS, workers=2)
-        with runs.started(programs(options, model), recipe, {}, FINETUNE_MBIT, "finetune") as run:
+        with runs.started(programs(options, model), recipe, exchange, FINETUNE_MBIT, "finetune") as run:
             run.wait_for_steps(FINETUNE_STEPS // 2)
             result = run.result("0.done")
             step = statistics.median(b["at"] - a["at"] for a, b in itertools.pairwise(run.events(0)))

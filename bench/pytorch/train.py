@@ -169,8 +169,10 @@ class Ddp(Restarting):
         self.restore_optimizer()
         # One bucket for PowerSGD: over gloo, the chained collectives of several would overtake each other.
         cap = 1000 if self.recipe.library == "powersgd" else None
-        ddp = nn.parallel.DistributedDataParallel(self.model, bucket_cap_mb=cap, gradient_as_bucket_view=True)
-        self.wrapped = ddp
+        # Its links are too slow for the first broadcast, and the seed gives all the same weights.
+        self.wrapped = ddp = nn.parallel.DistributedDataParallel(
+            self.model, init_sync=cap is None, bucket_cap_mb=cap, gradient_as_bucket_view=True
+        )
         if self.recipe.library == "ddp-fp16":
             ddp.register_comm_hook(None, fp16_compress_hook)
         if self.recipe.library == "powersgd":
