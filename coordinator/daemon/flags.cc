@@ -15,6 +15,7 @@ namespace {
 
 constexpr double kShortest = 0.05;  // below, threads are busy with nothing but heartbeats
 constexpr double kLongest = 86400;
+constexpr int kMaxKeptDays = 36500;
 
 absl::Status CheckListen(const Flags& flags) {
   const bool secured = !flags.tls.empty();
@@ -81,6 +82,10 @@ std::variant<Flags, Leave> ParseFlags(int argc, const char* const* argv) {
   app.add_option("--comeback-seconds", flags.comeback_seconds,
                  "how long the workers of running jobs have to reconnect after a restart with the "
                  "same --store; after that they count as lost")
+      ->capture_default_str();
+  app.add_option("--keep-finished-days", flags.keep_finished_days,
+                 "a job is forgotten, with its history, so many days after its end")
+      ->check(CLI::Range(1, kMaxKeptDays))
       ->capture_default_str();
   app.add_option("--log-format", format, "text | json")->capture_default_str();
   app.add_option("--log-level", level, "debug | info | warning | error")->capture_default_str();

@@ -36,6 +36,7 @@ struct Flags {
   double heartbeat_seconds = 0.5;
   double settle_seconds = 2;
   double comeback_seconds = 30;
+  int keep_finished_days = 7;
   LogFormat log_format = LogFormat::kText;
   LogLevel log_level = LogLevel::kInfo;
   std::string tls;  // folder with this process's certificate; "" = connections are not secured

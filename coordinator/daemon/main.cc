@@ -88,6 +88,7 @@ ServerOptions MakeServerOptions(const Flags& flags, Logger& log) {
   options.loop.cluster.heartbeat = absl::Seconds(flags.heartbeat_seconds);
   options.loop.cluster.settle = absl::Seconds(flags.settle_seconds);
   options.loop.cluster.comeback = absl::Seconds(flags.comeback_seconds);
+  options.loop.cluster.finished_ttl = absl::Hours(24 * flags.keep_finished_days);
   options.loop.log = [&log](bool warning, absl::string_view line) {
     log.Log(warning ? LogLevel::kWarning : LogLevel::kInfo, line);
   };

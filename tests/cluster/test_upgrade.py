@@ -35,7 +35,7 @@ class OlderStore(Daemons):
 
     def __init__(self, dump):
         self.dump = dump
-        super().__init__(0)
+        super().__init__(0, "--keep-finished-days", "36500")  # the stored jobs are as old as their release
 
     def start_coordinator(self):
         with contextlib.closing(sqlite3.connect(pathlib.Path(self.folder.name, "store.db"))) as store:
