@@ -76,7 +76,7 @@ def test_a_closure_runs_once_with_the_scripts_learning_rate():
         return 7
 
     assert [optimizer.step(closure), optimizer.step(closure=closure), optimizer.step(closure)] == [7] * 3
-    assert seen == [1] * 3 and optimizer.param_groups[0]["gossipgrad_moment_scale"] > 1
+    assert seen == [1] * 3
 
 
 @pytest.mark.parametrize(("saved_by", "workers"), [(1, 16), (16, 1), (16, 4)])
@@ -88,15 +88,29 @@ def test_a_saved_state_continues_at_another_size(saved_by, workers):
     assert moves(weight, resumed, torch.ones(40)) == pytest.approx(1, abs=0.01)
 
 
-def test_other_optimizers_and_seldom_mixing_are_left_alone():
-    def corrected(**settings):
-        weight, optimizer = adam(16, **settings)
-        moves(weight, optimizer, torch.ones(3))
-        return "gossipgrad_moment_scale" in optimizer.param_groups[0]
+def test_the_state_is_in_ddps_unit_and_that_of_earlier_releases_is_converted():
+    weight, optimizer = adam(16)
+    moves(weight, optimizer, torch.ones(200))
+    saved = optimizer.state_dict()
+    assert saved["param_groups"][0].keys() == torch.optim.AdamW([weight]).state_dict()["param_groups"][0].keys()
+    assert saved["state"][0]["exp_avg_sq"] == pytest.approx(1, abs=0.01)
+    saved["state"][0]["exp_avg_sq"] *= 16
+    saved["param_groups"][0]["gossipgrad_moment_scale"] = 16
+    for workers in (1, 4):
+        weight, resumed = adam(workers)
+        resumed.load_state_dict(saved)
+        assert "gossipgrad_moment_scale" not in resumed.param_groups[0]
+        assert moves(weight, resumed, torch.ones(3)) == pytest.approx(1, abs=0.01)
 
-    assert corrected(kind=torch.optim.Adam) and not corrected(kind=torch.optim.NAdam)
+
+def test_other_optimizers_and_seldom_mixing_are_left_alone():
+    def corrected(kind):
+        gradients = torch.tensor([1.0, -1.0] * 5)
+        return not moves(*adam(16, kind), gradients).equal(moves(*adam(1, kind), gradients))
+
+    assert corrected(torch.optim.Adam) and not corrected(torch.optim.NAdam)
     assert [workers_to_match(16, steps) for steps in (0, 1, 4, 64)] == [1, 8, 2, 1]
-    assert not corrected(kind=type("Plain", (torch.optim.AdamW,), {}))
+    assert not corrected(type("Plain", (torch.optim.AdamW,), {}))
 
 
 @pytest.mark.parametrize(

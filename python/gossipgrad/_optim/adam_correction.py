@@ -2,8 +2,8 @@
 """Gives a replica's Adam the step sizes that it has under DDP. docs/design.md#adam has the reasons.
 
 For a gradient s with one worker's noise n, Adam divides by the root of s² + n² / p under DDP, and of s² + n² on a
-replica. The first moment m stands in for s: the second moment collects g² + (p - 1) m², which is p times DDP's, and
-the learning rate grows by √p for the duration of step(). A constant gradient moves the weights as far as without it.
+replica. The first moment m stands in for s: the second moment collects (g² + (p - 1) m²) / p. For the duration of
+step(), it is p times that, and the learning rate √p times the script's. Outside, the state is an ordinary Adam's.
 """
 
 from __future__ import annotations
@@ -16,17 +16,18 @@ import torch
 
 from .._base.dtensor import shard
 
-# In each parameter group, so that any state_dict() says in which unit its second moments are.
+# In the parameter groups of earlier releases, whose stored second moments are so many times DDP's.
 _SCALE = "gossipgrad_moment_scale"
 # Replicas drift apart with p times the steps between two exchanges of a weight. Beyond this, a larger p does harm.
 _MAX_DRIFT = 8
 _SECOND_MOMENTS = ("exp_avg_sq", "max_exp_avg_sq")
-_OPTIMIZERS = (torch.optim.Adam, torch.optim.AdamW)  # a subclass may step in its own way
+_MAX_WORKERS = 32
+ADAMS = (torch.optim.Adam, torch.optim.AdamW)  # a subclass may step in its own way
 
 
 def workers_to_match(workers: int, mix_steps: float) -> float:
     """`mix_steps` lie between two exchanges of a weight; 0 if the algorithm is no gossip of weights."""
-    return max(1, min(workers, _MAX_DRIFT / mix_steps)) if mix_steps else 1
+    return max(1, min(workers, _MAX_WORKERS, _MAX_DRIFT / mix_steps)) if mix_steps else 1
 
 
 class SecondMoment:
@@ -39,20 +40,31 @@ class SecondMoment:
     def __init__(self, optimizer: torch.optim.Optimizer) -> None:
         self.workers = 1.0
         self._settings: list[tuple[dict[str, Any], dict[str, Any]]] = []  # groups, with the script's own values
-        if type(optimizer) in _OPTIMIZERS:
+        self._scaled: list[tuple[list[torch.Tensor], float]] = []  # second moments, with their factor
+        self._filled: set[torch.Tensor] = set()  # step counts that need not be read again: that may wait for a GPU
+        if type(optimizer) in ADAMS:
+            _migrate(optimizer)
+            optimizer.register_load_state_dict_post_hook(self._after_load)
+            optimizer.register_state_dict_pre_hook(self._restore)  # a signal may have interrupted the step
             optimizer.register_step_pre_hook(self._before_step)
             hook: Any = optimizer.register_step_post_hook(self._restore)
             hook.hooks_dict_ref().move_to_end(hook.id, last=False)  # the script's own may change the settings
+
+    def _after_load(self, optimizer: Any) -> None:
+        self._filled.clear()
+        _migrate(optimizer)
 
     def _before_step(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         if torch.compiler.is_compiling():  # it would compile again for each new scale
             return None
         self._restore()  # the last step may have raised
+        if self.workers == 1:
+            return None
         closure: Callable[[], Any] | None = next(iter(args[1:]), kwargs.get("closure"))
         with torch.enable_grad():
             loss = closure() if closure else None  # first, since it may read the settings
         for group in optimizer.param_groups:
-            if not group.get("capturable") and max(self.workers, group.get(_SCALE, 1)) > 1:
+            if not group.get("capturable"):
                 self._correct(optimizer, group)
         return (args[:1], {"closure": lambda: loss}) if closure else None
 
@@ -60,17 +72,17 @@ class SecondMoment:
     def _correct(self, optimizer: Any, group: dict[str, Any]) -> None:
         beta1, beta2 = map(float, group["betas"])
         stepping = [optimizer.state.get(weight) for weight in group["params"] if weight.grad is not None]
-        if not stepping or not beta1 or not beta2:
+        if not (stepping and all(stepping) and beta1 and beta2):
             return
         # A new first moment says nothing of the gradient yet, so the scale grows as that fills.
-        before = group.get(_SCALE, 1)
-        scale = group[_SCALE] = min(self.workers, before / beta1) if all(stepping) else 1
-        if scale != before:
-            states = [optimizer.state.get(weight, {}) for weight in group["params"]]
-            moments = [shard(state[key]) for state in states for key in _SECOND_MOMENTS if key in state]
-            torch._foreach_mul_(moments, scale / before)
-        if scale == 1:
-            return
+        scale = self.workers
+        if counts := [state["step"] for state in stepping if state["step"] not in self._filled]:
+            empty = beta1 ** float(torch.stack(counts).min())
+            scale = 1 / empty if empty * scale > 1 else scale
+            self._filled.update(counts if empty * _MAX_WORKERS <= 1 else ())
+        moments = [shard(state[key]) for state in stepping for key in _SECOND_MOMENTS if key in state]
+        torch._foreach_mul_(moments, scale)
+        self._scaled.append((moments, scale))
         first, second = ([shard(state[key]) for state in stepping] for key in ("exp_avg", "exp_avg_sq"))
         torch._foreach_addcmul_(second, first, first, (scale - 1) * (1 - beta2) / beta2)
         self._settings.append((group, {key: group[key] for key in ("lr", "eps", "weight_decay")}))
@@ -83,3 +95,14 @@ class SecondMoment:
         while self._settings:
             group, own = self._settings.pop()
             group.update(own)
+        while self._scaled:
+            torch._foreach_div_(*self._scaled.pop())
+
+
+@torch.no_grad()
+def _migrate(optimizer: Any) -> None:
+    for group in optimizer.param_groups:
+        if (scale := group.pop(_SCALE, 1)) != 1:
+            for state in (optimizer.state.get(weight, {}) for weight in group["params"]):
+                # Not in place: the loaded dictionary shares its tensors, and still has the key.
+                state.update({key: state[key] / scale for key in _SECOND_MOMENTS if key in state})

@@ -28,9 +28,9 @@ class Updates:
         self._moments: list[SecondMoment] = []
 
     def open(self, model: Model, mixes_weights: bool) -> None:
-        self._unwatched, self._corrects = list(model.optimizers), model.overrides.adam_correction
-        # Also without the correction, since a checkpoint may hold scaled moments.
-        self._moments = [SecondMoment(optimizer) for optimizer in model.optimizers if mixes_weights]
+        self._unwatched, self._corrects = list(model.optimizers), mixes_weights and model.overrides.adam_correction
+        # Also without the correction, since a checkpoint of an earlier release may hold scaled moments.
+        self._moments = [SecondMoment(optimizer) for optimizer in model.optimizers]
         if self.gradients or self.accumulates:
             self.watch()
 
