@@ -152,6 +152,7 @@ v1::CoordinatorMessage ToWire(const command::Assign& body) {
   assign->set_rank(body.rank);
   assign->set_joins(body.joins);
   assign->set_first_start(body.first_start);
+  assign->set_restarts(static_cast<uint32_t>(body.restarts));
   return message;
 }
 

@@ -31,6 +31,7 @@ struct Assign {
   Rank rank = 0;       // -1 = joins
   bool joins = false;  // the job runs in `view` without this worker
   bool first_start = false;
+  int64_t restarts = 0;
 };
 struct Begin {
   std::string job_id;

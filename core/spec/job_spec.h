@@ -211,6 +211,7 @@ struct ScriptSpec {
   bool use_job_seed = false;                    // train.seed takes the place of the script's seed
   bool step_gaps = false;                       // job.steps() may skip and repeat numbers
   int64_t processes = 0;  // that each worker starts, as torchrun does; 0 = just the command
+  bool ddp = false;       // an unchanged DDP program, whose process group spans the workers
   friend bool operator==(const ScriptSpec&, const ScriptSpec&) = default;
 };
 

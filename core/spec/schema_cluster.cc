@@ -243,7 +243,7 @@ std::vector<Field> ClusterFields() {
            "= start from scratch."),
       Int("spec.checkpoint.restarts", GG_REF(checkpoint.restarts), "", From(0, 1000000),
           "How many times the job may restart from its newest checkpoint when too few workers "
-          "remain. A new checkpoint resets the count. Used with `folder` only."),
+          "remain. A new checkpoint resets the count. Used with `folder` or `script.ddp` only."),
       Int("spec.checkpoint.replicas", GG_REF(checkpoint.replicas), "workers", From(0, 1000000),
           "How many workers write their replica, so that a checkpoint's size does not grow with "
           "the job. They are spread over hosts. A resumed job has only their models, and may "
@@ -273,6 +273,9 @@ std::vector<Field> ClusterFields() {
       Int("spec.script.processes", GG_REF(script.processes), "processes", From(0, 64),
           "Processes that each worker starts, with torchrun's variables. Under DDP or FSDP they "
           "are one replica. 0 = the command once, without those variables."),
+      Bool("spec.script.ddp", GG_REF(script.ddp),
+           "The command is an unchanged DDP program (docs/ggrun.md). Its process group spans all "
+           "workers, it keeps its own checkpoints, and after a fault all its ranks restart."),
   };
 }
 

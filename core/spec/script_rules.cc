@@ -45,6 +45,30 @@ absl::string_view InsteadOfEngineField(absl::string_view path) {
   return "";
 }
 
+constexpr char kDdpAlgorithm[] = "sign-mean";
+
+// Likewise for what an unchanged DDP program does by itself.
+absl::string_view InsteadWithDdp(absl::string_view path) {
+  if (path == "spec.checkpoint.restarts") return "";
+  if (absl::StartsWith(path, "spec.checkpoint.") || path == "spec.model.output")
+    return "the program saves and loads its own files";
+  if (path == "spec.train.seed") return "the program sets its own seed";
+  if (path == "spec.workers.stragglers") return "the program needs all its ranks";
+  return path == "spec.script.step_timeout_seconds" ? "torch's own timeouts apply" : "";
+}
+
+void CheckDdp(const JobSpec& spec, std::vector<FieldError>& out) {
+  for (const Field& field : Fields()) {
+    const absl::string_view instead = InsteadWithDdp(field.path);
+    if (instead.empty() || GetField(field, spec) == DefaultValue(field)) continue;
+    out.push_back({std::string(field.path), "is not used with spec.script.ddp",
+                   absl::StrCat("remove it: ", instead)});
+  }
+  if (spec.exchange.algorithm == kDdpAlgorithm) return;
+  out.push_back({"spec.exchange.algorithm", "must be sign-mean with spec.script.ddp",
+                 "remove it; to keep DDP's all-reduce, set GOSSIPGRAD_DDP=off in spec.script.env"});
+}
+
 void CheckScriptExchange(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
   const auto refuse = [&](const char* path, absl::string_view what, absl::string_view reason,
                           absl::string_view instead) {
@@ -158,6 +182,8 @@ bool WantsScript(const JobSpec& spec, const FieldPaths& written) {
 
 void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec) {
   if (!spec->runs_script()) return;
+  if (spec->script.ddp && !written.contains("spec.exchange.algorithm"))
+    spec->exchange.algorithm = kDdpAlgorithm;
   if (!written.contains("spec.exchange.overlap") && IsUsed(spec->exchange, "spec.exchange.overlap"))
     spec->exchange.overlap = "step";
   if (!written.contains("spec.exchange.tune")) spec->exchange.tune = "auto";
@@ -199,6 +225,7 @@ std::vector<FieldError> ScriptErrors(const JobSpec& spec, const FieldPaths& writ
   CheckScriptCommand(spec.script.command, out);
   CheckScriptEnv(spec.script, out);
   CheckScriptPaths(spec, out);
+  if (spec.script.ddp) CheckDdp(spec, out);
   CheckScriptExchange(spec.exchange, out);
   // The general remedy for a field that is refused above could be one that scripts cannot use.
   for (FieldError& error : ExchangeErrors(spec)) {

@@ -46,7 +46,7 @@ int64_t MostSteps(const JobSpec& spec) {
 // Fields that say how checkpoints are written, where none are.
 void WarnOfCheckpoints(const JobSpec& spec, const FieldPaths& written,
                        std::vector<FieldError>& out) {
-  if (!spec.checkpoint.folder.empty()) return;
+  if (!spec.checkpoint.folder.empty() || spec.script.ddp) return;
   for (const char* path :
        {"spec.checkpoint.every_epochs", "spec.checkpoint.every_steps", "spec.checkpoint.keep",
         "spec.checkpoint.restarts", "spec.checkpoint.replicas"}) {

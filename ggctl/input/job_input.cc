@@ -129,6 +129,9 @@ void AddProcessesOption(CLI::App& app, std::vector<std::string>* sets) {
          [sets](int count) { sets->push_back(absl::StrCat("script.processes=", count)); },
          "Processes of a script on each worker, under DDP or FSDP; sets script.processes")
       ->check(RefuseEmpty);
+  app.add_flag_callback(
+      "--ddp", [sets] { sets->emplace_back("script.ddp=true"); },
+      "The command is an unchanged DDP program, as for torchrun; sets script.ddp");
 }
 
 void AddWorkersOption(CLI::App& app, std::optional<int64_t>* workers) {

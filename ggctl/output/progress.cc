@@ -60,7 +60,7 @@ std::vector<std::string> ProgressFacts(const v1::Job& job) {
   facts.push_back(absl::StrCat("exposed communication ", Percent(ExposedRatio(p))));
   if (p.ring_wait_ratio() > 0)
     facts.push_back(absl::StrCat("sample ring wait ", Percent(p.ring_wait_ratio())));
-  facts.push_back(absl::StrCat("ETA ", Eta(p)));
+  if (!job.spec().script().ddp()) facts.push_back(absl::StrCat("ETA ", Eta(p)));
   return facts;
 }
 
@@ -285,6 +285,7 @@ std::vector<std::string> RenderFrame(const v1::Job& job, const FrameStyle& style
   rows[0] =
       Fit(absl::StrCat(bar, rows[0].substr(std::min(rows[0].size(), static_cast<size_t>(width)))),
           columns);
+  if (job.spec().script().ddp()) rows = {Fit(StepText(p), columns)};  // its length is not known
   for (std::string& row : rows) lines.push_back(std::move(row));
   for (std::string& row : Flow("", ProgressFacts(job), columns)) lines.push_back(std::move(row));
   // Why it ended is told once, by whoever reports the outcome.
@@ -298,8 +299,8 @@ std::string RenderLine(const v1::Job& job) {
   const v1::JobProgress& p = job.progress();
   std::string line = absl::StrCat(job.spec().name(), ": ", StateName(job.state()));
   if (Trains(job.state()) && p.step() > 0) {
-    absl::StrAppend(&line, "  ", EpochText(p), "  ", StepText(p), "  ",
-                    absl::StrJoin(ProgressFacts(job), "  "));
+    absl::StrAppend(&line, job.spec().script().ddp() ? "" : "  " + EpochText(p), "  ", StepText(p),
+                    "  ", absl::StrJoin(ProgressFacts(job), "  "));
   }
   if (!job.reason().empty() && !IsFinal(job.state())) absl::StrAppend(&line, "  ", job.reason());
   return Fit(line, 4000);  // with room for all logged numbers

@@ -125,8 +125,12 @@ Rows JobTable(const std::vector<v1::Job>& jobs, bool wide) {
         job.spec().name(),
         StateName(job.state()),
         absl::StrCat(CountMembers(job), "/", job.spec().workers().max()),
-        begun ? absl::StrFormat("%.1f/%d", p.epoch(), p.total_epochs()) : "",
-        begun ? absl::StrCat(p.step(), "/", p.total_steps()) : "",
+        begun && !job.spec().script().ddp()
+            ? absl::StrFormat("%.1f/%d", p.epoch(), p.total_epochs())
+            : "",
+        begun
+            ? absl::StrCat(p.step(), p.total_steps() > 0 ? absl::StrCat("/", p.total_steps()) : "")
+            : "",
         begun ? LossCell(job, p) : "",
         begun && accuracy >= 0 ? Percent(accuracy) : ""};
     if (wide) {

@@ -99,7 +99,7 @@ namespace v1 = gossipgrad::v1;
 #define GG_CHECKPOINT_FIELDS(X, L) \
   X(folder) X(every_epochs) X(every_steps) X(keep) X(resume_from) X(restarts) X(replicas)
 #define GG_SCRIPT_FIELDS(X, L) \
-  L(command) X(directory) X(step_timeout_seconds) X(use_job_seed) X(step_gaps) X(processes)
+  L(command) X(directory) X(step_timeout_seconds) X(use_job_seed) X(step_gaps) X(processes) X(ddp)
 
 #define GG_WRITE_ONE(field) to->set_##field(from.field);
 #define GG_WRITE_LIST(field) to->mutable_##field()->Assign(from.field.begin(), from.field.end());

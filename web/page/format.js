@@ -77,9 +77,9 @@ export function secondsSince(time) {
   return time ? Math.max(0, (Date.now() + clockAheadMs - Date.parse(time)) / 1000) : null;
 }
 
-/** "3.1/10" */
+/** "3.1/10"; empty for a program that keeps its epochs to itself. */
 export function epochs(progress) {
-  return `${fixed(progress.epoch, 1)}/${progress.total_epochs}`;
+  return progress.total_epochs ? `${fixed(progress.epoch, 1)}/${progress.total_epochs}` : '';
 }
 
 /** "820/1,170" */

@@ -4,7 +4,7 @@ gg_library(worker/daemon
   SRCS environment.cc flags.cc log_reader.cc peer_probe.cc peer_reach.cc rdma_start.cc worker_daemon.cc workloads.cc
   DEPS core core/spec core/metrics platform platform/flags kernels kernels/registry telemetry telemetry/grpc proto
        proto/codec rdma rdma/check security security/grpc worker/transport worker/transport/grpc
-       worker/transport/verbs worker/control worker/job worker/engine worker/script worker/data/formats/registry
+       worker/transport/verbs worker/control worker/job worker/engine worker/script worker/ddp worker/data/formats/registry
        worker/daemon/self_test
   ABSL status statusor strings time cleanup
   PRIVATE_EXT cli11)

@@ -152,12 +152,16 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.compute.threads = flags_.threads;
     parts.compute.choices_file = choices_file;
     parts.compute.placement = flags_.placement;
-    parts.make_workload =
-        std::bind_front(MakeWorkloadOn, ScriptHost{.allowed = flags_.allow_scripts,
-                                                   .wrapper = flags_.script_wrapper,
-                                                   .environment = EnvironmentVariables(),
-                                                   .attached = attached_.get(),
-                                                   .worker_signal = [this] { return Signal(); }});
+    const ScriptHost scripts{.allowed = flags_.allow_scripts,
+                             .wrapper = flags_.script_wrapper,
+                             .environment = EnvironmentVariables(),
+                             .attached = attached_.get(),
+                             .worker_signal = [this] { return Signal(); },
+                             .host = flags_.advertise_host.empty()
+                                         ? ParseHostPort(flags_.listen)->host
+                                         : flags_.advertise_host};
+    parts.make_workload = std::bind_front(MakeWorkloadOn, scripts);
+    parts.run_ddp = std::bind_front(RunDdpOn, scripts);
     parts.interrupted = [this](const absl::Status& why) {
       if (attached_ != nullptr) attached_->Dismiss(std::string(why.message()));
     };

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/daemon/workloads.h"
 
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "worker/ddp/ddp_run.h"
 #include "worker/engine/engine.h"
 #include "worker/script/process/attached_script.h"
 #include "worker/script/script_workload.h"
@@ -13,32 +15,36 @@
 namespace gg {
 namespace {
 
-absl::StatusOr<std::unique_ptr<ScriptProcess>> ScriptFor(const ScriptHost& host,
-                                                         const WorkloadRequest& request) {
-  if (host.attached != nullptr) return host.attached->Take();
-  const auto threads = static_cast<int>(request.spec.workers.threads);
-  return StartScript({.spec = request.spec.script,
-                      .wrapper = host.wrapper,
-                      .environment = host.environment,
-                      .threads = threads > 0 ? threads : request.parts.compute.threads,
-                      .sink =
-                          [log = request.parts.log, job = request.job_id](absl::string_view stream,
-                                                                          const std::string& line) {
-                            log->Info(line, {{"job", job}, {"stream", std::string(stream)}});
-                          },
-                      .on_thread_start = request.on_thread_start,
-                      .worker_signal = host.worker_signal});
-}
-
-absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,
-                                                     const WorkloadRequest& request) {
+absl::StatusOr<std::unique_ptr<ScriptProcess>> ScriptFor(
+    const ScriptHost& host, const JobParts& parts, const std::string& job, const JobSpec& spec,
+    std::function<void()> on_thread_start, std::optional<ScriptWorld> world = std::nullopt) {
   if (!host.allowed) {
     return absl::PermissionDeniedError(
         "spec.script.command: this worker runs no scripts; start it with gg-worker "
         "--allow-scripts");
   }
-  request.bind_thread();  // the script inherits the CPUs
-  GG_ASSIGN_OR_RETURN(std::unique_ptr<ScriptProcess> process, ScriptFor(host, request));
+  if (host.attached != nullptr) return host.attached->Take();
+  const auto threads = static_cast<int>(spec.workers.threads);
+  return StartScript(
+      {.spec = spec.script,
+       .wrapper = host.wrapper,
+       .environment = host.environment,
+       .threads = threads > 0 ? threads : parts.compute.threads,
+       .sink =
+           [log = parts.log, job](absl::string_view stream, const std::string& line) {
+             log->Info(line, {{"job", job}, {"stream", std::string(stream)}});
+           },
+       .on_thread_start = std::move(on_thread_start),
+       .worker_signal = host.worker_signal,
+       .world = std::move(world)});
+}
+
+absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,
+                                                     const WorkloadRequest& request) {
+  if (host.allowed) request.bind_thread();  // the script inherits the CPUs
+  GG_ASSIGN_OR_RETURN(
+      std::unique_ptr<ScriptProcess> process,
+      ScriptFor(host, request.parts, request.job_id, request.spec, request.on_thread_start));
   return MakeScriptWorkload({.spec = request.spec,
                              .device = &request.device,
                              .metrics = request.parts.metrics,
@@ -100,6 +106,17 @@ absl::StatusOr<std::unique_ptr<Workload>> MakeWorkloadOn(const ScriptHost& host,
   return absl::PermissionDeniedError(
       "this worker was started by a script and serves only that: the job has no "
       "spec.script.command");
+}
+
+absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request) {
+  GG_ASSIGN_OR_RETURN(
+      const int processes,
+      ProcessCount(static_cast<int>(request.spec.script.processes), host.environment));
+  const auto start = [&](ScriptWorld world) {
+    return ScriptFor(host, request.parts, request.assign.job_id(), request.spec, nullptr,
+                     std::move(world));
+  };
+  return RunDdpJob(request, {host.host, processes, start});
 }
 
 }  // namespace gg

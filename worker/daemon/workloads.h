@@ -26,12 +26,14 @@ struct ScriptHost {
   std::map<std::string, std::string> environment = {};  // the worker's
   AttachedScript* attached = nullptr;  // takes the place of the job's command; outlives the jobs
   std::function<WorkerSignal()> worker_signal = nullptr;  // as in ScriptLaunch
+  std::string host = {};                                  // at which other workers reach this one
 };
 
 // For a worker that runs no scripts.
 absl::StatusOr<std::unique_ptr<Workload>> MakeWorkload(const WorkloadRequest& request);
 absl::StatusOr<std::unique_ptr<Workload>> MakeWorkloadOn(const ScriptHost& host,
                                                          const WorkloadRequest& request);
+absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request);
 
 }  // namespace gg
 

@@ -47,6 +47,8 @@ class JobMembership {
   absl::Status Enter(View view, Rank rank);
   // Closes the present view at once; for one that has no other member.
   void Close() { here_.reset(); }
+  // Once all members are in the present view. Rendezvous does it by itself.
+  void CloseEarlierViews() { left_.clear(); }
   // Tells the coordinator who is missing, if `why` the last view ended says so, and waits for the
   // next view.
   absl::StatusOr<gossipgrad::v1::NewView> AwaitView(const absl::Status& why);

@@ -22,6 +22,8 @@
 
 namespace gg {
 
+class JobMembership;
+class JobOrders;
 struct JobParts;
 
 // What a job asks its workload to be made from. Borrowed parts outlive the workload.
@@ -45,6 +47,16 @@ struct WorkloadRequest {
   std::function<void()> on_thread_start;  // frees a helper thread from that binding
 };
 
+// A job with spec.script.ddp, which has no workload. It has not entered a view yet.
+struct DdpRequest {
+  const JobParts& parts;
+  const gossipgrad::v1::Assign& assign;
+  const JobSpec& spec;
+  Device& device;
+  JobOrders& orders;
+  JobMembership& membership;
+};
+
 // Borrowed parts must outlive the jobs.
 struct JobParts {
   std::string worker_id;
@@ -55,6 +67,7 @@ struct JobParts {
   std::string saved_models = {};            // directory of saved_model.h; "" = none
   ComputeParts compute;
   std::function<absl::StatusOr<std::unique_ptr<Workload>>(const WorkloadRequest&)> make_workload;
+  std::function<absl::Status(const DdpRequest&)> run_ddp = nullptr;  // to the end of the job
   JobTransports transports;
   PrometheusSink* metrics = nullptr;
   GpuWatch* gpu = nullptr;  // null: nobody asks for its metrics

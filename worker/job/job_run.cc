@@ -110,7 +110,7 @@ JobRun::Next JobRun::Advance(JobRunState state) {
 }
 
 JobRun::Next JobRun::Prepare() {
-  orders_.AllowHandover(HandsOver());
+  orders_.AllowHandover(HandsOver() && !spec_.script.ddp);
   // The catalogue of metrics cannot know the transport, so its series are started here.
   for (const CounterId id : {CounterId::kGossipMessages, CounterId::kGossipBytes,
                              CounterId::kTransportBytes, CounterId::kTransportMessages}) {
@@ -121,6 +121,10 @@ JobRun::Next JobRun::Prepare() {
   GG_RETURN_IF_ERROR(CheckJobFiles(spec_, parts_.files, parts_.data_urls));
   GG_ASSIGN_OR_RETURN(device_, parts_.compute.DeviceFor(spec_, own_device_));
   if (parts_.gpu != nullptr) parts_.gpu->Begin(GpuUuidOf(*device_));
+  if (spec_.script.ddp) {
+    GG_RETURN_IF_ERROR(parts_.run_ddp({parts_, assign_, spec_, *device_, orders_, membership_}));
+    return JobRunState::kFinished;
+  }
   if (spec_.runs_script()) device_ = &lazy_device_.emplace(*device_);
   GG_ASSIGN_OR_RETURN(const View view, FromProto(assign_.view()));
   if (assign_.joins()) {

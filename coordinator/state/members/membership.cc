@@ -167,7 +167,8 @@ void ComeBack(const ClusterState& state, const Job& job, const input::WorkerRegi
   if (job.state == JobState::kStarting) {
     if (!knows || in.view > job.view)
       tell(command::Assign{job.id, WorkerSpecs(job, job.members.size()).For(in.info),
-                           job.shared.view, rank, /*joins=*/false, job.is_first_start()});
+                           job.shared.view, rank, /*joins=*/false, job.is_first_start(),
+                           job.restarts});
   } else if (!knows) {
     // What it has to say of its job, that it is done or has failed, may still be on its way.
     joined->due = now + state.options.lease;

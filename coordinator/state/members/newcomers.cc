@@ -300,6 +300,7 @@ Decision Recruit(const ClusterState& state, absl::Time now) {
   const std::vector<const Worker*> spare = Spare(state, now);
   if (spare.empty()) return {};
   for (const auto& [number, job] : state.jobs) {
+    if (job.spec.script.ddp) continue;  // its world is fixed
     if (!IsInFullSwing(job) || (IsNearEnd(job) && !HasLostMembers(job))) continue;
     Decision decision = Invite(state, job, spare, now);
     if (!decision.events.empty()) return decision;

@@ -10,6 +10,7 @@
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/newcomers.h"
 #include "coordinator/state/members/regroup.h"
+#include "coordinator/state/recovery/checkpoints.h"
 #include "core/spec/validate.h"
 
 namespace gg {
@@ -95,6 +96,7 @@ Decision ReleaseMembers(const ClusterState& state, absl::Time now) {
     how.change = ViewChange::kLeft;
     how.note = "WorkerReleased";
     how.message = ListSome(job, names, ", ");
+    if (job.spec.script.ddp) return Restart(state, job, how.message, /*but_not=*/-1, now);
     Decision decision = Regroup(state, job, how, now);
     for (const Leaver& leaver : how.leavers) {
       Tell(state, job.members[leaver.rank].worker.worker_id,

@@ -154,6 +154,13 @@ Decision GoOn(const ClusterState& state, const Job& job, const WorkerLoss& loss,
     return End(state, job, loss,
                absl::StrCat("the job failed to start for the ", kPutBackMax + 1, "th time"), now);
   }
+  if (job.spec.script.ddp) {
+    if (MayRestart(job)) return Restart(state, job, DescribeLoss(job, loss), loss.rank, now);
+    return End(
+        state, job, loss,
+        absl::StrCat("spec.checkpoint.restarts allows ", job.spec.checkpoint.restarts, " restarts"),
+        now);
+  }
   if (loss.saves && DependsOnSavedModel(job, loss.rank))
     return AwaitSavedModel(state, job, loss, now);
   if (!IsLarge(job)) return ContinueWithout(state, job, {loss}, now);

@@ -91,7 +91,7 @@ Decision OnOrigin(const Job& job, const input::WorkerOrigin& in, absl::Time now)
 
 bool MayRestart(const Job& job) {
   const CheckpointSpec& spec = job.spec.checkpoint;
-  return !spec.folder.empty() && job.futile_restarts < spec.restarts;
+  return (!spec.folder.empty() || job.spec.script.ddp) && job.futile_restarts < spec.restarts;
 }
 
 Decision Restart(const ClusterState& state, const Job& job, const std::string& reason, Rank but_not,
@@ -109,6 +109,11 @@ Decision Restart(const ClusterState& state, const Job& job, const std::string& r
                              " when there are ", CountWorkers(LeastToStart(job.spec)), " (",
                              job.futile_restarts + 1, " of ", job.spec.checkpoint.restarts,
                              " restarts without a new checkpoint)");
+  if (job.spec.script.ddp) {
+    back.reason = absl::StrCat(reason, "; all ranks restart when there are ",
+                               CountWorkers(LeastToStart(job.spec)), " (restart ",
+                               job.futile_restarts + 1, ")");
+  }
   StopAll(state, job, back.reason, but_not, &decision);
   decision.log.push_back(absl::StrCat(Describe(job), " PENDING: ", back.reason));
   decision.events.push_back(std::move(back));

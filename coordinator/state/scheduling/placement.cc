@@ -211,7 +211,8 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
     decision.commands.push_back(
         {idle[rank]->session, idle[rank]->info.worker_id,
          command::Assign{job.id, specs.For(idle[rank]->info), assigned.shared.view,
-                         static_cast<Rank>(rank), /*joins=*/false, job.is_first_start()}});
+                         static_cast<Rank>(rank), /*joins=*/false, job.is_first_start(),
+                         job.restarts}});
   }
   std::string without_rdma = WhyNobodyHasRdma(job.spec, assigned.members);
   decision.events.push_back(std::move(assigned));

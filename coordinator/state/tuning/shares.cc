@@ -161,6 +161,7 @@ std::optional<double> LastingGain(const Job& job, absl::Time now) {
 }
 
 double SecondsLeft(const Job& job) {
+  if (job.spec.script.ddp) return HUGE_VAL;  // only the program knows
   const std::vector<int64_t>& shares = job.tuning.exchange.shares;
   const double mean_share = shares.empty() ? 0 : MeanOf({shares.begin(), shares.end()});
   double longest = 0;

@@ -131,7 +131,7 @@ bool MayStopWaiting(const JobSpec& spec) {
   const ExchangeSpec& exchange = spec.exchange;
   // Groups and outer steps are defined by averages for which their workers wait.
   return exchange.adaptive_deadline && IsUsed(exchange, "spec.exchange.adaptive_deadline") &&
-         !spec.train.deterministic && !PlanOf(exchange).grouped &&
+         !spec.train.deterministic && !spec.script.ddp && !PlanOf(exchange).grouped &&
          exchange.outer_optimizer == "none";
 }
 

@@ -136,7 +136,8 @@ std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
   if (p.evaluation_ratio() > 0)
     facts.emplace_back("Evaluation, outside the steps", Percent(p.evaluation_ratio()));
   facts.emplace_back("Epochs",
-                     OrUnknown(begun, absl::StrFormat("%.4g of %d", p.epoch(), p.total_epochs())));
+                     OrUnknown(begun && !job.spec().script().ddp(),
+                               absl::StrFormat("%.4g of %d", p.epoch(), p.total_epochs())));
   if (job.has_started() && job.has_finished()) {
     facts.emplace_back("Time, start to end", ShortDuration(SecondsIn(job, job.finished())));
   } else if (!IsFinal(job.state())) {

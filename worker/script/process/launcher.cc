@@ -31,19 +31,6 @@ std::string ValueOf(const Variables& environment, const char* name) {
   return found == environment.end() ? "" : found->second;
 }
 
-absl::StatusOr<int> FreeLoopbackPort() {
-  const Descriptor probe(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t length = sizeof(address);
-  auto* const generic = reinterpret_cast<sockaddr*>(&address);
-  if (bind(probe.get(), generic, length) == 0 && getsockname(probe.get(), generic, &length) == 0)
-    return int{ntohs(address.sin_port)};
-  return absl::ResourceExhaustedError(
-      absl::StrCat("no port for the script's processes: ", std::strerror(errno)));
-}
-
 std::vector<std::string> VisibleDevices(const Variables& environment) {
   if (environment.contains("CUDA_VISIBLE_DEVICES"))
     return absl::StrSplit(ValueOf(environment, "CUDA_VISIBLE_DEVICES"), ',', absl::SkipEmpty());
@@ -68,15 +55,34 @@ std::string GpusOfGroup(const Variables& environment, int first, int processes) 
 
 }  // namespace
 
-absl::StatusOr<std::vector<Variables>> GroupVariables(int processes, int threads,
-                                                      const Variables& environment) {
-  if (processes == 0) return std::vector<Variables>(1);
+absl::StatusOr<int> FreeLoopbackPort() {
+  const Descriptor probe(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  socklen_t length = sizeof(address);
+  auto* const generic = reinterpret_cast<sockaddr*>(&address);
+  if (bind(probe.get(), generic, length) == 0 && getsockname(probe.get(), generic, &length) == 0)
+    return int{ntohs(address.sin_port)};
+  return absl::ResourceExhaustedError(
+      absl::StrCat("no port for the script's processes: ", std::strerror(errno)));
+}
+
+absl::StatusOr<int> ProcessCount(int processes, const Variables& environment) {
   if (const std::string own = ValueOf(environment, "GOSSIPGRAD_PROCESSES");
       !own.empty() &&
       !(absl::SimpleAtoi(own, &processes) && processes > 0 && processes <= kMaxGroupProcesses)) {
     return absl::InvalidArgumentError(
         absl::StrCat("this worker's GOSSIPGRAD_PROCESSES must be from 1 to ", kMaxGroupProcesses));
   }
+  return std::max(processes, 1);
+}
+
+absl::StatusOr<std::vector<Variables>> GroupVariables(int processes, int threads,
+                                                      const Variables& environment,
+                                                      const std::optional<ScriptWorld>& world) {
+  if (processes == 0 && !world.has_value()) return std::vector<Variables>(1);
+  GG_ASSIGN_OR_RETURN(processes, ProcessCount(processes, environment));
   GG_ASSIGN_OR_RETURN(const int port, FreeLoopbackPort());
   Variables common = {{"MASTER_ADDR", "127.0.0.1"},
                       {"MASTER_PORT", absl::StrCat(port)},
@@ -84,15 +90,26 @@ absl::StatusOr<std::vector<Variables>> GroupVariables(int processes, int threads
                       {"LOCAL_WORLD_SIZE", absl::StrCat(processes)},
                       {"GROUP_RANK", "0"},
                       {"OMP_NUM_THREADS", absl::StrCat(std::max(1, threads / processes))}};
-  if (!environment.contains("GLOO_SOCKET_IFNAME")) common["GLOO_SOCKET_IFNAME"] = "lo";
+  const std::string interface = world.has_value() ? world->interface : "lo";
+  if (!environment.contains("GLOO_SOCKET_IFNAME") && !interface.empty())
+    common["GLOO_SOCKET_IFNAME"] = interface;
+  if (world.has_value()) {
+    for (const auto& [name, value] : world->variables) common[name] = value;
+    const std::string mode = ValueOf(environment, "GOSSIPGRAD_DDP");
+    common["GOSSIPGRAD_DDP"] = mode.empty() ? "auto" : mode;
+    common["GOSSIPGRAD_DDP_JOB"] = absl::StrCat(1);
+  }
   if (int worker = 0;
       absl::SimpleAtoi(ValueOf(environment, "GOSSIPGRAD_LOCAL_RANK"), &worker) && worker >= 0) {
     const std::string gpus = GpusOfGroup(environment, worker * processes, processes);
     if (!gpus.empty()) common["CUDA_VISIBLE_DEVICES"] = gpus;
   }
   std::vector<Variables> all(static_cast<size_t>(processes), common);
-  for (size_t rank = 0; rank < all.size(); ++rank)
+  for (int rank = 0; rank < processes; ++rank) {
     all[rank]["RANK"] = all[rank]["LOCAL_RANK"] = absl::StrCat(rank);
+    if (world.has_value())
+      all[rank]["RANK"] = all[rank]["ROLE_RANK"] = absl::StrCat(world->first_rank + rank);
+  }
   return all;
 }
 

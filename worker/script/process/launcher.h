@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_WORKER_SCRIPT_PROCESS_LAUNCHER_H_
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,11 +16,25 @@ namespace gg {
 
 using Variables = std::map<std::string, std::string>;
 
-// What each process gets on top of the worker's `environment`, whose GOSSIPGRAD_PROCESSES replaces
-// a number above 0. With 0: one process, and nothing. kInvalidArgument: that variable is no number.
-// kResourceExhausted: there is no free port.
+// A process group that spans the workers of a job.
+struct ScriptWorld {
+  int first_rank = 0;     // of this worker's processes
+  Variables variables;    // torchrun's that are equal for them
+  std::string interface;  // towards the other workers; "" = not known
+};
+
+// kResourceExhausted: there is none.
+absl::StatusOr<int> FreeLoopbackPort();
+
+// At least 1. The worker's GOSSIPGRAD_PROCESSES replaces `processes`; kInvalidArgument: that is no
+// number.
+absl::StatusOr<int> ProcessCount(int processes, const Variables& environment);
+
+// What each process gets on top of the worker's `environment`. With 0 and no `world`: one process,
+// and nothing. Errors: those of the two above.
 absl::StatusOr<std::vector<Variables>> GroupVariables(int processes, int threads,
-                                                      const Variables& environment);
+                                                      const Variables& environment,
+                                                      const std::optional<ScriptWorld>& world);
 
 // Between fork and exec. Returns in each of `processes` children, with its rank. The caller closes
 // the descriptors from 3 to below `descriptors`, waits, and exits as the first child that fails.

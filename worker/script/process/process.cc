@@ -133,6 +133,7 @@ class ChildScript final : public ScriptProcess {
   ChildScript(pid_t pid, Descriptor socket, std::unique_ptr<ScriptOutput> output,
               std::unique_ptr<LinkServer> server, const ScriptLaunch& launch)
       : pid_(pid),
+        is_ddp_(launch.spec.ddp),
         socket_(std::move(socket)),
         output_(std::move(output)),
         server_(std::move(server)),
@@ -174,7 +175,7 @@ class ChildScript final : public ScriptProcess {
     AnnounceSignal();
     const WorkerSignal signal = worker_signal_();
     // Only now: a script's own handler must not cut a handover short.
-    if (signal.number == SIGTERM) SignalScript(SIGTERM);
+    if (signal.number == SIGTERM || (is_ddp_ && signal.number == 0)) SignalScript(SIGTERM);
     SendScriptStop(socket(), reason);
     shutdown(socket(), SHUT_WR);  // which a script notices in the middle of a step
     const auto exited = [this] { return Exited(false).has_value(); };
@@ -191,7 +192,7 @@ class ChildScript final : public ScriptProcess {
 
   // Without the launcher, which may kill its child when it is signalled itself.
   void SignalScript(int signal) const {
-    if (!server_->SignalJoined(signal)) kill(-pid_, signal);
+    if (is_ddp_ || !server_->SignalJoined(signal)) kill(-pid_, signal);
   }
 
   void AnnounceSignal() {
@@ -227,6 +228,7 @@ class ChildScript final : public ScriptProcess {
   }
 
   const pid_t pid_;
+  const bool is_ddp_;  // all its processes get the signals, as under torchrun
   const Descriptor socket_;
   const std::unique_ptr<ScriptOutput> output_;
   const std::unique_ptr<LinkServer> server_;
@@ -264,9 +266,9 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
                       OpenEnds(out, false) && OpenEnds(err, false) && OpenEnds(report, false);
   std::unique_ptr<LinkServer> server = opened ? LinkServer::Make(link.script.get()) : nullptr;
   if (server == nullptr) return refused();
-  GG_ASSIGN_OR_RETURN(
-      const std::vector<Variables> group,
-      GroupVariables(static_cast<int>(launch.spec.processes), launch.threads, launch.environment));
+  GG_ASSIGN_OR_RETURN(const std::vector<Variables> group,
+                      GroupVariables(static_cast<int>(launch.spec.processes), launch.threads,
+                                     launch.environment, launch.world));
   std::vector<CommandLine> lines(group.size());
   std::vector<std::vector<char*>> environments(group.size());
   for (size_t rank = 0; rank < group.size(); ++rank) {

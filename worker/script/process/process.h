@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "core/spec/job_spec.h"
+#include "worker/script/process/launcher.h"
 #include "worker/script/process/output.h"
 
 namespace gg {
@@ -53,6 +54,7 @@ struct ScriptLaunch {
   ScriptLineSink sink = nullptr;
   std::function<void()> on_thread_start = nullptr;        // as in ScriptOutput
   std::function<WorkerSignal()> worker_signal = nullptr;  // polled, from several threads
+  std::optional<ScriptWorld> world = std::nullopt;        // with spec.ddp
 };
 
 // Starts the script in a session of its own, on the calling thread's CPUs. It is killed when that

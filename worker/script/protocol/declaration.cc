@@ -94,19 +94,24 @@ absl::StatusOr<std::vector<size_t>> ParseCuts(const nlohmann::json& lists,
 
 }  // namespace
 
-absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
+absl::StatusOr<ScriptDeclaration> ParseWeights(const nlohmann::json& open) {
   ScriptDeclaration declared;
-  std::string& text = declared.tensors;
   GG_ASSIGN_OR_RETURN(declared.scratch_offset,
-                      ParseTensors(open, "weights", declared.weights, text));
-  GG_ASSIGN_OR_RETURN(declared.buffer_floats,
-                      ParseTensors(open, "buffers", declared.buffers, text));
+                      ParseTensors(open, "weights", declared.weights, declared.tensors));
   if (declared.scratch_offset == 0) {
     return absl::InvalidArgumentError(
         "the script's model has no parameter that requires a gradient");
   }
-  declared.model = StableHash(TextIn(open, "layout") + text);
+  declared.weight_floats = declared.scratch_offset;
   declared.mirrored = FlagIn(open, "mirrored");
+  return declared;
+}
+
+absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
+  GG_ASSIGN_OR_RETURN(ScriptDeclaration declared, ParseWeights(open));
+  GG_ASSIGN_OR_RETURN(declared.buffer_floats,
+                      ParseTensors(open, "buffers", declared.buffers, declared.tensors));
+  declared.model = StableHash(TextIn(open, "layout") + declared.tensors);
   if (const std::string codec = TextIn(open, "codec"); !codec.empty())
     declared.codec = StableHash(codec);
   if (declared.codec != 0 && open.contains("cuts")) {

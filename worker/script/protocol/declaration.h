@@ -57,6 +57,8 @@ struct ScriptDeclaration {
 
 // kFailedPrecondition: malformed. kInvalidArgument: nothing to train, or too much.
 absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open);
+// Likewise, but only `weights` and `mirrored`, which is all that a DDP program declares.
+absl::StatusOr<ScriptDeclaration> ParseWeights(const nlohmann::json& open);
 
 }  // namespace gg
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "core/log_text.h"
@@ -21,6 +22,7 @@ constexpr char kAdapterHint[] =
     "Lightning, "
     "`strategy=gossipgrad.lightning.Strategy()`; with Accelerate, use "
     "gossipgrad.accelerate.prepare()";
+constexpr char kDdpHint[] = ". To run a DDP program unchanged, pass --ddp to ggctl";
 constexpr absl::Duration kStateGrace = absl::Minutes(1);
 
 std::string MessageOf(const ScriptFrame& frame) {
@@ -109,8 +111,11 @@ absl::Status ScriptSession::Explain(const ScriptExit& exit) const {
   if (code != 0 && grouped_ && !done_)
     return absl::UnknownError(absl::StrCat("a process of the script has died", said));
   if (code != 0) {
+    const bool lacks_ranks =
+        !opened_ && !options_.may_exit &&
+        (absl::StrContains(said, "RANK") || absl::StrContains(said, "WORLD_SIZE"));
     return absl::FailedPreconditionError(
-        absl::StrCat("the script exited with status ", code, said));
+        absl::StrCat("the script exited with status ", code, said, lacks_ranks ? kDdpHint : ""));
   }
   return absl::FailedPreconditionError(
       opened_
@@ -118,12 +123,12 @@ absl::Status ScriptSession::Explain(const ScriptExit& exit) const {
           : absl::StrCat(
                 "the script exited without training: it must call gossipgrad.join(), and iterate "
                 "over job.loader() or job.steps()",
-                kAdapterHint));
+                kAdapterHint, kDdpHint));
 }
 
 absl::Status ScriptSession::Watch(bool closed, const MayContinue& may_continue) {
   if (const std::optional<ScriptExit> exit = process_->Exited(closed)) {
-    exited_cleanly_ = done_ && exit->code == 0;
+    exited_cleanly_ = (done_ || options_.may_exit) && exit->code == 0;
     return Explain(*exit);
   }
   GG_RETURN_IF_ERROR(may_continue());

@@ -54,6 +54,7 @@ class ScriptSession {
     absl::Duration start_timeout;  // until `open`
     absl::Duration step_timeout;   // for each later request
     MayContinue job_continues;
+    bool may_exit = false;  // with status 0, at any time
   };
 
   // `metrics` must outlive the session.
@@ -65,6 +66,8 @@ class ScriptSession {
   // Waits until the script is parked: in gather or open at first, and from then on in next, update,
   // bucket, average, gather or finish. Answers `log` by itself.
   absl::Status Await(const MayContinue& may_continue);
+  // In place of Await, for a DDP program, which has requests of its own.
+  absl::StatusOr<ScriptFrame> NextFrame() { return Receive(options_.job_continues); }
   bool parked_in(ScriptRequest request) const { return parked_ == request; }
   const ScriptFrame& request() const { return request_; }
   // Of that request: it came from the body of the training loop, not from between two epochs.

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// One job with spec.script.ddp on this worker: it starts the program in a process group that spans
+// the members, and serves it until it ends. The deadlines on the program are torch's own.
+// Thread-safety: for the job thread.
+#ifndef GOSSIPGRAD_WORKER_DDP_DDP_RUN_H_
+#define GOSSIPGRAD_WORKER_DDP_DDP_RUN_H_
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "worker/job/job_membership.h"
+#include "worker/script/process/process.h"
+
+namespace gg {
+
+struct DdpHost {
+  std::string host;  // at which the other members reach this one
+  int processes = 1;
+  std::function<absl::StatusOr<std::unique_ptr<ScriptProcess>>(ScriptWorld)> start;
+};
+
+// OK: the program has ended well, and the coordinator was told. kFailedPrecondition or
+// kInvalidArgument: it has failed before the job's first step, so a restart would not help.
+absl::Status RunDdpJob(const DdpRequest& request, const DdpHost& host);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_DDP_DDP_RUN_H_
