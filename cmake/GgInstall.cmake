@@ -59,6 +59,8 @@ endif()
 
 # Not in the system's site-packages, which the virtual environments that have torch do not see.
 install(DIRECTORY python/gossipgrad DESTINATION "${share}/gossipgrad/python" PATTERN __pycache__ EXCLUDE)
+install(FILES python/sitecustomize.py DESTINATION "${share}/gossipgrad/python")
+install(PROGRAMS python/ggrun DESTINATION "${bin}")
 install(CODE [[message(STATUS "For `import gossipgrad`, add ${CMAKE_INSTALL_PREFIX}/share/gossipgrad/python to PYTHONPATH")]])
 
 set(CPACK_GENERATOR DEB)

@@ -43,3 +43,5 @@ target_link_libraries(ggctl PRIVATE gg_ggctl)
 foreach(plugin kubectl-gg kubectl_complete-gg)
   configure_file(${plugin} "${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/${plugin}" COPYONLY)
 endforeach()
+# The wheel has its own, from pyproject.toml.
+configure_file(../python/ggrun "${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/ggrun" COPYONLY)

@@ -18,6 +18,8 @@ if importlib.util.find_spec("torch") is None:
     _ADVICE = "gossipgrad needs PyTorch 2.4 or newer: run `pip install torch`, or see https://pytorch.org/get-started"
     raise ModuleNotFoundError(_ADVICE, name="torch")
 
+import torch  # noqa: F401 (first, since with GOSSIPGRAD_DDP it imports parts of this package)
+
 from ._base.device import local_rank, select_device
 from ._base.errors import Error, JobError, LaunchError, ScriptWarning, StateError, UsageError, VersionError
 from ._data.loader import Loader

@@ -76,10 +76,10 @@ class Network:
             self.cut_off.add(other)
         ip("-n", space, "rule", "add", "pref", 5, "iif", "eth0", "from", self.address[one], "blackhole")
 
-    def limit(self, name, mbit):
+    def limit(self, name, mbit, burst="128k"):
         """What that machine sends."""
         subprocess.run(["tc", "-n", self.space(name), "qdisc", "replace", "dev", "eth0", "root", "tbf", "rate", f"{mbit}mbit",
-                        "burst", "128k", "latency", "50ms"], check=True, capture_output=True)
+                        "burst", burst, "latency", "50ms"], check=True, capture_output=True)
 
     def on(self, name):
         """What starts a program on that machine."""

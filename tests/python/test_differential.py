@@ -17,13 +17,16 @@ def script(out, *arguments):
     return [sys.executable, ROOT / "tests/python/scripts/differential.py", "--out", out, *map(str, arguments)]
 
 
+def launch(module, out, *arguments, **variables):
+    flags = f"-m {module} --nproc-per-node {WORKERS} --rdzv-backend c10d --rdzv-endpoint 127.0.0.1:0"
+    command = [sys.executable, *flags.split(), "--local-addr", "127.0.0.1", *script(out, "--ddp", *arguments)[1:]]
+    subprocess.run(command, check=True, timeout=600, env=dict(os.environ, GLOO_SOCKET_IFNAME="lo", **variables))
+    return out
+
+
 @pytest.fixture(scope="module")
 def ddp_directory(tmp_path_factory):
-    out = tmp_path_factory.mktemp("ddp")
-    torchrun = f"-m torch.distributed.run --nproc-per-node {WORKERS} --rdzv-backend c10d --rdzv-endpoint 127.0.0.1:0"
-    command = [sys.executable, *torchrun.split(), "--local-addr", "127.0.0.1", *script(out, "--ddp")[1:]]
-    subprocess.run(command, check=True, timeout=600, env=dict(os.environ, GLOO_SOCKET_IFNAME="lo"))
-    return out
+    return launch("torch.distributed.run", tmp_path_factory.mktemp("ddp"))
 
 
 @pytest.fixture
@@ -59,6 +62,18 @@ def assert_like(ours, ddp, exactly):
     for name in ("rates", "temperature"):
         torch.testing.assert_close(ours[name], ddp[name], rtol=1e-5, atol=0)
     assert ours["codebook.updates"] >= ddp["codebook.updates"]
+
+
+def test_the_ddp_side_under_ggrun_and_its_checkpoint_under_ddp(tmp_path, ddp, capfd):
+    launch("gossipgrad.run", tmp_path, GOSSIPGRAD_DDP="compress")
+    said = capfd.readouterr().err
+    assert "compressing" in said and "returning" not in said
+    first, *others = (torch.load(tmp_path / f"final-{rank}.pt") for rank in range(WORKERS))
+    assert_like(first, ddp, exactly=False)
+    # Also under DDP, each rank has its own buffers after its last step.
+    assert all(other[name].equal(first[name]) for other in others for name in first if name.endswith("weight"))
+    launch("torch.distributed.run", tmp_path, "--load", tmp_path / "epoch-4.pt")
+    assert_like(torch.load(tmp_path / "final-0.pt"), ddp, exactly=False)
 
 
 def test_undisturbed_and_through_a_resume(tmp_path, ddp, algorithm):

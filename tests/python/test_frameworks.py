@@ -52,6 +52,19 @@ def test_each_sample_evaluation_and_save_comes_once(tmp_path, framework, process
     assert framework != "transformers" or notes(tmp_path, "tokens") == [[192], [384], [576]]
 
 
+@pytest.mark.parametrize("framework", FRAMEWORKS)
+def test_the_ddp_side_runs_unchanged_under_compression(tmp_path, framework, capfd):
+    command = script(tmp_path, framework, "--plain")
+    if framework != "lightning":  # which starts its ranks by itself
+        command = [sys.executable, "-m", "gossipgrad.run", *TORCHRUN[3:], "2", *command[1:]]
+    environment = dict(os.environ, GLOO_SOCKET_IFNAME="lo", GOSSIPGRAD_DDP="compress")
+    subprocess.run(command, check=True, timeout=600, env=environment)
+    wait_for(lambda: len(notes(tmp_path, "final")) == 2, "the end of both ranks")
+    said = capfd.readouterr().err
+    assert "compressing" in said and "returning" not in said
+    assert_whole_run(tmp_path, 3, 12, 2)
+
+
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("framework", "settings"),

@@ -29,7 +29,7 @@ _RECORD = 2 * _PLANE + 8  # of a block in a slot: both planes, scale and share
 _SCALE, _SHARE = slice(16, 17), slice(17, 18)  # in its float32 view
 _PRUNED = -0x8000  # the bits of -0.0, which marks an exact value as pruned
 _MIN_POSITIVE_TENSOR = 16  # values; fewer may be positive by chance
-_STATE_BYTES = 6.5  # a parameter
+STATE_BYTES = 6.5  # a parameter
 _SCRATCH_BYTES = 200e6
 _PEAK_MARGIN = 1.1  # for what the allocator cannot use
 
@@ -48,11 +48,13 @@ def room(replica: Replica) -> Request:
     device = next(iter(weights)).device
     if device.type != "cuda":
         return {}
+    return {"has_room": has_room(device, STATE_BYTES * sum(local(weight).numel() for weight in weights))}
+
+
+def has_room(gpu: torch.device, state_bytes: float) -> bool:
     cuda: Any = torch.cuda
-    spare = (
-        cuda.mem_get_info(device)[0] + cuda.memory_reserved(device) - _PEAK_MARGIN * cuda.max_memory_allocated(device)
-    )
-    return {"has_room": _STATE_BYTES * sum(local(weight).numel() for weight in weights) + _SCRATCH_BYTES <= spare}
+    spare = cuda.mem_get_info(gpu)[0] + cuda.memory_reserved(gpu) - _PEAK_MARGIN * cuda.max_memory_allocated(gpu)
+    return bool(state_bytes + _SCRATCH_BYTES <= spare)
 
 
 def _held(replica: Replica, segments: list[list[int]]) -> tuple[list[Entry], list[range]]:
@@ -113,7 +115,7 @@ class Signs:
             self._allocate()
         except torch.cuda.OutOfMemoryError:
             raise UsageError(
-                f"{self._device} has no room for the {_STATE_BYTES * BLOCK * self._rows / 1e9:.2f} GB that sign-mean "
+                f"{self._device} has no room for the {STATE_BYTES * BLOCK * self._rows / 1e9:.2f} GB that sign-mean "
                 "keeps beside the weights: use a smaller batch, or set exchange.algorithm to gossip-grad"
             ) from None
         self._flat = functools.cache(self._make_flat)
@@ -134,6 +136,10 @@ class Signs:
         self._shifts = torch.arange(8, dtype=torch.uint8, device=self._device).view(8, 1)
         # To the nearest: random rounding would feed the exchange, and never let 16-bit weights come to rest.
         self._rounding = Rounding(min(self._rows, self._chunk) * BLOCK, self._device, seed=None)
+
+    def anchors(self) -> dict[str, Tensor]:
+        """Flat views, by weight. Each weight must be one segment."""
+        return {entry.name: self._anchor.view(-1).narrow(0, entry.offset, entry.length) for entry in self._entries}
 
     def close(self) -> None:
         del self._flat  # it refers to this object, whose memory must be free at once

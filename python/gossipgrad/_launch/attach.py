@@ -93,7 +93,7 @@ def _attach(ranks: _Ranks, processes: int = 0) -> socket.socket:
         )
     # Every rank finds its own mistakes before it waits for the others.
     programs.program("gg-worker")
-    submit = _submit_arguments(ranks.size, elastic=bool(named))
+    submit = submit_arguments(ranks.size, elastic=bool(named))
     if processes and not _spec(submit)["script"].get("processes"):
         submit = ["--set", f"script.processes={processes}", *submit]
     name = ggctl("submit", "--dry-run", "client", "-o", "name", *submit).stdout.strip().removeprefix("job/")
@@ -153,7 +153,7 @@ def _ranks() -> _Ranks:
     return _Ranks(rank if size > 1 else 0, size, local_rank, local_size == size)
 
 
-def _submit_arguments(ranks: int, elastic: bool) -> list[str]:
+def submit_arguments(ranks: int, elastic: bool) -> list[str]:
     """Of `ggctl submit`, for a job that starts with the launcher's ranks. An elastic one takes all that come later."""
     file = os.environ.get("GOSSIPGRAD_JOB")
     settings = [word for setting in _words("GOSSIPGRAD_SET") for word in ("--set", setting)]
@@ -300,18 +300,22 @@ def _follow(store: Any, ranks: _Ranks, master_ip: str, certs: str, timeout: int)
     return cluster
 
 
-def _start_worker(cluster: Cluster, ranks: _Ranks, elastic: bool) -> tuple[socket.socket, Process]:
-    own_ip = _own_ip(_resolve(_host(cluster.address), "GOSSIPGRAD_COORDINATOR"))
-    defaults = {"--listen": programs.any_port(own_ip), "--pin": "off", "--log-level": "warning"}
+def worker_flags(own_ip: str, defaults: dict[str, str]) -> list[str]:
+    """The user's, and the defaults of those that they have not given."""
+    defaults = {"--listen": programs.any_port(own_ip), "--pin": "off", "--log-level": "warning", **defaults}
     defaults["--threads"] = "1"  # it only mixes vectors; the CPUs are the script's
     flags = _words("GOSSIPGRAD_WORKER_FLAGS")
+    given = {flag.partition("=")[0] for flag in flags}
+    return flags + [f"{flag}={value}" for flag, value in defaults.items() if flag not in given]
+
+
+def _start_worker(cluster: Cluster, ranks: _Ranks, elastic: bool) -> tuple[socket.socket, Process]:
+    own_ip = _own_ip(_resolve(_host(cluster.address), "GOSSIPGRAD_COORDINATOR"))
+    flags = worker_flags(own_ip, {} if elastic else {"--worker-id": f"worker-{ranks.rank}"})
     if ranks.size > 1:
         flags += ["--topology", f"launcher-rank={ranks.rank}"]  # the coordinator orders the first view by it
     if not elastic:
-        defaults["--worker-id"] = f"worker-{ranks.rank}"
         flags.append("--no-handover")  # no successor will come
-    given = {flag.partition("=")[0] for flag in flags}
-    flags += [f"{flag}={value}" for flag, value in defaults.items() if flag not in given]
     flags = ["--coordinator", cluster.address, *cluster.daemon_flags("worker"), *flags]
     ours, theirs = socket.socketpair()
     with theirs:

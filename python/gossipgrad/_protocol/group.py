@@ -43,7 +43,7 @@ class GroupLink(SocketLink, Group):
     def __init__(self, connect: Callable[[], socket.socket]) -> None:
         """All processes of torch's world must call it. Only process 0 calls `connect`, for the worker's socket."""
         self.rank, self.size = dist.get_rank(), dist.get_world_size()
-        sockets, self._pids = _meet(self.rank, self.size)
+        sockets, self._pids = meet(self.rank, self.size, _gather_world)
         self._peers: list[Any] = [SocketLink(each) for each in sockets]  # they pass on messages of both directions
         if self.rank == 0:
             worker = connect()
@@ -138,15 +138,20 @@ class GroupLink(SocketLink, Group):
             os.kill(os.getpid(), signal.SIGKILL)
 
 
-def _meet(rank: int, size: int) -> tuple[list[socket.socket], list[int]]:
+def _gather_world(value: Any) -> list[Any]:
+    found: list[Any] = [None] * dist.get_world_size()
+    dist.all_gather_object(found, value)
+    return found
+
+
+def meet(rank: int, size: int, gather: Callable[[Any], list[Any]]) -> tuple[list[socket.socket], list[int]]:
     """Returns the sockets to process 0, or from all others in their order, and the ids of all processes."""
     own = socket.socket(socket.AF_UNIX)
     own.settimeout(_MEET_SECONDS)
     if rank == 0:
         own.bind("")  # any free name
         own.listen(size)
-    found: list[Any] = [None] * size
-    dist.all_gather_object(found, (os.getpid(), own.getsockname()))
+    found = gather((os.getpid(), os.fsdecode(own.getsockname())))
     pids = [pid for pid, _ in found]
     if rank:
         own.connect(found[0][1])

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, TypedDict
 
 VERSION = 3
+RequestOp = Literal["open", "gather", "next", "bucket", "update", "average", "finish", "log", "error"]
 AnswerOp = Literal["opened", "step", "epoch_end", "done", "gathered", "alone", "ok", "abandoned"]
 CallOp = Literal["fetch", "evict", "attach", "slot", "signs", "get_state", "set_state", "measure", "save", "load"]
 
@@ -27,7 +28,7 @@ class Plan(TypedDict, total=False):
 class Request(Plan, total=False):
     """From the script: a request, or the reply to a call."""
 
-    op: Literal["open", "gather", "next", "bucket", "update", "average", "finish", "log", "error", "state", "refused"]
+    op: RequestOp | Literal["restart", "close", "state", "refused"]
     warnings: list[str]
     # open
     version: int
@@ -49,6 +50,11 @@ class Request(Plan, total=False):
     learning_rate: float | str
     data_seconds: float
     has_room: bool
+    # open and next of an unchanged DDP program
+    deadline: float
+    host_bytes: float
+    waits: bool
+    regroups: bool
     # gather, average
     in_step: bool
     # bucket

@@ -26,5 +26,6 @@ def _tell(*_: object) -> None:
             print(f"\ngossipgrad: this Trainer trains alone, outside the job. To join, {remedy}", file=sys.stderr)
 
 
+_is_elastic = "GOSSIPGRAD_FD" in os.environ and "GOSSIPGRAD_DDP_JOB" not in os.environ
 # Call it when the job's loop begins.
-stop = register_optimizer_step_pre_hook(_tell).remove if "GOSSIPGRAD_FD" in os.environ else _REMEDIES.clear
+stop = register_optimizer_step_pre_hook(_tell).remove if _is_elastic else _REMEDIES.clear

@@ -30,6 +30,8 @@ _joined = False  # a process has one worker; a second join() would otherwise tra
 def connect(wrapped: bool) -> Session:
     """The first half of join(). `wrapped`: torch's world, if there is one, keeps its models equal."""
     global _joined
+    if "GOSSIPGRAD_DDP_JOB" in os.environ:
+        raise UsageError("this script calls gossipgrad.join(), so run it without --ddp or script.ddp")
     if _joined:
         raise UsageError(
             "gossipgrad.join() was called twice: pass all modules in one torch.nn.ModuleDict, and a list of "
@@ -45,6 +47,10 @@ def connect(wrapped: bool) -> Session:
     worker = session.worker
     session.succession.restart = lambda cause: restart(link, worker.replay, session.state, worker.calls, cause)
     return session
+
+
+def has_joined() -> bool:
+    return _joined
 
 
 def runs_alone() -> bool:
@@ -64,7 +70,8 @@ def _connect(wrapped: bool) -> SocketLink | None:
     if world > 1 and wrapped:
         raise LaunchError(
             "DistributedDataParallel or FSDP spans several machines or workers here, as a Trainer's does under "
-            "`torchrun --nnodes`. Give each machine a world of its own. Start a coordinator on one:\n"
+            "`torchrun --nnodes`. If you only want speed, remove gossipgrad from the script and start it with ggrun. "
+            "To survive lost machines, give each machine a world of its own. Start a coordinator on one:\n"
             "    gg-coordinator --tls certs/coordinator --listen 0.0.0.0:7070 --store store.db\n"
             "and then run on each (docs/torchrun.md says how to create the certificates):\n"
             "    export GOSSIPGRAD_COORDINATOR=HOST:7070 GOSSIPGRAD_CERTS=certs GOSSIPGRAD_SET=workers.min=MACHINES\n"

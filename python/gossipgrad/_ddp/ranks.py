@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the ranks tell each other through the program's own process group, whose timeout applies.
+
+All ranks must make each call, at the same place in their order of collectives.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import torch
+import torch.distributed as dist
+from torch import Tensor
+
+from .._base.errors import Error
+from .setting import Obstacle
+
+_BUCKET_VALUES = 1 << 22
+
+
+def collectives_so_far(group: Any = None) -> int:
+    """Of that group, or of all. Only a change means something."""
+    groups: Any = [group] if group is not None else dist.distributed_c10d._world.pg_map
+    return sum(each._get_sequence_number_for_group() for each in groups if is_known(each))
+
+
+def is_known(group: Any) -> bool:
+    try:
+        group._get_sequence_number_for_group()
+        return any(name in dist.get_backend_config(group) for name in ("gloo", "nccl"))
+    except (AttributeError, RuntimeError, ValueError):
+        return False
+
+
+def announce() -> None:
+    """Call before a collective of the program. After that, absent() is equal on all ranks that take part."""
+    dist.distributed_c10d._get_default_store().add(f"gossipgrad/ddp/{dist.get_rank()}", 1)
+
+
+def absent() -> list[int]:
+    """The ranks that run without this package."""
+    store = dist.distributed_c10d._get_default_store()
+    keys = [f"gossipgrad/ddp/{rank}" for rank in range(dist.get_world_size())]
+    return [] if store.check(keys) else [rank for rank, key in enumerate(keys) if not store.check([key])]
+
+
+class Ranks:
+    def __init__(self, group: Any, device: torch.device) -> None:
+        self.group, self.device = group, device
+        self.rank, self.size = dist.get_rank(group), dist.get_world_size(group)
+
+    def rows(self, own: Tensor) -> Tensor:
+        """Each rank's vector, on the host."""
+        own = own.to(self.device)
+        table = own.new_zeros(self.size, len(own))
+        if own.is_cpu:  # one hop, where gloo's other collectives go round a ring
+            dist.all_to_all_single(table, own.repeat(self.size, 1), group=self.group)
+        else:
+            table[self.rank] = own
+            dist.all_reduce(table, group=self.group)
+        return table.cpu()
+
+    def gather(self, value: Any) -> list[Any]:
+        """As JSON: torch's own gather of objects would unpickle what other machines send."""
+        text = json.dumps(value).encode()
+        longest = int(self.rows(torch.tensor([len(text)])).max())
+        table = self.rows(torch.frombuffer(bytearray(text.ljust(longest)), dtype=torch.uint8))
+        return [json.loads(bytes(row)) for row in table.tolist()]
+
+    def everywhere(self, action: Callable[[], Any]) -> list[Any]:
+        """Gathers the results. If the action fails on any rank, all raise an Obstacle."""
+        try:
+            outcome = action(), ""
+        except (Obstacle, Error, OSError, torch.cuda.OutOfMemoryError) as error:
+            outcome = None, str(error)
+        results, failures = zip(*self.gather(outcome))
+        for rank, failure in enumerate(failures):
+            if failure:
+                raise Obstacle(failure if all(failures) else f"{failure} (rank {rank})")
+        return list(results)
+
+    @torch.no_grad()
+    def equalize(self, tensors: Mapping[str, Tensor], averages: bool) -> None:
+        """Gives the tensors that all ranks name their mean, or else the first rank's values."""
+        common = set(tensors).intersection(*self.gather(list(tensors)))
+        buckets: list[list[Tensor]] = []
+        room = 0
+        for name in sorted(common, key=lambda name: (str(tensors[name].dtype), name)):
+            tensor = tensors[name].data
+            if not buckets or tensor.numel() > room or tensor.dtype != buckets[-1][0].dtype:
+                buckets.append([])
+                room = _BUCKET_VALUES
+            buckets[-1].append(tensor)
+            room -= tensor.numel()
+        for bucket in buckets:
+            flat = torch.cat([tensor.flatten().to(self.device) for tensor in bucket])
+            if averages:
+                dist.all_reduce(flat.div_(self.size), group=self.group)
+            else:
+                dist.broadcast(flat, dist.get_global_rank(self.group, 0), self.group)
+            for tensor, values in zip(bucket, torch.split(flat, [tensor.numel() for tensor in bucket])):
+                tensor.copy_(values.view(tensor.shape))

@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""With GOSSIPGRAD_DDP set, imports gossipgrad.ddp as soon as the program has imported torch.
+
+Not sooner, because programs set variables such as OMP_NUM_THREADS first. Python runs this file at its start: through
+gossipgrad.pth in a wheel, and otherwise from PYTHONPATH, where it also runs the sitecustomize that it hides.
+"""
+
+from __future__ import annotations
+
+import importlib.machinery
+import importlib.util
+import os
+import sys
+import types
+
+
+class _AfterTorch:
+    def __init__(self) -> None:
+        self._is_searching = False
+
+    def find_spec(self, name: str, *_: object, **__: object) -> importlib.machinery.ModuleSpec | None:
+        if name != "torch" or self._is_searching:
+            return None
+        self._is_searching = True
+        try:
+            spec = importlib.util.find_spec(name)
+        finally:
+            self._is_searching = False
+        if spec is not None and spec.loader is not None:
+            load = spec.loader.exec_module
+
+            def load_and_hook(module: types.ModuleType) -> None:
+                load(module)
+                if "gossipgrad" in sys.modules or importlib.util.find_spec("gossipgrad"):  # not in other environments
+                    importlib.import_module("gossipgrad.ddp")
+
+            spec.loader.exec_module = load_and_hook  # type: ignore[method-assign]
+        return spec
+
+
+def _run_hidden() -> None:
+    for directory in sys.path:
+        spec = importlib.machinery.PathFinder.find_spec(__name__, [directory])
+        if spec and spec.loader and not os.path.realpath(spec.origin or "").endswith("/_ddp/site/sitecustomize.py"):
+            sys.modules[__name__] = importlib.util.module_from_spec(spec)
+            spec.loader.exec_module(sys.modules[__name__])
+            return
+
+
+if os.environ.get("GOSSIPGRAD_DDP"):
+    sys.meta_path.insert(0, _AfterTorch())
+if __name__ == "sitecustomize":
+    _run_hidden()

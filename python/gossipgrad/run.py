@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`ggrun`, also `python -m gossipgrad.run`: torchrun, with gossipgrad.ddp in each process that it starts."""
+
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+import torch.distributed.run
+
+from ._base.errors import LaunchError
+from ._ddp.setting import VARIABLE, mode
+
+_DESCRIPTION = f"""Runs an unchanged DDP program as torchrun does, and compresses its traffic if the link between its
+machines is the limit. {VARIABLE}=compress always compresses, and {VARIABLE}=off never does."""
+
+
+def main() -> None:
+    """Takes torchrun's arguments from the command line, and ends as torchrun would."""
+    torchrun: Any = torch.distributed.run
+    parser = torchrun.get_args_parser()
+    parser.prog, parser.description = "ggrun", _DESCRIPTION
+    parser.parse_args()
+    if "GOSSIPGRAD_LINK" in os.environ:
+        sys.exit("ggrun: each worker would train alone. Use `ggctl ... --ddp --processes N -- python train.py` instead")
+    try:
+        os.environ[VARIABLE] = mode()
+    except LaunchError as error:
+        sys.exit(f"ggrun: {error}")
+    paths = [str(Path(__file__).with_name("_ddp") / "site"), os.environ.get("PYTHONPATH", "")]
+    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, paths))
+    torchrun.main()
+
+
+if __name__ == "__main__":
+    main()

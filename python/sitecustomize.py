@@ -1,0 +1,1 @@
+gossipgrad/_ddp/site/sitecustomize.py

@@ -1,0 +1,482 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Things that DDP programs do, one after the other in one process group, with no call of gossipgrad.
+
+    unchanged.py OUT [NAME...]
+
+Each case asserts what DDP promises. Rank 0 writes their losses, and what was printed, to OUT.
+"""
+
+import contextlib
+import copy
+import gc
+import io
+import json
+import os
+import signal
+import sys
+import time
+import zlib
+from pathlib import Path
+
+import torch
+import torch.distributed as dist
+from torch import nn
+from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook
+from torch.nn.parallel import DistributedDataParallel
+from torch.utils.checkpoint import checkpoint
+
+STEPS = 60
+CASES = {}
+
+
+def case(function):
+    CASES[function.__name__] = function
+    return function
+
+
+def whole(tensor):
+    return (tensor.full_tensor() if hasattr(tensor, "full_tensor") else tensor).detach()
+
+
+def flat(tensors):
+    return torch.cat([whole(tensor).float().flatten() for tensor in tensors])
+
+
+def is_common(tensors):
+    own = torch.tensor([zlib.crc32(flat(tensors).numpy())])
+    found = [own.clone() for _ in range(dist.get_world_size())]
+    dist.all_gather(found, own)
+    return len(set(map(int, found))) == 1
+
+
+def network():
+    return nn.Sequential(nn.Linear(16, 96), nn.Tanh(), nn.Linear(96, 96), nn.Tanh(), nn.Linear(96, 4))
+
+
+class Run:
+    def __init__(self, model=None, wrap=DistributedDataParallel, **options):
+        self.model = model or network()
+        self.ddp = wrap(self.model, **options)
+        self.optimizer = torch.optim.AdamW(self.model.parameters(), 3e-3, (0.9, 0.95))
+        self.data = torch.Generator().manual_seed(dist.get_rank())
+        self.is_compressed = None
+
+    def loss(self, forward=None, rows=16, data=None):
+        x = torch.randn(rows, 16, generator=data or self.data)
+        y = x.view(rows, 4, 4).sum(2) / 2 + torch.randn(rows, 4, generator=data or self.data) / 2
+        return ((forward or self.ddp)(x.to(next(self.model.parameters()).dtype)) - y).square().mean()
+
+    def backward(self, factor=1):
+        self.model.zero_grad()
+        (loss := self.loss() * factor).backward()
+        return loss
+
+    def step(self):
+        self.backward()
+        self.optimizer.step()
+
+    def train(self, step=None, steps=STEPS):
+        for self.number in range(steps):
+            (step or self.step)()
+            assert is_common(self.model.parameters()), self.number
+        self.is_compressed = not is_common(each.grad for each in self.model.parameters() if each.grad is not None)
+        return self
+
+    @torch.no_grad()
+    def evaluate(self):
+        return self.loss(self.model, 2000, torch.Generator().manual_seed(99))
+
+    def weights(self):
+        return flat(self.model.parameters())
+
+
+@case
+def plain():
+    return Run().train()
+
+
+@case
+def bfloat16():
+    return Run(network().bfloat16(), gradient_as_bucket_view=True, bucket_cap_mb=0.01).train()
+
+
+@case
+def one_rank_evaluates_and_saves():
+    run = Run()
+
+    def step():
+        before = run.weights(), run.evaluate()
+        run.backward()
+        if dist.get_rank() == 0:  # in the middle of a step
+            read = [lambda: run.model.state_dict().values(), lambda: copy.deepcopy(run.model).parameters()]
+            assert run.evaluate() == before[1] if run.number % 3 == 2 else flat(read[run.number % 3]()).equal(before[0])
+        run.optimizer.step()
+
+    run.train(step)
+    torch.save([run.ddp, run.optimizer.state_dict()], file := io.BytesIO())
+    assert b"gossipgrad" not in file.getvalue()
+    return run
+
+
+@case
+def evaluates_other_weights_within_a_step():
+    run = Run()
+    other, expected = copy.deepcopy(run.model), run.evaluate()
+
+    def swap():
+        for ours, theirs in zip(run.model.parameters(), other.parameters(), strict=True):
+            ours.data, theirs.data = theirs.data, ours.data
+
+    def step():
+        run.backward()
+        swap()
+        assert run.evaluate() == expected
+        swap()
+        run.optimizer.step()
+
+    return run.train(step)
+
+
+@case
+def lacks_no_update_that_matters():
+    run = Run()
+    bias = run.model[-1].bias
+    optimizer, start = torch.optim.SGD([bias], 1), bias[0].item()
+
+    def step():
+        optimizer.zero_grad()
+        run.ddp(torch.randn(1, 16, generator=run.data)).sum().backward()
+        optimizer.step()
+        assert abs((start - bias[0].item()) / (run.number + 1) - 1) < 0.06, run.number
+
+    return run.train(step)
+
+
+@case
+def loads_and_edits():
+    run = Run().train(steps=30)
+    saved, x = copy.deepcopy(run.model), torch.ones(1, 16)
+    for edit in (lambda: run.model.load_state_dict(saved.state_dict()), lambda: edit_through_data(run.model, saved)):
+        run.optimizer.param_groups[0]["lr"] = 1.0  # a blow-up, of which nothing must stay
+        run.train(steps=20)
+        edit()
+        run.optimizer.param_groups[0]["lr"] = 0.0
+        output = run.ddp(x)
+        assert output.equal(saved(x))
+        output.sum().backward()
+        assert run.train(steps=3).weights().equal(flat(saved.parameters()))
+    return run
+
+
+def edit_through_data(model, source):
+    for parameter, values in zip(model.parameters(), source.parameters(), strict=True):
+        parameter.data = values.detach().clone()
+
+
+class Scale(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.variance = nn.Parameter(torch.full((4,), 0.1))
+
+    def forward(self, x):
+        return x + self.variance.sqrt() * (-1) ** torch.arange(len(x))[:, None]
+
+
+@case
+def edits_in_each_step():
+    run = Run(network().append(Scale()))
+    pruned = torch.rand(96, 96) < 0.9
+
+    def step():
+        run.backward()
+        assert run.number == 0 or not run.model[2].weight[pruned].any()
+        run.optimizer.step()
+        run.model[2].weight.data[pruned] = 0
+        run.model[0].weight.data /= run.model[0].weight.data.norm(dim=1, keepdim=True)
+        run.model[-1].variance.data.clamp_(min=1e-4)
+
+    return run.train(step, 2 * STEPS)
+
+
+@case
+def accumulation():
+    run = Run()
+
+    def step():
+        with run.ddp.no_sync():
+            run.backward()
+        run.loss().backward()
+        run.loss().backward()
+        run.optimizer.step()
+
+    return run.train(step)
+
+
+@case
+def overflow_on_one_rank():
+    run, scaler = Run(), torch.amp.GradScaler("cpu", 1024.0)
+
+    def step():
+        before, overflows = run.weights(), run.number in (1, 9, 40, 41)
+        run.backward(scaler.scale(torch.tensor(torch.inf if overflows and dist.get_rank() == 1 else 1.0)))
+        scaler.step(run.optimizer)
+        scaler.update()
+        assert not overflows or run.weights().equal(before)
+
+    run.train(step)
+    assert scaler.get_scale() == 64
+    return run
+
+
+class Branches(nn.ModuleList):
+    def forward(self, x):
+        return self[int(x[0, 0] > 0)](x)
+
+
+@case
+def unused_parameters():
+    run = Run(Branches([network(), network(), network()]), find_unused_parameters=True)
+    never = flat(run.model[2].parameters())
+    assert flat(run.train(steps=2 * STEPS).model[2].parameters()).equal(never)
+    return run
+
+
+class Checkpointed(nn.Sequential):
+    def forward(self, x):
+        for layer in self:
+            x = checkpoint(layer, x.requires_grad_(), use_reentrant=True)
+        return x
+
+
+@case
+def reentrant_checkpoints():
+    return Run(Checkpointed(*network()), bucket_cap_mb=0.01).train()
+
+
+@case
+def static_graph():
+    return Run(static_graph=True).train()
+
+
+@case
+def compiled():
+    run = Run()
+    run.ddp = torch.compile(run.ddp, backend="aot_eager")
+    return run.train()
+
+
+@case
+def uneven_inputs():
+    run = Run()
+    run.optimizer = torch.optim.SGD(run.model.parameters(), 0.1)
+    for lengths in ((0, 2), (25, 22), (3, 0), (20, 21)):
+        with run.ddp.join():
+            for _ in range(lengths[dist.get_rank() > 0]):
+                run.step()
+        assert is_common(run.model.parameters())
+    return run.train(steps=5)
+
+
+@case
+def closure():
+    run = Run()
+    return run.train(lambda: run.optimizer.step(run.backward))
+
+
+@case
+def two_optimizers():
+    run = Run()
+    optimizers = [torch.optim.Adam(run.model[:2].parameters(), 3e-3), torch.optim.SGD(run.model[2:].parameters(), 0.05)]
+    return run.train(lambda: [run.backward(), *(optimizer.step() for optimizer in optimizers)])
+
+
+@case
+def two_models():
+    often, seldom = Run(), Run()
+    seldom.train(lambda: [often.train(steps=4), seldom.step()])
+    assert often.is_compressed == seldom.is_compressed
+    return seldom
+
+
+@case
+def second_training():
+    first = Run().train(steps=30)
+    frozen = flat(first.model[0].requires_grad_(False).parameters())
+    second = Run(first.model).train(steps=30)
+    second.optimizer = torch.optim.SGD(second.model[4].parameters(), 0.01)
+    idle = flat(second.model[2].parameters())
+    assert flat(second.train(steps=10).model[:3].parameters()).equal(torch.cat([frozen, idle]))
+    return second
+
+
+@case
+def resumes_with_the_same_step_sizes():
+    run = Run().train(steps=2 * STEPS)
+    saved = copy.deepcopy([run.model.state_dict(), run.optimizer.state_dict()])
+    dist.broadcast_object_list(saved)
+    resumed = Run()
+    resumed.model.load_state_dict(saved[0])
+    resumed.optimizer.load_state_dict(saved[1])
+    distance = (resumed.weights() - resumed.train(steps=2).weights()).norm()  # the first steps are DDP's
+    run.evaluate = lambda: distance
+    return run
+
+
+@case
+def resumes_from_a_checkpoint_of_each_rank():
+    run = Run().train(steps=30)
+    resumed = Run(copy.deepcopy(run.model))
+    resumed.optimizer.load_state_dict(copy.deepcopy(run.optimizer.state_dict()))
+    return resumed.train(steps=30)
+
+
+@case
+def hsdp():
+    from torch.distributed.fsdp import fully_shard
+
+    mesh = dist.init_device_mesh("cpu", (2, dist.get_world_size() // 2), mesh_dim_names=("replicate", "shard"))
+    model = network()
+    fully_shard(model[2], mesh=mesh)
+    run = Run(model, fully_shard, mesh=mesh)
+    return run.train(lambda: [run.optimizer.zero_grad(), run.evaluate(), run.step()])
+
+
+@case
+def fsdp():
+    from torch.distributed.fsdp import fully_shard
+
+    return Run(wrap=fully_shard, mesh=dist.init_device_mesh("cpu", (dist.get_world_size(),))).train(steps=5)
+
+
+@case
+def zero():
+    from torch.distributed.optim import ZeroRedundancyOptimizer
+
+    run = Run()
+    run.optimizer = ZeroRedundancyOptimizer(run.model.parameters(), torch.optim.Adam, lr=3e-3)
+    return run.train(steps=5)
+
+
+@case
+def own_hook():
+    run = Run()
+    run.ddp.register_comm_hook(None, fp16_compress_hook)
+    return run.train(steps=5)
+
+
+@case
+def no_optimizer():
+    run = Run()
+    return run.train(lambda: [run.backward(), *(each.data.sub_(each.grad / 9) for each in run.model.parameters())], 5)
+
+
+@case
+def late_hook():
+    run = Run().train(steps=30)
+    run.ddp.register_comm_hook(None, fp16_compress_hook)
+    return run.train(steps=30)
+
+
+@case
+def decides_by_its_gradients():
+    run = Run().train(steps=30)
+    for _ in range(15):
+        run.backward()
+        if run.model[0].bias.grad[0] > 0:
+            run.optimizer.step()
+    return run.train(steps=30)
+
+
+@case
+def edits_by_its_gradients():
+    run = Run().train(steps=30)
+    run.model[0].bias.data -= run.model[0].bias.grad
+    return run.train(steps=30)
+
+
+@case
+def diverges():
+    run = Run().train(steps=30)
+    saved = copy.deepcopy([run.model.state_dict(), run.optimizer.state_dict()])
+    run.backward(torch.nan if dist.get_rank() else 1)
+    run.optimizer.step()
+    assert run.weights().isnan().all()
+    run.model.load_state_dict(saved[0])
+    run.optimizer.load_state_dict(saved[1])
+    return run.train(steps=30)
+
+
+def children(name):
+    pids = [pid for path in Path("/proc/self/task").glob("*/children") for pid in path.read_text().split()]
+    return [int(pid) for pid in pids if Path("/proc", pid, "comm").read_text().strip() == name]
+
+
+@case
+def daemon_dies():
+    run = Run().train(steps=30)
+    for pid in children("gg-worker") if dist.get_rank() else ():
+        os.kill(pid, signal.SIGKILL)
+    run.step()
+    return run.train(steps=30)
+
+
+def on_a_gpu():
+    """From here on, the package takes its path for CUDA."""
+    import strict_cuda
+
+    torch.cuda.mem_get_info = lambda _: (10**9, 10**9)
+    torch.cuda.memory_reserved = torch.cuda.max_memory_allocated = lambda _: 0
+    strict_cuda.install()
+    return Run().train(steps=20)
+
+
+def on_a_full_gpu():
+    torch.cuda.max_memory_allocated = lambda _: 10**9 * dist.get_rank()
+    return Run().train(steps=20)
+
+
+def replicas_are_machines():
+    run = Run().train(steps=12)
+    dist.all_gather_object(found := [None] * 4, run.model[0].bias.grad.tolist())
+    assert found[0] == found[1] != found[2] == found[3]
+    return run
+
+
+def restarted():
+    """The last rank is killed once, and all resume from rank 0's checkpoint."""
+    run, file = Run(), Path(sys.argv[1]).with_suffix(".pt")
+    if os.environ["TORCHELASTIC_RESTART_COUNT"] == "0":
+        run.train(steps=30)
+        if dist.get_rank() == 0:
+            torch.save(run.model.state_dict(), file)
+        run.train(steps=3)
+        if dist.get_rank() == dist.get_world_size() - 1:
+            os.kill(int(os.environ.get("VICTIM", os.getpid())), signal.SIGKILL)
+        run.train(steps=10**6)
+    run.model.load_state_dict(torch.load(file))
+    assert run.evaluate() < 0.35
+    return run.train(steps=30)
+
+
+def padded():
+    """As long a step as on a GPU, so that a link can be fast or slow beside it."""
+    run = Run()
+    return run.train(lambda: [time.sleep(0.05), run.step()], int(os.environ.get("STEPS", 40)))
+
+
+if __name__ == "__main__":
+    dist.init_process_group()
+    results = {}
+    for name in sys.argv[2:] or CASES:
+        torch.manual_seed(0)
+        with contextlib.redirect_stderr(io.StringIO()) as said:
+            run = globals()[name]()
+        results[name] = {"bits": zlib.crc32(run.weights().numpy()), "loss": run.evaluate().item()}
+        results[name] |= {"is_compressed": run.is_compressed, "said": said.getvalue()}
+        if dist.get_rank() == 0:
+            print(name, results[name], flush=True)
+            Path(sys.argv[1]).write_text(json.dumps(results))
+        del run
+        if dist.get_rank() == 0:  # ranks do not free their models at the same time
+            gc.collect(1)
+    dist.destroy_process_group()

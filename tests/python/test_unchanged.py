@@ -1,0 +1,166 @@
+# SPDX-License-Identifier: Apache-2.0
+"""DDP programs with no changed line, under ggrun and ggctl. The same program under torchrun is the oracle."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import uuid
+
+import pytest
+from script_cluster import BIN, ROOT, Network, Page, ScriptCluster, processes_with, wait_for, why_not
+
+sys.path.append(str(ROOT / "tests/python/scripts"))
+import unchanged
+
+SCRIPT = unchanged.__file__
+TORCHRUN, GGRUN = [sys.executable, "-m", "torch.distributed.run"], [BIN / "ggrun"]
+ONE_MACHINE = ["--rdzv-backend=c10d", "--rdzv-endpoint=127.0.0.1:0", "--local-addr=127.0.0.1", "--nproc-per-node"]
+MACHINES = ("m0", "m1")
+STAYS = {
+    "fsdp": "FSDP has no replicas",
+    "zero": "ZeroRedundancyOptimizer shares its work",
+    "own_hook": "a communication hook of its own",
+    "no_optimizer": "without a torch.optim.Optimizer",
+}
+RETURNS = {
+    "late_hook": "returning to DDP: the program has a communication hook",
+    "decides_by_its_gradients": "only some ranks have called optimizer.step()",
+    "edits_by_its_gradients": "changed their weights in different ways",
+}
+RECOVERS = {"diverges": "not finite", "daemon_dies": "the exchange has stopped"}
+
+
+def run_all(directory, *commands, **variables):
+    """At once. No process and no key may be left."""
+    token = uuid.uuid4().hex
+    environment = {**os.environ, "GLOO_SOCKET_IFNAME": "lo", "GG_TEST_TOKEN": token, "TMPDIR": directory, **variables}
+    children = [subprocess.Popen([*map(str, command)], env=environment) for command in commands]
+    try:
+        assert [child.wait(600) for child in children] == [0] * len(children)
+    finally:
+        for child in children:
+            child.terminate()
+    wait_for(lambda: not processes_with(token), "the daemons to end", seconds=10, every=0.1)
+    assert not list(directory.glob("gossipgrad-*"))
+
+
+def on_one_machine(directory, launcher, *names, processes=2, **variables):
+    run_all(directory, [*launcher, *ONE_MACHINE, processes, SCRIPT, directory / "out.json", *names], **variables)
+    return json.loads((directory / "out.json").read_text())
+
+
+def on_two_machines(directory, mbit, *names, processes=1, **variables):
+    if reason := why_not():
+        pytest.skip(reason)
+    with Network(*MACHINES) as network:
+        for name in MACHINES if mbit else ():
+            network.limit(name, mbit, burst="4k")
+        flags = ["--nnodes", 2, "--nproc-per-node", processes, "--master-addr", network.address["m0"]]
+        program = [SCRIPT, directory / "out.json", *names]
+        commands = [[*network.on(name), *GGRUN, *flags, "--node-rank", i, *program] for i, name in enumerate(MACHINES)]
+        run_all(directory, *commands, GLOO_SOCKET_IFNAME="eth0", **variables)
+    return json.loads((directory / "out.json").read_text())
+
+
+@pytest.fixture(scope="module")
+def ddp(tmp_path_factory):
+    return on_one_machine(tmp_path_factory.mktemp("ddp"), TORCHRUN, *unchanged.CASES, "padded")
+
+
+@pytest.fixture(scope="module")
+def compressed(tmp_path_factory):
+    return on_one_machine(tmp_path_factory.mktemp("compressed"), GGRUN, GOSSIPGRAD_DDP="compress")
+
+
+def assert_like(name, ours, ddp):
+    assert ours["is_compressed"] == (name not in STAYS | RETURNS), name
+    reason = (STAYS | RETURNS | RECOVERS).get(name)
+    assert reason in ours["said"] if reason else not re.search("staying|returning", ours["said"]), name
+    assert name not in STAYS or ours["bits"] == ddp["bits"], name
+    assert ours["loss"] == pytest.approx(ddp["loss"], rel=0.15 if "step_sizes" in name else 0.05), name
+
+
+@pytest.mark.parametrize("name", unchanged.CASES)
+def test_what_ddp_promises_holds_under_compression(name, ddp, compressed):
+    assert_like(name, compressed[name], ddp[name])
+
+
+def test_reading_the_model_on_one_rank_changes_no_bit(compressed):
+    assert compressed["one_rank_evaluates_and_saves"]["bits"] == compressed["plain"]["bits"]
+
+
+@pytest.mark.long
+def test_a_gpu_keeps_the_state_unless_one_is_full(tmp_path):
+    roomy, full = on_one_machine(tmp_path, GGRUN, "on_a_gpu", "on_a_full_gpu", GOSSIPGRAD_DDP="compress").values()
+    assert roomy["is_compressed"] and roomy["loss"] == pytest.approx(full["loss"], rel=0.05)
+    assert not full["is_compressed"] and "of free memory for the exchange (rank 1)" in full["said"]
+
+
+def test_a_fast_link_stays_on_ddp_bit_for_bit(tmp_path, ddp):
+    ours = on_two_machines(tmp_path, 0, "padded")["padded"]
+    assert ours["bits"] == ddp["padded"]["bits"]
+    assert ours["said"].startswith("gossipgrad: staying on DDP: compression would save under a tenth")
+
+
+def test_a_slow_link_is_compressed_and_a_machine_is_one_replica(tmp_path):
+    ours = on_two_machines(tmp_path, 2, "padded", "replicas_are_machines", processes=2)
+    assert ours["padded"]["is_compressed"] and ours["padded"]["loss"] < 0.3
+    assert re.match(
+        r"gossipgrad: compressing .* Expect steps [\d.]+ times as fast, and about 1%", ours["padded"]["said"]
+    )
+
+
+@pytest.mark.long
+def test_all_cases_on_two_machines_with_two_processes(tmp_path):
+    ddp = on_one_machine(tmp_path, TORCHRUN, processes=4)
+    for name, ours in on_two_machines(tmp_path, 0, processes=2, GOSSIPGRAD_DDP="compress").items():
+        assert_like(name, ours, ddp[name])
+
+
+@pytest.mark.long
+def test_torchrun_restarts_all_ranks_with_the_variable_alone(tmp_path):
+    fresh = {"TORCH_DISABLE_SHARE_RDZV_TCP_STORE": "1"}  # or gloo may dial the addresses of the first attempt
+    ours = on_one_machine(tmp_path, [*TORCHRUN, "--max-restarts=1"], "restarted", GOSSIPGRAD_DDP="compress", **fresh)
+    assert ours["restarted"]["is_compressed"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("variables", "reason"),
+    [
+        ({"GOSSIPGRAD_DDP": "auto"}, "all ranks are on one machine"),
+        ({"GOSSIPGRAD_BIN": "/nowhere"}, "cannot find gg-worker"),
+        ({"GOSSIPGRAD_WORKER_FLAGS": "--no-such-flag"}, "--no-such-flag"),
+    ],
+)
+def test_what_cannot_be_served_runs_as_without_us(tmp_path, ddp, variables, reason):
+    ours = on_one_machine(tmp_path, GGRUN, "plain", **{"GOSSIPGRAD_DDP": "compress", **variables})["plain"]
+    assert ours["bits"] == ddp["plain"]["bits"] and reason in ours["said"]
+
+
+def test_a_cluster_restarts_all_ranks_with_the_workers_that_it_has(tmp_path):
+    with ScriptCluster(3) as cluster:
+        variables = ["GOSSIPGRAD_DDP=compress", f"VICTIM={cluster.process_of['w1'].pid}"]
+        command = ["env", *variables, sys.executable, SCRIPT, tmp_path / "out.json", "restarted", "padded"]
+        cluster.submit("job", command, 2, script__ddp="true")
+        wait_for((tmp_path / "out.json").exists, "the restart", seconds=120, every=0.1)
+        sent = Page(cluster.workers[0]).total("gossipgrad_gossip_bytes_total", direction="sent")
+        status = cluster.outcome("job")
+    assert sent > 0 and status["restarts"] == 1 and status["result"]["steps"] == 70
+    assert all(result["is_compressed"] for result in json.loads((tmp_path / "out.json").read_text()).values())
+
+
+@pytest.mark.parametrize(
+    ("flags", "program", "message"),
+    [
+        ([], "import os; os.environ['LOCAL_RANK']", "pass --ddp"),
+        (["--ddp"], "raise SystemExit('a typo')", "status 1: a typo\n"),
+        (["--ddp", "--set", "checkpoint.folder=saved"], "", "the program saves and loads its own files"),
+    ],
+)
+def test_ggctl_names_a_mistake_at_once(flags, program, message):
+    command = [BIN / "ggctl", "local", "run", "--workers", "2", *flags, "--", sys.executable, "-c", program]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60)
+    assert done.returncode and message in done.stderr and "all ranks restart" not in done.stderr
