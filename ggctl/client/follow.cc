@@ -192,7 +192,14 @@ OutcomeRows SummaryRows(const v1::Job& job) {
   }
   if (shown < lost.size())
     rows.emplace_back("without", absl::StrCat(lost.size() - shown, " more workers"));
-  if (job.has_result()) {
+  if (job.has_result() && job.spec().script().ddp()) {
+    rows.emplace_back(
+        "trained",
+        absl::StrFormat("%s steps in %.1f s%s", Thousands(static_cast<double>(r.steps())),
+                        r.train_seconds(), job.restarts() > 0 ? ", since the last restart" : ""));
+    rows.emplace_back("communication",
+                      r.sent_bytes_per_step() > 0 ? "compressed by sign-mean" : "torch's own");
+  } else if (job.has_result()) {
     rows.emplace_back("trained", absl::StrCat(Thousands(static_cast<double>(r.steps())), " steps, ",
                                               absl::StrFormat("%.4g", r.epochs()), " epochs in ",
                                               absl::StrFormat("%.1f", r.train_seconds()), " s"));

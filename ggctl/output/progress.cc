@@ -104,9 +104,9 @@ bool Trains(v1::JobState state) {
 // These change what the result means or how long it takes, so they must not wait for
 // `ggctl describe`.
 constexpr absl::string_view kUrgentReasons[] = {
-    "ResumeChanged", "BadRecord",     "DataWarning",     "Straggler",     "StragglerRecovered",
-    "NoWait",        "Rebalanced",    "LockStep",        "ExchangeTuned", "LinkBound",
-    "HybridGroups",  "ScriptWarning", "CheckpointFailed"};
+    "ResumeChanged", "BadRecord",     "DataWarning",      "Straggler",     "StragglerRecovered",
+    "NoWait",        "Rebalanced",    "LockStep",         "ExchangeTuned", "LinkBound",
+    "HybridGroups",  "ScriptWarning", "CheckpointFailed", "Restarted"};
 
 // Those events of a job, each once.
 class UrgentEvents {

@@ -9,7 +9,7 @@ import sys
 import uuid
 
 import pytest
-from script_cluster import BIN, ROOT, Network, Page, ScriptCluster, processes_with, wait_for, why_not
+from script_cluster import BIN, ROOT, Network, Page, ScriptCluster, processes_with, sets, wait_for, why_not
 
 sys.path.append(str(ROOT / "tests/python/scripts"))
 import unchanged
@@ -25,6 +25,8 @@ STAYS = {
     "no_optimizer": "without a torch.optim.Optimizer",
 }
 RETURNS = {
+    "averages_by_itself_later": "gradients that DDP has not averaged",
+    "updates_by_hand_later": "returning to DDP: the program updates its weights without",
     "late_hook": "returning to DDP: the program has a communication hook",
     "decides_by_its_gradients": "only some ranks have called optimizer.step()",
     "edits_by_its_gradients": "changed their weights in different ways",
@@ -79,7 +81,7 @@ def assert_like(name, ours, ddp):
     reason = (STAYS | RETURNS | RECOVERS).get(name)
     assert reason in ours["said"] if reason else not re.search("staying|returning", ours["said"]), name
     assert name not in STAYS or ours["bits"] == ddp["bits"], name
-    assert ours["loss"] == pytest.approx(ddp["loss"], rel=0.15 if "step_sizes" in name else 0.05), name
+    assert ours["loss"] == pytest.approx(ddp["loss"], rel=0.15 if name.endswith(("step_sizes", "norm")) else 0.05), name
 
 
 @pytest.mark.parametrize("name", unchanged.CASES)
@@ -87,8 +89,9 @@ def test_what_ddp_promises_holds_under_compression(name, ddp, compressed):
     assert_like(name, compressed[name], ddp[name])
 
 
-def test_reading_the_model_on_one_rank_changes_no_bit(compressed):
-    assert compressed["one_rank_evaluates_and_saves"]["bits"] == compressed["plain"]["bits"]
+@pytest.mark.parametrize("name", ["one_rank_evaluates_and_saves", "trains_in_both_modes", "closure"])
+def test_the_form_of_the_loop_changes_no_bit(compressed, name):
+    assert compressed[name]["bits"] == compressed["plain"]["bits"]
 
 
 @pytest.mark.long
@@ -164,3 +167,27 @@ def test_ggctl_names_a_mistake_at_once(flags, program, message):
     command = [BIN / "ggctl", "local", "run", "--workers", "2", *flags, "--", sys.executable, "-c", program]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60)
     assert done.returncode and message in done.stderr and "all ranks restart" not in done.stderr
+
+
+def test_a_cancelled_program_has_time_to_save(tmp_path):
+    """Only rank 0 has a handler, so the other process ends at once."""
+    program = 'if [ $RANK = 0 ]; then trap "sleep 2; touch saved; exit" TERM; fi; touch $RANK; sleep 600 & wait'
+    with ScriptCluster(1) as cluster:
+        cluster.submit(
+            "job", ["sh", "-c", program], 1, script__ddp="true", script__processes=2, script__directory=tmp_path
+        )
+        wait_for(lambda: len(list(tmp_path.iterdir())) == 2, "both ranks")
+        cluster.ggctl("cancel", "job")
+        wait_for((tmp_path / "saved").exists, "the handler's end")
+
+
+def test_a_drain_restarts_the_program_in_a_smaller_world(tmp_path):
+    program = "touch $TORCHELASTIC_RESTART_COUNT-$RANK-of-$WORLD_SIZE; [ $WORLD_SIZE = 2 ] || sleep 600"
+    with ScriptCluster(2) as cluster:
+        fields = sets(workers__min=1, workers__max=2, metadata__name="job", script__directory=tmp_path)
+        wait_for(lambda: len(cluster.ggctl("get", "workers", "-o", "name").stdout.split()) == 2, "both workers")
+        cluster.ggctl("submit", "--ddp", "--processes", "2", *fields, "--", "sh", "-c", program)
+        wait_for(lambda: len(list(tmp_path.glob("0-[0-3]-of-4"))) == 4, "four ranks")
+        cluster.ggctl("drain", "w0")
+        cluster.outcome("job")
+    assert sorted(path.name for path in tmp_path.glob("1-*")) == ["1-0-of-2", "1-1-of-2"]

@@ -156,8 +156,8 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
                  "white space, without a shell");
   app.add_option(
          "--script-fd", flags.script_fd,
-         "for gossipgrad.join(): socket of the script that has started this worker; implies "
-         "--allow-scripts and --jobs 1")
+         "for gossipgrad.join() and ggrun: socket of the script that has started this worker, "
+         "which then serves only that script and starts no command")
       ->check(CLI::Range(3, 1 << 30));
   app.add_option("--port-file", flags.port_file,
                  "file to write the listening addresses to, as JSON");

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/ddp/ddp_run.h"
 
+#include <algorithm>
 #include <atomic>
 #include <optional>
 #include <utility>
@@ -19,7 +20,9 @@ namespace gg {
 namespace {
 
 constexpr absl::Duration kDdpLinger = absl::Seconds(15);  // the others may still be reading
-constexpr double kDdpProbeWaitShare = 0.1;                // of a step: the link may be the reason
+// The link is probed once so much of the recent steps is spent waiting. A probe on a link that just
+// keeps up would cause waits itself, and so a tuning that costs quality.
+constexpr double kDdpProbeWaitShare = 0.15, kDdpWaitSmoothing = 0.1;
 
 class DdpRun {
  public:
@@ -93,7 +96,9 @@ class DdpRun {
   absl::Status Handle(ScriptFrame& request) {
     const bool regroups = request.keys["regroups"] == true;
     if (request.op == "next") {
-      GG_RETURN_IF_ERROR(Step(regroups || request.keys["waits"] == true));
+      const nlohmann::json& waited = request.keys["waited"];
+      GG_RETURN_IF_ERROR(Step(regroups || request.keys["waits"] == true,
+                              absl::Seconds(waited.is_number() ? waited.get<double>() : 0)));
       return regroups ? Restart(/*in_next_view=*/true) : absl::OkStatus();
     }
     if (request.op == "restart") return Restart(/*in_next_view=*/false);
@@ -140,22 +145,29 @@ class DdpRun {
     return absl::OkStatus();
   }
 
-  // Without an exchange, it only counts a step of DDP's.
-  absl::Status Step(bool waits) {
+  // Without an exchange, it only counts a step of DDP's. The program has `waited` for the link itself.
+  absl::Status Step(bool waits, absl::Duration waited) {
     if (steps_ == 0) phases_.Start();
     ExchangeStats stats;
-    if (exchange_ != nullptr && exchange_->joined()) {
+    const bool exchanges = exchange_ != nullptr && exchange_->joined();
+    if (exchanges) {
       const auto scope = PhaseTimer::Scope::Exchange(phases_);
       GG_ASSIGN_OR_RETURN(stats, exchange_->Step(steps_, waits));
-      const TrainProgress& last = meter_->last();
-      const bool suffers = last.step_wait_seconds > kDdpProbeWaitShare * last.step_seconds;
-      if (!waits) meter_->SetLink(exchange_->Probe(suffers || tuning_ != ExchangeTuning()), 0);
     }
     phases_.Enter(Phase::kForward);
     phases_.DivideExchange(stats.waited, stats.mixed);
     totals_ += stats;
     const absl::Duration wall = phases_.wall();
-    step_metrics_.Count(1, std::nullopt, wall - std::exchange(counted_wall_, wall));
+    const absl::Duration took = wall - std::exchange(counted_wall_, wall);
+    waited = std::max(absl::ZeroDuration(), std::min(waited, took - stats.waited - stats.mixed));
+    phases_.Move(Phase::kForward, Phase::kCommWait, waited);
+    step_metrics_.Count(1, std::nullopt, took);
+    if (exchanges && !waits && took > absl::ZeroDuration()) {
+      wait_share_ +=
+          kDdpWaitSmoothing * (absl::FDivDuration(stats.waited + waited, took) - wait_share_);
+      meter_->SetLink(
+          exchange_->Probe(wait_share_ > kDdpProbeWaitShare || tuning_ != ExchangeTuning()), 0);
+    }
     parts_.metrics->Set(GaugeId::kLearningRate, script_->learning_rate());
     if (++steps_ == 1) return absl::OkStatus();  // its start is not known
     meter_->AfterStep(steps_, 0, 0, script_->learning_rate(), totals_, stats.partner_distance,
@@ -190,6 +202,7 @@ class DdpRun {
   double mix_steps_ = 0;
 
   ExchangeTuning tuning_;
+  double wait_share_ = 0;
   std::atomic<bool> view_ordered_ = false;
   gossipgrad::v1::NewView next_view_;  // until all members have it; else empty
 

@@ -224,6 +224,8 @@ void UpdateSlowness(Job* job) {
 
 Decision JudgePace(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
+    // Its ranks wait for each other within their steps, which hides who is slow.
+    if (job.spec.script.ddp) continue;
     if (job.state != JobState::kRunning || IsUnsettled(job)) continue;
     if (!IsProgressDue(state, job, now)) continue;
     Decision decision = JudgeJob(state, job, now);

@@ -22,7 +22,7 @@ class BackwardPasses:
     """The callbacks run on a thread of autograd, while the program's own waits.
 
     Attributes:
-    waited: the seconds by which all-reduces have outlasted the computing.
+    waited: the seconds by which all-reduces between the machines have outlasted the computing.
     """
 
     def __init__(self, on_begin: Callable[[], None], on_end: Callable[[list[Wrapped]], None]) -> None:
@@ -39,6 +39,7 @@ class BackwardPasses:
     def reach(self, model: Wrapped) -> None:
         if model not in self._collectives:
             self._collectives[model] = collectives_so_far(model.copies.group)
+            model.has_reduced = False
             self._on_begin()
         self._await_task()
 
@@ -49,7 +50,9 @@ class BackwardPasses:
 
     def _reduced(self) -> list[Wrapped]:
         counts = self._collectives.items()
-        return [model for model, count in counts if model.sums or collectives_so_far(model.copies.group) != count]
+        return [
+            model for model, count in counts if model.has_reduced or collectives_so_far(model.copies.group) != count
+        ]
 
     def _now(self) -> float:
         for model in self._reduced():
@@ -63,7 +66,8 @@ class BackwardPasses:
         _queue(lambda: self._ended(begin))
 
     def _ended(self, computed: float) -> None:
-        self.waited += self._now() - computed
+        if not any(model.is_local for model in self._collectives):
+            self.waited += self._now() - computed
         outer: Any = torch._C._current_autograd_node()
         if outer is not None:  # a reentrant checkpoint has run a backward pass of its own
             outer.register_hook(self._await_task)

@@ -26,7 +26,6 @@ from .weights import Weights, values_of
 # After a takeover or an edit, so many steps wait for their own mean: one update is still a large part of the progress.
 WAITING_STEPS = 16
 _STATE_BYTES = signs.STATE_BYTES + 4  # a parameter, with the replica's own weights
-_MIN_DEADLINE_SECONDS = 10
 
 
 def worker_computes(values: list[Tensor], processes: int) -> bool:
@@ -39,6 +38,7 @@ class Exchange:
     edit: the checksum of the program's edits since follow(); 0 for none.
     view: the number of one with another tuning, which the worker has been offered; 0 for none.
     mix_steps: as in the worker's answer.
+    waited: the seconds by which its traffic has held up the votes of an update.
     failure: why it has stopped. The parameters then keep this replica's weights.
     """
 
@@ -51,18 +51,18 @@ class Exchange:
         self._own: list[Tensor] = []
         self._anchors: list[Tensor] = []
         self.edit = self.view = self.steps = 0
-        self.mix_steps, self.failure = 0.0, ""
+        self.mix_steps, self.waited, self.failure = 0.0, 0.0, ""
         self._waits_until, self._regroups = WAITING_STEPS, False
         self._edited_at = collections.deque([-WAITING_STEPS] * 2, maxlen=2)  # steps
 
-    def open(self, ranks: Ranks, ddp_seconds: float) -> None:
+    def open(self, ranks: Ranks, deadline: float) -> None:
         """On all ranks, whose parameters are equal. Raises Obstacle."""
         channel, values = self._channel, values_of(self._parameters)
         sizes, first = [each.numel() for each in values], 0
         if channel.group and is_sharded(self._parameters[0]):  # each shard is a tensor of its own
             by_process = Ranks(channel.group, ranks.device).gather(sizes)
             sizes, first = [size for own in by_process for size in own], sum(map(len, by_process[: channel.index]))
-        ranks.everywhere(lambda: self._declare(values, sizes, first, max(_MIN_DEADLINE_SECONDS, 2 * ddp_seconds)))
+        ranks.everywhere(lambda: self._declare(values, sizes, first, deadline))
         ranks.everywhere(lambda: self._request({"op": "restart"}))
         own, anchors = ([flat.view(v.shape) for flat, v in zip(flats, values)] for flats in (self._own, self._anchors))
         self._weights = Weights(self._parameters, own, anchors)
@@ -123,15 +123,24 @@ class Exchange:
     def shows_own(self) -> bool:
         return self._weights is not None and self._weights.are_own
 
+    def is_overwritten(self) -> bool:
+        """Whether the program has changed the replica's own weights since they were shown."""
+        return self._weights is not None and self.shows_own and self._weights.are_overwritten()
+
     def show_own(self) -> None:
         if self._weights and not self.shows_own:
             self.edit = self._weights.show_own(self._edits_are_usual()) or self.edit
 
-    def show_anchor(self, to_read: bool) -> None:
-        """A program that has put other values there `to_read` them, such as an average, keeps those."""
-        if self._weights and self.shows_own and not (to_read and self._weights.are_overwritten()):
+    def show_anchor(self, discards: bool) -> None:
+        """Other values that the program has put there, such as an average, stay unless it `discards` them."""
+        if self._weights and self.shows_own and (discards or not self.is_overwritten()):
             self._weights.keep_own()
             self._weights.show_anchor()
+
+    def keep_update(self) -> None:
+        """After the step of an optimizer that is not the last."""
+        if self._weights and self.shows_own:
+            self._weights.keep_own()
 
     def _edits_are_usual(self) -> bool:
         return self.steps - self._edited_at[0] < WAITING_STEPS
@@ -151,7 +160,8 @@ class Exchange:
         if self._weights:
             self._weights.keep_own()
             waits, regroups, self._regroups = self.steps < self._waits_until, self._regroups, False
-            self._try({"op": "next", "waits": waits, "regroups": regroups, "learning_rate": learning_rate})
+            facts: Request = {"learning_rate": learning_rate, "waited": self.waited}
+            self._try({"op": "next", "waits": waits, "regroups": regroups, **facts})
         if self._weights:
             self._weights.show_anchor()
         self.steps += 1

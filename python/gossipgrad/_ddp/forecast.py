@@ -38,10 +38,8 @@ class Forecast:
         return self.price / self.gain <= 1 - _MIN_SAVING if len(waits) >= _STEPS else None
 
     def finding(self) -> str:
-        return f"DDP waits for the link for {self.wait_seconds:.2g} s of a step's {self.ddp_seconds:.2g} s"
+        return f"DDP waits for the link for {self.wait_seconds / self.ddp_seconds:.0%} of each step"
 
     def promise(self) -> str:
-        return (
-            f"Expect steps {self.gain:.1f} times as fast, and about {self.price - 1:.0%} more of them for DDP's loss "
-            "in a short run"
-        )
+        speed = f"steps {self.gain:.1f} times as fast" if self.gain > 1 else "no gain in speed"
+        return f"Expect {speed}, and about {self.price - 1:.0%} more steps for DDP's loss in a short run"

@@ -22,6 +22,7 @@ from torch.optim.optimizer import register_optimizer_step_pre_hook
 from .._base.dtensor import is_sharded
 from .._session import connection
 from . import optimizers, ranks, setting
+from .early_calls import EarlyCalls
 from .models import DdpModel, HsdpModel, Wrapped, eager
 from .setting import say
 from .training import Training
@@ -48,6 +49,7 @@ class _Hooks:
         self._seen = weakref.WeakSet[Any]()  # wrappers and optimizers
         self._searched = weakref.WeakSet[Any]()  # optimizers
         self._readers: list[Any] = []  # the handles of hooks that last until the next step
+        self._early_calls = EarlyCalls(self._is_ours, lambda: self._training.models.begin_step())
         self._in_forward = self._unserved_steps = 0
         self._in_step = self._stepped_in_forward = self._wraps_readers = False
 
@@ -58,7 +60,7 @@ class _Hooks:
         if wrapper in self._seen or not dist.is_initialized() or dist.get_world_size() == 1:
             return
         if self._world() is not dist.group.WORLD:
-            self._training.show_anchor()
+            self._training.models.show_anchor()
             self.close()
             self._training, self._world = Training(), weakref.ref(dist.group.WORLD)
         self._seen.add(wrapper)
@@ -66,7 +68,7 @@ class _Hooks:
             self._models[wrapper] = model = kind(wrapper)
         except (AttributeError, IndexError, TypeError) as error:
             return say(f"staying on DDP: this model or torch {torch.__version__} is not supported ({error!r})")
-        weakref.finalize(wrapper, self._training.drop, model).atexit = False
+        weakref.finalize(wrapper, self._training.models.drop, model).atexit = False
         ranks.announce()
 
     def _model(self, wrapper: Any) -> Wrapped | None:
@@ -84,6 +86,8 @@ class _Hooks:
 
     def before_forward(self, wrapper: Any, *_: object) -> None:
         self._in_forward += 1
+        if torch.is_grad_enabled():
+            self._early_calls.before_wrapper()
         self._notice(wrapper, DdpModel)  # a copy of a DDP is not constructed
         if self._in_forward == 1 or torch.is_grad_enabled():
             self._remove_readers()
@@ -104,7 +108,7 @@ class _Hooks:
             self._wraps_readers = True
             for name in ("state_dict", "load_state_dict", "eval", "__getstate__"):
                 _wrap(nn.Module, name, self._read)
-        for model in self._training.models if self._training.needs_own else ():
+        for model in self._training.models if self._training.models.in_step else ():
             module = model.module()
             if isinstance(model, DdpModel) and module is not None and not isinstance(module, torch.jit.ScriptModule):
                 self._readers.append(module.register_forward_pre_hook(_call_unwrapped, prepend=True))
@@ -113,23 +117,24 @@ class _Hooks:
         while self._readers:
             self._readers.pop().remove()
 
+    def _is_ours(self, module: nn.Module) -> bool:
+        return any(module is wrapper for wrapper in self._models) or not self._training.models.ids.isdisjoint(
+            map(id, module.parameters())
+        )
+
     def _read(self, original: Any, module: nn.Module, *args: Any, **kwargs: Any) -> Any:
-        training = self._training
-        if not torch.compiler.is_compiling() and training.needs_own:
-            is_ours = not training.parameter_ids.isdisjoint(map(id, module.parameters()))
-            if is_ours or module in self._models:
-                self._show_anchor(to_read=original.__name__ != "load_state_dict")
+        if not torch.compiler.is_compiling() and self._training.models.in_step and self._is_ours(module):
+            self._show_anchor(discards=original.__name__ == "load_state_dict")
         return original(module, *args, **kwargs)
 
     def call_unwrapped(self, module: nn.Module, *_: object) -> None:
-        trains = any(model.module() is module and model.trains_in == module.training for model in self._training.models)
-        if not (trains and torch.is_grad_enabled()):
-            self._show_anchor(to_read=True)
+        if not any(model.module() is module and self._training.models.trains(model) for model in self._training.models):
+            self._show_anchor()
 
-    def _show_anchor(self, to_read: bool = False) -> None:
+    def _show_anchor(self, discards: bool = False) -> None:
         if not (self._in_forward or self._in_step):
             self._remove_readers()
-            self._training.show_anchor(to_read)
+            self._training.models.show_anchor(discards)
 
     def register_comm_hook(self, original: Any, ddp: Any, state: object, hook: Any) -> None:
         model = self._models.get(ddp)
@@ -165,7 +170,7 @@ class _Hooks:
 
     def _trains_ours(self, optimizer: Any) -> bool:
         parameters = (id(each) for group in optimizer.param_groups for each in group["params"])
-        return self._is_active() and not self._training.parameter_ids.isdisjoint(parameters)
+        return self._is_active() and not self._training.models.ids.isdisjoint(parameters)
 
     def _after_step(self, optimizer: Any, *_: object) -> None:
         self._in_step = False
@@ -173,9 +178,11 @@ class _Hooks:
             self._training.after_step(optimizer)
             self._stepped_in_forward = self._in_forward > 0  # as in Lightning's manual optimization
             self._show_anchor()
+            if self._training.exchange and not self._in_forward:
+                self._early_calls.after_step()
         elif dist.is_initialized() and not connection.has_joined():
             self._look_for_fsdp(optimizer)
-            self._unserved_steps += not (self._training.models or say.cache_info().currsize)
+            self._unserved_steps += not (any(self._training.models) or setting.last_said)
             if self._unserved_steps == _UNSERVED_STEPS:
                 say("leaving this training as it is: neither DistributedDataParallel nor FSDP2 averages its gradients")
 
@@ -193,6 +200,13 @@ class _Hooks:
                 self._notice(root, HsdpModel)
                 root.register_forward_pre_hook(_before_forward, prepend=True)
                 root.register_forward_hook(_after_forward, always_call=True)
+
+    def total_norm(self, original: Any, tensors: Any, norm_type: float = 2.0, *args: Any, **kwargs: Any) -> Any:
+        tensors = [tensors] if torch.is_tensor(tensors) else list(tensors)
+        norm = original(tensors, norm_type, *args, **kwargs)
+        if torch.compiler.is_compiling() or not tensors or float(norm_type) != 2:
+            return norm
+        return self._training.norm.as_under_ddp(norm, tensors[0])
 
     def close(self) -> None:
         self._training.close(is_clean=not hasattr(sys, "last_value"))
@@ -239,6 +253,9 @@ def install() -> None:
     _wrap(DistributedDataParallel, "register_comm_hook", _hooks.register_comm_hook)
     _wrap(Join, "__enter__", _hooks.enter_join)
     _wrap(torch.optim.Optimizer, "load_state_dict", _load_state)
+    if hasattr(nn.utils, "get_total_norm"):  # from torch 2.6 on
+        _wrap(nn.utils, "get_total_norm", _hooks.total_norm)
+        _wrap(nn.utils.clip_grad, "_get_total_norm", _hooks.total_norm)
     register_optimizer_step_pre_hook(eager(_hooks.before_step))
     atexit.register(_hooks.close)
     os.register_at_fork(after_in_child=lambda: atexit.unregister(_hooks.close))

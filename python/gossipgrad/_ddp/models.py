@@ -36,9 +36,10 @@ class Wrapped(abc.ABC):
     copies: those among them that hold the same values as this one.
     shard_group: the ranks of this replica, if it is sharded.
     is_local: its gradients are averaged only within the replica.
-    sums: of the local gradients that DDP would have averaged, since the list was last cleared.
+    has_reduced: within the replica, in the present backward pass.
+    norms: of this replica's last gradients and of the mean of all, if they differ.
     blocked_seconds: in all-reduces that the backward pass has waited for at once.
-    trains_in: the value of `module.training` in its last backward pass.
+    trains_in: the values that `module.training` has had in backward passes.
     """
 
     _serials = itertools.count()
@@ -48,8 +49,9 @@ class Wrapped(abc.ABC):
         self.parameters, self.serial, self.created = parameters, -1, time.monotonic_ns()
         self.ranks = self.copies = Ranks(group, parameters[0].device)
         self.shard_group: list[int] | None = None
-        self.is_local, self.trains_in = False, True
-        self.sums: list[Tensor] = []
+        self.is_local, self.trains_in = False, set[bool]()
+        self.has_reduced = False
+        self.norms: tuple[float, float] | None = None
         self.blocked_seconds = 0.0
         self._on_backward: Callable[[Wrapped], None] | None = None
 
@@ -144,7 +146,7 @@ class DdpModel(Wrapped):
         gradients, group, ddp = bucket.buffer(), self.ranks.group, self._ddp()
         divisor: Any = self.ranks.size
         if self.is_local:
-            self.sums.append(gradients.sum(dtype=torch.float32))
+            self.has_reduced = True
             group = self._replica_group
             if group is None:
                 done: torch.futures.Future[Tensor] = torch.futures.Future()
@@ -193,7 +195,9 @@ class HsdpModel(Wrapped):
     def __call__(self, tensor: Tensor, group: Any, op: Any, async_op: bool = False) -> Any:
         self._in_backward()
         if self.is_local:
-            self.sums.append(tensor.mul_(1 if op == dist.ReduceOp.AVG else group.size()).sum(dtype=torch.float32))
+            self.has_reduced = True
+            if op != dist.ReduceOp.AVG:
+                tensor.mul_(group.size())
             return None
         begin = time.monotonic()
         work = dist.all_reduce(tensor, op, group, async_op)

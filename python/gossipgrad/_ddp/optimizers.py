@@ -81,12 +81,13 @@ class Known:
     """What is known of one optimizer.
 
     Attributes:
+    name: equal on all ranks, once it has had a replica's gradients.
     trained: the ids of its parameters, at its last step.
     after_pass: the number of the backward pass before that step.
     """
 
     def __init__(self, serial: int) -> None:
-        self.serial, self.after_pass = serial, 0
+        self.serial, self.name, self.after_pass = serial, -1, 0
         self.trained: set[int] = set()
         self.moment: SecondMoment | None = None
 
@@ -96,7 +97,7 @@ class Optimizers:
 
     def __init__(self) -> None:
         self.known = weakref.WeakKeyDictionary[Any, Known]()
-        self._serials = itertools.count()
+        self._serials, self._names = itertools.count(), itertools.count()
         self._in_use: set[int] = set()
         self._stepped: set[int] = set()
         self._momentum_scale = 1.0
@@ -124,8 +125,9 @@ class Optimizers:
         """Call before a step with a replica's gradients, and before the optimizer runs its own hooks."""
         known = self.add(optimizer)
         if known.moment is None:
-            known.moment = SecondMoment(optimizer)
+            known.moment, known.name = SecondMoment(optimizer), next(self._names)
             optimizer.register_state_dict_post_hook(self._scale_momenta, prepend=True)
+            optimizer.register_load_state_dict_post_hook(lambda _: setattr(self, "_momentum_scale", 1.0))
         known.moment.workers = workers
 
     def stop_correcting(self) -> None:
@@ -133,14 +135,14 @@ class Optimizers:
             if known.moment:
                 known.moment.workers = 1
 
-    def _states(self) -> dict[str, Tensor]:
+    def _states(self, only_in_use: bool = False) -> dict[str, Tensor]:
         """Of the optimizers that have had a replica's gradients."""
         return {
-            f"{known.serial} {index} {key}": local(value)
+            f"{known.name} {index} {key}": local(value)
             for optimizer, known in self.known.items()
             for index, each in enumerate(each for group in optimizer.param_groups for each in group["params"])
             for key, value in optimizer.state.get(each, {}).items()
-            if known.moment and isinstance(value, Tensor)
+            if known.moment and isinstance(value, Tensor) and (known.serial in self._in_use or not only_in_use)
         }
 
     def equalize(self, copies: Ranks) -> None:
@@ -149,8 +151,8 @@ class Optimizers:
 
     def compare_momenta(self, copies: Ranks) -> None:
         """On all ranks. Measures on a sample how much smaller their mean is than each of them."""
-        states = self._states().items()
-        momenta = [state for name, state in states if name.endswith(_MOMENTA) and int(name.split()[0]) in self._in_use]
+        momenta = [state for name, state in self._states(only_in_use=True).items() if name.endswith(_MOMENTA)]
+        momenta = [*filter(is_plain, momenta)]
         sample = torch.zeros(_SAMPLED_TENSORS, _SAMPLED_VALUES, dtype=torch.float32, device=copies.device)
         for row, state in zip(sample, sorted(momenta, key=Tensor.numel, reverse=True)):
             values = state.flatten()[:: state.numel() // _SAMPLED_VALUES + 1]

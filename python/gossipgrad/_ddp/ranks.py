@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the ranks tell each other through the program's own process group, whose timeout applies.
 
-All ranks must make each call, at the same place in their order of collectives.
+All ranks must make each call of Ranks, at the same place in their order of collectives.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ import torch.distributed as dist
 from torch import Tensor
 
 from .._base.errors import Error
+from .._launch.programs import polls
 from .setting import Obstacle
 
 _BUCKET_VALUES = 1 << 22
@@ -44,6 +45,14 @@ def absent() -> list[int]:
     store = dist.distributed_c10d._get_default_store()
     keys = [f"gossipgrad/ddp/{rank}" for rank in range(dist.get_world_size())]
     return [] if store.check(keys) else [rank for rank, key in enumerate(keys) if not store.check([key])]
+
+
+def all_come(place: str, seconds: float) -> bool:
+    """Whether all ranks call this in time. Unlike a collective, it does no harm if only some do."""
+    store, key = dist.distributed_c10d._get_default_store(), f"gossipgrad/ddp/{place}"
+    store.add(key, 1)
+    have_come = any(store.add(key, 0) == dist.get_world_size() for _ in polls(seconds))
+    return store.compare_set(f"{key}/verdict", "", str(have_come)) == b"True"  # the first to decide does so for all
 
 
 class Ranks:
@@ -84,10 +93,11 @@ class Ranks:
     @torch.no_grad()
     def equalize(self, tensors: Mapping[str, Tensor], averages: bool) -> None:
         """Gives the tensors that all ranks name their mean, or else the first rank's values."""
+        tensors = {f"{tensor.dtype} {name} {tensor.numel()}": tensor for name, tensor in tensors.items()}
         common = set(tensors).intersection(*self.gather(list(tensors)))
         buckets: list[list[Tensor]] = []
         room = 0
-        for name in sorted(common, key=lambda name: (str(tensors[name].dtype), name)):
+        for name in sorted(common):
             tensor = tensors[name].data
             if not buckets or tensor.numel() > room or tensor.dtype != buckets[-1][0].dtype:
                 buckets.append([])

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the user has asked for, and the lines that tell them what happens."""
 
-import functools
 import os
 import sys
 
@@ -11,6 +10,7 @@ from .._base.errors import LaunchError
 
 VARIABLE = "GOSSIPGRAD_DDP"
 _MODES = {"auto": ("", "auto", "1", "true", "on"), "compress": ("compress",), "off": ("off", "0", "false")}
+last_said: list[str] = []
 
 
 class Obstacle(Exception):
@@ -30,8 +30,8 @@ def is_job() -> bool:
     return "GOSSIPGRAD_DDP_JOB" in os.environ
 
 
-@functools.cache
 def say(text: str, rank: int = 0) -> None:
-    """Once, on that rank."""
-    if dist.get_rank() == rank:
+    """On that rank, unless it was the last thing said."""
+    if dist.get_rank() == rank and last_said != [text]:
         print(f"gossipgrad: {text}", file=sys.stderr, flush=True)
+    last_said[:] = [text]

@@ -53,7 +53,7 @@ class Weights:
                 own.sub_(own.to(values.dtype)).add_(values)
 
     def are_overwritten(self) -> bool:
-        """Since show_own()."""
+        """Since show_own() or keep_own()."""
         return bool(_differing(values_of(self._parameters), self._own))
 
     def show_anchor(self) -> None:

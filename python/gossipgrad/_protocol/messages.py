@@ -54,6 +54,7 @@ class Request(Plan, total=False):
     deadline: float
     host_bytes: float
     waits: bool
+    waited: float
     regroups: bool
     # gather, average
     in_step: bool

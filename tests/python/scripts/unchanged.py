@@ -331,6 +331,78 @@ def resumes_from_a_checkpoint_of_each_rank():
 
 
 @case
+def clips_and_skips_by_the_norm():
+    run, norms = Run(), []
+
+    def step():
+        run.backward()
+        norms.append(nn.utils.clip_grad_norm_(run.model.parameters(), 0.1))
+        if norms[-1] <= max(norms[-4:-1], default=torch.inf):
+            run.optimizer.step()
+            dist.barrier()
+        assert is_common(run.model.state_dict().values())
+
+    run.train(step, 2 * STEPS).evaluate = lambda: torch.stack(norms[STEPS:]).square().mean().sqrt()
+    return run
+
+
+@case
+def skips_a_spike_of_one_rank():
+    run = Run()
+
+    def step():
+        run.backward(1e4 if run.number == 30 and dist.get_rank() == 0 else 1)
+        if run.model[0].weight.grad.norm() < 100:
+            run.optimizer.step()
+            dist.barrier()
+
+    return run.train(step)
+
+
+@case
+def trains_in_both_modes():
+    run = Run()
+    return run.train(lambda: [run.model.train(run.number % 2 == 0), run.step()])
+
+
+@case
+def calls_a_layer_first():
+    run, x = Run(), torch.ones(1, 16)
+
+    def step():
+        early = run.model[0](x)
+        run.backward(1 + 0 * early.sum())
+        assert run.number < 8 or early.equal(run.model[0](x))  # the same weights as in the backward pass
+        run.optimizer.step()
+
+    return run.train(step)
+
+
+@case
+def averages_by_itself_later():
+    run = Run().train(steps=5)
+
+    def step():
+        with run.ddp.no_sync():
+            run.backward()
+        for parameter in run.model.parameters():
+            dist.all_reduce(parameter.grad.div_(dist.get_world_size()))
+        run.optimizer.step()
+
+    return run.train(step)
+
+
+@case
+def updates_by_hand_later():
+    run = Run().train(steps=5)
+    for _ in range(STEPS):
+        run.backward()
+        for parameter in run.model.parameters():
+            parameter.data -= parameter.grad / 9
+    return run.train(run.backward, 1)
+
+
+@case
 def hsdp():
     from torch.distributed.fsdp import fully_shard
 
@@ -338,7 +410,13 @@ def hsdp():
     model = network()
     fully_shard(model[2], mesh=mesh)
     run = Run(model, fully_shard, mesh=mesh)
-    return run.train(lambda: [run.optimizer.zero_grad(), run.evaluate(), run.step()])
+
+    def clip():
+        largest = (norm := whole(nn.utils.clip_grad_norm_(model.parameters(), 1))).clone()
+        dist.all_reduce(largest, dist.ReduceOp.MAX)
+        assert largest - norm < 1e-5
+
+    return run.train(lambda: [run.optimizer.zero_grad(), run.evaluate(), run.backward(), clip(), run.optimizer.step()])
 
 
 @case

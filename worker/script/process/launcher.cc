@@ -113,7 +113,7 @@ absl::StatusOr<std::vector<Variables>> GroupVariables(int processes, int threads
   return all;
 }
 
-int ForkGroup(int processes, int descriptors) {
+int ForkGroup(int processes, int descriptors, bool terminates) {
   const pid_t launcher = getpid();
   for (int rank = 0; rank < processes; ++rank) {
     const pid_t child = fork();
@@ -124,11 +124,13 @@ int ForkGroup(int processes, int descriptors) {
     return rank;
   }
   for (int descriptor = 3; descriptor < descriptors; ++descriptor) close(descriptor);
-  for (const int number : {SIGINT, SIGTERM}) signal(number, SIG_IGN);  // the children decide
+  static volatile sig_atomic_t group_is_signalled = 0;  // the children decide what follows
+  for (const int number : {SIGINT, SIGTERM}) signal(number, [](int) { group_is_signalled = 1; });
   int status = 0;
   while (status == 0 && wait(&status) > 0) {
   }
-  const int grace = WIFSIGNALED(status) ? 0 : kGroupGraceMs;
+  if (terminates && status != 0 && group_is_signalled == 0) kill(0, SIGTERM);
+  const int grace = terminates ? kTerminationGraceMs : WIFSIGNALED(status) ? 0 : kGroupGraceMs;
   for (int waited = 0; waited < grace && waitpid(-1, nullptr, WNOHANG) >= 0; waited += kGroupPollMs)
     poll(nullptr, 0, kGroupPollMs);
   _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));

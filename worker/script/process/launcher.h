@@ -14,6 +14,8 @@
 
 namespace gg {
 
+inline constexpr int kTerminationGraceMs = 30000;
+
 using Variables = std::map<std::string, std::string>;
 
 // A process group that spans the workers of a job.
@@ -38,7 +40,8 @@ absl::StatusOr<std::vector<Variables>> GroupVariables(int processes, int threads
 
 // Between fork and exec. Returns in each of `processes` children, with its rank. The caller closes
 // the descriptors from 3 to below `descriptors`, waits, and exits as the first child that fails.
-int ForkGroup(int processes, int descriptors);
+// With `terminates`, the others then get SIGTERM and kTerminationGraceMs, as from torchrun.
+int ForkGroup(int processes, int descriptors, bool terminates);
 
 }  // namespace gg
 

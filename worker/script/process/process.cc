@@ -100,7 +100,7 @@ struct ExecFailure {
 
 // Between fork and exec, so only async-signal-safe calls. `from[i]` becomes descriptor i.
 [[noreturn]] void BecomeScript(pid_t worker, std::array<int, kChildDescriptors> from,
-                               const std::string& directory, char** words,
+                               const ScriptSpec& spec, char** words,
                                std::vector<std::vector<char*>>& environments) {
   setsid();
   prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -117,10 +117,10 @@ struct ExecFailure {
     for (int fd = kChildDescriptors; fd < end; ++fd) close(fd);
   }
   ExecFailure failure;
-  failure.in_directory = !directory.empty() && chdir(directory.c_str()) != 0 ? 1 : 0;
+  failure.in_directory = !spec.directory.empty() && chdir(spec.directory.c_str()) != 0 ? 1 : 0;
   if (failure.in_directory == 0) {
     const auto processes = static_cast<int>(environments.size());
-    const int rank = processes > 1 ? ForkGroup(processes, kChildDescriptors) : 0;
+    const int rank = processes > 1 ? ForkGroup(processes, kChildDescriptors, spec.ddp) : 0;
     environ = environments[static_cast<size_t>(rank)].data();  // whose PATH counts
     execvp(words[0], words);
   }
@@ -180,6 +180,10 @@ class ChildScript final : public ScriptProcess {
     shutdown(socket(), SHUT_WR);  // which a script notices in the middle of a step
     const auto exited = [this] { return Exited(false).has_value(); };
     Within(kStopGrace, exited);
+    if (is_ddp_) {
+      Within(absl::Milliseconds(kTerminationGraceMs),
+             [&] { return exited() || worker_signal_().number != 0; });
+    }
     if (signal.number != 0 && !exited()) SignalScript(kWorkerEndsSignal);  // wakes it, as below
     Within(signal.deadline - RealClock().Now(), exited);
   }
@@ -284,7 +288,7 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
     BecomeScript(
         worker,
         {input.get(), out.script.get(), err.script.get(), link.script.get(), report.script.get()},
-        launch.spec.directory, words.data(), environments);
+        launch.spec, words.data(), environments);
   }
   report.script.Close();
   ExecFailure failure;
