@@ -3,7 +3,6 @@
 
 import dataclasses
 import functools
-import itertools
 import statistics
 from typing import Any
 
@@ -22,9 +21,13 @@ DILOCO_PERIOD = 20  # the shortest whose float32 all-reduce fits into the link
 # A link that could save up a whole message would hide that the hops follow each other.
 BURST_BYTES, QUEUE_MS = 3000, 300
 UNPADDED = {"min_step_seconds": 0, "hides_traffic": True}  # so that both rows of a hook share their trainings
+EIGHT = {"workers": 8, "width": 64, "learning_rate": 0.02, "min_step_seconds": 0.3}
+SIXTEEN = {**EIGHT, "workers": 16, "min_step_seconds": 0.6}  # at 0.3 s, two cores would be the limit
 
 FP16 = Method("DDP, fp16 hook", "ddp-fp16")
 FAR = Method(f"the same with TLS and a round trip of {ROUND_TRIP_MS} ms", "gossipgrad")
+GGRUN = Method("ggrun, no line changed", "ggrun")
+GGRUN_FAR = Method(f"the same with a round trip of {ROUND_TRIP_MS} ms", "ggrun")
 DILOCOS = [
     Method(
         f"torchft DiLoCo, outer rate {rate} and momentum {momentum}",
@@ -47,7 +50,7 @@ def with_best_case(hook: Method) -> list[Method]:
 class Bits(Benchmark):
     def _shaped(self, method: Method, steps: int, job: dict[str, Any]) -> Figures:
         mbit = BITS * parameters(job["width"]) / job["min_step_seconds"] / 1e6
-        link = runs.Link(ROUND_TRIP_MS * (method is FAR), method is FAR, BURST_BYTES, QUEUE_MS)
+        link = runs.Link(ROUND_TRIP_MS * (method in (FAR, GGRUN_FAR)), method is FAR, BURST_BYTES, QUEUE_MS)
         recipe = self._recipe(method, steps, **job)
         with runs.started(self._programs, recipe, method.exchange, mbit, link=link) as run:
             loss = run.loss()
@@ -57,7 +60,7 @@ class Bits(Benchmark):
         times = [[event["at"] for event in own] for own in events]
         # The mean of the second half: it has neither start nor tuning, and DiLoCo's rare waits count.
         step = statistics.median((own[-1] - own[len(own) // 2]) / (len(own) - 1 - len(own) // 2) for own in times)
-        seconds = end - min(itertools.chain(*times)) + job["min_step_seconds"]
+        seconds = end - max(own[0]["began"] for own in events)  # without the first broadcast, as for the peers
         result = {"loss": loss, "steps": steps, "step": step / job["min_step_seconds"], "seconds": seconds}
         show(f"{method.name} {settings}", result)
         return {**result, "settings": settings, "curve": figures.curve(events)}
@@ -68,11 +71,11 @@ class Bits(Benchmark):
         unpadded = {**job, **UNPADDED}
         ddp = self._train(DDP, 0, steps, **unpadded)
         target = ddp["loss"]
-        if method is FAR:
+        if method in (FAR, GGRUN_FAR):
             run = self._shaped(method, steps // 3, job)
             return {"step": run["step"], "settings": run["settings"]}
         search = functools.partial(until_loss, steps=steps, target=target, unit=DILOCO_PERIOD, spare=SPARE_STEPS)
-        if method is OURS:
+        if method in (OURS, GGRUN):
             return search(lambda length: self._shaped(method, length, job))
         if method.library == FP16.library:  # it differs from DDP only by rounding
             run, timed = {**ddp, "equal_loss": target}, FP16_STEPS
@@ -97,15 +100,14 @@ class Bits(Benchmark):
                 row["speedup"] = rows[0]["seconds"] / row["seconds"]
         return rows
 
-    def _small(self, workers: int, step_seconds: float) -> list[Row]:
-        job = {"workers": workers, "width": 64, "learning_rate": 0.02, "min_step_seconds": step_seconds}
-        return self._table([self._best(DILOCOS, {**job, "workers": 8}), OURS, FAR], **job)
-
     def bits(self) -> list[Row]:
-        return self._small(8, 0.3)
+        return self._table([self._best(DILOCOS, EIGHT), OURS, FAR, GGRUN, GGRUN_FAR], **EIGHT)
 
     def bits_sixteen(self) -> list[Row]:
-        return self._small(16, 0.6)  # at 0.3 s, two cores would be the limit
+        return self._table([self._best(DILOCOS, EIGHT), OURS, FAR], **SIXTEEN)
+
+    def bits_sixteen_ggrun(self) -> list[Row]:
+        return self._table([GGRUN, GGRUN_FAR], **SIXTEEN)
 
     def bits_wide(self) -> list[Row]:
         job = {"workers": 8, "width": 256, "learning_rate": 0.004, "min_step_seconds": 0.6}

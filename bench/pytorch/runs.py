@@ -37,6 +37,7 @@ class Event(TypedDict):
     step: int
     samples: list[int]
     pid: int
+    began: NotRequired[float]
     loss: NotRequired[float]
     progress: NotRequired[float]
 
@@ -74,6 +75,8 @@ class Run:
             "OMP_NUM_THREADS": "1",
             "CUDA_VISIBLE_DEVICES": "",
         }
+        if recipe.library == "ggrun":  # what it adds to torchrun
+            self.environment |= {"GOSSIPGRAD_DDP": "auto", "GOSSIPGRAD_BIN": str(programs.bin)}
 
     def address(self, host: int) -> str:
         return str(self.hosts.address(host)) if self.shaped else "127.0.0.1"

@@ -322,6 +322,7 @@ TRAINERS: dict[str, type[Trainer]] = {
     "gossipgrad": GossipGrad,
     "ddp": Ddp,
     "ddp-fp16": Ddp,
+    "ggrun": Ddp,
     "powersgd": Ddp,
     "decent-dp": DecentDp,
     "torchft": Torchft,
@@ -335,9 +336,11 @@ def train(recipe: Recipe, directory: Path) -> None:
     trainer.join()
     with open(directory / f"{slot}.events", "a", buffering=1) as events:
         for samples in trainer.batches():
+            began = time.monotonic()
             if trainer.train(samples):
                 event = {"at": time.monotonic(), "step": trainer.step, "samples": samples.tolist(), "pid": os.getpid()}
-                events.write(json.dumps({**event, "loss": trainer.loss, "progress": trainer.progress}) + "\n")
+                event |= {"began": began, "loss": trainer.loss, "progress": trainer.progress}
+                events.write(json.dumps(event) + "\n")
     trainer.finish()
     end = time.monotonic()
     torch.save(nn.utils.parameters_to_vector(trainer.model.parameters()).detach(), directory / f"{slot}.weights")
