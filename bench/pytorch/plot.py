@@ -9,7 +9,8 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
 MARKS = {"killed_at": ("X", "a worker is killed"), "slowed_at": ("v", "a worker becomes five times slower")}
-COLOURS = {"GossipGraD": "#0072b2", "DDP": "#d55e00", "torchft": "#666666"}  # apart for the colour-blind too
+# Apart for the colour-blind too.
+COLOURS = {"GossipGraD": "#0072b2", "ggrun": "#009e73", "DDP": "#d55e00", "torchft": "#666666"}
 
 
 def draw(results: Path, part: str, picture: Path) -> None:

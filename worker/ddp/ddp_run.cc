@@ -22,7 +22,7 @@ namespace {
 constexpr absl::Duration kDdpLinger = absl::Seconds(15);  // the others may still be reading
 // The link is probed once so much of the recent steps is spent waiting. A probe on a link that just
 // keeps up would cause waits itself, and so a tuning that costs quality.
-constexpr double kDdpProbeWaitShare = 0.15, kDdpWaitSmoothing = 0.1;
+constexpr double kDdpProbeWaitShare = 0.35, kDdpWaitSmoothing = 0.05;
 
 class DdpRun {
  public:

@@ -63,7 +63,7 @@ class Wrapped(abc.ABC):
         if self.ranks.size < dist.get_world_size():
             return "the model's process group has only some of the ranks"
         if not is_known(self.ranks.group) or self.ranks.device.type not in ("cpu", "cuda"):
-            return "the backend is neither NCCL nor gloo"
+            return "init_process_group() has named neither nccl nor gloo"
         if len({parameter.device for parameter in self.parameters}) > 1:
             return "one process has parameters on several devices"
         for dtype in {each.dtype for each in self.parameters} - {torch.float32, torch.bfloat16, torch.float16}:

@@ -77,7 +77,7 @@ class Weights:
         own, anchor = self._own[index], self._anchors[index]
         lead, is_edited = own - anchor, values != anchor.to(values.dtype)
         # A decay or a normalisation in each step must not cost the progress that the signs have missed.
-        replaces = is_edited & ((values - anchor).abs() > lead.abs()) if is_usual else is_edited
+        replaces = is_edited & ((values - anchor).abs() > lead.abs()) | (not is_usual)
         torch.where(is_edited, values.float(), anchor, out=anchor)
         torch.add(anchor, lead.masked_fill_(replaces | (values == 0), 0), out=own)
         if not is_usual and anchor.min() > 0:

@@ -543,7 +543,7 @@ def padded():
 
 
 if __name__ == "__main__":
-    dist.init_process_group()
+    dist.init_process_group("gloo")
     results = {}
     for name in sys.argv[2:] or CASES:
         torch.manual_seed(0)
