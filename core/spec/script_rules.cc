@@ -45,8 +45,6 @@ absl::string_view InsteadOfEngineField(absl::string_view path) {
   return "";
 }
 
-constexpr char kDdpAlgorithm[] = "sign-mean";
-
 // Likewise for what an unchanged DDP program does by itself.
 absl::string_view InsteadWithDdp(absl::string_view path) {
   if (path == "spec.checkpoint.restarts") return "";
@@ -64,7 +62,7 @@ void CheckDdp(const JobSpec& spec, std::vector<FieldError>& out) {
     out.push_back({std::string(field.path), "is not used with spec.script.ddp",
                    absl::StrCat("remove it: ", instead)});
   }
-  if (spec.exchange.algorithm == kDdpAlgorithm) return;
+  if (AlgorithmOf(spec.exchange.algorithm).sends_signs) return;
   out.push_back({"spec.exchange.algorithm", "must be sign-mean with spec.script.ddp",
                  "remove it; to keep DDP's all-reduce, set GOSSIPGRAD_DDP=off in spec.script.env"});
 }
@@ -183,7 +181,8 @@ bool WantsScript(const JobSpec& spec, const FieldPaths& written) {
 void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec) {
   if (!spec->runs_script()) return;
   if (spec->script.ddp && !written.contains("spec.exchange.algorithm"))
-    spec->exchange.algorithm = kDdpAlgorithm;
+    spec->exchange.algorithm =
+        std::string(std::ranges::find(Algorithms(), true, &Algorithm::sends_signs)->name);
   if (!written.contains("spec.exchange.overlap") && IsUsed(spec->exchange, "spec.exchange.overlap"))
     spec->exchange.overlap = "step";
   if (!written.contains("spec.exchange.tune")) spec->exchange.tune = "auto";

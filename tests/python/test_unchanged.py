@@ -1,15 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """DDP programs with no changed line, under ggrun and ggctl. The same program under torchrun is the oracle."""
 
+import datetime
 import json
 import os
 import re
 import subprocess
 import sys
 import uuid
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import pytest
+import torch.distributed as dist
 from script_cluster import BIN, ROOT, Network, Page, ScriptCluster, processes_with, sets, wait_for, why_not
+
+from gossipgrad._ddp.ranks import Ranks
 
 sys.path.append(str(ROOT / "tests/python/scripts"))
 import unchanged
@@ -99,6 +105,20 @@ def test_a_gpu_keeps_the_state_unless_one_is_full(tmp_path):
     roomy, full = on_one_machine(tmp_path, GGRUN, "on_a_gpu", "on_a_full_gpu", GOSSIPGRAD_DDP="compress").values()
     assert roomy["is_compressed"] and roomy["loss"] == pytest.approx(full["loss"], rel=0.05)
     assert not full["is_compressed"] and "of free memory for the exchange (rank 1)" in full["said"]
+
+
+def test_many_ranks_see_the_same_table():
+    store, size = dist.HashStore(), 11
+
+    def table_of(rank):
+        ranks = Ranks.__new__(Ranks)  # threads have no default group that would know their ranks
+        ranks.group = dist.ProcessGroupGloo(store, rank, size, datetime.timedelta(seconds=60))
+        ranks.rank, ranks.size, ranks.device = rank, size, "cpu"
+        return ranks.gather("x" * rank), ranks
+
+    with mock.patch.dict(os.environ, GLOO_SOCKET_IFNAME="lo"), ThreadPoolExecutor(size) as threads:
+        for table, _ in list(threads.map(table_of, range(size))):
+            assert table == ["x" * rank for rank in range(size)]
 
 
 def test_a_fast_link_stays_on_ddp_bit_for_bit(tmp_path, ddp):

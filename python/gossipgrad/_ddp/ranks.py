@@ -19,6 +19,8 @@ from .._launch.programs import polls
 from .setting import Obstacle
 
 _BUCKET_VALUES = 1 << 22
+_MAX_DIRECT = 8  # ranks; gloo adds about 500 bytes to each message
+_TAG = 0x67677261  # apart from the program's own
 
 
 def collectives_so_far(group: Any = None) -> int:
@@ -64,12 +66,25 @@ class Ranks:
         """Each rank's vector, on the host."""
         own = own.to(self.device)
         table = own.new_zeros(self.size, len(own))
+        if own.is_cpu and self.size > _MAX_DIRECT:
+            return self._by_doubling(own, table)
         if own.is_cpu:  # one hop, where gloo's other collectives go round a ring
             dist.all_to_all_single(table, own.repeat(self.size, 1), group=self.group)
         else:
             table[self.rank] = own
             dist.all_reduce(table, group=self.group)
         return table.cpu()
+
+    def _by_doubling(self, own: Tensor, table: Tensor) -> Tensor:
+        """Bruck's all-gather, in ceil(log2 size) messages."""
+        table[0], known = own, 1
+        while known < self.size:
+            count = min(known, self.size - known)
+            sent = self.group.send([table[:count]], (self.rank - known) % self.size, _TAG)
+            self.group.recv([table[known : known + count]], (self.rank + known) % self.size, _TAG).wait()
+            sent.wait()
+            known += count
+        return table.roll(self.rank, 0)
 
     def gather(self, value: Any) -> list[Any]:
         """As JSON: torch's own gather of objects would unpickle what other machines send."""
