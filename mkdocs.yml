@@ -56,6 +56,7 @@ plugins:
 nav:
   - Train:
       - README.md
+      - ggrun.md
       - Getting started: getting-started.md
       - Trainer, Lightning, Accelerate: frameworks.md
       - From DDP: from-ddp.md
@@ -121,6 +122,7 @@ nav:
   - Benchmarks:
       - benchmarks/README.md
       - benchmarks/bits.md
+      - benchmarks/ggrun.md
       - benchmarks/pytorch.md
       - benchmarks/quality.md
       - benchmarks/convergence.md
