@@ -61,8 +61,11 @@ absl::StatusOr<ExchangeStats> DdpExchange::Step(uint64_t step, bool waits) {
     *stats += more;
   }
   GG_RETURN_IF_ERROR(incident_);
+  const absl::Status links = strategy_->BeginStep(step + 1);
+  if (links.ok() && stats->exchanges_skipped > 0)
+    return absl::AbortedError("another member has left it, as for weights that are not finite");
   // A step that has its answers is complete, even if a member has finished and gone since.
-  if (stats->exchanges_done == 0) GG_RETURN_IF_ERROR(strategy_->BeginStep(step + 1));
+  if (stats->exchanges_done == 0) GG_RETURN_IF_ERROR(links);
   return stats;
 }
 

@@ -29,6 +29,7 @@ class BackwardPasses:
         self._on_begin, self._on_end = on_begin, on_end
         self._collectives: dict[Wrapped, int] = {}  # of each model's group, when this pass reached it
         self._tasks: set[int] = set()
+        self._handles: list[Any] = []
         self.waited = 0.0
 
     def forget_failed(self) -> None:
@@ -70,8 +71,11 @@ class BackwardPasses:
             self.waited += self._now() - computed
         outer: Any = torch._C._current_autograd_node()
         if outer is not None:  # a reentrant checkpoint has run a backward pass of its own
-            outer.register_hook(self._await_task)
+            # Not on that node itself: earlier versions of torch ignore a hook that is added while it runs.
+            self._handles += [node.register_prehook(self._await_task) for node, _ in outer.next_functions if node]
             return
+        while self._handles:
+            self._handles.pop().remove()
         reduced, self._collectives, self._tasks = self._reduced(), {}, set()
         for model in reduced:
             self.waited, model.blocked_seconds = self.waited + model.blocked_seconds, 0

@@ -477,6 +477,7 @@ def diverges():
     run = Run().train(steps=30)
     saved = copy.deepcopy([run.model.state_dict(), run.optimizer.state_dict()])
     run.backward(torch.nan if dist.get_rank() else 1)
+    time.sleep(0 if dist.get_rank() else 0.2)  # so that the others have left the exchange
     run.optimizer.step()
     assert run.weights().isnan().all()
     run.model.load_state_dict(saved[0])
