@@ -28,8 +28,8 @@ void UndoHalvings(ConstFlat before, SignValues& after) {
 
 class HostSignReplica final : public SignReplica {
  public:
-  HostSignReplica(Device& device, ParamArena& arena, Flat anchor)
-      : SignReplica(SignLayout(arena)), device_(device), arena_(arena), anchor_(anchor) {}
+  HostSignReplica(Device& device, ParamArena& arena, Flat storage)
+      : SignReplica(SignLayout(arena)), device_(device), arena_(arena), anchor_(storage) {}
 
   absl::Status Allocate() {
     GG_ASSIGN_OR_RETURN(states_, device_.AllocateShared(all_.end * sizeof(BlockState)));
