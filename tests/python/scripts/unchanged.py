@@ -550,7 +550,7 @@ if __name__ == "__main__":
         torch.manual_seed(0)
         with contextlib.redirect_stderr(io.StringIO()) as said:
             run = globals()[name]()
-        results[name] = {"bits": zlib.crc32(run.weights().numpy()), "loss": run.evaluate().item()}
+        results[name] = {"bits": zlib.crc32(repr(run.weights().tolist()).encode()), "loss": run.evaluate().item()}
         results[name] |= {"is_compressed": run.is_compressed, "said": said.getvalue()}
         if dist.get_rank() == 0:
             print(name, results[name], flush=True)
