@@ -217,4 +217,13 @@ bool OthersReached(const Job& job, Rank rank, MemberPhase phase) {
   return behind == 0;
 }
 
+uint32_t TrainingOf(const Job& job) {
+  if (!job.spec.runs_script()) return 0;
+  uint32_t training = 0;
+  for (const JobMember& member : job.members) {
+    if (member.prepared.has_value()) training = std::max(training, member.prepared->training);
+  }
+  return training;
+}
+
 }  // namespace gg

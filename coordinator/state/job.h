@@ -90,6 +90,8 @@ struct PreparedReport {
   uint64_t model_file_checksum = 0;  // 0 = a network of the zoo
   bool shuffles_first_shards = false;
   bool sends_16_bits = false;
+  uint64_t epochs = 0;  // 0 = they follow from the steps
+  uint32_t training = 0;
   friend bool operator==(const PreparedReport&, const PreparedReport&) = default;
 };
 
@@ -576,6 +578,9 @@ class WorkerSpecs {
 };
 // The worker as the other members see it. Its host's name is the label "host", unless it has one.
 Member MemberOf(const WorkerInfo& worker);
+
+// The trainings that the job's script has ended before its present one.
+uint32_t TrainingOf(const Job& job);
 
 }  // namespace gg
 

@@ -40,6 +40,10 @@ class LazyDevice : public Device {
     regions_ = std::move(regions);
     source_ = &source;
   }
+  void EndMirror() {
+    regions_.clear();
+    source_ = nullptr;
+  }
   MirrorSource* source() const { return source_; }  // null: nothing is mirrored
   absl::Status Use(std::initializer_list<ConstFlat> read, ConstFlat written = {}) {
     for (const ConstFlat values : read) {

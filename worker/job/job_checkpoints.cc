@@ -67,15 +67,20 @@ std::string RunsIn(const std::string& folder) {
 }  // namespace
 
 JobCheckpoints::JobCheckpoints(const JobParts& parts, std::string job_id, const JobSpec& spec,
-                               uint64_t data_fingerprint, std::function<void()> on_thread_start)
+                               const WorkloadFacts& facts, std::function<void()> on_thread_start)
     : parts_(parts),
       job_id_(std::move(job_id)),
       spec_(spec),
-      data_fingerprint_(data_fingerprint),
+      facts_(facts),
       writer_(std::move(on_thread_start)) {}
 
+std::string JobCheckpoints::OfTraining(const std::string& run) const {
+  if (facts_.training == 0) return run;
+  return (fs::path(run) / absl::StrCat("training-", facts_.training + 1)).string();
+}
+
 std::string JobCheckpoints::RunFolder() const {
-  return (fs::path(spec_.checkpoint.folder) / absl::StrCat(spec_.name, "-", job_id_)).string();
+  return OfTraining(fs::path(spec_.checkpoint.folder) / absl::StrCat(spec_.name, "-", job_id_));
 }
 
 std::vector<StoredCheckpoint> JobCheckpoints::Found() const {
@@ -84,7 +89,7 @@ std::vector<StoredCheckpoint> JobCheckpoints::Found() const {
   // Its first ones may not be whole. Later it has as many as a run keeps, and does not go back so far.
   const bool young = found.size() < static_cast<size_t>(spec_.checkpoint.keep);
   if (!young || spec_.checkpoint.resume_from.empty()) return found;
-  std::vector<StoredCheckpoint> before = Begun(spec_.checkpoint.resume_from);
+  std::vector<StoredCheckpoint> before = Begun(OfTraining(spec_.checkpoint.resume_from));
   if (!found.empty())
     std::erase_if(before, [&](const StoredCheckpoint& c) { return c.id >= found.back().id; });
   std::move(before.begin(), before.end(), std::back_inserter(found));
@@ -103,7 +108,8 @@ bool JobCheckpoints::IsOfThisRun(const StoredCheckpoint& checkpoint) const {
 
 bool JobCheckpoints::IsOfOtherData(const CheckpointManifest& manifest) const {
   // 0: not known. Workers that had joined a running job wrote that before 0.1.0 was released.
-  return manifest.data_fingerprint != 0 && manifest.data_fingerprint != data_fingerprint_;
+  return !facts_.relocates && manifest.data_fingerprint != 0 &&
+         manifest.data_fingerprint != facts_.data;
 }
 
 absl::Status JobCheckpoints::Check(Workload& workload, JobReporter& reporter) {
@@ -178,7 +184,7 @@ absl::Status JobCheckpoints::CheckLength(const StoredCheckpoint& checkpoint,
                                          const CheckpointManifest& manifest,
                                          const TrainingPlan& plan) const {
   // With fewer workers its own last one may be beyond max_steps, which counts those of the present ones: it is done then.
-  if (IsOfThisRun(checkpoint)) return absl::OkStatus();
+  if (IsOfThisRun(checkpoint) || facts_.relocates) return absl::OkStatus();
   const auto steps_per_epoch = static_cast<double>(plan.steps_per_epoch);
   // Half a step for what is lost in fractions of epochs.
   if (manifest.epochs * steps_per_epoch < static_cast<double>(plan.total_steps) + 0.5)
@@ -214,6 +220,7 @@ absl::StatusOr<TakenReplica> JobCheckpoints::Take(const CheckpointId& id, const 
   if (!outer_change.empty()) changes_.push_back(std::move(outer_change));
   state.standing.has_model = {true};
   state.standing.batches = {batch};
+  if (facts_.relocates) GG_RETURN_IF_ERROR(workload.Relocate(plan, state));
   taken.epochs = candidate.manifest.epochs;
   return taken;
 }
@@ -232,8 +239,8 @@ void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
   manifest.replica = place.rank;
   manifest.workers = place.workers;
   manifest.writers = place.writers;
-  manifest.epochs = static_cast<double>(state.step) / static_cast<double>(place.steps_per_epoch);
-  manifest.data_fingerprint = data_fingerprint_;
+  manifest.epochs = place.plan.EpochsAt(state.step);
+  manifest.data_fingerprint = facts_.data;
   manifest.samples = workload.samples();
   manifest.state = state;
   auto write = [this, id, place, manifest = std::move(manifest), copy = *std::move(copy)] {
@@ -263,7 +270,7 @@ void JobCheckpoints::Tell(const CheckpointId& id, const TrainingState& state,
   out.set_view(place.view);
   out.set_name(NameOf(id));
   out.set_step(state.step);
-  out.set_epoch(static_cast<double>(state.step) / static_cast<double>(place.steps_per_epoch));
+  out.set_epoch(place.plan.EpochsAt(state.step));
   out.set_workers(static_cast<uint32_t>(place.workers));
   out.set_bytes(bytes);
   out.set_seconds(seconds);

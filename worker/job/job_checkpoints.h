@@ -32,8 +32,7 @@ struct ReplicaPlace {
   uint64_t view = 0;
   Rank rank = 0;
   int workers = 1;
-  uint64_t steps_per_epoch = 1;
-  uint64_t total_steps = 0;
+  TrainingPlan plan = {.steps_per_epoch = 1};
   bool no_wait = false;  // the members write each checkpoint at different times
   int writers = 0;       // how many of the members write; 0: all
   bool writes = true;    // whether this one does
@@ -48,9 +47,9 @@ struct TakenReplica {
 
 class JobCheckpoints {
  public:
-  // Borrows `parts` and `spec`. `data_fingerprint`: of what it is trained on. `on_thread_start`: as in BatchSourceOptions.
+  // Borrows `parts` and `spec`. `facts`: of the workload. `on_thread_start`: as in BatchSourceOptions.
   JobCheckpoints(const JobParts& parts, std::string job_id, const JobSpec& spec,
-                 uint64_t data_fingerprint, std::function<void()> on_thread_start);
+                 const WorkloadFacts& facts, std::function<void()> on_thread_start);
 
   bool writes() const { return !spec_.checkpoint.folder.empty(); }
   // Whether the members have to agree on what they begin with.
@@ -83,6 +82,8 @@ class JobCheckpoints {
  private:
   // Of this run, and of the one that it began with while it has few of its own. The newest first.
   std::vector<StoredCheckpoint> Found() const;
+  // A script's later trainings each have a directory within that of the run.
+  std::string OfTraining(const std::string& run) const;
   std::string RunFolder() const;
   absl::Status CheckFolder() const;
   bool IsOfThisRun(const StoredCheckpoint& checkpoint) const;
@@ -95,7 +96,7 @@ class JobCheckpoints {
   const JobParts& parts_;
   const std::string job_id_;
   const JobSpec& spec_;
-  const uint64_t data_fingerprint_;
+  const WorkloadFacts facts_;
   struct Candidate {
     StoredCheckpoint checkpoint;
     CheckpointManifest manifest;

@@ -26,10 +26,9 @@ JobRecovery::JobRecovery(const JobParts& parts, const gossipgrad::v1::Assign& as
       spec_(spec),
       workload_(workload),
       membership_(membership),
-      checkpoints_(parts, assign.job_id(), spec, workload.facts().data,
-                   std::move(on_thread_start)) {
-  if (!checkpoints_.writes() && !parts.saved_models.empty()) {
-    saved_.emplace(parts, assign.job_id(), spec, workload.facts().data);
+      checkpoints_(parts, assign.job_id(), spec, workload.facts(), std::move(on_thread_start)) {
+  if (!checkpoints_.writes() && !parts.saved_models.empty() && workload.facts().training == 0) {
+    saved_.emplace(parts, assign.job_id(), spec, workload.facts());
   }
 }
 
@@ -44,8 +43,7 @@ void JobRecovery::OnTraining(const TrainingPlan& plan, bool no_wait) {
   place_ = {.view = here.view.number,
             .rank = here.rank,
             .workers = here.view.size(),
-            .steps_per_epoch = plan.steps_per_epoch,
-            .total_steps = plan.total_steps,
+            .plan = plan,
             .no_wait = no_wait};
   const int64_t replicas = spec_.checkpoint.replicas;
   if (checkpoints_.writes() && replicas > 0 && replicas < here.view.size()) {
@@ -111,6 +109,7 @@ JobRecovery::Resumed JobRecovery::ResumeCheckpoint(const TrainingPlan& plan) {
   if (offers.trained())
     return TrainingState{.standing = Standing::OfNewcomer(workload_.batch_size())};
   if (const auto chosen = offers.Choice()) return Resume(checkpoints_, offers, *chosen, plan);
+  if (workload_.facts().training > 0) return std::nullopt;
   if (!spec_.checkpoint.resume_from.empty()) {
     return absl::NotFoundError(
         absl::StrCat("spec.checkpoint.resume_from: no worker has a valid checkpoint in ",
@@ -140,7 +139,7 @@ void JobRecovery::SaveAtRendezvous(TrainingState state, const Standing& all) {
 void JobRecovery::SaveInPassing(const TrainingState& state) {
   if (!place_.writes) return checkpoints_.Save(state, place_, workload_);
   // After the last step there is nothing to train meanwhile.
-  const bool last = state.step >= place_.total_steps;
+  const bool last = state.step >= place_.plan.total_steps;
   if (last) checkpoints_.Finish();
   if (checkpoints_.writing()) return checkpoints_.LeaveOut(state, place_);
   if (const auto& barrier = membership_.here().epochs) {

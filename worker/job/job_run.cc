@@ -200,15 +200,17 @@ JobRun::Next JobRun::Train() {
   orders_.SetInterrupt({});
   recovery_->OnTrainingEnded();
   if (!outcome.ok() && !orders_.stop().ok()) membership_.HandOverSamples(trainer_->state());
+  using Kind = TrainingOutcome::Kind;
+  if (outcome.ok() && outcome->kind == Kind::kFinished) outcome->state = trainer_->state();
   barrier_.reset();
   trainer_.reset();
   ReleaseFreedMemory();  // or the messages of each view would add to those of the last
   GG_RETURN_IF_ERROR(outcome.status());
 
-  using Kind = TrainingOutcome::Kind;
   if (outcome->kind == Kind::kFinished) {
     result_ = std::move(outcome->result);
-    return JobRunState::kFinishing;
+    GG_ASSIGN_OR_RETURN(const bool continues, workload_->BeginNextTraining());
+    return continues ? NextTraining(std::move(outcome->state)) : JobRunState::kFinishing;
   }
   carried_ = std::move(outcome->state);
   carried_->standing.Leave(view());
@@ -357,6 +359,19 @@ JobRun::Next JobRun::NextInterval(Occasion occasion) {
   return JobRunState::kRendezvous;
 }
 
+JobRun::Next JobRun::NextTraining(TrainingState last) {
+  recovery_->checkpoints().Finish();
+  MakeRecovery();
+  GG_RETURN_IF_ERROR(recovery_->checkpoints().Check(*workload_, *here().reporter));
+  GG_ASSIGN_OR_RETURN(
+      plan_, workload_->Plan(std::vector(here().view.members.size(), workload_->batch_size())));
+  ReportPrepared(here().view);
+  const uint64_t checkpoints = std::exchange(last.standing, Untrained().standing).checkpoints;
+  carried_ = std::move(last);
+  carried_->standing.checkpoints = checkpoints;
+  return NextInterval(Occasion::kNewView);
+}
+
 JobRun::Next JobRun::ReturnToCheckpoint() {
   if (!recovery_->checkpoints().writes()) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -491,6 +506,8 @@ void JobRun::ReportPrepared(const View& view) {
   prepared.set_sends_16_bits(facts.sends_16_bits);
   prepared.set_steps_per_epoch(plan_.steps_per_epoch);
   prepared.set_total_steps(plan_.total_steps);
+  prepared.set_epochs(plan_.ends.size());
+  prepared.set_training(facts.training);
   prepared.set_transport(transport_);
   parts_.log->Info("job prepared", {{"job", job_id_},
                                     {"parameters", absl::StrCat(prepared.parameter_count())},

@@ -27,7 +27,8 @@ namespace gg {
 enum class JobRunState {
   kPreparing,  // makes the workload         -> kStarting; kAwaitingView if it joins a running job
   kStarting,   // waits for all, resumes     -> kTraining; kRendezvous if resumed; kAwaitingView
-  kTraining,  // steps, in one view         -> kFinishing; kRendezvous for a checkpoint; kAwaitingView
+  kTraining,   // steps, in one view         -> kFinishing; kAwaitingView;
+               // kRendezvous for a checkpoint, or for a script's next training
   kAwaitingView,  // waits for the coordinator  -> kRendezvous
   kRendezvous,    // merges progress, saves     -> kTraining; kAwaitingView if a member is missing
   kFinishing,     // writes the model, reports  -> kFinished
@@ -61,6 +62,8 @@ class JobRun {
   enum class Occasion { kNewView, kCheckpoint, kResume, kSlicesLost };  // of a rendezvous
   // A rendezvous in the next checkpoint interval of the same view.
   Next NextInterval(Occasion occasion);
+  // The script trains again. The run's sums and checkpoint numbers continue from `last`.
+  Next NextTraining(TrainingState last);
   // No member has a whole model, as all of them know.
   Next ReturnToCheckpoint();
   // A talk with the others has ended with `status`: kAwaitingView if another view can help.

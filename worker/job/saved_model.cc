@@ -73,9 +73,9 @@ void DeleteSavedModel(const std::string& root, const std::string& job_id) {
 }
 
 SavedModel::SavedModel(const JobParts& parts, const std::string& job_id, const JobSpec& spec,
-                       uint64_t data_fingerprint)
+                       const WorkloadFacts& facts)
     : parts_(WithoutCoordinator(parts)),
       spec_(WithCheckpointsIn(fs::path(parts.saved_models) / job_id, spec)),
-      checkpoints_(parts_, job_id, spec_, data_fingerprint, nullptr) {}
+      checkpoints_(parts_, job_id, spec_, facts, nullptr) {}
 
 }  // namespace gg

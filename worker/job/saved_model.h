@@ -27,7 +27,7 @@ class SavedModel {
  public:
   // Borrows what `parts` borrows. parts.saved_models must not be empty.
   SavedModel(const JobParts& parts, const std::string& job_id, const JobSpec& spec,
-             uint64_t data_fingerprint);
+             const WorkloadFacts& facts);
 
   // Writes on the caller's thread, and reports no checkpoint to the coordinator.
   JobCheckpoints& checkpoints() { return checkpoints_; }

@@ -283,9 +283,12 @@ class ScriptStepper final : public Stepper {
 
   ScriptFrame StepAnswer() {
     const bool deals = shared_.declared.steps == 0 && reader_.first_of_epoch();
+    const uint64_t begin = context_.plan.BeginOf(reader_.epoch());
     return {"step",
             {{"step", reader_.step()},
              {"epoch", reader_.epoch()},
+             {"within",
+              {reader_.position() - begin, reader_.next() - begin, reader_.end_of_epoch() - begin}},
              {"steps_per_epoch", context_.plan.steps_per_epoch},
              {"total_steps", context_.plan.total_steps},
              {"batch_size", reader_.batch_size()},

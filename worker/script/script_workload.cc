@@ -72,6 +72,20 @@ class ScriptWorkload final : public Workload {
          {"identical_replicas", exchange_.identical_replicas},
          {"sync", exchange_.payload == Payload::kGradients ? "gradients" : "none"}}));
     GG_RETURN_IF_ERROR(AwaitOpen());
+    return AnswerOpen();
+  }
+
+  absl::StatusOr<bool> BeginNextTraining() override {
+    if (!session_.parked_in(ScriptRequest::kOpen)) return false;
+    ++training_;
+    sign_replica = nullptr;
+    last_arena_ = std::move(arena_);
+    if (auto* const lazy = dynamic_cast<LazyDevice*>(options_.device)) lazy->EndMirror();
+    GG_RETURN_IF_ERROR(AnswerOpen());
+    return true;
+  }
+
+  absl::Status AnswerOpen() {
     GG_ASSIGN_OR_RETURN(declared_, ParseDeclaration(session_.request().keys));
     if (declared_.weight_floats > kMaxMessageValues && !SendsInPieces(exchange_)) {
       return absl::InvalidArgumentError(absl::StrCat(
@@ -110,25 +124,28 @@ class ScriptWorkload final : public Workload {
 
   void SkipToStart(Standing& all) const override {
     const auto per_epoch = declared_.steps > 0 ? static_cast<uint64_t>(samples()) : 1;
-    all.epoch = declared_.start / per_epoch;
-    for (uint64_t step = 0; step < declared_.start % per_epoch; ++step)
-      all.read.try_emplace(all.epoch, samples()).first->second.Insert(static_cast<SampleId>(step));
+    MoveTo(declared_.start / per_epoch, declared_.start % per_epoch + declared_.start_read, all);
   }
 
   // Checkpoints record only `data`, so a resumed job may have more epochs or another batch size.
   // It is 0 exactly if there are no samples, which the coordinator goes by.
   WorkloadFacts facts() const override {
-    return {.data = declared_.steps > 0 ? 0 : StableHash(EpochText()),
-            .model = StableHash(absl::StrJoin(
+    return {
+        .data = declared_.steps > 0 ? 0 : StableHash(EpochText()),
+        .model = StableHash(
+            absl::StrJoin(declared_.lengths, " ") +
+            absl::StrJoin(
                 std::tuple(kScriptProtocolVersion, declared_.model, declared_.weight_floats,
                            batch_size(), declared_.epochs, declared_.steps, declared_.last_samples,
                            declared_.global_batch, declared_.dataset, int{declared_.rounds}),
                 " ")),
-            .starts_unequal = true,
-            .sends_16_bits =
-                all_encode_ && declared_.has_16_bits && GossipsThroughSlots(options_.spec.exchange),
-            .prefers_lock_step = !declared_.rounds,
-            .compute_pid = session_.pid()};
+        .starts_unequal = true,
+        .sends_16_bits =
+            all_encode_ && declared_.has_16_bits && GossipsThroughSlots(options_.spec.exchange),
+        .prefers_lock_step = !declared_.rounds,
+        .compute_pid = session_.pid(),
+        .relocates = !declared_.lengths.empty(),
+        .training = training_};
   }
 
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override {
@@ -145,9 +162,15 @@ class ScriptWorkload final : public Workload {
       return absl::InvalidArgumentError(absl::StrCat("the script asks for more than ",
                                                      kMaxScriptSteps, " steps: lower its epochs"));
     }
-    return TrainingPlan{.steps_per_epoch = steps,
-                        .total_steps = steps * (declared_.epochs - 1) + last,
-                        .saves_last = true};
+    TrainingPlan plan{.steps_per_epoch = steps,
+                      .total_steps = steps * (declared_.epochs - 1) + last,
+                      .saves_last = true};
+    if (declared_.lengths.empty()) return plan;
+    plan.total_steps = 0;
+    for (const int64_t length : declared_.lengths)
+      plan.ends.push_back(plan.total_steps += static_cast<uint64_t>(StepsFor(length, of_step)));
+    plan.steps_per_epoch = plan.total_steps / declared_.epochs;
+    return plan;
   }
 
   absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) override {
@@ -224,6 +247,26 @@ class ScriptWorkload final : public Workload {
     return std::vector<std::string>();
   }
 
+  // What was read beyond the first gap is read again if the epochs are others.
+  absl::Status Relocate(const TrainingPlan& plan, TrainingState& stored) override {
+    Standing& progress = stored.standing;
+    SampleId read = 0;
+    if (const auto set = progress.read.find(progress.epoch); set != progress.read.end()) {
+      while (set->second.Contains(read)) ++read;
+    }
+    GG_ASSIGN_OR_RETURN(ScriptFrame reply,
+                        session_.Call({"locate", {{"epoch", progress.epoch}, {"read", read}}}));
+    const nlohmann::json &epoch = reply.keys["start"], &within = reply.keys["start_read"];
+    if (!epoch.is_number_unsigned() || !within.is_number_unsigned()) return absl::OkStatus();
+    progress.read.clear();
+    MoveTo(epoch.get<uint64_t>(), within.get<uint64_t>(), progress);
+    stored.step = plan.BeginOf(progress.epoch);
+    stored.epoch_steps = 0;
+    std::erase_if(stored.epochs,
+                  [&](const EpochSummary& each) { return each.epoch > progress.epoch; });
+    return absl::OkStatus();
+  }
+
   absl::Status CheckOutput() override {
     const size_t floats = arena_->parameter_count() + declared_.buffer_floats;
     return Annotate(
@@ -239,6 +282,12 @@ class ScriptWorkload final : public Workload {
   }
 
  private:
+  void MoveTo(uint64_t epoch, uint64_t read, Standing& progress) const {
+    progress.epoch = epoch;
+    for (SampleId position = 0; position < std::min<uint64_t>(read, samples()); ++position)
+      progress.read.try_emplace(epoch, samples()).first->second.Insert(position);
+  }
+
   // The checkpoints' volume is sized for the state; a container's temporary directory may not be.
   std::vector<std::string> SpillDirectories() const {
     if (!options_.cache_dir.empty()) model::MakeFolder(options_.cache_dir).IgnoreError();
@@ -314,12 +363,12 @@ class ScriptWorkload final : public Workload {
           "tensors differ; build the model from the same pretrained weights and seed"));
     }
     const auto epoch = stored.recipe->settings.find("epoch");
-    if (epoch != stored.recipe->settings.end() && epoch->second != EpochText()) {
+    if (declared_.lengths.empty() && epoch != stored.recipe->settings.end() &&
+        epoch->second != EpochText()) {
       return absl::InvalidArgumentError(absl::StrCat(
           stored.directory, " has epochs of ", epoch->second, ", this script of ", EpochText(),
           ": keep their length. With job.steps(), raise n and epochs alike; with rounds, keep ",
-          "round_steps and set global_batch; with an adapter, keep workers x script.processes x ",
-          "batch size x accumulation, and set a worker's processes by GOSSIPGRAD_PROCESSES"));
+          "round_steps and set global_batch"));
     }
     return replica_->LoadFile("extra", stored.optimizer_path, check_only);
   }
@@ -330,6 +379,8 @@ class ScriptWorkload final : public Workload {
   ScriptDeclaration declared_;
   std::unique_ptr<Stream> stream_;
   std::unique_ptr<ParamArena> arena_;
+  std::unique_ptr<ParamArena> last_arena_;  // of the training before, which links may still read
+  uint32_t training_ = 0;
   std::unique_ptr<ScriptReplica> replica_;
   // Of the members, at the last rendezvous.
   bool all_encode_ = false, all_equal_ = false, all_keep_signs_ = false;

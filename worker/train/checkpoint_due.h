@@ -16,10 +16,11 @@ namespace gg {
 inline bool CheckpointDue(const CheckpointSpec& spec, const TrainingPlan& plan, uint64_t finished) {
   if (spec.folder.empty()) return false;
   const auto every_steps = static_cast<uint64_t>(spec.every_steps);
-  const uint64_t every_epochs = static_cast<uint64_t>(spec.every_epochs) * plan.steps_per_epoch;
+  const auto every_epochs = static_cast<uint64_t>(spec.every_epochs);
   if (every_steps == 0 && every_epochs == 0) return false;
   return finished == plan.total_steps || (every_steps > 0 && finished % every_steps == 0) ||
-         (every_epochs > 0 && finished % every_epochs == 0);
+         (every_epochs > 0 &&
+          finished == plan.BeginOf(plan.EpochOf(finished) / every_epochs * every_epochs));
 }
 
 // How many are due after a step that leads from position `from` to `to`.

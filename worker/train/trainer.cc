@@ -235,12 +235,11 @@ Trainer::Exit Trainer::Train() {
     probe_.emplace(*view_.group, *view_.clock, c_.workload->arena().size() * sizeof(float));
   }
   bool measures_link = c_.is_first;
-  for (uint64_t epoch = state_.standing.epoch; epoch * plan_.steps_per_epoch < plan_.total_steps;
-       ++epoch) {
+  for (uint64_t epoch = state_.standing.epoch; plan_.BeginOf(epoch) < plan_.total_steps; ++epoch) {
     GG_RETURN_IF_EXIT(Requested());
     GG_ASSIGN_OR_RETURN(const EpochShare share, stepper_->BeginEpoch(epoch, *exchange_));
     if (std::exchange(measures_link, false)) MeasureLink();
-    const uint64_t whole = (epoch + 1) * plan_.steps_per_epoch;
+    const uint64_t whole = plan_.BeginOf(epoch + 1);
     const uint64_t end = std::min(whole, plan_.total_steps);
     const uint64_t begin = (share.exact ? end : whole) - share.steps;
     Exit trained = std::nullopt;

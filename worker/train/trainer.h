@@ -91,9 +91,7 @@ class Trainer {
   absl::Status Build();
   ExchangeContext AmongAll() const;
   bool resumed() const { return view_.standing.has_value(); }
-  double EpochsAt(uint64_t step) const {
-    return static_cast<double>(step) / static_cast<double>(plan_.steps_per_epoch);
-  }
+  double EpochsAt(uint64_t step) const { return plan_.EpochsAt(step); }
 
   // The position after the last step.
   uint64_t Reached() const {

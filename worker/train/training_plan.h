@@ -5,6 +5,7 @@
 #ifndef GOSSIPGRAD_WORKER_TRAIN_TRAINING_PLAN_H_
 #define GOSSIPGRAD_WORKER_TRAIN_TRAINING_PLAN_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -25,6 +26,26 @@ struct TrainingPlan {
   std::string note = "";    // for people: what a later view does otherwise than the job says
   bool regression = false;  // no sample is correct or wrong
   bool saves_last = false;  // the workload has work to do before the last checkpoint
+  // Where epochs differ in length: the position after each. `steps_per_epoch` is then their mean.
+  std::vector<uint64_t> ends = {};
+
+  // The first position of an epoch, from 0. After the last one it is at least `total_steps`.
+  uint64_t BeginOf(uint64_t epoch) const {
+    if (ends.empty() || epoch == 0) return epoch * steps_per_epoch;
+    return ends[std::min<uint64_t>(epoch, ends.size()) - 1];
+  }
+  // The whole epochs before a position.
+  uint64_t EpochOf(uint64_t step) const {
+    if (ends.empty()) return step / steps_per_epoch;
+    return static_cast<uint64_t>(std::ranges::upper_bound(ends, step) - ends.begin());
+  }
+  double EpochsAt(uint64_t step) const {
+    if (ends.empty()) return static_cast<double>(step) / static_cast<double>(steps_per_epoch);
+    const uint64_t epoch = EpochOf(step), begin = BeginOf(epoch);
+    const auto length = static_cast<double>(BeginOf(epoch + 1) - begin);
+    return static_cast<double>(epoch) +
+           (length > 0 ? static_cast<double>(step - begin) / length : 0);
+  }
 };
 
 // `batches`: of each worker, by rank. kInvalidArgument: the job cannot run on so many workers or samples; the message says what to

@@ -149,6 +149,8 @@ struct WorkloadFacts {
   bool sends_16_bits = false;      // as gossipgrad.v1.Prepared
   bool prefers_lock_step = false;  // only a straggler is a reason to share the samples by speed
   int compute_pid = 0;             // the process that computes; 0 = the job thread does
+  bool relocates = false;  // it checks a checkpoint's data itself, and its epochs may be others
+  uint32_t training = 0;   // how many the script has ended before this one
 };
 
 class Workload {
@@ -163,6 +165,8 @@ class Workload {
   virtual WorkloadFacts facts() const = 0;
   // Marks as read what lies before the position at which a new run begins.
   virtual void SkipToStart(Standing& /*all*/) const {}
+  // After a training has ended. True: this is now another one, which begins like a new run.
+  virtual absl::StatusOr<bool> BeginNextTraining() { return false; }
 
   // `batches` by rank. kInvalidArgument: it cannot run on these workers; says what to change.
   virtual absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const = 0;
@@ -202,6 +206,10 @@ class Workload {
   // stored optimizer state has seen, becomes 0 if that state is dropped.
   virtual absl::StatusOr<std::vector<std::string>> Restore(const StoredReplica&,
                                                            uint64_t& /*updates*/) {
+    return Lacks("checkpoints");
+  }
+  // After Restore, with WorkloadFacts::relocates: expresses the progress in this workload's epochs.
+  virtual absl::Status Relocate(const TrainingPlan&, TrainingState& /*stored*/) {
     return Lacks("checkpoints");
   }
 

@@ -188,9 +188,9 @@ void JobApplier::operator()(const event::JobAdvanced& e) const {
   Job* job = FindToChange(state, e.job_id);
   if (job == nullptr) return;
   job->is_trained = e.state == JobState::kCompleting;
-  job->state = e.state;
+  const bool trains_again = Trains(std::exchange(job->state, e.state));
   if (e.state == JobState::kRunning) {
-    job->training = job->changed.running = e.time;
+    if (!trains_again) job->training = job->changed.running = e.time;
     job->contiguous_shards = e.contiguous_shards;
     job->counts_steps = e.counts_steps;
     if (job->spec.runs_script()) job->progress.total_epochs = e.script_epochs;
@@ -199,7 +199,10 @@ void JobApplier::operator()(const event::JobAdvanced& e) const {
     job->reason = absl::StrCat("training on ", CountWorkers(job->members.size()));
     for (JobMember& member : job->members) member.phase = MemberPhase::kRunning;
     IndexMembers(job);
-    AddNote(state->options, {e.time, false, "Running", "all workers are prepared", ""}, job);
+    const char* const why = trains_again
+                                ? "the script trains again; no worker can join from here on"
+                                : "all workers are prepared";
+    AddNote(state->options, {e.time, false, "Running", why, ""}, job);
   } else {
     job->reason = job->spec.runs_script() ? "training is done; final average and the script's end"
                                           : "training is done; final average and evaluation";

@@ -58,6 +58,10 @@ void ReportApplier::operator()(const event::MemberPrepared& e) const {
   if (member == nullptr) return;
   const MemberChange change(FindToChange(state, e.job_id), e.rank);
   if (member->phase == MemberPhase::kPreparing) member->phase = MemberPhase::kReady;
+  if (member->phase == MemberPhase::kFinishing && member->prepared.has_value() &&
+      e.report.training > member->prepared->training) {
+    member->phase = MemberPhase::kRunning;
+  }
   member->prepared = e.report;
   member->prepared_view = e.view;
   member->transport = e.report.transport;

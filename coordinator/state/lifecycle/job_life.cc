@@ -35,8 +35,9 @@ std::string NotPrepared(const Job& job) {
 int64_t EpochsOf(const PreparedReport& plan) {
   constexpr uint64_t kMaxScriptEpochs = 1'000'000;
   if (plan.steps_per_epoch == 0 || plan.total_steps == 0) return 0;
+  const uint64_t of_equal_length = (plan.total_steps - 1) / plan.steps_per_epoch + 1;
   return static_cast<int64_t>(
-      std::min((plan.total_steps - 1) / plan.steps_per_epoch + 1, kMaxScriptEpochs));
+      std::min(plan.epochs > 0 ? plan.epochs : of_equal_length, kMaxScriptEpochs));
 }
 
 }  // namespace
@@ -127,6 +128,10 @@ Decision OnPrepared(const ClusterState& state, const Job& job, Rank rank,
                     const input::WorkerPrepared& in, absl::Time now) {
   Decision decision;
   decision.events.push_back(event::MemberPrepared{job.id, rank, in.report, in.about.view});
+  if (Trains(job.state) && in.report.training > 0 && in.report.training > TrainingOf(job)) {
+    decision.events.emplace_back(event::JobAdvanced{job.id, now, JobState::kRunning,
+                                                    job.contiguous_shards, EpochsOf(in.report)});
+  }
   if (job.state != JobState::kStarting || !OthersReached(job, rank, MemberPhase::kReady))
     return decision;
   const Job prepared = JobAfter(state, job, decision.events);

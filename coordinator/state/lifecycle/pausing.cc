@@ -62,6 +62,7 @@ bool IsLast(const Job& job, const JobCheckpoint& checkpoint) {
   for (const JobMember& member : job.members) {
     if (!member.prepared.has_value() || member.prepared->steps_per_epoch == 0) continue;
     const PreparedReport& plan = *member.prepared;
+    if (plan.epochs > 0) return checkpoint.epoch >= static_cast<double>(plan.epochs);
     // In epochs, which do not depend on the number of workers; half a step for what is lost in fractions.
     return checkpoint.epoch * static_cast<double>(plan.steps_per_epoch) + 0.5 >=
            static_cast<double>(plan.total_steps);

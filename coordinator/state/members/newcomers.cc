@@ -104,7 +104,8 @@ bool Suits(const ClusterState& state, const Job& job, const Worker& worker) {
 // job large.
 std::vector<const Worker*> ChooseJoiners(const ClusterState& state, const Job& job,
                                          std::vector<const Worker*> suited) {
-  if (suited.empty()) return {};
+  // A new script would be in its first training.
+  if (suited.empty() || TrainingOf(job) > 0) return {};
   std::vector<WorkerInfo> together = Together(state, job);
   const size_t present = together.size();
   const auto max = static_cast<size_t>(job.spec.workers.max);
@@ -161,8 +162,9 @@ bool MayReturn(const ClusterState& state, const Job& job, const input::WorkerReg
     return member.worker.worker_id == id && member.phase == MemberPhase::kLost &&
            member.worker.incarnation == in.info.incarnation;
   });
-  if (!lost || job.state != JobState::kRunning || IsNearEnd(job) || state.drained.contains(id) ||
-      in.view < job.first_view || in.view >= job.view || RankOf(job, id) >= 0 || !HasRoom(job)) {
+  if (!lost || job.state != JobState::kRunning || IsNearEnd(job) || TrainingOf(job) > 0 ||
+      state.drained.contains(id) || in.view < job.first_view || in.view >= job.view ||
+      RankOf(job, id) >= 0 || !HasRoom(job)) {
     return false;
   }
   // It has fitted before, and a check for each that returns would cost too much.

@@ -22,9 +22,9 @@ absl::Status ScriptCollectives::Await(bool last_bare_step) {
     shared_.history.met_after_epoch |= !script.in_loop_body();
     if (needs_lock_step) {
       AskForLockStep(
-          "the script calls job.averaged(), job.agree() or job.gather() inside its training loop, "
-          "so the job stays in lock step and waits for stragglers; call it between epochs or "
-          "rounds to avoid that");
+          "the script calls job.averaged(), job.agree(), job.gather() or a collective of its "
+          "framework inside its training loop, so the job stays in lock step and waits for "
+          "stragglers; call it between epochs or rounds to avoid that");
     }
     absl::StatusOr<ScriptFrame> answer =
         AloneAnswer("the workers were not in lock step; the job now returns to it");
@@ -117,7 +117,7 @@ absl::Status ScriptCollectives::Release() {
   script.OnDone();
   bool saved = false;
   absl::Status status;
-  while (status.ok()) {
+  while (status.ok() && !script.parked_in(ScriptRequest::kOpen)) {
     ScriptFrame answer{"done", {{"rank", shared_.view.rank}, {"size", shared_.view.size}}};
     if (script.parked_in(ScriptRequest::kGather)) {
       GG_ASSIGN_OR_RETURN(answer, Meet());
@@ -137,7 +137,8 @@ absl::Status ScriptCollectives::Release() {
     if (status.ok()) status = script.Await(shared_.context.may_finish);
     ReportWarnings();
   }
-  if (script.exited_cleanly() && !shared_.alone()) shared_.meetings->AnnounceExit();
+  if ((status.ok() || script.exited_cleanly()) && !shared_.alone())
+    shared_.meetings->AnnounceExit();
   return script.exited_cleanly() ? absl::OkStatus() : status;
 }
 

@@ -29,7 +29,7 @@ class AttachedScript::Borrowed final : public ScriptProcess {
     // Its status is known only to its own parent; an exception would have come as `error`.
     return owner_.done_ ? ScriptExit{.code = 0} : ScriptExit();
   }
-  void OnDone() override { owner_.done_ = true; }
+  void SetDone(bool done) override { owner_.done_ = done; }
 
  private:
   AttachedScript& owner_;

@@ -83,6 +83,14 @@ absl::StatusOr<std::vector<Variables>> GroupVariables(int processes, int threads
                                                       const std::optional<ScriptWorld>& world) {
   if (processes == 0 && !world.has_value()) return std::vector<Variables>(1);
   GG_ASSIGN_OR_RETURN(processes, ProcessCount(processes, environment));
+  // A DDP program runs as under torchrun, where gloo may share a GPU.
+  if (const std::vector<std::string> gpus = VisibleDevices(environment);
+      !world.has_value() && !gpus.empty() && gpus.front() != "-1" && std::ssize(gpus) < processes) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "the script is to have ", processes, " processes, but this worker has GPUs for ",
+        gpus.size(), ": lower spec.script.processes or this worker's GOSSIPGRAD_PROCESSES, or set ",
+        "CUDA_VISIBLE_DEVICES=-1 to train on the CPU"));
+  }
   GG_ASSIGN_OR_RETURN(const int port, FreeLoopbackPort());
   Variables common = {{"MASTER_ADDR", "127.0.0.1"},
                       {"MASTER_PORT", absl::StrCat(port)},

@@ -43,6 +43,7 @@ constexpr absl::Duration kSignalPoll = absl::Milliseconds(50);
 constexpr absl::Duration kSignalSkew = absl::Seconds(1);
 // Tells a script that the worker is ending. Programs ignore it by default.
 constexpr int kWorkerEndsSignal = SIGURG;
+constexpr char kScriptGpus[] = "CUDA_VISIBLE_DEVICES";
 // In the child, after the three standard descriptors.
 constexpr int kChildSocket = 3, kChildReport = 4, kChildDescriptors = 5;
 
@@ -70,6 +71,7 @@ CommandLine CommandLineOf(const ScriptLaunch& launch, const LinkServer& server,
   // The job's variables must not reach a wrapper: LD_PRELOAD would run code outside its sandbox.
   if (!launch.wrapper.empty()) line.words.insert(line.words.end(), {"/usr/bin/env", "--"});
   for (const auto& [name, value] : launch.spec.env) {
+    if (name == kScriptGpus && of_process.contains(name)) continue;  // this worker's share of them
     if (launch.wrapper.empty()) {
       variables[name] = value;
     } else {
@@ -270,9 +272,12 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
                       OpenEnds(out, false) && OpenEnds(err, false) && OpenEnds(report, false);
   std::unique_ptr<LinkServer> server = opened ? LinkServer::Make(link.script.get()) : nullptr;
   if (server == nullptr) return refused();
+  Variables environment = launch.environment;
+  if (const auto gpus = launch.spec.env.find(kScriptGpus); gpus != launch.spec.env.end())
+    environment[kScriptGpus] = gpus->second;
   GG_ASSIGN_OR_RETURN(const std::vector<Variables> group,
                       GroupVariables(static_cast<int>(launch.spec.processes), launch.threads,
-                                     launch.environment, launch.world));
+                                     environment, launch.world));
   std::vector<CommandLine> lines(group.size());
   std::vector<std::vector<char*>> environments(group.size());
   for (size_t rank = 0; rank < group.size(); ++rank) {

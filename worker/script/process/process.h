@@ -35,7 +35,7 @@ class ScriptProcess {
   // None while it runs. `closed`: its end of the socket is.
   virtual std::optional<ScriptExit> Exited(bool closed) = 0;
   // It is about to be told `done`.
-  virtual void OnDone() {}
+  virtual void SetDone(bool /*done*/) {}
   // The job is over: a script that still runs is told `reason` and gets a moment to exit.
   virtual void Stop(absl::string_view /*reason*/) {}
 };

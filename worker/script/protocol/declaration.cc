@@ -143,6 +143,16 @@ absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
   declared.last_samples = static_cast<int64_t>(last_samples);
   declared.global_batch = static_cast<int64_t>(global_batch);
   declared.rounds = FlagIn(open, "rounds");
+  GG_ASSIGN_OR_RETURN(declared.start_read, CountOr(open, "start_read", 0));
+  if (!open.contains("lengths")) return declared;
+  const nlohmann::json& lengths = open["lengths"];
+  const auto fits = [&declared](const nlohmann::json& length) {
+    return length.is_number_unsigned() && length > 0 && length <= declared.samples;
+  };
+  if (!lengths.is_array() || lengths.size() != declared.epochs ||
+      !std::all_of(lengths.begin(), lengths.end(), fits))
+    return ProtocolViolation("\"lengths\" does not fit \"epochs\" and \"samples\"");
+  lengths.get_to(declared.lengths);
   return declared;
 }
 

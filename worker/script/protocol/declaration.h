@@ -40,13 +40,20 @@ struct ScriptDeclaration {
   uint64_t steps = 0;  // of the job, if the script draws its own batches; else 0
   // With `steps`, each step of an epoch stands for one sample, which all workers read.
   int64_t samples = 0;
-  int64_t last_samples = 0;  // of the last epoch
+  int64_t last_samples = 0;           // of the last epoch
+  std::vector<int64_t> lengths = {};  // of each epoch, if they differ; `samples` is the longest
   int64_t batch_size = 1;
   int64_t global_batch = 0;  // samples of all workers in a step, if that is fixed
   uint64_t dataset = 0;      // its length, where an epoch is only a slice of it
   uint64_t start = 0;        // where a new run begins: a step with `steps`, else an epoch
+  uint64_t start_read = 0;   // the positions of that epoch before it
   bool rounds = false;
   bool gaps = false;  // bare steps may be skipped or repeated
+
+  int64_t SamplesOf(uint64_t epoch) const {
+    if (epoch < lengths.size()) return lengths[epoch];
+    return epoch + 1 == epochs ? last_samples : samples;
+  }
 
   // Of one worker among `size`: whole batches, as near to its part of `global_batch` as they come.
   int64_t StepSamples(int size) const {

@@ -207,7 +207,11 @@ absl::Status ScriptSession::Await(const MayContinue& may_continue) {
     }
     const std::optional<ScriptRequest> request = RequestOf(frame);
     const bool opens = request == ScriptRequest::kOpen;
-    // `open` comes once, and only `gather` may precede it.
+    if (opens && done_) {
+      opened_ = done_ = joined_finishing_ = history_.in_round = false;
+      process_->SetDone(false);
+    }
+    // `open` comes once for each training, and only `gather` may precede it.
     if (!request.has_value() || (request != ScriptRequest::kGather && opens == opened_))
       return Fail(Unexpected(frame, opened_ ? "a request" : "open"));
     if (opens && frame.keys["version"] != kScriptProtocolVersion) {
@@ -244,7 +248,7 @@ absl::Status ScriptSession::Answer(const ScriptFrame& answer, int descriptor) {
 
 void ScriptSession::OnDone() {
   done_ = true;
-  process_->OnDone();
+  process_->SetDone(true);
 }
 
 absl::StatusOr<ScriptFrame> ScriptSession::Call(const ScriptFrame& question, int descriptor) {

@@ -41,7 +41,7 @@ const SampleLedger::Unread& SampleLedger::UnreadOf(uint64_t epoch) {
   if (!inserted) return unread;
   const auto known = known_.find(epoch);
   if (known != known_.end()) unread.positions = known->second.Missing();
-  const auto length = static_cast<size_t>(epoch == short_.first ? short_.second : samples_);
+  const auto length = static_cast<size_t>(lengths_ ? lengths_(epoch) : samples_);
   std::erase_if(unread.positions, [length](SampleId position) { return position >= length; });
   unread.count = known != known_.end() ? unread.positions.size() : length;
   return unread;

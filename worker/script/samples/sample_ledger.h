@@ -7,6 +7,7 @@
 #define GOSSIPGRAD_WORKER_SCRIPT_SAMPLES_SAMPLE_LEDGER_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <utility>
 #include <vector>
@@ -32,8 +33,9 @@ class SampleLedger {
   SampleLedger(Standing& own, std::map<uint64_t, SampleSet> known, int64_t samples,
                int64_t batch_size, int size, absl::Span<const int64_t> shares = {});
 
-  // Before any other call: `epoch` has only its first `samples` positions.
-  void Shorten(uint64_t epoch, int64_t samples) { short_ = {epoch, samples}; }
+  // Before any other call: each epoch has only so many of its first positions.
+  using Lengths = std::function<int64_t(uint64_t epoch)>;
+  void Shorten(Lengths lengths) { lengths_ = std::move(lengths); }
 
   SampleSet Known(uint64_t epoch) const;
   // The steps that the unread positions take in lock step.
@@ -70,7 +72,7 @@ class SampleLedger {
   // The pattern of ranks repeats after `cycle_` positions. By rank, its places in it, ascending.
   std::vector<std::vector<size_t>> places_;
   size_t cycle_ = 0;
-  std::pair<uint64_t, int64_t> short_ = {0, samples_};  // an epoch and its positions
+  Lengths lengths_;
   std::map<uint64_t, Unread> unread_;
   std::vector<uint64_t> noted_;  // by rank
 };

@@ -20,7 +20,7 @@ EpochShare ShardReader::BeginEpoch(uint64_t epoch) {
                     shared_.declared.samples, static_cast<int64_t>(batch_size_),
                     has_samples_ ? view.size : 1,
                     has_samples_ ? view.tuning.shares : std::vector<int64_t>());
-    ledger_->Shorten(shared_.declared.epochs - 1, shared_.declared.last_samples);
+    ledger_->Shorten([this](uint64_t each) { return shared_.declared.SamplesOf(each); });
   }
   epoch_ = epoch;
   taken_ = 0;
@@ -40,16 +40,15 @@ EpochShare ShardReader::BeginEpoch(uint64_t epoch) {
 }
 
 uint64_t ShardReader::end_of_epoch() const {
-  return std::min((epoch_ + 1) * shared_.context.plan.steps_per_epoch,
-                  shared_.context.plan.total_steps);
+  return std::min(shared_.context.plan.BeginOf(epoch_ + 1), shared_.context.plan.total_steps);
 }
 
 uint64_t ShardReader::FirstPosition() const {
-  return (share_.exact ? end_of_epoch() : (epoch_ + 1) * shared_.context.plan.steps_per_epoch) -
-         share_.steps;
+  return (share_.exact ? end_of_epoch() : shared_.context.plan.BeginOf(epoch_ + 1)) - share_.steps;
 }
 
 void ShardReader::BeginStep(uint64_t position) {
+  position_ = position;
   next_ = std::min(shared_.context.plan.total_steps,
                    FirstPosition() + (taken_ + 1) * share_.steps / share_.own_steps);
   // Scripts and their schedulers count on the last number, so a slow worker does not skip it.

@@ -37,6 +37,7 @@ class ShardReader {
   size_t batch_size() const { return batch_size_; }
   // Of the present step.
   uint64_t step() const { return step_; }
+  uint64_t position() const { return position_; }  // as step(), but never moved to the job's end
   uint64_t next() const { return next_; }  // the position after it; the same one if that repeats
   bool first_of_epoch() const { return taken_ == 0; }
   bool last_of_epoch() const { return taken_ + 1 == share_.own_steps; }
@@ -54,7 +55,7 @@ class ShardReader {
   const bool has_samples_;
   const size_t batch_size_;
   std::optional<SampleLedger> ledger_;  // from the first epoch on
-  uint64_t epoch_ = 0, step_ = 0, next_ = 0;
+  uint64_t epoch_ = 0, step_ = 0, position_ = 0, next_ = 0;
   EpochShare share_;
   std::vector<SampleId> shard_;      // of the epoch
   size_t taken_ = 0;                 // batches of the shard

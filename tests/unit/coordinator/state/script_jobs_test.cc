@@ -182,6 +182,20 @@ TEST_F(ScriptJobTest, OnlyAWorkerThatAllowsScriptsAndHasTheSameDataJoins) {
   EXPECT_THAT(job().notes.back().message, HasSubstr("in the length of its dataset"));
 }
 
+TEST_F(ScriptJobTest, ASecondTrainingRunsAgainAndTakesNoNewWorker) {
+  TrainOnTwo();
+  Apply(event::JobAdvanced{"j-gpt", now_, JobState::kCompleting}, &state_);
+  PreparedReport second = Plan();
+  second.epochs = 14;
+  second.training = 1;
+  for (const uint64_t worker : {1, 2}) Feed(input::WorkerPrepared{From(worker), About(), second});
+  EXPECT_EQ(job().state, JobState::kRunning);
+  EXPECT_EQ(job().progress.total_epochs, 14);
+  Reach(1, 1, {});
+  AddWorker(true);
+  EXPECT_THAT(job().newcomers, IsEmpty());
+}
+
 TEST_F(ScriptJobTest, AWorkerThatJoinsAfterScalingPlansForTheFirstSize) {
   TrainOnTwo();
   for (const int64_t max : {5, 8}) Apply(event::JobScaled{"j-gpt", now_, 2, max}, &state_);
