@@ -10,8 +10,9 @@ from typing import Any, SupportsFloat, TypeVar, cast
 import torch
 from torch.nn.parallel import DistributedDataParallel
 
+from ._adapter.world import world
 from ._base.device import local_rank
-from ._base.dtensor import is_fsdp
+from ._base.dtensor import is_fsdp, is_sharded
 from ._base.errors import UsageError, require_count, require_flag
 from ._data.length import Length
 from ._data.loader import Loader
@@ -342,7 +343,7 @@ def join(
         optimizer: One optimizer of its parameters, or a list of them.
         reseed: False leaves the random generators as the script has seeded them. Otherwise each worker derives its own
             streams when training begins.
-        adam_correction: False keeps the step sizes that `Adam` and `AdamW` have on one worker, instead of DDP's.
+        adam_correction: False keeps the step sizes that an adaptive optimizer has on one worker, instead of DDP's.
         weight_copies: The keys of `optimizer.state` whose tensors stand for the weights, and move when those are mixed.
             By default they are found by their values.
         keep_zeros: False treats a weight that is exactly 0 like any other, instead of as pruned.
@@ -357,9 +358,10 @@ def join(
         JobError: Under torchrun or srun, the job has failed or was cancelled already.
     """
     wrapped = isinstance(model, torch.nn.Module) and any(
-        isinstance(layer, DistributedDataParallel) or is_fsdp(layer) for layer in model.modules()
+        isinstance(layer, DistributedDataParallel) or any(map(is_sharded, layer.parameters(False))) or is_fsdp(layer)
+        for layer in model.modules()
     )
-    session = connect(wrapped)
+    session = world.release() or connect(wrapped)
     session.adopt(model, _optimizers(model, optimizer), Overrides(reseed, adam_correction, weight_copies, keep_zeros))
     return Job(session)
 

@@ -177,7 +177,10 @@ class Worker:
         self.plan = plan
         length = {"samples", "batch_size"} if "samples" in plan else {"steps"}
         tensors = {"weights", "buffers", "unmixed_buffers", "mirrored", "scratch", "layout", "codec", "has_16_bits"}
-        assert plan.keys() == {"op", "version", "epochs", "start", "gaps", "processes", "cuts", *tensors} | length
+        assert (
+            plan.keys() - {"start", "start_read", "warnings"}
+            == {"op", "version", "epochs", "gaps", "processes", "cuts", *tensors} | length
+        )
         assert len(plan["cuts"]) == len(plan["weights"])
         int(plan["layout"], 16)
         end = 0

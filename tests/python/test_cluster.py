@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Script jobs on real daemons."""
+
 import csv
 import os
 import subprocess
@@ -12,21 +13,28 @@ from script_cluster import BIN, Page, Run, ScriptCluster, finals, sets, steps_by
 import gossipgrad
 
 
-def local_run(workers, command, code=0, **fields):
+def local_run(workers, command, code=0, seconds=120, **fields):
     run = Run("local", "run", "--workers", workers, "-o", "json", *sets(**fields), "--", *command)
     try:
-        assert run.finish(120) == code, run.stderr()
+        assert run.finish(seconds) == code, run.stderr()
         return run.json(), run.stderr()
     finally:
         run.close()
 
 
 def test_one_worker_equals_the_script_alone_bit_for_bit(tmp_path):
-    subprocess.run(witness(tmp_path / "alone", "--norm"), check=True, timeout=300,
-                   env=dict(os.environ, OMP_NUM_THREADS="1"))
+    subprocess.run(
+        witness(tmp_path / "alone", "--norm"), check=True, timeout=300, env=dict(os.environ, OMP_NUM_THREADS="1")
+    )
     model = tmp_path / "model.safetensors"
-    result, said = local_run(1, witness(tmp_path / "one", "--norm"), workers__threads=1, model__output=model,
-                             checkpoint__folder=tmp_path, checkpoint__every_steps=20)
+    result, said = local_run(
+        1,
+        witness(tmp_path / "one", "--norm"),
+        workers__threads=1,
+        model__output=model,
+        checkpoint__folder=tmp_path,
+        checkpoint__every_steps=20,
+    )
     (final,) = finals(tmp_path / "one")
     assert [final] == finals(tmp_path / "alone")
     assert load_file(model)["0.weight"].flatten().tolist() == final["0.weight"]
@@ -36,10 +44,25 @@ def test_one_worker_equals_the_script_alone_bit_for_bit(tmp_path):
 
 @pytest.mark.long
 def test_allreduce_equals_ddp_within_rounding(tmp_path):
-    subprocess.run([sys.executable, "-m", "torch.distributed.run", "--nproc-per-node", "3", "--rdzv-backend", "c10d",
-                    "--rdzv-endpoint", "127.0.0.1:0", "--local-addr", "127.0.0.1",
-                    *witness(tmp_path / "ddp", "--mode", "ddp")[1:]],
-                   check=True, timeout=600, env=dict(os.environ, GLOO_SOCKET_IFNAME="lo"))
+    subprocess.run(
+        [
+            sys.executable,
+            "-m",
+            "torch.distributed.run",
+            "--nproc-per-node",
+            "3",
+            "--rdzv-backend",
+            "c10d",
+            "--rdzv-endpoint",
+            "127.0.0.1:0",
+            "--local-addr",
+            "127.0.0.1",
+            *witness(tmp_path / "ddp", "--mode", "ddp")[1:],
+        ],
+        check=True,
+        timeout=600,
+        env=dict(os.environ, GLOO_SOCKET_IFNAME="lo"),
+    )
     local_run(3, witness(tmp_path / "ours"), exchange__algorithm="allreduce")
     ours, ddp = finals(tmp_path / "ours"), finals(tmp_path / "ddp")[0]
     assert ours == [ours[0]] * 3
@@ -108,8 +131,13 @@ def test_an_ecc_error_before_join_leaves_the_job_to_a_spare(tmp_path):
 
 def test_the_others_wait_while_one_rank_evaluates(tmp_path):
     with ScriptCluster(2) as cluster:
-        cluster.submit("job", witness(tmp_path, "--save", tmp_path / "model.pt"), 2, checkpoint__folder=tmp_path,
-                       exchange__adaptive_deadline="false")
+        cluster.submit(
+            "job",
+            witness(tmp_path, "--save", tmp_path / "model.pt"),
+            2,
+            checkpoint__folder=tmp_path,
+            exchange__adaptive_deadline="false",
+        )
         assert cluster.outcome("job")["result"]["skipped_exchanges"] == 0
         rows = list(csv.DictReader(cluster.ggctl("metrics", "job", "-o", "csv").stdout.splitlines()))
     assert {float(row["turn"]) for row in rows if row["turn"]} >= {0, 2}, rows
@@ -126,8 +154,23 @@ def test_the_model_outlives_an_exception_after_training(tmp_path):
 def test_fast_workers_take_over_the_samples_of_a_straggler(tmp_path):
     samples, epochs = 4800, 4
     with ScriptCluster(3) as cluster:
-        cluster.submit("job", witness(tmp_path, "--samples", samples, "--epochs", epochs, "--sleep", 0.02,
-                                      "--slow-rank", 1, "--one-cycle", "--norm"), 3)
+        cluster.submit(
+            "job",
+            witness(
+                tmp_path,
+                "--samples",
+                samples,
+                "--epochs",
+                epochs,
+                "--sleep",
+                0.02,
+                "--slow-rank",
+                1,
+                "--one-cycle",
+                "--norm",
+            ),
+            3,
+        )
         status = cluster.outcome("job")
     assert "NoWait" in [event["reason"] for event in status["events"]], status["events"]
     assert unread(tmp_path, samples, epochs) == []
@@ -142,12 +185,18 @@ def test_fast_workers_take_over_the_samples_of_a_straggler(tmp_path):
 @pytest.mark.long
 def test_averages_inside_the_loop_keep_a_job_with_a_straggler_in_lock_step(tmp_path):
     with ScriptCluster(3) as cluster:
-        cluster.submit("job", witness(tmp_path, "--samples", 2400, "--epochs", 1, "--sleep", 0.02, "--slow-rank", 1,
-                                      "--average-every", 20), 3)
+        cluster.submit(
+            "job",
+            witness(
+                tmp_path, "--samples", 2400, "--epochs", 1, "--sleep", 0.02, "--slow-rank", 1, "--average-every", 20
+            ),
+            3,
+        )
         status = cluster.outcome("job")
     assert "NoWait" not in [event["reason"] for event in status["events"]], status["events"]
-    means = [{step["step"]: step["mean"] for step in own if "mean" in step}
-             for own in steps_by_process(tmp_path).values()]
+    means = [
+        {step["step"]: step["mean"] for step in own if "mean" in step} for own in steps_by_process(tmp_path).values()
+    ]
     assert list(means[0]) == [0, 20, 40, 60, 80]
     assert means == [pytest.approx(means[0])] * 3
 
@@ -177,8 +226,9 @@ def test_a_kill_and_a_join_leave_no_sample_unread(tmp_path, algorithm):
 
 def test_a_worker_that_joins_while_the_others_stop_early_stops_too(tmp_path):
     with ScriptCluster(2) as cluster:
-        cluster.submit("job", witness(tmp_path, "--stop-when", tmp_path / "go"), 2,
-                       exchange__adaptive_deadline="false")  # so that the next view is the join's
+        cluster.submit(
+            "job", witness(tmp_path, "--stop-when", tmp_path / "go"), 2, exchange__adaptive_deadline="false"
+        )  # so that the next view is the join's
         wait_for(lambda: len(list(tmp_path.glob("waiting-*"))) == 2, "the end of the first epoch")
         view = cluster.status("job")["view"]
         cluster.start_worker(*cluster.flags)
@@ -194,14 +244,23 @@ def test_a_job_over_tls_pauses_and_resumes_with_its_state(tmp_path):
         return subprocess.check_output([BIN / "ggctl", "certs", *arguments], text=True, timeout=60).strip()
 
     certs("init", tmp_path / "ca")
-    tls = {role: ("--tls", certs("issue", tmp_path / "ca", "--role", role, "--name", role))
-           for role in ("coordinator", "worker", "admin")}
+    tls = {
+        role: ("--tls", certs("issue", tmp_path / "ca", "--role", role, "--name", role))
+        for role in ("coordinator", "worker", "admin")
+    }
     out = tmp_path / "out"
     with ScriptCluster(2, *tls["coordinator"], flags=tls["worker"]) as cluster:
         cluster.client = tls["admin"]
-        cluster.submit("job", witness(out, "--samples", 1600, "--sleep", 0.02), 2, exchange__encoding="int8",
-                       checkpoint__folder=tmp_path, checkpoint__every_steps=70, checkpoint__every_epochs=0,
-                       exchange__adaptive_deadline="false")
+        cluster.submit(
+            "job",
+            witness(out, "--samples", 1600, "--sleep", 0.02),
+            2,
+            exchange__encoding="int8",
+            checkpoint__folder=tmp_path,
+            checkpoint__every_steps=70,
+            checkpoint__every_epochs=0,
+            exchange__adaptive_deadline="false",
+        )
         cluster.wait_for_step("job", 1)
         cluster.ggctl("pause", "job", "--wait")
         wait_for(lambda: not cluster.script_of("w0") and not cluster.script_of("w1"), "the scripts to end")

@@ -196,7 +196,6 @@ def test_lightning_in_a_group_leaves_a_checkpoint_at_sigterm(tmp_path, everybody
 def test_accelerate_does_not_crowd_the_first_of_several_gpus(monkeypatch, worker, gpus, current, refused):
     model = torch.nn.Linear(1, 1)
     objects = model, torch.optim.SGD(model.parameters()), torch.utils.data.DataLoader([0])
-    monkeypatch.setattr(gossipgrad.accelerate.Member, "connect", lambda _: None)
     monkeypatch.setenv("GOSSIPGRAD_LOCAL_RANK", str(worker))
     monkeypatch.setattr(torch.cuda, "device_count", lambda: gpus)
     monkeypatch.setattr(torch.cuda, "current_device", lambda: current)

@@ -253,11 +253,11 @@ def test_pace_says_what_is_a_schedule(make, pace, count, recwarn):
 @pytest.mark.parametrize(("pace", "count"), [(None, 120), (False, len(HALF_PACE))])
 def test_an_adapters_pace_applies_to_its_schedulers(monkeypatch, pace, count):
     with NoWaitWorker(HALF_PACE, locked=12) as worker:
-        monkeypatch.setattr(member, "connect", lambda wrapped: Session(SocketLink(worker.script_socket)))
-        adapter, model = member.Member(pace, {}).connect(), torch.nn.Linear(1, 1)
+        monkeypatch.setattr(member.world, "session", Session(SocketLink(worker.script_socket)), raising=False)
+        adapter, model = member.Member(pace, {}), torch.nn.Linear(1, 1)
         schedule = Linear(optimizer := torch.optim.SGD(model.parameters()))
         adapter.adopt(model, [optimizer], [schedule, None], [schedule])
-        for _ in gossipgrad.Job(adapter._session).loader(range(120)):
+        for _ in gossipgrad.Job(member.world.session).loader(range(120)):
             schedule.step()
     assert schedule.count == count
 

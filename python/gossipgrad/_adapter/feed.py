@@ -3,21 +3,20 @@
 
 from __future__ import annotations
 
+import copy
 import functools
-import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable
 from typing import Any
 
-import torch
 from torch.utils.data import BatchSampler, DataLoader, IterableDataset, RandomSampler, SequentialSampler
 
-from .._base import safetensors
 from .._base.errors import UsageError
-from .._data.length import Length
-from .._data.loader import Loader
+from .._base.seeds import derive
 from .._data.shard import OF_PROCESSES, Shard
 from .._data.streams import ENDLESS
 from .._session.session import Session
+from .._state.rounds import Rounds
+from .world import Scope, world
 
 _COPIED = ("collate_fn", "pin_memory", "persistent_workers", *OF_PROCESSES)
 
@@ -39,122 +38,172 @@ def shard_of(session: Session, loader: Any) -> tuple[Shard, int]:
     is_plain = type(sampler) in (RandomSampler, SequentialSampler) and not getattr(sampler, "replacement", False)
     if not ((is_whole and is_plain) or isinstance(loader.dataset, IterableDataset)):
         options["sampler"] = sampler
-    return Shard(session, loader.dataset, size, type(sampler) is not SequentialSampler, fill, options), size
+    dataset: Any = loader.dataset
+    if isinstance(dataset, IterableDataset) and getattr(dataset, "_distributed", None):  # by split_dataset_by_node()
+        dataset = copy.copy(dataset)
+        vars(dataset)["_distributed"] = None
+    return Shard(session, dataset, size, type(sampler) is not SequentialSampler, fill, options), size
 
 
 def _only(convert: Callable[[Any], Any], samples: list[Any]) -> Any:
     return convert(samples[0])
 
 
-class Opaque:
-    """Tracks a framework's own records, which may differ between the workers."""
-
-    def __init__(self, get: Callable[[], Any], set: Callable[[Any], None]) -> None:
-        self._get, self._set = get, set
-
-    def state_dict(self) -> dict[str, torch.Tensor]:
-        return {"file": torch.frombuffer(safetensors.dumps(self._get()), dtype=torch.uint8)}
-
-    def load_state_dict(self, state: dict[str, torch.Tensor]) -> None:
-        self._set(safetensors.loads(bytearray(state["file"].tolist())))
-
-
 class Feed:
-    """Attributes:
-    batches: of the step that has begun; none between rounds, and at the end.
-    per_step: their number.
-    replicas: the workers that steps are planned for.
-    epoch_steps: of one pass over the data, as under DDP; 0 for a stream without a length.
+    """One training. Steps and epochs count as under DDP with the planned workers.
+
+    Attributes:
+    step: the job's steps that are over. With other workers than planned, a step here adds more or less than 1.
+    offset: what the framework's count of steps has beyond that.
+    count, index: the batches of the step that has begun, or 0; and how many of them have begun.
+    per_step: the batches of a whole step in this process.
     """
 
-    def __init__(self, session: Session, loader: Any, accumulate: int) -> None:
-        self._session, self._dataset, self._accumulate, worker = session, loader.dataset, accumulate, session.worker
-        self.replicas, self._processes = worker.replicas, worker.replicas * worker.width
-        self._shard, self._batch_size = shard_of(session, loader)
-        self._shard.whole_steps = True  # a framework counts batches to find a step's end
-        self._all = self._processes * self._batch_size  # positions of one batch in each process
+    def __init__(self, loader: Any, accumulate: int, even_batches: bool) -> None:
+        """The processes get equally many samples, and with `even_batches` whole batches of neighbouring ones."""
+        self._session, self.accumulate, worker = world.session, accumulate, world.session.worker
+        (self._shard, batch_size), processes = shard_of(self._session, loader), world.planned_size
+        shard, self._all = self._shard, processes * batch_size  # positions of one batch in each process
         self.global_batch, self.per_step = self._all * accumulate, -(-worker.width * accumulate // worker.group.size)
-        if loader.drop_last and self._all <= self._shard.samples < ENDLESS:
-            self._shard.samples -= self._shard.samples % self._all
-        self.batches: list[Any] = []
-        self._is_left = False
+        if shard.samples != ENDLESS:
+            unit = processes if not even_batches else 1 if shard.fill or processes == 1 else self._all
+            padded = shard.records + -shard.records % unit
+            shard.samples = max(self._all, padded - padded % self._all) if shard.fill else padded
+        if even_batches and not isinstance(loader.dataset, IterableDataset):
+            shard.interleaved = processes
+        self.step = self.offset = self.count = self.index = 0
+        self.is_started = self.fills_steps = False
 
     @property
     def epoch_batches(self) -> int:
+        """0 for a stream without a length."""
         return 0 if self._shard.samples == ENDLESS else -(-self._shard.samples // self._all)
 
     @property
     def epoch_steps(self) -> int:
-        return -(-self.epoch_batches // self._accumulate)
-
-    @property
-    def step(self) -> int:
-        """In the framework's steps. The job keeps counting in those of the run that it has resumed."""
-        clock = self._session.clock
-        return clock.step * self._planned // clock.planned
+        return -(-self.epoch_batches // self.accumulate)
 
     @property
     def epoch(self) -> int:
-        return self._session.state.epoch
+        return self.step // (self.epoch_steps or ENDLESS)
 
-    def scheduler_goal(self, taken: int) -> int:
-        """For a scheduler that takes one step for each process of the job, and has `taken` so many."""
-        self._session.clock.consulted = True
-        return taken + self._processes if self._session.clock.between_rounds else (self.step + 1) * self._processes
+    @property
+    def is_done(self) -> bool:
+        return self.is_started and (self._session.done or self._session.clock is not self._clock)
 
-    def leave(self) -> None:
-        """Call when the script breaks out of its loop. If that is in the last step, what it saves must be the mean."""
-        if self._session.clock.in_last_step:
-            self.advance()
-        self._is_left = bool(self.batches)
+    @property
+    def is_disturbed(self) -> bool:
+        return self._clock.disturbed
 
-    def finish_if_left(self) -> None:
-        if not self._is_left:
-            return
-        if self._session.clock.disturbed:
-            self._session.worker.warn(
-                "the script has left its loop before the job's end, so samples stay unread. If it stops by a count of "
-                "its own steps, remove that: a worker takes more of them when another is slow or lost"
-            )
-        self._is_left, self.batches = False, []
-        self._session.finish()
+    @property
+    def is_inherited(self) -> bool:
+        """The job had trained before this process began."""
+        return self._session.state.inherited
+
+    @property
+    def ends_round(self) -> bool:
+        """The present step is this worker's last of its round, unless another worker is lost meanwhile."""
+        return not self._shard.left
+
+    @property
+    def ends_epoch(self) -> bool:
+        return self.ends_round and self._round_end % (self.epoch_steps or ENDLESS) == 0
+
+    @property
+    def following(self) -> int:
+        """`step` after the present one."""
+        return self._round_end if self.ends_round else self._clock.following
+
+    @property
+    def last_samples(self) -> int:
+        """Of all processes' last batch in an epoch, those that are no repetitions; 0 if all are none."""
+        return 0 if self._shard.fill or self.is_disturbed else self._shard.records % self._all
 
     def limit(self, batches: int) -> None:
         """Before start(): an epoch has no more."""
         self._shard.samples = min(self._shard.samples, batches * self._all)
 
-    def start(self, steps: int, intervals: Sequence[int], order_seed: int | None = None) -> None:
-        """Begins the first step. A round ends at each multiple of the `intervals`."""
-        shard, script, per_epoch = self._shard, self._session.script, self.epoch_steps
-        self._planned, script.asked_length, script.order_seed = steps, True, order_seed
-        round_steps = math.gcd(*(each for each in intervals if each < steps)) or min(per_epoch or steps, steps)
-        sizes = (self._batch_size, self._accumulate, None, self._session.worker.width)
-        if round_steps == per_epoch and steps % per_epoch == 0:
-            length = Length(steps // per_epoch, None, None, *sizes)
-        else:
-            shard.samples = per_epoch * self.global_batch or ENDLESS  # an epoch's last step is filled up
-            length = Length(None, steps, round_steps, *sizes)
-        self._events = self._steps(Loader(self._session, self._dataset, length, shard))
-        self.advance()
+    def start(self, steps: int, stops: Iterable[int], first: int, seed: int | None, counts_steps: bool) -> None:
+        """Begins step `first`, or that of a running or resumed job. A round ends at each epoch and of the `stops`."""
+        session, shard = self._session, self._shard
+        ends = {*range(0, steps, self.epoch_steps or steps), *(stop for stop in stops if 0 < stop < steps), steps}
+        sizes = self.global_batch, shard.samples % ENDLESS, shard.records % ENDLESS
+        self._rounds = rounds = Rounds(sorted(ends), *sizes, counts_steps, list(world.earlier))
+        self._clock, shard.offset_of = session.clock, lambda number: rounds.offset(rounds.span(number)[0])
+        self._clock.rounds, self.is_started, plan = rounds, True, rounds.plan(session.worker.replicas)
+        if world.earlier:  # the coordinator compares only the first
+            shapes = [(weight.shape, weight.requires_grad) for weight in session.script.module.parameters()]
+            if len(set(world.collect("barrier", derive(plan, shapes)))) > 1:
+                raise UsageError("the workers begin this training with different models, data or lengths")
+        session.script.asked_length = True
+        session.script.order_seed = None if session.worker.hello.get("use_seed") else seed
+        session.open(plan, steps, self.epoch_steps or 1, min(first, steps))
+        if not self.resume():
+            self.step = self._clock.step = steps
+
+    def resume(self) -> bool:
+        """Begins a step unless one has begun. False at the end of the training."""
+        while not self.count and not self.is_done:
+            self.advance()
+        return bool(self.count)
+
+    def fetch(self) -> Any:
+        with world.within(Scope.WORKER):  # a stream must not share itself out as well
+            return self._shard.fetch(None)
+
+    def begin_batch(self) -> None:
+        self.index += 1
+        self._session.begin_batch(first=self.index == 1, last=self.index == self.count)
+        world.begin_batch()
+
+    def note_update(self) -> None:
+        """Call after a step's update. A round ends at once, so that the framework's hooks see the mean."""
+        self.step = self._clock.following
+        world.note_update()
+        if self.ends_round:
+            self.advance()
+
+    def end_step(self) -> None:
+        """Call after those hooks, so that a checkpoint of the job has what they have done."""
+        if self.index:
+            self.advance()
 
     def advance(self) -> None:
         """Ends the present step, or the time between two rounds."""
-        self.batches = next(self._events, [])
+        session, shard = self._session, self._shard
+        answer = session.next()
+        self.step, self.count, self.index = max(self.step, self._clock.step), 0, 0
+        if answer.keys["op"] == "step":
+            shard.deal(answer, is_prefetched=False)
+            self._round_end = self._rounds.span(shard.epoch)[1]
+            # Within an epoch, a framework counts batches to find a step's end.
+            shard.whole_steps = self.fills_steps or self._round_end % (self.epoch_steps or ENDLESS) > 0
+            self.count = shard.begin_step()
+            world.begin_step(answer.keys)
+            return
+        shard.release()
+        session.note_trained()
+        session.end_epoch()
+        world.meet()
 
-    def resume(self) -> list[Any]:
-        while not self.batches and not self._session.done:
+    def skip_to_epoch(self, epoch: int) -> None:
+        """For a script that has ended an epoch early."""
+        before = self.step
+        while self.epoch < epoch and self.epoch_steps and not self.is_done:
             self.advance()
-        return self.batches
+        self.offset -= self.step - before
+        self._session.state.schedulers.taken += self.step - before
 
-    def begin_batch(self, index: int) -> None:
-        self._session.begin_batch(first=False, last=index + 1 == self.per_step)
+    def stop(self) -> None:
+        """Ends the training of all workers, with one model."""
+        if not self.is_done:
+            self._session.stop()
+            self.count = self.index = 0
+            self._shard.release()
+            world.meet()
 
-    def _steps(self, loader: Loader) -> Iterator[list[Any]]:
-        for _ in loader.rounds():
-            batches = []
-            for batch in loader:
-                batches.append(batch)
-                if loader.is_last_of_step:
-                    yield batches
-                    batches = []
-            yield []
+    def finish(self, is_final: bool) -> None:
+        """All workers take the model of rank 0. Unless it `is_final`, the script may still change it."""
+        if self.is_started and self._session.clock is self._clock:
+            self.stop()
+            self._session.finish(called=is_final)

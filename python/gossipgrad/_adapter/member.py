@@ -1,65 +1,119 @@
 # SPDX-License-Identifier: Apache-2.0
-"""All that an adapter sees of its job, besides the Feed of its data."""
+"""How an adapter enters the job, and hands over its model and its state."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any, NamedTuple
+import functools
+import sys
+from collections.abc import Callable, Sequence
+from typing import Any
 
 import torch
 
-from .._base.errors import UsageError, require_flag
+from .._base import safetensors
+from .._base.errors import StateError, UsageError, require_flag
 from .._replica.model import Overrides
 from .._session.connection import connect, runs_alone
-from .feed import Feed
+from .._state.resume_state import Part
+from . import collectives
+from .world import Scope, world
+
+__all__ = ["Member", "Opaque", "Part", "check_version", "enter", "is_storable", "refuse", "runs_alone"]
 
 
-class Status(NamedTuple):
-    leads: bool  # this worker is rank 0
-    started: bool
-    at_round_end: bool  # all workers are here, and hold the mean model
-    done: bool
-    size: int  # the present workers
-    processes: int  # of this worker
+def enter(grouped: bool = False) -> None:
+    """Once in a process. `grouped`: the framework will make a process group of the launcher's ranks."""
+    if not world.is_entered:
+        world.enter(connect(wrapped=True, grouped=grouped))
+        if not world.session.worker.is_absent:
+            collectives.install()
+
+
+class Opaque:
+    """Tracks a framework's own records, which may differ between the workers. Checkpoints know it by this name."""
+
+    def __init__(self, get: Callable[[], Any], set: Callable[[Any], None]) -> None:
+        self._get, self._set = get, set
+
+    def state_dict(self) -> dict[str, torch.Tensor]:
+        return {"file": torch.frombuffer(safetensors.dumps(self._get()), dtype=torch.uint8)}
+
+    def load_state_dict(self, state: dict[str, torch.Tensor]) -> None:
+        self._set(safetensors.loads(bytearray(state["file"].tolist()), world.session.device))
 
 
 class Member:
-    """A framework's trainer as a worker of the job."""
-
-    runs_alone = staticmethod(runs_alone)
+    """A framework's trainer as a worker of the job. All but the constructor come after enter()."""
 
     def __init__(self, pace: bool | None, options: dict[str, Any]) -> None:
-        """Only checks the script's overrides."""
         require_flag("pace", pace, optional=True)
         if unknown := options.keys() - vars(Overrides()):
             raise UsageError(f"unknown keyword {min(unknown)}=: the adapters take pace, {', '.join(vars(Overrides()))}")
         self._pace, self._overrides = pace, Overrides(**options)
 
-    def connect(self) -> Member:
-        """Call before the other methods. Those that it binds are documented at their source."""
-        self._session = session = connect(wrapped=True)
-        self.warn, self.gather_processes = session.worker.warn, session.worker.group.gather
-        self.log, self.gather, self.first_value = session.logged.add, session.gather, session.first_value
-        self.note_trained, self.finish = session.note_trained, session.finish
-        return self
-
-    @property
-    def status(self) -> Status:
-        session, worker = self._session, self._session.worker
-        where = bool(session.clock.plan), session.at_round_end, session.done
-        return Status(worker.rank == 0, *where, worker.size, worker.group.size)
-
-    def feed(self, loader: Any, accumulate: int) -> Feed:
-        return Feed(self._session, loader, accumulate)
-
     def adopt(self, model: torch.nn.Module, optimizers: Any, tracked: Sequence[Any], schedulers: Sequence[Any]) -> None:
-        """`tracked` may hold None. The script's `pace` applies to the `schedulers`."""
-        self._session.adopt(model, optimizers, self._overrides)
-        self._session.script.tracked += filter(None, tracked)
-        self._session.script.paces = {id(scheduler): self._pace for scheduler in schedulers}
+        """Begins a training. `tracked` may hold None. The script's `pace` applies to the `schedulers`."""
+        session = world.session
+        if rounds := session.clock.rounds:
+            if not session.done:
+                session.stop()
+                world.meet()
+            session.finish(called=True)
+            reached = max(world.collect("barrier", session.clock.step))
+            world.earlier += [end - begin for begin, end in zip(rounds.bounds, rounds.bounds[1:]) if begin < reached]
+            session.begin_next_training()
+        session.adopt(model, optimizers, self._overrides)
+        session.script.tracked += filter(None, tracked)
+        session.script.paces = {id(scheduler): self._pace for scheduler in schedulers}
+
+    def track(self, *parts: Part) -> None:
+        """Their names need not differ."""
+        tracked = world.session.script.tracked
+        for part in parts:
+            part.name += f" {sum(isinstance(p, Part) and p.name.rpartition(' ')[0] == part.name for p in tracked) + 1}"
+            tracked.append(part)
+
+    def store(self, name: str, save: Callable[[], Any], load: Callable[[Any], None]) -> None:
+        """For hooks of the script's, which run only for a checkpoint or a joining worker."""
+        session, alone = world.session, world.within(Scope.WORKER)
+        part = Part(
+            name, lambda: session.clock.local_step and alone(save)(), lambda state: state and alone(load)(state)
+        )
+        session.script.stored.append(part)
+
+    def unpace(self, scheduler: Any) -> None:
+        world.session.script.paces[id(scheduler)] = False
+
+    def on_succession(self, callback: Callable[[], object]) -> None:
+        """Runs it if this process becomes the main one during this training."""
+        session, clock = world.session, world.session.clock
+        if not world.is_main:
+            session.succession.on_writer(lambda: session.clock is clock and world.within(Scope.ALONE)(callback)())
+
+    def log(self, name: str, value: Any) -> None:
+        if not world.session.done:
+            world.session.logged.add(name, value)
+
+    def warn(self, message: str) -> None:
+        world.session.worker.warn(message)
+
+
+def is_storable(value: Any) -> bool:
+    try:
+        safetensors.pack(value, "", {})
+    except StateError:
+        return False
+    return True
 
 
 def refuse(settings: dict[str, object]) -> None:
     """Fails for the first that is true."""
     for name in filter(settings.get, settings):
-        raise UsageError(f"{name} cannot be used in a GossipGraD job")
+        raise UsageError(f"{name} cannot be used in a GossipGraD job; `ggrun` runs it, without the adapter")
+
+
+@functools.cache
+def check_version(framework: Any, tested: str) -> None:
+    if not f"{framework.__version__}.".startswith(f"{tested}.") and world.is_main:
+        name = framework.__name__.partition(".")[0]
+        print(f"gossipgrad: this release was tested with {name} {tested}, not {framework.__version__}", file=sys.stderr)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which device is this process's own. A script needs that before it builds its model, and so before join()."""
 
+import glob
 import os
 
 import torch
@@ -24,6 +25,17 @@ def local_rank() -> int:
     in_group = os.environ.get("LOCAL_WORLD_SIZE", "1") != "1"  # whose processes share the worker's number
     variables = ("GOSSIPGRAD_LOCAL_RANK", "LOCAL_RANK", "SLURM_LOCALID")[in_group:]
     return next((environment_number(variable, 0) for variable in variables if os.environ.get(variable)), 0)
+
+
+def has_gpu() -> bool:
+    """Whether this process was given one, even if torch cannot use it."""
+    return os.environ.get("CUDA_VISIBLE_DEVICES") not in ("", "-1") and bool(glob.glob("/dev/nvidia[0-9]*"))
+
+
+def gpu_id(device: torch.device) -> str:
+    """Unique among all machines; empty if it is no GPU, or torch does not tell."""
+    properties: object = torch.cuda.get_device_properties(device) if device.type == "cuda" else None
+    return "" if "MIG" in getattr(properties, "name", "") else str(getattr(properties, "uuid", ""))
 
 
 def select_device() -> torch.device:

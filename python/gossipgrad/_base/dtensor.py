@@ -7,7 +7,7 @@ from typing import Any, cast
 
 import torch
 
-from .errors import UsageError
+from .errors import UsageError, VersionError
 
 
 def is_sharded(tensor: object) -> bool:
@@ -27,6 +27,8 @@ def reshard(module: torch.nn.Module) -> None:
 
 
 def require_rows(name: str, tensor: Any) -> None:
+    if is_sharded(tensor) and torch.__version__ < "2.6":
+        raise VersionError(f"{name} is a DTensor, which needs torch 2.6 or newer in a job, not {torch.__version__}")
     if is_sharded(tensor) and not (len(tensor.placements) == 1 and tensor.placements[0].is_shard(0)):
         raise UsageError(f"{name} is placed as {tensor.placements}, but a group takes only fully_shard() on a 1-D mesh")
 
@@ -62,7 +64,10 @@ def part_of(whole: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
 
 def gathered(tensor: Any) -> torch.Tensor:
     """All processes of the group must call it."""
-    return cast(torch.Tensor, tensor.detach().full_tensor() if is_sharded(tensor) else tensor.detach())
+    if not is_sharded(tensor):
+        return cast(torch.Tensor, tensor.detach())
+    # NCCL cannot gather the shards of a CPUOffloadPolicy where they are.
+    return cast(torch.Tensor, tensor.detach().to(tensor.device_mesh.device_type).full_tensor())
 
 
 def assign(tensor: torch.Tensor, whole: torch.Tensor) -> torch.Tensor:

@@ -14,7 +14,8 @@ from typing import Any
 
 import torch
 
-from .dtensor import gathered
+from . import records
+from .dtensor import gathered, is_sharded
 from .errors import StateError
 
 Tensors = dict[str, torch.Tensor]
@@ -96,10 +97,10 @@ def dumps(value: Any, path: str = "the value") -> bytearray:
     return dump(tensors, {"value": json.dumps(pack(value, path, tensors))})
 
 
-def loads(file: bytearray) -> Any:
-    """Undoes dumps(). Tensors are on the CPU."""
+def loads(file: bytearray, device: torch.device | str = "cpu") -> Any:
+    """Undoes dumps(). Tensors that were not on the CPU come to `device`."""
     tensors, metadata = load(file)
-    return unpack(json.loads(metadata["value"]), lambda name, _: tensors[name])
+    return unpack(json.loads(metadata["value"]), lambda name, moves: tensors[name].to(device if moves else "cpu"))
 
 
 def pack(value: Any, path: str, tensors: Tensors) -> Any:
@@ -114,7 +115,7 @@ def pack(value: Any, path: str, tensors: Tensors) -> Any:
         return ["bytes", value.hex()]
     if isinstance(value, torch.dtype):
         return ["dtype", str(value).removeprefix("torch.")]
-    if isinstance(value, torch.Tensor):
+    if isinstance(value, torch.Tensor) and (is_sharded(value) or not hasattr(value, "__tensor_flatten__")):
         return _pack_tensor(value.detach(), path, tensors)
     for tag, kind in _MAPPINGS.items():
         if isinstance(value, kind):
@@ -122,6 +123,10 @@ def pack(value: Any, path: str, tensors: Tensors) -> Any:
     for tag, kind in _SEQUENCES.items():
         if type(value) is kind:
             return [tag, [pack(item, f"{path}[{i}]", tensors) for i, item in enumerate(value)]]
+    if parts := records.take_apart(value):
+        return ["record", pack(parts, path, tensors)]
+    if isinstance(value, torch.Tensor):
+        return _pack_tensor(value.detach(), path, tensors)
     raise StateError(
         f"{path} is a {type(value).__name__}, which cannot be stored without pickle: "
         "state_dict() must return tensors, numbers, strings and plain containers of them"
@@ -159,6 +164,8 @@ def unpack(value: Any, read: Callable[[str, bool], torch.Tensor]) -> Any:
         return torch.sparse_coo_tensor(indices, values, shape, check_invariants=True)
     if tag == "complex":
         return torch.view_as_complex(unpack(body, read))
+    if tag == "record":
+        return records.put_together(*unpack(body, read))
     if tag == "float":
         return float(body)
     if tag == "bytes":

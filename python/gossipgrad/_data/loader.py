@@ -81,7 +81,7 @@ class Loader:
 
     def _workers(self) -> int:
         """Slices must not depend on when a worker has joined."""
-        return self._worker.replicas if self._length.sliced or self._shard.whole_steps else self._worker.size
+        return self._worker.replicas if self._length.sliced else self._worker.size
 
     def __len__(self) -> int:
         """The batches of an epoch with the present workers, or more if this worker has taken over those of others.
@@ -158,7 +158,7 @@ class Loader:
             self._promised = None  # that was for a schedule
         samples = self._shard.samples
         plan, steps, per_epoch = self._length.plan(0 if samples == ENDLESS else samples, self._workers())
-        self._shard.slice = plan["samples"]
+        self._shard.offset_of = lambda epoch: epoch * plan["samples"]
         session.updates.accumulates = bool(self._length.global_batch) or self._per_step > self._length.accumulate
         session.open({**plan, **kind}, steps, per_epoch, min(start, plan["epochs"]))
         state = session.state
@@ -173,8 +173,7 @@ class Loader:
                     state.schedulers.reopen_epoch()
                 state.epoch = min(max(state.epoch, answer.keys["epoch"]), plan["epochs"] - 1)
                 yield state.epoch
-        if not self._shard.whole_steps:  # a framework may yet load its best model
-            session.finish()
+        session.finish()
 
     def _next(self) -> Frame:
         """A `step` stays pending until it is begun."""
@@ -333,7 +332,7 @@ class Loader:
         self._shard.release()
         self._session.note_trained()
         self._session.end_epoch()
-        if self._lookahead and self._worker.size > 1 and not self._shard.whole_steps:
+        if self._lookahead and self._worker.size > 1:
             self._lookahead.end_loop(self._warn_of_late_updates)
 
     def _warn_of_late_updates(self) -> None:

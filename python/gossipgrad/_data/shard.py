@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import array
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import groupby
 from typing import Any
 
@@ -25,6 +25,8 @@ class Shard:
 
     Attributes:
     samples: the positions of an epoch of the data.
+    offset_of: where an epoch or round of the job begins in that sequence.
+    interleaved: so many batches take turns in it, so that each of as many processes reads neighbouring samples.
     whole_steps: a short step has as many batches as any other.
     pace: own steps for each of the job's.
     """
@@ -51,8 +53,8 @@ class Shard:
             self._order = dataset = Stream(dataset, shuffle, processes, session.worker.warn)
         else:
             self._order = order_of(dataset, shuffle, sampler, batch_sampler, session.worker.warn)
-        length = self._order.length
-        self.samples = self.slice = length - (length % batch_size if fill and length != ENDLESS else 0)
+        self.records = length = self._order.length
+        self.samples = length - (length % batch_size if fill and length != ENDLESS else 0)
         if not 0 < self.samples < 2**31 and length != ENDLESS:
             raise UsageError(f"the dataset has {length} samples; it needs {batch_size if fill else 1} to 2**31 - 1")
         self._session, self._group, self._batch_size, self.fill = session, session.worker.group, batch_size, fill
@@ -62,6 +64,8 @@ class Shard:
         self._step = batch_size  # positions
         self._read = self._first = 0  # positions of the steps that have begun; of those before the present one
         self.epoch, self.pace, self.whole_steps = -1, 1.0, False
+        self.offset_of: Callable[[int], int] = lambda epoch: epoch * self.samples
+        self.interleaved = 1
 
     @property
     def left(self) -> int:
@@ -120,7 +124,7 @@ class Shard:
 
     def __iter__(self) -> Iterator[list[Any]]:
         """As the DataLoader's batch sampler."""
-        offset, positions, step = self.epoch * self.slice, self._positions[self._first :], self._step
+        offset, positions, step = self.offset_of(self.epoch), self._positions[self._first :], self._step
         steps = (positions[start : start + step] for start in range(0, len(positions), step))
         return (self._keys(offset, batch) for each in steps for batch in self._split(each))
 
@@ -140,6 +144,9 @@ class Shard:
         places = [divmod(offset + at, self.samples) for at in batch]
         while self.fill and len(places) < self._batch_size:
             places.append((places[-1][0], places[-1][1] + 1))
+        if (count := self.interleaved) > 1:
+            size, block = self._batch_size, count * self._batch_size
+            places = [(epoch, at - at % block + at % count * size + at % block // count) for epoch, at in places]
         order, seed = self._order, self._session.state.order_seed
         runs = groupby(places, key=lambda place: place[0])
         return [key for epoch, run in runs for key in order.keys(seed, epoch, [at % order.length for _, at in run])]

@@ -55,7 +55,7 @@ class Gradients:
         region = torch.frombuffer(memory, dtype=torch.float32, count=(opened["scratch"] - first) // 4, offset=first)
         self._buckets_of = functools.cache(lambda size: Buckets(replica, region, size, send))
         self._buckets: Buckets | None = None  # if this step has them
-        self._mirrored, self._stays = bool(replica.mirrored), False
+        self._model, self._mirrored, self._stays = replica.model, bool(replica.mirrored), False
         self.armed = False  # the script works on the last batch of a step
         self._queued = self._exchanged = self._abandoned = self._in_closure = False
         self._sample = Sample(self._shared.values())
@@ -137,8 +137,8 @@ class Gradients:
                 for gradient in means.values():
                     gradient.fill_(math.inf)
             else:
-                may_have_ddp = torch.distributed.is_available() and torch.distributed.is_initialized()
-                in_place = self._stays or (self._buckets and not may_have_ddp)
+                is_overwritten = any(wrapper.require_backward_grad_sync for wrapper in self._model.wrappers)
+                in_place = self._stays or (self._buckets and not is_overwritten)
                 for name, gradient in means.items():
                     if name not in own or not in_place:
                         self._staging.upload(gradient, self._shared[name])

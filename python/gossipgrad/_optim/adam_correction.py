@@ -9,7 +9,7 @@ step(), it is p times that, and the learning rate √p times the script's. Outsi
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from typing import Any
 
 import torch
@@ -30,6 +30,10 @@ def workers_to_match(workers: int, mix_steps: float) -> float:
     return max(1, min(workers, _MAX_WORKERS, _MAX_DRIFT / mix_steps)) if mix_steps else 1
 
 
+def corrects(optimizer: torch.optim.Optimizer, group: dict[str, Any]) -> bool:
+    return type(optimizer) in ADAMS and all(group["betas"])
+
+
 class SecondMoment:
     """Hooks into an Adam or AdamW, and leaves any other optimizer alone.
 
@@ -37,8 +41,9 @@ class SecondMoment:
     workers: the p to match.
     """
 
-    def __init__(self, optimizer: torch.optim.Optimizer) -> None:
-        self.workers = 1.0
+    def __init__(self, optimizer: torch.optim.Optimizer, smoothed: Container[torch.Tensor] = ()) -> None:
+        """The gradients of the `smoothed` parameters have DDP's noise already."""
+        self.workers, self._smoothed = 1.0, smoothed
         self._settings: list[tuple[dict[str, Any], dict[str, Any]]] = []  # groups, with the script's own values
         self._scaled: list[tuple[list[torch.Tensor], float]] = []  # second moments, with their factor
         self._filled: set[torch.Tensor] = set()  # step counts that need not be read again: that may wait for a GPU
@@ -71,7 +76,8 @@ class SecondMoment:
     @torch.no_grad()
     def _correct(self, optimizer: Any, group: dict[str, Any]) -> None:
         beta1, beta2 = map(float, group["betas"])
-        stepping = [optimizer.state.get(weight) for weight in group["params"] if weight.grad is not None]
+        weights = [weight for weight in group["params"] if weight.grad is not None]
+        stepping = [optimizer.state.get(weight) for weight in weights]
         if not (stepping and all(stepping) and beta1 and beta2):
             return
         # A new first moment says nothing of the gradient yet, so the scale grows as that fills.
@@ -83,7 +89,8 @@ class SecondMoment:
         moments = [shard(state[key]) for state in stepping for key in _SECOND_MOMENTS if key in state]
         torch._foreach_mul_(moments, scale)
         self._scaled.append((moments, scale))
-        first, second = ([shard(state[key]) for state in stepping] for key in ("exp_avg", "exp_avg_sq"))
+        first = [shard(w.grad if w in self._smoothed else state["exp_avg"]) for w, state in zip(weights, stepping)]
+        second = [shard(state["exp_avg_sq"]) for state in stepping]
         torch._foreach_addcmul_(second, first, first, (scale - 1) * (1 - beta2) / beta2)
         self._settings.append((group, {key: group[key] for key in ("lr", "eps", "weight_decay")}))
         root = math.sqrt(scale)

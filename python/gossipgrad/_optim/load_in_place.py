@@ -11,6 +11,8 @@ from typing import Any
 
 import torch
 
+from .._base.fingerprint import is_plain
+
 
 def load_in_place(optimizer: torch.optim.Optimizer, saved: dict[str, Any], keep_types: bool) -> None:
     """`keep_types`: the state was saved for parameters of the same types."""
@@ -57,4 +59,4 @@ def _refill(old: dict[str, Any], new: dict[str, Any], used: set[int]) -> dict[st
 
 
 def _is_dense(value: object) -> bool:
-    return isinstance(value, torch.Tensor) and value.layout == torch.strided
+    return isinstance(value, torch.Tensor) and is_plain(value)

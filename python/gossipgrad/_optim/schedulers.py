@@ -40,6 +40,10 @@ def drives(scheduler: object, optimizer: Optimizer) -> bool:
     return getattr(getattr(scheduler, "optimizer", None), "param_groups", None) is optimizer.param_groups
 
 
+def _is_scheduler(kind: type) -> bool:
+    return kind.__module__ != "builtins" and any("Schedule" in base.__name__ for base in kind.__mro__)
+
+
 def _fields(item: object) -> dict[str, Any]:
     return {} if isinstance(item, ModuleType) else dict(getattr(item, "__dict__", {}))
 
@@ -179,8 +183,13 @@ class Schedulers:
         return [(group, saved) for group, saved in zip(self._groups(), self._saved or ()) if id(group) in own]
 
     def warn_if_untracked(self) -> None:
-        if any("initial_lr" in group for optimizer in self._untracked for group in optimizer.param_groups):
-            self._untracked = []
+        marked = [each for each in self._untracked if any("initial_lr" in group for group in each.param_groups)]
+        if not marked:
+            return
+        # A script may keep that key for a schedule of its own, which has no object and no state.
+        self._untracked = [each for each in self._untracked if each not in marked]
+        named = (item for item in gc.get_objects() if _is_scheduler(type(item)))
+        if any(drives(item, optimizer) for item in named for optimizer in marked):
             warn(
                 "the optimizer has a scheduler that is not tracked, so a worker that joins or resumes would start "
                 "the schedule again, and a slow worker would fall behind in it. Call job.track(scheduler) before "

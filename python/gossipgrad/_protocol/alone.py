@@ -35,17 +35,23 @@ class Alone:
 def _steps(plan: Request) -> Iterator[Frame]:
     samples, epochs = plan.get("samples", 0), plan["epochs"]
     batch_size = plan.get("global_batch") or plan.get("batch_size", 1)
-    last_samples = plan.get("last_samples", samples)
-    per_epoch = -(-samples // batch_size) if samples else -(-plan["steps"] // epochs)
-    total = per_epoch * (epochs - 1) - (-last_samples // batch_size) if samples else plan["steps"]
-    same: Message = {"steps_per_epoch": per_epoch, "total_steps": total, "batch_size": batch_size, **_MEMBERS}
-    for step in range(plan.get("start", 0) * (per_epoch if samples else 1), total):
-        epoch, within = divmod(step, per_epoch)
-        frame = Frame({"op": "step", "step": step, "epoch": epoch, **same})
-        if samples and not within:
-            count = last_samples if epoch + 1 == epochs else samples
-            frame.keys["deal"] = True
-            frame.blob = bytearray(struct.pack(f"<{count}I", *range(count)))
-        yield frame
-        if plan.get("rounds") if step + 1 == total else within + 1 == per_epoch:
+    if samples:
+        lengths = plan.get("lengths") or [samples] * (epochs - 1) + [plan.get("last_samples", samples)]
+        first, read = plan.get("start", 0), plan.get("start_read", 0)
+    else:
+        each = -(-plan["steps"] // epochs)
+        lengths = [min(each, plan["steps"] - begin) for begin in range(0, plan["steps"], each)]
+        first, read = divmod(plan.get("start", 0), each)
+    counts = [-(-length // batch_size) for length in lengths]
+    per_epoch, begin = -(-samples // batch_size) or counts[0], sum(counts[:first])
+    same: Message = {"steps_per_epoch": per_epoch, "total_steps": sum(counts), "batch_size": batch_size, **_MEMBERS}
+    for epoch, count in enumerate(counts[first:], first):
+        for at in range(read // batch_size, count):
+            frame = Frame({"op": "step", "step": begin + at, "epoch": epoch, "within": [at, at + 1, count], **same})
+            if samples and at == read // batch_size:
+                frame.keys["deal"] = True
+                frame.blob = bytearray(struct.pack(f"<{lengths[epoch] - read}I", *range(read, lengths[epoch])))
+            yield frame
+        if plan.get("rounds") or epoch + 1 < len(counts):
             yield Frame({"op": "epoch_end", "epoch": epoch, **_MEMBERS})
+        begin, read = begin + count, 0

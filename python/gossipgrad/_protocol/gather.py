@@ -2,7 +2,7 @@
 """job.gather() and job.agree().
 
 Between rounds the worker repeats a request until it succeeds, also with other members. Some of them may have got the
-answer already, so each call is numbered, and every request carries the result of the one before it.
+answer already, so each call is numbered, and they pass its result on to a member that is one call behind.
 """
 
 from __future__ import annotations
@@ -45,12 +45,17 @@ class Gathers:
 
     def between_rounds(self, value: Any, first_only: bool) -> list[Any]:
         call = self._call = (self._call[0], self._call[1] + 1)
+        helps = False
         while True:
-            answer = self.plain({"call": call, "value": value, "settled": self._settled}) or []
+            answer = self.plain({"call": call, "value": value, "settled": self._settled if helps else None}) or []
             parts = [part for part in answer if part]
             values = next((p["settled"][1] for p in parts if p["settled"] and p["settled"][0] == call), None)
-            if values is None and any(part["call"] and part["call"] < call for part in parts):
-                continue  # that member catches up in this pass
+            if values is None and any(part["call"] and part["call"] != call for part in parts):
+                if helps and any(part["call"] and part["call"] > call and part["settled"] for part in parts):
+                    values = [value]  # a restarted script is further behind than the others remember
+                else:
+                    helps = True
+                    continue
             values = values or [part["value"] for part in parts if part["call"] == call]
             self._settled = (call, values[:1] if first_only else values)
             return list(values)

@@ -8,6 +8,7 @@ else hang in a collective.
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import select
 import signal
@@ -38,12 +39,21 @@ class Group:
         """The values of all processes, which JSON must hold. Also a barrier."""
         return [value]
 
+    def collect(self, file: bytearray) -> list[bytearray]:
+        """Process 0 gets the files of all processes, and any other only its own."""
+        return [file]
+
 
 class GroupLink(SocketLink, Group):
     def __init__(self, connect: Callable[[], socket.socket]) -> None:
         """All processes of torch's world must call it. Only process 0 calls `connect`, for the worker's socket."""
-        self.rank, self.size = dist.get_rank(), dist.get_world_size()
-        sockets, self._pids = meet(self.rank, self.size, _gather_world)
+        # Not by a collective: NCCL would take the current GPU, which the script may not have chosen yet.
+        c10d: Any = dist.distributed_c10d
+        if dist.is_initialized():
+            self._store, self.rank, self.size = c10d._get_default_store(), dist.get_rank(), dist.get_world_size()
+        else:
+            self._store, self.rank, self.size = next(c10d.rendezvous("env://"))
+        sockets, self._pids = meet(self.rank, self.size, self._gather_in_store)
         self._peers: list[Any] = [SocketLink(each) for each in sockets]  # they pass on messages of both directions
         if self.rank == 0:
             worker = connect()
@@ -57,6 +67,11 @@ class GroupLink(SocketLink, Group):
             peer.on_end = self._on_peer_end
         self._watcher = threading.Thread(target=self._watch, name="gossipgrad", daemon=True)
         self._watcher.start()
+
+    def _gather_in_store(self, value: Any) -> list[Any]:
+        prefix = f"gossipgrad/group/{os.environ.get('TORCHELASTIC_RESTART_COUNT')}"
+        self._store.set(f"{prefix}/{self.rank}", json.dumps(value))
+        return [json.loads(self._store.get(f"{prefix}/{rank}")) for rank in range(self.size)]
 
     def forget(self, reason: str) -> None:
         for link in (self, *self._peers):
@@ -76,10 +91,15 @@ class GroupLink(SocketLink, Group):
         if self.rank:
             self._peers[0].send({"op": "meet", "value": value})
             return list(self._peers[0].receive().keys["values"])
-        values = [value, *(keys["value"] for keys in self._collect("meet"))]
+        values = [value, *(frame.keys["value"] for frame in self._collect("meet"))]
         for peer in self._peers:
             peer.send({"op": "met", "values": values})
         return values
+
+    def collect(self, file: bytearray) -> list[bytearray]:
+        if self.rank and not self.ended:
+            self._peers[0].send({"op": "collect"}, file)
+        return [file] if self.rank or self.ended else [file, *(frame.blob for frame in self._collect("collect"))]
 
     def send(self, keys: Request, blob: bytearray | None = None, descriptor: int | None = None) -> None:
         op = keys["op"]
@@ -87,7 +107,7 @@ class GroupLink(SocketLink, Group):
         if self.ended or op == "error" or (self._private and self.rank == 0):
             super().send(keys, blob)
         elif self.rank == 0:
-            refusals = [each for each in self._collect(op) if each["op"] == "refused"]
+            refusals = [each.keys for each in self._collect(op) if each.keys["op"] == "refused"]
             super().send(refusals[0] if refusals else keys, blob)
         elif not self._private:
             self.before_send()
@@ -114,8 +134,8 @@ class GroupLink(SocketLink, Group):
         super().close(reason)
 
     def _collect(self, op: str) -> list[Any]:
-        frames = [peer.receive().keys for peer in self._peers]
-        for rank, keys in enumerate(frames, 1):
+        frames = [peer.receive() for peer in self._peers]
+        for rank, keys in enumerate((frame.keys for frame in frames), 1):
             if keys["op"] != op and {keys["op"], op} != {"state", "refused"}:
                 raise UsageError(
                     f"process {rank} of this worker is at `{keys['op']}` while process 0 is at `{op}`: all its "
@@ -136,12 +156,6 @@ class GroupLink(SocketLink, Group):
         if not (self.ended or self._done):
             print(f"gossipgrad: process {gone} of this worker has ended; ending process {self.rank}", file=sys.stderr)
             os.kill(os.getpid(), signal.SIGKILL)
-
-
-def _gather_world(value: Any) -> list[Any]:
-    found: list[Any] = [None] * dist.get_world_size()
-    dist.all_gather_object(found, value)
-    return found
 
 
 def meet(rank: int, size: int, gather: Callable[[Any], list[Any]]) -> tuple[list[socket.socket], list[int]]:

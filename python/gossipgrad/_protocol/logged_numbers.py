@@ -10,6 +10,7 @@ from typing import Any
 import torch
 
 from .._base import staging
+from .._base.dtensor import gathered
 from .._base.errors import UsageError
 
 _MAX_NAMES = 32
@@ -46,7 +47,7 @@ class Logged:
         if isinstance(value, torch.Tensor):
             if value.numel() != 1:
                 raise UsageError(f"job.log: {name} has shape {list(value.shape)}; log one number, such as its mean")
-            kind, value = staging.device_type(value), value.detach()
+            kind, value = staging.device_type(value), gathered(value)
             value = _OnItsWay(value) if kind == "cuda" else float(value) if kind == "cpu" else value.clone()
         elif hasattr(value, "__float__"):
             value = float(value)

@@ -9,7 +9,9 @@ from typing import Any, Literal, TypedDict
 VERSION = 3
 RequestOp = Literal["open", "gather", "next", "bucket", "update", "average", "finish", "log", "error"]
 AnswerOp = Literal["opened", "step", "epoch_end", "done", "gathered", "alone", "ok", "abandoned"]
-CallOp = Literal["fetch", "evict", "attach", "slot", "signs", "get_state", "set_state", "measure", "save", "load"]
+CallOp = Literal[
+    "fetch", "evict", "attach", "slot", "signs", "get_state", "set_state", "measure", "save", "load", "locate"
+]
 
 
 class Plan(TypedDict, total=False):
@@ -23,6 +25,11 @@ class Plan(TypedDict, total=False):
     batch_size: int
     global_batch: int
     rounds: bool
+    lengths: list[int]
+    # With `lengths`, and only for the script that resumes a checkpoint.
+    records: int
+    step_samples: int
+    first_round: int
 
 
 class Request(Plan, total=False):
@@ -41,7 +48,8 @@ class Request(Plan, total=False):
     codec: str
     cuts: list[list[int]]
     has_16_bits: bool
-    start: int
+    start: int  # these two also in the reply to `locate`
+    start_read: int
     processes: int
     gaps: bool
     # next, finish, log
@@ -103,6 +111,7 @@ class Message(Hello, total=False):
     total_steps: int
     batch_size: int
     deal: bool
+    within: list[int]
     no_wait: bool
     bucket: int
     mix_steps: float
@@ -115,6 +124,8 @@ class Message(Hello, total=False):
     # get_state, set_state, measure, save, load
     what: str
     check: bool
+    # locate
+    read: int
     # fetch
     begin: int
     end: int

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sorts a model's tensors into trained, averaged, frozen and other ones, and refuses what a job cannot train."""
 
+import functools
+import gc
 import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -70,6 +72,18 @@ class Model:
         self.statistics = {name: getattr(layer, key) for name, (layer, key) in self._owners.items()}
         self._refuse_overlaps()
         self.verify()
+
+    @property
+    def device(self) -> torch.device:
+        return next(iter(self.weights.values())).device
+
+    @functools.cached_property
+    def wrappers(self) -> list[Any]:
+        """Each DistributedDataParallel around a part of it. They cannot be reached from the model."""
+        if not (torch.distributed.is_available() and torch.distributed.is_initialized()):
+            return []
+        found = [item for item in gc.get_objects() if issubclass(type(item), torch.nn.parallel.DistributedDataParallel)]
+        return [item for item in found if any(id(parameter) in self.names for parameter in item.parameters())]
 
     def reshard(self) -> None:
         if self.is_sharded:

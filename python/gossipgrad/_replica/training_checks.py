@@ -57,6 +57,7 @@ class Checks:
             self._look_around()
         if self._steps <= FIRST_STEPS:
             self._updates.append(float(gradient or 0 if self._gradients else self._weights.read().cpu().double().sum()))
+            self._compare_processes()
         if self._gradients:
             if gradient is None and self._mixed is not None and not self._mixed.equal(self._weights.read()):
                 self._replicated = []  # this explains why they differ
@@ -92,22 +93,18 @@ class Checks:
                 "set exchange.algorithm to allreduce"
             )
 
-    def _look_around(self) -> None:
-        """Neither a wrapper nor a scaler can be reached from the model."""
-        kinds = (torch.nn.parallel.DistributedDataParallel, torch.amp.GradScaler)
-        if not (self._gradients or (torch.distributed.is_available() and torch.distributed.is_initialized())):
-            return
-        for item in [item for item in gc.get_objects() if issubclass(type(item), kinds)]:
-            if not isinstance(item, torch.nn.Module):
-                self._scalers.append(item)
-            elif any(id(parameter) in self._model.names for parameter in item.parameters()):
-                self._wrapped = True
-        if self._model.group.size > 1 and not (self._wrapped or self._model.is_sharded):
+    def _compare_processes(self) -> None:
+        model = self._model
+        if not (model.wrappers or model.is_sharded) and len(set(model.group.gather(repr(self._updates)))) > 1:
             self._warn(
                 "a worker has several processes, but neither DistributedDataParallel nor fully_shard() keeps their "
                 "models equal, so only what process 0 learns is exchanged"
             )
-        self._wrapped = self._wrapped and torch.distributed.get_world_size() > self._model.group.size
+
+    def _look_around(self) -> None:
+        if self._gradients:  # a scaler cannot be reached from the model
+            self._scalers = [item for item in gc.get_objects() if issubclass(type(item), torch.amp.GradScaler)]
+        self._wrapped = bool(self._model.wrappers) and torch.distributed.get_world_size() > self._model.group.size
         if self._wrapped:
             self._warn(
                 "the model is also inside a DistributedDataParallel, so every step waits for an all-reduce, and "

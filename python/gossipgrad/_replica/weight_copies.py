@@ -6,17 +6,22 @@ parameter from it, so it is mixed in the parameter's place. An iterate lies near
 weights and Schedule-Free's z do. The optimizer pulls the weights towards it, so it is shifted as far as they are.
 """
 
-from collections.abc import Iterable, Mapping
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 import torch
 
-from .._base.dtensor import is_sharded, local
+from .._base import files
+from .._base.dtensor import assign, gathered, is_sharded, local
+from .._base.fingerprint import is_plain
 from .model import Model
 
 _TRUSTED_STEPS = 16  # between two comparisons of the masters on a GPU
 _SAMPLED_VALUES = 256  # of each tensor
 _NEAR = 0.5  # an iterate's distance to the weights, over their norm. Moments and gradients have 1 or more.
+_GATHERED_VALUES = 1 << 21  # at a time
 _MIN_VALUES = 16  # fewer may be near by chance
 
 
@@ -72,6 +77,23 @@ class WeightCopies:
         for name, before in self._before.items():
             before.copy_(shared[name])
 
+    def drifting(self) -> list[tuple[str, int, str]]:
+        """The iterates that are no masters: the name of the weight, and the place in the state."""
+        places = ((name, *place) for place in sorted(self.iterate_keys) for name in self._model.weights)
+        found = [(n, i, key) for n, i, key in places if _is_like(self._value(n, i, key), self._model.weights[n])]
+        return [(name, index, key) for name, index, key in found if self._master_keys.get(name) != (index, key)]
+
+    def average(self, places: list[tuple[str, int, str]], gather: Callable[[Any], list[Any] | None]) -> None:
+        """Call on all workers after a mean of the weights: Schedule-Free evaluates a point beyond them, away from z."""
+        for name, index, key in places:
+            weight, iterate = gathered(self._model.weights[name]), self._value(name, index, key)
+            distance = torch.zeros_like(weight) if iterate is None else gathered(iterate) - weight
+            for piece in files.pieces(distance, _GATHERED_VALUES):
+                if parts := gather(piece.to("cpu", torch.bfloat16)):
+                    piece.copy_(torch.stack(parts).mean(0, dtype=torch.float32))
+            if iterate is not None:
+                assign(iterate, weight + distance)
+
     def note_loaded(self, keys: list[tuple[int, str]]) -> None:
         """Weights and state were replaced together."""
         self.iterate_keys = {(index, key) for index, key in keys} if self._named is None else self.iterate_keys
@@ -106,6 +128,6 @@ def _sample(tensors: Iterable[torch.Tensor]) -> torch.Tensor:
 
 
 def _is_like(value: object, weight: torch.Tensor) -> bool:
-    if not isinstance(value, torch.Tensor) or value.layout != torch.strided or value.shape != weight.shape:
+    if not isinstance(value, torch.Tensor) or not is_plain(value) or value.shape != weight.shape:
         return False
     return value.is_floating_point() and local(value).data_ptr() != local(weight).data_ptr()

@@ -18,14 +18,19 @@ _REMEDIES["transformers.trainer"] = "call `gossipgrad.transformers.prepare(train
 
 
 def _tell(*_: object) -> None:
-    if torch.compiler.is_compiling():
+    if not is_outside_job or torch.compiler.is_compiling():
         return
-    for frame, _line in traceback.walk_stack(sys._getframe()):
+    for frame, _line in reversed(list(traceback.walk_stack(sys._getframe()))):
         if remedy := _REMEDIES.get(frame.f_globals.get("__name__", "")):
             _REMEDIES.clear()  # once is enough
-            print(f"\ngossipgrad: this Trainer trains alone, outside the job. To join, {remedy}", file=sys.stderr)
+            print(f"\ngossipgrad: this model trains alone, outside the job. To join, {remedy}", file=sys.stderr)
 
 
-_is_elastic = "GOSSIPGRAD_FD" in os.environ and "GOSSIPGRAD_DDP_JOB" not in os.environ
-# Call it when the job's loop begins.
-stop = register_optimizer_step_pre_hook(_tell).remove if _is_elastic else _REMEDIES.clear
+def expect_accelerate() -> None:
+    """Call when Accelerate shares out its loaders. Otherwise a script may use it beside gossipgrad.join()."""
+    _REMEDIES["accelerate.optimizer"] = "pass it to `gossipgrad.accelerate.prepare()`"
+
+
+is_outside_job = True  # the session keeps it up
+if "GOSSIPGRAD_FD" in os.environ and "GOSSIPGRAD_DDP_JOB" not in os.environ:
+    register_optimizer_step_pre_hook(_tell)

@@ -31,14 +31,14 @@ class Calls:
 
     def reply(self, call: Frame) -> tuple[Request, bytearray | None]:
         op = call.keys["op"]
-        if op == "get_state":
-            return {"op": "state"}, self._state.get(call.keys["what"])
         try:
             # What is allocated here outlives the script's present mode.
             with torch.inference_mode(False):
+                if op == "get_state":
+                    return {"op": "state"}, self._state.get(call.keys["what"])
                 return {"op": "state", **self._serve(op, call)}, None
         except Exception as error:  # load_state_dict() is the user's code
-            if op not in ("set_state", "load") and not (op == "save" and isinstance(error, OSError)):
+            if op not in ("set_state", "load", "locate") and not (op == "save" and isinstance(error, OSError)):
                 raise
             message = str(error) if isinstance(error, (Error, OSError)) else repr(error)
             return {"op": "refused", "message": message}, None
@@ -54,6 +54,8 @@ class Calls:
             mirror.evict()
         elif op == "measure":
             return {"bytes": state.measure(keys["what"])}
+        elif op == "locate":
+            return state.locate(keys["epoch"], keys["read"])
         elif op == "set_state":
             state.set(keys["what"], call.blob)
         elif op == "signs" and keys["action"] != "attach":

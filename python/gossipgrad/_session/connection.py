@@ -27,24 +27,27 @@ _MAX_MESSAGE = 1000  # characters
 _joined = False  # a process has one worker; a second join() would otherwise train alone, unnoticed
 
 
-def connect(wrapped: bool) -> Session:
-    """The first half of join(). `wrapped`: torch's world, if there is one, keeps its models equal."""
+def connect(wrapped: bool, grouped: bool = False) -> Session:
+    """The first half of join().
+
+    `wrapped`: torch's world, if there is one, keeps its models equal. `grouped`: there will be one, if not yet.
+    """
     global _joined
     if "GOSSIPGRAD_DDP_JOB" in os.environ:
         raise UsageError("this script calls gossipgrad.join(), so run it without --ddp or script.ddp")
     if _joined:
         raise UsageError(
             "gossipgrad.join() was called twice: pass all modules in one torch.nn.ModuleDict, and a list of "
-            "optimizers. With an adapter, a job is one train() or fit(), without a join() of your own"
+            "optimizers. With an adapter, leave out the join() of your own"
         )
-    if (link := _connect(wrapped)) is None:
+    if (link := _connect(wrapped, grouped)) is None:
         return Session(Alone())
     _joined = True
     # A DataLoader's processes must not keep the socket open when the script is gone.
     os.register_at_fork(after_in_child=lambda: link.forget("a forked process cannot use its parent's job"))
     ending = _Ending(link)
     session = ending.session = Session(resumed_link(link))
-    worker = session.worker
+    worker, session.serve_ending_worker = session.worker, ending.serve_ending_worker
     session.succession.restart = lambda cause: restart(link, worker.replay, session.state, worker.calls, cause)
     return session
 
@@ -62,9 +65,10 @@ def _is_started() -> bool:
     return "GOSSIPGRAD_FD" in os.environ or "GOSSIPGRAD_LINK" in os.environ
 
 
-def _connect(wrapped: bool) -> SocketLink | None:
+def _connect(wrapped: bool, grouped: bool) -> SocketLink | None:
     dist = torch.distributed
     world = dist.get_world_size() if dist.is_available() and dist.is_initialized() else 1
+    world = int(os.environ["WORLD_SIZE"]) if grouped else world
     if world > 1 and os.environ.get("LOCAL_WORLD_SIZE") == str(world) and (wrapped or _is_started()):
         return GroupLink(lambda: worker_socket() or attach_group(world))
     if world > 1 and wrapped:
@@ -96,7 +100,7 @@ class _Ending:
     def _trains(self) -> bool:
         return bool(self.session.clock.plan) and not self.session.done
 
-    def _serve_ending_worker(self) -> None:
+    def serve_ending_worker(self) -> None:
         """Ends the present step, so that a signalled worker gets its checkpoint however the script exits."""
         self._signals.drop_held()
         if self._signals.worker_ends and self._trains():
@@ -114,7 +118,7 @@ class _Ending:
             self.session.succession.old_files.end_set_up()
         finally:
             self._link.await_cause()
-            self._serve_ending_worker()
+            self.serve_ending_worker()
             session, is_fault = self.session, isinstance(error, Exception) and not self._link.ended
             if is_fault and session.succession.lacks_set_up and session.clock.plan:
                 session.state.epoch = min(session.state.epoch, session.worker.replay.step.keys.get("epoch", 0))
@@ -129,7 +133,7 @@ class _Ending:
                 self.session.close()
 
     def _on_exit(self) -> None:
-        self._serve_ending_worker()
+        self.serve_ending_worker()
         self._save_last_checkpoint()
         session = self.session
         if self._reported or self._link.ended or session.done:

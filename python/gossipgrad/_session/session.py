@@ -13,6 +13,7 @@ from typing import Any, Literal
 import torch
 
 from .._base import safetensors
+from .._base.device import gpu_id, has_gpu
 from .._base.dtensor import reshard
 from .._base.errors import JobError, UsageError, warn
 from .._base.seeds import Seeds
@@ -60,6 +61,9 @@ class Session:
         self.succession, self.updates, self._gathers = Succession(worker), Updates(), Gathers(self._gather)
         self._seeds = Seeds(int(worker.hello["seed"]), worker.hello.get("use_seed", False), worker.group.rank)
         self.end_loop: Callable[[], None] = lambda: None  # one whose last batches a prefetcher has taken
+        self.serve_ending_worker: Callable[[], None] = lambda: None  # before an exiting script moves its model
+        self.device = torch.device("cpu")  # for tensors that come from the device of another worker
+        self._options: tuple[torch.device | str, bool | None] = "cpu", None  # of the present collect()
         self._steps = count()  # of this process, beside other workers
         self._averaging = False  # which may be so in any phase before DONE
 
@@ -75,6 +79,13 @@ class Session:
     def _enter(self, phase: Phase) -> None:
         self.phase = self.phase if self.done else phase  # a signal may end the job anywhere
 
+    def begin_next_training(self) -> None:
+        """After finish(). The calls from adopt() on come again."""
+        if isinstance(self.worker.link, Alone) and not self.worker.is_absent:
+            raise Stopped("gossipgrad: the job is over on this worker")
+        self.phase, self.clock, self.updates = Phase.BETWEEN_STEPS, Clock(), Updates()
+        self.worker.begin_next_training()
+
     def adopt(self, module: torch.nn.Module, optimizers: Optimizers, overrides: Overrides) -> None:
         if isinstance(inner := getattr(module, "_orig_mod", module), torch.nn.parallel.DistributedDataParallel):
             module = inner.module
@@ -82,36 +93,39 @@ class Session:
             raise UsageError("a worker of several processes cannot exchange gradients: use gossip-grad or local-sgd")
         self.script = Script(module, optimizers, overrides)
         reshard(module)
+        self.device = next((weight.device for weight in module.parameters() if not weight.is_meta), self.device)
         self._broadcast(tensors_of(module))
-
-    def first_value(self, value: Any) -> Any:
-        """Rank 0's where the workers meet anyway: at their start, between rounds and at the end. Else this one's."""
-        if self.at_round_end:
-            return self.gather(value, "agree")[0]
-        meets = self.done if self.clock.plan else self._meets()
-        return ((meets and self._gathers.plain(value)) or [value])[0]
 
     def seed(self) -> int:
         return self._seeds.own(self.worker.hello["rank"], self.worker.hello.get("view", 0))
 
     def open(self, plan: Plan, steps: int, per_epoch: int, start: int, gaps: bool = False) -> None:
-        """`steps` and `per_epoch` are the planned ones. `start` counts epochs if there is a `per_epoch`, else steps."""
+        """`steps` and `per_epoch` are the planned ones. `start` counts epochs if there is a `per_epoch`, else steps.
+
+        With the clock's `rounds` it counts steps too.
+        """
         worker, script = self.worker, self.script
         self.succession.old_files.end_set_up()
-        adapter_hint.stop()
+        adapter_hint.is_outside_job = False
         model = Model(script.module, script.optimizers, worker.group, script.overrides)
         # The script may have loaded something since join(). The worker hands over the trained weights.
         self._broadcast({name: t for name, t in tensors_of(script.module).items() if name not in model.weights})
         self.seed()
-        own = worker.group.gather((self._seeds.base(), start))[0]
-        members = (self._meets() and self._gathers.plain(own)) or [own]
-        self._seeds.differ = len({seed for seed, _ in members}) == worker.size and worker.group.size == 1
+        self.device, rounds = model.device, self.clock.rounds
+        own = worker.group.gather((self._seeds.base(), start, gpu_id(model.device)))[0]
+        seeds, starts, gpus = zip(*((self._meets() and self._gathers.plain(own)) or [own]))
+        self._seeds.differ = len(set(seeds)) == worker.size and worker.group.size == 1
+        self._check_gpus(model, [gpu for gpu in gpus if gpu])
         self.clock.open(plan, steps, per_epoch)
         self.state = state = State(model, script, self.clock, worker.hello, worker.warn)
         worker.calls, worker.before_request = Calls(state, worker.rank), model.reshard
-        seed, start = members[0]
+        seed, start = seeds[0], starts[0]
         state.order_seed = seed if script.order_seed is None else script.order_seed
-        state.readers, state.schedulers.taken = worker.replicas * worker.width, start * (per_epoch or 1)
+        state.readers, state.schedulers.taken = (
+            worker.replicas * worker.width,
+            start * (1 if rounds else per_epoch or 1),
+        )
+        start, start_read = rounds.locate(rounds.offset(start)) if rounds else (start, 0)
         state.extras.verify()
         gradients = worker.hello["sync"] == "gradients"
         if not worker.is_absent:
@@ -131,13 +145,30 @@ class Session:
             "cuts": [signs.cuts(weight) for weight in model.weights.values()],
             "has_16_bits": sum(t.numel() * (t.element_size() - 3) for t in model.weights.values()) < 0,
             "start": start,
+            "start_read": start_read,
             "processes": worker.group.size,
             "gaps": gaps,
         }
         opened = worker.request({**request, **plan}, "opened")
         if not worker.is_absent:
             self._share(opened, gradients)
-        self.updates.open(model, mixes_weights=not (worker.is_absent or gradients))
+        self.updates.open(model, mixes_weights=not (worker.is_absent or gradients), warn=worker.warn)
+        if not worker.is_absent:
+            state.later.watch(self.updates.correct)
+
+    def _check_gpus(self, model: Model, gpus: list[str]) -> None:
+        if model.device.type == "cpu" and not (model.is_sharded or self.worker.is_absent) and has_gpu():
+            remedy = "move the model to gossipgrad.select_device()"
+            remedy = remedy if torch.cuda.is_available() else "install torch for CUDA, and check LD_LIBRARY_PATH"
+            self.worker.warn(
+                f"a worker has a GPU, but its script trains on the CPU: {remedy}. If that is intended, set "
+                "CUDA_VISIBLE_DEVICES=-1"
+            )
+        if len(set(gpus)) < len(gpus):
+            self.worker.warn(
+                "several workers share a GPU, which is slower than one worker per GPU: start fewer, or let each take "
+                "its own by --processes or gossipgrad.select_device()"
+            )
 
     def _meets(self) -> bool:
         """Whether there are other workers that are at their start too."""
@@ -175,8 +206,18 @@ class Session:
             if self.clock.in_rounds:
                 self.clock.end_round(answer.keys["epoch"])
                 self._gathers.end_round(answer.keys["epoch"])
+                self._average_iterates()
         self.succession.follow()
         return answer
+
+    def _average_iterates(self) -> None:
+        places, self.state.drifting = self.state.drifting, []
+        self.state.replica.copies.average(places, self.collect)
+
+    def stop(self) -> None:
+        """Ends the training of all workers here, with their mean. finish() must still follow."""
+        if not self.done:
+            self._end_step("finish", "done")
 
     def note_trained(self) -> None:
         """Call when the script leaves a loop. What it does to the weights from here on is no training."""
@@ -187,8 +228,7 @@ class Session:
         """Runs when the loops end, and is `called` by job.finish(). All workers then take rank 0's model."""
         worker = self.worker
         with contextlib.suppress(Stopped):  # the script has left its loop for a signal
-            if not self.done:
-                self._end_step("finish", "done")
+            self.stop()
             # Equally often on all workers, also if only some of them have left their loops by `break`.
             while worker.replay.final_broadcasts < 1 + called:
                 worker.replay.final_broadcasts += 1
@@ -264,28 +304,51 @@ class Session:
         return last
 
     def gather(self, value: Any, method: str = "gather") -> list[Any]:
-        if self.at_round_end:
-            values: list[Any] | None = self._gathers.between_rounds(value, first_only=method == "agree")
-        elif (values := self._gathers.plain(value)) is None:
-            self.worker.warn(f"job.{method}() has only this worker's own value: {self._gathers.why_alone}")
-        self.succession.follow()
+        if (values := self.collect(value, self.device, first_only=method == "agree")) is None:
+            self.worker.warn(f"job.{method}() has only this worker's own value: {self.why_alone}")
         return values or [value]
+
+    @property
+    def why_alone(self) -> str:
+        return self._gathers.why_alone
+
+    def collect(
+        self, value: Any, device: torch.device | str = "cpu", first_only: bool = False, in_step: bool | None = None
+    ) -> list[Any] | None:
+        """The values of the workers that have come; None if they cannot meet. `in_step` asks for lock step."""
+        self._options = device, in_step
+        try:
+            between_rounds = self.at_round_end
+            values = self._gathers.between_rounds(value, first_only) if between_rounds else self._gathers.plain(value)
+        finally:
+            self._options = "cpu", None
+        self.succession.follow()
+        return values
 
     def _gather(self, file: bytearray) -> list[Any] | None:
         if self.phase is Phase.CATCHING_UP:
             self._gathers.why_alone = _BEHIND
             return None
-        in_step = self.phase is Phase.IN_STEP
+        device, in_step = self._options
+        in_step = self.phase is Phase.IN_STEP if in_step is None else in_step
         answer = self.worker.request({"op": "gather", "in_step": in_step}, "gathered", "alone", blob=file)
         if self.clock.between_rounds:  # a new view may have averaged again
-            self.state.replica.mirror.flush()
+            with torch.inference_mode(False):
+                self.state.replica.mirror.flush()
         if answer.keys["op"] == "alone":
             self._gathers.why_alone, self.worker.rank = answer.keys["reason"], answer.keys.get("rank", self.worker.rank)
             return None
         sizes = answer.keys["sizes"]
         self._set_members(answer.keys["rank"], len(sizes))
         parts = [answer.blob[end - size : end] for size, end in zip(sizes, accumulate(sizes))]
-        return [safetensors.loads(part) if part else None for part in parts]
+        return [safetensors.loads(part, device) if part else None for part in parts]
+
+    def unite(self) -> bool:
+        """Inside a step, replaces the weights by the workers' mean for good. False if they cannot meet."""
+        with torch.inference_mode(False):
+            answer = self._exchange({"op": "average", "in_step": True}, "ok", "alone")
+            self._average_iterates()
+        return answer["op"] == "ok"
 
     @contextlib.contextmanager
     def averaged(self) -> Iterator[None]:
@@ -299,6 +362,7 @@ class Session:
             if answer["op"] == "alone":
                 undo()  # a part may be the mean
                 warn(f"job.averaged() has this worker's own weights, not the mean: {answer['reason']}")
+            self._average_iterates()
             self._averaging = True
             try:
                 yield
@@ -345,6 +409,7 @@ class Session:
             if final:
                 final.restore()
             state.edits.restore_zeros()
+            self._average_iterates()
         return answer
 
     def _set_members(self, rank: int, size: int) -> None:
@@ -358,6 +423,13 @@ class Session:
         self._enter(Phase.DONE)
         self.state.final, self.clock.progress = True, 1.0
         self.updates.end()
+        self.state.later.stop()
+        adapter_hint.is_outside_job = True
+        for key in self.state.later.pending if self.state.begun else ():
+            self.worker.warn(
+                f"the script had made a {key.split()[0]} inside its loop, but not again after a join or a resume. "
+                "Make it whenever the job has passed that point, as with `epoch >= 2` instead of `epoch == 2`"
+            )
         if not self.worker.is_absent:
             self.state.edits.mark_final()
         self.succession.end_training()
@@ -376,7 +448,7 @@ class Session:
             state.checks.begin_step()
             comparable = clock.ended_epoch is not None and not clock.disturbed
             state.tracked.begin_step(keys["epoch"], comparable, has_epochs=clock.per_epoch > 0)
-        clock.ended_epoch = None
+        clock.ended_epoch, state.drifting = None, []
         fresh = not state.inherited and not hello.get("joins") and (keys["step"] == 0 or worker.size > 1)
         needs_streams = worker.size * worker.group.size > 1 or not fresh or hello.get("use_seed")
         if not state.begun and self.script.overrides.reseed and needs_streams:

@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What happens at the script's optimizer.step(): averaging its gradients, dropping it, or correcting Adam."""
+"""What happens at the script's optimizer.step(): averaging its gradients, dropping it, or correcting its size."""
 
 from __future__ import annotations
 
+import weakref
 from typing import Any
 
 import torch
 
-from .._base.errors import UsageError
+from .._base.errors import UsageError, Warn
 from .._exchange.gradients import Gradients
 from .._optim.adam_correction import SecondMoment, workers_to_match
+from .._optim.later import innermost
+from .._optim.smoothing import Smoothing
 from .._protocol.messages import Message
 from .._replica.model import Model
 
@@ -25,14 +28,21 @@ class Updates:
     def __init__(self) -> None:
         self.gradients: Gradients | None = None
         self.accumulates = self.in_spare = self.drops = self._is_early = self._is_over = False
-        self._moments: list[SecondMoment] = []
+        self._corrections = weakref.WeakSet[Any]()  # their optimizers hold them
 
-    def open(self, model: Model, mixes_weights: bool) -> None:
+    def open(self, model: Model, mixes_weights: bool, warn: Warn) -> None:
         self._unwatched, self._corrects = list(model.optimizers), mixes_weights and model.overrides.adam_correction
-        # Also without the correction, since a checkpoint of an earlier release may hold scaled moments.
-        self._moments = [SecondMoment(optimizer) for optimizer in model.optimizers]
+        self._warn = warn
+        for optimizer in model.optimizers:
+            self.correct(optimizer)
         if self.gradients or self.accumulates:
             self.watch()
+
+    def correct(self, optimizer: torch.optim.Optimizer) -> None:
+        """Also without the correction, since a checkpoint of an earlier release may hold scaled moments."""
+        for inner in innermost(optimizer):
+            smoothing = Smoothing(inner, self._warn)
+            self._corrections.update([smoothing, SecondMoment(inner, smoothing.averages)])
 
     def watch(self) -> None:
         compiler: Any = torch.compiler
@@ -40,8 +50,8 @@ class Updates:
             self._unwatched.pop().register_step_pre_hook(compiler.disable(self._before_optimizer))
 
     def begin_step(self, keys: Message) -> None:
-        for moment in self._moments if self._corrects else ():
-            moment.workers = workers_to_match(keys["size"], keys.get("mix_steps", 0))
+        for correction in self._corrections if self._corrects else ():
+            correction.workers = workers_to_match(keys["size"], keys.get("mix_steps", 0))
         if self.gradients:
             self.gradients.begin_step(keys.get("bucket", 0), alone=keys["size"] == 1)
 
@@ -55,8 +65,9 @@ class Updates:
         """From here on, the optimizers are the script's alone."""
         self._is_over = True
         self.set_batch(None)
-        for moment in self._moments:
-            moment.workers = 1
+        for correction in self._corrections:
+            correction.workers = 1
+            getattr(correction, "averages", {}).clear()
 
     def _before_optimizer(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         has_closure = any(map(callable, [*args[1:], kwargs.get("closure")]))

@@ -21,6 +21,7 @@ class Worker:
     is_absent: the script was started alone.
     warnings: those that the worker has not got yet.
     has_finished: it has answered a `finish`.
+    is_calling: the script's code runs for one of its calls, and must make no request.
     """
 
     calls: Calls  # set when the loop begins
@@ -36,10 +37,14 @@ class Worker:
             )
         self.rank, self.size = hello["rank"], hello["size"]
         self.replicas, self.width = hello.get("replicas", 1), hello.get("processes") or self.group.size
-        self.replay, self.has_finished = Replay(hello), False
+        self.replay, self.has_finished, self.is_calling = Replay(hello), False, False
         self.before_request: Callable[[], None] = lambda: None
         self._warned: set[str] = set()
         self.warnings: list[str] = []
+
+    def begin_next_training(self) -> None:
+        self.hello.update({"rank": self.rank, "size": self.size, "joins": False})
+        self.replay, self.has_finished, self.before_request = Replay(self.hello), False, lambda: None
 
     def warn(self, message: str) -> None:
         """Once, here and as an event of the job."""
@@ -50,14 +55,19 @@ class Worker:
 
     def request(self, keys: Request, *answers: AnswerOp, blob: bytearray | None = None) -> Frame:
         """Serves the worker's calls until one of the `answers` comes."""
-        self.before_request()
+        if keys["op"] != "gather":  # which may come between a forward pass and its backward pass
+            self.before_request()
         if self.warnings:
             keys["warnings"], self.warnings = self.warnings, []
         self.link.send(keys, blob)
         while (frame := self.link.receive()).keys["op"] not in answers:
             if frame.keys["op"] not in get_args(CallOp):
                 raise VersionError(f"gg-worker answered `{keys['op']}` with {frame.keys}: use a package of its release")
-            self.link.send(*self.calls.reply(frame))
+            if keys["op"] == "gather":
+                self.before_request()
+            self.is_calling = True
+            reply, self.is_calling = self.calls.reply(frame), False
+            self.link.send(*reply)
         self.replay.note(keys["op"], frame)
         self.has_finished |= keys["op"] == "finish"
         return frame

@@ -4,6 +4,7 @@
 import json
 from collections import Counter
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any, Protocol
 
 import torch
@@ -11,13 +12,14 @@ import torch
 from .._base import files, safetensors
 from .._base.dtensor import is_sharded, local
 from .._base.errors import StateError
-from .._optim.load_in_place import load_in_place
 from .._replica.buffers_and_frozen import Unmixed
 from .._replica.model import Model
 from .._replica.replica import require_shapes
+from .optimizer_state import add_groups, load_own_state, of_other_processes, of_this_process, own_state
 
 KEY = "gossipgrad.extra.1"  # in the file's metadata; the number is the format's version
 _LARGE_BYTES = 1 << 16
+_Read = Callable[[str, bool], torch.Tensor]
 
 
 class Stateful(Protocol):
@@ -40,10 +42,32 @@ class Kept:
         self._state = state
 
 
+@dataclass(eq=False)
+class Part:
+    """State that is stored by its name, so that a checkpoint may lack it. It may differ between the workers."""
+
+    name: str
+    state_dict: Callable[[], Any]
+    load_state_dict: Callable[[Any], Any]
+    owner: object = None  # where to look for schedulers
+
+
 class Extras:
-    def __init__(self, model: Model, tracked: list[Stateful], unmixed: Unmixed, is_first: bool) -> None:
-        """Unless the script has run as rank 0, load() adds to `tracked` what that has tracked beyond it."""
-        self._model, self._tracked, self._unmixed, self._is_first = model, tracked, unmixed, is_first
+    def __init__(self, model: Model, tracked: list[Any], stored: list[Part], unmixed: Unmixed, is_first: bool) -> None:
+        """Unless the script has run as rank 0, load() adds to `tracked` what that has tracked beyond it.
+
+        The `stored` parts are read only for a checkpoint or a joining worker.
+        """
+        self._model, self._all_tracked, self._stored = model, tracked, stored
+        self._unmixed, self._is_first = unmixed, is_first
+
+    @property
+    def _tracked(self) -> list[Stateful]:
+        return [item for item in self._all_tracked if not isinstance(item, Part)]
+
+    @property
+    def _parts(self) -> list[Part]:
+        return [item for item in self._all_tracked if isinstance(item, Part)]
 
     @property
     def _objects(self) -> list[Stateful]:
@@ -58,6 +82,9 @@ class Extras:
         """The file's tensors, uncopied, and metadata. `loop` is the package's own state, as JSON."""
         tensors: dict[str, torch.Tensor] = {}
         state = {**self._pack(tensors), **self._pack_unmixed(tensors), "loop": loop}
+        state["parts"].update(_pack_parts(self._stored, tensors))
+        others = [of_other_processes(optimizer, self._model.group) for optimizer in self._model.optimizers]
+        state["processes"] = safetensors.pack(others, "processes", tensors)
         return tensors, {KEY: json.dumps(state)}
 
     def load(self, file: files.Reader, check: bool, joins: bool) -> dict[str, Any]:
@@ -69,7 +96,11 @@ class Extras:
         rest, buffers, modules, *states = safetensors.unpack(parts, lambda name, _: file.shapes[name])
         if not self._is_first:
             self._keep_surplus(saved["classes"][: -len(self._model.optimizers)])
-        self._compare(saved, states)
+        if saved["classes"] != self._classes():
+            raise StateError(f"this script tracks {self._classes()}, but the state of {saved['classes']} was saved")
+        added = self._added_groups(saved, states[len(self._tracked) :])
+        self._compare(saved, states, added)
+        self._take_own(saved, states, lambda name, _: file.shapes[name], check=True)
         own_buffers, own_modules = self._model.other_buffers(), self._model.with_extra_state()
         # Shapes are for load_state_dict() to judge, and a buffer may be None until the first forward pass.
         for name in sorted(buffers.keys() ^ own_buffers.keys()):
@@ -83,16 +114,48 @@ class Extras:
         if modules.keys() != own_modules.keys():
             raise StateError(f"modules with extra state are {list(own_modules)} here, but {list(modules)} were saved")
         if not check:
-            rest, buffers, modules, *states = safetensors.unpack(parts, self._reader(file, self._owners(states)))
+            for optimizer, groups in zip(self._model.optimizers, added):
+                add_groups(optimizer, groups)
+            read = self._reader(file, self._owners(states))
+            rest, buffers, modules, *states = safetensors.unpack(parts, read)
+            self._take_own(saved, states, lambda name, _: file.read(name), check=False)
             self._load_unmixed(saved, {**buffers, **rest}, joins)
             for name, module in own_modules.items():
                 module.set_extra_state(modules[name])
             for index, item in enumerate(self._objects):
                 if isinstance(item, torch.optim.Optimizer):
-                    load_in_place(item, states[index], keep_types=saved.get("types") == self._types())
+                    load_own_state(item, states[index], keep_types=saved.get("types") == self._types())
                 else:
                     item.load_state_dict(states[index])
+            self._load_parts(saved.get("parts", {}), read)
         return dict(saved["loop"])
+
+    def _load_parts(self, saved: dict[str, Any], read: _Read) -> None:
+        own = {part.name: part for part in (*self._parts, *self._stored)}
+        for name, state in saved.items():
+            if name not in own and not self._is_first:
+                kept = Kept(name)
+                self._all_tracked.append(own.setdefault(name, Part(name, kept.state_dict, kept.load_state_dict)))
+            if name in own:
+                own[name].load_state_dict(safetensors.unpack(state, read))
+
+    def _take_own(self, saved: dict[str, Any], states: list[Any], read: _Read, check: bool) -> None:
+        by_optimizer = safetensors.unpack(saved.get("processes", ["list", []]), read)
+        for optimizer, state, others in zip(self._model.optimizers, states[len(self._tracked) :], by_optimizer):
+            if others:
+                own = of_this_process(optimizer, state["state"], others, self._model.group)
+                state["state"] = state["state"] if check else own
+
+    def _added_groups(self, saved: dict[str, Any], states: list[Any]) -> list[list[list[torch.Tensor]]]:
+        """By optimizer, the parameters of each saved group beyond its own."""
+        by_name: dict[str, Any] = {self._model.names[id(each)]: each for each in self._model.module.parameters()}
+        names, added = (line.rpartition(" [")[0] for line in saved["groups"]), []
+        for optimizer, state in zip(self._model.optimizers, states):
+            groups = [[next(names, "") for _ in group["params"]] for group in state.get("param_groups", ())]
+            added.append(
+                [[by_name[n] for n in group if n in by_name] for group in groups[len(optimizer.param_groups) :]]
+            )
+        return added
 
     def _owners(self, states: list[Any]) -> dict[int, torch.Tensor]:
         """The sharded parameters, by the id of each saved state of theirs that is to be sharded alike."""
@@ -103,13 +166,12 @@ class Extras:
                 owners.update({id(value): parameter for value in values if value.shape == parameter.shape})
         return owners
 
-    def _reader(self, file: files.Reader, owners: dict[int, torch.Tensor]) -> Callable[[str, bool], torch.Tensor]:
+    def _reader(self, file: files.Reader, owners: dict[int, torch.Tensor]) -> _Read:
         """Reads a large tensor into the one that it is to replace, so that no device holds the state twice."""
         own: dict[str, torch.Tensor] = {}
         self._pack(own)
         safetensors.pack({n: t for n, t in self._unmixed.frozen.items() if t.dtype in safetensors.DTYPES}, "rest", own)
         uses = Counter(local(tensor).data_ptr() for tensor in [*own.values(), *self._model.weights.values()])
-        device = next(iter(self._model.weights.values())).device
 
         def read(name: str, on_device: bool) -> torch.Tensor:
             saved, old = file.shapes[name], own.get(name)
@@ -120,7 +182,7 @@ class Extras:
             if old is not None and (old.shape, old.dtype) == (saved.shape, saved.dtype) and saved.nbytes > _LARGE_BYTES:
                 is_free = uses[old.data_ptr()] == 1 and 0 not in old.stride() and not old.is_inference()
                 return file.read_into(name, old) if is_free else file.read(name, old.device)
-            return file.read(name, device if on_device else "cpu")
+            return file.read(name, self._model.device if on_device else "cpu")
 
         return read
 
@@ -128,9 +190,10 @@ class Extras:
         modules = {name: module.get_extra_state() for name, module in self._model.with_extra_state().items()}
         return {
             "classes": self._classes(),
-            "groups": self._groups(),
+            "groups": self._groups([[]] * len(self._model.optimizers)),
             "types": self._types(),
-            "states": [safetensors.pack(o.state_dict(), type(o).__name__, tensors) for o in self._objects],
+            "states": [safetensors.pack(own_state(o), type(o).__name__, tensors) for o in self._objects],
+            "parts": _pack_parts(self._parts, tensors),
             "buffers": safetensors.pack(self._model.other_buffers(), "buffers", tensors),
             "modules": safetensors.pack(modules, "get_extra_state()", tensors),
         }
@@ -157,31 +220,33 @@ class Extras:
     def _keep_surplus(self, saved: list[str]) -> None:
         own = self._classes()[: len(self._tracked)]
         if [name for name in saved if name in own] == own:  # else it is unclear which is which
-            rest = iter(list(self._tracked))
-            self._tracked[:] = [next(rest) if name in own else Kept(name) for name in saved]
+            rest = iter(self._tracked)
+            self._all_tracked[:] = [*(next(rest) if name in own else Kept(name) for name in saved), *self._parts]
 
     def _types(self) -> list[str]:
         return [str(weight.dtype) for weight in self._model.weights.values()]
 
-    def _groups(self) -> list[str]:
+    def _groups(self, added: list[list[list[torch.Tensor]]]) -> list[str]:
         """Optimizers match state to parameters by position, so the positions must mean the same."""
         return [
             f"{self._model.names[id(parameter)]} {list(parameter.shape)} in group {index}"
-            for optimizer in self._model.optimizers
-            for index, group in enumerate(optimizer.param_groups)
-            for parameter in group["params"]
+            for optimizer, more in zip(self._model.optimizers, added)
+            for index, group in enumerate([*(group["params"] for group in optimizer.param_groups), *more])
+            for parameter in group
         ]
 
-    def _compare(self, saved: dict[str, Any], states: list[Any]) -> None:
-        if saved["classes"] != self._classes():
-            raise StateError(f"this script tracks {self._classes()}, but the state of {saved['classes']} was saved")
+    def _compare(self, saved: dict[str, Any], states: list[Any], added: list[list[list[torch.Tensor]]]) -> None:
         theirs = [*saved["groups"], "nothing more"]
-        for index, own in enumerate([*self._groups(), "nothing more"]):
+        for index, own in enumerate([*self._groups(added), "nothing more"]):
             if own != theirs[index]:
                 raise StateError(f"the optimizer has {own} where the saved one has {theirs[index]}")
         for index, item in enumerate(self._objects):
             if isinstance(item, torch.nn.Module):
                 require_shapes(type(item).__name__, _tensors(states[index]), _tensors(item.state_dict()))
+
+
+def _pack_parts(parts: list[Part], tensors: dict[str, torch.Tensor]) -> dict[str, Any]:
+    return {part.name: safetensors.pack(part.state_dict(), part.name, tensors) for part in parts}
 
 
 def _tensors(state: dict[str, Any]) -> dict[str, torch.Tensor]:

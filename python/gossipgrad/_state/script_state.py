@@ -14,15 +14,16 @@ from .._base import files, safetensors
 from .._base.dtensor import gathered, is_sharded
 from .._base.errors import Warn
 from .._base.fingerprint import fingerprint
+from .._optim.later import LaterOptimizers
 from .._optim.schedulers import Paces, Schedulers
-from .._protocol.messages import Hello
+from .._protocol.messages import Hello, Plan, Request
 from .._replica.buffers_and_frozen import Unmixed
 from .._replica.final_model import Edits
 from .._replica.model import Model, Optimizers, Overrides, plain
 from .._replica.replica import Replica
 from .._replica.training_checks import FIRST_STEPS, Checks
 from .clock import Clock
-from .resume_state import KEY, Extras, Stateful
+from .resume_state import KEY, Extras, Part, Stateful
 from .tracked_objects import Tracked
 
 _MAX_SPARE_FROZEN_BYTES = 1 << 26
@@ -37,6 +38,7 @@ class Script:
     optimizers: Optimizers
     overrides: Overrides
     tracked: list[Stateful] = field(default_factory=list)
+    stored: list[Part] = field(default_factory=list)  # read only for a checkpoint or a joining worker
     paces: Paces = field(default_factory=dict)
     unshared: set[str] = field(default_factory=set)  # names of tensors that differed between the first workers
     order_seed: int | None = None  # if it has one for its data alone
@@ -61,13 +63,18 @@ class State:
         self.replica = Replica(model, mixes_statistics)
         self.edits = Edits(self.replica)
         self.unmixed = Unmixed(model, mixes_statistics, script.unshared)
-        self.extras = Extras(model, script.tracked, self.unmixed, is_first=hello["rank"] == 0)
+        self.later = later = LaterOptimizers(model.optimizers, model.names)
+        stored = [*script.stored, Part("later optimizers", later.state_dict, later.load_state_dict)]
+        self.extras = Extras(model, script.tracked, stored, self.unmixed, is_first=hello["rank"] == 0)
         self.schedulers = Schedulers(model.optimizers, script.tracked, script.paces, clock.planned)
         self.epoch = self.order_seed = 0
         self.readers = 1  # the lanes of a stream
         self.begun = self.inherited = self.final = False
         self._after_epoch: int | None = None  # the one that has ended since the last step
         self._steps, self._verified = 0, False
+        self._measured: dict[str, list[_Content]] = {}  # until it is saved
+        self._loaded_plan: Plan = {}
+        self.drifting: list[tuple[str, int, str]] = []  # the iterates of rank 0, after a mean of the weights
 
     def watch(self) -> None:
         """Call when the memory is shared."""
@@ -116,17 +123,20 @@ class State:
             return safetensors.dump(self.unmixed.changing_buffers())
         if what == "tracked":
             return self.tracked.dump(self._after_epoch)
+        self.drifting = self.replica.copies.drifting() if self._hello["sync"] != "gradients" else []
+        shared = {"buffers": self.unmixed.buffers(), "drifting": self.drifting}
         if what == "unmixed":
-            return safetensors.dumps({"buffers": self.unmixed.buffers(), "frozen": self.unmixed.changed_frozen()})
+            return safetensors.dumps({**shared, "frozen": self.unmixed.changed_frozen()})
         modules = {name: module.get_extra_state() for name, module in self._model.with_extra_state().items()}
-        final = {**self.tracked.state(), "buffers": self.unmixed.buffers(), "modules": modules}
+        final = {**self.tracked.state(), **shared, "modules": modules}
         return safetensors.dumps({**final, "constants": self.unmixed.constants()})
 
     def measure(self, what: str) -> int:
-        return sum(safetensors.lay_out(*content)[2] for content in self._contents(what))
+        self._measured = {what: self._contents(what)}
+        return sum(safetensors.lay_out(*content)[2] for content in self._measured[what])
 
     def save(self, what: str, descriptor: int) -> None:
-        contents = self._contents(what)
+        contents = self._measured.pop(what, None) or self._contents(what)
         if self._model.group.rank:  # only to take part in the gathers
             contents = [({name: t for name, t in tensors.items() if is_sharded(t)}, {}) for tensors, _ in contents]
         parts = chain.from_iterable(files.content(*content) for content in contents)
@@ -145,8 +155,17 @@ class State:
             file = file.following()
         self.replica.mirror.flush()
         loop = self.extras.load(file, check, self._hello.get("joins", False))
+        if self._clock.rounds:
+            self._clock.rounds.require_fit(loop)
         if not check:
             self._set_loop(loop)
+
+    def locate(self, epoch: int, read: int) -> Request:
+        """Where the loaded checkpoint stands in this script's rounds; nothing if they are the same."""
+        if not self._clock.rounds or self._loaded_plan == self._clock.plan:
+            return {}
+        start, start_read = self._clock.rounds.relocate(self._loaded_plan, epoch, read)
+        return {"start": start, "start_read": start_read}
 
     def _contents(self, what: str) -> list[_Content]:
         if not self.final:  # after that the script may convert its model
@@ -186,6 +205,7 @@ class State:
     def _set_unmixed(self, state: dict[str, Any]) -> None:
         self.unmixed.load({**state["buffers"], **state["frozen"]})
         self.unmixed.changed.update(state["frozen"])
+        self.drifting = state["drifting"]
         if "constants" in state:  # the final state
             self.tracked.take_all(state)
             for name, module in self._model.with_extra_state().items():
@@ -198,7 +218,9 @@ class State:
 
     def _set_loop(self, loop: dict[str, Any]) -> None:
         clock, own_per_epoch = self._clock, self._clock.per_epoch
-        clock.rescale(loop.get("planned_per_epoch", 0))
+        self._loaded_plan = loop["plan"]
+        if "lengths" in loop["plan"] or "dataset" not in loop["plan"]:  # else it has the steps of a round
+            clock.rescale(loop.get("planned_per_epoch", 0))
         clock.disturbed |= loop.get("left_lock_step", False)
         clock.local_step = loop.get("local", loop["taken"])
         self.inherited = clock.local_step > 0

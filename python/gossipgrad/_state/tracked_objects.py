@@ -21,7 +21,7 @@ from .._replica.broadcast import tensors_of
 from .._replica.buffers_and_frozen import Unmixed
 from .._replica.model import Model
 from .._replica.training_checks import Checks
-from .resume_state import Stateful
+from .resume_state import Part, Stateful
 
 # Between the ends of epochs, rank 0 sends its objects as often as these allow.
 _MIN_INTERVAL_SECONDS = 10.0
@@ -32,7 +32,7 @@ _MAX_SHARE_OF_TIME = 0.01
 class Tracked:
     def __init__(self, objects: Sequence[Stateful], model: Model, unmixed: Unmixed, checks: Checks, warn: Warn) -> None:
         self._objects, self._optimizers, self._unmixed = objects, model.optimizers, unmixed
-        self._module, self._checks, self._warn = model.module, checks, warn
+        self._module, self._device, self._checks, self._warn = model.module, model.device, checks, warn
         self._due_at = time.monotonic() + _MIN_INTERVAL_SECONDS
         self._post: dict[str, Any] | None = None  # rank 0's newest, until it is applied
         self.note_loaded()
@@ -53,8 +53,12 @@ class Tracked:
         return file
 
     def state(self) -> dict[str, Any]:
-        states, rates = [item.state_dict() for item in self._objects], list(map(learning_rates, self._optimizers))
+        states = {self._key(index): _packed(item.state_dict()) for index, item in enumerate(self._objects)}
+        rates = list(map(learning_rates, self._optimizers))
         return {"states": states, "rates": rates, "frozen": self._unmixed.changed_frozen()}
+
+    def _key(self, index: int) -> int | str:
+        return item.name if isinstance(item := self._objects[index], Part) else index
 
     def receive(self, file: bytearray) -> None:
         self._post = safetensors.loads(file)
@@ -93,8 +97,10 @@ class Tracked:
             self._load(index, state)
 
     def _load(self, index: int, post: dict[str, Any]) -> None:
-        item = self._objects[index]
-        item.load_state_dict(_with_live(post["states"][index], item.state_dict(), self._live()))
+        item, key = self._objects[index], self._key(index)
+        if key not in post["states"]:
+            return
+        item.load_state_dict(_with_live(_unpack(post["states"][key], self._device), item.state_dict(), self._live()))
         self._loaded[index] = self._digest(item)
         # A scheduler keeps its result in the optimizer.
         for optimizer, rates in zip(self._optimizers, post["rates"]):
@@ -122,13 +128,23 @@ class Tracked:
     def _compare_objects(self, post: dict[str, Any]) -> None:
         # Tensors are left out: an average of a replica differs as the replicas do. So may a scaler, and
         # a schedule that notes the last loss: its learning rates are compared instead.
-        for item, first in zip(self._objects, post["states"]):
-            may_differ = isinstance(item, torch.amp.GradScaler) or own_schedule(item, self._optimizers)
-            if not may_differ and _pack(item.state_dict(), {}) != _pack(first, {}):
+        for item, first in zip(self._objects, post["states"].values()):
+            may_differ = isinstance(item, (torch.amp.GradScaler, Part)) or own_schedule(item, self._optimizers)
+            if not may_differ and _pack(item.state_dict(), {}) != _pack(_unpack(first, "cpu"), {}):
                 self._warn(
                     f"the tracked {type(item).__name__} differs between the workers, and a joining worker gets that of "
                     "any one. Update it from numbers that went through job.agree() or job.gather()"
                 )
+
+
+def _packed(state: object) -> tuple[str, dict[str, torch.Tensor]]:
+    """In this form a state waits on the host, and remembers which of its tensors belong on the device."""
+    tensors: dict[str, torch.Tensor] = {}
+    return json.dumps(safetensors.pack(state, "", tensors)), tensors
+
+
+def _unpack(packed: tuple[str, dict[str, torch.Tensor]], device: torch.device | str) -> Any:
+    return safetensors.unpack(json.loads(packed[0]), lambda name, moves: packed[1][name].to(device if moves else "cpu"))
 
 
 def _pack(state: object, tensors: dict[str, torch.Tensor]) -> str:

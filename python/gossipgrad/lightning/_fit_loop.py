@@ -1,174 +1,298 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Leads Lightning's fit loop through the job's steps. Its counters follow the job, not this worker."""
+"""Keeps the counters of Lightning's fit loop at the job's position. The loop then decides as it does under DDP."""
 
-import importlib
-import importlib.util
+from __future__ import annotations
+
+import functools
+import inspect
+import itertools
 import math
 import signal
-import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
-from .._adapter.feed import Feed, Opaque
-from .._adapter.member import Member, refuse
-from .._base.errors import UsageError
+from torch.utils.data import DistributedSampler
 
-_NAMES = ("lightning", "pytorch_lightning")  # of one library, whose classes do not mix
-_name = next(filter(sys.modules.get, _NAMES), None) or next(filter(importlib.util.find_spec, _NAMES), "lightning")
-pl: Any = importlib.import_module("lightning.pytorch" if _name == "lightning" else _name)
+from .._adapter.feed import Feed
+from .._adapter.member import Member, Part, refuse
+from .._adapter.world import Scope, world
+from .._base.errors import UsageError
+from ._state import TrainerState
 
 _REFUSED = ("GradientAccumulationScheduler", "StochasticWeightAveraging", "BatchSizeFinder", "LearningRateFinder")
 _ENDLESS = 2**40
-_UNLIMITED_EPOCHS = 100_000
+_UNLIMITED_ROUNDS = 100_000  # of a fit() without a known end
+_MAX_BATCHES_PER_UPDATE = 256  # of a module that optimizes by itself, with max_steps
+
+
+def override(owner: Any, name: str, method: Callable[..., Any]) -> None:
+    """In this one object. `method` gets that of its class first."""
+    setattr(owner, name, functools.partial(method, functools.partial(getattr(type(owner), name), owner)))
 
 
 class _Batches:
-    """Lightning reads ahead of a loader without a length, and cuts one at its length. So it is told a huge one."""
+    """Takes the place of the DataLoader. Lightning would read ahead of one without a length."""
 
-    def __init__(self, feed: Feed, loader: Any) -> None:
-        self._feed, self.dataset, self.batch_size = feed, loader.dataset, loader.batch_size
-        self.endless = True
+    def __init__(self, loader: Any, length: int, take: Callable[[], Any]) -> None:
+        self._length, self._take = length or _ENDLESS, take
+        for name in ("dataset", "batch_size", "sampler", "batch_sampler", "collate_fn", "num_workers", "drop_last"):
+            setattr(self, name, getattr(loader, name))
 
     def __len__(self) -> int:
-        return _ENDLESS if self.endless else self._feed.epoch_steps * self._feed.per_step or _ENDLESS
+        return self._length
 
     def __iter__(self) -> Iterator[Any]:
-        self.endless = False
-        while batches := self._feed.resume():
-            for index, batch in enumerate(batches):
-                self._feed.begin_batch(index)
-                yield batch
+        return (batch for (batch,) in iter(self._take, None))
 
 
-class Fit(pl.Callback):  # type: ignore[misc]  # it has no types
-    """The first callback."""
+class Fit:
+    """The first callback of one fit()."""
 
-    def __init__(self, trainer: Any, member: Member) -> None:
-        self._trainer, self._member, self._loop = trainer, member, trainer.fit_loop.epoch_loop
-        self.plans, self._log_every = False, trainer.log_every_n_steps or _ENDLESS
-        self._step = self._batch = 0
-        self._scripts_handler = signal.getsignal(signal.SIGTERM)
+    feed: Feed  # set when Lightning loads the data
+
+    def __init__(self, trainer: Any, member: Member, pl: Any) -> None:
+        self._trainer, self._member, self._pl, self._loop = trainer, member, pl, trainer.fit_loop.epoch_loop
+        self._scripts_handler, self.loads_data = signal.getsignal(signal.SIGTERM), False
+        self._flagged = self._validated = -1  # the last epoch with a last batch, and the last batch with a validation
+        self._ends_step: bool | None = None  # of the present batch
+        self._skipped: int = 0  # batches of the first step that `ckpt_path` has had
         refused = {
-            "ckpt_path (set checkpoint.folder in the job, and resume with checkpoint.resume_from)": trainer.ckpt_path,
             "reload_dataloaders_every_n_epochs": trainer.reload_dataloaders_every_n_epochs,
             "overfit_batches": trainer.overfit_batches,
             "a time as val_check_interval": not isinstance(getattr(trainer, "val_check_interval", None), (int, float)),
-            "estimated_stepping_batches before configure_optimizers()": trainer.train_dataloader is not None,
+            "dataloader_iter": "dataloader_iter"
+            in inspect.signature(trainer.lightning_module.training_step).parameters,
         }
         for name in _REFUSED:
             refused[name] = any(isinstance(callback, getattr(pl.callbacks, name)) for callback in trainer.callbacks)
         refuse(refused)
+        override(trainer.fit_loop, "setup_data", self._setup_data)
+        override(self._loop, "advance", self._train_batch)
+        override(self._loop, "_should_check_val_fx", self._validates)
+        override(self._loop, "_broadcast_sigterm_tensor", lambda _: None)  # the job passes signals on
+        override(self._loop, "_accumulated_batches_reached", self._has_accumulated)
+        override(self._loop, "_num_ready_batches_reached", self._has_last_batch)
 
-    def plan(self) -> None:
-        trainer = self._trainer
-        limit, trainer.limit_train_batches, self.plans = trainer.limit_train_batches, 1.0, True
-        trainer.fit_loop.setup_data()
-        trainer.limit_train_batches, self.plans, feed = limit, False, self._feed
-        if isinstance(limit, int) or limit < 1:
-            feed.limit(max(1, limit if isinstance(limit, int) else int(limit * feed.epoch_batches)))
-        if not feed.epoch_steps and trainer.max_steps < 0:
-            raise UsageError("the training data has no length: set max_steps, or limit_train_batches to a whole number")
-        self._accumulate, trainer.accumulate_grad_batches = trainer.accumulate_grad_batches, feed.per_step
-        trainer.fit_loop.max_batches, self._batches.endless = feed.epoch_steps * feed.per_step or float("inf"), False
-        trainer.callbacks.insert(0, self)
+    def _setup_data(self, setup: Callable[[], None]) -> None:
+        with world.within(Scope.WORKER):  # the job shares the data out, so the script must not
+            self.loads_data = True
+            setup()
+            self.loads_data = False
+        if self._trainer.fit_loop.max_batches == _ENDLESS:
+            self._trainer.fit_loop.max_batches = math.inf
 
     def take_over(self, loader: Any) -> _Batches:
-        if hasattr(self, "_feed"):
+        if hasattr(self, "feed"):
             raise UsageError("a GossipGraD job cannot use several training DataLoaders: join them in one data set")
+        sampler: Any = getattr(loader, "sampler", None)
+        self._seed = sampler.seed if type(sampler) is DistributedSampler else None
         # Lightning wraps a sampler of the script's to share it out among the processes.
-        wrapped = getattr(getattr(getattr(loader, "sampler", None), "dataset", None), "_sampler", None)
-        if wrapped is not None:
-            loader.batch_sampler.sampler = wrapped
-        self._feed = self._member.feed(loader, self._trainer.accumulate_grad_batches)
-        self._batches = _Batches(self._feed, loader)
-        return self._batches
+        if (wrapped := getattr(getattr(sampler, "dataset", None), "_sampler", None)) is not None:
+            vars(loader.batch_sampler or loader)["sampler"] = wrapped
+        self.feed = Feed(loader, self._trainer.accumulate_grad_batches, even_batches=False)
+        return _Batches(loader, self.feed.epoch_batches, self._take)
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
-        member, feed = self._member, self._feed
-        if member.status.processes > 1 and threading.current_thread() is threading.main_thread():
+        feed, epochs = self.feed, trainer.fit_loop.epoch_progress
+        if len(trainer.strategy.parallel_devices) > 1 and threading.current_thread() is threading.main_thread():
             signal.signal(signal.SIGTERM, self._on_sigterm)
-        schedulers = [each.scheduler for each in trainer.lr_scheduler_configs]
-        records, scaler = Opaque(self._records, self._load_records), getattr(trainer.precision_plugin, "scaler", None)
-        member.adopt(module, trainer.optimizers, [records, *schedulers, scaler], schedulers)
-        self._updates = 1 if module.automatic_optimization else len(trainer.optimizers)  # global_step counts each
-        epochs = trainer.max_epochs if trainer.max_epochs > 0 else _UNLIMITED_EPOCHS
-        steps = min(each for each in (epochs * feed.epoch_steps, -(-trainer.max_steps // self._updates)) if each > 0)
-        self._per_epoch, interval = feed.epoch_steps or steps, trainer.val_check_interval
-        batches = interval if isinstance(interval, int) else int(interval * feed.epoch_batches)
-        self._validate_every = -(-batches // self._accumulate) or self._per_epoch
-        saves = [getattr(each, "_every_n_train_steps", 0) // self._updates for each in trainer.checkpoint_callbacks]
-        feed.start(steps, [self._per_epoch, self._validate_every * trainer.enable_validation, *saves])
-        # A fast worker has an epoch's last position several times.
-        self._update_schedulers = self._loop.update_lr_schedulers
-        self._loop.update_lr_schedulers = self._update_but_for_epoch
-        self._show_step()
+        if trainer.num_training_batches < math.inf:
+            feed.limit(trainer.num_training_batches)
+        # Where `ckpt_path`, or an earlier fit(), has left the loop.
+        read = self._loop.batch_progress.current.processed * (epochs.current.started > epochs.current.processed)
+        within, self._skipped = (
+            (feed.epoch_steps, 0) if read >= feed.epoch_batches > 0 else divmod(read, feed.accumulate)
+        )
+        first = trainer.current_epoch * feed.epoch_steps + within
+        self._updates, self._is_automatic = trainer.global_step, module.automatic_optimization
+        feed.offset = self._updates - first if self._is_automatic else 0
+        steps, state = self._length(), TrainerState(trainer, self._member, self._pl)
+        with state.handed_over():
+            self._member.track(Part("loop", self._counts, self._load_counts))
+            feed.start(steps, self._stops(steps), first, self._seed, counts_steps=trainer.max_steps > 0)
+        self._step, self._log_every, trainer.accumulate_grad_batches = (
+            feed.step,
+            trainer.log_every_n_steps,
+            feed.per_step,
+        )
+        if feed.step != first:
+            self._jump()
+        self._stop_if_done()
+
+    def _length(self) -> int:
+        trainer, feed = self._trainer, self.feed
+        if not feed.epoch_steps and trainer.max_steps < 0:
+            raise UsageError("the training data has no length: set max_steps, or limit_train_batches to a whole number")
+        limits = [trainer.max_epochs * feed.epoch_steps]
+        if trainer.max_steps > 0 and self._is_automatic:
+            limits.append(trainer.max_steps - feed.offset)
+        elif limits[0] <= 0:
+            intervals = [feed.epoch_steps, self._interval() // feed.accumulate, *self._save_intervals()]
+            limits.append(max(trainer.max_steps, _UNLIMITED_ROUNDS * min(filter(None, intervals), default=0)))
+            limits.append(trainer.max_steps * _MAX_BATCHES_PER_UPDATE)
+        return int(min(limit for limit in limits if limit > 0))
+
+    def _interval(self) -> int:
+        """The batches between two validations; 0 without them."""
+        return int(self._trainer.val_check_batch) % _ENDLESS if self._trainer.enable_validation else 0
+
+    def _save_intervals(self) -> list[int]:
+        """A module that optimizes by itself is taken to step each optimizer in each batch."""
+        trainer = self._trainer
+        every = (getattr(each, "_every_n_train_steps", 0) for each in trainer.checkpoint_callbacks)
+        return [steps // math.gcd(steps, len(trainer.optimizers)) for steps in every if steps]
+
+    def _stops(self, steps: int) -> Iterator[int]:
+        """A validation within an accumulation sees the model of the step before."""
+        feed, interval, epochs = self.feed, self._interval(), self._trainer.check_val_every_n_epoch
+        batches = feed.epoch_batches or steps * feed.accumulate
+        is_within = interval % feed.accumulate and interval != batches and feed.per_step != feed.accumulate
+        refuse({"with GOSSIPGRAD_PROCESSES, a val_check_interval within an accumulation": is_within})
+        for every in self._save_intervals():
+            yield from range(-feed.offset % every, steps, every)
+        for epoch, begin in zip(itertools.count(), range(0, steps, feed.epoch_steps or steps) if interval else ()):
+            if (epoch + 1) % (epochs or 1) == 0:
+                places = range(0 if epochs else -epoch * batches % interval, batches, interval)
+                yield from (begin + place // feed.accumulate for place in places)
+
+    def _jump(self) -> None:
+        """To where a running or resumed job is."""
+        trainer, self._skipped = self._trainer, 0
+        for loop in (trainer.fit_loop, self._loop, self._loop.val_loop):
+            loop._restarting = False
+            getattr(loop, "reset_restart_stage", lambda: None)()
         for counts in (trainer.fit_loop.epoch_progress.current, trainer.fit_loop.epoch_progress.total):
-            counts.ready = counts.started = counts.processed = counts.completed = self._step // self._per_epoch
+            counts.ready = counts.started = counts.processed = counts.completed = self.feed.epoch
+        self._updates = self._updates or self._step * len(trainer.optimizers)  # which earlier releases have not stored
+        self._show_step()
+        self._loop._batches_that_stepped = self._step + self.feed.offset
+        for callback in trainer.checkpoint_callbacks:
+            callback._last_global_step_saved = trainer.global_step
+
+    def _counts(self) -> list[int]:
+        return [self._updates, self._flagged, self.feed.offset]
+
+    def _load_counts(self, counts: list[int]) -> None:
+        self._updates, self._flagged, self.feed.offset = counts
 
     def _on_sigterm(self, number: int, frame: Any) -> None:
         """Lightning's handler begins a broadcast, which hangs if another process is in a different collective."""
         if callable(self._scripts_handler):
             self._scripts_handler(number, frame)
-        raise pl.utilities.exceptions.SIGTERMException  # which is held until the checkpoint is written
-
-    def _update_but_for_epoch(self, interval: str, update_plateau_schedulers: bool) -> None:
-        if interval == "step" or update_plateau_schedulers:
-            self._update_schedulers(interval, update_plateau_schedulers)
+        raise self._pl.utilities.exceptions.SIGTERMException  # which is held until the checkpoint is written
 
     def on_train_epoch_start(self, *_: Any) -> None:
-        self._batches.endless = True
+        self.feed.resume()
 
-    def on_train_batch_start(self, *_: Any) -> None:
-        self._trainer.val_check_batch = math.nan  # no count of batches is a multiple of it, not even 0
+    def _take(self) -> tuple[Any] | None:
+        feed, trainer = self.feed, self._trainer
+        if feed.epoch > trainer.current_epoch or not feed.resume():
+            self._stop_if_done()
+            return None
+        for _ in range(1 + min(self._skipped, feed.count - 1)):
+            feed.begin_batch()
+            batch, self._skipped = feed.fetch(), 0
+        self._ends_step = feed.index == feed.count
+        is_last = self._ends_step and feed.ends_epoch and self._flagged < feed.epoch
+        self._flagged = feed.epoch if is_last else self._flagged
+        if self._ends_step:
+            self._show_batches(self._batches_at(max(feed.following, feed.step + 1)) - 1)
+        else:
+            self._show_batches(self._batches_at(feed.step) + min(feed.index, feed.accumulate) - 1)
+        fetcher = trainer.fit_loop._data_fetcher  # which tells the last batch by its count
+        fetcher.fetched = fetcher.length if is_last else -1
+        return (batch,)
+
+    def _batches_at(self, step: int) -> int:
+        """Those of the present epoch before a step."""
+        feed, epoch = self.feed, int(self._trainer.current_epoch)
+        return min((step - epoch * feed.epoch_steps) * feed.accumulate, feed.epoch_batches or _ENDLESS)
+
+    def _show_batches(self, ready: int) -> None:
+        progress, before = self._loop.batch_progress, self._trainer.current_epoch * self.feed.epoch_batches
+        for counts, shift in ((progress.current, 0), (progress.total, before)):
+            shift += ready - counts.ready
+            vars(counts).update({name: count + shift for name, count in vars(counts).items()})
+
+    def _has_accumulated(self, by_count: Callable[[], bool]) -> bool:
+        return by_count() if self._ends_step is None else self._ends_step
+
+    def _has_last_batch(self, by_count: Callable[[], bool]) -> bool:
+        return by_count() if self._ends_step is None else bool(self._loop.batch_progress.is_last_batch)
+
+    def _validates(self, by_count: Callable[[Any], bool], fetcher: Any) -> bool:
+        """A fast worker has a position several times, and only the last one counts."""
+        if self._ends_step is None or self._trainer.should_stop:
+            return by_count(fetcher)
+        place = self._loop.batch_progress.total.ready
+        is_due = not self.feed.count if self._ends_step else world.together and place > self._validated
+        if is_due := is_due and by_count(fetcher):
+            self._validated = place
+        return is_due
 
     def on_train_batch_end(self, trainer: Any, module: Any, outputs: Any, *_: Any) -> None:
         if isinstance(outputs, dict) and "loss" in outputs:
-            self._member.log("loss", outputs["loss"] * self._feed.per_step)
-        self._batch = (self._batch + 1) % self._feed.per_step
-        if self._batch:
-            return
-        before, progress = self._step, self._loop.batch_progress
-        self._feed.advance()
-        self._show_step()
-        start = before // self._per_epoch * self._per_epoch
-        progress.current.ready = min(self._step - start, self._per_epoch) * self._feed.per_step
-        if self._step >= start + self._per_epoch:
-            progress.is_last_batch = True
-            self._update_schedulers("epoch", False)
-        origin = 0 if trainer.check_val_every_n_epoch is None else start
-        if (self._step - origin) // self._validate_every > (before - origin) // self._validate_every:
-            trainer.val_check_batch = 1
-        trainer.log_every_n_steps = 1 if self._step // self._log_every > before // self._log_every else _ENDLESS
-        self._loop._batches_that_stepped = max(0, self._step - 1)  # the loggers' step has no public name
+            self._member.log("loss", outputs["loss"] * self.feed.per_step)
+        if self._ends_step:
+            self._own_updates, before = trainer.global_step - self._updates, self._step + self.feed.offset
+            self.feed.note_update()
+            self._follow()
+            if (every := self._log_every) and self._step + self.feed.offset != before + 1:
+                trainer.log_every_n_steps = int((self._step + self.feed.offset) // every > before // every)
 
-    def on_train_epoch_end(self, trainer: Any, _: Any) -> None:
-        if self._member.status.done:  # another worker has stopped
-            trainer.fit_loop.max_epochs = 0
-
-    def on_train_end(self, trainer: Any, _: Any) -> None:
+    def _train_batch(self, train: Callable[[Any], None], fetcher: Any) -> None:
+        trainer, feed = self._trainer, self.feed
+        train(fetcher)
         trainer.log_every_n_steps = self._log_every
-        self._member.finish(called=True)
-        trainer.strategy.follow_writer()
+        stops = (
+            trainer.should_stop and trainer.fit_loop._can_stop_early
+        ) or 0 < trainer.max_steps <= trainer.global_step
+        if stops and feed.count:
+            feed.stop()
+        elif self._ends_step and feed.index:
+            feed.end_step()
+            self._follow()
+        if feed.is_done:
+            trainer.should_stop = any(world.collect("barrier", trainer.should_stop))
+            self._stop_if_done()
 
-    def on_validation_end(self, trainer: Any, _: Any) -> None:
-        if self._member.status.at_round_end:
-            metrics = trainer.callback_metrics
-            for name, value in trainer.strategy.broadcast(dict(metrics)).items():
-                metrics[name] = value.to(metrics.get(name, value).device)
+    def _follow(self) -> None:
+        trainer, feed, loop = self._trainer, self.feed, self._loop
+        self._updates += self._own_updates * (feed.step - self._step)
+        self._step, has_ended = feed.step, feed.epoch > trainer.current_epoch
+        if not (feed.count or feed.is_done):
+            self._show_batches(self._batches_at(feed.step))
+            if not self._is_automatic:
+                self._updates = world.collect("counts", self._updates, optional=True)[0]
+        self._show_step()
+        loop._batches_that_stepped = max(0, feed.step + feed.offset - 1)  # the loggers' step has no public name
+        # A change of the workers may have moved the epoch's end.
+        loop.batch_progress.is_last_batch = trainer.fit_loop._data_fetcher.done = has_ended
+        if has_ended and self._flagged < trainer.current_epoch:
+            self._flagged = trainer.current_epoch
+            loop.update_lr_schedulers("epoch", update_plateau_schedulers=False)
 
     def _show_step(self) -> None:
-        self._step = self._feed.step
-        self._loop.automatic_optimization.optim_progress.optimizer.step.total.completed = self._step
-        self._loop.manual_optimization.optim_step_progress.total.completed = self._step * self._updates
-        self._trainer.strategy.follow_writer()
+        if self._is_automatic:
+            self._updates = self._step + self.feed.offset
+            self._loop.automatic_optimization.optim_progress.optimizer.step.total.completed = self._updates
+        else:
+            self._loop.manual_optimization.optim_step_progress.total.completed = self._updates
 
-    def _records(self) -> list[Any]:
-        return [callback.state_dict() for callback in self._trainer.callbacks]
+    def _stop_if_done(self) -> None:
+        """Another worker may have stopped."""
+        trainer = self._trainer
+        if self.feed.is_done and not 0 < trainer.max_steps <= trainer.global_step:
+            trainer.should_stop, trainer.fit_loop.min_epochs, self._loop.min_steps = True, 0, None
 
-    def _load_records(self, states: list[Any]) -> None:
-        for callback, state in zip(self._trainer.callbacks, states):
-            if isinstance(callback, pl.callbacks.ModelCheckpoint):  # a joining worker's logger has the next version
-                callback.dirpath = state["dirpath"]
-            if state:
-                callback.load_state_dict(state)
+    def on_train_epoch_end(self, trainer: Any, _: Any) -> None:
+        if not (trainer.should_stop or 0 < trainer.max_steps <= trainer.global_step):
+            self.feed.skip_to_epoch(trainer.fit_loop.epoch_progress.current.processed)
+            self._step = self.feed.step
+        elif self.feed.count:
+            self.feed.stop()
+
+    def on_train_end(self, trainer: Any, _: Any) -> None:
+        trainer.accumulate_grad_batches = self.feed.accumulate
+        self.feed.finish(is_final=False)

@@ -9,14 +9,20 @@ from __future__ import annotations
 import copy
 import inspect
 import math
+import os
+from collections import deque
 from typing import Any, TypeVar
 
 import transformers
+from accelerate.utils import send_to_device
 from transformers import DefaultFlowCallback
 
-from .._adapter.member import Member, refuse
+from .._adapter import accelerate_state
+from .._adapter.feed import Feed
+from .._adapter.member import Member, check_version, refuse, runs_alone
+from .._adapter.world import Scope, world
 from .._base.errors import UsageError, VersionError
-from ._callbacks import Flow, Gate
+from ._callbacks import Flow, StepEnd
 
 __all__ = ["prepare"]
 
@@ -28,8 +34,7 @@ _GENERATING = {"GRPOTrainer", "RLOOTrainer", "PPOTrainer"}
 def prepare(trainer: _Trainer, *, pace: bool | None = None, **options: Any) -> _Trainer:
     """Makes a Trainer a worker of the job. A script that runs alone keeps it as it is.
 
-    The job then shares out the training data, each evaluation sees the workers' mean model, and only rank 0 logs and
-    saves.
+    The job then shares out the data, each evaluation sees the workers' mean model, and only rank 0 logs and saves.
 
     Args:
         trainer: A `transformers.Trainer` or a subclass, before train(). It is changed in place.
@@ -40,7 +45,7 @@ def prepare(trainer: _Trainer, *, pace: bool | None = None, **options: Any) -> _
         `trainer`.
 
     Raises:
-        UsageError: A setting cannot be used in a job, such as `deepspeed`, or `resume_from_checkpoint` in train().
+        UsageError: A setting cannot be used in a job, such as `deepspeed`.
         VersionError: Transformers is too old, or `gg-worker` is from another release.
         LaunchError: As for gossipgrad.join(), like JobError.
     """
@@ -48,13 +53,14 @@ def prepare(trainer: _Trainer, *, pace: bool | None = None, **options: Any) -> _
     own: Any = trainer
     if not isinstance(own, transformers.Trainer):
         raise UsageError(f"gossipgrad.transformers.prepare() takes a Trainer, not a {type(trainer).__name__}")
-    if not hasattr(own, "gossipgrad") and not member.runs_alone():
-        _adapt(own, member.connect())
+    if not hasattr(own, "gossipgrad") and not runs_alone():
+        _adapt(own, member)
     return trainer
 
 
 def _adapt(trainer: Any, member: Member) -> None:
     args = trainer.args
+    accelerate_state.enter()
     refused = {
         "deepspeed": args.deepspeed,
         "auto_find_batch_size": args.auto_find_batch_size,
@@ -67,18 +73,20 @@ def _adapt(trainer: Any, member: Member) -> None:
         raise UsageError(f"DataParallel would span {args.n_gpu} GPUs here: pass --processes, the GPUs of a worker")
     if len(inspect.signature(trainer.set_initial_training_values).parameters) != 2:
         raise VersionError(f"transformers {transformers.__version__} is too old: install 'gossipgrad[transformers]'")
-    trainer.gossipgrad = Flow(trainer, member)
+    check_version(transformers, "5.27")
+    trainer.gossipgrad, world.plans = Flow(trainer, member), False
     trainer.__class__ = type(type(trainer).__name__, (_Replica, type(trainer)), {})
-    trainer.state.is_world_process_zero = trainer.is_world_process_zero()
-    _keep_to_writer(type(args), "should_save", member)
-    for name in ("is_main_process", "is_local_main_process"):
-        _keep_to_writer(type(trainer.accelerator), name, member)
+    trainer.gossipgrad.show_rank()
 
 
-def _keep_to_writer(owner: type, name: str, member: Member) -> None:
-    """In the class itself, since a Trainer pickles its arguments, and a process has one job."""
-    of_group = getattr(owner, name).fget
-    setattr(owner, name, property(lambda self: member.status.leads and of_group(self)))
+def _in_worker(name: str, only_first: bool) -> Any:
+    """A method whose collectives, such as those of FSDP, span one worker."""
+
+    def method(self: _Replica, *args: Any, **kwargs: Any) -> Any:
+        with world.within(Scope.WORKER):
+            return getattr(self._base, name)(*args, **kwargs) if world.leads or not only_first else None
+
+    return method
 
 
 class _Replica:
@@ -87,63 +95,94 @@ class _Replica:
     gossipgrad: Flow
     accelerator: Any
     callback_handler: Any
+    args: Any
+    state: Any
+
+    _save_optimizer_and_scheduler = _in_worker("_save_optimizer_and_scheduler", only_first=True)
+    save_model = _in_worker("save_model", only_first=True)
+    _load_from_checkpoint = _in_worker("_load_from_checkpoint", only_first=False)
+    _load_optimizer_and_scheduler = _in_worker("_load_optimizer_and_scheduler", only_first=False)
 
     @property
     def _base(self) -> Any:
         return super()
 
     def train(self, resume_from_checkpoint: Any = None, *args: Any, **kwargs: Any) -> Any:
-        if resume_from_checkpoint:
-            raise UsageError(
-                "resume_from_checkpoint cannot be used in a GossipGraD job, since a Trainer's checkpoint lacks the "
-                "record of the samples read: set checkpoint.folder in the job, and resume with checkpoint.resume_from"
-            )
-        if self.gossipgrad.member.status.started:
-            raise UsageError("a job is one call of train(): start a job for each")
-        others = [each for each in self.callback_handler.callbacks if type(each) is not DefaultFlowCallback]
-        self.callback_handler.callbacks = [self.gossipgrad, *others, Gate(self.gossipgrad)]
-        output = self._base.train(None, *args, **kwargs)
-        return type(output)(output.global_step, output.metrics["train_loss"], output.metrics)
+        handler, settings = self.callback_handler, self.args
+        others = [each for each in handler.callbacks if type(each) not in (DefaultFlowCallback, Flow, StepEnd)]
+        handler.callbacks = [self.gossipgrad, *others, StepEnd(self.gossipgrad)]
+        own = {name: getattr(settings, name) for name in ("gradient_accumulation_steps", "eval_on_start")}
+        try:  # a joining worker gets a newer state, and that checkpoint may be gone
+            return self._base.train(None if world.joins else resume_from_checkpoint, *args, **kwargs)
+        finally:
+            vars(settings).update(own)
 
     def get_train_dataloader(self) -> Any:
+        if not getattr(self, "is_in_train", False):
+            return self._base.get_train_dataloader()
         self.accelerator.prepare_data_loader = lambda loader, *_, **__: loader  # the job shares it out
         try:
-            self._whole_loader = self._base.get_train_dataloader()
+            with world.within(Scope.WORKER):
+                self._whole_loader = self._base.get_train_dataloader()
         finally:
             del self.accelerator.prepare_data_loader
         unread = copy.copy(self._whole_loader)
         unread.num_workers = unread.timeout = 0  # the Trainer opens it in each epoch
         return unread
 
+    def get_resumed_dataloader(self, dataloader: Any, _: int) -> Any:
+        return dataloader
+
     def set_initial_training_values(self, args: Any, dataloader: Any) -> tuple[Any, ...]:
         examples = self._base.set_initial_training_values(args, dataloader)[2]
-        flow = self.gossipgrad
-        flow.feed = feed = flow.member.feed(self._whole_loader, args.gradient_accumulation_steps)
-        args.gradient_accumulation_steps = feed.per_step
+        self.gossipgrad.feed = feed = Feed(self._whole_loader, args.gradient_accumulation_steps, even_batches=True)
+        args.gradient_accumulation_steps, self._items = feed.per_step, deque[Any](maxlen=world.planned_size)
+        if feed.epoch_batches:
+            dataloader.__class__ = type("DataLoader", (type(dataloader),), {"__len__": lambda _: feed.epoch_batches})
         steps = args.max_steps if args.max_steps > 0 else math.ceil(args.num_train_epochs * feed.epoch_steps)
         epochs = -(-steps // (feed.epoch_steps or steps))
         return epochs, _ENDLESS, examples, steps * feed.global_batch, feed.global_batch, _ENDLESS * feed.per_step, steps
 
+    def _init_training_state(self, steps: int, _: int, *args: Any) -> Any:
+        return self._base._init_training_state(steps, self.gossipgrad.feed.epoch_steps or steps, *args)
+
     def get_batch_samples(self, _: object, __: int, device: Any) -> Any:
-        batches = self.gossipgrad.take_batches()
-        return self._base.get_batch_samples(iter(batches), len(batches), device)
+        batches, misses = self.gossipgrad.take_batches(), world.misses
+        batches = [send_to_device(batch, device, non_blocking=self.accelerator.non_blocking) for batch in batches]
+        batches, items = self._base.get_batch_samples(iter(batches), len(batches), device)
+        if items is not None and world.misses > misses and len(batches) == self.gossipgrad.feed.per_step:
+            # This worker's last steps stand in for those of the others, whose counts vary alike.
+            self._items.append(items / world.size)
+            counts = list(self._items)[-world.workers :]
+            items = sum(counts) * world.size / len(counts)
+        return batches, items
 
     def training_step(self, *args: Any, **kwargs: Any) -> Any:
         self.gossipgrad.begin_batch()
-        loss = self._base.training_step(*args, **kwargs)
-        self.gossipgrad.add_loss(loss)
-        return loss
+        return self._base.training_step(*args, **kwargs)
 
-    def log(self, logs: dict[str, float], *args: Any, **kwargs: Any) -> None:
-        self.gossipgrad.correct(logs)
-        self._base.log(logs, *args, **kwargs)
+    def evaluation_loop(self, *args: Any, **kwargs: Any) -> Any:
+        misses = world.misses
+        if world.unite():
+            with world.repeating():
+                output = self._base.evaluation_loop(*args, **kwargs)
+            if world.misses == misses:
+                return output
+        with world.within(Scope.WORKER):  # a share is missing
+            return self._base.evaluation_loop(*args, **kwargs)
 
-    def is_world_process_zero(self) -> bool:
-        return self.gossipgrad.member.status.leads and self._base.is_world_process_zero()
+    def _save_checkpoint(self, *args: Any, **kwargs: Any) -> None:
+        with world.within(Scope.JOB if world.unite() else Scope.ALONE):
+            led = world.leads
+            self._base._save_checkpoint(*args, **kwargs)
+            world.collect("barrier", None)
+        if world.leads and not led:  # the writer was lost meanwhile
+            with world.within(Scope.WORKER):
+                self._base._save_checkpoint(*args, **kwargs)
 
-    def is_local_process_zero(self) -> bool:
-        return self.is_world_process_zero()
-
-    def save_model(self, *args: Any, **kwargs: Any) -> None:
-        if self.gossipgrad.member.status.leads:
-            self._base.save_model(*args, **kwargs)
+    def _load_best_model(self) -> None:
+        """The others get it from rank 0."""
+        if os.path.exists(os.path.join(self.state.best_model_checkpoint, "trainer_state.json")):
+            _in_worker("_load_best_model", only_first=True)(self)
+        elif world.leads:
+            self.state.best_model_checkpoint = None

@@ -1,181 +1,177 @@
 # SPDX-License-Identifier: Apache-2.0
-"""When a Trainer logs, evaluates, saves and stops. DefaultFlowCallback would go by the steps of one worker."""
+"""Keeps a Trainer's counters at the job's position, and its state in the job."""
 
+import copy
+import functools
 import json
-import math
-import os
 from typing import Any
 
-import torch
-from transformers import TrainerCallback
+from transformers import DefaultFlowCallback, TrainerCallback
 from transformers.trainer_callback import ExportableState
-from transformers.trainer_utils import SaveStrategy
 
-from .._adapter.feed import Feed, Opaque
-from .._adapter.member import Member
+from .._adapter.feed import Feed
+from .._adapter.member import Member, Opaque, Part
+from .._adapter.world import world
 
-_KEPT = ("best_metric", "best_global_step", "log_history", "total_flos", "num_input_tokens_seen")
-_MIN_ROUND_STEPS = 10  # for saves that do not fall on an evaluation
+_COUNTS = ("total_flos", "num_input_tokens_seen")
+_KEPT = ("best_metric", "best_global_step", "best_model_checkpoint", "log_history", *_COUNTS)
+_DECISIONS = ("should_log", "should_evaluate", "should_save")
+_RANK_NAMES = {"is_world_process_zero", "is_local_process_zero", "is_main_process", "should_save", "process_index"}
 
 
-class Flow(TrainerCallback):  # type: ignore[misc]  # it has no types
+class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
     """The first callback."""
 
     feed: Feed  # set when train() knows its data
 
     def __init__(self, trainer: Any, member: Member) -> None:
-        self._trainer, self.member = trainer, member
-        self._step = self._batch = 0
-        self._saving, self._save_is_due = trainer.args.save_strategy, False
-        self._loss: Any = 0.0  # the sum and number of own batches since the last log, and of all before
-        self._batches: Any = 0
-        self._totals = [0.0, 0.0]
+        self._trainer, self._member = trainer, member
 
     def on_train_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
-        trainer, optimizer = self._trainer, getattr(self._trainer.optimizer, "optimizer", self._trainer.optimizer)
+        trainer, member, optimizer, first = self._trainer, self._member, self._trainer.optimizer, state.global_step
+        while hasattr(optimizer, "accelerator_state"):
+            optimizer = optimizer.optimizer
         tracked = [Opaque(self._records, self._load_records), trainer.lr_scheduler, trainer.accelerator.scaler]
-        self.member.adopt(trainer.model, [optimizer], tracked, [trainer.lr_scheduler])
-        self._saving, self._per_epoch = args.save_strategy, self.feed.epoch_steps or state.max_steps
-        self._every: dict[str, int] = {}
-        for kind in ("logging", "eval", "save"):
-            intervals = {"steps": getattr(state, f"{kind}_steps"), "epoch": self._per_epoch}
-            self._every[kind] = int(intervals.get(getattr(args, f"{kind}_strategy"), 0))
-        evaluations, saves = self._every["eval"], self._every["save"]
-        apart = math.gcd(evaluations, saves) < min(evaluations, saves, _MIN_ROUND_STEPS)
-        self.feed.start(state.max_steps, [evaluations] if apart else [evaluations, saves], args.data_seed)
+        member.adopt(trainer.model, [optimizer], tracked, [trainer.lr_scheduler])
+        for each in self._stateful():
+            member.track(Part(type(each).__name__, functools.partial(_attributes, each), vars(each).update))
+        kinds = [kind for kind in ("eval", "save") if getattr(args, f"{kind}_strategy") == "steps"]
+        intervals = [int(getattr(state, f"{kind}_steps")) for kind in kinds]
+        stops = [step for interval in intervals if interval for step in range(0, state.max_steps, interval)]
+        self.feed.start(state.max_steps, stops, first, args.data_seed, counts_steps=args.max_steps > 0)
+        member.on_succession(self._start_reporters)
         self._show_step(state)
-        args.eval_on_start &= self._step == 0
-        state.is_world_process_zero = state.is_local_process_zero = trainer.is_world_process_zero()
+        self.show_rank()
+        trainer._initial_global_step = trainer._globalstep_last_logged = state.global_step
+        trainer._initial_num_input_tokens_seen = state.num_input_tokens_seen
+        args.eval_on_start &= not world.joins
+
+    def on_epoch_begin(self, *_: Any, **__: Any) -> None:
+        self.feed.resume()
+        self._epoch, self._has_trained = self.feed.epoch, False
 
     def take_batches(self) -> list[Any]:
-        self._batch, batches = 0, self.feed.resume()
-        self._trainer.control.should_training_stop |= not batches
-        self._counted = self._trainer.state.num_input_tokens_seen, self._trainer.current_flos
+        feed, trainer = self.feed, self._trainer
+        trainer.control.should_training_stop |= not feed.resume()
+        self._loss, self._batch = trainer._tr_loss.clone(), 0
+        batches = [feed.fetch() for _ in range(feed.count)]
+        if batches:
+            feed.begin_batch()
         return batches
 
     def begin_batch(self) -> None:
-        self.feed.begin_batch(self._batch)
         self._batch += 1
-
-    def add_loss(self, loss: torch.Tensor) -> None:
-        counts = loss.isfinite() | (not self._trainer.args.logging_nan_inf_filter)
-        self._loss, self._batches = self._loss + loss.float().where(counts, 0), self._batches + counts.float()
-
-    def correct(self, logs: dict[str, float]) -> None:
-        """The Trainer divides by the advance of global_step, which is not the number of this worker's steps."""
-        for name in logs.keys() & ("loss", "train_loss") if self._is_due_to_log(logs) else ():
-            own = [float(self._loss) * self.feed.per_step, float(self._batches)]
-            sums = [sum(map(float, each)) for each in zip(*self.member.gather_processes(list(map(repr, own))))]
-            self._totals, self._loss, self._batches = [a + b for a, b in zip(self._totals, sums)], 0.0, 0
-            loss, batches = sums if name == "loss" else self._totals
-            logs[name] = loss / batches if batches else math.nan
-        for name in logs.keys() & ("loss", "eval_loss", "eval_accuracy") if not self.member.status.done else ():
-            self.member.log(name, logs[name])
-
-    def _is_due_to_log(self, logs: dict[str, float]) -> bool:
-        """Not if a subclass logs a loss of its own."""
-        return bool(self._trainer.control.should_log or "train_runtime" in logs)
+        if self.feed.index < self._batch <= self.feed.count:
+            self.feed.begin_batch()
 
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        self._loss, self._has_trained = self._trainer._tr_loss - self._loss, True
+        self.feed.note_update()
+        self._follow(args, state, control, counted=1)
+
+    def end_step(self, args: Any, state: Any, control: Any) -> None:
+        """After all callbacks."""
+        feed = self.feed
+        if feed.count and control.should_training_stop:
+            feed.stop()
+        elif feed.index:
+            feed.end_step()
+            self._follow(args, state, control, counted=0)
+        if feed.is_done:  # perhaps by the callback of one worker
+            votes = world.collect("barrier", [getattr(control, name) for name in _DECISIONS])
+            vars(control).update(zip(_DECISIONS, map(any, zip(*filter(None, votes)))), should_training_stop=True)
+        control.should_epoch_stop |= feed.epoch > self._epoch
+
+    def _follow(self, args: Any, state: Any, control: Any, counted: int) -> None:
+        """The Trainer has `counted` the last loss so often. It divides by the job's steps, not by this worker's."""
         before = self._step
-        self.feed.advance()
         self._show_step(state)
-        self._count_for_all(state, (self._step - before) * self.feed.replicas)
-        self._follow_writer()
-        is_last = self.member.status.done or self._step == state.max_steps
-        due = {kind: bool(every) and (self._step // every > before // every) for kind, every in self._every.items()}
-        delay = state.epoch if args.eval_strategy == "epoch" else self._step
-        control.should_log |= due["logging"] or (args.logging_first_step and before == 0)
-        control.should_log |= is_last and args.logging_strategy == "epoch"
-        control.should_evaluate |= (due["eval"] or (is_last and self._every["eval"] > 0)) and args.eval_delay <= delay
-        control.should_save |= due["save"] or (is_last and self._every["save"] > 0)
-        control.should_epoch_stop = self._step // self._per_epoch > before // self._per_epoch
-        control.should_training_stop |= is_last
-        self._save_is_due = False
-
-    def on_evaluate(self, args: Any, state: Any, control: Any, metrics: dict[str, Any], **_: Any) -> None:
-        if self.member.status.at_round_end:  # unlike GPUs round differently
-            metrics.update(self.member.first_value({k: v for k, v in metrics.items() if isinstance(v, float)}))
-            self._follow_writer()
-
-    def on_save(self, *_: Any, **__: Any) -> None:
-        self._save_is_due = False
+        if self._step - before != counted:
+            self._trainer._tr_loss += self._loss * (self._step - before - counted)
+        for state.global_step in range(before + 1, self._step + 1):
+            super().on_step_end(args, state, control)
+        if not (self.feed.count or self.feed.is_done):  # the mean of all workers' estimates is the exact count
+            counts = zip(*world.collect("counts", [getattr(state, name) for name in _COUNTS], optional=True))
+            vars(state).update({name: sum(each) // len(each) for name, each in zip(_COUNTS, counts)})
 
     def on_epoch_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
-        if control.should_training_stop:
-            self.member.note_trained()
+        if not control.should_training_stop:
+            self.feed.skip_to_epoch(self._epoch + 1)
+        elif self.feed.count:
+            self.feed.stop()
+        if self._has_trained:
+            super().on_epoch_end(args, state, control)
+
+    def on_log(self, args: Any, state: Any, control: Any, logs: dict[str, Any], **_: Any) -> None:
+        for name in logs.keys() & ("loss", "eval_loss", "eval_accuracy"):
+            self._member.log(name, logs[name])
 
     def on_train_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
-        lacks_best = args.load_best_model_at_end and state.best_global_step and not state.best_model_checkpoint
-        if lacks_best and self.member.status.leads:
-            self.member.warn(
+        if args.load_best_model_at_end and state.best_global_step and not state.best_model_checkpoint and world.leads:
+            self._member.warn(
                 f"load_best_model_at_end found no checkpoint-{state.best_global_step} in {args.output_dir}, so the "
                 "result is the last model. Keep output_dir on storage that all workers share"
             )
-        self.member.finish(called=True)  # all get the model that rank 0 has loaded
-        self._follow_writer()
-        args.save_strategy = self._saving
-        state.best_model_checkpoint = self.member.first_value(state.best_model_checkpoint)
-
-    def keep_saves_to_writer(self, control: Any) -> None:
-        self._save_is_due |= control.should_save
-        control.should_save = self._save_is_due and self.member.status.leads
-
-    def _count_for_all(self, state: Any, shares: int) -> None:
-        """This worker's step stands for so many. In lock step, the mean of all such estimates is the exact count."""
-        trainer, member, (tokens, flos) = self._trainer, self.member, self._counted
-        trainer.current_flos = flos + (trainer.current_flos - flos) * shares
-        counts = [tokens + (state.num_input_tokens_seen - tokens) * shares]
-        if trainer.args.include_num_input_tokens_seen != "no" and member.status.at_round_end:
-            counts = member.gather(counts[0])
-        state.num_input_tokens_seen = sum(counts) // len(counts)
+        self.feed.finish(is_final=False)
 
     def _show_step(self, state: Any) -> None:
-        state.global_step = self._step = self.feed.step
-        state.epoch = self._step / self._per_epoch
+        feed = self.feed
+        state.global_step = self._step = feed.step + feed.offset
+        within = (feed.step - feed.epoch * feed.epoch_steps) * feed.accumulate
+        state.epoch = feed.epoch + within / (feed.epoch_batches or state.max_steps * feed.accumulate)
 
-    def _follow_writer(self) -> None:
-        trainer, leads = self._trainer, self.member.status.leads
-        args, state = trainer.args, trainer.state
-        if self._saving == "best":  # with that, the Trainer saves without asking
-            args.save_strategy = self._saving if leads else SaveStrategy.STEPS
-        best = os.path.join(args.output_dir, f"checkpoint-{state.best_global_step}")
-        if not leads or os.path.exists(os.path.join(best, "trainer_state.json")):
-            state.best_model_checkpoint = best if leads else None
-        succeeds = trainer.is_world_process_zero() and not state.is_world_process_zero
-        state.is_world_process_zero = state.is_local_process_zero = trainer.is_world_process_zero()
-        for callback in trainer.callback_handler.callbacks if succeeds else ():
-            # The progress bar and the reporters set themselves up only on process zero.
-            if any(kind.__module__.startswith("transformers.") for kind in type(callback).__mro__[:-2]):
+    def show_rank(self) -> None:
+        trainer, state = self._trainer, self._trainer.state
+        state.is_world_process_zero = trainer.is_world_process_zero()
+        state.is_local_process_zero = trainer.is_local_process_zero()
+
+    def _start_reporters(self) -> None:
+        """Callbacks set up their logs and progress bars only on process zero."""
+        trainer = self._trainer
+        self.show_rank()
+        for callback in trainer.callback_handler.callbacks if trainer.is_in_train else ():
+            is_theirs = any(kind.__module__.startswith("transformers.") for kind in type(callback).__mro__[:-2])
+            asks_for_rank = _RANK_NAMES.intersection(
+                getattr(getattr(callback.on_train_begin, "__code__", None), "co_names", ())
+            )
+            if (is_theirs or asks_for_rank) and callback is not self:
                 if hasattr(callback, "_initialized"):
                     callback._initialized = False
-                callback.on_train_begin(args, state, trainer.control, model=trainer.model)
+                handler = copy.copy(trainer.callback_handler)
+                handler.callbacks = [callback]
+                handler.call_event("on_train_begin", trainer.args, trainer.state, trainer.control)
 
     def _stateful(self) -> list[Any]:
         return [each for each in self._trainer.callback_handler.callbacks if isinstance(each, ExportableState)]
 
     def _records(self) -> str:
         kept = {name: getattr(self._trainer.state, name) for name in _KEPT}
-        callbacks = [each.state().get("attributes", {}) for each in self._stateful()]
-        return json.dumps([kept, callbacks, self._totals], default=_plain)
+        return json.dumps([kept, [], [], self.feed.offset], default=_plain)
 
     def _load_records(self, text: str) -> None:
-        kept, callbacks, self._totals = json.loads(text)
+        """Earlier releases have the callbacks in the second place, and no offset."""
+        kept, callbacks, _, *offset = json.loads(text)
+        self.feed.offset = sum(offset)
         for owner, values in zip([self._trainer.state, *self._stateful()], [kept, *callbacks]):
             vars(owner).update(values)
+
+
+def _attributes(callback: Any) -> Any:
+    return json.loads(json.dumps(callback.state().get("attributes", {}), default=_plain))
 
 
 def _plain(value: Any) -> Any:
     return value.tolist() if hasattr(value, "tolist") else str(value)
 
 
-class Gate(TrainerCallback):  # type: ignore[misc]
-    """The last callback: any other may have asked for a save."""
+class StepEnd(TrainerCallback):  # type: ignore[misc]
+    """The last callback."""
 
     def __init__(self, flow: Flow) -> None:
         self._flow = flow
 
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
-        self._flow.keep_saves_to_writer(control)
+        self._flow.end_step(args, state, control)
 
-    on_evaluate = on_epoch_end = on_log = on_step_end
+    def on_train_end(self, *_: Any, **__: Any) -> None:
+        self._flow.feed.finish(is_final=True)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""With GOSSIPGRAD_DDP set, imports gossipgrad.ddp as soon as the program has imported torch.
+"""In a job, imports gossipgrad as soon as the program has imported torch; with GOSSIPGRAD_DDP set, gossipgrad.ddp.
 
 Not sooner, because programs set variables such as OMP_NUM_THREADS first. Python runs this file at its start: through
 gossipgrad.pth in a wheel, and otherwise from PYTHONPATH, where it also runs the sitecustomize that it hides.
@@ -15,8 +15,8 @@ import types
 
 
 class _AfterTorch:
-    def __init__(self) -> None:
-        self._is_searching = False
+    def __init__(self, module: str) -> None:
+        self._module, self._is_searching = module, False
 
     def find_spec(self, name: str, *_: object, **__: object) -> importlib.machinery.ModuleSpec | None:
         if name != "torch" or self._is_searching:
@@ -32,7 +32,7 @@ class _AfterTorch:
             def load_and_hook(module: types.ModuleType) -> None:
                 load(module)
                 if "gossipgrad" in sys.modules or importlib.util.find_spec("gossipgrad"):  # not in other environments
-                    importlib.import_module("gossipgrad.ddp")
+                    importlib.import_module(self._module)
 
             spec.loader.exec_module = load_and_hook  # type: ignore[method-assign]
         return spec
@@ -48,6 +48,8 @@ def _run_hidden() -> None:
 
 
 if os.environ.get("GOSSIPGRAD_DDP"):
-    sys.meta_path.insert(0, _AfterTorch())
+    sys.meta_path.insert(0, _AfterTorch("gossipgrad.ddp"))
+elif "GOSSIPGRAD_LINK" in os.environ or "GOSSIPGRAD_COORDINATOR" in os.environ:
+    sys.meta_path.insert(0, _AfterTorch("gossipgrad"))
 if __name__ == "sitecustomize":
     _run_hidden()

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gives any optimizer the step sizes that it has under DDP. docs/design.md#other-optimizers has the reasons.
+
+Under DDP an optimizer sees the mean of p workers' gradients. Here it sees a moving average of this worker's, which has
+the same expectation, the same noise, and a gradient for a rarely used parameter equally often.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import torch
+
+from .._base.dtensor import shard
+from .._base.errors import Warn
+from .adam_correction import corrects
+
+_LINEAR = (torch.optim.SGD, torch.optim.ASGD)
+# Parameters that a schedule turns on and off are unused on all workers at once. Chance gives pauses of many lengths.
+_MIN_PAUSE_LENGTHS = 4
+_ROWS_STEP = 8  # at which it looks for tables with few used rows
+_FEW_ROWS, _MOST_WEIGHTS = 0.05, 0.8
+
+
+class Smoothing:
+    """Hooks into an optimizer, before SecondMoment does.
+
+    Attributes:
+    workers: the p to match.
+    averages: by parameter, in bfloat16. They fill within p steps, so no checkpoint has them.
+    """
+
+    def __init__(self, optimizer: torch.optim.Optimizer, warn: Warn) -> None:
+        self.workers, self._warn = 1.0, warn
+        self.averages: dict[torch.Tensor, torch.Tensor] = {}
+        self._steps, self._searches = 0, False
+        self._used_at: dict[torch.Tensor, int] = {}
+        self._rare: set[torch.Tensor] = set()  # have had steps without a gradient
+        self._pauses: set[int] = set()
+        self._lent: list[torch.Tensor] = []  # parameters whose gradient is only the average
+        is_for_replicas = type(optimizer).__module__ == "gossipgrad.optim"
+        if not (isinstance(optimizer, (*_LINEAR, torch.optim.LBFGS)) or is_for_replicas):
+            optimizer.register_step_pre_hook(self._before_step)
+            optimizer.register_step_post_hook(self._after_step)
+
+    def _before_step(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        # With `found_inf`, a GradScaler leaves it to the optimizer to skip gradients that are not finite.
+        if torch.compiler.is_compiling() or self.workers == 1 or self._searches or hasattr(optimizer, "found_inf"):
+            return None
+        closure: Callable[[], Any] | None = next(iter(args[1:]), kwargs.get("closure"))
+        if not callable(closure):
+            return self._smooth(optimizer)
+        steps = self._steps
+
+        def smoothed() -> Any:
+            loss = closure()
+            self._searches |= self._steps > steps  # a line search needs the gradient of its loss
+            if not self._searches:
+                self._smooth(optimizer)
+            return loss
+
+        return ((args[0], smoothed, *args[2:]), kwargs) if args[1:] else (args, {**kwargs, "closure": smoothed})
+
+    @torch.no_grad()
+    def _smooth(self, optimizer: Any) -> None:
+        self._steps += 1
+        if self._steps == _ROWS_STEP:
+            self._look_at_rows(optimizer)
+        weights = []
+        for group in (group for group in optimizer.param_groups if not group.get("capturable")):
+            takes_all = not corrects(optimizer, group)
+            weights += [weight for weight in group["params"] if self._takes(weight, takes_all)]
+        if weights:
+            share = max(2 / (self.workers + 1), 1 / self._steps)
+            gradients, averages = [shard(w.grad) for w in weights], [self.averages[w] for w in weights]
+            torch._foreach_mul_(gradients, share)
+            torch._foreach_add_(gradients, averages, alpha=1 - share)
+            torch._foreach_copy_(averages, gradients)
+
+    def _takes(self, weight: torch.Tensor, always: bool) -> bool:
+        pause = self._steps - self._used_at.get(weight, 0)
+        if weight.grad is not None:
+            if pause > 1:
+                self._pauses.add(pause)
+                self._rare.add(weight)
+            self._used_at[weight] = self._steps
+        is_rare = len(self._pauses) >= _MIN_PAUSE_LENGTHS and weight in self._rare
+        if (
+            weight.grad is None
+            and is_rare
+            and pause < self.workers
+            and weight.requires_grad
+            and weight in self.averages
+        ):
+            weight.grad = torch.zeros_like(weight)
+            self._lent.append(weight)
+        if weight.grad is None or weight.grad.layout != torch.strided or not (always or is_rare):
+            return False
+        if weight not in self.averages:
+            self.averages[weight] = torch.zeros_like(shard(weight.grad), dtype=torch.bfloat16)
+        return True
+
+    def _after_step(self, *_: object) -> None:
+        while self._lent:
+            self._lent.pop().grad = None
+
+    def _look_at_rows(self, optimizer: Any) -> None:
+        gradients = [shard(w.grad) for group in optimizer.param_groups for w in group["params"] if w.grad is not None]
+        tables = [g for g in gradients if g.is_sparse or (g.dim() == 2 and 0 < g.any(1).float().mean() < _FEW_ROWS)]
+        if sum(g.numel() for g in tables) > _MOST_WEIGHTS * sum(g.numel() for g in gradients):
+            self._warn(
+                f"{type(optimizer).__name__} mostly trains embedding rows that few batches use, and those learn more "
+                "slowly than under DDP. To avoid that, set exchange.algorithm to allreduce, with sparse=False"
+            )

@@ -1,0 +1,157 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The training loader and the schedulers of a loop with Accelerate. They follow the job's position."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from accelerate.scheduler import AcceleratedScheduler
+from accelerate.utils import send_to_device
+
+from .._adapter.feed import Feed
+from .._adapter.member import Member
+from .._adapter.world import world
+from .._base.errors import UsageError, require_count
+from .._data.loader import COUNTS_EPOCHS
+from ._evaluation import Evaluations
+
+
+class Loader:
+    """Each loop is the job's next epoch, after which all workers hold the mean model.
+
+    Attributes:
+    first: the step at which a new job begins.
+    before_start: called when the first loop begins.
+    """
+
+    def __init__(self, accelerator: Any, member: Member, loader: Any, epochs: int, evaluations: Evaluations) -> None:
+        self._accelerator, self._member, self._loader, self._epochs = accelerator, member, loader, epochs
+        self.feed = feed = Feed(loader, accelerator.gradient_accumulation_steps, even_batches=True)
+        if not feed.epoch_steps:
+            raise UsageError(
+                "the training data has no length: use gossipgrad.Shards with counts, or job.loader(steps=)"
+            )
+        feed.fills_steps = feed.per_step != feed.accumulate or not accelerator.gradient_state.sync_with_dataloader
+        self._evaluations, self.total_batch_size = evaluations, feed.global_batch // feed.accumulate
+        self.end_of_dataloader = self._is_left = False
+        self.first = self.own_steps = self.remainder = self._loops = 0
+        self.before_start: Callable[[], object] = lambda: None
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(vars(self).get("_loader"), name)
+
+    def __len__(self) -> int:
+        return self.feed.epoch_steps * self.feed.per_step if self.feed.fills_steps else self.feed.epoch_batches
+
+    def set_epoch(self, _: int) -> None:
+        """The job knows it."""
+
+    def skip(self, batches: int) -> Loader:
+        """For skip_first_batches(). A loaded state, or the running job, may have passed them already."""
+        feed, steps = self.feed, batches // self.feed.per_step
+        self.first = self.first // feed.epoch_steps * feed.epoch_steps + steps
+        end = feed.epoch * feed.epoch_steps + min(steps, feed.epoch_steps)
+        while feed.count and not feed.index and feed.step < end and not feed.is_inherited:
+            for _ in range(feed.count):
+                feed.fetch()
+            feed.advance()
+        return self
+
+    def epochs(self, start: int | None = None) -> Iterator[int]:
+        """Takes the place of range(start, epochs): a joining or resumed worker starts where the job is."""
+        if start is not None and start != self.first // self.feed.epoch_steps:
+            require_count("start", start, 0)
+            self.first = start * self.feed.epoch_steps
+        while self._resume():
+            self._loops = self.feed.epoch
+            yield self._loops
+
+    def _resume(self) -> bool:
+        feed = self.feed
+        if not feed.is_started:
+            self.before_start()
+            self._loops, seed = self.first // feed.epoch_steps, self._accelerator.dataloader_config.data_seed
+            feed.start(self._epochs * feed.epoch_steps, [], self.first, seed, counts_steps=False)
+        self.stop_if_left()
+        return feed.resume()
+
+    def stop_if_left(self) -> None:
+        if self._is_left and self.feed.is_disturbed:
+            self._member.warn(
+                "the script has left its loop before the job's end, so samples stay unread. If it stops by a count of "
+                "its own steps, remove that: a worker takes more of them when another is slow or lost"
+            )
+        if self._is_left:
+            self._is_left = False
+            self.feed.finish(is_final=False)
+
+    def __iter__(self) -> Iterator[Any]:
+        feed, counts_itself = self.feed, not self.feed.is_started
+        is_running = self._resume()
+        if self._loops >= self._epochs:
+            raise UsageError(f"the script reads its data more often than epochs={self._epochs} of prepare() says")
+        if is_running and feed.epoch > self._loops:
+            self._member.warn(COUNTS_EPOCHS.format("loader"))
+        elif is_running and counts_itself:
+            world.keep_lock_step()  # and with it such counts equal
+        with contextlib.ExitStack() as at_end:
+            self._accelerator.gradient_state._add_dataloader(self)
+            at_end.callback(self._accelerator.gradient_state._remove_dataloader, self)
+            while feed.count:
+                try:
+                    yield from self._step()
+                except GeneratorExit:  # after the last step, what the script saves must be the mean
+                    if feed.ends_round and feed.index == feed.count:
+                        feed.advance()
+                    self._is_left, self._loops = bool(feed.count), self._loops + 1
+                    raise
+                feed.advance()
+        self._loops += 1
+
+    def _step(self) -> Iterator[Any]:
+        accelerator, feed = self._accelerator, self.feed
+        self.own_steps += 1
+        while feed.index < feed.count:
+            feed.begin_batch()
+            self.end_of_dataloader, self.remainder = feed.ends_round and feed.index == feed.count, feed.last_samples
+            batch = feed.fetch()
+            self._evaluations.begin_batch()
+            if accelerator.device_placement:
+                batch = send_to_device(batch, accelerator.device, non_blocking=accelerator.non_blocking)
+            yield batch
+        self._evaluations.begin_batch()
+
+
+class Scheduler(AcceleratedScheduler):  # type: ignore[misc]  # it has no types
+    """As under Accelerate, a step moves it once for each process, but of the planned workers and at the job's pace."""
+
+    loader: Loader
+    _passed: float | None = None  # the job's steps at the last call, times those processes
+    _own_steps, _owed = 0, 0.0
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(vars(self).get("scheduler"), name)
+
+    def step(self, *args: Any, **kwargs: Any) -> None:
+        if not (self.step_with_optimizer and self.gradient_state.sync_gradients):
+            super().step(*args, **kwargs)
+            return
+        feed, processes, scheduler = self.loader.feed, world.planned_size, self.scheduler
+        due, own_steps = float(processes), self.loader.own_steps - self._own_steps
+        if feed.count and own_steps:
+            before = (feed.step + 1 - own_steps) * processes if self._passed is None else self._passed
+            self._passed, self._own_steps = max(before, feed.following * processes), self.loader.own_steps
+            is_per_epoch = own_steps > 1 and self._passed - before >= feed.epoch_steps * processes
+            due = due if is_per_epoch or not feed.is_disturbed else (self._passed - before) / own_steps
+        self._owed += due * (not any(optimizer.step_was_skipped for optimizer in self.optimizers))
+        while self._owed >= 1 and scheduler.last_epoch < getattr(scheduler, "total_steps", scheduler.last_epoch + 1):
+            self._owed -= 1
+            scheduler.step(*args, **kwargs)
+
+    def pace(self) -> list[Any]:
+        return [self._passed, self.loader.own_steps - self._own_steps, self._owed]
+
+    def load_pace(self, pace: list[Any]) -> None:
+        self._passed, self._own_steps, self._owed = pace[0], self.loader.own_steps - pace[1], pace[2]

@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A framework's world and state are the job's, from its first line on and through faults (scripts/one_world.py)."""
+
+import sys
+
+import pytest
+from safetensors.torch import load_file
+from script_cluster import ROOT
+from test_cluster import local_run
+
+
+def run(out, kind, **fields):
+    """Returns the lines of a file that the script has written."""
+    command = [sys.executable, ROOT / "tests/python/scripts/one_world.py", kind]
+    result, said = local_run(2, command, script__directory=out, **fields)
+    assert "ScriptWarning" not in said, result["warnings"]
+    return lambda name: (out / name).read_text().splitlines()
+
+
+@pytest.mark.parametrize("processes", [0, pytest.param(2, marks=pytest.mark.long)])
+def test_accelerates_logs_saves_and_evaluations_continue_on_a_successor(tmp_path, processes):
+    lines = run(tmp_path, "accelerate_loses_its_main_process", script__processes=processes)
+    assert lines("cache") == [str(2 * processes or 2)] and len(set(lines("scores"))) == 1
+    assert lines("log") == [f"{epoch} True" for epoch in range(4)]
+    assert sorted(path.name for path in tmp_path.glob("project/*/*")) == [f"checkpoint_{n}" for n in range(4)]
+
+
+def test_what_lightnings_hooks_and_callbacks_keep_is_resumed_and_exported(tmp_path):
+    fields = {"exchange__algorithm": "allreduce", "model__output": tmp_path / "model.safetensors"}
+    lines = run(tmp_path, "lightning_keeps_state_in_hooks", checkpoint__folder=tmp_path, **fields)
+    assert len(lines("cache")) == len(lines("first")) == 1
+    checkpoint = next(tmp_path.glob("*/checkpoint-000003*"))
+    run(tmp_path, "lightning_keeps_state_in_hooks", checkpoint__resume_from=checkpoint, **fields)
+    assert lines("result") == lines("result")[:1] * 4
+    assert lines("result")[0].split()[:2] == ["24", f"{load_file(fields['model__output'])['net.0.weight'].sum():.4f}"]
+
+
+def test_a_second_training_survives_a_loss_in_an_evaluation_and_resumes(tmp_path):
+    kind = "trainer_loses_its_main_process_in_a_second_training"
+    lines = run(tmp_path, kind, checkpoint__folder=tmp_path / "saved")
+    assert lines("result") == ["10 True True"] and (tmp_path / "stage-1/checkpoint-5/trainer_state.json").exists()
+    (tmp_path / "died").unlink()  # it would die again if it repeated that step
+    run(tmp_path, kind, checkpoint__resume_from=next(tmp_path.glob("saved/*")))
+    assert lines("result") == ["10 True True"] * 3
