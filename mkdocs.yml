@@ -124,6 +124,7 @@ nav:
       - benchmarks/bits.md
       - benchmarks/ggrun.md
       - benchmarks/pytorch.md
+      - benchmarks/frameworks.md
       - benchmarks/quality.md
       - benchmarks/convergence.md
       - benchmarks/tuning.md
