@@ -42,3 +42,21 @@ def test_a_second_training_survives_a_loss_in_an_evaluation_and_resumes(tmp_path
     (tmp_path / "died").unlink()  # it would die again if it repeated that step
     run(tmp_path, kind, checkpoint__resume_from=next(tmp_path.glob("saved/*")))
     assert lines("result") == ["10 True True"] * 3
+
+
+def test_a_look_at_a_batch_and_a_break_do_not_end_the_training(tmp_path):
+    lines = run(tmp_path, "accelerate_peeks_and_ends_its_epochs_early")
+    assert [line.split()[:2] for line in sorted(set(lines("result")))] == [["0", "10"], ["1", "20"], ["2", "30"]]
+
+
+@pytest.mark.long
+def test_a_stragglers_schedules_and_average_keep_up_and_a_lost_share_is_predicted_again(tmp_path):
+    lines = run(tmp_path, "lightning_has_a_slow_main_process_and_then_loses_it")
+    assert len(lines("steps-0")) < len(lines("steps-1")) and lines("predicted") == ["True"]
+    counts = [[*map(int, line.split()[:3])] for line in sorted(set(lines("result")))]
+    assert counts == [[12 * epoch, epoch, 12 * epoch] for epoch in range(1, 5)]
+
+
+@pytest.mark.long
+def test_a_straggler_leaves_the_logged_loss_right(tmp_path):
+    assert run(tmp_path, "trainer_has_a_straggler")("result") == ["2.0 2.0"] * 2

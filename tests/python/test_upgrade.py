@@ -19,7 +19,7 @@ SCRIPT = [sys.executable, ROOT / "tests/python/scripts/released.py"]
 BY_STEPS = {"eval_strategy": "steps", "eval_steps": 4, "save_strategy": "steps", "save_steps": 8, "max_steps": 40}
 ADAPTED = {
     "transformers": ["--set", json.dumps(BY_STEPS)],
-    "lightning": ["--set", json.dumps({"max_steps": 40, "val_check_interval": 40})],
+    "lightning": ["--set", json.dumps({"max_steps": 44, "val_check_interval": 40})],
     "accelerate": ["--epochs", 8],
 }
 

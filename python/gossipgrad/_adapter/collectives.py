@@ -63,7 +63,10 @@ def _fill(targets: list[Tensor] | None, parts: list[Tensor]) -> None:
 def _from_source(name: str, value: Any, call: dict[str, Any]) -> Any:
     """Without the source, as on a worker that joins, a process keeps its own value."""
     source = call["src"] or call.get("group_src") or 0
-    return (_collect(name, [value] if world.shard == source else [])[source] or [value])[0]
+    received = _collect(name, [value] if world.shard == source else [])[source]
+    if not received and world.shard != source:  # else it has just become the source
+        world.warn_of_miss(name)
+    return (received or [value])[0]
 
 
 def _broadcast_objects(objects: list[Any], call: dict[str, Any]) -> None:
@@ -80,6 +83,17 @@ def _broadcast_objects(objects: list[Any], call: dict[str, Any]) -> None:
 
 def _assign(targets: list[Any] | None, parts: list[Any]) -> None:
     (targets or [])[:] = parts
+
+
+def _all_to_all_single(whole: Tensor, own: Tensor, call: dict[str, Any]) -> None:
+    parts = torch.split(own, call["input_split_sizes"] or len(own) // world.size)
+    whole.copy_(torch.cat([each[world.shard] for each in _collect("all_to_all", parts)]))
+
+
+def _completed(result: Any) -> SimpleNamespace:
+    future = torch.futures.Future[Any]()
+    future.set_result([result])
+    return SimpleNamespace(wait=lambda *_, **__: True, is_completed=lambda: True, get_future=lambda: future)
 
 
 # Each gets the first two arguments of torch's function, and all of them by name.
@@ -101,12 +115,19 @@ _OPERATIONS: dict[str, Callable[[Any, Any, dict[str, Any]], object]] = {
     "all_to_all": lambda targets, parts, _: _fill(
         targets, [each[world.shard] for each in _collect("all_to_all", parts)]
     ),
+    "reduce_scatter_tensor": lambda own, whole, call: _fill(
+        [own], [_fold(_collect("reduce_scatter", whole), call["op"]).chunk(world.size)[world.shard]]
+    ),
+    "all_to_all_single": _all_to_all_single,
+    "scatter_object_list": lambda own, parts, call: _assign(
+        own, [_from_source("scatter", parts or own[:1] * world.size, call)[world.shard]]
+    ),
     "all_gather_object": lambda targets, own, _: _assign(targets, _collect("all_gather_object", own)),
     "gather_object": lambda own, targets, _: _assign(targets, _collect("gather_object", own)),
     "broadcast_object_list": lambda objects, _, call: _broadcast_objects(objects, call),
 }
 _ALIASES = {"monitored_barrier": "barrier", "reduce": "all_reduce", "all_gather_single": "all_gather_into_tensor"}
-_COMPLETE = SimpleNamespace(wait=lambda *_, **__: True, is_completed=lambda: True)
+_ALIASES["reduce_scatter_single"] = "reduce_scatter_tensor"
 
 
 def _sees_job(caller: FrameType) -> bool:
@@ -137,7 +158,7 @@ def _spanning(name: str, real: Callable[..., Any]) -> Callable[..., Any]:
         first, second, *_ = call.values()
         with torch.no_grad():
             _OPERATIONS[_ALIASES.get(name, name)](first, second, call)
-        return _COMPLETE if call.get("async_op") else None
+        return _completed(first) if call.get("async_op") else None
 
     return function
 

@@ -72,7 +72,7 @@ class Feed:
         if even_batches and not isinstance(loader.dataset, IterableDataset):
             shard.interleaved = processes
         self.step = self.offset = self.count = self.index = 0
-        self.is_started = self.fills_steps = False
+        self.is_started = self.fills_steps = self._is_begun = False
 
     @property
     def epoch_batches(self) -> int:
@@ -135,7 +135,7 @@ class Feed:
             shapes = [(weight.shape, weight.requires_grad) for weight in session.script.module.parameters()]
             if len(set(world.collect("barrier", derive(plan, shapes)))) > 1:
                 raise UsageError("the workers begin this training with different models, data or lengths")
-        session.script.asked_length = True
+        session.script.asked_length = self._clock.consulted = True
         session.script.order_seed = None if session.worker.hello.get("use_seed") else seed
         session.open(plan, steps, self.epoch_steps or 1, min(first, steps))
         if not self.resume():
@@ -153,8 +153,14 @@ class Feed:
 
     def begin_batch(self) -> None:
         self.index += 1
-        self._session.begin_batch(first=self.index == 1, last=self.index == self.count)
+        self._session.begin_batch(first=not self._is_begun, last=self.index == self.count)
+        self._is_begun = True
         world.begin_batch()
+
+    def rewind(self) -> None:
+        """The present step's batches come again."""
+        self.index = 0
+        self._shard.release()
 
     def note_update(self) -> None:
         """Call after a step's update. A round ends at once, so that the framework's hooks see the mean."""
@@ -171,7 +177,7 @@ class Feed:
     def advance(self) -> None:
         """Ends the present step, or the time between two rounds."""
         session, shard = self._session, self._shard
-        answer = session.next()
+        answer, has_trained, self._is_begun = session.next(), self.index > 0, False
         self.step, self.count, self.index = max(self.step, self._clock.step), 0, 0
         if answer.keys["op"] == "step":
             shard.deal(answer, is_prefetched=False)
@@ -179,8 +185,11 @@ class Feed:
             # Within an epoch, a framework counts batches to find a step's end.
             shard.whole_steps = self.fills_steps or self._round_end % (self.epoch_steps or ENDLESS) > 0
             self.count = shard.begin_step()
+            session.state.schedulers.ends_epoch = self.ends_epoch
             world.begin_step(answer.keys)
             return
+        if has_trained and not session.done:
+            session.state.schedulers.catch_up(self.step * self._clock.planned // self._rounds.bounds[-1])
         shard.release()
         session.note_trained()
         session.end_epoch()
@@ -188,7 +197,7 @@ class Feed:
 
     def skip_to_epoch(self, epoch: int) -> None:
         """For a script that has ended an epoch early."""
-        before = self.step
+        before = self.following if self.index else self.step
         while self.epoch < epoch and self.epoch_steps and not self.is_done:
             self.advance()
         self.offset -= self.step - before

@@ -81,9 +81,6 @@ class Member:
         )
         session.script.stored.append(part)
 
-    def unpace(self, scheduler: Any) -> None:
-        world.session.script.paces[id(scheduler)] = False
-
     def on_succession(self, callback: Callable[[], object]) -> None:
         """Runs it if this process becomes the main one during this training."""
         session, clock = world.session, world.session.clock

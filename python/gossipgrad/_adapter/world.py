@@ -13,7 +13,7 @@ import os
 import socket
 import time
 import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 import torch
@@ -54,6 +54,7 @@ class World:
         self.together, self.misses, self.earlier = True, 0, list[int]()
         self._view: int | None = None
         self._is_united = self._is_late = self._no_wait = self._repeats = False
+        self._was_alone = self._is_cut = False
         self._counts, self._waited, self._began = True, 0.0, time.monotonic()
 
     def enter(self, session: Session) -> None:
@@ -80,22 +81,13 @@ class World:
         finally:
             self.scope = outer
 
-    @contextlib.contextmanager
-    def repeating(self) -> Iterator[None]:
-        """The caller does this again if a value is missing, so that is no cause for a warning."""
-        self._repeats = True
-        try:
-            yield
-        finally:
-            self._repeats = False
-
     @property
     def is_shown(self) -> bool:
         return self.is_entered and self.scope is not Scope.WORKER
 
     @property
     def spans_job(self) -> bool:
-        return self.is_entered and self.scope is Scope.JOB
+        return self.is_entered and self.scope is Scope.JOB and not self._is_cut
 
     @property
     def is_in_step(self) -> bool:
@@ -163,7 +155,7 @@ class World:
         self.together = keys.get("deal", False) and keys["within"][0] == 0
         self.together |= self._view is None and not self._is_late
         self._view, self._no_wait = keys["view"], keys.get("no_wait", False)
-        self.scope, self.plans, self._is_united = Scope.JOB, False, False
+        self.scope, self.plans, self._is_united, self._is_cut = Scope.JOB, False, False, False
 
     def begin_batch(self) -> None:
         self.scope, self._is_late, self._is_united = Scope.JOB, False, False
@@ -180,8 +172,38 @@ class World:
         if not (self._is_united and self.is_in_step) and self.spans_job:
             self.collect("evaluation", None, optional=True)
             is_equal = self.together or self._worker.hello.get("identical_replicas")
+            self._is_cut = self.session.done and self._was_alone  # no further view will repair that
             self._is_united = self.misses == misses and bool(is_equal or self.session.unite())
+            if self._no_wait and not (self.together or self._is_late):
+                self._worker.warn(
+                    "an evaluation or a save within an epoch had one worker's replica instead of the mean, since the "
+                    "job had left lock step for a straggler. To prevent that, set exchange.adaptive_deadline to false"
+                )
         return self._is_united and self.spans_job
+
+    def evaluate(self, run: Callable[[], Any], alone: Scope) -> Any:
+        """Shared out if all workers are here from its start to its end. Otherwise each runs all of it, `alone`."""
+        misses = self.misses
+        if self.unite():
+            self._repeats = True  # so a miss is no cause for a warning
+            try:
+                result = run()
+            finally:
+                self._repeats = False
+            self.collect("barrier", None)
+            if self.misses == misses:
+                return result
+        with self.within(alone):
+            return run()
+
+    def write(self, save: Callable[[], object]) -> None:
+        """On the first worker, and again on its successor if it is lost meanwhile."""
+        save, led = self.within(Scope.WORKER)(save), self.leads
+        if led:
+            save()
+        self.collect("write", None, optional=True)
+        if self.leads and not led:
+            save()
 
     def collect(self, name: str, value: Any, optional: bool = False, is_statistic: bool = False) -> list[Any]:
         """The values of all processes, by rank.
@@ -204,8 +226,8 @@ class World:
         if len(by_seat) < len(self._seats):
             self.misses, self._is_united = self.misses + 1, False
             self._counts &= not is_statistic
-            if not (optional or is_statistic or name == "barrier"):
-                self._warn_of_miss(name)
+            if not (optional or is_statistic or name in ("barrier", "broadcast")):
+                self.warn_of_miss(name)
         found = list(by_seat.values())
         rows = found if len(found) == len(self._seats) else [by_seat.get(seat.name, found[0]) for seat in self._seats]
         return [row[index % len(row)] for seat, row in zip(self._seats, rows) for index in range(seat.processes)]
@@ -227,13 +249,14 @@ class World:
         own = {"call": name, "optional": optional, "seat": self._own.name, "value": value, "is_tired": is_tired}
         while not (self._is_late or isinstance(self._worker.link, Alone)):
             answer = self.session.collect(own, in_step=in_step) or []
+            self._was_alone = not answer
             parts = [part for part in answer if isinstance(part, dict) and "seat" in part]
             self._counts = (self._counts or name == "meet") and not any(part["is_tired"] for part in parts)
             if optional or not any(part["optional"] and part["call"] != name for part in parts):
                 return {part["seat"]: part["value"] for part in parts if part["call"] == name}
         return {}
 
-    def _warn_of_miss(self, name: str) -> None:
+    def warn_of_miss(self, name: str) -> None:
         if not (self._repeats or self._is_late or isinstance(self._worker.link, Alone)):
             self._worker.warn(
                 f"{name}() has lacked some workers, which were lost or at another step. Copies of the others' values "

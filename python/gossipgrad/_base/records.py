@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import collections
 import dataclasses
+import datetime
 import enum
 import functools
 import pathlib
@@ -34,6 +35,8 @@ def _kind(cls: Any) -> str:
         return "fields"
     if cls is getattr(sys.modules.get("numpy"), "ndarray", None):
         return "array"
+    if cls in (datetime.date, datetime.datetime):
+        return "date"
     texts = dict.fromkeys([pathlib.PosixPath, pathlib.PurePosixPath, torch.device], "text")
     return "enum" if issubclass(cls, enum.Enum) else {collections.deque: "deque", **texts}.get(cls, "")
 
@@ -79,6 +82,8 @@ def put_together(module: str, name: str, content: Any) -> Any:
         return record
     if kind in ("tuple", "deque"):
         return cls(*content) if kind == "deque" else tuple.__new__(cls, content[0])
+    if kind == "date":
+        return cls.fromisoformat(content)
     return cls[content] if kind == "enum" else cls(content)
 
 

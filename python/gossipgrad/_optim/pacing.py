@@ -54,9 +54,10 @@ class Paced:
     def begin_step(self) -> None:
         self._before = self._counters()
 
-    def end_step(self, disturbed: bool) -> None:
+    def end_step(self, disturbed: bool, ends_epoch: bool) -> None:
         self._advance = {key: count - self._before.get(key, count) for key, count in self._counters().items()}
         self.advanced = any(gain > 0 for gain in self._advance.values())
+        self.advanced &= self.counts or not ends_epoch  # a straggler's only step of an epoch is its last too
         self._advancing_steps += self.advanced
         self._steps += self.counts
         self._idle += 1
@@ -106,14 +107,14 @@ class OwnSchedule(Paced):
         super().begin_step()
         self._sizes = self._measure()
 
-    def end_step(self, disturbed: bool) -> None:
+    def end_step(self, disturbed: bool, ends_epoch: bool) -> None:
         counters = self._counters()
         settings = [value for group in self.optimizer.param_groups for value in group.values() if type(value) is float]
         for key, value in self._measure().items():
             gain = value - self._sizes.get(key, value)
             if gain > 0 and self._sizes[key] and value not in settings and not self._declared:
                 self._is_meter |= key not in counters or self._gains.setdefault(key, gain) != gain
-        super().end_step(disturbed)
+        super().end_step(disturbed, ends_epoch)
 
     def _counters(self) -> dict[str, int]:
         fields = {} if self._is_meter else vars(self.schedule)

@@ -71,6 +71,7 @@ class Schedulers:
         self._optimizers = optimizers
         self.planned = planned  # steps, for the size that the schedulers were made for
         self.taken = 0  # steps that they have seen, also on the workers that their state came from
+        self.ends_epoch = False  # the present step does, and a framework tells its script so
         inner = (found for item in objects for found in schedulers_in(item))
         tracked = list({id(item): item for item in (*objects, *inner)}.values())
         self._untracked = [o for o in optimizers if not any(drives(t, o) for t in tracked)]
@@ -130,11 +131,17 @@ class Schedulers:
     def end_step(self) -> None:
         self._steps_seen += 1
         for watched in self._watched:
-            watched.end_step(self._disturbed)
+            watched.end_step(self._disturbed, self.ends_epoch)
         for own in self._own if self._saved else ():
             counted = any(other.counts for other in self._watched if other.optimizer is own.optimizer)
             if not counted and any(now.get("lr") != then.get("lr") for now, then in self._changes(own.optimizer)):
                 self._led[type(own.schedule).__name__] += 1
+
+    def catch_up(self, position: int) -> None:
+        """Before a framework saves them: a straggler's last step has stood for several."""
+        if position > self.taken and self._steps_seen >= 2:
+            self._move(position - self.taken)
+            self.taken = position
 
     def astray(self) -> str | None:
         """A schedule that takes its position from the script, whose own count is no longer the job's."""

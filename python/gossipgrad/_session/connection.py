@@ -138,7 +138,7 @@ class _Ending:
         session = self.session
         if self._reported or self._link.ended or session.done:
             return
-        if session.clock.in_last_step:  # it left the loop in the last step
+        if session.clock.in_last_step or session.may_exit:
             with contextlib.suppress(SystemExit):
                 session.finish()
             return

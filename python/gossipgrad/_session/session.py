@@ -64,6 +64,7 @@ class Session:
         self.serve_ending_worker: Callable[[], None] = lambda: None  # before an exiting script moves its model
         self.device = torch.device("cpu")  # for tensors that come from the device of another worker
         self._options: tuple[torch.device | str, bool | None] = "cpu", None  # of the present collect()
+        self.may_exit = False  # the script has left its loop for good, if it exits now
         self._steps = count()  # of this process, beside other workers
         self._averaging = False  # which may be so in any phase before DONE
 

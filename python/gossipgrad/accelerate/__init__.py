@@ -73,8 +73,8 @@ def prepare(accelerator: Any, *objects: Any, epochs: int, pace: bool | None = No
     model = models[0] if len(models) == 1 else torch.nn.ModuleList(models)
     member.adopt(model, optimizers, [*tracked, accelerator.scaler], schedulers)
     member.track(*paces)
+    evaluations.watch([*models, *(prepared[id(each)] for each in models)], optimizers)
     if not world.session.worker.is_absent:
-        evaluations.watch([*models, *(prepared[id(each)] for each in models)], optimizers)
         loader.before_start = lambda: AcceleratorState(accelerator, member, [*objects, *prepared.values()])
     if not world.is_main:
         accelerator.trackers = []  # any that it has started before the job was known

@@ -32,7 +32,7 @@ class Replica:
 
     def wait_for_everyone(self) -> None:
         if world.is_shown:
-            self.gossipgrad.stop_if_left()
+            self.gossipgrad.settle()
         self._base.wait_for_everyone()
 
     def skip_first_batches(self, dataloader: Any, num_batches: int = 0) -> Any:
@@ -75,7 +75,7 @@ class Replica:
             return self._base.load_state(*args, **kwargs)
 
     def end_training(self) -> None:
-        self.gossipgrad.stop_if_left()
+        self.gossipgrad.settle(is_final=True)
         self.gossipgrad.feed.finish(is_final=True)
         self._base.end_training()
 

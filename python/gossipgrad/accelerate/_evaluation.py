@@ -22,6 +22,7 @@ class Evaluations:
     def __init__(self) -> None:
         self._hooks: list[Any] = []
         self._stepped: set[int] = set()
+        self.updates = 0
 
     def watch(self, models: list[Any], optimizers: list[Any]) -> None:
         self._models, self._optimizers, Evaluations.present = models, optimizers, self
@@ -37,7 +38,8 @@ class Evaluations:
 
     def _after_update(self, optimizer: Any, *_: object) -> None:
         self._stepped.add(id(optimizer))
-        if Evaluations.present is self and world.is_in_step:
+        self.updates += 1
+        if Evaluations.present is self and world.is_in_step and not world.session.worker.is_absent:
             world.note_update()
             if len(self._stepped) == len(self._optimizers) and not self._hooks:
                 self._hooks = [model.register_forward_pre_hook(_before_forward) for model in self._models]

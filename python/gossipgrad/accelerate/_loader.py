@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 import contextlib
+import linecache
+import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -42,6 +44,10 @@ class Loader:
     def __getattr__(self, name: str) -> Any:
         return getattr(vars(self).get("_loader"), name)
 
+    @property
+    def total_dataset_length(self) -> int:
+        return len(self.dataset)
+
     def __len__(self) -> int:
         return self.feed.epoch_steps * self.feed.per_step if self.feed.fills_steps else self.feed.epoch_batches
 
@@ -74,22 +80,51 @@ class Loader:
             self.before_start()
             self._loops, seed = self.first // feed.epoch_steps, self._accelerator.dataloader_config.data_seed
             feed.start(self._epochs * feed.epoch_steps, [], self.first, seed, counts_steps=False)
-        self.stop_if_left()
+        if self._is_left and not self.settle():
+            self._is_left = world.session.may_exit = False
+            self._accelerator.step = 0
+            feed.skip_to_epoch(feed.epoch + 1)
         return feed.resume()
 
-    def stop_if_left(self) -> None:
-        if self._is_left and self.feed.is_disturbed:
+    def settle(self, is_final: bool = False) -> bool:
+        """After a `break`, gives all workers one model. Returns whether that has ended the training."""
+        feed = self.feed
+        if self._is_left and not is_final and feed.epoch + 1 < self._epochs:
+            world.session.may_exit = True
+            world.unite()
+        elif self._is_left:
+            self._is_left = False
+            feed.finish(is_final=False)
+        return feed.is_done
+
+    def _leave(self, has_trained: bool) -> None:
+        feed = self.feed
+        if not has_trained:  # it has only looked at a batch
+            feed.rewind()
+            return
+        if feed.ends_round and feed.index == feed.count:  # what the script saves now must be the mean
+            feed.advance()
+        self._is_left, self._loops = bool(feed.count), self._loops + 1
+        if self._is_left and feed.is_disturbed:
             self._member.warn(
                 "the script has left its loop before the job's end, so samples stay unread. If it stops by a count of "
                 "its own steps, remove that: a worker takes more of them when another is slow or lost"
             )
-        if self._is_left:
-            self._is_left = False
-            self.feed.finish(is_final=False)
 
     def __iter__(self) -> Iterator[Any]:
-        feed, counts_itself = self.feed, not self.feed.is_started
-        is_running = self._resume()
+        caller = sys._getframe(1)
+        if "next(iter(" in linecache.getline(caller.f_code.co_filename, caller.f_lineno):  # it need not begin the job
+            return map(self._placed, self._loader)
+        return self._loop()
+
+    def _placed(self, batch: Any) -> Any:
+        accelerator = self._accelerator
+        moves = accelerator.device_placement
+        return send_to_device(batch, accelerator.device, non_blocking=accelerator.non_blocking) if moves else batch
+
+    def _loop(self) -> Iterator[Any]:
+        feed, counts_itself, steps = self.feed, not self.feed.is_started, self.own_steps
+        is_running, updates = self._resume(), self._evaluations.updates
         if self._loops >= self._epochs:
             raise UsageError(f"the script reads its data more often than epochs={self._epochs} of prepare() says")
         if is_running and feed.epoch > self._loops:
@@ -102,25 +137,20 @@ class Loader:
             while feed.count:
                 try:
                     yield from self._step()
-                except GeneratorExit:  # after the last step, what the script saves must be the mean
-                    if feed.ends_round and feed.index == feed.count:
-                        feed.advance()
-                    self._is_left, self._loops = bool(feed.count), self._loops + 1
+                except GeneratorExit:
+                    self._leave(has_trained=self.own_steps > steps + 1 or self._evaluations.updates > updates)
                     raise
                 feed.advance()
         self._loops += 1
 
     def _step(self) -> Iterator[Any]:
-        accelerator, feed = self._accelerator, self.feed
+        feed = self.feed
         self.own_steps += 1
         while feed.index < feed.count:
             feed.begin_batch()
             self.end_of_dataloader, self.remainder = feed.ends_round and feed.index == feed.count, feed.last_samples
-            batch = feed.fetch()
             self._evaluations.begin_batch()
-            if accelerator.device_placement:
-                batch = send_to_device(batch, accelerator.device, non_blocking=accelerator.non_blocking)
-            yield batch
+            yield self._placed(feed.fetch())
         self._evaluations.begin_batch()
 
 
@@ -141,8 +171,11 @@ class Scheduler(AcceleratedScheduler):  # type: ignore[misc]  # it has no types
         feed, processes, scheduler = self.loader.feed, world.planned_size, self.scheduler
         due, own_steps = float(processes), self.loader.own_steps - self._own_steps
         if feed.count and own_steps:
-            before = (feed.step + 1 - own_steps) * processes if self._passed is None else self._passed
-            self._passed, self._own_steps = max(before, feed.following * processes), self.loader.own_steps
+            before = (feed.step + feed.offset + 1 - own_steps) * processes if self._passed is None else self._passed
+            self._passed, self._own_steps = (
+                max(before, (feed.following + feed.offset) * processes),
+                self.loader.own_steps,
+            )
             is_per_epoch = own_steps > 1 and self._passed - before >= feed.epoch_steps * processes
             due = due if is_per_epoch or not feed.is_disturbed else (self._passed - before) / own_steps
         self._owed += due * (not any(optimizer.step_was_skipped for optimizer in self.optimizers))
@@ -151,7 +184,8 @@ class Scheduler(AcceleratedScheduler):  # type: ignore[misc]  # it has no types
             scheduler.step(*args, **kwargs)
 
     def pace(self) -> list[Any]:
-        return [self._passed, self.loader.own_steps - self._own_steps, self._owed]
+        return [self._passed, self.loader.own_steps - self._own_steps, self._owed, self.loader.feed.offset]
 
     def load_pace(self, pace: list[Any]) -> None:
-        self._passed, self._own_steps, self._owed = pace[0], self.loader.own_steps - pace[1], pace[2]
+        self._passed, own_steps, self._owed, self.loader.feed.offset = pace
+        self._own_steps = self.loader.own_steps - own_steps

@@ -18,7 +18,7 @@ from .._adapter.feed import Feed
 from .._adapter.member import Member, Part, refuse
 from .._adapter.world import Scope, world
 from .._base.errors import UsageError
-from ._state import TrainerState
+from ._state import TrainerState, averages_of
 
 _REFUSED = ("GradientAccumulationScheduler", "StochasticWeightAveraging", "BatchSizeFinder", "LearningRateFinder")
 _ENDLESS = 2**40
@@ -118,7 +118,7 @@ class Fit:
         )
         if feed.step != first:
             self._jump()
-        self._stop_if_done()
+            self._stop_if_done()
 
     def _length(self) -> int:
         trainer, feed = self._trainer, self.feed
@@ -187,9 +187,16 @@ class Fit:
 
     def _take(self) -> tuple[Any] | None:
         feed, trainer = self.feed, self._trainer
-        if feed.epoch > trainer.current_epoch or not feed.resume():
+        if feed.epoch > trainer.current_epoch:
+            return None
+        if not feed.resume():
             self._stop_if_done()
             return None
+        if not feed.index:  # the loggers' step has no public name
+            self._logged_offset = self._loop._batches_that_stepped - feed.step
+        if (every := self._log_every) and feed.following != feed.step + 1:
+            before, after = ((step + self._logged_offset) // every for step in (feed.step, feed.following))
+            trainer.log_every_n_steps = int(after > before)
         for _ in range(1 + min(self._skipped, feed.count - 1)):
             feed.begin_batch()
             batch, self._skipped = feed.fetch(), 0
@@ -235,11 +242,9 @@ class Fit:
         if isinstance(outputs, dict) and "loss" in outputs:
             self._member.log("loss", outputs["loss"] * self.feed.per_step)
         if self._ends_step:
-            self._own_updates, before = trainer.global_step - self._updates, self._step + self.feed.offset
+            self._own_updates = trainer.global_step - self._updates
             self.feed.note_update()
             self._follow()
-            if (every := self._log_every) and self._step + self.feed.offset != before + 1:
-                trainer.log_every_n_steps = int((self._step + self.feed.offset) // every > before // every)
 
     def _train_batch(self, train: Callable[[Any], None], fetcher: Any) -> None:
         trainer, feed = self._trainer, self.feed
@@ -259,6 +264,10 @@ class Fit:
 
     def _follow(self) -> None:
         trainer, feed, loop = self._trainer, self.feed, self._loop
+        for average in averages_of(trainer) if self._own_updates else ():  # a straggler's would lag
+            for skipped in range(self._updates, self._updates + feed.step - self._step - 1):
+                if average.should_update(step_idx=skipped):
+                    average._average_model.update_parameters(trainer.lightning_module)
         self._updates += self._own_updates * (feed.step - self._step)
         self._step, has_ended = feed.step, feed.epoch > trainer.current_epoch
         if not (feed.count or feed.is_done):
@@ -266,7 +275,7 @@ class Fit:
             if not self._is_automatic:
                 self._updates = world.collect("counts", self._updates, optional=True)[0]
         self._show_step()
-        loop._batches_that_stepped = max(0, feed.step + feed.offset - 1)  # the loggers' step has no public name
+        loop._batches_that_stepped = feed.step + self._logged_offset - 1
         # A change of the workers may have moved the epoch's end.
         loop.batch_progress.is_last_batch = trainer.fit_loop._data_fetcher.done = has_ended
         if has_ended and self._flagged < trainer.current_epoch:

@@ -19,6 +19,13 @@ from .._adapter.world import world
 _LIVE = "gossipgrad.live"  # with a name, stands for that tensor of the model
 
 
+def averages_of(trainer: Any) -> list[Any]:
+    """Its WeightAveraging callbacks, whose average takes the model's place in a validation and at the end."""
+    return [
+        each for each in trainer.callbacks if getattr(each, "_average_model", None) and hasattr(each, "should_update")
+    ]
+
+
 class TrainerState:
     def __init__(self, trainer: Any, member: Member, pl: Any) -> None:
         self._trainer, self._module, self._member, self._pl = trainer, trainer.lightning_module, member, pl
@@ -33,9 +40,6 @@ class TrainerState:
         member.adopt(
             module, trainer.optimizers, [Opaque(list, self._load_by_position), *schedulers, scaler], schedulers
         )
-        for config in trainer.lr_scheduler_configs if module.automatic_optimization else ():
-            if config.interval == "epoch":
-                member.unpace(config.scheduler)
         for owner in filter(None, [*trainer.callbacks, trainer.datamodule]):
             if type(owner).state_dict not in (pl.Callback.state_dict, pl.LightningDataModule.state_dict):
                 member.track(Part(type(owner).__name__, owner.state_dict, functools.partial(self._load, owner)))

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import abc
 import functools
+import itertools
 import os
 import sys
 import traceback
@@ -14,8 +15,10 @@ from typing import Any
 from .._adapter.collectives import init_group_of_one
 from .._adapter.member import Member
 from .._adapter.world import Scope, world
+from .._base.dtensor import is_sharded
 from .._base.errors import UsageError
 from ._fit_loop import Fit, override
+from ._state import averages_of
 
 
 class Replica(abc.ABC):  # Python changes a class only for one with the same first base
@@ -68,7 +71,12 @@ class Replica(abc.ABC):  # Python changes a class only for one with the same fir
         with world.within(Scope.WORKER):
             self._base.setup_environment()
         override(trainer._data_connector, "prepare_data", lambda prepare: world.leads_machine and prepare())
-        for loop in (trainer.fit_loop.epoch_loop.val_loop, trainer.validate_loop, trainer.test_loop):
+        for loop in (
+            trainer.fit_loop.epoch_loop.val_loop,
+            trainer.validate_loop,
+            trainer.test_loop,
+            trainer.predict_loop,
+        ):
             override(loop, "run", functools.partial(self._evaluate, loop))
         trainer.callbacks[:] = [each for each in trainer.callbacks if not isinstance(each, Fit)]
         if trainer.state.fn == "fit":
@@ -92,10 +100,17 @@ class Replica(abc.ABC):  # Python changes a class only for one with the same fir
 
     def _evaluate(self, loop: Any, run: Callable[[], Any]) -> Any:
         """A worker that cannot meet the others evaluates everything."""
-        with world.within(Scope.JOB if world.unite() else Scope.ALONE):
+        trainer = self.lightning_module.trainer
+        if trainer.state.fn != "fit":
+            return world.evaluate(run, alone=Scope.ALONE)
+        with world.within(Scope.JOB if world.unite() else Scope.ALONE):  # its callbacks must not act twice
             is_stale = loop._combined_loader is None or self._share != (world.shard, world.size)
             if any(world.collect("barrier", is_stale)):
                 loop._combined_loader = None
+            for average in averages_of(trainer) if world.workers > 1 else ():
+                for tensor in itertools.filterfalse(is_sharded, average._average_model.state_dict().values()):
+                    first = world.collect("average", tensor if world.is_main else None, optional=True)[0]
+                    tensor.copy_(tensor if first is None else first)
             return run()
 
     def lightning_module_state_dict(self) -> Any:
@@ -104,12 +119,7 @@ class Replica(abc.ABC):  # Python changes a class only for one with the same fir
         return self._base.lightning_module_state_dict()
 
     def save_checkpoint(self, *args: Any, **kwargs: Any) -> None:
-        save, led = world.within(Scope.WORKER)(self._base.save_checkpoint), world.leads
-        if led:
-            save(*args, **kwargs)
-        world.collect("barrier", None)
-        if world.leads and not led:  # the writer was lost meanwhile
-            save(*args, **kwargs)
+        world.write(lambda: self._base.save_checkpoint(*args, **kwargs))
 
     def load_checkpoint(self, *args: Any, **kwargs: Any) -> Any:
         with world.within(Scope.WORKER):

@@ -97,9 +97,11 @@ class _Replica:
     callback_handler: Any
     args: Any
     state: Any
+    control: Any
+    _globalstep_last_logged: int
+    _total_loss_scalar: float
 
     _save_optimizer_and_scheduler = _in_worker("_save_optimizer_and_scheduler", only_first=True)
-    save_model = _in_worker("save_model", only_first=True)
     _load_from_checkpoint = _in_worker("_load_from_checkpoint", only_first=False)
     _load_optimizer_and_scheduler = _in_worker("_load_optimizer_and_scheduler", only_first=False)
 
@@ -161,15 +163,24 @@ class _Replica:
         self.gossipgrad.begin_batch()
         return self._base.training_step(*args, **kwargs)
 
+    def _maybe_log_save_evaluate(self, loss: Any, *args: Any, **kwargs: Any) -> Any:
+        """The workers' sums of losses may span different steps, so each gives its mean."""
+        steps, total = self.state.global_step - self._globalstep_last_logged, self._total_loss_scalar
+        if self.control.should_log and steps > 0:
+            loss /= steps
+            self._globalstep_last_logged = self.state.global_step - 1
+        result = self._base._maybe_log_save_evaluate(loss, *args, **kwargs)
+        self._total_loss_scalar = total + (self._total_loss_scalar - total) * steps
+        return result
+
+    def save_model(self, *args: Any, **kwargs: Any) -> None:
+        if world.session.done:
+            world.write(lambda: self._base.save_model(*args, **kwargs))
+        else:
+            _in_worker("save_model", only_first=True)(self, *args, **kwargs)
+
     def evaluation_loop(self, *args: Any, **kwargs: Any) -> Any:
-        misses = world.misses
-        if world.unite():
-            with world.repeating():
-                output = self._base.evaluation_loop(*args, **kwargs)
-            if world.misses == misses:
-                return output
-        with world.within(Scope.WORKER):  # a share is missing
-            return self._base.evaluation_loop(*args, **kwargs)
+        return world.evaluate(lambda: self._base.evaluation_loop(*args, **kwargs), alone=Scope.WORKER)
 
     def _save_checkpoint(self, *args: Any, **kwargs: Any) -> None:
         with world.within(Scope.JOB if world.unite() else Scope.ALONE):

@@ -39,6 +39,11 @@ class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
         intervals = [int(getattr(state, f"{kind}_steps")) for kind in kinds]
         stops = [step for interval in intervals if interval for step in range(0, state.max_steps, interval)]
         self.feed.start(state.max_steps, stops, first, args.data_seed, counts_steps=args.max_steps > 0)
+        if any(
+            {"should_evaluate", "should_save"} & _names_in(each.on_step_end)
+            for each in trainer.callback_handler.callbacks
+        ):
+            world.keep_lock_step()  # a straggler would skip the steps that such a callback waits for
         member.on_succession(self._start_reporters)
         self._show_step(state)
         self.show_rank()
@@ -66,12 +71,15 @@ class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
 
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         self._loss, self._has_trained = self._trainer._tr_loss - self._loss, True
+        self._before = self._step
         self.feed.note_update()
         self._follow(args, state, control, counted=1)
 
     def end_step(self, args: Any, state: Any, control: Any) -> None:
         """After all callbacks."""
         feed = self.feed
+        if self._step == self._before and not control.should_training_stop:  # the callbacks have had this number
+            control.should_evaluate = control.should_save = False
         if feed.count and control.should_training_stop:
             feed.stop()
         elif feed.index:
@@ -91,7 +99,8 @@ class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
         for state.global_step in range(before + 1, self._step + 1):
             super().on_step_end(args, state, control)
         if not (self.feed.count or self.feed.is_done):  # the mean of all workers' estimates is the exact count
-            counts = zip(*world.collect("counts", [getattr(state, name) for name in _COUNTS], optional=True))
+            own = [control.should_log, *(getattr(state, name) for name in _COUNTS)]
+            (control.should_log, *_), *counts = zip(*world.collect("counts", own, optional=True))
             vars(state).update({name: sum(each) // len(each) for name, each in zip(_COUNTS, counts)})
 
     def on_epoch_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
@@ -131,10 +140,7 @@ class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
         self.show_rank()
         for callback in trainer.callback_handler.callbacks if trainer.is_in_train else ():
             is_theirs = any(kind.__module__.startswith("transformers.") for kind in type(callback).__mro__[:-2])
-            asks_for_rank = _RANK_NAMES.intersection(
-                getattr(getattr(callback.on_train_begin, "__code__", None), "co_names", ())
-            )
-            if (is_theirs or asks_for_rank) and callback is not self:
+            if (is_theirs or _RANK_NAMES & _names_in(callback.on_train_begin)) and callback is not self:
                 if hasattr(callback, "_initialized"):
                     callback._initialized = False
                 handler = copy.copy(trainer.callback_handler)
@@ -154,6 +160,10 @@ class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
         self.feed.offset = sum(offset)
         for owner, values in zip([self._trainer.state, *self._stateful()], [kept, *callbacks]):
             vars(owner).update(values)
+
+
+def _names_in(hook: Any) -> set[str]:
+    return set(getattr(getattr(hook, "__code__", None), "co_names", ()))
 
 
 def _attributes(callback: Any) -> Any:

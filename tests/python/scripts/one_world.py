@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """one_world.py KIND: scripts that rely on their framework's world and state. Run it in an empty directory."""
 
+import itertools
 import os
 import sys
 import time
@@ -37,6 +38,8 @@ def check_collectives(rank, size):
     dist.all_reduce(largest := torch.tensor(rank), dist.ReduceOp.MAX)
     all_gather_object(names := [None] * size, Path(str(rank)), group=dist.new_group(backend="gloo"))
     dist.broadcast(last := torch.tensor([rank]), size - 1)
+    dist.all_to_all_single(column := torch.empty(size), torch.arange(float(size)) + 10 * rank)
+    assert column.tolist() == [rank + 10 * each for each in range(size)]
     assert largest == last == size - 1 and names == [Path(str(each)) for each in range(size)]
 
 
@@ -75,6 +78,70 @@ def accelerate_loses_its_main_process():
         accelerator.log({"is_whole": rows.equal(X[:11])}, epoch)
         accelerator.save_state()
     accelerator.end_training()
+
+
+def accelerate_peeks_and_ends_its_epochs_early():
+    from accelerate import Accelerator
+
+    accelerator, optimizer = Accelerator(cpu=True), torch.optim.SGD(net.parameters(), 0.05)
+    parts = net, optimizer, DataLoader(X, 2), torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.99)
+    _, optimizer, loader, scheduler = gossipgrad.accelerate.prepare(accelerator, *parts, epochs=3)
+    assert next(iter(loader)).shape == (2, 4)
+    (first,) = itertools.islice(loader, 1)
+    for epoch in loader.epochs():
+        for index, batch in enumerate(loader):
+            assert index or batch.equal(first)
+            accelerator.backward(loss_of(batch))
+            optimizer.step()
+            scheduler.step()
+            if index == 4:
+                break
+        accelerator.wait_for_everyone()
+        note("result", epoch, scheduler.last_epoch, loss_of(X).item())
+
+
+def lightning_has_a_slow_main_process_and_then_loses_it():
+    import lightning.pytorch as pl
+
+    class Module(pl.LightningModule):
+        def training_step(self, batch):
+            time.sleep(0.3 if self.trainer.is_global_zero else 0.01)
+            note(f"steps-{self.global_rank}")
+            self.manual_backward(loss_of(batch))
+            self.optimizers().step()
+            for scheduler in self.lr_schedulers()[: 1 + self.trainer.is_last_batch]:
+                scheduler.step()
+
+        def validation_step(self, _):
+            counts = [each.last_epoch for each in self.lr_schedulers()]
+            note("result", *counts, int(average._average_model.n_averaged), loss_of(X).item())
+
+        def predict_step(self, batch):
+            return dies_once() or batch if self.trainer.is_global_zero else batch
+
+        def configure_optimizers(self):
+            optimizer = torch.optim.SGD(net.parameters(), 0.001)
+            return [optimizer], [torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.99) for _ in range(2)]
+
+    module, average = Module(), pl.callbacks.WeightAveraging()
+    module.net, module.automatic_optimization = net, False
+    trainer = pl.Trainer(max_epochs=4, strategy="gossipgrad", logger=False, num_sanity_val_steps=0, callbacks=[average])
+    trainer.fit(module, DataLoader(X, 2), DataLoader(X, 48))
+    note("predicted", torch.cat(trainer.predict(module, DataLoader(X, 4))).equal(X))
+
+
+def trainer_has_a_straggler():
+    from transformers import Trainer, TrainingArguments
+
+    class Model(torch.nn.Sequential):
+        def forward(self, labels):
+            time.sleep(0.3 if args.process_index else 0.01)
+            return {"loss": 2 + 0 * loss_of(labels)}
+
+    args = TrainingArguments(".", use_cpu=True, per_device_train_batch_size=2, max_steps=60, logging_steps=5)
+    trainer = Trainer(Model(net), args, None, [{"labels": row} for row in X])
+    mean = gossipgrad.transformers.prepare(trainer).train().training_loss
+    note("result", mean, *{line["loss"] for line in trainer.state.log_history if "loss" in line})
 
 
 def lightning_keeps_state_in_hooks():

@@ -43,7 +43,7 @@ def flat(tensors):
 
 
 def is_common(tensors):
-    own = torch.tensor([zlib.crc32(flat(tensors).numpy())])
+    own = torch.tensor([zlib.crc32(bytes(flat(tensors).view(torch.uint8).tolist()))])
     found = [own.clone() for _ in range(dist.get_world_size())]
     dist.all_gather(found, own)
     return len(set(map(int, found))) == 1
