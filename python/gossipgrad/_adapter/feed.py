@@ -18,6 +18,7 @@ from .._session.session import Session
 from .._state.rounds import Rounds
 from .world import Scope, world
 
+ONE_EPOCH = "a stream without a length is one epoch in a job, so what is due after each epoch comes only once: set {}"
 _COPIED = ("collate_fn", "pin_memory", "persistent_workers", *OF_PROCESSES)
 
 

@@ -43,6 +43,7 @@ class World:
     """Attributes:
     plans: no training has begun, so a script that asks for the size computes its schedule.
     together: all workers pass here with one model, even without lock step.
+    no_wait: the job has left lock step.
     misses: the collectives so far that have lacked a value.
     earlier: the steps of each round of the trainings that have ended.
     """
@@ -53,7 +54,7 @@ class World:
         self.is_entered, self.scope, self.plans = False, Scope.JOB, True
         self.together, self.misses, self.earlier = True, 0, list[int]()
         self._view: int | None = None
-        self._is_united = self._is_late = self._no_wait = self._repeats = False
+        self._is_united = self._is_late = self.no_wait = self._repeats = False
         self._was_alone = self._is_cut = False
         self._counts, self._waited, self._began = True, 0.0, time.monotonic()
 
@@ -154,7 +155,7 @@ class World:
             self._counts = False  # a joining worker does not know whether the others do
         self.together = keys.get("deal", False) and keys["within"][0] == 0
         self.together |= self._view is None and not self._is_late
-        self._view, self._no_wait = keys["view"], keys.get("no_wait", False)
+        self._view, self.no_wait = keys["view"], keys.get("no_wait", False)
         self.scope, self.plans, self._is_united, self._is_cut = Scope.JOB, False, False, False
 
     def begin_batch(self) -> None:
@@ -174,7 +175,7 @@ class World:
             is_equal = self.together or self._worker.hello.get("identical_replicas")
             self._is_cut = self.session.done and self._was_alone  # no further view will repair that
             self._is_united = self.misses == misses and bool(is_equal or self.session.unite())
-            if self._no_wait and not (self.together or self._is_late):
+            if self.no_wait and not (self.together or self._is_late):
                 self._worker.warn(
                     "an evaluation or a save within an epoch had one worker's replica instead of the mean, since the "
                     "job had left lock step for a straggler. To prevent that, set exchange.adaptive_deadline to false"
@@ -211,7 +212,7 @@ class World:
         An `optional` call gives way to another one. A statistic is estimated where waiting for it costs too much.
         """
         is_statistic = is_statistic and self.is_in_step and not self._is_united
-        is_cheap = self._worker.hello.get("identical_replicas") or (self._counts and not self._no_wait)
+        is_cheap = self._worker.hello.get("identical_replicas") or (self._counts and not self.no_wait)
         parts = {}
         if self.spans_job and (is_cheap or not is_statistic) and not self._worker.is_calling:
             began, files = time.monotonic(), self._group.collect(safetensors.dumps(value))

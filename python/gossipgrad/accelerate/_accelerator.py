@@ -61,7 +61,9 @@ class Replica:
             directory = Path(self._base.save_state(output_dir, *args, **kwargs))
         if world.is_main:
             step = feed.following if 0 < feed.index == feed.count else max(feed.step, self.gossipgrad.first)
-            (directory / _POSITION).write_text(json.dumps({"step": step, "epoch_steps": feed.epoch_steps}))
+            is_disturbed = self.gossipgrad.miscounts or (feed.is_started and (feed.is_disturbed or feed.is_inherited))
+            position = {"step": step, "epoch_steps": feed.epoch_steps, "disturbed": is_disturbed}
+            (directory / _POSITION).write_text(json.dumps(position))
         return directory
 
     def load_state(self, *args: Any, **kwargs: Any) -> Any:
@@ -69,6 +71,7 @@ class Replica:
             if (path := Path(directory, _POSITION)).exists() and not self.gossipgrad.feed.is_started:
                 saved = json.loads(path.read_text())
                 self.gossipgrad.first = saved["step"] * self.gossipgrad.feed.epoch_steps // saved["epoch_steps"]
+                self.gossipgrad.miscounts = saved["disturbed"]
 
         scope = Scope.WORKER if self.distributed_type == "FSDP" else world.scope
         with self._base.register_load_state_pre_hook(note_position), world.within(scope):
@@ -93,9 +96,11 @@ class AcceleratorState:
         for item in [*accelerator._custom_objects, *accelerator._schedulers]:
             if not any(each is item or each is getattr(item, "scheduler", None) for each in tracked):
                 member.track(Part(type(item).__name__, item.state_dict, item.load_state_dict, item))
+                accelerator.gossipgrad.needs_each_step |= not hasattr(item, "get_last_lr")
         member.track(Part("accelerator", self._records, self._load_records))
         if accelerator._save_model_state_pre_hook and accelerator._load_model_state_pre_hook:
             member.store("save_state hooks", self._run_save_hooks, self._run_load_hooks)
+            accelerator.gossipgrad.needs_each_step = True
         member.on_succession(self._succeed)
 
     def _records(self) -> list[Any]:

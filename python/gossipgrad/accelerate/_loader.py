@@ -25,6 +25,8 @@ class Loader:
 
     Attributes:
     first: the step at which a new job begins.
+    miscounts: the script's own idea of that step is wrong, since it counts the steps of one worker.
+    needs_each_step: the script has counters or averages that would lag on a straggler.
     before_start: called when the first loop begins.
     """
 
@@ -37,7 +39,7 @@ class Loader:
             )
         feed.fills_steps = feed.per_step != feed.accumulate or not accelerator.gradient_state.sync_with_dataloader
         self._evaluations, self.total_batch_size = evaluations, feed.global_batch // feed.accumulate
-        self.end_of_dataloader = self._is_left = False
+        self.end_of_dataloader = self._is_left = self.miscounts = self.needs_each_step = False
         self.first = self.own_steps = self.remainder = self._loops = 0
         self.before_start: Callable[[], object] = lambda: None
 
@@ -56,6 +58,8 @@ class Loader:
 
     def skip(self, batches: int) -> Loader:
         """For skip_first_batches(). A loaded state, or the running job, may have passed them already."""
+        if self.miscounts:
+            return self
         feed, steps = self.feed, batches // self.feed.per_step
         self.first = self.first // feed.epoch_steps * feed.epoch_steps + steps
         end = feed.epoch * feed.epoch_steps + min(steps, feed.epoch_steps)
@@ -67,7 +71,7 @@ class Loader:
 
     def epochs(self, start: int | None = None) -> Iterator[int]:
         """Takes the place of range(start, epochs): a joining or resumed worker starts where the job is."""
-        if start is not None and start != self.first // self.feed.epoch_steps:
+        if start is not None and not self.miscounts and start != self.first // self.feed.epoch_steps:
             require_count("start", start, 0)
             self.first = start * self.feed.epoch_steps
         while self._resume():
@@ -80,6 +84,8 @@ class Loader:
             self.before_start()
             self._loops, seed = self.first // feed.epoch_steps, self._accelerator.dataloader_config.data_seed
             feed.start(self._epochs * feed.epoch_steps, [], self.first, seed, counts_steps=False)
+            if self.needs_each_step:
+                world.keep_lock_step()
         if self._is_left and not self.settle():
             self._is_left = world.session.may_exit = False
             self._accelerator.step = 0
@@ -123,14 +129,13 @@ class Loader:
         return send_to_device(batch, accelerator.device, non_blocking=accelerator.non_blocking) if moves else batch
 
     def _loop(self) -> Iterator[Any]:
-        feed, counts_itself, steps = self.feed, not self.feed.is_started, self.own_steps
+        feed, steps = self.feed, self.own_steps
+        self.needs_each_step |= not feed.is_started  # it counts the epochs itself
         is_running, updates = self._resume(), self._evaluations.updates
         if self._loops >= self._epochs:
             raise UsageError(f"the script reads its data more often than epochs={self._epochs} of prepare() says")
         if is_running and feed.epoch > self._loops:
             self._member.warn(COUNTS_EPOCHS.format("loader"))
-        elif is_running and counts_itself:
-            world.keep_lock_step()  # and with it such counts equal
         with contextlib.ExitStack() as at_end:
             self._accelerator.gradient_state._add_dataloader(self)
             at_end.callback(self._accelerator.gradient_state._remove_dataloader, self)

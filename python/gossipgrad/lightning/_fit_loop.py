@@ -14,7 +14,7 @@ from typing import Any
 
 from torch.utils.data import DistributedSampler
 
-from .._adapter.feed import Feed
+from .._adapter.feed import ONE_EPOCH, Feed
 from .._adapter.member import Member, Part, refuse
 from .._adapter.world import Scope, world
 from .._base.errors import UsageError
@@ -108,6 +108,9 @@ class Fit:
         self._updates, self._is_automatic = trainer.global_step, module.automatic_optimization
         feed.offset = self._updates - first if self._is_automatic else 0
         steps, state = self._length(), TrainerState(trainer, self._member, self._pl)
+        if not feed.epoch_steps and trainer.enable_validation and not self._interval():
+            trainer.val_check_batch = steps * feed.accumulate
+            self._member.warn(ONE_EPOCH.format("val_check_interval to a number of batches"))
         with state.handed_over():
             self._member.track(Part("loop", self._counts, self._load_counts))
             feed.start(steps, self._stops(steps), first, self._seed, counts_steps=trainer.max_steps > 0)

@@ -185,7 +185,8 @@ class _Replica:
     def _save_checkpoint(self, *args: Any, **kwargs: Any) -> None:
         with world.within(Scope.JOB if world.unite() else Scope.ALONE):
             led = world.leads
-            self._base._save_checkpoint(*args, **kwargs)
+            if led or world.spans_job:  # the others add only their random states
+                self._base._save_checkpoint(*args, **kwargs)
             world.collect("barrier", None)
         if world.leads and not led:  # the writer was lost meanwhile
             with world.within(Scope.WORKER):

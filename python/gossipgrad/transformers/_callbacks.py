@@ -9,7 +9,7 @@ from typing import Any
 from transformers import DefaultFlowCallback, TrainerCallback
 from transformers.trainer_callback import ExportableState
 
-from .._adapter.feed import Feed
+from .._adapter.feed import ONE_EPOCH, Feed
 from .._adapter.member import Member, Opaque, Part
 from .._adapter.world import world
 
@@ -35,6 +35,8 @@ class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
         member.adopt(trainer.model, [optimizer], tracked, [trainer.lr_scheduler])
         for each in self._stateful():
             member.track(Part(type(each).__name__, functools.partial(_attributes, each), vars(each).update))
+        if not self.feed.epoch_steps and "epoch" in (args.eval_strategy, args.save_strategy):
+            member.warn(ONE_EPOCH.format("eval_steps and save_steps"))
         kinds = [kind for kind in ("eval", "save") if getattr(args, f"{kind}_strategy") == "steps"]
         intervals = [int(getattr(state, f"{kind}_steps")) for kind in kinds]
         stops = [step for interval in intervals if interval for step in range(0, state.max_steps, interval)]
@@ -58,7 +60,7 @@ class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
     def take_batches(self) -> list[Any]:
         feed, trainer = self.feed, self._trainer
         trainer.control.should_training_stop |= not feed.resume()
-        self._loss, self._batch = trainer._tr_loss.clone(), 0
+        self._loss, self._tokens, self._batch = trainer._tr_loss.clone(), trainer.state.num_input_tokens_seen, 0
         batches = [feed.fetch() for _ in range(feed.count)]
         if batches:
             feed.begin_batch()
@@ -71,7 +73,10 @@ class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
 
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         self._loss, self._has_trained = self._trainer._tr_loss - self._loss, True
-        self._before = self._step
+        self._before, feed = self._step, self.feed
+        if world.no_wait:  # the estimate has taken all workers for as fast as this one
+            tokens = (state.num_input_tokens_seen - self._tokens) * (feed.following - feed.step)
+            state.num_input_tokens_seen = self._tokens + tokens * world.planned_size // world.size
         self.feed.note_update()
         self._follow(args, state, control, counted=1)
 
