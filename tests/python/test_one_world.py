@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A framework's world and state are the job's, from its first line on and through faults (scripts/one_world.py)."""
 
+import subprocess
 import sys
 
 import pytest
@@ -8,11 +9,12 @@ from safetensors.torch import load_file
 from script_cluster import ROOT
 from test_cluster import local_run
 
+SCRIPT = [sys.executable, ROOT / "tests/python/scripts/one_world.py"]
+
 
 def run(out, kind, **fields):
     """Returns the lines of a file that the script has written."""
-    command = [sys.executable, ROOT / "tests/python/scripts/one_world.py", kind]
-    result, said = local_run(2, command, script__directory=out, **fields)
+    result, said = local_run(2, [*SCRIPT, kind], script__directory=out, **fields)
     assert "ScriptWarning" not in said, result["warnings"]
     return lambda name: (out / name).read_text().splitlines()
 
@@ -47,6 +49,8 @@ def test_a_second_training_survives_a_loss_in_an_evaluation_and_resumes(tmp_path
 def test_a_look_at_a_batch_and_a_break_do_not_end_the_training(tmp_path):
     lines = run(tmp_path, "accelerate_peeks_and_ends_its_epochs_early")
     assert [line.split()[:2] for line in sorted(set(lines("result")))] == [["0", "10"], ["1", "20"], ["2", "30"]]
+    subprocess.run([*SCRIPT, "accelerate_peeks_and_ends_its_epochs_early"], cwd=tmp_path, check=True, timeout=120)
+    assert lines("result")[-1].split()[:2] == ["2", "15"]
 
 
 @pytest.mark.long

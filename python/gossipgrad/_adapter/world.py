@@ -172,7 +172,7 @@ class World:
         misses = self.misses
         if not (self._is_united and self.is_in_step) and self.spans_job:
             self.collect("evaluation", None, optional=True)
-            is_equal = self.together or self._worker.hello.get("identical_replicas")
+            is_equal = self.together or self.workers == 1 or self._worker.hello.get("identical_replicas")
             self._is_cut = self.session.done and self._was_alone  # no further view will repair that
             self._is_united = self.misses == misses and bool(is_equal or self.session.unite())
             if self.no_wait and not (self.together or self._is_late):

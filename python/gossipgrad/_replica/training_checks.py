@@ -48,7 +48,7 @@ class Checks:
         self._own: torch.Tensor | None = None  # the sample before and after a mixing
         self._mixed: torch.Tensor | None = None
         self._steps = self._probe_at = self._undone = 0
-        self._wrapped = False  # which explains identical updates
+        self._wrapped = self.has_united = False  # each explains identical updates
 
     def end_step(self, gradient: float | None) -> None:
         """Call when the step's weights are published. `gradient` stands for this worker's own, if it sent any."""
@@ -117,7 +117,7 @@ class Checks:
         return {"updates": self._updates, "scales": scales, "weights": [each.read() for each in self._replicated]}
 
     def compare_updates(self, first: dict[str, Any]) -> None:
-        if not self._wrapped and len(set(self._updates)) > 1 and self._updates == first["updates"]:
+        if not (self._wrapped or self.has_united) and len(set(self._updates)) > 1 and self._updates == first["updates"]:
             self._warn(
                 "several workers compute identical updates, so they read the same batches and add nothing. Use "
                 "job.loader(), or seed your own sampler with job.seed"

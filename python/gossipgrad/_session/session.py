@@ -346,6 +346,7 @@ class Session:
 
     def unite(self) -> bool:
         """Inside a step, replaces the weights by the workers' mean for good. False if they cannot meet."""
+        self.state.checks.has_united = True
         with torch.inference_mode(False):
             answer = self._exchange({"op": "average", "in_step": True}, "ok", "alone")
             self._average_iterates()

@@ -35,7 +35,7 @@ def dies_once():
 
 def check_collectives(rank, size):
     assert (dist.get_rank(), dist.get_world_size()) == (rank, size)
-    dist.all_reduce(largest := torch.tensor(rank), dist.ReduceOp.MAX)
+    dist.all_reduce(largest := torch.tensor(rank), dist.ReduceOp.MAX, async_op=True).get_future().wait()
     all_gather_object(names := [None] * size, Path(str(rank)), group=dist.new_group(backend="gloo"))
     dist.broadcast(last := torch.tensor([rank]), size - 1)
     dist.all_to_all_single(column := torch.empty(size), torch.arange(float(size)) + 10 * rank)

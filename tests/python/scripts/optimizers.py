@@ -48,7 +48,7 @@ class ByRows(torch.optim.Optimizer):
         for weight in self.param_groups[0]["params"]:
             own, gradient = (each.chunk(dist.get_world_size())[dist.get_rank()] for each in (weight, weight.grad))
             momentum = self.state[weight].setdefault("momentum", torch.zeros_like(own)).mul_(0.9).add_(gradient)
-            dist.all_gather(list(weight.chunk(dist.get_world_size())), own - 0.01 * momentum)
+            dist.all_gather(list(weight.data.chunk(dist.get_world_size())), own - 0.01 * momentum)
 
 
 MAKE = {
