@@ -2,6 +2,7 @@
 #include "worker/script/round_end.h"
 
 #include <algorithm>
+#include <functional>
 #include <limits>
 #include <string>
 #include <utility>
@@ -84,7 +85,7 @@ absl::Status RoundEnd::Average() {
 // Every member takes part in every pass, whatever its script asks for, so none can be missed.
 absl::Status RoundEnd::ServeScripts() {
   ScriptSession& script = shared_.script;
-  for (;;) {
+  for (bool have_met = false;; have_met = true) {
     GG_RETURN_IF_ERROR(script.Await(shared_.context.may_finish));
     collectives_.ReportWarnings();
     if (script.parked_in(ScriptRequest::kUpdate) || script.parked_in(ScriptRequest::kAverage))
@@ -94,8 +95,10 @@ absl::Status RoundEnd::ServeScripts() {
                                                                 : kInNext;
     std::vector<std::string> all = {place + script.request().blob};
     if (!shared_.alone()) {
-      GG_ASSIGN_OR_RETURN(all,
-                          shared_.meetings->Gather(std::move(all.front()), shared_.step_timeout()));
+      // An evaluation gathers several times per batch, so barriers would add up.
+      const auto gather = have_met ? &ScriptMeetings::GatherAtOnce : &ScriptMeetings::Gather;
+      GG_ASSIGN_OR_RETURN(all, std::invoke(gather, *shared_.meetings, std::move(all.front()),
+                                           shared_.step_timeout()));
     }
     const auto any = [&](char wanted) {
       return std::ranges::any_of(all, [&](const auto& part) { return part.starts_with(wanted); });
