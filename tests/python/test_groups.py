@@ -100,3 +100,17 @@ def test_each_worker_sees_its_own_gpus_and_a_script_without_the_adapter_is_told(
     _, said = local_run(2, ["sh", "-c", note], 8, script__processes=2, script__directory=tmp_path)
     assert (tmp_path / "1.1").read_text().strip() == expected
     assert "gossipgrad.transformers.prepare(trainer)" in said
+
+
+def test_the_groups_port_is_reserved_until_torch_binds_it(tmp_path):
+    (tmp_path / "bind.py").write_text(
+        "import os, pathlib, socket\n"
+        "address = '127.0.0.1', int(os.environ['MASTER_PORT'])\n"
+        "try:\n"
+        "    socket.socket().bind(address)\n"
+        "except OSError:\n"
+        "    socket.create_server(address)  # with SO_REUSEADDR, as torch's store\n"
+        "    pathlib.Path('reserved').touch()\n"
+    )
+    local_run(1, [sys.executable, "bind.py"], 8, script__processes=1, script__directory=tmp_path)
+    assert (tmp_path / "reserved").exists()

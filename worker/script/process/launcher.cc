@@ -23,6 +23,7 @@ namespace gg {
 namespace {
 
 constexpr int kMaxGroupProcesses = 64;
+constexpr int kLoopbackMs = 1000;
 // After one process has failed, the others may still be printing their errors, or saving.
 constexpr int kGroupGraceMs = 5000, kGroupPollMs = 10;
 
@@ -62,8 +63,20 @@ absl::StatusOr<int> FreeLoopbackPort() {
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   socklen_t length = sizeof(address);
   auto* const generic = reinterpret_cast<sockaddr*>(&address);
-  if (bind(probe.get(), generic, length) == 0 && getsockname(probe.get(), generic, &length) == 0)
+  // torch binds the port seconds later. A connection in TIME_WAIT keeps the kernel from giving it
+  // to others for a minute, while a bind by number with SO_REUSEADDR succeeds.
+  const Descriptor client(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  const int on = 1;
+  if (setsockopt(probe.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+      bind(probe.get(), generic, length) == 0 && getsockname(probe.get(), generic, &length) == 0) {
+    pollfd arrival{probe.get(), POLLIN, 0};
+    if (listen(probe.get(), 1) == 0 &&
+        (connect(client.get(), generic, length) == 0 || errno == EINPROGRESS) &&
+        poll(&arrival, 1, kLoopbackMs) > 0) {
+      const Descriptor closes_first(accept4(probe.get(), nullptr, nullptr, SOCK_CLOEXEC));
+    }
     return int{ntohs(address.sin_port)};
+  }
   return absl::ResourceExhaustedError(
       absl::StrCat("no port for the script's processes: ", std::strerror(errno)));
 }

@@ -25,7 +25,7 @@ struct ScriptWorld {
   std::string interface;  // towards the other workers; "" = not known
 };
 
-// kResourceExhausted: there is none.
+// Reserved for a minute; bind it with SO_REUSEADDR. kResourceExhausted: there is none.
 absl::StatusOr<int> FreeLoopbackPort();
 
 // At least 1. The worker's GOSSIPGRAD_PROCESSES replaces `processes`; kInvalidArgument: that is no
