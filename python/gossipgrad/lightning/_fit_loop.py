@@ -247,7 +247,7 @@ class Fit:
         if self._ends_step:
             self._own_updates = trainer.global_step - self._updates
             self.feed.note_update()
-            self._follow()
+            self._follow(before_callbacks=True)
 
     def _train_batch(self, train: Callable[[Any], None], fetcher: Any) -> None:
         trainer, feed = self._trainer, self.feed
@@ -265,12 +265,14 @@ class Fit:
             trainer.should_stop = any(world.collect("barrier", trainer.should_stop))
             self._stop_if_done()
 
-    def _follow(self) -> None:
+    def _follow(self, before_callbacks: bool = False) -> None:
         trainer, feed, loop = self._trainer, self.feed, self._loop
         for average in averages_of(trainer) if self._own_updates else ():  # a straggler's would lag
-            for skipped in range(self._updates, self._updates + feed.step - self._step - 1):
-                if average.should_update(step_idx=skipped):
+            for skipped in range(feed.step - self._step - before_callbacks):
+                updates = self._updates + (skipped + 1) * self._own_updates
+                if updates > average._latest_update_step and average.should_update(step_idx=updates - 1):
                     average._average_model.update_parameters(trainer.lightning_module)
+                    average._latest_update_step = updates
         self._updates += self._own_updates * (feed.step - self._step)
         self._step, has_ended = feed.step, feed.epoch > trainer.current_epoch
         if not (feed.count or feed.is_done):
