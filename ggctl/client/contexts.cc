@@ -13,7 +13,6 @@
 #include "absl/time/time.h"
 #include "core/spec/suggest.h"
 #include "core/status.h"
-#include "ggctl/client/file_lock.h"
 #include "ggctl/jobfile/environment.h"
 #include "ggctl/jobfile/job_file.h"
 #include "ggctl/jobfile/spec_writer.h"
@@ -22,6 +21,7 @@
 #include "ggctl/output/advice.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/out_file.h"
+#include "platform/file_lock.h"
 #include "platform/host.h"
 #include "platform/read_file.h"
 

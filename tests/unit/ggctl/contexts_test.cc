@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "ggctl/client/file_lock.h"
+#include "platform/file_lock.h"
 #include "tests/unit/ggctl/golden.h"
 #include "tests/unit/ggctl/verbs_fixture.h"
 

@@ -12,7 +12,7 @@
 #include <string>
 
 #include "absl/time/time.h"
-#include "worker/script/link/descriptor.h"
+#include "core/descriptor.h"
 
 namespace gg {
 

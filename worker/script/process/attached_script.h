@@ -15,7 +15,7 @@
 
 #include "absl/status/statusor.h"
 #include "core/clock.h"
-#include "worker/script/link/descriptor.h"
+#include "core/descriptor.h"
 #include "worker/script/process/process.h"
 
 namespace gg {

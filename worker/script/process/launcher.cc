@@ -16,8 +16,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "core/descriptor.h"
 #include "core/status.h"
-#include "worker/script/link/descriptor.h"
 
 namespace gg {
 namespace {

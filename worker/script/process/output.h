@@ -11,7 +11,7 @@
 
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
-#include "worker/script/link/descriptor.h"
+#include "core/descriptor.h"
 
 namespace gg {
 

@@ -14,9 +14,9 @@
 #include <utility>
 #include <vector>
 
+#include "core/descriptor.h"
 #include "core/sync.h"
 #include "worker/exchange/messaging/fragment_codec.h"
-#include "worker/script/link/descriptor.h"
 #include "worker/script/protocol/session.h"
 
 namespace gg {

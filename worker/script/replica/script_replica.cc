@@ -9,9 +9,9 @@
 #include <filesystem>
 
 #include "absl/strings/str_cat.h"
+#include "core/descriptor.h"
 #include "core/status.h"
 #include "model/file.h"
-#include "worker/script/link/descriptor.h"
 
 namespace gg {
 

@@ -10,8 +10,8 @@
 
 #include <nlohmann/json.hpp>
 #include "absl/status/statusor.h"
+#include "core/descriptor.h"
 #include "worker/arena/param_arena.h"
-#include "worker/script/link/descriptor.h"
 #include "worker/script/protocol/declaration.h"
 
 namespace gg {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Owns a file descriptor. Thread-safety: thread-compatible.
-#ifndef GOSSIPGRAD_WORKER_SCRIPT_LINK_DESCRIPTOR_H_
-#define GOSSIPGRAD_WORKER_SCRIPT_LINK_DESCRIPTOR_H_
+#ifndef GOSSIPGRAD_CORE_DESCRIPTOR_H_
+#define GOSSIPGRAD_CORE_DESCRIPTOR_H_
 
 #include <unistd.h>
 
@@ -31,4 +31,4 @@ class Descriptor {
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_WORKER_SCRIPT_LINK_DESCRIPTOR_H_
+#endif  // GOSSIPGRAD_CORE_DESCRIPTOR_H_

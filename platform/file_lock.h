@@ -3,8 +3,8 @@
 // Keeps other processes that ask for the same from changing a file that is replaced as a whole, from reading it to writing it. The lock
 // is on "FILE.lock" beside it, which goes with the lock.
 // Thread-safety: thread-compatible.
-#ifndef GOSSIPGRAD_GGCTL_CLIENT_FILE_LOCK_H_
-#define GOSSIPGRAD_GGCTL_CLIENT_FILE_LOCK_H_
+#ifndef GOSSIPGRAD_PLATFORM_FILE_LOCK_H_
+#define GOSSIPGRAD_PLATFORM_FILE_LOCK_H_
 
 #include <memory>
 #include <string>
@@ -31,4 +31,4 @@ class FileLock {
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_GGCTL_CLIENT_FILE_LOCK_H_
+#endif  // GOSSIPGRAD_PLATFORM_FILE_LOCK_H_
