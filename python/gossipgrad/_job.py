@@ -41,13 +41,17 @@ class Job:
     @property
     def rank(self) -> int:
         """This worker's number, from 0, equal in all its processes. It changes when workers come and go."""
+        self._session.knows_rank = True
+        return self._read_rank()
+
+    def _read_rank(self) -> int:
         self._session.succession.reads.note(self, in_set_up=not self._session.clock.plan)
         return self._session.worker.rank
 
     @property
     def is_writer(self) -> bool:
         """True in one process, which logs and saves. If its worker is lost, it becomes true on another."""
-        return self.rank == 0 and self._session.worker.group.rank == 0
+        return self._read_rank() == 0 and self._session.worker.group.rank == 0
 
     @property
     def size(self) -> int:
@@ -62,6 +66,7 @@ class Job:
     @property
     def seed(self) -> int:
         """For the script's own generators. It differs by worker, also from those before a join or a resume."""
+        self._session.knows_rank = True
         return self._session.seed()
 
     @property

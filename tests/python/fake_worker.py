@@ -48,11 +48,13 @@ class Worker:
     runs before that answer.
     """
 
-    def __init__(self, rank=0, size=1, sync="none", group=None, on=None, start=(0, 0), view=0, version=3, mix_steps=0):
+    def __init__(
+        self, rank=0, size=1, sync="none", group=None, on=None, start=(0, 0), view=0, version=3, mix_steps=0, **hello
+    ):
         self.rank, self.size, self.sync, self.group, self.view = rank, size, sync, group, view
         self.on = on or {}
         self.epoch, self.step = start
-        self.version, self.mix_steps = version, mix_steps
+        self.version, self.mix_steps, self.hello = version, mix_steps, hello
         self.requests, self.unread = [], []
         self.deal = False
         self.update_answer = "ok"
@@ -168,7 +170,7 @@ class Worker:
 
     def _open(self):
         hello = {"job": "test", "seed": 1, "algorithm": "allreduce" if self.sync == "gradients" else "gossip-grad"}
-        hello.update(replicas=self.size, identical_replicas=self.sync == "gradients")
+        hello.update(replicas=self.size, identical_replicas=self.sync == "gradients", **self.hello)
         self._send(
             "hello", version=self.version, rank=self.rank, size=self.size, view=self.view, sync=self.sync, **hello
         )
@@ -178,10 +180,12 @@ class Worker:
         length = {"samples", "batch_size"} if "samples" in plan else {"steps"}
         tensors = {"weights", "buffers", "unmixed_buffers", "mirrored", "scratch", "layout", "codec", "has_16_bits"}
         assert (
-            plan.keys() - {"start", "start_read", "warnings"}
+            plan.keys() - {"start", "start_read", "warnings", "device", "traits"}
             == {"op", "version", "epochs", "gaps", "processes", "cuts", *tensors} | length
         )
         assert len(plan["cuts"]) == len(plan["weights"])
+        traits = plan.get("traits", {})
+        assert len(traits) <= 64 and all(len(text.encode()) <= 200 for pair in traits.items() for text in pair)
         int(plan["layout"], 16)
         end = 0
 

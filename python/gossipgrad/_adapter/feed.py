@@ -72,6 +72,7 @@ class Feed:
             shard.samples = max(self._all, padded - padded % self._all) if shard.fill else padded
         if even_batches and not isinstance(loader.dataset, IterableDataset):
             shard.interleaved = processes
+        self._dataset = loader.dataset
         self.step = self.offset = self.count = self.index = 0
         self.is_started = self.fills_steps = self._is_begun = False
 
@@ -138,7 +139,7 @@ class Feed:
                 raise UsageError("the workers begin this training with different models, data or lengths")
         session.script.asked_length = self._clock.consulted = True
         session.script.order_seed = None if session.worker.hello.get("use_seed") else seed
-        session.open(plan, steps, self.epoch_steps or 1, min(first, steps))
+        session.open(plan, steps, self.epoch_steps or 1, min(first, steps), dataset=self._dataset)
         if not self.resume():
             self.step = self._clock.step = steps
 

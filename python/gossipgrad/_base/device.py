@@ -38,6 +38,11 @@ def gpu_id(device: torch.device) -> str:
     return "" if "MIG" in getattr(properties, "name", "") else str(getattr(properties, "uuid", ""))
 
 
+def device_name(device: torch.device) -> str:
+    """For people."""
+    return f"{device} ({torch.cuda.get_device_name(device)})" if device.type == "cuda" else str(device)
+
+
 def select_device() -> torch.device:
     """Makes this process's GPU the current one.
 

@@ -3,9 +3,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import random
 import sys
+from collections.abc import Iterator
 
 import torch
 
@@ -15,6 +17,18 @@ _SEED_AT_IMPORT = torch.initial_seed()
 def derive(*parts: object) -> int:
     """31 bits, which every library takes."""
     return int.from_bytes(hashlib.sha256(repr(parts).encode()).digest()[:4], "little") >> 1
+
+
+@contextlib.contextmanager
+def global_seed(seed: int) -> Iterator[None]:
+    with torch.random.fork_rng(devices=[]), contextlib.ExitStack() as stack:
+        torch.default_generator.manual_seed(seed)
+        stack.callback(random.setstate, random.getstate())
+        random.seed(seed + 1)
+        if numpy := sys.modules.get("numpy"):
+            stack.callback(numpy.random.set_state, numpy.random.get_state())
+            numpy.random.seed(seed + 2)
+        yield
 
 
 class Seeds:

@@ -160,7 +160,7 @@ class Loader:
         plan, steps, per_epoch = self._length.plan(0 if samples == ENDLESS else samples, self._workers())
         self._shard.offset_of = lambda epoch: epoch * plan["samples"]
         session.updates.accumulates = bool(self._length.global_batch) or self._per_step > self._length.accumulate
-        session.open({**plan, **kind}, steps, per_epoch, min(start, plan["epochs"]))
+        session.open({**plan, **kind}, steps, per_epoch, min(start, plan["epochs"]), dataset=self.dataset)
         state = session.state
         while not session.done:
             if self._may_loop:

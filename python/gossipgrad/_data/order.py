@@ -3,10 +3,8 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import random
-import sys
 from collections.abc import Iterator, Sized
 from typing import Any, cast
 
@@ -14,7 +12,7 @@ import torch
 from torch.utils.data import DistributedSampler
 
 from .._base.errors import UsageError, Warn
-from .._base.seeds import derive
+from .._base.seeds import derive, global_seed
 
 _MAX_PADDING = 0.05  # of an epoch: the number of batches of equal length varies a little
 
@@ -70,7 +68,7 @@ class Sampled:
 
     def _unroll(self, seed: int, epoch: int) -> list[Any]:
         seed = derive(seed, epoch)
-        with _global_seed(seed):
+        with global_seed(seed):
             for part in _parts(self._sampler):
                 for value in getattr(part, "__dict__", {}).values():
                     _reseed(value, seed)
@@ -92,18 +90,6 @@ def _reseed(value: Any, seed: int) -> None:
         value.seed(seed)
     elif hasattr(type(value), "bit_generator"):
         value.bit_generator.state = type(value.bit_generator)(seed).state
-
-
-@contextlib.contextmanager
-def _global_seed(seed: int) -> Iterator[None]:
-    with torch.random.fork_rng(devices=[]), contextlib.ExitStack() as stack:
-        torch.default_generator.manual_seed(seed)
-        stack.callback(random.setstate, random.getstate())
-        random.seed(seed + 1)
-        if numpy := sys.modules.get("numpy"):
-            stack.callback(numpy.random.set_state, numpy.random.get_state())
-            numpy.random.seed(seed + 2)
-        yield
 
 
 def order_of(dataset: Any, shuffle: bool, sampler: Any, batch_sampler: Any, warn: Warn) -> Shuffled | Sampled:

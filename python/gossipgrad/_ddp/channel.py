@@ -13,12 +13,15 @@ import socket
 from collections.abc import Callable
 from typing import Any
 
+import torch
 import torch.distributed as dist
 
+from .._base import traits
+from .._base.device import device_name
 from .._base.errors import LaunchError
 from .._protocol.group import meet
 from .._protocol.link import SocketLink, worker_socket
-from .._protocol.messages import Frame, Request
+from .._protocol.messages import Frame, Hello, Request
 from .daemons import Daemons
 from .ranks import Ranks
 from .setting import Obstacle, is_job
@@ -46,13 +49,27 @@ def _job_link() -> SocketLink | None:
     return None
 
 
+@functools.lru_cache(maxsize=1)  # a process speaks to one worker at a time
+def _hello(link: SocketLink) -> Hello:
+    """Call before a request."""
+    return link.receive().keys
+
+
+def describe(device: torch.device, link: SocketLink | None = None) -> None:
+    """Sends the traits once, by default to the worker of a cluster. Needs no other rank."""
+    with contextlib.suppress(Obstacle):  # the next request meets it again
+        if (link := link or _job_link()) and _hello(link).pop("traits", False):
+            link.send({"op": "describe", "device": device_name(device), "traits": traits.of_program()})
+            link.receive()
+
+
 def count_step(learning_rate: float | str) -> None:
     """Lets a cluster show the progress of a program that all-reduces."""
     if link := _job_link():
         with contextlib.suppress(Obstacle):
+            _hello(link)
             link.send({"op": "next", "learning_rate": learning_rate})
-            while link.receive().keys["op"] == "hello":
-                pass
+            link.receive()
 
 
 class Channel:
@@ -82,6 +99,8 @@ class Channel:
             self._links.append(_link(self.daemons.link, "gg-worker") if self.daemons.link else _job_link())
         if not all(ranks.gather(all(self._links))):
             raise Obstacle("an earlier process of this command has taken the link to gg-worker")
+        if self.index == 0:
+            describe(ranks.device, self._links[0])
         if len(self.replica) > 1:
             create: Any = dist.new_subgroups_by_enumeration
             self.group, _ = create(self.replicas, backend=dist.get_backend_config(ranks.group))
@@ -104,7 +123,7 @@ class Channel:
                     for link in lower:
                         link.receive()
                     upper.send({"op": "state"})
-                elif frame.keys["op"] != "hello":
+                else:
                     break
         except BaseException:  # also from a signal handler: the rest of this conversation is lost
             for link in self._links:

@@ -15,7 +15,7 @@ from .._optim.adam_correction import workers_to_match
 from .._protocol.logged_numbers import number
 from . import forecast, gradient_norm, optimizers
 from .backward import BackwardPasses
-from .channel import Channel, count_step
+from .channel import Channel, count_step, describe
 from .exchange import Exchange, worker_computes
 from .layout import find_replicas
 from .model_set import ModelSet
@@ -89,6 +89,7 @@ class Training:
 
     def _adopt(self, new: list[Wrapped], has_joined: bool) -> None:
         """A model that has never trained begins another training, unless this one has just begun."""
+        describe(new[0].ranks.device)
         continues = self.phase in (Phase.MEASURING, Phase.DECIDED) or all(model.serial >= 0 for model in new)
         if self._end_exchange():
             self.models.average_gradients(has_joined)

@@ -35,7 +35,7 @@ class Plan(TypedDict, total=False):
 class Request(Plan, total=False):
     """From the script: a request, or the reply to a call."""
 
-    op: RequestOp | Literal["restart", "close", "state", "refused"]
+    op: RequestOp | Literal["describe", "restart", "close", "state", "refused"]
     warnings: list[str]
     # open
     version: int
@@ -52,6 +52,9 @@ class Request(Plan, total=False):
     start_read: int
     processes: int
     gaps: bool
+    # open, describe
+    device: str
+    traits: dict[str, str]
     # next, finish, log
     logged: dict[str, float | str]
     due: list[str]
@@ -89,6 +92,7 @@ class Hello(TypedDict, total=False):
     sync: Literal["none", "gradients"]
     final_average: bool
     identical_replicas: bool
+    traits: bool
     # Only in what a restarted script gets from its predecessor.
     restarted: str
     final_broadcasts: int

@@ -12,8 +12,8 @@ from typing import Any, Literal
 
 import torch
 
-from .._base import safetensors
-from .._base.device import gpu_id, has_gpu
+from .._base import safetensors, traits
+from .._base.device import device_name, gpu_id, has_gpu
 from .._base.dtensor import reshard
 from .._base.errors import JobError, UsageError, warn
 from .._base.seeds import Seeds
@@ -28,7 +28,7 @@ from .._replica.broadcast import broadcast, tensors_of
 from .._replica.model import Model, Optimizers, Overrides
 from .._state.clock import Clock
 from .._state.script_state import Script, State
-from . import adapter_hint
+from . import adapter_hint, data_traits
 from .call_handler import Calls
 from .succession import Succession
 from .updates import Updates
@@ -65,6 +65,7 @@ class Session:
         self.device = torch.device("cpu")  # for tensors that come from the device of another worker
         self._options: tuple[torch.device | str, bool | None] = "cpu", None  # of the present collect()
         self.may_exit = False  # the script has left its loop for good, if it exits now
+        self.knows_rank = False  # the script has read job.rank or job.seed, so its data may differ on purpose
         self._steps = count()  # of this process, beside other workers
         self._averaging = False  # which may be so in any phase before DONE
 
@@ -100,7 +101,7 @@ class Session:
     def seed(self) -> int:
         return self._seeds.own(self.worker.hello["rank"], self.worker.hello.get("view", 0))
 
-    def open(self, plan: Plan, steps: int, per_epoch: int, start: int, gaps: bool = False) -> None:
+    def open(self, plan: Plan, steps: int, per_epoch: int, start: int, gaps: bool = False, dataset: Any = None) -> None:
         """`steps` and `per_epoch` are the planned ones. `start` counts epochs if there is a `per_epoch`, else steps.
 
         With the clock's `rounds` it counts steps too.
@@ -149,7 +150,12 @@ class Session:
             "start_read": start_read,
             "processes": worker.group.size,
             "gaps": gaps,
+            "device": device_name(model.device),
         }
+        # Once: the data of a later training may follow from the first, and a restarted script's `open` is not sent.
+        if worker.hello.pop("traits", False) and worker.group.rank == 0:
+            data = data_traits.of_dataset(dataset, lambda: self.knows_rank or len(set(seeds)) > 1)
+            request["traits"] = {**traits.of_program(), **data}
         opened = worker.request({**request, **plan}, "opened")
         if not worker.is_absent:
             self._share(opened, gradients)
