@@ -29,11 +29,8 @@ markdown_extensions:
       # The same anchors as on GitHub.
       slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}}
   - pymdownx.highlight
-  - pymdownx.superfences:
-      custom_fences:
-        - name: mermaid
-          class: mermaid
-          format: !!python/name:pymdownx.superfences.fence_code_format
+  # No fence for Mermaid, which the theme would fetch from a CDN. The site shows such a diagram as text.
+  - pymdownx.superfences
 
 plugins:
   - search:
@@ -57,16 +54,20 @@ nav:
   - Train:
       - README.md
       - ggrun.md
+      - Tutorial: tutorial.md
       - Getting started: getting-started.md
       - Trainer, Lightning, Accelerate: frameworks.md
       - From DDP: from-ddp.md
       - Your own loop: pytorch.md
       - large-models.md
-      - Without a script: [own-data.md, own-model.md]
+      - Without a script: [built-in.md, own-data.md, own-model.md]
       - install.md
       - how-it-works.md
+      - limits.md
+      - glossary.md
       - Examples: repository/examples/README.md
   - Run a cluster:
+      - Rented machines: rented-machines.md
       - Your machines: deploying.md
       - torchrun and srun: torchrun.md
       - Slurm: slurm.md

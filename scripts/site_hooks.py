@@ -3,13 +3,17 @@
 
 MkDocs sees only docs/. Each file outside it that a page links to becomes a page under repository/, so that the site
 needs no address of a hosted repository. A directory shows its README, or else the names of its files.
+
+The build fails if the site would load anything from another host.
 """
 
 import os
 import re
+from html.parser import HTMLParser
 from pathlib import Path
 from typing import Any
 
+from mkdocs.exceptions import PluginError  # type: ignore[import-not-found]
 from mkdocs.structure.files import File  # type: ignore[import-not-found]
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -18,6 +22,12 @@ DOCS = ROOT / "docs"
 LINK = re.compile(r"^```.*?^```|`[^`\n]*`|(?<=\]\()(?P<path>[^()\s#:]+)(?=[#)])", re.MULTILINE | re.DOTALL)
 # Python-Markdown would take the comment that ends a generated table for one more row.
 COMMENT = re.compile(r"^<!--.*-->$", re.MULTILINE)
+# The theme's script can fetch Mermaid, a polyfill for old browsers, and a repository's stars on GitHub or GitLab.
+THEME_REQUESTS = re.compile(r"https://(?:unpkg\.com|api\.github\.com|\$\{\w+\}/api/v4)/")
+# w3.org only names XML namespaces. Without a scheme, a dot tells a host from a comment.
+ADDRESS = r"((?:(?:https?|wss?)://|//(?=[\w-]+\.\w))(?!www\.w3\.org/)[^\s\"'`)]+)"
+IN_ATTRIBUTE = re.compile(rf"(?:^|[\s,=(\"']){ADDRESS}", re.IGNORECASE)
+IN_CODE = re.compile(rf"(?:[\"'`]|url\(\s*){ADDRESS}", re.IGNORECASE)
 
 
 def target_of(source: Path, link: str) -> Path:
@@ -65,3 +75,43 @@ def on_files(files: Any, config: Any) -> None:
 
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     return markdown if page.file.generated_by else with_site_links(DOCS / page.file.src_uri, markdown)
+
+
+class RemoteLoads(HTMLParser):
+    """Collects the addresses on other hosts that a page or picture loads. A link loads nothing."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.addresses: list[str] = []
+        self._in_code = False
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        self._in_code = tag in ("script", "style")
+        is_link = tag == "a" or ("rel", "canonical") in attrs
+        for name, value in attrs:
+            if name not in ("alt", "title") and not (is_link and name == "href"):
+                self.addresses += IN_ATTRIBUTE.findall(value or "")
+
+    def handle_endtag(self, tag: str) -> None:
+        self._in_code = False
+
+    def handle_data(self, data: str) -> None:
+        if self._in_code:
+            self.addresses += IN_CODE.findall(data)
+
+
+def remote_loads(file: Path) -> list[str]:
+    if file.suffix in (".html", ".svg"):
+        parser = RemoteLoads()
+        parser.feed(file.read_text())
+        return parser.addresses
+    return IN_CODE.findall(file.read_text()) if file.suffix in (".js", ".mjs", ".css") else []
+
+
+def on_post_build(config: Any) -> None:
+    site = Path(config.site_dir)
+    for script in site.glob("assets/javascripts/bundle.*.js"):
+        script.write_text(THEME_REQUESTS.sub("about:invalid#", script.read_text()))
+    found = [f"{file.relative_to(site)}: {url}" for file in sorted(site.rglob("*.*")) for url in remote_loads(file)]
+    if found:
+        raise PluginError("the site must load nothing from another host:\n" + "\n".join(found))
