@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 cmake_minimum_required(VERSION 3.25)
-project(gossipgrad VERSION 0.2.0 LANGUAGES C CXX
+project(gossipgrad VERSION 0.3.0 LANGUAGES C CXX
         DESCRIPTION "Training neural networks on clusters by gossip instead of all-reduce")
 
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
@@ -20,7 +20,7 @@ enable_testing()
 
 # Order matters only in that a folder comes after the folders it may use (cmake/GgLayers.cmake).
 set(GG_ALL_COMPONENTS
-    core platform platform/flags proto security telemetry model kernels rdma
+    core platform platform/flags proto security telemetry model files kernels rdma
     worker/arena worker/samples
     worker/nn worker/optim worker/data worker/transport worker/wire worker/collective worker/exchange worker/trade
     worker/elastic worker/train worker/checkpoint worker/job worker/hybrid worker/engine worker/script worker/ddp worker/control worker/daemon

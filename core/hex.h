@@ -13,6 +13,10 @@
 
 namespace gg {
 
+inline bool IsSha256(absl::string_view hex) {
+  return hex.size() == 64 && hex.find_first_not_of("0123456789abcdef") == absl::string_view::npos;
+}
+
 // One byte per pair of digits. The caller has checked that `hex` holds only hexadecimal digits.
 inline std::string BytesFromHex(absl::string_view hex) {
   std::string bytes;

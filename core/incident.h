@@ -12,7 +12,8 @@ namespace gg {
 enum class IncidentKind {
   kLate, kLost, kCorrupt, kNonFinite, kNorm, kStale, kQuarantine, kDiverged, kMerged,
   kInterrupted, kResumed, kGroups, kResized, kResumeChanged, kCheckpoint, kModel, kBadRecord,
-  kData, kRdmaLost, kRdmaBack, kRdmaPortLost, kRdmaPortBack, kUnmet, kLockStep, kScript, kUnknown
+  kData, kRdmaLost, kRdmaBack, kRdmaPortLost, kRdmaPortBack, kUnmet, kLockStep, kScript, kUpload,
+  kUnknown
 };
 // clang-format on
 
@@ -49,6 +50,7 @@ inline constexpr IncidentRow kIncidentRows[] = {
     {IncidentKind::kUnmet, "unmet"},
     {IncidentKind::kLockStep, "lock-step", "LockStepNeeded", false},
     {IncidentKind::kScript, "script", "ScriptWarning"},
+    {IncidentKind::kUpload, "upload", "UploadFailed"},
 };
 
 inline IncidentRow IncidentOf(IncidentKind kind) {

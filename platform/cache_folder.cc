@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include <pwd.h>
 #include "absl/strings/str_cat.h"
 
 namespace gg {
@@ -19,6 +20,19 @@ std::string DefaultCacheFolder() {
   const char* home = std::getenv("HOME");
   if (home != nullptr && home[0] == '/') return absl::StrCat(home, "/.cache/gossipgrad");
   return "";
+}
+
+std::string HomeDirectory() {
+  const char* const home = std::getenv("HOME");
+  if (home != nullptr && home[0] == '/') return home;
+  const passwd* const user = getpwuid(getuid());
+  return user != nullptr ? user->pw_dir : "";
+}
+
+std::string StateDirectory() {
+  const char* const state = std::getenv("XDG_STATE_HOME");
+  if (state != nullptr && state[0] == '/') return absl::StrCat(state, "/gossipgrad");
+  return HomeDirectory() + "/.local/state/gossipgrad";
 }
 
 absl::Status MakeCacheFolder(const std::string& folder) {

@@ -18,6 +18,11 @@ std::string DefaultCacheFolder();
 // the folder.
 absl::Status MakeCacheFolder(const std::string& folder);
 
+// From the user database where there is no HOME, as in a provider's start script.
+std::string HomeDirectory();
+// gossipgrad in $XDG_STATE_HOME, or in ~/.local/state.
+std::string StateDirectory();
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_PLATFORM_CACHE_FOLDER_H_

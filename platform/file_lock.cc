@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
+#include "platform/pause.h"
 
 namespace gg {
 namespace {
@@ -43,10 +44,7 @@ absl::StatusOr<std::unique_ptr<FileLock>> FileLock::Take(const std::string& file
                                              absl::FormatDuration(patience),
                                              "; stop it, or try again"));
     }
-    Monitor nobody;  // tells of a lock that is free
-    MutexLock lock(&nobody.mu);
-    clock.Await(
-        nobody, [] { return false; }, clock.Now() + kPoll);
+    PauseFor(kPoll);
   }
 }
 

@@ -18,6 +18,7 @@
 #include <memory>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 
 namespace gg {
@@ -130,6 +131,30 @@ absl::StatusOr<std::vector<std::string>> AddressesOf(const std::string& host) {
     if (std::find(out.begin(), out.end(), text) == out.end()) out.push_back(std::move(text));
   }
   return out;
+}
+
+std::string OwnAddress(const std::string& host) {
+  for (const std::string& address : AddressesOf(host).value_or(std::vector<std::string>())) {
+    if (const auto route = RouteTo(address); route.ok()) return route->source;
+  }
+  for (const InterfaceAddress& own : InterfaceAddresses()) {
+    if (!own.loopback && !own.link_local) return own.address;
+  }
+  return "127.0.0.1";
+}
+
+absl::StatusOr<HostPort> ParseAdvertised(const std::string& text) {
+  HostPort parsed = {text, 0};
+  if (!IsIpAddress(text.substr(0, text.find('%'))))
+    parsed = ParseHostPort(text).value_or(ParseHostPort(text + ":0").value_or(HostPort()));
+  const std::string& host = parsed.host;
+  const bool is_name = host.find_first_not_of("0123456789.") != std::string::npos &&
+                       std::ranges::all_of(host, [](unsigned char c) {
+                         return absl::ascii_isalnum(c) || c == '.' || c == '-' || c == '_';
+                       });
+  if (is_name || (IsIpAddress(host.substr(0, host.find('%'))) && !IsWildcard(host))) return parsed;
+  return absl::InvalidArgumentError(absl::StrCat(
+      "expected HOST or HOST:PORT at which others reach this machine, got '", text, "'"));
 }
 
 std::string NameOf(const std::string& address) {

@@ -10,6 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "platform/host.h"
 
 namespace gg {
 
@@ -37,6 +38,17 @@ absl::StatusOr<Route> RouteTo(const std::string& address);
 
 // Of a host's name, in the order of the system. kNotFound: it has none; says why.
 absl::StatusOr<std::vector<std::string>> AddressesOf(const std::string& host);
+// This machine's address on the way to `host`. If that is "" or unknown, its first one that others
+// could use, or loopback.
+std::string OwnAddress(const std::string& host);
+
+// "HOST" or "HOST:PORT", where others can connect; port 0 if there is none. kInvalidArgument otherwise.
+absl::StatusOr<HostPort> ParseAdvertised(const std::string& text);
+
+inline bool IsWildcard(const std::string& host) {
+  return host == "0.0.0.0" || host == "::";
+}
+
 // "" when the address has none.
 std::string NameOf(const std::string& address);
 

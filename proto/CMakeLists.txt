@@ -2,7 +2,7 @@
 # Wire contracts: generated into ${PROJECT_BINARY_DIR}/gen and included as "gossipgrad/v1/job.pb.h".
 gg_need(grpc)
 set(gen "${PROJECT_BINARY_DIR}/gen")
-set(names job job_service worker_control peer probe log)
+set(names job job_service worker_control peer probe log file_service join_service)
 find_program(GG_PROTOC protoc REQUIRED)
 find_program(GG_GRPC_PLUGIN grpc_cpp_plugin REQUIRED)
 set(sources)

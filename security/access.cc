@@ -24,6 +24,12 @@ constexpr MethodRule kRules[] = {
     {"/gossipgrad.v1.JobService/DeleteJob", Role::kSubmit, true},
     {"/gossipgrad.v1.JobService/DrainWorker", Role::kAdmin, true},
     {"/gossipgrad.v1.JobService/SnapshotStore", Role::kAdmin, false},
+    // A transfer makes more calls than the rate of requests allows.
+    {"/gossipgrad.v1.FileService/PutChunk", Role::kSubmit, false, true},
+    {"/gossipgrad.v1.FileService/GetChunk", Role::kSubmit, false, true},
+    {"/gossipgrad.v1.FileService/ListArtifacts", Role::kSubmit, false, true},
+    {"/gossipgrad.v1.JoinService/CreateToken", Role::kAdmin, true},
+    {"/gossipgrad.v1.JoinService/Join", Role::kJoin, true},
     {"/gossipgrad.v1.WorkerControl/Connect", Role::kWorker, false},
     {"/gossipgrad.v1.PeerService/Exchange", Role::kWorker, false},
 };
@@ -55,7 +61,8 @@ absl::Status MayCall(const Certificate& caller, absl::string_view method) {
   if (rule == nullptr) {
     return absl::PermissionDeniedError(absl::StrCat(method, " is open to nobody"));
   }
-  if (Covers(caller, rule->least)) return absl::OkStatus();
+  if (Covers(caller, rule->least) || (rule->also_workers && caller.Has(Role::kWorker)))
+    return absl::OkStatus();
   return absl::PermissionDeniedError(
       absl::StrCat(caller.Describe(), " may not call ", method.substr(method.rfind('/') + 1),
                    ": that needs a certificate with role ", Name(rule->least), " (organisation ",

@@ -17,6 +17,7 @@ struct MethodRule {
   Role least;                // observe < submit < admin; worker stands apart
   // One question, one answer: it needs a deadline, and counts against the caller's rate.
   bool is_request;
+  bool also_workers = false;  // the service itself checks what a worker may do
 };
 
 // Null: no service of this release has it.

@@ -210,12 +210,9 @@ absl::Status MakeAuthority(const std::string& folder, absl::Time now) {
   return WritePrivately(certificate, ToPem(x509));
 }
 
-absl::StatusOr<std::string> IssueCertificate(const std::string& folder, const CertificateWish& wish,
-                                             absl::Time now) {
+absl::StatusOr<TlsIdentity> SignCertificate(const std::string& folder, const CertificateWish& wish,
+                                            absl::Time now) {
   GG_RETURN_IF_ERROR(CheckWish(wish));
-  const std::string out = absl::StrCat(folder, "/", wish.name);
-  const TlsFiles files = TlsFiles::In(out);
-  GG_RETURN_IF_ERROR(CheckReplaced(files, wish));
   GG_ASSIGN_OR_RETURN(const std::string hosts, AlternativeNames(wish.hosts));
   std::string authority_text;
   GG_ASSIGN_OR_RETURN(const Pair authority, ReadAuthority(folder, &authority_text));
@@ -232,10 +229,24 @@ absl::StatusOr<std::string> IssueCertificate(const std::string& folder, const Ce
       X509_sign(x509, authority.key.get(), EVP_sha256()) == 0) {
     return NotSigned();
   }
-  GG_RETURN_IF_ERROR(MakeFolder(out));
-  GG_RETURN_IF_ERROR(WritePrivately(files.authority, authority_text));
-  GG_RETURN_IF_ERROR(WritePrivately(files.key, ToPem(made.key.get())));
-  GG_RETURN_IF_ERROR(WritePrivately(files.certificate, ToPem(x509)));
+  GG_ASSIGN_OR_RETURN(Certificate own, ParseCertificate(ToPem(x509)));
+  return TlsIdentity{std::move(own), ToPem(x509), ToPem(made.key.get()), std::move(authority_text)};
+}
+
+absl::Status WriteTlsFiles(const std::string& directory, const TlsIdentity& identity) {
+  const TlsFiles files = TlsFiles::In(directory);
+  GG_RETURN_IF_ERROR(MakeFolder(directory));
+  GG_RETURN_IF_ERROR(WritePrivately(files.authority, identity.authority));
+  GG_RETURN_IF_ERROR(WritePrivately(files.key, identity.key));
+  return WritePrivately(files.certificate, identity.certificate);
+}
+
+absl::StatusOr<std::string> IssueCertificate(const std::string& folder, const CertificateWish& wish,
+                                             absl::Time now) {
+  GG_ASSIGN_OR_RETURN(const TlsIdentity identity, SignCertificate(folder, wish, now));
+  const std::string out = absl::StrCat(folder, "/", wish.name);
+  GG_RETURN_IF_ERROR(CheckReplaced(TlsFiles::In(out), wish));
+  GG_RETURN_IF_ERROR(WriteTlsFiles(out, identity));
   return out;
 }
 

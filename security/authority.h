@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "security/certificate.h"
+#include "security/tls_files.h"
 
 namespace gg {
 
@@ -31,6 +32,11 @@ struct CertificateWish {
 // kAlreadyExists: that folder has a certificate without that role; kNotFound: there is no authority in `folder`; kUnavailable: it cannot be written.
 absl::StatusOr<std::string> IssueCertificate(const std::string& folder, const CertificateWish& wish,
                                              absl::Time now);
+
+// Its two halves, for a certificate that travels between them.
+absl::StatusOr<TlsIdentity> SignCertificate(const std::string& folder, const CertificateWish& wish,
+                                            absl::Time now);
+absl::Status WriteTlsFiles(const std::string& directory, const TlsIdentity& identity);
 
 }  // namespace gg
 

@@ -18,11 +18,9 @@ struct RoleName {
   Role role;
   absl::string_view name;
 };
-constexpr RoleName kNames[] = {{Role::kCoordinator, "coordinator"},
-                               {Role::kWorker, "worker"},
-                               {Role::kObserve, "observe"},
-                               {Role::kSubmit, "submit"},
-                               {Role::kAdmin, "admin"}};
+constexpr RoleName kNames[] = {
+    {Role::kCoordinator, "coordinator"}, {Role::kWorker, "worker"}, {Role::kObserve, "observe"},
+    {Role::kSubmit, "submit"},           {Role::kAdmin, "admin"},   {Role::kJoin, "join"}};
 
 // All values of one kind of entry in the subject, as UTF-8.
 std::vector<std::string> SubjectValues(X509* certificate, int nid) {
@@ -49,11 +47,10 @@ absl::StatusOr<Role> ParseRole(absl::string_view text) {
   for (const RoleName& row : kNames) {
     if (row.name == text) return row.role;
   }
-  return absl::InvalidArgumentError(
-      absl::StrCat("no role is called '", text, "'; there are ",
-                   absl::StrJoin(kNames, ", ", [](std::string* out, const RoleName& row) {
-                     absl::StrAppend(out, row.name);
-                   })));
+  return absl::InvalidArgumentError(absl::StrCat(
+      "no role is called '", text, "'; there are ",
+      absl::StrJoin(kAllRoles, ", ",
+                    [](std::string* out, Role role) { absl::StrAppend(out, Name(role)); })));
 }
 
 bool Certificate::Has(Role role) const {

@@ -15,7 +15,8 @@
 
 namespace gg {
 
-enum class Role { kCoordinator, kWorker, kObserve, kSubmit, kAdmin };
+// kJoin is that of a join token alone.
+enum class Role { kCoordinator, kWorker, kObserve, kSubmit, kAdmin, kJoin };
 inline constexpr Role kAllRoles[] = {Role::kCoordinator, Role::kWorker, Role::kObserve,
                                      Role::kSubmit, Role::kAdmin};
 inline constexpr char kRolePrefix[] = "gossipgrad:";

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_library(coordinator/daemon
-  SRCS flags.cc
-  DEPS core platform platform/flags telemetry
+  SRCS flags.cc state_directory.cc
+  DEPS core platform platform/flags telemetry model security
   PRIVATE_EXT cli11
   ABSL status statusor strings time)
 
 gg_binary(gg-coordinator
   FOLDER coordinator/daemon
   SRCS main.cc
-  DEPS core core/metrics platform telemetry telemetry/grpc coordinator/state coordinator/store coordinator/service web security security/grpc
+  DEPS core core/metrics platform files telemetry telemetry/grpc coordinator/state coordinator/store coordinator/service web security security/grpc
   ABSL status statusor strings time)
 target_link_libraries(gg-coordinator PRIVATE gg_coordinator_daemon)

@@ -8,6 +8,7 @@
 #include "core/status.h"
 #include "platform/flags/empty_values.h"
 #include "platform/listen.h"
+#include "platform/network.h"
 #include "telemetry/build_version.h"
 
 namespace gg {
@@ -43,6 +44,26 @@ absl::Status CheckTimes(const Flags& flags) {
   return absl::OkStatus();
 }
 
+absl::Status UseStateDirectory(const CLI::App& app, const std::string& advertised, Flags& flags) {
+  if (flags.state_dir.empty()) {
+    return advertised.empty() ? absl::OkStatus()
+                              : absl::InvalidArgumentError("--advertise-host needs --state-dir");
+  }
+  if (!flags.tls.empty()) {
+    return absl::InvalidArgumentError(
+        "--state-dir makes its own certificates: omit --tls and GOSSIPGRAD_TLS");
+  }
+  flags.tls = flags.state_dir + "/certs/coordinator";
+  if (flags.store.empty()) flags.store = flags.state_dir + "/store.db";
+  if (app.count("--listen") == 0) flags.listen = "0.0.0.0:7070";
+  const std::string host = ParseHostPort(flags.listen).value_or(HostPort()).host;
+  flags.advertised.host = IsWildcard(host) ? OwnAddress("") : host;
+  if (advertised.empty()) return absl::OkStatus();
+  const absl::StatusOr<HostPort> parsed = ParseAdvertised(advertised);
+  if (parsed.ok()) flags.advertised = *parsed;
+  return Annotate(parsed.status(), "--advertise-host");
+}
+
 Leave UsageError(const absl::Status& why) {
   return {kExitUsage, absl::StrCat("gg-coordinator: ", why.message(), "\n")};
 }
@@ -53,6 +74,7 @@ std::variant<Flags, Leave> ParseFlags(int argc, const char* const* argv) {
   Flags flags;
   std::string format = "text";
   std::string level = "info";
+  std::string advertised;
   CLI::App app(
       "Coordinator of a GossipGraD cluster: accepts jobs, assigns workers to them and monitors the "
       "workers.",
@@ -68,6 +90,17 @@ std::variant<Flags, Leave> ParseFlags(int argc, const char* const* argv) {
       ->take_all();
   app.add_option("--store", flags.store,
                  "file that stores jobs across restarts; :memory: = lose them on exit");
+  app.add_option("--state-dir", flags.state_dir,
+                 "directory for a CA, the store and files, created if missing; secures the "
+                 "cluster, issues join tokens, and listens on 0.0.0.0:7070 by default");
+  app.add_option(
+      "--advertise-host", advertised,
+      "HOST[:PORT] at which others reach this machine, for join tokens (default: its own address)");
+  app.add_option("--files-gib", flags.files_gib,
+                 "limit for uploaded scripts, checkpoints and models, which are kept beside the "
+                 "store; 0 = keep none")
+      ->check(CLI::Range(0.0, 1e6))
+      ->capture_default_str();
   app.add_option("--port-file", flags.port_file,
                  "file to write the listening addresses to, as JSON, once serving");
   app.add_option("--lease-seconds", flags.lease_seconds,
@@ -115,8 +148,8 @@ std::variant<Flags, Leave> ParseFlags(int argc, const char* const* argv) {
   const absl::StatusOr<LogFormat> parsed_format = ParseLogFormat(format);
   const absl::StatusOr<LogLevel> parsed_level = ParseLogLevel(level);
   for (const absl::Status& status :
-       {RefuseEmptyValues(app), parsed_format.status(), parsed_level.status(), CheckListen(flags),
-        CheckTimes(flags)}) {
+       {RefuseEmptyValues(app), UseStateDirectory(app, advertised, flags), parsed_format.status(),
+        parsed_level.status(), CheckListen(flags), CheckTimes(flags)}) {
     if (!status.ok()) return UsageError(status);
   }
   flags.log_format = *parsed_format;

@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "platform/host.h"
 #include "platform/listen.h"
 #include "telemetry/logging.h"
 
@@ -32,6 +33,9 @@ struct Flags {
   std::vector<std::string> page_hosts;  // names that browsers may ask for the page by
   std::string store;                    // "" and ":memory:" = in memory
   std::string port_file;
+  std::string state_dir;  // sets `store` and `tls`; "" = none
+  HostPort advertised;    // with that
+  double files_gib = 100;
   double lease_seconds = 3;
   double heartbeat_seconds = 0.5;
   double settle_seconds = 2;

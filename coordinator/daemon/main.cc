@@ -17,12 +17,14 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
 #include "coordinator/daemon/flags.h"
+#include "coordinator/daemon/state_directory.h"
 #include "coordinator/service/server.h"
 #include "coordinator/store/memory_store.h"
 #include "coordinator/store/sqlite_store.h"
 #include "core/clock.h"
 #include "core/fail_points.h"
 #include "core/status.h"
+#include "files/store.h"
 #include "platform/end_signals.h"
 #include "platform/file_limit.h"
 #include "platform/host.h"
@@ -56,6 +58,35 @@ absl::StatusOr<std::unique_ptr<JobStore>> OpenStore(const std::string& path, Log
   return MakeMemoryStore();
 }
 
+// Jobs can run without.
+std::shared_ptr<FileStore> OpenFiles(const Flags& flags, Logger& log) {
+  if (flags.store.empty() || flags.store == ":memory:" || !(flags.files_gib > 0)) return nullptr;
+  auto files = FileStore::Open({.directory = flags.store + ".files",
+                                .max_bytes = static_cast<uint64_t>(flags.files_gib * (1 << 30)),
+                                .keep_unknown = absl::Hours(24 * flags.keep_finished_days)});
+  if (files.ok()) return *std::move(files);
+  log.Warning(Annotate(files.status(), "no files are kept").message());
+  return nullptr;
+}
+
+// Returns the signal that ends the process.
+int OfferLoginUntil(const sigset_t& signals, const Flags& flags, const std::string& address,
+                    Logger& log) {
+  for (bool is_first = true;; is_first = false) {
+    if (!flags.state_dir.empty()) {
+      const absl::Status written = WriteLoginCommand(flags.state_dir, address);
+      if (!written.ok()) log.Warning(written.message());
+      if (written.ok() && is_first) {
+        // Not the command itself: even a terminal may be recorded.
+        log.Info("to log in, run the command in this file on your own machine",
+                 {{"file", flags.state_dir + "/login"}, {"address", address}});
+      }
+    }
+    const timespec renewal = absl::ToTimespec(kLoginTokenLife / 6);
+    if (const int number = sigtimedwait(&signals, nullptr, &renewal); number > 0) return number;
+  }
+}
+
 // Certificates, and what the keys of views are made of.
 absl::Status Secure(const Flags& flags, Logger& log, ServerOptions* options) {
   if (flags.tls.empty()) {
@@ -79,6 +110,8 @@ size_t WorkersThatFit(size_t wanted) {
 ServerOptions MakeServerOptions(const Flags& flags, Logger& log) {
   ServerOptions options;
   options.listen = flags.listen;
+  options.advertised = flags.advertised;
+  options.loop.files = OpenFiles(flags, log);
   options.software_version = std::string(SoftwareVersion());
   options.loop.streams_max = WorkersThatFit(options.loop.streams_max);
   options.loop.entropy = UniqueBits();
@@ -140,12 +173,19 @@ int Serve(const Flags& flags) {
     log->Warning("fault injection is enabled", {{"fail_points", flags.fail_points}});
   }
 
+  const absl::StatusOr<std::string> ca =
+      flags.state_dir.empty() ? "" : PrepareStateDirectory(flags.state_dir);
+  if (!ca.ok()) {
+    log->Error(Annotate(ca.status(), "--state-dir").message());
+    return kExitStore;
+  }
   absl::StatusOr<std::unique_ptr<JobStore>> store = OpenStore(flags.store, *log);
   if (!store.ok()) {
     log->Error(store.status().message());
     return kExitStore;
   }
   ServerOptions options = MakeServerOptions(flags, *log);
+  options.ca_directory = *ca;
   if (const absl::Status secured = Secure(flags, *log, &options); !secured.ok()) {
     log->Error(Annotate(secured, "--tls").message());
     return kExitPermission;
@@ -189,8 +229,7 @@ int Serve(const Flags& flags) {
       return kExitUsage;
     }
   }
-  int signal_number = 0;
-  sigwait(&signals, &signal_number);
+  const int signal_number = OfferLoginUntil(signals, flags, (*server)->advertised_address(), *log);
   log->Info("shutting down", {{"signal", SignalName(signal_number)}});
   (*server)->Shutdown(kGrace);
   return kExitOk;

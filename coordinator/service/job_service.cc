@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "coordinator/service/file_service.h"
 #include "coordinator/service/watch_stream.h"
 #include "coordinator/service/wire.h"
 #include "core/spec/validate.h"
@@ -73,7 +74,10 @@ grpc::ServerUnaryReactor* JobServiceImpl::SubmitJob(grpc::CallbackServerContext*
                                                     v1::SubmitJobResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
   JobSpec spec = FromProto(request->spec());
-  const std::vector<FieldError> errors = Check(*request, spec);
+  std::vector<FieldError> errors = Check(*request, spec);
+  if (NeedsFiles(spec) && loop_->options().files == nullptr)
+    errors.push_back({spec.checkpoint.upload ? "spec.checkpoint.upload" : "spec.script.archive",
+                      kKeepsNoFiles, ""});
   if (!errors.empty()) {
     context->AddTrailingMetadata(kViolationsKey, ToWire(errors).SerializeAsString());
     Finish(reactor, ToStatus(errors));

@@ -7,7 +7,7 @@
 
 #include <string>
 
-#include "coordinator/service/log_desk.h"
+#include "coordinator/service/logs/log_desk.h"
 #include "coordinator/service/loop.h"
 #include "coordinator/service/probe_desk.h"
 #include "coordinator/service/snapshot_desk.h"

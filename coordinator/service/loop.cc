@@ -71,7 +71,7 @@ CoordinatorLoop::CoordinatorLoop(LoopOptions options, std::unique_ptr<JobStore> 
       ids_(options_.entropy, "coordinator/job-id"),
       report_rate_(options_.cluster),
       views_(options_.view_secret),
-      sessions_(options_.coordinator_id, report_rate_.grant(), clock) {}
+      sessions_(options_.coordinator_id, report_rate_.grant(), clock, options_.files.get()) {}
 
 CoordinatorLoop::~CoordinatorLoop() {
   Stop();

@@ -50,6 +50,7 @@ struct LoopOptions {
   size_t watches_of_one_caller = 64;  // of those who have a certificate
   // What the keys of views are made of (security/view_token.h); "" = connections are not secured.
   std::string view_secret;
+  std::shared_ptr<FileStore> files;  // null: the coordinator keeps none
   // One line of log; must not block for long.
   std::function<void(bool warning, absl::string_view line)> log = [](bool, absl::string_view) {};
   // Called on the loop thread when readiness changes.

@@ -10,8 +10,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "coordinator/service/file_service.h"
 #include "coordinator/service/grpc_metrics.h"
 #include "coordinator/service/job_service.h"
+#include "coordinator/service/join_service.h"
 #include "coordinator/service/local_view.h"
 #include "coordinator/service/worker_stream.h"
 #include "core/status.h"
@@ -59,6 +61,8 @@ void LimitCallers(grpc::ServerBuilder* builder) {
   builder->AddChannelArgument(GRPC_ARG_MAX_CONNECTION_IDLE_MS, kIdleMs);
   // Callers send little, and probing their bandwidth would cost a ping for each report.
   builder->AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, 0);
+  // But a chunk of a file must not take a round trip for each 64 KiB.
+  builder->AddChannelArgument(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, kMaxMessageBytes);
   // Every connection holds a buffer for reading, which grows with the traffic. TLS records keep
   // their size: with smaller ones, gRPC appends garbage to a write that is a whole number of them.
   builder->AddChannelArgument(GRPC_ARG_TCP_READ_CHUNK_SIZE, kFirstReadBytes);
@@ -73,6 +77,10 @@ class Server final : public CoordinatorServer {
         logs_(&loop_),
         jobs_(&loop_, &probes_, &logs_, options.software_version),
         workers_(&loop_, &probes_, &logs_),
+        files_(&loop_),
+        joins_(
+            {options.ca_directory, [this] { return advertised_address(); }, loop_.options().log}),
+        advertised_(options.advertised),
         tls_(options.tls),
         credentials_(tls_ == nullptr ? grpc::InsecureServerCredentials()
                                      : tls_->ForServer(options.gate)),
@@ -83,6 +91,7 @@ class Server final : public CoordinatorServer {
 
   absl::Status Start() {
     GG_RETURN_IF_ERROR(loop_.Start());
+    files_.Start();
     grpc::EnableDefaultHealthCheckService(true);
     grpc::reflection::InitProtoReflectionServerBuilderPlugin();
     grpc::channelz::experimental::InitChannelzService();
@@ -91,6 +100,8 @@ class Server final : public CoordinatorServer {
     builder.AddListeningPort(listen_, credentials_, &port);
     builder.RegisterService(&jobs_);
     builder.RegisterService(&workers_);
+    builder.RegisterService(&files_);
+    builder.RegisterService(&joins_);
     CountRpcs(&builder, metrics_, clock_);
     LimitCallers(&builder);
     // A second coordinator on the same port must fail, not share its connections.
@@ -109,12 +120,16 @@ class Server final : public CoordinatorServer {
                                                  "the port must be free (another coordinator?)"));
     }
     address_ = absl::StrCat(listen_.substr(0, listen_.rfind(':')), ":", port);
+    port_ = port;
     health_.Attach(server_->GetHealthCheckService());
     view_ = MakeLocalView(server_.get());
     return absl::OkStatus();
   }
 
   std::string address() const override { return address_; }
+  std::string advertised_address() const override {
+    return JoinHostPort(advertised_.host, advertised_.port != 0 ? advertised_.port : port_.load());
+  }
   absl::Status Live() const override { return loop_.Live(); }
   absl::Status Ready() const override { return loop_.Ready(); }
   ClusterView& view() override { return *view_; }
@@ -140,6 +155,10 @@ class Server final : public CoordinatorServer {
   LogDesk logs_;
   JobServiceImpl jobs_;
   WorkerControlService workers_;
+  FileServiceImpl files_;
+  JoinServiceImpl joins_;
+  const HostPort advertised_;
+  std::atomic<int> port_ = 0;
   const std::shared_ptr<const Tls> tls_;  // reads its files again while it lives
   const std::shared_ptr<grpc::ServerCredentials> credentials_;
   Clock* const clock_;

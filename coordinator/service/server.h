@@ -15,6 +15,7 @@
 #include "coordinator/store/job_store.h"
 #include "core/clock.h"
 #include "core/metrics/sink.h"
+#include "platform/host.h"
 #include "security/grpc/tls.h"
 #include "web/cluster_view.h"
 
@@ -26,13 +27,16 @@ struct ServerOptions {
   std::shared_ptr<const Tls>
       tls;           // null: connections are not secured, and anybody who connects may do anything
   GateOptions gate;  // of secured ones
-  LoopOptions loop;  // on_ready is set by the server
+  std::string ca_directory;  // for join tokens; "" = it issues none
+  HostPort advertised;       // in those; port 0 = the one that it listens on
+  LoopOptions loop;          // on_ready is set by the server
 };
 
 class CoordinatorServer {
  public:
   virtual ~CoordinatorServer() = default;   // shuts down
   virtual std::string address() const = 0;  // "host:port" with the real port
+  virtual std::string advertised_address() const = 0;
   virtual absl::Status Live() const = 0;
   virtual absl::Status Ready() const = 0;
   // As JobService answers, without a connection and for anybody: not for others where connections are secured.

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/service/wire.h"
+#include "files/store.h"
 
 namespace gg {
 namespace {
@@ -111,6 +112,8 @@ gossipgrad::v1::CoordinatorMessage Sessions::MessageFor(Session& session,
     message.mutable_ready();
   } else if (const auto* assign = std::get_if<command::Assign>(&order.body)) {
     message = ToWire(*assign);
+    if (files_ != nullptr)
+      message.mutable_assign()->set_file_token(files_->TokenOf(assign->job_id));
     order.view->Write(assign->rank, &session.recipient, message.mutable_assign()->mutable_view());
   } else if (const auto* begin = std::get_if<command::Begin>(&order.body)) {
     message = ToWire(*begin);
@@ -121,6 +124,14 @@ gossipgrad::v1::CoordinatorMessage Sessions::MessageFor(Session& session,
     message = ToWire(*stop);
   } else if (const auto* write = std::get_if<command::WriteModel>(&order.body)) {
     message = ToWire(*write);
+  } else if (const auto* probe = std::get_if<command::Probe>(&order.body)) {
+    message = ToWire(*probe);
+  } else if (const auto* announce = std::get_if<command::Announce>(&order.body)) {
+    message.mutable_announce()->set_host(announce->host);
+  } else if (const auto* find = std::get_if<command::FindCheckpoint>(&order.body)) {
+    message = ToWire(*find);
+    if (files_ != nullptr && !find->fetch_from.empty())
+      message.mutable_find_checkpoint()->set_file_token(files_->TokenOf(find->job_id));
   }
   return message;
 }

@@ -44,6 +44,8 @@ gossipgrad::v1::CoordinatorMessage ToWire(const command::Begin& body);
 gossipgrad::v1::CoordinatorMessage ToWire(const command::NewView& body);
 gossipgrad::v1::CoordinatorMessage ToWire(const command::Stop& body);
 gossipgrad::v1::CoordinatorMessage ToWire(const command::WriteModel& body);
+gossipgrad::v1::CoordinatorMessage ToWire(const command::Probe& body);
+gossipgrad::v1::CoordinatorMessage ToWire(const command::FindCheckpoint& body);
 
 input::WorkerRegistered FromWire(const gossipgrad::v1::Register& message, uint64_t session);
 // Everything but Register. kInvalidArgument: an empty message.

@@ -21,7 +21,7 @@ namespace v1 = gossipgrad::v1;
 #define GG_PREPARED_FIELDS(X)                                                         \
   X(schedule_fingerprint) X(data_fingerprint) X(model_fingerprint) X(parameter_count) \
   X(steps_per_epoch) X(total_steps) X(transport) X(model_file_checksum) X(shuffles_first_shards) \
-  X(sends_16_bits) X(epochs) X(training)
+  X(sends_16_bits) X(epochs) X(training) X(rounds)
 #define GG_PROGRESS_FIELDS(X)                                                        \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) \
@@ -30,7 +30,8 @@ namespace v1 = gossipgrad::v1;
   X(step_uncontended_seconds) X(evaluation_ratio) X(signs_seconds)
 #define GG_REGISTER_FIELDS(X)                                                            \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) \
-  X(device) X(cpu_threads) X(rdma) X(runs_scripts) X(takes_tuning) X(takes_signs)
+  X(device) X(cpu_threads) X(rdma) X(runs_scripts) X(takes_tuning) X(takes_signs) \
+  X(takes_files) X(finds_address)
 // clang-format on
 
 constexpr size_t kMaxText = 1024;
@@ -58,6 +59,11 @@ input::About AboutOf(const Message& message) {
 PreparedReport Read(const v1::Prepared& from) {
   PreparedReport to;
   GG_PREPARED_FIELDS(GG_FROM_MESSAGE)
+  constexpr size_t kMaxTraits = 64, kMaxTraitBytes = 200;
+  to.device = Clip(from.device(), kMaxTraitBytes);
+  if (from.traits().size() > kMaxTraits) return to;
+  for (const auto& trait : from.traits())
+    to.traits[Clip(trait.first, kMaxTraitBytes)] = Clip(trait.second, kMaxTraitBytes);
   return to;
 }
 ProgressReport Read(const v1::Progress& from) {
@@ -135,7 +141,23 @@ absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Sp
                                     Clip(message.departing().reason(), kMaxText)};
     case v1::WorkerMessage::kRegister:
       return absl::InvalidArgumentError("a control stream carries one Register, at its start");
-    case v1::WorkerMessage::kProbed:    // probe_desk.h has read it
+    case v1::WorkerMessage::kCheckpointFound: {
+      const v1::CheckpointFound& found = message.checkpoint_found();
+      return input::WorkerFoundCheckpoint{from, Clip(found.job_id(), kMaxText),
+                                          Clip(found.name(), kMaxText),
+                                          Clip(found.fetch_error(), kMaxText)};
+    }
+    case v1::WorkerMessage::kProbed: {
+      const v1::Probed& probed = message.probed();
+      if (probed.peers().empty()) break;  // probe_desk.h has read it
+      input::WorkerProbed out{from, {}};
+      for (int i = 0; i < std::min(probed.peers_size(), probed.reaches_size()); ++i) {
+        out.results.push_back({probed.peers(i),
+                               static_cast<Reachability>(probed.reaches(i).outcome()),
+                               Clip(probed.reaches(i).detail(), kMaxText)});
+      }
+      return out;
+    }
     case v1::WorkerMessage::kLogLines:  // log_desk.h
     case v1::WorkerMessage::BODY_NOT_SET:
       break;
@@ -151,6 +173,7 @@ v1::CoordinatorMessage ToWire(const command::Assign& body) {
   *assign->mutable_spec() = ToProto(*body.spec);
   assign->set_rank(body.rank);
   assign->set_joins(body.joins);
+  assign->set_newest_checkpoint(body.newest_checkpoint);
   assign->set_first_start(body.first_start);
   assign->set_restarts(static_cast<uint32_t>(body.restarts));
   return message;
@@ -189,6 +212,25 @@ v1::CoordinatorMessage ToWire(const command::Stop& body) {
 v1::CoordinatorMessage ToWire(const command::WriteModel& body) {
   v1::CoordinatorMessage message;
   message.mutable_write_model()->set_job_id(body.job_id);
+  return message;
+}
+
+v1::CoordinatorMessage ToWire(const command::Probe& body) {
+  v1::CoordinatorMessage message;
+  v1::Probe& probe = *message.mutable_probe();
+  probe.mutable_peers()->Assign(body.peers.begin(), body.peers.end());
+  probe.mutable_addresses()->Assign(body.addresses.begin(), body.addresses.end());
+  probe.set_patience_seconds(absl::ToDoubleSeconds(body.timeout));
+  return message;
+}
+
+v1::CoordinatorMessage ToWire(const command::FindCheckpoint& body) {
+  v1::CoordinatorMessage message;
+  v1::FindCheckpoint& find = *message.mutable_find_checkpoint();
+  find.set_job_id(body.job_id);
+  *find.mutable_spec() = ToProto(*body.spec);
+  find.mutable_spec()->mutable_script()->clear_env();  // the worker may never get the job
+  find.set_fetch_from(body.fetch_from);
   return message;
 }
 

@@ -57,6 +57,10 @@ void AddPaused(const Job& job, v1::Job* out) {
     AddCondition(out, "Paused", false, "Pausing", job.pause->reason, job.pause->since);
   } else if (job.state == JobState::kPaused) {
     AddCondition(out, "Paused", true, "Paused", job.reason, job.changed.paused);
+    if (job.spec.checkpoint.upload && !job.checkpoints.empty() &&
+        !job.uploads.contains(job.checkpoints.back().name))
+      out->set_reason(
+          absl::StrCat(job.reason, "; its newest checkpoint is not at the coordinator yet"));
   }
 }
 
@@ -69,6 +73,7 @@ void SetIdentity(const WorkerInfo& from, v1::WorkerStatus* to) {
   to->set_address(from.address);
   to->mutable_topology()->insert(from.topology.begin(), from.topology.end());
   to->set_rdma(from.rdma);
+  to->set_nat_address(from.nat_address);
   to->set_runs_scripts(from.runs_scripts);
 }
 
@@ -98,6 +103,7 @@ void SetMember(const Job& job, const JobMember& member, Rank rank, v1::WorkerSta
   to->set_skipped_exchanges(member.finished.has_value() ? member.finished->skipped_exchanges
                                                         : member.progress.skipped_exchanges);
   if (!member.transport.empty()) to->set_transport(member.transport);
+  if (!member.device.empty()) to->set_device(member.device);
   to->set_reason(ShownReason(member));
   to->set_slowness(member.pace.slowness);
   to->set_straggler(member.slow_cause);
@@ -196,6 +202,10 @@ v1::Job JobWithoutWorkers(const ClusterState& state, const Job& job, History his
   if (job.result.has_value()) *out.mutable_result() = ToProto(*job.result);
   AddConditions(job, &out);
   AddPaused(job, &out);
+  if (job.counts_rounds) {
+    AddCondition(&out, "CountsRounds", true, "Rounds",
+                 "fields named epoch count the script's rounds", job.created);
+  }
   if (job.counts_steps) {
     AddCondition(&out, "CountsSteps", true, "OwnBatches",
                  "the script draws its own batches: a step counts as one sample", job.created);
@@ -207,8 +217,13 @@ v1::Job JobWithoutWorkers(const ClusterState& state, const Job& job, History his
     out.mutable_result()->clear_class_names();  // up to 1 MiB for each job of a list
   }
   if (detail == JobDetail::kFull || history == History::kWith) {
+    // Those passed over come first, since the last is the one to resume from.
+    for (const JobCheckpoint& checkpoint : job.passed_over)
+      (*out.add_checkpoints() = ToProto(checkpoint)).set_passed_over(true);
     for (const JobCheckpoint& checkpoint : KnownCheckpoints(state, job))
       *out.add_checkpoints() = ToProto(checkpoint);
+    for (v1::Checkpoint& checkpoint : *out.mutable_checkpoints())
+      checkpoint.set_uploaded(job.uploads.contains(checkpoint.name()));
   }
   out.set_restarts(static_cast<uint32_t>(job.restarts));
   out.set_view(job.view);

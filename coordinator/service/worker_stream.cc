@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "coordinator/service/wire.h"
 #include "coordinator/service/write_queue.h"
+#include "platform/host.h"
 #include "proto/codec/version.h"
 #include "security/grpc/tls.h"
 
@@ -17,6 +19,16 @@ namespace {
 namespace v1 = gossipgrad::v1;
 
 constexpr size_t kWaitingMessages = 1000;
+
+// `peer` is gRPC's: "ipv4:10.0.0.2:4711", "ipv6:%5B::1%5D:4711". A tunnel ends on loopback.
+std::string NatAddress(const std::string& peer, const v1::Register& worker) {
+  const std::string address =
+      absl::StrReplaceAll(peer.substr(peer.find(':') + 1), {{"%5B", "["}, {"%5D", "]"}});
+  const absl::StatusOr<HostPort> source = ParseHostPort(address);
+  const auto& own = worker.local_addresses();
+  if (!source.ok() || own.empty() || IsLoopback(address).value_or(true)) return "";
+  return std::count(own.begin(), own.end(), source->host) > 0 ? "" : source->host;
+}
 
 // Lives until gRPC is done with it and the loop has let go of it.
 class WorkerStream final
@@ -112,6 +124,7 @@ class WorkerStream final
       speaker_.worker_id = message.worker_id();
     }
     input::WorkerRegistered registered = FromWire(message, session);
+    registered.info.nat_address = NatAddress(context_->peer(), message);
     registered.info.identity = CallerName(*context_->auth_context());
     registered.info.takes_tickets = message.public_key().size() == kPublicKeyBytes;
     ViewRecipient recipient{message.takes_packed_views(), message.view_checksum(),

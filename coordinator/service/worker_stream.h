@@ -5,7 +5,7 @@
 #ifndef GOSSIPGRAD_COORDINATOR_SERVICE_WORKER_STREAM_H_
 #define GOSSIPGRAD_COORDINATOR_SERVICE_WORKER_STREAM_H_
 
-#include "coordinator/service/log_desk.h"
+#include "coordinator/service/logs/log_desk.h"
 #include "coordinator/service/loop.h"
 #include "coordinator/service/probe_desk.h"
 #include "gossipgrad/v1/worker_control.grpc.pb.h"

@@ -16,6 +16,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "coordinator/state/job.h"
+#include "core/reach.h"
 
 namespace gg {
 
@@ -44,6 +45,25 @@ struct DepartureNotice {
   friend bool operator==(const DepartureNotice&, const DepartureNotice&) = default;
 };
 
+// Whether one worker reaches another (scheduling/reachability.h).
+struct PathProbe {
+  uint64_t peer_session = 0;
+  absl::Time first_asked = absl::InfinitePast(), asked = absl::InfinitePast();
+  Reachability outcome = Reachability::kUnknown;
+  std::string detail = {};
+  bool via_nat = false;  // the peer answers at the address of its NAT
+  friend bool operator==(const PathProbe&, const PathProbe&) = default;
+};
+
+// Which checkpoint of a waiting job a worker has (recovery/holders.h).
+struct CheckpointSearch {
+  absl::Time first_asked = absl::InfinitePast(), asked = absl::InfinitePast();
+  bool fetches = false;
+  std::optional<std::string> found = std::nullopt;  // "" = none
+  std::string fetch_error = {};
+  friend bool operator==(const CheckpointSearch&, const CheckpointSearch&) = default;
+};
+
 // A registered worker. One that has a job stays for a while when its stream breaks: it trains on meanwhile.
 struct Worker {
   WorkerInfo info;
@@ -63,7 +83,12 @@ struct Worker {
   absl::Time unmet_since = absl::InfinitePast();
   std::optional<absl::Time> awaits_ready;  // since when; infinite past: it has failed to join
   std::optional<DepartureNotice> departing;
-  std::set<std::string> saved_jobs;  // waiting jobs that it can resume from a saved model
+  std::set<std::string> saved_jobs;        // waiting jobs that it can resume from a saved model
+  std::map<std::string, PathProbe> paths;  // by the peer's id
+  absl::Time probing_until = absl::InfinitePast();  // unless it answers earlier
+  std::set<uint64_t> skipped_by;  // numbers of the jobs that have reported it as unreachable
+  absl::Time readdressed = absl::InfinitePast();  // when it was told to announce its NAT's address
+  std::map<std::string, CheckpointSearch> searches;  // by job id
   friend bool operator==(const Worker&, const Worker&) = default;
 };
 

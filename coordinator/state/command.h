@@ -32,6 +32,7 @@ struct Assign {
   bool joins = false;  // the job runs in `view` without this worker
   bool first_start = false;
   int64_t restarts = 0;
+  std::string newest_checkpoint = {};
 };
 struct Begin {
   std::string job_id;
@@ -58,6 +59,19 @@ struct Stop {
 struct WriteModel {
   std::string job_id;
 };
+// These three are as on the wire.
+struct Probe {
+  std::vector<std::string> peers, addresses;
+  absl::Duration timeout;
+};
+struct Announce {
+  std::string host;
+};
+struct FindCheckpoint {
+  std::string job_id;
+  std::shared_ptr<const JobSpec> spec;
+  std::string fetch_from;
+};
 // End the stream.
 struct HangUp {
   absl::Status why;
@@ -69,7 +83,8 @@ namespace gg {
 
 struct Command {
   using Body = std::variant<command::Welcome, command::Assign, command::Begin, command::NewView,
-                            command::Stop, command::WriteModel, command::Ready, command::HangUp>;
+                            command::Stop, command::WriteModel, command::Ready, command::HangUp,
+                            command::Probe, command::Announce, command::FindCheckpoint>;
   uint64_t session = 0;
   std::string worker_id;
   Body body;

@@ -22,7 +22,9 @@
 #include "coordinator/state/members/stragglers.h"
 #include "coordinator/state/policy/worker_lost.h"
 #include "coordinator/state/recovery/checkpoints.h"
+#include "coordinator/state/recovery/holders.h"
 #include "coordinator/state/scheduling/placement.h"
+#include "coordinator/state/scheduling/reachability.h"
 #include "coordinator/state/tuning/retune.h"
 
 namespace gg {
@@ -166,6 +168,8 @@ struct Decider {
     });
   }
   Decision operator()(const input::WorkerIncident& in) const {
+    if (in.kind() == IncidentKind::kUpload && Live(state, in.from) != nullptr)
+      return Heard(OnUploadFailed(state, in, now), in.from, {});
     return OfMember(in, [&](const Job& job, Rank rank) {
       if (in.kind() == IncidentKind::kUnmet) return OnUnmet(state, job, rank, in, now);
       if (in.kind() == IncidentKind::kLockStep) return KeepInLockStep(job, in.detail, now);
@@ -199,6 +203,23 @@ struct Decider {
                          absl::StrCat(absl::StatusCodeToString(in.code), ": ", in.message), now);
         });
   }
+  Decision operator()(const input::WorkerProbed& in) const {
+    const Worker* worker = Live(state, in.from);
+    return worker == nullptr ? Decision{} : Heard(OnProbed(*worker, in), in.from, {});
+  }
+
+  Decision operator()(const input::WorkerFoundCheckpoint& in) const {
+    const Worker* worker = Live(state, in.from);
+    return worker == nullptr ? Decision{}
+                             : Heard(OnCheckpointFound(state, *worker, in, now), in.from, {});
+  }
+
+  Decision operator()(const input::CheckpointsUploaded& in) const {
+    Decision decision;
+    decision.events.emplace_back(event::UploadsListed{in.job_id, in.uploads});
+    return decision;
+  }
+
   Decision operator()(const input::WorkerLeaving& in) const {
     const Worker* worker = Live(state, in.from);
     return worker == nullptr ? Decision{} : Leave(state, *worker, in.reason, now);

@@ -79,6 +79,7 @@ struct JobAdvanced {  // -> RUNNING, -> COMPLETING
   // With RUNNING, of a script job: what its workers have prepared.
   int64_t script_epochs = 0;
   bool counts_steps = false;  // as in Job
+  bool counts_rounds = false;
   friend bool operator==(const JobAdvanced&, const JobAdvanced&) = default;
 };
 // One who is no member any more.
@@ -332,6 +333,27 @@ struct NewcomerGone {  // before it became a member
   bool rests = true;  // false after a clean exit
   friend bool operator==(const NewcomerGone&, const NewcomerGone&) = default;
 };
+struct PathsProbed {
+  std::string worker_id;
+  std::map<std::string, PathProbe> paths;  // all that it keeps
+  absl::Time probing_until;
+  friend bool operator==(const PathsProbed&, const PathsProbed&) = default;
+};
+struct WorkerReaddressed {
+  std::string worker_id;
+  absl::Time time;
+  friend bool operator==(const WorkerReaddressed&, const WorkerReaddressed&) = default;
+};
+struct CheckpointSought {
+  std::string worker_id, job_id;
+  CheckpointSearch search;
+  friend bool operator==(const CheckpointSought&, const CheckpointSought&) = default;
+};
+struct UploadsListed {
+  std::string job_id;
+  std::map<std::string, absl::Time> uploads;
+  friend bool operator==(const UploadsListed&, const UploadsListed&) = default;
+};
 struct JobNoted {
   std::string job_id;
   JobNote note;
@@ -352,7 +374,8 @@ using Event = std::variant<
     event::MemberProgressed, event::MemberPaced, event::MemberSickened, event::MemberEpochEnded,
     event::ModelAsked, event::MemberComplained, event::NewcomerAssigned, event::MemberReturned,
     event::NewcomerPrepared, event::NewcomerGone, event::JobNoted, event::WorkerReadied,
-    event::DepartureAnnounced, event::TuningWatched, event::ClusterSwept, event::LossGathered>;
+    event::DepartureAnnounced, event::TuningWatched, event::ClusterSwept, event::LossGathered,
+    event::PathsProbed, event::WorkerReaddressed, event::CheckpointSought, event::UploadsListed>;
 
 bool IsDurable(const Event& event);
 

@@ -15,6 +15,7 @@
 #include "absl/time/time.h"
 #include "coordinator/state/job.h"
 #include "core/incident.h"
+#include "core/reach.h"
 #include "core/spec/job_spec.h"
 
 namespace gg::input {
@@ -125,6 +126,24 @@ struct WorkerFailed {
   std::string message;
   bool worker_fault = false;  // as in gossipgrad.v1.Failed
 };
+struct WorkerProbed {
+  struct Result {
+    std::string peer;
+    Reachability outcome = Reachability::kUnknown;
+    std::string detail;
+  };
+  Speaker from;
+  std::vector<Result> results;
+};
+struct WorkerFoundCheckpoint {
+  Speaker from;
+  std::string job_id, name, fetch_error;
+};
+// From the file store: all that it has of this job.
+struct CheckpointsUploaded {
+  std::string job_id;
+  std::map<std::string, absl::Time> uploads;  // as in Job
+};
 struct WorkerLeaving {
   Speaker from;
   std::string reason;
@@ -155,13 +174,15 @@ struct Recovered {};
 
 namespace gg {
 
-using Input = std::variant<input::SubmitJob, input::CancelJob, input::PauseJob, input::ResumeJob,
-                           input::DeleteJob, input::ScaleJob, input::DrainWorker,
-                           input::WorkerRegistered, input::WorkerHeartbeat, input::WorkerPrepared,
-                           input::WorkerProgress, input::WorkerEpoch, input::WorkerIncident,
-                           input::WorkerFinished, input::WorkerFailed, input::WorkerCheckpointed,
-                           input::WorkerOrigin, input::WorkerLeaving, input::WorkerDeparting,
-                           input::WorkerDisconnected, input::Tick, input::Recovered>;
+using Input =
+    std::variant<input::SubmitJob, input::CancelJob, input::PauseJob, input::ResumeJob,
+                 input::DeleteJob, input::ScaleJob, input::DrainWorker, input::WorkerRegistered,
+                 input::WorkerHeartbeat, input::WorkerPrepared, input::WorkerProgress,
+                 input::WorkerEpoch, input::WorkerIncident, input::WorkerFinished,
+                 input::WorkerFailed, input::WorkerCheckpointed, input::WorkerOrigin,
+                 input::WorkerLeaving, input::WorkerDeparting, input::WorkerDisconnected,
+                 input::Tick, input::Recovered, input::WorkerProbed, input::WorkerFoundCheckpoint,
+                 input::CheckpointsUploaded>;
 
 }  // namespace gg
 

@@ -139,11 +139,16 @@ WorkerSpecs::WorkerSpecs(const Job& job, size_t workers) {
   earlier_ = std::make_shared<const JobSpec>(std::move(spec));
 }
 
+bool NeedsFiles(const JobSpec& spec) {
+  return !spec.script.archive.empty() || spec.checkpoint.upload;
+}
+
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec) {
   const bool is_new_enough = AlgorithmOf(spec.exchange.algorithm).sends_signs
                                  ? worker.takes_signs
                                  : worker.takes_tuning || !NeedsTuningWorkers(spec);
-  return (worker.runs_scripts || !spec.runs_script()) && is_new_enough;
+  return (worker.runs_scripts || !spec.runs_script()) && is_new_enough &&
+         (worker.takes_files || !NeedsFiles(spec));
 }
 
 Member MemberOf(const WorkerInfo& worker) {

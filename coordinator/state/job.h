@@ -74,8 +74,11 @@ struct WorkerInfo {
   std::string identity = "";                    // name in its certificate; "" = it has none
   bool runs_scripts = false;
   bool takes_tuning = false;  // it follows a view's tuning, and knows what NeedsTuningWorkers names
-  bool takes_tickets = false;  // in place of pair keys (security/view_ticket.h)
-  bool takes_signs = false;    // it runs sign-mean
+  bool takes_tickets = false;    // in place of pair keys (security/view_ticket.h)
+  bool takes_signs = false;      // it runs sign-mean
+  bool takes_files = false;      // as in gossipgrad.v1.Register
+  std::string nat_address = {};  // where its stream comes from; "" = from its own machine
+  bool finds_address = false;    // it follows command::Announce
   friend bool operator==(const WorkerInfo&, const WorkerInfo&) = default;
 };
 
@@ -92,6 +95,9 @@ struct PreparedReport {
   bool sends_16_bits = false;
   uint64_t epochs = 0;  // 0 = they follow from the steps
   uint32_t training = 0;
+  std::map<std::string, std::string> traits = {};
+  std::string device = {};
+  bool rounds = false;
   friend bool operator==(const PreparedReport&, const PreparedReport&) = default;
 };
 
@@ -221,7 +227,8 @@ struct JobMember {
   ProgressReport progress;
   std::map<uint32_t, EpochReport> epochs;
   std::optional<FinishedReport> finished;
-  std::string transport;  // what the exchange runs over, when prepared
+  std::string transport;    // what the exchange runs over, when prepared
+  std::string device = {};  // of its script, likewise
   // It joined the running job, or the coordinator has restarted since: what it has not reported is not due from it.
   bool midway = false;
   // When it joined the running job; infinite once it trains there. Until then it has no model.
@@ -263,6 +270,7 @@ struct MemberEnd {
   std::string reason;
   ProgressReport progress;
   std::string transport;
+  std::string device = {};
   friend bool operator==(const MemberEnd&, const MemberEnd&) = default;
 };
 
@@ -339,6 +347,7 @@ struct JobResult {
   uint64_t classes = 0;     // 0 = not known
   bool regression = false;  // accuracies are negative or empty
   LoggedValues logged = {};
+  std::vector<std::string> warnings = {};
   friend bool operator==(const JobResult&, const JobResult&) = default;
 };
 
@@ -498,8 +507,9 @@ struct Job {
   int put_back = 0;       // times that a loss ended a start: PENDING again
   int interruptions = 0;  // new views though nobody was gone, since the job last got further
   bool contiguous_shards = false;  // what Begin says in its present start
-  bool is_trained = false;    // its present start has been COMPLETING, perhaps in an earlier view
-  bool counts_steps = false;  // a script that draws its own batches: each step is one sample
+  bool is_trained = false;     // its present start has been COMPLETING, perhaps in an earlier view
+  bool counts_steps = false;   // a script that draws its own batches: each step is one sample
+  bool counts_rounds = false;  // what reports call its epochs are rounds
   std::optional<Complaint> complaint;  // the first one, until it is explained or the job ends
   std::optional<PauseWish> pause;
   std::string model_writer;  // member that was asked to write the model, having finished; "" = none
@@ -509,9 +519,13 @@ struct Job {
   bool progress_due = false;  // members reported more than `progress` shows
   std::optional<JobResult> result;
   std::vector<JobCheckpoint> checkpoints;  // whole ones, newest last; as many as are kept
-  int64_t restarts = 0;                    // times that it has begun again from one
-  int64_t futile_restarts = 0;             // of these, since the last new one
-  std::deque<JobNote> notes;               // newest last, bounded
+  std::vector<JobCheckpoint> passed_over;  // whole ones that a start did not find
+  std::map<std::string, absl::Time>
+      uploads;                          // checkpoints at the coordinator, and when each was begun
+  std::vector<std::string> mismatches;  // for the result, since notes get displaced
+  int64_t restarts = 0;                 // times that it has begun again from one
+  int64_t futile_restarts = 0;          // of these, since the last new one
+  std::deque<JobNote> notes;            // newest last, bounded
   uint64_t revision = 0;
   friend bool operator==(const Job&, const Job&) = default;
 
@@ -561,6 +575,8 @@ size_t CountWithModel(const Job& job, Rank without);
 bool OthersReached(const Job& job, Rank rank, MemberPhase phase);
 // Whether the job has fields that a worker without `takes_tuning` would silently ignore.
 bool NeedsTuningWorkers(const JobSpec& spec);
+// Likewise, `takes_files`.
+bool NeedsFiles(const JobSpec& spec);
 // Script jobs run only on workers that allow them, and no job on a worker that is too old for it.
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec);
 // The job as its workers are to run it, with the start timeout for their number. Scripts plan their

@@ -26,7 +26,7 @@ namespace v1 = gossipgrad::v1;
 #define GG_WORKER_FIELDS(X) \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) X(device) \
   X(cpu_threads) X(rdma) X(identity) X(runs_scripts) X(takes_tuning) X(takes_tickets) \
-  X(takes_signs)
+  X(takes_signs) X(takes_files) X(nat_address) X(finds_address)
 #define GG_MEMBER_FIELDS(X) \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) X(evaluation_ratio)
@@ -64,6 +64,7 @@ pb::MemberEnd WriteEnd(const MemberEnd& from) {
   to.set_phase(static_cast<int>(from.phase));
   to.set_reason(from.reason);
   to.set_transport(from.transport);
+  to.set_device(from.device);
   return to;
 }
 MemberEnd ReadEnd(const pb::MemberEnd& from) {
@@ -74,6 +75,7 @@ MemberEnd ReadEnd(const pb::MemberEnd& from) {
   }
   to.reason = from.reason();
   to.transport = from.transport();
+  to.device = from.device();
   to.progress = ReadProgress(from);
   return to;
 }
@@ -141,6 +143,7 @@ struct Encoder {
     to->set_contiguous_shards(e.contiguous_shards);
     to->set_script_epochs(e.script_epochs);
     to->set_counts_steps(e.counts_steps);
+    to->set_counts_rounds(e.counts_rounds);
     *to->mutable_time() = ToProto(e.time);
     to->set_state(static_cast<v1::JobState>(e.state));
   }
@@ -241,9 +244,13 @@ Event ReadAssigned(const pb::Assigned& from) {
 
 absl::StatusOr<Event> ReadAdvanced(const pb::Advanced& from) {
   GG_ASSIGN_OR_RETURN(const JobState state, ReadState(from.state()));
-  return event::JobAdvanced{
-      from.job_id(),        FromProto(from.time()), state, from.contiguous_shards(),
-      from.script_epochs(), from.counts_steps()};
+  return event::JobAdvanced{from.job_id(),
+                            FromProto(from.time()),
+                            state,
+                            from.contiguous_shards(),
+                            from.script_epochs(),
+                            from.counts_steps(),
+                            from.counts_rounds()};
 }
 
 absl::StatusOr<Event> ReadRegrouped(const pb::Regrouped& from) {

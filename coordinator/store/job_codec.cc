@@ -27,7 +27,8 @@ namespace v1 = gossipgrad::v1;
   X(consensus_distance) X(comm_wait_ratio) X(ring_wait_ratio) X(ring_sent_bytes)
 #define GG_PAIRING_FIELDS(X) X(seed) X(workers) X(first_step) X(last_step) X(round)
 // clang-format on
-#define GG_RESULT_LISTS(X) X(replica_accuracy) X(train_loss) X(epoch_test_accuracy) X(class_names)
+#define GG_RESULT_LISTS(X) \
+  X(replica_accuracy) X(train_loss) X(epoch_test_accuracy) X(class_names) X(warnings)
 
 v1::EpochPoint ToProto(const EpochPoint& from) {
   v1::EpochPoint to;

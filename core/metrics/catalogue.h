@@ -101,7 +101,7 @@ namespace gg {
   X(kGossipPartnerDistance, "gossipgrad_gossip_partner_distance", "", "job",                                         \
     "Norm of the difference between this worker's and its partner's weights (or gradients, if those are exchanged), measured in every 10th exchange. For easgd and for methods that average models (measured at every average): the equivalent pairwise distance, derived from this model's distance to the average or the centre. Asynchronous easgd measures one slice and scales it.") \
   X(kGossipRound, "gossipgrad_gossip_round", "", "job",                                                              \
-    "Rounds of the partner schedule started; a round has ceil(log2 workers) steps.")                                   \
+    "Cycles of the partner schedule started; a cycle has ceil(log2 workers) steps.")                                   \
   X(kGossipRotation, "gossipgrad_gossip_rotation", "", "job",                                                        \
     "Index of the current rank permutation; 0 is the identity, the only one used without rotation.")            \
   X(kGossipStaleness, "gossipgrad_gossip_staleness_steps", "", "job",                                                \

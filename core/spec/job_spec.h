@@ -27,6 +27,7 @@ struct ModelSpec {
   std::string loss = "softmax-cross-entropy";
   double label_smoothing = 0.0;  // softmax-cross-entropy: share spread over all classes, [0, 1)
   std::string output;            // path of the trained model, written by rank 0; "" = none
+  bool upload = true;            // a copy of `output` goes to the coordinator
   friend bool operator==(const ModelSpec&, const ModelSpec&) = default;
 };
 
@@ -198,6 +199,9 @@ struct CheckpointSpec {
   std::string resume_from;   // folder of checkpoints that the job begins with; "" = anew
   int64_t restarts = 3;  // times that the job begins again from its newest when workers are gone
   int64_t replicas = 0;  // workers that write theirs; 0 = all
+  bool upload = false;   // one replica of each goes to the coordinator
+  double wait_seconds = 300;    // for a worker that has the newest
+  std::string resume_job = {};  // id of the job whose uploads fill resume_from; "" = none
   friend bool operator==(const CheckpointSpec&, const CheckpointSpec&) = default;
 };
 
@@ -210,8 +214,10 @@ struct ScriptSpec {
   double step_timeout_seconds = 1800;           // it counts as hung after so long without a request
   bool use_job_seed = false;                    // train.seed takes the place of the script's seed
   bool step_gaps = false;                       // job.steps() may skip and repeat numbers
-  int64_t processes = 0;  // that each worker starts, as torchrun does; 0 = just the command
-  bool ddp = false;       // an unchanged DDP program, whose process group spans the workers
+  int64_t processes = 0;          // that each worker starts, as torchrun does; 0 = just the command
+  bool ddp = false;               // an unchanged DDP program, whose process group spans the workers
+  std::string archive = {};       // SHA-256 of the uploaded directory that it runs in; "" = none
+  std::string mismatch = "warn";  // warn | fail | ignore
   friend bool operator==(const ScriptSpec&, const ScriptSpec&) = default;
 };
 

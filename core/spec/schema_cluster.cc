@@ -40,8 +40,8 @@ std::vector<Field> ClusterFields() {
            "Topology label that defines the groups: workers with the same value form a group. host "
            "is the worker's host name; set other labels with gg-worker --topology."),
       Bool("spec.exchange.rotate", GG_REF(exchange.rotate),
-           "Permute the workers every round (ceil(log2 p) steps in most schedules; every 16 "
-           "rounds from 18 workers on), so that all pairs eventually meet."),
+           "Permute the workers every cycle (ceil(log2 p) steps in most schedules; every 16 "
+           "cycles from 18 workers on), so that all pairs eventually meet."),
       Choice("spec.exchange.payload", GG_REF(exchange.payload),
              {"gradients", "weights", "weights-momentum"},
              "What workers send. With gradients alone the models drift apart, so combine it with "
@@ -230,7 +230,9 @@ std::vector<Field> ClusterFields() {
            "Checkpoint directory, local to each worker or shared. A relative path is resolved "
            "against the job file's directory. Empty = no checkpoints."),
       Int("spec.checkpoint.every_epochs", GG_REF(checkpoint.every_epochs), "epochs",
-          From(0, 1000000), "Write a checkpoint every N epochs. 0 = none at epoch boundaries."),
+          From(0, 1000000),
+          "Write a checkpoint every N epochs, or rounds in a script that has them. 0 = none at "
+          "epoch boundaries."),
       Int("spec.checkpoint.every_steps", GG_REF(checkpoint.every_steps), "steps",
           From(0, kMaxCount),
           "Also write a checkpoint every N steps. 0 = only at epoch boundaries."),
@@ -248,6 +250,16 @@ std::vector<Field> ClusterFields() {
           "How many workers write their replica, so that a checkpoint's size does not grow with "
           "the job. They are spread over hosts. A resumed job has only their models, and may "
           "repeat part of an epoch. 0 = all. Used with `folder` only."),
+      Bool("spec.checkpoint.upload", GG_REF(checkpoint.upload),
+           "Copy one replica of each checkpoint to the coordinator in the background, so that the "
+           "job survives the loss of all its workers and their disks."),
+      Float("spec.checkpoint.wait_seconds", GG_REF(checkpoint.wait_seconds), "seconds",
+            From(0, 31536000),
+            "How long a job that could resume waits for a worker that has its newest checkpoint. "
+            "It then takes an older one, or starts from scratch."),
+      Text("spec.checkpoint.resume_job", GG_REF(checkpoint.resume_job),
+           "Id of an earlier job. If no worker has its checkpoint in `resume_from`, one downloads "
+           "it from the coordinator. `ggctl restart` sets this."),
 
       Words("spec.script.command", GG_REF(script.command),
             "The program and its arguments: `[python, train.py, --epochs, 3]`. A single string is "
@@ -276,6 +288,13 @@ std::vector<Field> ClusterFields() {
       Bool("spec.script.ddp", GG_REF(script.ddp),
            "The command is an unchanged DDP program (docs/ggrun.md). Its process group spans all "
            "workers, it keeps its own checkpoints, and after a fault all its ranks restart."),
+      Text("spec.script.archive", GG_REF(script.archive),
+           "SHA-256 of an uploaded directory; `ggctl submit --upload` sets it. Each worker unpacks "
+           "a copy, in which the script runs and the job's relative paths lie."),
+      Choice("spec.script.mismatch", GG_REF(script.mismatch), {"warn", "fail", "ignore"},
+             "What happens if workers have different code, samples or versions. warn: an event and "
+             "the result name the difference. fail: the job fails, or a joining worker is refused. "
+             "ignore: nothing is compared."),
   };
 }
 

@@ -9,6 +9,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "core/hex.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_rules.h"
 #include "core/spec/exchange_use.h"
@@ -28,7 +29,8 @@ constexpr double kScriptStartSeconds = 600;
 
 // What to do instead of setting a field of the built-in engine; "" for the other fields.
 absl::string_view InsteadOfEngineField(absl::string_view path) {
-  if (path == "spec.model.output" || path == "spec.train.seed") return "";
+  if (path == "spec.model.output" || path == "spec.model.upload" || path == "spec.train.seed")
+    return "";
   static constexpr std::pair<absl::string_view, absl::string_view> kPrefixes[] = {
       {"spec.model.", "the script builds the model"},
       {"spec.data.", "the script loads the data"},
@@ -57,6 +59,8 @@ absl::string_view InsteadWithDdp(absl::string_view path) {
 
 void CheckDdp(const JobSpec& spec, std::vector<FieldError>& out) {
   for (const Field& field : Fields()) {
+    // In an uploaded directory, it names the program's own file that `ggctl model pull` brings back.
+    if (field.path == "spec.model.output" && !spec.script.archive.empty()) continue;
     const absl::string_view instead = InsteadWithDdp(field.path);
     if (instead.empty() || GetField(field, spec) == DefaultValue(field)) continue;
     out.push_back({std::string(field.path), "is not used with spec.script.ddp",
@@ -156,10 +160,15 @@ void CheckScriptPaths(const JobSpec& spec, std::vector<FieldError>& out) {
       absl::StrCat("must be a path of at most ", limits::kMostPathBytes, " bytes");
   if (!limits::IsPath(spec.script.directory))
     out.push_back({"spec.script.directory", too_long, ""});
+  if (!spec.script.archive.empty() && !IsSha256(spec.script.archive)) {
+    out.push_back({"spec.script.archive", "must be 64 hexadecimal digits",
+                   "remove it, and use `ggctl submit --upload DIRECTORY`"});
+  }
   const std::string& output = spec.model.output;
   if (!limits::IsPath(output)) {
     out.push_back({"spec.model.output", too_long, ""});
-  } else if (!output.empty() && !absl::EndsWithIgnoreCase(output, ".safetensors")) {
+  } else if (!output.empty() && !spec.script.ddp &&
+             !absl::EndsWithIgnoreCase(output, ".safetensors")) {
     out.push_back({"spec.model.output", "must end in .safetensors in a job with a script",
                    "for example trained.safetensors; the script itself can export other formats"});
   }
@@ -188,6 +197,12 @@ void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec) {
   if (!written.contains("spec.exchange.tune")) spec->exchange.tune = "auto";
   if (!written.contains("spec.workers.start_timeout_seconds"))
     spec->workers.start_timeout_seconds = kScriptStartSeconds;
+  if (!spec->script.archive.empty() && !spec->script.ddp) {
+    if (!written.contains("spec.model.output"))
+      spec->model.output = ".gossipgrad/model.safetensors";
+    if (spec->checkpoint.upload && spec->checkpoint.folder.empty())
+      spec->checkpoint.folder = ".gossipgrad/checkpoints";
+  }
   // Workers cannot tell a default from a choice, so these two record the choice.
   if (!written.contains("spec.script.use_job_seed"))
     spec->script.use_job_seed = written.contains("spec.train.seed");

@@ -12,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "core/spec/data_paths.h"
 #include "core/spec/data_rules.h"
 #include "core/spec/exchange_rules.h"
 #include "core/spec/limits.h"
@@ -51,6 +52,7 @@ class Checker {
     CheckLabels();
     CheckGraphFile();
     CheckWorkers();
+    CheckFiles();
     std::move(rules.begin(), rules.end(), std::back_inserter(errors_));
     // Field by field as in the table, so that a reader goes through the file once.
     std::stable_sort(errors_.begin(), errors_.end(), [](const FieldError& a, const FieldError& b) {
@@ -245,6 +247,24 @@ class Checker {
     if (Has("spec.exchange.graph_file") || limits::IsPath(spec_.exchange.graph_file)) return;
     Add("spec.exchange.graph_file",
         absl::StrCat("must be a path of at most ", limits::kMostPathBytes, " bytes"));
+  }
+
+  void CheckFiles() {
+    for (const char* path :
+         {"spec.model.file", "spec.model.output", "spec.exchange.graph_file",
+          "spec.checkpoint.folder", "spec.checkpoint.resume_from", "spec.script.directory"}) {
+      if (!HasScheme(std::get<std::string>(GetField(*FindField(path), spec_)))) continue;
+      Add(path, "must be a path on the workers, not a URL",
+          "mount the bucket there, or let the coordinator keep the files: see "
+          "docs/rented-machines.md");
+    }
+    const CheckpointSpec& checkpoint = spec_.checkpoint;
+    if (checkpoint.upload && checkpoint.folder.empty() && !spec_.script.ddp) {
+      Add("spec.checkpoint.upload", "needs spec.checkpoint.folder",
+          "name a directory on the workers, where checkpoints are written first");
+    }
+    if (!checkpoint.resume_job.empty() && checkpoint.resume_from.empty())
+      Add("spec.checkpoint.resume_job", "needs spec.checkpoint.resume_from", "use `ggctl restart`");
   }
 
   void CheckWorkers() {

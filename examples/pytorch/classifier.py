@@ -48,7 +48,6 @@ def main() -> None:
     optimizer = torch.optim.SGD(model.parameters(), lr=args.lr, momentum=0.9, weight_decay=5e-4)
 
     job = gossipgrad.join(model, optimizer)
-    torch.manual_seed(job.seed)  # each worker gets its own augmentation
     # Batch norm cannot train on a last batch of one image.
     loader = job.loader(train, args.batch_size, epochs=args.epochs, drop_last=True, num_workers=args.loader_workers)
     for _ in job.rounds():

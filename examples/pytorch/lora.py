@@ -45,7 +45,6 @@ def main() -> None:
     optimizer = torch.optim.AdamW([parameter for parameter in model.parameters() if parameter.requires_grad])
 
     job = gossipgrad.join(model, optimizer)
-    torch.manual_seed(job.seed)  # each worker gets its own dropout
     loader = job.loader(rows[~held_out], batch_size=args.batch_size, epochs=args.epochs)
     for _ in job.rounds():
         for batch in loader:

@@ -10,6 +10,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
+#include "core/reach.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/tables.h"
 #include "platform/host.h"
@@ -39,59 +40,15 @@ const v1::WorkerStatus* Find(const v1::ProbeWorkersResponse& workers, const std:
   return nullptr;
 }
 
-// Why others cannot reach a worker, and what to do. `at` is its address, `host` its machine.
 Check Unreached(v1::ReachOutcome outcome, const std::string& detail, const std::string& who,
                 const v1::WorkerStatus& peer) {
-  const std::string& id = peer.worker_id();
   const std::string at = ShortAddress(peer.address());
-  const std::string cannot = absl::StrCat(who, " cannot reach ", id, " at ", at, ": ");
-  const std::string start = absl::StrCat("start ", id, " on ", peer.host(), " with ");
-  std::string why, remedy;
-  switch (outcome) {
-    case v1::REACH_OUTCOME_MISDIRECTED:
-      why = "that address points to their own machine";
-      remedy =
-          absl::StrCat(start,
-                       "`gg-worker --listen ADDRESS:0`, using an address that the others can reach "
-                       "(`ggctl doctor` on that machine shows it), or with --advertise-host");
-      break;
-    case v1::REACH_OUTCOME_REFUSED:
-      why = "nothing listens there";
-      remedy =
-          absl::StrCat("another machine may have this address, or a port is not forwarded: ", start,
-                       "`gg-worker --listen ADDRESS:PORT`, plus --advertise-host if others reach "
-                       "it at a different address");
-      break;
-    case v1::REACH_OUTCOME_TIMED_OUT:
-      why = "no answer";
-      remedy = absl::StrCat("a firewall between them drops the packets, or ", peer.host(),
-                            " is down: open TCP port ", at.substr(at.rfind(':') + 1), " on ",
-                            peer.host(), "; `gg-worker --listen ADDRESS:PORT` pins the port");
-      break;
-    case v1::REACH_OUTCOME_NO_ROUTE:
-      why = detail;
-      remedy =
-          absl::StrCat("add a route (`ip route get ", at.substr(0, at.rfind(':')),
-                       "` shows the current one), or ", start,
-                       "`gg-worker --listen` and an address on a network that all workers share");
-      break;
-    case v1::REACH_OUTCOME_UNKNOWN_NAME:
-      why = detail;
-      remedy = absl::StrCat(start,
-                            "`gg-worker --advertise-host` and its IP address, or make the name "
-                            "resolve on the other machines");
-      break;
-    case v1::REACH_OUTCOME_NOT_TRUSTED:
-      why = "one of the two does not accept the other's certificate";
-      remedy =
-          "check that neither has expired (`tls` above) and that ca.crt in each --tls directory "
-          "holds the CA of both";
-      break;
-    default:
-      why = detail;
-      remedy = absl::StrCat("the log of ", id, " may say more");
-  }
-  return {"reach", Verdict::kFailed, absl::StrCat(cannot, why), remedy};
+  const ReachAdvice advice =
+      ExplainUnreached(static_cast<Reachability>(outcome), detail,
+                       {peer.worker_id(), peer.host(), at, peer.nat_address()});
+  return {"reach", Verdict::kFailed,
+          absl::StrCat(who, " cannot reach ", peer.worker_id(), " at ", at, ": ", advice.cause),
+          advice.remedy};
 }
 
 }  // namespace
@@ -138,6 +95,8 @@ std::string OutcomeName(v1::ReachOutcome outcome) {
       return "misdirected";
     case v1::REACH_OUTCOME_NOT_TRUSTED:
       return "not-trusted";
+    case v1::REACH_OUTCOME_MTU:
+      return "mtu";
     default:
       return "failed";
   }
@@ -288,14 +247,24 @@ std::vector<Check> CheckReach(const v1::ProbeWorkersResponse& workers) {
 
 Check CheckPathMtu(const v1::ProbeWorkersResponse& workers) {
   std::map<uint32_t, std::string> ways;  // one for each size
+  bool all_connected = true;
   for (const v1::ProbedWorker& worker : workers.workers()) {
     for (const v1::ProbedPeer& peer : worker.peers()) {
+      if (peer.reach().outcome() == v1::REACH_OUTCOME_MTU) {
+        return {"path-mtu", Verdict::kFailed,
+                absl::StrCat("large packets from ", worker.status().worker_id(), " to ",
+                             peer.worker_id(), " are lost"),
+                "lower the MTU, as `reach` above says"};
+      }
+      all_connected &= peer.reach().outcome() == v1::REACH_OUTCOME_CONNECTED;
       if (peer.reach().mtu_bytes() == 0) continue;
       ways.emplace(peer.reach().mtu_bytes(),
                    absl::StrCat(worker.status().worker_id(), " to ", peer.worker_id()));
     }
   }
-  if (ways.empty()) return Fine("path-mtu", "all on one machine");
+  if (ways.empty())
+    return Fine("path-mtu", all_connected ? "all on one machine"
+                                          : "not measured: no connection between machines");
   if (ways.size() == 1) {
     return Fine("path-mtu", absl::StrCat("packets of ", ways.begin()->first, " bytes everywhere"));
   }

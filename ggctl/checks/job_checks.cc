@@ -17,7 +17,7 @@
 #include "ggctl/checks/script_checks.h"
 #include "ggctl/client/worker_places.h"
 #include "platform/cpu_features.h"
-#include "platform/nvidia.h"
+#include "platform/gpu/nvidia.h"
 #include "platform/read_file.h"
 
 namespace gg {

@@ -28,6 +28,7 @@ struct JobPlace {
   std::vector<std::string> topology = {};
   // Without `here`: the user asks about this machine's data (`validate`), so its problems are errors.
   bool validating = false;
+  bool uploaded = false;  // relative paths count from the directory that the workers unpack
 };
 
 // `spec` is valid (core/spec/validate.h); gets the checksum of its model.file, if it has none.

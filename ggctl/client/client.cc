@@ -17,6 +17,7 @@
 #include "absl/time/clock.h"
 #include "core/status.h"
 #include "core/utf8.h"
+#include "gossipgrad/v1/join_service.grpc.pb.h"
 #include "platform/host.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/version.h"
@@ -241,6 +242,22 @@ bool JobClient::WaitForConnection(absl::Time deadline) {
   }
 }
 
+absl::StatusOr<std::string> JobClient::CreateToken(const std::string& role, absl::Duration valid) {
+  if (!tls_.ok()) return tls_.status();
+  v1::CreateTokenRequest request;
+  request.set_role(role);
+  request.set_valid_seconds(absl::ToDoubleSeconds(valid));
+  // An address that works from here is better than the coordinator's guess.
+  if (!IsLoopback(server_).value_or(true)) request.set_address(server_);
+  v1::CreateTokenResponse response;
+  grpc::ClientContext context;
+  context.set_deadline(absl::ToChronoTime(absl::Now() + timeout_));
+  GG_RETURN_IF_ERROR(
+      FromGrpc(v1::JoinService::NewStub(channel_)->CreateToken(&context, request, &response),
+               context, server_));
+  return response.token();
+}
+
 absl::StatusOr<v1::Job> JobClient::Submit(const JobSpec& spec, const std::string& request_id,
                                           bool validate_only) {
   v1::SubmitJobRequest request;
@@ -259,6 +276,14 @@ absl::StatusOr<v1::Job> JobClient::Submit(const JobSpec& spec, const std::string
       return absl::FailedPreconditionError(
           "the coordinator is too old for spec.exchange.outer_optimizer and "
           "spec.exchange.fragments; upgrade it, or remove them");
+    }
+  }
+  if (spec.checkpoint.upload || !spec.script.archive.empty() || spec.script.mismatch == "fail") {
+    request.set_validate_only(true);
+    GG_ASSIGN_OR_RETURN(const v1::Job echo, CallForJob(&v1::JobService::Stub::SubmitJob, request));
+    if (!echo.spec().checkpoint().has_upload()) {
+      return absl::FailedPreconditionError(
+          "the coordinator is too old for uploads and spec.script.mismatch; upgrade it");
     }
   }
   request.set_validate_only(validate_only);

@@ -66,6 +66,8 @@ class JobClient {
   absl::StatusOr<gossipgrad::v1::ListWorkersResponse> ListWorkers(
       const gossipgrad::v1::ListWorkersRequest& request);
   absl::StatusOr<gossipgrad::v1::GetServerInfoResponse> ServerInfo();
+  // A join token (security/join_token.h).
+  absl::StatusOr<std::string> CreateToken(const std::string& role, absl::Duration valid);
   // What the coordinator shows. kFailedPrecondition: the connection is not secured.
   absl::StatusOr<Certificate> ServerCertificate();
   // Each connection between two workers has `patience`; the timeout must leave two seconds more.

@@ -199,10 +199,12 @@ OutcomeRows SummaryRows(const v1::Job& job) {
                         r.train_seconds(), job.restarts() > 0 ? ", since the last restart" : ""));
     rows.emplace_back("communication",
                       r.sent_bytes_per_step() > 0 ? "compressed by sign-mean" : "torch's own");
+    for (const std::string& text : r.warnings()) rows.emplace_back("warning", Printable(text));
   } else if (job.has_result()) {
-    rows.emplace_back("trained", absl::StrCat(Thousands(static_cast<double>(r.steps())), " steps, ",
-                                              absl::StrFormat("%.4g", r.epochs()), " epochs in ",
-                                              absl::StrFormat("%.1f", r.train_seconds()), " s"));
+    rows.emplace_back(
+        "trained", absl::StrCat(Thousands(static_cast<double>(r.steps())), " steps, ",
+                                absl::StrFormat("%.4g", r.epochs()), " ", EpochWord(job), "s in ",
+                                absl::StrFormat("%.1f", r.train_seconds()), " s"));
     if (RunsScript(job)) {
       for (auto& row : ScriptRows(job)) rows.push_back(std::move(row));
     } else {
@@ -220,8 +222,8 @@ OutcomeRows SummaryRows(const v1::Job& job) {
     }
     if (r.class_names_size() > 0) rows.emplace_back("classes", ClassesText(r));
     if (r.train_loss_size() > 0) {
-      rows.emplace_back("train loss",
-                        absl::StrFormat("%.4f in the last epoch", *r.train_loss().rbegin()));
+      rows.emplace_back("train loss", absl::StrFormat("%.4f in the last %s",
+                                                      *r.train_loss().rbegin(), EpochWord(job)));
     }
     rows.emplace_back("throughput", ThroughputText(job, r.samples_per_second()));
     if (const double share = job.progress().evaluation_ratio(); RunsScript(job) && share >= 0.01) {
@@ -240,11 +242,17 @@ OutcomeRows SummaryRows(const v1::Job& job) {
                        Percent(r.ring_wait_ratio())));
     }
     if (const std::string& output = job.spec().model().output(); !output.empty())
-      rows.emplace_back("model", Printable(output));
+      rows.emplace_back("model",
+                        job.spec().script().archive().empty() || !job.spec().model().upload()
+                            ? Printable(output)
+                            : "ggctl model pull " + job.spec().name());
     const std::string distance =
         r.consensus_distance() < 0 ? "unknown" : absl::StrFormat("%.4g", r.consensus_distance());
     rows.emplace_back("consensus", absl::StrFormat("distance %s, %d skipped exchanges", distance,
                                                    r.skipped_exchanges()));
+  }
+  for (const v1::JobEvent& event : job.events()) {
+    if (event.reason() == "UploadFailed") rows.emplace_back("warning", Printable(event.message()));
   }
   return rows;
 }

@@ -10,6 +10,7 @@
 #include "ggctl/exit_code.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/job_json.h"
+#include "ggctl/output/views/script_job.h"
 
 namespace gg {
 
@@ -105,14 +106,16 @@ absl::StatusOr<Listing> JobPartsList::Look(JobClient& client,
     // Two may have the same name and time: only the whole tells them apart.
     listing.entries.push_back({name, document, document.dump(), ""});
   }
-  listing.table = [&part = part_, names, found = std::move(found)](
+  listing.table = [&part = part_, names, epoch = EpochTitle(jobs), found = std::move(found)](
                       const std::vector<size_t>& places, bool) {
     std::vector<Json> documents;
     for (const size_t place : places) {
       Json& document = documents.emplace_back(found[place]);
       document["job"] = names.at(document["job_id"].get<std::string>());
     }
-    return ColumnTable(part.columns(), documents);
+    auto table = ColumnTable(part.columns(), documents);
+    std::ranges::replace(table.front(), "EPOCH", epoch);
+    return table;
   };
   return listing;
 }

@@ -27,7 +27,7 @@
 #include "ggctl/output/output.h"
 #include "ggctl/output/progress.h"
 #include "ggctl/output/shell_word.h"
-#include "platform/nvidia.h"
+#include "platform/gpu/nvidia.h"
 #include "proto/codec/job_spec_codec.h"
 
 namespace gg {

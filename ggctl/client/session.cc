@@ -8,6 +8,7 @@
 #include "core/spec/data_paths.h"
 #include "ggctl/jobfile/text.h"
 #include "ggctl/output/advice.h"
+#include "security/join_token.h"
 
 namespace gg {
 
@@ -29,7 +30,7 @@ JobClient Session::Client() const {
 
 ExitCode Session::Fail(ExitCode code, const std::string& message) {
   *err << (err_terminal.color ? "\x1b[1;31merror:\x1b[0m " : "error: ")
-       << Printable(MaskUrlSecrets(message)) << std::endl;
+       << Printable(MaskJoinTokens(MaskUrlSecrets(message))) << std::endl;
   return code;
 }
 

@@ -6,6 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "core/first_names.h"
+#include "core/status.h"
 #include "ggctl/client/follow.h"
 #include "ggctl/client/follow_logs.h"
 #include "ggctl/input/option_checks.h"
@@ -96,7 +98,27 @@ ExitCode Submission::StayWith(v1::Job* job) {
   return code;
 }
 
-ExitCode Submission::Submit(const JobSpec& spec, const std::string& done) {
+absl::Status Submission::Upload(const JobSpec& spec, const PackedDirectory& packed) {
+  GG_RETURN_IF_ERROR(CheckScriptIsPacked(spec.script, packed));
+  const bool is_dry = !options_.dry_run.empty();
+  if (!is_dry)
+    GG_RETURN_IF_ERROR(client_.Submit(spec, NewRequestId(), /*validate_only=*/true).status());
+  const FileSelection& chosen = packed.selection;
+  session_.Hint(absl::StrCat(
+      is_dry ? "Would upload " : "Uploading ", chosen.files,
+      chosen.files == 1 ? " file, " : " files, ", FormatBytes(static_cast<double>(chosen.bytes)),
+      chosen.ignored.empty() ? "" : "; ignoring ", FirstNames(chosen.ignored, 6)));
+  if (is_dry) return absl::OkStatus();
+  FileClientOptions transfer = TransferOptions(session_, client_);
+  transfer.may_continue = [this] {
+    const bool stops = signals_ != nullptr && Signals::IsStop(signals_->Wait(absl::ZeroDuration()));
+    return stops ? absl::CancelledError("interrupted; nothing was submitted") : absl::OkStatus();
+  };
+  return FileClient(transfer).Upload({}, packed.archive);
+}
+
+ExitCode Submission::Submit(const JobSpec& spec, const std::string& done,
+                            const std::optional<PackedDirectory>& packed) {
   const std::string& output = options_.output;
   const bool document = IsDocument(output);
   if (options_.logs && document) {
@@ -105,6 +127,9 @@ ExitCode Submission::Submit(const JobSpec& spec, const std::string& done) {
         absl::StrCat(
             "--logs and -o ", output,
             " both write to standard output: use --wait, and run `ggctl logs -f` separately"));
+  }
+  if (packed.has_value()) {
+    if (const absl::Status sent = Upload(spec, *packed); !sent.ok()) return session_.Fail(sent);
   }
   if (!options_.dry_run.empty()) return DryRun(spec);
   auto job = client_.Submit(spec, NewRequestId(), /*validate_only=*/false);

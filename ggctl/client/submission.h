@@ -9,9 +9,11 @@
 #include <string>
 #include <vector>
 
+#include <optional>
 #include "core/spec/job_spec.h"
 #include "ggctl/client/client.h"
 #include "ggctl/client/session.h"
+#include "ggctl/client/transfers.h"
 #include "ggctl/cluster/signals.h"
 #include "ggctl/exit_code.h"
 #include "ggctl/jobfile/job_file.h"
@@ -45,10 +47,12 @@ class Submission {
   JobClient& client() { return client_; }
 
   // `done` is what people are told: "job/NAME submitted".
-  ExitCode Submit(const JobSpec& spec, const std::string& done);
+  ExitCode Submit(const JobSpec& spec, const std::string& done,
+                  const std::optional<PackedDirectory>& packed = std::nullopt);
 
  private:
   bool stays() const { return options_.watch || options_.wait || options_.logs; }
+  absl::Status Upload(const JobSpec& spec, const PackedDirectory& packed);
   ExitCode DryRun(const JobSpec& spec);
   // Until the job is over, with what --watch and --logs show of it.
   ExitCode StayWith(gossipgrad::v1::Job* job);

@@ -19,8 +19,8 @@
 #include "platform/affinity.h"
 #include "platform/cpu_list.h"
 #include "platform/cpu_quota.h"
+#include "platform/gpu/nvidia.h"
 #include "platform/host.h"
-#include "platform/nvidia.h"
 #include "platform/placement.h"
 #include "platform/topology.h"
 #include "security/authority.h"
@@ -166,7 +166,7 @@ absl::Status LocalCluster::StartCoordinator(absl::Duration timeout) {
       {absl::StrCat(bin_folder_, "/gg-coordinator"), "--listen", "127.0.0.1:0", "--http-listen",
        "127.0.0.1:0", "--store", absl::StrCat(folder(), "/store.db"), "--port-file", port_file,
        "--lease-seconds", absl::StrCat(options_.lease_seconds), "--heartbeat-seconds",
-       absl::StrCat(options_.heartbeat_seconds), "--tls", TlsOf(kCoordinator)},
+       absl::StrCat(options_.heartbeat_seconds), "--tls", TlsOf(kCoordinator), "--files-gib", "0"},
       {}));
   const absl::Time deadline = RealClock().Now() + timeout;
   while (RealClock().Now() < deadline) {

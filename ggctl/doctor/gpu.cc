@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "platform/nvidia.h"
+#include "platform/gpu/nvidia.h"
 #ifdef GG_HAVE_CUDA
 #include "kernels/cuda/base/libraries.h"
 #endif

@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "ggctl/doctor/check.h"
-#include "platform/nvml.h"
+#include "platform/gpu/nvml.h"
 
 namespace gg {
 

@@ -24,6 +24,12 @@ namespace gg {
 // The folder of the job's run (docs/formats/checkpoints.md), on each of its workers. kInvalidArgument: it writes no checkpoints.
 absl::StatusOr<std::string> RunFolderOf(const gossipgrad::v1::Job& job);
 
+// What tables say beside a checkpoint; "" = nothing.
+inline std::string CheckpointNote(const gossipgrad::v1::Checkpoint& checkpoint) {
+  if (checkpoint.passed_over()) return "passed over";
+  return checkpoint.uploaded() ? "at the coordinator" : "";
+}
+
 struct FoundCheckpoint {
   std::string name;           // "checkpoint-000012-view-3"
   std::string folder;         // its own

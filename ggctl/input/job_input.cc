@@ -85,6 +85,7 @@ std::optional<JobFileInput> ReadJob(Session& session, const JobInput& input, con
   }
   for (const std::string& set : input.sets)
     text->overrides.push_back({set, absl::StrCat("--set ", set)});
+  if (place.uploaded) text->folder = text->current_folder = std::string();
   text->more_checks = [place, checker = std::make_shared<DataChecker>()](JobSpec& spec) {
     return CheckOnThisMachine(place, spec, *checker);
   };

@@ -38,7 +38,7 @@ std::string Join(absl::string_view section, absl::string_view name) {
 
 std::string Absolute(const std::string& path, const std::string& folder) {
   const std::filesystem::path given(path);
-  if (given.is_absolute() || folder.empty()) return path;
+  if (given.is_absolute() || folder.empty() || HasScheme(path)) return path;
   return (std::filesystem::path(folder) / given).lexically_normal().string();
 }
 
@@ -96,7 +96,9 @@ bool IsExtensionKey(absl::string_view key) {
 bool IsLaterAddition(absl::string_view path) {
   return absl::StartsWith(path, "spec.data.") || absl::StartsWith(path, "spec.exchange.tune") ||
          absl::StartsWith(path, "spec.exchange.outer_") || path == "spec.exchange.fragments" ||
-         path == "spec.exchange.partners";
+         path == "spec.exchange.partners" || absl::EndsWith(path, ".upload") ||
+         path == "spec.checkpoint.wait_seconds" || path == "spec.checkpoint.resume_job" ||
+         path == "spec.script.archive" || path == "spec.script.mismatch";
 }
 
 class Reader {

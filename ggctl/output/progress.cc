@@ -43,8 +43,9 @@ std::string Eta(const v1::JobProgress& p) {
   return absl::StrCat(Share(p) < kStableShare ? "~" : "", ShortDuration(p.eta_seconds()));
 }
 
-std::string EpochText(const v1::JobProgress& p) {
-  return absl::StrFormat("epoch %.1f/%d", p.epoch(), p.total_epochs());
+std::string EpochText(const v1::Job& job) {
+  const v1::JobProgress& p = job.progress();
+  return absl::StrFormat("%s %.1f/%d", EpochWord(job), p.epoch(), p.total_epochs());
 }
 
 std::string StepText(const v1::JobProgress& p) {
@@ -272,7 +273,7 @@ std::vector<std::string> RenderFrame(const v1::Job& job, const FrameStyle& style
 
   const double share = job.state() == v1::JOB_STATE_SUCCEEDED ? 1 : Share(p);
   const std::string numbers =
-      absl::StrCat("  ", absl::StrFormat("%3.0f%%", std::floor(share * 100)), "  ", EpochText(p),
+      absl::StrCat("  ", absl::StrFormat("%3.0f%%", std::floor(share * 100)), "  ", EpochText(job),
                    "  ", StepText(p));
   const int cells = std::clamp(columns - static_cast<int>(numbers.size()) - 2, 4, 40);
   const std::string bar = ShareBar(share, cells, style.utf8);
@@ -281,7 +282,7 @@ std::vector<std::string> RenderFrame(const v1::Job& job, const FrameStyle& style
   std::vector<std::string> rows =
       Flow(absl::StrCat(std::string(static_cast<size_t>(width), '#'),
                         absl::StrFormat("  %3.0f%%", std::floor(share * 100))),
-           {EpochText(p), StepText(p)}, columns);
+           {EpochText(job), StepText(p)}, columns);
   rows[0] =
       Fit(absl::StrCat(bar, rows[0].substr(std::min(rows[0].size(), static_cast<size_t>(width)))),
           columns);
@@ -299,8 +300,8 @@ std::string RenderLine(const v1::Job& job) {
   const v1::JobProgress& p = job.progress();
   std::string line = absl::StrCat(job.spec().name(), ": ", StateName(job.state()));
   if (Trains(job.state()) && p.step() > 0) {
-    absl::StrAppend(&line, job.spec().script().ddp() ? "" : "  " + EpochText(p), "  ", StepText(p),
-                    "  ", absl::StrJoin(ProgressFacts(job), "  "));
+    absl::StrAppend(&line, job.spec().script().ddp() ? "" : "  " + EpochText(job), "  ",
+                    StepText(p), "  ", absl::StrJoin(ProgressFacts(job), "  "));
   }
   if (!job.reason().empty() && !IsFinal(job.state())) absl::StrAppend(&line, "  ", job.reason());
   return Fit(line, 4000);  // with room for all logged numbers

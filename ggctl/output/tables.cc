@@ -108,7 +108,8 @@ std::string TuningText(const v1::ExchangeTuning& tuning) {
 }
 
 Rows JobTable(const std::vector<v1::Job>& jobs, bool wide) {
-  std::vector<std::string> head = {"NAME", "STATE", "WORKERS", "EPOCH", "STEP", "LOSS", "ACCURACY"};
+  std::vector<std::string> head = {"NAME", "STATE", "WORKERS", EpochTitle(jobs),
+                                   "STEP", "LOSS",  "ACCURACY"};
   if (wide)
     head.insert(head.end(), {"ALGORITHM", "SCHEDULE", "PAYLOAD", "SAMPLES/S", "EXPOSED",
                              "RING-WAIT", "ETA", "ID"});
@@ -187,8 +188,8 @@ Rows MemberTable(const v1::Job& job, bool wide) {
                                    "EXPOSED", "RING-WAIT",
                                    "SKIPPED", "TRANSPORT"};
   if (wide)
-    head.insert(head.end(),
-                {"EPOCH", "HOST", "TOPOLOGY", "PID", "ADDRESS", "RDMA", "DEVICE", "HEARTBEAT"});
+    head.insert(head.end(), {EpochTitle({&job, 1}), "HOST", "TOPOLOGY", "PID", "ADDRESS", "RDMA",
+                             "DEVICE", "HEARTBEAT"});
   head.push_back("REASON");
   Rows rows = {head};
   for (const v1::WorkerStatus& w : job.workers()) {

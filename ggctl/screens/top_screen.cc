@@ -282,7 +282,8 @@ std::vector<std::string> TopScreen::DrawJobs(const TopStyle& style) const {
   if (jobs.empty())
     return {Fit("No jobs are running or waiting. `ggctl get jobs` lists finished jobs.",
                 style.width - 1)};
-  std::vector<absl::string_view> titles = {"NAME",     "STATE",     "WORKERS", "EPOCH",   "LOSS",
+  const std::string epoch = EpochTitle(jobs);
+  std::vector<absl::string_view> titles = {"NAME",     "STATE",     "WORKERS", epoch,     "LOSS",
                                            "ACCURACY", "SAMPLES/S", "ETA",     "EXPOSED", "LOGGED"};
   if (std::ranges::all_of(jobs, RunsScript)) std::erase(titles, "ACCURACY");
   const std::vector<std::string> table =

@@ -17,8 +17,8 @@
 #include "ggctl/output/output.h"
 #include "ggctl/self_test/part_process.h"
 #include "ggctl/self_test/self_test_report.h"
+#include "platform/gpu/nvidia.h"
 #include "platform/host.h"
-#include "platform/nvidia.h"
 
 namespace gg {
 namespace {

@@ -13,7 +13,7 @@ namespace v1 = gossipgrad::v1;
 // list.
 #define GG_MODEL_FIELDS(X, L) \
   X(name)                     \
-  L(hidden) X(dropout) X(file) X(initial) X(checksum) X(loss) X(label_smoothing) X(output)
+  L(hidden) X(dropout) X(file) X(initial) X(checksum) X(loss) X(label_smoothing) X(output) X(upload)
 #define GG_DATA_FIELDS(X, L) \
   X(format)                  \
   X(path)                    \
@@ -97,9 +97,14 @@ namespace v1 = gossipgrad::v1;
   X(transport)                  \
   X(start_timeout_seconds) X(lost) X(min_left) X(stragglers) X(straggler_factor) X(partition)
 #define GG_CHECKPOINT_FIELDS(X, L) \
-  X(folder) X(every_epochs) X(every_steps) X(keep) X(resume_from) X(restarts) X(replicas)
+  X(folder)                        \
+  X(every_epochs)                  \
+  X(every_steps)                   \
+  X(keep) X(resume_from) X(restarts) X(replicas) X(upload) X(wait_seconds) X(resume_job)
 #define GG_SCRIPT_FIELDS(X, L) \
-  L(command) X(directory) X(step_timeout_seconds) X(use_job_seed) X(step_gaps) X(processes) X(ddp)
+  L(command)                   \
+  X(directory)                 \
+  X(step_timeout_seconds) X(use_job_seed) X(step_gaps) X(processes) X(ddp) X(archive) X(mismatch)
 
 #define GG_WRITE_ONE(field) to->set_##field(from.field);
 #define GG_WRITE_LIST(field) to->mutable_##field()->Assign(from.field.begin(), from.field.end());

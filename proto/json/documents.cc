@@ -133,6 +133,7 @@ Json ResultToJson(const v1::JobResult& r) {
       {"regression", r.regression()},
       {"classes", r.classes() == 0 ? Json(nullptr) : Json(r.classes())},
       {"class_names", std::vector<std::string>(r.class_names().begin(), r.class_names().end())}};
+  for (const std::string& warning : r.warnings()) json["warnings"].push_back(warning);
   return WithLogged(r, std::move(json));
 }
 
@@ -168,6 +169,7 @@ Json WorkerToJson(const v1::WorkerStatus& w) {
       {"last_heartbeat", TimeToJson(w.has_last_heartbeat(), w.last_heartbeat())}};
   if (w.slowness() > 0) json["slowness"] = NumberToJson(w.slowness());
   if (!w.straggler().empty()) json["straggler"] = w.straggler();
+  if (!w.nat_address().empty()) json["nat_address"] = w.nat_address();
   if (w.runs_scripts()) json["runs_scripts"] = true;
   return WithLogged(w, std::move(json));
 }
@@ -219,6 +221,8 @@ Json JobToJson(const v1::Job& job) {
                            {"workers", c.workers()},
                            {"bytes", c.bytes()},
                            {"time", TimeToJson(c.has_time(), c.time())}});
+    if (c.uploaded()) checkpoints.back()["uploaded"] = true;
+    if (c.passed_over()) checkpoints.back()["passed_over"] = true;
   }
   for (const v1::WorkerStatus& worker : job.workers()) workers.push_back(WorkerToJson(worker));
   for (const v1::Condition& c : job.conditions()) {

@@ -62,6 +62,7 @@ gg_fuzz_target(rdma_record SRCS rdma_record_fuzz.cc DEPS worker/transport/verbs)
 gg_fuzz_target(control SRCS control_fuzz.cc DEPS core/spec coordinator/service coordinator/state coordinator/store proto proto/codec ABSL function_ref strings time)
 gg_fuzz_target(orders SRCS orders_fuzz.cc DEPS core/spec proto proto/codec worker/control)
 gg_fuzz_target(token SRCS token_fuzz.cc DEPS security ABSL strings)
+gg_fuzz_target(archive SRCS archive_fuzz.cc DEPS files EXT zlib ABSL strings span)
 gg_fuzz_target(certificate SRCS certificate_fuzz.cc DEPS security ABSL status statusor strings time)
 gg_fuzz_target(frame SRCS frame_fuzz.cc DEPS proto worker/transport/grpc)
 

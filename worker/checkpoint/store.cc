@@ -208,6 +208,17 @@ absl::StatusOr<CheckpointManifest> CheckReplica(const StoredCheckpoint& checkpoi
   return manifest;
 }
 
+std::vector<std::string> FilesOfReplica(const std::string& run_folder, const CheckpointId& id,
+                                        Rank replica) {
+  const std::string folder = PathOf(run_folder, NameOf(id));
+  const absl::StatusOr<CheckpointManifest> manifest = ManifestOf({id, folder, {}}, replica);
+  if (!manifest.ok()) return {};
+  std::vector<std::string> paths;
+  for (const CheckpointFile& file : manifest->files) paths.push_back(PathOf(folder, file.name));
+  paths.push_back(PathOf(folder, FileOf(replica, kManifestEnd)));
+  return paths;
+}
+
 StoredReplica Locate(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest) {
   return {.directory = checkpoint.folder,
           .model_path = PathOf(checkpoint.folder, FileOf(manifest.replica, kModelSuffix)),

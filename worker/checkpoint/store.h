@@ -36,6 +36,10 @@ struct StoredCheckpoint {
 // renamed one is not listed, and so never deleted.
 std::vector<StoredCheckpoint> ListCheckpoints(const std::string& folder);
 
+// Paths, with the manifest last.
+std::vector<std::string> FilesOfReplica(const std::string& run_folder, const CheckpointId& id,
+                                        Rank replica);
+
 // Reads every byte of its files.
 absl::StatusOr<CheckpointManifest> CheckReplica(const StoredCheckpoint& checkpoint, Rank replica);
 StoredReplica Locate(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest);

@@ -307,6 +307,10 @@ class StreamAgent final : public Agent {
         return handler_.OnStop(message.stop());
       case CoordinatorMessage::kProbe:
         return handler_.OnProbe(message.probe());
+      case CoordinatorMessage::kFindCheckpoint:
+        return handler_.OnFindCheckpoint(message.find_checkpoint());
+      case CoordinatorMessage::kAnnounce:
+        return handler_.OnAnnounce(message.announce());
       case CoordinatorMessage::kReadLog:
         return handler_.OnReadLog(message.read_log());
       case CoordinatorMessage::BODY_NOT_SET:

@@ -34,6 +34,8 @@ class ControlHandler {
   // Also on a standing stream, when the lease changes.
   virtual void OnRegistered(const gossipgrad::v1::Registered& registered) = 0;
   virtual void OnReady() {}
+  virtual void OnFindCheckpoint(const gossipgrad::v1::FindCheckpoint&) {}
+  virtual void OnAnnounce(const gossipgrad::v1::Announce&) {}
   virtual void OnAssign(const gossipgrad::v1::Assign& assign) = 0;
   virtual void OnBegin(const gossipgrad::v1::Begin& begin) = 0;
   virtual void OnNewView(const gossipgrad::v1::NewView& order) = 0;

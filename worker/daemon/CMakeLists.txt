@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 add_subdirectory(self_test)
 gg_library(worker/daemon
-  SRCS environment.cc flags.cc log_reader.cc peer_probe.cc peer_reach.cc rdma_start.cc worker_daemon.cc workloads.cc
+  SRCS downloads.cc environment.cc flags.cc latest_tasks.cc own_address.cc worker_transfers.cc log_reader.cc peer_probe.cc peer_reach.cc rdma_start.cc worker_daemon.cc workloads.cc
   DEPS core core/spec core/metrics platform platform/flags kernels kernels/registry telemetry telemetry/grpc proto
        proto/codec rdma rdma/check security security/grpc worker/transport worker/transport/grpc
        worker/transport/verbs worker/control worker/job worker/engine worker/script worker/ddp worker/data/formats/registry
-       worker/daemon/self_test
+       files model worker/checkpoint worker/daemon/self_test
   ABSL status statusor strings time cleanup
   PRIVATE_EXT cli11)
 gg_binary(gg-worker FOLDER worker/daemon SRCS main.cc ABSL strings)

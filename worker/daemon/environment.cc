@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "platform/affinity.h"
-#include "platform/nvidia.h"
+#include "platform/gpu/nvidia.h"
 
 // OpenMP's library (omp.h), where device onednn brings it along.
 extern "C" {

@@ -17,14 +17,17 @@
 #include "platform/cache_folder.h"
 #include "platform/cpu_quota.h"
 #include "platform/flags/empty_values.h"
+#include "platform/gpu/nvidia.h"
 #include "platform/host.h"
 #include "platform/listen.h"
-#include "platform/nvidia.h"
 #include "platform/placed_thread.h"
+#include "platform/read_file.h"
 #include "platform/topology.h"
 #include "telemetry/build_version.h"
 #include "telemetry/metrics_markdown.h"
 #include "worker/daemon/environment.h"
+
+#include "worker/daemon/own_address.h"
 
 namespace gg {
 namespace {
@@ -57,6 +60,27 @@ absl::StatusOr<VerbsTransportOptions::Polling> ParsePolling(absl::string_view te
       absl::StrCat("--rdma-polling: expected adaptive, busy or events, got '", text, "'"));
 }
 
+absl::Status UseJoinToken(const CLI::App& app, std::string text, const std::string& file,
+                          WorkerFlags& flags) {
+  if (!file.empty()) {
+    GG_ASSIGN_OR_RETURN(text, ReadSmallFile(file, 1 << 20));
+  }
+  GG_ASSIGN_OR_RETURN(flags.join, ParseJoinToken(text));
+  if (flags.join->role != Role::kWorker) {
+    return absl::InvalidArgumentError(
+        "this token is for `ggctl login`, which then prints the command for workers");
+  }
+  if (!flags.tls.empty())
+    return absl::InvalidArgumentError("brings its own certificate: omit --tls and GOSSIPGRAD_TLS");
+  if (flags.coordinator.empty()) flags.coordinator = flags.join->coordinator;
+  flags.join_name = flags.worker_id.empty() ? HostName() : flags.worker_id;
+  // A start script may have no HOME, and no supervisor starts the worker again.
+  if (flags.cache_folder.empty() && app.count("--cache-dir") == 0)
+    flags.cache_folder = StateDirectory() + "/cache";
+  if (app.count("--coordinator-timeout-seconds") == 0) flags.coordinator_timeout = absl::Hours(24);
+  return absl::OkStatus();
+}
+
 absl::Status Check(const WorkerFlags& flags) {
   const absl::StatusOr<HostPort> coordinator = ParseHostPort(flags.coordinator);
   if (!coordinator.ok()) return Annotate(coordinator.status(), "--coordinator");
@@ -64,7 +88,7 @@ absl::Status Check(const WorkerFlags& flags) {
     return absl::InvalidArgumentError(
         absl::StrCat("--coordinator ", flags.coordinator, ": cannot connect to port 0"));
   }
-  const bool secured = !flags.tls.empty();
+  const bool secured = !flags.tls.empty() || flags.join.has_value();
   if (!secured && !flags.insecure.network && !IsLoopback(flags.coordinator).value_or(false)) {
     return absl::InvalidArgumentError(
         absl::StrCat("--coordinator ", flags.coordinator,
@@ -86,19 +110,24 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
   std::string log_format = "text", log_level = "info", pin = "auto", polling = "adaptive";
   bool version = false, metrics_markdown = false;
   std::vector<std::string> topology;
-  std::string wrapper, shared_memory = "auto";
+  std::string wrapper, token, token_file, shared_memory = "auto";
   CLI::App app(
       "Trains one replica of a job: registers with the coordinator, waits for a job and exchanges "
       "updates with its partners.",
       "gg-worker");
   app.add_option("--coordinator", flags.coordinator, "HOST:PORT of gg-coordinator");
+  app.add_option("--join", token,
+                 "token from `ggctl join-command`, in place of --coordinator and --tls")
+      ->envname("GOSSIPGRAD_JOIN");
+  app.add_option("--join-file", token_file, "file that holds such a token");
   app.add_option("--worker-id", flags.worker_id,
                  "worker name, stable across restarts (default: host name and a random suffix)");
-  app.add_option("--listen", flags.listen,
-                 "HOST:PORT to listen on for other workers; port 0 = any free port")
-      ->capture_default_str();
+  app.add_option(
+      "--listen", flags.listen,
+      "HOST:PORT to listen on for other workers; port 0 = any free port (default: the address that "
+      "leads to the coordinator, and with --join the first free port from 7100)");
   app.add_option("--advertise-host", flags.advertise_host,
-                 "host that other workers connect to (default: the host of --listen)");
+                 "HOST or HOST:PORT that other workers connect to (default: that of --listen)");
   app.add_option("--http-listen", flags.http_listen, "HOST:PORT of /metrics, /livez and /readyz")
       ->capture_default_str();
   app.add_option("--threads", flags.threads,
@@ -224,10 +253,13 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
     GG_RETURN_IF_ERROR(Place("off", flags));
     return flags;
   }
-  if (flags.coordinator.empty()) {
-    return absl::InvalidArgumentError("--coordinator HOST:PORT is required");
-  }
   flags.coordinator_timeout = absl::Seconds(timeout_seconds);
+  if (!token.empty() || !token_file.empty())
+    GG_RETURN_IF_ERROR(Annotate(UseJoinToken(app, token, token_file, flags), "--join"));
+  if (flags.coordinator.empty()) {
+    return absl::InvalidArgumentError("--coordinator HOST:PORT is required, or --join TOKEN");
+  }
+
   flags.grace = absl::Seconds(grace_seconds);
   flags.script_wrapper = absl::StrSplit(wrapper, absl::ByAnyChar(" \t\n"), absl::SkipEmpty());
   if (!flags.script_wrapper.empty()) {
@@ -267,8 +299,7 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
   GG_ASSIGN_OR_RETURN(flags.rdma.polling, ParsePolling(polling));
   GG_RETURN_IF_ERROR(Annotate(Place(pin, flags), "--pin"));
   GG_RETURN_IF_ERROR(Check(flags));
-  flags.rdma.host =
-      flags.advertise_host.empty() ? ParseHostPort(flags.listen)->host : flags.advertise_host;
+  GG_RETURN_IF_ERROR(ChooseAddress(app.count("--listen") > 0, flags));
   return flags;
 }
 

@@ -9,11 +9,13 @@
 #include <string>
 #include <vector>
 
+#include <optional>
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "platform/listen.h"
 #include "platform/placement.h"
+#include "security/join_token.h"
 #include "telemetry/logging.h"
 #include "worker/daemon/rdma_start.h"
 
@@ -24,6 +26,11 @@ struct WorkerFlags {
   std::string worker_id;    // never empty after ParseWorkerFlags
   std::string listen = "127.0.0.1:0";
   std::string advertise_host;
+  int advertise_port = 0;         // 0 = that of `listen`
+  int spare_ports = 0;            // after that one, for further workers of this machine
+  bool finds_address = false;     // the user has named no host
+  std::optional<JoinToken> join;  // gives `tls` once it is traded
+  std::string join_name;          // for its certificate
   std::string http_listen = "127.0.0.1:0";
   int threads = 0;      // > 0 after ParseWorkerFlags
   Placement placement;  // of their CPUs and memory

@@ -10,8 +10,12 @@
 #include <string>
 #include <thread>
 
+#include <cstring>
+#include <optional>
+#include <utility>
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
+#include "core/clock.h"
 #include "core/fail_points.h"
 #include "core/memory_limit.h"
 #include "core/spec/data_paths.h"
@@ -20,6 +24,7 @@
 #include "platform/denormals.h"
 #include "platform/end_signals.h"
 #include "platform/file_limit.h"
+#include "security/grpc/join.h"
 #include "worker/daemon/environment.h"
 #include "worker/daemon/flags.h"
 #include "worker/daemon/self_test/self_test.h"
@@ -34,11 +39,58 @@ sigset_t WaitedSignals() {
   return set;
 }
 
+// Returns an exit code, or 0 to continue.
+int TradeJoinToken(gg::WorkerFlags& flags, const sigset_t& signals) {
+  const absl::Time deadline = gg::RealClock().Now() + flags.coordinator_timeout;
+  for (bool is_first = true;; is_first = false) {
+    const auto directory = gg::JoinCluster(*flags.join, flags.join_name, absl::Seconds(10));
+    if (directory.ok()) {
+      flags.tls = *directory;
+      return 0;
+    }
+    const bool is_away =
+        absl::IsUnavailable(directory.status()) || absl::IsAborted(directory.status());
+    const bool retries = is_away && gg::RealClock().Now() < deadline;
+    if (is_first || !retries) {
+      std::fprintf(stderr, "gg-worker: --join: %s%s\n",
+                   std::string(directory.status().message()).c_str(),
+                   retries ? "; trying again" : "");
+    }
+    if (!retries) return is_away ? gg::kExitNoCoordinator : gg::kExitPermission;
+    const timespec pause = absl::ToTimespec(absl::Seconds(2));
+    if (const int number = sigtimedwait(&signals, nullptr, &pause); number > 0)
+      return gg::kExitSignal + number;
+  }
+}
+
+int Serve(const gg::WorkerFlags& flags, const sigset_t& signals,
+          std::optional<gg::WorkerFlags>& successor) {
+  int exit_code = gg::kExitBug;
+  absl::StatusOr<std::unique_ptr<gg::WorkerDaemon>> daemon =
+      gg::WorkerDaemon::Start(flags, exit_code);
+  if (!daemon.ok()) {
+    std::fprintf(stderr, "gg-worker: %s\n", std::string(daemon.status().message()).c_str());
+    return exit_code;
+  }
+  std::thread signal_waiter([&] {
+    int number = 0;
+    while (sigwait(&signals, &number) == 0 && number != SIGUSR1) {
+      (*daemon)->RequestExit(gg::kExitSignal + number, gg::SignalName(number));
+    }
+  });
+  exit_code = (*daemon)->Run();
+  pthread_kill(signal_waiter.native_handle(), SIGUSR1);
+  signal_waiter.join();
+  successor = (*daemon)->Successor();
+  return exit_code;
+}
+
 int Main(int argc, char** argv) {
   gg::UnpinFirstThread();  // before anybody counts CPUs
   const absl::StatusOr<gg::WorkerFlags> flags = gg::ParseWorkerFlags(argc, argv);
   if (!flags.ok()) {
-    std::fprintf(stderr, "gg-worker: %s\n", std::string(flags.status().message()).c_str());
+    std::fprintf(stderr, "gg-worker: %s\n",
+                 gg::MaskJoinTokens(std::string(flags.status().message())).c_str());
     return gg::kExitBadConfig;
   }
   if (!flags->print_and_exit.empty()) {
@@ -82,22 +134,19 @@ int Main(int argc, char** argv) {
     }
   }
 
-  int exit_code = gg::kExitBug;
-  absl::StatusOr<std::unique_ptr<gg::WorkerDaemon>> daemon =
-      gg::WorkerDaemon::Start(*flags, exit_code);
-  if (!daemon.ok()) {
-    std::fprintf(stderr, "gg-worker: %s\n", std::string(daemon.status().message()).c_str());
-    return exit_code;
-  }
-  std::thread signal_waiter([&] {
-    int number = 0;
-    while (sigwait(&signals, &number) == 0 && number != SIGUSR1) {
-      (*daemon)->RequestExit(gg::kExitSignal + number, gg::SignalName(number));
+  std::optional<gg::WorkerFlags> next = *flags;
+  if (next->join.has_value()) {
+    // Every user of the machine can list the arguments.
+    for (char** word = argv + 1; *word != nullptr; ++word) {
+      const size_t length = std::strlen(*word);
+      const std::string masked = gg::MaskJoinTokens(*word);
+      std::memset(*word, 0, length);
+      masked.copy(*word, length);
     }
-  });
-  exit_code = (*daemon)->Run();
-  pthread_kill(signal_waiter.native_handle(), SIGUSR1);
-  signal_waiter.join();
+    if (const int failed = TradeJoinToken(*next, signals); failed != 0) return failed;
+  }
+  int exit_code = 0;
+  while (next.has_value()) exit_code = Serve(*std::exchange(next, std::nullopt), signals, next);
   return exit_code;
 }
 

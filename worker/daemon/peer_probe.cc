@@ -63,6 +63,7 @@ void PeerProbe::Answer(const Order& order) {
   v1::WorkerMessage message;
   v1::Probed* const probed = message.mutable_probed();
   probed->set_number(order.probe.number());
+  *probed->mutable_peers() = order.probe.peers();
   probed->mutable_reaches()->Add(reaches.begin(), reaches.end());
   *probed->mutable_received() = ToProto(order.received);
   *probed->mutable_answered() = ToProto(absl::Now());

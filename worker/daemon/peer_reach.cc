@@ -15,10 +15,13 @@
 #include <optional>
 #include <utility>
 
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "core/clock.h"
+#include "core/descriptor.h"
 #include "platform/aside.h"
 #include "platform/host.h"
 #include "platform/network.h"
@@ -67,6 +70,23 @@ v1::ReachOutcome OutcomeOf(int error) {
   }
 }
 
+// More than a jumbo frame, as the beginning of a message that the server waits for in silence: a TLS
+// record, or an HTTP/2 frame of an unknown type.
+std::string LargePackets(bool secured) {
+  using namespace std::string_literals;
+  const std::string head =
+      secured ? "\x16\x03\x01\x40\x00"s
+              : "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0\0\x40\0\xf0\0\0\0\0\0"s;
+  return head + std::string(10'000, '\0');
+}
+
+// Whether the other machine has acknowledged all that was sent, or has hung up on it.
+bool HasArrived(int fd) {
+  int unacknowledged = 0;
+  pollfd ended{fd, POLLRDHUP, 0};
+  return ioctl(fd, SIOCOUTQ, &unacknowledged) != 0 || unacknowledged == 0 || poll(&ended, 1, 0) > 0;
+}
+
 // All connections of one call. A peer may have several, of which the first that stands counts.
 class Trial {
  public:
@@ -95,12 +115,14 @@ class Trial {
   }
 
   std::vector<v1::Reach> Run(absl::Time deadline, const std::function<bool()>& ending) {
-    while ((!lookups_.empty() || !attempts_.empty() || !greetings_.empty()) && !ending()) {
+    while ((!lookups_.empty() || !attempts_.empty() || !bursts_.empty() || !greetings_.empty()) &&
+           !ending()) {
       const absl::Duration left = deadline - RealClock().Now();
       if (left <= absl::ZeroDuration()) break;
       TakeNames();
-      const bool looks_around = !lookups_.empty() || !greetings_.empty();
+      const bool looks_around = !lookups_.empty() || !bursts_.empty() || !greetings_.empty();
       Poll(std::min(left, looks_around ? kSliceBesides : kSlice));
+      TakeBursts();
       TakeGreetings();
     }
     for (const auto& [peer, lookup] : lookups_) {
@@ -110,6 +132,8 @@ class Trial {
     for (const Attempt& attempt : attempts_) {
       Fail(attempt.peer, v1::REACH_OUTCOME_TIMED_OUT, attempt.text);
     }
+    for (const Burst& burst : bursts_)
+      Fail(burst.attempt.peer, v1::REACH_OUTCOME_MTU, burst.attempt.text);
     for (const Greeting& greeting : greetings_) {
       Fail(greeting.peer, v1::REACH_OUTCOME_TIMED_OUT,
            absl::StrCat(greeting.reach.detail(), ": it does not show its certificate"));
@@ -126,6 +150,13 @@ class Trial {
     int fd = -1;
     absl::Time began;
   };
+  // A connection that stands, and on which large packets are under way.
+  struct Burst {
+    Attempt attempt;
+    Descriptor socket;
+    v1::Reach reach;  // if all is well
+  };
+
   // A peer that is there, and to which certificates are shown now.
   struct Greeting {
     size_t peer = 0;
@@ -183,13 +214,13 @@ class Trial {
     attempts_ = std::move(open);
   }
 
-  // The system has said what came of it. Ends the connection.
+  // The system has said what came of it.
   void Settle(const Attempt& attempt, int error) {
     const absl::Duration took = RealClock().Now() - attempt.began;
     // The transport goes on to the next way then, and so do we.
     const bool stranger =
         error == 0 && tls_ != nullptr && attempt.uri.empty() && !IsOfSameUser(attempt.fd);
-    if (attempt.fd >= 0) close(attempt.fd);
+    Descriptor socket(attempt.fd);
     if (stranger) return;
     const absl::StatusOr<Route> route = RouteTo(attempt.host);
     const bool own = route.ok() && route->source == attempt.host;
@@ -206,11 +237,23 @@ class Trial {
     reach.set_seconds(absl::ToDoubleSeconds(took));
     reach.set_mtu_bytes(route.ok() && !own ? route->mtu_bytes : 0);
     reach.set_detail(attempt.text);
-    if (tls_ == nullptr || attempt.uri.empty()) {
-      reaches_[attempt.peer] = std::move(reach);
-    } else {
-      Greet(attempt, std::move(reach));
+    if (!own && !attempt.uri.empty()) {
+      const std::string packets = LargePackets(tls_ != nullptr);
+      send(socket.get(), packets.data(), packets.size(), MSG_NOSIGNAL);
     }
+    bursts_.push_back({attempt, std::move(socket), std::move(reach)});
+  }
+
+  void TakeBursts() {
+    std::erase_if(bursts_, [this](const Burst& burst) {
+      if (!HasArrived(burst.socket.get())) return false;
+      if (tls_ == nullptr || burst.attempt.uri.empty()) {
+        reaches_[burst.attempt.peer] = burst.reach;
+      } else {
+        Greet(burst.attempt, burst.reach);
+      }
+      return true;
+    });
   }
 
   void Greet(const Attempt& attempt, v1::Reach reach) {
@@ -262,6 +305,7 @@ class Trial {
   std::vector<v1::Reach> reaches_;
   std::vector<std::pair<size_t, Aside<DialTargets>>> lookups_;
   std::vector<Attempt> attempts_;    // under way
+  std::vector<Burst> bursts_;        // likewise
   std::vector<Greeting> greetings_;  // likewise
 };
 

@@ -11,12 +11,15 @@
 #include <optional>
 #include <utility>
 
+#include <filesystem>
+#include <tuple>
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
 #include "core/status.h"
 #include "kernels/device.h"
 #include "platform/cache_folder.h"
 #include "platform/host.h"
+#include "platform/network.h"
 #include "rdma/load_verbs.h"
 #include "security/grpc/tls.h"
 #include "security/view_keyring.h"
@@ -30,13 +33,16 @@
 #include "worker/control/agent.h"
 #include "worker/daemon/environment.h"
 #include "worker/daemon/log_reader.h"
+#include "worker/daemon/own_address.h"
 #include "worker/daemon/peer_probe.h"
 #include "worker/daemon/rdma_start.h"
+#include "worker/daemon/worker_transfers.h"
 #include "worker/daemon/workloads.h"
 #include "worker/job/gpu_watch.h"
 #include "worker/job/job_runner.h"
 #include "worker/job/saved_model.h"
 #include "worker/script/process/attached_script.h"
+#include "worker/transport/grpc/address.h"
 #include "worker/transport/grpc/grpc_transport.h"
 
 namespace gg {
@@ -57,6 +63,8 @@ constexpr size_t kKeptLogBytes = 1 << 20;
 
 // Who comes into a new view of a job first is not turned away by those who are still in a step: how long it waits is its own affair.
 constexpr absl::Duration kJoinGrace = absl::Hours(1);
+
+constexpr absl::Duration kAddressPoll = absl::Seconds(2);
 
 int ExitCodeOfRefusal(const absl::Status& why) {
   switch (why.code()) {
@@ -96,8 +104,10 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     }
     agent = nullptr;   // no more orders
     probe_ = nullptr;  // no more answers
+    placement_probe_ = nullptr;
     log_reader_ = nullptr;
     runner_ = nullptr;  // no more work
+    transfers_ = nullptr;
     attached_ = nullptr;
   }
 
@@ -147,6 +157,21 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.hands_over = !flags_.no_handover;
     saved_models_ = SavedModelsRoot(flags_.job_files, flags_.cache_folder);
     parts.saved_models = saved_models_;
+    if (std::error_code none; !saved_models_.empty())
+      parts.job_directories = std::filesystem::absolute(saved_models_, none)
+                                  .replace_filename("jobs")
+                                  .lexically_normal();
+    const auto send = [this](gossipgrad::v1::WorkerMessage message) { Send(std::move(message)); };
+    transfers_ = std::make_unique<WorkerTransfers>(WorkerTransfers::Options{
+        {.coordinator = flags_.coordinator,
+         .tls = tls_,
+         .timeout = std::max(FileClientOptions().timeout, flags_.coordinator_timeout)},
+        parts.job_directories,
+        flags_.job_files,
+        flags_.data_urls,
+        log_.get(),
+        send});
+    parts.transfers = transfers_.get();
     parts.compute.device_name = flags_.device;
     parts.compute.device = *std::move(device);
     parts.compute.threads = flags_.threads;
@@ -163,6 +188,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.make_workload = std::bind_front(MakeWorkloadOn, scripts);
     parts.run_ddp = std::bind_front(RunDdpOn, scripts);
     parts.interrupted = [this](const absl::Status& why) {
+      transfers_->Observe({});
       if (attached_ != nullptr) attached_->Dismiss(std::string(why.message()));
     };
     parts.transports = {.plain = transport_.get(), .rdma = rdma_.transport.get()};
@@ -171,18 +197,18 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.log = log_.get();
     parts.log_samples = flags_.log_level == LogLevel::kDebug;
     parts.clock = &RealClock();
-    parts.send = [this](gossipgrad::v1::WorkerMessage message) { Send(std::move(message)); };
+    parts.send = [this](gossipgrad::v1::WorkerMessage message) {
+      if (message.has_progress()) transfers_->Observe(message.progress());
+      Send(std::move(message));
+    };
     parts.jobs = flags_.jobs;
     parts.done = [this] { RequestExit(0, absl::StrCat("--jobs ", flags_.jobs, " are done")); };
     runner_ = std::make_unique<JobRunner>(std::move(parts));
-    probe_ = std::make_unique<PeerProbe>(
-        transport_->local_address(), tls_,
-        [this](gossipgrad::v1::WorkerMessage message) { Send(std::move(message)); });
+    probe_ = std::make_unique<PeerProbe>(transport_->local_address(), tls_, send);
+    placement_probe_ = std::make_unique<PeerProbe>(transport_->local_address(), tls_, send);
     log_reader_ = std::make_unique<LogReader>(
-        last_lines_, LogReader::Stream{[this](gossipgrad::v1::WorkerMessage message) {
-                                         Send(std::move(message));
-                                       },
-                                       [this] { return Sending(); }});
+        last_lines_, LogReader::Stream{send, [this] { return Sending(); }});
+
     if (!flags_.port_file.empty()) {
       const absl::Status written =
           WritePortFile(flags_.port_file,
@@ -215,14 +241,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   int Run() override {
     std::string reason;
     int code = 0;
-    {
-      MutexLock lock(&monitor_.mu);
-      RealClock().Await(
-          monitor_, [this]() ABSL_NO_THREAD_SAFETY_ANALYSIS { return exit_.has_value(); },
-          absl::InfiniteFuture());
-      code = exit_->first;
-      reason = exit_->second;
-    }
+    std::tie(code, reason) = AwaitExit();
     log_->Info("worker ends", {{"reason", reason}, {"exit_code", absl::StrCat(code)}});
     const absl::Time begin = RealClock().Now();
     if (code == kExitSignal + SIGTERM && supports_handover_) {
@@ -246,12 +265,14 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
       log_->Warning("the job did not stop in time: exiting anyway");
       std::_Exit(code);
     }
+    transfers_->AwaitUploads(begin + flags_.grace);
     if (attached_ != nullptr && code != 0) attached_->Dismiss(reason);
     return code;
   }
 
   void RequestExit(int code, std::string reason) override {
     MutexLock lock(&monitor_.mu);
+    successor_.reset();
     if (exit_.has_value()) return;
     exit_.emplace(code, std::move(reason));
     const int number = code - kExitSignal;
@@ -261,7 +282,37 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     monitor_.changed.NotifyAll();
   }
 
+  std::optional<WorkerFlags> Successor() override {
+    MutexLock lock(&monitor_.mu);
+    return successor_;
+  }
+
  private:
+  std::pair<int, std::string> AwaitExit() {
+    for (const AddressWatch watch(flags_);;) {
+      if (std::optional<WorkerFlags> moved = watch.Moved()) Move(*std::move(moved));
+      MutexLock lock(&monitor_.mu);
+      if (RealClock().Await(
+              monitor_, [this]() ABSL_NO_THREAD_SAFETY_ANALYSIS { return exit_.has_value(); },
+              RealClock().Now() + kAddressPoll))
+        return *exit_;
+    }
+  }
+
+  // Views hold the old address, so the worker leaves as for a restart, and joins again.
+  void Move(WorkerFlags next) {
+    const std::string host = ParseHostPort(next.listen)->host;
+    if (next.advertise_port == 0)
+      next.listen = JoinHostPort(host, ParseGrpcAddress(transport_->local_address())->port);
+    MutexLock lock(&monitor_.mu);
+    if (exit_.has_value() || attached_ != nullptr) return;  // that script cannot start again
+    exit_.emplace(kExitSignal + SIGTERM,
+                  absl::StrCat("it registers again at its new address ",
+                               next.advertise_host.empty() ? host : next.advertise_host));
+    successor_ = std::move(next);
+    monitor_.changed.NotifyAll();
+  }
+
   WorkerSignal Signal() {
     MutexLock lock(&monitor_.mu);
     return signal_;
@@ -285,7 +336,15 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     options.shared_memory = flags_.shared_memory;
     options.tls = tls_;
     options.keyring = keyring_;
-    GG_ASSIGN_OR_RETURN(transport_, MakeGrpcTransport(options));
+    options.advertise_port = flags_.advertise_port;
+    auto transport = MakeGrpcTransport(options);
+    for (int spare = 1; absl::IsUnavailable(transport.status()) && spare <= flags_.spare_ports;
+         ++spare) {
+      const HostPort first = *ParseHostPort(flags_.listen);
+      options.listen = JoinHostPort(first.host, first.port + spare);
+      transport = MakeGrpcTransport(options);
+    }
+    GG_ASSIGN_OR_RETURN(transport_, std::move(transport));
     OpenRdma();
     HttpServerOptions http;
     http.listen = flags_.http_listen;
@@ -336,6 +395,11 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     hello.set_awaits_ready(true);
     hello.set_takes_tuning(true);
     hello.set_takes_signs(true);
+    hello.set_takes_files(true);
+    hello.set_finds_address(flags_.finds_address && attached_ == nullptr);
+    for (const InterfaceAddress& own : InterfaceAddresses()) {
+      if (!own.link_local) hello.add_local_addresses(own.address);
+    }
     if (signing_key_.has_value()) hello.set_public_key(signing_key_->public_key());
     hello.set_runs_scripts(flags_.allow_scripts);
     hello.set_software_version(std::string(SoftwareVersion()));
@@ -409,7 +473,17 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     runner_->orders().WriteModel(order);
   }
   void OnStop(const gossipgrad::v1::Stop& stop) override { runner_->orders().Stop(stop); }
-  void OnProbe(const gossipgrad::v1::Probe& probe) override { probe_->Take(probe); }
+  void OnProbe(const gossipgrad::v1::Probe& probe) override {
+    (probe.peers().empty() ? probe_ : placement_probe_)->Take(probe);
+  }
+  void OnFindCheckpoint(const gossipgrad::v1::FindCheckpoint& order) override {
+    transfers_->Find(order);
+  }
+  void OnAnnounce(const gossipgrad::v1::Announce& order) override {
+    WorkerFlags next = flags_;
+    next.advertise_host = order.host();
+    Move(std::move(next));
+  }
   void OnReadLog(const gossipgrad::v1::ReadLog& order) override { log_reader_->Take(order); }
   void OnDisconnected(const absl::Status& why) override {
     runner_->orders().Disconnected();
@@ -438,8 +512,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   std::atomic<bool> supports_handover_ = false;  // of the last coordinator
   std::atomic<bool> ready_ = false;              // stays true
   std::unique_ptr<AttachedScript> attached_;     // null without --script-fd
+  std::unique_ptr<WorkerTransfers> transfers_;
   std::unique_ptr<JobRunner> runner_;
-  std::unique_ptr<PeerProbe> probe_;
+  std::unique_ptr<PeerProbe> probe_, placement_probe_;  // a new order ends the last of each
   std::unique_ptr<LogReader> log_reader_;
   Mutex agent_mu_;
   std::unique_ptr<Agent> agent_;  // set once, under agent_mu_
@@ -447,6 +522,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
 
   Monitor monitor_;
   std::optional<std::pair<int, std::string>> exit_ ABSL_GUARDED_BY(monitor_.mu);
+  std::optional<WorkerFlags> successor_ ABSL_GUARDED_BY(monitor_.mu);
   WorkerSignal signal_ ABSL_GUARDED_BY(monitor_.mu);  // only where this worker starts scripts
 };
 

@@ -37,6 +37,8 @@ class WorkerDaemon {
   // request, or WorkerFlags::grace where a checkpoint is written: if the job does not, by ending the process.
   virtual int Run() = 0;
 
+  // After Run: if it has ended only because its address has changed, the flags to start again with.
+  virtual std::optional<WorkerFlags> Successor() = 0;
   // The first request counts.
   virtual void RequestExit(int code, std::string reason) = 0;
 };

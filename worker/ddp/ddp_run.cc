@@ -13,6 +13,7 @@
 #include "proto/codec/view_codec.h"
 #include "worker/ddp/ddp_exchange.h"
 #include "worker/ddp/process_group.h"
+#include "worker/script/protocol/declaration.h"
 #include "worker/train/progress_meter.h"
 #include "worker/train/step_metrics.h"
 
@@ -44,6 +45,8 @@ class DdpRun {
     result.steps = result.samples = steps_;
     result.parameter_count = parameters_;
     FillSums(phases_, totals_, {}, result);
+    if (here().rank == 0 && job_.spec.model.upload && parts_.transfers != nullptr)
+      parts_.transfers->Finish(job_.spec.model.output, [this] { return job_.orders.stop(); });
     here().reporter->Finished(result, JobReporter::Model::kDropped);
     if (here().group != nullptr) job_.orders.WaitForRelease(kDdpLinger);
     return absl::OkStatus();
@@ -73,7 +76,8 @@ class DdpRun {
   }
 
   absl::Status Serve() {
-    GG_RETURN_IF_ERROR(script_->Greet({{"ddp", true}}));
+    GG_RETURN_IF_ERROR(
+        script_->Greet({{"ddp", true}, {"traits", job_.spec.script.mismatch != "ignore"}}));
     for (;;) {
       GG_ASSIGN_OR_RETURN(ScriptFrame request, script_->NextFrame());
       if (request.op == "finish") return absl::OkStatus();
@@ -100,6 +104,11 @@ class DdpRun {
       GG_RETURN_IF_ERROR(Step(regroups || request.keys["waits"] == true,
                               absl::Seconds(waited.is_number() ? waited.get<double>() : 0)));
       return regroups ? Restart(/*in_next_view=*/true) : absl::OkStatus();
+    }
+    if (request.op == "describe") {
+      description_ = ParseDescription(request.keys);
+      ReportPrepared();
+      return absl::OkStatus();
     }
     if (request.op == "restart") return Restart(/*in_next_view=*/false);
     if (request.op != "open" && request.op != "close") return ProtocolViolation("unknown request");
@@ -191,6 +200,8 @@ class DdpRun {
     prepared.set_job_id(job_.assign.job_id());
     prepared.set_view(here().view.number);
     prepared.set_parameter_count(parameters_);
+    prepared.mutable_traits()->insert(description_.traits.begin(), description_.traits.end());
+    prepared.set_device(description_.device);
     prepared.set_transport(here().reporter->TransportText());
     parts_.send(std::move(message));
   }
@@ -199,6 +210,7 @@ class DdpRun {
   const JobParts& parts_ = job_.parts;
   std::optional<ScriptSession> script_;
   std::unique_ptr<DdpExchange> exchange_;  // null: the program all-reduces
+  ScriptDescription description_;
   double mix_steps_ = 0;
 
   ExchangeTuning tuning_;

@@ -12,7 +12,7 @@
 
 #include "core/metrics/sink.h"
 #include "core/sync.h"
-#include "platform/nvml.h"
+#include "platform/gpu/nvml.h"
 #include "telemetry/logging.h"
 
 namespace gg {

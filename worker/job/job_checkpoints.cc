@@ -14,6 +14,7 @@
 #include "core/status.h"
 #include "model/file.h"
 #include "worker/checkpoint/outer_state.h"
+#include "worker/job/job_files.h"
 
 namespace gg {
 namespace {
@@ -74,13 +75,8 @@ JobCheckpoints::JobCheckpoints(const JobParts& parts, std::string job_id, const 
       facts_(facts),
       writer_(std::move(on_thread_start)) {}
 
-std::string JobCheckpoints::OfTraining(const std::string& run) const {
-  if (facts_.training == 0) return run;
-  return (fs::path(run) / absl::StrCat("training-", facts_.training + 1)).string();
-}
-
 std::string JobCheckpoints::RunFolder() const {
-  return OfTraining(fs::path(spec_.checkpoint.folder) / absl::StrCat(spec_.name, "-", job_id_));
+  return TrainingDirectory(RunDirectory(spec_, job_id_), facts_.training);
 }
 
 std::vector<StoredCheckpoint> JobCheckpoints::Found() const {
@@ -89,7 +85,8 @@ std::vector<StoredCheckpoint> JobCheckpoints::Found() const {
   // Its first ones may not be whole. Later it has as many as a run keeps, and does not go back so far.
   const bool young = found.size() < static_cast<size_t>(spec_.checkpoint.keep);
   if (!young || spec_.checkpoint.resume_from.empty()) return found;
-  std::vector<StoredCheckpoint> before = Begun(OfTraining(spec_.checkpoint.resume_from));
+  std::vector<StoredCheckpoint> before =
+      Begun(TrainingDirectory(spec_.checkpoint.resume_from, facts_.training));
   if (!found.empty())
     std::erase_if(before, [&](const StoredCheckpoint& c) { return c.id >= found.back().id; });
   std::move(before.begin(), before.end(), std::back_inserter(found));
@@ -150,10 +147,14 @@ absl::Status JobCheckpoints::Check(Workload& workload, JobReporter& reporter) {
   return absl::OkStatus();
 }
 
-CheckpointOffers JobCheckpoints::Offers(Rank rank, int size, JobReporter& reporter) {
+CheckpointOffers JobCheckpoints::Offers(Rank rank, int size, JobReporter& reporter,
+                                        const std::string& whole) {
   CheckpointOffers offers(size);
   candidates_.clear();
-  for (const StoredCheckpoint& checkpoint : Found()) {
+  const std::vector<StoredCheckpoint> found = Found();
+  const bool is_private =
+      std::ranges::all_of(found, [](const StoredCheckpoint& c) { return c.replicas.size() == 1; });
+  for (const StoredCheckpoint& checkpoint : found) {
     if (candidates_.size() == CheckpointOffers::kMost) break;
     const Rank own = ReplicaFor(rank, checkpoint.replicas);
     for (const Rank replica : checkpoint.replicas) {
@@ -166,7 +167,9 @@ CheckpointOffers JobCheckpoints::Offers(Rank rank, int size, JobReporter& report
         continue;
       }
       if (IsOfOtherData(*manifest)) continue;
-      const bool stands_for_all = manifest->writers > 0;
+      // Replicas that went with their machines are no reason to prefer an older checkpoint.
+      const bool stands_for_all = manifest->writers > 0 || spec_.checkpoint.upload ||
+                                  (is_private && NameOf(checkpoint.id) == whole);
       if (stands_for_all) {
         offers.AddAll(checkpoint.id, manifest->workers);
       } else {
@@ -251,6 +254,9 @@ void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
     const absl::StatusOr<uint64_t> bytes = WriteReplica(RunFolder(), id, manifest, copy);
     Tell(id, manifest.state, place, bytes.value_or(0),
          absl::ToDoubleSeconds(parts_.clock->Now() - begin), bytes.status());
+    if (bytes.ok() && place.rank == 0 && spec_.checkpoint.upload && parts_.transfers != nullptr)
+      parts_.transfers->UploadCheckpoint(NameOf(id), facts_.training,
+                                         FilesOfReplica(RunFolder(), id, place.rank));
   };
   if (parts_.write_at_once) return parts_.write_at_once(write);
   writer_.Begin(std::move(write));

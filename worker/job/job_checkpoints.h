@@ -60,8 +60,9 @@ class JobCheckpoints {
   absl::Status Check(Workload& workload, JobReporter& reporter);
 
   // What a worker of this rank finds that could be begun with, each replica that it would take read to its last byte. `reporter` is told of
-  // damaged ones.
-  CheckpointOffers Offers(Rank rank, int size, JobReporter& reporter);
+  // damaged ones. `whole`: a checkpoint that all members are known to have written.
+  CheckpointOffers Offers(Rank rank, int size, JobReporter& reporter,
+                          const std::string& whole = "");
   // Puts the chosen replica into the workload. kInvalidArgument: it is of another model, or an earlier run has trained more than `plan`
   // has; other errors are the device's.
   absl::StatusOr<TakenReplica> Take(const CheckpointId& id, const TrainingPlan& plan,
@@ -82,8 +83,6 @@ class JobCheckpoints {
  private:
   // Of this run, and of the one that it began with while it has few of its own. The newest first.
   std::vector<StoredCheckpoint> Found() const;
-  // A script's later trainings each have a directory within that of the run.
-  std::string OfTraining(const std::string& run) const;
   std::string RunFolder() const;
   absl::Status CheckFolder() const;
   bool IsOfThisRun(const StoredCheckpoint& checkpoint) const;

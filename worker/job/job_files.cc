@@ -56,6 +56,25 @@ absl::StatusOr<NamedPaths> DataPaths(const DataSpec& data) {
 
 }  // namespace
 
+JobSpec InJobDirectory(JobSpec spec, const std::string& job_directories,
+                       const std::string& job_id) {
+  if (spec.script.archive.empty()) return spec;
+  if (spec.script.directory.empty()) spec.script.directory.push_back('.');
+  for (std::string* path : {&spec.script.directory, &spec.model.output, &spec.exchange.graph_file,
+                            &spec.checkpoint.folder, &spec.checkpoint.resume_from}) {
+    if (!path->empty()) *path = (fs::path(job_directories) / job_id / *path).lexically_normal();
+  }
+  return spec;
+}
+
+std::string RunDirectory(const JobSpec& spec, const std::string& job_id) {
+  return fs::path(spec.checkpoint.folder) / absl::StrCat(spec.name, "-", job_id);
+}
+
+std::string TrainingDirectory(const std::string& run, uint32_t training) {
+  return training == 0 ? run : (fs::path(run) / absl::StrCat("training-", training + 1)).string();
+}
+
 absl::Status CheckJobFiles(const JobSpec& spec, const std::string& folder,
                            const std::vector<std::string>& url_prefixes) {
   if (folder.empty() && url_prefixes.empty()) return absl::OkStatus();

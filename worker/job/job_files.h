@@ -19,6 +19,14 @@ namespace gg {
 absl::Status CheckJobFiles(const JobSpec& spec, const std::string& folder,
                            const std::vector<std::string>& url_prefixes = {});
 
+// If the job has an archive, makes its relative paths count from where that is unpacked.
+JobSpec InJobDirectory(JobSpec spec, const std::string& job_directories, const std::string& job_id);
+
+// The directory of the job's checkpoints.
+std::string RunDirectory(const JobSpec& spec, const std::string& job_id);
+// A script's later trainings each have a directory within that of the run.
+std::string TrainingDirectory(const std::string& run, uint32_t training);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_WORKER_JOB_JOB_FILES_H_

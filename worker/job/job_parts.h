@@ -17,6 +17,7 @@
 #include "telemetry/prometheus_sink.h"
 #include "worker/job/gpu_watch.h"
 #include "worker/job/job_device.h"
+#include "worker/job/job_transfers.h"
 #include "worker/job/job_transport.h"
 #include "worker/train/workload.h"
 
@@ -65,6 +66,8 @@ struct JobParts {
   std::string cache_dir = {};               // "" = none
   bool hands_over = false;                  // on SIGTERM, the model of a job without checkpoints
   std::string saved_models = {};            // directory of saved_model.h; "" = none
+  std::string job_directories = {};         // where archives are unpacked; "" = nowhere
+  JobTransfers* transfers = nullptr;        // null: nothing is transferred
   ComputeParts compute;
   std::function<absl::StatusOr<std::unique_ptr<Workload>>(const WorkloadRequest&)> make_workload;
   std::function<absl::Status(const DdpRequest&)> run_ddp = nullptr;  // to the end of the job

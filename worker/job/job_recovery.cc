@@ -102,7 +102,8 @@ JobRecovery::Resumed JobRecovery::ResumeCheckpoint(const TrainingPlan& plan) {
   if (trained_) {
     offers.SetTrained();
   } else if (!assign_.joins()) {
-    offers = checkpoints_.Offers(here.rank, here.view.size(), *here.reporter);
+    offers = checkpoints_.Offers(here.rank, here.view.size(), *here.reporter,
+                                 assign_.newest_checkpoint());
   }
   GG_RETURN_IF_ERROR(membership_.MergeOffers(offers));
   if (trained_) return std::nullopt;

@@ -61,7 +61,7 @@ JobRun::JobRun(const JobParts& parts, const gossipgrad::v1::Assign& assign, JobO
       assign_(assign),
       orders_(orders),
       job_id_(assign.job_id()),
-      spec_(FromProto(assign.spec())),
+      spec_(InJobDirectory(FromProto(assign.spec()), parts.job_directories, job_id_)),
       membership_(parts, assign, spec_, orders, pairs) {}
 
 absl::StatusOr<JobRunState> JobRun::Run() {
@@ -119,6 +119,8 @@ JobRun::Next JobRun::Prepare() {
     }
   }
   GG_RETURN_IF_ERROR(CheckJobFiles(spec_, parts_.files, parts_.data_urls));
+  if (parts_.transfers != nullptr)
+    GG_RETURN_IF_ERROR(parts_.transfers->Begin(assign_, spec_, [this] { return orders_.stop(); }));
   GG_ASSIGN_OR_RETURN(device_, parts_.compute.DeviceFor(spec_, own_device_));
   if (parts_.gpu != nullptr) parts_.gpu->Begin(GpuUuidOf(*device_));
   if (spec_.script.ddp) {
@@ -326,6 +328,7 @@ JobRun::Next JobRun::Finish() {
                                                    : Model::kKept;
   if (model == Model::kWritten) GG_RETURN_IF_ERROR(WriteModel());
   recovery_->checkpoints().Finish();
+  GG_RETURN_IF_ERROR(FinishUploads(model == Model::kWritten));
   parts_.log->Info("job finished", {{"job", job_id_},
                                     {"steps", absl::StrCat(result_.steps)},
                                     {"train_seconds", absl::StrCat(result_.train_seconds)},
@@ -334,6 +337,7 @@ JobRun::Next JobRun::Finish() {
   orders_.AllowHandover(false);
   if (model == Model::kKept && orders_.WaitToWriteModel()) {
     GG_RETURN_IF_ERROR(WriteModel());
+    GG_RETURN_IF_ERROR(FinishUploads(/*with_model=*/true));
     here().reporter->Finished(result_, Model::kWritten);
   }
   recovery_.reset();
@@ -508,13 +512,17 @@ void JobRun::ReportPrepared(const View& view) {
   prepared.set_total_steps(plan_.total_steps);
   prepared.set_epochs(plan_.ends.size());
   prepared.set_training(facts.training);
+  prepared.mutable_traits()->insert(facts.traits.begin(), facts.traits.end());
+  prepared.set_device(facts.device);
+  prepared.set_rounds(facts.rounds);
   prepared.set_transport(transport_);
-  parts_.log->Info("job prepared", {{"job", job_id_},
-                                    {"parameters", absl::StrCat(prepared.parameter_count())},
-                                    {"steps", absl::StrCat(plan_.total_steps)},
-                                    {"device", std::string(device_->name())},
-                                    {"precision", spec_.train.precision},
-                                    {"transport", transport_}});
+  parts_.log->Info("job prepared",
+                   {{"job", job_id_},
+                    {"parameters", absl::StrCat(prepared.parameter_count())},
+                    {"steps", absl::StrCat(plan_.total_steps)},
+                    {"device", facts.device.empty() ? std::string(device_->name()) : facts.device},
+                    {"precision", spec_.train.precision},
+                    {"transport", transport_}});
   parts_.send(std::move(message));
 }
 
@@ -525,6 +533,15 @@ std::string JobRun::SaveOwnReplica() {
   const absl::Status written = workload_->WriteOutput(path.string());
   return absl::StrCat("without a final average, this worker's own replica ",
                       written.ok() ? "is in " + path.string() : "is lost: ", written.message());
+}
+
+absl::Status JobRun::FinishUploads(bool with_model) {
+  if (parts_.transfers == nullptr) return absl::OkStatus();
+  absl::Status stopped;
+  parts_.transfers->Finish(with_model && spec_.model.upload ? spec_.model.output : "",
+                           [&] { return stopped = orders_.stop(); });
+  // Another member can still deliver the model.
+  return here().group != nullptr ? stopped : absl::OkStatus();
 }
 
 absl::Status JobRun::WriteModel() {

@@ -83,6 +83,7 @@ class JobRun {
   // For each view, since the steps depend on the number of workers.
   void ReportPrepared(const View& view);
   absl::Status WriteModel();
+  absl::Status FinishUploads(bool with_model);
   // If the job ends here without its final average. Returns a sentence that names the file.
   std::string SaveOwnReplica();
   // A job with checkpoints spends the grace period on writing one.

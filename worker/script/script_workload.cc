@@ -65,9 +65,13 @@ class ScriptWorkload final : public Workload {
          {"replicas", spec.workers.max < limits::kMaxWorkers ? spec.workers.max : spec.workers.min},
          {"processes", spec.script.processes},
          {"joins", options_.joins},
+         {"traits", spec.script.mismatch != "ignore"},
          {"final_average", spec.exchange.final_average},
          // A job that resumes another must not repeat its random numbers.
-         {"view", options_.view + (resumed.empty() ? 0 : StableHash(resumed))},
+         {"view", options_.view + (resumed.empty() ? 0
+                                                   : StableHash(spec.script.archive.empty()
+                                                                    ? resumed
+                                                                    : spec.checkpoint.resume_job))},
          {"algorithm", spec.exchange.algorithm},
          {"identical_replicas", exchange_.identical_replicas},
          {"sync", exchange_.payload == Payload::kGradients ? "gradients" : "none"}}));
@@ -145,7 +149,10 @@ class ScriptWorkload final : public Workload {
         .prefers_lock_step = !declared_.rounds,
         .compute_pid = session_.pid(),
         .relocates = !declared_.lengths.empty(),
-        .training = training_};
+        .training = training_,
+        .traits = declared_.description.traits,
+        .device = declared_.description.device,
+        .rounds = declared_.rounds};
   }
 
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override {

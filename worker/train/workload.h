@@ -25,6 +25,7 @@
 #include <utility>
 #include <vector>
 
+#include <map>
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "core/clock.h"
@@ -151,6 +152,10 @@ struct WorkloadFacts {
   int compute_pid = 0;             // the process that computes; 0 = the job thread does
   bool relocates = false;  // it checks a checkpoint's data itself, and its epochs may be others
   uint32_t training = 0;   // how many the script has ended before this one
+  // Of a script, as in gossipgrad.v1.Prepared.
+  std::map<std::string, std::string> traits = {};
+  std::string device = {};
+  bool rounds = false;
 };
 
 class Workload {

@@ -10,8 +10,10 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "coordinator/state/apply/apply_parts.h"
+#include "coordinator/state/lifecycle/agreement.h"
 #include "coordinator/state/lifecycle/results.h"
 #include "coordinator/state/recovery/known_checkpoints.h"
+#include "coordinator/state/scheduling/reachability.h"
 #include "core/spec/validate.h"
 
 namespace gg {
@@ -193,6 +195,7 @@ void JobApplier::operator()(const event::JobAdvanced& e) const {
     if (!trains_again) job->training = job->changed.running = e.time;
     job->contiguous_shards = e.contiguous_shards;
     job->counts_steps = e.counts_steps;
+    job->counts_rounds = e.counts_rounds;
     if (job->spec.runs_script()) job->progress.total_epochs = e.script_epochs;
     job->saved_by.clear();
     for (auto& [id, worker] : state->workers) worker.saved_jobs.erase(job->id);
@@ -217,8 +220,9 @@ void JobApplier::operator()(const event::JobOrigin& e) const {
   if (!HasTrained(*job)) GoBack(e.epoch, &job->progress);
   if (e.passed_over.empty()) return;
   std::erase_if(job->checkpoints, [&](const JobCheckpoint& checkpoint) {
-    return std::find(e.passed_over.begin(), e.passed_over.end(), checkpoint.name) !=
-           e.passed_over.end();
+    if (std::ranges::count(e.passed_over, checkpoint.name) == 0) return false;
+    Learn(checkpoint, KeptCheckpoints(job->spec), &job->passed_over);
+    return true;
   });
   AddNote(
       state->options,
@@ -238,6 +242,9 @@ void JobApplier::operator()(const event::JobCheckpointed& e) const {
   if (e.checkpoint.whole()) {
     std::erase_if(unfinished, [&](const JobCheckpoint& c) { return c.name == e.checkpoint.name; });
     Learn(e.checkpoint, keep, &job->checkpoints);
+    std::erase_if(job->passed_over, [&](const JobCheckpoint& old) {
+      return old.name == e.checkpoint.name || IsOutdated(*job, old.name);
+    });
     job->futile_restarts = 0;
     if (IsReached(*job, e.checkpoint)) job->pause->checkpoint = e.checkpoint;
   } else {
@@ -281,8 +288,10 @@ void JobApplier::operator()(const event::JobPaused& e) const {
   job->changed.paused = e.time;
   job->progress = e.progress;
   const std::string where =
-      e.progress.epoch > 0 ? absl::StrFormat("; it will resume after epoch %.4g", e.progress.epoch)
-                           : "";
+      e.progress.epoch > 0
+          ? absl::StrFormat("; it will resume after %s %.4g",
+                            job->counts_rounds ? "round" : "epoch", e.progress.epoch)
+          : "";
   AddNote(state->options, {e.time, false, "Paused", absl::StrCat(job->reason, where), ""}, job);
 }
 
@@ -308,9 +317,20 @@ void JobApplier::operator()(const event::JobScaled& e) const {
       job);
 }
 
+void JobApplier::operator()(const event::UploadsListed& e) const {
+  Job* job = FindToChange(state, e.job_id);
+  if (job == nullptr) return;
+  job->uploads = e.uploads;
+  if (!IsFinal(job->state)) ++job->revision;
+}
+
 void JobApplier::operator()(const event::JobNoted& e) const {
   Job* job = FindToChange(state, e.job_id);
   if (job == nullptr) return;
+  if (e.note.reason == kWorkersDiffer) job->mismatches.push_back(e.note.message);
+  if (const auto worker = state->workers.find(e.note.worker_id);
+      e.note.reason == kWorkerUnreachable && worker != state->workers.end())
+    worker->second.skipped_by.insert(job->number);
   const bool crowded = IsLarge(*job) || job->newcomers.size() > kMaxSmallSize;
   (crowded ? AddOrCountNote : AddNote)(state->options, e.note, job);
 }
@@ -324,6 +344,7 @@ void JobApplier::operator()(const event::JobEnded& e) const {
   job->failure = e.failure;
   job->finished = e.time;
   job->result = e.result;
+  job->mismatches.clear();
   job->progress = e.progress;
   job->progress_due = false;
   job->complaint.reset();

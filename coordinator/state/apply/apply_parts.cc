@@ -82,6 +82,7 @@ void SetEnd(const MemberEnd& end, JobMember* member) {
   member->reason = end.reason;
   member->progress = end.progress;
   member->transport = end.transport;
+  member->device = end.device;
 }
 
 void FreeWorker(const std::string& job_id, const std::string& worker_id, ClusterState* state) {

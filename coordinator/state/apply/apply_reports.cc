@@ -63,6 +63,7 @@ void ReportApplier::operator()(const event::MemberPrepared& e) const {
     member->phase = MemberPhase::kRunning;
   }
   member->prepared = e.report;
+  member->device = e.report.device;
   member->prepared_view = e.view;
   member->transport = e.report.transport;
   ++FindToChange(state, e.job_id)->revision;

@@ -134,6 +134,28 @@ void WorkerApplier::operator()(const event::LeasesExtended& e) const {
   }
 }
 
+void WorkerApplier::operator()(const event::PathsProbed& e) const {
+  const auto worker = state->workers.find(e.worker_id);
+  if (worker == state->workers.end()) return;
+  worker->second.paths = e.paths;
+  worker->second.probing_until = e.probing_until;
+}
+
+void WorkerApplier::operator()(const event::WorkerReaddressed& e) const {
+  const auto worker = state->workers.find(e.worker_id);
+  if (worker != state->workers.end()) worker->second.readdressed = e.time;
+}
+
+void WorkerApplier::operator()(const event::CheckpointSought& e) const {
+  const auto worker = state->workers.find(e.worker_id);
+  if (worker == state->workers.end()) return;
+  std::erase_if(worker->second.searches, [&](const auto& old) {
+    const Job* const job = FindJobById(*state, old.first);
+    return job == nullptr || job->state != JobState::kPending;
+  });
+  worker->second.searches[e.job_id] = e.search;
+}
+
 void WorkerApplier::operator()(const event::ClusterSwept& e) const {
   state->last_sweep = e.time;
 }

@@ -23,6 +23,9 @@ struct WorkerApplier {
   void operator()(const event::WorkerHeard& e) const;
   void operator()(const event::LeasesExtended& e) const;
   void operator()(const event::ClusterSwept& e) const;
+  void operator()(const event::PathsProbed& e) const;
+  void operator()(const event::WorkerReaddressed& e) const;
+  void operator()(const event::CheckpointSought& e) const;
 };
 
 }  // namespace gg

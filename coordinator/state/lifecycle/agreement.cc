@@ -4,7 +4,9 @@
 #include <cstddef>
 #include <map>
 
+#include <algorithm>
 #include "absl/strings/str_cat.h"
+#include "core/first_names.h"
 
 namespace gg {
 namespace {
@@ -65,6 +67,52 @@ Disagreement FindDisagreement(const Job& job) {
     }
   }
   return {};
+}
+
+std::string Mismatch(const JobMember& member, const JobMember& other) {
+  if (!member.prepared.has_value() || !other.prepared.has_value() ||
+      member.prepared->training != other.prepared->training)
+    return "";
+  std::vector<std::string> names;
+  for (const auto& [name, own] : member.prepared->traits) {
+    const auto theirs = other.prepared->traits.find(name);
+    if (theirs == other.prepared->traits.end() || theirs->second == own) continue;
+    names.push_back(own.starts_with('#')
+                        ? name
+                        : absl::StrCat(name, " (", own, " against ", theirs->second, ")"));
+  }
+  if (names.empty()) return "";
+  return absl::StrCat("worker ", member.worker.worker_id, " (host ", member.worker.host,
+                      ") differs from worker ", other.worker.worker_id, " in ",
+                      FirstNames(names, 6),
+                      ": make them equal, or set spec.script.mismatch to ignore");
+}
+
+const JobMember& TypicalMember(const Job& job) {
+  std::map<std::pair<std::string, std::string>, size_t> votes;
+  for (const JobMember& member : job.members) {
+    if (!member.prepared.has_value()) continue;
+    for (const auto& trait : member.prepared->traits) ++votes[trait];
+  }
+  return *std::ranges::max_element(job.members, {}, [&](const JobMember& member) {
+    size_t agreeing = 0;
+    if (!member.prepared.has_value()) return agreeing;
+    for (const auto& trait : member.prepared->traits) agreeing += votes[trait] - 1;
+    return agreeing + (member.prepared->traits.empty() ? 0 : 1);
+  });
+}
+
+std::vector<Disagreement> FindMismatches(const Job& job) {
+  const JobMember& typical = TypicalMember(job);
+  std::vector<Disagreement> found;
+  for (Rank rank = 0;
+       rank < std::ssize(job.members) && found.size() + job.mismatches.size() < kMaxMismatches;
+       ++rank) {
+    std::string message = Mismatch(job.members[rank], typical);
+    if (!message.empty() && std::ranges::count(job.mismatches, message) == 0)
+      found.push_back({rank, std::move(message)});
+  }
+  return found;
 }
 
 std::string Difference(const Job& job, const PreparedReport& member,

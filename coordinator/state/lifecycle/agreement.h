@@ -26,6 +26,18 @@ Disagreement FindDisagreement(const Job& job);
 std::string Difference(const Job& job, const PreparedReport& member,
                        const PreparedReport& newcomer);
 
+inline constexpr char kWorkersDiffer[] = "WorkersDiffer";  // JobNote::reason
+inline constexpr size_t kMaxMismatches = 8;                // that one job reports
+
+// Names the traits (gossipgrad.v1.Prepared) in which `member` differs from `other`; "" = none.
+std::string Mismatch(const JobMember& member, const JobMember& other);
+
+// The first of those that share the most traits with others.
+const JobMember& TypicalMember(const Job& job);
+
+// Of each member against the typical one, unless the job has reported it.
+std::vector<Disagreement> FindMismatches(const Job& job);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_COORDINATOR_STATE_LIFECYCLE_AGREEMENT_H_

@@ -40,6 +40,7 @@ MemberEnd EndOf(const JobMember& member) {
   if (member.finished.has_value())
     end.progress.skipped_exchanges = member.finished->skipped_exchanges;
   end.transport = member.transport;
+  end.device = member.device;
   return end;
 }
 

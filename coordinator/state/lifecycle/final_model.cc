@@ -58,9 +58,9 @@ std::string LastRefusal(const Job& job) {
 std::string NewestCheckpoint(const ClusterState& state, const Job& job) {
   const std::vector<JobCheckpoint> known = KnownCheckpoints(state, job);
   if (known.empty()) return "";
-  return absl::StrFormat(
-      "; `ggctl checkpoint export` can export its weights after epoch %.4g from %s",
-      known.back().epoch, known.back().name);
+  return absl::StrFormat("; `ggctl checkpoint export` can export its weights after %s %.4g from %s",
+                         job.counts_rounds ? "round" : "epoch", known.back().epoch,
+                         known.back().name);
 }
 
 // The job has not done what it was to do, however well it has trained.

@@ -130,12 +130,22 @@ Decision OnPrepared(const ClusterState& state, const Job& job, Rank rank,
   decision.events.push_back(event::MemberPrepared{job.id, rank, in.report, in.about.view});
   if (Trains(job.state) && in.report.training > 0 && in.report.training > TrainingOf(job)) {
     decision.events.emplace_back(event::JobAdvanced{job.id, now, JobState::kRunning,
-                                                    job.contiguous_shards, EpochsOf(in.report)});
+                                                    job.contiguous_shards, EpochsOf(in.report),
+                                                    /*counts_steps=*/false, in.report.rounds});
   }
-  if (job.state != JobState::kStarting || !OthersReached(job, rank, MemberPhase::kReady))
-    return decision;
+  const bool begins =
+      job.state == JobState::kStarting && OthersReached(job, rank, MemberPhase::kReady);
+  // A DDP program tells its traits once it runs, and all tell a restarted coordinator again.
+  const std::optional<PreparedReport>& before = job.members[rank].prepared;
+  const bool has_news = Trains(job.state) && !IsLarge(job) && !in.report.traits.empty() &&
+                        (!before.has_value() || before->traits != in.report.traits);
+  if (!begins && !has_news) return decision;
+
   const Job prepared = JobAfter(state, job, decision.events);
-  const Disagreement odd = FindDisagreement(prepared);
+  Disagreement odd = begins ? FindDisagreement(prepared) : Disagreement();
+  const std::vector<Disagreement> mismatches = FindMismatches(prepared);
+  if (odd.rank < 0 && !mismatches.empty() && job.spec.script.mismatch == "fail")
+    odd = mismatches.front();
   if (odd.rank >= 0) {
     Ending ending;
     ending.reason = odd.message;
@@ -145,6 +155,10 @@ Decision OnPrepared(const ClusterState& state, const Job& job, Rank rank,
     ending.culprit_reason = odd.message;
     return Then(decision, EndJob(state, prepared, ending, now));
   }
+  for (const auto& [culprit, message] : mismatches)
+    Record(job, {now, true, kWorkersDiffer, message, job.members[culprit].worker.worker_id},
+           &decision);
+  if (!begins) return decision;
   const bool contiguous =
       std::any_of(prepared.members.begin(), prepared.members.end(),
                   [](const JobMember& member) { return !member.prepared->shuffles_first_shards; });
@@ -152,6 +166,7 @@ Decision OnPrepared(const ClusterState& state, const Job& job, Rank rank,
   if (job.spec.runs_script()) {
     running.script_epochs = EpochsOf(in.report);
     running.counts_steps = in.report.data_fingerprint == 0;
+    running.counts_rounds = in.report.rounds;
   }
   decision.events.emplace_back(std::move(running));
   for (const JobMember& member : job.members) {
@@ -174,6 +189,7 @@ Decision Succeed(const ClusterState& state, const Job& job, absl::Time now) {
       "finished on ", CountWorkers(job.members.size()),
       job.gone.empty() ? "" : absl::StrCat("; ", job.gone.size(), " had left earlier"));
   ended.result = Aggregate(job);
+  ended.result->warnings = job.mismatches;
   Seal(job, {}, &ended);
   decision.events.push_back(std::move(ended));
   const command::Stop stop = {job.id, "the job has finished"};

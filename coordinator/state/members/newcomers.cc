@@ -10,6 +10,7 @@
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/regroup.h"
 #include "coordinator/state/scheduling/placement.h"
+#include "coordinator/state/scheduling/reachability.h"
 #include "coordinator/state/scheduling/view_fit.h"
 
 namespace gg {
@@ -132,6 +133,15 @@ std::vector<const Worker*> ChooseJoiners(const ClusterState& state, const Job& j
     together.resize(present + suited.size());
   }
   return suited;
+}
+
+Decision InviteReachable(const ClusterState& state, const Job& job,
+                         std::vector<const Worker*> workers, absl::Time now) {
+  std::erase_if(workers, [&](const Worker* worker) { return !Suits(state, job, *worker); });
+  if (ChooseJoiners(state, job, workers).empty()) return {};
+  Screening screening = ScreenWorkers(state, job, std::move(workers), now);
+  if (screening.waits || !screening.decision.events.empty()) return std::move(screening.decision);
+  return Invite(state, job, std::move(screening.reachable), now);
 }
 
 }  // namespace
@@ -263,7 +273,8 @@ Decision Admit(const ClusterState& state, absl::Time now) {
     // Who is ready waits a little for others: each new view costs every member a moment.
     bool more = false;
     absl::Time first = now, last = absl::InfinitePast();
-    Decision dismissed;
+    Decision dismissed, warnings;
+    const JobMember& typical = TypicalMember(job);
     for (const auto& [id, newcomer] : job.newcomers) {
       const auto worker = state.workers.find(id);
       if (newcomer.returns && IsResting(job, id, now)) continue;
@@ -272,8 +283,12 @@ Decision Admit(const ClusterState& state, absl::Time now) {
         more = true;
         continue;
       }
-      const std::string difference =
+      std::string difference =
           newcomer.returns ? "" : Difference(job, *prepared, *newcomer.member.prepared);
+      const std::string mismatch = Mismatch(newcomer.member, typical);
+      if (difference.empty() && job.spec.script.mismatch == "fail") difference = mismatch;
+      if (!mismatch.empty() && job.mismatches.size() + warnings.events.size() < kMaxMismatches)
+        Record(job, {now, true, kWorkersDiffer, mismatch, id}, &warnings);
       if (!difference.empty()) {
         if (AddToBatch(state, DismissAndTell(state, job, id, difference, now), &dismissed))
           continue;
@@ -293,7 +308,7 @@ Decision Admit(const ClusterState& state, absl::Time now) {
     how.note = "WorkerJoined";
     how.message = absl::StrCat(ListSome(job, names, ", "), names.size() == 1 ? " joins" : " join");
     if (names.size() == 1) how.worker_id = how.newcomers.front().worker_id;
-    return Regroup(state, job, how, now);
+    return Then(warnings, Regroup(state, job, how, now));
   }
   return {};
 }
@@ -304,7 +319,7 @@ Decision Recruit(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
     if (job.spec.script.ddp) continue;  // its world is fixed
     if (!IsInFullSwing(job) || (IsNearEnd(job) && !HasLostMembers(job))) continue;
-    Decision decision = Invite(state, job, spare, now);
+    Decision decision = InviteReachable(state, job, spare, now);
     if (!decision.events.empty()) return decision;
   }
   return {};
@@ -319,7 +334,7 @@ Decision RecruitSuccessor(const ClusterState& state, absl::Time now) {
       if (gone.phase != MemberPhase::kLost || worker == state.workers.end()) continue;
       successors.push_back(&worker->second);
     }
-    Decision decision = Invite(state, job, std::move(successors), now);
+    Decision decision = InviteReachable(state, job, std::move(successors), now);
     if (!decision.events.empty()) return decision;
   }
   return {};

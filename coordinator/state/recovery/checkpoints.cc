@@ -80,6 +80,19 @@ Decision OnLateCheckpoint(const ClusterState& state, const input::WorkerCheckpoi
   return Count(state, *job, in, now);
 }
 
+Decision OnUploadFailed(const ClusterState& state, const input::WorkerIncident& in,
+                        absl::Time now) {
+  Decision decision;
+  const std::string& id = in.from.worker_id;
+  const Job* const job = FindJobById(state, in.about.job_id);
+  if (job != nullptr && !IsFinal(job->state) && WasMember(*job, id))
+    Record(*job,
+           {now, true, std::string(IncidentOf(in.kind()).event),
+            absl::StrCat("worker ", id, ": ", in.detail), id},
+           &decision);
+  return decision;
+}
+
 Decision OnOrigin(const Job& job, const input::WorkerOrigin& in, absl::Time now) {
   Decision decision;
   event::JobOrigin origin{job.id, now, in.epoch, PassedOver(job, in.checkpoint)};

@@ -19,6 +19,9 @@ Decision OnCheckpointed(const ClusterState& state, const Job& job, Rank rank,
 // What a worker has written of a job that it is in no more: it told of it late, or was told to stop while it wrote.
 Decision OnLateCheckpoint(const ClusterState& state, const input::WorkerCheckpointed& in,
                           absl::Time now);
+// An upload may end after its job has given the worker back.
+Decision OnUploadFailed(const ClusterState& state, const input::WorkerIncident& in, absl::Time now);
+
 // A member of `job` has told what its present start begins with.
 Decision OnOrigin(const Job& job, const input::WorkerOrigin& in, absl::Time now);
 

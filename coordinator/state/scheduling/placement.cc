@@ -10,11 +10,14 @@
 #include <utility>
 #include <vector>
 
+#include <tuple>
 #include "absl/status/status.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "coordinator/state/lifecycle/job_life.h"
+#include "coordinator/state/recovery/holders.h"
 #include "coordinator/state/scheduling/rdma_fit.h"
+#include "coordinator/state/scheduling/reachability.h"
 #include "coordinator/state/scheduling/view_fit.h"
 #include "core/spec/exchange/algorithms.h"
 
@@ -26,6 +29,8 @@ using Group = std::vector<const Worker*>;
 // Enough for a Pod and its volume to move to another node.
 constexpr absl::Duration kSuccessorTimeout = absl::Minutes(5);
 
+// Enough to open a port.
+constexpr absl::Duration kUnreachableTimeout = absl::Minutes(1);
 constexpr uint32_t kNoLauncherRank = std::numeric_limits<uint32_t>::max();
 
 uint32_t RankInLabel(const Worker* worker, const char* name) {
@@ -108,7 +113,7 @@ Group Usable(const ClusterState& state, const Job& job, Group idle, bool settled
 // What keeps workers for waiting jobs.
 struct Claims {
   // CountByTransport, by what waiting jobs need of a worker.
-  std::map<std::pair<bool, bool>, std::map<std::string, size_t>> registered;
+  std::map<std::tuple<bool, bool, bool>, std::map<std::string, size_t>> registered;
   bool settled = false;  // until then more workers may come for a job than are there now
 
   Claims(const ClusterState& state, absl::Time now)
@@ -118,8 +123,8 @@ struct Claims {
         registered[Needs(job)] = CountByTransport(state, job.spec);
     }
   }
-  static std::pair<bool, bool> Needs(const Job& job) {
-    return {job.spec.runs_script(), NeedsTuningWorkers(job.spec)};
+  static std::tuple<bool, bool, bool> Needs(const Job& job) {
+    return {job.spec.runs_script(), NeedsTuningWorkers(job.spec), NeedsFiles(job.spec)};
   }
   const std::map<std::string, size_t>& RegisteredFor(const Job& job) const {
     return registered.at(Needs(job));
@@ -138,7 +143,7 @@ struct Claims {
 
 // Of the registered workers, counted once for all waiting jobs.
 struct Census {
-  size_t busy = 0, run_scripts = 0, old = 0, without_signs = 0;
+  size_t busy = 0, run_scripts = 0, old = 0, without_signs = 0, without_files = 0;
   bool lacks_launcher_rank = false;  // among the idle ones
   Group with_saved_models;
 
@@ -150,6 +155,7 @@ struct Census {
       run_scripts += worker.info.runs_scripts ? 1 : 0;
       old += worker.info.takes_tuning ? 0 : 1;
       without_signs += worker.info.takes_signs ? 0 : 1;
+      without_files += worker.info.takes_files ? 0 : 1;
       if (!worker.saved_jobs.empty()) with_saved_models.push_back(&worker);
     }
     OrderByLauncherRank(&idle);
@@ -212,7 +218,8 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
         {idle[rank]->session, idle[rank]->info.worker_id,
          command::Assign{job.id, specs.For(idle[rank]->info), assigned.shared.view,
                          static_cast<Rank>(rank), /*joins=*/false, job.is_first_start(),
-                         job.restarts}});
+                         job.restarts,
+                         job.checkpoints.empty() ? "" : job.checkpoints.back().name}});
   }
   std::string without_rdma = WhyNobodyHasRdma(job.spec, assigned.members);
   decision.events.push_back(std::move(assigned));
@@ -232,10 +239,46 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
                       job.spec.exchange.topology,
                       ": they are one group, in which every step is an all-reduce"));
   }
+  if (job.spec.script.ddp && size > 1 && std::ranges::any_of(members, [](const WorkerInfo* member) {
+        return AnnouncesNat(EndpointOf(*member));
+      })) {
+    note(true, "BehindNat",
+         "torch's process group needs direct connections on ports of its own, and these workers "
+         "reach each other through NAT: connect them with WireGuard or Tailscale");
+  }
   if (!without_rdma.empty()) note(false, "NoRdma", std::move(without_rdma));
   decision.log.push_back(absl::StrCat(Describe(job), " STARTING on ", CountWorkers(size),
                                       " as view ", state.last_view + 1));
   return decision;
+}
+
+struct StartAttempt {
+  Decision decision;
+  std::string awaited = {};   // why the decision is empty
+  bool holds_workers = true;  // against later jobs
+};
+
+// `idle` are enough by number.
+StartAttempt TryStart(const ClusterState& state, const Census& census, const Job& job,
+                      const Group& idle, absl::Time now) {
+  Screening screening = ScreenWorkers(state, job, idle, now);
+  if (screening.waits || !screening.decision.events.empty())
+    return {std::move(screening.decision), "checking that the workers reach each other"};
+  if (screening.reachable.size() < LeastToStart(job.spec)) {
+    Ending ending;
+    ending.failure = absl::StatusCode::kUnavailable;
+    ending.note = kWorkerUnreachable;
+    ending.reason =
+        absl::StrCat("the job needs ", CountWorkers(LeastToStart(job.spec)), " and can use ",
+                     screening.reachable.size(), ": ", screening.obstacle);
+    // A job that has trained is worth any wait.
+    if (job.is_first_start() && census.busy == 0 && now >= screening.since + kUnreachableTimeout)
+      return {EndJob(state, job, ending, now)};
+    return {{}, ending.reason, /*holds_workers=*/false};
+  }
+  HolderSearch search = SeekHolders(state, job, screening.reachable, now);
+  if (!search.awaited.empty()) return {std::move(search.decision), std::move(search.awaited)};
+  return {Start(state, job, screening.reachable, now)};
 }
 
 // "" when there are as many workers as the job needs, or none for anybody.
@@ -262,6 +305,10 @@ std::string NeedsNewerWorkers(const ClusterState& state, const Census& census, c
   if (AlgorithmOf(job.spec.exchange.algorithm).sends_signs && census.without_signs > 0) {
     return absl::StrCat("; ", census.without_signs, " of ", state.workers.size(),
                         " registered workers are too old for sign-mean: upgrade them");
+  }
+  if (NeedsFiles(job.spec) && census.without_files > 0) {
+    return absl::StrCat("; ", census.without_files, " of ", state.workers.size(),
+                        " registered workers are too old for uploads: upgrade them");
   }
   const auto old = census.old;
   if (!NeedsTuningWorkers(job.spec) || old == 0) return "";
@@ -344,7 +391,14 @@ Decision Place(const ClusterState& state, absl::Time now) {
     const size_t count = best.has_value() ? best->second.size() : 0;
     const bool full = count >= static_cast<size_t>(std::max<int64_t>(job.spec.workers.max, 1));
     const bool enough = count >= LeastToStart(job.spec);
-    if (full || (enough && claims.settled)) return Start(state, job, best->second, now);
+    if (full || (enough && claims.settled)) {
+      StartAttempt attempt = TryStart(state, census, job, best->second, now);
+      if (!attempt.decision.events.empty()) return std::move(attempt.decision);
+      if (attempt.awaited != job.reason)
+        explained.events.emplace_back(event::PendingExplained{job.id, attempt.awaited});
+      if (attempt.holds_workers) waiting.push_back(&job);
+      continue;
+    }
     std::string reason =
         !best.has_value() && behind != nullptr
             ? absl::StrCat("queued behind job ", behind->spec.name, " (", behind->id, ")")

@@ -11,8 +11,11 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "core/checkpoint_id.h"
 #include "core/status.h"
 #include "ggctl/client/job_parts.h"
+#include "ggctl/client/transfers.h"
+#include "ggctl/cluster/temp_folder.h"
 #include "ggctl/commands/job_option.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/job_checkpoints.h"
@@ -68,10 +71,37 @@ absl::StatusOr<FoundCheckpoint> Locate(JobClient* client, const CheckpointOption
   GG_ASSIGN_OR_RETURN(const std::string folder, RunFolderOf(*job));
   absl::StatusOr<FoundCheckpoint> found = FindCheckpoint(folder, options.checkpoint);
   if (absl::IsFailedPrecondition(found.status())) {
-    return absl::FailedPreconditionError(
-        absl::StrCat(found.status().message(), WhereElse(*job, folder)));
+    return absl::FailedPreconditionError(absl::StrCat(
+        found.status().message(), WhereElse(*job, folder),
+        ". A job that is submitted with --upload-checkpoints keeps them at the coordinator"));
   }
   return found;
+}
+
+// What the coordinator has that is better than `found`: a newer checkpoint, or else the final model.
+std::optional<Artifact> FindUpload(Session& session, const JobClient& client, const v1::Job& job,
+                                   const CheckpointOptions& options,
+                                   const absl::StatusOr<FoundCheckpoint>& found) {
+  if (job.id().empty() || (found.ok() && !job.spec().checkpoint().upload())) return std::nullopt;
+  const auto artifacts = FileClient(TransferOptions(session, client)).List(job.id());
+  if (absl::IsPermissionDenied(artifacts.status()) && !found.ok())
+    session.Warn(std::string(artifacts.status().message()));
+  for (const Artifact& artifact : artifacts.value_or(std::vector<Artifact>())) {
+    if (artifact.job_id().empty() ||
+        (!options.checkpoint.empty() && artifact.name() != options.checkpoint))
+      continue;
+    if (!found.ok() || ParseCheckpointName(artifact.name()) > ParseCheckpointName(found->name))
+      return artifact;
+  }
+  return std::nullopt;
+}
+
+absl::StatusOr<FoundCheckpoint> DownloadCheckpoint(Session& session, const JobClient& client,
+                                                   const Artifact& artifact,
+                                                   const std::filesystem::path& directory) {
+  const std::string place = directory / artifact.name();
+  GG_RETURN_IF_ERROR(FileClient(TransferOptions(session, client)).Download(artifact, place));
+  return FindCheckpoint(place, "");
 }
 
 ExitCode FailToLocate(Session& session, JobClient* client, const CheckpointOptions& options,
@@ -84,6 +114,13 @@ ExitCode PullCheckpoint(Session& session, const CheckpointOptions& options) {
   JobClient client = session.Client();
   v1::Job job;
   const auto found = Locate(&client, options, &job);
+  if (const auto upload = FindUpload(session, client, job, options, found);
+      upload.has_value() && upload->name() != kModelArtifact) {
+    const auto pulled = DownloadCheckpoint(session, client, *upload, options.out);
+    if (!pulled.ok()) return session.Fail(pulled.status());
+    session.PrintLine(absl::StrCat("Downloaded one replica to ", pulled->folder));
+    return ExitCode::kOk;
+  }
   if (!found.ok()) return FailToLocate(session, &client, options, job, found.status());
   const auto copied = CopyCheckpoint(*found, options.out);
   if (!copied.ok()) return session.Fail(OfThisMachine(copied.status()));
@@ -117,7 +154,21 @@ ExitCode ExportCheckpoint(Session& session, CheckpointOptions options) {
   }
   JobClient client = session.Client();
   v1::Job job;
-  const auto found = Locate(&client, options, &job);
+  auto found = Locate(&client, options, &job);
+  std::unique_ptr<TempFolder> downloaded;
+  const std::filesystem::path out = std::filesystem::path(".") / options.out;
+  if (const auto upload = FindUpload(session, client, job, options, found);
+      upload.has_value() && upload->name() != kModelArtifact) {
+    // Beside the output, since /tmp may be small.
+    auto temporary = TempFolder::Make(out.parent_path());
+    if (!temporary.ok()) return session.Fail(temporary.status());
+    downloaded = *std::move(temporary);
+    found = DownloadCheckpoint(session, client, *upload, downloaded->path());
+  } else if (upload.has_value() && !options.replica.has_value() &&
+             upload->files(0).name().ends_with(out.extension().string())) {
+    const absl::Status pulled = PullModel(session, client, *upload, options.out);
+    return pulled.ok() ? ExitCode::kOk : session.Fail(pulled);
+  }
   if (!found.ok()) return FailToLocate(session, &client, options, job, found.status());
   if (onnx && job.spec().has_script()) {
     return session.Fail(
@@ -174,6 +225,10 @@ Action AddCheckpointLs(CLI::App& app) {
     };
     const ExitCode code = ShowList(session, options->form, look);
     if (code != ExitCode::kOk || !options->form.output.empty()) return code;
+    for (const v1::Checkpoint& one : job.checkpoints()) {
+      if (const std::string note = CheckpointNote(one); !note.empty())
+        session.Hint(absl::StrCat(one.name(), ": ", note));
+    }
     const auto folder = RunFolderOf(job);
     session.Hint(folder.ok() ? absl::StrCat("in ", *folder, " on its workers")
                              : std::string(folder.status().message()));

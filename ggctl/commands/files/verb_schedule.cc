@@ -95,10 +95,10 @@ Action AddScheduleExplain(CLI::App& app) {
   app.add_option("--workers", options->workers,
                  "Number of workers; schedule graph reads it from the graph file")
       ->check(CLI::Range(1, kMostWorkers));
-  app.add_option("--steps", options->steps, "Steps to show; default: one round")
+  app.add_option("--steps", options->steps, "Steps to show; default: one cycle")
       ->check(CLI::Range(uint64_t{1}, kMostSteps));
   AddSeedOption(app, &options->seed, "Job seed (train.seed)");
-  app.add_flag("--no-rotate", options->no_rotate, "Do not permute the ranks between rounds");
+  app.add_flag("--no-rotate", options->no_rotate, "Do not permute the ranks between cycles");
   app.add_option("--graph-file", options->graph_file, "Graph file for schedule graph")
       ->check(RefuseEmpty);
   app.add_option("--groups", options->groups,

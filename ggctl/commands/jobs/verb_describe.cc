@@ -8,6 +8,7 @@
 #include "absl/strings/str_format.h"
 #include "ggctl/client/follow.h"
 #include "ggctl/commands/verb.h"
+#include "ggctl/input/job_checkpoints.h"
 #include "ggctl/input/option_checks.h"
 #include "ggctl/jobfile/spec_writer.h"
 #include "ggctl/jobfile/text.h"
@@ -74,10 +75,11 @@ std::string Describe(v1::Job job, bool wide, bool all) {
   }
   if (job.checkpoints_size() > 0) {
     std::vector<std::vector<std::string>> rows = {
-        {"CHECKPOINT", "STEP", "EPOCH", "REPLICAS", "SIZE", "TIME"}};
+        {"CHECKPOINT", "STEP", EpochTitle({&job, 1}), "REPLICAS", "SIZE", "TIME"}};
     for (const v1::Checkpoint& c : job.checkpoints()) {
       rows.push_back({c.name(), absl::StrCat(c.step()), absl::StrFormat("%.2f", c.epoch()),
-                      absl::StrCat(c.replicas(), " of ", c.workers()),
+                      absl::StrCat(c.replicas(), " of ", c.workers(),
+                                   CheckpointNote(c).empty() ? "" : ", ", CheckpointNote(c)),
                       FormatBytes(static_cast<double>(c.bytes())), Rfc3339(c.time())});
     }
     absl::StrAppend(&out, "Checkpoints:\n", Indented(Table(rows)));

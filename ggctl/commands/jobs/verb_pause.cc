@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "ggctl/client/follow.h"
@@ -44,10 +45,23 @@ double SecondsToCheckpoint(const v1::Job& job) {
 }
 
 std::string Told(const v1::Job& job) {
-  if (!IsPausing(job)) return "paused";
+  if (!IsPausing(job))
+    return absl::StrContains(job.reason(), "not at the coordinator") ? job.reason() : "paused";
   const double seconds = SecondsToCheckpoint(job);
   return absl::StrCat("pauses at its next checkpoint",
                       seconds < 0 ? "" : absl::StrCat(", in about ", ShortDuration(seconds)));
+}
+
+// Its workers' machines are still needed.
+bool IsUploading(const v1::Job& job) {
+  const auto whole =
+      std::find_if(job.checkpoints().rbegin(), job.checkpoints().rend(),
+                   [](const v1::Checkpoint& one) { return one.replicas() == one.workers(); });
+  if (job.state() != v1::JOB_STATE_PAUSED || !job.spec().checkpoint().upload() ||
+      whole == job.checkpoints().rend() || whole->uploaded())
+    return false;
+  return std::none_of(job.events().begin(), job.events().end(),
+                      [](const v1::JobEvent& event) { return event.reason() == "UploadFailed"; });
 }
 
 // Why the job trains on.
@@ -65,7 +79,7 @@ ExitCode AwaitPause(Session& session, Signals* signals, JobClient* client, absl:
   FollowOptions follow;
   follow.progress = false;
   follow.timeout = timeout;
-  follow.until = [](const v1::Job& now) { return !IsPausing(now); };
+  follow.until = [](const v1::Job& now) { return !IsPausing(now) && !IsUploading(now); };
   follow.awaited = "paused";
   const ExitCode code = FollowJob(session, signals, client, job->id(), follow, job);
   TellFailure(session, *job);
@@ -83,7 +97,7 @@ ExitCode PauseJob(Session& session, const PauseOptions& options) {
   JobClient client = session.Client();
   auto job = client.Pause(name, options.reason);
   if (!job.ok()) return session.FailForJob(&client, name, job.status());
-  if (options.wait && IsPausing(*job)) {
+  if (options.wait && (IsPausing(*job) || IsUploading(*job))) {
     const ExitCode code = AwaitPause(session, &*signals, &client, *timeout, &*job);
     if (code != ExitCode::kOk) return code;
   }

@@ -20,6 +20,7 @@
 #include "ggctl/input/option_checks.h"
 #include "ggctl/jobfile/spec_writer.h"
 #include "ggctl/output/format.h"
+#include "ggctl/output/views/script_job.h"
 #include "proto/codec/job_spec_codec.h"
 
 namespace gg {
@@ -43,8 +44,9 @@ struct Beginning {
   std::string told;    // for people: "from scratch"
 };
 
-std::string WhereFrom(const v1::Checkpoint& checkpoint) {
-  return absl::StrFormat("from %s, after %.4g epochs", checkpoint.name(), checkpoint.epoch());
+std::string WhereFrom(const v1::Job& job, const v1::Checkpoint& checkpoint) {
+  return absl::StrFormat("from %s, after %.4g %ss", checkpoint.name(), checkpoint.epoch(),
+                         EpochWord(job));
 }
 
 // The coordinator hears of checkpoints from the workers, which may not have found it again yet. "" = the newest.
@@ -70,9 +72,9 @@ absl::StatusOr<Beginning> FromLatest(const v1::Job& job, const RestartOptions& o
   }
   if (job.state() == v1::JOB_STATE_SUCCEEDED && options.sets.empty()) {
     return absl::FailedPreconditionError(
-        absl::StrFormat("job/%s has finished all its %.4g epochs: use --set %s to "
+        absl::StrFormat("job/%s has finished all its %.4g %ss: use --set %s to "
                         "train further, or --from-checkpoint none to start from scratch",
-                        job.spec().name(), job.progress().epoch(),
+                        job.spec().name(), job.progress().epoch(), EpochWord(job),
                         job.spec().has_script() ? "script.command='...' with more epochs or steps"
                                                 : "train.epochs=N"));
   }
@@ -85,7 +87,7 @@ absl::StatusOr<Beginning> FromLatest(const v1::Job& job, const RestartOptions& o
       whole == job.checkpoints().rend() ? *job.checkpoints().rbegin() : *whole;
   // The folder of all: where the newest is damaged, workers take the one before.
   GG_ASSIGN_OR_RETURN(const std::string folder, RunFolderOf(job));
-  return Beginning{folder, WhereFrom(latest)};
+  return Beginning{folder, WhereFrom(job, latest)};
 }
 
 // kFailedPrecondition: there is nothing to go on from. kNotFound: no checkpoint of that name.
@@ -98,7 +100,7 @@ absl::StatusOr<Beginning> BeginningOf(const v1::Job& job, const RestartOptions& 
     if (checkpoint.name() != options.from) continue;
     GG_ASSIGN_OR_RETURN(const std::string folder, RunFolderOf(job));
     return Beginning{(std::filesystem::path(folder) / checkpoint.name()).string(),
-                     WhereFrom(checkpoint)};
+                     WhereFrom(job, checkpoint)};
   }
   if (std::optional<Beginning> found = FromThisMachine(job, options.from)) return *std::move(found);
   return absl::NotFoundError(
@@ -119,12 +121,22 @@ absl::Status CheckOver(const v1::Job& job) {
 std::optional<JobSpec> NewSpec(Session& session, const v1::Job& job, const Beginning& beginning,
                                const RestartOptions& options, ExitCode* code) {
   JobSpec spec = FromProto(job.spec());
-  spec.checkpoint.resume_from = beginning.folder;
+  CheckpointSpec& checkpoint = spec.checkpoint;
+  const bool is_uploaded = !spec.script.archive.empty();
+  if (beginning.folder != checkpoint.resume_from) {
+    const bool resumes = !beginning.folder.empty();
+    checkpoint.resume_job = resumes && (is_uploaded || checkpoint.upload) ? job.id() : "";
+    // Each job is unpacked into a directory of its own.
+    checkpoint.resume_from =
+        resumes && is_uploaded
+            ? (std::filesystem::path("..") / job.id() / beginning.folder).string()
+            : beginning.folder;
+  }
   JobFileInput input;
   input.name = absl::StrCat("job/", spec.name);
   input.text = JsonToYaml(JobFileDocument(spec));
   std::error_code no_folder;
-  input.current_folder = std::filesystem::current_path(no_folder).string();
+  if (!is_uploaded) input.current_folder = std::filesystem::current_path(no_folder).string();
   for (const std::string& set : options.sets)
     input.overrides.push_back({set, absl::StrCat("--set ", set)});
   for (Override& override_ : options.submission.Overrides())

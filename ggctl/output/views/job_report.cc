@@ -123,8 +123,9 @@ std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
     facts.emplace_back(absl::StrCat(name, ", last logged"), LoggedText(LoggedValue(p, name)));
   if (!RunsScript(job)) {
     facts.push_back(TestFact(job));
-    facts.emplace_back(done ? "Training loss, last epoch" : "Training loss, latest step",
-                       OrUnknown(begun, absl::StrFormat("%.4f", p.loss())));
+    facts.emplace_back(
+        done ? absl::StrCat("Training loss, last ", EpochWord(job)) : "Training loss, latest step",
+        OrUnknown(begun, absl::StrFormat("%.4f", p.loss())));
   }
   const double rate = Throughput(job, done ? r.samples_per_second() : p.samples_per_second());
   facts.emplace_back(absl::StrCat(CountsSteps(job) ? "Steps/s" : "Samples/s",
@@ -135,7 +136,7 @@ std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
                      OrUnknown(measured, Percent(done ? ExposedRatio(r) : ExposedRatio(p))));
   if (p.evaluation_ratio() > 0)
     facts.emplace_back("Evaluation, outside the steps", Percent(p.evaluation_ratio()));
-  facts.emplace_back("Epochs",
+  facts.emplace_back(EpochTitle({&job, 1}) == "ROUND" ? "Rounds" : "Epochs",
                      OrUnknown(begun && !job.spec().script().ddp(),
                                absl::StrFormat("%.4g of %d", p.epoch(), p.total_epochs())));
   if (job.has_started() && job.has_finished()) {

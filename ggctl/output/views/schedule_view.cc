@@ -93,7 +93,7 @@ std::string Workers(int size) {
 std::string ScheduleToText(const ScheduleView& view) {
   const auto resting = [](const std::vector<Partners>& table) { return !Resting(table).empty(); };
   const bool anybody_rests = std::any_of(view.steps.begin(), view.steps.end(), resting);
-  std::vector<std::vector<std::string>> rows = {{"STEP", "ROUND"}};
+  std::vector<std::vector<std::string>> rows = {{"STEP", "CYCLE"}};
   if (anybody_rests) rows[0].push_back("RESTING");
   rows[0].push_back("EXCHANGES");
   for (size_t step = 0; step < view.steps.size(); ++step) {
@@ -107,7 +107,7 @@ std::string ScheduleToText(const ScheduleView& view) {
   if (view.size == 1) {
     return absl::StrCat(text, "A single worker has no partners: it trains without an exchange.\n");
   }
-  absl::StrAppend(&text, "Round:        ", view.round_length,
+  absl::StrAppend(&text, "Cycle:        ", view.round_length,
                   view.round_length == 1 ? " step\n" : " steps\n");
   if (!view.groups.empty()) {
     absl::StrAppend(&text, "Groups:       ",

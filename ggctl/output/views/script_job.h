@@ -13,9 +13,11 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "absl/types/span.h"
 #include "core/spec/data_paths.h"
 #include "ggctl/jobfile/text.h"
 #include "ggctl/output/format.h"
@@ -84,6 +86,21 @@ inline bool CountsSteps(const gossipgrad::v1::Job& job) {
                      [](const auto& condition) { return condition.type() == "CountsSteps"; });
 }
 
+// What the job's reports count as epochs.
+inline const char* EpochWord(const gossipgrad::v1::Job& job) {
+  return std::any_of(job.conditions().begin(), job.conditions().end(),
+                     [](const auto& condition) { return condition.type() == "CountsRounds"; })
+             ? "round"
+             : "epoch";
+}
+
+// The title of that column: "EPOCH", "ROUND" or "EPOCH/ROUND".
+inline std::string EpochTitle(absl::Span<const gossipgrad::v1::Job> jobs) {
+  std::set<std::string> words;
+  for (const gossipgrad::v1::Job& job : jobs) words.insert(absl::AsciiStrToUpper(EpochWord(job)));
+  return words.empty() ? "EPOCH" : absl::StrJoin(words, "/");
+}
+
 inline std::string StepRateText(double steps_per_second) {
   return steps_per_second < 100 ? absl::StrFormat("%.3g", steps_per_second)
                                 : absl::StrFormat("%.0f", steps_per_second);
@@ -103,9 +120,11 @@ inline std::string ThroughputText(const gossipgrad::v1::Job& job, double samples
 
 // What the job's checks have found wrong with its script or its result.
 inline std::vector<std::string> ScriptWarnings(const gossipgrad::v1::Job& job) {
-  std::vector<std::string> warnings;
+  std::vector<std::string> warnings(job.result().warnings().begin(), job.result().warnings().end());
   for (const gossipgrad::v1::JobEvent& event : job.events()) {
-    if (event.reason() == "ScriptWarning") warnings.push_back(event.message());
+    if (event.reason() == "ScriptWarning" ||
+        (event.reason() == "WorkersDiffer" && !job.has_result()))
+      warnings.push_back(event.message());
   }
   return warnings;
 }

@@ -14,7 +14,7 @@
 
 #include "ggctl/checks/job_checks.h"
 #include "platform/cpu_features.h"
-#include "platform/nvidia.h"
+#include "platform/gpu/nvidia.h"
 #include "tests/support/ggctl_result.h"
 
 namespace gg {

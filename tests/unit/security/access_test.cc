@@ -5,7 +5,9 @@
 #include <gtest/gtest.h>
 
 #include "absl/strings/str_cat.h"
+#include "gossipgrad/v1/file_service.pb.h"
 #include "gossipgrad/v1/job_service.pb.h"
+#include "gossipgrad/v1/join_service.pb.h"
 #include "gossipgrad/v1/peer.pb.h"
 #include "gossipgrad/v1/worker_control.pb.h"
 
@@ -32,6 +34,7 @@ TEST(Access, EachRoleMayCallWhatItNeeds) {
     bool get, submit, drain, connect, exchange;
   };
   for (const Row& row : {Row{Role::kCoordinator, false, false, false, false, false},
+                         Row{Role::kJoin, false, false, false, false, false},
                          Row{Role::kWorker, false, false, false, true, true},
                          Row{Role::kObserve, true, false, false, false, false},
                          Row{Role::kSubmit, true, true, false, false, false},
@@ -41,6 +44,8 @@ TEST(Access, EachRoleMayCallWhatItNeeds) {
     EXPECT_EQ(May(row.role, kDrain), row.drain) << Name(row.role);
     EXPECT_EQ(May(row.role, kConnect), row.connect) << Name(row.role);
     EXPECT_EQ(May(row.role, kExchange), row.exchange) << Name(row.role);
+    EXPECT_EQ(May(row.role, "/gossipgrad.v1.JoinService/Join"), row.role == Role::kJoin);
+    EXPECT_EQ(May(row.role, "/gossipgrad.v1.JoinService/CreateToken"), row.role == Role::kAdmin);
     EXPECT_TRUE(May(row.role, "/grpc.health.v1.Health/Check"));
     EXPECT_FALSE(May(row.role, "/gossipgrad.v1.JobService/Unheard"));
   }
@@ -59,7 +64,8 @@ TEST(Access, EveryMethodOfEveryServiceHasARule) {
   for (const google::protobuf::FileDescriptor* file :
        {gossipgrad::v1::SubmitJobRequest::descriptor()->file(),
         gossipgrad::v1::WorkerMessage::descriptor()->file(),
-        gossipgrad::v1::Frame::descriptor()->file()}) {
+        gossipgrad::v1::Frame::descriptor()->file(), gossipgrad::v1::Artifact::descriptor()->file(),
+        gossipgrad::v1::JoinRequest::descriptor()->file()}) {
     for (int s = 0; s < file->service_count(); ++s) {
       for (int m = 0; m < file->service(s)->method_count(); ++m) {
         const std::string method = absl::StrCat("/", file->service(s)->full_name(), "/",

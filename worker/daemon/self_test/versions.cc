@@ -8,8 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "platform/nvidia.h"
-#include "platform/nvml.h"
+#include "platform/gpu/nvidia.h"
+#include "platform/gpu/nvml.h"
 #include "telemetry/build_version.h"
 
 namespace gg {

@@ -94,6 +94,16 @@ absl::StatusOr<std::vector<size_t>> ParseCuts(const nlohmann::json& lists,
 
 }  // namespace
 
+ScriptDescription ParseDescription(const nlohmann::json& request) {
+  ScriptDescription description{.device = TextIn(request, "device")};
+  const auto traits = request.find("traits");
+  if (traits == request.end() || !traits->is_object()) return description;
+  for (const auto& trait : traits->items()) {
+    if (trait.value().is_string()) trait.value().get_to(description.traits[trait.key()]);
+  }
+  return description;
+}
+
 absl::StatusOr<ScriptDeclaration> ParseWeights(const nlohmann::json& open) {
   ScriptDeclaration declared;
   GG_ASSIGN_OR_RETURN(declared.scratch_offset,
@@ -117,6 +127,7 @@ absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
   if (declared.codec != 0 && open.contains("cuts")) {
     GG_ASSIGN_OR_RETURN(declared.cuts, ParseCuts(open["cuts"], declared.weights));
   }
+  declared.description = ParseDescription(open);
   declared.has_16_bits = FlagIn(open, "has_16_bits");
   declared.has_unmixed_buffers = FlagIn(open, "unmixed_buffers");
   GG_ASSIGN_OR_RETURN(declared.start, CountOr(open, "start", 0));

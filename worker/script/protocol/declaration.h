@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include <map>
 #include <nlohmann/json.hpp>
 #include "absl/status/statusor.h"
 #include "worker/arena/param_arena.h"
@@ -20,7 +21,15 @@ namespace gg {
 // The tags of a mean number its pieces in 16 bits.
 inline constexpr size_t kMaxScriptFloats = 64'000'000'000;
 
+// As in gossipgrad.v1.Prepared.
+struct ScriptDescription {
+  std::string device = {};
+  std::map<std::string, std::string> traits = {};
+};
+ScriptDescription ParseDescription(const nlohmann::json& request);
+
 struct ScriptDeclaration {
+  ScriptDescription description = {};
   // Offsets count from the start of their kind, and are multiples of 64 bytes.
   std::vector<TensorInfo> weights = {}, buffers = {};
   size_t scratch_offset = 0;  // behind the last weight

@@ -25,6 +25,7 @@ struct GrpcTransportOptions {
   // Host that peers are told to use; empty = the host part of `listen` (which then must not be a
   // wildcard).
   std::string advertise_host;
+  int advertise_port = 0;  // 0 = the one that it listens on
   bool same_host_unix_socket = true;
   // Beside the Unix socket, for the pairs in which both ends have it and run as one user.
   bool shared_memory = true;

@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "platform/host.h"
+#include "platform/network.h"
 #include "worker/transport/grpc/channel_args.h"
 
 namespace gg {
@@ -37,10 +38,6 @@ std::string WhyNoPort(const std::string& host, int port) {
   if (fd >= 0) close(fd);
   freeaddrinfo(found);
   return why;
-}
-
-bool IsWildcard(const std::string& host) {
-  return host == "0.0.0.0" || host == "::";
 }
 
 // Unlike any other of this network namespace, in which processes of several process namespaces may
@@ -92,6 +89,7 @@ absl::StatusOr<std::unique_ptr<Listener>> Listener::Make(const GrpcTransportOpti
     return absl::UnavailableError(
         absl::StrCat("cannot listen on ", options.listen, ": ", WhyNoPort(host, port)));
   }
+  if (options.advertise_port != 0) made->address_.port = options.advertise_port;
   return made;
 }
 

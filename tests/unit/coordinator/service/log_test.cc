@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/service/log_desk.h"
+#include "coordinator/service/logs/log_desk.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/unit/coordinator/service/fake_worker.h"

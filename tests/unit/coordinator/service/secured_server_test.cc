@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "files/client.h"
+#include "files/store.h"
 #include "security/view_token.h"
 #include "tests/support/test_authority.h"
 #include "tests/unit/coordinator/service/fake_worker.h"
@@ -31,6 +33,8 @@ class SecuredServer : public ServerFixture {
     server_ = nullptr;
     ServerOptions options = TestOptions();
     options.gate = gate;
+    options.loop.files =
+        FileStore::Open({.directory = files_.In("store"), .max_bytes = 1 << 20}).value();
     options.loop.cluster.live_of_one_owner = jobs_of_one_owner;
     options.loop.watches_of_one_caller = 2;
     options.loop.view_secret = "the secret of this test";
@@ -76,6 +80,7 @@ class SecuredServer : public ServerFixture {
   }
 
   const TestAuthority authority_, other_;
+  const TestFolder files_;
 };
 
 TEST_F(SecuredServer, NobodyGetsInWithoutACertificateOfTheCluster) {
@@ -92,6 +97,51 @@ TEST_F(SecuredServer, NobodyGetsInWithoutACertificateOfTheCluster) {
   const std::string early =
       authority_.Issue(Role::kAdmin, "early", absl::Hours(9), -absl::Hours(2));
   EXPECT_EQ(GetInfo(WithFiles(early, authority_.folder())).error_code(), StatusCode::UNAVAILABLE);
+}
+
+TEST_F(SecuredServer, OnlyAJobsOwnWorkersAndSubmittersTouchItsFiles) {
+  // Both workers have the same certificate.
+  FakeWorker first(As(Role::kWorker, "w"), {.id = "a"});
+  ASSERT_TRUE(SubmitAs(As(Role::kSubmit, "sue"), "own").ok());
+  const v1::Assign own = first.NextOf(kAssign).value().assign();
+  FakeWorker second(As(Role::kWorker, "w"), {.id = "b"});
+  ASSERT_TRUE(SubmitAs(As(Role::kSubmit, "sue"), "other").ok());
+  const v1::Assign other = second.NextOf(kAssign).value().assign();
+  const auto client = [&](Role role, const std::string& job = "", const std::string& token = "") {
+    FileClientOptions options{
+        server_->address(),
+        Take(Tls::Open(authority_.Issue(role, std::string(Name(role))), {role}))};
+    options.access.set_job_id(job);
+    options.access.set_token(token);
+    return FileClient(options);
+  };
+  const auto upload = [&](FileClient from, const char* content) {
+    files_.Write("weights", content);
+    Artifact model;
+    model.set_job_id(own.job_id());
+    model.set_name(kModelArtifact);
+    return from.Upload(model, ArtifactReader::Open({files_.In("weights")}).value());
+  };
+  ASSERT_TRUE(upload(client(Role::kWorker, own.job_id(), own.file_token()), "trained").ok());
+  const Artifact stored = client(Role::kSubmit).List(own.job_id()).value().at(0);
+  const auto is_refused = [&](FileClient caller) {
+    return absl::IsPermissionDenied(caller.List(own.job_id()).status()) &&
+           absl::IsPermissionDenied(caller.Download(stored, files_.In("got"))) &&
+           absl::IsPermissionDenied(upload(std::move(caller), "forged"));
+  };
+  EXPECT_TRUE(is_refused(client(Role::kWorker)));
+  EXPECT_TRUE(is_refused(client(Role::kWorker, own.job_id())));
+  EXPECT_TRUE(is_refused(client(Role::kWorker, other.job_id(), other.file_token())));
+  EXPECT_TRUE(is_refused(client(Role::kWorker, own.job_id(), other.file_token())));
+  EXPECT_TRUE(is_refused(client(Role::kObserve)));
+  EXPECT_TRUE(is_refused(client(Role::kObserve, own.job_id(), own.file_token())));
+  EXPECT_TRUE(is_refused(client(Role::kJoin)));
+  EXPECT_TRUE(absl::IsPermissionDenied(upload(client(Role::kSubmit), "forged")));
+  v1::Job ended;
+  ASSERT_TRUE(Cancel("own", &ended).ok());
+  EXPECT_TRUE(is_refused(client(Role::kWorker, own.job_id(), own.file_token())));
+  ASSERT_TRUE(client(Role::kSubmit).Download(stored, files_.In("got")).ok());
+  EXPECT_EQ(ContentsOf(files_.In("got/weights")), "trained");
 }
 
 // With small TLS records, gRPC breaks a connection whose write is a whole number of them.

@@ -3,8 +3,8 @@
 // What the NVIDIA driver knows of this machine's GPUs: the numbers that nvidia-smi shows. They come from its library NVML, which is
 // opened when somebody asks, so that a program with this starts on every machine.
 // Thread-safety: thread-safe. A call may take as long as the driver does, which is long where a GPU is out of order.
-#ifndef GOSSIPGRAD_PLATFORM_NVML_H_
-#define GOSSIPGRAD_PLATFORM_NVML_H_
+#ifndef GOSSIPGRAD_PLATFORM_GPU_NVML_H_
+#define GOSSIPGRAD_PLATFORM_GPU_NVML_H_
 
 #include <memory>
 #include <optional>
@@ -73,4 +73,4 @@ absl::StatusOr<GpuList> ListGpus(const std::string& library = kNvmlLibrary);
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_PLATFORM_NVML_H_
+#endif  // GOSSIPGRAD_PLATFORM_GPU_NVML_H_

@@ -3,15 +3,15 @@
 // NVIDIA GPUs before anything runs: whether there is a driver, and which GPUs a process may hand
 // out, as values of CUDA_VISIBLE_DEVICES that select one each.
 // Thread-safety: thread-safe.
-#ifndef GOSSIPGRAD_PLATFORM_NVIDIA_H_
-#define GOSSIPGRAD_PLATFORM_NVIDIA_H_
+#ifndef GOSSIPGRAD_PLATFORM_GPU_NVIDIA_H_
+#define GOSSIPGRAD_PLATFORM_GPU_NVIDIA_H_
 
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "platform/nvml.h"
+#include "platform/gpu/nvml.h"
 
 namespace gg {
 
@@ -35,4 +35,4 @@ absl::StatusOr<std::string> ChooseGpu(const std::string& wish, const char* varia
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_PLATFORM_NVIDIA_H_
+#endif  // GOSSIPGRAD_PLATFORM_GPU_NVIDIA_H_

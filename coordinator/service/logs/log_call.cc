@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "coordinator/service/log_call.h"
+#include "coordinator/service/logs/log_call.h"
 
 #include <algorithm>
 #include <optional>
@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "coordinator/service/log_desk.h"
+#include "coordinator/service/logs/log_desk.h"
 #include "coordinator/service/wire.h"
 #include "proto/codec/view_codec.h"
 

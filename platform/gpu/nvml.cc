@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "platform/nvml.h"
+#include "platform/gpu/nvml.h"
 
 #include <dlfcn.h>
 

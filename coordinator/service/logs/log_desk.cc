@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "coordinator/service/log_desk.h"
+#include "coordinator/service/logs/log_desk.h"
 
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "coordinator/service/log_call.h"
+#include "coordinator/service/logs/log_call.h"
 
 namespace gg {
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "platform/nvidia.h"
+#include "platform/gpu/nvidia.h"
 
 #include <dlfcn.h>
 

@@ -3,8 +3,8 @@
 // One ReadLogs call: whom it asks, and what they answer. Looks at the cluster a few times a second, for workers that come and go. A client
 // that reads slower than the lines come misses some, and is told how many.
 // Thread-safety: thread-safe.
-#ifndef GOSSIPGRAD_COORDINATOR_SERVICE_LOG_CALL_H_
-#define GOSSIPGRAD_COORDINATOR_SERVICE_LOG_CALL_H_
+#ifndef GOSSIPGRAD_COORDINATOR_SERVICE_LOGS_LOG_CALL_H_
+#define GOSSIPGRAD_COORDINATOR_SERVICE_LOGS_LOG_CALL_H_
 
 #include <grpcpp/alarm.h>
 #include <grpcpp/grpcpp.h>
@@ -91,4 +91,4 @@ class LogCall final : public grpc::ServerWriteReactor<gossipgrad::v1::ReadLogsRe
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_COORDINATOR_SERVICE_LOG_CALL_H_
+#endif  // GOSSIPGRAD_COORDINATOR_SERVICE_LOGS_LOG_CALL_H_

@@ -3,8 +3,8 @@
 // JobService.ReadLogs: asks workers over their control streams for the lines that they keep, and hands on what they answer, for many
 // callers at once. The cluster's state is read and not touched.
 // Thread-safety: thread-safe.
-#ifndef GOSSIPGRAD_COORDINATOR_SERVICE_LOG_DESK_H_
-#define GOSSIPGRAD_COORDINATOR_SERVICE_LOG_DESK_H_
+#ifndef GOSSIPGRAD_COORDINATOR_SERVICE_LOGS_LOG_DESK_H_
+#define GOSSIPGRAD_COORDINATOR_SERVICE_LOGS_LOG_DESK_H_
 
 #include <grpcpp/grpcpp.h>
 
@@ -53,4 +53,4 @@ class LogDesk {
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_COORDINATOR_SERVICE_LOG_DESK_H_
+#endif  // GOSSIPGRAD_COORDINATOR_SERVICE_LOGS_LOG_DESK_H_

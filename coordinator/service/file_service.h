@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// FileService: checks who may touch which files (docs/security.md#files), tells the loop of
+// uploaded checkpoints, and has old files collected.
+// Thread-safety: thread-safe. Calls run on gRPC's synchronous threads, so the disk delays no
+// heartbeat.
+#ifndef GOSSIPGRAD_COORDINATOR_SERVICE_FILE_SERVICE_H_
+#define GOSSIPGRAD_COORDINATOR_SERVICE_FILE_SERVICE_H_
+
+#include <atomic>
+#include <string>
+#include <thread>
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "coordinator/service/loop.h"
+#include "core/clock.h"
+#include "files/store.h"
+#include "gossipgrad/v1/file_service.grpc.pb.h"
+
+namespace gg {
+
+inline constexpr char kKeepsNoFiles[] =
+    "the coordinator keeps no files: start it with --state-dir or --store, and --files-gib above 0";
+
+class FileServiceImpl final : public gossipgrad::v1::FileService::Service {
+ public:
+  // `loop` outlives the service.
+  explicit FileServiceImpl(CoordinatorLoop* loop)
+      : loop_(loop), store_(loop->options().files.get()) {}
+  ~FileServiceImpl() override;
+
+  // Once the loop runs, and before a worker can register.
+  void Start();
+
+  grpc::Status PutChunk(grpc::ServerContext* context,
+                        const gossipgrad::v1::PutChunkRequest* request,
+                        gossipgrad::v1::PutChunkResponse* response) override;
+  grpc::Status GetChunk(grpc::ServerContext* context,
+                        const gossipgrad::v1::GetChunkRequest* request,
+                        gossipgrad::v1::GetChunkResponse* response) override;
+  grpc::Status ListArtifacts(grpc::ServerContext* context,
+                             const gossipgrad::v1::ListArtifactsRequest* request,
+                             gossipgrad::v1::ListArtifactsResponse* response) override;
+
+ private:
+  enum class Use { kRead, kWrite };
+
+  grpc::Status Serve(const grpc::ServerContext& context, const gossipgrad::v1::FileAccess& access,
+                     const Artifact& artifact, Use use, absl::FunctionRef<absl::Status()> work);
+  void PublishUploads(const std::string& job_id);
+  void CollectUntilEnd();
+
+  CoordinatorLoop* const loop_;
+  FileStore* const store_;  // null: the coordinator keeps no files
+  std::atomic<int> calls_ = 0;
+  Monitor monitor_;  // also orders what is published
+  bool ending_ ABSL_GUARDED_BY(monitor_.mu) = false;
+  std::thread collector_;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_COORDINATOR_SERVICE_FILE_SERVICE_H_

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "files/artifact.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <algorithm>
+#include <cstring>
+#include <filesystem>
+#include <set>
+#include <system_error>
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "core/checkpoint_id.h"
+#include "core/hex.h"
+#include "core/status.h"
+
+namespace gg {
+namespace {
+
+constexpr int kMaxArtifactFiles = 16;
+constexpr uint64_t kMaxArtifactFileBytes = uint64_t{1} << 50;  // sums cannot overflow
+constexpr uint64_t kMaxCatchUpBytes = 256 << 20;               // seconds of a slow disk
+
+}  // namespace
+
+uint64_t BytesOf(const Artifact& artifact) {
+  uint64_t bytes = 0;
+  for (const Artifact::File& file : artifact.files()) bytes += file.bytes();
+  return bytes;
+}
+
+std::string DigestOf(const Artifact& artifact) {
+  return Sha256Of(artifact.SerializeAsString());
+}
+
+bool IsPlainName(absl::string_view name) {
+  return !name.empty() && name != "." && name != ".." && !absl::StrContains(name, '/') &&
+         !absl::StrContains(name, '\0');
+}
+
+absl::Status CheckArtifact(const Artifact& artifact) {
+  std::set<std::string> names;
+  const auto is_valid = [&](const Artifact::File& file) {
+    return IsPlainName(file.name()) && names.insert(file.name()).second &&
+           IsSha256(file.sha256()) && file.bytes() <= kMaxArtifactFileBytes;
+  };
+  const auto& files = artifact.files();
+  const std::string& name = artifact.name();
+  const bool is_named =
+      artifact.job_id().empty()
+          ? files.size() == 1 && name == files[0].sha256()
+          : IsPlainName(artifact.job_id()) &&
+                (name == kModelArtifact ||
+                 name == NameOf(ParseCheckpointName(name).value_or(CheckpointId())));
+  if (is_named && !files.empty() && files.size() <= kMaxArtifactFiles &&
+      std::all_of(files.begin(), files.end(), is_valid))
+    return absl::OkStatus();
+  return absl::InvalidArgumentError("the list of files is malformed");
+}
+
+absl::Status FileError(absl::string_view action, const std::string& path) {
+  const int error = errno;
+  const std::string message =
+      absl::StrCat("cannot ", action, " ", path, ": ", std::strerror(error));
+  if (error == ENOSPC || error == EDQUOT || error == EFBIG)
+    return absl::ResourceExhaustedError(message);
+  return error == ENOENT ? absl::NotFoundError(message) : absl::UnknownError(message);
+}
+
+absl::Status WriteFully(int file, absl::string_view data, const std::string& path) {
+  while (!data.empty()) {
+    const ssize_t written = TEMP_FAILURE_RETRY(write(file, data.data(), data.size()));
+    if (written < 0) return FileError("write", path);
+    data.remove_prefix(static_cast<size_t>(written));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<ArtifactReader> ArtifactReader::Open(const std::vector<std::string>& paths) {
+  ArtifactReader reader;
+  for (const std::string& path : paths) {
+    Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+    struct stat about = {};
+    if (file.get() < 0 || fstat(file.get(), &about) != 0) return FileError("read", path);
+    if (!S_ISREG(about.st_mode)) return absl::InvalidArgumentError(path + " is not a regular file");
+    reader.files_.push_back({path, std::move(file), static_cast<uint64_t>(about.st_size)});
+  }
+  return reader;
+}
+
+absl::Status ArtifactReader::Describe(Artifact& artifact,
+                                      absl::FunctionRef<absl::Status()> may_continue) const {
+  uint64_t offset = 0;
+  for (const File& file : files_) {
+    Sha256 hash;
+    for (const uint64_t end = offset + file.bytes; offset < end;) {
+      GG_RETURN_IF_ERROR(may_continue());
+      GG_ASSIGN_OR_RETURN(const std::string chunk, Read(offset, kMaxChunkBytes));
+      hash.Add(chunk);
+      offset += chunk.size();
+    }
+    Artifact::File& listed = *artifact.add_files();
+    listed.set_name(std::filesystem::path(file.path).filename());
+    listed.set_bytes(file.bytes);
+    listed.set_sha256(hash.Finish());
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::string> ArtifactReader::Read(uint64_t offset, uint64_t max_bytes) const {
+  for (const File& file : files_) {
+    if (offset >= file.bytes) {
+      offset -= file.bytes;
+      continue;
+    }
+    std::string chunk(std::min({max_bytes, kMaxChunkBytes, file.bytes - offset}), '\0');
+    const ssize_t got = TEMP_FAILURE_RETRY(
+        pread(file.descriptor.get(), chunk.data(), chunk.size(), static_cast<off_t>(offset)));
+    if (got < 0) return FileError("read", file.path);
+    if (got == 0 && max_bytes > 0) return absl::DataLossError(file.path + " has become shorter");
+    chunk.resize(static_cast<size_t>(got));
+    return chunk;
+  }
+  return "";
+}
+
+absl::Status ArtifactWriter::Write(uint64_t offset, absl::string_view data) {
+  if (offset == offset_ && file_.get() >= 0 && !data.empty()) {
+    if (data.size() > missing_) return absl::DataLossError(path() + " is longer than listed");
+    GG_RETURN_IF_ERROR(WriteFully(file_.get(), data, path()));
+    // Gigabytes of dirty pages would stall the last call, and the commits of a store on this disk.
+    sync_file_range(file_.get(), 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
+    Count(data);
+  }
+  return CatchUp();
+}
+
+void ArtifactWriter::Count(absl::string_view data) {
+  hash_.Add(data);
+  offset_ += data.size();
+  missing_ -= data.size();
+}
+
+absl::Status ArtifactWriter::CatchUp() {
+  std::string buffer(64 << 10, '\0');
+  for (const uint64_t end = offset_ + kMaxCatchUpBytes; !complete() && offset_ < end;) {
+    const Artifact::File& listed = artifact_.files(index_);
+    if (file_.get() < 0) {
+      std::error_code error;
+      std::filesystem::create_directories(directory_, error);
+      errno = error.value();
+      if (!error)
+        file_ = Descriptor(open(path().c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0666));
+      if (file_.get() < 0) return FileError("write", path());
+      missing_ = listed.bytes();
+    }
+    const ssize_t got = TEMP_FAILURE_RETRY(read(file_.get(), buffer.data(), buffer.size()));
+    if (got < 0) return FileError("read", path());
+    if (std::cmp_greater(got, missing_))
+      return absl::DataLossError(path() + " is longer than listed");
+    Count({buffer.data(), static_cast<size_t>(got)});
+    if (got > 0) continue;
+    if (missing_ > 0) break;
+    if (hash_.Finish() != listed.sha256())
+      return absl::DataLossError(listed.name() + " is corrupt: SHA-256 mismatch");
+    if (fsync(file_.get()) != 0) return FileError("write", path());
+    file_.Close();
+    ++index_;
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace gg

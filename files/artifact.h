@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The two ends of a transfer on disk. Both hold one chunk in memory at a time.
+// Thread-safety: thread-compatible.
+// Errors: name the path. kResourceExhausted: the disk is full. kDataLoss: a hash does not match.
+#ifndef GOSSIPGRAD_FILES_ARTIFACT_H_
+#define GOSSIPGRAD_FILES_ARTIFACT_H_
+
+#include <cerrno>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+#include "core/descriptor.h"
+#include "gossipgrad/v1/file_service.pb.h"
+#include "security/sha256.h"
+
+namespace gg {
+
+using gossipgrad::v1::Artifact;
+
+inline constexpr char kModelArtifact[] = "model";
+inline constexpr uint64_t kMaxChunkBytes = 3 << 20;  // within the coordinator's limit of a message
+
+uint64_t BytesOf(const Artifact& artifact);
+// Differs for any two artifacts.
+std::string DigestOf(const Artifact& artifact);
+// Whether `name` stays inside a directory that it is appended to.
+bool IsPlainName(absl::string_view name);
+// kInvalidArgument: it must not be used to make paths.
+absl::Status CheckArtifact(const Artifact& artifact);
+// Of errno. Never kUnavailable, which transfers retry.
+absl::Status FileError(absl::string_view action, const std::string& path);
+absl::Status WriteFully(int file, absl::string_view data, const std::string& path);
+
+// Keeps its files open, so they may be deleted or replaced meanwhile.
+class ArtifactReader {
+ public:
+  static absl::StatusOr<ArtifactReader> Open(const std::vector<std::string>& paths);
+  // Lists the files in `artifact`, which takes reading them. Ends with an error of `may_continue`.
+  absl::Status Describe(Artifact& artifact, absl::FunctionRef<absl::Status()> may_continue) const;
+  // Not across the end of a file. Empty after the last.
+  absl::StatusOr<std::string> Read(uint64_t offset, uint64_t max_bytes) const;
+
+ private:
+  struct File {
+    std::string path;
+    Descriptor descriptor;
+    uint64_t bytes = 0;
+  };
+  std::vector<File> files_;
+};
+
+// Collects an artifact in a directory of its own, and continues where an earlier process stopped.
+class ArtifactWriter {
+ public:
+  // `artifact` has passed CheckArtifact.
+  ArtifactWriter(Artifact artifact, std::string directory)
+      : artifact_(std::move(artifact)), directory_(std::move(directory)) {}
+
+  // Appends `data` if it is due. The offset also advances, by a bounded amount, over what the
+  // directory had already. Call it first without data. After an error, delete the directory.
+  absl::Status Write(uint64_t offset, absl::string_view data);
+  uint64_t offset() const { return offset_; }
+  // Every file is verified and synced.
+  bool complete() const { return index_ == artifact_.files_size(); }
+
+ private:
+  absl::Status CatchUp();
+  void Count(absl::string_view data);
+  std::string path() const { return directory_ + "/" + artifact_.files(index_).name(); }
+
+  const Artifact artifact_;
+  const std::string directory_;
+  uint64_t offset_ = 0;
+  // Of the current file.
+  int index_ = 0;
+  Descriptor file_;
+  uint64_t missing_ = 0;
+  Sha256 hash_;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_FILES_ARTIFACT_H_

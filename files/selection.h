@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Which files of a directory are uploaded: those that neither git's ignore files nor a .ggignore
+// name. Links are followed. It needs no git, and no repository.
+// Thread-safety: pure functions but for the files.
+#ifndef GOSSIPGRAD_FILES_SELECTION_H_
+#define GOSSIPGRAD_FILES_SELECTION_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+#include "absl/status/statusor.h"
+
+namespace gg {
+
+struct FileSelection {
+  std::vector<std::string> paths;    // as PackArchive takes them
+  std::vector<std::string> ignored;  // likewise; without .git and caches
+  size_t files = 0;
+  uint64_t bytes = 0;
+};
+
+// kInvalidArgument: it cannot be read, or exceeds the limits of archive.h.
+absl::StatusOr<FileSelection> SelectFiles(const std::string& directory);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_FILES_SELECTION_H_

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "ggctl/client/transfers.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <filesystem>
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "core/clock.h"
+#include "core/status.h"
+#include "files/archive.h"
+#include "ggctl/cluster/temp_folder.h"
+#include "ggctl/output/format.h"
+#include "ggctl/output/out_file.h"
+
+namespace gg {
+
+FileClientOptions TransferOptions(Session& session, const JobClient& client) {
+  // Long enough for a restart of the coordinator.
+  FileClientOptions options{.coordinator = client.server(),
+                            .tls = *client.tls(),
+                            .timeout = std::max(session.request_timeout, absl::Minutes(1))};
+  options.progress = [&session, shown = RealClock().Now()](uint64_t done, uint64_t bytes) mutable {
+    if (RealClock().Now() < shown + absl::Seconds(10)) return;
+    shown = RealClock().Now();
+    session.Hint(absl::StrCat("  ", FormatBytes(static_cast<double>(done)), " of ",
+                              FormatBytes(static_cast<double>(bytes))));
+  };
+  return options;
+}
+
+absl::StatusOr<PackedDirectory> PackDirectory(const std::string& directory) {
+  PackedDirectory packed;
+  GG_ASSIGN_OR_RETURN(packed.selection, SelectFiles(directory));
+  GG_ASSIGN_OR_RETURN(const std::string parent, TempFolder::Parent());
+  GG_ASSIGN_OR_RETURN(const auto temporary, TempFolder::Make(parent));
+  const std::string path = temporary->path() + "/archive";
+  GG_RETURN_IF_ERROR(PackArchive(directory, packed.selection.paths, path));
+  GG_ASSIGN_OR_RETURN(packed.archive, ArtifactReader::Open({path}));
+  Artifact described;
+  GG_RETURN_IF_ERROR(packed.archive.Describe(described, absl::OkStatus));
+  packed.sha256 = described.files(0).sha256();
+  return packed;
+}
+
+absl::Status CheckScriptIsPacked(const ScriptSpec& script, const PackedDirectory& packed) {
+  const auto word = std::find_if(script.command.begin() + 1, script.command.end(),
+                                 [](const std::string& one) { return !one.starts_with('-'); });
+  if (word == script.command.end() || !word->ends_with(".py") || absl::StrContains(*word, ' '))
+    return absl::OkStatus();
+  const std::filesystem::path path =
+      (std::filesystem::path(script.directory) / *word).lexically_normal();
+  if (path.is_absolute() || std::ranges::count(packed.selection.paths, path.string()) > 0)
+    return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat(path.string(),
+                   " is not among the uploaded files: the command runs inside the directory of "
+                   "--upload, and ignored files stay here"));
+}
+
+absl::Status PullModel(Session& session, const JobClient& client, const Artifact& model,
+                       const std::string& path) {
+  GG_RETURN_IF_ERROR(CheckOutFile(path));
+  const std::filesystem::path place = std::filesystem::path(".") / path;
+  GG_RETURN_IF_ERROR(FileClient(TransferOptions(session, client))
+                         .Download(model, place.parent_path(), place.filename()));
+  session.PrintLine(absl::StrCat("Wrote ", path, ": the final model, ",
+                                 FormatBytes(static_cast<double>(BytesOf(model)))));
+  return absl::OkStatus();
+}
+
+}  // namespace gg

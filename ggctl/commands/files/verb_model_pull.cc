@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <system_error>
+#include <vector>
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "core/status.h"
+#include "ggctl/client/transfers.h"
+#include "ggctl/commands/job_option.h"
+#include "ggctl/commands/verb.h"
+#include "ggctl/input/option_checks.h"
+#include "ggctl/output/format.h"
+#include "ggctl/output/out_file.h"
+#include "proto/json/documents.h"
+
+namespace gg {
+namespace {
+
+std::string WhyNoModel(const gossipgrad::v1::Job& job) {
+  const gossipgrad::v1::ModelSpec& model = job.spec().model();
+  if (model.output().empty()) {
+    return job.spec().script().ddp()
+               ? "name the file that the program saves, with --set model.output=FILE"
+               : "its spec.model.output is empty";
+  }
+  if (job.state() != gossipgrad::v1::JOB_STATE_SUCCEEDED) {
+    return absl::StrCat("it is ", StateName(job.state()),
+                        "; `ggctl checkpoint export` gives the weights of a checkpoint");
+  }
+  const auto failure =
+      std::find_if(job.events().rbegin(), job.events().rend(),
+                   [](const auto& event) { return event.reason() == "UploadFailed"; });
+  return failure != job.events().rend()
+             ? failure->message()
+             : absl::StrCat("it is in ", model.output(), " on the worker of rank 0");
+}
+
+absl::Status PullModelOf(Session& session, const std::string& name, const std::string& out) {
+  JobClient client = session.Client();
+  const auto job = client.GetBrief(name);
+  if (!job.ok()) return AboutJob(&client, name, job.status());
+  GG_ASSIGN_OR_RETURN(const std::vector<Artifact> artifacts,
+                      FileClient(TransferOptions(session, client)).List(job->id()));
+  const auto model = std::ranges::find(artifacts, kModelArtifact, &Artifact::name);
+  if (model == artifacts.end()) {
+    return absl::FailedPreconditionError(absl::StrCat("the coordinator has no model of job/",
+                                                      job->spec().name(), ": ", WhyNoModel(*job)));
+  }
+  std::filesystem::path path = out;
+  const std::filesystem::path own = model->files(0).name();
+  if (std::error_code none; !path.has_filename() || std::filesystem::is_directory(path, none)) {
+    path /= own;
+    if (std::filesystem::exists(path, none))
+      return absl::AlreadyExistsError(path.string() +
+                                      " exists: name a file with --out, which is overwritten");
+  } else if (path.extension() != own.extension()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--out ", out, ": the model is ", own.string(), "; keep its extension"));
+  }
+  if (path.has_parent_path()) GG_RETURN_IF_ERROR(MakeOutFolder(path.parent_path()));
+  return PullModel(session, client, *model, path);
+}
+
+}  // namespace
+
+Action AddModelPull(CLI::App& app) {
+  struct Options {
+    std::string job, out;
+  };
+  auto options = std::make_shared<Options>();
+  AddJobOption(app, &options->job);
+  app.add_option("-o,--out", options->out, "File or directory; default: the model's own name, here")
+      ->check(RefuseEmpty);
+  return [options](Session& session) {
+    const absl::Status pulled = PullModelOf(session, BareName(options->job), options->out);
+    return pulled.ok() ? ExitCode::kOk : session.Fail(pulled);
+  };
+}
+
+}  // namespace gg

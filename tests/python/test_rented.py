@@ -1,0 +1,247 @@
+# SPDX-License-Identifier: Apache-2.0
+"""docs/rented-machines.md, by its own commands. GG_UPDATE_GOLDENS=1 records their output in the page."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import textwrap
+from pathlib import Path
+
+import pytest
+import safetensors.torch
+import torch
+from rented import GUIDE, OBSTACLE, ROOT, Cloud, from_guide, until
+
+ENGINE_JOB = (
+    "ggctl init --data synthetic --out job.yaml && ggctl submit -f job.yaml --name tiny --set train.max_steps=20"
+)
+LOAD = "import spirals, safetensors.torch as s; m = spirals.make_model(); m.load_state_dict(s.load_file('{}'))"
+
+
+@pytest.fixture
+def cloud(tmp_path):
+    if OBSTACLE:
+        pytest.skip(OBSTACLE)
+    with Cloud(tmp_path) as machines:
+        yield machines
+
+
+def accuracy(laptop, file="model.safetensors"):
+    return float(laptop.run(f'cd project && python -c "{LOAD.format("../" + file)}; print(spirals.accuracy(m))"'))
+
+
+def checkpoints_in(machines, message):
+    text = "".join(machine.log.read_text() for machine in machines)
+    return [int(number) for number in re.findall(rf"{message} .*checkpoint-(\d+)", text)]
+
+
+def resumed_from(cloud, job):
+    return int(re.search(r"checkpoint-(\d+)", until(lambda: cloud.events(job, "Resumed"), "the resume")[0])[1])
+
+
+def record(outputs):
+    page = GUIDE.read_text()
+    for part, output in outputs.items():
+        shown = textwrap.indent(re.sub(r"ggjoin1\S+", "TOKEN", output), "    ")
+        page = re.sub(rf"(\$ {re.escape(from_guide(part))}\n)(    .*\n)*", rf"\g<1>{shown}", page)
+    GUIDE.write_text(page)
+
+
+def test_the_guide(cloud):
+    cloud.open()
+    laptop, token = cloud.laptop, cloud.join.split()[-1]
+    assert cloud.join == from_guide("--join").replace("TOKEN", token)
+    boxes = [cloud.add_worker("box1"), cloud.add_worker("box2")]
+    outputs = {
+        "--state-dir": "".join(cloud.server.log.read_text().splitlines(keepends=True)[:2]),
+        "ggctl login": cloud.login,
+        "--join": boxes[0].log.read_text(),
+    }
+    assert token not in laptop.run(f"cat /proc/{boxes[0].worker.pid}/cmdline")
+
+    submit = laptop.start(from_guide("--upload-checkpoints"))
+    boxes[0].await_log("uploaded")
+    for old, name in zip(boxes[:2], ("box3", "box4"), strict=True):
+        old.power_off()
+        boxes.append(cloud.add_worker(name))
+        boxes[-1].await_log("checkpoint written")
+    until(lambda: len(checkpoints_in(boxes[2:], "uploaded")) > 1, "uploads of the new rank 0")
+    for box in boxes[2:]:
+        box.worker.kill()
+    for box in boxes[2:]:
+        box.kill()
+    written = max(checkpoints_in(boxes, "checkpoint written"))
+    boxes += [cloud.add_worker("box5"), cloud.add_worker("box6")]
+    assert resumed_from(cloud, "spirals") >= written - 1  # the last may have been on its way
+    assert submit.wait(300) == 0
+    outputs["--upload-checkpoints"] = laptop.log.read_text()
+    for reason in ("WorkersDiffer", "WorkerUnreachable", "UploadFailed"):
+        assert not cloud.events("spirals", reason)
+
+    outputs["--ddp"] = laptop.run(from_guide("--ddp"))
+    for box in boxes[4:]:
+        box.power_off()
+    for part in ("pull spirals", "pull plain-ddp"):
+        outputs[part] = laptop.run(from_guide(part))
+    assert accuracy(laptop) > 0.9
+    torch.testing.assert_close(torch.load(laptop.home / "ddp.pt")["weight"], torch.ones(1, 8), atol=0.01, rtol=0)
+    assert "exists" in laptop.run(from_guide("pull spirals"), check=False)
+    laptop.run("ggctl checkpoint export spirals --out last.safetensors")
+    assert safetensors.torch.load_file(laptop.home / "last.safetensors")["0.weight"].shape == (64, 2)
+    assert not any("ggjoin1" in machine.log.read_text() for machine in cloud.machines)
+    if os.environ.get("GG_UPDATE_GOLDENS"):
+        record(outputs)
+
+
+def test_a_job_takes_the_workers_that_can_be_reached(cloud):
+    cloud.open()
+    drop = "nft 'table ip f {{ chain c {{ type filter hook input priority 0; tcp dport 7100 {} drop; }}; }}'"
+    moving = cloud.add_worker("moving")
+    cloud.add_worker("hidden", nat={})
+    cloud.add_worker("closed", set_up=drop.format(""))
+    cloud.add_worker("tunnel", set_up=drop.format("meta length > 1420"))
+    cloud.add_worker("forwarded", nat={7100: 7100})
+    cloud.add_worker("mapped", "--advertise-host {public}:41022", nat={41022: 7100})
+    moving.run(f"ip address del {moving.address}/24 dev eth0 && ip address add 203.0.113.99/24 dev eth0")
+    until(lambda: "203.0.113.99:7100" in cloud.laptop.run("ggctl get workers -o wide"), "the new address")
+
+    cloud.laptop.run(f"{ENGINE_JOB} --workers 3 --wait --timeout 2m")
+    assert {worker["host"] for worker in cloud.status("tiny")["workers"]} == {"moving", "forwarded", "mapped"}
+    for told in ("\n".join(cloud.events("tiny", "WorkerUnreachable")), cloud.laptop.run("ggctl doctor", check=False)):
+        for name, cause in (("hidden", "behind NAT"), ("closed", "no answer"), ("tunnel", "smaller MTU")):
+            assert re.search(rf"cannot reach {name}-\w+ at \S+ [^;]*{cause}", " ".join(told.split())), told
+
+
+def test_a_token_expires_but_its_machine_stays(cloud):
+    cloud.open()
+    token = cloud.laptop.run("ggctl join-command --valid 4s --token-only").strip()
+    early, late = cloud.rent("early"), cloud.rent("late")
+    worker = early.start(f"GOSSIPGRAD_JOIN={token} gg-worker")
+    early.await_log("registered")
+    worker.terminate()
+    assert "expired" in late.run(f"sleep 5; gg-worker --join {token}", check=False)
+    assert "incomplete" in late.run(f"gg-worker --join {token[:-20]}", check=False)
+    for mistake in ("gg-worker", "gg-worker --join-file", "ggctl", "ggctl login", "ggctl login x"):
+        assert token[-40:] not in late.run(f"{mistake} {token}", check=False)
+    (early.home / "token").write_text("\r\n".join(textwrap.wrap(token)), encoding="utf-16")
+    early.start("gg-worker --join-file token")
+    early.await_log("(?s)registered.*registered")
+
+
+@pytest.mark.long
+def test_a_restart_resumes_on_other_machines(cloud):
+    cloud.open()
+    box = cloud.add_worker("box1")
+    cloud.laptop.run("ggctl submit --workers 1 --upload project --upload-checkpoints -- python spirals.py --sleep 0.01")
+    box.await_log("uploaded")
+    cloud.laptop.run("ggctl pause spirals --wait && ggctl cancel spirals")
+    box.kill()
+    cloud.add_worker("box2")
+    cloud.laptop.run("ggctl restart spirals --wait && ggctl model pull spirals")
+    assert resumed_from(cloud, "spirals") == max(checkpoints_in([box], "checkpoint written"))
+    assert accuracy(cloud.laptop) > 0.9
+    cloud.laptop.run("ggctl delete job spirals && ggctl delete job spirals")
+    until(lambda: not list(cloud.server.home.rglob("*.safetensors")), "the deletion of the files")
+
+
+@pytest.mark.long
+def test_a_gigabyte_goes_up_and_down_through_restarts(cloud):
+    def transfer(receiver, client):
+        peaks, last = [0, 0], 0
+
+        def has(size):
+            nonlocal last
+            for i, process in enumerate((cloud.coordinator, client)):
+                own = re.search(r"RssAnon:\s+(\d+)", Path(f"/proc/{process.pid}/status").read_text())
+                peaks[i] = max(peaks[i], int(own[1]) >> 10 if own else 0)
+            before, last = last, receiver.largest_file()
+            assert not 1e7 < last < before, "the transfer began again"
+            return last > size
+
+        until(lambda: has(3e8), "a third of the file")
+        assert last < 1e9
+        cloud.restart_coordinator()
+        until(lambda: has(1e9), "the whole file")
+        print(f"to {receiver.name}: the coordinator took {peaks[0]} MiB, and its client {peaks[1]} MiB")
+        assert max(peaks) < 200
+
+    cloud.open()
+    laptop, first = cloud.laptop, cloud.add_worker("box1", set_up="touch large")
+    for name in ("server", "box1"):
+        cloud.limit(name, 1000)
+    shutil.copy(ROOT / "bench/files/ballast.py", laptop.home / "project")
+    laptop.run("ggctl submit --workers 1 --upload project --upload-checkpoints -- python ballast.py 1000 50")
+    first.await_log("job running")
+    laptop.run("ggctl pause ballast")
+    transfer(cloud.server, first.worker)
+    first.await_log("uploaded")
+    first.kill()
+    pull = laptop.start("ggctl checkpoint pull ballast")
+    transfer(laptop, pull)
+    assert pull.wait(60) == 0
+    second = cloud.add_worker("box2")
+    laptop.run("ggctl resume ballast")
+    transfer(second, second.worker)
+    second.await_log("restored 250000000 values")
+
+
+@pytest.mark.long
+def test_a_full_disk_costs_only_the_copy(cloud):
+    cloud.open()
+    cloud.server.run("mount -t tmpfs -o size=512k small cluster/store.db.files")
+    box = cloud.add_worker("box1")
+    files = "--set checkpoint.folder=runs --set model.output=model.safetensors --upload-checkpoints"
+    assert "disk has no room" in cloud.laptop.run(f"{ENGINE_JOB} --workers 1 {files} --wait")
+    assert "disk has no room" in cloud.laptop.run("ggctl model pull tiny", check=False)
+    assert (box.home / "model.safetensors").exists()
+
+
+@pytest.mark.long
+def test_workers_that_differ_are_named_or_refused(cloud):
+    cloud.open()
+    script = (ROOT / "examples/pytorch/spirals.py").read_text()
+    (cloud.add_worker("box1").home / "spirals.py").write_text(script)
+    (cloud.add_worker("box2").home / "spirals.py").write_text(script.replace("dim=1), spiral", "dim=1), 2 - spiral"))
+    named = r"worker box2.* differs from worker box1\S+ in spirals.py, the training data \(item 1 of a sample\):"
+    for mismatch in ("warn", "fail", "ignore"):
+        submit = f"ggctl submit --workers 2 --set script.mismatch={mismatch} --wait -- python spirals.py"
+        assert bool(re.search(named, cloud.laptop.run(submit, check=mismatch != "fail"))) == (mismatch != "ignore")
+
+
+@pytest.mark.long
+def test_a_mounted_bucket(cloud):
+    if not os.path.exists("/dev/fuse"):
+        pytest.skip("there is no /dev/fuse")
+    cloud.open()
+    cloud.server.start("mkdir -p store/bucket && rclone serve webdav store --addr :8080")
+    cloud.server.await_log("started")
+    remote = f"rclone config create store webdav url http://{cloud.server.address}:8080 && "
+    boxes = [cloud.add_worker(name, set_up=remote + from_guide("rclone mount")) for name in ("box1", "box2")]
+    cloud.laptop.run(from_guide("/mnt/bucket/runs"))
+    until(lambda: len(checkpoints_in(boxes, "checkpoint written")) > 10, "checkpoints")
+    for box in boxes:
+        box.worker.kill()
+    for box in boxes:
+        box.kill()
+    whole = set.intersection(*(set(checkpoints_in([box], "checkpoint written")) for box in boxes))
+    boxes = [cloud.add_worker(name, set_up=remote + from_guide("rclone mount")) for name in ("box3", "box4")]
+    assert resumed_from(cloud, "spirals") >= max(whole)
+    cloud.laptop.run("ggctl wait spirals --timeout 5m")
+    for box in boxes:
+        box.power_off()
+    cloud.laptop.run(remote + "rclone copy store:bucket/model.safetensors .")
+    assert accuracy(cloud.laptop) > 0.9
+
+
+@pytest.mark.long
+def test_skypilot_accepts_the_task(cloud, tmp_path_factory):
+    tools = tmp_path_factory.mktemp("skypilot")
+    subprocess.run([sys.executable, "-m", "venv", tools], check=True)
+    subprocess.run([tools / "bin/pip", "install", "--quiet", "--no-compile", "skypilot>=0.10"], check=True)
+    check = "import sys, yaml; from sky.utils import common_utils as c, schemas as s; t = yaml.safe_load(sys.stdin); "
+    check += "c.validate_schema(t, s.get_task_schema()); c.validate_schema(t['resources'], s.get_resources_schema())"
+    offline, task = cloud.rent("laptop"), ROOT / "examples/skypilot/worker.yaml"
+    offline.run(f'{tools}/bin/python -c "{check}" < {task}')
+    assert "spots" in offline.run(f'sed s/use_spot/spots/ {task} | {tools}/bin/python -c "{check}"', check=False)

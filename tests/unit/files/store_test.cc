@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "files/store.h"
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+#include "absl/status/status.h"
+#include "core/checkpoint_id.h"
+#include "core/status.h"
+#include "files/upload_budget.h"
+#include "tests/support/test_files.h"
+
+namespace gg {
+namespace {
+
+using testing::ElementsAre;
+
+class FileStoreTest : public testing::Test {
+ protected:
+  FileStoreTest() { Restart(); }
+  void Restart() {
+    store_ = FileStore::Open({.directory = folder_.In("files"), .max_bytes = 25'000}).value();
+  }
+
+  static Artifact Checkpoint(uint64_t number, const std::string& content) {
+    Artifact artifact;
+    artifact.set_job_id("j");
+    artifact.set_name(NameOf({number, 1}));
+    Artifact::File& file = *artifact.add_files();
+    file.set_name("weights");
+    file.set_bytes(content.size());
+    file.set_sha256(Sha256Of(content));
+    return artifact;
+  }
+  absl::Status Store(uint64_t number, const std::string& content) {
+    GG_RETURN_IF_ERROR(store_->Put(Checkpoint(number, content), 0, "").status());
+    return store_->Put(Checkpoint(number, content), 0, content).status();
+  }
+  std::vector<uint64_t> Numbers() const {
+    std::vector<uint64_t> numbers;
+    for (const auto& stored : store_->List("j"))
+      numbers.push_back(ParseCheckpointName(stored.artifact.name())->number);
+    return numbers;
+  }
+
+  const TestFolder folder_;
+  std::unique_ptr<FileStore> store_;
+};
+
+TEST_F(FileStoreTest, AnUploadResumesAfterARestartAndIgnoresRepeats) {
+  const Artifact artifact = Checkpoint(1, "abcdef");
+  const std::string token = store_->TokenOf("j");
+  EXPECT_EQ(store_->Put(artifact, 0, "").value().offset(), 0);
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(store_->Put(artifact, 0, "abc").value().offset(), 3);
+  Restart();
+  EXPECT_EQ(store_->TokenOf("j"), token);
+  EXPECT_THAT(Numbers(), ElementsAre());
+  EXPECT_EQ(store_->Put(artifact, 0, "").value().offset(), 3);
+  for (int i = 0; i < 2; ++i) EXPECT_TRUE(store_->Put(artifact, 3, "def").value().complete());
+  EXPECT_EQ(store_->Get(artifact, 1, 100).value(), "bcdef");
+}
+
+TEST_F(FileStoreTest, OtherBytesAndOtherPlacesAreRefused) {
+  Artifact artifact = Checkpoint(1, "abc");
+  for (const char* wrong : {"abd", "abcd"}) {
+    ASSERT_TRUE(store_->Put(artifact, 0, "").ok());
+    EXPECT_TRUE(absl::IsDataLoss(store_->Put(artifact, 0, wrong).status()));
+  }
+  for (std::string* name : {artifact.mutable_job_id(), artifact.mutable_name(),
+                            artifact.mutable_files(0)->mutable_name()}) {
+    const std::string valid = std::exchange(*name, "../" + *name);
+    EXPECT_TRUE(absl::IsInvalidArgument(store_->Put(artifact, 0, "").status()));
+    EXPECT_TRUE(absl::IsInvalidArgument(store_->Get(artifact, 0, 1).status()));
+    *name = valid;
+  }
+  EXPECT_THAT(Numbers(), ElementsAre());
+}
+
+TEST_F(FileStoreTest, OldCheckpointsMakeRoomButNeverTheNewest) {
+  ASSERT_TRUE(Store(1, "first").ok());
+  EXPECT_EQ(store_->Get(Checkpoint(1, "first"), 0, 2).value(), "fi");
+  for (const uint64_t number : {2, 3, 4}) ASSERT_TRUE(Store(number, std::string(10'000, 'x')).ok());
+  EXPECT_THAT(Numbers(), ElementsAre(4, 3));
+  EXPECT_EQ(store_->Get(Checkpoint(1, "first"), 2, 9).value(), "rst");  // a slow download
+  EXPECT_TRUE(absl::IsResourceExhausted(Store(5, std::string(20'000, 'x'))));
+  EXPECT_THAT(Numbers(), ElementsAre(4));
+}
+
+TEST_F(FileStoreTest, FilesGoWithTheirJobButSurviveAWrongStore) {
+  ASSERT_TRUE(Store(1, "a").ok());
+  Restart();
+  store_->Collect({});
+  store_->Collect({"j"});
+  EXPECT_THAT(Numbers(), ElementsAre(1));
+  store_->Collect({});
+  EXPECT_THAT(Numbers(), ElementsAre());
+}
+
+TEST(UploadBudget, IsSpentOnlyByAnUploadThatSlowsTheSteps) {
+  for (const double slowed : {0.1, 0.3}) {
+    UploadBudget budget;
+    budget.Observe(10, 0.1, /*uploading=*/false);
+    int unhindered = 0;
+    for (int step = 0; step < 10'000; ++step) {
+      unhindered += budget.is_spent() ? 0 : 1;
+      budget.Observe(1, budget.is_spent() ? 0.1 : slowed, /*uploading=*/true);
+    }
+    EXPECT_NEAR(unhindered, slowed == 0.1 ? 10'000 : 165, 10);
+  }
+}
+
+}  // namespace
+
+}  // namespace gg

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/daemon/downloads.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <system_error>
+#include <vector>
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "core/checkpoint_id.h"
+#include "core/status.h"
+#include "files/archive.h"
+#include "model/file.h"
+#include "platform/file_lock.h"
+#include "worker/checkpoint/store.h"
+#include "worker/job/job_files.h"
+
+namespace gg {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr char kInstalledMark[] = ".gossipgrad/unpacked";
+constexpr absl::Duration kKeepJobDirectory = absl::Hours(24 * 7);
+
+CheckpointId NewestIn(const std::string& directory) {
+  for (const StoredCheckpoint& checkpoint : ListCheckpoints(directory)) {
+    if (!checkpoint.replicas.empty()) return checkpoint.id;
+  }
+  return {};
+}
+
+}  // namespace
+
+absl::Status InstallArchive(const FileClientOptions& options, const std::string& job_directories) {
+  if (job_directories.empty())
+    return absl::PermissionDeniedError("this worker has no writable --job-files or --cache-dir");
+  const fs::path directory = fs::path(job_directories) / options.access.job_id();
+  const fs::path mark = directory / kInstalledMark;
+  GG_RETURN_IF_ERROR(model::MakeFolder(mark.parent_path()));
+  absl::StatusOr<std::unique_ptr<FileLock>> lock;
+  do {  // another worker of this machine may be at it; the job's start timeout ends the wait
+    GG_RETURN_IF_ERROR(options.may_continue());
+    lock = FileLock::Take(mark, absl::Milliseconds(200));
+  } while (absl::IsAborted(lock.status()));
+  GG_RETURN_IF_ERROR(lock.status());
+  std::error_code ignored;
+  if (fs::exists(mark, ignored)) return absl::OkStatus();
+
+  FileClient client(options);
+  GG_ASSIGN_OR_RETURN(const std::vector<Artifact> artifacts, client.List(options.access.job_id()));
+  const auto archive = std::ranges::find(artifacts, "", &Artifact::job_id);
+  if (archive == artifacts.end())
+    return absl::FailedPreconditionError(
+        "the coordinator does not have it: submit the job again with --upload");
+  GG_RETURN_IF_ERROR(client.Download(*archive, mark.parent_path(), "archive"));
+  const absl::Status unpacked = UnpackArchive(mark.parent_path() / "archive", directory);
+  fs::remove(mark.parent_path() / "archive", ignored);
+  return unpacked.ok() ? model::WriteFile(mark, "") : unpacked;
+}
+
+void CollectJobDirectories(FileClientOptions options, const std::string& job_directories) {
+  std::error_code error;
+  for (fs::directory_iterator at(job_directories, error), end; !error && at != end;
+       at.increment(error)) {
+    std::error_code foreign;
+    const fs::file_time_type begun = fs::last_write_time(at->path() / kInstalledMark, foreign);
+    if (foreign || absl::FromChrono(fs::file_time_type::clock::now() - begun) < kKeepJobDirectory)
+      continue;
+    options.access.set_job_id(at->path().filename());
+    if (absl::IsNotFound(FileClient(options).List(options.access.job_id()).status()))
+      fs::remove_all(at->path(), foreign);
+  }
+}
+
+std::string NewestLocalCheckpoint(const JobSpec& spec, const std::string& job_id) {
+  CheckpointId newest;
+  std::error_code none;
+  for (const std::string& run : {spec.checkpoint.folder.empty() ? "" : RunDirectory(spec, job_id),
+                                 spec.checkpoint.resume_from}) {
+    for (uint32_t training = 0; fs::exists(TrainingDirectory(run, training), none); ++training)
+      newest = std::max(newest, NewestIn(TrainingDirectory(run, training)));
+  }
+  return newest == CheckpointId() ? "" : NameOf(newest);
+}
+
+absl::Status FetchCheckpoint(const FileClientOptions& options, const JobSpec& spec,
+                             const std::string& source) {
+  fs::path run =
+      source == options.access.job_id() ? RunDirectory(spec, source) : spec.checkpoint.resume_from;
+  const std::optional<CheckpointId> chosen = ParseCheckpointName(run.filename().string());
+  if (chosen.has_value()) run = run.parent_path();
+  FileClient client(options);
+  GG_ASSIGN_OR_RETURN(const std::vector<Artifact> artifacts, client.List(source));
+  absl::Status status;
+  bool has_any = false;
+  for (const Artifact& artifact : artifacts) {
+    const std::optional<CheckpointId> id = ParseCheckpointName(artifact.name());
+    if (!id.has_value() || id != chosen.value_or(*id)) continue;
+    has_any = true;
+    const fs::path place = fs::path(TrainingDirectory(run, artifact.training())) / artifact.name();
+    if (NewestIn(chosen.has_value() ? place : place.parent_path()) < *id)
+      status.Update(Annotate(client.Download(artifact, place), artifact.name()));
+  }
+  return has_any ? status : absl::NotFoundError("it is no longer at the coordinator");
+}
+
+}  // namespace gg

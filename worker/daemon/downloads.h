@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a worker fetches from the coordinator before a job begins.
+// Thread-safety: pure functions but for the files, which several workers may share.
+#ifndef GOSSIPGRAD_WORKER_DAEMON_DOWNLOADS_H_
+#define GOSSIPGRAD_WORKER_DAEMON_DOWNLOADS_H_
+
+#include <string>
+#include "absl/status/status.h"
+#include "core/spec/job_spec.h"
+#include "files/client.h"
+
+namespace gg {
+
+// Unpacks the job's archive into its directory, unless an earlier start has done so.
+absl::Status InstallArchive(const FileClientOptions& options, const std::string& job_directories);
+
+// Deletes the directories of jobs that began here over a week ago, and that the coordinator has
+// forgotten.
+void CollectJobDirectories(FileClientOptions options, const std::string& job_directories);
+
+// The name of the newest checkpoint here that the job could begin with; "" = none.
+std::string NewestLocalCheckpoint(const JobSpec& spec, const std::string& job_id);
+
+// Puts the uploads of job `source` where the job of options.access looks for them. If the newest
+// fails, it tries an older one, and still returns the error.
+absl::Status FetchCheckpoint(const FileClientOptions& options, const JobSpec& spec,
+                             const std::string& source);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_DAEMON_DOWNLOADS_H_

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a job needs of the coordinator's files. The daemon implements it.
+// Thread-safety: thread-safe.
+#ifndef GOSSIPGRAD_WORKER_JOB_JOB_TRANSFERS_H_
+#define GOSSIPGRAD_WORKER_JOB_JOB_TRANSFERS_H_
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+#include "absl/status/status.h"
+#include "core/spec/job_spec.h"
+#include "gossipgrad/v1/worker_control.pb.h"
+
+namespace gg {
+
+class JobTransfers {
+ public:
+  using MayContinue = std::function<absl::Status()>;
+
+  virtual ~JobTransfers() = default;
+
+  // Comes first for each job, and the other calls are about that job. Unpacks its archive, if any.
+  virtual absl::Status Begin(const gossipgrad::v1::Assign& assign, const JobSpec& spec,
+                             const MayContinue& may_continue) = 0;
+  // Returns at once. It replaces an older checkpoint that still waits for its turn. `paths` are
+  // the files of one replica, with its manifest last.
+  virtual void UploadCheckpoint(const std::string& name, uint32_t training,
+                                const std::vector<std::string>& paths) = 0;
+  // Uploads the model at `path` unless that is empty, and waits for the checkpoints. A failure costs
+  // only the copy, and becomes an event of the job.
+  virtual void Finish(const std::string& path, const MayContinue& may_continue) = 0;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_JOB_JOB_TRANSFERS_H_
