@@ -4,7 +4,8 @@
 //
 //   title, unit   text; `percent: true` writes values as percentages (0.5 is 50%)
 //   series        [{name, y}], where null in `y` is an unknown value. Optional: `x` (replaces the chart's), `low` and `high` (a range
-//                 around `y`), `faint` ([{x, y}], thin lines behind it), `flat` (a value holds until the next), `gaps` (null breaks the line)
+//                 around `y`), `faint` ([{x, y}], thin lines behind it), `flat` (a value is repeated until the next evaluation: each
+//                 new one is a point), `gaps` (null breaks the line)
 //   x, against    ascending positions, and the key of AXES that says what they are (default: epoch)
 //   kind          lines (default); bars, of one value per series; heat, a row of ratios per series, where y[i] covers x[i - 1] to x[i]
 //   log, zero     the y axis is logarithmic; it includes 0
@@ -34,15 +35,22 @@ function shorten(name, pixels) {
   return letters.length <= 2 * half + 1 ? name : [...letters.slice(0, half), '…', ...letters.slice(-half)].join('');
 }
 
+const isRepeated = (y, i) => y[i] === y[i - 1];
+
 function linePath({x, y, flat, gaps}, toX, toY) {
   let path = '';
   y.forEach((value, i) => {
-    if (value == null) return;
+    if (value == null || (flat && isRepeated(y, i))) return;
     const [left, top] = [toX(x[i]), toY(value)];
     if (!path || (gaps && y[i - 1] == null)) path += `M${left} ${top}h.1`;  // a single point would not be seen
-    else path += flat ? `H${left}V${top}` : `L${left} ${top}`;
+    else path += `L${left} ${top}`;
   });
   return path;
+}
+
+function pointShapes({x, y, flat}, style, toX, toY) {
+  return y.flatMap((value, i) => (!flat || value == null || isRepeated(y, i) ? [] :
+    [svg('circle', {class: `dot evaluation ${style}`, r: 3, cx: toX(x[i]), cy: toY(value)})]));
 }
 
 function bandPath({x, low, high}, toX, toY) {
@@ -161,7 +169,8 @@ export class Chart {
       ...series.flatMap((line, i) => [
         svg('path', {class: `band ${styleOf(i)}`, d: bandPath(line, toX, toY)}),
         ...line.faint.map((faint) => svg('path', {class: `line faint ${styleOf(i)}`, d: linePath(faint, toX, toY)}))]),
-      ...series.map((line, i) => svg('path', {class: `line ${styleOf(i)}`, d: linePath(line, toX, toY)}))],
+      ...series.map((line, i) => svg('path', {class: `line ${styleOf(i)}`, d: linePath(line, toX, toY)})),
+      ...series.flatMap((line, i) => pointShapes(line, styleOf(i), toX, toY))],
     legend: series.flatMap(({name, y}, i) => (!name || lastKnown(y) < 0 ? [] :
       [h('span', {}, svg('svg', {'aria-hidden': 'true', width: 26, height: 8}, svg('path', {class: `sample ${styleOf(i)}`, d: 'M0 4H26'})), name)]))};
   }

@@ -6,7 +6,7 @@ import {Chart} from './chart.js';
 import {h, newId, setText, show} from './dom.js';
 import {byName, count, exposed, fixed, percent, plain, shortTime, thousands} from './format.js';
 import {AXES} from './scale.js';
-import {countsSteps, loggedNames, loggedValue, runsScript} from './script.js';
+import {countsSteps, epochTitle, loggedNames, loggedValue, runsScript} from './script.js';
 import {stragglerChart} from './stragglers.js';
 import {Table} from './table.js';
 
@@ -38,9 +38,11 @@ const CHARTS = [
 const loggedKey = (name) => `logged ${name}`;
 
 /** The charts of a script job: one for each logged number, and none of what only the built-in engine has. */
-function scriptCharts(job, names) {
+function scriptCharts(job, names, points) {
+  // The history repeats a number until it is logged again.
+  const isSparse = (name) => new Set(points.map((point) => loggedValue(point, name))).size <= points.length / 2;
   const logged = names.map((name) => ({title: name, explain: 'Logged by the script: mean over the workers', quiet: true,
-    series: [{y: loggedKey(name), ...(name === 'loss' ? {low: 'loss_min', high: 'loss_max'} : {})}]}));
+    series: [{y: loggedKey(name), ...(name === 'loss' ? {low: 'loss_min', high: 'loss_max'} : {flat: isSparse(name)})}]}));
   const changes = {
     samples_per_second: countsSteps(job) && {title: 'Steps per second', explain: 'Mean over the workers', series: [{y: 'steps_per_second'}]},
     exposed: {explain: 'Share of step time spent waiting for partners', series: [{y: 'exposed'}]},
@@ -65,7 +67,7 @@ const COLUMNS = [
 function scriptColumns(job, names) {
   const number = (title, value) => ({title, value, text: (point) => plain(value(point), 5), number: true});
   const [step, epoch, ...others] = COLUMNS.filter(({title}) => !['Training loss', 'Ring wait', countsSteps(job) && 'Samples/s'].includes(title));
-  return [step, epoch, ...names.map((name) => number(name, (point) => loggedValue(point, name))),
+  return [step, {...epoch, title: epochTitle(job)}, ...names.map((name) => number(name, (point) => loggedValue(point, name))),
     ...(countsSteps(job) ? [number('Steps/s', stepRate)] : []), ...others];
 }
 
@@ -102,7 +104,7 @@ export class JobCharts {
     this.where = h('span', {class: 'readout'});
     this.onPick = (x) => {
       this.charts.forEach((chart) => chart.pick(x));
-      setText(this.where, x === null ? '' : `at ${AXES[this.axis].at(x)}`);
+      setText(this.where, x === null ? '' : `at ${AXES[this.axisName].at(x)}`);
     };
     this.beside = beside;
     this.charts = [];
@@ -122,7 +124,7 @@ export class JobCharts {
 
   /** Makes the charts and the table, again only when a script has logged a new name. */
   arrange(charts, columns) {
-    const titles = charts.map(({title}) => title).join('\n');
+    const titles = [...charts, ...columns].map(({title}) => title).join('\n');
     if (titles === this.titles) return;
     this.titles = titles;
     this.charts = charts.map(({quiet}) => new Chart({quiet, onPick: this.onPick}));
@@ -153,7 +155,7 @@ export class JobCharts {
     Object.assign(this, {history, otherwise, job});
     const regression = job.status.progress?.regression;
     const names = loggedNames(history.points);
-    const charts = runsScript(job) ? scriptCharts(job, names) : CHARTS;
+    const charts = runsScript(job) ? scriptCharts(job, names, history.points) : CHARTS;
     this.arrange(charts, runsScript(job) ? scriptColumns(job, names) : COLUMNS);
     this.shown = forwards(history, this.axis);
     const {x, points, workers} = this.shown;
@@ -162,7 +164,10 @@ export class JobCharts {
       for (const name of names) point[loggedKey(name)] = loggedValue(point, name);
     }
     const drawn = points.length > 0;
-    const axis = {x, against: this.axis};
+    const epoch = epochTitle(job).toLowerCase();
+    setText(this.choice.querySelector('[value=epoch] + span'), epoch);
+    this.axisName = this.axis === 'epoch' ? epoch : this.axis;
+    const axis = {x, against: this.axisName};
     const marks = x.filter((_, i) => i > 0 && points[i].workers !== points[i - 1].workers).map((at) => ({x: at, warning: true}));
     const column = (key) => key && points.map((point) => point[key]);
     // The partners beside them have something to show all the same.

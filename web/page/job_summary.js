@@ -5,7 +5,7 @@
 import {h, keepChildren, set, setText, show} from './dom.js';
 import {count, duration, epochs, exposed, fixed, percent, plain, secondsSince, steps} from './format.js';
 import {countMembers, drawBar, drawState, isOver, percentDone, trains} from './job_state.js';
-import {countsSteps, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
+import {countsSteps, epochTitle, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
 
 const STALLED_AFTER_MS = 10000;
 const STABLE_PERCENT = 5;  // before that the estimate still moves a lot
@@ -49,7 +49,7 @@ function progressFacts(job) {
   const {progress} = job.status;
   const eta = duration(progress.eta_seconds);
   return [
-    ['Epoch', epochs(progress)],
+    [epochTitle(job), epochs(progress)],
     ['Step', steps(progress), 'Steps done by the slowest worker'],
     ...(trains(job) ? [['ETA', percentDone(job) < STABLE_PERCENT ? `~${eta}` : eta, 'Estimated time remaining']] : []),
   ];

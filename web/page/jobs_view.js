@@ -6,7 +6,7 @@ import {get} from './api.js';
 import {h, set, setText, show} from './dom.js';
 import {count, duration, epochs, fixed, percent, plain, secondsSince, thousands} from './format.js';
 import {accuracyOf, countMembers, drawBar, drawState, isOver, percentDone, trains} from './job_state.js';
-import {countsSteps, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
+import {countsSteps, epochTitle, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
 import {Table} from './table.js';
 
 const PAUSE_MS = 1500;
@@ -37,7 +37,7 @@ function drawProgress(cell, {job}) {
   drawBar(cell, job, `Progress of ${job.metadata.name}`);
   const text = cell.children[1] ?? cell.appendChild(h('span', {class: 'below'}));
   const done = percentDone(job);
-  setText(text, !begun(job) ? job.status.reason : `${done === null ? '' : `${Math.floor(done)}%, `}epoch ${epochs(job.status.progress)}`);
+  setText(text, !begun(job) ? job.status.reason : `${done === null ? '' : `${Math.floor(done)}%, `}${epochTitle(job).toLowerCase()} ${epochs(job.status.progress)}`);
 }
 
 const progressOf = (row) => row.job.status.progress;

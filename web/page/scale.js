@@ -73,6 +73,7 @@ const timeText = (seconds) => (seconds < 60 ? `${plain(seconds, 3)}s` : duration
 export const AXES = {
   step: {label: 'step', ticks, tick: plain, at: (value) => `step ${thousands(value)}`},
   epoch: {label: 'epoch', ticks, tick: plain, at: (value) => `epoch ${fixed(value, 1)}`},
+  round: {label: 'round', ticks, tick: plain, at: (value) => `round ${fixed(value, 1)}`},
   time: {label: 'time since the start', from: 0, ticks: timeTicks, tick: timeText, at: timeText},
   training: {label: 'training time', ticks: timeTicks, tick: timeText, at: timeText},
   bytes: {label: 'bytes sent by each worker', ticks, tick: (value) => bytes(value).replace(/\.0+ /, ' '), at: bytes},

@@ -13,6 +13,9 @@ export const runsScript = (job) => (job.spec.script?.command?.length ?? 0) > 0;
 /** The script draws its own batches: what the documents call samples are the steps of all workers. */
 export const countsSteps = (job) => job.status.conditions.some(({type}) => type === 'CountsSteps');
 
+/** What the documents count as epochs. */
+export const epochTitle = (job) => (job.status.conditions.some(({type}) => type === 'CountsRounds') ? 'Round' : 'Epoch');
+
 /** As one would type it in a shell. */
 export function commandText(words) {
   return words.map((word) => (/^[\w%+,./:=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)).join(' ');
