@@ -42,7 +42,7 @@ jobs:
       GG_LINT_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
     steps:
       - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0  # scripts/lint-files compares with earlier commits
           persist-credentials: false
@@ -53,17 +53,17 @@ jobs:
             xargs deploy/images/install-nvidia /usr/local/cuda
           echo /usr/local/cuda/bin >>"$GITHUB_PATH"
       - run: apt-get update && apt-get install --yes --no-install-recommends bzip2 ca-certificates curl
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: /var/cache/ccache
           key: ccache-${{ matrix.name }}-${{ github.sha }}
           restore-keys: ccache-${{ matrix.name }}-
       - run: ${{ matrix.command }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
           name: ${{ matrix.name }}
@@ -73,11 +73,11 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - run: scripts/site
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: site
           path: build/site

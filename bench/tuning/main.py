@@ -112,6 +112,8 @@ def chosen(status: Run) -> str:
     if not (tuning := status.get("tuning")):
         return "no change"
     words = [tuning["mode"], tuning["encoding"], f"overlap {tuning['overlap']}"]
+    if tuning.get("algorithm") == "sign-mean":
+        words[1:] = ["sign-mean"]
     words += [f"{name} {tuning[name]}" for name in ("partners", "fragments", "period") if tuning[name] > 1]
     return ", ".join(words + ["ring paused"] * tuning["ring_paused"])
 

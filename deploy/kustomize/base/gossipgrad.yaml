@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   maxUnavailable: 1
   selector:
@@ -27,7 +27,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 automountServiceAccountToken: false
 ---
 apiVersion: v1
@@ -39,7 +39,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 automountServiceAccountToken: false
 ---
 apiVersion: v1
@@ -51,7 +51,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -73,7 +73,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   type: ClusterIP
   publishNotReadyAddresses: true
@@ -98,7 +98,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -120,7 +120,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   replicas: 1
   serviceName: gossipgrad-coordinator-headless
@@ -153,7 +153,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: coordinator
-        image: localhost/gossipgrad/gossipgrad:0.2.0
+        image: localhost/gossipgrad/gossipgrad:0.3.0
         imagePullPolicy: IfNotPresent
         command:
         - gg-coordinator
@@ -231,7 +231,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   replicas: 2
   serviceName: gossipgrad-worker
@@ -267,7 +267,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: worker
-        image: localhost/gossipgrad/gossipgrad:0.2.0
+        image: localhost/gossipgrad/gossipgrad:0.3.0
         imagePullPolicy: IfNotPresent
         command:
         - gg-worker
