@@ -150,4 +150,3 @@ nav:
       - formats/script-protocol.md
       - formats/store.md
       - Tests: repository/tests/README.md
-      - releasing.md

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Tests a commit, and builds its packages and its site as artifacts. It publishes nothing (docs/releasing.md).
+# Tests a commit, and builds its packages and its site as artifacts. It publishes nothing (CONTRIBUTING.md).
 name: CI
 
 on:

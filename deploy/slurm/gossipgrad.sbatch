@@ -66,7 +66,7 @@ if [ ! -e "$run/certs/admin/tls.crt" ]; then
 fi >"$run/certs.log" 2>&1
 
 rm -f "$run/addresses.json"
-gg-coordinator --tls "$run/certs/coordinator" --listen 0.0.0.0:0 --http-listen 127.0.0.1:0 --store "$run/store.db" \
+gg-coordinator --tls "$run/certs/coordinator" --listen 0.0.0.0:0 --http-listen 127.0.0.1:0 --store "$run/store.db" --files-gib 0 \
   --port-file "$run/addresses.json" 2>>"$run/coordinator.log" &
 coordinator=$!
 until [ -s "$run/addresses.json" ]; do

@@ -42,7 +42,7 @@ class Machine:
         self.home = self.disk / "home"
         self.home.mkdir(parents=True)
         self.env = {key: value for key, value in os.environ.items() if not key.startswith(("XDG_", "GGCTL_", "GLOO_"))}
-        self.env["HOME"] = HOME
+        self.env.update(HOME=HOME, MKL_NUM_THREADS="1")  # all machines share the same cores
         boot = f"mount --bind {self.disk} /mnt && mount -t tmpfs hidden {cloud.directory} && echo && exec sleep 1d"
         self.processes = [subprocess.Popen([*cloud.on(name), "sh", "-c", boot], stdout=subprocess.PIPE)]
         assert self.processes[0].stdout.readline()

@@ -57,7 +57,7 @@ def test_the_guide(cloud):
     outputs = {
         "--state-dir": "".join(cloud.server.log.read_text().splitlines(keepends=True)[:2]),
         "ggctl login": cloud.login,
-        "--join": boxes[0].log.read_text(),
+        "--join": re.sub(" pid=.*", " ...", boxes[0].log.read_text()),
     }
     assert token not in laptop.run(f"cat /proc/{boxes[0].worker.pid}/cmdline")
 

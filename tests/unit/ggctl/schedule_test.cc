@@ -87,7 +87,7 @@ TEST(ScheduleExplain, OneOfAThingIsNotMany) {
   EXPECT_THAT(ScheduleGolden({"--schedule", "ring", "--workers", "1", "-o", "svg"}),
               HasSubstr("ring, 1 worker<"));
   EXPECT_THAT(ScheduleGolden({"--schedule", "ring", "--workers", "2"}),
-              HasSubstr("Round:        1 step\n"));
+              HasSubstr("Cycle:        1 step\n"));
 }
 
 TEST(ScheduleExplain, ASingleWorkerMeetsNobody) {

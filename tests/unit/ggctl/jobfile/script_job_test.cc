@@ -47,7 +47,7 @@ TEST(ScriptJobFile, WordsStayAsTypedAndReadBack) {
 TEST(ScriptJobFile, EachKindOfJobPrintsOnlyItsFields) {
   const auto spec = SpecToJson(ReadScriptFile("  script: {command: python t.py}\n").spec)["spec"];
   EXPECT_EQ(spec["script"]["command"].dump(), R"(["python","t.py"])");
-  EXPECT_EQ(spec["model"].dump(), R"({"output":""})");
+  EXPECT_EQ(spec["model"].dump(), R"({"output":"","upload":true})");
   EXPECT_EQ(spec["train"].dump(), R"({"seed":1})");
   EXPECT_FALSE(spec.contains("data"));
   EXPECT_FALSE(SpecToJson(JobSpec())["spec"].contains("script"));

@@ -52,6 +52,7 @@ JobSpec Unusual() {
   spec.exchange.tune_except = {"period", "overlap", "encoding", "fragments"};
   spec.optimizer.momentum = 0.1;
   spec.optimizer.beta2 = 0.1;
+  spec.checkpoint.folder = "/runs";  // which its upload needs
   return spec;
 }
 

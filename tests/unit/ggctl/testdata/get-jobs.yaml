@@ -20,6 +20,7 @@ items:
         loss: softmax-cross-entropy
         label_smoothing: 0.0
         output: ""
+        upload: true
       data:
         format: idx
         path: /data
@@ -140,6 +141,9 @@ items:
         resume_from: ""
         restarts: 3
         replicas: 0
+        upload: false
+        wait_seconds: 300.0
+        resume_job: ""
     status:
       state: Succeeded
       reason: ""
