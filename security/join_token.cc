@@ -69,7 +69,8 @@ absl::StatusOr<JoinToken> ParseJoinToken(absl::string_view text) {
   const size_t begin = dense.find(kJoinPrefix.data(), 0, kJoinPrefix.size());
   if (begin == std::string::npos) {
     return absl::InvalidArgumentError(
-        "found no join token, which begins with ggjoin1; `ggctl join-command` prints one");
+        "found no join token, which begins with ggjoin1; `ggctl join-command` prints one. For a "
+        "file, use `gg-worker --join-file FILE` or `ggctl login - < FILE`");
   }
   std::vector<std::string> words =
       absl::StrSplit(dense.substr(begin + kJoinPrefix.size()), absl::MaxSplits('.', 4));

@@ -35,7 +35,7 @@ absl::StatusOr<T> AskAndWait(CoordinatorLoop& loop,
 
 struct JobFileFacts {
   std::string archive, resume_job;
-  bool is_over = false;
+  absl::Time closes;  // to its workers
 };
 
 absl::StatusOr<JobFileFacts> FileFactsOf(CoordinatorLoop& loop, const std::string& job_id) {
@@ -43,8 +43,10 @@ absl::StatusOr<JobFileFacts> FileFactsOf(CoordinatorLoop& loop, const std::strin
       loop, [job_id](const ClusterState& state) -> absl::StatusOr<JobFileFacts> {
         const Job* const job = FindJobById(state, job_id);
         if (job == nullptr) return NoSuchJob(job_id);
+        // The workers of a failed job may still be saving what it has reached.
+        const absl::Duration grace = absl::Hours(job->state == JobState::kFailed ? 1 : 0);
         return JobFileFacts{job->spec.script.archive, job->spec.checkpoint.resume_job,
-                            IsFinal(job->state)};
+                            IsFinal(job->state) ? job->finished + grace : absl::InfiniteFuture()};
       });
 }
 
@@ -114,7 +116,8 @@ grpc::Status FileServiceImpl::Serve(const grpc::ServerContext& context,
       const bool is_input =
           is_archive ? artifact.name() == own.archive
                      : artifact.job_id() == own.resume_job && artifact.name() != kModelArtifact;
-      if (SameMac(access.token(), store_->TokenOf(access.job_id())) && !own.is_over &&
+      if (SameMac(access.token(), store_->TokenOf(access.job_id())) &&
+          RealClock().Now() < own.closes &&
           (artifact.job_id() == access.job_id() || (is_input && use != Use::kWrite)))
         return absl::OkStatus();
     }

@@ -521,11 +521,12 @@ struct Job {
   std::vector<JobCheckpoint> checkpoints;  // whole ones, newest last; as many as are kept
   std::vector<JobCheckpoint> passed_over;  // whole ones that a start did not find
   std::map<std::string, absl::Time>
-      uploads;                          // checkpoints at the coordinator, and when each was begun
-  std::vector<std::string> mismatches;  // for the result, since notes get displaced
-  int64_t restarts = 0;                 // times that it has begun again from one
-  int64_t futile_restarts = 0;          // of these, since the last new one
-  std::deque<JobNote> notes;            // newest last, bounded
+      uploads;                           // checkpoints at the coordinator, and when each was begun
+  std::vector<std::string> mismatches;   // for the result, since notes get displaced
+  std::optional<JobMember> predecessor;  // of an earlier start, with the traits of its data alone
+  int64_t restarts = 0;                  // times that it has begun again from one
+  int64_t futile_restarts = 0;           // of these, since the last new one
+  std::deque<JobNote> notes;             // newest last, bounded
   uint64_t revision = 0;
   friend bool operator==(const Job&, const Job&) = default;
 

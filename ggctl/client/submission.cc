@@ -37,6 +37,16 @@ std::vector<Override> SubmissionOptions::Overrides() const {
   return {{absl::StrCat("metadata.name=", name), absl::StrCat("--name ", name)}};
 }
 
+absl::StatusOr<std::optional<PackedDirectory>> SubmissionOptions::Pack(
+    std::vector<Override>* overrides) const {
+  if (upload.empty()) return std::nullopt;
+  const std::string option = "--upload " + upload;
+  absl::StatusOr<PackedDirectory> packed = PackDirectory(upload);
+  if (!packed.ok()) return Annotate(packed.status(), option);
+  overrides->push_back({"script.archive=" + packed->sha256, option});
+  return *std::move(packed);
+}
+
 void AddSubmissionOptions(CLI::App& app, SubmissionOptions* options) {
   auto* watch = app.add_flag("--watch", options->watch, "Show progress until the job finishes");
   auto* wait =
@@ -50,6 +60,10 @@ void AddSubmissionOptions(CLI::App& app, SubmissionOptions* options) {
                  "= no limit")
       ->check(RefuseOtherThanTimeout)
       ->capture_default_str();
+  app.add_option("--upload", options->upload,
+                 "Directory to send to the workers, without what .gitignore or .ggignore name. The "
+                 "script runs in it, and `ggctl model pull` brings the model back")
+      ->check(RefuseEmpty);
   app.add_option("--name", options->name, "Override the job's name")->check(RefuseEmpty);
   app.add_option("--dry-run", options->dry_run,
                  "client: validate the job locally; server: also validate it on the coordinator, "
@@ -108,6 +122,11 @@ absl::Status Submission::Upload(const JobSpec& spec, const PackedDirectory& pack
       is_dry ? "Would upload " : "Uploading ", chosen.files,
       chosen.files == 1 ? " file, " : " files, ", FormatBytes(static_cast<double>(chosen.bytes)),
       chosen.ignored.empty() ? "" : "; ignoring ", FirstNames(chosen.ignored, 6)));
+  if (spec.script.ddp && spec.model.output.empty()) {
+    session_.Hint("  its files stay on the workers; to fetch one, add --set model.output=FILE");
+  } else if (!spec.script.ddp && spec.checkpoint.folder.empty()) {
+    session_.Hint("  to survive the loss of all workers at once, add --upload-checkpoints");
+  }
   if (is_dry) return absl::OkStatus();
   FileClientOptions transfer = TransferOptions(session_, client_);
   transfer.may_continue = [this] {

@@ -31,12 +31,15 @@ struct SubmissionOptions {
   std::string timeout = "0";
   std::string dry_run;
   std::string output;
+  std::string upload;
 
   // What --name sets of the job.
   std::vector<Override> Overrides() const;
+  // The directory of --upload, if any. Adds what that sets of the job.
+  absl::StatusOr<std::optional<PackedDirectory>> Pack(std::vector<Override>* overrides) const;
 };
 
-// Declares --name, --watch, --wait, --logs, --timeout, --dry-run and -o.
+// Declares --name, --upload, --watch, --wait, --logs, --timeout, --dry-run and -o.
 void AddSubmissionOptions(CLI::App& app, SubmissionOptions* options);
 
 class Submission {

@@ -32,6 +32,8 @@ FileClientOptions TransferOptions(Session& session, const JobClient& client) {
 absl::StatusOr<PackedDirectory> PackDirectory(const std::string& directory) {
   PackedDirectory packed;
   GG_ASSIGN_OR_RETURN(packed.selection, SelectFiles(directory));
+  std::error_code none;
+  packed.source = std::filesystem::absolute(directory + "/", none).lexically_normal();
   GG_ASSIGN_OR_RETURN(const std::string parent, TempFolder::Parent());
   GG_ASSIGN_OR_RETURN(const auto temporary, TempFolder::Make(parent));
   const std::string path = temporary->path() + "/archive";
@@ -44,12 +46,24 @@ absl::StatusOr<PackedDirectory> PackDirectory(const std::string& directory) {
 }
 
 absl::Status CheckScriptIsPacked(const ScriptSpec& script, const PackedDirectory& packed) {
+  const std::string& program = script.command.front();
+  if (program.ends_with(".py") && !absl::StrContains(program, '/'))
+    return absl::InvalidArgumentError("name the interpreter: python " + program);
+  if (std::filesystem::path(script.directory).is_absolute()) {
+    return absl::InvalidArgumentError(
+        "with --upload, spec.script.directory counts from the uploaded directory: make it "
+        "relative, or remove it");
+  }
   const auto word = std::find_if(script.command.begin() + 1, script.command.end(),
                                  [](const std::string& one) { return !one.starts_with('-'); });
   if (word == script.command.end() || !word->ends_with(".py") || absl::StrContains(*word, ' '))
     return absl::OkStatus();
   const std::filesystem::path path =
       (std::filesystem::path(script.directory) / *word).lexically_normal();
+  if (path.string().starts_with(packed.source)) {
+    return absl::InvalidArgumentError(absl::StrCat(*word, " is a path on this machine: write ",
+                                                   path.string().substr(packed.source.size())));
+  }
   if (path.is_absolute() || std::ranges::count(packed.selection.paths, path.string()) > 0)
     return absl::OkStatus();
   return absl::InvalidArgumentError(

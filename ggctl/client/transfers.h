@@ -19,6 +19,7 @@ FileClientOptions TransferOptions(Session& session, const JobClient& client);
 
 // What `submit --upload` sends.
 struct PackedDirectory {
+  std::string source;  // absolute, and ends in "/"
   FileSelection selection;
 
   ArtifactReader archive;

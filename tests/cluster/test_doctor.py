@@ -62,7 +62,8 @@ class OnSeveralMachines(ClusterTest):
         with Network("c", *names) as network:
             def reachable(name):
                 return ("--insecure-network", "--listen", f"{network.address[name]}:0")
-            flags = [reachable("w0"), reachable("w1"), ("--insecure-network",), (*reachable("w3"), "--advertise-host", "w3")]
+            flags = [reachable("w0"), reachable("w1"), ("--insecure-network", "--listen", "127.0.0.1:0"),
+                     (*reachable("w3"), "--advertise-host", "w3")]
             with Machines(network, flags) as daemons:
                 _, healthy = examine(daemons, "10s")
                 pairs = self.pairs(healthy)

@@ -105,7 +105,8 @@ class Pausing(ClusterTest):
     def test_a_job_whose_checkpoints_were_deleted_begins_anew_and_says_so(self):
         kept = self.folder / "kept"
         with Daemons(1) as cluster:
-            cluster.ggctl("submit", "-f", self.long_job(), "--set", f"checkpoint.folder={kept}", "--set", "checkpoint.every_steps=500")
+            cluster.ggctl("submit", "-f", self.long_job(), "--set", f"checkpoint.folder={kept}", "--set", "checkpoint.every_steps=500",
+                          "--set", "checkpoint.wait_seconds=1")
             wait_for(lambda: self.status(cluster, "long")["progress"]["step"] > 0, "a job that trains")
             cluster.ggctl("pause", "long", "--wait")
             # It may have been writing the next one.
@@ -117,7 +118,7 @@ class Pausing(ClusterTest):
             wait_for(lambda: self.status(cluster, "long")["progress"]["eta_seconds"], "the time that the job still takes")
             status = self.status(cluster, "long")
             self.assertIn("CheckpointsPassedOver", [event["reason"] for event in status["events"]])
-            self.assertFalse(deleted & {checkpoint["name"] for checkpoint in status["checkpoints"]})
+            self.assertFalse(deleted & {checkpoint["name"] for checkpoint in status["checkpoints"] if not checkpoint.get("passed_over")})
 
     def test_only_what_can_go_on_is_paused(self):
         with Daemons(1) as cluster:

@@ -49,6 +49,19 @@ class Views(PageTest):
         members = page.get_by_role("region", name="Workers of this job")
         expect(members.get_by_role("row")).to_have_count(1 + len(self.cluster.job(JOB)["status"]["workers"]))
 
+    def test_a_script_shows_its_rounds_and_each_evaluation_as_a_point(self):
+        job = self.cluster.add_job("gpt", like=JOB)
+        job["spec"]["script"] = {"command": ["python", "train.py"], "env": {}}
+        job["status"]["conditions"].append({"type": "CountsRounds", "status": "True"})
+        points = self.cluster.answers["/api/v1/jobs/gpt/history"]["points"]
+        for i, point in enumerate(points):
+            point["logged"] = {"val_loss": 3 - 3 * i // len(points), "reward": i}
+        page = self.open_job("gpt")
+        expect(chart_of(page, "val_loss").locator(".evaluation")).to_have_count(3)
+        expect(chart_of(page, "reward").locator(".evaluation")).to_have_count(0)
+        expect(tile_of(page, "Round").first).to_be_visible()
+        expect(page.locator(".choice").filter(has_text="step")).to_contain_text("round")
+
     def test_script_job(self):
         job = self.cluster.add_job("gpt", like=JOB)
         job["spec"] = {"script": {"command": ["python", "train.py", "--note", "<b>it's</b>"], "env": {"HF_TOKEN": "secret"}},

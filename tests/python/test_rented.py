@@ -138,11 +138,14 @@ def test_a_restart_resumes_on_other_machines(cloud):
     box.await_log("uploaded")
     cloud.laptop.run("ggctl pause spirals --wait && ggctl cancel spirals")
     box.kill()
-    cloud.add_worker("box2")
-    cloud.laptop.run("ggctl restart spirals --wait && ggctl model pull spirals")
-    assert resumed_from(cloud, "spirals") == max(checkpoints_in([box], "checkpoint written"))
+    cloud.laptop.run("echo 'print(6 * 7, end=chr(33))' >> project/spirals.py")
+    cloud.laptop.run("ggctl restart spirals --name fixed --upload project")
+    assert "still needs the checkpoint" in cloud.laptop.run("ggctl delete job spirals", check=False)
+    cloud.add_worker("box2").await_log("42!")
+    cloud.laptop.run("ggctl wait fixed && ggctl model pull fixed")
+    assert resumed_from(cloud, "fixed") == max(checkpoints_in([box], "checkpoint written"))
     assert accuracy(cloud.laptop) > 0.9
-    cloud.laptop.run("ggctl delete job spirals && ggctl delete job spirals")
+    cloud.laptop.run("ggctl delete job spirals && ggctl delete job fixed")
     until(lambda: not list(cloud.server.home.rglob("*.safetensors")), "the deletion of the files")
 
 
@@ -185,6 +188,24 @@ def test_a_gigabyte_goes_up_and_down_through_restarts(cloud):
     laptop.run("ggctl resume ballast")
     transfer(second, second.worker)
     second.await_log("restored 250000000 values")
+
+
+@pytest.mark.long
+def test_the_model_is_what_the_job_has_trained(cloud):
+    cloud.open()
+    laptop, box, _ = cloud.laptop, cloud.add_worker("box1"), cloud.add_worker("box2")
+    laptop.run("echo old > project/old.pt; echo 'raise OSError' >> project/spirals.py")
+    assert "has not written it" in laptop.run(from_guide("--ddp").replace("ddp.pt", "old.pt"))
+    assert "has not written it" in laptop.run("ggctl model pull plain-ddp", check=False)
+    submit = "ggctl submit --workers 2 --upload project --wait --"
+    assert "still gets the model" in laptop.run(f"{submit} python spirals.py", check=False)
+    box.await_log("uploaded.*name=model")
+    laptop.run("ggctl model pull spirals")
+    assert accuracy(laptop) > 0.9
+    assert "name the interpreter" in laptop.run(f"{submit} spirals.py", check=False)
+    assert "write spirals.py" in laptop.run(f"{submit} python $PWD/project/spirals.py", check=False)
+    assert "not among the uploaded" in laptop.run(f"{submit} python project/spirals.py", check=False)
+    assert "not a URL" in laptop.run(f"{submit}set checkpoint.folder=s3://b/run -- python spirals.py", check=False)
 
 
 @pytest.mark.long

@@ -62,6 +62,12 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
   return unpacked.ok() ? model::WriteFile(mark, "") : unpacked;
 }
 
+bool IsWrittenByJob(const std::string& path, const std::string& job_directory) {
+  std::error_code missing;  // which gives the earliest time
+  return fs::last_write_time(path, missing) >
+         fs::last_write_time(fs::path(job_directory) / kInstalledMark, missing);
+}
+
 void CollectJobDirectories(FileClientOptions options, const std::string& job_directories) {
   std::error_code error;
   for (fs::directory_iterator at(job_directories, error), end; !error && at != end;

@@ -15,6 +15,9 @@ namespace gg {
 // Unpacks the job's archive into its directory, unless an earlier start has done so.
 absl::Status InstallArchive(const FileClientOptions& options, const std::string& job_directories);
 
+// Whether the file exists, and did not come with the job's archive.
+bool IsWrittenByJob(const std::string& path, const std::string& job_directory);
+
 // Deletes the directories of jobs that began here over a week ago, and that the coordinator has
 // forgotten.
 void CollectJobDirectories(FileClientOptions options, const std::string& job_directories);

@@ -188,7 +188,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.make_workload = std::bind_front(MakeWorkloadOn, scripts);
     parts.run_ddp = std::bind_front(RunDdpOn, scripts);
     parts.interrupted = [this](const absl::Status& why) {
-      transfers_->Observe({});
+      transfers_->OnInterrupted();
       if (attached_ != nullptr) attached_->Dismiss(std::string(why.message()));
     };
     parts.transports = {.plain = transport_.get(), .rdma = rdma_.transport.get()};

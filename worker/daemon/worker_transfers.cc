@@ -46,6 +46,8 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
     assignment_.access.set_job_id(assign.job_id());
     assignment_.access.set_token(assign.file_token());
     assignment_.view = assign.view().number();
+    assignment_.model = spec.model.upload && !assign.file_token().empty() ? spec.model.output : "";
+    assignment_.rescues = !spec.script.archive.empty() && !spec.script.ddp;
   }
   has_warned_ = false;
   if (spec.script.archive.empty()) return absl::OkStatus();
@@ -104,17 +106,39 @@ void WorkerTransfers::UploadCheckpoint(const std::string& name, uint32_t trainin
       });
 }
 
-void WorkerTransfers::Finish(const std::string& path, const MayContinue& may_continue) {
+bool WorkerTransfers::HasModel(const Assignment& job) const {
+  return IsWrittenByJob(job.model,
+                        absl::StrCat(options_.job_directories, "/", job.access.job_id()));
+}
+
+absl::Status WorkerTransfers::UploadModel(const Assignment& job, MayContinue may_continue) {
+  std::vector<std::string> paths = {job.model};
+  // A large ONNX model has its weights beside it.
+  if (model::FileBytes(job.model + ".data").ok()) paths.push_back(job.model + ".data");
+  return Upload(job, kModelArtifact, 0, ArtifactReader::Open(paths), std::move(may_continue));
+}
+
+void WorkerTransfers::OnInterrupted() {
   Observe({});
   const Assignment job = assignment();
-  if (!path.empty() && !job.access.token().empty()) {
-    std::vector<std::string> paths = {path};
-    // A large ONNX model has its weights beside it.
-    if (model::FileBytes(path + ".data").ok()) paths.push_back(path + ".data");
-    const absl::Status status =
-        Upload(job, kModelArtifact, 0, ArtifactReader::Open(paths), may_continue);
+  if (!job.rescues || !HasModel(job)) return;
+  uploads_.Post(job.model, [this, job] {
+    const absl::Status status = UploadModel(job, [this] { return uploads_.MayContinue(); });
     if (!status.ok())
-      Warn(job, Annotate(status, absl::StrCat("the model ", path, " was not uploaded")));
+      options_.log->Warning(Annotate(status, job.model + " was not uploaded").message());
+  });
+}
+
+void WorkerTransfers::Finish(bool with_model, const MayContinue& may_continue) {
+  Observe({});
+  const Assignment job = assignment();
+  if (with_model && !job.model.empty()) {
+    const absl::Status status =
+        HasModel(job)
+            ? UploadModel(job, may_continue)
+            : absl::NotFoundError("the program has not written it; check spec.model.output");
+    if (!status.ok())
+      Warn(job, Annotate(status, absl::StrCat("the model ", job.model, " was not uploaded")));
   }
   while (!uploads_.AwaitIdle(RealClock().Now() + absl::Milliseconds(100)) && may_continue().ok()) {
   }

@@ -41,11 +41,13 @@ class WorkerTransfers final : public JobTransfers {
                      const MayContinue& may_continue) override;
   void UploadCheckpoint(const std::string& name, uint32_t training,
                         const std::vector<std::string>& paths) override;
-  void Finish(const std::string& path, const MayContinue& may_continue) override;
+  void Finish(bool with_model, const MayContinue& may_continue) override;
 
+  // The job has failed or was stopped here. A script may raise after its model is written.
+  void OnInterrupted();
   // Returns at once, and answers later.
   void Find(const gossipgrad::v1::FindCheckpoint& order);
-  // Uploads yield when they slow the steps. An empty report says that there are no steps.
+  // Uploads yield when they slow the steps.
   void Observe(const gossipgrad::v1::Progress& progress);
   void AwaitUploads(absl::Time deadline) { uploads_.AwaitIdle(deadline); }
 
@@ -53,12 +55,16 @@ class WorkerTransfers final : public JobTransfers {
   struct Assignment {
     gossipgrad::v1::FileAccess access;
     uint64_t view = 0;
+    std::string model;     // its path; "" = none to upload
+    bool rescues = false;  // a model there is the final one, even if the job fails
   };
 
   Assignment assignment();
   FileClientOptions ClientFor(const gossipgrad::v1::FileAccess& access, MayContinue may_continue);
   absl::Status Upload(const Assignment& job, const std::string& name, uint32_t training,
                       const absl::StatusOr<ArtifactReader>& files, MayContinue may_continue);
+  absl::Status UploadModel(const Assignment& job, MayContinue may_continue);
+  bool HasModel(const Assignment& job) const;
   void Warn(const Assignment& job, const absl::Status& why) const;
 
   const Options options_;

@@ -45,8 +45,9 @@ class DdpRun {
     result.steps = result.samples = steps_;
     result.parameter_count = parameters_;
     FillSums(phases_, totals_, {}, result);
-    if (here().rank == 0 && job_.spec.model.upload && parts_.transfers != nullptr)
-      parts_.transfers->Finish(job_.spec.model.output, [this] { return job_.orders.stop(); });
+    if (parts_.transfers != nullptr)
+      parts_.transfers->Finish(/*with_model=*/here().rank == 0,
+                               [this] { return job_.orders.stop(); });
     here().reporter->Finished(result, JobReporter::Model::kDropped);
     if (here().group != nullptr) job_.orders.WaitForRelease(kDdpLinger);
     return absl::OkStatus();

@@ -133,6 +133,9 @@ void JobReporter::OnEpoch(const EpochSummary& epoch) {
   out.set_partner_distance(epoch.partner_distance);
   out.mutable_logged()->insert(epoch.logged.begin(), epoch.logged.end());
   p_.send(std::move(message));
+  if (counts_rounds_)
+    return p_.log->Info("round finished",
+                        {{"job", p_.job_id}, {"round", absl::StrCat(epoch.epoch)}});
   p_.log->Info("epoch finished", {{"job", p_.job_id},
                                   {"epoch", absl::StrCat(epoch.epoch)},
                                   {"train_loss", absl::StrCat(epoch.train_loss)},

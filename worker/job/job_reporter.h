@@ -41,6 +41,7 @@ class JobReporter final : public Reporter {
   void ListenToEpochs(std::function<void(const EpochSummary&)> listener) {
     epoch_listener_ = std::move(listener);
   }
+  void set_counts_rounds(bool counts) { counts_rounds_ = counts; }
 
   void OnProgress(const TrainProgress& progress) override;
   void OnEpoch(const EpochSummary& epoch) override;
@@ -85,6 +86,7 @@ class JobReporter final : public Reporter {
 
   const JobReporterParts p_;
   std::function<void(const EpochSummary&)> epoch_listener_;
+  bool counts_rounds_ = false;
   // Counted so far.
   struct Traffic {
     uint64_t plain = 0, rdma = 0;

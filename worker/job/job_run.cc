@@ -446,6 +446,7 @@ void JobRun::UnbindThread() {
 
 absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Standing> standing) {
   trainer_.reset();
+  here().reporter->set_counts_rounds(workload_->facts().rounds);
   TrainerContext context{
       .view = {.spec = spec_,
                .size = here().view.size(),
@@ -538,8 +539,7 @@ std::string JobRun::SaveOwnReplica() {
 absl::Status JobRun::FinishUploads(bool with_model) {
   if (parts_.transfers == nullptr) return absl::OkStatus();
   absl::Status stopped;
-  parts_.transfers->Finish(with_model && spec_.model.upload ? spec_.model.output : "",
-                           [&] { return stopped = orders_.stop(); });
+  parts_.transfers->Finish(with_model, [&] { return stopped = orders_.stop(); });
   // Another member can still deliver the model.
   return here().group != nullptr ? stopped : absl::OkStatus();
 }

@@ -28,9 +28,9 @@ class JobTransfers {
   // the files of one replica, with its manifest last.
   virtual void UploadCheckpoint(const std::string& name, uint32_t training,
                                 const std::vector<std::string>& paths) = 0;
-  // Uploads the model at `path` unless that is empty, and waits for the checkpoints. A failure costs
-  // only the copy, and becomes an event of the job.
-  virtual void Finish(const std::string& path, const MayContinue& may_continue) = 0;
+  // Uploads the model that this worker has written, if so, and waits for the checkpoints. A failure
+  // costs only the copy, and becomes an event of the job.
+  virtual void Finish(bool with_model, const MayContinue& may_continue) = 0;
 };
 
 }  // namespace gg

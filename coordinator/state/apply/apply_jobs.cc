@@ -59,6 +59,8 @@ void AddOrCountNote(const ClusterOptions& options, JobNote note, Job* job) {
 
 // Nothing of its present start is left.
 void TakeWorkersAway(absl::Time now, Job* job, ClusterState* state) {
+  if (Trains(job->state) && !job->members.empty())
+    job->predecessor = WithDataTraits(TypicalMember(*job));
   FreeWorkers(*job, state);
   if (job->started != absl::InfinitePast()) job->changed.scheduled = now;
   if (job->training != absl::InfinitePast()) job->changed.running = now;
@@ -345,6 +347,7 @@ void JobApplier::operator()(const event::JobEnded& e) const {
   job->finished = e.time;
   job->result = e.result;
   job->mismatches.clear();
+  job->predecessor.reset();
   job->progress = e.progress;
   job->progress_due = false;
   job->complaint.reset();

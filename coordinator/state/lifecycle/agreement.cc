@@ -102,13 +102,25 @@ const JobMember& TypicalMember(const Job& job) {
   });
 }
 
+std::optional<JobMember> WithDataTraits(const JobMember& member) {
+  if (!member.prepared.has_value()) return std::nullopt;
+  JobMember kept;
+  kept.worker.worker_id = member.worker.worker_id + ", which trained earlier,";
+  kept.prepared = member.prepared;
+  std::erase_if(kept.prepared->traits,
+                [](const auto& trait) { return !trait.first.starts_with("the training data"); });
+  return kept.prepared->traits.empty() ? std::nullopt : std::optional(kept);
+}
+
 std::vector<Disagreement> FindMismatches(const Job& job) {
   const JobMember& typical = TypicalMember(job);
   std::vector<Disagreement> found;
   for (Rank rank = 0;
        rank < std::ssize(job.members) && found.size() + job.mismatches.size() < kMaxMismatches;
        ++rank) {
-    std::string message = Mismatch(job.members[rank], typical);
+    const JobMember& member = job.members[rank];
+    std::string message = Mismatch(
+        member, &member == &typical && job.predecessor.has_value() ? *job.predecessor : typical);
     if (!message.empty() && std::ranges::count(job.mismatches, message) == 0)
       found.push_back({rank, std::move(message)});
   }

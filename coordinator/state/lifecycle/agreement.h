@@ -35,7 +35,11 @@ std::string Mismatch(const JobMember& member, const JobMember& other);
 // The first of those that share the most traits with others.
 const JobMember& TypicalMember(const Job& job);
 
-// Of each member against the typical one, unless the job has reported it.
+// What a later start is compared with: code and versions may change on purpose during a pause.
+std::optional<JobMember> WithDataTraits(const JobMember& member);
+
+// Of each member against the typical one, and of that against its predecessor,
+// unless the job has reported it.
 std::vector<Disagreement> FindMismatches(const Job& job);
 
 }  // namespace gg

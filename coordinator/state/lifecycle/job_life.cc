@@ -23,6 +23,17 @@ Decision Forget(const ClusterState& state, const Job& job, absl::string_view why
   return decision;
 }
 
+// An unfinished job that has nothing to resume from but the uploads of `job`; null if there is none.
+const Job* HeirOf(const ClusterState& state, const Job& job) {
+  if (!job.spec.checkpoint.upload) return nullptr;
+  for (const auto& [number, other] : state.jobs) {
+    if (!IsFinal(other.state) && other.uploads.empty() &&
+        other.spec.checkpoint.resume_job == job.id)
+      return &other;
+  }
+  return nullptr;
+}
+
 std::string NotPrepared(const Job& job) {
   std::vector<std::string> names;
   for (Rank r = 0; r < static_cast<Rank>(job.members.size()); ++r) {
@@ -120,6 +131,11 @@ Decision Delete(const ClusterState& state, const input::DeleteJob& in) {
   if (!IsFinal(job->state)) {
     return Refusal(absl::FailedPreconditionError(
         absl::StrCat("job ", job->spec.name, " is ", Name(job->state), ": cancel it first")));
+  }
+  if (const Job* const heir = HeirOf(state, *job)) {
+    return Refusal(absl::FailedPreconditionError(
+        absl::StrCat(Describe(*heir), " still needs the checkpoint of ", Describe(*job),
+                     ": wait until it has uploaded its own, or cancel it")));
   }
   return Forget(state, *job, "deleted");
 }
@@ -268,7 +284,8 @@ Decision ForgetOldJob(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
     if (!IsFinal(job.state)) continue;
     ++finished;
-    if (oldest == nullptr || job.finished < oldest->finished) oldest = &job;
+    if ((oldest == nullptr || job.finished < oldest->finished) && HeirOf(state, job) == nullptr)
+      oldest = &job;
   }
   if (oldest == nullptr) return {};
   const bool expired = now - oldest->finished >= state.options.finished_ttl;

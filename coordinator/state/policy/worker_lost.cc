@@ -43,6 +43,8 @@ std::string WhereReplicasAre(const Job& job, const WorkerLoss& loss) {
   };
   if (job.spec.model.output.empty() || std::ranges::none_of(Remaining(job, loss.rank), averages))
     return "";
+  if (!job.spec.script.archive.empty() && loss.way == Way::kFailed && job.spec.model.upload)
+    return "; if the script failed after job.finish(), `ggctl model pull` still gets the model";
   std::string path = job.spec.model.output;
   path.insert(std::min(path.rfind('.'), path.size()), ".rank-N");
   return "; a worker that was in the final average saves its own replica as " + path;

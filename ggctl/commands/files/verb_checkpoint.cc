@@ -70,12 +70,12 @@ absl::StatusOr<FoundCheckpoint> Locate(JobClient* client, const CheckpointOption
   GG_ASSIGN_OR_RETURN(*job, client->Get(BareName(options.job)));
   GG_ASSIGN_OR_RETURN(const std::string folder, RunFolderOf(*job));
   absl::StatusOr<FoundCheckpoint> found = FindCheckpoint(folder, options.checkpoint);
-  if (absl::IsFailedPrecondition(found.status())) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        found.status().message(), WhereElse(*job, folder),
-        ". A job that is submitted with --upload-checkpoints keeps them at the coordinator"));
-  }
-  return found;
+  if (!absl::IsFailedPrecondition(found.status())) return found;
+  if (job->spec().checkpoint().upload())
+    return absl::FailedPreconditionError("found no such checkpoint here or at the coordinator");
+  return absl::FailedPreconditionError(absl::StrCat(
+      found.status().message(), folder.starts_with('/') ? WhereElse(*job, folder) : "",
+      ". A job that is submitted with --upload-checkpoints keeps them at the coordinator"));
 }
 
 // What the coordinator has that is better than `found`: a newer checkpoint, or else the final model.

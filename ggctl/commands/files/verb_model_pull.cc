@@ -29,7 +29,12 @@ std::string WhyNoModel(const gossipgrad::v1::Job& job) {
   }
   if (job.state() != gossipgrad::v1::JOB_STATE_SUCCEEDED) {
     return absl::StrCat("it is ", StateName(job.state()),
-                        "; `ggctl checkpoint export` gives the weights of a checkpoint");
+                        job.state() == gossipgrad::v1::JOB_STATE_FAILED
+                            ? "; if it had finished training, its upload may be under way"
+                            : "",
+                        job.checkpoints().empty()
+                            ? ""
+                            : "; `ggctl checkpoint export` gives the weights of a checkpoint");
   }
   const auto failure =
       std::find_if(job.events().rbegin(), job.events().rend(),

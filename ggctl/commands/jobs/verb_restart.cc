@@ -70,7 +70,8 @@ absl::StatusOr<Beginning> FromLatest(const v1::Job& job, const RestartOptions& o
         absl::StrCat("job/", job.spec().name(),
                      " has written no checkpoint; omit --from-checkpoint to start from scratch"));
   }
-  if (job.state() == v1::JOB_STATE_SUCCEEDED && options.sets.empty()) {
+  if (job.state() == v1::JOB_STATE_SUCCEEDED && options.sets.empty() &&
+      options.submission.upload.empty()) {
     return absl::FailedPreconditionError(
         absl::StrFormat("job/%s has finished all its %.4g %ss: use --set %s to "
                         "train further, or --from-checkpoint none to start from scratch",
@@ -119,7 +120,8 @@ absl::Status CheckOver(const v1::Job& job) {
 
 // The job as it was, with what the options change, checked like a job file.
 std::optional<JobSpec> NewSpec(Session& session, const v1::Job& job, const Beginning& beginning,
-                               const RestartOptions& options, ExitCode* code) {
+                               const RestartOptions& options, std::vector<Override> more,
+                               ExitCode* code) {
   JobSpec spec = FromProto(job.spec());
   CheckpointSpec& checkpoint = spec.checkpoint;
   const bool is_uploaded = !spec.script.archive.empty();
@@ -139,8 +141,7 @@ std::optional<JobSpec> NewSpec(Session& session, const v1::Job& job, const Begin
   if (!is_uploaded) input.current_folder = std::filesystem::current_path(no_folder).string();
   for (const std::string& set : options.sets)
     input.overrides.push_back({set, absl::StrCat("--set ", set)});
-  for (Override& override_ : options.submission.Overrides())
-    input.overrides.push_back(std::move(override_));
+  for (Override& override_ : more) input.overrides.push_back(std::move(override_));
   input.more_checks = [](JobSpec& changed) { return CheckOnThisMachine(JobPlace(), changed); };
   return CheckJob(session, input.name, ParseJobFile(input), code);
 }
@@ -153,10 +154,16 @@ ExitCode Restart(Session& session, const RestartOptions& options) {
   if (const absl::Status over = CheckOver(*job); !over.ok()) return session.Fail(over);
   const absl::StatusOr<Beginning> beginning = BeginningOf(*job, options);
   if (!beginning.ok()) return session.Fail(beginning.status());
+  std::vector<Override> more = options.submission.Overrides();
+  const auto packed = options.submission.Pack(&more);
+  if (!packed.ok()) return session.Fail(packed.status());
+  if (packed->has_value() && std::filesystem::path(job->spec().script().directory()).is_absolute())
+    more.insert(more.begin(), {"script.directory=''", "--upload"});
   ExitCode code = ExitCode::kOk;
-  const std::optional<JobSpec> spec = NewSpec(session, *job, *beginning, options, &code);
+  const std::optional<JobSpec> spec =
+      NewSpec(session, *job, *beginning, options, std::move(more), &code);
   if (!spec.has_value()) return code;
-  return submission.Submit(*spec, absl::StrCat("restarted ", beginning->told));
+  return submission.Submit(*spec, absl::StrCat("restarted ", beginning->told), *packed);
 }
 
 }  // namespace

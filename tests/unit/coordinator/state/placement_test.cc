@@ -85,7 +85,7 @@ class PlacementTest : public testing::Test {
   void TrainAndPause() {
     Add("old");
     Submit();
-    Prepare("old");
+    Prepare("old", {{"the training data (item 1)", "#1"}, {"train.py", "#1"}});
     Feed(input::PauseJob{"job", ""});
     Feed(input::WorkerCheckpointed{From("old"), {"j", 1}, {kNewest, 50, 5, 100, 1, ""}});
     Feed(input::WorkerLeaving{From("old"), ""});
@@ -154,6 +154,15 @@ TEST_F(PlacementTest, AFailedDownloadIsReportedAndAnotherWorkerTries) {
   fetch_error_.clear();
   Add("roomy");
   EXPECT_THAT(Members(), ElementsAre("roomy"));
+}
+
+TEST_F(PlacementTest, NewMachinesMayHaveOtherCodeButNotOtherData) {
+  TrainAndPause();
+  Add("new", kNewest);
+  Feed(input::ResumeJob{"job"});
+  Prepare("new", {{"the training data (item 1)", "#2"}, {"train.py", "#2"}});
+  EXPECT_THAT(job().mismatches,
+              ElementsAre(HasSubstr("old, which trained earlier, in the training data (item 1):")));
 }
 
 TEST_F(PlacementTest, UnreachableWorkersAreSkippedOnceEachEvenInARow) {
