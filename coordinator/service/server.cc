@@ -61,8 +61,6 @@ void LimitCallers(grpc::ServerBuilder* builder) {
   builder->AddChannelArgument(GRPC_ARG_MAX_CONNECTION_IDLE_MS, kIdleMs);
   // Callers send little, and probing their bandwidth would cost a ping for each report.
   builder->AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, 0);
-  // But a chunk of a file must not take a round trip for each 64 KiB.
-  builder->AddChannelArgument(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, kMaxMessageBytes);
   // Every connection holds a buffer for reading, which grows with the traffic. TLS records keep
   // their size: with smaller ones, gRPC appends garbage to a write that is a whole number of them.
   builder->AddChannelArgument(GRPC_ARG_TCP_READ_CHUNK_SIZE, kFirstReadBytes);

@@ -59,7 +59,7 @@ class Views(PageTest):
         page = self.open_job("gpt")
         expect(chart_of(page, "val_loss").locator(".evaluation")).to_have_count(3)
         expect(chart_of(page, "reward").locator(".evaluation")).to_have_count(0)
-        expect(tile_of(page, "Round").first).to_be_visible()
+        expect(page.locator(".progress").get_by_text("Round").first).to_be_visible()
         expect(page.locator(".choice").filter(has_text="step")).to_contain_text("round")
 
     def test_script_job(self):
@@ -88,7 +88,7 @@ class Views(PageTest):
         # A name that comes later gets a chart too.
         for point in points[-3:]:
             point["logged"]["constructor"] = 7
-        expect(chart_of(page, "constructor").locator(".line")).to_have_attribute("d", re.compile("L"))
+        expect(chart_of(page, "constructor").locator(".evaluation").first).to_be_visible()
         self.show(page, "#/jobs")
         for text in ("python train.py", "reward -3.5", "2.5 steps/s"):
             expect(page.get_by_role("row", name="gpt")).to_contain_text(text)

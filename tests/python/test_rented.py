@@ -3,6 +3,7 @@
 
 import os
 import re
+import runpy
 import shutil
 import subprocess
 import sys
@@ -17,7 +18,6 @@ from rented import GUIDE, OBSTACLE, ROOT, Cloud, from_guide, until
 ENGINE_JOB = (
     "ggctl init --data synthetic --out job.yaml && ggctl submit -f job.yaml --name tiny --set train.max_steps=20"
 )
-LOAD = "import spirals, safetensors.torch as s; m = spirals.make_model(); m.load_state_dict(s.load_file('{}'))"
 
 
 @pytest.fixture
@@ -28,8 +28,11 @@ def cloud(tmp_path):
         yield machines
 
 
-def accuracy(laptop, file="model.safetensors"):
-    return float(laptop.run(f'cd project && python -c "{LOAD.format("../" + file)}; print(spirals.accuracy(m))"'))
+def accuracy(laptop):
+    spirals = runpy.run_path(f"{ROOT}/examples/pytorch/spirals.py")
+    model = spirals["make_model"]()
+    model.load_state_dict(safetensors.torch.load_file(laptop.home / "model.safetensors"))
+    return spirals["accuracy"](model)
 
 
 def checkpoints_in(machines, message):

@@ -17,7 +17,11 @@ LatestTasks::~LatestTasks() {
 void LatestTasks::Post(const std::string& key, std::function<void()> task) {
   MutexLock lock(&monitor_.mu);
   const auto same = std::ranges::find(waiting_, key, &Task::first);
-  (same != waiting_.end() ? *same : waiting_.emplace_back()) = {key, std::move(task)};
+  if (same == waiting_.end()) {
+    waiting_.emplace_back(key, std::move(task));
+  } else {
+    same->second = std::move(task);
+  }
   monitor_.changed.NotifyAll();
 }
 
