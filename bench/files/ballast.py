@@ -7,6 +7,7 @@ ballast.py PARAMETERS STEPS_PER_EPOCH
 import sys
 import time
 from pathlib import Path
+from typing import Any
 
 import torch
 
@@ -15,21 +16,23 @@ import gossipgrad
 VALUES = 250_000_000  # of four bytes
 
 
-class Ballast:
-    def state_dict(self) -> dict[str, torch.Tensor]:
-        is_large = (Path.home() / "large").exists()
-        return {"values": torch.arange(VALUES if is_large else 1, dtype=torch.int32)}
+class Ballast(torch.optim.SGD):
+    """An optimizer's state goes only into checkpoints. That of a tracked object would also travel between workers."""
 
-    def load_state_dict(self, state: dict[str, torch.Tensor]) -> None:
-        print(f"restored {int(state['values'][-1]) + 1} values")
+    def state_dict(self) -> dict[str, Any]:
+        is_large = (Path.home() / "large").exists()
+        return {**super().state_dict(), "values": torch.arange(VALUES if is_large else 1, dtype=torch.int32)}
+
+    def load_state_dict(self, state_dict: dict[str, Any]) -> None:
+        super().load_state_dict(state_dict)
+        print(f"restored {int(state_dict['values'][-1]) + 1} values")
 
 
 def main() -> None:
     parameters, steps = map(int, sys.argv[1:])
     model = torch.nn.Linear(1000, parameters // 1000)
-    optimizer = torch.optim.SGD(model.parameters(), lr=1e-6)
+    optimizer = Ballast(model.parameters(), lr=1e-6)
     job = gossipgrad.join(model, optimizer)
-    job.track(Ballast())
     with (Path.home() / "steps").open("a", buffering=1) as times:
         for _ in job.steps(100 * steps, epochs=100):
             optimizer.zero_grad()
