@@ -201,10 +201,9 @@ OutcomeRows SummaryRows(const v1::Job& job) {
                       r.sent_bytes_per_step() > 0 ? "compressed by sign-mean" : "torch's own");
     for (const std::string& text : r.warnings()) rows.emplace_back("warning", Printable(text));
   } else if (job.has_result()) {
-    rows.emplace_back(
-        "trained", absl::StrCat(Thousands(static_cast<double>(r.steps())), " steps, ",
-                                absl::StrFormat("%.4g", r.epochs()), " ", EpochWord(job), "s in ",
-                                absl::StrFormat("%.1f", r.train_seconds()), " s"));
+    rows.emplace_back("trained", absl::StrCat(Thousands(static_cast<double>(r.steps())), " steps, ",
+                                              EpochCount(job, r.epochs()), " in ",
+                                              absl::StrFormat("%.1f", r.train_seconds()), " s"));
     if (RunsScript(job)) {
       for (auto& row : ScriptRows(job)) rows.push_back(std::move(row));
     } else {

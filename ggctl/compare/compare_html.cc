@@ -76,7 +76,16 @@ Chart::Line LineThrough(const std::vector<std::pair<double, double>>& points) {
   return line;
 }
 
-Chart CurveChart(const Comparison& comparison, const CurveSpec& curve, const Along& along) {
+std::string EpochWordOf(const Comparison& comparison) {
+  for (const ComparedRun& run : comparison.runs) {
+    if (run.outcome.job.has_result()) return EpochWord(run.outcome.job);
+  }
+  return "epoch";
+}
+
+Chart CurveChart(const Comparison& comparison, const CurveSpec& curve, Along along) {
+  if (absl::string_view(along.against) == "epoch" && EpochWordOf(comparison) == "round")
+    along = {"rounds", "round", Epoch};
   Chart chart = {.title = absl::StrCat(curve.title, " against ", along.title),
                  .unit = curve.unit,
                  .against = along.against,
@@ -198,16 +207,19 @@ std::string FinalFiguresNote(const Comparison& comparison) {
   }
   const std::string by = RankedBy(comparison);
   return absl::StrCat(
-      "Logged numbers: the last value, mean over the workers; loss: the mean of the last epoch.",
+      "Logged numbers: the last value, mean over the workers; loss: the mean of the last ",
+      EpochWordOf(comparison), ".",
       by.empty() ? "" : absl::StrCat(" The method with the lowest ", by, " comes first."));
 }
 
 void AddCourse(const Comparison& comparison, Page& page) {
   page.Paragraph(absl::StrCat(
       comparison.seeds > 1 ? "Bold: mean over the seeds. Thin: one seed. " : "",
-      comparison.spec.runs_script() ? "Logged numbers are means over an epoch and over the workers."
-                                    : "Test figures in the curves are those of the replicas "
-                                      "(easgd: the centre) on the workers' slices of the test set.",
+      comparison.spec.runs_script()
+          ? absl::StrCat("Logged numbers are means over each ", EpochWordOf(comparison),
+                         " and over the workers.")
+          : "Test figures in the curves are those of the replicas "
+            "(easgd: the centre) on the workers' slices of the test set.",
       " The distance is estimated from the distances that workers measure when they exchange."));
   page.Charts(ComparisonCharts(comparison));
 }

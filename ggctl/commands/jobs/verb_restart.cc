@@ -45,8 +45,8 @@ struct Beginning {
 };
 
 std::string WhereFrom(const v1::Job& job, const v1::Checkpoint& checkpoint) {
-  return absl::StrFormat("from %s, after %.4g %ss", checkpoint.name(), checkpoint.epoch(),
-                         EpochWord(job));
+  return absl::StrFormat("from %s, after %s", checkpoint.name(),
+                         EpochCount(job, checkpoint.epoch()));
 }
 
 // The coordinator hears of checkpoints from the workers, which may not have found it again yet. "" = the newest.

@@ -94,7 +94,12 @@ inline const char* EpochWord(const gossipgrad::v1::Job& job) {
              : "epoch";
 }
 
-// The title of that column: "EPOCH", "ROUND" or "EPOCH/ROUND".
+// "1 round", "2.5 epochs".
+inline std::string EpochCount(const gossipgrad::v1::Job& job, double count) {
+  return absl::StrFormat("%.4g %s%s", count, EpochWord(job), count == 1 ? "" : "s");
+}
+
+// The title of their column: "EPOCH", "ROUND" or "EPOCH/ROUND".
 inline std::string EpochTitle(absl::Span<const gossipgrad::v1::Job> jobs) {
   std::set<std::string> words;
   for (const gossipgrad::v1::Job& job : jobs) words.insert(absl::AsciiStrToUpper(EpochWord(job)));

@@ -36,6 +36,14 @@ TEST(CompareHtmlTest, LossAndDistanceHaveLogarithmicScales) {
   EXPECT_EQ(charts.at("Test accuracy against epochs").at("log"), false);
 }
 
+TEST(CompareHtmlTest, RoundsAreNotCalledEpochs) {
+  Comparison comparison = TwoMethods();
+  for (ComparedRun& run : comparison.runs)
+    run.outcome.job.add_conditions()->set_type("CountsRounds");
+  const nlohmann::json charts = ChartsIn(ComparisonToHtml(comparison));
+  EXPECT_EQ(charts.at("Consensus distance against rounds").at("against"), "round");
+}
+
 TEST(CompareHtmlTest, ThousandsStandApart) {
   Comparison comparison = TwoMethods();
   for (ComparedRun& run : comparison.runs) {
