@@ -28,9 +28,8 @@ class UploadBudget {
   bool is_spent() const { return credit_ < 0; }
 
  private:
-  static constexpr double kShare =
-      0.03;  // of the training's time; a yielding upload costs some too
-  static constexpr double kMaxCredit = 2;
+  static constexpr double kShare = 0.03;  // of the training's time; yielding costs some too
+  static constexpr double kMaxCredit = 0.5;
   static constexpr double kMemorySeconds = 5;
 
   double usual_ = 0;            // seconds of an undisturbed step

@@ -108,7 +108,7 @@ TEST(UploadBudget, IsSpentOnlyByAnUploadThatSlowsTheSteps) {
       unhindered += budget.is_spent() ? 0 : 1;
       budget.Observe(1, budget.is_spent() ? 0.1 : slowed, /*uploading=*/true);
     }
-    EXPECT_NEAR(unhindered, slowed == 0.1 ? 10'000 : 165, 10);
+    EXPECT_NEAR(unhindered, slowed == 0.1 ? 10'000 : 157, 5);
   }
 }
 
