@@ -25,8 +25,8 @@ namespace fs = std::filesystem;
 // An artifact's directory holds this file, and its own files in "files".
 constexpr char kArtifactList[] = "artifact.pb";
 constexpr absl::Duration kTransferIdle = absl::Minutes(1);
-constexpr size_t kMaxOpenTransfers =
-    24;  // in each direction; they share 256 files with the clients
+// In each direction. They share 256 file descriptors with the clients.
+constexpr size_t kMaxOpenTransfers = 24;
 
 std::vector<fs::path> ChildrenOf(const fs::path& directory) {
   std::vector<fs::path> children;
