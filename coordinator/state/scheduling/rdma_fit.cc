@@ -14,7 +14,7 @@ absl::string_view LinkOf(const WorkerInfo& worker) {
   return ParseRdmaOffer(worker.rdma).link;
 }
 
-std::string NameOf(const WorkerInfo& worker) {
+std::string WorkerLabel(const WorkerInfo& worker) {
   return absl::StrCat("worker ", worker.worker_id, " (host ", worker.host, ")");
 }
 
@@ -40,13 +40,13 @@ absl::Status CheckRdma(const std::vector<WorkerInfo>& members) {
   for (const WorkerInfo& member : members) {
     if (!HasRdma(member)) {
       return absl::FailedPreconditionError(
-          absl::StrCat(NameOf(member), " has no RDMA: ", ReasonOf(member),
+          absl::StrCat(WorkerLabel(member), " has no RDMA: ", ReasonOf(member),
                        "; `ggctl doctor rdma` on its host says more", kElse));
     }
     if (LinkOf(member) != LinkOf(members.front())) {
       return absl::FailedPreconditionError(
-          absl::StrCat(NameOf(members.front()), " has RDMA over ", LinkOf(members.front()), ", ",
-                       NameOf(member), " over ", LinkOf(member),
+          absl::StrCat(WorkerLabel(members.front()), " has RDMA over ", LinkOf(members.front()),
+                       ", ", WorkerLabel(member), " over ", LinkOf(member),
                        ": start one of them with another port (gg-worker --rdma)", kElse));
     }
   }
@@ -62,8 +62,8 @@ std::string WhyNobodyHasRdma(const JobSpec& spec, const std::vector<WorkerInfo>&
   const auto one =
       std::ranges::find_if(members, [](const WorkerInfo& member) { return !member.rdma.empty(); });
   if (one == members.end()) return "";
-  return absl::StrCat("messages go over ", one->transport, ": no worker has RDMA; ", NameOf(*one),
-                      ": ", ReasonOf(*one));
+  return absl::StrCat("messages go over ", one->transport, ": no worker has RDMA; ",
+                      WorkerLabel(*one), ": ", ReasonOf(*one));
 }
 
 }  // namespace gg

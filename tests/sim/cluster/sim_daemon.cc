@@ -205,8 +205,8 @@ void SimDaemon::Take(uint64_t stream, const CoordinatorMessage& order) {
       return orders.WriteModel(order.write_model());
     case CoordinatorMessage::kStop:
       return orders.Stop(order.stop());
-    case CoordinatorMessage::kReady:    // not asked for
-    case CoordinatorMessage::kProbe:    // of real connections, which there are none of
+    case CoordinatorMessage::kReady:  // not asked for
+    case CoordinatorMessage::kProbe:  // of real connections, which there are none of
     case CoordinatorMessage::kFindCheckpoint:
     case CoordinatorMessage::kAnnounce:
     case CoordinatorMessage::kReadLog:  // likewise of logs
