@@ -141,6 +141,7 @@ nav:
       - benchmarks/conformance.md
       - benchmarks/simulate.md
       - benchmarks/papers.md
+      - benchmarks/files.md
       - benchmarks/build.md
   - Maintainers:
       - Contributing: repository/CONTRIBUTING.md
