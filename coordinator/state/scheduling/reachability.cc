@@ -148,7 +148,8 @@ class Screener {
     std::vector<const Worker*> kept(group_.size());
     std::copy_n(group_.begin(), members_, kept.begin());
     for (const size_t i : order) {
-      std::ranges::stable_partition(failures_[i], [i](const Failure& one) { return one.to == i; });
+      std::stable_partition(failures_[i].begin(), failures_[i].end(),
+                            [i](const Failure& one) { return one.to == i; });
       const auto conflict = std::ranges::find_if(failures_[i], [&](const Failure& one) {
         return kept[one.from] != nullptr || kept[one.to] != nullptr;
       });
