@@ -46,12 +46,12 @@ absl::StatusOr<Found> Resolve(const std::string& address, int flags) {
   return Found(found, &freeaddrinfo);
 }
 
-OwnedFd MakeSocket(const addrinfo& target) {
-  return OwnedFd(socket(target.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+Descriptor MakeSocket(const addrinfo& target) {
+  return Descriptor(socket(target.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
 }
 
 // False: not until `deadline`.
-bool WaitFor(const OwnedFd& fd, int16_t events, absl::Time deadline) {
+bool WaitFor(const Descriptor& fd, int16_t events, absl::Time deadline) {
   for (;;) {
     // Rounded up: a wait of less than a millisecond is no busy loop.
     const absl::Duration left = absl::Ceil(deadline - RealClock().Now(), absl::Milliseconds(1));
@@ -64,18 +64,18 @@ bool WaitFor(const OwnedFd& fd, int16_t events, absl::Time deadline) {
 }
 
 // What became of a connection that was under way.
-int ErrorOf(const OwnedFd& fd) {
+int ErrorOf(const Descriptor& fd) {
   int error = 0;
   socklen_t length = sizeof(error);
   return getsockopt(fd.get(), SOL_SOCKET, SO_ERROR, &error, &length) == 0 ? error : errno;
 }
 
 // One attempt at all addresses.
-absl::StatusOr<OwnedFd> ConnectOnce(const std::string& peer, absl::Time deadline) {
+absl::StatusOr<Descriptor> ConnectOnce(const std::string& peer, absl::Time deadline) {
   GG_ASSIGN_OR_RETURN(const Found found, Resolve(peer, 0));
   absl::Status why;
   for (const addrinfo* target = found.get(); target != nullptr; target = target->ai_next) {
-    OwnedFd fd = MakeSocket(*target);
+    Descriptor fd = MakeSocket(*target);
     int error = connect(fd.get(), target->ai_addr, target->ai_addrlen) == 0 ? 0 : errno;
     if (error == EINPROGRESS) error = WaitFor(fd, POLLOUT, deadline) ? ErrorOf(fd) : ETIMEDOUT;
     if (error == 0) return fd;
@@ -100,15 +100,11 @@ uint64_t TakeWord(absl::string_view& bytes) {
   return value;
 }
 
-OwnedFd::~OwnedFd() {
-  if (fd_ >= 0) close(fd_);
-}
-
 absl::StatusOr<SideLine> SideLine::Connect(const std::string& peer, absl::Time deadline) {
   constexpr absl::Duration kPause = absl::Milliseconds(200);
   GG_RETURN_IF_ERROR(ParseHostPort(peer).status());
   for (;;) {
-    absl::StatusOr<OwnedFd> fd = ConnectOnce(peer, deadline);
+    absl::StatusOr<Descriptor> fd = ConnectOnce(peer, deadline);
     if (fd.ok()) return SideLine(*std::move(fd), peer);
     if (RealClock().Now() + kPause >= deadline) return fd.status();
     Monitor nobody;
@@ -123,8 +119,8 @@ absl::StatusOr<std::pair<SideLine, SideLine>> SideLine::Pair() {
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends.data()) != 0) {
     return SocketError("cannot make a pair of sockets");
   }
-  return std::pair(SideLine(OwnedFd(ends[0]), "this machine"),
-                   SideLine(OwnedFd(ends[1]), "this machine"));
+  return std::pair(SideLine(Descriptor(ends[0]), "this machine"),
+                   SideLine(Descriptor(ends[1]), "this machine"));
 }
 
 absl::Status SideLine::Write(absl::string_view bytes, absl::Time deadline) {
@@ -161,7 +157,7 @@ absl::StatusOr<std::string> SideLine::Read(size_t bytes, absl::Time deadline) {
 absl::StatusOr<SideListener> SideListener::Open(const std::string& address) {
   GG_ASSIGN_OR_RETURN(const Found found, Resolve(address, AI_PASSIVE));
   const std::string what = absl::StrCat("cannot listen on ", address);
-  OwnedFd fd = MakeSocket(*found);
+  Descriptor fd = MakeSocket(*found);
   const int yes = 1;
   // Only a convenience: without it a second test within a minute needs another port.
   (void)setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
@@ -181,7 +177,7 @@ absl::StatusOr<SideListener> SideListener::Open(const std::string& address) {
 
 absl::StatusOr<SideLine> SideListener::Accept(absl::Time deadline) {
   for (;;) {
-    OwnedFd fd(accept4(fd_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    Descriptor fd(accept4(fd_.get(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (fd.get() >= 0) return SideLine(std::move(fd), "the other end");
     if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) {
       return SocketError("cannot take a connection");

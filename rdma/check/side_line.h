@@ -14,28 +14,13 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "core/descriptor.h"
 
 namespace gg::rdma {
 
 // A number as 8 bytes, the lowest first, and the first of `bytes`, of which there are enough, taken away from them.
 std::string WordBytes(uint64_t value);
 uint64_t TakeWord(absl::string_view& bytes);
-
-// A file descriptor that is closed with it.
-class OwnedFd {
- public:
-  explicit OwnedFd(int fd = -1) : fd_(fd) {}
-  OwnedFd(OwnedFd&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  OwnedFd& operator=(OwnedFd&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-  }
-  ~OwnedFd();
-  int get() const { return fd_; }
-
- private:
-  int fd_;
-};
 
 // All errors name the other end. kUnavailable: it cannot be reached; kAborted: it has gone; kDeadlineExceeded: nothing came in time.
 class SideLine {
@@ -52,9 +37,9 @@ class SideLine {
 
  private:
   friend class SideListener;
-  SideLine(OwnedFd fd, std::string peer) : fd_(std::move(fd)), peer_(std::move(peer)) {}
+  SideLine(Descriptor fd, std::string peer) : fd_(std::move(fd)), peer_(std::move(peer)) {}
 
-  OwnedFd fd_;
+  Descriptor fd_;
   std::string peer_;
 };
 
@@ -66,9 +51,9 @@ class SideListener {
   absl::StatusOr<SideLine> Accept(absl::Time deadline);
 
  private:
-  SideListener(OwnedFd fd, int port) : fd_(std::move(fd)), port_(port) {}
+  SideListener(Descriptor fd, int port) : fd_(std::move(fd)), port_(port) {}
 
-  OwnedFd fd_;
+  Descriptor fd_;
   int port_;
 };
 
