@@ -144,5 +144,5 @@ class Cloud(Network):
     def status(self, job):
         return json.loads(self.laptop.run(f"ggctl get job {job} -o json"))["items"][0]["status"]
 
-    def events(self, job, reason):
-        return [event["message"] for event in self.status(job)["events"] if event["reason"] == reason]
+    def events(self, job, *reasons):
+        return [event["message"] for event in self.status(job)["events"] if event["reason"] in reasons]

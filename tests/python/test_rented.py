@@ -26,6 +26,9 @@ def cloud(tmp_path):
         pytest.skip(OBSTACLE)
     with Cloud(tmp_path) as machines:
         yield machines
+        for machine in machines.machines:  # pytest shows this only after a failure
+            if machine.log.exists():
+                print(f"{machine.name}:", *machine.log.read_text().splitlines()[-12:], sep="\n  ")
 
 
 def accuracy(laptop):
@@ -41,7 +44,9 @@ def checkpoints_in(machines, message):
 
 
 def resumed_from(cloud, job):
-    return int(re.search(r"checkpoint-(\d+)", until(lambda: cloud.events(job, "Resumed"), "the resume")[0])[1])
+    # Resized: the checkpoint is from the time between a worker's loss and its replacement.
+    (event,) = until(lambda: cloud.events(job, "Resumed", "Resized"), "the resume")
+    return int(re.search(r"checkpoint-(\d+)", event)[1])
 
 
 def record(outputs):
