@@ -38,11 +38,12 @@ OURS = {
     "none": {"exchange.algorithm": "none", "data.exchange": "none"},
     "allreduce": {"exchange.algorithm": "allreduce", "data.exchange": "none"},
     "auto": {"exchange.tune": "auto"},
+    "auto-gossip": {"exchange.tune": "auto", "exchange.algorithm": "gossip-grad"},
     "defaults": {},
     "local-sgd": {"exchange.algorithm": "local-sgd", "data.exchange": "none"},
 }
 BASELINES = ("none", "allreduce", "torch-none")  # which do not depend on the link
-TRAINED = ("none", "allreduce", "auto")  # the others are timed over a few steps
+TRAINED = ("none", "allreduce", "auto", "auto-gossip")  # the others are timed over a few steps
 PERIOD = 8  # steps between two averages of local-sgd and torch-periodic
 
 
@@ -128,7 +129,7 @@ def train(running: Any, case: Run) -> Run:
         "seconds": status["result"]["train_seconds"],
         "job_seconds": moment(status["finished"]) - began,
         "accuracy": 100 * status["result"]["test_accuracy"],
-        "chosen": chosen(status) if case["method"] == "auto" else "",
+        "chosen": chosen(status) if case["method"].startswith("auto") else "",
         "events": [f"{moment(event['time']) - began:.1f} s: {event['message']}" for event in tuned],
     }
 

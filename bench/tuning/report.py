@@ -2,6 +2,7 @@
 """The runs of main.py as Markdown."""
 
 import importlib
+import itertools
 import sys
 from pathlib import Path
 from typing import Any
@@ -15,6 +16,7 @@ METHODS = {
     "none": "no exchange",
     "allreduce": "allreduce",
     "auto": "tune: auto",
+    "auto-gossip": "tune: auto, gossip only",
     "defaults": "defaults",
     "local-sgd": "local-sgd",
     "torch-none": "PyTorch, no exchange",
@@ -39,8 +41,8 @@ def job_tables(runs: list[Run]) -> str:
         return ratio(figure(link, method), figure((0, 0), "torch-none" if method.startswith("torch") else "none"))
 
     links = sorted({key[:2] for key in by_case} - {(0, 0)})
-    trained = []
-    for link, method in [((0, 0), "none"), ((0, 0), "allreduce"), *((link, "auto") for link in links)]:
+    trained, tuned = [], ("auto", "auto-gossip")
+    for link, method in [((0, 0), "none"), ((0, 0), "allreduce"), *itertools.product(links, tuned)]:
         if own := by_case.get((*link, method)):
             accuracy = figure(link, method, "accuracy")
             gap = results.difference(accuracy, figure((0, 0), "allreduce", "accuracy"))
@@ -68,7 +70,7 @@ def job_tables(runs: list[Run]) -> str:
         own = slowdown(link, method)
         return f"{seconds:.1f} ({cell(own, '.2f') or '-'}; {cell(ratio(own, slowdown(link, 'auto')), '.2f') or '-'})"
 
-    others = [method for method in METHODS if method != "auto" and any((*link, method) in by_case for link in links)]
+    others = [each for each in METHODS if each not in tuned and any((*link, each) in by_case for link in links)]
     if others:
         rows = [[METHODS[method], *(scaled_cell(link, method) for link in links)] for method in others]
         blocks.append("Scaled from a few steps, in seconds (slowdown; gain of `tune: auto` from the exchange alone):")

@@ -24,8 +24,8 @@ namespace {
 // A member that has not reported for longer than both may be frozen, and would hold up the view.
 constexpr absl::Duration kMaxReportAge = absl::Milliseconds(500);
 constexpr double kMaxReportAgeSteps = 2;
-// Between two tuning views: so many times as long as the last one took, within bounds.
-constexpr int kViewCostsPerGap = 10;
+// Tuning views may take this share of the time, or half of what the next one saves if that is more.
+constexpr double kViewTimeShare = 0.1;
 constexpr absl::Duration kMinViewGap = absl::Seconds(3);
 constexpr absl::Duration kMaxViewGap = absl::Minutes(2);
 // A view pays only if training lasts longer than both.
@@ -84,12 +84,13 @@ bool IsJoinUnderWay(const Job& job, absl::Time now) {
   });
 }
 
-bool MayChangeView(const ClusterState& state, const Job& job, absl::Time now) {
+// `saving`: the share of the time to a loss that the change is expected to save.
+bool MayChangeView(const ClusterState& state, const Job& job, double saving, absl::Time now) {
   const bool pauses = job.pause.has_value() && job.pause->checkpoint.has_value();
   if (IsUnsettled(job) || pauses || IsJoinUnderWay(job, now)) return false;
   const absl::Duration cost = ViewCost(job);
-  return now >=
-             job.watch.tuned_at + std::clamp(kViewCostsPerGap * cost, kMinViewGap, kMaxViewGap) &&
+  const absl::Duration gap = cost / std::max(kViewTimeShare, saving / 2);
+  return now >= job.watch.tuned_at + std::clamp(gap, kMinViewGap, kMaxViewGap) &&
          absl::Seconds(SecondsLeft(job)) > std::max(kMinTimeLeft, kViewCostsLeft * cost) &&
          std::ranges::all_of(job.members, [&](const JobMember& member) {
            return IsReadyForView(state, job, member, now);
@@ -188,6 +189,14 @@ Findings Examine(const Job& job) {
                          !job.watch.advised && !(IsTunable(spec) && WaitingPays(spec, link));
   }
   return found;
+}
+
+double ExpectedSaving(const Job& job, const Findings& found) {
+  if (!found.for_link.has_value()) return 0;
+  const auto time = [&](const ViewTuning& tuning) {
+    return ForecastOf(SpecToTune(job).exchange, *found.link, tuning).time_to_loss();
+  };
+  return 1 - time(*found.for_link) / time(job.tuning);
 }
 
 TuningWatch Watched(const Job& job, const Findings& found, absl::Time now) {
@@ -312,7 +321,7 @@ Decision RetuneJob(const ClusterState& state, const Job& job, absl::Time now) {
     decision.events.emplace_back(event::TuningWatched{job.id, watch});
     return decision;
   }
-  if (!found.takes_tuning || !MayChangeView(state, job, now)) return {};
+  if (!found.takes_tuning || !MayChangeView(state, job, ExpectedSaving(job, found), now)) return {};
   return ChangeTuning(state, job, NextTuning(state, job, found, now), now);
 }
 

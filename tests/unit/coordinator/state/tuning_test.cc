@@ -145,6 +145,21 @@ TEST_F(TuningTest, OneLowReadingOfTheIdleLinkCountsOnlyBeyondTheProbesError) {
   }
 }
 
+TEST_F(TuningTest, ALargeSavingDoesNotWaitForTenViewCosts) {
+  spec_.exchange.tune = "auto";
+  SetLink(200);
+  Start();
+  for (int slice = 0; slice < 40 && views_ == 0; ++slice) Train(0.05);
+  Freeze(0, 3);  // what the view costs
+  SetLink(10000);
+  Train(10);
+  EXPECT_EQ(views_, 1);
+  SetLink(50);
+  Train(4);
+  EXPECT_EQ(views_, 2);
+  EXPECT_EQ(tuning().fragments, 6);
+}
+
 TEST_F(TuningTest, LongerStepsLeadToOneMilderRung) {
   spec_.exchange.tune = "auto";
   SetLink(200);
