@@ -82,10 +82,13 @@ std::string Mismatch(const JobMember& member, const JobMember& other) {
                         : absl::StrCat(name, " (", own, " against ", theirs->second, ")"));
   }
   if (names.empty()) return "";
+  const bool in_data = std::ranges::any_of(
+      names, [](const std::string& name) { return name.starts_with("the training data"); });
   return absl::StrCat("worker ", member.worker.worker_id, " (host ", member.worker.host,
                       ") differs from worker ", other.worker.worker_id, " in ",
-                      FirstNames(names, 6),
-                      ": make them equal, or set spec.script.mismatch to ignore");
+                      FirstNames(names, 6), ": make them equal",
+                      in_data ? " (data that is drawn or split at random needs a seed)" : "",
+                      ", or set spec.script.mismatch to ignore");
 }
 
 const JobMember& TypicalMember(const Job& job) {
