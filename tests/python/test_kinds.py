@@ -48,6 +48,12 @@ def test_the_log_and_the_average_of_rank_0_go_on_at_its_successor(run, tmp_path)
     assert (tmp_path / "run/log").read_text().split() == ["epoch", *"01234"]
 
 
+def test_a_large_object_that_all_update_travels_only_at_the_end(run):
+    _, *others = run("large_averages", workers=3, exchange__algorithm="allreduce")
+    seen = [(other["megabytes"][-2:], other["counts"], other["end"]) for other in others]
+    assert seen == [([0.3, 0.3], [0, 1, 2, 3], 1)] * 2
+
+
 @pytest.mark.parametrize(
     ("loop", "algorithm"), [("epochs", "allreduce"), pytest.param("rounds", "gossip-grad", marks=pytest.mark.long)]
 )

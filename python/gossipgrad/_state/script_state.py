@@ -71,7 +71,7 @@ class State:
         self.readers = 1  # the lanes of a stream
         self.begun = self.inherited = self.final = False
         self._after_epoch: int | None = None  # the one that has ended since the last step
-        self._steps, self._verified = 0, False
+        self._steps, self._verified, self._was_writer = 0, False, False
         self._measured: dict[str, list[_Content]] = {}  # until it is saved
         self._loaded_plan: Plan = {}
         self.drifting: list[tuple[str, int, str]] = []  # the iterates of rank 0, after a mean of the weights
@@ -100,7 +100,7 @@ class State:
             )
 
     def due(self, stepped: bool, is_writer: bool) -> list[str]:
-        """The states that travel from rank 0 before the next step."""
+        """The states that travel from or to rank 0 before the next step."""
         self._after_epoch = after_epoch = self._clock.ended_epoch
         self._steps += stepped
         changing = self.unmixed.end_step(after_epoch is not None)
@@ -109,6 +109,10 @@ class State:
         due = ["buffers"] if changing or (met and not is_writer and self.unmixed.began_with_buffers) else []
         if after_epoch is not None or (is_writer and (self._steps == FIRST_STEPS or self.tracked.is_due())):
             due.append("tracked")
+        self._was_writer |= is_writer  # then its changes may be those that only rank 0 makes
+        reports = "tracked" in due or self._steps & (self._steps - 1) == 0
+        if reports and self._script.tracked and (is_writer or not self._was_writer):
+            due.append("updated")
         return due
 
     def get(self, what: str) -> bytearray:
@@ -123,6 +127,8 @@ class State:
             return safetensors.dump(self.unmixed.changing_buffers())
         if what == "tracked":
             return self.tracked.dump(self._after_epoch)
+        if what == "updated":
+            return self.tracked.dump_updated()
         self.drifting = self.replica.copies.drifting() if self._hello["sync"] != "gradients" else []
         shared = {"buffers": self.unmixed.buffers(), "drifting": self.drifting}
         if what == "unmixed":
@@ -199,6 +205,8 @@ class State:
             self.unmixed.changed.update(buffers)
         elif what == "tracked":
             self.tracked.receive(file)
+        elif what == "updated":
+            self.tracked.receive_updated(file)
         else:
             self._set_unmixed(safetensors.loads(file))
 

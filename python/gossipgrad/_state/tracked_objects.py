@@ -27,6 +27,7 @@ from .resume_state import Part, Stateful
 _MIN_INTERVAL_SECONDS = 10.0
 _MAX_BYTES_PER_SECOND = 1e6
 _MAX_SHARE_OF_TIME = 0.01
+_LARGE_VALUES = 1 << 16  # a smaller object always travels whole
 
 
 class Tracked:
@@ -35,6 +36,7 @@ class Tracked:
         self._module, self._device, self._checks, self._warn = model.module, model.device, checks, warn
         self._due_at = time.monotonic() + _MIN_INTERVAL_SECONDS
         self._post: dict[str, Any] | None = None  # rank 0's newest, until it is applied
+        self._omitted: list[int | str] = []  # the keys of the objects that rank 0 need not send
         self.note_loaded()
 
     def note_loaded(self) -> None:
@@ -46,11 +48,22 @@ class Tracked:
 
     def dump(self, after_epoch: int | None) -> bytearray:
         began = time.monotonic()
-        file = safetensors.dumps({**self.state(), "after_epoch": after_epoch, "checks": self._checks.facts()})
+        post = {**self.state(), "after_epoch": after_epoch, "checks": self._checks.facts(), "omitted": self._omitted}
+        for key in post["states"].keys() & self._omitted:
+            post["states"][key] = _packed(None)
+        file = safetensors.dumps(post)
         now = time.monotonic()
         pause = max(_MIN_INTERVAL_SECONDS, len(file) / _MAX_BYTES_PER_SECOND, (now - began) / _MAX_SHARE_OF_TIME)
         self._due_at = now + pause
         return file
+
+    def dump_updated(self) -> bytearray:
+        """Names the large objects that this worker would not take over, such as an EMA that all update."""
+        keys = [self._key(i) for i, item in enumerate(self._objects) if _is_large(item) and not self._follows(i)]
+        return bytearray(json.dumps(keys).encode() if keys else b"")
+
+    def receive_updated(self, keys: bytearray) -> None:
+        self._omitted = json.loads(keys)
 
     def state(self) -> dict[str, Any]:
         states = {self._key(index): _packed(item.state_dict()) for index, item in enumerate(self._objects)}
@@ -83,13 +96,17 @@ class Tracked:
         post, self._post = self._post, None
         if post is None:
             return
-        for index, item in enumerate(self._objects):
-            plateau = any(isinstance(scheduler, ReduceLROnPlateau) for scheduler in schedulers_in(item))
-            if plateau or self._digest(item) == self._loaded[index]:
+        for index in range(len(self._objects)):
+            if self._key(index) not in post.get("omitted", ()) and self._follows(index):
                 self._load(index, post)
         frozen = {name: value for name, value in post["frozen"].items() if self._unmixed.untouched(name)}
         self._unmixed.load(frozen)
         self._unmixed.changed.update(frozen)
+
+    def _follows(self, index: int) -> bool:
+        item = self._objects[index]
+        plateau = any(isinstance(scheduler, ReduceLROnPlateau) for scheduler in schedulers_in(item))
+        return plateau or self._digest(item) == self._loaded[index]
 
     def take_all(self, state: dict[str, Any]) -> None:
         self._post = None
@@ -128,13 +145,19 @@ class Tracked:
     def _compare_objects(self, post: dict[str, Any]) -> None:
         # Tensors are left out: an average of a replica differs as the replicas do. So may a scaler, and
         # a schedule that notes the last loss: its learning rates are compared instead.
-        for item, first in zip(self._objects, post["states"].values()):
+        for item, (key, first) in zip(self._objects, post["states"].items()):
+            if key in post.get("omitted", ()):
+                continue
             may_differ = isinstance(item, (torch.amp.GradScaler, Part)) or own_schedule(item, self._optimizers)
             if not may_differ and _pack(item.state_dict(), {}) != _pack(_unpack(first, "cpu"), {}):
                 self._warn(
                     f"the tracked {type(item).__name__} differs between the workers, and a joining worker gets that of "
                     "any one. Update it from numbers that went through job.agree() or job.gather()"
                 )
+
+
+def _is_large(item: Stateful) -> bool:
+    return sum(tensor.numel() for tensor in _packed(item.state_dict())[1].values()) >= _LARGE_VALUES
 
 
 def _packed(state: object) -> tuple[str, dict[str, torch.Tensor]]:

@@ -16,6 +16,7 @@ from torch.optim.swa_utils import AveragedModel
 
 import gossipgrad
 from gossipgrad._session.session import Session
+from gossipgrad._state.tracked_objects import Tracked
 
 OUT, LOCAL_RANK = Path(sys.argv[1]), int(os.environ["GOSSIPGRAD_LOCAL_RANK"])
 
@@ -105,6 +106,24 @@ def successor():
             average.update_parameters(model)
             pair.average.update_parameters(model)
     return job, [int(average.n_averaged), int(pair.average.n_averaged)]
+
+
+def large_averages():
+    """All update one of 4 MB, and rank 0 alone one of 0.3 MB."""
+    model, optimizer = linear()
+    job, sizes, counts, receive = gossipgrad.join(model, optimizer), [], [], Tracked.receive
+    Tracked.receive = lambda tracked, file: (sizes.append(len(file)), receive(tracked, file))
+    job.track(of_all := nn.Linear(1000, 1000), of_first := AveragedModel(nn.Linear(270, 270)))
+    loader = job.loader(range(240), 4, epochs=4)
+    for _ in job.rounds():
+        for _ in loader:
+            step(model, optimizer)
+            of_all.bias.data.fill_(job.rank + 1)
+        counts.append(int(of_first.n_averaged))
+        if job.is_writer:
+            of_first.update_parameters(of_first.module)
+    job.finish()
+    return job, {"megabytes": [round(size / 1e6, 1) for size in sizes], "counts": counts, "end": of_all.bias[0].item()}
 
 
 def idle_successor():

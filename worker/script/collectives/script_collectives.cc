@@ -74,8 +74,21 @@ absl::Status ScriptCollectives::Broadcast(const char* what) {
   return shared_.script.SetState(what, std::move(all.front()));
 }
 
+absl::Status ScriptCollectives::ReportUpdated() {
+  constexpr char kWhat[] = "updated";
+  if (!shared_.script.TakeDue(kWhat) || shared_.view.rank > 1) return absl::OkStatus();
+  if (shared_.view.rank == 0) {
+    std::string keys = shared_.feed->Take(StateFeed::kReply, 0, absl::ZeroDuration());
+    return keys.empty() ? absl::OkStatus() : shared_.script.SetState(kWhat, std::move(keys));
+  }
+  GG_ASSIGN_OR_RETURN(std::string keys, shared_.script.GetState(kWhat));
+  if (!keys.empty()) shared_.feed->Post(StateFeed::kReply, 0, std::move(keys));
+  return absl::OkStatus();
+}
+
 absl::Status ScriptCollectives::Feed(uint64_t step, bool same_step) {
   if (shared_.alone()) return absl::OkStatus();
+  GG_RETURN_IF_ERROR(ReportUpdated());
   const ExchangeSpec& spec = shared_.view.spec.exchange;
   const absl::Duration timeout = shared_.equal_replicas() ? shared_.collective_timeout()
                                                           : absl::Seconds(spec.deadline_seconds);

@@ -29,8 +29,9 @@ struct FeedPost {
 // The monitor guards all; the private methods need it held.
 class StateFeed::Node : public std::enable_shared_from_this<Node> {
  public:
-  explicit Node(PeerGroup& group) : group_(&group) {
-    for (const Rank child : {2 * group.self() + 1, 2 * group.self() + 2}) {
+  Node(PeerGroup& group, Rank parent, const std::vector<Rank>& children)
+      : group_(&group), parent_(parent) {
+    for (const Rank child : children) {
       if (child < group.view().size()) children_.push_back({.rank = child});
     }
   }
@@ -102,7 +103,7 @@ class StateFeed::Node : public std::enable_shared_from_this<Node> {
   // Block 0 is the header, and block 1 the body.
   void Expect(const std::shared_ptr<FeedPost>& post, uint32_t block) {
     listening_ = true;
-    group_->Recv((group_->self() - 1) / 2, {Channel::kTrade, kFirstTag + received_, block},
+    group_->Recv(parent_, {Channel::kTrade, kFirstTag + received_, block},
                  block == 0 ? Bytes(post->header) : post->body_bytes(),
                  [self = shared_from_this(), post, block](const absl::Status& status) {
                    MutexLock lock(&self->monitor_.mu);
@@ -138,16 +139,21 @@ class StateFeed::Node : public std::enable_shared_from_this<Node> {
 
   Monitor monitor_;
   PeerGroup* group_;  // null: the feed is gone
+  const Rank parent_;
   std::vector<Child> children_;
   std::array<Inbox, kTopics> inboxes_;
   uint64_t received_ = 0;
   bool listening_ = false, stopped_ = false;
 };
 
-StateFeed::StateFeed(PeerGroup& group) : node_(std::make_shared<Node>(group)) {}
+StateFeed::StateFeed(PeerGroup& group)
+    : node_(std::make_shared<Node>(group, (group.self() - 1) / 2,
+                                   std::vector<Rank>{2 * group.self() + 1, 2 * group.self() + 2})),
+      replies_(std::make_shared<Node>(group, /*parent=*/1, std::vector<Rank>{0})) {}
 
 StateFeed::~StateFeed() {
   node_->Close();
+  replies_->Close();
 }
 
 void StateFeed::Post(Topic topic, uint64_t step, std::string bytes) {
@@ -156,11 +162,11 @@ void StateFeed::Post(Topic topic, uint64_t step, std::string bytes) {
   uint8_t* at = post->header.data();
   for (const uint64_t number : {uint64_t{topic}, step, uint64_t{post->body.size()}})
     PutLittleEndian(at, number, sizeof(uint64_t));
-  node_->Post(post);
+  (topic == kReply ? replies_ : node_)->Post(post);
 }
 
 std::string StateFeed::Take(Topic topic, uint64_t step, absl::Duration timeout) {
-  return node_->Take(topic, step, timeout);
+  return (topic == kReply ? replies_ : node_)->Take(topic, step, timeout);
 }
 
 void StateFeed::StopWaiting() {

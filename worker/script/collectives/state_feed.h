@@ -19,7 +19,8 @@ namespace gg {
 
 class StateFeed {
  public:
-  enum Topic : size_t { kBuffers, kTracked, kTopics };
+  // kReply goes the other way: rank 1 posts it, and rank 0 takes it.
+  enum Topic : size_t { kBuffers, kTracked, kReply, kTopics };
   static constexpr uint64_t kFirstTag = uint64_t{1} << 61;
 
   // `group` must outlive this. Only one feed of a group may be used, since tags must not repeat.
@@ -36,7 +37,7 @@ class StateFeed {
 
  private:
   class Node;  // shared with the transport's callbacks
-  const std::shared_ptr<Node> node_;
+  const std::shared_ptr<Node> node_, replies_;
 };
 
 }  // namespace gg
