@@ -38,6 +38,7 @@ class DPsgd final : public ExchangeStrategy {
     }
     messages.distance_units = units();
     GG_ASSIGN_OR_RETURN(link_, PartnerExchange::Create(context_, std::move(messages)));
+    link_->rounds().OnStopWaiting([this] { average_.StopWaiting(); });
     return absl::OkStatus();
   }
 

@@ -52,6 +52,7 @@ class GossipGrad final : public ExchangeStrategy {
     messages.distance_units = static_cast<int>(buckets_.size());
     by_difference_ = streams_ || overlap_ == kStep || messages.format.encoding != Encoding::kFp32;
     GG_ASSIGN_OR_RETURN(link_, PartnerExchange::Create(context_, std::move(messages)));
+    link_->rounds().OnStopWaiting([this] { average_.StopWaiting(); });
     return absl::OkStatus();
   }
 

@@ -49,6 +49,7 @@ class Sgp final : public PushMethod {
         pushed_(static_cast<size_t>(context_.size)),
         came_(pushed_.size(), ShareLedger(context_.size)),
         heard_(pushed_.size()) {
+    rounds_.OnStopWaiting([this] { average_.StopWaiting(); });
     rounds_.OnNews([weak = std::weak_ptr(mailbox_)] {
       if (const auto mailbox = weak.lock()) mailbox->Wake();
     });

@@ -22,11 +22,11 @@ std::vector<Flat> ReplicaParts(ParamArena& arena, bool with_outer_state) {
   return parts;
 }
 
-absl::StatusOr<Flat> ReplicaAverage::Load(const std::vector<Flat>& live,
+absl::StatusOr<Flat> ReplicaAverage::Load(BlockingMean& mean, const std::vector<Flat>& live,
                                           std::optional<double> share) {
   size_t count = share ? 1 : 0;
   for (const Flat part : live) count += part.size();
-  GG_ASSIGN_OR_RETURN(const Flat values, mean_.Prepare(*context_.device, *context_.group, count));
+  GG_ASSIGN_OR_RETURN(const Flat values, mean.Prepare(*context_.device, *context_.group, count));
   size_t at = 0;
   for (const Flat part : live) {
     // The memory is zero: what is added to it is a copy, times the weight.
@@ -70,9 +70,10 @@ absl::StatusOr<double> ReplicaAverage::Store(const std::vector<Flat>& live, Flat
   return std::sqrt(squared);
 }
 
-absl::StatusOr<double> ReplicaAverage::Average(uint64_t steps_done, absl::Time deadline,
-                                               std::optional<double> share, When when,
-                                               WaitWhile wait, BlockingMean::Outcome& outcome) {
+absl::StatusOr<double> ReplicaAverage::Average(BlockingMean& mean, uint64_t steps_done,
+                                               absl::Time deadline, std::optional<double> share,
+                                               When when, WaitWhile wait,
+                                               BlockingMean::Outcome& outcome) {
   if (context_.size == 1) return 0.0;
   const uint64_t first = when == When::kOpening
                              ? kOpeningAverage
@@ -83,7 +84,7 @@ absl::StatusOr<double> ReplicaAverage::Average(uint64_t steps_done, absl::Time d
   const absl::StatusOr<double> distance = [&]() -> absl::StatusOr<double> {
     const std::vector<Flat> live = ReplicaParts(*context_.arena, when == When::kOpening);
     if (AveragesInPieces(*context_.device, *context_.arena)) {
-      const PiecewiseMean pieces{.mean = mean_,
+      const PiecewiseMean pieces{.mean = mean,
                                  .device = *context_.device,
                                  .group = *context_.group,
                                  .clock = *context_.clock,
@@ -94,12 +95,12 @@ absl::StatusOr<double> ReplicaAverage::Average(uint64_t steps_done, absl::Time d
                                  .share = share};
       return pieces.Run(live, outcome);
     }
-    GG_ASSIGN_OR_RETURN(const Flat values, Load(live, share));
-    outcome = mean_.Run(*context_.clock, number_, deadline, wait);
+    GG_ASSIGN_OR_RETURN(const Flat values, Load(mean, live, share));
+    outcome = mean.Run(*context_.clock, number_, deadline, wait);
     GG_RETURN_IF_ERROR(outcome.status);
     return Store(live, values, share.has_value());
   }();
-  if (when != When::kTraining) mean_.Release();
+  if (when != When::kTraining) mean.Release();
   GG_RETURN_IF_ERROR(Annotate(distance.status(), "average over the replicas"));
   return *distance;
 }
@@ -107,7 +108,8 @@ absl::StatusOr<double> ReplicaAverage::Average(uint64_t steps_done, absl::Time d
 absl::StatusOr<double> ReplicaAverage::Run(uint64_t steps_done, absl::Time deadline,
                                            std::optional<double> share, When when) {
   BlockingMean::Outcome outcome;
-  return Average(steps_done, deadline, share, when, WaitWhile::kAnyTransfer, outcome);
+  periodic_.Release();
+  return Average(mean_, steps_done, deadline, share, when, WaitWhile::kAnyTransfer, outcome);
 }
 
 bool ReplicaAverage::Due(uint64_t steps_done) const {
@@ -127,9 +129,10 @@ absl::Status ReplicaAverage::RunPeriodic(uint64_t steps_done, PartnerWatch& watc
   const absl::Time start = context_.clock->Now();
   const absl::Time deadline = start + absl::Seconds(context_.spec.deadline_seconds);
   BlockingMean::Outcome outcome;
-  const absl::Status status =
-      Average(steps_done, deadline, share, When::kTraining, WaitWhile::kOwnCollective, outcome)
-          .status();
+  mean_.Release();
+  const absl::Status status = Average(periodic_, steps_done, deadline, share, When::kTraining,
+                                      WaitWhile::kOwnCollective, outcome)
+                                  .status();
   const CollectiveTraffic& traffic = outcome.traffic;
   stats.waited += context_.clock->Now() - start;
   stats.messages_sent += traffic.messages_sent;
@@ -139,7 +142,8 @@ absl::Status ReplicaAverage::RunPeriodic(uint64_t steps_done, PartnerWatch& watc
   CountTraffic(context_, "sent", right, traffic.messages_sent, traffic.bytes_sent);
   CountTraffic(context_, "received", left, traffic.messages_received, traffic.bytes_received);
   GG_RETURN_IF_ERROR(aborted());
-  if (!status.ok()) watch.AverageFailed(outcome.missing, steps_done - 1, status);
+  const Rank missing = periodic_.aborted().ok() ? outcome.missing : -1;
+  if (!status.ok()) watch.AverageFailed(missing, steps_done - 1, status);
   return outer_step();
 }
 

@@ -5,7 +5,7 @@
 // own values (but see piecewise_mean.h). Where what a replica counts changes as it trains (`share`, of the weights alone),
 // sum a_i x_i / sum a_i takes the place of the mean; all give a share then, or none.
 //
-// Thread-safety: thread-compatible, except Abort.
+// Thread-safety: thread-compatible, except Abort and StopWaiting.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_AVERAGE_REPLICA_AVERAGE_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_AVERAGE_REPLICA_AVERAGE_H_
 
@@ -56,23 +56,29 @@ class ReplicaAverage {
   RestingWeights& resting() { return outer_.resting(); }
 
   // From any thread: ends the average under way and those to come.
-  void Abort(const absl::Status& why) { mean_.Abort(why); }
+  void Abort(const absl::Status& why) {
+    mean_.Abort(why);
+    periodic_.Abort(why);
+  }
+  // Likewise for the periodic ones alone, which are then skipped: others may have left the view.
+  void StopWaiting() { periodic_.Abort(absl::CancelledError("the view ends")); }
   absl::Status aborted() { return mean_.aborted(); }
 
  private:
   // As Run; `outcome` is that of the collective.
-  absl::StatusOr<double> Average(uint64_t steps_done, absl::Time deadline,
+  absl::StatusOr<double> Average(BlockingMean& mean, uint64_t steps_done, absl::Time deadline,
                                  std::optional<double> share, When when, WaitWhile wait,
                                  BlockingMean::Outcome& outcome);
   // The replica's parts one behind the other, then its share.
-  absl::StatusOr<Flat> Load(const std::vector<Flat>& live, std::optional<double> share);
+  absl::StatusOr<Flat> Load(BlockingMean& mean, const std::vector<Flat>& live,
+                            std::optional<double> share);
   absl::StatusOr<double> Store(const std::vector<Flat>& live, Flat average, bool shared);
 
   const ExchangeContext& context_;
   OuterOptimizer outer_;
   uint64_t first_ = ~uint64_t{0};  // number of the first average after the same step
   uint64_t number_ = 0;            // of the last
-  BlockingMean mean_;
+  BlockingMean mean_, periodic_;   // only one keeps its memory
 };
 
 }  // namespace gg

@@ -57,6 +57,7 @@ void Rounds::AllMet() {
 void Rounds::StopWaiting() {
   alone_ = true;
   notes_->Wake();
+  if (on_stop_waiting_) on_stop_waiting_();
 }
 
 Rounds::Said Rounds::Await(Rank partner, uint64_t round, Wait wait) {

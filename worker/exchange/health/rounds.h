@@ -49,6 +49,8 @@ class Rounds final : public StragglerControl {
   void SkipRounds(uint64_t at_least) override { left_out_ = std::max(left_out_, at_least); }
 
   bool alone() const { return alone_; }
+  // Before the first step. StopWaiting then calls `stop` too.
+  void OnStopWaiting(std::function<void()> stop) { on_stop_waiting_ = std::move(stop); }
   // As RoundNotes: lets waits of Await look at `enough` again.
   void OnNews(std::function<void()> wake) { notes_->OnNews(std::move(wake)); }
   // As RoundNotes.
@@ -72,6 +74,7 @@ class Rounds final : public StragglerControl {
   const std::shared_ptr<RoundNotes> notes_;
   PartnerWatch& watch_;
   std::atomic<bool> alone_ = false;
+  std::function<void()> on_stop_waiting_;
   RoundPlace Place(uint64_t round) const {
     return {.round = round, .met_at = met_at_, .left_out = left_out_when_met_};
   }

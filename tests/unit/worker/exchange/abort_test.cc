@@ -72,6 +72,24 @@ TEST(StopWaiting, EndsTheWaitsOfEveryMethodWithPartners) {
   }
 }
 
+TEST(StopWaiting, EndsPeriodicAveragesButNotTheFinalOne) {
+  for (const char* method : {"gossip-grad", "d-psgd", "sgp"}) {
+    SCOPED_TRACE(method);
+    ExchangeSpec spec = SimSpec("weights", "none");
+    spec.algorithm = method;
+    spec.deadline_seconds = 3600;
+    spec.average_every = 1;
+    ThreadCluster cluster(SimModel(), spec, 2);
+    ExchangeStrategy& exchange = cluster.worker(0).exchange();
+    std::thread other([&] { exchange.stragglers().StopWaiting(); });
+    EXPECT_EQ(cluster.worker(0).Step(0).status(), absl::OkStatus());
+    other.join();
+    EXPECT_TRUE(exchange.Settle().ok());
+    EXPECT_EQ(exchange.AverageReplicas(RealClock().Now() + absl::Milliseconds(10)).status().code(),
+              absl::StatusCode::kDeadlineExceeded);
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Overlaps, Abort, testing::Values("none", "layerwise", "step"));
 
 }  // namespace
