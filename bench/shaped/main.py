@@ -116,7 +116,7 @@ def common(workers):
 
 def steps_alone(workers, method):
     """Settings of a job that is there for its steps."""
-    return {**common(workers), "exchange.algorithm": method, "train.evaluate_every_epochs": 0, "exchange.final_average": "false",
+    return {**common(workers), "exchange.algorithm": method, "exchange.tune": "none", "train.evaluate_every_epochs": 0, "exchange.final_average": "false",
             "data.limit_test": 1000}
 
 
