@@ -3,6 +3,7 @@
 import contextlib
 import fcntl
 import os
+import re
 
 
 def put_table(text, benchmark, name, table):
@@ -12,6 +13,8 @@ def put_table(text, benchmark, name, table):
     begin, end = f"<!-- {name}: written by scripts/bench {benchmark} -->\n", f"<!-- end of {name} -->\n"
     if begin not in text and end not in text and f": written by scripts/bench {benchmark} -->" in text:
         return f"{text}\n## {name.capitalize()}\n\n{begin}{table}\n{end}" if table else text
+    if hardware := re.search(r"^Hardware: (.+? cores)\.", text, re.MULTILINE):  # a page names it once
+        table = re.sub(rf" on {re.escape(hardware[1])} \([\d-]+\):", ":", table)
     head, found_begin, rest = text.partition(begin)
     _, found_end, tail = rest.partition(end)
     if not found_begin or not found_end:

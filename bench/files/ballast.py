@@ -17,7 +17,7 @@ VALUES = 250_000_000  # of four bytes
 
 
 class Ballast(torch.optim.SGD):
-    """An optimizer's state goes only into checkpoints. That of a tracked object would also travel between workers."""
+    """An optimizer's state goes only into checkpoints. That of a constant tracked object would also travel."""
 
     def state_dict(self) -> dict[str, Any]:
         is_large = (Path.home() / "large").exists()
