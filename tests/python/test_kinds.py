@@ -54,6 +54,11 @@ def test_a_large_object_that_all_update_travels_only_at_the_end(run):
     assert seen == [([0.3, 0.3], [0, 1, 2, 3], 1)] * 2
 
 
+@pytest.mark.long
+def test_a_sharded_object_that_one_process_updates_is_named(run):
+    run("sharded_averages", warnings=["FSDPPReLU is sharded"], workers=1, script__processes=2)
+
+
 @pytest.mark.parametrize(
     ("loop", "algorithm"), [("epochs", "allreduce"), pytest.param("rounds", "gossip-grad", marks=pytest.mark.long)]
 )

@@ -110,8 +110,10 @@ class State:
         if after_epoch is not None or (is_writer and (self._steps == FIRST_STEPS or self.tracked.is_due())):
             due.append("tracked")
         self._was_writer |= is_writer  # then its changes may be those that only rank 0 makes
-        reports = "tracked" in due or self._steps & (self._steps - 1) == 0
-        if reports and self._script.tracked and (is_writer or not self._was_writer):
+        inspects = after_epoch is not None or self._steps & (self._steps - 1) == 0
+        if self._model.is_sharded and (inspects or self._clock.in_last_step):
+            self.tracked.compare_shards()
+        if (inspects or "tracked" in due) and self._script.tracked and (is_writer or not self._was_writer):
             due.append("updated")
         return due
 

@@ -34,6 +34,7 @@ class Tracked:
     def __init__(self, objects: Sequence[Stateful], model: Model, unmixed: Unmixed, checks: Checks, warn: Warn) -> None:
         self._objects, self._optimizers, self._unmixed = objects, model.optimizers, unmixed
         self._module, self._device, self._checks, self._warn = model.module, model.device, checks, warn
+        self._group = model.group
         self._due_at = time.monotonic() + _MIN_INTERVAL_SECONDS
         self._post: dict[str, Any] | None = None  # rank 0's newest, until it is applied
         self._omitted: list[int | str] = []  # the keys of the objects that rank 0 need not send
@@ -133,6 +134,20 @@ class Tracked:
         tensors: dict[str, torch.Tensor] = {}
         text, live = _pack(item.state_dict(), tensors), self._live()
         return text, [fingerprint(tensor) for tensor in tensors.values() if local(tensor).data_ptr() not in live]
+
+    def compare_shards(self) -> None:
+        """All processes of the worker must call it."""
+        own, live = [], self._live()
+        for item, loaded in zip(self._objects, self._loaded):
+            if shards := [local(each) for each in _packed(item.state_dict())[1].values() if is_sharded(each)]:
+                holds_values = any(shard.numel() and shard.data_ptr() not in live for shard in shards)
+                own.append((type(item).__name__, self._digest(item) != loaded if holds_values else None))
+        for (name, changed), *others in zip(*self._group.gather(own)):
+            if changed and all(also is False for _, also in others):
+                self._warn(
+                    f"the tracked {name} is sharded, but only the first process updates its shard. job.is_writer is "
+                    "true in one process: update the object in all of them, or under `if job.rank == 0`"
+                )
 
     def _compare_rates(self, post: dict[str, Any]) -> None:
         pairs = (p for own, first in zip(self._optimizers, post["rates"]) for p in zip(learning_rates(own), first))

@@ -126,6 +126,23 @@ def large_averages():
     return job, {"megabytes": [round(size / 1e6, 1) for size in sizes], "counts": counts, "end": of_all.bias[0].item()}
 
 
+def sharded_averages():
+    from torch.distributed.fsdp import fully_shard
+
+    torch.distributed.init_process_group("gloo")
+    model, of_all, of_writer = map(fully_shard, (nn.Linear(32, 32), nn.LayerNorm(4), nn.PReLU(4)))
+    job = gossipgrad.join(model, optimizer := torch.optim.SGD(model.parameters(), lr=0.05))
+    job.track(of_all, of_writer)
+    for number in job.steps(7):
+        step(model, optimizer)
+        of_all.weight.detach().add_(1)
+        if job.is_writer and number > 4:
+            of_writer.weight.detach().add_(1)
+    job.finish()
+    torch.distributed.destroy_process_group()
+    return job, None
+
+
 def idle_successor():
     """It reads its rank before the loop, and again only after it."""
     model, optimizer = linear()
