@@ -113,7 +113,7 @@ class State:
         inspects = after_epoch is not None or self._steps & (self._steps - 1) == 0
         if self._model.is_sharded and (inspects or self._clock.in_last_step):
             self.tracked.compare_shards()
-        if (inspects or "tracked" in due) and self._script.tracked and (is_writer or not self._was_writer):
+        if (inspects or "tracked" in due) and self._script.tracked:
             due.append("updated")
         return due
 
@@ -130,7 +130,7 @@ class State:
         if what == "tracked":
             return self.tracked.dump(self._after_epoch)
         if what == "updated":
-            return self.tracked.dump_updated()
+            return bytearray() if self._was_writer else self.tracked.dump_updated()
         self.drifting = self.replica.copies.drifting() if self._hello["sync"] != "gradients" else []
         shared = {"buffers": self.unmixed.buffers(), "drifting": self.drifting}
         if what == "unmixed":
