@@ -57,6 +57,7 @@ def test_a_large_object_that_all_update_travels_only_at_the_end(run):
 @pytest.mark.long
 def test_a_sharded_object_that_one_process_updates_is_named(run):
     run("sharded_averages", warnings=["FSDPPReLU is sharded"], workers=1, script__processes=2)
+    run("sharded_averages", workers=1, script__processes=1)
 
 
 @pytest.mark.parametrize(

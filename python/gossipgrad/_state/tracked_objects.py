@@ -143,7 +143,7 @@ class Tracked:
                 holds_values = any(shard.numel() and shard.data_ptr() not in live for shard in shards)
                 own.append((type(item).__name__, self._digest(item) != loaded if holds_values else None))
         for (name, changed), *others in zip(*self._group.gather(own)):
-            if changed and all(also is False for _, also in others):
+            if changed and {also for _, also in others} == {False}:
                 self._warn(
                     f"the tracked {name} is sharded, but only the first process updates its shard. job.is_writer is "
                     "true in one process: update the object in all of them, or under `if job.rank == 0`"
