@@ -29,7 +29,7 @@ markdown_extensions:
       # The same anchors as on GitHub.
       slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}}
   - pymdownx.highlight
-  # No fence for Mermaid, which the theme would fetch from a CDN. The site shows such a diagram as text.
+  # No fence for Mermaid, which the theme would fetch from a CDN. docs/pictures/draw makes the diagrams.
   - pymdownx.superfences
 
 plugins:

@@ -4,7 +4,7 @@
 MkDocs sees only docs/. Each file outside it that a page links to becomes a page under repository/, so that the site
 needs no address of a hosted repository. A directory shows its README, or else the names of its files.
 
-The build fails if the site would load anything from another host.
+The build fails if the site would load anything from another host, or show a Mermaid diagram as text.
 """
 
 import os
@@ -22,6 +22,8 @@ DOCS = ROOT / "docs"
 LINK = re.compile(r"^```.*?^```|`[^`\n]*`|(?<=\]\()(?P<path>[^()\s#:]+)(?=[#)])", re.MULTILINE | re.DOTALL)
 # Python-Markdown would take the comment that ends a generated table for one more row.
 COMMENT = re.compile(r"^<!--.*-->$", re.MULTILINE)
+# A fence may be indented or quoted, and may give its language as {.mermaid}.
+MERMAID = re.compile(r"^[ \t>]*(?:`{3,}|~{3,})[ {.]*mermaid\b", re.MULTILINE | re.IGNORECASE)
 # The theme's script can fetch Mermaid, a polyfill for old browsers, and a repository's stars on GitHub or GitLab.
 THEME_REQUESTS = re.compile(r"https://(?:unpkg\.com|api\.github\.com|\$\{\w+\}/api/v4)/")
 # w3.org only names XML namespaces. Without a scheme, a dot tells a host from a comment.
@@ -74,6 +76,8 @@ def on_files(files: Any, config: Any) -> None:
 
 
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
+    if MERMAID.search(markdown):
+        raise PluginError(f"{page.file.src_uri}: the site shows Mermaid as text; draw it in docs/pictures/draw")
     return markdown if page.file.generated_by else with_site_links(DOCS / page.file.src_uri, markdown)
 
 
