@@ -4,6 +4,7 @@
 import json
 import sys
 from pathlib import Path
+from typing import Any
 
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
@@ -11,6 +12,16 @@ from matplotlib.lines import Line2D
 MARKS = {"killed_at": ("X", "a worker is killed"), "slowed_at": ("v", "a worker becomes five times slower")}
 # Apart for the colour-blind too.
 COLOURS = {"GossipGraD": "#0072b2", "ggrun": "#009e73", "DDP": "#d55e00", "torchft": "#666666"}
+
+
+def bits_caption(rows: list[dict[str, Any]]) -> str:
+    """Says what the curves of the part `bits` show. The job tunes itself, so its algorithm comes from the results."""
+    settings = next(row["settings"] for row in rows if row["method"].startswith("GossipGraD"))
+    if "sign-mean" in settings:
+        ours = "The curves of GossipGraD and ggrun are sign-mean, not gossip."
+    else:
+        ours = f"The curve of GossipGraD is gossip ({settings}), and that of ggrun sign-mean."
+    return f"{ours}\nThe baselines' curves are loopback runs, scaled by a step time measured on the link."
 
 
 def draw(results: Path, part: str, picture: Path) -> None:
@@ -31,6 +42,9 @@ def draw(results: Path, part: str, picture: Path) -> None:
     axes.legend(handles=handles, frameon=False)
     axes.set(xlabel="seconds", ylabel="training loss", xlim=0, ylim=(None, 3.2))
     axes.spines[["top", "right"]].set_visible(False)
+    if part == "bits":
+        figure.set_figheight(3.6)
+        figure.supxlabel(bits_caption(rows), fontsize="medium")
     figure.savefig(picture, dpi=110)
 
 
