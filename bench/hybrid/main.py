@@ -16,8 +16,11 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[1:1] = [str(ROOT / "bench"), str(ROOT / "bench/shaped")]
-cluster, net, provenance = (importlib.import_module(name) for name in ("cluster", "net", "provenance"))
+sys.path[1:1] = [str(ROOT / "bench"), str(ROOT / "bench/shaped"), str(ROOT / "tests/support")]
+from harness import cluster, net  # noqa: E402
+
+provenance = importlib.import_module("provenance")
+testbed = importlib.import_module("testbed")
 
 JOB = ROOT / "examples/speech-cd-dnn.yaml"
 JOB_SECONDS = 900
@@ -67,7 +70,7 @@ def run(args: argparse.Namespace, daemons: Any, exchange: dict[str, object]) -> 
 
 
 def measure(args: argparse.Namespace) -> Row:
-    with net.Net(args.workers + 1) as star, cluster.Cluster(star, args.bin) as daemons:
+    with net.ShapedNetwork(args.workers + 1) as star, testbed.Testbed(star, args.bin) as daemons:
         star.shape_all(args.mbit)
         compute = run(args, daemons, {"exchange.algorithm": "none"})["step_seconds"]
         chosen = run(args, daemons, {"exchange.group_size": 0})

@@ -20,9 +20,9 @@ from main import PAGE, STOPPING, peer_python, stop
 from recipe import Recipe
 
 # isort: split
-import net  # type: ignore[import-not-found]  # main.py has put these on the path
-import page  # type: ignore[import-not-found]
+import page  # type: ignore[import-not-found]  # main.py has put these on the path
 import provenance  # type: ignore[import-not-found]
+from harness import net
 
 LINKS = {"loopback": 0, "1 Gbit/s": 1000}
 WARM_UP = 4

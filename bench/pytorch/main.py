@@ -19,10 +19,10 @@ import parts
 import runs
 import tables
 
-sys.path += [str(runs.ROOT / "bench"), str(runs.ROOT / "bench/shaped")]
-import net  # type: ignore[import-not-found]
+sys.path.append(str(runs.ROOT / "bench"))
 import page  # type: ignore[import-not-found]
 import provenance  # type: ignore[import-not-found]
+from harness import net  # runs.py has put it on the path
 
 STOPPING = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 PAGE = runs.ROOT / "docs/benchmarks/pytorch.md"

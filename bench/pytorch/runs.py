@@ -6,7 +6,6 @@ import dataclasses
 import json
 import os
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -17,9 +16,8 @@ from typing import Any, NotRequired, TypedDict
 from recipe import Recipe
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "bench/shaped"))
-import net  # type: ignore[import-not-found]  # noqa: E402
-import processes  # type: ignore[import-not-found]  # noqa: E402
+sys.path.append(str(ROOT / "tests/support"))
+from harness import cluster, net, processes  # noqa: E402
 
 TIMEOUT_SECONDS = 600  # of any one wait
 POLL_SECONDS = 0.1  # torchrun's --monitor-interval
@@ -62,14 +60,17 @@ class Link:
 class Run:
     """Host 0 has the coordinator or the lighthouse. Without a rate the workers are there too, on its loopback."""
 
-    def __init__(self, programs: Programs, recipe: Recipe, hosts: Any, directory: Path, role: str) -> None:
+    def __init__(
+        self, programs: Programs, recipe: Recipe, hosts: net.ShapedNetwork, directory: Path, role: str
+    ) -> None:
         self.programs, self.recipe, self.hosts, self.directory, self.role = programs, recipe, hosts, directory, role
         self.shaped = hosts.hosts > 1
         self.size = recipe.workers
-        self.children: dict[str, subprocess.Popen[bytes]] = {}  # by the name of their log
+        self.cluster = cluster.Cluster(programs.bin, directory, hosts)
+        self.cluster.store = ":memory:"
+        self.cluster.grace_seconds = 10
+        self.children = self.cluster.process_of
         self.attempt = 0
-        self.coordinator = ""
-        self.tls = False
         self.environment = {
             "PYTHONPATH": f"{ROOT / 'python'}:{ROOT / 'examples/pytorch'}",
             "OMP_NUM_THREADS": "1",
@@ -79,51 +80,40 @@ class Run:
             self.environment |= {"GOSSIPGRAD_DDP": "auto", "GOSSIPGRAD_BIN": str(programs.bin)}
 
     def address(self, host: int) -> str:
-        return str(self.hosts.address(host)) if self.shaped else "127.0.0.1"
+        return self.hosts.address[host] if self.shaped else "127.0.0.1"
 
     def script(self, role: str) -> list[str]:
         name, *arguments = self.programs.script
         return [self.programs.python, str(Path(__file__).with_name(name)), *arguments, role, str(self.directory)]
 
-    def program(self, name: str, *arguments: str) -> list[str]:
-        return [str(self.programs.bin / name), *arguments]
-
-    def security(self, role: str) -> list[str]:
-        plain = [] if role == "admin" else ["--insecure-network"]
-        return ["--tls", str(self.directory / "certs" / role)] if self.tls else plain
-
-    def issue_certificates(self) -> None:
-        certs, self.tls = str(self.directory / "certs"), True
-        issues = [["issue", certs, "--role", role, "--name", role] for role in ("coordinator", "worker", "admin")]
-        for words in (["init", certs], *issues):
-            subprocess.run(self.program("ggctl", "certs", *words), check=True, capture_output=True, timeout=30)
-
-    def ggctl(self, *arguments: str) -> list[str]:
-        return self.program("ggctl", "--server", self.coordinator, *self.security("admin"), *arguments)
-
-    def spawn(self, name: str, host: int, command: list[str], **variables: str) -> None:
-        environment = {
-            **os.environ,
+    def variables(self, host: int, **more: str) -> dict[str, str]:
+        """Returns the environment variables for a script on that host."""
+        return {
             **self.environment,
             "GLOO_SOCKET_IFNAME": "eth0" if self.shaped else "lo",
             "BENCH_ADDRESS": self.address(host),
             "BENCH_ATTEMPT": str(self.attempt),
-            **variables,
+            **more,
         }
-        log = self.directory / f"{name}.log"
-        self.children[name] = processes.start([*self.hosts.inside(host), *command], log, env=environment)
+
+    def spawn(self, name: str, host: int, command: list[str], **variables: str) -> None:
+        self.cluster.host_of[name] = host
+        self.cluster.spawn(name, *command, variables=self.variables(host, **variables))
 
     def start_worker(self, slot: int) -> None:
+        name = f"worker-{slot}"
         host = slot + 1 if self.shaped else 0
-        command = self.script(self.role)
         if self.recipe.library == "gossipgrad":
-            command = self.program("gg-worker", "--allow-scripts", *self.security("worker"), "--no-handover")
-            command += ["--coordinator", self.coordinator, "--listen", f"{self.address(host)}:0", "--threads", "1"]
-            command += ["--worker-id", f"worker-{slot}-{self.attempt}", "--cache-dir", str(self.directory / "cache")]
+            flags = ["--allow-scripts", "--no-handover", "--listen", f"{self.address(host)}:0"]
+            flags += ["--cache-dir", str(self.directory / "cache")]
+            variables = self.variables(host, GOSSIPGRAD_LOCAL_RANK=str(slot))
+            self.cluster.host_of[name] = host
+            self.cluster.spawn_worker(name, *flags, worker_id=f"{name}-{self.attempt}", variables=variables)
         else:
+            command = self.script(self.role)
             for rank in range(1, self.recipe.processes):
-                self.spawn(f"worker-{slot}.{rank}", host, command, GOSSIPGRAD_LOCAL_RANK=str(slot), RANK=str(rank))
-        self.spawn(f"worker-{slot}", host, command, GOSSIPGRAD_LOCAL_RANK=str(slot))
+                self.spawn(f"{name}.{rank}", host, command, GOSSIPGRAD_LOCAL_RANK=str(slot), RANK=str(rank))
+            self.spawn(name, host, command, GOSSIPGRAD_LOCAL_RANK=str(slot))
 
     def start(self, exchange: Mapping[str, object]) -> None:
         (self.directory / "recipe.json").write_text(json.dumps(dataclasses.asdict(self.recipe)))
@@ -131,10 +121,8 @@ class Run:
             self.spawn("lighthouse", 0, self.script("lighthouse"))
             self.result("lighthouse.json")
         if self.recipe.library == "gossipgrad":
-            command = self.program("gg-coordinator", *self.security("coordinator"), "--store", ":memory:")
-            command += ["--listen", f"{self.address(0)}:0", "--http-listen", "127.0.0.1:0"]
-            self.spawn("coordinator", 0, [*command, "--port-file", str(self.directory / "ports.json")])
-            self.coordinator = self.result("ports.json")["grpc"]
+            self.cluster.host_of[self.cluster.coordinator_name] = 0
+            self.cluster.spawn_coordinator(f"{self.address(0)}:0")
             self.submit(exchange)
         for slot in range(self.size):
             self.start_worker(slot)
@@ -152,7 +140,7 @@ class Run:
         job = {"apiVersion": "gossipgrad.dev/v1", "kind": "TrainingJob", "metadata": {"name": "bench"}, "spec": spec}
         file = self.directory / "job.yaml"
         file.write_text(json.dumps(job))
-        command = self.ggctl("submit", "-f", str(file))
+        command = self.cluster.command("submit", "-f", str(file))
         self.spawn("ggctl", 0, [*command, "--wait", "--timeout", "0"])
 
     def events(self, slot: int) -> list[Event]:
@@ -165,7 +153,7 @@ class Run:
         while not condition():
             for name, child in self.children.items():
                 if child.poll():
-                    lines = (self.directory / f"{name}.log").read_text(errors="replace").strip().splitlines()
+                    lines = self.cluster.log_of(name).read_text(errors="replace").strip().splitlines()
                     print(*lines[-20:], sep="\n", file=sys.stderr)
                     raise Failed(f"{name} exited with {child.returncode}: {''.join(lines[-1:])[:300]}")
             if "ggctl" in self.children and self.children["ggctl"].poll() == 0:
@@ -188,8 +176,8 @@ class Run:
 
     def tuning(self) -> str:
         """Of our job, at its end."""
-        command = self.ggctl("describe", "job", "bench", "-o", "json")
-        status = json.loads(processes.output([*self.hosts.inside(0), *command], 60)[1])["status"]
+        command = self.cluster.command("describe", "job", "bench", "-o", "json")
+        status = json.loads(processes.output(command, 60)[1])["status"]
         for event in status["events"]:
             if event["reason"] in ("ExchangeTuned", "NoWait", "LinkBound"):
                 print(event["message"], file=sys.stderr)
@@ -238,14 +226,16 @@ def started(
 ) -> Iterator[Run]:
     """A run over links of `mbit` Mbit/s, or over loopback with 0. Its processes and namespaces end with it."""
     link = link or Link()
-    network = net.Net(recipe.workers + 1 if mbit else 1, link.round_trip_ms, programs.bin / "gg-bench-delay")
+    network = net.ShapedNetwork(recipe.workers + 1 if mbit else 1, link.round_trip_ms, programs.bin / "gg-bench-delay")
     with tempfile.TemporaryDirectory(prefix="gg-bench-") as directory, network as hosts:
         hosts.shape_all(mbit, link.burst, link.queue_ms)
         run = Run(programs, recipe, hosts, Path(directory), role)
         try:
             if link.tls:
-                run.issue_certificates()
+                run.cluster.use_tls()
             run.start(exchange)
             yield run
+        except cluster.Broken as error:
+            raise Failed(str(error)) from None
         finally:
-            processes.end(list(run.children.values()), grace=10)
+            run.cluster.close()

@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 import time
 
-import processes
+from harness import processes
 
 PORT = 29500
 
@@ -36,7 +36,7 @@ def run(net, python, engine, model, batch, steps, methods, timeout):
         try:
             for rank in range(world):
                 command = [*net.inside(rank + 1), python, str(peer), "--rank", str(rank), "--world", str(world),
-                           "--master", f"{net.address(1)}:{PORT}", "--network", network, "--batch", str(batch), "--steps", str(steps),
+                           "--master", f"{net.address[1]}:{PORT}", "--network", network, "--batch", str(batch), "--steps", str(steps),
                            "--methods", ",".join(methods), "--out", str(out)]
                 children.append(processes.start(command, pathlib.Path(folder) / f"{rank}.log", env=environment))
             deadline = time.monotonic() + timeout

@@ -9,9 +9,9 @@ import re
 import subprocess
 import time
 
-import cluster
-import processes
+import testbed
 import turns
+from harness import processes
 
 WARM_UP_STEPS = 5
 LONGEST_STANDSTILL = 60  # seconds in which no worker ends a step
@@ -83,7 +83,7 @@ class Jobs:
         self.running.raise_if_broken()  # no job of all workers would start any more
         for (name, _), child in zip(self.submissions, self.children):
             if child.poll() is not None:
-                _, reason = cluster.outcome(child.returncode, *child.communicate())
+                _, reason = testbed.outcome(child.returncode, *child.communicate())
                 raise Failed(reason or f"{name} ended while it was measured")
 
     def loops_after(self, steps, since=None):

@@ -24,15 +24,15 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(1, str(ROOT / "bench"))
-import cluster  # noqa: E402
+sys.path[1:1] = [str(ROOT / "bench"), str(ROOT / "tests/support")]
 import ddp  # noqa: E402
 import equal_load  # noqa: E402
-import net  # noqa: E402
 import page  # noqa: E402
 import provenance  # noqa: E402
 import tables  # noqa: E402
+import testbed  # noqa: E402
 import turns  # noqa: E402
+from harness import cluster, net  # noqa: E402
 
 FLOOR = "none"
 PEER = tables.PEER
@@ -160,7 +160,7 @@ def time_at(args, spec, star, running, workers, mbit):
 def measure_steps(args, spec):
     rows = []
     for workers in args.workers:
-        with net.Net(workers + 1) as star, cluster.Cluster(star, args.bin) as running:
+        with net.ShapedNetwork(workers + 1) as star, testbed.Testbed(star, args.bin) as running:
             for mbit in args.rates:
                 star.shape_all(mbit)
                 rows += time_at(args, spec, star, running, workers, mbit)
@@ -169,7 +169,7 @@ def measure_steps(args, spec):
 
 def measure_equal_load(args):
     rows = []
-    with net.Net(args.room + 1) as star, cluster.Cluster(star, args.bin) as running:
+    with net.ShapedNetwork(args.room + 1) as star, testbed.Testbed(star, args.bin) as running:
         for mbit in args.rates:
             star.shape_all(mbit)
             rows += equal_load.rows_at(args, running, methods_of(args), steps_alone, mbit, say)

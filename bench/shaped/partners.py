@@ -14,11 +14,11 @@ import sys
 from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(1, str(ROOT / "bench"))
-import cluster  # noqa: E402
-import net  # noqa: E402
+sys.path[1:1] = [str(ROOT / "bench"), str(ROOT / "tests/support")]
 import page  # type: ignore[import-not-found]  # noqa: E402
 import provenance  # type: ignore[import-not-found]  # noqa: E402
+import testbed  # noqa: E402
+from harness import cluster, net  # noqa: E402
 
 JOB = ROOT / "bench/simulate/job.yaml"
 PAGE = ROOT / "docs/benchmarks/shaped.md"
@@ -32,11 +32,11 @@ JOB_TIMEOUT_SECONDS = 600
 Row = dict[str, Any]
 
 
-def time_job(args: argparse.Namespace, running: Any, method: str, workers: int) -> Row:
+def time_job(args: argparse.Namespace, running: testbed.Testbed, method: str, workers: int) -> Row:
     """Over the whole training loop of the slowest worker, with its first connections."""
 
     def dials() -> int:
-        return sum(running.net.opened_connections(host) for host in running.worker_hosts())
+        return sum(running.network.opened_connections(host) for host in running.worker_hosts())
 
     steps = ALLREDUCE_STEPS if method == ALLREDUCE else args.steps
     settings = {
@@ -68,12 +68,11 @@ def time_job(args: argparse.Namespace, running: Any, method: str, workers: int) 
 def measure(args: argparse.Namespace) -> list[Row]:
     sizes = sorted(set(args.workers))
     timings: dict[tuple[str, int], list[Row]] = {}
-    star: Any = net.Net(sizes[-1] + 1, ROUND_TRIP_MS, args.bin / "gg-bench-delay")  # type: ignore[no-untyped-call]
-    with star:
+    with net.ShapedNetwork(sizes[-1] + 1, ROUND_TRIP_MS, args.bin / "gg-bench-delay") as star:
         star.set_mtu(args.mtu)
         star.set_congestion_control(args.tcp)
         star.shape_all(args.mbit)
-        with cluster.Cluster(star, args.bin, tls=True) as running:  # type: ignore[no-untyped-call]
+        with testbed.Testbed(star, args.bin, tls=True) as running:
             for method in [GOSSIP] * args.rounds + [MORE_PARTNERS, ALLREDUCE]:
                 for workers in sizes:
                     timings.setdefault((method, workers), []).append(time_job(args, running, method, workers))
@@ -126,7 +125,7 @@ def main() -> int:
         signal.signal(stopping, signal.default_int_handler)  # so that namespaces and daemons are removed
     source = provenance.Source(args.bin, ROOT).entry(provenance.command_line("partners"))
     try:
-        net.check()  # type: ignore[no-untyped-call]
+        net.check()
         rows = measure(args)
     except (net.Unavailable, cluster.Broken) as error:
         print(f"error: {error}", file=sys.stderr)

@@ -19,12 +19,12 @@ import sys
 from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[1:1] = [str(ROOT / "bench"), str(ROOT / "bench/shaped")]
-import cluster  # type: ignore[import-not-found]  # noqa: E402
+sys.path[1:1] = [str(ROOT / "bench"), str(ROOT / "bench/shaped"), str(ROOT / "tests/support")]
 import equal_load  # type: ignore[import-not-found]  # noqa: E402
-import net  # type: ignore[import-not-found]  # noqa: E402
 import page  # type: ignore[import-not-found]  # noqa: E402
 import provenance  # type: ignore[import-not-found]  # noqa: E402
+import testbed  # type: ignore[import-not-found]  # noqa: E402
+from harness import cluster, net  # noqa: E402
 
 JOB = pathlib.Path(__file__).with_name("job.yaml")
 RECORD = ROOT / "docs/benchmarks/simulate.json"
@@ -113,9 +113,9 @@ def measure(binaries: pathlib.Path) -> list[Row]:
     # Rates only rise: tbf stalls on a queued packet that is larger than its new burst.
     settings = sorted([*ALONE, *CALIBRATION.values(), *VALIDATION], key=lambda one: (network_of(one), one.mbit))
     for (workers, round_trip_ms), group in itertools.groupby(settings, network_of):
-        with net.Net(workers + 1, round_trip_ms, binaries / "gg-bench-delay") as links:
+        with net.ShapedNetwork(workers + 1, round_trip_ms, binaries / "gg-bench-delay") as links:
             links.set_congestion_control("cubic")
-            with cluster.Cluster(links, binaries) as running:
+            with testbed.Testbed(links, binaries) as running:
                 for setting in group:
                     links.shape_all(setting.mbit)
                     rows.append({"setting": dataclasses.asdict(setting), "seconds": time_setting(running, setting)})

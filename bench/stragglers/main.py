@@ -23,8 +23,8 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path += [str(ROOT / directory) for directory in ("tests/chaos", "bench", "bench/shaped")]
-audit, clusters, ledger, logs, results = map(importlib.import_module, ("audit", "cluster", "ledger", "logs", "results"))
+sys.path += [str(ROOT / directory) for directory in ("tests/chaos", "bench", "tests/support")]
+audit, ledger, logs, results, target = map(importlib.import_module, ("audit", "ledger", "logs", "results", "target"))
 
 Run = dict[str, Any]
 FAULTS = {"slow": (0.08, 0.02), "freeze": (2.0, 3.0)}  # seconds stopped, then running
@@ -87,7 +87,7 @@ def await_state(cluster: Any, state: str, pause: Callable[[], None]) -> Run:
     while (status := cluster.job() or {}).get("state") != state:
         gone = cluster.gone() or not cluster.coordinator.runs()
         if gone or status.get("state") in ("Succeeded", "Failed", "Cancelled") or time.monotonic() > deadline:
-            raise clusters.Broken(f"the job is {status.get('state')}, not {state}: {status.get('reason')}")
+            raise target.Broken(f"the job is {status.get('state')}, not {state}: {status.get('reason')}")
         pause()
     return dict(status)
 
@@ -102,8 +102,8 @@ def training(
     sleeps_ms: Sequence[int] = (),
 ) -> Iterator[Any]:
     """A cluster with default timeouts, whose job is running. `sleeps_ms`: in each step, by worker."""
-    programs = clusters.Programs(options.bin.resolve(), options.bin.resolve())
-    with clusters.Cluster(directory, programs, directory / "cache") as cluster:
+    programs = target.Programs(options.bin.resolve(), options.bin.resolve())
+    with target.Target(directory, programs, directory / "cache") as cluster:
         cluster.start_coordinator(timeouts=())
         for worker in range(case["workers"]):
             cluster.add_worker(f"step=sleep({sleeps_ms[worker]})" if sleeps_ms else "")
@@ -126,7 +126,7 @@ def measure_pace(options: argparse.Namespace, directory: Path, case: Run) -> Run
         recovery = [during[1], *(after("none", 1) for _ in range(AFTER))]
         events = await_state(cluster, "Running", lambda: time.sleep(0.1))["events"]
     if not pace(*before):
-        raise clusters.Broken("the job took no step before the fault")
+        raise target.Broken("the job took no step before the fault")
     named = [
         (event["worker"], logs.moment(event["time"]) - began) for event in events if event["reason"] == "Straggler"
     ]
@@ -153,7 +153,7 @@ def measure_accuracy(options: argparse.Namespace, directory: Path, case: Run, sl
     first = {event["reason"]: logs.moment(event["time"]) for event in reversed(status["events"])}
     found = audit.judge(directory, ledger.Job(SAMPLES, case["epochs"], BATCH, True))
     if found.problems:
-        raise clusters.Broken(f"the ledger has {len(found.problems)} problems, first: {found.problems[0]}")
+        raise target.Broken(f"the ledger has {len(found.problems)} problems, first: {found.problems[0]}")
     return {
         "accuracy": 100 * result["test_accuracy"],
         "seconds": result["train_seconds"],
@@ -274,7 +274,7 @@ def main() -> int:
             directory = Path(tempfile.mkdtemp(prefix="gg-stragglers-"))
             try:
                 figures = PARTS[case["part"]](options, directory, case)
-            except (clusters.Broken, OSError) as error:
+            except (target.Broken, OSError) as error:
                 saved.add(case, {"failed": f"{error}; logs: {directory}"})
             else:
                 shutil.rmtree(directory)

@@ -22,10 +22,10 @@ from typing import Any
 import report
 
 BENCH = Path(__file__).resolve().parents[1]
-sys.path += [str(BENCH), str(BENCH / "shaped")]
-cluster, ddp, equal_load, net, results = map(
-    importlib.import_module, ("cluster", "ddp", "equal_load", "net", "results")
-)
+sys.path += [str(BENCH), str(BENCH / "shaped"), str(BENCH.parent / "tests/support")]
+from harness import cluster, net  # noqa: E402
+
+ddp, equal_load, results, testbed = map(importlib.import_module, ("ddp", "equal_load", "results", "testbed"))
 
 Run = dict[str, Any]
 JOB = Path(__file__).with_name("job.yaml")
@@ -155,7 +155,7 @@ def time_torch(options: argparse.Namespace, star: Any, cases: list[Run]) -> Iter
 
 @contextlib.contextmanager
 def network(options: argparse.Namespace, workers: int, mbit: int, round_trip_ms: int) -> Iterator[Any]:
-    with net.Net(workers + 1, round_trip_ms, options.bin / "gg-bench-delay") as star:
+    with net.ShapedNetwork(workers + 1, round_trip_ms, options.bin / "gg-bench-delay") as star:
         if mbit:
             star.shape_all(mbit)
         yield star
@@ -170,7 +170,7 @@ def measure_links(options: argparse.Namespace, saved: Any, job: Run) -> None:
             continue
         with network(options, job["workers"], mbit, round_trip_ms) as star:
             if ours := [case for case in cases if case["method"] in OURS]:
-                with cluster.Cluster(star, options.bin) as running:
+                with testbed.Testbed(star, options.bin) as running:
                     for case in ours:
                         whole = case["method"] in TRAINED
                         saved.add(case, train(running, case) if whole else time_ours(options, running, case))
@@ -184,7 +184,7 @@ def follow_changes(options: argparse.Namespace, case: Run) -> Run:
     phases = []
     with (
         network(options, case["workers"], case["changes"][0], 0) as star,
-        cluster.Cluster(star, options.bin) as running,
+        testbed.Testbed(star, options.bin) as running,
     ):
         none = {**case, "method": "none"}
         floor, reason = equal_load.time_jobs(running, JOB, endless(none), 1, 10 * options.steps)

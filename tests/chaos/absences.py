@@ -10,7 +10,7 @@ import sys
 import time
 import urllib.request
 
-import cluster as clusters
+import target
 
 WORKERS = 2
 SPAN = 2  # seconds
@@ -70,7 +70,7 @@ def _spread(ratios):
 
 def run(args, folder):
     """The exit code."""
-    with clusters.Cluster(folder, args.programs, folder / "cache") as cluster:
+    with target.Target(folder, args.programs, folder / "cache") as cluster:
         there, away = _measure(cluster, args.absences)
     shutil.rmtree(folder)
     found = {

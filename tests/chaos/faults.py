@@ -230,7 +230,7 @@ FLAWS_OF_COORDINATORS = {
 
 
 class Fault(typing.NamedTuple):
-    """`weight`: how often it is chosen, against the others. `needs`: clusters that are connected in this way (cluster.py)."""
+    """`weight`: how often it is chosen, against the others. `needs`: clusters that are connected in this way (target.py)."""
     strike: typing.Callable
     weight: int
     needs: str | None = None

@@ -3,20 +3,16 @@
 doubles packets, so that they overtake each other, in one direction or both, and tells nobody. Needs root."""
 import contextlib
 import dataclasses
-import fcntl
 import heapq
 import itertools
 import os
 import random
 import select
-import struct
 import threading
 import time
 
-import net  # of bench/shaped: namespaces that nobody has to clean up
+from harness import net
 
-TUNSETIFF = 0x400454CA
-PLAIN_IP = 0x1001  # IFF_TUN | IFF_NO_PI
 MTU = 65000  # each packet costs us a turn, whatever its size
 IP_HEADER = 20
 
@@ -30,12 +26,12 @@ class Weather:
     slowest: float = 0
 
 
-class Machines(net.Net):
+class Machines(net.Namespaces):
     """Use as a context. A name gets its machine when it is first asked for. A thread of ours carries the packets; the rest is for one
     thread."""
 
     def __init__(self):
-        super().__init__(0)
+        super().__init__()
         self.numbers = {}  # name -> machine
         self.devices = []  # of each machine
         self.cuts = frozenset()  # (sender, receiver), by number
@@ -43,19 +39,13 @@ class Machines(net.Net):
         self.ready = select.epoll()
         self.open = True
         self.carrier = threading.Thread(target=self._carry, daemon=True)
-
-    def __enter__(self):
-        net.remove_abandoned()
         self.carrier.start()
-        return self
 
-    def __exit__(self, *_):
+    def close(self):
         self.open = False
         self.carrier.join()
         self.ready.close()
-        for device in self.devices:
-            os.close(device)
-        self.remove()
+        super().close()
 
     def of(self, name):
         if name not in self.numbers:
@@ -64,13 +54,11 @@ class Machines(net.Net):
 
     def _add(self):
         number = len(self.devices)
-        space = self.make(number)
-        with self.within(number):
-            device = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
-            fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH22x", b"eth0", PLAIN_IP))
+        self._space(number)
+        device = self._open_tun(number, "eth0", net.IP_PACKETS)
         self.devices.append(device)
-        net.tool("ip", "-n", space, "address", "add", f"{self.address(number)}/24", "dev", "eth0")
-        net.tool("ip", "-n", space, "link", "set", "eth0", "mtu", str(MTU), "up")
+        net.ip("-n", self.space(number), "link", "set", "eth0", "mtu", MTU)
+        self._bring_up(number)
         self.ready.register(device, select.EPOLLIN)
         return number
 

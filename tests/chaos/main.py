@@ -15,15 +15,15 @@ import tempfile
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "bench/shaped"))  # processes.py
+sys.path.append(str(ROOT / "tests/support"))
 import absences  # noqa: E402
-import cluster  # noqa: E402
 import faults  # noqa: E402
-import net  # noqa: E402
 import plan  # noqa: E402
 import report  # noqa: E402
 import straggler  # noqa: E402
+import target  # noqa: E402
 import trial  # noqa: E402
+from harness import net  # noqa: E402
 
 DEFAULT_MINUTES = 5
 TSAN_SLOWS = 8  # times
@@ -66,7 +66,7 @@ def parse():
     parser.add_argument("-o", dest="output", choices=["table", "json"], default="table")
     args = parser.parse_args()
     daemon_dir = ROOT / "build/tsan-daemons/bin" if args.tsan else args.bin_dir
-    args.programs = cluster.Programs(args.bin_dir.resolve(), daemon_dir.resolve(), TSAN_SLOWS if args.tsan else 1, args.tls)
+    args.programs = target.Programs(args.bin_dir.resolve(), daemon_dir.resolve(), TSAN_SLOWS if args.tsan else 1, args.tls)
     missing = [str(path) for path in (daemon_dir / "gg-coordinator", daemon_dir / "gg-worker", args.bin_dir / "ggctl") if not path.is_file()]
     if missing:
         parser.error(f"there is no {', '.join(missing)}")

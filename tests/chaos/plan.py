@@ -30,7 +30,7 @@ class Plan:
     """`settings`: the job's fields, as --set takes them. `strikes`: (seconds to wait before it, name of the fault, its own random
     numbers); whom a fault hits depends on who is there. `first_workers`, `most_workers`, `connected`: of the cluster. `flaws`: that its
     first daemons have from their start, by name. `samples`: of the training set. FOLDER in a setting is the trial's. `network`: faults are
-    those of a network between machines, for the most part. `only`: these kinds of faults. `slow`: see cluster.Programs; the job is that
+    those of a network between machines, for the most part. `only`: these kinds of faults. `slow`: see target.Programs; the job is that
     much shorter."""
 
     first_workers, most_workers = 5, 6

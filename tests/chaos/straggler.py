@@ -6,8 +6,8 @@ import shutil
 import time
 
 import audit
-import cluster as clusters
 import ledger
+import target
 import trial
 
 WORKERS, SLOW_WORKER, FACTOR = 8, 3, 5
@@ -24,7 +24,7 @@ def run(args, folder):
     job = ledger.Job(*(int(settings[name]) for name in ("data.train_samples", "train.epochs", "train.batch_size")),
                      settings["data.exchange"] == "ring")
     seconds = trial.PATIENCE + job.epochs * job.samples / (job.batch * WORKERS) * FACTOR * STEP_MILLISECONDS / 1000
-    with clusters.Cluster(folder, args.programs, folder / "cache") as cluster:
+    with target.Target(folder, args.programs, folder / "cache") as cluster:
         cluster.start_coordinator()
         for number in range(WORKERS):
             cluster.add_worker(f"step=sleep({STEP_MILLISECONDS * (FACTOR if number == SLOW_WORKER else 1)})")
@@ -33,7 +33,7 @@ def run(args, folder):
         while (status := cluster.job() or {}).get("state") not in trial.OVER and time.monotonic() < deadline:
             time.sleep(1)
     if status.get("state") != "Succeeded":
-        raise clusters.Broken(f"{status.get('state')}, not Succeeded: {status.get('reason')}; logs: {folder}")
+        raise target.Broken(f"{status.get('state')}, not Succeeded: {status.get('reason')}; logs: {folder}")
     found = audit.judge(folder, job)
     problems = found.problems + [f"epoch {epoch}: {len(samples)} samples are {cause}" for epoch, cause, samples in found.unread]
     named = [event for event in status["events"] if event["reason"] == "Straggler"]

@@ -6,12 +6,12 @@ import time
 
 import audit
 import checks
-import cluster as clusters
 import faults
 import ledger
 import leftovers
 import logs
 import recovery
+import target
 
 OVER = ("Succeeded", "Failed", "Cancelled")
 PATIENCE = 100  # seconds after the last fault; a coordinator that was away waits 30 for the workers
@@ -50,7 +50,7 @@ class Trial:
     def __init__(self, plan, folder, programs, cache_dir):
         self.plan, self.folder, self.slow = plan, folder, programs.slow
         self.outcome = Outcome(plan.seed, plan.method_text(), plan.moment)
-        self.cluster = clusters.Cluster(folder, programs, cache_dir, plan.connected, plan.most_workers)
+        self.cluster = target.Target(folder, programs, cache_dir, plan.connected, plan.most_workers)
 
     def run(self):
         began = time.monotonic()
@@ -58,7 +58,7 @@ class Trial:
             try:
                 self._start()
                 self._judge(self._hurt_until_over())
-            except clusters.Broken as problem:
+            except target.Broken as problem:
                 self.outcome.problems.append(str(problem))
             self.outcome.seconds = time.monotonic() - began
         self.outcome.problems += leftovers.check(self.cluster) + checks.of_sanitizers(self.cluster)
@@ -100,7 +100,7 @@ class Trial:
         last = since = time.monotonic()
         while True:
             if fallen := checks.ended_by_themselves(self.cluster):
-                raise clusters.Broken(", ".join(fallen))
+                raise target.Broken(", ".join(fallen))
             self.cluster.thaw()
             status = self.cluster.job()
             now = time.monotonic()
@@ -121,7 +121,7 @@ class Trial:
             if self.plan.moment == "cancel" and not strikes and now - last > self.plan.cancel_after:
                 self.cluster.ggctl("cancel", "chaos")
             if now - last > PATIENCE * self.slow:
-                raise clusters.Broken(f"{state} {now - last:.0f} s after the last fault")
+                raise target.Broken(f"{state} {now - last:.0f} s after the last fault")
             time.sleep(0.1)
 
     def _strike(self, kind, chance):

@@ -4,11 +4,9 @@
 Pages of /metrics are read with prometheus_client, a parser that knows nothing of this project.
 """
 import functools
-import json
-import os
 import pathlib
-import signal
 import subprocess
+import sys
 import tempfile
 import time
 import urllib.request
@@ -18,6 +16,9 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families 
 from prometheus_client.parser import text_string_to_metric_families as parse_text
 
 from gg_cluster import BIN, PATIENCE, processes_with
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "support"))
+from harness.cluster import Cluster  # noqa: E402
 
 OPENMETRICS = "application/openmetrics-text"
 
@@ -54,69 +55,47 @@ class Page:
         return any(s.name == name and labels.items() <= s.labels.items() for s in self.samples)
 
 
-class Daemons:
+class Daemons(Cluster):
     """A coordinator and workers on loopback. Use as a context; nothing is left behind. `folders`: where each worker runs;
     `worker_flags`: more of them for each. `process_of` has each by its name: c, w0, w1, ..."""
 
     listen = "127.0.0.1:0"  # of the coordinator
+    coordinator_name = "c"
+    start_timeout_seconds = 60 * PATIENCE
+    own_sessions = False  # tests start daemons from threads, and a step's timeout ends its process group
 
-    def __init__(self, workers, *coordinator_flags, folders=None, worker_flags=None):
-        self.token = uuid.uuid4().hex
-        self.environment = dict(os.environ, GG_TEST_TOKEN=self.token)
+    def __init__(self, workers, *coordinator_flags, folders=None, worker_flags=None, network=None):
         self.folder = tempfile.TemporaryDirectory(prefix="gg-daemons-")
-        self.processes, self.process_of = [], {}
+        super().__init__(BIN, pathlib.Path(self.folder.name), network)
+        self.token = uuid.uuid4().hex
+        self.environment["GG_TEST_TOKEN"] = self.token
         self.coordinator_flags = coordinator_flags
-        self.grpc, self.workers = self.listen, []
-        self.start_coordinator()
-        for i in range(workers):
-            self.start_worker(*(worker_flags[i] if worker_flags else ()), cwd=folders[i] if folders else None)
+        self.workers = []
+        try:
+            self.start_coordinator()
+            for i in range(workers):
+                self.start_worker(*(worker_flags[i] if worker_flags else ()), cwd=folders[i] if folders else None)
+        except BaseException:
+            self.close()
+            raise
 
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        for process in reversed(self.processes):
-            process.send_signal(signal.SIGKILL)
-            process.wait()
+    def close(self):
+        super().close()
         self.folder.cleanup()
         left = processes_with(self.token)
         assert not left, f"left running: {left}"
 
     def start_coordinator(self):
         """Also one that takes the place, port and store of one that is gone."""
-        addresses = self._start("gg-coordinator", "c", "--listen", self.grpc, "--http-listen", "127.0.0.1:0",
-                                "--store", str(pathlib.Path(self.folder.name, "store.db")), *self.coordinator_flags)
-        self.grpc, self.coordinator = addresses["grpc"], addresses["http"]
+        self.spawn_coordinator(self.listen, "--log-format", "json", *self.coordinator_flags)
+        self.coordinator = self.addresses("c")["http"]
 
     def start_worker(self, *flags, cwd=None, worker_id=None):
         """One more; returns its name, which is its id unless that is given."""
         name = f"w{len(self.workers)}"
-        self.workers.append(self._start("gg-worker", name, "--coordinator", self.grpc, "--worker-id", worker_id or name, "--threads", "1",
-                                        *flags, cwd=cwd)["http"])
+        self.spawn_worker(name, "--log-format", "json", *flags, worker_id=worker_id, cwd=cwd)
+        self.workers.append(self.addresses(name)["http"])
         return name
-
-    def place(self, name):
-        """What a program is started with to run where `name` belongs: nothing, for this machine."""
-        return []
-
-    def _start(self, program, name, *flags, cwd=None):
-        port_file = pathlib.Path(self.folder.name, name + ".json")
-        port_file.unlink(missing_ok=True)
-        if "--tls" not in flags:
-            flags = ("--insecure", *flags)
-        with open(self.log_of(name), "ab") as log:
-            self.process_of[name] = subprocess.Popen(
-                [*self.place(name), str(BIN.resolve() / program), "--port-file", str(port_file), "--log-format", "json", *flags], cwd=cwd,
-                env=self.environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        self.processes.append(self.process_of[name])
-        return wait_for(lambda: json.loads(port_file.read_text()) if port_file.exists() else None, f"{name} to serve")
-
-    def log_of(self, name):
-        return pathlib.Path(self.folder.name, name + ".log")
-
-    def command(self, *arguments):
-        """What runs ggctl against this cluster."""
-        return [*self.place("c"), str(BIN / "ggctl"), "--server", self.grpc, *map(str, arguments)]
 
     def ggctl(self, *arguments, seconds=120, check=True):
         return subprocess.run(self.command(*arguments), env=self.environment, capture_output=True, text=True, timeout=seconds * PATIENCE,

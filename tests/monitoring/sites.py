@@ -46,8 +46,8 @@ class Odd(Daemons):
     def __init__(self):
         super().__init__(2, *LONG_LEASE, worker_flags=[["--fail-points", PACE, "--rdma", "rxe0", "--rdma-polling", "events"]] * 2)
 
-    def _start(self, program, name, *flags, cwd=None):
-        return super()._start(ODD_WORKER if program == "gg-worker" else program, name, *flags, cwd=cwd)
+    def spawn_daemon(self, program, name, *flags, cwd=None):
+        return super().spawn_daemon(ODD_WORKER if program == "gg-worker" else program, name, *flags, cwd=cwd)
 
 
 class OnGpu(Daemons):
@@ -57,11 +57,11 @@ class OnGpu(Daemons):
         self.gpu = gpu
         super().__init__(*arguments, *LONG_LEASE, **options)
 
-    def _start(self, program, name, *flags, cwd=None):
+    def spawn_daemon(self, program, name, *flags, cwd=None):
         if name == "w0" and HAS_GPU:
             self.environment |= {"LD_LIBRARY_PATH": str(GPU_DRIVER), "GG_GPU_ON_HOST": self.gpu}
             program, flags = GPU_WORKER, (*flags, "--device", "cuda")
-        return super()._start(program, name, *flags, cwd=cwd)
+        return super().spawn_daemon(program, name, *flags, cwd=cwd)
 
 
 class Secured(OnGpu):

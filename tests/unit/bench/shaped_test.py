@@ -11,7 +11,7 @@ import unittest
 from unittest import mock
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(ROOT / "bench/shaped"))
+sys.path[:0] = [str(ROOT / "bench/shaped"), str(ROOT / "tests/support")]
 import equal_load  # noqa: E402
 import main  # noqa: E402
 import page  # noqa: E402
@@ -58,7 +58,7 @@ def metrics(job, steps, seconds, waited=0.0):
 
 
 class TwoWorkers:
-    """A stand-in for a Cluster, with the pages of metrics that its workers show one after the other."""
+    """A stand-in for a Testbed, with the pages of metrics that its workers show one after the other."""
 
     def __init__(self, pages, submit=("sleep", "60")):
         self.pages = [list(pages_of_one) for pages_of_one in pages]

@@ -2,7 +2,6 @@
 """The cluster under test: a coordinator and workers, started, stopped and lost one by one."""
 import dataclasses
 import json
-import os
 import pathlib
 import signal
 import subprocess
@@ -11,16 +10,13 @@ import time
 import link
 import logs
 import machines
-import processes  # of bench/shaped: children that end with us, whatever ends us
+from harness import processes
+from harness.cluster import Broken, Cluster
 
 LEASE_SECONDS = 2
 SHORT_TIMEOUTS = ("--lease-seconds", LEASE_SECONDS, "--heartbeat-seconds", 0.3, "--settle-seconds", 0.5)
 JOB = "apiVersion: gossipgrad.dev/v1\nkind: TrainingJob\nmetadata:\n  name: chaos\nspec: {}\n"
 ENDED_IN_ORDER = (0, 128 + signal.SIGTERM)
-
-
-class Broken(Exception):
-    """The cluster does not do what it must; the text says what."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -62,7 +58,7 @@ class Daemon:
             raise Broken(f"{self.name} has not ended {patience} s after SIGTERM") from None
 
     def freeze(self, seconds):
-        """Stops it; Cluster.thaw() wakes it up."""
+        """Stops it; Target.thaw() wakes it up."""
         self.process.send_signal(signal.SIGSTOP)
         self.thaw_at = time.time() + seconds
 
@@ -71,7 +67,11 @@ class Daemon:
         self.process.send_signal(signal.SIGCONT)
 
 
-class Cluster:
+def _debug_flags(fail_points):
+    return ["--log-format", "json", "--log-level", "debug", *(["--fail-points", fail_points] if fail_points else [])]
+
+
+class Target(Cluster):
     """Use as a context; no process is left. `connected`: how the daemons reach each other. By "loopback"; "links": the same, and workers
     reach the coordinator through links that can be cut; "machines": each has a machine of its own. `most_workers`: faults add no more."""
 
@@ -81,81 +81,45 @@ class Cluster:
         self.temporary = folder / "tmp"
         self.temporary.mkdir()
         self.machines = machines.Machines() if connected == "machines" else None
-        self.address = ""  # of the coordinator
         self.coordinator, self.workers, self.links = None, {}, {}
         self.daemons = []  # all there ever were
-        self.security = self._security()
+        super().__init__(programs.daemon_dir, folder, self.machines)
+        self.ggctl_path = programs.ggctl_dir / "ggctl"
+        self.start_timeout_seconds = 20 * programs.slow
+        self.environment["TMPDIR"] = str(self.temporary)
+        if programs.tls:
+            self.use_tls()
 
-    def _security(self):
-        """program -> its flags"""
-        if not self.programs.tls:
-            plain = ["--insecure-network" if self.machines else "--insecure"]
-            return {"gg-coordinator": plain, "gg-worker": plain, "ggctl": []}
-
-        def certs(verb, *flags):
-            command = [self.programs.ggctl_dir / "ggctl", "certs", verb, self.folder / "certs", *flags]
-            return subprocess.run(command, check=True, capture_output=True, text=True, timeout=60).stdout.strip()
-        certs("init")
-        return {program: ["--tls", certs("issue", "--role", role, "--name", role)]
-                for program, role in (("gg-coordinator", "coordinator"), ("gg-worker", "worker"), ("ggctl", "admin"))}
-
-    def __enter__(self):
-        if self.machines:
-            self.machines.__enter__()
-        return self
-
-    def __exit__(self, *_):
+    def close(self):
         for each in self.links.values():
             each.close()
-        for daemon in self.daemons:
-            if daemon.runs():
-                daemon.process.kill()
-        for daemon in self.daemons:
-            daemon.process.wait()
+        super().close()
         if self.machines:
-            self.machines.__exit__()
+            self.machines.close()
 
-    def _inside(self, name):
-        """What a program is started with to run where that daemon belongs."""
-        return self.machines.inside(self.machines.of(name)) if self.machines else []
+    def _listen_address(self, name):
+        """Returns where a daemon is to listen, and makes its machine if it needs one."""
+        if not self.machines:
+            return "127.0.0.1:0"
+        self.host_of[name] = self.machines.of(name)
+        return f"{self.machines.address[self.host_of[name]]}:0"
 
-    def _host(self, name):
-        return self.machines.address(self.machines.of(name)) if self.machines else "127.0.0.1"
-
-    def _start(self, program, name, fail_points, *flags):
-        command = [*self._inside(name), self.programs.daemon_dir / program, "--port-file", self.folder / f"{name}.json",
-                   "--log-format", "json", "--log-level", "debug", *self.security[program],
-                   *(["--fail-points", fail_points] if fail_points else []), *flags]
-        with open(self.log_of(name), "ab") as log:
-            daemon = Daemon(name, processes.start(list(map(str, command)), stdout=log, stderr=log,
-                                                  env={**os.environ, "TMPDIR": str(self.temporary)}), self.programs.slow)
-        self.daemons.append(daemon)
-        return daemon
-
-    def log_of(self, name):
-        return self.folder / f"{name}.log"
+    def _track(self, name, process):
+        self.daemons.append(Daemon(name, process, self.programs.slow))
+        return self.daemons[-1]
 
     def start_coordinator(self, fail_points="", timeouts=SHORT_TIMEOUTS):
         """Also one that takes the place, port and store of one that is gone. `fail_points`: as core/fail_points.h reads them."""
-        port_file = self.folder / "coordinator.json"
-        port_file.unlink(missing_ok=True)
-        address = self.address or f"{self._host('coordinator')}:0"
-        self.coordinator = self._start("gg-coordinator", "coordinator", fail_points, "--listen", address, "--http-listen", "127.0.0.1:0",
-                                       "--store", self.folder / "store.db", *timeouts)
-        deadline = time.monotonic() + 20 * self.programs.slow
-        while not port_file.exists():
-            if not self.coordinator.runs() or time.monotonic() > deadline:
-                raise Broken("the coordinator does not serve")
-            time.sleep(0.02)
-        self.address = json.loads(port_file.read_text())["grpc"]
+        process = self.spawn_coordinator(self._listen_address("coordinator"), *_debug_flags(fail_points), *timeouts)
+        self.coordinator = self._track("coordinator", process)
 
     def start_worker(self, name, fail_points=""):
         """Also one that takes the name of one that is gone. Does not wait until it serves."""
         if self.linked and name not in self.links:
-            self.links[name] = link.Link(lambda: self.address)
-        address = self.links[name].address if self.linked else self.address
-        self.workers[name] = self._start("gg-worker", name, fail_points, "--coordinator", address, "--worker-id", name, "--threads", 1,
-                                         "--cache-dir", self.cache_dir, "--listen", f"{self._host(name)}:0")
+            self.links[name] = link.Link(lambda: self.grpc)
+        address = self.links[name].address if self.linked else self.grpc
+        flags = ("--cache-dir", self.cache_dir, "--listen", self._listen_address(name), *_debug_flags(fail_points))
+        self.workers[name] = self._track(name, self.spawn_worker(name, *flags, coordinator=address))
 
     def add_worker(self, fail_points=""):
         """One with a new name, which it returns."""
@@ -187,9 +151,7 @@ class Cluster:
 
     def ggctl(self, *arguments):
         """(exit code, stdout, stderr)"""
-        command = [*self._inside("coordinator"), str(self.programs.ggctl_dir / "ggctl"), "--server", self.address, *self.security["ggctl"],
-                   *map(str, arguments)]
-        return processes.output(command, 30 * self.programs.slow)
+        return processes.output(self.command(*arguments), 30 * self.programs.slow)
 
     def submit(self, settings, file=None):
         """The one job. `file`: what the settings change, instead of the defaults."""
