@@ -39,7 +39,6 @@ jobs:
       options: --init --shm-size 2g  # the tests look for leaked processes, so orphans must be reaped
     env:
       CCACHE_DIR: /var/cache/ccache
-      GG_LINT_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
     steps:
       - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
       - uses: actions/checkout@v6

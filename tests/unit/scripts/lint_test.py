@@ -26,8 +26,8 @@ class Lint(unittest.TestCase):
         self.environment = os.environ | {"GG_LINT_TOOLS": str(ROOT / "build/lint-test-tools"), "GG_LINT_ALL": "",
                                          "XDG_CACHE_HOME": str(self.root / "build/cache")}
         shutil.copytree(ROOT / "scripts", self.root / "scripts")
-        for name in ("pyproject.toml", ".clang-tidy", ".gitignore"):
-            shutil.copy(ROOT / name, self.root)
+        for name in ("pyproject.toml", ".clang-tidy", ".gitignore", "cmake/GgLayers.cmake"):
+            self.write({name: (ROOT / name).read_text()})
         self.write({"old.py": "import os\n" + UNTYPED, "CMakeLists.txt": PROJECT, "core/a.h": "int One();\n",
                     "core/a.cc": '#include "core/a.h"\n', "tests/old_test.cc": MISNAMED})
         self.call("git", "init", "--initial-branch=main")
@@ -159,18 +159,76 @@ class Lint(unittest.TestCase):
         self.assertNotIn("core/a.cc", self.call("scripts/lint-files", "changed"))
         self.assertIn("core/a.cc", self.changed(base="0" * 40))
 
-    def test_the_base_is_where_the_work_left_main(self):
-        self.call("git", "update-ref", "refs/remotes/origin/main", self.commit({"pushed": ""}, hour=1))
-        self.commit({"first": ""}, hour=2)
-        self.commit({"second": ""}, hour=20)
-        self.assertEqual(self.changed(), ["first", "second"])
-        self.call("git", "update-ref", "-d", "refs/remotes/origin/main")
-        self.call("git", "switch", "-c", "topic")
-        self.commit({"third": ""}, hour=21)
-        self.assertEqual(self.changed(), ["third"])
+    def test_a_change_stays_due_whatever_is_pushed_later(self):
+        self.commit({".ci/lint-passed": self.commit({"passed": ""}, hour=1), "early": ""}, hour=2)
+        self.call("git", "update-ref", "refs/remotes/origin/main", self.commit({"late": ""}, hour=20))
+        self.assertEqual(self.changed(), [".ci/lint-passed", "early", "late"])
+        self.commit({"unpushed": ""}, hour=21)
+        self.assertIn("early", self.changed())
 
-    def test_on_main_the_last_hours_of_work_count_as_changed(self):
-        self.commit({"morning": ""}, hour=8)
-        self.commit({"afternoon": ""}, hour=15)
-        self.call("git", "update-ref", "refs/remotes/origin/main", self.commit({"evening": ""}, hour=20))
-        self.assertEqual(self.changed(), ["afternoon", "evening"])
+    def test_no_workflow_overrides_the_record(self):
+        for workflow in (ROOT / ".github/workflows").iterdir():
+            self.assertNotIn("GG_LINT_BASE", workflow.read_text())
+
+    def commit_fake_checks(self, tidy):
+        """Makes every check pass but check-tidy, which runs the given shell command."""
+        checks = {f"scripts/{path.name}": "#!/bin/sh\n" for path in self.root.glob("scripts/check-*")}
+        return self.commit(checks | {"scripts/check-tidy": f"#!/bin/sh\n{tidy}\n", ".ci/lint-passed": "old"}, hour=1)
+
+    def record(self):
+        return (self.root / ".ci/lint-passed").read_text().strip()
+
+    def test_only_the_flag_advances_the_record_and_it_ignores_another_base(self):
+        head = self.commit_fake_checks('echo "base=[$GG_LINT_BASE]"')
+        self.call("scripts/check")
+        self.assertEqual(self.record(), "old")
+        self.assertIn("base=[]", self.call("scripts/check", "--record"))
+        self.assertEqual(self.record(), head)
+
+    def test_the_record_stays_unless_the_whole_commit_passed(self):
+        reasons = {"false": "a check failed", "echo skipped: CUDA": "skipped some", "echo >>old.py": "changed during"}
+        for tidy, reason in reasons.items():
+            self.commit_fake_checks(tidy)
+            self.assertIn(reason, self.call("scripts/check", "--record", status=1))
+            self.assertEqual(self.record(), "old")
+        self.assertIn("commit your changes", self.call("scripts/check", "--record", status=1))
+
+    def test_tidy_reports_on_old_files_of_every_product_directory(self):
+        sources = subprocess.check_output(["git", "ls-files", "*.cc"], cwd=ROOT, text=True).split()
+        directories = {source.split("/")[0] for source in sources} - {"bench", "cmake", "tests"}
+        files = {f"{name}/b.{kind}": f"class {name}_{kind} {{}};\n"
+                 for name in directories for kind in ("cc", "h", "inc")}
+        for name in directories:
+            files[f"{name}/b.cc"] += f'#include "{name}/b.h"\n#include "{name}/b.inc"\n'
+        self.write({"CMakeLists.txt": PROJECT + "file(GLOB more */b.cc)\ntarget_sources(small PRIVATE ${more})\n"})
+        self.environment["GG_LINT_RELEASE"] = self.commit(files, hour=1)
+        said = self.tidy(status=1)
+        self.assertEqual([name for name in files if f"/{name}:1:" not in said], [])
+
+    def test_tidy_reads_cuda_sources_through_the_stand_in_or_says_that_it_cannot(self):
+        self.write({"kernels/a.cu": MISNAMED})
+        self.assertRegex(self.tidy(status=0), "skipped: .* kernels/a.cu")
+        stand_in = "add_library(host all.cu)\nset_source_files_properties(all.cu PROPERTIES LANGUAGE CXX)\n"
+        self.write({"all.cu": '#include "kernels/a.cu"\n', "CMakeLists.txt": PROJECT + stand_in})
+        self.assertIn("lower_case", self.tidy(status=1))
+
+    def test_a_change_of_check_tidy_makes_unchanged_sources_due(self):
+        self.write({"scripts/check-tidy": (ROOT / "scripts/check-tidy").read_text() + "\n"})
+        self.assertIn("1 sources", self.tidy(status=0))
+
+    def test_shell_scripts_are_checked_wherever_they_are(self):
+        first_lines = {"python/tool": "#!/bin/sh", "tests/init": "#!/bin/busybox sh", "deploy/lib.sh": "# Sourced."}
+        self.write({name: f"{line}\nrm $1\n" for name, line in first_lines.items()})
+        said = self.call("scripts/check-shell", status=1)
+        for name in first_lines:
+            self.assertIn(f"In {name} line 2", said)
+
+    def test_files_share_a_run_of_mypy_unless_their_modules_clash(self):
+        files = {name: f"# {name}\n{UNTYPED}" for name in ("a/main.py", "a/side.py", "b/main.py", "c/tool.py")}
+        files["d/user.py"] = "import side\n" + UNTYPED
+        self.write(files)
+        groups = self.call("scripts/mypy-groups", *files).splitlines()
+        self.assertEqual(groups, ["a/main.py a/side.py c/tool.py", "b/main.py d/user.py"])
+        said = self.call("scripts/check-python", status=1)
+        for name in files:
+            self.assertRegex(said, rf"{name}:\d: .*no-untyped-def")
