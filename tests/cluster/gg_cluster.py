@@ -4,6 +4,7 @@
 Each run gets a token in its environment; children inherit it, so a search of /proc finds whatever was left behind, whoever its
 parent is by now.
 """
+import dataclasses
 import json
 import os
 import pathlib
@@ -33,6 +34,22 @@ spec:
   train: {{epochs: {epochs}, batch_size: 16}}
   workers: {{min: 1, max: 1}}
 """
+
+
+@dataclasses.dataclass(frozen=True)
+class CTest:
+    """Decorates a test class whose ctest entry differs from these defaults.
+
+    discover.py reads the decorator from the source, so it takes only literal keyword arguments. A
+    subclass does not inherit them.
+    """
+
+    label: str = "cluster"  # the part of scripts/test; "" if another script runs the class
+    timeout: int = 300  # seconds
+    overlaps: bool = False  # runs beside other tests, so no assertion may depend on having the CPU
+
+    def __call__(self, test_class):
+        return test_class
 
 
 def processes_with(token):

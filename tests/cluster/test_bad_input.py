@@ -4,7 +4,7 @@ import gzip
 import struct
 import unittest
 
-from gg_cluster import ClusterTest
+from gg_cluster import ClusterTest, CTest
 
 JOB = """\
 apiVersion: gossipgrad.dev/v1
@@ -100,6 +100,7 @@ class BadData(ClusterTest):
         self.assertIn("/nonexistent/folder", run.stderr())
 
 
+@CTest(timeout=120)
 class BadJobFile(ClusterTest):
     def test_five_mistakes_are_all_reported_with_line_and_suggestion(self):
         path = self.folder / "bad.yaml"

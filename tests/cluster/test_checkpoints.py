@@ -6,10 +6,11 @@ import signal
 import struct
 import unittest
 
-from gg_cluster import SLOW, ClusterTest
+from gg_cluster import SLOW, ClusterTest, CTest
 from gg_daemons import Daemons, Page, wait_for
 
 
+@CTest(timeout=600)
 class Restarts(ClusterTest):
 
     def status(self, cluster):
@@ -68,6 +69,7 @@ class Restarts(ClusterTest):
             cluster.ggctl("cancel", "small")
 
 
+@CTest(timeout=400)
 class Interrupted(ClusterTest):
 
     def test_the_last_line_says_how_to_go_on(self):
@@ -86,6 +88,7 @@ class Interrupted(ClusterTest):
         self.assertEqual(again.json()["state"], "Succeeded")
 
 
+@CTest(timeout=400)
 class ChangedJob(ClusterTest):
     """Eight steps, a checkpoint, and one more step with other settings."""
 
@@ -150,6 +153,7 @@ class ChangedJob(ClusterTest):
         self.assert_warns(warnings, "other settings: spec.data.mean changed from 0 to 0.5")
 
 
+@CTest(timeout=600)
 class WithoutACoordinator(ClusterTest):
     """Workers train on and write checkpoints while nobody hears of them."""
 

@@ -9,12 +9,13 @@ import signal
 import time
 import unittest
 
-from gg_cluster import SOURCE, ClusterTest, metrics_of, steps_of
+from gg_cluster import SOURCE, ClusterTest, CTest, metrics_of, steps_of
 from gg_daemons import Daemons, wait_for
 
 EXAMPLE = SOURCE / "examples" / "fashion-lenet.yaml"
 
 
+@CTest(label="kill", timeout=900)
 class Losses(ClusterTest):
     """One `ggctl local run` each: what its user sees."""
 
@@ -68,6 +69,7 @@ class Losses(ClusterTest):
         self.assertEqual(run.json()["state"], "Failed")
 
 
+@CTest(timeout=900)
 class ByHand(ClusterTest):
     """Daemons started one by one, which outlive what happens to the others."""
 
@@ -229,6 +231,7 @@ class ByHand(ClusterTest):
             self.assertEqual(done.returncode, 0, done.stderr)
 
 
+@CTest(timeout=900, overlaps=True)
 class RollingRestart(ClusterTest):
     """As a StatefulSet does it: SIGTERM, wait for the exit, start a successor with that id, wait until it is ready."""
 
@@ -392,6 +395,7 @@ class RollingRestart(ClusterTest):
             self.assertEqual(list(self.volumes.glob("*/saved-models/*")), [])
 
 
+@CTest(label="data", timeout=900)
 class OnFashionMnist(ClusterTest):
     """Accuracy without one worker of four."""
 

@@ -5,12 +5,13 @@ import os
 import signal
 import unittest
 
-from gg_cluster import BIN, LOCK_STEP, ClusterTest, metrics_of, processes_with
+from gg_cluster import BIN, LOCK_STEP, ClusterTest, CTest, metrics_of, processes_with
 
 BOUND = 10  # seconds that the exit of ggctl is waited for, times PATIENCE
 NEEDS_ALL = ("--set", "workers.lost=fail")
 
 
+@CTest(label="kill", timeout=400)
 class Kills(ClusterTest):
     def run_long(self, workers=4, *more):
         run = self.start("local", "run", "-f", self.long_job(), "--workers", workers, *more)
@@ -139,6 +140,7 @@ class Frozen(ClusterTest):
         self.assertLess(result["consensus_distance"], 0.1, result)
 
 
+@CTest(overlaps=True)
 class KillsByState(ClusterTest):
     """The same before the first step and after the last."""
 
@@ -169,6 +171,7 @@ class KillsByState(ClusterTest):
         self.assertEqual(self.killed_in("Completing", "gg-coordinator", self.SCORES_LONG), 7)
 
 
+@CTest(overlaps=True)
 class Environment(ClusterTest):
     def test_proxy_settings_do_not_reach_the_cluster(self):
         black_hole = "http://192.0.2.1:9"

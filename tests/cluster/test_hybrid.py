@@ -7,7 +7,7 @@ import signal
 import struct
 import unittest
 
-from gg_cluster import BIN, ClusterTest, processes_with, steps_of
+from gg_cluster import BIN, ClusterTest, CTest, processes_with, steps_of
 
 
 def weights_of(path):
@@ -16,6 +16,7 @@ def weights_of(path):
     return array.array("f", data[8 + struct.unpack("<Q", data[:8])[0]:])
 
 
+@CTest(timeout=400)
 class Hybrid(ClusterTest):
     def arguments(self, workers, samples, epochs, *settings):
         pairs = ["exchange.algorithm=hybrid", "model.hidden=[255,129]", "learning_rate.base=0.02", *settings]

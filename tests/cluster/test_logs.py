@@ -5,10 +5,11 @@ import signal
 import subprocess
 import unittest
 
-from gg_cluster import ClusterTest
+from gg_cluster import ClusterTest, CTest
 from gg_daemons import Daemons, wait_for
 
 
+@CTest(timeout=400)
 class Logs(ClusterTest):
 
     def lines(self, cluster, *arguments):

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import unittest
 
-from gg_cluster import BIN, LOCK_STEP, ClusterTest
+from gg_cluster import BIN, LOCK_STEP, ClusterTest, CTest
 
 # What a method needs for a job of a few steps to learn as the others do. With its own period cocod learns or does not, by the order in which
 # messages come (docs/algorithms/collective.md#cocod).
@@ -19,6 +19,7 @@ def methods():
     return json.loads(done.stdout)["items"][0]["values"]
 
 
+@CTest(timeout=1500)
 class Methods(ClusterTest):
     def killed_methods(self):
         """One of each kind; the simulation loses workers under every method."""
@@ -55,6 +56,7 @@ class Methods(ClusterTest):
                 self.assertLess(result["train_loss"][-1], 0.8 * result["train_loss"][0])
 
 
+@CTest(label="data", timeout=1500)
 class AllKilled(Methods):
     def killed_methods(self):
         return methods()

@@ -5,7 +5,7 @@ import math
 import subprocess
 import unittest
 
-from gg_cluster import BIN, LOCK_STEP, PATIENCE, SLOW, ClusterTest
+from gg_cluster import BIN, LOCK_STEP, PATIENCE, SLOW, ClusterTest, CTest
 from gg_daemons import OPENMETRICS, Daemons, Page, wait_for
 
 STEPS = "gossipgrad_steps_total"
@@ -17,6 +17,7 @@ def set_workers(count):
     return ("--set", f"workers.min={count}", "--set", f"workers.max={count}")
 
 
+@CTest(timeout=400)
 class Metrics(ClusterTest):
     def submit(self, daemons, path, workers, *flags, **options):
         return daemons.ggctl("submit", "-f", path, *set_workers(workers), *flags, **options)

@@ -4,7 +4,7 @@ import json
 import struct
 import unittest
 
-from gg_cluster import ClusterTest
+from gg_cluster import ClusterTest, CTest
 from gg_daemons import Daemons, wait_for
 
 DILOCO = ("exchange.algorithm=local-sgd", "exchange.period=12", "exchange.outer_optimizer=nesterov")
@@ -28,6 +28,7 @@ def tensors(path):
             for name, tensor in json.loads(raw[8:begin]).items() if name != "__metadata__"}
 
 
+@CTest(timeout=600)
 class Resumes(ClusterTest):
     """Two workers and four epochs of eight steps. Only the first and the last checkpoint of a run are certain: the
     others are skipped while the disk is busy."""

@@ -8,7 +8,7 @@ import signal
 import subprocess
 import unittest
 
-from gg_cluster import BIN, SOURCE, ClusterTest
+from gg_cluster import BIN, SOURCE, ClusterTest, CTest
 from gg_daemons import Daemons
 
 FASHION = SOURCE / "tests/unit/model/onnx/testdata/fashion.onnx"
@@ -46,6 +46,7 @@ class OwnModelTest(ClusterTest):
         return {tensor["name"]: tensor["shape"] for tensor in shown.json()["tensors"]}
 
 
+@CTest(label="data", timeout=600)
 class OnFashionMnist(OwnModelTest):
     def test_two_workers_train_it_and_the_result_is_a_file_that_trains_on(self):
         trained = self.folder / "trained.safetensors"

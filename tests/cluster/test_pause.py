@@ -5,10 +5,11 @@ import shutil
 import signal
 import unittest
 
-from gg_cluster import LOCK_STEP, ClusterTest
+from gg_cluster import LOCK_STEP, ClusterTest, CTest
 from gg_daemons import Daemons, wait_for
 
 
+@CTest(timeout=600)
 class Pausing(ClusterTest):
 
     # Nobody is given up because this machine is slow: with a deadline missed the bits are others.

@@ -7,7 +7,7 @@ import re
 import time
 import unittest
 
-from gg_cluster import SOURCE, ClusterTest, http_port_of
+from gg_cluster import SOURCE, ClusterTest, CTest, http_port_of
 from gg_daemons import Daemons, Page, wait_for
 
 DEVICES = pathlib.Path("/sys/class/infiniband")
@@ -27,6 +27,7 @@ def sent(page, name):
 
 
 @unittest.skipUnless("GG_VM_ADDR" in os.environ or (DEVICES.is_dir() and any(DEVICES.iterdir())), "this machine has no RDMA device")
+@CTest(label="verbs", timeout=1300)
 class OverRdma(ClusterTest):
     def submit(self, daemons, *flags, code=0):
         """A small job on all workers, to its end; its status."""
@@ -113,6 +114,7 @@ class TwoMachines(Daemons):
 
 
 @unittest.skipUnless("GG_VM_SHARE" in os.environ, "it takes two machines: tests/rdma/vm/test-pair")
+@CTest(label="")
 class OneOfTwoMachinesDies(ClusterTest):
     """Not of ctest: tests/rdma/vm/test-pair starts it on one of two machines, with a worker `lost` on the other."""
 

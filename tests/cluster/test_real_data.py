@@ -13,7 +13,7 @@ import threading
 import unittest
 import zlib
 
-from gg_cluster import BIN, PATIENCE, SOURCE, ClusterTest, metrics_of, steps_of
+from gg_cluster import BIN, PATIENCE, SOURCE, ClusterTest, CTest, metrics_of, steps_of
 from gg_daemons import Daemons, wait_for
 
 sys.path.append(str(SOURCE / "tests" / "chaos"))
@@ -149,6 +149,7 @@ class Formats(DataTest):
         self.assertLess(result["test_loss"], 0.1)  # the targets' variance is 5
 
 
+@CTest(timeout=400)
 class OnDaemons(DataTest):
     def submit(self, cluster, job, workers):
         cluster.ggctl("submit", "-f", job, "--set", f"workers.min={workers}", "--set", f"workers.max={workers}")

@@ -12,7 +12,7 @@ import time
 import unittest
 from unittest import mock
 
-from gg_cluster import BIN, PATIENCE
+from gg_cluster import BIN, PATIENCE, CTest
 from gg_daemons import Daemons, wait_for
 from test_real_data import CLASSES, DataTest, npy
 
@@ -25,6 +25,7 @@ def needs_token(request):
     return None if request.headers["Authorization"] == BEARER else (401, {})
 
 
+@CTest(timeout=400, overlaps=True)
 class Remote(DataTest):
     def setUp(self):
         super().setUp()

@@ -7,7 +7,7 @@ import subprocess
 import time
 import unittest
 
-from gg_cluster import BIN, PATIENCE, ClusterTest
+from gg_cluster import BIN, PATIENCE, ClusterTest, CTest
 
 
 def free_port():
@@ -17,6 +17,7 @@ def free_port():
         return probe.getsockname()[1]
 
 
+@CTest(timeout=400, overlaps=True)
 class ByHand(ClusterTest):
     def setUp(self):
         super().setUp()
@@ -150,6 +151,7 @@ class ByHand(ClusterTest):
         self.assertEqual(self.ggctl("cancel", printed, "--error-unchanged").returncode, 3)
 
 
+@CTest(timeout=30)
 class Defaults(unittest.TestCase):
     def test_daemon_and_client_agree_where_to_meet(self):
         text = subprocess.run([str(BIN / "gg-coordinator"), "--help"], capture_output=True, text=True, check=True).stdout

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import unittest
 
-from gg_cluster import LOCK_STEP, SLOW, SOURCE, ClusterTest
+from gg_cluster import LOCK_STEP, SLOW, SOURCE, ClusterTest, CTest
 
 KEYS = {"state", "workers", "steps", "epochs", "test_accuracy", "replica_accuracy", "train_loss", "samples_per_second",
         "sent_bytes_per_step", "messages_per_step", "comm_wait_ratio", "consensus_distance", "skipped_exchanges",
@@ -35,6 +35,7 @@ def pinned_threads(pid, usable):
     return pinned
 
 
+@CTest(timeout=400)
 class Runs(ClusterTest):
     def test_any_number_of_workers_finishes(self):
         for workers in (1, 2, 3, 5) if SLOW else (1, 2, 3, 5, 8, 16):

@@ -10,7 +10,7 @@ import subprocess
 import time
 import unittest
 
-from gg_cluster import BIN, PATIENCE, ClusterTest, processes_with
+from gg_cluster import BIN, PATIENCE, ClusterTest, CTest, processes_with
 from gg_daemons import Daemons, Page, wait_for
 
 
@@ -27,6 +27,7 @@ def certs(*arguments):
     return subprocess.run([str(BIN / "ggctl"), "certs", *map(str, arguments)], capture_output=True, text=True, timeout=60)
 
 
+@CTest(timeout=600, overlaps=True)
 class Secured(ClusterTest):
     def setUp(self):
         super().setUp()

@@ -4,7 +4,7 @@ import json
 import signal
 import unittest
 
-from gg_cluster import BIN, ClusterTest
+from gg_cluster import BIN, ClusterTest, CTest
 
 TESTS = BIN.resolve().parent / "tests"
 WORKER, GPU_WORKER = BIN.resolve() / "gg-worker", TESTS / "gg_worker_cuda_on_host"
@@ -14,6 +14,7 @@ SKIP = r"""printf '{\n"result": "skipped"\n}\n'; exit"""
 CPU_PARTS = "*device?onednn*|--self-test*device?reference*"
 
 
+@CTest(timeout=600)
 class SelfTest(ClusterTest):
     def setUp(self):
         super().setUp()

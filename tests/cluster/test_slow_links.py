@@ -3,13 +3,14 @@
 import json
 import unittest
 
-from gg_cluster import ClusterTest
+from gg_cluster import ClusterTest, CTest
 from gg_machines import Machines, Network, why_not
 
 WHY_NOT = why_not()
 
 
 @unittest.skipIf(WHY_NOT, WHY_NOT)
+@CTest(timeout=600, overlaps=True)
 class SlowLinks(ClusterTest):
     def train(self, mbits, steps, *settings):
         names = [f"w{i}" for i in range(len(mbits))]

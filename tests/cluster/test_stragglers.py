@@ -6,7 +6,7 @@ import signal
 import threading
 import unittest
 
-from gg_cluster import ClusterTest
+from gg_cluster import ClusterTest, CTest
 from gg_daemons import Daemons, Page, wait_for
 
 
@@ -30,6 +30,7 @@ def slowed(process, stopped=0.18, running=0.02):
         thread.join()
 
 
+@CTest(timeout=900)
 class Stragglers(ClusterTest):
 
     def status(self, cluster):

@@ -5,11 +5,12 @@ import statistics
 import unittest
 from unittest import mock
 
-from gg_cluster import LOCK_STEP, SOURCE, ClusterTest
+from gg_cluster import LOCK_STEP, SOURCE, ClusterTest, CTest
 
 EXAMPLE = SOURCE / "examples" / "fashion-lenet.yaml"
 
 
+@CTest(label="data", timeout=600)
 class Reproducible(ClusterTest):
     SHORT = ("--set", "data.limit_train=4096", "--set", "data.limit_test=1000", "--set", "train.epochs=2", *LOCK_STEP)
 
@@ -43,6 +44,7 @@ class Reproducible(ClusterTest):
         self.assertEqual(gossip["model_checksum"], plain["model_checksum"])
 
 
+@CTest(label="data", timeout=600)
 class Scaling(ClusterTest):
     def test_every_number_of_workers_trains_the_real_network(self):
         costs = set()
@@ -65,6 +67,7 @@ class TenEpochs(ClusterTest):
         return 100 * result["test_accuracy"], [100 * value for value in result["replica_accuracy"]]
 
 
+@CTest(label="train", timeout=600)
 class MainJob(TenEpochs):
     def test_four_workers_reach_ninety_percent(self):
         average, replicas = self.accuracy(4)
@@ -72,6 +75,7 @@ class MainJob(TenEpochs):
         self.assertLessEqual(max(replicas) - min(replicas), 0.3, replicas)
 
 
+@CTest(label="sweep", timeout=2400)
 class Accuracy(TenEpochs):
     def test_more_workers_come_close_to_one(self):
         alone, _ = self.accuracy(1)

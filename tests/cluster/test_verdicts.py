@@ -9,7 +9,7 @@ import pathlib
 import subprocess
 import unittest
 
-from gg_cluster import BIN
+from gg_cluster import BIN, CTest
 
 RECORDED = pathlib.Path(__file__).with_name("verdicts.txt")
 WORKLOADS = {
@@ -34,6 +34,7 @@ def table():
         yield f"{workload} {setting:30} {' '.join(cells)}"
 
 
+@CTest(timeout=600)
 class Verdicts(unittest.TestCase):
     def test_they_are_the_recorded_ones(self):
         self.assertEqual(list(table()), RECORDED.read_text().splitlines())
