@@ -4,7 +4,7 @@
 #   exit status 0    passed; its lines that begin with "skipped: " are counted as skipped cases
 #   exit status 77   skipped, because this machine lacks something; its last line says what
 #   anything else    failed, and so has a step that reaches its deadline
-# Logs are in GG_STEP_LOGS (build/steps).
+# Logs are in GG_STEP_LOGS (build/steps). With GG_SKIPS_FAIL set, a skipped step fails.
 step_logs=${GG_STEP_LOGS:-build/steps}
 mkdir -p "$step_logs"
 passed=0 failed=() skipped=() skipped_cases=() times=()
@@ -16,7 +16,9 @@ trap 'exit 130' INT TERM HUP
 
 log_of() { echo "$step_logs/${1// /-}.log"; }
 
-skip() { skipped+=("$1: $2"); }
+skip() {
+  if [ -n "${GG_SKIPS_FAIL:-}" ]; then failed+=("$1: may not be skipped: $2"); else skipped+=("$1: $2"); fi
+}
 
 start_step() {
   local name=$1 log
@@ -71,15 +73,23 @@ wait_for_background_steps() {
   for name in "${!step_pids[@]}"; do end_step "$name"; done
 }
 
-# Prints the summary and exits.
-finish() {
-  wait_for_background_steps
-  say "summary"
+summary() {
   printf '%s\n' "waited    ran    CPU  (seconds)" "${times[@]}"
   # By program and reason: a CPU without bf16 alone skips hundreds.
   [ "${#skipped_cases[@]}" -eq 0 ] || printf '%s\n' "${skipped_cases[@]}" | sort | uniq -c | sed -E 's/^ *([0-9]+) /skipped cases: \1 of /'
   [ "${#skipped[@]}" -eq 0 ] || printf 'SKIPPED %s\n' "${skipped[@]}"
   [ "${#failed[@]}" -eq 0 ] || printf 'FAILED %s\n' "${failed[@]}"
   echo "steps: $passed passed, ${#failed[@]} failed, ${#skipped[@]} skipped"
+}
+
+# Prints the summary, also on the page of a GitHub job, and exits.
+finish() {
+  wait_for_background_steps
+  say "summary"
+  if [ -n "${GITHUB_STEP_SUMMARY:-}" ]; then
+    printf '%s\n' "Commit $(git rev-parse HEAD), $(nproc) CPUs" '```' "$(summary)" '```' >>"$GITHUB_STEP_SUMMARY"
+    [ "${#skipped[@]}" -eq 0 ] || printf '::warning::skipped %s\n' "${skipped[@]}"
+  fi
+  summary
   exit $((${#failed[@]} > 0))
 }

@@ -12,10 +12,11 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 
 
 class Steps(unittest.TestCase):
-    def run_steps(self, steps):
+    def run_steps(self, steps, **variables):
+        environment = os.environ | {"GITHUB_STEP_SUMMARY": "", "GG_SKIPS_FAIL": ""} | variables
         with tempfile.TemporaryDirectory() as logs:
             script = f"set -uo pipefail; . scripts/lib.sh; . scripts/steps.sh; {steps}; finish"
-            done = subprocess.run(["bash", "-c", script], cwd=ROOT, env=os.environ | {"GG_STEP_LOGS": logs},
+            done = subprocess.run(["bash", "-c", script], cwd=ROOT, env=environment | {"GG_STEP_LOGS": logs},
                                   capture_output=True, text=True, timeout=60)
         return done.returncode, done.stdout
 
@@ -56,8 +57,24 @@ class Steps(unittest.TestCase):
         for name, seconds in (("early", 1), ("late", 2)):
             self.assertGreaterEqual(int(re.search(rf"^ +\d+ +(\d+) +\d+  {name}$", output, re.M)[1]), seconds, output)
 
+    def test_the_times_of_a_failed_run_reach_the_job_summary(self):
+        with tempfile.NamedTemporaryFile("r") as summary:
+            status, _ = self.run_steps("step bad 1 false", GITHUB_STEP_SUMMARY=summary.name)
+            self.assertEqual(status, 1)
+            self.assertRegex(summary.read(), r"\d+ +\d+ +\d+  bad\nFAILED bad")
+
+    def test_a_skipped_step_can_be_made_to_fail(self):
+        status, output = self.run_steps("step verbs 1 sh -c 'echo no qemu; exit 77'", GG_SKIPS_FAIL="1")
+        self.assertEqual(status, 1)
+        self.assertIn("FAILED verbs: may not be skipped: no qemu", output)
+
 
 class Workflow(unittest.TestCase):
+    def test_the_schedule_gets_every_long_part_from_the_script(self):
+        command = re.search(r"scripts/test --list \w+", (ROOT / ".github/workflows/long.yml").read_text())[0]
+        parts = re.search(r"^long=\((.*)\)", (ROOT / "scripts/test").read_text(), re.M)[1]
+        self.assertEqual(subprocess.check_output(command.split(), cwd=ROOT, text=True).split(), parts.split())
+
     def test_its_jobs_run_every_part_of_ci_once(self):
         jobs = re.findall(r"command: \.ci/run ([a-z ]+),", (ROOT / ".github/workflows/ci.yml").read_text())
         parts = re.search(r"^ci=\((.*)\)", (ROOT / "scripts/test").read_text(), re.M)[1]
