@@ -5,13 +5,14 @@ import shutil
 import subprocess
 import unittest
 
-from gg_cluster import BIN, PATIENCE, ClusterTest
+from gg_cluster import BIN, PATIENCE, ClusterTest, CTest
 from vt import TerminalProcess
 
 # Where `completion fi` has become `completion fish`, the script for fish is printed. Its first lines:
 FISH_SCRIPT = "ggctl completion fish | source"
 
 
+@CTest(overlaps=True)
 class Shells(ClusterTest):
     def environment(self):
         # Nothing of who runs the tests: neither settings of shells nor clusters.

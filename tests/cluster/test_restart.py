@@ -151,7 +151,7 @@ class ByHand(ClusterTest):
         self.assertEqual(self.ggctl("cancel", printed, "--error-unchanged").returncode, 3)
 
 
-@CTest(timeout=30)
+@CTest(timeout=30, overlaps=True)
 class Defaults(unittest.TestCase):
     def test_daemon_and_client_agree_where_to_meet(self):
         text = subprocess.run([str(BIN / "gg-coordinator"), "--help"], capture_output=True, text=True, check=True).stdout
