@@ -78,8 +78,8 @@ def restart(link: SocketLink, replay: Replay, state: State, calls: Calls, cause:
             os.set_inheritable(inherited, True)
         for child in multiprocessing.active_children():  # of a DataLoader
             child.kill()
-        with open("/proc/self/cmdline", "rb") as file:
-            command = file.read().split(b"\0")[:-1]
+        with open("/proc/self/cmdline", "rb") as file:  # Python 3.9 lacks orig_argv, which survives setproctitle.
+            command = getattr(sys, "orig_argv", file.read().split(b"\0")[:-1])
         sys.stdout.flush()
         sys.stderr.flush()
         os.chdir(_DIRECTORY)

@@ -14,6 +14,12 @@ import sys
 import types
 
 
+def _import_if_installed(module: str) -> None:
+    """A child process may run in another environment, which lacks the package."""
+    if "gossipgrad" in sys.modules or importlib.util.find_spec("gossipgrad"):
+        importlib.import_module(module)
+
+
 class _AfterTorch:
     def __init__(self, module: str) -> None:
         self._module, self._is_searching = module, False
@@ -31,8 +37,7 @@ class _AfterTorch:
 
             def load_and_hook(module: types.ModuleType) -> None:
                 load(module)
-                if "gossipgrad" in sys.modules or importlib.util.find_spec("gossipgrad"):  # not in other environments
-                    importlib.import_module(self._module)
+                _import_if_installed(self._module)
 
             spec.loader.exec_module = load_and_hook  # type: ignore[method-assign]
         return spec
@@ -47,9 +52,16 @@ def _run_hidden() -> None:
             return
 
 
+def _import_after_torch(module: str) -> None:
+    if "torch" in sys.modules:  # Another package's start-up hook may have loaded it.
+        _import_if_installed(module)
+    else:
+        sys.meta_path.insert(0, _AfterTorch(module))
+
+
 if os.environ.get("GOSSIPGRAD_DDP"):
-    sys.meta_path.insert(0, _AfterTorch("gossipgrad.ddp"))
+    _import_after_torch("gossipgrad.ddp")
 elif "GOSSIPGRAD_LINK" in os.environ or "GOSSIPGRAD_COORDINATOR" in os.environ:
-    sys.meta_path.insert(0, _AfterTorch("gossipgrad"))
+    _import_after_torch("gossipgrad")
 if __name__ == "sitecustomize":
     _run_hidden()

@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Loads torch once, and forks a process for each program that site/fork_client.py hands over.
+
+    fork_server.py LISTENING-DESCRIPTOR
+
+It ends with its standard input. It loads neither gossipgrad nor a framework, whose order of imports the tests cover.
+"""
+
+import builtins
+import contextlib
+import ctypes
+import fcntl
+import gc
+import importlib
+import marshal
+import os
+import runpy
+import select
+import signal
+import socket
+import sys
+import tempfile
+import types
+
+import numpy.random
+import torch
+
+PRELOADED = ("torch._dynamo", "torch.distributed.fsdp", "torch.distributed.run", "torch.distributed.tensor")
+FIRST_SPARE_DESCRIPTOR = 500
+
+
+def serve(listener):
+    """Returns in each forked process, with its request and the descriptors that came with it."""
+    running = {}  # The pid and the client of each program, by its pidfd.
+    while True:
+        for ready in select.select([sys.stdin, listener, *running], [], [])[0]:
+            if ready is sys.stdin:
+                os._exit(0)
+            if ready in running:
+                pid, client = running.pop(ready)
+                tell(client, os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
+                client.close()
+                os.close(ready)
+                continue
+            client, _ = listener.accept()
+            request, descriptors, _, _ = socket.recv_fds(client, 1 << 20, 200)
+            if not request:  # The client was killed.
+                client.close()
+                continue
+            pid = os.fork()
+            if pid == 0:
+                for connection in (listener, client, *(other for _, other in running.values())):
+                    connection.close()
+                return marshal.loads(request), descriptors
+            for descriptor in descriptors:
+                os.close(descriptor)
+            running[os.pidfd_open(pid)] = pid, client
+            tell(client, pid)
+
+
+def tell(client, number):
+    with contextlib.suppress(ConnectionError):
+        client.send(b"%d" % number)
+
+
+def adopt_descriptors(received, numbers):
+    """Gives the client's files their numbers, and lets the kernel kill this process when the lifeline closes."""
+    lifeline, *spares = (fcntl.fcntl(each, fcntl.F_DUPFD, FIRST_SPARE_DESCRIPTOR + max(numbers)) for each in received)
+    os.closerange(0, lifeline)
+    for spare, number in zip(spares, numbers, strict=True):
+        os.dup2(spare, number)
+        os.close(spare)
+    fcntl.fcntl(lifeline, fcntl.F_SETOWN, os.getpid())
+    fcntl.fcntl(lifeline, fcntl.F_SETSIG, signal.SIGKILL)
+    fcntl.fcntl(lifeline, fcntl.F_SETFL, os.O_ASYNC)
+    poller = select.poll()
+    poller.register(lifeline)
+    if poller.poll(0):
+        os._exit(1)
+
+
+def adopt_environment(environment):
+    # The search for leaked processes reads /proc/PID/environ, which shows only the memory of the first environment.
+    getenv = ctypes.CDLL(None).getenv
+    getenv.restype = ctypes.c_void_p
+    token = environment.get("GG_TEST_TOKEN", "").encode()
+    assert len(token) <= len(os.environ["GG_TEST_TOKEN"])
+    ctypes.memmove(getenv(b"GG_TEST_TOKEN"), token, len(token))
+    os.environ.clear()
+    os.environ.update(environment)
+    tempfile.tempdir = None
+
+
+def run_as_main(arguments):
+    """Does what the interpreter does with these arguments, from the import of sitecustomize on."""
+    sys.is_forked = True
+    sys.modules["fork_server"] = sys.modules["__main__"]
+    main = sys.modules["__main__"] = types.ModuleType("__main__")
+    main.__builtins__ = builtins
+    del sys.modules["sitecustomize"]
+    importlib.import_module("sitecustomize")
+    match arguments:
+        case ["-m", module, *rest]:
+            sys.argv = ["-m", *rest]
+            sys.path.insert(0, os.getcwd())
+            sys.modules.pop(module, None)
+            runpy._run_module_as_main(module)
+        case ["-c", code, *rest]:
+            sys.argv = ["-c", *rest]
+            sys.path.insert(0, "")
+            exec(code, vars(main))
+        case [path, *_]:
+            sys.argv = arguments
+            main.__file__ = os.path.abspath(path)
+            sys.path.insert(0, os.path.dirname(main.__file__))
+            with open(path, "rb") as file:
+                code = compile(file.read(), main.__file__, "exec")
+            exec(code, vars(main))
+
+
+def main():
+    for module in PRELOADED:
+        importlib.import_module(module)
+    gc.freeze()
+    request, descriptors = serve(socket.socket(fileno=int(sys.argv[1])))
+    os.setsid()
+    adopt_descriptors(descriptors, request["descriptors"])
+    adopt_environment(request["environment"])
+    os.chdir(request["directory"])
+    os.sched_setaffinity(0, request["cpus"])
+    sys.path[:] = request["path"]
+    sys.orig_argv = request["command"]
+    torch.default_generator.seed()
+    numpy.random.seed()
+    run_as_main(request["arguments"])
+
+
+if __name__ == "__main__":
+    main()
