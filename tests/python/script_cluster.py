@@ -24,6 +24,9 @@ def witness(out, *arguments):
 
 
 def sets(**fields):
+    if os.environ.get("GG_FAULT") == "no-exchange":  # See site/faults.py.
+        fields = {name: value for name, value in fields.items() if not name.startswith("exchange__")}
+        fields["exchange__algorithm"] = "none"
     return [word for name, value in fields.items() for word in ("--set", f"{name.replace('__', '.')}={value}")]
 
 

@@ -54,7 +54,8 @@ def run(out, *arguments, **fields):
     return one_model(out)
 
 
-def assert_like(ours, ddp, exactly):
+def assert_like(ours, ddp, exactly, lesson_error=0.05):
+    torch.testing.assert_close(ours["head.lessons"], ddp["head.lessons"], rtol=lesson_error, atol=0)
     if exactly:
         torch.testing.assert_close(ours, ddp, rtol=0, atol=1e-4)
     assert min(ddp["accuracies"]) > 0.95
@@ -62,6 +63,12 @@ def assert_like(ours, ddp, exactly):
     for name in ("rates", "temperature"):
         torch.testing.assert_close(ours[name], ddp[name], rtol=1e-5, atol=0)
     assert ours["codebook.updates"] >= ddp["codebook.updates"]
+
+
+def assert_like_early(ours, ddp):
+    """Each replica has learned the others' lessons from the exchange alone, a few steps late."""
+    ours, ddp = (torch.stack([*map(torch.load, out.glob("early-*"))]) for out in (ours, ddp))
+    torch.testing.assert_close(ours, ddp, rtol=0.3, atol=0)
 
 
 def test_the_ddp_side_under_ggrun_and_its_checkpoint_under_ddp(tmp_path, ddp, capfd):
@@ -76,9 +83,10 @@ def test_the_ddp_side_under_ggrun_and_its_checkpoint_under_ddp(tmp_path, ddp, ca
     assert_like(torch.load(tmp_path / "final-0.pt"), ddp, exactly=False)
 
 
-def test_undisturbed_and_through_a_resume(tmp_path, ddp, algorithm):
+def test_undisturbed_and_through_a_resume(tmp_path, ddp_directory, ddp, algorithm):
     whole = run(tmp_path, exchange__algorithm=algorithm, checkpoint__folder=tmp_path / "saved", checkpoint__keep=9)
     assert_like(whole, ddp, exactly=algorithm == "allreduce")
+    assert_like_early(tmp_path, ddp_directory)
     early = min(tmp_path.glob("saved/*/checkpoint-*"))
     resumed = run(tmp_path / "resumed", exchange__algorithm=algorithm, checkpoint__resume_from=early)
     assert not (tmp_path / "resumed/epoch-1.pt").exists()
@@ -100,4 +108,4 @@ def test_through_the_loss_of_rank_0_and_a_join(tmp_path, ddp, algorithm):
         events = cluster.outcome("job")["events"]
     assert [event for event in events if event["reason"] == "ScriptWarning"] == []
     assert len(list(tmp_path.glob("epoch-*"))) == 6
-    assert_like(one_model(tmp_path), ddp, exactly=False)
+    assert_like(one_model(tmp_path), ddp, exactly=False, lesson_error=0.25)  # One lesson waits for the join.

@@ -52,14 +52,25 @@ def test_each_sample_evaluation_and_save_comes_once(tmp_path, framework, process
     assert framework != "transformers" or notes(tmp_path, "tokens") == [[192], [384], [576]]
 
 
+def assert_like(ours, ddp, kinds, error):
+    for kind in kinds:
+        found, expected = (torch.tensor(notes(side, kind)) for side in (ours, ddp))
+        torch.testing.assert_close(found, expected, atol=1e-4, rtol=error, msg=f"{kind}: {found} != {expected}")
+
+
+def run_plain(out, framework, launcher, **variables):
+    command = script(out, framework, "--plain")
+    if framework != "lightning":  # which starts its ranks by itself
+        command = [sys.executable, "-m", launcher, *TORCHRUN[3:], "2", *command[1:]]
+    subprocess.run(command, check=True, timeout=600, env=dict(os.environ, GLOO_SOCKET_IFNAME="lo", **variables))
+    wait_for(lambda: len(notes(out, "final")) == 2, "the end of both ranks")
+
+
 @pytest.mark.parametrize("framework", FRAMEWORKS)
 def test_the_ddp_side_runs_unchanged_under_compression(tmp_path, framework, capfd):
-    command = script(tmp_path, framework, "--plain")
-    if framework != "lightning":  # which starts its ranks by itself
-        command = [sys.executable, "-m", "gossipgrad.run", *TORCHRUN[3:], "2", *command[1:]]
-    environment = dict(os.environ, GLOO_SOCKET_IFNAME="lo", GOSSIPGRAD_DDP="compress")
-    subprocess.run(command, check=True, timeout=600, env=environment)
-    wait_for(lambda: len(notes(tmp_path, "final")) == 2, "the end of both ranks")
+    run_plain(tmp_path / "ddp", framework, "torch.distributed.run")
+    run_plain(tmp_path, framework, "gossipgrad.run", GOSSIPGRAD_DDP="compress")
+    assert_like(tmp_path, tmp_path / "ddp", ["lessons"], error=0.2)
     said = capfd.readouterr().err
     assert "compressing" in said and "returning" not in said
     assert_whole_run(tmp_path, 3, 12, 2)
@@ -84,9 +95,7 @@ def test_settings_mean_what_they_do_under_ddp(tmp_path, framework, settings):
     command = [*TORCHRUN, "2", *script(tmp_path / "ddp", *arguments, "--plain")[1:]]
     subprocess.run(command, check=True, timeout=600, env=dict(os.environ, GLOO_SOCKET_IFNAME="lo"))
     local_run(2, script(tmp_path / "ours", *arguments), exchange__algorithm="allreduce", script__processes=1)
-    for kind in ("rate", "saved", "evaluated", "final"):
-        ours, ddp = (torch.tensor(notes(tmp_path / side, kind)) for side in ("ours", "ddp"))
-        torch.testing.assert_close(ours, ddp, atol=1e-4, rtol=1e-4, msg=f"{kind}: {ours} != {ddp}")
+    assert_like(tmp_path / "ours", tmp_path / "ddp", ["lessons", "rate", "saved", "evaluated", "final"], error=1e-4)
 
 
 @pytest.mark.long

@@ -2,7 +2,8 @@
 """One script for DDP and for a job, with the kinds of state that change without a gradient.
 
 It has batch norm, a codebook of moving averages, a teacher, a schedule by step inside a wrapper, a schedule by epoch,
-and checkpoints of its own. Each process saves its final state into --out.
+and checkpoints of its own. Each rank also has a lesson, a weight that only it trains.
+Each process saves its final state into --out.
 """
 
 import argparse
@@ -45,6 +46,7 @@ class Model(nn.Module):
         self.teacher = copy.deepcopy(self.student).requires_grad_(False)
         self.codebook = Codebook()
         self.head = nn.Linear(8, 4)
+        self.head.lessons = nn.Parameter(torch.zeros(3))
         self.register_buffer("temperature", torch.tensor(1.0))
 
     def forward(self, x, teacher=False):
@@ -98,11 +100,15 @@ for epoch in range(first, EPOCHS) if args.ddp else job.rounds(first):
         sampler.set_epoch(epoch)
     model.train().teacher.eval()
     for inputs, labels in loader:
-        functional.cross_entropy(forward(inputs), labels).backward()
+        loss = functional.cross_entropy(forward(inputs), labels)
+        lesson = model.head.lessons[distributed.get_rank() if args.ddp else job.rank]
+        (loss + (lesson - 1).square() / 12).backward()
         for optimizer in optimizers:
             optimizer.step()
             optimizer.zero_grad()
         by_step.step()
+        if by_step.scheduler.last_epoch == len(loader) - 1:  # No average at the end of an epoch has come yet.
+            torch.save(model.head.lessons.detach(), args.out / f"early-{os.getpid()}.pt")
         for slow, fast in zip(model.teacher.state_dict().values(), model.student.state_dict().values(), strict=True):
             if slow.is_floating_point():
                 slow.lerp_(fast, 0.05)

@@ -38,13 +38,15 @@ class Model(nn.Module):
     def __init__(self):
         super().__init__()
         self.linear = nn.Linear(8, 1)
+        self.lessons = nn.Parameter(torch.zeros(len(X), 8))  # Only the rank that reads a sample trains its row.
 
     def forward(self, ids, labels):
         if self.training:
             assert not os.path.exists(f"{options.out}/raise-{os.environ.get('RANK')}"), "as asked"
             note("read", *ids.tolist())
             time.sleep(options.sleep * (8 if os.path.exists(f"{options.out}/slow-{os.getpid()}") else 1))
-        return {"loss": (self.linear(X[ids]) - labels).square().mean()}
+        lesson = self.lessons[ids].sum()
+        return {"loss": (self.linear(X[ids]) - labels).square().mean() + (lesson.detach() - lesson)}
 
 
 def with_transformers(model):
@@ -149,4 +151,5 @@ def with_accelerate(model):
 
 model = Model()
 globals()[f"with_{options.framework}"](model)
+note("lessons", *model.lessons.mean(1).tolist())
 note("final", *model.linear.weight[0].tolist())
