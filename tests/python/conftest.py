@@ -2,7 +2,8 @@
 """Lets the tests' scripts fork from a process that has torch loaded.
 
 A forked script has another pid and parent than its launcher sees. So the scripts of a test marked `plain` or `long`
-start as a user's do, and so do all with GG_PLAIN=1. With an empty GG_PLAIN, all fork.
+start as a user's do, and so do all with TEST_PLAIN=1. With an empty TEST_PLAIN, all fork. These names lack the
+prefix GG_, because a worker hides such variables from its script.
 """
 
 import contextlib
@@ -32,17 +33,17 @@ def start_fork_server(address):
 @pytest.fixture(scope="session", autouse=True)
 def fork_servers(tmp_path_factory):
     with contextlib.ExitStack() as stack:
-        if not os.environ.get("GG_PLAIN") and "GG_FORK_SERVERS" not in os.environ:
+        if not os.environ.get("TEST_PLAIN") and "TEST_FORK_SERVERS" not in os.environ:
             addresses = [str(tmp_path_factory.mktemp("fork") / "socket") for _ in range(2)]
             for address in addresses:
                 stack.enter_context(start_fork_server(address))
-            os.environ["GG_FORK_SERVERS"] = os.pathsep.join(addresses)
-            os.environ["GG_FORK_NETWORK"] = os.readlink("/proc/self/ns/net")
+            os.environ["TEST_FORK_SERVERS"] = os.pathsep.join(addresses)
+            os.environ["TEST_FORK_NETWORK"] = os.readlink("/proc/self/ns/net")
         yield
 
 
 @pytest.fixture(autouse=True)
 def plain_processes(request, monkeypatch):
     is_marked = request.node.get_closest_marker("plain") or request.node.get_closest_marker("long")
-    if is_marked and "GG_PLAIN" not in os.environ:
-        monkeypatch.setenv("GG_PLAIN", "1")
+    if is_marked and "TEST_PLAIN" not in os.environ:
+        monkeypatch.setenv("TEST_PLAIN", "1")

@@ -3,7 +3,7 @@
 
     fork_server.py LISTENING-DESCRIPTOR
 
-It ends with its standard input. It loads neither gossipgrad nor a framework, whose order of imports the tests cover.
+It ends with its standard input. It loads neither gossipgrad nor Lightning, which read the environment at their import.
 """
 
 import builtins
@@ -26,6 +26,7 @@ import numpy.random
 import torch
 
 PRELOADED = ("torch._dynamo", "torch.distributed.fsdp", "torch.distributed.run", "torch.distributed.tensor")
+PRELOADED += ("transformers.trainer", "torchmetrics")
 FIRST_SPARE_DESCRIPTOR = 500
 
 
@@ -120,7 +121,8 @@ def run_as_main(arguments):
 
 def main():
     for module in PRELOADED:
-        importlib.import_module(module)
+        with contextlib.suppress(ModuleNotFoundError):  # The environments of older torch lack the frameworks.
+            importlib.import_module(module)
     gc.freeze()
     request, descriptors = serve(socket.socket(fileno=int(sys.argv[1])))
     os.setsid()

@@ -24,7 +24,7 @@ def witness(out, *arguments):
 
 
 def sets(**fields):
-    if os.environ.get("GG_FAULT") == "no-exchange":  # See site/faults.py.
+    if os.environ.get("TEST_FAULT") == "no-exchange":  # See site/faults.py.
         fields = {name: value for name, value in fields.items() if not name.startswith("exchange__")}
         fields["exchange__algorithm"] = "none"
     return [word for name, value in fields.items() for word in ("--set", f"{name.replace('__', '.')}={value}")]

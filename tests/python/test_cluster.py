@@ -22,6 +22,7 @@ def local_run(workers, command, code=0, seconds=120, **fields):
         run.close()
 
 
+@pytest.mark.plain
 def test_one_worker_equals_the_script_alone_bit_for_bit(tmp_path):
     subprocess.run(
         witness(tmp_path / "alone", "--norm"), check=True, timeout=300, env=dict(os.environ, OMP_NUM_THREADS="1")

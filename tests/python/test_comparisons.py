@@ -30,7 +30,7 @@ FAMILIES = {
 def test_a_spoiled_training_fails_every_comparison(fault, tmp_path):
     tests = [f"{Path(__file__).parent}/{test}" for test, _ in FAMILIES.values()]
     options = ["-q", "-p", "no:cacheprovider", "--tb=short", "--junitxml", tmp_path / "report.xml"]
-    environment = dict(os.environ, GG_FAULT=fault, GG_PLAIN="")
+    environment = dict(os.environ, TEST_FAULT=fault, TEST_PLAIN="")
     subprocess.run([sys.executable, "-m", "pytest", *options, *tests], env=environment, timeout=1800)
     cases = ElementTree.parse(tmp_path / "report.xml").iter("testcase")
     failures = {case.get("name"): case.findtext("failure", "") for case in cases}

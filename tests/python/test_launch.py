@@ -19,6 +19,7 @@ import torch
 from gossipgrad import LaunchError, select_device
 from gossipgrad._launch import attach, programs
 
+pytestmark = pytest.mark.plain
 SECONDS = 180
 TORCHRUN = [sys.executable, "-m", "torch.distributed.run", "--local-addr=127.0.0.1"]
 LAUNCHERS = ("RANK", "WORLD_SIZE", "LOCAL_", "MASTER_", "TORCHELASTIC_", "SLURM_", "GOSSIPGRAD_", "GGCTL_")

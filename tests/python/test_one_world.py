@@ -20,6 +20,7 @@ def run(out, kind, **fields):
 
 
 @pytest.mark.parametrize("processes", [0, pytest.param(2, marks=pytest.mark.long)])
+@pytest.mark.plain  # Here the package is imported before the framework.
 def test_accelerates_logs_saves_and_evaluations_continue_on_a_successor(tmp_path, processes):
     lines = run(tmp_path, "accelerate_loses_its_main_process", script__processes=processes)
     assert lines("cache") == [str(2 * processes or 2)] and len(set(lines("scores"))) == 1

@@ -32,6 +32,7 @@ def test_no_tensor_leaves_the_device_and_none_is_uploaded_twice(tmp_path, way, f
     assert way != "accelerate" or 1 <= results[0]["uploads"] < 1.5
 
 
+@pytest.mark.plain  # The script signals its parent.
 def test_lightning_leaves_a_checkpoint_before_it_moves_the_model(tmp_path):
     with ScriptCluster(1) as cluster:
         cluster.submit(

@@ -65,6 +65,7 @@ TWICE = "import subprocess, sys; [p.wait() for p in [subprocess.Popen(sys.argv[1
 LAUNCHER = [sys.executable, "-c", CALL]
 SANDBOX = ["unshare", "--map-root-user", "--net"]
 TRAIN = [sys.executable, "train.py"]
+pytestmark = pytest.mark.plain
 KEEP = "checkpoint.folder=kept"
 
 

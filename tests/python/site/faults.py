@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Spoils the training under test as GG_FAULT says, and leaves its oracle alone. test_comparisons.py sets it."""
+"""Spoils the training under test as TEST_FAULT says, and leaves its oracle alone. test_comparisons.py sets it."""
 
 import os
 
@@ -24,7 +24,7 @@ def scale_rates(optimizer, factor):
         group["lr"] *= factor
 
 
-match os.environ["GG_FAULT"]:
+match os.environ["TEST_FAULT"]:
     case "no-exchange" if not IS_JOB:  # All ranks copy rank 0. A job gets the algorithm `none` instead.
         scale_losses(lambda: dist.get_world_size() * (rank() == 0))
     case "dropped-share":

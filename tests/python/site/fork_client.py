@@ -40,9 +40,10 @@ def run_in_server(addresses):
     # Neighbouring ranks take different servers, so that their hash seeds and addresses differ, as on real machines.
     rank = sum(int(os.environ.get(name, 0)) for name in ("LOCAL_RANK", "GOSSIPGRAD_LOCAL_RANK"))
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as server:
-        if os.readlink("/proc/self/ns/net") != os.environ["GG_FORK_NETWORK"]:
+        if os.readlink("/proc/self/ns/net") != os.environ["TEST_FORK_NETWORK"]:
             return
-        server.connect(addresses[rank % len(addresses)])
+        if server.connect_ex(addresses[rank % len(addresses)]):
+            sys.exit("the fork server is gone; mark a test `plain` if its script signals its parent")
         request = {
             "arguments": arguments,
             "command": sys.orig_argv,

@@ -6,14 +6,14 @@ import gc
 import os
 import sys
 
-if "GG_FORK_SERVERS" in os.environ and not os.environ.get("GG_PLAIN") and not hasattr(sys, "is_forked"):
+if "TEST_FORK_SERVERS" in os.environ and not os.environ.get("TEST_PLAIN") and not hasattr(sys, "is_forked"):
     import fork_client
 
-    fork_client.run_in_server(os.environ["GG_FORK_SERVERS"].split(os.pathsep))
+    fork_client.run_in_server(os.environ["TEST_FORK_SERVERS"].split(os.pathsep))
 
 sys.modules["triton"] = None  # as with torch's CPU wheel
 gc.set_threshold(200_000)
 atexit.register(gc.freeze)
 
-if "GG_FAULT" in os.environ and {"GOSSIPGRAD_DDP", "GOSSIPGRAD_LINK"} & os.environ.keys():
+if "TEST_FAULT" in os.environ and {"GOSSIPGRAD_DDP", "GOSSIPGRAD_LINK"} & os.environ.keys():
     import faults  # noqa: F401

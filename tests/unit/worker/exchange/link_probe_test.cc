@@ -42,7 +42,7 @@ class DescribedGroup final : public PeerGroup {
   std::unique_ptr<PeerGroup> group_;
 };
 
-// Rank 0 probes rank 1. Each sends through a token bucket like that of bench/shaped/net.py.
+// Rank 0 probes rank 1. Each sends through a token bucket like that of tests/support/harness/net.py.
 class LinkProbeTest : public testing::Test {
  protected:
   LinkProbeTest() {
