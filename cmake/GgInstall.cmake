@@ -12,6 +12,7 @@ endif()
 set(share "${prefix}share")
 
 install(TARGETS ${programs} DESTINATION "${bin}")
+install(TARGETS gossipgrad_codec DESTINATION "${prefix}lib/gossipgrad")
 install(PROGRAMS ggctl/kubectl-gg ggctl/kubectl_complete-gg DESTINATION "${bin}")
 install(DIRECTORY examples DESTINATION "${share}/gossipgrad" USE_SOURCE_PERMISSIONS PATTERN __pycache__ EXCLUDE)
 install(PROGRAMS scripts/images-to-idx DESTINATION "${share}/gossipgrad/scripts")

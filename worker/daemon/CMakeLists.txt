@@ -10,3 +10,4 @@ gg_library(worker/daemon
   PRIVATE_EXT cli11)
 gg_binary(gg-worker FOLDER worker/daemon SRCS main.cc ABSL strings)
 target_link_libraries(gg-worker PRIVATE gg_worker_daemon)
+add_dependencies(gg-worker gossipgrad_codec)  # The Python package looks for it from this program's place.
