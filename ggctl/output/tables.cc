@@ -135,14 +135,15 @@ Rows JobTable(const std::vector<v1::Job>& jobs, bool wide) {
         begun ? LossCell(job, p) : "",
         begun && accuracy >= 0 ? Percent(accuracy) : ""};
     if (wide) {
-      row.insert(row.end(), {job.spec().exchange().algorithm(), job.spec().exchange().schedule(),
-                             job.spec().exchange().payload(), begun ? ThroughputCell(job) : "",
-                             begun ? Percent(ExposedRatio(p)) : "",
-                             begun && !RunsScript(job) ? Percent(p.ring_wait_ratio()) : "",
-                             begun && p.eta_seconds() >= 0 && !IsFinal(job.state())
-                                 ? ShortDuration(p.eta_seconds())
-                                 : "",
-                             job.id()});
+      row.insert(
+          row.end(),
+          {job.spec().script().ddp() ? "allreduce" : job.spec().exchange().algorithm(),
+           job.spec().exchange().schedule(), job.spec().exchange().payload(),
+           begun ? ThroughputCell(job) : "", begun ? Percent(ExposedRatio(p)) : "",
+           begun && !RunsScript(job) ? Percent(p.ring_wait_ratio()) : "",
+           begun && p.eta_seconds() >= 0 && !IsFinal(job.state()) ? ShortDuration(p.eta_seconds())
+                                                                  : "",
+           job.id()});
     }
     row.push_back(Age(job.has_created(), job.created()));
     if (scripts) row.push_back(LoggedCell(p));

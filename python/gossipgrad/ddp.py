@@ -4,7 +4,7 @@
 Import it on every rank, before training. GOSSIPGRAD_DDP may be `auto` (the default), `compress` or `off`.
 
 Raises:
-    LaunchError: That variable has another value.
+    LaunchError: That variable or GOSSIPGRAD_BITS has an invalid value.
 """
 
 from ._ddp import hooks

@@ -9,10 +9,11 @@ from typing import Any
 import torch.distributed.run
 
 from ._base.errors import LaunchError
-from ._ddp.setting import VARIABLE, mode
+from ._ddp.setting import VARIABLE, fixed_bits, mode
 
 _DESCRIPTION = f"""Runs an unchanged DDP program as torchrun does, and compresses its traffic if the link between its
-machines is the limit. {VARIABLE}=compress always compresses, and {VARIABLE}=off never does."""
+machines is the limit. {VARIABLE}=compress always compresses, and {VARIABLE}=off never does.
+GOSSIPGRAD_BITS=1, 2, 4 or 8 fixes the bits of a compressed value."""
 
 
 def main() -> None:
@@ -25,6 +26,7 @@ def main() -> None:
         sys.exit("ggrun: each worker would train alone. Use `ggctl ... --ddp --processes N -- python train.py` instead")
     try:
         os.environ[VARIABLE] = mode()
+        fixed_bits()
     except LaunchError as error:
         sys.exit(f"ggrun: {error}")
     paths = [str(Path(__file__).with_name("_ddp") / "site"), os.environ.get("PYTHONPATH", "")]

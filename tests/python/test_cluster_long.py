@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Script jobs under every algorithm, and under many faults: GG_FAULTS of them, drawn by GG_SEED."""
+"""Script jobs under every algorithm, and under many faults: TEST_FAULTS of them, drawn by GG_SEED."""
 
 import collections
 import itertools
@@ -115,7 +115,7 @@ def inject_until_over(cluster, draw, injected):
 
 def test_jobs_survive_faults_with_every_sample_read(tmp_path):
     draw = random.Random(int(os.environ.get("GG_SEED", "1")))
-    wanted, injected = int(os.environ.get("GG_FAULTS", "200")), collections.Counter()
+    wanted, injected = int(os.environ.get("TEST_FAULTS", "200")), collections.Counter()
     samples, epochs = 2400, 12
     for number in itertools.count():
         if injected.total() >= wanted:
@@ -136,7 +136,7 @@ def test_jobs_survive_faults_with_every_sample_read(tmp_path):
 
 def test_groups_with_16_bit_weights_survive_faults(tmp_path):
     draw, injected = random.Random(int(os.environ.get("GG_SEED", "1"))), collections.Counter()
-    while injected.total() < int(os.environ.get("GG_FAULTS", "200")):
+    while injected.total() < int(os.environ.get("TEST_FAULTS", "200")):
         out = tmp_path / str(injected.total())
         command = test_groups.script(out, draw.choice(["fsdp", "ddp"]), "bfloat16", 40)
         (out / "slow").touch()

@@ -15,7 +15,7 @@ import torch
 from fake_worker import Worker
 
 from gossipgrad._base import traits
-from gossipgrad._ddp import channel
+from gossipgrad._ddp.worker_link import WorkerLink
 from gossipgrad._protocol.link import SocketLink
 from gossipgrad._session import data_traits
 
@@ -160,16 +160,15 @@ def test_a_dataset_that_fails_or_hangs_has_no_traits(monkeypatch):
 
 
 @pytest.mark.parametrize("asks", [True, False])
-def test_a_ddp_program_describes_itself_once(asks, monkeypatch):
+def test_a_ddp_program_describes_itself_once(asks):
     ours, theirs = socket.socketpair()
     with ours, theirs:
-        link, worker = SocketLink(ours), SocketLink(theirs)
-        monkeypatch.setattr(channel, "_job_link", lambda: link)
+        link, worker = WorkerLink(ours, X.device, 60), SocketLink(theirs)
         for keys in ({"op": "hello", "traits": asks}, *[{"op": "ok"}] * 4):
             worker.send(keys)
         for _ in range(2):
-            channel.describe(X.device)
-            channel.count_step(0.1)
+            link.report({"op": "next"})
+        link.end_reports(60)
         if asks:
             assert worker.receive().keys == {"op": "describe", "device": "cpu", "traits": traits.of_program()}
         assert [worker.receive().keys["op"] for _ in range(2)] == ["next", "next"]

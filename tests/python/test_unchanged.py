@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import pytest
+import torch
 import torch.distributed as dist
 from script_cluster import BIN, ROOT, Network, Page, ScriptCluster, processes_with, sets, wait_for, why_not
 
@@ -24,20 +25,13 @@ SCRIPT = unchanged.__file__
 TORCHRUN, GGRUN = [sys.executable, "-m", "torch.distributed.run"], [BIN / "ggrun"]
 ONE_MACHINE = ["--rdzv-backend=c10d", "--rdzv-endpoint=127.0.0.1:0", "--local-addr=127.0.0.1", "--nproc-per-node"]
 MACHINES = ("m0", "m1")
-STAYS = {
-    "fsdp": "FSDP has no replicas",
-    "zero": "ZeroRedundancyOptimizer shares its work",
-    "own_hook": "a communication hook of its own",
-    "no_optimizer": "without a torch.optim.Optimizer",
-}
-RETURNS = {
-    "averages_by_itself_later": "gradients that DDP has not averaged",
-    "updates_by_hand_later": "returning to DDP: the program updates its weights without",
-    "late_hook": "returning to DDP: the program has a communication hook",
-    "decides_by_its_gradients": "only some ranks have called optimizer.step()",
-    "edits_by_its_gradients": "changed their weights in different ways",
-}
-RECOVERS = {"diverges": "not finite", "daemon_dies": "the exchange has stopped"}
+STAYS = {"fsdp": "FSDP has no replicas", "own_hook": "a communication hook of its own"}
+RETURNS = {"late_hook": "returning to DDP: the program has a communication hook"}
+# Their weights do not depend on a coded gradient.
+UNAFFECTED = {"lacks_no_update_that_matters", "keeps_adams_second_moment", "never_clears_a_gradient"}
+TWO_BITS = {"GOSSIPGRAD_DDP": "compress", "GOSSIPGRAD_BITS": "2"}
+RELAYED = {"GOSSIPGRAD_SET": "exchange.fragments=2"}
+CASES = [name for name in unchanged.CASES if name not in ("hsdp", "fsdp") or torch.__version__ >= "2.16"]
 
 
 def run_all(directory, *commands, **variables):
@@ -73,38 +67,59 @@ def on_two_machines(directory, mbit, *names, processes=1, **variables):
 
 
 @pytest.fixture(scope="module")
-def ddp(tmp_path_factory):
-    return on_one_machine(tmp_path_factory.mktemp("ddp"), TORCHRUN, *unchanged.CASES, "padded")
+def selected(request):
+    """The cases that the selected tests look at. One launch runs them all."""
+    names = {item.callspec.params.get("name") for item in request.session.items if hasattr(item, "callspec")}
+    return [name for name in CASES if name in names | {"plain"}]
 
 
 @pytest.fixture(scope="module")
-def compressed(tmp_path_factory):
-    return on_one_machine(tmp_path_factory.mktemp("compressed"), GGRUN, GOSSIPGRAD_DDP="compress")
+def ddp(tmp_path_factory, selected):
+    return on_one_machine(tmp_path_factory.mktemp("ddp"), TORCHRUN, *selected, "padded")
+
+
+@pytest.fixture(scope="module")
+def compressed(tmp_path_factory, selected):
+    return on_one_machine(tmp_path_factory.mktemp("compressed"), GGRUN, *selected, **TWO_BITS)
 
 
 def assert_like(name, ours, ddp):
-    assert ours["is_compressed"] == (name not in STAYS | RETURNS), name
-    reason = (STAYS | RETURNS | RECOVERS).get(name)
+    assert ours["figures"] == pytest.approx(ddp["figures"], rel=0.1), name
+    assert ("compressing" in ours["said"]) == (name not in STAYS), name
+    reason = (STAYS | RETURNS).get(name)
     assert reason in ours["said"] if reason else not re.search("staying|returning", ours["said"]), name
-    assert name not in STAYS or ours["bits"] == ddp["bits"], name
-    assert ours["loss"] == pytest.approx(ddp["loss"], rel=0.15 if name.endswith(("step_sizes", "norm")) else 0.05), name
+    assert (ours["weights"] == ddp["weights"]) == (name in STAYS or name in UNAFFECTED), name
 
 
-@pytest.mark.parametrize("name", unchanged.CASES)
+@pytest.mark.parametrize("name", CASES)
 def test_what_ddp_promises_holds_under_compression(name, ddp, compressed):
     assert_like(name, compressed[name], ddp[name])
 
 
 @pytest.mark.parametrize("name", ["one_rank_evaluates_and_saves", "trains_in_both_modes", "closure"])
 def test_the_form_of_the_loop_changes_no_bit(compressed, name):
-    assert compressed[name]["bits"] == compressed["plain"]["bits"]
+    assert compressed[name]["weights"] == compressed["plain"]["weights"]
 
 
-@pytest.mark.long
-def test_a_gpu_keeps_the_state_unless_one_is_full(tmp_path):
-    roomy, full = on_one_machine(tmp_path, GGRUN, "on_a_gpu", "on_a_full_gpu", GOSSIPGRAD_DDP="compress").values()
-    assert roomy["is_compressed"] and roomy["loss"] == pytest.approx(full["loss"], rel=0.05)
-    assert not full["is_compressed"] and "of free memory for the exchange (rank 1)" in full["said"]
+def test_one_bit_through_owners_keeps_ddps_learning_norm_and_second_moment(tmp_path):
+    names = "plain", "clips_and_skips_by_the_norm", "keeps_adams_second_moment"
+    ddp = on_one_machine(tmp_path, TORCHRUN, *names, processes=4)
+    ours = on_one_machine(tmp_path, GGRUN, *names, processes=4, GOSSIPGRAD_DDP="compress", GOSSIPGRAD_BITS="1")
+    for name in names:
+        assert ours[name]["figures"] == pytest.approx(ddp[name]["figures"], rel=0.2), name
+
+
+def test_workers_relay_the_same_bits_and_torch_stands_in_for_a_dead_one(tmp_path, compressed):
+    ours = on_one_machine(tmp_path, GGRUN, "plain", "daemon_dies", **TWO_BITS, **RELAYED)
+    assert "without TLS" not in ours["plain"]["said"]
+    assert re.search(r"without TLS: lost .*\n(.*\n)*.*watch it", ours["daemon_dies"]["said"])
+    assert ours["plain"]["weights"] == ours["daemon_dies"]["weights"] == compressed["plain"]["weights"]
+
+
+def test_a_wrong_kernel_on_one_rank_keeps_ddp(tmp_path, ddp):
+    ours = on_one_machine(tmp_path, GGRUN, "broken_kernel", **TWO_BITS)["broken_kernel"]
+    assert ours["weights"] == ddp["plain"]["weights"]
+    assert re.match(r"gossipgrad: staying on DDP: the codec has failed .* \(rank 1\)", ours["said"])
 
 
 def test_many_ranks_see_the_same_table():
@@ -123,22 +138,23 @@ def test_many_ranks_see_the_same_table():
 
 def test_a_fast_link_stays_on_ddp_bit_for_bit(tmp_path, ddp):
     ours = on_two_machines(tmp_path, 0, "padded")["padded"]
-    assert ours["bits"] == ddp["padded"]["bits"]
+    assert ours["weights"] == ddp["padded"]["weights"]
     assert ours["said"].startswith("gossipgrad: staying on DDP: compression would save under a tenth")
 
 
-def test_a_slow_link_is_compressed_and_a_machine_is_one_replica(tmp_path):
-    ours = on_two_machines(tmp_path, 2, "padded", "replicas_are_machines", processes=2)
-    assert ours["padded"]["is_compressed"] and ours["padded"]["loss"] < 0.3
-    assert re.match(
-        r"gossipgrad: compressing .* Expect steps [\d.]+ times as fast, and about 1%", ours["padded"]["said"]
-    )
+def test_a_slow_link_takes_fewer_bits_where_the_noise_can_be_corrected(tmp_path):
+    ddp = on_one_machine(tmp_path, TORCHRUN, "padded", processes=4, STEPS="12")
+    ours = on_two_machines(tmp_path, 0.5, "padded", "clips", processes=2, STEPS="12")
+    assert_like("padded", ours["padded"], ddp["padded"])
+    assert ours["padded"]["said"].startswith("gossipgrad: compressing gradients to 4 bits")
+    assert re.match("gossipgrad: compressing gradients to [12] bit", ours["clips"]["said"])
 
 
 @pytest.mark.long
-def test_all_cases_on_two_machines_with_two_processes(tmp_path):
-    ddp = on_one_machine(tmp_path, TORCHRUN, processes=4)
-    for name, ours in on_two_machines(tmp_path, 0, processes=2, GOSSIPGRAD_DDP="compress").items():
+@pytest.mark.parametrize("variables", [{}, RELAYED], ids=["torch", "workers"])
+def test_all_cases_on_two_machines_with_two_processes(tmp_path, variables):
+    ddp = on_one_machine(tmp_path, TORCHRUN, *CASES, processes=4)
+    for name, ours in on_two_machines(tmp_path, 0, *CASES, processes=2, **TWO_BITS, **variables).items():
         assert_like(name, ours, ddp[name])
 
 
@@ -146,7 +162,7 @@ def test_all_cases_on_two_machines_with_two_processes(tmp_path):
 def test_torchrun_restarts_all_ranks_with_the_variable_alone(tmp_path):
     fresh = {"TORCH_DISABLE_SHARE_RDZV_TCP_STORE": "1"}  # or gloo may dial the addresses of the first attempt
     ours = on_one_machine(tmp_path, [*TORCHRUN, "--max-restarts=1"], "restarted", GOSSIPGRAD_DDP="compress", **fresh)
-    assert ours["restarted"]["is_compressed"]
+    assert "compressing" in ours["restarted"]["said"]
 
 
 @pytest.mark.long
@@ -155,12 +171,17 @@ def test_torchrun_restarts_all_ranks_with_the_variable_alone(tmp_path):
     [
         ({"GOSSIPGRAD_DDP": "auto"}, "all ranks are on one machine"),
         ({"GOSSIPGRAD_BIN": "/nowhere"}, "cannot find gg-worker"),
-        ({"GOSSIPGRAD_WORKER_FLAGS": "--no-such-flag"}, "--no-such-flag"),
     ],
 )
 def test_what_cannot_be_served_runs_as_without_us(tmp_path, ddp, variables, reason):
     ours = on_one_machine(tmp_path, GGRUN, "plain", **{"GOSSIPGRAD_DDP": "compress", **variables})["plain"]
-    assert ours["bits"] == ddp["plain"]["bits"] and reason in ours["said"]
+    assert ours["weights"] == ddp["plain"]["weights"] and reason in ours["said"]
+
+
+@pytest.mark.long
+def test_a_worker_that_does_not_start_is_named(tmp_path, compressed):
+    ours = on_one_machine(tmp_path, GGRUN, "plain", **TWO_BITS, GOSSIPGRAD_WORKER_FLAGS="--no-such-flag")["plain"]
+    assert ours["weights"] == compressed["plain"]["weights"] and "--no-such-flag" in ours["said"]
 
 
 def test_a_cluster_restarts_all_ranks_with_the_workers_that_it_has(tmp_path):
@@ -169,10 +190,10 @@ def test_a_cluster_restarts_all_ranks_with_the_workers_that_it_has(tmp_path):
         command = ["env", *variables, sys.executable, SCRIPT, tmp_path / "out.json", "restarted", "padded"]
         cluster.submit("job", command, 2, script__ddp="true")
         wait_for((tmp_path / "out.json").exists, "the restart", seconds=120, every=0.1)
-        sent = Page(cluster.workers[0]).total("gossipgrad_gossip_bytes_total", direction="sent")
+        sent = Page(cluster.workers[0]).total("gossipgrad_gossip_bytes_total", direction="sent", transport="grpc")
         status = cluster.outcome("job")
     assert sent > 0 and status["restarts"] == 1 and status["result"]["steps"] == 70
-    assert all(result["is_compressed"] for result in json.loads((tmp_path / "out.json").read_text()).values())
+    assert all("compressing" in result["said"] for result in json.loads((tmp_path / "out.json").read_text()).values())
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@
 import {h, keepChildren, set, setText, show} from './dom.js';
 import {count, duration, epochs, exposed, fixed, percent, plain, secondsSince, steps} from './format.js';
 import {countMembers, drawBar, drawState, isOver, percentDone, trains} from './job_state.js';
-import {countsSteps, epochTitle, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
+import {algorithmOf, countsSteps, epochTitle, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
 
 const STALLED_AFTER_MS = 10000;
 const STABLE_PERCENT = 5;  // before that the estimate still moves a lot
@@ -32,7 +32,7 @@ function subtitleOf(job) {
   const {started, finished} = job.status;
   const when = finished ? `took ${duration((Date.parse(finished) - Date.parse(started ?? finished)) / 1000)}, ended ${duration(secondsSince(finished))} ago` :
     started ? `for ${duration(secondsSince(started))}` : `submitted ${duration(secondsSince(job.metadata.created))} ago`;
-  return [workloadOf(job), job.spec.exchange.algorithm, trains(job) && job.status.reason, when].filter(Boolean).join(' · ');
+  return [workloadOf(job), algorithmOf(job), trains(job) && job.status.reason, when].filter(Boolean).join(' · ');
 }
 
 /** Why it does not train, or did not come to its end: [kind, heading, reason, what to do], or null. */

@@ -6,7 +6,7 @@ import {get} from './api.js';
 import {h, set, setText, show} from './dom.js';
 import {count, duration, epochs, fixed, percent, plain, secondsSince, thousands} from './format.js';
 import {accuracyOf, countMembers, drawBar, drawState, isOver, percentDone, trains} from './job_state.js';
-import {countsSteps, epochTitle, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
+import {algorithmOf, countsSteps, epochTitle, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
 import {Table} from './table.js';
 
 const PAUSE_MS = 1500;
@@ -30,7 +30,7 @@ function drawName(cell, {job, address}) {
   setText(link, job.metadata.name);
   const workload = [...workloadOf(job)];
   const shown = workload.length > MAX_WORKLOAD && runsScript(job) ? [...workload.slice(0, MAX_WORKLOAD), '…'] : workload;
-  setText(below, `${shown.join('')}, ${job.spec.exchange.algorithm}`);
+  setText(below, `${shown.join('')}, ${algorithmOf(job)}`);
 }
 
 function drawProgress(cell, {job}) {

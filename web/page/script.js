@@ -41,3 +41,6 @@ export function loggedValue({logged = {}}, name) {
 export function throughputText(job, samplesPerSecond) {
   return countsSteps(job) ? plain(samplesPerSecond / Math.max(1, countMembers(job)), 3) : thousands(samplesPerSecond);
 }
+
+// An unchanged DDP program averages its gradients itself, whatever its job's fields say.
+export const algorithmOf = (job) => (job.spec.script?.ddp ? 'allreduce' : job.spec.exchange.algorithm);

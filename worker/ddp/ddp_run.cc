@@ -2,18 +2,16 @@
 #include "worker/ddp/ddp_run.h"
 
 #include <algorithm>
-#include <atomic>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "core/spec/exchange/plan.h"
 #include "core/status.h"
-#include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
-#include "worker/ddp/ddp_exchange.h"
 #include "worker/ddp/process_group.h"
+#include "worker/ddp/relay.h"
 #include "worker/script/protocol/declaration.h"
+#include "worker/script/protocol/session.h"
 #include "worker/train/progress_meter.h"
 #include "worker/train/step_metrics.h"
 
@@ -21,14 +19,21 @@ namespace gg {
 namespace {
 
 constexpr absl::Duration kDdpLinger = absl::Seconds(15);  // the others may still be reading
-// The link is probed once so much of the recent steps is spent waiting. A probe on a link that just
-// keeps up would cause waits itself, and so a tuning that costs quality.
-constexpr double kDdpProbeWaitShare = 0.35, kDdpWaitSmoothing = 0.05;
+
+// Returns 0 unless the key holds a whole number that is not negative.
+uint64_t CountIn(const nlohmann::json& keys, const char* key) {
+  const auto found = keys.find(key);
+  return found != keys.end() && found->is_number_unsigned() ? found->get<uint64_t>() : 0;
+}
+
+absl::Duration SecondsIn(const nlohmann::json& keys, const char* key) {
+  const auto found = keys.find(key);
+  return absl::Seconds(found != keys.end() && found->is_number() ? found->get<double>() : 0);
+}
 
 class DdpRun {
  public:
   explicit DdpRun(const DdpRequest& request) : job_(request) {}
-  ~DdpRun() { job_.orders.SetInterrupt({}); }
 
   absl::Status Run(const DdpHost& host) {
     GG_RETURN_IF_ERROR(Start(host));
@@ -63,6 +68,7 @@ class DdpRun {
     GG_RETURN_IF_ERROR(Enter(std::move(view), job_.assign.rank()));
     GG_ASSIGN_OR_RETURN(ScriptWorld world,
                         AgreeOnWorld(here(), host.host, host.processes, timeout, may_continue));
+    if (here().group != nullptr) relay_.emplace(*here().group, *parts_.clock);
     ReportPrepared();
     GG_RETURN_IF_ERROR(job_.orders.WaitForBegin(timeout));
     world.variables["TORCHELASTIC_RUN_ID"] = job_.assign.job_id();
@@ -82,107 +88,76 @@ class DdpRun {
     for (;;) {
       GG_ASSIGN_OR_RETURN(ScriptFrame request, script_->NextFrame());
       if (request.op == "finish") return absl::OkStatus();
-      if (const absl::Status done = Handle(request); !done.ok()) {
-        GG_RETURN_IF_ERROR(job_.orders.stop());
-        GG_RETURN_IF_ERROR(script_->Answer(AloneAnswer(done.message())));
-      } else if (request.op == "open") {
-        const SharedArena& shared = exchange_->shared();
-        GG_RETURN_IF_ERROR(script_->Answer({"opened", shared.layout}, shared.memory.get()));
+      if (const absl::StatusOr<int> descriptor = Handle(request); descriptor.ok()) {
+        GG_RETURN_IF_ERROR(script_->Answer({"ok", {{"rank", here().rank}}}, *descriptor));
       } else {
-        if (view_ordered_.exchange(false)) {
-          GG_ASSIGN_OR_RETURN(next_view_, job_.orders.WaitForView(absl::ZeroDuration()));
-        }
-        GG_RETURN_IF_ERROR(script_->Answer(
-            {"ok", {{"view", next_view_.view().number()}, {"mix_steps", mix_steps_}}}));
+        GG_RETURN_IF_ERROR(job_.orders.stop());
+        GG_RETURN_IF_ERROR(script_->Answer(AloneAnswer(descriptor.status().message())));
       }
     }
   }
 
-  absl::Status Handle(ScriptFrame& request) {
-    const bool regroups = request.keys["regroups"] == true;
+  // Returns the file descriptor that goes with the answer, or -1.
+  absl::StatusOr<int> Handle(const ScriptFrame& request) {
     if (request.op == "next") {
-      const nlohmann::json& waited = request.keys["waited"];
-      GG_RETURN_IF_ERROR(Step(regroups || request.keys["waits"] == true,
-                              absl::Seconds(waited.is_number() ? waited.get<double>() : 0)));
-      return regroups ? Restart(/*in_next_view=*/true) : absl::OkStatus();
-    }
-    if (request.op == "describe") {
+      CountStep(request.keys);
+    } else if (request.op == "describe") {
       description_ = ParseDescription(request.keys);
       ReportPrepared();
-      return absl::OkStatus();
+    } else if (request.op == "map" && relay_.has_value()) {
+      return relay_->Map(CountIn(request.keys, "bytes"));
+    } else if (request.op == "relay" && relay_.has_value()) {
+      GG_RETURN_IF_ERROR(
+          Relay(CountIn(request.keys, "bytes"), SecondsIn(request.keys, "deadline")));
+    } else {
+      return absl::FailedPreconditionError(
+          "gg-worker and the Python package are of different releases: install the same one");
     }
-    if (request.op == "restart") return Restart(/*in_next_view=*/false);
-    if (request.op != "open" && request.op != "close") return ProtocolViolation("unknown request");
-    job_.orders.SetInterrupt({});
-    exchange_.reset();
-    if (request.op == "close") return absl::OkStatus();
-    GG_ASSIGN_OR_RETURN(exchange_, DdpExchange::Make(std::move(request.keys), job_.device, *script_,
-                                                     here().view.size()));
-    parameters_ = exchange_->shared().arena->parameter_count();
+    return -1;
+  }
+
+  absl::Status Relay(uint64_t bytes, absl::Duration timeout) {
+    GG_RETURN_IF_ERROR(relay_->AllToAll(bytes, timeout, [this] { return job_.orders.stop(); }));
+    for (Rank peer = 0; peer < here().view.size(); ++peer) {
+      if (peer == here().rank) continue;
+      const absl::string_view path = here().group->WayTo(peer);
+      CountMessages(path.empty() ? parts_.transports.plain->name() : path, 1, bytes);
+    }
     return absl::OkStatus();
   }
 
-  // In a new section of the view, which no message of the last one can reach.
-  absl::Status Restart(bool in_next_view) {
-    if (exchange_ == nullptr || here().group == nullptr)
-      return ProtocolViolation("there is no exchange to restart");
-    job_.orders.SetInterrupt({});
-    exchange_->Leave();
-    View view = here().view;
-    ++view.section;
-    if (in_next_view) {
-      GG_ASSIGN_OR_RETURN(view, FromProto(next_view_.view()));
-      tuning_ = FromProto(std::exchange(next_view_, {}).tuning());
-      if (view.size() != here().view.size()) return absl::AbortedError("a member has finished");
+  // A member receives as much as it sends.
+  void CountMessages(absl::string_view transport, uint64_t messages, uint64_t bytes) {
+    totals_.messages_sent += messages;
+    totals_.bytes_sent += bytes;
+    for (const char* direction : {"sent", "received"}) {
+      parts_.metrics->Add(CounterId::kGossipMessages, static_cast<double>(messages),
+                          {direction, transport});
+      parts_.metrics->Add(CounterId::kGossipBytes, static_cast<double>(bytes),
+                          {direction, transport});
     }
-    GG_RETURN_IF_ERROR(Enter(std::move(view), here().rank));
-    ExchangeContext context;
-    context.spec = Tuned(job_.spec, tuning_).exchange;
-    context.group = here().group.get();
-    context.size = here().view.size();
-    context.rank = here().rank;
-    context.clock = parts_.clock;
-    context.metrics = parts_.metrics;
-    context.transport = std::string(parts_.transports.plain->name());
-    mix_steps_ = context.plan().mix_steps;
-    GG_RETURN_IF_ERROR(exchange_->Join(std::move(context)));
-    job_.orders.SetInterrupt(
-        {.stop = [this](absl::Status why) { exchange_->Abort(std::move(why)); },
-         .leave = [this] { view_ordered_ = true; }});
-    GG_RETURN_IF_ERROR(exchange_->Enter());
-    job_.membership.CloseEarlierViews();
-    ReportPrepared();
-    return absl::OkStatus();
   }
 
-  // Without an exchange, it only counts a step of DDP's. The program has `waited` for the link itself.
-  absl::Status Step(bool waits, absl::Duration waited) {
+  void CountStep(const nlohmann::json& keys) {
+    if (const uint64_t parameters = CountIn(keys, "parameters"); parameters > parameters_) {
+      parameters_ = parameters;
+      ReportPrepared();
+    }
+    if (const uint64_t messages = CountIn(keys, "messages"); messages > 0)
+      CountMessages("torch", messages, CountIn(keys, "bytes"));
+    if (totals_.messages_sent > std::exchange(counted_messages_, totals_.messages_sent))
+      ++totals_.exchanges_done;
     if (steps_ == 0) phases_.Start();
-    ExchangeStats stats;
-    const bool exchanges = exchange_ != nullptr && exchange_->joined();
-    if (exchanges) {
-      const auto scope = PhaseTimer::Scope::Exchange(phases_);
-      GG_ASSIGN_OR_RETURN(stats, exchange_->Step(steps_, waits));
-    }
     phases_.Enter(Phase::kForward);
-    phases_.DivideExchange(stats.waited, stats.mixed);
-    totals_ += stats;
     const absl::Duration wall = phases_.wall();
     const absl::Duration took = wall - std::exchange(counted_wall_, wall);
-    waited = std::max(absl::ZeroDuration(), std::min(waited, took - stats.waited - stats.mixed));
+    const absl::Duration waited = std::clamp(SecondsIn(keys, "waited"), absl::ZeroDuration(), took);
     phases_.Move(Phase::kForward, Phase::kCommWait, waited);
     step_metrics_.Count(1, std::nullopt, took);
-    if (exchanges && !waits && took > absl::ZeroDuration()) {
-      wait_share_ +=
-          kDdpWaitSmoothing * (absl::FDivDuration(stats.waited + waited, took) - wait_share_);
-      meter_->SetLink(
-          exchange_->Probe(wait_share_ > kDdpProbeWaitShare || tuning_ != ExchangeTuning()), 0);
-    }
     parts_.metrics->Set(GaugeId::kLearningRate, script_->learning_rate());
-    if (++steps_ == 1) return absl::OkStatus();  // its start is not known
-    meter_->AfterStep(steps_, 0, 0, script_->learning_rate(), totals_, stats.partner_distance,
+    if (++steps_ == 1) return;  // Its start is not known.
+    meter_->AfterStep(steps_, 0, 0, script_->learning_rate(), totals_, /*partner_distance=*/-1,
                       phases_);
-    return absl::OkStatus();
   }
 
   absl::Status Enter(View view, Rank rank) {
@@ -210,15 +185,10 @@ class DdpRun {
   const DdpRequest& job_;
   const JobParts& parts_ = job_.parts;
   std::optional<ScriptSession> script_;
-  std::unique_ptr<DdpExchange> exchange_;  // null: the program all-reduces
+  std::optional<DdpRelay> relay_;  // None in a job of one worker.
   ScriptDescription description_;
-  double mix_steps_ = 0;
 
-  ExchangeTuning tuning_;
-  double wait_share_ = 0;
-  std::atomic<bool> view_ordered_ = false;
-  gossipgrad::v1::NewView next_view_;  // until all members have it; else empty
-
+  uint64_t counted_messages_ = 0;  // At the end of the last step.
   uint64_t steps_ = 0, parameters_ = 0;
   ExchangeStats totals_;
   PhaseTimer phases_{*parts_.clock};

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-import time
+import weakref
 from collections.abc import Callable
 from typing import Any
 
@@ -11,6 +11,7 @@ import torch
 
 from .models import Wrapped
 from .ranks import collectives_so_far
+from .timing import Moment, StepTimer
 
 
 def _queue(callback: Callable[[], None]) -> None:
@@ -19,18 +20,18 @@ def _queue(callback: Callable[[], None]) -> None:
 
 
 class BackwardPasses:
-    """The callbacks run on a thread of autograd, while the program's own waits.
+    """Tells the timer how long DDP's all-reduce outlasts the computing, and `on_end` which models a pass has averaged.
 
-    Attributes:
-    waited: the seconds by which all-reduces between the machines have outlasted the computing.
+    The callbacks run on a thread of autograd, while the program's own waits.
     """
 
-    def __init__(self, on_begin: Callable[[], None], on_end: Callable[[list[Wrapped]], None]) -> None:
-        self._on_begin, self._on_end = on_begin, on_end
+    def __init__(self, timer: StepTimer, on_end: Callable[[list[Wrapped]], None]) -> None:
+        self._timer = timer
+        self._on_end = on_end
+        self._accumulating = weakref.WeakSet[Wrapped]()
         self._collectives: dict[Wrapped, int] = {}  # of each model's group, when this pass reached it
         self._tasks: set[int] = set()
         self._handles: list[Any] = []
-        self.waited = 0.0
 
     def forget_failed(self) -> None:
         """A pass that has raised, as for want of memory, runs no callbacks."""
@@ -40,8 +41,10 @@ class BackwardPasses:
     def reach(self, model: Wrapped) -> None:
         if model not in self._collectives:
             self._collectives[model] = collectives_so_far(model.copies.group)
-            model.has_reduced = False
-            self._on_begin()
+            model.has_coded = False
+            if model not in self._accumulating:
+                self._accumulating.add(model)
+                model.begin_step()
         self._await_task()
 
     def _await_task(self, *_: object) -> None:
@@ -51,24 +54,16 @@ class BackwardPasses:
 
     def _reduced(self) -> list[Wrapped]:
         counts = self._collectives.items()
-        return [
-            model for model, count in counts if model.has_reduced or collectives_so_far(model.copies.group) != count
-        ]
-
-    def _now(self) -> float:
-        for model in self._reduced():
-            if model.ranks.device.type == "cuda" and not model.is_local:
-                torch.cuda.current_stream(model.ranks.device).synchronize()
-        return time.monotonic()
+        return [model for model, count in counts if model.has_coded or collectives_so_far(model.copies.group) != count]
 
     def _computed(self) -> None:
         """DDP has queued its own wait behind this call, so what is queued here runs after that."""
-        begin = self._now()
+        begin = self._timer.now()
         _queue(lambda: self._ended(begin))
 
-    def _ended(self, computed: float) -> None:
-        if not any(model.is_local for model in self._collectives):
-            self.waited += self._now() - computed
+    def _ended(self, computed: Moment) -> None:
+        if self._reduced():
+            self._timer.add_wait(computed)
         outer: Any = torch._C._current_autograd_node()
         if outer is not None:  # a reentrant checkpoint has run a backward pass of its own
             # Not on that node itself: earlier versions of torch ignore a hook that is added while it runs.
@@ -77,7 +72,6 @@ class BackwardPasses:
         while self._handles:
             self._handles.pop().remove()
         reduced, self._collectives, self._tasks = self._reduced(), {}, set()
-        for model in reduced:
-            self.waited, model.blocked_seconds = self.waited + model.blocked_seconds, 0
+        self._accumulating.difference_update(reduced)
         if reduced:
             self._on_end(reduced)

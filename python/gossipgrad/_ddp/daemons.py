@@ -22,7 +22,7 @@ from .._launch.attach import submit_arguments, worker_flags
 from .._launch.programs import PROGRAM_SECONDS, Cluster, Process, ggctl, polls
 from .layout import own_address
 from .ranks import Ranks
-from .setting import Obstacle
+from .setting import Unavailable
 
 # It reads the ids of the daemons, and cleans up when its input ends, which it also does after a SIGKILL.
 _KEEPER = 'trap "" HUP INT TERM USR1 USR2; while read -r id; do all="$all $id"; done; kill -9 $all; rm -rf "$0"'
@@ -42,7 +42,7 @@ class Daemons:
         self._children: list[Process] = []
 
     def start(self, ranks: Ranks, replicas: list[list[int]]) -> None:
-        """On all ranks. Raises Obstacle."""
+        """On all ranks. Raises Unavailable."""
         firsts = [replica[0] for replica in replicas]
         leads, ip = ranks.rank in firsts, own_address(ranks)
         roles = ["worker", "coordinator", "submit"] if ranks.rank == 0 else ["worker"]
@@ -55,11 +55,15 @@ class Daemons:
 
         address = ranks.everywhere(coordinate)[0]
         ranks.everywhere(lambda: self._start_worker(address, ip, firsts.index(ranks.rank)) if leads else None)
-        # Together, so that a worker that has ended stops the others' wait.
+
+    def wait_for_job(self, ranks: Ranks) -> None:
+        """Every rank must call this, so that a worker that has ended stops the others' wait. Raises Unavailable."""
         for _ in range(PROGRAM_SECONDS):
             if all(ranks.everywhere(self._has_job)):
                 return
-        raise Obstacle(f"the workers did not reach each other within {PROGRAM_SECONDS} s: is a firewall between them?")
+        raise Unavailable(
+            f"the workers did not reach each other within {PROGRAM_SECONDS} s: is a firewall between them?"
+        )
 
     def stop(self, grace: float) -> None:
         """The worker gets so many seconds to send what the others still need."""
@@ -96,9 +100,9 @@ class Daemons:
         assert self._keeper and self._keeper.stdin
         self._keeper.stdin.write(b"%d\n" % child.pid)
 
-    def _ended(self, role: str) -> Obstacle:
+    def _ended(self, role: str) -> Unavailable:
         lines = (self._directory / f"{role}.log").read_text(errors="replace").strip().splitlines()
-        return Obstacle(f"gg-{role} did not start: {' '.join(lines[-2:])}")
+        return Unavailable(f"gg-{role} did not start: {' '.join(lines[-2:])}")
 
     def _start_coordinator(self, ip: str, workers: int) -> str:
         port_file = self._directory / "addresses.json"

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from .ranks import Ranks
-from .setting import Obstacle, is_job
+from .setting import Unavailable, is_job
 
 _ESTABLISHED = "01"
 
@@ -24,7 +24,7 @@ def _host() -> str:
 
 
 def find_replicas(ranks: Ranks, shard_group: list[int] | None, is_forced: bool) -> list[list[int]]:
-    """The ranks of each. All are equally large, so that each sample counts alike. Raises Obstacle."""
+    """The ranks of each. All are equally large, so that each sample counts alike. Raises Unavailable."""
     node = os.environ.get("GROUP_RANK") or os.environ.get("NODE_RANK", "")
     found = ranks.everywhere(lambda: (_host() + os.readlink("/proc/self/ns/pid") + node, shard_group))
     by_machine = collections.defaultdict(list)
@@ -32,20 +32,20 @@ def find_replicas(ranks: Ranks, shard_group: list[int] | None, is_forced: bool) 
         by_machine[machine].append(rank)
     machines = list(by_machine.values())
     if len(machines) == 1 and (is_job() or not is_forced):
-        raise Obstacle("all ranks are on one machine")
+        raise Unavailable("all ranks are on one machine")
     width = math.gcd(*map(len, machines)) if len(machines) > 1 else 1
     replicas = [machine[first : first + width] for machine in machines for first in range(0, len(machine), width)]
     if shard_group is not None:
         replicas = [group for rank, (_, group) in enumerate(found) if group[0] == rank]
         if any(len({found[rank][0] for rank in replica}) > 1 for replica in replicas):
-            raise Obstacle("FSDP shards the model across machines")
+            raise Unavailable("FSDP shards the model across machines")
     if is_job() and replicas != machines:
-        raise Obstacle("each worker must hold one whole replica, with equally many processes")
+        raise Unavailable("each worker must hold one whole replica, with equally many processes")
     return replicas
 
 
 def own_address(ranks: Ranks) -> str:
-    """The one by which torch's own connections reach this machine. Raises Obstacle."""
+    """The one by which torch's own connections reach this machine. Raises Unavailable."""
     if len(set(ranks.everywhere(_host))) == 1:
         return "127.0.0.1"
     found = ranks.everywhere(lambda: (_host(), sorted(set(_connections()))))
@@ -55,7 +55,7 @@ def own_address(ranks: Ranks) -> str:
 
     def choose() -> str:
         if not seen:
-            raise Obstacle("the other machines reach this one through NAT")
+            raise Unavailable("the other machines reach this one through NAT")
         return str(seen.most_common(1)[0][0])
 
     return str(ranks.everywhere(choose)[ranks.rank])

@@ -6,7 +6,8 @@ Nothing here keeps a model alive, or becomes a part of it that pickle or TorchSc
 
 from __future__ import annotations
 
-import abc
+import contextlib
+import functools
 import itertools
 import sys
 import time
@@ -21,7 +22,18 @@ from torch._compile import _disable_dynamo
 from torch.utils._pytree import tree_leaves
 
 from .._base.dtensor import is_fsdp, is_sharded, reshard
+from .._coded.tiles import Matrix, matrix_of
 from .ranks import Ranks, is_known
+from .reducer import Bucket, Reducer
+from .timing import StepTimer
+from .tuner import DDP_BITS
+
+_UNSERVED_OPTIONS = (
+    "_use_python_reducer",
+    "_delay_all_reduce_params",
+    "_require_manual_backward_finalization",
+    "skip_all_reduce_unused_params",
+)
 
 
 def eager(function: Callable[..., Any]) -> Any:
@@ -29,30 +41,26 @@ def eager(function: Callable[..., Any]) -> Any:
     return _disable_dynamo(lambda *args: function(*args))  # it needs an object that takes attributes
 
 
-class Wrapped(abc.ABC):
-    """Attributes:
-    serial: equal on all ranks; -1 until it has trained.
-    ranks: all that train it.
-    copies: those among them that hold the same values as this one.
-    shard_group: the ranks of this replica, if it is sharded.
-    is_local: its gradients are averaged only within the replica.
-    has_reduced: within the replica, in the present backward pass.
-    norms: of this replica's last gradients and of the mean of all, if they differ.
-    blocked_seconds: in all-reduces that the backward pass has waited for at once.
-    trains_in: the values that `module.training` has had in backward passes.
-    """
+class Wrapped:
+    """A model whose gradients torch averages. It passes them to a Reducer while that has a width."""
 
     _serials = itertools.count()
 
-    def __init__(self, module: nn.Module, parameters: list[Tensor], group: Any) -> None:
-        self.module: Any = weakref.ref(module)
-        self.parameters, self.serial, self.created = parameters, -1, time.monotonic_ns()
-        self.ranks = self.copies = Ranks(group, parameters[0].device)
-        self.shard_group: list[int] | None = None
-        self.is_local, self.trains_in = False, set[bool]()
-        self.has_reduced = False
-        self.norms: tuple[float, float] | None = None
-        self.blocked_seconds = 0.0
+    def __init__(self, module: nn.Module, parameters: list[Tensor], group: Any, timer: StepTimer) -> None:
+        self.parameters = parameters  # Empty once the program has dropped the model.
+        self.serial = -1  # Equal on all ranks, once it has trained.
+        self.created = time.monotonic_ns()
+        self.ranks = Ranks(group, parameters[0].device)
+        self.copies = self.ranks  # The ranks that hold the same values as this one.
+        self.shard_group: list[int] | None = None  # The ranks of this replica, if it is sharded.
+        self.value_count = sum(each.numel() for each in parameters)  # Of one replica.
+        self.dtypes = {each.dtype.to_real() for each in parameters}  # Of its buckets.
+        self.syncs_in_backward = any(isinstance(each, nn.SyncBatchNorm) for each in module.modules())
+        self.has_coded = False  # In its latest backward pass.
+        self.exact: set[int] = set()  # The indices of the parameters that travel without noise.
+        self._timer = timer
+        self._reducer: Reducer | None = None
+        self._buckets: dict[int, tuple[object, Bucket]] = {}  # Each with what it was made for.
         self._on_backward: Callable[[Wrapped], None] | None = None
 
     def number(self) -> None:
@@ -66,7 +74,7 @@ class Wrapped(abc.ABC):
             return "init_process_group() has named neither nccl nor gloo"
         if len({parameter.device for parameter in self.parameters}) > 1:
             return "one process has parameters on several devices"
-        for dtype in {each.dtype for each in self.parameters} - {torch.float32, torch.bfloat16, torch.float16}:
+        for dtype in self.dtypes - {torch.float64, torch.float32, torch.bfloat16, torch.float16}:
             return f"the model has parameters of {dtype}"
         device = self.ranks.device
         if device.type == "cuda" and torch.cuda.current_stream(device) != torch.cuda.default_stream(device):
@@ -80,30 +88,69 @@ class Wrapped(abc.ABC):
         self._on_backward = on_backward
 
     def _in_backward(self, *_: object) -> None:
-        if self._on_backward:
+        if self._on_backward and not self._is_captured():
             self._on_backward(self)
 
     def release(self) -> None:
         self.watch(None)
         self.parameters = []
+        self._buckets = {}
 
-    def before_write(self) -> None:  # noqa: B027
-        """To the parameters."""
+    @property
+    def is_attached(self) -> bool:
+        return self._reducer is not None
 
-    @abc.abstractmethod
-    def make_local(self, replica_group: Any) -> None:
-        """Sets `is_local`. The group is None for a replica of one process."""
+    def begin_step(self) -> None:
+        """Runs in the first backward pass after one that has averaged the gradients."""
+
+    def needs_exact(self, stepped_ids: set[int]) -> list[int]:
+        """Returns the indices of the parameters that noise would harm, as far as this rank can tell."""
+        return []
+
+    def attach(self, reducer: Reducer, exact: set[int]) -> None:
+        """Every rank must call this between the same two backward passes."""
+        if reducer is not self._reducer or exact != self.exact:
+            self._buckets = {}
+        self._reducer = reducer
+        self.exact = exact
+
+    def _is_captured(self) -> bool:
+        """A CUDA graph would repeat the same random signs in each step."""
+        return self.ranks.device.type == "cuda" and torch.cuda.is_current_stream_capturing()
+
+    def _active_reducer(self) -> Reducer | None:
+        if self._on_backward and self._reducer and self._reducer.bits != DDP_BITS and not self._is_captured():
+            return self._reducer
+        self._buckets = {}
+        return None
+
+    def _start(self, reducer: Reducer, index: int, parameters: list[Tensor], values: Tensor) -> None:
+        made_for = reducer.bits, [id(each) for each in parameters]
+        if index not in self._buckets or self._buckets[index][0] != made_for:
+            matrices = self._matrices(parameters)
+            if sum(each.rows * each.columns for each in matrices) != len(values):
+                raise RuntimeError(
+                    f"gossipgrad: a bucket of torch {torch.__version__} has an unknown layout; set GOSSIPGRAD_DDP=off"
+                )
+            self._buckets[index] = made_for, reducer.new_bucket(parameters, matrices)
+        self.has_coded = True
+        reducer.start(self._buckets[index][1], values)
+
+    def _matrices(self, parameters: list[Tensor]) -> list[Matrix]:
+        exact = {id(self.parameters[index]) for index in self.exact}
+        return [matrix_of(each, id(each) in exact) for each in parameters]
 
 
 class DdpModel(Wrapped):
-    """Attributes:
-    is_hooked: DDP's one place for a communication hook is taken.
-    own_hook: one that the program has registered after that.
+    """Takes DDP's one place for a communication hook when compression begins, and then sets `is_hooked`.
+
+    `own_hook` is a hook that the program has registered after that.
     """
 
-    def __init__(self, ddp: Any) -> None:
+    def __init__(self, ddp: Any, timer: StepTimer) -> None:
         parameters, is_sparse = ddp._build_params_for_reducer()
-        super().__init__(ddp.module, parameters, ddp.process_group)
+        super().__init__(ddp.module, parameters, ddp.process_group, timer)
+        self._uncleared: set[int] = set()  # The ids of the parameters that had a gradient when the step began.
         self._ddp: Any = weakref.ref(ddp)
         self._is_sparse, self.is_hooked = any(is_sparse), False
         self.own_hook: Callable[[Any], Any] | None = None
@@ -113,9 +160,9 @@ class DdpModel(Wrapped):
     def obstacle(self) -> str:
         if (ddp := self._ddp()) is None:
             return ""
-        for option in ("_use_python_reducer", "_delay_all_reduce_params", "_require_manual_backward_finalization"):
+        for option in _UNSERVED_OPTIONS:
             if getattr(ddp, option, None):
-                return f"DDP runs with {option[1:]}"
+                return f"DDP runs with {option.lstrip('_')}"
         if self.own_hook or ddp._get_ddp_logging_data().get("comm_hook"):
             return "the program has a communication hook of its own"
         if self._is_sparse or any(type(parameter.data) is not Tensor for parameter in self.parameters):
@@ -133,8 +180,23 @@ class DdpModel(Wrapped):
         super().release()
         self._accumulators = []
 
-    def make_local(self, replica_group: Any) -> None:
-        self.is_local, self._replica_group = True, replica_group
+    def begin_step(self) -> None:
+        self._uncleared = {id(each) for each in self.parameters if each.grad is not None}
+
+    def needs_exact(self, stepped_ids: set[int]) -> list[int]:
+        """A hook may mask single values, which noise would fill. A gradient that nothing clears would be coded again in
+        each step, until its noise overflows.
+        """
+        is_stepped = not stepped_ids.isdisjoint(map(id, self.parameters))
+        growing = self._uncleared - stepped_ids if is_stepped else set()
+        return [
+            index
+            for index, each in enumerate(self.parameters)
+            if each._backward_hooks or each._post_accumulate_grad_hooks or id(each) in growing
+        ]
+
+    def attach(self, reducer: Reducer, exact: set[int]) -> None:
+        super().attach(reducer, exact)
         if not self.is_hooked and (ddp := self._ddp()) is not None:
             # What register_comm_hook() does, without the entry that a pickled DDP would keep.
             torch._C._distributed_c10d._register_comm_hook(ddp.reducer, None, self._reduce)
@@ -144,16 +206,16 @@ class DdpModel(Wrapped):
         if self.own_hook:
             return self.own_hook(bucket)
         gradients, group, ddp = bucket.buffer(), self.ranks.group, self._ddp()
+        if reducer := self._active_reducer():
+            self._start(reducer, bucket.index(), bucket.parameters(), gradients)
+            if bucket.is_last():  # DDP reads no result before that.
+                with self._timer.waiting():
+                    reducer.finish()
+            done: torch.futures.Future[Tensor] = torch.futures.Future()
+            done.set_result(gradients)
+            return done
         divisor: Any = self.ranks.size
-        if self.is_local:
-            self.has_reduced = True
-            group = self._replica_group
-            if group is None:
-                done: torch.futures.Future[Tensor] = torch.futures.Future()
-                done.set_result(gradients)
-                return done
-            divisor = group.size()
-        elif ddp._join_config.enable and not ddp._divide_by_initial_world_size:
+        if ddp._join_config.enable and not ddp._divide_by_initial_world_size:
             divisor = gradients.new_full((1,), torch._C._current_graph_task_id() >= 0)  # 0 on a rank that has joined
             dist.all_reduce(divisor, group=group)
         work = dist.all_reduce(gradients.div_(divisor), group=group, async_op=True)
@@ -161,12 +223,13 @@ class DdpModel(Wrapped):
 
 
 class HsdpModel(Wrapped):
-    """It is also the all-reduce that FSDP calls between the replicas."""
+    """Replaces the all-reduce that FSDP2 calls between the replicas, with each layer as a bucket."""
 
-    def __init__(self, root: nn.Module) -> None:
+    def __init__(self, root: nn.Module, timer: StepTimer) -> None:
         reshard(root)
         parameters: list[Any] = [each for each in root.parameters() if each.requires_grad]
-        super().__init__(root, parameters, dist.group.WORLD)
+        super().__init__(root, parameters, dist.group.WORLD, timer)
+        self._reducing: list[Any] = []  # FSDP's records of the parameters in the next all-reduce.
         layers: list[Any] = [*filter(is_fsdp, root.modules())]
         self._obstacle = _hsdp_obstacle(layers, parameters)
         if not self._obstacle:
@@ -174,34 +237,44 @@ class HsdpModel(Wrapped):
             self.copies = Ranks(mesh.get_group(0), self.ranks.device)
             self.shard_group = dist.get_process_group_ranks(mesh.get_group(1))
             root.register_forward_hook(eager(self._after_forward), prepend=True)
-            for layer in layers:
-                layer.set_custom_all_reduce(self)
+            for index, layer in enumerate(layers):
+                layer.set_custom_all_reduce(functools.partial(self._all_reduce, index))
+                for group in layer._get_fsdp_state()._fsdp_param_groups:
+                    take = type(group)._take_unsharded_grads_to_reduce
+                    group._take_unsharded_grads_to_reduce = functools.partial(self._take_gradients, take, group)
+                    self.dtypes |= {each.reduce_dtype or each.param_dtype for each in group.fsdp_params} - {None}
 
     def obstacle(self) -> str:
         return self._obstacle or super().obstacle()
-
-    def before_write(self) -> None:
-        if (root := self.module()) is not None:
-            reshard(root)
-
-    def make_local(self, replica_group: Any) -> None:
-        self.is_local = True
 
     def _after_forward(self, _module: object, _inputs: object, output: object) -> None:
         for leaf in tree_leaves(output) if self._on_backward else ():
             if getattr(leaf, "grad_fn", None):
                 leaf.register_hook(self._in_backward)
 
-    def __call__(self, tensor: Tensor, group: Any, op: Any, async_op: bool = False) -> Any:
+    def _take_gradients(self, take: Any, group: Any) -> Any:
+        """FSDP's hook gets only a flat buffer, which lacks the parameters that the pass has not used."""
+        taken = take(group)
+        self._reducing = taken[0]
+        return taken
+
+    def _matrices(self, parameters: list[Tensor]) -> list[Matrix]:
+        return [matrix_of(torch.empty(each.padded_sharded_param_size, device="meta")) for each in self._reducing]
+
+    def _all_reduce(self, index: int, tensor: Tensor, group: Any, op: Any, async_op: bool = False) -> Any:
         self._in_backward()
-        if self.is_local:
-            self.has_reduced = True
-            if op != dist.ReduceOp.AVG:
-                tensor.mul_(group.size())
-            return None
-        begin = time.monotonic()
-        work = dist.all_reduce(tensor, op, group, async_op)
-        self.blocked_seconds += time.monotonic() - begin
+        reducer = self._active_reducer() if op in (dist.ReduceOp.AVG, dist.ReduceOp.SUM) else None
+        is_exposed = self._on_backward and (reducer.blocks_host if reducer else tensor.is_cpu)
+        work = None
+        with self._timer.waiting() if is_exposed else contextlib.nullcontext():
+            if reducer:
+                self._start(reducer, index, [each.sharded_param for each in self._reducing], tensor)
+                reducer.finish()
+                if op == dist.ReduceOp.SUM:
+                    tensor.mul_(group.size())
+            else:
+                work = dist.all_reduce(tensor, op, group, async_op)
+        self._reducing = []
         return work
 
 
@@ -216,6 +289,8 @@ def _hsdp_obstacle(layers: list[Any], parameters: list[Any]) -> str:
         return f"torch {torch.__version__} cannot replace the all-reduce of HSDP, as 2.16 can"
     for groups in (layer._get_fsdp_state()._fsdp_param_groups for layer in layers):
         for group in groups:
+            if not hasattr(group, "_take_unsharded_grads_to_reduce"):
+                return f"the HSDP of torch {torch.__version__} is not supported"
             if len(groups) > 1 or group._all_reduce_hook or type(group._all_reduce_comm).__name__ != "DefaultAllReduce":
                 return "the program has an all-reduce of its own"
     return ""

@@ -6,27 +6,26 @@ All ranks must make each call of Ranks, at the same place in their order of coll
 
 from __future__ import annotations
 
+import datetime
 import json
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import Any, cast
 
 import torch
 import torch.distributed as dist
 from torch import Tensor
 
 from .._base.errors import Error
-from .._launch.programs import polls
-from .setting import Obstacle
+from .setting import Unavailable
 
 _BUCKET_VALUES = 1 << 22
 _MAX_DIRECT = 8  # ranks; gloo adds about 500 bytes to each message
 _TAG = 0x67677261  # apart from the program's own
 
 
-def collectives_so_far(group: Any = None) -> int:
-    """Of that group, or of all. Only a change means something."""
-    groups: Any = [group] if group is not None else dist.distributed_c10d._world.pg_map
-    return sum(each._get_sequence_number_for_group() for each in groups if is_known(each))
+def collectives_so_far(group: Any) -> int:
+    """Returns a number that changes with each collective of the group."""
+    return int(group._get_sequence_number_for_group())
 
 
 def is_known(group: Any) -> bool:
@@ -49,18 +48,15 @@ def absent() -> list[int]:
     return [] if store.check(keys) else [rank for rank, key in enumerate(keys) if not store.check([key])]
 
 
-def all_come(place: str, seconds: float) -> bool:
-    """Whether all ranks call this in time. Unlike a collective, it does no harm if only some do."""
-    store, key = dist.distributed_c10d._get_default_store(), f"gossipgrad/ddp/{place}"
-    store.add(key, 1)
-    have_come = any(store.add(key, 0) == dist.get_world_size() for _ in polls(seconds))
-    return store.compare_set(f"{key}/verdict", "", str(have_come)) == b"True"  # the first to decide does so for all
-
-
 class Ranks:
     def __init__(self, group: Any, device: torch.device) -> None:
         self.group, self.device = group, device
         self.rank, self.size = dist.get_rank(group), dist.get_world_size(group)
+
+    @property
+    def timeout(self) -> datetime.timedelta:
+        """The timeout that the program has given the group."""
+        return cast(datetime.timedelta, self.group._get_backend(self.device).options._timeout)
 
     def rows(self, own: Tensor) -> Tensor:
         """Each rank's vector, on the host."""
@@ -89,20 +85,20 @@ class Ranks:
     def gather(self, value: Any) -> list[Any]:
         """As JSON: torch's own gather of objects would unpickle what other machines send."""
         text = json.dumps(value).encode()
-        longest = int(self.rows(torch.tensor([len(text)])).max())
+        longest = int(self.rows(torch.tensor([len(text)], device="cpu")).max())
         table = self.rows(torch.frombuffer(bytearray(text.ljust(longest)), dtype=torch.uint8))
         return [json.loads(bytes(row)) for row in table.tolist()]
 
     def everywhere(self, action: Callable[[], Any]) -> list[Any]:
-        """Gathers the results. If the action fails on any rank, all raise an Obstacle."""
+        """Gathers the results. If the action fails on any rank, all raise Unavailable."""
         try:
             outcome = action(), ""
-        except (Obstacle, Error, OSError, torch.cuda.OutOfMemoryError) as error:
+        except (Unavailable, Error, OSError, torch.cuda.OutOfMemoryError) as error:
             outcome = None, str(error)
         results, failures = zip(*self.gather(outcome))
         for rank, failure in enumerate(failures):
             if failure:
-                raise Obstacle(failure if all(failures) else f"{failure} (rank {rank})")
+                raise Unavailable(failure if all(failures) else f"{failure} (rank {rank})")
         return list(results)
 
     @torch.no_grad()

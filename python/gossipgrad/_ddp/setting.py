@@ -1,20 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the user has asked for, and the lines that tell them what happens."""
 
+from __future__ import annotations
+
 import os
 import sys
 
 import torch.distributed as dist
 
 from .._base.errors import LaunchError
+from .._coded.tiles import WIDTHS
 
 VARIABLE = "GOSSIPGRAD_DDP"
 _MODES = {"auto": ("", "auto", "1", "true", "on"), "compress": ("compress",), "off": ("off", "0", "false")}
 last_said: list[str] = []
 
 
-class Obstacle(Exception):
-    """Why the program must use DDP's all-reduce. It never reaches the program."""
+class Unavailable(Exception):
+    """Says why compression or the daemons cannot be used. It never reaches the program."""
 
 
 def mode() -> str:
@@ -23,6 +26,22 @@ def mode() -> str:
         if given.strip().lower() in spellings:
             return name
     raise LaunchError(f"{VARIABLE} must be auto, compress or off, not {given!r}")
+
+
+def fixed_bits() -> int | None:
+    """Returns the bits of a coded value, if the user has chosen them."""
+    given = os.environ.get("GOSSIPGRAD_BITS", "")
+    if given.strip().lower() in ("", "auto"):
+        return None
+    if given.strip() not in map(str, WIDTHS):
+        raise LaunchError(f"GOSSIPGRAD_BITS must be 1, 2, 4, 8 or auto, not {given!r}")
+    return int(given)
+
+
+def wants_relay() -> bool:
+    """Returns whether the workers are to carry the coded gradients."""
+    settings = ("GOSSIPGRAD_SET", "GOSSIPGRAD_JOB", "GOSSIPGRAD_WORKER_FLAGS")
+    return is_job() or any(os.environ.get(name, "").strip() for name in settings)
 
 
 def is_job() -> bool:

@@ -137,10 +137,6 @@ class Signs:
         # To the nearest: random rounding would feed the exchange, and never let 16-bit weights come to rest.
         self._rounding = Rounding(min(self._rows, self._chunk) * BLOCK, self._device, seed=None)
 
-    def anchors(self) -> dict[str, Tensor]:
-        """Flat views, by weight. Each weight must be one segment."""
-        return {entry.name: self._anchor.view(-1).narrow(0, entry.offset, entry.length) for entry in self._entries}
-
     def close(self) -> None:
         del self._flat  # it refers to this object, whose memory must be free at once
 

@@ -35,7 +35,7 @@ class Plan(TypedDict, total=False):
 class Request(Plan, total=False):
     """From the script: a request, or the reply to a call."""
 
-    op: RequestOp | Literal["describe", "restart", "close", "state", "refused"]
+    op: RequestOp | Literal["describe", "map", "relay", "state", "refused"]
     warnings: list[str]
     # open
     version: int
@@ -61,12 +61,11 @@ class Request(Plan, total=False):
     learning_rate: float | str
     data_seconds: float
     has_room: bool
-    # open and next of an unchanged DDP program
+    # relay and next of an unchanged DDP program
     deadline: float
-    host_bytes: float
-    waits: bool
+    messages: int
     waited: float
-    regroups: bool
+    parameters: int
     # gather, average
     in_step: bool
     # bucket
@@ -74,7 +73,7 @@ class Request(Plan, total=False):
     needed: int
     # error, refused
     message: str
-    # state
+    # state; map, relay and next of an unchanged DDP program
     bytes: int | list[int]
     detached: bool
 

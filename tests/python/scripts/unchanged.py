@@ -3,7 +3,8 @@
 
     unchanged.py OUT [NAME...]
 
-Each case asserts what DDP promises. Rank 0 writes their losses, and what was printed, to OUT.
+Each case asserts what DDP promises. Each output of the model is taught by one rank alone, so the errors of all outputs
+fall as under DDP only if every rank's gradient counts in full. Rank 0 writes them, and what was printed, to OUT.
 """
 
 import contextlib
@@ -43,7 +44,7 @@ def flat(tensors):
 
 
 def is_common(tensors):
-    own = torch.tensor([zlib.crc32(bytes(flat(tensors).view(torch.uint8).tolist()))])
+    own = torch.tensor([zlib.crc32(flat(tensors).numpy())])
     found = [own.clone() for _ in range(dist.get_world_size())]
     dist.all_gather(found, own)
     return len(set(map(int, found))) == 1
@@ -59,12 +60,16 @@ class Run:
         self.ddp = wrap(self.model, **options)
         self.optimizer = torch.optim.AdamW(self.model.parameters(), 3e-3, (0.9, 0.95))
         self.data = torch.Generator().manual_seed(dist.get_rank())
-        self.is_compressed = None
+        self.error_sum = 0  # The area under the learning curve of this rank's outputs.
 
-    def loss(self, forward=None, rows=16, data=None):
-        x = torch.randn(rows, 16, generator=data or self.data)
-        y = x.view(rows, 4, 4).sum(2) / 2 + torch.randn(rows, 4, generator=data or self.data) / 2
-        return ((forward or self.ddp)(x.to(next(self.model.parameters()).dtype)) - y).square().mean()
+    def errors(self, forward, rows, data):
+        x = torch.randn(rows, 16, generator=data)
+        return forward(x.to(next(self.model.parameters()).dtype)) - x.view(rows, 4, 4).sum(2) / 2
+
+    def loss(self):
+        errors = self.errors(self.ddp, 16, self.data)[:, dist.get_rank() :: dist.get_world_size()]
+        self.error_sum += errors.square().mean().item()
+        return (errors + torch.randn(errors.shape, generator=self.data) / 4).square().mean()
 
     def backward(self, factor=1):
         self.model.zero_grad()
@@ -78,13 +83,21 @@ class Run:
     def train(self, step=None, steps=STEPS):
         for self.number in range(steps):
             (step or self.step)()
-            assert is_common(self.model.parameters()), self.number
-        self.is_compressed = not is_common(each.grad for each in self.model.parameters() if each.grad is not None)
+            assert is_common(self.state()), self.number
         return self
 
     @torch.no_grad()
     def evaluate(self):
-        return self.loss(self.model, 2000, torch.Generator().manual_seed(99))
+        return self.errors(self.model, 500, torch.Generator().manual_seed(99)).square().mean()
+
+    def figure(self):
+        """Returns the number that must be near DDP's on each rank."""
+        return self.error_sum
+
+    def state(self):
+        weights = list(self.model.parameters())
+        moments = [value for state in self.optimizer.state.values() for value in state.values()]
+        return [*weights, *moments, *(each.grad for each in weights if each.grad is not None)]
 
     def weights(self):
         return flat(self.model.parameters())
@@ -147,7 +160,7 @@ def lacks_no_update_that_matters():
         optimizer.zero_grad()
         run.ddp(torch.randn(1, 16, generator=run.data)).sum().backward()
         optimizer.step()
-        assert abs((start - bias[0].item()) / (run.number + 1) - 1) < 0.06, run.number
+        assert abs((start - bias[0].item()) / (run.number + 1) - 1) < 1e-5, run.number
 
     return run.train(step)
 
@@ -155,6 +168,8 @@ def lacks_no_update_that_matters():
 @case
 def loads_and_edits():
     run = Run().train(steps=30)
+    learned = run.error_sum
+    run.figure = lambda: learned
     saved, x = copy.deepcopy(run.model), torch.ones(1, 16)
     for edit in (lambda: run.model.load_state_dict(saved.state_dict()), lambda: edit_through_data(run.model, saved)):
         run.optimizer.param_groups[0]["lr"] = 1.0  # a blow-up, of which nothing must stay
@@ -294,7 +309,6 @@ def two_optimizers():
 def two_models():
     often, seldom = Run(), Run()
     seldom.train(lambda: [often.train(steps=4), seldom.step()])
-    assert often.is_compressed == seldom.is_compressed
     return seldom
 
 
@@ -303,6 +317,7 @@ def second_training():
     first = Run().train(steps=30)
     frozen = flat(first.model[0].requires_grad_(False).parameters())
     second = Run(first.model).train(steps=30)
+    second.error_sum += first.error_sum
     second.optimizer = torch.optim.SGD(second.model[4].parameters(), 0.01)
     idle = flat(second.model[2].parameters())
     assert flat(second.train(steps=10).model[:3].parameters()).equal(torch.cat([frozen, idle]))
@@ -318,7 +333,7 @@ def resumes_with_the_same_step_sizes():
     resumed.model.load_state_dict(saved[0])
     resumed.optimizer.load_state_dict(saved[1])
     distance = (resumed.weights() - resumed.train(steps=2).weights()).norm()  # the first steps are DDP's
-    run.evaluate = lambda: distance
+    run.figure = distance.item
     return run
 
 
@@ -327,6 +342,10 @@ def resumes_from_a_checkpoint_of_each_rank():
     run = Run().train(steps=30)
     resumed = Run(copy.deepcopy(run.model))
     resumed.optimizer.load_state_dict(copy.deepcopy(run.optimizer.state_dict()))
+    if "GOSSIPGRAD_DDP" in os.environ:  # The states differ around their mean, as in the files of release 0.3.
+        for state in resumed.optimizer.state.values():
+            state["exp_avg"] += (dist.get_rank() - (dist.get_world_size() - 1) / 2) / 10
+    resumed.error_sum = run.error_sum
     return resumed.train(steps=30)
 
 
@@ -335,14 +354,16 @@ def clips_and_skips_by_the_norm():
     run, norms = Run(), []
 
     def step():
-        run.backward()
+        run.backward(1e4 if run.number == 30 else 1)
         norms.append(nn.utils.clip_grad_norm_(run.model.parameters(), 0.1))
-        if norms[-1] <= max(norms[-4:-1], default=torch.inf):
+        assert is_common(norms[-1:])
+        if norms[-1] < 100:
             run.optimizer.step()
             dist.barrier()
         assert is_common(run.model.state_dict().values())
 
-    run.train(step, 2 * STEPS).evaluate = lambda: torch.stack(norms[STEPS:]).square().mean().sqrt()
+    run.train(step)
+    run.figure = torch.stack(norms[:30]).mean().item
     return run
 
 
@@ -372,7 +393,7 @@ def calls_a_layer_first():
     def step():
         early = run.model[0](x)
         run.backward(1 + 0 * early.sum())
-        assert run.number < 8 or early.equal(run.model[0](x))  # the same weights as in the backward pass
+        assert early.equal(run.model[0](x))  # the same weights as in the backward pass
         run.optimizer.step()
 
     return run.train(step)
@@ -387,7 +408,10 @@ def averages_by_itself_later():
             run.backward()
         for parameter in run.model.parameters():
             dist.all_reduce(parameter.grad.div_(dist.get_world_size()))
+        state = run.optimizer.state[run.model[2].weight]
+        expected = state["exp_avg_sq"].lerp(run.model[2].weight.grad.square(), 0.05)
         run.optimizer.step()
+        torch.testing.assert_close(state["exp_avg_sq"], expected, rtol=1e-5, atol=0)
 
     return run.train(step)
 
@@ -432,7 +456,7 @@ def zero():
 
     run = Run()
     run.optimizer = ZeroRedundancyOptimizer(run.model.parameters(), torch.optim.Adam, lr=3e-3)
-    return run.train(steps=5)
+    return run.train()
 
 
 @case
@@ -445,7 +469,7 @@ def own_hook():
 @case
 def no_optimizer():
     run = Run()
-    return run.train(lambda: [run.backward(), *(each.data.sub_(each.grad / 9) for each in run.model.parameters())], 5)
+    return run.train(lambda: [run.backward(), *(each.data.sub_(each.grad / 9) for each in run.model.parameters())])
 
 
 @case
@@ -477,12 +501,75 @@ def diverges():
     run = Run().train(steps=30)
     saved = copy.deepcopy([run.model.state_dict(), run.optimizer.state_dict()])
     run.backward(torch.nan if dist.get_rank() else 1)
-    time.sleep(0 if dist.get_rank() else 0.2)  # so that the others have left the exchange
     run.optimizer.step()
-    assert run.weights().isnan().all()
+    assert run.model[2].weight.isnan().all()
     run.model.load_state_dict(saved[0])
     run.optimizer.load_state_dict(saved[1])
     return run.train(steps=30)
+
+
+class Masters(torch.optim.AdamW):
+    def __init__(self, model):
+        self.pairs = [(each, each.detach().float().requires_grad_()) for each in model.parameters()]
+        super().__init__([master for _, master in self.pairs], 3e-3, (0.9, 0.95))
+
+    def step(self):
+        for weight, master in self.pairs:
+            master.grad = weight.grad.float()
+        super().step()
+        for weight, master in self.pairs:
+            weight.data.copy_(master)
+
+
+@case
+def master_weights():
+    run = Run(network().bfloat16())
+    run.optimizer = Masters(run.model)
+    return run.train()
+
+
+@case
+def fused_adam_overflows():
+    run, scaler = Run(), torch.amp.GradScaler("cpu", 1024.0)
+    run.optimizer = torch.optim.AdamW(run.model.parameters(), 3e-3, fused=True)
+
+    def step():
+        run.backward(scaler.scale(torch.tensor(torch.inf if run.number == 20 else 1.0)))
+        scaler.step(run.optimizer)
+        scaler.update()
+
+    return run.train(step)
+
+
+@case
+def keeps_adams_second_moment():
+    run = Run()
+    run.optimizer = torch.optim.Adam(run.model.parameters(), 0, (0.9, 0.95))
+    run.figure = lambda: run.optimizer.state[run.model[2].weight]["exp_avg_sq"].sum().item()
+    return run.train()
+
+
+@case
+def masks_by_a_hook():
+    run = Run()
+    is_frozen = torch.rand(96, 96) < 0.5
+    run.model[2].weight.register_hook(lambda gradient: gradient * ~is_frozen)
+    assert not run.train().model[2].weight.grad[is_frozen].any()
+    return run
+
+
+@case
+def never_clears_a_gradient():
+    run = Run()
+    run.optimizer = torch.optim.SGD(run.model[2:].parameters(), 0)
+    run.figure = lambda: run.model[0].weight.grad.norm().item()
+    return run.train(lambda: [run.optimizer.zero_grad(), run.loss().backward(), run.optimizer.step()])
+
+
+@case
+def channels_last():
+    layers = [nn.Linear(16, 96), nn.Unflatten(1, (24, 2, 2)), nn.Conv2d(24, 96, 2), nn.Flatten(), nn.Linear(96, 4)]
+    return Run(nn.Sequential(*layers).to(memory_format=torch.channels_last).double()).train()
 
 
 def children(name):
@@ -495,30 +582,24 @@ def daemon_dies():
     run = Run().train(steps=30)
     for pid in children("gg-worker") if dist.get_rank() else ():
         os.kill(pid, signal.SIGKILL)
-    run.step()
     return run.train(steps=30)
 
 
-def on_a_gpu():
-    """From here on, the package takes its path for CUDA."""
-    import strict_cuda
-
-    torch.cuda.mem_get_info = lambda _: (10**9, 10**9)
-    torch.cuda.memory_reserved = torch.cuda.max_memory_allocated = lambda _: 0
-    strict_cuda.install()
-    return Run().train(steps=20)
+def clips():
+    """The steps of a program whose noise can be corrected."""
+    run = Run()
+    return run.train(
+        lambda: [run.backward(), nn.utils.clip_grad_norm_(run.model.parameters(), 1), run.optimizer.step()], 12
+    )
 
 
-def on_a_full_gpu():
-    torch.cuda.max_memory_allocated = lambda _: 10**9 * dist.get_rank()
-    return Run().train(steps=20)
+def broken_kernel():
+    from gossipgrad._coded import cpu
 
-
-def replicas_are_machines():
-    run = Run().train(steps=12)
-    dist.all_gather_object(found := [None] * 4, run.model[0].bias.grad.tolist())
-    assert found[0] == found[1] != found[2] == found[3]
-    return run
+    if dist.get_rank() == 1:
+        decode = cpu.decode
+        cpu.decode = lambda table, seed, *rest: decode(table, seed + 1, *rest)
+    return plain()
 
 
 def restarted():
@@ -533,7 +614,7 @@ def restarted():
             os.kill(int(os.environ.get("VICTIM", os.getpid())), signal.SIGKILL)
         run.train(steps=10**6)
     run.model.load_state_dict(torch.load(file))
-    assert run.evaluate() < 0.35
+    assert run.evaluate() < 0.1
     return run.train(steps=30)
 
 
@@ -550,8 +631,10 @@ if __name__ == "__main__":
         torch.manual_seed(0)
         with contextlib.redirect_stderr(io.StringIO()) as said:
             run = globals()[name]()
-        results[name] = {"bits": zlib.crc32(repr(run.weights().tolist()).encode()), "loss": run.evaluate().item()}
-        results[name] |= {"is_compressed": run.is_compressed, "said": said.getvalue()}
+        figures = [None] * dist.get_world_size()
+        dist.all_gather_object(figures, run.figure())
+        weights = zlib.crc32(run.weights().numpy())
+        results[name] = {"weights": weights, "figures": figures, "said": said.getvalue()}
         if dist.get_rank() == 0:
             print(name, results[name], flush=True)
             Path(sys.argv[1]).write_text(json.dumps(results))

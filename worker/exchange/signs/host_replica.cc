@@ -28,8 +28,8 @@ void UndoHalvings(ConstFlat before, SignValues& after) {
 
 class HostSignReplica final : public SignReplica {
  public:
-  HostSignReplica(Device& device, ParamArena& arena, Flat storage)
-      : SignReplica(SignLayout(arena)), device_(device), arena_(arena), anchor_(storage) {}
+  HostSignReplica(Device& device, ParamArena& arena)
+      : SignReplica(SignLayout(arena)), device_(device), arena_(arena) {}
 
   absl::Status Allocate() {
     GG_ASSIGN_OR_RETURN(states_, device_.AllocateShared(all_.end * sizeof(BlockState)));
@@ -98,12 +98,7 @@ class HostSignReplica final : public SignReplica {
           const Flat part = tensor.subspan(done, kSignBlock);
           SignValues values;
           std::fill(std::ranges::copy(part, values.begin()).out, values.end(), 0.0f);
-          const size_t block = segment.first_block + done / kSignBlock;
-          const Flat shared =
-              anchor_.empty() ? Flat() : anchor_.subspan(segment.offset + done, part.size());
-          std::ranges::copy(shared, state(block).anchor.begin());
-          visit(block, values);
-          std::copy_n(state(block).anchor.begin(), shared.size(), shared.begin());
+          visit(segment.first_block + done / kSignBlock, values);
           if (stays_positive) UndoHalvings(part, values);
           if (writes) std::copy_n(values.begin(), part.size(), part.begin());
         }
@@ -116,7 +111,6 @@ class HostSignReplica final : public SignReplica {
 
   Device& device_;
   ParamArena& arena_;
-  const Flat anchor_;
   const BlockRange all_ = layout()->all();
   std::unique_ptr<Buffer> states_, own_, answer_;
   std::unique_ptr<Buffer> copy_;  // of the weights; null if the host reaches them
@@ -130,9 +124,9 @@ bool HostHasRoomForSigns(const ParamArena& arena, int workers, double more) {
   return (kMessageBytes + remainder + more) * static_cast<double>(arena.size()) <= SpareMemory();
 }
 
-absl::StatusOr<std::unique_ptr<SignReplica>> MakeHostSignReplica(Device& device, ParamArena& arena,
-                                                                 Flat anchor) {
-  auto replica = std::make_unique<HostSignReplica>(device, arena, anchor);
+absl::StatusOr<std::unique_ptr<SignReplica>> MakeHostSignReplica(Device& device,
+                                                                 ParamArena& arena) {
+  auto replica = std::make_unique<HostSignReplica>(device, arena);
   GG_RETURN_IF_ERROR(Annotate(replica->Allocate(), "the state of sign-mean"));
   return replica;
 }

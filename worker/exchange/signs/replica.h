@@ -59,9 +59,7 @@ bool HostHasRoomForSigns(const ParamArena& arena, int workers, double more);
 
 // Computes on the host, on a copy of the weights if `device` has memory of its own. Both arguments
 // must outlive the result. kResourceExhausted: there is no memory for the state.
-// `anchor`, unless empty, is laid out as the weights and holds the anchor; the caller may edit it.
-absl::StatusOr<std::unique_ptr<SignReplica>> MakeHostSignReplica(Device& device, ParamArena& arena,
-                                                                 Flat anchor = {});
+absl::StatusOr<std::unique_ptr<SignReplica>> MakeHostSignReplica(Device& device, ParamArena& arena);
 
 }  // namespace gg
 

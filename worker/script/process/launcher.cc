@@ -115,6 +115,9 @@ absl::StatusOr<std::vector<Variables>> GroupVariables(int processes, int threads
   if (!environment.contains("GLOO_SOCKET_IFNAME") && !interface.empty())
     common["GLOO_SOCKET_IFNAME"] = interface;
   if (world.has_value()) {
+    // NCCL ignores MASTER_ADDR, and would bypass a tunnel. Without "=", the name is a prefix.
+    if (!environment.contains("NCCL_SOCKET_IFNAME") && !interface.empty())
+      common["NCCL_SOCKET_IFNAME"] = "=" + interface;
     for (const auto& [name, value] : world->variables) common[name] = value;
     const std::string mode = ValueOf(environment, "GOSSIPGRAD_DDP");
     common["GOSSIPGRAD_DDP"] = mode.empty() ? "auto" : mode;

@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The lines that tell the user how the gradients travel. They state only what was measured."""
+
+from __future__ import annotations
+
+from .setting import VARIABLE, say
+from .tuner import DDP_BITS, Tuner
+
+
+def _width(bits: int) -> str:
+    return "1 bit a value" if bits == 1 else f"{bits} bits a value"
+
+
+class Status:
+    """Announces the first choice at once, and a later one when it has lasted, so that trials print nothing."""
+
+    def __init__(self) -> None:
+        self.has_compressed = False
+        self._announced: int | None = None
+        self._ddp_seconds = 0.0
+
+    def _finding(self, tuner: Tuner) -> str:
+        return f"DDP waits for the link for {tuner.wait_seconds / tuner.step_seconds:.0%} of each step"
+
+    def fall_back(self, reason: str) -> None:
+        say(f"{'returning to' if self.has_compressed else 'staying on'} DDP: {reason}")
+        self._announced = DDP_BITS
+
+    def on_ddp(self, tuner: Tuner, needs_exact: bool, has_lasted: bool) -> None:
+        if self._announced == DDP_BITS:
+            return
+        if needs_exact:
+            self.fall_back("the program needs exact gradients, for LBFGS or because those of its machines cancel out")
+        elif tuner.has_decided and not self.has_compressed:
+            self.fall_back(f"compression would save under a tenth of the time. {self._finding(tuner)}")
+        elif has_lasted:
+            self.fall_back(f"compression saves no time. {self._finding(tuner)}")
+
+    def compressing(self, tuner: Tuner, is_forced: bool, has_lasted: bool, feedback_bytes: float) -> None:
+        if not self.has_compressed:
+            self.has_compressed = True
+            self._announced = None
+            self._ddp_seconds = tuner.step_seconds
+            how = f"as {VARIABLE}=compress asks" if is_forced else f"{VARIABLE}=off keeps DDP"
+            say(f"compressing gradients to {_width(tuner.bits)} ({how}). {self._finding(tuner)}")
+        elif has_lasted and self._announced != tuner.bits:
+            self._announced = tuner.bits
+            times = f"a step takes {tuner.step_seconds:.3g} s, where DDP's took {self._ddp_seconds:.3g} s"
+            memory = f". Feedback takes {feedback_bytes / 1e6:.4g} MB on this rank" if feedback_bytes else ""
+            say(f"with {_width(tuner.bits)}, {times}{memory}")

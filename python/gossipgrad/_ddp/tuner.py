@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Chooses the bits of a coded value, or DDP's all-reduce, from the times of real steps.
+
+It reads no clock, so ranks that give it the same figures make the same choice. A forecast only decides what to try: the
+time that was measured with a width replaces its forecast, until the link or the program changes.
+"""
+
+from __future__ import annotations
+
+import collections
+import statistics
+from collections.abc import Sequence
+from typing import NamedTuple
+
+DDP_BITS = 32  # Stands for DDP's all-reduce, whatever the gradients' type.
+WINDOW = 16  # The steps that a decision looks back on.
+
+# A step counts as so much longer. That is more than the steps that noise costs, so that it needs a clear gain.
+_PRICES = {DDP_BITS: 0.97, 8: 1.0, 4: 1.03, 2: 1.12, 1: 1.35}
+_FIRST_DDP_PRICE = 0.9  # The first compressed step ends the equality with DDP's result.
+_FIRST_STEPS = 8  # These are timed under DDP, unless fewer leave no doubt.
+_TRIAL_STEPS = 4
+_CLEAR_WAIT_SECONDS = 2.0
+_CLEAR_GAIN = 2.0
+_CHANGES = (1.25, 3.0)  # The factors by which a step, or its wait, must differ to outdate what was measured.
+_MIN_WAIT_SHARE = 0.01  # Of a step. Shorter waits count as equal.
+_TRIAL_SHARE = 0.01  # Of the time, for trials of more bits that no forecast favours.
+_SCALE_BITS = 0.2  # These travel with each value.
+
+
+class Step(NamedTuple):
+    """The time from the end of one backward pass that averages gradients to the end of the next."""
+
+    kind: int  # Steps of one kind train the same models.
+    seconds: float
+    wait_seconds: float  # The part by which the exchange has outlasted the computing.
+
+
+class Tuner:
+    """`bits` is the present choice. `step_seconds` and `wait_seconds` describe the steps before the last choice."""
+
+    def __init__(self, gradient_bits: int, codec_seconds: float) -> None:
+        self.bits = DDP_BITS
+        self.step_seconds = 0.0
+        self.wait_seconds = 0.0
+        self.has_decided = False
+        self._gradient_bits = gradient_bits
+        self._codec_seconds = codec_seconds
+        self._has_compressed = False
+        self._steps = collections.deque[Step](maxlen=WINDOW)
+        self._measured: dict[int, float] = {}  # The seconds of a step, by its bits.
+        self._reference: tuple[float, float] | None = None  # A step and its wait, as first timed with these bits.
+        self._seconds_since_change = 0.0
+
+    def choose(self, steps: Sequence[Step], allowed: Sequence[int]) -> int:
+        """Takes the steps since the last call, and returns one of the allowed widths."""
+        self._steps.extend(steps)
+        self._summarize()
+        self._seconds_since_change += len(steps) * self.step_seconds
+        if self.bits in allowed and not self._has_enough_steps(allowed):
+            return self.bits
+        self.has_decided = True
+        self._remember()
+        wider = min((bits for bits in allowed if bits > self.bits), default=self.bits)
+        # The forecast for more bits is too hopeful, since the backward pass hides only so much.
+        best = min((bits for bits in allowed if bits <= wider or bits in self._measured), key=self._cost)
+        if best == self.bits and self._affords_trial(wider):
+            best = wider
+        if best != self.bits:
+            self.bits = best
+            self._has_compressed = True
+            self._steps.clear()
+            self._reference = None
+            self._seconds_since_change = 0.0
+        return best
+
+    def _summarize(self) -> None:
+        """Takes medians, which ignore an evaluation or a save. Leaving DDP first takes a wait in every step."""
+        self.step_seconds = 0.0
+        self.wait_seconds = 0.0
+        for kind in sorted({step.kind for step in self._steps}):
+            steps = [step for step in self._steps if step.kind == kind]
+            waits = [step.wait_seconds for step in steps]
+            wait = statistics.median_low(waits) if self._has_compressed else min(waits)
+            computing = statistics.median_low(step.seconds - step.wait_seconds for step in steps)
+            self.wait_seconds += wait * len(steps) / len(self._steps)
+            self.step_seconds += (computing + wait) * len(steps) / len(self._steps)
+
+    def _has_enough_steps(self, allowed: Sequence[int]) -> bool:
+        if len(self._steps) >= (_TRIAL_STEPS if self._has_compressed else _FIRST_STEPS):
+            return True
+        has_waited_long = self.wait_seconds * len(self._steps) > _CLEAR_WAIT_SECONDS
+        return has_waited_long and self._cost(self.bits) > _CLEAR_GAIN * min(map(self._cost, allowed))
+
+    def _remember(self) -> None:
+        now = self.step_seconds, max(self.wait_seconds, _MIN_WAIT_SHARE * self.step_seconds)
+        self._reference = self._reference or now
+        if any(max(new, old) > factor * min(new, old) for new, old, factor in zip(now, self._reference, _CHANGES)):
+            self._measured.clear()
+            self._reference = now
+        self._measured[self.bits] = self.step_seconds
+
+    def _affords_trial(self, bits: int) -> bool:
+        lost_seconds = _TRIAL_STEPS * max(self._seconds(bits) - self.step_seconds, self.step_seconds)
+        return lost_seconds < _TRIAL_SHARE * self._seconds_since_change
+
+    def _cost(self, bits: int) -> float:
+        is_untouched = bits == DDP_BITS and not self._has_compressed
+        return self._seconds(bits) * (_FIRST_DDP_PRICE if is_untouched else _PRICES[bits])
+
+    def _seconds(self, bits: int) -> float:
+        if bits == self.bits:
+            return self.step_seconds
+        if bits in self._measured:
+            return self._measured[bits]
+        codec = self._codec_seconds
+        link = self.wait_seconds
+        if self.bits != DDP_BITS:
+            codec = min(codec, self.wait_seconds)
+            link -= codec
+        link *= self._wire_bits(bits) / self._wire_bits(self.bits)
+        return self.step_seconds - self.wait_seconds + link + (0 if bits == DDP_BITS else codec)
+
+    def _wire_bits(self, bits: int) -> float:
+        return self._gradient_bits if bits == DDP_BITS else bits + _SCALE_BITS
