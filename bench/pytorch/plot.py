@@ -18,9 +18,9 @@ def bits_caption(rows: list[dict[str, Any]]) -> str:
     """Says what the curves of the part `bits` show. The job tunes itself, so its algorithm comes from the results."""
     settings = next(row["settings"] for row in rows if row["method"].startswith("GossipGraD"))
     if "sign-mean" in settings:
-        ours = "The curves of GossipGraD and ggrun are sign-mean, not gossip."
+        ours = "The curve of GossipGraD is sign-mean, not gossip, and that of ggrun a coded all-reduce."
     else:
-        ours = f"The curve of GossipGraD is gossip ({settings}), and that of ggrun sign-mean."
+        ours = f"The curve of GossipGraD is gossip ({settings}), and that of ggrun a coded all-reduce."
     return f"{ours}\nThe baselines' curves are loopback runs, scaled by a step time measured on the link."
 
 
