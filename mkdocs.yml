@@ -99,6 +99,7 @@ nav:
           - algorithms/README.md
           - algorithms/gossip-grad.md
           - algorithms/sign-mean.md
+          - algorithms/coded.md
           - algorithms/collective.md
           - algorithms/peer-to-peer.md
           - algorithms/hybrid.md
@@ -149,5 +150,6 @@ nav:
       - design.md
       - protocols.md
       - formats/script-protocol.md
+      - formats/coded-gradients.md
       - formats/store.md
       - Tests: repository/tests/README.md
