@@ -99,6 +99,15 @@ def test_zero_rows_and_columns_stay_zero_and_small_rows_get_small_noise():
     assert decoded[7].norm() < 4 * matrix[7].norm()
 
 
+def test_a_table_of_one_column_travels_exactly():
+    table = torch.randn(70000, 1) * (torch.rand(70000, 1) < 0.1)
+    assert through_code(table, 2).equal(table)
+
+
+def test_noise_does_not_overflow_a_float16():
+    assert through_code(torch.full((64, 64), 60000.0).half(), 2).isfinite().all()
+
+
 @pytest.mark.parametrize("factor", [1e4, math.inf, math.nan])
 def test_a_spike_or_an_overflow_arrives_and_has_no_echo(factor):
     matrix = torch.randn(64, 64)

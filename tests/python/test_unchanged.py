@@ -102,7 +102,7 @@ def test_the_form_of_the_loop_changes_no_bit(compressed, name):
 
 
 def test_one_bit_through_owners_keeps_ddps_learning_norm_and_second_moment(tmp_path):
-    names = "plain", "clips_and_skips_by_the_norm", "keeps_adams_second_moment"
+    names = "local_group", "clips_and_skips_by_the_norm", "keeps_adams_second_moment"
     ddp = on_one_machine(tmp_path, TORCHRUN, *names, processes=4)
     ours = on_one_machine(tmp_path, GGRUN, *names, processes=4, GOSSIPGRAD_DDP="compress", GOSSIPGRAD_BITS="1")
     for name in names:

@@ -10,6 +10,7 @@ from pathlib import Path
 from torch import Tensor
 
 from .._launch.programs import program
+from .reference import store
 from .tiles import Table
 
 
@@ -41,4 +42,4 @@ def decode(table: Table, seed: int, messages: Tensor, weight: float, values: Ten
     senders = ctypes.c_int64(messages.shape[1])
     _library().gg_decode_v1(_batch(table, seed), _pointer(messages), senders, ctypes.c_float(weight), _pointer(floats))
     if floats is not values:
-        values.copy_(floats)
+        store(values, floats)

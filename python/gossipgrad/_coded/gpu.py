@@ -289,10 +289,14 @@ def decode_kernel(
             else:
                 total += _decode_blocks(tile, block, seed + sender, message, bits)
         places = values + tl.load(tile) + index // columns * tl.load(tile + 1) + index % columns
+        total *= weight
+        if values.dtype.element_ty == tl.float16:
+            is_finite = tl.abs(total) < float("inf")
+            total = tl.where(is_finite, tl.minimum(tl.maximum(total, -65504.0), 65504.0), total)
         if values.dtype.element_ty == tl.bfloat16:
-            tl.store(places, _to_bfloat16(total * weight).to(tl.bfloat16, bitcast=True), index < rows * columns)
+            tl.store(places, _to_bfloat16(total).to(tl.bfloat16, bitcast=True), index < rows * columns)
         else:
-            tl.store(places, total * weight, index < rows * columns)
+            tl.store(places, total, index < rows * columns)
 
 
 def encode(table: Table, seed: int, values: Tensor, feedback: Optional[Tensor], noise: Optional[Tensor]) -> Tensor:

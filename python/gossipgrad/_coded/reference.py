@@ -115,6 +115,13 @@ def _decode_tile(tile: Tile, bits: int, seed: int, message: Tensor) -> Tensor:
     return torch.where(values.abs() < 2.0**-100, 0, values)
 
 
+def store(values: Tensor, floats: Tensor) -> None:
+    """Copies the floats into the values. Noise does not turn a finite float16 into an infinity."""
+    if values.dtype == torch.float16:
+        floats = torch.where(floats.isfinite(), floats.clamp(-65504, 65504), floats)
+    values.copy_(floats)
+
+
 def encode(table: Table, seed: int, values: Tensor, feedback: Tensor | None, noise: Tensor | None) -> Tensor:
     messages = table.new_messages()
     feedback = table.new_feedback() if feedback is None else feedback
@@ -136,4 +143,4 @@ def decode(table: Table, seed: int, messages: Tensor, weight: float, values: Ten
         total = torch.zeros_like(tile.view(values), dtype=torch.float32)
         for sender, message in enumerate(messages[part]):
             total += _decode_tile(tile, table.bits, seed + sender, message[message_offset:])
-        tile.view(values).copy_(total * weight)
+        store(tile.view(values), total * weight)

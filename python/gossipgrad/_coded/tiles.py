@@ -62,12 +62,9 @@ def matrix_of(tensor: Tensor, is_exact: bool = False) -> Matrix:
 def _tiles_of(matrix: Matrix, offset: int, index: int) -> Iterator[Tile]:
     rows, columns, is_exact = matrix
     count = rows * columns
-    is_vector = min(rows, columns) == 1
-    if is_exact or count < (_MAX_TILE_VALUES if is_vector else _MIN_CODED_VALUES):
+    # Each value of a vector may have a size of its own, or be a rare row of a table.
+    if is_exact or min(rows, columns) == 1 or count < _MIN_CODED_VALUES:
         rows = 0
-    elif is_vector:
-        rows = count // MAX_SIDE
-        columns = MAX_SIDE
     for row in range(0, rows, MAX_SIDE):
         for column in range(0, columns, MAX_SIDE):
             shape = min(MAX_SIDE, rows - row), min(MAX_SIDE, columns - column)

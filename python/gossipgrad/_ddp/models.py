@@ -88,7 +88,9 @@ class Wrapped:
         self._on_backward = on_backward
 
     def _in_backward(self, *_: object) -> None:
-        if self._on_backward and not self._is_captured():
+        if self._is_captured():
+            self.has_coded = False
+        elif self._on_backward:
             self._on_backward(self)
 
     def release(self) -> None:

@@ -46,5 +46,5 @@ class Status:
         elif has_lasted and self._announced != tuner.bits:
             self._announced = tuner.bits
             times = f"a step takes {tuner.step_seconds:.3g} s, where DDP's took {self._ddp_seconds:.3g} s"
-            memory = f". Feedback takes {feedback_bytes / 1e6:.4g} MB on this rank" if feedback_bytes else ""
+            memory = f". Feedback takes {feedback_bytes / 1e6:,.0f} MB on this rank" if feedback_bytes >= 1e6 else ""
             say(f"with {_width(tuner.bits)}, {times}{memory}")

@@ -16,6 +16,9 @@ def new_group(ranks: Ranks, members: list[list[int]], backend: str | None = None
     """Returns the group of the list that names this rank; None if it is alone. Every rank must call this."""
     if len(members[0]) == 1:
         return None
+    # Torch names a group by a count, which differs between ranks after new_group(use_local_synchronization=True).
+    world = dist.distributed_c10d._world
+    world.group_count = max(ranks.gather(world.group_count))
     create: Any = dist.new_subgroups_by_enumeration
     return create(members, timeout=ranks.timeout, backend=backend or dist.get_backend_config(ranks.group))[0]
 

@@ -35,7 +35,7 @@ if sys.argv[1] == "interpret":
     for bits, dtype in VARIANTS:
         kernels.check(gpu, torch.device("cpu"), TYPES[dtype], bits)
 elif sys.argv[1] == "compile":
-    compile_kernels(80, 1, "fp32")
+    compile_kernels(80, 1, "fp16")
     compile_kernels(90, 8, "bf16")
 else:
     for architecture, variant in itertools.product((75, 80, 89, 90, 100), VARIANTS):

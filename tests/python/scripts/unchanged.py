@@ -593,6 +593,12 @@ def clips():
     )
 
 
+def local_group():
+    if dist.get_rank() < 2:
+        dist.new_group([0, 1], use_local_synchronization=True)
+    return plain()
+
+
 def broken_kernel():
     from gossipgrad._coded import cpu
 
@@ -641,4 +647,6 @@ if __name__ == "__main__":
         del run
         if dist.get_rank() == 0:  # ranks do not free their models at the same time
             gc.collect(1)
+    # Torch 2.4 deadlocks if a group ends while its thread waits for the GIL to free the last collective's tensors.
+    time.sleep(0.2)
     dist.destroy_process_group()
