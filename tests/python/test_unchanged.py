@@ -102,11 +102,12 @@ def test_the_form_of_the_loop_changes_no_bit(compressed, name):
 
 
 def test_one_bit_through_owners_keeps_ddps_learning_norm_and_second_moment(tmp_path):
-    names = "local_group", "clips_and_skips_by_the_norm", "keeps_adams_second_moment"
+    names = "after_a_local_training_and_group", "clips_and_skips_by_the_norm", "keeps_adams_second_moment"
     ddp = on_one_machine(tmp_path, TORCHRUN, *names, processes=4)
     ours = on_one_machine(tmp_path, GGRUN, *names, processes=4, GOSSIPGRAD_DDP="compress", GOSSIPGRAD_BITS="1")
     for name in names:
         assert ours[name]["figures"] == pytest.approx(ddp[name]["figures"], rel=0.2), name
+    assert sum(each["said"].count("leaving this training") for each in ours.values()) == 1
 
 
 def test_workers_relay_the_same_bits_and_torch_stands_in_for_a_dead_one(tmp_path, compressed):

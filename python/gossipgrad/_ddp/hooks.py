@@ -120,7 +120,9 @@ class _Hooks:
             self._training.after_step(optimizer)
         if dist.is_initialized() and not connection.has_joined():
             self._look_for_fsdp(optimizer)
-            self._unserved_steps += not (self._training.has_begun or setting.last_said)
+            if self._training.has_begun or setting.last_said:
+                return
+            self._unserved_steps += 1
             if self._unserved_steps == _UNSERVED_STEPS:
                 say("leaving this training as it is: neither DistributedDataParallel nor FSDP2 averages its gradients")
 

@@ -593,7 +593,10 @@ def clips():
     )
 
 
-def local_group():
+def after_a_local_training_and_group():
+    alone = Run(wrap=lambda model: model)
+    for _ in range(6):
+        alone.step()
     if dist.get_rank() < 2:
         dist.new_group([0, 1], use_local_synchronization=True)
     return plain()
