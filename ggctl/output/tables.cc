@@ -137,7 +137,7 @@ Rows JobTable(const std::vector<v1::Job>& jobs, bool wide) {
     if (wide) {
       row.insert(
           row.end(),
-          {job.spec().script().ddp() ? "allreduce" : job.spec().exchange().algorithm(),
+          {job.spec().script().ddp() ? "ddp" : job.spec().exchange().algorithm(),
            job.spec().exchange().schedule(), job.spec().exchange().payload(),
            begun ? ThroughputCell(job) : "", begun ? Percent(ExposedRatio(p)) : "",
            begun && !RunsScript(job) ? Percent(p.ring_wait_ratio()) : "",

@@ -43,4 +43,4 @@ export function throughputText(job, samplesPerSecond) {
 }
 
 // An unchanged DDP program averages its gradients itself, whatever its job's fields say.
-export const algorithmOf = (job) => (job.spec.script?.ddp ? 'allreduce' : job.spec.exchange.algorithm);
+export const algorithmOf = (job) => (job.spec.script?.ddp ? 'ddp' : job.spec.exchange.algorithm);

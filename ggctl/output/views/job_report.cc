@@ -80,7 +80,7 @@ std::string Introduction(const v1::Job& job) {
   std::string text = spec.runs_script()
                          ? ScriptCommandText(spec.script.command)
                          : absl::StrCat(ModelLabel(spec.model), " on ", spec.data.format, " data");
-  absl::StrAppend(&text, ", ", spec.script.ddp ? "allreduce" : spec.exchange.algorithm);
+  absl::StrAppend(&text, ", ", spec.script.ddp ? "ddp" : spec.exchange.algorithm);
   if (IsUsed(spec.exchange, "spec.exchange.schedule"))
     absl::StrAppend(&text, " with schedule ", spec.exchange.schedule);
   absl::StrAppend(&text, ", ", workers, workers == 1 ? " worker" : " workers",
