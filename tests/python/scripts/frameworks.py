@@ -16,6 +16,7 @@ parser = argparse.ArgumentParser()
 parser.add_argument("out")
 parser.add_argument("framework")
 parser.add_argument("--plain", action="store_true")
+parser.add_argument("--no-lessons", action="store_true", help="the model of the stored checkpoints")
 parser.add_argument("--epochs", type=int, default=3)
 parser.add_argument("--sleep", type=float, default=0)
 parser.add_argument("--set", type=json.loads, default={}, help="arguments of the framework's trainer")
@@ -38,7 +39,8 @@ class Model(nn.Module):
     def __init__(self):
         super().__init__()
         self.linear = nn.Linear(8, 1)
-        self.lessons = nn.Parameter(torch.zeros(len(X), 8))  # Only the rank that reads a sample trains its row.
+        lessons = torch.zeros(len(X), 8)  # Only the rank that reads a sample trains its row.
+        self.lessons = lessons if options.no_lessons else nn.Parameter(lessons)
 
     def forward(self, ids, labels):
         if self.training:
