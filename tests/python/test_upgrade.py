@@ -41,7 +41,7 @@ def test_a_checkpoint_of_an_earlier_release_continues_as_if_never_stopped(tmp_pa
 )
 def test_an_adapters_checkpoint_continues_although_its_rounds_were_others(tmp_path, framework):
     saved = ROOT / "tests/python/releases/29e4bc27" / framework
-    command = script(tmp_path, framework, *ADAPTED[framework])
+    command = script(tmp_path, framework, "--no-lessons", *ADAPTED[framework])
     result, _ = local_run(1, command, checkpoint__resume_from=saved, script__directory=tmp_path)
     expected = json.loads((saved / "rest.json").read_text())
     assert result["warnings"] == [] and len(notes(tmp_path, "read")) == expected["batches"]
