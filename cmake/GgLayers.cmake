@@ -61,7 +61,7 @@ gg_layer(worker/transport/grpc   core core/metrics platform worker/transport pro
 gg_layer(worker/transport/verbs  core core/metrics worker/transport rdma)
 gg_layer(worker/wire         core kernels worker/transport)
 gg_layer(worker/collective   core kernels worker/transport worker/wire)
-gg_layer(worker/exchange     core core/spec core/schedule core/metrics platform kernels worker/arena worker/transport worker/wire worker/collective)
+gg_layer(worker/exchange     core core/spec core/schedule core/metrics platform kernels kernels/codec worker/arena worker/transport worker/wire worker/collective)
 gg_layer(worker/trade        core core/spec core/metrics worker/transport worker/data worker/samples)
 gg_layer(worker/control      core core/spec core/metrics proto proto/codec security security/grpc)
 # From here to worker/job, what is trained is known only as a Workload (worker/train/workload.h).

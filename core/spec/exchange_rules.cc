@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/string_view.h"
+#include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_use.h"
 #include "core/spec/optimizer_rules.h"
@@ -68,6 +69,19 @@ void CheckPayload(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
     out.push_back({"spec.exchange.payload",
                    exchange.algorithm + " averages models, got \"gradients\"",
                    "use payload weights or weights-momentum"});
+  }
+}
+
+void CheckCoded(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
+  if (CodedBits(exchange.encoding) == 0) return;
+  if (!AlgorithmOf(exchange.algorithm).may_code) {
+    out.push_back(
+        {"spec.exchange.encoding",
+         absl::StrCat(exchange.encoding, " is only for allreduce, not for ", exchange.algorithm),
+         "set spec.exchange.algorithm to allreduce"});
+  } else if (exchange.collective != ExchangeSpec().collective) {
+    out.push_back({"spec.exchange.collective",
+                   absl::StrCat("is not used with encoding ", exchange.encoding), "remove it"});
   }
 }
 
@@ -324,7 +338,7 @@ void WarnOfGroups(const JobSpec& spec, std::vector<FieldError>& out) {
 
 std::vector<FieldError> ExchangeConflicts(const ExchangeSpec& exchange) {
   std::vector<FieldError> out;
-  for (const auto check : {CheckPayload, CheckEncoding, CheckSchedule, CheckFragments,
+  for (const auto check : {CheckPayload, CheckCoded, CheckEncoding, CheckSchedule, CheckFragments,
                            CheckOuterOptimizer, CheckTuneExcept})
     check(exchange, out);
   return out;

@@ -107,10 +107,12 @@ std::vector<Field> ClusterFields() {
             From(0.001, 86400),
             "Limit on silence in steps that need all workers. The job ends if it expires."),
       Choice("spec.exchange.encoding", GG_REF(exchange.encoding),
-             {"fp32", "bf16", "fp16", "int8", "topk"},
+             {"fp32", "bf16", "fp16", "int8", "topk", "coded1", "coded2", "coded4", "coded8"},
              "Wire format of the values. bf16, fp16: half the bytes. int8: a quarter of the bytes, "
              "in blocks with a shared exponent and stochastic rounding. topk: only the largest "
-             "gradients and their indices; the remainder is added to the next gradients."),
+             "gradients and their indices; the remainder is added to the next gradients. "
+             "coded1 to coded8, for allreduce only: so many bits a value, with unbiased noise "
+             "that is the same on all workers."),
       Float("spec.exchange.topk_share", GG_REF(exchange.topk_share), "", Above(0, 1),
             "Fraction of the values that are sent."),
       Choice(
@@ -151,7 +153,7 @@ std::vector<Field> ClusterFields() {
            "`train.batch_size`, so that all finish a step together. Each run measures the speeds "
            "again, so runs are not reproducible. Needs `data.exchange` none."),
       Bool("spec.exchange.final_average", GG_REF(exchange.final_average),
-           "Finish with an exact average of all replicas, which becomes the trained model."),
+           "Finish with an average of all replicas, which becomes the trained model."),
 
       Int("spec.train.epochs", GG_REF(train.epochs), "epochs", From(1, 1000000),
           "Passes over the training set."),

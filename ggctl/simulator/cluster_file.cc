@@ -14,6 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
+#include "core/spec/exchange/coded.h"
 #include "core/spec/scalar_text.h"
 #include "core/spec/schema.h"
 #include "core/spec/suggest.h"
@@ -287,6 +288,10 @@ class ClusterReader {
   // Ranges and choices. What an algorithm refuses is found when it is simulated.
   void CheckExchange() {
     job_.exchange.algorithm = "none";
+    if (CodedBits(job_.exchange.encoding) > 0) {
+      Refuse("exchange.encoding", job_.exchange.encoding + " is not simulated", "choose int8");
+      return;
+    }
     for (const FieldError& error : Validate(job_)) {
       const std::string path(absl::StripPrefix(error.path, "spec."));
       const bool needs_an_algorithm =

@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
+gg_library(kernels/codec SRCS codec.cc)
+
 # The Python package loads this library from lib/gossipgrad, beside the directory of the programs.
 add_library(gossipgrad_codec MODULE codec.cc)
 target_link_libraries(gossipgrad_codec PRIVATE gg_compile_settings)

@@ -17,7 +17,6 @@
 namespace gg::codec {
 namespace {
 
-constexpr int kMaxSide = 256;
 constexpr uint32_t kExponentMask = 0x7f800000;
 constexpr int32_t kScaleBias = 272;
 constexpr float kMinUnit = 0x1p-64f;
@@ -255,6 +254,12 @@ void DecodeExactTile(const Tile& tile, const uint8_t* message, bool adds, float 
 }
 
 }  // namespace
+
+int64_t MessageBytes(const Tile& tile, int bits) {
+  if (tile.is_exact != 0) return tile.columns * int64_t{sizeof(float)};
+  const Fields fields(tile);
+  return fields.codes + fields.blocks * kBlock * bits / 8;
+}
 
 void gg_encode_v1(const Batch* batch, const float* values, uint16_t* feedback, float* noise,
                   uint8_t* messages) {

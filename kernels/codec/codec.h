@@ -13,6 +13,8 @@
 
 namespace gg::codec {
 
+inline constexpr int kMaxSide = 256;  // Of a tile.
+
 // A rectangle of a gradient. The Python package writes these as the rows of a table.
 struct Tile {
   int64_t offset;           // Of its first value, in values.
@@ -33,6 +35,9 @@ struct Batch {
   int64_t seed;  // Of the first sender; each further one has the next number.
   int64_t message_bytes;
 };
+
+// Returns the length of a tile in a message.
+int64_t MessageBytes(const Tile& tile, int bits);
 
 extern "C" {
 

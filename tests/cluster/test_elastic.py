@@ -302,6 +302,14 @@ class RollingRestart(ClusterTest):
                 self.roll(volume="empty")
                 self.assert_trains_on()
 
+    def test_a_coded_allreduce_with_a_kill(self):
+        with self.running(3, "exchange.algorithm=allreduce", "exchange.encoding=coded2"):
+            self.processes[0].kill()
+            self.assert_trains_on()
+            self.start_worker(0, "empty")
+            wait_for(lambda: "WorkerJoined" in self.reasons(), "the join")
+            self.assert_trains_on()
+
     def test_samples_stay_read_when_workers_leave_in_order(self):
         def logged(message, field):
             """How many samples each such line of any worker names."""

@@ -106,6 +106,8 @@ SimWorker::SimWorker(const SimModel& model, ExchangeSpec spec, int size, Rank ra
     TensorInfo tensor;
     tensor.name = name + ".weight";
     tensor.shape = {floats};
+    if (model.rows > 1 && floats % model.rows == 0)
+      tensor.shape = {model.rows, floats / model.rows};
     BlockInfo block;
     block.name = name;
     block.tensors.push_back(std::move(tensor));

@@ -43,6 +43,7 @@ class RecordingSink final : public MetricSink {
 struct SimModel {
   // Floats of the blocks in back-propagation order; the arena pads them.
   std::vector<int64_t> blocks = {5, 40, 3, 17};
+  int64_t rows = 1;  // A block that this divides is a matrix.
   size_t buffer_floats = 0;
   double momentum = 0.5;
   bool nesterov = false;

@@ -57,6 +57,7 @@ void Updater::Serve(ExchangeContext& exchange) {
       return optimizer_->UpdateRange(offset, count, UpdatesBefore(step), RateOf(step));
     });
   };
+  exchange.set_noise_share = [this](double share) { optimizer_->SetNoiseShare(share); };
   if (!optimizer_->LooksAhead()) return;
   exchange.take_back_look_ahead = [this](size_t offset, uint64_t step, Flat point) {
     return optimizer_->TakeBackLookAhead(offset, RateOf(step), point);

@@ -8,10 +8,11 @@ gg_library(worker/exchange
        algorithms/reduce_scatter.cc algorithms/registry.cc algorithms/sgp.cc algorithms/sign_mean.cc
        average/averager.cc average/mean_check.cc average/outer_optimizer.cc average/replica_average.cc
        average/piecewise_mean.cc average/resting_weights.cc
+       algorithms/coded_allreduce.cc coded/layout.cc coded/mean.cc coded/transfers.cc
        health/partner_watch.cc health/partners_ahead.cc health/link_probe.cc health/peer_health.cc
        health/receipt_guard.cc health/rounds.cc
        messaging/block_kinds.cc messaging/inbox.cc messaging/inflight.cc messaging/outbox.cc messaging/round_notes.cc
        messaging/stream_order.cc messaging/traffic.cc messaging/units.cc
        signs/anchors.cc signs/host_replica.cc signs/layout.cc signs/links.cc signs/message.cc signs/owner.cc signs/rule.cc
-  DEPS core core/spec core/schedule core/metrics platform kernels worker/arena worker/transport worker/wire worker/collective
+  DEPS core core/spec core/schedule core/metrics platform kernels kernels/codec worker/arena worker/transport worker/wire worker/collective
   ABSL any_invocable function_ref status statusor strings time)

@@ -115,6 +115,8 @@ struct ExchangeContext {
   // `point` holds a copy of the weights from `offset` of the arena on, last updated with the rate of `step`, and
   // becomes the model that they are ahead of (Optimizer::TakeBackLookAhead). Null: they are the model.
   absl::AnyInvocable<absl::Status(size_t offset, uint64_t step, Flat point)> take_back_look_ahead;
+  // Optimizer::SetNoiseShare, for the next updates. It may be null.
+  absl::AnyInvocable<void(double)> set_noise_share = nullptr;
   // Told once per incident; must not block.
   absl::AnyInvocable<void(const PartnerIncident&)> on_incident;
 

@@ -17,17 +17,24 @@ class Adam : public ElementwiseRule {
   Adam(RuleParts parts, bool decoupled_decay)
       : ElementwiseRule(std::move(parts)), decoupled_decay_(decoupled_decay) {}
 
+  void SetNoiseShare(double share) override {
+    constexpr double kMaxShare = 0.85;  // Beyond this, the rest is too small to be estimated.
+    noise_growth_ = 1 / (1 - std::min(kMaxShare, share));
+  }
+
  private:
   absl::Status Apply(const ParamRange& range, uint64_t step, double rate) override {
     AdamParams params = AdamParamsOf(range, step, rate, decoupled_decay_);
     // A new first moment says nothing of the gradient yet, so its weight grows as it fills.
     if (params.beta1 > 0 && params.beta2 > 0)
-      params.workers = std::min(parts_.workers, std::pow(params.beta1, -static_cast<double>(step)));
+      params.workers = std::min(parts_.workers * noise_growth_,
+                                std::pow(params.beta1, -static_cast<double>(step)));
     return device().Adam(stream(), params, Gradients(range), State(0, range), State(1, range),
                          Weights(range));
   }
 
   const bool decoupled_decay_;
+  double noise_growth_ = 1;  // Of the gradients' squares. A mean of so many would undo it.
 };
 
 absl::StatusOr<std::unique_ptr<Optimizer>> Make(RuleParts parts, bool decoupled_decay) {

@@ -43,6 +43,9 @@ class Optimizer {
   // bits as block by block, unless pieces of zeros are skipped. kInvalidArgument: the range is not inside the arenas, or the rule needs
   // whole layers.
   virtual absl::Status UpdateRange(size_t offset, size_t count, uint64_t step, double rate) = 0;
+  // Says which share of the squares of the next gradients is an encoding's noise. Adam keeps it out
+  // of its second moment.
+  virtual void SetNoiseShare(double /*share*/) {}
   // Whether the weights in the arena are ahead of the model: with Nesterov's momentum they are the
   // point at which the next gradient is taken.
   virtual bool LooksAhead() const { return false; }

@@ -3,16 +3,19 @@
 
 #include <algorithm>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "core/spec/averages.h"
+#include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
 #include "core/status.h"
 #include "worker/arena/lazy_device.h"
 #include "worker/exchange/finite.h"
 #include "worker/script/replica/bucketed_allreduce.h"
+#include "worker/script/replica/coded_buckets.h"
 #include "worker/script/replica/script_codec.h"
 #include "worker/script/round_end.h"
 #include "worker/train/checkpoint_due.h"
@@ -58,10 +61,15 @@ class ScriptStepper final : public Stepper {
       ExchangeContext exchange) override {
     exchange.update = [this](BlockIndex, uint64_t) { return Update(); };
     const ExchangeSpec& spec = view_.spec.exchange;
-    if (shared_.alone() || !shared_.parts.all_encode) return MakeExchange(std::move(exchange));
+    const bool is_coded = CodedBits(exchange.spec.encoding) > 0;
+    if (shared_.alone() || !(shared_.parts.all_encode || is_coded))
+      return MakeExchange(std::move(exchange));
     if (shared_.equal_replicas()) {
-      GG_ASSIGN_OR_RETURN(auto made, BucketedAllReduce::Create(std::move(exchange),
-                                                               shared_.declared.scratch_offset));
+      const size_t floats = shared_.declared.scratch_offset;
+      GG_ASSIGN_OR_RETURN(
+          auto made,
+          is_coded ? MakeCodedBuckets(std::move(exchange), floats, shared_.parts.exact_gradients)
+                   : BucketedAllReduce::Create(std::move(exchange), floats));
       buckets_ = made.get();
       return made;
     }
@@ -308,7 +316,7 @@ class ScriptStepper final : public Stepper {
     const Flat weights = shared_.parts.arena->weights();
     for (size_t i = 0; i < delta_.size(); ++i) weights[i] += delta_[i];
     if (script_.parked_in(ScriptRequest::kUpdate)) {
-      GG_RETURN_IF_ERROR(script_.Answer({"ok"}));
+      GG_RETURN_IF_ERROR(script_.Answer({"ok", nlohmann::json::object(), NoiseBytes()}));
       return AwaitEndOfStep();
     }
     const auto nonzero = [](float value) { return value != 0; };
@@ -320,6 +328,13 @@ class ScriptStepper final : public Stepper {
           "or on none, or exchange weights"));
     }
     return absl::OkStatus();
+  }
+
+  std::string NoiseBytes() const {
+    if (buckets_ == nullptr) return "";
+    const std::vector<CodedSquares> squares = buckets_->Squares();
+    const auto* bytes = reinterpret_cast<const char*>(squares.data());
+    return {bytes, bytes + squares.size() * sizeof(CodedSquares)};
   }
 
   bool IsLastBareStep() const { return shared_.declared.steps > 0 && reader_.last_of_job(); }

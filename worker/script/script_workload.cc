@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 #include <string>
 #include <system_error>
 #include <tuple>
@@ -12,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "core/rng.h"
+#include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/limits.h"
 #include "core/status.h"
@@ -186,7 +188,8 @@ class ScriptWorkload final : public Workload {
                               .device = options_.device,
                               .arena = arena_.get(),
                               .replica = replica_.get(),
-                              .all_encode = all_encode_},
+                              .all_encode = all_encode_,
+                              .exact_gradients = exact_gradients_},
                              context);
   }
 
@@ -203,7 +206,11 @@ class ScriptWorkload final : public Workload {
     if (signs)
       traits.push_back(declared_.cuts.has_value() ? StableHash(absl::StrJoin(*declared_.cuts, " "))
                                                   : 0);
+    const bool is_coded = CodedBits(exchange.encoding) > 0;
+    if (is_coded) traits.push_back(StableHash(absl::StrJoin(declared_.exact_gradients, " ")));
     GG_RETURN_IF_ERROR(keep_common(traits));
+    // Hooks that only some members have are a logger's.
+    exact_gradients_ = is_coded && traits.back() != 0 ? declared_.exact_gradients : std::set<int>();
     const bool keep_signs = signs && traits[0] != 0 && traits[2] != 0;
     if (std::exchange(all_keep_signs_, keep_signs) != keep_signs) sign_replica = nullptr;
     all_encode_ = traits[0] != 0;
@@ -391,6 +398,7 @@ class ScriptWorkload final : public Workload {
   std::unique_ptr<ScriptReplica> replica_;
   // Of the members, at the last rendezvous.
   bool all_encode_ = false, all_equal_ = false, all_keep_signs_ = false;
+  std::set<int> exact_gradients_;
 };
 
 }  // namespace

@@ -11,6 +11,7 @@
 
 #include "absl/strings/string_view.h"
 #include "coordinator/state/tuning/price.h"
+#include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange/signs.h"
 
@@ -64,6 +65,8 @@ double BytesPerValue(const ExchangeSpec& exchange, const LinkFacts& link) {
   if (exchange.encoding == "bf16" || exchange.encoding == "fp16") return 2;
   if (exchange.encoding == "int8") return 1 + 1.0 / 64;  // an exponent for each block
   if (exchange.encoding == "topk") return 8 * exchange.topk_share;
+  constexpr double kScaleBits = 0.2;  // These travel with each coded value.
+  if (const int bits = CodedBits(exchange.encoding)) return (bits + kScaleBits) / 8;
   return link.parameter_bytes;
 }
 

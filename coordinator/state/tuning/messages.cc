@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
 
 namespace gg {
@@ -42,7 +43,8 @@ std::string LinkText(const ExchangeSpec& exchange, const LinkFacts& link) {
 
 // The mildest encoding with which the link no longer matters; "" = none.
 std::string SufficientEncoding(ExchangeSpec exchange, const LinkFacts& link) {
-  for (const char* const encoding : {"bf16", "int8"}) {
+  for (const char* const encoding : {"bf16", "int8", "coded4", "coded2"}) {
+    if (CodedBits(encoding) > 0 && !AlgorithmOf(exchange.algorithm).may_code) break;
     exchange.encoding = encoding;
     if (!LinkMatters(exchange, link)) return encoding;
   }

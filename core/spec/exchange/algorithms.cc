@@ -31,7 +31,8 @@ std::vector<Algorithm> MakeAlgorithms() {
                   {{"payload", "gradients", kNot}, {"schedule", "hierarchical", kNot}}},
                  {{"tune_except"}, {{"tune", "auto"}}},
                  {{"staleness_bound"}, {{"adaptive_deadline", "true"}}}}},
-      {.name = "allreduce", .maturity = kRecommended, .sends = kGradients, .reads = {collective}},
+      {.name = "allreduce", .maturity = kRecommended, .sends = kGradients, .may_code = true,
+       .reads = {collective}},
       {.name = "allreduce-layerwise", .maturity = kBaseline, .sends = kGradients, .layerwise = true,
        .reads = {collective, {{"bucket_bytes"}}},
        .not_for_scripts =

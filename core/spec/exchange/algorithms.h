@@ -47,6 +47,7 @@ struct Algorithm {
   bool push_sum = false;             // replicas carry a weight, and are scaled around their update
   bool has_centre = false;           // the result is a shared centre, not the replicas' mean
   bool sends_signs = false;          // of each replica's lead over a common anchor (signs.h)
+  bool may_code = false;             // takes the encodings of coded.h
   std::vector<FieldUse> reads = {};  // a field that no row lists is read by all
   // Why a script cannot use it, and what it can use; empty if it can.
   absl::string_view not_for_scripts = {}, scripts_use = {};

@@ -9,17 +9,17 @@ import gc
 import os
 import sys
 import weakref
-from collections.abc import Callable
 from typing import Any
 
 import torch
 import torch.distributed as dist
-from torch import nn
 from torch.distributed.algorithms.join import Join
 from torch.nn.parallel import DistributedDataParallel
 from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 from .._base.dtensor import is_sharded
+from .._base.wrapping import wrap
+from .._coded import clipping
 from .._session import connection
 from . import optimizers, ranks, resume, setting
 from .models import DdpModel, HsdpModel, Wrapped, eager
@@ -28,17 +28,6 @@ from .training import Training
 from .workers import Workers
 
 _UNSERVED_STEPS = 4  # of optimizers, before a program without DDP is told
-
-
-def _wrap(owner: Any, name: str, around: Callable[..., Any]) -> None:
-    """`around` gets the method that it replaces, and then its arguments."""
-    original = getattr(owner, name)
-
-    @functools.wraps(original)
-    def method(*args: Any, **kwargs: Any) -> Any:
-        return around(original, *args, **kwargs)
-
-    setattr(owner, name, method)
 
 
 class _Hooks:
@@ -140,23 +129,8 @@ class _Hooks:
                 self._notice(root, HsdpModel)
                 root.register_forward_pre_hook(_before_forward, prepend=True)
 
-    def total_norm(self, original: Any, tensors: Any, norm_type: float = 2.0, *args: Any, **kwargs: Any) -> Any:
-        tensors = [tensors] if torch.is_tensor(tensors) else list(tensors)
-        norm = original(tensors, norm_type, *args, **kwargs)
-        if torch.compiler.is_compiling() or float(norm_type) != 2:
-            return norm
-        growth = self._training.norm_growth(tensors)
-        return norm if growth == 1 else norm / growth
-
-    def clip(
-        self, original: Any, parameters: Any, max_norm: float, norm_type: float = 2.0, *args: Any, **kwargs: Any
-    ) -> Any:
-        """Serves the versions of torch that have no get_total_norm()."""
-        parameters = [parameters] if torch.is_tensor(parameters) else list(parameters)
-        growth = 1.0
-        if not torch.compiler.is_compiling() and float(norm_type) == 2:
-            growth = self._training.norm_growth([each.grad for each in parameters if each.grad is not None])
-        return original(parameters, float(max_norm) * growth, norm_type, *args, **kwargs) / growth
+    def norm_growth(self, gradients: list[torch.Tensor]) -> float:
+        return self._training.norm_growth(gradients)
 
     def close(self) -> None:
         self._workers.close(is_clean=not hasattr(sys, "last_value"))
@@ -193,17 +167,12 @@ def install() -> None:
     if setting.mode() == "off" or not dist.is_available():
         return
     setting.fixed_bits()  # An invalid value ends the program at its start.
-    _wrap(DistributedDataParallel, "__init__", _hooks.construct)
-    _wrap(DistributedDataParallel, "forward", _forward)
-    _wrap(DistributedDataParallel, "register_comm_hook", _hooks.register_comm_hook)
-    _wrap(Join, "__enter__", _hooks.enter_join)
-    _wrap(torch.optim.Optimizer, "load_state_dict", _load_state)
-    if hasattr(nn.utils, "get_total_norm"):  # from torch 2.6 on
-        _wrap(nn.utils, "get_total_norm", _hooks.total_norm)
-        _wrap(nn.utils.clip_grad, "_get_total_norm", _hooks.total_norm)
-    else:
-        _wrap(nn.utils, "clip_grad_norm_", _hooks.clip)
-        _wrap(nn.utils.clip_grad, "clip_grad_norm_", _hooks.clip)
+    wrap(DistributedDataParallel, "__init__", _hooks.construct)
+    wrap(DistributedDataParallel, "forward", _forward)
+    wrap(DistributedDataParallel, "register_comm_hook", _hooks.register_comm_hook)
+    wrap(Join, "__enter__", _hooks.enter_join)
+    wrap(torch.optim.Optimizer, "load_state_dict", _load_state)
+    clipping.correct_by(_hooks.norm_growth)
     register_optimizer_step_pre_hook(eager(_hooks.before_step))
     atexit.register(_hooks.close)
     os.register_at_fork(after_in_child=lambda: atexit.unregister(_hooks.close))

@@ -9,7 +9,7 @@ its own shards.
 from __future__ import annotations
 
 import random
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from itertools import accumulate
 from typing import Any, NamedTuple
 
@@ -35,12 +35,17 @@ _TYPES = {"bf16": torch.bfloat16, "fp16": torch.float16, "int8": torch.int8}
 _REPLICATED, _OWN, _SPLIT = range(3)
 
 
+def fits_bus(weights: Collection[Tensor]) -> bool:
+    """Returns whether the weights are dense, and all on one device that a `Bus` serves."""
+    first = next(iter(weights))
+    fits = all(w.device == first.device and w.stride() == staging.dense_strides(w) for w in weights)
+    return fits and staging.device_type(first) in ("cpu", "cuda")
+
+
 def describe(replica: Replica) -> str:
     """Equal for scripts whose messages are alike. Empty if the worker is to mix the weights."""
     weights = replica.model.weights.values()
-    first = next(iter(weights))
-    fits = all(w.device == first.device and w.stride() == staging.dense_strides(w) for w in weights)
-    if not (fits and staging.device_type(first) in ("cpu", "cuda") and any(map(needs_twin, weights))):
+    if not (fits_bus(weights) and any(map(needs_twin, weights))):
         return ""
     return " ".join([_FORMAT, *(str(weight.dtype) for weight in weights)])
 

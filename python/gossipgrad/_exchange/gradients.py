@@ -19,6 +19,7 @@ from .._protocol.messages import Message
 from .._replica.replica import Replica, views
 from .._replica.training_checks import Sample
 from .buckets import Buckets, Send
+from .codec import fits_bus
 
 _INSTEAD = "or take an algorithm that exchanges weights, such as gossip-grad"
 _EMBEDDINGS = (torch.nn.Embedding, torch.nn.EmbeddingBag)
@@ -41,6 +42,16 @@ def refuse_sparse(module: torch.nn.Module) -> None:
             raise _sparse(name or "the model")
 
 
+def has_hook(weight: Any) -> bool:
+    """Returns whether the script has a hook on the gradient. It may be a mask, whose zeros must get no noise."""
+    hooks = (weight._post_accumulate_grad_hooks or {}).values()
+    return bool(weight._backward_hooks) or not all(isinstance(hook, _OwnHook) for hook in hooks)
+
+
+class _OwnHook(functools.partial[None]):
+    """Marks this module's hooks, which stay on the weights of an earlier training."""
+
+
 def _sparse(name: str) -> UsageError:
     return UsageError(f"{name} has sparse gradients, which cannot be averaged: set sparse=False, {_INSTEAD}")
 
@@ -54,6 +65,7 @@ class Gradients:
         first = opened["gradients"][0]
         region = torch.frombuffer(memory, dtype=torch.float32, count=(opened["scratch"] - first) // 4, offset=first)
         self._buckets_of = functools.cache(lambda size: Buckets(replica, region, size, send))
+        self._fits_bus = fits_bus(self._weights.values())
         self._buckets: Buckets | None = None  # if this step has them
         self._model, self._mirrored, self._stays = replica.model, bool(replica.mirrored), False
         self.armed = False  # the script works on the last batch of a step
@@ -62,11 +74,11 @@ class Gradients:
         self.own: float | None = None  # the sum of a sample of this step's own gradients; None if it had none
         weight: Any  # torch has no types for this method
         for name, weight in self._weights.items():
-            weight.register_post_accumulate_grad_hook(functools.partial(self._on_gradient, name))
+            weight.register_post_accumulate_grad_hook(_OwnHook(self._on_gradient, name))
 
     def begin_step(self, bucket_size: int, alone: bool) -> None:
         self._stays = alone and self._mirrored
-        self._buckets = self._buckets_of(bucket_size) if bucket_size else None
+        self._buckets = self._buckets_of(bucket_size) if bucket_size and self._fits_bus else None
         if self._buckets:
             self._buckets.begin_step()
         self.own = None

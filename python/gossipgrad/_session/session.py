@@ -18,7 +18,7 @@ from .._base.dtensor import reshard
 from .._base.errors import JobError, UsageError, warn
 from .._base.seeds import Seeds
 from .._exchange import codec, signs
-from .._exchange.gradients import Gradients, refuse_sparse, scratch_floats
+from .._exchange.gradients import Gradients, has_hook, refuse_sparse, scratch_floats
 from .._protocol.alone import Alone
 from .._protocol.gather import Gathers
 from .._protocol.link import Link, Stopped
@@ -137,7 +137,9 @@ class Session:
         request: Request = {
             "op": "open",
             "version": VERSION,
-            "weights": [{"name": name, "shape": list(t.shape)} for name, t in model.weights.items()],
+            "weights": [
+                {"name": name, "shape": list(t.shape), "exact": has_hook(t)} for name, t in model.weights.items()
+            ],
             "buffers": [{"name": name, "shape": list(t.shape)} for name, t in model.statistics.items()],
             "unmixed_buffers": state.unmixed.began_with_buffers,
             "mirrored": bool(state.replica.mirrored),
@@ -354,7 +356,7 @@ class Session:
         """Inside a step, replaces the weights by the workers' mean for good. False if they cannot meet."""
         self.state.checks.has_united = True
         with torch.inference_mode(False):
-            answer = self._exchange({"op": "average", "in_step": True}, "ok", "alone")
+            answer = self._exchange({"op": "average", "in_step": True}, "ok", "alone").keys
             self._average_iterates()
         return answer["op"] == "ok"
 
@@ -366,7 +368,7 @@ class Session:
         with self.state.replica.restored() as undo:
             answer: Message = {"op": "alone", "reason": _BEHIND}
             if self.phase is not Phase.CATCHING_UP:
-                answer = self._exchange({"op": "average", "in_step": self.phase is Phase.IN_STEP}, "ok", "alone")
+                answer = self._exchange({"op": "average", "in_step": self.phase is Phase.IN_STEP}, "ok", "alone").keys
             if answer["op"] == "alone":
                 undo()  # a part may be the mean
                 warn(f"job.averaged() has this worker's own weights, not the mean: {answer['reason']}")
@@ -464,18 +466,21 @@ class Session:
         state.begun = True
 
     def _send_gradients(self, keys: Request) -> Message:
-        if keys["op"] == "update":
-            return self._exchange(keys, "ok", "abandoned")
-        return self.worker.request(keys, "ok", "abandoned").keys
+        if keys["op"] != "update":
+            return self.worker.request(keys, "ok", "abandoned").keys
+        answer = self._exchange(keys, "ok", "abandoned")
+        if answer.blob:
+            self.updates.noise.record(answer.blob)
+        return answer.keys
 
     def _require_own_weights(self) -> None:
         if self._averaging:
             raise UsageError("the script trains or finishes inside `with job.averaged()`, which undoes that on exit")
 
-    def _exchange(self, keys: Request, *answers: AnswerOp) -> Message:
+    def _exchange(self, keys: Request, *answers: AnswerOp) -> Frame:
         """A request during which the worker may read and write the weights."""
         self._require_own_weights()
         self.state.replica.publish()
-        answer = self.worker.request(keys, *answers).keys
+        answer = self.worker.request(keys, *answers)
         self.state.replica.adopt()
         return answer

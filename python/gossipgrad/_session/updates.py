@@ -15,6 +15,7 @@ from .._optim.later import innermost
 from .._optim.smoothing import Smoothing
 from .._protocol.messages import Message
 from .._replica.model import Model
+from .step_noise import StepNoise
 
 
 class Updates:
@@ -27,12 +28,14 @@ class Updates:
 
     def __init__(self) -> None:
         self.gradients: Gradients | None = None
+        self.noise = StepNoise(())
         self.accumulates = self.in_spare = self.drops = self._is_early = self._is_over = False
         self._corrections = weakref.WeakSet[Any]()  # their optimizers hold them
 
     def open(self, model: Model, mixes_weights: bool, warn: Warn) -> None:
         self._unwatched, self._corrects = list(model.optimizers), mixes_weights and model.overrides.adam_correction
         self._warn = warn
+        self.noise = StepNoise(model.weights.values())
         for optimizer in model.optimizers:
             self.correct(optimizer)
         if self.gradients or self.accumulates:
@@ -41,6 +44,7 @@ class Updates:
     def correct(self, optimizer: torch.optim.Optimizer) -> None:
         """Also without the correction, since a checkpoint of an earlier release may hold scaled moments."""
         for inner in innermost(optimizer):
+            self.noise.add_optimizer(inner)
             smoothing = Smoothing(inner, self._warn)
             self._corrections.update([smoothing, SecondMoment(inner, smoothing.averages)])
 
@@ -60,6 +64,7 @@ class Updates:
         self._is_early = is_last is False
         if self.gradients:
             self.gradients.armed = bool(is_last)
+            self.noise.forget()
 
     def end(self) -> None:
         """From here on, the optimizers are the script's alone."""

@@ -7,7 +7,7 @@ if(TARGET gg_test_threads)
   endif()
   gg_test(exchange_methods_test SRCS async_methods_test.cc exchange_conformance_test.cc methods_test.cc optimizer_state_test.cc
           signs_test.cc DEPS ${deps} SUPPORT threads LABELS conformance TIMEOUT 900 ${sizes})
-  gg_test(exchange_encoding_test SRCS encoding_collectives_test.cc encoding_partners_test.cc encoding_push_test.cc encoding_test.cc
+  gg_test(exchange_encoding_test SRCS coded_test.cc encoding_collectives_test.cc encoding_partners_test.cc encoding_push_test.cc encoding_test.cc
           DEPS ${deps} worker/wire SUPPORT threads LABELS conformance TIMEOUT 900 ${sizes})
   gg_test(exchange_updates_test SRCS block_kinds_test.cc outer_optimizer_test.cc DEPS ${deps} worker/elastic LABELS conformance)
   if(TARGET cuda_on_host)

@@ -40,6 +40,7 @@ std::vector<Case> Cases() {
     cases.push_back({"gossip-grad", "weights", overlap, "int8"});
   }
   cases.push_back({"gossip-grad", "gradients", "layerwise", "topk"});
+  cases.push_back({"allreduce", "weights", "none", "coded2"});
   cases.push_back({"gossip-grad", "weights", "layerwise", "fp32", "hierarchical"});
   for (const char* algorithm : {"allreduce", "allreduce-layerwise", "reduce-scatter",
                                 "periodic-average", "local-sgd", "cocod", "easgd", "none"}) {

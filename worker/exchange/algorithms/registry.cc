@@ -8,12 +8,14 @@
 #include "absl/strings/str_cat.h"
 #include "core/schedule/schedule.h"
 #include "core/spec/averages.h"
+#include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/validate.h"
 #include "core/status.h"
 #include "worker/exchange/algorithms/ad_psgd.h"
 #include "worker/exchange/algorithms/allreduce.h"
 #include "worker/exchange/algorithms/cocod.h"
+#include "worker/exchange/algorithms/coded_allreduce.h"
 #include "worker/exchange/algorithms/d_psgd.h"
 #include "worker/exchange/algorithms/easgd.h"
 #include "worker/exchange/algorithms/gosgd.h"
@@ -77,6 +79,7 @@ MadeStrategy MakeByName(ExchangeContext context, OwnedSchedule schedule) {
         absl::StrCat("this worker cannot run ", context.spec.algorithm));
   // Alone, a worker is its own mean.
   if (context.size == 1) return MakeNoExchange(std::move(context));
+  if (CodedBits(context.spec.encoding) > 0) return MakeCodedAllReduce(std::move(context));
   return factory->make(std::move(context), std::move(schedule));
 }
 

@@ -36,9 +36,12 @@ absl::StatusOr<std::unique_ptr<Averager>> Averager::Create(const ExchangeContext
         absl::StrCat("exchange: ", lanes.size(), " buckets, at most ", kFirstReplicaAverage,
                      " can be averaged separately: raise spec.exchange.bucket_bytes"));
   }
-  GG_ASSIGN_OR_RETURN(const WireFormat encoded, ParseEncoding(context.spec, context.seed));
   const bool all_exact =
       std::all_of(lanes.begin(), lanes.end(), [](const AverageLane& lane) { return lane.exact; });
+  WireFormat encoded;
+  if (!all_exact) {
+    GG_ASSIGN_OR_RETURN(encoded, ParseEncoding(context.spec, context.seed));
+  }
   const auto link = FloatLink::Create(*context.group, encoded);
   const size_t grain = all_exact ? 1 : link->widens() ? kWideBlock : BlockValues(encoded.encoding);
   const auto exact_link = FloatLink::Create(*context.group, {});

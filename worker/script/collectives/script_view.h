@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_WORKER_SCRIPT_COLLECTIVES_SCRIPT_VIEW_H_
 
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -27,7 +28,8 @@ struct ScriptParts {
   Device* device = nullptr;  // computes in host memory
   ParamArena* arena = nullptr;
   ScriptReplica* replica = nullptr;
-  bool all_encode = false;  // the members have the same ScriptDeclaration::codec
+  bool all_encode = false;             // the members have the same ScriptDeclaration::codec
+  std::set<int> exact_gradients = {};  // As declared, if all members agree.
 };
 
 struct ScriptView {

@@ -130,6 +130,9 @@ absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
   declared.description = ParseDescription(open);
   declared.has_16_bits = FlagIn(open, "has_16_bits");
   declared.has_unmixed_buffers = FlagIn(open, "unmixed_buffers");
+  for (int index = 0; index < std::ssize(declared.weights); ++index) {
+    if (FlagIn(open["weights"][index], "exact")) declared.exact_gradients.insert(index);
+  }
   GG_ASSIGN_OR_RETURN(declared.start, CountOr(open, "start", 0));
   GG_ASSIGN_OR_RETURN(const uint64_t scratch, CountIn(open, "scratch", 0));
   declared.weight_floats = declared.scratch_offset + PaddedFloats(scratch);

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -44,6 +45,7 @@ struct ScriptDeclaration {
   // state of sign-mean.
   std::optional<std::vector<size_t>> cuts = std::nullopt;
   bool has_unmixed_buffers = false;
+  std::set<int> exact_gradients = {};  // The weights that a coded encoding must spare.
 
   uint64_t epochs = 0;
   uint64_t steps = 0;  // of the job, if the script draws its own batches; else 0

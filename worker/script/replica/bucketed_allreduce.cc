@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "absl/memory/memory.h"
 #include "absl/strings/str_cat.h"
 #include "worker/exchange/collective_numbers.h"
 
@@ -24,6 +23,45 @@ int LaneOf(size_t bucket) {
   return static_cast<int>(bucket % kBucketLanes);
 }
 
+// Sends each bucket through a collective, in an encoding of worker/wire.
+class WireBuckets final : public BucketedAllReduce {
+ public:
+  WireBuckets(ExchangeContext context, size_t floats)
+      : BucketedAllReduce(std::move(context), floats) {}
+
+  absl::Status Build() {
+    return MakeLanes(std::vector<AverageLane>(kBucketLanes, {.floats = bucket_floats_}));
+  }
+
+  void Advance(size_t ready, size_t needed) override {
+    const absl::Duration mixed = stats_.mixed;
+    while (failed_.ok()) {
+      if (started_ < std::min({ready, buckets_, done_ + kBucketLanes})) {
+        failed_ = Start(LaneOf(started_), started_, Bucket(started_));
+        ++started_;
+      } else if (done_ < started_ && (done_ < needed || averager_->finished(LaneOf(done_)))) {
+        failed_ = Finish(LaneOf(done_), Bucket(done_));
+        ++done_;
+      } else {
+        break;
+      }
+    }
+    if (needed == 0) stats_.mixed = mixed;  // the backward pass has gone on meanwhile
+  }
+
+ private:
+  Flat Bucket(size_t index) const {
+    return context_.arena->gradients().first(floats_).subspan(
+        (buckets_ - 1 - index) * bucket_floats_, bucket_floats_);
+  }
+
+  absl::Status Start(int lane, size_t number, ConstFlat gradients) {
+    const bool exact = context_.spec.encoding == "fp32";
+    averager_->Assign(lane, number, exact ? BlockKinds() : KindsOf(*context_.arena, {gradients}));
+    return averager_->Start(lane, step_, {&gradients, 1}, stats_);
+  }
+};
+
 }  // namespace
 
 BucketedAllReduce::BucketedAllReduce(ExchangeContext context, size_t floats)
@@ -34,27 +72,21 @@ BucketedAllReduce::BucketedAllReduce(ExchangeContext context, size_t floats)
 
 absl::StatusOr<std::unique_ptr<BucketedAllReduce>> BucketedAllReduce::Create(
     ExchangeContext context, size_t floats) {
-  auto made = absl::WrapUnique(new BucketedAllReduce(std::move(context), floats));
-  std::vector<AverageLane> lanes(kBucketLanes, {.floats = made->bucket_floats_});
-  lanes.push_back({.floats = made->context_.arena->size() - floats, .exact = true});
-  GG_ASSIGN_OR_RETURN(made->averager_, Averager::Create(made->context_, lanes));
+  auto made = std::make_unique<WireBuckets>(std::move(context), floats);
+  GG_RETURN_IF_ERROR(made->Build());
   return made;
 }
 
-Flat BucketedAllReduce::Bucket(size_t index) const {
-  return context_.arena->gradients().first(floats_).subspan((buckets_ - 1 - index) * bucket_floats_,
-                                                            bucket_floats_);
+absl::Status BucketedAllReduce::MakeLanes(std::vector<AverageLane> lanes) {
+  rest_lane_ = static_cast<int>(lanes.size());
+  lanes.push_back({.floats = context_.arena->size() - floats_, .exact = true});
+  GG_ASSIGN_OR_RETURN(averager_, Averager::Create(context_, lanes));
+  return absl::OkStatus();
 }
 
 absl::Status BucketedAllReduce::BeginStep(uint64_t step) {
   started_ = done_ = 0;
   return NeedsAll::BeginStep(step);
-}
-
-absl::Status BucketedAllReduce::Start(int lane, size_t number, ConstFlat gradients) {
-  const bool exact = context_.spec.encoding == "fp32";
-  averager_->Assign(lane, number, exact ? BlockKinds() : KindsOf(*context_.arena, {gradients}));
-  return averager_->Start(lane, step_, {&gradients, 1}, stats_);
 }
 
 absl::Status BucketedAllReduce::Finish(int lane, Flat gradients) {
@@ -63,27 +95,13 @@ absl::Status BucketedAllReduce::Finish(int lane, Flat gradients) {
   return absl::OkStatus();
 }
 
-void BucketedAllReduce::Advance(size_t ready, size_t needed) {
-  const absl::Duration mixed = stats_.mixed;
-  while (failed_.ok()) {
-    if (started_ < std::min({ready, buckets_, done_ + kBucketLanes})) {
-      failed_ = Start(LaneOf(started_), started_, Bucket(started_));
-      ++started_;
-    } else if (done_ < started_ && (done_ < needed || averager_->finished(LaneOf(done_)))) {
-      failed_ = Finish(LaneOf(done_), Bucket(done_));
-      ++done_;
-    } else {
-      break;
-    }
-  }
-  if (needed == 0) stats_.mixed = mixed;  // the backward pass has gone on meanwhile
-}
-
 absl::Status BucketedAllReduce::GradientReady(BlockIndex block) {
   const Flat rest = context_.arena->gradients().subspan(floats_);
-  if (failed_.ok()) failed_ = Start(kBucketLanes, buckets_, rest);
+  const ConstFlat sent = rest;
+  averager_->Assign(rest_lane_, collective_count(), {});
+  if (failed_.ok()) failed_ = averager_->Start(rest_lane_, step_, {&sent, 1}, stats_);
   Advance(buckets_, buckets_);
-  if (failed_.ok()) failed_ = Finish(kBucketLanes, rest);
+  if (failed_.ok()) failed_ = Finish(rest_lane_, rest);
   GG_RETURN_IF_ERROR(Annotate(failed_, absl::StrCat("allreduce of step ", step_)));
   return context_.update(block, step_);
 }

@@ -10,14 +10,17 @@
 #include <cstddef>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "worker/exchange/average/needs_all.h"
+#include "worker/exchange/coded/mean.h"
 
 namespace gg {
 
-class BucketedAllReduce final : public NeedsAll {
+class BucketedAllReduce : public NeedsAll {
  public:
   // The buckets cover the first `floats` gradients. The rest follows in fp32, at GradientReady.
+  // coded_buckets.h serves the coded encodings.
   static absl::StatusOr<std::unique_ptr<BucketedAllReduce>> Create(ExchangeContext context,
                                                                    size_t floats);
 
@@ -26,22 +29,30 @@ class BucketedAllReduce final : public NeedsAll {
   // GradientReady returns.
   size_t done() const { return failed_.ok() ? done_ : buckets_; }
   // `ready` buckets are filled. Waits until `needed` of them are done.
-  void Advance(size_t ready, size_t needed);
+  virtual void Advance(size_t ready, size_t needed) = 0;
+  // Returns the noise in each weight's gradient during the update, if the encoding measures it.
+  virtual std::vector<CodedSquares> Squares() const { return {}; }
 
   absl::Status BeginStep(uint64_t step) override;
   absl::Status BlockNeeded(BlockIndex /*block*/) override { return absl::OkStatus(); }
   absl::Status GradientReady(BlockIndex block) override;
   absl::StatusOr<ExchangeStats> EndStep(uint64_t step) override;
 
- private:
+ protected:
   BucketedAllReduce(ExchangeContext context, size_t floats);
-  Flat Bucket(size_t index) const;
-  absl::Status Start(int lane, size_t number, ConstFlat gradients);
+  // Creates the averager, with these lanes and then one for the rest.
+  absl::Status MakeLanes(std::vector<AverageLane> lanes);
+  // Returns how many numbers of collectives the buckets take in a step.
+  virtual size_t collective_count() const { return buckets_; }
   absl::Status Finish(int lane, Flat gradients);
 
   const size_t floats_, bucket_floats_, buckets_;
-  size_t started_ = 0, done_ = 0;
+  size_t started_ = 0;  // The subclass's collectives of this step.
+  size_t done_ = 0;
   absl::Status failed_;
+
+ private:
+  int rest_lane_ = 0;
 };
 
 }  // namespace gg
