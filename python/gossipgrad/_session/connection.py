@@ -19,6 +19,7 @@ from .._launch.signals import Signals
 from .._protocol.alone import Alone
 from .._protocol.group import GroupLink
 from .._protocol.link import SocketLink, worker_socket
+from .dcp import keep_unmixed
 from .restart import restart, resumed_link
 from .session import Session
 
@@ -49,6 +50,7 @@ def connect(wrapped: bool, grouped: bool = False) -> Session:
     session = ending.session = Session(resumed_link(link))
     worker, session.serve_ending_worker = session.worker, ending.serve_ending_worker
     session.succession.restart = lambda cause: restart(link, worker.replay, session.state, worker.calls, cause)
+    keep_unmixed(worker)
     return session
 
 
