@@ -81,13 +81,13 @@ gg_layer(worker/script/collectives core core/spec worker/arena worker/transport 
 gg_layer(worker/script/samples  core worker/samples worker/elastic worker/script/collectives)
 gg_layer(worker/script       core core/spec core/metrics kernels model worker/arena worker/samples worker/transport worker/collective worker/exchange worker/elastic worker/train
                              worker/script/link worker/script/process worker/script/protocol worker/script/replica worker/script/collectives worker/script/samples)
-gg_layer(worker/ddp          core core/spec platform kernels proto proto/codec worker/transport worker/exchange worker/elastic worker/train worker/job worker/script worker/script/link worker/script/process worker/script/protocol worker/script/replica)
+gg_layer(worker/ddp          core core/spec files model platform kernels proto proto/codec worker/transport worker/exchange worker/elastic worker/train worker/job worker/script worker/script/link worker/script/process worker/script/protocol worker/script/replica)
 gg_layer(worker/daemon/self_test core platform kernels kernels/check kernels/registry telemetry worker/transport worker/transport/grpc)
 gg_layer(worker/daemon       worker/daemon/self_test files model worker/checkpoint core core/spec core/metrics platform platform/flags kernels kernels/registry telemetry telemetry/grpc proto proto/codec rdma rdma/check security security/grpc worker/transport worker/transport/grpc worker/transport/verbs worker/control worker/job worker/engine worker/ddp worker/script worker/script/process worker/data/formats/registry)
 gg_layer(coordinator/state   core core/spec core/schedule)
 gg_layer(coordinator/history core coordinator/state coordinator/store proto proto/codec)
 gg_layer(coordinator/store   core core/spec coordinator/state proto proto/codec)
-gg_layer(coordinator/service core files platform core/spec core/metrics proto proto/codec proto/json coordinator/state coordinator/history coordinator/store web security security/grpc)
+gg_layer(coordinator/service core files model platform core/spec core/metrics proto proto/codec proto/json coordinator/state coordinator/history coordinator/store web security security/grpc)
 gg_layer(coordinator/daemon  core files model core/spec core/metrics telemetry telemetry/grpc proto proto/codec coordinator/state coordinator/store coordinator/service web platform platform/flags security security/grpc)
 gg_layer(ggctl               worker/train files core core/spec core/schedule model model/ops model/zoo model/onnx model/safetensors proto proto/codec platform platform/flags worker/checkpoint worker/data worker/data/formats
                              worker/data/image worker/data/formats/registry ggctl/data

@@ -20,6 +20,7 @@ namespace gg {
 enum class ErrorCause {
   kDivergence,  // of kInternal: the replica is not finite, and nothing is broken
   kSilence,     // of kDeadlineExceeded: a partner was waited for in vain
+  kScript,      // of any code: the user's program has failed, and might not on another try
 };
 absl::Status WithCause(absl::Status status, ErrorCause cause);
 bool HasCause(const absl::Status& status, ErrorCause cause);

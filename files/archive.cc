@@ -10,6 +10,8 @@
 #include <unistd.h>
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
+#include <map>
 #include <utility>
 #include "absl/status/statusor.h"
 #include "absl/strings/match.h"
@@ -17,6 +19,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "absl/time/time.h"
 #include "core/descriptor.h"
 #include "core/status.h"
 #include "files/artifact.h"
@@ -29,6 +32,7 @@ using gossipgrad::v1::ArchiveEntry;
 
 constexpr uint32_t kEntryDataBytes = 1 << 20;
 constexpr size_t kMaxEntryPath = 4096;
+constexpr int kSinkBytes = 256 << 10;
 
 bool ReadEntry(io::ZeroCopyInputStream& stream, ArchiveEntry& entry) {
   io::CodedInputStream coded(&stream);
@@ -38,7 +42,7 @@ bool ReadEntry(io::ZeroCopyInputStream& stream, ArchiveEntry& entry) {
          coded.ReadString(&bytes, static_cast<int>(size)) && entry.ParseFromString(bytes);
 }
 
-// Returns no descriptor for a directory.
+// Returns no descriptor for a directory or a link.
 absl::StatusOr<Descriptor> CreateEntry(const std::string& directory, const ArchiveEntry& entry) {
   absl::string_view path = entry.path();
   const bool is_directory = absl::ConsumeSuffix(&path, "/");
@@ -58,34 +62,82 @@ absl::StatusOr<Descriptor> CreateEntry(const std::string& directory, const Archi
     return Descriptor();
   }
   unlinkat(parent.get(), name, 0);  // of an interrupted attempt
+  if (!entry.link().empty()) {
+    if (symlinkat(entry.link().c_str(), parent.get(), name) != 0) return FileError("create", shown);
+    return Descriptor();
+  }
   Descriptor file(openat(parent.get(), name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
                          entry.executable() ? 0777 : 0666));
   if (file.get() < 0) return FileError("create", shown);
   return file;
 }
 
+class SinkStream final : public io::CopyingOutputStream {
+ public:
+  explicit SinkStream(ArchiveSink sink) : sink_(sink) {}
+  bool Write(const void* bytes, int size) override {
+    if (status_.ok()) status_ = sink_({static_cast<const char*>(bytes), static_cast<size_t>(size)});
+    return status_.ok();
+  }
+  absl::Status failure() const {
+    return status_.ok() ? absl::UnknownError("cannot compress an archive") : status_;
+  }
+
+ private:
+  ArchiveSink sink_;
+  absl::Status status_;
+};
+
+absl::Status AddLinkAndTime(const std::string& source, ArchiveEntry& entry) {
+  struct stat about = {};
+  if (lstat(source.c_str(), &about) != 0) return FileError("read", source);
+  entry.set_modified_nanos(absl::ToUnixNanos(absl::TimeFromTimespec(about.st_mtim)));
+  std::error_code no_link;
+  entry.set_link(std::filesystem::read_symlink(source, no_link).string());
+  return absl::OkStatus();
+}
+
+void SetTimes(const std::string& directory, const std::map<std::string, int64_t>& nanos_by_path) {
+  for (const auto& [path, nanos] : nanos_by_path) {
+    const timespec time = absl::ToTimespec(absl::FromUnixNanos(nanos));
+    const timespec both[] = {time, time};
+    utimensat(AT_FDCWD, absl::StrCat(directory, "/", absl::StripSuffix(path, "/")).c_str(), both,
+              AT_SYMLINK_NOFOLLOW);
+  }
+}
+
+// gzip's checksum comes last.
+bool EndsIntact(io::GzipInputStream& stream) {
+  const void* data = nullptr;
+  int size = 0;
+  while (size == 0 && stream.Next(&data, &size)) {
+  }
+  return stream.ZlibErrorCode() != Z_DATA_ERROR;
+}
+
 }  // namespace
 
-absl::Status PackArchive(const std::string& directory, const std::vector<std::string>& paths,
-                         const std::string& archive) {
-  const Descriptor file(open(archive.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  if (file.get() < 0) return FileError("write", archive);
-  io::FileOutputStream raw(file.get());
+absl::Status StreamArchive(const std::string& directory, const std::vector<std::string>& paths,
+                           ArchiveKind kind, ArchiveSink sink) {
+  SinkStream output(sink);
+  io::CopyingOutputStreamAdaptor raw(&output, kSinkBytes);
   io::GzipOutputStream::Options fast;
-  fast.compression_level = 1;
+  fast.compression_level = kind == ArchiveKind::kScript ? 1 : 0;  // Weights hardly shrink.
   io::GzipOutputStream stream(&raw, fast);
   ArchiveEntry entry;
   const auto flush = [&] {
     const bool written = google::protobuf::util::SerializeDelimitedToZeroCopyStream(
         std::exchange(entry, {}), &stream);
-    return written ? absl::OkStatus() : FileError("write", archive);
+    return written ? absl::OkStatus() : output.failure();
   };
   for (const std::string& path : paths) {
     const std::string source = absl::StrCat(directory, "/", path);
     entry.set_path(path);
     entry.set_executable(access(source.c_str(), X_OK) == 0);
+    if (kind == ArchiveKind::kCopy) GG_RETURN_IF_ERROR(AddLinkAndTime(source, entry));
+    const bool has_data = entry.link().empty() && !absl::EndsWith(path, "/");
     GG_RETURN_IF_ERROR(flush());
-    if (absl::EndsWith(path, "/")) continue;
+    if (!has_data) continue;
     GG_ASSIGN_OR_RETURN(const ArtifactReader reader, ArtifactReader::Open({source}));
     for (uint64_t offset = 0;;) {
       GG_ASSIGN_OR_RETURN(*entry.mutable_data(), reader.Read(offset, kEntryDataBytes));
@@ -96,26 +148,50 @@ absl::Status PackArchive(const std::string& directory, const std::vector<std::st
   }
   entry.set_last(true);
   GG_RETURN_IF_ERROR(flush());
-  return stream.Close() && raw.Flush() ? absl::OkStatus() : FileError("write", archive);
+  return stream.Close() && raw.Flush() ? absl::OkStatus() : output.failure();
 }
 
-absl::Status UnpackArchive(const std::string& archive, const std::string& directory) {
+absl::Status PackArchive(const std::string& directory, const std::vector<std::string>& paths,
+                         const std::string& archive, ArchiveKind kind,
+                         absl::FunctionRef<absl::Status()> may_continue) {
+  const Descriptor file(open(archive.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+  if (file.get() < 0) return FileError("write", archive);
+  return StreamArchive(directory, paths, kind, [&](absl::string_view bytes) {
+    GG_RETURN_IF_ERROR(may_continue());
+    return WriteFully(file.get(), bytes, archive);
+  });
+}
+
+absl::Status UnpackArchive(const std::string& archive, const std::string& directory,
+                           ArchiveKind kind, int64_t offset) {
   const Descriptor source(open(archive.c_str(), O_RDONLY | O_CLOEXEC));
-  if (source.get() < 0) return FileError("read", archive);
+  if (source.get() < 0 || lseek(source.get(), offset, SEEK_SET) < 0)
+    return FileError("read", archive);
   io::FileInputStream raw(source.get());
   io::GzipInputStream stream(&raw);
   Descriptor file;
   uint64_t bytes = 0;
   ArchiveEntry entry;
+  std::map<std::string, int64_t> times;
   // A file takes an entry for its name, one for each full piece, and one for the rest.
   constexpr uint64_t kMaxPieces = 2 * kMaxArchiveEntries + kMaxArchiveBytes / kEntryDataBytes;
-  for (uint64_t count = 0; count <= kMaxPieces && ReadEntry(stream, entry); ++count) {
-    if (entry.last()) return absl::OkStatus();
-    if (!entry.path().empty()) {
-      GG_ASSIGN_OR_RETURN(file, CreateEntry(directory, entry));
+  for (uint64_t count = 0; ReadEntry(stream, entry); ++count) {
+    if (entry.last()) {
+      if (!EndsIntact(stream)) break;
+      SetTimes(directory, times);
+      return absl::OkStatus();
     }
     bytes += entry.data().size();
-    if (bytes > kMaxArchiveBytes || (file.get() < 0 && !entry.data().empty())) break;
+    // The other kinds are not compressed.
+    const bool is_too_large = kind == ArchiveKind::kScript
+                                  ? bytes > kMaxArchiveBytes || count >= kMaxPieces
+                                  : std::cmp_greater(bytes + count, raw.ByteCount());
+    if (is_too_large || (kind != ArchiveKind::kCopy && !entry.link().empty())) break;
+    if (!entry.path().empty()) {
+      GG_ASSIGN_OR_RETURN(file, CreateEntry(directory, entry));
+      if (kind == ArchiveKind::kCopy) times[entry.path()] = entry.modified_nanos();
+    }
+    if (file.get() < 0 && !entry.data().empty()) break;
     GG_RETURN_IF_ERROR(WriteFully(file.get(), entry.data(), directory));
   }
   return absl::DataLossError("the archive is corrupt or too large");

@@ -7,10 +7,14 @@
 #include <algorithm>
 #include <cstring>
 #include <filesystem>
+#include <functional>
+#include <map>
 #include <set>
 #include <system_error>
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "core/checkpoint_id.h"
 #include "core/hex.h"
 #include "core/status.h"
@@ -23,6 +27,36 @@ constexpr uint64_t kMaxArtifactFileBytes = uint64_t{1} << 50;  // sums cannot ov
 constexpr uint64_t kMaxCatchUpBytes = 256 << 20;               // seconds of a slow disk
 
 }  // namespace
+
+std::string NameOf(const CheckpointPart& part) {
+  return absl::StrCat(NameOf(part.id), ".part-", part.rank, "-of-", part.size);
+}
+
+std::optional<CheckpointPart> ParsePartName(absl::string_view name) {
+  using Halves = std::pair<absl::string_view, absl::string_view>;
+  const Halves halves = absl::StrSplit(name, ".part-");
+  const Halves numbers = absl::StrSplit(halves.second, "-of-");
+  CheckpointPart part{ParseCheckpointName(halves.first).value_or(CheckpointId())};
+  const bool is_valid = absl::SimpleAtoi(numbers.first, &part.rank) &&
+                        absl::SimpleAtoi(numbers.second, &part.size) && part.rank >= 0 &&
+                        part.rank < part.size && NameOf(part) == name;
+  return is_valid ? std::optional(part) : std::nullopt;
+}
+
+std::vector<Artifact> NewestWholeParts(const std::vector<Artifact>& artifacts) {
+  std::map<std::pair<CheckpointId, int>, std::map<int, const Artifact*>, std::greater<>> found;
+  for (const Artifact& artifact : artifacts) {
+    if (const auto part = ParsePartName(artifact.name()))
+      found[{part->id, part->size}][part->rank] = &artifact;
+  }
+  std::vector<Artifact> whole;
+  for (const auto& [checkpoint, parts] : found) {
+    if (std::ssize(parts) < checkpoint.second) continue;
+    for (const auto& [rank, part] : parts) whole.push_back(*part);
+    break;
+  }
+  return whole;
+}
 
 uint64_t BytesOf(const Artifact& artifact) {
   uint64_t bytes = 0;
@@ -51,7 +85,7 @@ absl::Status CheckArtifact(const Artifact& artifact) {
       artifact.job_id().empty()
           ? files.size() == 1 && name == files[0].sha256()
           : IsPlainName(artifact.job_id()) &&
-                (name == kModelArtifact ||
+                (name == kModelArtifact || ParsePartName(name).has_value() ||
                  name == NameOf(ParseCheckpointName(name).value_or(CheckpointId())));
   if (is_named && !files.empty() && files.size() <= kMaxArtifactFiles &&
       std::all_of(files.begin(), files.end(), is_valid))
@@ -87,6 +121,12 @@ absl::StatusOr<ArtifactReader> ArtifactReader::Open(const std::vector<std::strin
     reader.files_.push_back({path, std::move(file), static_cast<uint64_t>(about.st_size)});
   }
   return reader;
+}
+
+uint64_t ArtifactReader::bytes() const {
+  uint64_t sum = 0;
+  for (const File& file : files_) sum += file.bytes;
+  return sum;
 }
 
 absl::Status ArtifactReader::Describe(Artifact& artifact,

@@ -8,6 +8,7 @@
 
 #include <cerrno>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "core/checkpoint_id.h"
 #include "core/descriptor.h"
 #include "gossipgrad/v1/file_service.pb.h"
 #include "security/sha256.h"
@@ -25,6 +27,17 @@ using gossipgrad::v1::Artifact;
 
 inline constexpr char kModelArtifact[] = "model";
 inline constexpr uint64_t kMaxChunkBytes = 3 << 20;  // within the coordinator's limit of a message
+
+// One machine's files of a DDP program's checkpoint. The checkpoint is whole with all its parts.
+struct CheckpointPart {
+  CheckpointId id;
+  int rank = 0;
+  int size = 1;
+};
+std::string NameOf(const CheckpointPart& part);  // "checkpoint-000012-view-3.part-0-of-2"
+std::optional<CheckpointPart> ParsePartName(absl::string_view name);
+// Returns the parts of the newest whole checkpoint by rank, or none.
+std::vector<Artifact> NewestWholeParts(const std::vector<Artifact>& artifacts);
 
 uint64_t BytesOf(const Artifact& artifact);
 // Differs for any two artifacts.
@@ -43,6 +56,7 @@ class ArtifactReader {
   static absl::StatusOr<ArtifactReader> Open(const std::vector<std::string>& paths);
   // Lists the files in `artifact`, which takes reading them. Ends with an error of `may_continue`.
   absl::Status Describe(Artifact& artifact, absl::FunctionRef<absl::Status()> may_continue) const;
+  uint64_t bytes() const;
   // Not across the end of a file. Empty after the last.
   absl::StatusOr<std::string> Read(uint64_t offset, uint64_t max_bytes) const;
 

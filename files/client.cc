@@ -54,7 +54,7 @@ absl::Status FileClient::Pause(absl::Duration time) const {
 
 template <typename Request, typename Response>
 absl::StatusOr<Response> FileClient::Call(Method<Request, Response> method, Request request) {
-  *request.mutable_access() = options_.access;
+  if (!request.has_access()) *request.mutable_access() = options_.access;
   for (const absl::Time deadline = RealClock().Now() + options_.timeout;;) {
     if (stub_ == nullptr) stub_ = v1::FileService::NewStub(ConnectForFiles(options_));
     const absl::Time began = RealClock().Now();
@@ -105,6 +105,23 @@ absl::StatusOr<std::vector<Artifact>> FileClient::List(const std::string& job_id
   GG_ASSIGN_OR_RETURN(const auto response, Call(&Stub::AsyncListArtifacts, std::move(request)));
   for (const Artifact& artifact : response.artifacts()) GG_RETURN_IF_ERROR(CheckArtifact(artifact));
   return std::vector<Artifact>(response.artifacts().begin(), response.artifacts().end());
+}
+
+absl::StatusOr<uint64_t> FileClient::Room() {
+  v1::ListArtifactsRequest request;
+  request.set_job_id(options_.access.job_id());
+  request.set_wants_room(true);
+  GG_ASSIGN_OR_RETURN(const auto response, Call(&Stub::AsyncListArtifacts, std::move(request)));
+  return response.has_room_bytes() ? response.room_bytes() : UINT64_MAX;
+}
+
+absl::StatusOr<bool> FileClient::HasForgotten(const std::string& job_id) {
+  v1::ListArtifactsRequest request;
+  request.set_job_id(job_id);
+  request.mutable_access()->set_job_id(job_id);
+  absl::Status status = Call(&Stub::AsyncListArtifacts, std::move(request)).status();
+  if (absl::IsUnavailable(status) || absl::IsCancelled(status)) return status;
+  return absl::IsNotFound(status);
 }
 
 absl::Status FileClient::Upload(Artifact artifact, const ArtifactReader& files) {

@@ -38,6 +38,10 @@ class FileClient {
   explicit FileClient(FileClientOptions options);
 
   absl::StatusOr<std::vector<Artifact>> List(const std::string& job_id);
+  // Returns the bytes that the job of the options could upload. An old coordinator names no limit.
+  absl::StatusOr<uint64_t> Room();
+  // Returns whether the coordinator has answered that it does not know the job. It needs no token.
+  absl::StatusOr<bool> HasForgotten(const std::string& job_id);
   // Fills in the files of `artifact`, and an archive's name.
   absl::Status Upload(Artifact artifact, const ArtifactReader& files);
   // The files appear in `directory` in their order, once all are verified. `first_name` renames the

@@ -4,6 +4,7 @@
 #include <fnmatch.h>
 
 #include <filesystem>
+#include <optional>
 
 #include <set>
 #include <system_error>
@@ -17,6 +18,7 @@
 #include "absl/types/span.h"
 #include "core/status.h"
 #include "files/archive.h"
+#include "files/git_files.h"
 #include "platform/cache_folder.h"
 #include "platform/read_file.h"
 
@@ -30,6 +32,22 @@ struct IgnoreRule {
   size_t depth = 0;  // of the directory that the pattern counts from
   std::vector<std::string> pattern;
   bool negated = false, directories_only = false;
+  bool overrides_git = false;
+};
+
+// What git has listed below one directory.
+struct GitListing {
+  std::string prefix;  // That directory's path in the selection.
+  std::set<std::string> files;
+
+  bool Has(absl::string_view path) const {
+    return files.contains(std::string(absl::StripSuffix(path.substr(prefix.size()), "/")));
+  }
+  bool HasAnyBelow(const std::string& directory) const {
+    const std::string own = directory.substr(prefix.size());
+    const auto next = files.lower_bound(own);
+    return next != files.end() && next->starts_with(own);
+  }
 };
 
 bool MatchesParts(PathParts pattern, PathParts path) {
@@ -50,7 +68,7 @@ bool Exists(const fs::path& path) {
 class FileSelector {
  public:
   absl::StatusOr<FileSelection> Run(const fs::path& directory) {
-    AddRules("ca.key\ntls.key");  // a cluster's own keys
+    AddRules("ca.key\ntls.key", /*overrides_git=*/true);  // a cluster's own keys
 
     GG_RETURN_IF_ERROR(ReadRules(fs::path(HomeDirectory()) / ".config/git/ignore"));
     fs::path above = directory;
@@ -63,12 +81,12 @@ class FileSelector {
       above /= name;
       place_.push_back(name);
     }
-    GG_RETURN_IF_ERROR(Visit(directory, ""));
+    GG_RETURN_IF_ERROR(VisitWithGit(directory, ""));
     return std::move(selection_);
   }
 
  private:
-  void AddRules(absl::string_view text) {
+  void AddRules(absl::string_view text, bool overrides_git) {
     for (absl::string_view line : absl::StrSplit(text, absl::ByAnyChar("\r\n"))) {
       while (!absl::EndsWith(line, "\\ ") &&
              (absl::EndsWith(line, " ") || absl::EndsWith(line, "\t")))
@@ -76,6 +94,7 @@ class FileSelector {
       if (line.empty() || line.front() == '#') continue;
       IgnoreRule& rule = rules_.emplace_back();
       rule.depth = place_.size();
+      rule.overrides_git = overrides_git;
       rule.negated = absl::ConsumePrefix(&line, "!");
       rule.directories_only = absl::ConsumeSuffix(&line, "/");
       rule.pattern = absl::StrSplit(absl::StripPrefix(line, "./"), '/', absl::SkipEmpty());
@@ -90,19 +109,40 @@ class FileSelector {
     if (!text.ok()) return absl::InvalidArgumentError(text.status().message());
     if (absl::StrContains(*text, '\0'))
       return absl::InvalidArgumentError(file.string() + " is not UTF-8: save it as that");
-    AddRules(absl::StripPrefix(*text, "\xEF\xBB\xBF"));
+    AddRules(absl::StripPrefix(*text, "\xEF\xBB\xBF"), file.filename() == ".ggignore");
     return absl::OkStatus();
   }
 
-  bool IsIgnored(bool is_directory) const {
+  // Returns whether the last rule that matches ignores the current path; nothing if none matches.
+  std::optional<bool> RulesIgnore(bool is_directory, bool only_overrides) const {
     const auto last = std::find_if(rules_.rbegin(), rules_.rend(), [&](const IgnoreRule& rule) {
-      return (is_directory || !rule.directories_only) &&
+      return (is_directory || !rule.directories_only) && (rule.overrides_git || !only_overrides) &&
              MatchesParts(rule.pattern, PathParts(place_).subspan(rule.depth));
     });
-    return last != rules_.rend() && !last->negated;
+    return last == rules_.rend() ? std::nullopt : std::optional(!last->negated);
   }
 
-  absl::Status Visit(const fs::path& directory, const std::string& prefix) {
+  // Git lists no directories, so the rules decide about one in which it has no file.
+  bool IsIgnored(const std::string& path, const GitListing* git) const {
+    const bool is_directory = path.ends_with('/');
+    if (git != nullptr) {
+      if (const auto overridden = RulesIgnore(is_directory, /*only_overrides=*/true))
+        return *overridden;
+      if (!is_directory) return !git->Has(path);
+      if (git->Has(path) || git->HasAnyBelow(path)) return false;
+    }
+    return RulesIgnore(is_directory, /*only_overrides=*/false).value_or(false);
+  }
+
+  absl::Status VisitWithGit(const fs::path& directory, const std::string& prefix) {
+    std::optional<std::set<std::string>> files = FilesOfGit(directory);
+    if (!files.has_value()) return Visit(directory, prefix, nullptr);
+    const GitListing git{prefix, *std::move(files)};
+    return Visit(directory, prefix, &git);
+  }
+
+  // Without `git`, the rules alone decide.
+  absl::Status Visit(const fs::path& directory, const std::string& prefix, const GitListing* git) {
     const size_t outer_rules = rules_.size();
     GG_RETURN_IF_ERROR(ReadRules(directory / ".gitignore"));
     GG_RETURN_IF_ERROR(ReadRules(directory / ".ggignore"));
@@ -116,7 +156,7 @@ class FileSelector {
     for (const std::string& name : names) {
       if (name == ".git" || name == "__pycache__" || name == ".gossipgrad") continue;
       place_.push_back(name);
-      GG_RETURN_IF_ERROR(Take(fs::canonical(directory / name, error), prefix + name));
+      GG_RETURN_IF_ERROR(Take(fs::canonical(directory / name, error), prefix + name, git));
       place_.pop_back();
     }
     open_.erase(directory);
@@ -125,7 +165,7 @@ class FileSelector {
   }
 
   // `real` is empty for a dangling link.
-  absl::Status Take(const fs::path& real, std::string path) {
+  absl::Status Take(const fs::path& real, std::string path, const GitListing* git) {
     std::error_code error;
     const bool is_directory = fs::is_directory(real, error);
     if (is_directory) path += '/';
@@ -133,7 +173,7 @@ class FileSelector {
     const bool travels = is_directory ? !open_.contains(real) && !Exists(real / "pyvenv.cfg") &&
                                             !Exists(real / "conda-meta")
                                       : fs::is_regular_file(real, error);
-    if (!travels || IsIgnored(is_directory)) {
+    if (!travels || IsIgnored(path, git)) {
       selection_.ignored.push_back(path);
       return absl::OkStatus();
     }
@@ -148,7 +188,11 @@ class FileSelector {
           kMaxArchiveEntries,
           " files: list data and outputs in a .ggignore, and let the script download its data"));
     }
-    return is_directory ? Visit(real, path) : absl::OkStatus();
+    if (!is_directory) return absl::OkStatus();
+    if (Exists(real / ".git") || (git != nullptr && git->Has(path)))
+      return VisitWithGit(real, path);
+    const bool is_brought_back = RulesIgnore(is_directory, /*only_overrides=*/true).has_value();
+    return Visit(real, path, is_brought_back ? nullptr : git);
   }
 
   std::vector<IgnoreRule> rules_;   // the last that matches decides

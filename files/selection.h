@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Which files of a directory are uploaded: those that neither git's ignore files nor a .ggignore
-// name. Links are followed. It needs no git, and no repository.
+// Which files of a directory are uploaded: in a repository those that git would add, and elsewhere
+// those that no .gitignore names. A .ggignore overrides both. Links are followed.
 // Thread-safety: pure functions but for the files.
 #ifndef GOSSIPGRAD_FILES_SELECTION_H_
 #define GOSSIPGRAD_FILES_SELECTION_H_

@@ -14,6 +14,7 @@
 #include "core/checkpoint_id.h"
 #include "core/clock.h"
 #include "core/status.h"
+#include "files/tree.h"
 #include "model/file.h"
 #include "security/mac.h"
 
@@ -27,14 +28,6 @@ constexpr char kArtifactList[] = "artifact.pb";
 constexpr absl::Duration kTransferIdle = absl::Minutes(1);
 // In each direction. They share 256 file descriptors with the clients.
 constexpr size_t kMaxOpenTransfers = 24;
-
-std::vector<fs::path> ChildrenOf(const fs::path& directory) {
-  std::vector<fs::path> children;
-  std::error_code error;
-  for (fs::directory_iterator at(directory, error), end; !error && at != end; at.increment(error))
-    children.push_back(at->path());
-  return children;
-}
 
 uint64_t BytesBelow(const fs::path& path) {
   struct stat about = {};
@@ -130,6 +123,57 @@ std::vector<FileStore::Stored> FileStore::List(const std::string& job_id) const 
   return found;
 }
 
+std::optional<std::pair<CheckpointId, absl::Time>> FileStore::NewestWhole(
+    const std::string& job_id) const {
+  std::vector<Artifact> artifacts;
+  for (Stored& stored : List(job_id)) artifacts.push_back(std::move(stored.artifact));
+  const std::vector<Artifact> parts = NewestWholeParts(artifacts);
+  if (parts.empty()) return std::nullopt;
+  return std::pair(ParsePartName(parts[0].name())->id,
+                   ModifiedAt(PathOf(parts[0]) / kArtifactList));
+}
+
+// Workers begin a checkpoint only when all of them have ended the one before.
+void FileStore::DropParts(const std::string& job_id, const CheckpointPart& arrived) {
+  const auto whole = NewestWhole(job_id);
+  for (const auto& [artifact, begun] : List(job_id)) {
+    const std::optional<CheckpointPart> part = ParsePartName(artifact.name());
+    if (part.has_value() && part->id < arrived.id &&
+        !(whole.has_value() && part->id == whole->first))
+      Discard(PathOf(artifact));
+  }
+}
+
+absl::Status FileStore::LinkInto(const fs::path& copy) {
+  MutexLock lock(&mu_);
+  GG_RETURN_IF_ERROR(model::MakeFolder(copy));
+  for (const char* name : {"secret", "archives", "jobs"}) {
+    GG_ASSIGN_OR_RETURN(const FileTree tree, ListTree(root_, name, Links::kFollow));
+    for (const auto& [path, stamp] : tree) {
+      std::error_code error;
+      if (path.ends_with('/')) {
+        fs::create_directory(copy / path, error);
+      } else {
+        fs::create_hard_link(root_ / path, copy / path, error);
+        if (error) fs::copy_file(root_ / path, copy / path, error);
+      }
+      errno = error.value();
+      // A log may have dropped a segment meanwhile.
+      if (error && errno != ENOENT) return FileError("write", copy / path);
+    }
+  }
+  return absl::OkStatus();
+}
+
+uint64_t FileStore::Room() {
+  const auto left = [](uint64_t all, uint64_t taken) { return all - std::min(all, taken); };
+  std::error_code unknown;  // It gives the largest numbers.
+  const fs::space_info disk = fs::space(root_, unknown);
+  return std::min(
+      left(options_.max_bytes, BytesBelow(root_)),
+      left(disk.available, std::min<uint64_t>(options_.reserved_bytes, disk.capacity / 10)));
+}
+
 absl::Status FileStore::CheckRoom(uint64_t bytes) {
   uint64_t promised = 0;
   for (const auto& [digest, upload] : uploads_)
@@ -161,7 +205,7 @@ void FileStore::DropUploads(absl::Duration idle, const std::string& but_not) {
 void FileStore::DropCheckpoints(const std::string& job_id, const std::string& spared) {
   std::map<uint32_t, int> count;  // by training
   for (const auto& [artifact, begun] : List(job_id)) {
-    if (artifact.name() != kModelArtifact && artifact.name() != spared &&
+    if (ParseCheckpointName(artifact.name()).has_value() && artifact.name() != spared &&
         ++count[artifact.training()] > 1)
       Discard(PathOf(artifact));
   }
@@ -181,6 +225,7 @@ absl::StatusOr<std::shared_ptr<FileStore::Upload>> FileStore::FindOrBegin(
   const uint64_t missing = BytesOf(artifact) - std::min(BytesOf(artifact), BytesBelow(staging));
   if (uploads_.size() >= kMaxOpenTransfers) DropUploads(kTransferIdle, digest);
   if (uploads_.size() >= kMaxOpenTransfers) return absl::UnavailableError("too many uploads");
+  if (const auto part = ParsePartName(artifact.name())) DropParts(artifact.job_id(), *part);
   if (!CheckRoom(missing).ok()) {
     DropUploads(kTransferIdle, digest);
     for (const fs::path& job : ChildrenOf(root_ / "jobs")) DropCheckpoints(job.filename(), "");
@@ -204,6 +249,7 @@ absl::Status FileStore::Commit(const Artifact& artifact, const fs::path& staging
   // A job that went back writes lower numbers, so the latest need not be the highest.
   if (ParseCheckpointName(artifact.name()).has_value())
     DropCheckpoints(artifact.job_id(), artifact.name());
+  if (const auto part = ParsePartName(artifact.name())) DropParts(artifact.job_id(), *part);
   return absl::OkStatus();
 }
 
@@ -269,7 +315,9 @@ void FileStore::Collect(const std::set<std::string>& used) {
     // A coordinator that was started with the wrong store must not delete every model.
     const bool is_over =
         used_.contains(job.filename()) || absl::Now() - ModifiedAt(job) >= options_.keep_unknown;
-    if (!used.contains(job.filename()) && is_over) Discard(job);
+    if (used.contains(job.filename()) || !is_over) continue;
+    Discard(job);
+    logs_.Forget(job.filename());
   }
   used_ = used;
 }

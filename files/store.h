@@ -12,8 +12,10 @@
 #include <filesystem>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -21,6 +23,7 @@
 #include "absl/time/time.h"
 #include "core/sync.h"
 #include "files/artifact.h"
+#include "files/job_logs.h"
 
 namespace gg {
 
@@ -53,6 +56,16 @@ class FileStore {
   // Checkpoints first, the newest first. "" lists the archives.
   std::vector<Stored> List(const std::string& job_id) const;
 
+  // Returns the newest whole checkpoint of a DDP program, with the time of its first part.
+  std::optional<std::pair<CheckpointId, absl::Time>> NewestWhole(const std::string& job_id) const;
+  // Returns the bytes that another upload may have, if no checkpoint makes way for it.
+  uint64_t Room();
+  JobLogs& logs() { return logs_; }
+  const std::filesystem::path& directory() const { return root_; }
+
+  // Fills `copy` with hard links to all complete files, as they are at one moment.
+  absl::Status LinkInto(const std::filesystem::path& copy);
+
   // Deletes what belongs to none of these job ids and archive names.
   void Collect(const std::set<std::string>& used);
 
@@ -74,12 +87,16 @@ class FileStore {
   // Keeps the newest of each training, and `spared`.
   void DropCheckpoints(const std::string& job_id, const std::string& spared)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // Deletes the parts that can no longer belong to the newest whole checkpoint.
+  void DropParts(const std::string& job_id, const CheckpointPart& arrived)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   absl::Status Commit(const Artifact& artifact, const std::filesystem::path& staging)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
   const FileStoreOptions options_;
   const std::filesystem::path root_;
   const std::string secret_;
+  JobLogs logs_{root_ / "jobs"};
 
   Mutex mu_;  // also held while directories are moved or deleted
   std::map<std::string, std::shared_ptr<Upload>> uploads_ ABSL_GUARDED_BY(mu_);  // by digest

@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
+#include "core/status.h"
 #include "platform/pause.h"
 
 namespace gg {
@@ -45,6 +46,15 @@ absl::StatusOr<std::unique_ptr<FileLock>> FileLock::Take(const std::string& file
                                              "; stop it, or try again"));
     }
     PauseFor(kPoll);
+  }
+}
+
+absl::StatusOr<std::unique_ptr<FileLock>> FileLock::Await(
+    const std::string& file, const std::function<absl::Status()>& may_continue) {
+  for (;;) {
+    GG_RETURN_IF_ERROR(may_continue());
+    absl::StatusOr<std::unique_ptr<FileLock>> lock = Take(file, absl::Milliseconds(200));
+    if (!absl::IsAborted(lock.status())) return lock;
   }
 }
 

@@ -6,6 +6,7 @@
 #ifndef GOSSIPGRAD_PLATFORM_FILE_LOCK_H_
 #define GOSSIPGRAD_PLATFORM_FILE_LOCK_H_
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -19,6 +20,9 @@ class FileLock {
   // Waits until it is free. kAborted: another process has had it for all of `patience`. Others: nothing can be made in that folder.
   static absl::StatusOr<std::unique_ptr<FileLock>> Take(const std::string& file,
                                                         absl::Duration patience);
+  // Waits for as long as `may_continue` allows, whose error it returns.
+  static absl::StatusOr<std::unique_ptr<FileLock>> Await(
+      const std::string& file, const std::function<absl::Status()>& may_continue);
   ~FileLock();
   FileLock(const FileLock&) = delete;
   FileLock& operator=(const FileLock&) = delete;

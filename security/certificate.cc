@@ -6,9 +6,11 @@
 #include <algorithm>
 #include <iterator>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "core/revocation.h"
 #include "security/openssl.h"
 
 namespace gg {
@@ -57,6 +59,10 @@ bool Certificate::Has(Role role) const {
   return std::find(roles.begin(), roles.end(), role) != roles.end();
 }
 
+std::string Certificate::Subject() const {
+  return Has(Role::kJoin) ? kTokenSubject + serial : kCertificateSubject + name;
+}
+
 std::string Certificate::Describe() const {
   const auto add = [](std::string* out, Role role) { absl::StrAppend(out, Name(role)); };
   return absl::StrCat(name, " (", roles.empty() ? "no role" : absl::StrJoin(roles, ", ", add), ")");
@@ -82,6 +88,9 @@ absl::StatusOr<Certificate> ParseCertificate(absl::string_view pem) {
       out.roles.push_back(*known);
     }
   }
+  const ASN1_INTEGER* const serial = X509_get0_serialNumber(x509.get());
+  out.serial = absl::BytesToHexString({reinterpret_cast<const char*>(ASN1_STRING_get0_data(serial)),
+                                       static_cast<size_t>(ASN1_STRING_length(serial))});
   out.not_before = openssl::ToTime(X509_get0_notBefore(x509.get()));
   out.not_after = openssl::ToTime(X509_get0_notAfter(x509.get()));
   return out;

@@ -29,8 +29,11 @@ struct Certificate {
   std::string name;
   std::vector<Role> roles;
   absl::Time not_before, not_after;
+  std::string serial = {};  // in hexadecimal digits
 
   bool Has(Role role) const;
+  // Returns what a revocation names: the serial number of a join token, and otherwise the name.
+  std::string Subject() const;
   std::string Describe() const;  // "ann (submit, observe)", for messages
 };
 

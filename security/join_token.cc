@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "security/join_token.h"
 
+#include <algorithm>
 #include <vector>
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -86,6 +88,14 @@ absl::StatusOr<JoinToken> ParseJoinToken(absl::string_view text) {
   GG_ASSIGN_OR_RETURN(token.identity.own, ParseCertificate(token.identity.certificate));
   GG_ASSIGN_OR_RETURN(token.role, ParseRole(token.identity.own.name));
   return token;
+}
+
+std::string JoinedName(Role role, std::string holder) {
+  constexpr size_t kMaxHolderName = 50;  // X.509 allows 64 bytes, with the role.
+  holder.resize(std::min(holder.size(), kMaxHolderName));
+  std::ranges::replace_if(
+      holder, [](unsigned char c) { return !absl::ascii_isalnum(c); }, '-');
+  return absl::StrCat(Name(role), "@", holder);
 }
 
 std::string MaskJoinTokens(std::string text) {

@@ -31,6 +31,9 @@ absl::StatusOr<std::string> MakeJoinToken(const std::string& ca_directory,
 // kInvalidArgument: there is none, or it is incomplete.
 absl::StatusOr<JoinToken> ParseJoinToken(absl::string_view text);
 
+// Returns the name of the certificate that `holder` fetches with a token: "worker@box1".
+std::string JoinedName(Role role, std::string holder);
+
 // For messages that repeat what the user typed.
 std::string MaskJoinTokens(std::string text);
 

@@ -26,18 +26,19 @@ bool Matches(const LogFilter& filter, const LogRecord& line) {
 
 }  // namespace
 
-void LogMemory::Keep(LogLevel level, absl::string_view message, LogFields fields) {
+LogRecord LogMemory::Keep(LogLevel level, absl::string_view message, LogFields fields) {
   LogRecord line{absl::Now(), level, std::string(message), {}};
   for (const auto& [key, value] : fields) line.fields.emplace_back(std::string(key), value);
   const size_t size = SizeOf(line);
   MutexLock lock(&mu_);
-  lines_.push_back(std::move(line));
+  lines_.push_back(line);
   size_ += size;
   while (size_ > bytes_ && lines_.size() > 1) {
     size_ -= SizeOf(lines_.front());
     lines_.pop_front();
     ++first_;
   }
+  return line;
 }
 
 uint64_t LogMemory::StartOf(const LogFilter& filter, size_t tail) const {

@@ -37,8 +37,8 @@ class LogMemory {
  public:
   explicit LogMemory(size_t bytes) : bytes_(bytes) {}
 
-  // For LoggerOptions::keep.
-  void Keep(LogLevel level, absl::string_view message, LogFields fields);
+  // For LoggerOptions::keep. Returns the line as it is kept.
+  LogRecord Keep(LogLevel level, absl::string_view message, LogFields fields);
 
   // The number of the first of the last `tail` lines that are wanted.
   uint64_t StartOf(const LogFilter& filter, size_t tail) const;

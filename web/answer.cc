@@ -14,8 +14,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "absl/types/span.h"
 #include "core/status.h"
 #include "core/utf8.h"
+#include "proto/codec/stored_log.h"
 #include "proto/json/brief_job.h"
 #include "proto/json/documents.h"
 #include "proto/json/text.h"
@@ -219,6 +221,34 @@ absl::StatusOr<Json> PartnersDocument(ClusterView& view, const std::string& name
   return PartnersToJson(*job, *from, steps->value_or(1));
 }
 
+// Has the last lines of each worker, so that a talkative one does not hide another's traceback.
+absl::StatusOr<Json> LogDocument(ClusterView& view, const std::string& name) {
+  constexpr size_t kReadLines = 2000;
+  constexpr size_t kLinesOfWorker = 200;
+  const auto log = ReadStoredLog(
+      [&](const v1::GetLogRequest& request) { return view.Log(request); }, name, kReadLines);
+  if (absl::IsFailedPrecondition(log.status()) || absl::IsUnimplemented(log.status()))
+    return ListToJson("LogLineList", {});
+  GG_RETURN_IF_ERROR(log.status());
+  std::multimap<absl::Time, Json> by_time;
+  for (const auto& [worker, lines] : *log) {
+    for (const v1::LogLine& line :
+         absl::MakeSpan(lines).last(std::min(lines.size(), kLinesOfWorker))) {
+      by_time.emplace(ToTime(line.time()),
+                      Json{{"time", TimeToJson(true, line.time())},
+                           {"worker", worker},
+                           {"level", line.level()},
+                           {"message", line.message()},
+                           {"fields", std::map<std::string, std::string>(line.fields().begin(),
+                                                                         line.fields().end())}});
+    }
+  }
+  std::vector<Json> items;
+  items.reserve(by_time.size());
+  for (auto& [time, line] : by_time) items.push_back(std::move(line));
+  return ListToJson("LogLineList", std::move(items));
+}
+
 absl::StatusOr<Json> OfJob(ClusterView& view, absl::string_view path, const std::string& query) {
   const std::vector<std::string> parts = absl::StrSplit(path, '/');
   const std::string& name = parts[0];
@@ -228,7 +258,8 @@ absl::StatusOr<Json> OfJob(ClusterView& view, absl::string_view path, const std:
     return history.ok() ? absl::StatusOr<Json>(HistoryToJson(*history)) : history.status();
   }
   if (parts.size() == 2 && parts[1] == "partners") return PartnersDocument(view, name, query);
-  return absl::NotFoundError("a job has only history and partners");
+  if (parts.size() == 2 && parts[1] == "log") return LogDocument(view, name);
+  return absl::NotFoundError("a job has only history and partners, and its log");
 }
 
 HttpReply AnswerApi(absl::string_view path, const std::string& query, ClusterView& view) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "gossipgrad/v1/file_service.pb.h"
 #include "gossipgrad/v1/job_service.pb.h"
 
 namespace gg {
@@ -23,6 +24,11 @@ class ClusterView {
   virtual absl::StatusOr<gossipgrad::v1::ListWorkersResponse> Workers(
       const gossipgrad::v1::ListWorkersRequest& request) = 0;
   virtual absl::StatusOr<gossipgrad::v1::GetServerInfoResponse> Server() = 0;
+  // As FileService answers.
+  virtual absl::StatusOr<gossipgrad::v1::GetLogResponse> Log(
+      const gossipgrad::v1::GetLogRequest& /*request*/) {
+    return absl::NotFoundError("no log is stored");
+  }
 };
 
 }  // namespace gg

@@ -24,6 +24,7 @@
 #include "core/clock.h"
 #include "core/fail_points.h"
 #include "core/status.h"
+#include "files/backup.h"
 #include "files/store.h"
 #include "platform/end_signals.h"
 #include "platform/file_limit.h"
@@ -56,6 +57,18 @@ absl::StatusOr<std::unique_ptr<JobStore>> OpenStore(const std::string& path, Log
     log.Warning("no --store: jobs are kept in memory and lost when this process exits");
   }
   return MakeMemoryStore();
+}
+
+// Returns the directory of the CA, or "" without --state-dir.
+absl::StatusOr<std::string> PrepareDisk(const Flags& flags, Logger& log) {
+  const absl::StatusOr<bool> restored =
+      RestoreBackup({flags.store, flags.state_dir.empty() ? "" : flags.state_dir + "/certs"});
+  GG_RETURN_IF_ERROR(Annotate(restored.status(), "restoring the snapshot " + flags.store));
+  if (*restored) log.Info("restored from a snapshot", {{"store", flags.store}});
+  if (flags.state_dir.empty()) return "";
+  absl::StatusOr<std::string> ca = PrepareStateDirectory(flags.state_dir);
+  GG_RETURN_IF_ERROR(Annotate(ca.status(), "--state-dir"));
+  return ca;
 }
 
 // Jobs can run without.
@@ -112,6 +125,8 @@ ServerOptions MakeServerOptions(const Flags& flags, Logger& log) {
   options.listen = flags.listen;
   options.advertised = flags.advertised;
   options.loop.files = OpenFiles(flags, log);
+  options.loop.cluster.keeps_files = options.loop.files != nullptr;
+  if (flags.store != ":memory:") options.loop.store_path = flags.store;
   options.software_version = std::string(SoftwareVersion());
   options.loop.streams_max = WorkersThatFit(options.loop.streams_max);
   options.loop.entropy = UniqueBits();
@@ -173,10 +188,9 @@ int Serve(const Flags& flags) {
     log->Warning("fault injection is enabled", {{"fail_points", flags.fail_points}});
   }
 
-  const absl::StatusOr<std::string> ca =
-      flags.state_dir.empty() ? "" : PrepareStateDirectory(flags.state_dir);
+  const absl::StatusOr<std::string> ca = PrepareDisk(flags, *log);
   if (!ca.ok()) {
-    log->Error(Annotate(ca.status(), "--state-dir").message());
+    log->Error(ca.status().message());
     return kExitStore;
   }
   absl::StatusOr<std::unique_ptr<JobStore>> store = OpenStore(flags.store, *log);

@@ -10,6 +10,7 @@
 #include "coordinator/service/wire.h"
 #include "core/checkpoint_id.h"
 #include "core/status.h"
+#include "files/backup.h"
 #include "security/grpc/tls.h"
 #include "security/mac.h"
 
@@ -36,6 +37,7 @@ absl::StatusOr<T> AskAndWait(CoordinatorLoop& loop,
 struct JobFileFacts {
   std::string archive, resume_job;
   absl::Time closes;  // to its workers
+  bool has_failed;    // its model may still come
 };
 
 absl::StatusOr<JobFileFacts> FileFactsOf(CoordinatorLoop& loop, const std::string& job_id) {
@@ -46,7 +48,8 @@ absl::StatusOr<JobFileFacts> FileFactsOf(CoordinatorLoop& loop, const std::strin
         // The workers of a failed job may still be saving what it has reached.
         const absl::Duration grace = absl::Hours(job->state == JobState::kFailed ? 1 : 0);
         return JobFileFacts{job->spec.script.archive, job->spec.checkpoint.resume_job,
-                            IsFinal(job->state) ? job->finished + grace : absl::InfiniteFuture()};
+                            IsFinal(job->state) ? job->finished + grace : absl::InfiniteFuture(),
+                            job->state == JobState::kFailed};
       });
 }
 
@@ -95,6 +98,8 @@ void FileServiceImpl::PublishUploads(const std::string& job_id) {
   for (const auto& [artifact, begun] : store_->List(job_id)) {
     if (ParseCheckpointName(artifact.name()).has_value()) listed.uploads[artifact.name()] = begun;
   }
+  if (const auto whole = store_->NewestWhole(job_id))
+    listed.uploads[NameOf(whole->first)] = whole->second;
   if (!listed.uploads.empty()) loop_->Post(std::move(listed));
 }
 
@@ -116,8 +121,11 @@ grpc::Status FileServiceImpl::Serve(const grpc::ServerContext& context,
       const bool is_input =
           is_archive ? artifact.name() == own.archive
                      : artifact.job_id() == own.resume_job && artifact.name() != kModelArtifact;
+      const bool delivers_model =
+          own.has_failed &&
+          (artifact.name().empty() || (use == Use::kWrite && artifact.name() == kModelArtifact));
       if (SameMac(access.token(), store_->TokenOf(access.job_id())) &&
-          RealClock().Now() < own.closes &&
+          (RealClock().Now() < own.closes || delivers_model) &&
           (artifact.job_id() == access.job_id() || (is_input && use != Use::kWrite)))
         return absl::OkStatus();
     }
@@ -158,6 +166,7 @@ grpc::Status FileServiceImpl::ListArtifacts(grpc::ServerContext* context,
   any.set_job_id(request->job_id());
   return Serve(*context, request->access(), any, Use::kRead, [&]() -> absl::Status {
     GG_ASSIGN_OR_RETURN(const JobFileFacts job, FileFactsOf(*loop_, request->job_id()));
+    if (request->wants_room()) response->set_room_bytes(store_->Room());
     for (FileStore::Stored& own : store_->List(request->job_id()))
       *response->add_artifacts() = std::move(own.artifact);
     for (FileStore::Stored& archive : store_->List("")) {
@@ -166,6 +175,40 @@ grpc::Status FileServiceImpl::ListArtifacts(grpc::ServerContext* context,
     }
     return absl::OkStatus();
   });
+}
+
+grpc::Status FileServiceImpl::GetLog(grpc::ServerContext* /*context*/,
+                                     const v1::GetLogRequest* request,
+                                     v1::GetLogResponse* response) {
+  if (store_ == nullptr) return ToGrpc(absl::FailedPreconditionError(kKeepsNoFiles));
+  const absl::StatusOr<std::string> id = AskAndWait<std::string>(
+      *loop_, [name = request->job()](const ClusterState& state) -> absl::StatusOr<std::string> {
+        const Job* const job = FindJob(state, name);
+        if (job == nullptr) return NoSuchJob(name);
+        return job->id;
+      });
+  if (!id.ok()) return ToGrpc(id.status());
+  response->set_job_id(*id);
+  for (const uint32_t segment : store_->logs().Segments(*id)) response->add_segments(segment);
+  if (request->has_segment()) response->set_data(store_->logs().Read(*id, request->segment()));
+  return grpc::Status::OK;
+}
+
+grpc::Status FileServiceImpl::SnapshotFiles(grpc::ServerContext* /*context*/,
+                                            const v1::SnapshotFilesRequest* /*request*/,
+                                            grpc::ServerWriter<v1::GetChunkResponse>* writer) {
+  const BackupPlaces places{loop_->options().store_path, ca_directory_};
+  if (places.store.empty() || (store_ == nullptr && places.ca.empty())) return grpc::Status::OK;
+  if (is_backing_up_.exchange(true))
+    return ToGrpc(absl::AbortedError("another snapshot is under way: take one at a time"));
+  const absl::Status status = WriteBackup(places, store_, [writer](absl::string_view bytes) {
+    v1::GetChunkResponse chunk;
+    chunk.set_data(bytes.data(), bytes.size());
+    return writer->Write(chunk) ? absl::OkStatus()
+                                : absl::CancelledError("the client disconnected");
+  });
+  is_backing_up_ = false;
+  return ToGrpc(status);
 }
 
 }  // namespace gg

@@ -10,6 +10,7 @@
 #include <atomic>
 #include <string>
 #include <thread>
+#include <utility>
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "coordinator/service/loop.h"
@@ -25,8 +26,8 @@ inline constexpr char kKeepsNoFiles[] =
 class FileServiceImpl final : public gossipgrad::v1::FileService::Service {
  public:
   // `loop` outlives the service.
-  explicit FileServiceImpl(CoordinatorLoop* loop)
-      : loop_(loop), store_(loop->options().files.get()) {}
+  FileServiceImpl(CoordinatorLoop* loop, std::string ca_directory)
+      : loop_(loop), store_(loop->options().files.get()), ca_directory_(std::move(ca_directory)) {}
   ~FileServiceImpl() override;
 
   // Once the loop runs, and before a worker can register.
@@ -41,6 +42,11 @@ class FileServiceImpl final : public gossipgrad::v1::FileService::Service {
   grpc::Status ListArtifacts(grpc::ServerContext* context,
                              const gossipgrad::v1::ListArtifactsRequest* request,
                              gossipgrad::v1::ListArtifactsResponse* response) override;
+  grpc::Status GetLog(grpc::ServerContext* context, const gossipgrad::v1::GetLogRequest* request,
+                      gossipgrad::v1::GetLogResponse* response) override;
+  grpc::Status SnapshotFiles(grpc::ServerContext* context,
+                             const gossipgrad::v1::SnapshotFilesRequest* request,
+                             grpc::ServerWriter<gossipgrad::v1::GetChunkResponse>* writer) override;
 
  private:
   enum class Use { kRead, kWrite };
@@ -51,7 +57,9 @@ class FileServiceImpl final : public gossipgrad::v1::FileService::Service {
   void CollectUntilEnd();
 
   CoordinatorLoop* const loop_;
-  FileStore* const store_;  // null: the coordinator keeps no files
+  FileStore* const store_;          // null: the coordinator keeps no files
+  const std::string ca_directory_;  // "" = none
+  std::atomic<bool> is_backing_up_ = false;
   std::atomic<int> calls_ = 0;
   Monitor monitor_;  // also orders what is published
   bool ending_ ABSL_GUARDED_BY(monitor_.mu) = false;

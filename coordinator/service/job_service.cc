@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "coordinator/service/file_service.h"
@@ -43,6 +44,17 @@ std::vector<FieldError> Check(const v1::SubmitJobRequest& request, const JobSpec
   if (request.request_id().size() > kMaxRequestId) {
     errors.push_back({"request_id", absl::StrCat("has ", request.request_id().size(), " bytes"),
                       absl::StrCat("at most ", kMaxRequestId)});
+  }
+  constexpr size_t kMaxSecretBytes = 64 << 10;
+  for (const std::string& name : spec.script.secrets) {
+    const auto value = request.secrets().find(name);
+    if (value == request.secrets().end() || value->second.size() > kMaxSecretBytes ||
+        absl::StrContains(value->second, '\0')) {
+      errors.push_back(
+          {"spec.script.secrets",
+           absl::StrCat(name, " needs a value of at most ", kMaxSecretBytes, " bytes, without NUL"),
+           ""});
+    }
   }
   return errors;
 }
@@ -94,7 +106,8 @@ grpc::ServerUnaryReactor* JobServiceImpl::SubmitJob(grpc::CallbackServerContext*
           *response->mutable_job() = JobToWire(state, *job, History::kWith);
         }
         Finish(reactor, decision.status);
-      });
+      },
+      {request->secrets().begin(), request->secrets().end()});
   if (!posted) FinishNotServing(reactor);
   return reactor;
 }
@@ -161,7 +174,9 @@ grpc::ServerUnaryReactor* JobServiceImpl::CancelJob(grpc::CallbackServerContext*
     Finish(reactor, reason);
     return reactor;
   }
-  Change(reactor, input::CancelJob{request->name(), request->reason()}, response);
+  Change(reactor,
+         input::CancelJob{request->name(), request->reason(), CallerName(*context->auth_context())},
+         response);
   return reactor;
 }
 

@@ -1,16 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "coordinator/service/join_service.h"
+#include <future>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "coordinator/service/wire.h"
+#include "coordinator/state/members/revocation.h"
 #include "core/clock.h"
+#include "core/revocation.h"
 #include "core/status.h"
+#include "files/artifact.h"
+#include "model/file.h"
 #include "security/authority.h"
 #include "security/grpc/tls.h"
 #include "security/join_token.h"
 
 namespace gg {
+namespace {
+
+// In that of the CA. It has an empty file for each certificate that a token has fetched.
+constexpr char kJoinedDirectory[] = "/.joined/";
+
+}  // namespace
 
 absl::Status JoinServiceImpl::CheckAuthority() const {
   if (!options_.ca_directory.empty()) return absl::OkStatus();
@@ -53,12 +64,55 @@ grpc::Status JoinServiceImpl::Join(grpc::ServerContext* context,
         SignCertificate(options_.ca_directory,
                         {.name = absl::StrCat(token.name, "@", request->name()), .role = role},
                         now));
+    if (options_.loop->IsRevoked(issued.own.Subject())) return RevokedError(issued.own.Subject());
+    // This lets an admin revoke a machine that has left without a job. A full disk must not keep one out.
+    const std::string record = options_.ca_directory + kJoinedDirectory;
+    if (model::MakeFolder(record).ok())
+      model::WriteFile(record + issued.own.name, "").IgnoreError();
     response->set_certificate(issued.certificate);
     response->set_key(issued.key);
     options_.log(false,
                  absl::StrCat("issued the certificate ", issued.own.name, " to ", context->peer()));
     return absl::OkStatus();
   }());
+}
+
+std::string JoinServiceImpl::IssuedTo(const std::string& name) const {
+  if (options_.ca_directory.empty() || !IsPlainName(name)) return "";
+  if (model::FileBytes(absl::StrCat(options_.ca_directory, "/", name, "/tls.crt")).ok())
+    return name;
+  for (const std::string& joined : {name, JoinedName(Role::kWorker, name)}) {
+    if (model::FileBytes(absl::StrCat(options_.ca_directory, kJoinedDirectory, joined)).ok())
+      return joined;
+  }
+  return "";
+}
+
+grpc::Status JoinServiceImpl::Revoke(grpc::ServerContext* context,
+                                     const gossipgrad::v1::RevokeRequest* request,
+                                     gossipgrad::v1::RevokeResponse* response) {
+  using Answer = absl::StatusOr<gossipgrad::v1::RevokeResponse>;
+  const input::Revoke in{request->subject(), request->undo(), CallerName(*context->auth_context()),
+                         IssuedTo(request->subject())};
+  if (in.caller.empty())
+    return ToGrpc(
+        absl::FailedPreconditionError("this cluster has no certificates: use `ggctl drain`"));
+  std::packaged_task<Answer(const Decision&, const ClusterState&)> task(
+      [in](const Decision& decision, const ClusterState& state) -> Answer {
+        GG_RETURN_IF_ERROR(decision.status);
+        gossipgrad::v1::RevokeResponse answer;
+        if (!in.subject.empty())
+          answer.set_subject(SubjectOf(state, in).value_or(kCertificateSubject + in.subject));
+        answer.mutable_revoked()->Assign(state.revoked.begin(), state.revoked.end());
+        return answer;
+      });
+  std::future<Answer> future = task.get_future();
+  if (!options_.loop->Post(in, std::move(task)) ||
+      future.wait_for(std::chrono::seconds(10)) != std::future_status::ready)
+    return ToGrpc(absl::UnavailableError("the coordinator is not serving, or overloaded"));
+  const Answer answer = future.get();
+  if (answer.ok()) *response = *answer;
+  return ToGrpc(answer.status());
 }
 
 }  // namespace gg

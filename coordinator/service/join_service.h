@@ -11,6 +11,7 @@
 #include <utility>
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
+#include "coordinator/service/loop.h"
 #include "gossipgrad/v1/join_service.grpc.pb.h"
 
 namespace gg {
@@ -19,6 +20,7 @@ struct JoinOptions {
   std::string ca_directory;              // "" = the coordinator issues nothing
   std::function<std::string()> address;  // HOST:PORT at which others reach it
   std::function<void(bool warning, absl::string_view line)> log;
+  CoordinatorLoop* loop;
 };
 
 class JoinServiceImpl final : public gossipgrad::v1::JoinService::Service {
@@ -30,8 +32,12 @@ class JoinServiceImpl final : public gossipgrad::v1::JoinService::Service {
                            gossipgrad::v1::CreateTokenResponse* response) override;
   grpc::Status Join(grpc::ServerContext* context, const gossipgrad::v1::JoinRequest* request,
                     gossipgrad::v1::JoinResponse* response) override;
+  grpc::Status Revoke(grpc::ServerContext* context, const gossipgrad::v1::RevokeRequest* request,
+                      gossipgrad::v1::RevokeResponse* response) override;
 
  private:
+  // Returns the name of the certificate that the CA has issued to this user or worker, or "".
+  std::string IssuedTo(const std::string& name) const;
   absl::Status CheckAuthority() const;
 
   const JoinOptions options_;

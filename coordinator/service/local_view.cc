@@ -8,6 +8,7 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "core/status.h"
+#include "gossipgrad/v1/file_service.grpc.pb.h"
 #include "gossipgrad/v1/job_service.grpc.pb.h"
 
 namespace gg {
@@ -23,7 +24,9 @@ class LocalView final : public ClusterView {
   explicit LocalView(grpc::Server* server) {
     grpc::ChannelArguments arguments;
     arguments.SetMaxReceiveMessageSize(-1);  // there is no other side to protect oneself from
-    stub_ = v1::JobService::NewStub(server->InProcessChannel(arguments));
+    const auto channel = server->InProcessChannel(arguments);
+    stub_ = v1::JobService::NewStub(channel);
+    files_ = v1::FileService::NewStub(channel);
   }
 
   absl::StatusOr<std::vector<v1::Job>> BriefJobs() override {
@@ -61,6 +64,15 @@ class LocalView final : public ClusterView {
     return response;
   }
 
+  absl::StatusOr<v1::GetLogResponse> Log(const v1::GetLogRequest& request) override {
+    grpc::ClientContext context;
+    context.set_deadline(absl::ToChronoTime(absl::Now() + kPatience));
+    v1::GetLogResponse response;
+    const grpc::Status status = files_->GetLog(&context, request, &response);
+    if (status.ok()) return response;
+    return absl::Status(static_cast<absl::StatusCode>(status.error_code()), status.error_message());
+  }
+
  private:
   template <typename Request, typename Response>
   absl::Status Call(grpc::Status (v1::JobService::Stub::*method)(grpc::ClientContext*,
@@ -73,6 +85,7 @@ class LocalView final : public ClusterView {
   }
 
   std::unique_ptr<v1::JobService::Stub> stub_;
+  std::unique_ptr<v1::FileService::Stub> files_;
 };
 
 }  // namespace

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/service/wire.h"
+#include "coordinator/state/members/revocation.h"
 #include "core/status.h"
 
 namespace gg {
@@ -31,6 +32,7 @@ bool IsRequest(const Input& input) {
          std::holds_alternative<input::CancelJob>(input) ||
          std::holds_alternative<input::ScaleJob>(input) ||
          std::holds_alternative<input::DrainWorker>(input) ||
+         std::holds_alternative<input::Revoke>(input) ||
          std::holds_alternative<input::PauseJob>(input) ||
          std::holds_alternative<input::ResumeJob>(input) ||
          std::holds_alternative<input::DeleteJob>(input);
@@ -71,7 +73,9 @@ CoordinatorLoop::CoordinatorLoop(LoopOptions options, std::unique_ptr<JobStore> 
       ids_(options_.entropy, "coordinator/job-id"),
       report_rate_(options_.cluster),
       views_(options_.view_secret),
-      sessions_(options_.coordinator_id, report_rate_.grant(), clock, options_.files.get()) {}
+      secrets_(options_.store_path.empty() ? "" : options_.store_path + ".secrets"),
+      sessions_(options_.coordinator_id, report_rate_.grant(), clock, options_.files.get(),
+                &secrets_) {}
 
 CoordinatorLoop::~CoordinatorLoop() {
   Stop();
@@ -93,6 +97,7 @@ absl::Status CoordinatorLoop::Open() {
   }
   FitReportRate(now);
   views_.Recall(state_);
+  PublishRevoked();
   if (!backlog_.empty()) {
     return absl::FailedPreconditionError(store_ok_.message());
   }
@@ -137,13 +142,15 @@ bool CoordinatorLoop::Register(input::WorkerRegistered registered, ViewRecipient
   });
 }
 
-bool CoordinatorLoop::Submit(input::SubmitJob submit, Done done) {
-  return Enqueue(
-      [this, submit = std::move(submit), done = std::move(done)](absl::Time now) mutable {
-        submit.job_id =
-            absl::StrCat("j-", absl::Hex(ids_.NextU64() & 0xffffffffffff, absl::kZeroPad12));
-        done(Handle(submit, now), state_);
-      });
+bool CoordinatorLoop::Submit(input::SubmitJob submit, Done done, SecretValues secrets) {
+  return Enqueue([this, secrets = std::move(secrets), submit = std::move(submit),
+                  done = std::move(done)](absl::Time now) mutable {
+    submit.job_id =
+        absl::StrCat("j-", absl::Hex(ids_.NextU64() & 0xffffffffffff, absl::kZeroPad12));
+    Decision refused;
+    refused.status = secrets_.Put(submit.job_id, std::move(secrets));
+    done(refused.status.ok() ? Handle(submit, now) : refused, state_);
+  });
 }
 
 bool CoordinatorLoop::Ask(Query query) {
@@ -227,6 +234,16 @@ absl::Status CoordinatorLoop::Ready() const {
   return Live();
 }
 
+bool CoordinatorLoop::IsRevoked(const std::string& subject) const {
+  MutexLock lock(&ready_mu_);
+  return revoked_.contains(subject);
+}
+
+void CoordinatorLoop::PublishRevoked() {
+  MutexLock lock(&ready_mu_);
+  revoked_ = state_.revoked;
+}
+
 void CoordinatorLoop::Serve() {
   metrics_->Set(GaugeId::kStoreWritable, store_ok_.ok() ? 1 : 0);
   SetReady(store_ok_);
@@ -272,6 +289,7 @@ void CoordinatorLoop::Tick(absl::Time now) {
   while (!Handle(tick, now).events.empty()) tick.stalled = absl::ZeroDuration();
   sessions_.DropUnregistered(now, options_.register_timeout);
   views_.ForgetEnded(state_);
+  secrets_.ForgetEnded(state_);
   ShowWatchers(now);
   histories_.KeepDue(now);
   gauges_.Update(state_, store_->Bytes(), now);
@@ -315,6 +333,7 @@ Decision CoordinatorLoop::Handle(const Input& input, absl::Time now) {
     histories_.Note(event, state_, now);
     Apply(event, &state_);
   }
+  if (std::holds_alternative<input::Revoke>(input)) PublishRevoked();
   for (const Command& command : decision.commands) Carry(command);
   gauges_.Count(decision);
   for (const std::string& line : decision.log) options_.log(false, line);
@@ -395,6 +414,10 @@ void CoordinatorLoop::Carry(const Command& command) {
 void CoordinatorLoop::ShowWatchers(absl::Time now) {
   std::erase_if(watchers_, [&](Watcher& watcher) {
     if (watcher.port->gone()) return true;
+    if (const absl::Status valid = CheckNotRevoked(state_, watcher.caller); !valid.ok()) {
+      watcher.port->End(valid);
+      return true;
+    }
     const Job* job = FindJobById(state_, watcher.job_id);
     if (job == nullptr) {
       watcher.port->End(

@@ -12,6 +12,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <thread>
 #include <utility>
@@ -24,6 +25,7 @@
 #include "absl/time/time.h"
 #include "coordinator/service/gauges.h"
 #include "coordinator/service/histories.h"
+#include "coordinator/service/job_secrets.h"
 #include "coordinator/service/ports.h"
 #include "coordinator/service/report_rate.h"
 #include "coordinator/service/sessions.h"
@@ -51,6 +53,7 @@ struct LoopOptions {
   // What the keys of views are made of (security/view_token.h); "" = connections are not secured.
   std::string view_secret;
   std::shared_ptr<FileStore> files;  // null: the coordinator keeps none
+  std::string store_path;  // beside which secrets and a snapshot's links lie; "" = in memory
   // One line of log; must not block for long.
   std::function<void(bool warning, absl::string_view line)> log = [](bool, absl::string_view) {};
   // Called on the loop thread when readiness changes.
@@ -82,7 +85,7 @@ class CoordinatorLoop {
   // Post, for a worker that says how it reads views.
   bool Register(input::WorkerRegistered registered, ViewRecipient recipient);
   // `submit.job_id` is made here.
-  bool Submit(input::SubmitJob submit, Done done);
+  bool Submit(input::SubmitJob submit, Done done, SecretValues secrets = {});
   bool Ask(Query query);
   bool AskStore(absl::AnyInvocable<void(JobStore&)> query) {
     return Enqueue([this, query = std::move(query)](absl::Time) mutable { query(*store_); });
@@ -108,6 +111,8 @@ class CoordinatorLoop {
   absl::Status Live() const;
   // OK when live and the store could be written the last time; else says why not.
   absl::Status Ready() const;
+  // `subject` is as in core/revocation.h. It does not wait for the loop.
+  bool IsRevoked(const std::string& subject) const;
   const LoopOptions& options() const { return options_; }
   absl::Duration Uptime() const { return clock_->Now() - born_; }
 
@@ -143,6 +148,7 @@ class CoordinatorLoop {
   absl::Status MayWatch(const std::string& caller) const;
   void ShowWatchers(absl::Time now);
   void SayGoodbye();
+  void PublishRevoked();
   void SetReady(const absl::Status& ready);
   absl::Time Advance(absl::Time time);
 
@@ -162,6 +168,7 @@ class CoordinatorLoop {
 
   mutable Mutex ready_mu_;
   absl::Status ready_ ABSL_GUARDED_BY(ready_mu_);
+  std::set<std::string> revoked_ ABSL_GUARDED_BY(ready_mu_);  // a copy of the state's
 
   // Of the loop thread.
   absl::Status store_ok_;  // as of the last write
@@ -177,6 +184,7 @@ class CoordinatorLoop {
   absl::Time next_flush_ = absl::InfiniteFuture();
   ReportRate report_rate_;
   WireViews views_;
+  JobSecrets secrets_;
   Sessions sessions_;
   std::vector<Watcher> watchers_;
   std::vector<Event> backlog_;  // decided, applied, not yet in the store

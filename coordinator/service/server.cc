@@ -75,13 +75,13 @@ class Server final : public CoordinatorServer {
         logs_(&loop_),
         jobs_(&loop_, &probes_, &logs_, options.software_version),
         workers_(&loop_, &probes_, &logs_),
-        files_(&loop_),
-        joins_(
-            {options.ca_directory, [this] { return advertised_address(); }, loop_.options().log}),
+        files_(&loop_, options.ca_directory),
+        joins_({options.ca_directory, [this] { return advertised_address(); }, loop_.options().log,
+                &loop_}),
         advertised_(options.advertised),
         tls_(options.tls),
         credentials_(tls_ == nullptr ? grpc::InsecureServerCredentials()
-                                     : tls_->ForServer(options.gate)),
+                                     : tls_->ForServer(WithRevocations(options.gate))),
         clock_(clock),
         metrics_(metrics) {}
 
@@ -143,6 +143,11 @@ class Server final : public CoordinatorServer {
  private:
   LoopOptions WithHealth(LoopOptions options) {
     options.on_ready = [this](bool ready) { health_.Set(ready); };
+    return options;
+  }
+
+  GateOptions WithRevocations(GateOptions options) {
+    options.is_revoked = [this](const std::string& subject) { return loop_.IsRevoked(subject); };
     return options;
   }
 

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "coordinator/service/job_secrets.h"
 #include "coordinator/service/wire.h"
 #include "files/store.h"
 
@@ -114,6 +115,10 @@ gossipgrad::v1::CoordinatorMessage Sessions::MessageFor(Session& session,
     message = ToWire(*assign);
     if (files_ != nullptr)
       message.mutable_assign()->set_file_token(files_->TokenOf(assign->job_id));
+    if (secrets_ != nullptr) {
+      const SecretValues values = secrets_->Of(assign->job_id);
+      message.mutable_assign()->mutable_secrets()->insert(values.begin(), values.end());
+    }
     order.view->Write(assign->rank, &session.recipient, message.mutable_assign()->mutable_view());
   } else if (const auto* begin = std::get_if<command::Begin>(&order.body)) {
     message = ToWire(*begin);

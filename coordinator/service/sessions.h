@@ -27,13 +27,18 @@
 namespace gg {
 
 class FileStore;
+class JobSecrets;
 
 class Sessions {
  public:
   // `clock` outlives the object.
   Sessions(std::string coordinator_id, const Grant& grant, Clock* clock,
-           const FileStore* files = nullptr)
-      : coordinator_id_(std::move(coordinator_id)), grant_(grant), clock_(clock), files_(files) {}
+           const FileStore* files = nullptr, const JobSecrets* secrets = nullptr)
+      : coordinator_id_(std::move(coordinator_id)),
+        grant_(grant),
+        clock_(clock),
+        files_(files),
+        secrets_(secrets) {}
 
   size_t size() const { return sessions_.size(); }
   void Open(uint64_t number, std::shared_ptr<WorkerPort> port, absl::Time now);
@@ -80,7 +85,8 @@ class Sessions {
   const std::string coordinator_id_;
   Grant grant_;
   Clock* const clock_;
-  const FileStore* const files_;  // null: the coordinator keeps none
+  const FileStore* const files_;     // null: the coordinator keeps none
+  const JobSecrets* const secrets_;  // may be null
   std::map<uint64_t, Session> sessions_;
   std::deque<uint64_t> turns_;  // a session's number for each of its waiting orders
   std::vector<InFlight> in_flight_;

@@ -31,7 +31,7 @@ namespace v1 = gossipgrad::v1;
 #define GG_REGISTER_FIELDS(X)                                                            \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) \
   X(device) X(cpu_threads) X(rdma) X(runs_scripts) X(takes_tuning) X(takes_signs) \
-  X(takes_files) X(finds_address)
+  X(takes_files) X(finds_address) X(takes_setup)
 // clang-format on
 
 constexpr size_t kMaxText = 1024;
@@ -103,9 +103,12 @@ absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Sp
       // A failure with code 0, or one that is not known here, is still a failure.
       const bool known = failed.code() > 0 && failed.code() <= kLastStatusCode;
       return input::WorkerFailed{
-          from, AboutOf(failed),
+          from,
+          AboutOf(failed),
           known ? static_cast<absl::StatusCode>(failed.code()) : absl::StatusCode::kUnknown,
-          Clip(failed.message(), kMaxText), failed.worker_fault()};
+          Clip(failed.message(), kMaxText),
+          failed.worker_fault(),
+          failed.script_fault()};
     }
     case v1::WorkerMessage::kIncident: {
       const v1::Incident& incident = message.incident();
@@ -158,6 +161,7 @@ absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Sp
       }
       return out;
     }
+    case v1::WorkerMessage::kJobLog:    // worker_stream.cc
     case v1::WorkerMessage::kLogLines:  // log_desk.h
     case v1::WorkerMessage::BODY_NOT_SET:
       break;

@@ -6,6 +6,7 @@
 #include "coordinator/service/wire.h"
 #include "coordinator/state/recovery/known_checkpoints.h"
 #include "coordinator/store/job_codec.h"
+#include "core/utf8.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
 #include "proto/json/brief_job.h"
@@ -191,6 +192,7 @@ v1::Job JobWithoutWorkers(const ClusterState& state, const Job& job, History his
                           JobDetail detail) {
   v1::Job out;
   out.set_id(job.id);
+  out.set_owner(ValidUtf8(job.owner));
   *out.mutable_spec() = ToProto(job.spec);
   out.set_state(static_cast<v1::JobState>(job.state));
   out.set_reason(job.reason);

@@ -9,9 +9,11 @@
 #include "absl/strings/str_replace.h"
 #include "coordinator/service/wire.h"
 #include "coordinator/service/write_queue.h"
+#include "files/store.h"
 #include "platform/host.h"
 #include "proto/codec/version.h"
 #include "security/grpc/tls.h"
+#include "security/mac.h"
 
 namespace gg {
 namespace {
@@ -99,12 +101,23 @@ class WorkerStream final
     if (from.worker_id.empty()) return TakeRegister(from.session);
     if (in_.has_probed()) probes_->Answer(from.worker_id, in_.probed());
     if (in_.has_log_lines()) logs_->Take(from.worker_id, in_.log_lines());
+    if (in_.has_job_log()) StoreLog(from.worker_id, in_.job_log());
     absl::StatusOr<Input> input = FromWire(in_, from);
     if (!input.ok()) return input.status();
     if (!loop_->Post(*std::move(input))) {
       return absl::UnavailableError("the coordinator is not serving, or overloaded");
     }
     return absl::OkStatus();
+  }
+
+  // It writes before the next message is read, so a job that has ended has its log.
+  void StoreLog(const std::string& worker_id, const v1::JobLog& log) {
+    FileStore* const files = loop_->options().files.get();
+    if (files == nullptr || !SameMac(log.file_token(), files->TokenOf(log.job_id()))) return;
+    const absl::Status stored = files->logs().Append(log.job_id(), worker_id, log.lines());
+    if (!std::exchange(drops_log_, !stored.ok()) && !stored.ok())
+      loop_->options().log(true, absl::StrCat("the log of job ", log.job_id(),
+                                              " is not stored: ", stored.message()));
   }
 
   absl::Status TakeRegister(uint64_t session) {
@@ -158,7 +171,8 @@ class WorkerStream final
   grpc::CallbackServerContext* const context_;  // gRPC's, until OnDone
   WriteQueue<v1::CoordinatorMessage> out_;
   std::shared_ptr<WorkerStream> self_;
-  v1::WorkerMessage in_;  // gRPC's between StartRead and OnReadDone
+  v1::WorkerMessage in_;    // gRPC's between StartRead and OnReadDone
+  bool drops_log_ = false;  // of the reader
   Mutex mu_;
   input::Speaker speaker_ ABSL_GUARDED_BY(mu_);  // no worker_id = not registered yet
   bool lost_ ABSL_GUARDED_BY(mu_) = false;

@@ -28,7 +28,7 @@ bool IsDurable(const Event& event) {
   }
   return IsOneOf<event::JobSubmitted, event::JobAssigned, event::JobPutBack, event::PauseWished,
                  event::JobPaused, event::JobResumed, event::JobAdvanced, event::JobRegrouped,
-                 event::JobScaled, event::WorkerDrained, event::MemberFinished,
+                 event::JobScaled, event::WorkerDrained, event::Revoked, event::MemberFinished,
                  event::MembersReached, event::JobOrigin, event::JobEnded, event::JobForgotten>(
       event);
 }

@@ -32,7 +32,8 @@ struct ClusterOptions {
   // After a restart of the coordinator the workers of running jobs have so long to come back: they look for it with growing pauses.
   absl::Duration comeback = absl::Seconds(30);
   size_t finished_max = 200;
-  size_t live_max = 1000;          // unfinished jobs; more are refused
+  bool keeps_files = false;  // a job that had workers then has a log, so finished_max spares it
+  size_t live_max = 1000;    // unfinished jobs; more are refused
   size_t live_of_one_owner = 100;  // likewise, of those that are known
   size_t notes_max = 200;  // history lines per job, and as many of the workers that it has lost
   friend bool operator==(const ClusterOptions&, const ClusterOptions&) = default;
@@ -105,6 +106,7 @@ struct ClusterState {
   ClusterOptions options;
   std::map<std::string, Worker> workers;       // by worker_id
   std::map<std::string, std::string> drained;  // by worker_id, registered or not: why
+  std::set<std::string> revoked;               // subjects, as in core/revocation.h
   std::map<uint64_t, Job> jobs;                // by Job::number
   std::map<std::string, uint64_t> job_number;  // id -> number
   // By job id: those of which not all workers have told yet, oldest first; also of jobs that are over (known_checkpoints.h).

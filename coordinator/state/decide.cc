@@ -16,6 +16,7 @@
 #include "coordinator/state/members/membership.h"
 #include "coordinator/state/members/newcomers.h"
 #include "coordinator/state/members/regroup.h"
+#include "coordinator/state/members/revocation.h"
 #include "coordinator/state/members/roll_calls.h"
 #include "coordinator/state/members/scaling.h"
 #include "coordinator/state/members/sickness.h"
@@ -140,6 +141,7 @@ struct Decider {
   Decision operator()(const input::DeleteJob& in) const { return Delete(state, in); }
   Decision operator()(const input::ScaleJob& in) const { return Scale(state, in, now); }
   Decision operator()(const input::DrainWorker& in) const { return Drain(state, in, now); }
+  Decision operator()(const input::Revoke& in) const { return Revoke(state, in); }
   Decision operator()(const input::WorkerRegistered& in) const { return Register(state, in, now); }
 
   Decision operator()(const input::WorkerHeartbeat& in) const { return Heard({}, in.from, {}); }
@@ -244,6 +246,7 @@ struct Decider {
     if (decision.events.empty()) decision = HandOver(state, now);
     if (decision.events.empty()) decision = FailUnexplained(state, now);
     if (decision.events.empty()) decision = FailOverdueStart(state, now);
+    if (decision.events.empty()) decision = FailOverTimeLimit(state, now);
     if (decision.events.empty()) decision = DismissOverdue(state, now);
     if (decision.events.empty()) decision = EvictUnreachable(state, now);
     if (decision.events.empty()) decision = PauseNext(state, now);
@@ -252,6 +255,7 @@ struct Decider {
     if (decision.events.empty()) decision = ReleaseMembers(state, now);
     if (decision.events.empty()) decision = RecruitSuccessor(state, now);
     if (decision.events.empty()) decision = Place(state, now);
+    if (decision.events.empty()) decision = YieldWorkers(state, now);
     if (decision.events.empty()) decision = Admit(state, now);
     if (decision.events.empty()) decision = RegroupUnmet(state, now);
     if (decision.events.empty()) decision = Recruit(state, now);

@@ -121,6 +121,11 @@ struct WorkerDrained {
   std::string why;  // "" = taken back
   friend bool operator==(const WorkerDrained&, const WorkerDrained&) = default;
 };
+struct Revoked {
+  std::string subject;  // core/revocation.h
+  bool undo = false;
+  friend bool operator==(const Revoked&, const Revoked&) = default;
+};
 // Carries what the result needs of this member: it may be gone when the others finish.
 struct MemberFinished {
   std::string job_id;
@@ -354,6 +359,12 @@ struct UploadsListed {
   std::map<std::string, absl::Time> uploads;
   friend bool operator==(const UploadsListed&, const UploadsListed&) = default;
 };
+struct ScriptFailed {
+  std::string job_id;
+  std::string worker_id;
+  ScriptFailures failures;  // All of that worker so far.
+  friend bool operator==(const ScriptFailed&, const ScriptFailed&) = default;
+};
 struct JobNoted {
   std::string job_id;
   JobNote note;
@@ -375,7 +386,8 @@ using Event = std::variant<
     event::ModelAsked, event::MemberComplained, event::NewcomerAssigned, event::MemberReturned,
     event::NewcomerPrepared, event::NewcomerGone, event::JobNoted, event::WorkerReadied,
     event::DepartureAnnounced, event::TuningWatched, event::ClusterSwept, event::LossGathered,
-    event::PathsProbed, event::WorkerReaddressed, event::CheckpointSought, event::UploadsListed>;
+    event::PathsProbed, event::WorkerReaddressed, event::CheckpointSought, event::UploadsListed,
+    event::Revoked, event::ScriptFailed>;
 
 bool IsDurable(const Event& event);
 

@@ -31,6 +31,7 @@ struct SubmitJob {
 struct CancelJob {
   std::string name;  // or id
   std::string reason;
+  std::string caller = {};  // name in the certificate; "" = not known
 };
 struct PauseJob {
   std::string name;  // or id
@@ -53,6 +54,13 @@ struct DrainWorker {
   std::string worker_id;
   bool take_back = false;
   std::string reason = "";
+};
+
+struct Revoke {
+  std::string subject;  // as in gossipgrad.v1.RevokeRequest
+  bool undo = false;
+  std::string caller = {};
+  std::string issued = {};  // the certificate that the CA has issued under that name, if any
 };
 
 // Who speaks: a control stream. Inputs of a stream that has been replaced or given up change
@@ -125,6 +133,7 @@ struct WorkerFailed {
   absl::StatusCode code = absl::StatusCode::kUnknown;
   std::string message;
   bool worker_fault = false;  // as in gossipgrad.v1.Failed
+  bool script_fault = false;  // likewise
 };
 struct WorkerProbed {
   struct Result {
@@ -182,7 +191,7 @@ using Input =
                  input::WorkerFailed, input::WorkerCheckpointed, input::WorkerOrigin,
                  input::WorkerLeaving, input::WorkerDeparting, input::WorkerDisconnected,
                  input::Tick, input::Recovered, input::WorkerProbed, input::WorkerFoundCheckpoint,
-                 input::CheckpointsUploaded>;
+                 input::CheckpointsUploaded, input::Revoke>;
 
 }  // namespace gg
 

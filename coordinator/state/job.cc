@@ -6,7 +6,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
+#include "core/spec/script_rules.h"
 
 namespace gg {
 
@@ -143,12 +145,17 @@ bool NeedsFiles(const JobSpec& spec) {
   return !spec.script.archive.empty() || spec.checkpoint.upload;
 }
 
+bool NeedsSetup(const JobSpec& spec) {
+  return !spec.script.setup.empty() || !spec.script.secrets.empty() || FillsOutputDirectory(spec) ||
+         (spec.script.ddp && spec.checkpoint.upload) || CodedBits(spec.exchange.encoding) > 0;
+}
+
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec) {
   const bool is_new_enough = AlgorithmOf(spec.exchange.algorithm).sends_signs
                                  ? worker.takes_signs
                                  : worker.takes_tuning || !NeedsTuningWorkers(spec);
   return (worker.runs_scripts || !spec.runs_script()) && is_new_enough &&
-         (worker.takes_files || !NeedsFiles(spec));
+         (worker.takes_files || !NeedsFiles(spec)) && (worker.takes_setup || !NeedsSetup(spec));
 }
 
 Member MemberOf(const WorkerInfo& worker) {

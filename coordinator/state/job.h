@@ -79,6 +79,7 @@ struct WorkerInfo {
   bool takes_files = false;      // as in gossipgrad.v1.Register
   std::string nat_address = {};  // where its stream comes from; "" = from its own machine
   bool finds_address = false;    // it follows command::Announce
+  bool takes_setup = false;      // as in gossipgrad.v1.Register
   friend bool operator==(const WorkerInfo&, const WorkerInfo&) = default;
 };
 
@@ -468,6 +469,14 @@ struct JobDigest {
   friend bool operator==(const JobDigest&, const JobDigest&) = default;
 };
 
+// The exceptions of a script on one worker (policy/script_failures.h).
+struct ScriptFailures {
+  int count = 0;
+  absl::Time last;
+  std::string error;  // The last, without its digits.
+  friend bool operator==(const ScriptFailures&, const ScriptFailures&) = default;
+};
+
 struct Job {
   std::string id;
   uint64_t number = 0;  // order of submission
@@ -526,7 +535,9 @@ struct Job {
   std::optional<JobMember> predecessor;  // of an earlier start, with the traits of its data alone
   int64_t restarts = 0;                  // times that it has begun again from one
   int64_t futile_restarts = 0;           // of these, since the last new one
-  std::deque<JobNote> notes;             // newest last, bounded
+  std::map<std::string, ScriptFailures> script_failures;  // by worker_id
+  absl::Duration held_before;  // for how long its earlier starts had workers
+  std::deque<JobNote> notes;   // newest last, bounded
   uint64_t revision = 0;
   friend bool operator==(const Job&, const Job&) = default;
 
@@ -578,6 +589,8 @@ bool OthersReached(const Job& job, Rank rank, MemberPhase phase);
 bool NeedsTuningWorkers(const JobSpec& spec);
 // Likewise, `takes_files`.
 bool NeedsFiles(const JobSpec& spec);
+// Likewise, `takes_setup`.
+bool NeedsSetup(const JobSpec& spec);
 // Script jobs run only on workers that allow them, and no job on a worker that is too old for it.
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec);
 // The job as its workers are to run it, with the start timeout for their number. Scripts plan their

@@ -26,7 +26,7 @@ namespace v1 = gossipgrad::v1;
 #define GG_WORKER_FIELDS(X) \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) X(device) \
   X(cpu_threads) X(rdma) X(identity) X(runs_scripts) X(takes_tuning) X(takes_tickets) \
-  X(takes_signs) X(takes_files) X(nat_address) X(finds_address)
+  X(takes_signs) X(takes_files) X(nat_address) X(finds_address) X(takes_setup)
 #define GG_MEMBER_FIELDS(X) \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) X(evaluation_ratio)
@@ -180,6 +180,10 @@ struct Encoder {
     to->set_worker_id(e.worker_id);
     *to->mutable_time() = ToProto(e.time);
     to->set_why(e.why);
+  }
+  void operator()(const event::Revoked& e) const {
+    out->mutable_revoked()->set_subject(e.subject);
+    out->mutable_revoked()->set_undo(e.undo);
   }
   void operator()(const event::MemberFinished& e) const {
     pb::MemberFinished* to = out->mutable_member_finished();
@@ -397,6 +401,8 @@ absl::StatusOr<Event> DecodeEvent(absl::string_view bytes) {
     case pb::StoredEvent::kDrained:
       return event::WorkerDrained{stored.drained().worker_id(), FromProto(stored.drained().time()),
                                   stored.drained().why()};
+    case pb::StoredEvent::kRevoked:
+      return event::Revoked{stored.revoked().subject(), stored.revoked().undo()};
     case pb::StoredEvent::kMemberFinished:
       return ReadMemberFinished(stored.member_finished());
     case pb::StoredEvent::kReached:

@@ -187,7 +187,8 @@ struct WorkersSpec {
   std::string stragglers = "report";  // report | evict: who is slow for long
   double straggler_factor = 3;        // times the median step of the others, > 1
   std::string partition =
-      "continue";  // continue | pause-minority: without the coordinator and most partners
+      "continue";          // continue | pause-minority: without the coordinator and most partners
+  double max_seconds = 0;  // for which the job may hold workers; 0 = no limit
   friend bool operator==(const WorkersSpec&, const WorkersSpec&) = default;
 };
 
@@ -218,6 +219,8 @@ struct ScriptSpec {
   bool ddp = false;               // an unchanged DDP program, whose process group spans the workers
   std::string archive = {};       // SHA-256 of the uploaded directory that it runs in; "" = none
   std::string mismatch = "warn";  // warn | fail | ignore
+  std::string setup = {};         // a shell command that runs once on each machine; "" = none
+  std::vector<std::string> secrets = {};  // names of variables whose values travel beside the spec
   friend bool operator==(const ScriptSpec&, const ScriptSpec&) = default;
 };
 

@@ -227,10 +227,14 @@ std::vector<Field> ClusterFields() {
              "What workers do when they are cut off from the coordinator and from most other "
              "workers. continue: they keep training as a separate group, and their progress is "
              "merged later. pause-minority: they wait."),
+      Float("spec.workers.max_seconds", GG_REF(workers.max_seconds), "seconds", From(0, 31536000),
+            "The job fails once it has held workers for this long, over all its restarts. Time in "
+            "the queue or paused does not count. 0 = no limit."),
 
       Text("spec.checkpoint.folder", GG_REF(checkpoint.folder),
            "Checkpoint directory, local to each worker or shared. A relative path is resolved "
-           "against the job file's directory. Empty = no checkpoints."),
+           "against the job file's directory. Empty = no checkpoints. With `script.ddp` and "
+           "`--upload`: the directory or file in which the program keeps its own."),
       Int("spec.checkpoint.every_epochs", GG_REF(checkpoint.every_epochs), "epochs",
           From(0, 1000000),
           "Write a checkpoint every N epochs, or rounds in a script that has them. 0 = none at "
@@ -247,7 +251,8 @@ std::vector<Field> ClusterFields() {
            "= start from scratch."),
       Int("spec.checkpoint.restarts", GG_REF(checkpoint.restarts), "", From(0, 1000000),
           "How many times the job may restart from its newest checkpoint when too few workers "
-          "remain. A new checkpoint resets the count. Used with `folder` or `script.ddp` only."),
+          "remain. A new checkpoint resets the count. That needs `folder` or `script.ddp`. "
+          "It also limits how often one worker starts its script again after an exception."),
       Int("spec.checkpoint.replicas", GG_REF(checkpoint.replicas), "workers", From(0, 1000000),
           "How many workers write their replica, so that a checkpoint's size does not grow with "
           "the job. They are spread over hosts. A resumed job has only their models, and may "
@@ -273,7 +278,7 @@ std::vector<Field> ClusterFields() {
            "is the current directory."),
       Map("spec.script.env", GG_REF(script.env),
           "Variables to add to the script's environment. Everyone who can see the job can read "
-          "them, so keep secrets out."),
+          "them, so use `secrets` for tokens."),
       Float("spec.script.step_timeout_seconds", GG_REF(script.step_timeout_seconds), "seconds",
             From(0.1, 604800),
             "The script counts as hung after this long without finishing a step. Allow for "
@@ -297,6 +302,12 @@ std::vector<Field> ClusterFields() {
              "What happens if workers have different code, samples or versions. warn: an event and "
              "the result name the difference. fail: the job fails, or a joining worker is refused. "
              "ignore: nothing is compared."),
+      Text("spec.script.setup", GG_REF(script.setup),
+           "A shell command that runs once on each machine before the script, in its directory and "
+           "with its variables. It counts towards `workers.start_timeout_seconds`."),
+      Words("spec.script.secrets", GG_REF(script.secrets),
+            "Names of variables that `ggctl` reads from your environment and gives to the script. "
+            "No listing, log or backup shows their values. `--secret` sets this."),
   };
 }
 

@@ -2,6 +2,7 @@
 #include "core/spec/script_rules.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <string>
 #include <utility>
 
@@ -47,7 +48,13 @@ absl::string_view InsteadOfEngineField(absl::string_view path) {
   return "";
 }
 
-// Likewise for what an unchanged DDP program does by itself.
+// In an uploaded directory, these fields say which files of a DDP program the coordinator keeps.
+bool NamesProgramsFiles(absl::string_view path) {
+  return path == "spec.model.output" || path == "spec.checkpoint.folder" ||
+         path == "spec.checkpoint.upload" || path == "spec.checkpoint.resume_job";
+}
+
+// As InsteadOfEngineField, for what an unchanged DDP program does by itself.
 absl::string_view InsteadWithDdp(absl::string_view path) {
   if (path == "spec.checkpoint.restarts") return "";
   if (absl::StartsWith(path, "spec.checkpoint.") || path == "spec.model.output")
@@ -57,15 +64,33 @@ absl::string_view InsteadWithDdp(absl::string_view path) {
   return path == "spec.script.step_timeout_seconds" ? "torch's own timeouts apply" : "";
 }
 
+void CheckDdpCheckpoints(const CheckpointSpec& checkpoint, std::vector<FieldError>& out) {
+  if (checkpoint.folder.empty() && !checkpoint.upload) return;
+  if (!IsBelowJobDirectory(checkpoint.folder)) {
+    out.push_back(
+        {"spec.checkpoint.folder",
+         "must name the program's checkpoint directory or file, below the uploaded directory",
+         "for example --set checkpoint.folder=checkpoints; a shared disk needs neither this nor "
+         "checkpoint.upload"});
+  } else if (!checkpoint.upload) {
+    out.push_back({"spec.checkpoint.upload", "must be true if a DDP program names its checkpoints",
+                   "remove it, or spec.checkpoint.folder"});
+  }
+}
+
 void CheckDdp(const JobSpec& spec, std::vector<FieldError>& out) {
   for (const Field& field : Fields()) {
-    // In an uploaded directory, it names the program's own file that `ggctl model pull` brings back.
-    if (field.path == "spec.model.output" && !spec.script.archive.empty()) continue;
+    if (NamesProgramsFiles(field.path) && !spec.script.archive.empty()) continue;
     const absl::string_view instead = InsteadWithDdp(field.path);
     if (instead.empty() || GetField(field, spec) == DefaultValue(field)) continue;
-    out.push_back({std::string(field.path), "is not used with spec.script.ddp",
-                   absl::StrCat("remove it: ", instead)});
+    out.push_back(
+        {std::string(field.path), "is not used with spec.script.ddp",
+         absl::StrCat("remove it: ", instead,
+                      NamesProgramsFiles(field.path)
+                          ? "; to keep them at the coordinator, use `ggctl submit --upload`"
+                          : "")});
   }
+  if (!spec.script.archive.empty()) CheckDdpCheckpoints(spec.checkpoint, out);
   if (AlgorithmOf(spec.exchange.algorithm).sends_signs) return;
   out.push_back({"spec.exchange.algorithm", "must be sign-mean with spec.script.ddp",
                  "remove it; to keep DDP's all-reduce, set GOSSIPGRAD_DDP=off in spec.script.env"});
@@ -131,16 +156,38 @@ void CheckScriptCommand(const std::vector<std::string>& command, std::vector<Fie
   }
 }
 
+bool IsVariableName(absl::string_view name) {
+  const auto plain = [](unsigned char c) { return absl::ascii_isalnum(c) || c == '_'; };
+  return !name.empty() && !absl::ascii_isdigit(static_cast<unsigned char>(name[0])) &&
+         std::ranges::all_of(name, plain);
+}
+
+void CheckSetupAndSecrets(const ScriptSpec& script, std::vector<FieldError>& out) {
+  if (script.setup.size() > kMaxScriptBytes || absl::StrContains(script.setup, '\0') ||
+      ValidUtf8(script.setup) != script.setup) {
+    out.push_back({"spec.script.setup",
+                   absl::StrCat("must be UTF-8 text of at most ", kMaxScriptBytes, " bytes"),
+                   "put it into a file"});
+  }
+  for (const std::string& name : script.secrets) {
+    if (!IsVariableName(name)) {  // It is not quoted, since it may be a value.
+      out.push_back({"spec.script.secrets", "must list names of variables, without values",
+                     "export the variable, and name it: [HF_TOKEN]"});
+    } else if (script.env.contains(name)) {
+      out.push_back(
+          {"spec.script.secrets", name + " is also in spec.script.env", "remove it there"});
+    }
+  }
+}
+
 void CheckScriptEnv(const ScriptSpec& script, std::vector<FieldError>& out) {
   const auto refuse = [&](std::string message, std::string suggestion) {
     out.push_back({"spec.script.env", std::move(message), std::move(suggestion)});
   };
-  const auto plain = [](unsigned char c) { return absl::ascii_isalnum(c) || c == '_'; };
   size_t bytes = 0;
   for (const auto& [name, value] : script.env) {
     bytes += name.size() + value.size() + 2;
-    if (name.empty() || absl::ascii_isdigit(static_cast<unsigned char>(name[0])) ||
-        !std::all_of(name.begin(), name.end(), plain)) {
+    if (!IsVariableName(name)) {
       return refuse(absl::StrCat("name ", ShownWord(name),
                                  " must be letters, digits or '_', and not begin with a digit"),
                     "for example HF_HOME");
@@ -167,7 +214,7 @@ void CheckScriptPaths(const JobSpec& spec, std::vector<FieldError>& out) {
   const std::string& output = spec.model.output;
   if (!limits::IsPath(output)) {
     out.push_back({"spec.model.output", too_long, ""});
-  } else if (!output.empty() && !spec.script.ddp &&
+  } else if (!output.empty() && !spec.script.ddp && !FillsOutputDirectory(spec) &&
              !absl::EndsWithIgnoreCase(output, ".safetensors")) {
     out.push_back({"spec.model.output", "must end in .safetensors in a job with a script",
                    "for example trained.safetensors; the script itself can export other formats"});
@@ -179,6 +226,17 @@ void CheckScriptPaths(const JobSpec& spec, std::vector<FieldError>& out) {
 bool JobHasField(const JobSpec& spec, absl::string_view path) {
   return spec.runs_script() ? InsteadOfEngineField(path).empty()
                             : !absl::StartsWith(path, kScriptPrefix);
+}
+
+bool IsBelowJobDirectory(const std::string& path) {
+  const std::filesystem::path normal = std::filesystem::path(path).lexically_normal();
+  return !normal.empty() && normal.is_relative() && *normal.begin() != "." &&
+         *normal.begin() != "..";
+}
+
+bool FillsOutputDirectory(const JobSpec& spec) {
+  return !spec.script.archive.empty() && !spec.script.ddp && !spec.model.output.empty() &&
+         !std::filesystem::path(spec.model.output).has_extension();
 }
 
 bool WantsScript(const JobSpec& spec, const FieldPaths& written) {
@@ -203,6 +261,9 @@ void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec) {
     if (spec->checkpoint.upload && spec->checkpoint.folder.empty())
       spec->checkpoint.folder = ".gossipgrad/checkpoints";
   }
+  if (spec->script.ddp && !spec->script.archive.empty() &&
+      !written.contains("spec.checkpoint.upload"))
+    spec->checkpoint.upload = !spec->checkpoint.folder.empty();
   // Workers cannot tell a default from a choice, so these two record the choice.
   if (!written.contains("spec.script.use_job_seed"))
     spec->script.use_job_seed = written.contains("spec.train.seed");
@@ -238,6 +299,7 @@ std::vector<FieldError> ScriptErrors(const JobSpec& spec, const FieldPaths& writ
   }
   CheckScriptCommand(spec.script.command, out);
   CheckScriptEnv(spec.script, out);
+  CheckSetupAndSecrets(spec.script, out);
   CheckScriptPaths(spec, out);
   if (spec.script.ddp) CheckDdp(spec, out);
   CheckScriptExchange(spec.exchange, out);

@@ -34,6 +34,13 @@ std::vector<absl::string_view> ScriptAlgorithms();
 // error if it is `written` or differs from its default.
 std::vector<FieldError> ScriptErrors(const JobSpec& spec, const FieldPaths& written = {});
 
+// Returns whether a path of an uploaded job stays below the job's directory.
+bool IsBelowJobDirectory(const std::string& path);
+
+// Returns whether spec.model.output of a script that joins is a directory, in which the worker
+// writes the final weights beside the script's own files.
+bool FillsOutputDirectory(const JobSpec& spec);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_CORE_SPEC_SCRIPT_RULES_H_

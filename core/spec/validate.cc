@@ -263,7 +263,7 @@ class Checker {
       Add("spec.checkpoint.upload", "needs spec.checkpoint.folder",
           "name a directory on the workers, where checkpoints are written first");
     }
-    if (!checkpoint.resume_job.empty() && checkpoint.resume_from.empty())
+    if (!checkpoint.resume_job.empty() && checkpoint.resume_from.empty() && !spec_.script.ddp)
       Add("spec.checkpoint.resume_job", "needs spec.checkpoint.resume_from", "use `ggctl restart`");
   }
 

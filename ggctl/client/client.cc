@@ -7,6 +7,7 @@
 #include <grpcpp/version_info.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <limits>
 #include <utility>
 
@@ -17,6 +18,7 @@
 #include "absl/time/clock.h"
 #include "core/status.h"
 #include "core/utf8.h"
+#include "gossipgrad/v1/file_service.grpc.pb.h"
 #include "gossipgrad/v1/join_service.grpc.pb.h"
 #include "platform/host.h"
 #include "proto/codec/job_spec_codec.h"
@@ -242,19 +244,41 @@ bool JobClient::WaitForConnection(absl::Time deadline) {
   }
 }
 
-absl::StatusOr<std::string> JobClient::CreateToken(const std::string& role, absl::Duration valid) {
+template <typename Stub, typename Request, typename Response>
+absl::StatusOr<Response> JobClient::CallOther(grpc::Status (Stub::*method)(grpc::ClientContext*,
+                                                                           const Request&,
+                                                                           Response*),
+                                              const Request& request) {
   if (!tls_.ok()) return tls_.status();
+  GG_RETURN_IF_ERROR(CheckText(request));
+  grpc::ClientContext context;
+  context.set_deadline(absl::ToChronoTime(absl::Now() + timeout_));
+  const RunningCall running(this, &context);
+  if (!running.started()) return absl::CancelledError("the client was shut down");
+  Response response;
+  GG_RETURN_IF_ERROR(
+      FromGrpc((Stub(channel_).*method)(&context, request, &response), context, server_));
+  return response;
+}
+
+absl::StatusOr<v1::GetLogResponse> JobClient::StoredLog(const v1::GetLogRequest& request) {
+  return CallOther(&v1::FileService::Stub::GetLog, request);
+}
+
+absl::StatusOr<v1::RevokeResponse> JobClient::Revoke(const std::string& subject, bool undo) {
+  v1::RevokeRequest request;
+  request.set_subject(subject);
+  request.set_undo(undo);
+  return CallOther(&v1::JoinService::Stub::Revoke, request);
+}
+
+absl::StatusOr<std::string> JobClient::CreateToken(const std::string& role, absl::Duration valid) {
   v1::CreateTokenRequest request;
   request.set_role(role);
   request.set_valid_seconds(absl::ToDoubleSeconds(valid));
   // An address that works from here is better than the coordinator's guess.
   if (!IsLoopback(server_).value_or(true)) request.set_address(server_);
-  v1::CreateTokenResponse response;
-  grpc::ClientContext context;
-  context.set_deadline(absl::ToChronoTime(absl::Now() + timeout_));
-  GG_RETURN_IF_ERROR(
-      FromGrpc(v1::JoinService::NewStub(channel_)->CreateToken(&context, request, &response),
-               context, server_));
+  GG_ASSIGN_OR_RETURN(const auto response, CallOther(&v1::JoinService::Stub::CreateToken, request));
   return response.token();
 }
 
@@ -263,6 +287,13 @@ absl::StatusOr<v1::Job> JobClient::Submit(const JobSpec& spec, const std::string
   v1::SubmitJobRequest request;
   *request.mutable_spec() = ToProto(spec);
   request.set_request_id(request_id);
+  for (const std::string& name : spec.script.secrets) {
+    const char* const value = std::getenv(name.c_str());
+    if (value == nullptr || *value == '\0')
+      return absl::InvalidArgumentError(
+          absl::StrCat("the secret ", name, " is not set here: export it first"));
+    (*request.mutable_secrets())[name] = value;
+  }
   // An older coordinator drops fields that it does not know, and would train by another method.
   if (spec.exchange.outer_optimizer != "none" || spec.exchange.fragments > 1 ||
       spec.exchange.partners > 1) {
@@ -285,6 +316,13 @@ absl::StatusOr<v1::Job> JobClient::Submit(const JobSpec& spec, const std::string
       return absl::FailedPreconditionError(
           "the coordinator is too old for uploads and spec.script.mismatch; upgrade it");
     }
+  }
+  if (spec.workers.max_seconds > 0 || !spec.script.setup.empty() || !spec.script.secrets.empty()) {
+    request.set_validate_only(true);
+    GG_ASSIGN_OR_RETURN(const v1::Job echo, CallForJob(&v1::JobService::Stub::SubmitJob, request));
+    if (!echo.spec().workers().has_max_seconds())
+      return absl::FailedPreconditionError(
+          "the coordinator is too old for time limits, secrets and spec.script.setup; upgrade it");
   }
   request.set_validate_only(validate_only);
   return CallForJob(&v1::JobService::Stub::SubmitJob, request);
@@ -351,15 +389,14 @@ absl::StatusOr<v1::Job> JobClient::Delete(const std::string& name) {
   return CallForJob(&v1::JobService::Stub::DeleteJob, request);
 }
 
-template <typename Request, typename Response>
-absl::Status JobClient::ReadStream(std::unique_ptr<grpc::ClientReader<Response>> (
-                                       v1::JobService::Stub::*method)(grpc::ClientContext*,
-                                                                      const Request&),
+template <typename Stub, typename Request, typename Response>
+absl::Status JobClient::ReadStream(std::unique_ptr<grpc::ClientReader<Response>> (Stub::*method)(
+                                       grpc::ClientContext*, const Request&),
                                    const Request& request,
                                    absl::FunctionRef<bool(const Response&)> take) {
   if (!tls_.ok()) return tls_.status();
   GG_RETURN_IF_ERROR(CheckText(request));
-  const auto stub = v1::JobService::NewStub(Connect(Purpose::kStreams));
+  const auto stub = std::make_unique<Stub>(Connect(Purpose::kStreams));
   grpc::ClientContext context;
   const RunningCall running(this, &context);
   if (!running.started()) return absl::CancelledError("the client was shut down");
@@ -380,6 +417,10 @@ absl::Status JobClient::ReadLogs(const v1::ReadLogsRequest& request,
 absl::Status JobClient::SnapshotStore(
     absl::FunctionRef<bool(const v1::SnapshotStoreResponse&)> take) {
   return ReadStream(&v1::JobService::Stub::SnapshotStore, v1::SnapshotStoreRequest(), take);
+}
+
+absl::Status JobClient::SnapshotFiles(absl::FunctionRef<bool(const v1::GetChunkResponse&)> take) {
+  return ReadStream(&v1::FileService::Stub::SnapshotFiles, v1::SnapshotFilesRequest(), take);
 }
 
 absl::StatusOr<v1::Job> JobClient::Scale(const std::string& name, std::optional<int64_t> min,

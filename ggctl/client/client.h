@@ -22,7 +22,9 @@
 #include "core/spec/job_spec.h"
 #include "core/spec/validate.h"
 #include "core/sync.h"
+#include "gossipgrad/v1/file_service.pb.h"
 #include "gossipgrad/v1/job_service.grpc.pb.h"
+#include "gossipgrad/v1/join_service.pb.h"
 #include "security/grpc/tls.h"
 
 namespace gg {
@@ -36,6 +38,7 @@ class JobClient {
 
   // The same `request_id` again never makes a second job, so that a retry is safe.
   // kFailedPrecondition: the coordinator is too old for the job's method.
+  // The values of spec.script.secrets come from the environment; kInvalidArgument: one is missing.
   absl::StatusOr<gossipgrad::v1::Job> Submit(const JobSpec& spec, const std::string& request_id,
                                              bool validate_only);
   absl::StatusOr<gossipgrad::v1::Job> Get(const std::string& name);
@@ -57,6 +60,11 @@ class JobClient {
   // The coordinator's store, part by part. Ends as ReadLogs does.
   absl::Status SnapshotStore(
       absl::FunctionRef<bool(const gossipgrad::v1::SnapshotStoreResponse&)> take);
+  // What follows the store in a snapshot. Ends as ReadLogs does.
+  absl::Status SnapshotFiles(absl::FunctionRef<bool(const gossipgrad::v1::GetChunkResponse&)> take);
+  absl::StatusOr<gossipgrad::v1::GetLogResponse> StoredLog(
+      const gossipgrad::v1::GetLogRequest& request);
+  absl::StatusOr<gossipgrad::v1::RevokeResponse> Revoke(const std::string& subject, bool undo);
   // Absent: as many as so far.
   absl::StatusOr<gossipgrad::v1::Job> Scale(const std::string& name, std::optional<int64_t> min,
                                             std::optional<int64_t> max);
@@ -121,10 +129,14 @@ class JobClient {
                                                                Response*),
       const Request& request);
 
-  template <typename Request, typename Response>
-  absl::Status ReadStream(std::unique_ptr<grpc::ClientReader<Response>> (
-                              gossipgrad::v1::JobService::Stub::*method)(grpc::ClientContext*,
-                                                                         const Request&),
+  // Calls another service than JobService, once.
+  template <typename Stub, typename Request, typename Response>
+  absl::StatusOr<Response> CallOther(grpc::Status (Stub::*method)(grpc::ClientContext*,
+                                                                  const Request&, Response*),
+                                     const Request& request);
+  template <typename Stub, typename Request, typename Response>
+  absl::Status ReadStream(std::unique_ptr<grpc::ClientReader<Response>> (Stub::*method)(
+                              grpc::ClientContext*, const Request&),
                           const Request& request, absl::FunctionRef<bool(const Response&)> take);
 
   // Whether a connection stands before `deadline`, or before Shutdown().

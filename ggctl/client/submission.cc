@@ -61,7 +61,7 @@ void AddSubmissionOptions(CLI::App& app, SubmissionOptions* options) {
       ->check(RefuseOtherThanTimeout)
       ->capture_default_str();
   app.add_option("--upload", options->upload,
-                 "Directory to send to the workers, without what .gitignore or .ggignore name. The "
+                 "Directory to send to the workers, without what git or a .ggignore ignore. The "
                  "script runs in it, and `ggctl model pull` brings the model back")
       ->check(RefuseEmpty);
   app.add_option("--name", options->name, "Override the job's name")->check(RefuseEmpty);
@@ -123,7 +123,9 @@ absl::Status Submission::Upload(const JobSpec& spec, const PackedDirectory& pack
       chosen.files == 1 ? " file, " : " files, ", FormatBytes(static_cast<double>(chosen.bytes)),
       chosen.ignored.empty() ? "" : "; ignoring ", FirstNames(chosen.ignored, 6)));
   if (spec.script.ddp && spec.model.output.empty()) {
-    session_.Hint("  its files stay on the workers; to fetch one, add --set model.output=FILE");
+    session_.Hint(
+        "  its files stay on the workers; to fetch one, add --set model.output=FILE, or a "
+        "directory");
   } else if (!spec.script.ddp && spec.checkpoint.folder.empty()) {
     session_.Hint("  to survive the loss of all workers at once, add --upload-checkpoints");
   }

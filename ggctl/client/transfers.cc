@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstdio>
 #include <filesystem>
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -14,6 +15,27 @@
 #include "ggctl/output/out_file.h"
 
 namespace gg {
+namespace {
+
+// The directory appears whole, or not at all.
+absl::Status DownloadDirectory(FileClient& files, const Artifact& model,
+                               const std::filesystem::path& place) {
+  std::error_code ignored;
+  if (std::filesystem::exists(place, ignored))
+    return absl::AlreadyExistsError(place.lexically_normal().string() +
+                                    " exists: name a new directory with --out");
+  const std::filesystem::path staging =
+      place.parent_path() / (".pull-" + DigestOf(model).substr(0, 16));
+  GG_RETURN_IF_ERROR(files.Download(model, staging, "archive"));
+  std::filesystem::create_directory(staging / "files", ignored);
+  absl::Status status = UnpackArchive(staging / "archive", staging / "files", ArchiveKind::kOutput);
+  if (status.ok() && std::rename((staging / "files").c_str(), place.c_str()) != 0)
+    status = FileError("write", place);
+  std::filesystem::remove_all(staging, ignored);
+  return status;
+}
+
+}  // namespace
 
 FileClientOptions TransferOptions(Session& session, const JobClient& client) {
   // Long enough for a restart of the coordinator.
@@ -74,10 +96,14 @@ absl::Status CheckScriptIsPacked(const ScriptSpec& script, const PackedDirectory
 
 absl::Status PullModel(Session& session, const JobClient& client, const Artifact& model,
                        const std::string& path) {
-  GG_RETURN_IF_ERROR(CheckOutFile(path));
   const std::filesystem::path place = std::filesystem::path(".") / path;
-  GG_RETURN_IF_ERROR(FileClient(TransferOptions(session, client))
-                         .Download(model, place.parent_path(), place.filename()));
+  FileClient files(TransferOptions(session, client));
+  if (model.is_directory()) {
+    GG_RETURN_IF_ERROR(DownloadDirectory(files, model, place));
+  } else {
+    GG_RETURN_IF_ERROR(CheckOutFile(path));
+    GG_RETURN_IF_ERROR(files.Download(model, place.parent_path(), place.filename()));
+  }
   session.PrintLine(absl::StrCat("Wrote ", path, ": the final model, ",
                                  FormatBytes(static_cast<double>(BytesOf(model)))));
   return absl::OkStatus();

@@ -41,6 +41,7 @@ Action AddDelete(CLI::App& app);
 Action AddLogs(CLI::App& app);
 Action AddScale(CLI::App& app);
 Action AddDrain(CLI::App& app);
+Action AddRevoke(CLI::App& app);
 Action AddValidate(CLI::App& app);
 Action AddExplain(CLI::App& app);
 Action AddScheduleExplain(CLI::App& app);

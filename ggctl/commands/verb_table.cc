@@ -48,6 +48,7 @@ absl::Span<const Verb> Verbs() {
       {"logs", "Show the logs of a job's workers", AddLogs},
       {"scale", "Change a job's number of workers, even while it runs", AddScale},
       {"drain", "Remove a worker from its job and stop assigning jobs to it", AddDrain},
+      {"revoke", "Shut a machine, a user or a join token out of the cluster", AddRevoke},
       {"doctor rdma", "Test RDMA on this machine, or between two machines", AddDoctorRdma},
       {"doctor", "Diagnose this machine and, with --server, the cluster", AddDoctor},
       {"debug bundle", "Collect diagnostics for a cluster and its jobs into one archive",

@@ -3,6 +3,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <memory>
 #include <system_error>
@@ -10,6 +11,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "core/spec/schema.h"
@@ -122,6 +124,25 @@ void AddBinDirOption(CLI::App& app, std::string* folder) {
   app.add_option("--bin-dir", *folder,
                  "Directory of gg-coordinator and gg-worker; default: the directory of ggctl")
       ->check(RefuseEmpty);
+}
+
+void AddSecretOption(CLI::App& app, std::vector<std::string>* sets) {
+  app.add_option_function<std::vector<std::string>>(
+         "--secret",
+         [sets](const std::vector<std::string>& names) {
+           sets->push_back(absl::StrCat("script.secrets=", absl::StrJoin(names, " ")));
+         },
+         "Name of a variable of your environment that the script gets, and no listing or log shows "
+         "(repeatable); sets script.secrets")
+      ->allow_extra_args(false)
+      ->check([](const std::string& name) {
+        // The word is not quoted, since it may be the value.
+        const bool is_set =
+            name.find('=') == std::string::npos && std::getenv(name.c_str()) != nullptr;
+        return is_set
+                   ? ""
+                   : "takes the name of an exported variable, without its value: --secret HF_TOKEN";
+      });
 }
 
 void AddProcessesOption(CLI::App& app, std::vector<std::string>* sets) {

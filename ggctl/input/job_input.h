@@ -53,6 +53,7 @@ std::optional<JobSpec> LoadJob(Session& session, const JobInput& input,
 
 // Options of the verbs that run a cluster of their own.
 void AddWorkersOption(CLI::App& app, std::optional<int64_t>* workers);
+void AddSecretOption(CLI::App& app, std::vector<std::string>* sets);
 void AddProcessesOption(CLI::App& app, std::vector<std::string>* sets);
 void AddBinDirOption(CLI::App& app, std::string* folder);
 

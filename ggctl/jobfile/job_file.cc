@@ -98,7 +98,9 @@ bool IsLaterAddition(absl::string_view path) {
          absl::StartsWith(path, "spec.exchange.outer_") || path == "spec.exchange.fragments" ||
          path == "spec.exchange.partners" || absl::EndsWith(path, ".upload") ||
          path == "spec.checkpoint.wait_seconds" || path == "spec.checkpoint.resume_job" ||
-         path == "spec.script.archive" || path == "spec.script.mismatch";
+         path == "spec.script.archive" || path == "spec.script.mismatch" ||
+         path == "spec.script.setup" || path == "spec.script.secrets" ||
+         path == "spec.workers.max_seconds";
 }
 
 class Reader {

@@ -95,7 +95,8 @@ namespace v1 = gossipgrad::v1;
   X(threads)                    \
   X(device)                     \
   X(transport)                  \
-  X(start_timeout_seconds) X(lost) X(min_left) X(stragglers) X(straggler_factor) X(partition)
+  X(start_timeout_seconds)      \
+  X(lost) X(min_left) X(stragglers) X(straggler_factor) X(partition) X(max_seconds)
 #define GG_CHECKPOINT_FIELDS(X, L) \
   X(folder)                        \
   X(every_epochs)                  \
@@ -104,7 +105,8 @@ namespace v1 = gossipgrad::v1;
 #define GG_SCRIPT_FIELDS(X, L) \
   L(command)                   \
   X(directory)                 \
-  X(step_timeout_seconds) X(use_job_seed) X(step_gaps) X(processes) X(ddp) X(archive) X(mismatch)
+  X(step_timeout_seconds)      \
+  X(use_job_seed) X(step_gaps) X(processes) X(ddp) X(archive) X(mismatch) X(setup) L(secrets)
 
 #define GG_WRITE_ONE(field) to->set_##field(from.field);
 #define GG_WRITE_LIST(field) to->mutable_##field()->Assign(from.field.begin(), from.field.end());

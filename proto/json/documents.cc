@@ -211,6 +211,7 @@ Json JobToJson(const v1::Job& job) {
       {"progress", job.has_progress() ? WithLogged(job.progress(), ProgressToJson(job.progress()))
                                       : Json(nullptr)},
       {"result", job.has_result() ? ResultToJson(job.result()) : Json(nullptr)}};
+  if (!job.owner().empty()) status["owner"] = job.owner();
   Json workers = Json::array(), conditions = Json::array(), events = Json::array();
   Json checkpoints = Json::array();
   for (const v1::Checkpoint& c : job.checkpoints()) {

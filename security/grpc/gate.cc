@@ -6,6 +6,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
+#include "core/revocation.h"
 #include "security/access.h"
 #include "security/grpc/tls.h"
 
@@ -59,6 +60,8 @@ grpc::Status Gate::Process(const InputMetadata& metadata, grpc::AuthContext* con
 
 absl::Status Gate::Admit(const Certificate& caller, absl::string_view method,
                          absl::Duration timeout, absl::Time now) {
+  if (options_.is_revoked && options_.is_revoked(caller.Subject()))
+    return RevokedError(caller.Subject());
   if (absl::Status status = MayCall(caller, method); !status.ok()) return status;
   const MethodRule* const rule = FindRule(method);
   if (rule == nullptr || !rule->is_request) return absl::OkStatus();

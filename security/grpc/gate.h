@@ -8,6 +8,7 @@
 
 #include <grpcpp/security/auth_metadata_processor.h>
 
+#include <functional>
 #include <map>
 #include <string>
 
@@ -24,6 +25,8 @@ struct GateOptions {
   double requests_per_second = 100;  // of one caller, by the name in its certificate
   double burst = 200;                // requests
   absl::Duration longest_request = absl::Minutes(10);
+  // Gets a Certificate::Subject. It may be null, and must not block.
+  std::function<bool(const std::string&)> is_revoked = nullptr;
 };
 
 class Gate final : public grpc::AuthMetadataProcessor {

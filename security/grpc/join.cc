@@ -22,8 +22,6 @@
 namespace gg {
 namespace {
 
-constexpr size_t kMaxHolderName = 50;  // X.509 allows 64 bytes, with the role
-
 absl::StatusOr<TlsIdentity> FetchCertificate(const JoinToken& token, const std::string& name,
                                              const std::string& scratch, absl::Duration timeout) {
   if (RealClock().Now() > token.identity.own.not_after) {
@@ -68,18 +66,29 @@ absl::StatusOr<TlsIdentity> FetchCertificate(const JoinToken& token, const std::
 
 }  // namespace
 
-absl::StatusOr<std::string> JoinCluster(const JoinToken& token, std::string name,
-                                        absl::Duration timeout) {
-  name.resize(std::min(name.size(), kMaxHolderName));
-  std::ranges::replace_if(
-      name, [](unsigned char c) { return !absl::ascii_isalnum(c); }, '-');
-  const std::string cluster =
+absl::StatusOr<std::string> ClusterDirectory(const JoinToken& token) {
+  std::string cluster =
       absl::StrCat(StateDirectory(), "/cluster-", Sha256Of(token.identity.authority).substr(0, 12));
   if (const absl::Status made = MakeCacheFolder(cluster); !made.ok()) {
     return absl::FailedPreconditionError(
         absl::StrCat(made.message(), "; set XDG_STATE_HOME to a directory for the certificate"));
   }
-  const std::string directory = absl::StrCat(cluster, "/", Name(token.role), "@", name);
+  return cluster;
+}
+
+bool HasJoinedAs(const JoinToken& token, const std::string& name) {
+  const absl::StatusOr<std::string> cluster = ClusterDirectory(token);
+  std::error_code none;
+  return cluster.ok() &&
+         std::filesystem::exists(absl::StrCat(*cluster, "/", JoinedName(token.role, name)), none);
+}
+
+absl::StatusOr<std::string> JoinCluster(const JoinToken& token, std::string name,
+                                        absl::Duration timeout) {
+  GG_ASSIGN_OR_RETURN(const std::string cluster, ClusterDirectory(token));
+  name = JoinedName(token.role, std::move(name));
+  const std::string directory = absl::StrCat(cluster, "/", name);
+  name.erase(0, name.find('@') + 1);
   GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Take(directory, 2 * timeout));
   const auto lasts = [&](absl::Duration time) {
     return ReadTlsFiles(TlsFiles::In(directory), {token.role}, RealClock().Now() + time).ok();

@@ -12,6 +12,13 @@
 
 namespace gg {
 
+// Makes and returns the directory for what this user keeps of the token's cluster.
+// kFailedPrecondition: it cannot be written.
+absl::StatusOr<std::string> ClusterDirectory(const JoinToken& token);
+
+// Returns whether JoinCluster has kept a certificate under that name.
+bool HasJoinedAs(const JoinToken& token, const std::string& name);
+
 // Returns a directory for --tls. A certificate of an earlier call is used again, so a machine can
 // reboot after its token has expired. `name` says whose it is.
 // kPermissionDenied: the token has expired, or is of another cluster. kUnavailable: the coordinator

@@ -14,8 +14,9 @@ sys.path.append(str(ROOT / "tests" / "cluster"))
 from gg_cluster import BIN, Run, processes_with  # noqa: E402
 from gg_daemons import Daemons, Page, wait_for  # noqa: E402
 from gg_machines import Machines, Network, why_not  # noqa: E402
+from gg_team import Team  # noqa: E402
 
-__all__ = ["BIN", "ROOT", "Machines", "Network", "Page", "Run", "processes_with", "wait_for", "why_not"]
+__all__ = ["BIN", "ROOT", "Machines", "Network", "Page", "Run", "Team", "processes_with", "wait_for", "why_not"]
 
 
 def witness(out, *arguments):
@@ -50,6 +51,14 @@ def unread(out, samples, epochs):
 
 def finals(out):
     return [json.loads(path.read_text()) for path in out.glob("final-*")]
+
+
+def children_of(pid):
+    try:
+        lists = pathlib.Path(f"/proc/{pid}/task").glob("*/children")
+        return [int(child) for path in lists for child in path.read_text().split()]
+    except OSError:  # It has ended.
+        return []
 
 
 class ScriptCluster(Daemons):
@@ -89,6 +98,5 @@ class ScriptCluster(Daemons):
 
     def script_of(self, worker):
         """The pid of that worker's script, or None."""
-        tasks = pathlib.Path("/proc", str(self.process_of[worker].pid), "task")
-        children = [int(pid) for path in tasks.glob("*/children") for pid in path.read_text().split()]
-        return children[0] if children else None
+        scripts = [pid for supervisor in children_of(self.process_of[worker].pid) for pid in children_of(supervisor)]
+        return scripts[0] if scripts else None

@@ -32,7 +32,7 @@ function subtitleOf(job) {
   const {started, finished} = job.status;
   const when = finished ? `took ${duration((Date.parse(finished) - Date.parse(started ?? finished)) / 1000)}, ended ${duration(secondsSince(finished))} ago` :
     started ? `for ${duration(secondsSince(started))}` : `submitted ${duration(secondsSince(job.metadata.created))} ago`;
-  return [workloadOf(job), algorithmOf(job), trains(job) && job.status.reason, when].filter(Boolean).join(' · ');
+  return [workloadOf(job), algorithmOf(job), trains(job) && job.status.reason, when, job.status.owner && `by ${job.status.owner}`].filter(Boolean).join(' · ');
 }
 
 /** Why it does not train, or did not come to its end: [kind, heading, reason, what to do], or null. */

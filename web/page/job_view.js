@@ -6,6 +6,7 @@ import {ask, jobPath} from './api.js';
 import {h, setText, show} from './dom.js';
 import {JobCharts} from './job_charts.js';
 import {Checkpoints, Events, Outcome, Settings} from './job_details.js';
+import {JobLog} from './job_log.js';
 import {countMembers, isOver, percentDone} from './job_state.js';
 import {JobSummary} from './job_summary.js';
 import {Pager, statesText} from './pager.js';
@@ -38,10 +39,11 @@ export class JobView {
     this.outcome = new Outcome();
     this.events = new Events();
     this.checkpoints = new Checkpoints();
+    this.log = new JobLog(name);
     this.settings = new Settings();
     this.missing = h('section', {class: 'card empty', hidden: true}, h('h2', {}, 'Nothing to show'), h('p'),
       h('p', {}, h('a', {href: '#/jobs'}, 'All jobs')));
-    this.body = h('div', {hidden: true}, this.charts.element, this.members,
+    this.body = h('div', {hidden: true}, this.charts.element, this.members, this.log.element,
       h('div', {class: 'columns'}, this.outcome.element, this.events.element, this.checkpoints.element), this.settings.element);
     this.element = h('div', {}, h('nav', {class: 'crumbs', 'aria-label': 'Breadcrumb'}, h('a', {href: '#/jobs'}, 'Jobs')),
       this.summary.element, this.missing, this.body);
@@ -75,6 +77,7 @@ export class JobView {
     this.checkpoints.update(job.status.checkpoints);
     this.settings.update(job.spec);
     if (begun) await Promise.all([this.refreshHistory(path, job, signal), this.refreshPartners(path, job, signal)]);
+    await this.log.refresh(path, signal);
     if (query !== this.pager.query) return 0;
     return isOver(job) ? PAUSE_OVER_MS : PAUSE_MS;
   }

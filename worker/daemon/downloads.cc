@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/daemon/downloads.h"
 
+#include <sys/stat.h>
 #include <algorithm>
 #include <cstdint>
 #include <filesystem>
@@ -13,8 +14,10 @@
 #include "core/checkpoint_id.h"
 #include "core/status.h"
 #include "files/archive.h"
+#include "files/tree.h"
 #include "model/file.h"
 #include "platform/file_lock.h"
+#include "platform/pause.h"
 #include "worker/checkpoint/store.h"
 #include "worker/job/job_files.h"
 
@@ -25,6 +28,8 @@ namespace fs = std::filesystem;
 
 constexpr char kInstalledMark[] = ".gossipgrad/unpacked";
 constexpr absl::Duration kKeepJobDirectory = absl::Hours(24 * 7);
+constexpr uintmax_t kWantedRoom = uintmax_t{10} << 30;
+constexpr absl::Duration kFileClockTick = absl::Milliseconds(10);
 
 CheckpointId NewestIn(const std::string& directory) {
   for (const StoredCheckpoint& checkpoint : ListCheckpoints(directory)) {
@@ -41,12 +46,8 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
   const fs::path directory = fs::path(job_directories) / options.access.job_id();
   const fs::path mark = directory / kInstalledMark;
   GG_RETURN_IF_ERROR(model::MakeFolder(mark.parent_path()));
-  absl::StatusOr<std::unique_ptr<FileLock>> lock;
-  do {  // another worker of this machine may be at it; the job's start timeout ends the wait
-    GG_RETURN_IF_ERROR(options.may_continue());
-    lock = FileLock::Take(mark, absl::Milliseconds(200));
-  } while (absl::IsAborted(lock.status()));
-  GG_RETURN_IF_ERROR(lock.status());
+  // Another worker of this machine may be at it. The job's start timeout ends the wait.
+  GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(mark, options.may_continue));
   std::error_code ignored;
   if (fs::exists(mark, ignored)) return absl::OkStatus();
 
@@ -59,26 +60,41 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
   GG_RETURN_IF_ERROR(client.Download(*archive, mark.parent_path(), "archive"));
   const absl::Status unpacked = UnpackArchive(mark.parent_path() / "archive", directory);
   fs::remove(mark.parent_path() / "archive", ignored);
-  return unpacked.ok() ? model::WriteFile(mark, "") : unpacked;
+  GG_RETURN_IF_ERROR(unpacked);
+  GG_RETURN_IF_ERROR(model::WriteFile(mark, options.coordinator));
+  PauseFor(kFileClockTick);  // Whatever the job writes is then newer than the mark.
+  return absl::OkStatus();
 }
 
+// It goes by the last change of the inode, since a copy or a move may keep a file's own time.
 bool IsWrittenByJob(const std::string& path, const std::string& job_directory) {
-  std::error_code missing;  // which gives the earliest time
-  return fs::last_write_time(path, missing) >
-         fs::last_write_time(fs::path(job_directory) / kInstalledMark, missing);
+  const auto changed = [](const fs::path& file) {
+    struct stat about = {};
+    return lstat(file.c_str(), &about) == 0 ? absl::TimeFromTimespec(about.st_ctim)
+                                            : absl::InfinitePast();
+  };
+  return changed(path) > changed(fs::path(job_directory) / kInstalledMark);
 }
 
-void CollectJobDirectories(FileClientOptions options, const std::string& job_directories) {
+void CollectJobDirectories(const FileClientOptions& options, const std::string& job_directories) {
   std::error_code error;
-  for (fs::directory_iterator at(job_directories, error), end; !error && at != end;
-       at.increment(error)) {
-    std::error_code foreign;
-    const fs::file_time_type begun = fs::last_write_time(at->path() / kInstalledMark, foreign);
-    if (foreign || absl::FromChrono(fs::file_time_type::clock::now() - begun) < kKeepJobDirectory)
+  const fs::space_info disk = fs::space(job_directories, error);
+  const bool lacks_room = !error && disk.available < std::max(kWantedRoom, disk.capacity / 10);
+  FileClient client(options);
+  for (const fs::path& directory : ChildrenOf(job_directories)) {
+    const fs::path mark = directory / kInstalledMark;
+    // A job that had only a set-up command, or could not be unpacked, has no mark.
+    const fs::file_time_type begun =
+        fs::last_write_time(fs::exists(mark, error) ? mark : mark.parent_path(), error);
+    if (error) continue;
+    const bool is_old =
+        absl::FromChrono(fs::file_time_type::clock::now() - begun) >= kKeepJobDirectory;
+    // A worker of another cluster may use the same directory.
+    if (!is_old && !(lacks_room && model::ReadFile(mark, 1024).value_or("") == options.coordinator))
       continue;
-    options.access.set_job_id(at->path().filename());
-    if (absl::IsNotFound(FileClient(options).List(options.access.job_id()).status()))
-      fs::remove_all(at->path(), foreign);
+    const absl::StatusOr<bool> is_deleted = client.HasForgotten(directory.filename());
+    if (!is_deleted.ok()) return;
+    if (*is_deleted) fs::remove_all(directory, error);
   }
 }
 

@@ -18,9 +18,9 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
 // Whether the file exists, and did not come with the job's archive.
 bool IsWrittenByJob(const std::string& path, const std::string& job_directory);
 
-// Deletes the directories of jobs that began here over a week ago, and that the coordinator has
-// forgotten.
-void CollectJobDirectories(FileClientOptions options, const std::string& job_directories);
+// Deletes the directories of jobs that the coordinator has forgotten: at once if the disk has under
+// 10 GiB or a tenth free, and otherwise a week after they began here.
+void CollectJobDirectories(const FileClientOptions& options, const std::string& job_directories);
 
 // The name of the newest checkpoint here that the job could begin with; "" = none.
 std::string NewestLocalCheckpoint(const JobSpec& spec, const std::string& job_id);

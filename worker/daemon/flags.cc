@@ -73,7 +73,7 @@ absl::Status UseJoinToken(const CLI::App& app, std::string text, const std::stri
   if (!flags.tls.empty())
     return absl::InvalidArgumentError("brings its own certificate: omit --tls and GOSSIPGRAD_TLS");
   if (flags.coordinator.empty()) flags.coordinator = flags.join->coordinator;
-  flags.join_name = flags.worker_id.empty() ? HostName() : flags.worker_id;
+  flags.join_name = flags.worker_id;
   // A start script may have no HOME, and no supervisor starts the worker again.
   if (flags.cache_folder.empty() && app.count("--cache-dir") == 0)
     flags.cache_folder = StateDirectory() + "/cache";
@@ -120,8 +120,10 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
                  "token from `ggctl join-command`, in place of --coordinator and --tls")
       ->envname("GOSSIPGRAD_JOIN");
   app.add_option("--join-file", token_file, "file that holds such a token");
-  app.add_option("--worker-id", flags.worker_id,
-                 "worker name, stable across restarts (default: host name and a random suffix)");
+  app.add_option(
+      "--worker-id", flags.worker_id,
+      "worker name, stable across restarts (default: host name and a random suffix, which "
+      "a machine keeps with --join)");
   app.add_option(
       "--listen", flags.listen,
       "HOST:PORT to listen on for other workers; port 0 = any free port (default: the address that "
@@ -204,6 +206,10 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
          "exit with code 0 after training this many jobs to completion; 0 = run until stopped")
       ->capture_default_str()
       ->check(CLI::Range(0, 1000000));
+  app.add_option("--idle-seconds", flags.idle_seconds,
+                 "exit with code 0 after this long without a job or an upload; 0 = never")
+      ->capture_default_str()
+      ->check(CLI::Range(0.0, 1e9));
   app.add_option("--grace-seconds", grace_seconds,
                  "time allowed for handing over or saving the model on shutdown; the supervisor "
                  "should wait a little longer before it kills the worker")

@@ -30,7 +30,7 @@ struct WorkerFlags {
   int spare_ports = 0;            // after that one, for further workers of this machine
   bool finds_address = false;     // the user has named no host
   std::optional<JoinToken> join;  // gives `tls` once it is traded
-  std::string join_name;          // for its certificate
+  std::string join_name;          // for its certificate; "" = as in machine_name.h
   std::string http_listen = "127.0.0.1:0";
   int threads = 0;      // > 0 after ParseWorkerFlags
   Placement placement;  // of their CPUs and memory
@@ -45,6 +45,7 @@ struct WorkerFlags {
   std::map<std::string, std::string> topology;  // labels beside the host's name
   absl::Duration coordinator_timeout = absl::Seconds(30);
   int jobs = 0;                              // JobParts::jobs
+  double idle_seconds = 0;                   // after which it exits; 0 = never
   absl::Duration grace = absl::Seconds(25);  // to write a checkpoint when it is told to end
   bool no_handover = false;
   bool allow_scripts = false;

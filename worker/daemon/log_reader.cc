@@ -20,15 +20,15 @@ constexpr size_t kPartBytes = 128 << 10;
 constexpr absl::Duration kLookForNewLines = absl::Milliseconds(200);
 constexpr absl::Duration kWaitForStream = absl::Milliseconds(20);
 
-void Write(const LogRecord& line, v1::LogLine* out) {
+}  // namespace
+
+void WriteLogLine(const LogRecord& line, v1::LogLine* out) {
   *out->mutable_time() = ToProto(line.time);
   out->set_level(std::string(LogLevelName(line.level)));
   out->set_message(ValidUtf8(line.message));
   for (const auto& [key, value] : line.fields)
     (*out->mutable_fields())[ValidUtf8(key)] = ValidUtf8(value);
 }
-
-}  // namespace
 
 LogReader::LogReader(const LogMemory& memory, Stream stream)
     : memory_(memory), stream_(std::move(stream)), thread_([this] { Run(); }) {}
@@ -98,7 +98,7 @@ bool LogReader::AnswerAll() {
         out.set_number(at->first);
         out.set_end(end);
         out.set_lost(part.lost);
-        for (const LogRecord& line : part.lines) Write(line, out.add_lines());
+        for (const LogRecord& line : part.lines) WriteLogLine(line, out.add_lines());
       }
       at = end ? readings_.erase(at) : std::next(at);
     }

@@ -17,6 +17,8 @@
 
 namespace gg {
 
+void WriteLogLine(const LogRecord& line, gossipgrad::v1::LogLine* out);
+
 class LogReader {
  public:
   struct Stream {

@@ -27,6 +27,7 @@
 #include "security/grpc/join.h"
 #include "worker/daemon/environment.h"
 #include "worker/daemon/flags.h"
+#include "worker/daemon/machine_name.h"
 #include "worker/daemon/self_test/self_test.h"
 #include "worker/daemon/worker_daemon.h"
 
@@ -135,6 +136,7 @@ int Main(int argc, char** argv) {
   }
 
   std::optional<gg::WorkerFlags> next = *flags;
+  absl::StatusOr<gg::MachineName> machine;
   if (next->join.has_value()) {
     // Every user of the machine can list the arguments.
     for (char** word = argv + 1; *word != nullptr; ++word) {
@@ -142,6 +144,16 @@ int Main(int argc, char** argv) {
       const std::string masked = gg::MaskJoinTokens(*word);
       std::memset(*word, 0, length);
       masked.copy(*word, length);
+    }
+    if (next->join_name.empty()) {
+      machine = gg::ClaimMachineName(*next->join);
+      if (!machine.ok()) {
+        std::fprintf(stderr, "gg-worker: --join: %s\n",
+                     std::string(machine.status().message()).c_str());
+        return gg::kExitPermission;
+      }
+      next->join_name = machine->holder;
+      next->worker_id = machine->worker_id;
     }
     if (const int failed = TradeJoinToken(*next, signals); failed != 0) return failed;
   }

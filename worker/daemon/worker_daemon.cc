@@ -33,6 +33,7 @@
 #include "worker/control/agent.h"
 #include "worker/daemon/environment.h"
 #include "worker/daemon/log_reader.h"
+#include "worker/daemon/log_shipper.h"
 #include "worker/daemon/own_address.h"
 #include "worker/daemon/peer_probe.h"
 #include "worker/daemon/rdma_start.h"
@@ -88,7 +89,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     options.level = flags.log_level;
     options.metrics = metrics_.get();
     options.keep = [this](LogLevel level, absl::string_view message, LogFields fields) {
-      last_lines_.Keep(level, message, fields);
+      shipper_.Add(last_lines_.Keep(level, message, fields));
     };
     log_ = MakeLogger(std::move(options));
     grpc_log_ = GrpcLog::RouteTo(*log_);
@@ -184,7 +185,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
                              .worker_signal = [this] { return Signal(); },
                              .host = flags_.advertise_host.empty()
                                          ? ParseHostPort(flags_.listen)->host
-                                         : flags_.advertise_host};
+                                         : flags_.advertise_host,
+                             .transfers = transfers_.get()};
     parts.make_workload = std::bind_front(MakeWorkloadOn, scripts);
     parts.run_ddp = std::bind_front(RunDdpOn, scripts);
     parts.interrupted = [this](const absl::Status& why) {
@@ -199,6 +201,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.clock = &RealClock();
     parts.send = [this](gossipgrad::v1::WorkerMessage message) {
       if (message.has_progress()) transfers_->Observe(message.progress());
+      if (message.has_prepared()) transfers_->OnPrepared(message.prepared());
+      if (message.has_finished() || message.has_failed()) shipper_.Flush();
       Send(std::move(message));
     };
     parts.jobs = flags_.jobs;
@@ -256,10 +260,12 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     // A job that is kept is written first, and the coordinator told of that; else nobody need wait for our last step.
     const bool keeps = runner_->orders().keeps_state();
     const absl::Time now = RealClock().Now();
+    shipper_.Flush();
     if (!keeps) agent_->Leave(reason, now + kGoodBye);
     const absl::Time deadline = keeps ? begin + flags_.grace : now + kGoodBye + kJobEnd;
     const bool ended =
         runner_->Shutdown(reason, std::max(deadline, Signal().deadline + kScriptKill));
+    if (keeps) shipper_.Flush();
     if (keeps) agent_->Leave(reason, RealClock().Now() + kGoodBye);
     if (!ended) {
       log_->Warning("the job did not stop in time: exiting anyway");
@@ -291,12 +297,20 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   std::pair<int, std::string> AwaitExit() {
     for (const AddressWatch watch(flags_);;) {
       if (std::optional<WorkerFlags> moved = watch.Moved()) Move(*std::move(moved));
+      ExitIfIdle();
+      transfers_->Maintain();
       MutexLock lock(&monitor_.mu);
       if (RealClock().Await(
               monitor_, [this]() ABSL_NO_THREAD_SAFETY_ANALYSIS { return exit_.has_value(); },
               RealClock().Now() + kAddressPoll))
         return *exit_;
     }
+  }
+
+  void ExitIfIdle() {
+    const absl::Duration limit = absl::Seconds(flags_.idle_seconds);
+    if (flags_.idle_seconds > 0 && runner_->orders().IdleTime() >= limit && !transfers_->IsBusy())
+      RequestExit(0, absl::StrCat("it has had no job for ", absl::FormatDuration(limit)));
   }
 
   // Views hold the old address, so the worker leaves as for a restart, and joins again.
@@ -396,6 +410,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     hello.set_takes_tuning(true);
     hello.set_takes_signs(true);
     hello.set_takes_files(true);
+    hello.set_takes_setup(true);
     hello.set_finds_address(flags_.finds_address && attached_ == nullptr);
     for (const InterfaceAddress& own : InterfaceAddresses()) {
       if (!own.link_local) hello.add_local_addresses(own.address);
@@ -455,6 +470,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
                               {"lease_seconds", absl::StrCat(registered.lease_seconds())}});
     runner_->orders().Registered(
         absl::Seconds(std::clamp(registered.lease_seconds(), 0.1, 3600.0)));
+    shipper_.SetConnected(true);
     supports_handover_ = registered.supports_handover();
     if (!registered.supports_handover()) ready_ = true;
     for (const std::string& id : registered.ended_jobs()) DeleteSavedModel(saved_models_, id);
@@ -462,6 +478,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   void OnReady() override { ready_ = true; }
   void OnAssign(const gossipgrad::v1::Assign& assign) override {
     LearnKeys(assign.job_id(), assign.view());
+    shipper_.Begin(assign);
     runner_->orders().Assign(assign);
   }
   void OnBegin(const gossipgrad::v1::Begin& begin) override { runner_->orders().Begin(begin); }
@@ -488,6 +505,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   void OnDisconnected(const absl::Status& why) override {
     runner_->orders().Disconnected();
     log_reader_->ForgetAll();
+    shipper_.SetConnected(false);
     log_->Warning("control stream broke, trying again", {{"reason", std::string(why.message())}});
   }
   void OnGivenUp(const absl::Status& why) override {
@@ -500,6 +518,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   const std::string host_ = HostName();
   std::unique_ptr<PrometheusSink> metrics_;
   LogMemory last_lines_{kKeptLogBytes};
+  Mutex agent_mu_;
+  std::unique_ptr<Agent> agent_;  // set once, under agent_mu_
+  LogShipper shipper_{{std::bind_front(&Daemon::Send, this), [this] { return Sending(); }}};
   std::unique_ptr<Logger> log_;
   std::unique_ptr<GrpcLog> grpc_log_;
   std::unique_ptr<GpuWatch> gpu_;
@@ -516,8 +537,6 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   std::unique_ptr<JobRunner> runner_;
   std::unique_ptr<PeerProbe> probe_, placement_probe_;  // a new order ends the last of each
   std::unique_ptr<LogReader> log_reader_;
-  Mutex agent_mu_;
-  std::unique_ptr<Agent> agent_;  // set once, under agent_mu_
   std::unique_ptr<HttpServer> http_;
 
   Monitor monitor_;

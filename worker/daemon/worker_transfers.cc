@@ -5,6 +5,7 @@
 #include <memory>
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
+#include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "core/utf8.h"
 #include "model/file.h"
@@ -26,6 +27,7 @@ FileClientOptions WorkerTransfers::ClientFor(const gossipgrad::v1::FileAccess& a
   client.may_continue = std::move(may_continue);
   client.yields = [this] {
     MutexLock lock(&mu_);
+    has_sent_ = true;
     return budget_.is_spent();
   };
   return client;
@@ -36,7 +38,7 @@ void WorkerTransfers::Observe(const gossipgrad::v1::Progress& progress) {
   MutexLock lock(&mu_);
   if (progress.step() == 0 || progress.completing()) budget_ = {};
   budget_.Observe(progress.measured_steps(), progress.step_wait_seconds() + progress.step_seconds(),
-                  uploading);
+                  std::exchange(has_sent_, false) || uploading);
 }
 
 absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const JobSpec& spec,
@@ -46,13 +48,24 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
     assignment_.access.set_job_id(assign.job_id());
     assignment_.access.set_token(assign.file_token());
     assignment_.view = assign.view().number();
-    assignment_.model = spec.model.upload && !assign.file_token().empty() ? spec.model.output : "";
-    assignment_.rescues = !spec.script.archive.empty() && !spec.script.ddp;
+    const JobSpec given = FromProto(assign.spec());
+    const std::filesystem::path output = spec.model.output;
+    const bool uploads = spec.model.upload && !assign.file_token().empty();
+    const bool is_unpacked = uploads && !spec.script.archive.empty();
+    assignment_.job_directory = absl::StrCat(options_.job_directories, "/", assign.job_id());
+    assignment_.output = !uploads                      ? ""
+                         : FillsOutputDirectory(given) ? output.parent_path()
+                                                       : output;
+    assignment_.final_weights = is_unpacked && !spec.script.ddp ? output : "";
+    assignment_.must_deliver =
+        is_unpacked && assignment_.output.starts_with(assignment_.job_directory);
+    assignment_.checks_room = assign.rank() == 0 && assignment_.must_deliver;
   }
   has_warned_ = false;
   if (spec.script.archive.empty()) return absl::OkStatus();
   const std::string& root = options_.job_directories;
   const FileClientOptions client = ClientFor(assignment().access, may_continue);
+  ForgetDelivery(assignment());
   CollectJobDirectories(client, root);
   GG_RETURN_IF_ERROR(Annotate(InstallArchive(client, root), "the uploaded directory"));
   options_.log->Info("script unpacked",
@@ -62,20 +75,17 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
   return model::MakeFolder(std::filesystem::path(spec.model.output).parent_path());
 }
 
-absl::Status WorkerTransfers::Upload(const Assignment& job, const std::string& name,
-                                     uint32_t training, const absl::StatusOr<ArtifactReader>& files,
+absl::Status WorkerTransfers::Upload(const gossipgrad::v1::FileAccess& access, Artifact artifact,
+                                     const absl::StatusOr<ArtifactReader>& files,
                                      MayContinue may_continue) {
   GG_RETURN_IF_ERROR(files.status());
   const absl::Time began = RealClock().Now();
-  Artifact artifact;
-  artifact.set_job_id(job.access.job_id());
-  artifact.set_name(name);
-  artifact.set_training(training);
+  artifact.set_job_id(access.job_id());
   GG_RETURN_IF_ERROR(
-      FileClient(ClientFor(job.access, std::move(may_continue))).Upload(artifact, *files));
+      FileClient(ClientFor(access, std::move(may_continue))).Upload(artifact, *files));
   options_.log->Info("uploaded",
                      {{"job", artifact.job_id()},
-                      {"name", name},
+                      {"name", artifact.name()},
                       {"seconds", absl::StrCat(absl::ToDoubleSeconds(RealClock().Now() - began))}});
   return absl::OkStatus();
 }
@@ -98,50 +108,121 @@ void WorkerTransfers::UploadCheckpoint(const std::string& name, uint32_t trainin
   const auto files = std::make_shared<absl::StatusOr<ArtifactReader>>(ArtifactReader::Open(paths));
   uploads_.Post(
       absl::StrCat(job.access.job_id(), " ", training), [this, job, name, training, files] {
+        Artifact artifact;
+        artifact.set_name(name);
+        artifact.set_training(training);
         const absl::Status status =
-            Upload(job, name, training, *files, [this] { return uploads_.MayContinue(); });
+            Upload(job.access, artifact, *files, [this] { return uploads_.MayContinue(); });
         if (absl::IsPermissionDenied(status)) return;  // the job has ended
         if (!has_warned_.exchange(!status.ok()) && !status.ok())
           Warn(job, Annotate(status, name + " is only on the workers"));
       });
 }
 
-bool WorkerTransfers::HasModel(const Assignment& job) const {
-  return IsWrittenByJob(job.model,
-                        absl::StrCat(options_.job_directories, "/", job.access.job_id()));
+absl::Status WorkerTransfers::UploadModel(const Delivery& delivery,
+                                          const MayContinue& may_continue) {
+  Artifact artifact;
+  const absl::StatusOr<ArtifactReader> files = OpenOutput(delivery, artifact, may_continue);
+  return Upload(delivery.access, artifact, files, may_continue);
 }
 
-absl::Status WorkerTransfers::UploadModel(const Assignment& job, MayContinue may_continue) {
-  std::vector<std::string> paths = {job.model};
-  // A large ONNX model has its weights beside it.
-  if (model::FileBytes(job.model + ".data").ok()) paths.push_back(job.model + ".data");
-  return Upload(job, kModelArtifact, 0, ArtifactReader::Open(paths), std::move(may_continue));
+bool WorkerTransfers::KeepForLater(const Delivery& delivery) {
+  if (!RememberDelivery(delivery, options_.client.coordinator).ok()) return false;
+  MutexLock lock(&mu_);
+  undelivered_since_ = RealClock().Now();
+  return true;
 }
 
 void WorkerTransfers::OnInterrupted() {
   Observe({});
   const Assignment job = assignment();
-  if (!job.rescues || !HasModel(job)) return;
-  uploads_.Post(job.model, [this, job] {
+  if (!IsWrittenByJob(job.final_weights, job.job_directory)) return;
+  uploads_.Post(job.output, [this, job] {
     const absl::Status status = UploadModel(job, [this] { return uploads_.MayContinue(); });
-    if (!status.ok())
-      options_.log->Warning(Annotate(status, job.model + " was not uploaded").message());
+    if (status.ok()) return;
+    options_.log->Warning(Annotate(status, job.output + " was not uploaded").message());
+    KeepForLater(job);
   });
 }
 
-void WorkerTransfers::Finish(bool with_model, const MayContinue& may_continue) {
+absl::Status WorkerTransfers::Finish(bool with_model, const MayContinue& may_continue) {
   Observe({});
   const Assignment job = assignment();
-  if (with_model && !job.model.empty()) {
+  if (with_model && !job.output.empty()) {
+    const absl::Status written = CheckOutputIsWritten(job);
     const absl::Status status =
-        HasModel(job)
-            ? UploadModel(job, may_continue)
-            : absl::NotFoundError("the program has not written it; check spec.model.output");
-    if (!status.ok())
-      Warn(job, Annotate(status, absl::StrCat("the model ", job.model, " was not uploaded")));
+        Annotate(written.ok() ? UploadModel(job, may_continue) : written,
+                 absl::StrCat("the model ", job.output, " was not uploaded"));
+    if (!status.ok()) Warn(job, status);
+    if (!status.ok() && job.must_deliver) {
+      const bool retries = written.ok() && KeepForLater(job);
+      return absl::FailedPreconditionError(absl::StrCat(
+          status.message(),
+          retries ? ". The worker keeps it and tries again, and then `ggctl model pull` gets it"
+                  : ""));
+    }
   }
   while (!uploads_.AwaitIdle(RealClock().Now() + absl::Milliseconds(100)) && may_continue().ok()) {
   }
+  return absl::OkStatus();
+}
+
+void WorkerTransfers::OnPrepared(const gossipgrad::v1::Prepared& prepared) {
+  const uint64_t bytes = prepared.parameter_count() * (prepared.sends_16_bits() ? 2 : 4);
+  MutexLock lock(&mu_);
+  if (bytes == 0 || !std::exchange(assignment_.checks_room, false)) return;
+  downloads_.Post("room", [this, bytes, job = assignment_] {
+    const auto room =
+        FileClient(ClientFor(job.access, [this] { return downloads_.MayContinue(); })).Room();
+    if (room.value_or(bytes) >= bytes) return;
+    Warn(job, absl::ResourceExhaustedError(
+                  absl::StrCat("the model will take about ", (bytes >> 20) + 1,
+                               " MiB, but the coordinator has room for ", *room >> 20,
+                               " MiB, so the job would fail at its end: `ggctl delete` finished "
+                               "jobs, or raise gg-coordinator --files-gib")));
+  });
+}
+
+void WorkerTransfers::RetryDeliveries() {
+  const auto may_continue = [this] { return uploads_.MayContinue(); };
+  const auto pending = [this] {
+    return PendingDeliveries(options_.job_directories, options_.client.coordinator);
+  };
+  for (const Delivery& delivery : pending()) {
+    const absl::StatusOr<uint64_t> room =
+        FileClient(ClientFor(delivery.access, may_continue)).Room();
+    if (room.ok() && *room < BytesOfOutput(delivery)) continue;
+    const absl::Status status = room.ok() ? UploadModel(delivery, may_continue) : room.status();
+    // The job was deleted, or has ended in another way.
+    if (status.ok() || absl::IsNotFound(status) || absl::IsPermissionDenied(status))
+      ForgetDelivery(delivery);
+  }
+  if (!pending().empty()) return;
+  MutexLock lock(&mu_);
+  undelivered_since_ = absl::InfinitePast();
+}
+
+void WorkerTransfers::Maintain() {
+  const absl::Time now = RealClock().Now();
+  if (now >= next_retry_) {
+    next_retry_ = now + absl::Seconds(5);
+    if (uploads_.AwaitIdle(absl::InfinitePast()))
+      uploads_.Post("undelivered", [this] { RetryDeliveries(); });
+  }
+  if (now >= next_collection_) {
+    next_collection_ = now + absl::Seconds(20);
+    collections_.Post("", [this] {
+      CollectJobDirectories(ClientFor({}, [this] { return collections_.MayContinue(); }),
+                            options_.job_directories);
+    });
+  }
+}
+
+bool WorkerTransfers::IsBusy() {
+  if (!uploads_.AwaitIdle(absl::InfinitePast()) || !downloads_.AwaitIdle(absl::InfinitePast()))
+    return true;
+  MutexLock lock(&mu_);
+  return RealClock().Now() - undelivered_since_ < absl::Hours(1);
 }
 
 void WorkerTransfers::Find(const gossipgrad::v1::FindCheckpoint& order) {

@@ -21,6 +21,7 @@
 #include "files/upload_budget.h"
 #include "telemetry/logging.h"
 #include "worker/daemon/latest_tasks.h"
+#include "worker/daemon/model_delivery.h"
 #include "worker/job/job_transfers.h"
 
 namespace gg {
@@ -41,7 +42,7 @@ class WorkerTransfers final : public JobTransfers {
                      const MayContinue& may_continue) override;
   void UploadCheckpoint(const std::string& name, uint32_t training,
                         const std::vector<std::string>& paths) override;
-  void Finish(bool with_model, const MayContinue& may_continue) override;
+  absl::Status Finish(bool with_model, const MayContinue& may_continue) override;
 
   // The job has failed or was stopped here. A script may raise after its model is written.
   void OnInterrupted();
@@ -50,21 +51,34 @@ class WorkerTransfers final : public JobTransfers {
   // Uploads yield when they slow the steps.
   void Observe(const gossipgrad::v1::Progress& progress);
   void AwaitUploads(absl::Time deadline) { uploads_.AwaitIdle(deadline); }
+  // Warns, in the background, if the coordinator has no room for the model.
+  void OnPrepared(const gossipgrad::v1::Prepared& prepared);
+  // Call every few seconds, from one thread. It tries undelivered models again and frees the disk.
+  void Maintain();
+  // Whether a transfer runs, or a model has been waiting for room for under an hour.
+  bool IsBusy();
+
+  // These two are for the present job's own transfers.
+  FileClientOptions ClientOfJob() { return ClientFor(assignment().access, absl::OkStatus); }
+  void Warn(const absl::Status& why) { Warn(assignment(), why); }
 
  private:
-  struct Assignment {
-    gossipgrad::v1::FileAccess access;
+  // An empty `output` means that there is none to upload.
+  struct Assignment : Delivery {
     uint64_t view = 0;
-    std::string model;     // its path; "" = none to upload
-    bool rescues = false;  // a model there is the final one, even if the job fails
+    std::string final_weights;  // If this exists the training has ended, even if the job fails.
+    bool must_deliver = false;  // Nobody could fetch the output from where it is.
+    bool checks_room = false;
   };
 
   Assignment assignment();
   FileClientOptions ClientFor(const gossipgrad::v1::FileAccess& access, MayContinue may_continue);
-  absl::Status Upload(const Assignment& job, const std::string& name, uint32_t training,
+  absl::Status Upload(const gossipgrad::v1::FileAccess& access, Artifact artifact,
                       const absl::StatusOr<ArtifactReader>& files, MayContinue may_continue);
-  absl::Status UploadModel(const Assignment& job, MayContinue may_continue);
-  bool HasModel(const Assignment& job) const;
+  absl::Status UploadModel(const Delivery& delivery, const MayContinue& may_continue);
+  // Returns whether Maintain will try again.
+  bool KeepForLater(const Delivery& delivery);
+  void RetryDeliveries();
   void Warn(const Assignment& job, const absl::Status& why) const;
 
   const Options options_;
@@ -73,7 +87,11 @@ class WorkerTransfers final : public JobTransfers {
   Mutex mu_;
   Assignment assignment_ ABSL_GUARDED_BY(mu_);
   UploadBudget budget_ ABSL_GUARDED_BY(mu_);
-  LatestTasks uploads_, downloads_;  // last, since their threads use the rest
+  absl::Time undelivered_since_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
+  bool has_sent_ ABSL_GUARDED_BY(mu_) = false;    // a chunk, since the last Observe
+  absl::Time next_retry_ = absl::InfinitePast();  // these two are Maintain's
+  absl::Time next_collection_ = absl::InfinitePast();
+  LatestTasks uploads_, downloads_, collections_;  // last, since their threads use the rest
 };
 
 }  // namespace gg

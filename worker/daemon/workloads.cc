@@ -7,6 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "worker/daemon/script_setup.h"
+#include "worker/daemon/worker_transfers.h"
 #include "worker/ddp/ddp_run.h"
 #include "worker/engine/engine.h"
 #include "worker/script/process/attached_script.h"
@@ -15,36 +17,55 @@
 namespace gg {
 namespace {
 
-absl::StatusOr<std::unique_ptr<ScriptProcess>> ScriptFor(
-    const ScriptHost& host, const JobParts& parts, const std::string& job, const JobSpec& spec,
-    std::function<void()> on_thread_start, std::optional<ScriptWorld> world = std::nullopt) {
+// Runs the set-up command, and returns how to start the script.
+absl::StatusOr<ScriptLaunch> PrepareScript(const ScriptHost& host, const JobParts& parts,
+                                           const std::string& job, const JobSpec& spec,
+                                           const Variables& secrets,
+                                           const std::function<absl::Status()>& may_continue) {
   if (!host.allowed) {
     return absl::PermissionDeniedError(
         "spec.script.command: this worker runs no scripts; start it with gg-worker "
         "--allow-scripts");
   }
-  if (host.attached != nullptr) return host.attached->Take();
+  if (host.attached != nullptr) return ScriptLaunch();
   const auto threads = static_cast<int>(spec.workers.threads);
-  return StartScript(
-      {.spec = spec.script,
-       .wrapper = host.wrapper,
-       .environment = host.environment,
-       .threads = threads > 0 ? threads : parts.compute.threads,
-       .sink =
-           [log = parts.log, job](absl::string_view stream, const std::string& line) {
-             log->Info(line, {{"job", job}, {"stream", std::string(stream)}});
-           },
-       .on_thread_start = std::move(on_thread_start),
-       .worker_signal = host.worker_signal,
-       .world = std::move(world)});
+  ScriptLaunch launch{
+      .spec = spec.script,
+      .wrapper = host.wrapper,
+      .environment = host.environment,
+      .threads = threads > 0 ? threads : parts.compute.threads,
+      .sink =
+          [log = parts.log, job](absl::string_view stream, const std::string& line) {
+            log->Info(line, {{"job", job}, {"stream", std::string(stream)}});
+          },
+      .worker_signal = host.worker_signal};
+  for (const std::string& name : spec.script.secrets) {
+    if (!secrets.contains(name)) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("the coordinator no longer has the secret ", name,
+                       ", which no snapshot holds: export it, and run `ggctl restart`"));
+    }
+    launch.secrets[name] = secrets.at(name);
+  }
+  const std::string& root = parts.job_directories;
+  GG_RETURN_IF_ERROR(
+      RunSetup(launch, root.empty() ? "" : absl::StrCat(root, "/", job), may_continue));
+  return launch;
+}
+
+absl::StatusOr<std::unique_ptr<ScriptProcess>> ScriptFor(const ScriptHost& host,
+                                                         const ScriptLaunch& launch) {
+  return host.attached != nullptr ? host.attached->Take() : StartScript(launch);
 }
 
 absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,
                                                      const WorkloadRequest& request) {
-  if (host.allowed) request.bind_thread();  // the script inherits the CPUs
-  GG_ASSIGN_OR_RETURN(
-      std::unique_ptr<ScriptProcess> process,
-      ScriptFor(host, request.parts, request.job_id, request.spec, request.on_thread_start));
+  GG_ASSIGN_OR_RETURN(ScriptLaunch launch,
+                      PrepareScript(host, request.parts, request.job_id, request.spec,
+                                    request.secrets, request.may_continue));
+  launch.on_thread_start = request.on_thread_start;
+  request.bind_thread();  // the script inherits the CPUs
+  GG_ASSIGN_OR_RETURN(std::unique_ptr<ScriptProcess> process, ScriptFor(host, launch));
   return MakeScriptWorkload({.spec = request.spec,
                              .device = &request.device,
                              .metrics = request.parts.metrics,
@@ -112,11 +133,24 @@ absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request) {
   GG_ASSIGN_OR_RETURN(
       const int processes,
       ProcessCount(static_cast<int>(request.spec.script.processes), host.environment));
+  const gossipgrad::v1::Assign& assign = request.assign;
+  const Variables secrets(assign.secrets().begin(), assign.secrets().end());
+  GG_ASSIGN_OR_RETURN(ScriptLaunch launch,
+                      PrepareScript(host, request.parts, assign.job_id(), request.spec, secrets,
+                                    [&] { return request.orders.stop(); }));
   const auto start = [&](ScriptWorld world) {
-    return ScriptFor(host, request.parts, request.assign.job_id(), request.spec, nullptr,
-                     std::move(world));
+    launch.world = std::move(world);
+    return ScriptFor(host, launch);
   };
-  return RunDdpJob(request, {host.host, processes, start});
+  DdpHost ddp{host.host, processes, start};
+  if (const CheckpointSpec& checkpoint = request.spec.checkpoint; checkpoint.upload) {
+    ddp.checkpoints = {
+        host.transfers->ClientOfJob(), checkpoint.folder,
+        absl::StrCat(request.parts.job_directories, "/", assign.job_id(), "/.gossipgrad"),
+        checkpoint.resume_job};
+    ddp.warn = [&host](const absl::Status& why) { host.transfers->Warn(why); };
+  }
+  return RunDdpJob(request, ddp);
 }
 
 }  // namespace gg

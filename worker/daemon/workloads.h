@@ -17,6 +17,8 @@
 
 namespace gg {
 
+class WorkerTransfers;
+
 class AttachedScript;
 
 // How this worker runs scripts.
@@ -27,6 +29,7 @@ struct ScriptHost {
   AttachedScript* attached = nullptr;  // takes the place of the job's command; outlives the jobs
   std::function<WorkerSignal()> worker_signal = nullptr;  // as in ScriptLaunch
   std::string host = {};                                  // at which other workers reach this one
+  WorkerTransfers* transfers = nullptr;                   // for the checkpoints of DDP programs
 };
 
 // For a worker that runs no scripts.

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "proto/codec/view_codec.h"
+#include "worker/ddp/checkpoint_keeper.h"
 #include "worker/ddp/process_group.h"
 #include "worker/ddp/relay.h"
 #include "worker/script/protocol/declaration.h"
@@ -38,11 +39,12 @@ class DdpRun {
   absl::Status Run(const DdpHost& host) {
     GG_RETURN_IF_ERROR(Start(host));
     const absl::Status served = Serve();
+    keeper_.reset();
     if (!served.ok() && !script_->exited_cleanly()) {
       // The loss of another member also makes the program fail.
       const bool may_restart = steps_ > 0 || !job_.assign.first_start();
       return may_restart && absl::IsFailedPrecondition(served)
-                 ? absl::UnknownError(served.message())
+                 ? WithCause(absl::UnknownError(served.message()), ErrorCause::kScript)
                  : served;
     }
     phases_.Stop();
@@ -51,8 +53,8 @@ class DdpRun {
     result.parameter_count = parameters_;
     FillSums(phases_, totals_, {}, result);
     if (parts_.transfers != nullptr)
-      parts_.transfers->Finish(/*with_model=*/here().rank == 0,
-                               [this] { return job_.orders.stop(); });
+      GG_RETURN_IF_ERROR(parts_.transfers->Finish(/*with_model=*/here().rank == 0,
+                                                  [this] { return job_.orders.stop(); }));
     here().reporter->Finished(result, JobReporter::Model::kDropped);
     if (here().group != nullptr) job_.orders.WaitForRelease(kDdpLinger);
     return absl::OkStatus();
@@ -66,14 +68,18 @@ class DdpRun {
     const absl::Duration timeout = job_.membership.start_timeout();
     GG_ASSIGN_OR_RETURN(View view, FromProto(job_.assign.view()));
     GG_RETURN_IF_ERROR(Enter(std::move(view), job_.assign.rank()));
+    if (host.checkpoints.has_value()) keeper_.emplace(job_, *host.checkpoints, host.warn);
     GG_ASSIGN_OR_RETURN(ScriptWorld world,
                         AgreeOnWorld(here(), host.host, host.processes, timeout, may_continue));
     if (here().group != nullptr) relay_.emplace(*here().group, *parts_.clock);
+    if (keeper_.has_value())
+      GG_RETURN_IF_ERROR(Annotate(keeper_->Restore(), "restoring the program's checkpoint"));
     ReportPrepared();
     GG_RETURN_IF_ERROR(job_.orders.WaitForBegin(timeout));
     world.variables["TORCHELASTIC_RUN_ID"] = job_.assign.job_id();
     world.variables["TORCHELASTIC_RESTART_COUNT"] = absl::StrCat(job_.assign.restarts());
     world.variables["TORCHELASTIC_MAX_RESTARTS"] = absl::StrCat(job_.spec.checkpoint.restarts);
+    if (keeper_.has_value()) GG_RETURN_IF_ERROR(keeper_->Start());
     GG_ASSIGN_OR_RETURN(std::unique_ptr<ScriptProcess> process, host.start(std::move(world)));
     script_.emplace(std::move(process),
                     ScriptSession::Options{absl::InfiniteDuration(), absl::InfiniteDuration(),
@@ -155,6 +161,7 @@ class DdpRun {
     phases_.Move(Phase::kForward, Phase::kCommWait, waited);
     step_metrics_.Count(1, std::nullopt, took);
     parts_.metrics->Set(GaugeId::kLearningRate, script_->learning_rate());
+    if (keeper_.has_value()) keeper_->CountStep();
     if (++steps_ == 1) return;  // Its start is not known.
     meter_->AfterStep(steps_, 0, 0, script_->learning_rate(), totals_, /*partner_distance=*/-1,
                       phases_);
@@ -186,6 +193,7 @@ class DdpRun {
   const JobParts& parts_ = job_.parts;
   std::optional<ScriptSession> script_;
   std::optional<DdpRelay> relay_;  // None in a job of one worker.
+  std::optional<CheckpointKeeper> keeper_;
   ScriptDescription description_;
 
   uint64_t counted_messages_ = 0;  // At the end of the last step.

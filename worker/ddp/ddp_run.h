@@ -8,8 +8,10 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
+#include "worker/ddp/program_files.h"
 #include "worker/job/job_membership.h"
 #include "worker/script/process/process.h"
 
@@ -19,6 +21,8 @@ struct DdpHost {
   std::string host;  // at which the other members reach this one
   int processes = 1;
   std::function<absl::StatusOr<std::unique_ptr<ScriptProcess>>(ScriptWorld)> start;
+  std::optional<ProgramFiles::Options> checkpoints = std::nullopt;  // if the job names them
+  std::function<void(const absl::Status&)> warn = nullptr;          // of their uploads
 };
 
 // OK: the program has ended well, and the coordinator was told. kFailedPrecondition or

@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/spec/data_paths.h"
+#include "core/spec/script_rules.h"
 #include "core/status.h"
 
 namespace gg {
@@ -59,10 +60,14 @@ absl::StatusOr<NamedPaths> DataPaths(const DataSpec& data) {
 JobSpec InJobDirectory(JobSpec spec, const std::string& job_directories,
                        const std::string& job_id) {
   if (spec.script.archive.empty()) return spec;
+  if (FillsOutputDirectory(spec)) spec.model.output += "/final.safetensors";
   if (spec.script.directory.empty()) spec.script.directory.push_back('.');
   for (std::string* path : {&spec.script.directory, &spec.model.output, &spec.exchange.graph_file,
                             &spec.checkpoint.folder, &spec.checkpoint.resume_from}) {
     if (!path->empty()) *path = (fs::path(job_directories) / job_id / *path).lexically_normal();
+  }
+  for (std::string* path : {&spec.model.output, &spec.checkpoint.folder}) {
+    if (path->ends_with('/')) path->pop_back();
   }
   return spec;
 }

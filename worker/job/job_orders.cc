@@ -183,7 +183,13 @@ std::optional<gossipgrad::v1::Assign> JobOrders::WaitForJob() {
 void JobOrders::JobIsOver() {
   MutexLock lock(&monitor_.mu);
   job_.reset();
+  idle_since_ = clock_.Now();
   NotifyLocked();
+}
+
+absl::Duration JobOrders::IdleTime() const {
+  MutexLock lock(&monitor_.mu);
+  return job_.has_value() || next_.has_value() ? absl::ZeroDuration() : clock_.Now() - idle_since_;
 }
 
 absl::Status JobOrders::stop() const {

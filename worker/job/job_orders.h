@@ -53,6 +53,8 @@ class JobOrders {
   void HandOver(absl::Time deadline, const std::function<void(const std::string&)>& announce);
   // Whether the job at hand writes a checkpoint, or saves its model, at Shutdown.
   bool keeps_state() const;
+  // For how long there has been no job; zero while there is one.
+  absl::Duration IdleTime() const;
 
   // The rest is for the job thread.
 
@@ -131,6 +133,7 @@ class JobOrders {
   bool there_ ABSL_GUARDED_BY(monitor_.mu) = true;
   absl::Time there_since_ ABSL_GUARDED_BY(monitor_.mu) = absl::InfinitePast();
   absl::Time away_since_ ABSL_GUARDED_BY(monitor_.mu) = absl::InfinitePast();
+  absl::Time idle_since_ ABSL_GUARDED_BY(monitor_.mu) = clock_.Now();
 };
 
 }  // namespace gg

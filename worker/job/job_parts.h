@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_WORKER_JOB_JOB_PARTS_H_
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -45,7 +46,8 @@ struct WorkloadRequest {
   std::function<void(const std::string&)> warn;  // an event of the job; for rank 0, while preparing
   // Binds the calling thread to the job's CPUs and memory: call once, before the model is made.
   std::function<void()> bind_thread;
-  std::function<void()> on_thread_start;  // frees a helper thread from that binding
+  std::function<void()> on_thread_start;            // frees a helper thread from that binding
+  std::map<std::string, std::string> secrets = {};  // as in Assign
 };
 
 // A job with spec.script.ddp, which has no workload. It has not entered a view yet.

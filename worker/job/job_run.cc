@@ -431,7 +431,8 @@ absl::Status JobRun::MakeWorkload() {
                  if (assign_.rank() == 0) here().reporter->OnDataWarning(text);
                },
            .bind_thread = [this] { placed_.emplace(parts_.compute.PlacementFor(spec_.workers)); },
-           .on_thread_start = [this] { UnbindThread(); }}));
+           .on_thread_start = [this] { UnbindThread(); },
+           .secrets = {assign_.secrets().begin(), assign_.secrets().end()}}));
   MakeRecovery();
   return absl::OkStatus();
 }
@@ -539,7 +540,8 @@ std::string JobRun::SaveOwnReplica() {
 absl::Status JobRun::FinishUploads(bool with_model) {
   if (parts_.transfers == nullptr) return absl::OkStatus();
   absl::Status stopped;
-  parts_.transfers->Finish(with_model, [&] { return stopped = orders_.stop(); });
+  GG_RETURN_IF_ERROR(
+      parts_.transfers->Finish(with_model, [&] { return stopped = orders_.stop(); }));
   // Another member can still deliver the model.
   return here().group != nullptr ? stopped : absl::OkStatus();
 }

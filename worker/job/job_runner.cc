@@ -69,6 +69,7 @@ bool JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
   message.mutable_failed()->set_view(run.view());
   message.mutable_failed()->set_code(static_cast<int>(status.code()));
   message.mutable_failed()->set_worker_fault(absl::IsInternal(status) && !IsDiverged(status));
+  message.mutable_failed()->set_script_fault(HasCause(status, ErrorCause::kScript));
   message.mutable_failed()->set_message(ValidUtf8(status.message()));  // may name a file
   parts_.send(std::move(message));
   if (parts_.interrupted) parts_.interrupted(status);

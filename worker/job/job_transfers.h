@@ -29,8 +29,8 @@ class JobTransfers {
   virtual void UploadCheckpoint(const std::string& name, uint32_t training,
                                 const std::vector<std::string>& paths) = 0;
   // Uploads the model that this worker has written, if so, and waits for the checkpoints. A failure
-  // costs only the copy, and becomes an event of the job.
-  virtual void Finish(bool with_model, const MayContinue& may_continue) = 0;
+  // becomes an event of the job. kFailedPrecondition: it was the only way to deliver the model.
+  virtual absl::Status Finish(bool with_model, const MayContinue& may_continue) = 0;
 };
 
 }  // namespace gg

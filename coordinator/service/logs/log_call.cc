@@ -9,6 +9,7 @@
 #include "absl/time/clock.h"
 #include "coordinator/service/logs/log_desk.h"
 #include "coordinator/service/wire.h"
+#include "coordinator/state/members/revocation.h"
 #include "proto/codec/view_codec.h"
 
 namespace gg {
@@ -76,11 +77,13 @@ v1::LogLine Gap(uint64_t lost, const google::protobuf::Timestamp& next) {
 
 }  // namespace
 
-LogCall::LogCall(LogDesk* desk, CoordinatorLoop* loop, uint64_t number, v1::ReadLogsRequest request)
+LogCall::LogCall(LogDesk* desk, CoordinatorLoop* loop, uint64_t number, v1::ReadLogsRequest request,
+                 std::string caller)
     : desk_(desk),
       loop_(loop),
       number_(number),
       request_(std::move(request)),
+      caller_(std::move(caller)),
       out_({[this](const v1::ReadLogsResponse* message) { StartWrite(message); },
             [this](const grpc::Status& status) { Finish(status); }},
            WriteQueue<v1::ReadLogsResponse>::Keep::kAll, 2 * kMostAnswers) {}
@@ -94,6 +97,7 @@ void LogCall::Look() {
 
 void LogCall::LookAt(const ClusterState& state) {
   look_queued_ = false;
+  if (const absl::Status valid = CheckNotRevoked(state, caller_); !valid.ok()) return End(valid);
   Worklist work;
   std::optional<absl::Status> end;
   {

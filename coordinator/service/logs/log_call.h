@@ -32,7 +32,7 @@ class LogCall final : public grpc::ServerWriteReactor<gossipgrad::v1::ReadLogsRe
  public:
   // `number`: of the question, as the workers answer it.
   LogCall(LogDesk* desk, CoordinatorLoop* loop, uint64_t number,
-          gossipgrad::v1::ReadLogsRequest request);
+          gossipgrad::v1::ReadLogsRequest request, std::string caller);
 
   // Asks whom it has not asked yet, now and from time to time.
   void Look();
@@ -78,6 +78,7 @@ class LogCall final : public grpc::ServerWriteReactor<gossipgrad::v1::ReadLogsRe
   CoordinatorLoop* const loop_;
   const uint64_t number_;
   const gossipgrad::v1::ReadLogsRequest request_;
+  const std::string caller_;
   WriteQueue<gossipgrad::v1::ReadLogsResponse> out_;
   Mutex mu_;
   std::string job_id_ ABSL_GUARDED_BY(mu_);  // once it has been looked up; "" = any

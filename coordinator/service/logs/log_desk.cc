@@ -32,7 +32,7 @@ grpc::ServerWriteReactor<v1::ReadLogsResponse>* LogDesk::Open(const v1::ReadLogs
     // Unlike that of any other call: an answer may wait in a worker until the coordinator has been restarted.
     last_number_ =
         std::max(last_number_ + 1, static_cast<uint64_t>(absl::ToUnixNanos(absl::Now())));
-    call = std::make_shared<LogCall>(this, loop_, last_number_, request);
+    call = std::make_shared<LogCall>(this, loop_, last_number_, request, caller);
     allowed = MayOpen(caller);
     calls_[last_number_] = {call, caller};  // until gRPC is done with it, also when it is refused
   }

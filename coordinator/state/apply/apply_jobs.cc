@@ -62,7 +62,10 @@ void TakeWorkersAway(absl::Time now, Job* job, ClusterState* state) {
   if (Trains(job->state) && !job->members.empty())
     job->predecessor = WithDataTraits(TypicalMember(*job));
   FreeWorkers(*job, state);
-  if (job->started != absl::InfinitePast()) job->changed.scheduled = now;
+  if (job->started != absl::InfinitePast()) {
+    job->changed.scheduled = now;
+    job->held_before += now - job->started;
+  }
   if (job->training != absl::InfinitePast()) job->changed.running = now;
   job->started = job->training = absl::InfinitePast();
   job->view = job->first_view = 0;
@@ -326,6 +329,10 @@ void JobApplier::operator()(const event::UploadsListed& e) const {
   if (!IsFinal(job->state)) ++job->revision;
 }
 
+void JobApplier::operator()(const event::ScriptFailed& e) const {
+  if (Job* job = FindToChange(state, e.job_id)) job->script_failures[e.worker_id] = e.failures;
+}
+
 void JobApplier::operator()(const event::JobNoted& e) const {
   Job* job = FindToChange(state, e.job_id);
   if (job == nullptr) return;
@@ -347,6 +354,7 @@ void JobApplier::operator()(const event::JobEnded& e) const {
   job->finished = e.time;
   job->result = e.result;
   job->mismatches.clear();
+  job->script_failures.clear();
   job->predecessor.reset();
   job->progress = e.progress;
   job->progress_due = false;

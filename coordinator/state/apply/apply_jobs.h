@@ -23,6 +23,7 @@ struct JobApplier {
   void operator()(const event::JobPaused& e) const;
   void operator()(const event::JobResumed& e) const;
   void operator()(const event::JobScaled& e) const;
+  void operator()(const event::ScriptFailed& e) const;
   void operator()(const event::JobNoted& e) const;
   void operator()(const event::UploadsListed& e) const;
   void operator()(const event::JobEnded& e) const;

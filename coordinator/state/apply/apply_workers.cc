@@ -64,6 +64,14 @@ void WorkerApplier::operator()(const event::WorkerDrained& e) const {
   }
 }
 
+void WorkerApplier::operator()(const event::Revoked& e) const {
+  if (e.undo) {
+    state->revoked.erase(e.subject);
+  } else {
+    state->revoked.insert(e.subject);
+  }
+}
+
 void WorkerApplier::operator()(const event::WorkerAbsent& e) const {
   const auto [entry, is_new] = state->workers.try_emplace(e.info.worker_id);
   Worker& worker = entry->second;

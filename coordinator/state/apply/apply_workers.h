@@ -16,6 +16,7 @@ struct WorkerApplier {
   void operator()(const event::WorkerReadied& e) const;
   void operator()(const event::DepartureAnnounced& e) const;
   void operator()(const event::WorkerLeft& e) const;
+  void operator()(const event::Revoked& e) const;
   void operator()(const event::WorkerDrained& e) const;
   void operator()(const event::WorkerAbsent& e) const;
   void operator()(const event::WorkerMissed& e) const;

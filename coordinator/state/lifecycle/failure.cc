@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "coordinator/state/lifecycle/final_model.h"
 #include "coordinator/state/lifecycle/orders.h"
+#include "coordinator/state/policy/script_failures.h"
 #include "coordinator/state/policy/worker_lost.h"
 #include "coordinator/state/recovery/checkpoints.h"
 
@@ -36,19 +37,6 @@ bool IsTheMachines(absl::StatusCode code) {
          code == absl::StatusCode::kResourceExhausted;
 }
 
-// Whether the job could start at once without this member and those that have failed it before.
-bool CanStartWithout(const ClusterState& state, const Job& job, Rank rank) {
-  const std::string& transport = job.members[rank].worker.transport;
-  const auto others = std::count_if(state.workers.begin(), state.workers.end(), [&](const auto& w) {
-    const Worker& worker = w.second;
-    return worker.session != 0 && worker.info.transport == transport &&
-           MayRun(worker.info, job.spec) && (worker.job_id.empty() || worker.job_id == job.id) &&
-           !state.drained.contains(w.first) && !job.unfit.contains(w.first) &&
-           w.first != job.members[rank].worker.worker_id;
-  });
-  return static_cast<size_t>(others) >= LeastToStart(job.spec);
-}
-
 bool IsAbsent(const ClusterState& state, const JobMember& member) {
   const auto worker = state.workers.find(member.worker.worker_id);
   return worker != state.workers.end() && worker->second.session == 0;
@@ -60,8 +48,9 @@ Decision HandleFailure(const ClusterState& state, const Job& job, Rank rank,
   const std::string message = absl::StrCat(absl::StatusCodeToString(in.code), ": ", in.message);
   const WorkerLoss loss = {rank, WorkerLoss::Way::kFailed, message, in.code};
   const bool newcomer = job.members[rank].joined != absl::InfiniteFuture();
+  if (in.script_fault && !newcomer) return OnScriptFailed(state, job, loss, now);
   if (job.state == JobState::kStarting && (in.worker_fault || IsTheMachines(in.code)) &&
-      CanStartWithout(state, job, rank)) {
+      CountOtherFitWorkers(state, job, rank) >= LeastToStart(job.spec)) {
     return LoseWorker(state, job, loss, now);
   }
   // What a newcomer lacks the others have.

@@ -122,7 +122,11 @@ Decision Cancel(const ClusterState& state, const input::CancelJob& in, absl::Tim
   ending.state = JobState::kCancelled;
   ending.note = "Cancelled";
   ending.reason = in.reason.empty() ? "cancelled" : absl::StrCat("cancelled: ", in.reason);
-  return EndJob(state, *job, ending, now);
+  if (in.caller.empty()) return EndJob(state, *job, ending, now);
+  Decision noted;
+  noted.job_id = job->id;
+  Record(*job, {now, false, "CancelRequested", "cancelled by " + in.caller, ""}, &noted);
+  return Then(noted, EndJob(state, JobAfter(state, *job, noted.events), ending, now));
 }
 
 Decision Delete(const ClusterState& state, const input::DeleteJob& in) {
@@ -278,17 +282,38 @@ Decision FailOverdueStart(const ClusterState& state, absl::Time now) {
   return {};
 }
 
+Decision FailOverTimeLimit(const ClusterState& state, absl::Time now) {
+  for (const auto& [number, job] : state.jobs) {
+    if (!HoldsWorkers(job.state) || job.spec.workers.max_seconds <= 0) continue;
+    const absl::Duration limit = absl::Seconds(job.spec.workers.max_seconds);
+    if (job.held_before + (now - job.started) < limit) continue;
+    Ending ending;
+    ending.failure = absl::StatusCode::kDeadlineExceeded;
+    ending.note = "TimeLimit";
+    ending.reason = absl::StrCat("the job has reached its time limit of ",
+                                 absl::FormatDuration(limit), " (spec.workers.max_seconds)",
+                                 job.checkpoints.empty() ? "" : ": `ggctl restart` continues it");
+    return EndJob(state, job, ending, now);
+  }
+  return {};
+}
+
 Decision ForgetOldJob(const ClusterState& state, absl::Time now) {
+  const auto is_expired = [&](const Job& job) {
+    return now - job.finished >= state.options.finished_ttl;
+  };
   size_t finished = 0;
   const Job* oldest = nullptr;
   for (const auto& [number, job] : state.jobs) {
-    if (!IsFinal(job.state)) continue;
+    const bool has_files =
+        state.options.keeps_files && !(job.members.empty() && job.former.empty());
+    if (!IsFinal(job.state) || (has_files && !is_expired(job))) continue;
     ++finished;
     if ((oldest == nullptr || job.finished < oldest->finished) && HeirOf(state, job) == nullptr)
       oldest = &job;
   }
   if (oldest == nullptr) return {};
-  const bool expired = now - oldest->finished >= state.options.finished_ttl;
+  const bool expired = is_expired(*oldest);
   if (finished <= state.options.finished_max && !expired) return {};
   return Forget(state, *oldest, expired ? "it ended long ago" : "too many finished jobs");
 }

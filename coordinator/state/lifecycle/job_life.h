@@ -46,6 +46,9 @@ Decision ForgetOldJob(const ClusterState& state, absl::Time now);
 // After a restart of the coordinator, one job per call: the workers of a running one are awaited, one that was starting waits again.
 Decision Recover(const ClusterState& state, absl::Time now);
 
+// Part of Tick: ends a job that has held workers for spec.workers.max_seconds.
+Decision FailOverTimeLimit(const ClusterState& state, absl::Time now);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_COORDINATOR_STATE_LIFECYCLE_JOB_LIFE_H_

@@ -27,7 +27,8 @@ Decision Impossible(const Job& job, absl::string_view why) {
 std::string WhyNot(const Job& job) {
   const CheckpointSpec& spec = job.spec.checkpoint;
   if (job.state == JobState::kCompleting) return "has finished training and is about to complete";
-  if (job.spec.script.ddp) return "keeps its own checkpoints: cancel it, and submit it again later";
+  if (job.spec.script.ddp && !spec.upload)
+    return "keeps its own checkpoints: cancel it, and submit it again later";
   if (spec.folder.empty()) {
     return "writes no checkpoints (spec.checkpoint.folder) to resume from: it can only be "
            "cancelled";

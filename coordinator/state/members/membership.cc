@@ -11,6 +11,7 @@
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/newcomers.h"
 #include "coordinator/state/members/regroup.h"
+#include "coordinator/state/members/revocation.h"
 #include "coordinator/state/policy/worker_lost.h"
 #include "core/status.h"
 #include "core/worker_id.h"
@@ -332,7 +333,10 @@ Decision ExpireLease(const ClusterState& state, absl::Time now) {
   StalledJobs stalled;
   for (const auto& [id, worker] : state.workers) {
     Decision decision;
-    if (const std::string why = WhyLost(state, worker, now, &stalled); !why.empty()) {
+    if (const absl::Status valid = CheckNotRevoked(state, worker.info.identity); !valid.ok()) {
+      decision = Remove(state, worker, Way::kLost, "its certificate was revoked", now);
+      Tell(state, id, command::HangUp{valid}, &decision);
+    } else if (const std::string why = WhyLost(state, worker, now, &stalled); !why.empty()) {
       decision = Remove(state, worker, Way::kLost, why, now);
       Tell(state, id, command::HangUp{absl::DeadlineExceededError(why)}, &decision);
     } else if (worker.session != 0 && now > worker.due) {

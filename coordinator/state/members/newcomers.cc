@@ -9,6 +9,7 @@
 #include "coordinator/state/lifecycle/agreement.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/regroup.h"
+#include "coordinator/state/policy/script_failures.h"
 #include "coordinator/state/scheduling/placement.h"
 #include "coordinator/state/scheduling/reachability.h"
 #include "coordinator/state/scheduling/view_fit.h"
@@ -97,7 +98,8 @@ bool Suits(const ClusterState& state, const Job& job, const Worker& worker) {
   const WorkerInfo& info = worker.info;
   return worker.job_id.empty() && !worker.departing.has_value() &&
          !state.drained.contains(info.worker_id) && Trains(job.state) &&
-         CountWithModel(job, -1) > 0 && RankOf(job, info.worker_id) < 0 && MayRun(info, job.spec) &&
+         CountWithModel(job, -1) > 0 && RankOf(job, info.worker_id) < 0 &&
+         !HasFailedTooOften(job, info.worker_id) && MayRun(info, job.spec) &&
          info.transport == job.members.front().worker.transport;
 }
 

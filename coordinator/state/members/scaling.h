@@ -20,6 +20,9 @@ Decision Drain(const ClusterState& state, const input::DrainWorker& in, absl::Ti
 // as spec.workers.min_left remain. They are told to stop, and may come back at once.
 Decision ReleaseMembers(const ClusterState& state, absl::Time now);
 
+// Part of Tick: jobs give up workers above their minimum, if that starts the next waiting job.
+Decision YieldWorkers(const ClusterState& state, absl::Time now);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_COORDINATOR_STATE_MEMBERS_SCALING_H_

@@ -22,14 +22,6 @@ constexpr int kPutBackMax = 3;
 constexpr absl::Duration kLossQuietTime = absl::Milliseconds(250);
 constexpr absl::Duration kMaxLossGathering = absl::Seconds(2);
 
-std::string DescribeLoss(const Job& job, const WorkerLoss& loss) {
-  return absl::StrCat(Describe(job, loss.rank),
-                      loss.way == Way::kLeft     ? " left"
-                      : loss.way == Way::kFailed ? " failed"
-                                                 : " was lost",
-                      AtStep(job.members[loss.rank]), ": ", loss.how);
-}
-
 std::string NoteOf(const WorkerLoss& loss) {
   return loss.way == Way::kLeft     ? "WorkerLeft"
          : loss.way == Way::kFailed ? "WorkerFailed"
@@ -196,6 +188,26 @@ constexpr Entry kPolicies[] = {
 
 std::string AtStep(const JobMember& member) {
   return member.progress.step == 0 ? "" : absl::StrCat(" at step ", member.progress.step);
+}
+
+std::string DescribeLoss(const Job& job, const WorkerLoss& loss) {
+  return absl::StrCat(Describe(job, loss.rank),
+                      loss.way == Way::kLeft     ? " left"
+                      : loss.way == Way::kFailed ? " failed"
+                                                 : " was lost",
+                      AtStep(job.members[loss.rank]), ": ", loss.how);
+}
+
+size_t CountOtherFitWorkers(const ClusterState& state, const Job& job, Rank rank) {
+  const std::string& transport = job.members[rank].worker.transport;
+  const auto others = std::count_if(state.workers.begin(), state.workers.end(), [&](const auto& w) {
+    const Worker& worker = w.second;
+    return worker.session != 0 && worker.info.transport == transport &&
+           MayRun(worker.info, job.spec) && (worker.job_id.empty() || worker.job_id == job.id) &&
+           !state.drained.contains(w.first) && !job.unfit.contains(w.first) &&
+           w.first != job.members[rank].worker.worker_id;
+  });
+  return static_cast<size_t>(others);
 }
 
 bool DependsOnSavedModel(const Job& job, Rank rank) {

@@ -17,6 +17,13 @@ namespace gg {
 // " at step 7"; "" before the member has told this coordinator how far it is, also one that runs since the coordinator restarted.
 std::string AtStep(const JobMember& member);
 
+// "worker w3 (rank 2, host nid07, pid 4711) failed at step 7: ...".
+std::string DescribeLoss(const Job& job, const WorkerLoss& loss);
+
+// Counts the workers on which the job could start at once, without this member and those that have
+// failed it before.
+size_t CountOtherFitWorkers(const ClusterState& state, const Job& job, Rank rank);
+
 // Whether the job waits for a saved model, instead of failing, if `rank` leaves now and saves it.
 bool DependsOnSavedModel(const Job& job, Rank rank);
 

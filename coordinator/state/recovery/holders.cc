@@ -88,7 +88,8 @@ HolderSearch SeekHolders(const ClusterState& state, const Job& job,
   const bool may_have_own = !spec.folder.empty() && !(job.is_first_start() && job.uploads.empty() &&
                                                       job.passed_over.empty());
   HolderSearch result;
-  if (!may_have_own && spec.resume_from.empty()) return result;
+  // Each worker of a DDP program downloads its checkpoint at the start.
+  if (job.spec.script.ddp || (!may_have_own && spec.resume_from.empty())) return result;
 
   CheckpointId held;
   absl::Time since = now;

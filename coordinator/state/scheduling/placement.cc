@@ -113,7 +113,7 @@ Group Usable(const ClusterState& state, const Job& job, Group idle, bool settled
 // What keeps workers for waiting jobs.
 struct Claims {
   // CountByTransport, by what waiting jobs need of a worker.
-  std::map<std::tuple<bool, bool, bool>, std::map<std::string, size_t>> registered;
+  std::map<std::tuple<bool, bool, bool, bool>, std::map<std::string, size_t>> registered;
   bool settled = false;  // until then more workers may come for a job than are there now
 
   Claims(const ClusterState& state, absl::Time now)
@@ -123,8 +123,9 @@ struct Claims {
         registered[Needs(job)] = CountByTransport(state, job.spec);
     }
   }
-  static std::tuple<bool, bool, bool> Needs(const Job& job) {
-    return {job.spec.runs_script(), NeedsTuningWorkers(job.spec), NeedsFiles(job.spec)};
+  static std::tuple<bool, bool, bool, bool> Needs(const Job& job) {
+    return {job.spec.runs_script(), NeedsTuningWorkers(job.spec), NeedsFiles(job.spec),
+            NeedsSetup(job.spec)};
   }
   const std::map<std::string, size_t>& RegisteredFor(const Job& job) const {
     return registered.at(Needs(job));
@@ -143,7 +144,8 @@ struct Claims {
 
 // Of the registered workers, counted once for all waiting jobs.
 struct Census {
-  size_t busy = 0, run_scripts = 0, old = 0, without_signs = 0, without_files = 0;
+  size_t busy = 0, run_scripts = 0, old = 0, without_signs = 0, without_files = 0,
+         without_setup = 0;
   bool lacks_launcher_rank = false;  // among the idle ones
   Group with_saved_models;
 
@@ -156,6 +158,7 @@ struct Census {
       old += worker.info.takes_tuning ? 0 : 1;
       without_signs += worker.info.takes_signs ? 0 : 1;
       without_files += worker.info.takes_files ? 0 : 1;
+      without_setup += worker.info.takes_setup ? 0 : 1;
       if (!worker.saved_jobs.empty()) with_saved_models.push_back(&worker);
     }
     OrderByLauncherRank(&idle);
@@ -310,6 +313,10 @@ std::string NeedsNewerWorkers(const ClusterState& state, const Census& census, c
     return absl::StrCat("; ", census.without_files, " of ", state.workers.size(),
                         " registered workers are too old for uploads: upgrade them");
   }
+  if (NeedsSetup(job.spec) && census.without_setup > 0) {
+    return absl::StrCat("; ", census.without_setup, " of ", state.workers.size(),
+                        " registered workers are too old for this job: upgrade them");
+  }
   const auto old = census.old;
   if (!NeedsTuningWorkers(job.spec) || old == 0) return "";
   return absl::StrCat("; ", old, " of ", state.workers.size(),
@@ -346,6 +353,28 @@ std::vector<const Worker*> Spare(const ClusterState& state, absl::Time now) {
   }
   SortByOrder(&spare);
   return spare;
+}
+
+std::vector<Shortage> Shortages(const ClusterState& state, absl::Time now) {
+  const Claims claims(state, now);
+  std::vector<Shortage> shortages;
+  if (claims.registered.empty() || !claims.settled) return shortages;
+  std::map<std::string, Group> idle = IdleByTransport(state, now);
+  for (const auto& [transport, registered] : claims.registered.begin()->second) {
+    for (const auto& [number, job] : state.jobs) {
+      if (job.state != JobState::kPending || !job.saved_by.empty() || !claims.Holds(job, transport))
+        continue;
+      const size_t usable = Usable(state, job, idle[transport], claims.settled).size();
+      if (usable < LeastToStart(job.spec))
+        shortages.push_back({&job, transport, LeastToStart(job.spec) - usable});
+      break;
+    }
+  }
+  return shortages;
+}
+
+bool ServesOneScript(const WorkerInfo& worker) {
+  return worker.topology.contains("launcher-rank");
 }
 
 Decision Place(const ClusterState& state, absl::Time now) {

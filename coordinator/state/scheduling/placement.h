@@ -24,6 +24,17 @@ namespace gg {
 // Idle workers that no waiting job keeps for itself, the earliest registered first.
 std::vector<const Worker*> Spare(const ClusterState& state, absl::Time now);
 
+// The first waiting job in the queue for one transport, if too few workers are idle for it.
+struct Shortage {
+  const Job* job;
+  std::string transport;
+  size_t missing;
+};
+std::vector<Shortage> Shortages(const ClusterState& state, absl::Time now);
+
+// Returns whether a script under torchrun or srun has started the worker.
+bool ServesOneScript(const WorkerInfo& worker);
+
 // Part of Tick: starts one job, ends it because the workers do not fit, or says why waiting jobs wait where that has changed.
 Decision Place(const ClusterState& state, absl::Time now);
 

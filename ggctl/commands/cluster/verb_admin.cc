@@ -18,29 +18,40 @@
 namespace gg {
 namespace {
 
-absl::Status FetchSnapshot(JobClient& client, const std::string& out,
-                           std::atomic<uint64_t>& answers) {
+absl::Status FetchSnapshot(Session& session, JobClient& client, const std::string& out,
+                           bool store_only, std::atomic<uint64_t>& answers) {
   GG_RETURN_IF_ERROR(CheckOutFile(out));
   GG_RETURN_IF_ERROR(
       client.ServerInfo().status());  // says sooner than a stream that nobody is there
   ++answers;
   return FillPrivateOutFile(out, [&](model::AppendToFile append) {
     absl::Status written;
-    const absl::Status read =
-        client.SnapshotStore([&](const gossipgrad::v1::SnapshotStoreResponse& response) {
-          ++answers;
-          written = append(response.part());
-          return written.ok();
-        });
+    const auto take = [&](const std::string& bytes) {
+      ++answers;
+      written = append(bytes);
+      return written.ok();
+    };
+    absl::Status read =
+        client.SnapshotStore([&](const auto& response) { return take(response.part()); });
+    // The files come second, so that every job that has succeeded in the store has its model.
+    if (read.ok() && written.ok() && !store_only) {
+      read = client.SnapshotFiles([&](const auto& response) { return take(response.data()); });
+      // With TLS, a coordinator denies a method that it does not know.
+      if (absl::IsUnimplemented(read) || absl::IsPermissionDenied(read)) {
+        session.Warn("the coordinator is too old to add its CA and files: copy its directory too");
+        read = absl::OkStatus();
+      }
+    }
     return written.ok() ? read : written;
   });
 }
 
-ExitCode TakeSnapshot(Session& session, const std::string& out) {
+ExitCode TakeSnapshot(Session& session, const std::string& out, bool store_only) {
   Signals signals;  // before gRPC makes threads
   JobClient client = session.Client();
   std::atomic<uint64_t> answers = 0;
-  const Aside<absl::Status> fetching([&] { return FetchSnapshot(client, out, answers); });
+  const Aside<absl::Status> fetching(
+      [&] { return FetchSnapshot(session, client, out, store_only, answers); });
   uint64_t seen = 0;
   absl::Time due = absl::InfiniteFuture();
   bool interrupted = false;
@@ -75,7 +86,9 @@ Action AddAdminSnapshot(CLI::App& app) {
   app.add_option("--out", *out, "File to write; usable as a coordinator's --store")
       ->required()
       ->check(RefuseEmpty);
-  return [out](Session& session) { return TakeSnapshot(session, *out); };
+  auto store_only = std::make_shared<bool>();
+  app.add_flag("--store-only", *store_only, "Without the CA, models, checkpoints and logs");
+  return [out, store_only](Session& session) { return TakeSnapshot(session, *out, *store_only); };
 }
 
 }  // namespace gg

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <CLI/CLI.hpp>
+#include <cstdlib>
 #include <iostream>
 #include <memory>
 #include <string>
@@ -45,6 +46,13 @@ struct LoginOptions {
   std::string token, server, context;
 };
 
+// A certificate that has only the host's name stays in use.
+std::string UserAtHost(const JoinToken& token) {
+  const char* const user = std::getenv("USER");
+  if (user == nullptr || *user == '\0' || HasJoinedAs(token, HostName())) return HostName();
+  return absl::StrCat(user, "-", HostName());
+}
+
 absl::StatusOr<Role> LogIn(Session& session, LoginOptions options) {
   if (options.token == "-") {
     options.token.assign(1 << 16, ' ');
@@ -58,7 +66,7 @@ absl::StatusOr<Role> LogIn(Session& session, LoginOptions options) {
   }
   if (!options.server.empty()) token.coordinator = options.server;
   GG_ASSIGN_OR_RETURN(const HostPort server, ParseHostPort(token.coordinator));
-  GG_ASSIGN_OR_RETURN(session.tls, JoinCluster(token, HostName(), session.request_timeout));
+  GG_ASSIGN_OR_RETURN(session.tls, JoinCluster(token, UserAtHost(token), session.request_timeout));
   session.server = token.coordinator;
   session.connection = absl::OkStatus();
   GG_RETURN_IF_ERROR(session.Client().ServerInfo().status());

@@ -40,6 +40,9 @@ class ClientView final : public ClusterView {
     return client_->ListWorkers(request);
   }
   absl::StatusOr<v1::GetServerInfoResponse> Server() override { return client_->ServerInfo(); }
+  absl::StatusOr<v1::GetLogResponse> Log(const v1::GetLogRequest& request) override {
+    return client_->StoredLog(request);
+  }
 
  private:
   JobClient* const client_;

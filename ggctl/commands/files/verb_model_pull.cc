@@ -59,10 +59,10 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
   const std::filesystem::path own = model->files(0).name();
   if (std::error_code none; !path.has_filename() || std::filesystem::is_directory(path, none)) {
     path /= own;
-    if (std::filesystem::exists(path, none))
+    if (!model->is_directory() && std::filesystem::exists(path, none))
       return absl::AlreadyExistsError(path.string() +
                                       " exists: name a file with --out, which is overwritten");
-  } else if (path.extension() != own.extension()) {
+  } else if (!model->is_directory() && path.extension() != own.extension()) {
     return absl::InvalidArgumentError(
         absl::StrCat("--out ", out, ": the model is ", own.string(), "; keep its extension"));
   }

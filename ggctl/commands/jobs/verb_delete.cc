@@ -61,7 +61,9 @@ bool LiesIn(const std::string& path, const std::string& folder) {
 // First what belongs to the job: while the job is there, somebody knows where that is.
 absl::Status DeleteCheckpointsOf(JobClient& client, const std::string& id) {
   GG_ASSIGN_OR_RETURN(const v1::Job job, client.Get(id));
-  if (!IsFinal(job.state()) || job.spec().checkpoint().folder().empty()) return absl::OkStatus();
+  if (!IsFinal(job.state()) || job.spec().checkpoint().folder().empty() ||
+      job.spec().script().ddp())
+    return absl::OkStatus();
   GG_ASSIGN_OR_RETURN(const std::string folder, RunFolderOf(job));
   GG_ASSIGN_OR_RETURN(const std::vector<v1::Job> all, client.List());
   for (const v1::Job& other : all) {

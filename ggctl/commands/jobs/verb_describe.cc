@@ -49,6 +49,7 @@ std::string Describe(v1::Job job, bool wide, bool all) {
       "\nCreated:   ", OrNone(Rfc3339(job.created())),
       "\nStarted:   ", OrNone(Rfc3339(job.started())),
       "\nFinished:  ", OrNone(Rfc3339(job.finished())), "\nView:      ", job.view(), "\n");
+  if (!job.owner().empty()) absl::StrAppend(&out, "Owner:     ", Printable(job.owner()), "\n");
   if (RunsScript(job))
     absl::StrAppend(&out, "Command:   ", ScriptCommandText(job.spec().script().command()), "\n");
   if (job.restarts() > 0)

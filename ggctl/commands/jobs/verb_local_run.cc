@@ -27,6 +27,7 @@ Action AddLocalRun(CLI::App& app) {
   AddJobInput(app, &options->input);
   AddWorkersOption(app, &options->workers);
   AddProcessesOption(app, &options->input.sets);
+  AddSecretOption(app, &options->input.sets);
   AddPlacesOption(app, &options->topology);
   AddOutput(app, &options->run.output, {{"json", "the outcome as one JSON object"}, kYamlForm});
   AddScriptOutputOption(app, &options->run.script_output);

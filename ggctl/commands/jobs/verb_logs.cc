@@ -10,6 +10,7 @@
 #include "absl/time/clock.h"
 #include "core/status.h"
 #include "ggctl/client/follow_logs.h"
+#include "ggctl/client/job_log.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/option_checks.h"
 #include "ggctl/output/format.h"
@@ -82,13 +83,15 @@ ExitCode ShowMerged(Session& session, JobClient& client, const LogsOptions& opti
                     const v1::ReadLogsRequest& request) {
   std::vector<WorkerLine> lines;
   std::set<std::string> workers, missing;
-  const absl::Status status = client.ReadLogs(request, [&](const v1::ReadLogsResponse& response) {
-    workers.insert(response.worker_id());
-    if (!response.problem().empty()) missing.insert(response.worker_id());
-    TellProblem(session, response);
-    for (const v1::LogLine& line : response.lines()) lines.push_back({response.worker_id(), line});
-    return true;
-  });
+  const absl::Status status =
+      ReadWholeLog(client, request, [&](const v1::ReadLogsResponse& response) {
+        workers.insert(response.worker_id());
+        if (!response.problem().empty()) missing.insert(response.worker_id());
+        TellProblem(session, response);
+        for (const v1::LogLine& line : response.lines())
+          lines.push_back({response.worker_id(), line});
+        return true;
+      });
   if (!status.ok()) return session.FailForJob(&client, request.job(), status);
   if (options.events) {
     const auto job = client.GetBrief(request.job());
@@ -111,17 +114,18 @@ ExitCode Follow(Session& session, JobClient& client, const LogsOptions& options,
   while (true) {
     const absl::Time begin = absl::Now();
     bool stood = false;
-    const absl::Status status = client.ReadLogs(request, [&](const v1::ReadLogsResponse& response) {
-      stood = true;
-      TellProblem(session, response);
-      for (const v1::LogLine& line : response.lines()) {
-        view.Show({response.worker_id(), line});
-        request.mutable_query()->clear_tail();
-        *request.mutable_query()->mutable_since() =
-            ToProto(ToTime(line.time()) + absl::Nanoseconds(1));
-      }
-      return session.out->good();
-    });
+    const absl::Status status =
+        ReadWholeLog(client, request, [&](const v1::ReadLogsResponse& response) {
+          stood = true;
+          TellProblem(session, response);
+          for (const v1::LogLine& line : response.lines()) {
+            view.Show({response.worker_id(), line});
+            request.mutable_query()->clear_tail();
+            *request.mutable_query()->mutable_since() =
+                ToProto(ToTime(line.time()) + absl::Nanoseconds(1));
+          }
+          return session.out->good();
+        });
     if (status.ok() || !session.out->good()) return ExitCode::kOk;
     stood = stood || absl::Now() - begin >= kStoodFor;
     if (!stood || !absl::IsUnavailable(status))

@@ -91,9 +91,23 @@ absl::StatusOr<Beginning> FromLatest(const v1::Job& job, const RestartOptions& o
   return Beginning{folder, WhereFrom(job, latest)};
 }
 
+// Returns the id of the job whose upload is the newest for this one, or "".
+std::string SourceOfDdpCheckpoint(const v1::Job& job) {
+  const bool has_own = std::ranges::any_of(job.checkpoints(), &v1::Checkpoint::uploaded);
+  return has_own ? job.id() : job.spec().checkpoint().resume_job();
+}
+
 // kFailedPrecondition: there is nothing to go on from. kNotFound: no checkpoint of that name.
 absl::StatusOr<Beginning> BeginningOf(const v1::Job& job, const RestartOptions& options) {
   if (options.from == kNone) return Beginning{"", "from scratch"};
+  if (job.spec().script().ddp() && job.spec().checkpoint().upload()) {
+    if (!options.from.empty() && options.from != kLatest)
+      return absl::FailedPreconditionError(
+          "only the newest checkpoint of a DDP program is kept: omit --from-checkpoint");
+    if (!SourceOfDdpCheckpoint(job).empty())
+      return Beginning{"", "from the program's newest uploaded checkpoint"};
+    return Beginning{"", "from scratch, because it has no checkpoint"};
+  }
   if (options.from.empty() || options.from == kLatest) return FromLatest(job, options);
   std::vector<std::string> names;
   for (const v1::Checkpoint& checkpoint : job.checkpoints()) {
@@ -125,7 +139,9 @@ std::optional<JobSpec> NewSpec(Session& session, const v1::Job& job, const Begin
   JobSpec spec = FromProto(job.spec());
   CheckpointSpec& checkpoint = spec.checkpoint;
   const bool is_uploaded = !spec.script.archive.empty();
-  if (beginning.folder != checkpoint.resume_from) {
+  if (spec.script.ddp) {
+    checkpoint.resume_job = options.from == kNone ? "" : SourceOfDdpCheckpoint(job);
+  } else if (beginning.folder != checkpoint.resume_from) {
     const bool resumes = !beginning.folder.empty();
     checkpoint.resume_job = resumes && (is_uploaded || checkpoint.upload) ? job.id() : "";
     // Each job is unpacked into a directory of its own.
@@ -178,6 +194,7 @@ Action AddRestart(CLI::App& app) {
                  "there is one")
       ->check(RefuseEmpty);
   AddSets(app, &options->sets);
+  AddSecretOption(app, &options->sets);
   AddSubmissionOptions(app, &options->submission);
   return [options](Session& session) { return Restart(session, *options); };
 }

@@ -20,6 +20,7 @@ Action AddSubmit(CLI::App& app) {
   AddJobInput(app, &options->input);
   AddWorkersOption(app, &options->workers);
   AddProcessesOption(app, &options->input.sets);
+  AddSecretOption(app, &options->input.sets);
 
   app.add_flag_callback(
       "--upload-checkpoints",

@@ -94,8 +94,16 @@ class _Hooks:
             join._join_hooks.append(_JoinHook(training, wrappers[0], models[0]))
         return original(join)
 
+    def _is_unserved(self) -> bool:
+        has_said_why = dist.is_initialized() and bool(setting.last_said) and not self._training.has_begun
+        return has_said_why or os.environ.get("WORLD_SIZE") == "1"
+
     def before_step(self, optimizer: Any, *_: object) -> None:
-        if not dist.is_initialized() or dist.get_world_size() == 1 or connection.has_joined():
+        if connection.has_joined():
+            return
+        if setting.is_job() and self._is_unserved():
+            self._training.report_unserved_step(optimizer)
+        if not dist.is_initialized() or dist.get_world_size() == 1:
             return
         if optimizer not in self._seen:
             self._seen.add(optimizer)

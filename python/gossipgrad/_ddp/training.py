@@ -13,6 +13,7 @@ from typing import Any
 
 import torch
 from torch import Tensor
+from torch.distributed.constants import default_pg_timeout
 
 from .._coded.noise import Noise
 from .._coded.tiles import WIDTHS
@@ -21,7 +22,7 @@ from . import resume, review
 from .backward import BackwardPasses
 from .layout import find_replicas
 from .models import Wrapped
-from .optimizers import GradientUse
+from .optimizers import GradientUse, trained
 from .ranks import absent
 from .reducer import Reducer, check_kernels
 from .setting import VARIABLE, Unavailable, fixed_bits, mode, say, wants_relay
@@ -61,6 +62,7 @@ class Training:
         self._awaits_update = False
         self._wait_seconds = 0.0  # In a step, as of the last review.
         self._value_count = 0
+        self._counted: Any = lambda: None  # A weak reference to the optimizer of report_unserved_step().
 
     def before_forward(self, model: Wrapped) -> None:
         self._passes.forget_failed()
@@ -91,6 +93,14 @@ class Training:
         if self._awaits_update:
             self._awaits_update = False
             self._updates += 1
+            self._report_step(optimizer.param_groups[0].get("lr"))
+
+    def report_unserved_step(self, optimizer: Any) -> None:
+        """A job's worker needs the steps of any program, since they tell when a checkpoint is complete."""
+        if self._counted() is None and (parameters := trained(optimizer)):
+            self._counted = weakref.ref(optimizer)
+            self._workers.join_job(parameters[0].device, default_pg_timeout)
+        if self._counted() is optimizer:
             self._report_step(optimizer.param_groups[0].get("lr"))
 
     def norm_growth(self, gradients: list[Tensor]) -> float:
@@ -131,7 +141,7 @@ class Training:
         self._models.update(new)
         self._status = Status()
         self._return_to_ddp()
-        self._workers.join_job(first.ranks)
+        self._workers.join_job(first.ranks.device, first.ranks.timeout)
         if others := absent():
             speaker = min(set(range(first.ranks.size)).difference(others))
             say(f"staying on DDP: rank {others[0]} was started without ggrun, or with {VARIABLE}=off", speaker)

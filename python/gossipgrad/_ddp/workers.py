@@ -3,9 +3,12 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
+import torch
+
 from .._protocol.messages import Request
 from .daemons import Daemons
-from .ranks import Ranks
 from .reducer import Reducer
 from .setting import Unavailable, is_job, say
 from .worker_link import WorkerLink, job_socket
@@ -26,9 +29,9 @@ class Workers:
     def has_lost_worker(self) -> bool:
         return self._link is not None and self._link.has_ended
 
-    def join_job(self, ranks: Ranks) -> None:
-        if connection := job_socket():
-            self._link = WorkerLink(connection, ranks.device, ranks.timeout.total_seconds())
+    def join_job(self, device: torch.device, timeout: timedelta) -> None:
+        if not self._link and (connection := job_socket()):
+            self._link = WorkerLink(connection, device, timeout.total_seconds())
 
     def report(self, keys: Request) -> None:
         if self._link:

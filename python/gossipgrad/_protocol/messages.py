@@ -73,6 +73,7 @@ class Request(Plan, total=False):
     needed: int
     # error, refused
     message: str
+    may_retry: bool
     # state; map, relay and next of an unchanged DDP program
     bytes: int | list[int]
     detached: bool

@@ -127,7 +127,7 @@ class _Ending:
                 session.succession.restart(f"failed with {message}")
             if not is_fault or session.worker.group.size == 1:  # the others may wait in a collective
                 self._save_last_checkpoint()
-            self._report(message)
+            self._report(message, may_retry=is_fault and not isinstance(error, Error))
 
     def _save_last_checkpoint(self) -> None:
         if self.session.done and not self._link.ended and not self._reported:
@@ -157,10 +157,12 @@ class _Ending:
         print(f"gossipgrad: {message}", file=sys.stderr)
         self._report(message)
 
-    def _report(self, message: str) -> None:
+    def _report(self, message: str, may_retry: bool = False) -> None:
+        """`may_retry`: the cause may lie in this machine, or pass."""
         self._reported = True
+        text = message.encode(errors="replace").decode()
         with contextlib.suppress(SystemExit):
-            self._link.send({"op": "error", "message": message.encode(errors="replace").decode()})
+            self._link.send({"op": "error", "message": text, "may_retry": may_retry})
 
 
 def _where(trace: TracebackType | None) -> str:

@@ -115,7 +115,8 @@ def with_lightning():
 
         def training_step(self, batch, index):
             if WAY == "preempted" and index == 4:  # within an accumulation
-                os.kill(os.getppid(), signal.SIGTERM)
+                with open(f"/proc/{os.getppid()}/stat") as supervisor:
+                    os.kill(int(supervisor.read().split()[3]), signal.SIGTERM)
                 time.sleep(1)
             return loss_of(batch)
 

@@ -12,6 +12,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "core/descriptor.h"
+#include "worker/script/process/output_filters.h"
 
 namespace gg {
 
@@ -45,9 +46,10 @@ class ScriptOutput {
  public:
   // `wake` is an eventfd. `on_thread_start` may be empty.
   ScriptOutput(Descriptor out, Descriptor err, Descriptor wake, ScriptLineSink sink,
-               std::function<void()> on_thread_start);
+               SecretMask mask, std::function<void()> on_thread_start);
   ~ScriptOutput() { Finish(); }
 
+  const SecretMask& mask() const { return mask_; }
   // Takes what is in the pipes, without waiting for their end. Returns the last line of stderr.
   const std::string& Finish();
 
@@ -57,6 +59,7 @@ class ScriptOutput {
   const std::array<Descriptor, 2> pipes_;
   const Descriptor wake_;
   const ScriptLineSink sink_;
+  const SecretMask mask_;
   std::string last_error_;
   std::thread thread_;
 };

@@ -5,7 +5,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/eventfd.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -25,7 +24,9 @@
 #include "core/status.h"
 #include "worker/script/link/frames.h"
 #include "worker/script/link/link_server.h"
+#include "worker/script/process/hung_script.h"
 #include "worker/script/process/launcher.h"
+#include "worker/script/process/supervisor.h"
 
 // The headers of glibc 2.28 predate this call.
 #ifndef SYS_close_range
@@ -37,7 +38,6 @@ namespace {
 
 // Within what the daemon gives a job to end.
 constexpr absl::Duration kStopGrace = absl::Milliseconds(1500);
-constexpr absl::Duration kReapTimeout = absl::Seconds(5);
 constexpr absl::Duration kSignalPoll = absl::Milliseconds(50);
 // A supervisor signals the launcher and the worker one after the other.
 constexpr absl::Duration kSignalSkew = absl::Seconds(1);
@@ -45,7 +45,7 @@ constexpr absl::Duration kSignalSkew = absl::Seconds(1);
 constexpr int kWorkerEndsSignal = SIGURG;
 constexpr char kScriptGpus[] = "CUDA_VISIBLE_DEVICES";
 // In the child, after the three standard descriptors.
-constexpr int kChildSocket = 3, kChildReport = 4, kChildDescriptors = 5;
+constexpr int kChildSocket = 3, kChildReport = 4, kChildControl = 5, kChildDescriptors = 6;
 
 bool IsWorkersOwn(absl::string_view name) {
   if (name == "GOSSIPGRAD_LOCAL_RANK") return false;
@@ -65,11 +65,21 @@ CommandLine CommandLineOf(const ScriptLaunch& launch, const LinkServer& server,
   std::map<std::string, std::string> variables = launch.environment;
   std::erase_if(variables, [](const auto& variable) { return IsWorkersOwn(variable.first); });
   variables.insert_or_assign("PYTHONUNBUFFERED", std::string("1"));
+  variables.try_emplace("PYTHONFAULTHANDLER", "1");  // hung_script.h
   variables["OMP_NUM_THREADS"] = absl::StrCat(launch.threads);
   for (const auto& [name, value] : of_process) variables[name] = value;
   CommandLine line{launch.wrapper, {}};
   // The job's variables must not reach a wrapper: LD_PRELOAD would run code outside its sandbox.
-  if (!launch.wrapper.empty()) line.words.insert(line.words.end(), {"/usr/bin/env", "--"});
+  // Every user can list arguments, so env gets a secret under a harmless name, and expands that.
+  std::string expanded = "--";
+  for (const auto& [name, value] : launch.secrets) {
+    const std::string carrier = launch.wrapper.empty() ? name : "GOSSIPGRAD_SECRET_" + name;
+    variables[carrier] = value;
+    absl::StrAppend(&expanded, " ", name, "=${", carrier, "}");
+  }
+  if (!launch.wrapper.empty())
+    line.words.insert(line.words.end(),
+                      {"/usr/bin/env", launch.secrets.empty() ? "--" : "-S" + expanded});
   for (const auto& [name, value] : launch.spec.env) {
     if (name == kScriptGpus && of_process.contains(name)) continue;  // this worker's share of them
     if (launch.wrapper.empty()) {
@@ -101,16 +111,8 @@ struct ExecFailure {
 };
 
 // Between fork and exec, so only async-signal-safe calls. `from[i]` becomes descriptor i.
-[[noreturn]] void BecomeScript(pid_t worker, std::array<int, kChildDescriptors> from,
-                               const ScriptSpec& spec, char** words,
-                               std::vector<std::vector<char*>>& environments) {
-  setsid();
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  if (getppid() != worker) _exit(1);
-  for (int number = 1; number < NSIG; ++number) signal(number, SIG_DFL);
-  sigset_t none;
-  sigemptyset(&none);
-  sigprocmask(SIG_SETMASK, &none, nullptr);
+[[noreturn]] void BecomeScript(std::array<int, kChildDescriptors> from, const ScriptSpec& spec,
+                               char** words, std::vector<std::vector<char*>>& environments) {
   for (int& fd : from) fd = fcntl(fd, F_DUPFD, kChildDescriptors);
   for (int fd = 0; fd < kChildDescriptors; ++fd) dup2(from[static_cast<size_t>(fd)], fd);
   fcntl(kChildReport, F_SETFD, FD_CLOEXEC);
@@ -118,6 +120,11 @@ struct ExecFailure {
     const int64_t end = std::min<int64_t>(sysconf(_SC_OPEN_MAX), 1 << 20);
     for (int fd = kChildDescriptors; fd < end; ++fd) close(fd);
   }
+  ForkUnderSupervisor(kChildControl);
+  for (int number = 1; number < NSIG; ++number) signal(number, SIG_DFL);
+  sigset_t none;
+  sigemptyset(&none);
+  sigprocmask(SIG_SETMASK, &none, nullptr);
   ExecFailure failure;
   failure.in_directory = !spec.directory.empty() && chdir(spec.directory.c_str()) != 0 ? 1 : 0;
   if (failure.in_directory == 0) {
@@ -132,9 +139,10 @@ struct ExecFailure {
 
 class ChildScript final : public ScriptProcess {
  public:
-  ChildScript(pid_t pid, Descriptor socket, std::unique_ptr<ScriptOutput> output,
-              std::unique_ptr<LinkServer> server, const ScriptLaunch& launch)
-      : pid_(pid),
+  ChildScript(std::unique_ptr<Supervisor> supervisor, Descriptor socket,
+              std::unique_ptr<ScriptOutput> output, std::unique_ptr<LinkServer> server,
+              const ScriptLaunch& launch)
+      : supervisor_(std::move(supervisor)),
         is_ddp_(launch.spec.ddp),
         socket_(std::move(socket)),
         output_(std::move(output)),
@@ -156,19 +164,26 @@ class ChildScript final : public ScriptProcess {
 
   std::optional<ScriptExit> Exited(bool /*closed*/) override {
     if (exit_.has_value()) return exit_;
-    // Not reaped yet, so that the group's id cannot be reused before it is signalled.
-    siginfo_t info{};
-    const bool known =
-        waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT) == 0;
-    if ((known && info.si_pid == 0) || MayOutliveLauncher()) return std::nullopt;
+    const std::optional<int> status = supervisor_->Status();
+    if (!status.has_value() || MayOutliveLauncher()) return std::nullopt;
     EndGroup();
     exit_ = ScriptExit{.last_error = output_->Finish()};
-    if (known && info.si_code == CLD_EXITED) {
-      exit_->code = info.si_status;
+    if (WIFEXITED(*status)) {
+      exit_->code = WEXITSTATUS(*status);
     } else {
-      exit_->signal = info.si_status;
+      exit_->signal = WTERMSIG(*status);
     }
     return exit_;
+  }
+
+  bool is_restartable() const override { return true; }
+  std::string Masked(const std::string& text) const override { return output_->mask().Apply(text); }
+
+  void AbortHung() override {
+    if (exit_.has_value()) return;
+    AbortWithStacks(supervisor_->pid());
+    EndGroup();
+    exit_ = ScriptExit{.signal = SIGABRT, .last_error = output_->Finish()};
   }
 
   void Stop(absl::string_view reason) override {
@@ -228,12 +243,12 @@ class ChildScript final : public ScriptProcess {
 
   void EndGroup() {
     StopServing();
-    server_->SignalJoined(SIGKILL);  // torchrun gives it a session of its own
-    kill(-pid_, SIGKILL);
-    Within(kReapTimeout, [this] { return waitpid(pid_, nullptr, WNOHANG) != 0; });
+    server_->SignalJoined(SIGKILL);  // a container runtime may have started it
+    supervisor_->EndAll();
   }
 
-  const pid_t pid_;
+  const std::unique_ptr<Supervisor> supervisor_;
+  const pid_t pid_ = supervisor_->script();
   const bool is_ddp_;  // all its processes get the signals, as under torchrun
   const Descriptor socket_;
   const std::unique_ptr<ScriptOutput> output_;
@@ -267,9 +282,10 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
   };
   const Descriptor input(open("/dev/null", O_RDONLY | O_CLOEXEC));
   Descriptor wake(eventfd(0, EFD_CLOEXEC));
-  Ends link, out, err, report;
+  Ends link, out, err, report, control;
   const bool opened = input.get() >= 0 && wake.get() >= 0 && OpenEnds(link, true) &&
-                      OpenEnds(out, false) && OpenEnds(err, false) && OpenEnds(report, false);
+                      OpenEnds(out, false) && OpenEnds(err, false) && OpenEnds(report, false) &&
+                      OpenEnds(control, true);
   std::unique_ptr<LinkServer> server = opened ? LinkServer::Make(link.script.get()) : nullptr;
   if (server == nullptr) return refused();
   Variables environment = launch.environment;
@@ -286,23 +302,26 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
   }
   CommandLine& line = lines.front();
   std::vector<char*> words = PointersTo(line.words);
-  const pid_t worker = getpid();
   const pid_t pid = fork();
   if (pid < 0) return refused();
   if (pid == 0) {
-    BecomeScript(
-        worker,
-        {input.get(), out.script.get(), err.script.get(), link.script.get(), report.script.get()},
-        launch.spec, words.data(), environments);
+    BecomeScript({input.get(), out.script.get(), err.script.get(), link.script.get(),
+                  report.script.get(), control.script.get()},
+                 launch.spec, words.data(), environments);
   }
   report.script.Close();
+  control.script.Close();
+  auto supervisor = std::make_unique<Supervisor>(pid, std::move(control.worker));
+  if (supervisor->script() <= 0)
+    return absl::ResourceExhaustedError("cannot start the script: the system refuses a process");
   ExecFailure failure;
   while (read(report.worker.get(), &failure, sizeof(failure)) < 0 && errno == EINTR) {
   }
   auto script = std::make_unique<ChildScript>(
-      pid, std::move(link.worker),
+      std::move(supervisor), std::move(link.worker),
       std::make_unique<ScriptOutput>(std::move(out.worker), std::move(err.worker), std::move(wake),
-                                     launch.sink, launch.on_thread_start),
+                                     launch.sink, SecretMask(launch.secrets),
+                                     launch.on_thread_start),
       std::move(server), launch);
   if (failure.error == 0) return script;
   const std::string what =
@@ -310,9 +329,10 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
           ? absl::StrCat("spec.script.directory: cannot enter ", launch.spec.directory)
           : absl::StrCat(launch.wrapper.empty() ? "spec.script.command" : "--script-wrapper",
                          ": cannot run ", line.words.front());
-  return absl::InvalidArgumentError(absl::StrCat(what,
-                                                 " on this worker: ", std::strerror(failure.error),
-                                                 "; it must be there on every worker"));
+  return WithCause(absl::InvalidArgumentError(
+                       absl::StrCat(what, " on this worker: ", std::strerror(failure.error),
+                                    "; it must be there on every worker")),
+                   ErrorCause::kScript);
 }
 
 }  // namespace gg

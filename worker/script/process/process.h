@@ -36,6 +36,12 @@ class ScriptProcess {
   virtual std::optional<ScriptExit> Exited(bool closed) = 0;
   // It is about to be told `done`.
   virtual void SetDone(bool /*done*/) {}
+  // Whether the worker could start it again.
+  virtual bool is_restartable() const { return false; }
+  // Returns a text of the script without the values of its secrets.
+  virtual std::string Masked(const std::string& text) const { return text; }
+  // It hangs: its stacks go to the log, and it is killed.
+  virtual void AbortHung() {}
   // The job is over: a script that still runs is told `reason` and gets a moment to exit.
   virtual void Stop(absl::string_view /*reason*/) {}
 };
@@ -55,10 +61,11 @@ struct ScriptLaunch {
   std::function<void()> on_thread_start = nullptr;        // as in ScriptOutput
   std::function<WorkerSignal()> worker_signal = nullptr;  // polled, from several threads
   std::optional<ScriptWorld> world = std::nullopt;        // with spec.ddp
+  Variables secrets = {};                                 // the values of spec.secrets
 };
 
-// Starts the script in a session of its own, on the calling thread's CPUs. It is killed when that
-// thread ends, and its whole process group when the result is destroyed. The command may be a
+// Starts the script in a session of its own, on the calling thread's CPUs. All its descendants are
+// killed when it exits, the result is destroyed or the worker dies. The command may be a
 // launcher: signals then go to the process that has joined (docs/checkpoints.md#signals).
 // kInvalidArgument: no such program or directory. kResourceExhausted: the system refuses a process.
 absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& launch);

@@ -29,6 +29,15 @@ std::string MessageOf(const ScriptFrame& frame) {
   return LogLineOf(TextIn(frame.keys, "message").substr(0, kMaxScriptMessageBytes));
 }
 
+void MaskTexts(const ScriptProcess& process, nlohmann::json& keys) {
+  for (const char* key : {"message", "warnings"}) {
+    if (!keys.contains(key)) continue;
+    for (nlohmann::json& text : keys[key]) {  // A single text is a range of one.
+      if (text.is_string()) text = process.Masked(text.get<std::string>());
+    }
+  }
+}
+
 std::optional<double> NumberOf(const nlohmann::json& value) {
   if (value.is_number()) return value.get<double>();
   double number = 0;
@@ -82,6 +91,9 @@ ScriptFrame AloneAnswer(absl::string_view reason) {
 ScriptSession::~ScriptSession() {
   absl::Status why = failed_;
   why.Update(options_.job_continues());
+  // The coordinator's deadline for the start has begun a little earlier than the worker's.
+  if (!opened_ && RealClock().Now() - sent_at_ > 0.75 * options_.start_timeout)
+    process_->AbortHung();
   process_->Stop(why.ok() ? "see its reason and events" : why.message());
 }
 
@@ -114,8 +126,10 @@ absl::Status ScriptSession::Explain(const ScriptExit& exit) const {
     const bool lacks_ranks =
         !opened_ && !options_.may_exit &&
         (absl::StrContains(said, "RANK") || absl::StrContains(said, "WORLD_SIZE"));
-    return absl::FailedPreconditionError(
+    const absl::Status failed = absl::FailedPreconditionError(
         absl::StrCat("the script exited with status ", code, said, lacks_ranks ? kDdpHint : ""));
+    // During training, an exception comes as `error`, so this exit is on purpose.
+    return !opened_ && process_->is_restartable() ? WithCause(failed, ErrorCause::kScript) : failed;
   }
   return absl::FailedPreconditionError(
       opened_
@@ -134,6 +148,7 @@ absl::Status ScriptSession::Watch(bool closed, const MayContinue& may_continue) 
   GG_RETURN_IF_ERROR(may_continue());
   const absl::Duration timeout = opened_ ? options_.step_timeout : options_.start_timeout;
   if (RealClock().Now() - sent_at_ < timeout) return absl::OkStatus();
+  process_->AbortHung();
   return absl::ResourceExhaustedError(absl::StrCat(
       "the script ",
       done_     ? "has not exited"
@@ -163,10 +178,14 @@ absl::StatusOr<ScriptFrame> ScriptSession::Receive(const MayContinue& may_contin
       ReadScriptFrame(process_->socket(), [&](bool closed) { return Watch(closed, may_continue); });
   if (!frame.ok()) return Fail(frame.status());
   exited_cleanly_ = false;  // not before all its frames are read
+  MaskTexts(*process_, frame->keys);
   if (frame->op == "error") {
-    const bool of_device = NamesDeviceFault(MessageOf(*frame));
-    return Fail({of_device ? absl::StatusCode::kInternal : absl::StatusCode::kFailedPrecondition,
-                 absl::StrCat("the script failed: ", MessageOf(*frame))});
+    const std::string message = "the script failed: " + MessageOf(*frame);
+    if (NamesDeviceFault(message)) return Fail(absl::InternalError(message));
+    // After the training no other worker would repeat what the script was doing.
+    const bool may_retry = frame->keys["may_retry"] == true && !done_ && process_->is_restartable();
+    const absl::Status failed = absl::FailedPreconditionError(message);
+    return Fail(may_retry ? WithCause(failed, ErrorCause::kScript) : failed);
   }
   GG_RETURN_IF_ERROR(Fail(TakeNumbers(frame->keys)));
   for (std::string& text : LinesIn(*frame, "warnings")) warnings_.push_back(std::move(text));

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "coordinator/state/policy/script_failures.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "coordinator/state/lifecycle/orders.h"
+#include "coordinator/state/policy/worker_lost.h"
+#include "coordinator/state/recovery/checkpoints.h"
+
+namespace gg {
+namespace {
+
+constexpr absl::Duration kSameErrorTime = absl::Minutes(10);
+constexpr int64_t kMaxWorkersWithOneError = 3;
+
+Decision AfterScriptFailure(const ClusterState& state, const Job& job, const WorkerLoss& loss,
+                            const std::string& error, absl::Time now) {
+  const std::string& id = job.members[loss.rank].worker.worker_id;
+  int64_t workers = 1;  // That have had this error.
+  bool is_repeated = false;
+  for (const auto& [other, failures] : job.script_failures) {
+    if (failures.error != error || now - failures.last > kSameErrorTime) continue;
+    is_repeated = true;
+    workers += other == id ? 0 : 1;
+  }
+  const bool is_everywhere =
+      workers >= std::clamp<int64_t>(job.spec.workers.max, 2, kMaxWorkersWithOneError);
+  const bool may_retry = job.spec.checkpoint.restarts > 0 && job.spec.workers.lost == "continue";
+  const size_t others = CountOtherFitWorkers(state, job, loss.rank);
+  if (job.spec.script.ddp && Trains(job.state)) {
+    // One rank's failure makes all fail, so only a program that has never taken a step is judged.
+    const bool has_trained = loss.code == absl::StatusCode::kUnknown;
+    const bool has_spare = others >= job.members.size();
+    if (may_retry && MayRestart(job) && has_spare && (has_trained || !is_everywhere))
+      return Restart(state, job, DescribeLoss(job, loss), loss.rank, now, /*unfit=*/true);
+    return has_trained ? LoseWorker(state, job, loss, now) : FailJob(state, job, loss, now);
+  }
+  if (is_everywhere || !may_retry) return FailJob(state, job, loss, now);
+  if (!Trains(job.state))
+    return others >= LeastToStart(job.spec) ? LoseWorker(state, job, loss, now)
+                                            : FailJob(state, job, loss, now);
+  if (CountWithModel(job, loss.rank) >= LeastLeft(job.spec))
+    return LoseWorker(state, job, loss, now);
+  if (is_repeated || job.checkpoints.empty() || !MayRestart(job))
+    return FailJob(state, job, loss, now);
+  return Restart(state, job, DescribeLoss(job, loss), loss.rank, now);
+}
+
+}  // namespace
+
+Decision OnScriptFailed(const ClusterState& state, const Job& job, const WorkerLoss& loss,
+                        absl::Time now) {
+  const std::string& id = job.members[loss.rank].worker.worker_id;
+  const auto known = job.script_failures.find(id);
+  ScriptFailures failures{known == job.script_failures.end() ? 1 : known->second.count + 1, now,
+                          loss.how};
+  std::erase_if(failures.error, absl::ascii_isdigit);  // Ranks, steps and sizes differ by worker.
+  Decision decision;
+  decision.events.emplace_back(event::ScriptFailed{job.id, id, failures});
+  return Then(decision, AfterScriptFailure(state, job, loss, failures.error, now));
+}
+
+bool HasFailedTooOften(const Job& job, const std::string& worker_id) {
+  const auto known = job.script_failures.find(worker_id);
+  return known != job.script_failures.end() && known->second.count > job.spec.checkpoint.restarts;
+}
+
+}  // namespace gg

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <CLI/CLI.hpp>
+#include <iostream>
+#include <memory>
+
+#include "absl/strings/str_cat.h"
+#include "core/revocation.h"
+#include "core/status.h"
+#include "ggctl/commands/verb.h"
+#include "ggctl/input/option_checks.h"
+#include "ggctl/output/format.h"
+#include "ggctl/output/job_json.h"
+#include "ggctl/output/output.h"
+#include "security/join_token.h"
+
+namespace gg {
+namespace {
+
+struct RevokeOptions {
+  std::string subject;
+  bool undo = false;
+  bool lists = false;
+};
+
+// Of a token, only the serial number is sent.
+absl::StatusOr<std::string> SubjectToRevoke(std::string text) {
+  if (text == "-") {
+    text.assign(1 << 16, ' ');
+    std::cin.read(text.data(), std::ssize(text));
+  } else if (MaskJoinTokens(text) == text) {
+    return BareName(text, "worker");
+  }
+  GG_ASSIGN_OR_RETURN(const JoinToken token, ParseJoinToken(text));
+  return token.identity.own.Subject();
+}
+
+absl::Status RevokeOrList(Session& session, const RevokeOptions& options) {
+  GG_ASSIGN_OR_RETURN(const std::string subject, SubjectToRevoke(options.subject));
+  if (subject.empty() && !options.lists)
+    return absl::InvalidArgumentError("name a worker, a user or a join token, or use --list");
+  GG_ASSIGN_OR_RETURN(const auto answer, session.Client().Revoke(subject, options.undo));
+  if (options.lists) {
+    for (const std::string& revoked : answer.revoked()) session.PrintLine(revoked);
+    return absl::OkStatus();
+  }
+  session.PrintLine(answer.subject() + (options.undo ? " is valid again" : " revoked"));
+  if (options.undo) return absl::OkStatus();
+  session.Hint(answer.subject().starts_with(kTokenSubject)
+                   ? "Machines that have joined with it stay members."
+                   : "If its holder has a join token that is still valid, revoke that too.");
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+Action AddRevoke(CLI::App& app) {
+  auto options = std::make_shared<RevokeOptions>();
+  auto* subject = app.add_option("subject", options->subject,
+                                 "A worker's name, a job's owner, certificate/NAME, or a join "
+                                 "token; - reads a token from standard input")
+                      ->check(RefuseNoName);
+  app.add_flag("--undo", options->undo, "Make it valid again")->needs(subject);
+  app.add_flag("--list", options->lists, "List what is revoked")->excludes(subject);
+  return [options](Session& session) {
+    const absl::Status status = RevokeOrList(session, *options);
+    return status.ok() ? ExitCode::kOk : session.Fail(status);
+  };
+}
+
+}  // namespace gg

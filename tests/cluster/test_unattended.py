@@ -1,0 +1,240 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A cluster that nobody watches loses no result, leaks no secret and keeps no machine busy in vain."""
+
+import json
+import os
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import urllib.request
+
+from gg_cluster import ClusterTest, CTest
+from gg_daemons import wait_for
+from gg_team import Team
+
+FAILED = 8  # ggctl's exit code.
+SECRET = "made-up 4711 $value"
+
+
+class TeamTest(ClusterTest):
+    def open(self, *flags):
+        team = self.enterContext(Team(self.folder))
+        team.open(*flags)
+        return team
+
+
+@CTest(overlaps=True)
+class Results(TeamTest):
+    def test_log_and_output_outlive_the_machine_and_the_coordinators_disk(self):
+        team = self.open()
+        team.add_worker("box1")
+        text = "seq 9000; mkdir -p out/more; echo 1 >out/a; ln -s ../a out/more/b"
+        team.shell("job", text, "--wait", model__output="out/")
+        team.kill("box1")
+        team.ggctl("admin", "snapshot", "--out", "backup")
+        team.kill("coordinator")
+        shutil.rmtree(team.state)
+        team.state.mkdir()
+        shutil.copy(self.folder / "backup", team.state / "store.db")
+        team.serve()
+        numbers = re.findall(r"^\D*?(\d+)(?: .*)?$", team.ggctl("logs", "job"), re.MULTILINE)
+        self.assertIn(" ".join(map(str, range(1, 9001))), " ".join(numbers))
+        self.assertEqual(len(team.ggctl("logs", "job", "--tail", 3, "-f").splitlines()), 3)
+        team.ggctl("model", "pull", "job")
+        self.assertEqual((self.folder / "out/more/b").read_text(), "1\n")
+        self.assertIn("exists", team.ggctl("model", "pull", "job", code=None))
+        team.add_worker("box1")
+
+    def test_a_cut_snapshot_is_refused(self):
+        team = self.open()
+        team.ggctl("admin", "snapshot", "--out", "backup")
+        team.kill("coordinator")
+        (team.state / "store.db").write_bytes((self.folder / "backup").read_bytes()[:-200])
+        with self.assertRaisesRegex(Exception, "restoring the snapshot .* corrupt"):
+            team.serve()
+
+    def test_a_model_without_room_fails_the_job_and_arrives_later(self):
+        team = self.open("--files-gib", 0.01)
+        team.add_worker("box1")
+        team.shell("first", "truncate -s 6M model.pt", "--wait", model__output="model.pt")
+        said = team.shell("second", "truncate -s 7M model.pt", "--wait", model__output="model.pt", code=FAILED)
+        self.assertIn("keeps it and tries again", said)
+        self.assertIn("has not written it", team.shell("none", "true", "--wait", model__output="m.pt", code=FAILED))
+        team.kill("box1")
+        team.ggctl("delete", "job", "first")
+        team.add_worker("box1")
+        wait_for(lambda: "Wrote" in team.ggctl("model", "pull", "second", code=None), "the model", every=0.3)
+        self.assertEqual((self.folder / "model.pt").stat().st_size, 7 << 20)
+
+    def test_a_flood_keeps_its_start_and_its_end(self):
+        team = self.open()
+        team.add_worker("box1")
+        team.shell("job", f"echo first; yes {'x' * 200} | head -c 100M; echo; echo last", "--wait")
+        team.kill("box1")
+        log = team.ggctl("logs", "job")
+        self.assertRegex(log, r"(?s)first.*skipped \d+ bytes.*last")
+        self.assertLess(len(log), 16 << 20)
+
+    def test_a_program_restarts_from_its_last_whole_checkpoint_on_new_machines(self):
+        team = self.open()
+        team.add_worker("box1")
+        team.add_worker("box2")
+        text = f"""
+            [ $TORCHELASTIC_RESTART_COUNT = 0 ] || exec echo found $(cat saved/last/*)
+            mkdir -p saved/1; ln -s 1 saved/last; echo whole$RANK >saved/1/$RANK
+            until [ -e {self.folder}/go ]; do echo step >>saved/train.log; sleep 0.2; done
+            echo next >saved/1/$RANK
+            [ $RANK = 0 ] || exec 7>>saved/1/$RANK
+            sleep 7; echo waited; sleep 100"""
+        team.shell("job", text, "--workers", 2, checkpoint__folder="saved")
+        wait_for(lambda: any(each["uploaded"] for each in team.status("job")["checkpoints"]), "the upload", every=0.5)
+        (self.folder / "go").touch()
+        team.await_log("job", "waited")
+        team.kill("box2")
+        team.add_worker("box3")
+        team.ggctl("wait", "job")
+        self.assertEqual(team.ggctl("logs", "job").count("found whole0 whole1"), 2)
+
+
+@CTest(overlaps=True)
+class Identities(TeamTest):
+    def test_a_machine_keeps_its_name_and_its_drain(self):
+        team = self.open()
+        name = team.add_worker("box1")
+        self.assertEqual(team.add_worker("second", machine="box1"), f"{name}-2")
+        team.ggctl("drain", name)
+        team.kill("box1")
+        self.assertEqual(team.add_worker("box1"), name)
+        self.assertRegex(team.ggctl("get", "workers"), f"{name} .*drained")
+
+    def test_a_certificate_with_the_hosts_name_stays_in_use(self):
+        team = self.open()
+        team.add_worker("box1", "--worker-id", socket.gethostname())
+        team.kill("box1")
+        team.ggctl("revoke", team.token)
+        team.add_worker("box1")
+        self.assertEqual(team.boot("box2").wait(30), 77)
+        self.assertIn("was revoked", team.log_of("box2").read_text())
+
+    def test_a_revoked_machine_leaves_its_job_and_stays_out(self):
+        team = self.open()
+        names = [team.add_worker(name) for name in ("box1", "box2", "box3")]
+        team.kill("box3")
+        team.ggctl("submit", "-f", self.long_job(), "--name", "job", "--workers", 2)
+        team.ggctl("wait", "job", "--for", "step>1")
+        for name in names[1:]:
+            team.ggctl("revoke", name)
+        self.assertEqual(team.process_of["box2"].wait(30), 77)
+        self.assertRegex(team.events("job", "WorkerLost")[0], "revoked; 1 worker continues")
+        team.ggctl("cancel", "job")
+        team.kill("coordinator")
+        team.serve()
+        self.assertEqual(team.boot("box3").wait(30), 77)
+        team.ggctl("revoke", "--undo", names[2])
+        team.add_worker("box3")
+        self.assertIn("is known as typo", team.ggctl("revoke", "typo", code=None))
+
+    def test_jobs_name_their_users_whom_an_admin_can_revoke(self):
+        team = self.open()
+        team.add_user("ada")
+        team.add_user("bob")
+        team.shell("job", "true", user="ada")
+        owner = team.status("job")["owner"]
+        self.assertRegex(owner, "^submit@ada-")
+        watch = team.spawn("watch", team.ggctl_path, "watch", "job", variables=team.home("ada"))
+        wait_for(team.log_of("watch").read_text, "the watch")
+        self.assertIn("role admin", team.ggctl("revoke", owner, user="bob", code=None))
+        team.ggctl("revoke", owner)
+        self.assertNotEqual(watch.wait(30), 0)
+        self.assertIn("was revoked", team.ggctl("get", "jobs", user="ada", code=None))
+        team.ggctl("cancel", "job", user="bob")
+        self.assertRegex(team.events("job", "CancelRequested")[0], "by submit@bob-")
+
+    def test_a_secret_reaches_the_script_and_nothing_else(self):
+        team = self.open()
+        team.environment["KEY"] = SECRET
+        text = 'echo length ${#KEY}; printf %.9s "$KEY"; sleep 0.1; echo "${KEY#?????????}"; echo "is $KEY" >&2; false'
+        team.shell("job", text, "--secret", "KEY")
+        self.assertNotIn(SECRET, team.shell("typed", "true", "--secret", f"KEY={SECRET}", code=2))
+        del team.environment["KEY"]
+        team.ggctl("admin", "snapshot", "--out", "backup")
+        team.kill("coordinator")
+        team.serve()
+        team.add_worker("box1", "--script-wrapper", "nice")
+        self.assertIn("is ***", team.ggctl("watch", "job", code=FAILED))
+        team.spawn("ui", team.ggctl_path, "ui", "--listen", "127.0.0.1:0", variables=team.home("admin"))
+        address = wait_for(lambda: re.search(r"http://[\d.:]+", team.log_of("ui").read_text()), "the page")[0]
+        with urllib.request.urlopen(f"{address}/api/v1/jobs/job/log", timeout=30) as reply:
+            lines = {line["message"] for line in json.load(reply)["items"]}
+        self.assertLessEqual({f"length {len(SECRET)}", "***", "is ***"}, lines)
+        files = filter(os.path.isfile, self.folder.rglob("*"))
+        self.assertEqual([file for file in files if SECRET.encode() in file.read_bytes()], [])
+
+    def test_a_repository_sends_what_git_would(self):
+        team = self.open()
+        team.add_worker("box1")
+        texts = {".gitignore": "*.json\ndata/", ".ggignore": "notes\n!data/", "../admin/ignored": ".env"}
+        for name in (*texts, ".env", "notes", "new", "kept.json", "other.json", "data/rows", "inner/.env", "inner/a"):
+            (team.project / name).parent.mkdir(exist_ok=True)
+            (team.project / name).write_text(texts.get(name, ""))
+        commands = "git init; git init inner; git config --global core.excludesFile ~/ignored; git add -f kept.json"
+        environment = team.environment | team.home("admin")
+        subprocess.run(["sh", "-ec", commands], cwd=team.project, env=environment, check=True, capture_output=True)
+        team.shell("job", "find . -type f ! -path './.g*' -printf 'has:%P\\n'", "--wait")
+        sent = set(re.findall(r"has:(\S+)", team.ggctl("logs", "job")))
+        self.assertEqual(sent, {"job.sh", "new", "kept.json", "data/rows", "inner/a"})
+
+
+@CTest(overlaps=True)
+class Costs(TeamTest):
+    def test_no_process_outlives_its_job_or_its_worker(self):
+        team = self.open()
+        team.add_worker("box1")
+        for name, end in (("cancelled", lambda: team.ggctl("cancel", "cancelled")), ("lost", lambda: team.kill("box1"))):
+            team.shell(name, "(setsid env -i sleep 100 & echo child $!); sleep 100")
+            child = "/proc/" + team.await_log(name, r"child (\d+)")[1]
+            self.assertTrue(os.path.exists(child))
+            end()
+            wait_for(lambda child=child: not os.path.exists(child), "the child's end", 20)
+
+    def test_a_time_limit_ends_the_job_and_its_idle_worker_leaves(self):
+        team = self.open()
+        team.shell("job", "sleep 100", workers__max_seconds=5)
+        self.assertEqual(team.boot("box1", "--idle-seconds", 3).wait(60), 0)
+        self.assertIn("time limit of 5s", team.status("job")["reason"])
+
+    def test_a_job_lends_the_workers_above_its_minimum(self):
+        team = self.open()
+        for name in ("box1", "box2"):
+            team.add_worker(name, "--fail-points", "step=sleep(50)")
+        team.ggctl("submit", "-f", self.long_job(), "--name", "long", "--set=workers.min=1", "--set=workers.max=2")
+        team.ggctl("wait", "long", "--for", "step>1")
+        team.shell("wide", "true", "--workers", 2)
+        team.ggctl("wait", "long", "--for", "step>30")
+        self.assertEqual(team.events("long", "WorkerReleased"), [])
+        team.ggctl("cancel", "wide")
+        team.shell("short", "true", "--wait")
+        wait_for(lambda: team.events("long", "WorkerJoined"), "the worker's return", every=0.3)
+
+    def test_the_set_up_runs_once_on_each_machine_and_a_spare_replaces_a_bad_one(self):
+        team = self.open()
+        bad = team.add_worker("bad")
+        team.add_worker("box1")
+        team.add_worker("second", machine="box1")
+        setup = f"if test $MACHINE = bad; then sleep 1; exit 3; fi; echo $MACHINE >>{self.folder}/installs"
+        team.shell("job", "true", "--workers", 2, "--processes", 2, "--wait", script__setup=setup)
+        self.assertEqual((self.folder / "installs").read_text(), "box1\n")
+        self.assertRegex(team.events("job", "PutBack")[0], f"{bad}.*setup exited with status 3")
+        team.shell("program", "test $MACHINE != bad", "--wait")
+        team.shell("typo", "exit 1", "--wait", code=FAILED)
+        self.assertEqual(team.status("typo")["restarts"], 1)
+
+    def test_a_hung_script_shows_its_stack(self):
+        team = self.open()
+        team.add_worker("box1")
+        (team.project / "hangs.py").write_text("import time\ndef read_mount(): time.sleep(100)\nread_mount()")
+        command = ["sh", "-c", f"{sys.executable} -S hangs.py; true"]
+        team.submit("job", command, "--wait", workers__start_timeout_seconds=5, code=FAILED)
+        team.await_log("job", "line 2 in read_mount")

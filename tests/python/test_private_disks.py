@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Scripts on a cluster that nobody watches. tests/cluster/test_unattended.py has the cases that need no torch."""
+
+import os
+import re
+import shutil
+import sys
+
+import pytest
+from script_cluster import ROOT, Team, wait_for
+
+SCRIPT = [sys.executable, "unattended.py"]
+FAILED = 8  # ggctl's exit code.
+
+
+@pytest.fixture
+def team(tmp_path):
+    with Team(tmp_path) as made:
+        made.open("--files-gib", 0.002)
+        shutil.copy(ROOT / "tests/python/scripts/unattended.py", made.project)
+        made.add_worker("box1")
+        made.add_worker("box2")
+        yield made
+
+
+def test_an_exception_fails_the_job_only_if_all_workers_have_it(team, tmp_path):
+    team.environment["KEY"] = "made-up-value"
+    flags = ("--workers", 2, "--wait", "--secret", "KEY")
+    team.submit("one", [*SCRIPT, "--fails-on", "box1"], *flags, model__output="out")
+    (event,) = team.events("one", "WorkerFailed")
+    assert re.search(r"cannot read record \d+ with \*\*\*", event)
+    team.ggctl("model", "pull", "one")
+    assert sorted(os.listdir(tmp_path / "out")) == ["config.json", "final.safetensors"]
+    command = [*SCRIPT, "--fails-on", "box1,box2"]
+    assert "cannot read" in team.submit("all", command, *flags, "--upload-checkpoints", code=FAILED)
+    assert team.status("all")["restarts"] == 0
+    team.await_log("all", "Traceback")
+
+
+def test_a_job_warns_at_its_start_if_its_model_will_not_fit(team, tmp_path):
+    team.submit("job", [*SCRIPT, "--width", 1024, "--steps", 1000, "--slow-while", tmp_path])
+    (warning,) = wait_for(lambda: team.events("job", "UploadFailed"), "the warning", every=0.3)
+    assert "about 5 MiB" in warning
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("workers", [1, 2])
+def test_a_ddp_program_resumes_from_a_whole_checkpoint(team, tmp_path, workers):
+    slow = tmp_path / "slow"
+    stall = tmp_path / "stall"
+    slow.touch()
+    command = [*SCRIPT, "--steps", 1000, "--slow-while", slow, "--stalls-if", stall]
+    team.submit("job", command, "--ddp", "--workers", workers, checkpoint__folder="saved")
+    team.await_log("job", "resumes at")
+    team.ggctl("pause", "job", "--wait")
+    team.ggctl("resume", "job")
+    team.await_log("job", r"resumes at \[\d")
+    stall.touch()
+    stalled = int(team.await_log("job", r"stalled in (\d+)")[1])
+    team.kill("box1")
+    team.kill("box2")
+    stall.unlink()
+    slow.unlink()
+    names = [team.add_worker(name) for name in ("box3", "box4")[:workers]]
+    team.ggctl("wait", "job")
+    for name in names:
+        resumed = re.search(r"resumes at \[(\d+), \1]", team.ggctl("logs", "job", "--worker", name))
+        assert int(resumed[1]) < stalled
+    team.ggctl("restart", "job", "--wait")
+    team.await_log("job", r"resumes at \[(\d+), \1]")

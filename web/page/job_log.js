@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The end of a job's stored log, which has the traceback of a failure.
+
+import {ask} from './api.js';
+import {h, setText, show} from './dom.js';
+
+const PAUSE_MS = 3000;
+const FOLLOW_PIXELS = 8;
+
+function lineText({worker, message, fields}) {
+  const details = Object.entries(fields).filter(([name]) => name !== 'job' && name !== 'stream');
+  const plain = message.replace(/\u001b\[[0-9;]*m/g, '');  // The page has its own colours.
+  return [`[${worker}]`, plain, ...details.map(([name, value]) => `${name}=${value}`)].join(' ');
+}
+
+export class JobLog {
+  constructor(name) {
+    this.lines = h('pre', {class: 'log', tabindex: 0});
+    this.element = h('section', {class: 'card', hidden: true, 'aria-label': 'Log'}, h('h2', {}, 'Log'),
+      h('p', {class: 'note'}, 'The last lines of each worker. ', h('code', {}, `ggctl logs ${name}`), ' shows all.'), this.lines);
+    this.due = 0;
+  }
+
+  /** It follows the end, unless the reader has scrolled up. */
+  async refresh(path, signal) {
+    if (performance.now() < this.due) return;
+    this.due = performance.now() + PAUSE_MS;
+    const [log] = await ask(`${path}/log`, signal);
+    const items = log?.items ?? [];
+    const follows = this.lines.scrollHeight - this.lines.scrollTop - this.lines.clientHeight < FOLLOW_PIXELS;
+    show(this.element, items.length > 0);
+    if (!follows) return;
+    setText(this.lines, items.map(lineText).join('\n'));
+    this.lines.scrollTop = this.lines.scrollHeight;
+  }
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/ddp/program_files.h"
+
+#include <algorithm>
+#include <system_error>
+#include <vector>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "core/status.h"
+#include "files/archive.h"
+#include "model/file.h"
+#include "platform/file_lock.h"
+
+namespace gg {
+namespace {
+
+namespace fs = std::filesystem;
+
+// A part has these two archives.
+constexpr char kKeptFiles[] = "kept";
+constexpr char kWrittenFiles[] = "written";
+
+}  // namespace
+
+absl::StatusOr<FileTree> ProgramFiles::List() const {
+  return ListTree(options_.path.parent_path(), options_.path.filename(), Links::kKeep);
+}
+
+absl::StatusOr<std::vector<Artifact>> ProgramFiles::FindNewest(FileClient& client) const {
+  GG_ASSIGN_OR_RETURN(const std::vector<Artifact> own,
+                      client.List(options_.client.access.job_id()));
+  if (!NewestWholeParts(own).empty() || options_.resume_job.empty()) return NewestWholeParts(own);
+  GG_ASSIGN_OR_RETURN(const std::vector<Artifact> earlier, client.List(options_.resume_job));
+  return NewestWholeParts(earlier);
+}
+
+absl::StatusOr<CheckpointId> ProgramFiles::Restore() const {
+  const fs::path parent = options_.path.parent_path();
+  const fs::path first = options_.scratch / "first-checkpoints";
+  const fs::path replaced = options_.scratch / "replaced-checkpoints";
+  const fs::path fetched = options_.scratch / "fetched-checkpoints";
+  GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(first, options_.client.may_continue));
+  GG_RETURN_IF_ERROR(model::MakeFolder(parent));
+  std::error_code ignored;
+  if (!fs::exists(first, ignored)) {
+    GG_ASSIGN_OR_RETURN(const FileTree tree, List());
+    GG_RETURN_IF_ERROR(model::FillFile(first, 0600, [&](model::AppendToFile append) {
+      return StreamArchive(parent, PathsOf(tree), ArchiveKind::kCopy, append);
+    }));
+  }
+  fs::remove_all(replaced, ignored);
+  const absl::Cleanup remove = [&] { fs::remove_all(fetched, ignored); };
+  FileClient client(options_.client);
+  GG_ASSIGN_OR_RETURN(const std::vector<Artifact> parts, FindNewest(client));
+  // Of two files with one name, a written one wins, and then the lower rank's.
+  std::vector<fs::path> archives = {parts.empty() ? first : fetched / parts[0].name() / kKeptFiles};
+  for (auto part = parts.rbegin(); part != parts.rend(); ++part) {
+    GG_RETURN_IF_ERROR(client.Download(*part, fetched / part->name()));
+    archives.push_back(fetched / part->name() / kWrittenFiles);
+  }
+  // What is here may be half-written, or newer than what the other machines have.
+  if (std::rename(options_.path.c_str(), replaced.c_str()) != 0 && errno != ENOENT)
+    return FileError("move", options_.path);
+  for (const fs::path& archive : archives)
+    GG_RETURN_IF_ERROR(UnpackArchive(archive, parent, ArchiveKind::kCopy));
+  return parts.empty() ? CheckpointId() : ParsePartName(parts[0].name())->id;
+}
+
+absl::StatusOr<ArtifactReader> ProgramFiles::Pack(int rank, const FileTree& tree,
+                                                  const FileTree& restored) const {
+  FileTree kept;
+  FileTree written;
+  for (const auto& [path, stamp] : tree) {
+    if (const auto old = restored.find(path); old != restored.end() && old->second == stamp) {
+      if (rank == 0) kept[path] = stamp;
+      continue;
+    }
+    written[path] = stamp;
+    for (size_t end = path.find('/'); end != std::string::npos; end = path.find('/', end + 1))
+      written[path.substr(0, end + 1)] = {};
+  }
+  const fs::path copy = options_.scratch / absl::StrCat("part-", rank);
+  std::error_code ignored;
+  const absl::Cleanup remove = [&] { fs::remove_all(copy, ignored); };
+  GG_RETURN_IF_ERROR(model::MakeFolder(copy));
+  // The program's next save must not find the disk full.
+  GG_RETURN_IF_ERROR(model::CheckWritable(
+      copy / kKeptFiles, static_cast<int64_t>(BytesOf(kept) + 2 * BytesOf(written))));
+  const auto pack = [&](const FileTree& files, const char* name) {
+    return PackArchive(options_.path.parent_path(), PathsOf(files), copy / name, ArchiveKind::kCopy,
+                       options_.client.may_continue);
+  };
+  GG_RETURN_IF_ERROR(pack(kept, kKeptFiles));
+  GG_RETURN_IF_ERROR(pack(written, kWrittenFiles));
+  return ArtifactReader::Open({copy / kKeptFiles, copy / kWrittenFiles});
+}
+
+absl::Status ProgramFiles::Upload(const CheckpointPart& part, const ArtifactReader& files) const {
+  Artifact artifact;
+  artifact.set_job_id(options_.client.access.job_id());
+  artifact.set_name(NameOf(part));
+  return FileClient(options_.client).Upload(artifact, files);
+}
+
+}  // namespace gg

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Moves the checkpoint directory of an unchanged DDP program to and from the coordinator
+// (docs/protocols.md#checkpoints-of-ddp-programs).
+// Thread-safety: thread-compatible. Workers of one machine may share the directory.
+// Errors: those of files/client.h.
+#ifndef GOSSIPGRAD_WORKER_DDP_PROGRAM_FILES_H_
+#define GOSSIPGRAD_WORKER_DDP_PROGRAM_FILES_H_
+
+#include <filesystem>
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "files/client.h"
+#include "files/tree.h"
+
+namespace gg {
+
+class ProgramFiles {
+ public:
+  struct Options {
+    FileClientOptions client;
+    std::filesystem::path path;     // The program's directory or file.
+    std::filesystem::path scratch;  // The workers' own directory, on the same disk.
+    std::string resume_job;
+  };
+
+  explicit ProgramFiles(Options options) : options_(std::move(options)) {}
+
+  // Replaces the files by the newest whole checkpoint, and returns its id. Without one, they become
+  // what they were before the program's first start here.
+  absl::StatusOr<CheckpointId> Restore() const;
+
+  absl::StatusOr<FileTree> List() const;
+  bool HasWriter(const std::string& listed) const {
+    return IsBeingWritten(options_.path.parent_path() / listed);
+  }
+
+  // Copies this member's part: what is new in `tree` since `restored`, and on rank 0 also the rest.
+  absl::StatusOr<ArtifactReader> Pack(int rank, const FileTree& tree,
+                                      const FileTree& restored) const;
+  absl::Status Upload(const CheckpointPart& part, const ArtifactReader& files) const;
+
+ private:
+  absl::StatusOr<std::vector<Artifact>> FindNewest(FileClient& client) const;
+
+  const Options options_;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_DDP_PROGRAM_FILES_H_

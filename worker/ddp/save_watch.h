@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Decides when a program has finished saving. Programs save between two steps, so files that stay as
+// they are during a step are complete. It reads neither a clock nor a disk.
+// Thread-safety: thread-compatible.
+#ifndef GOSSIPGRAD_WORKER_DDP_SAVE_WATCH_H_
+#define GOSSIPGRAD_WORKER_DDP_SAVE_WATCH_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "absl/time/time.h"
+#include "files/tree.h"
+
+namespace gg {
+
+// Removes directories, and the files that programs append to in every step, such as TensorBoard's.
+FileTree WithoutLogs(FileTree tree);
+
+class SaveWatch {
+ public:
+  // Takes a listing, and the steps that the program has reported. Returns whether it is complete.
+  // `open_file` names one that has a writer, if any.
+  bool Observe(const FileTree& tree, const std::string& open_file, uint64_t steps, absl::Time now);
+
+  // Names a file that has kept the listing from being complete for long, or is empty.
+  const std::string& restless_file() const { return restless_; }
+
+ private:
+  FileTree tree_;
+  absl::Time changed_ = absl::InfinitePast();
+  std::optional<uint64_t> steps_after_change_;
+  // Since when steps have run without a quiet time between saves.
+  absl::Time saving_since_ = absl::InfiniteFuture();
+  uint64_t steps_when_complete_ = 0;
+  std::string restless_;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_DDP_SAVE_WATCH_H_
