@@ -17,4 +17,4 @@ setup: |
   pip install torch ~/dist/gossipgrad-*.whl  # and what else your script imports
 
 run: |
-  exec gg-worker --allow-scripts
+  exec gg-worker --allow-scripts --idle-seconds 1800  # its exit ends the task, which releases the machine

@@ -108,7 +108,7 @@ coordinator:
   persistence:
     # -- Keep jobs across restarts
     enabled: true
-    # -- Volume size; a job takes a few kilobytes
+    # -- Volume size; it holds each job's log and uploads
     # @schema {$ref: quantity}
     size: 1Gi
     # -- Storage class; empty = cluster default, "-" = none
@@ -130,6 +130,8 @@ coordinator:
     # -- Cron schedule
     # @schema {$ref: schedule}
     schedule: "0 3 * * *"
+    # -- Add all stored scripts, models, checkpoints and logs to each backup. Nothing deletes old backups
+    withFiles: false
   podDisruptionBudget:
     # -- Block draining of the coordinator's node until the budget is deleted. Training survives its loss
     enabled: false

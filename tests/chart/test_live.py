@@ -142,10 +142,13 @@ def test_the_first_job_of_the_documents_trains(tmp_path):
     assert done.returncode == 0, done.stderr
 
 
-def test_the_backup_writes_a_copy_of_the_store(tmp_path):
-    objects = on_free_ports("tls-secret", "--set=coordinator.backup.existingClaim=backups")
+@pytest.mark.parametrize("flags, has_files", [((), False), (("--set=coordinator.backup.withFiles=true",), True)])
+def test_the_backup_has_the_store_and_files_only_if_asked(tmp_path, flags, has_files):
+    objects = on_free_ports("tls-secret", "--set=coordinator.backup.existingClaim=backups", *flags)
     container, = next(pod["spec"]["containers"] for item, pod in pod_templates(objects) if item["kind"] == "CronJob")
     with Node(objects, tmp_path, certificates(tmp_path)) as node:
         node.start("coordinator", "train-coordinator-0")
         subprocess.run([BIN / "ggctl", *node.arguments(container, "train-backup-1")], check=True, timeout=PATIENCE)
-    assert (tmp_path / "train-backup-1.db").read_bytes().startswith(b"SQLite format 3")
+    backup = (tmp_path / "train-backup-1.db").read_bytes()
+    assert backup.startswith(b"SQLite format 3")
+    assert (b"gossipgrad files 1\n" in backup) == has_files

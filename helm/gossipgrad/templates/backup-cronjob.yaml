@@ -16,5 +16,9 @@ spec:
             {{- include "gossipgrad.labels" (list . "backup") | nindent 12 }}
         spec:
           {{- $volume := dict "name" "backups" "persistentVolumeClaim" (dict "claimName" $backup.existingClaim) }}
-          {{- include "gossipgrad.ggctl.spec" (list . $volume "admin" "snapshot" "--out=/backups/$(POD_NAME).db") | nindent 10 }}
+          {{- $command := list "admin" "snapshot" "--out=/backups/$(POD_NAME).db" }}
+          {{- if not $backup.withFiles }}
+          {{- $command = append $command "--store-only" }}
+          {{- end }}
+          {{- include "gossipgrad.ggctl.spec" (concat (list . $volume) $command) | nindent 10 }}
 {{- end }}
