@@ -37,9 +37,11 @@ absl::Status EarlyStop::EndTraining() {
     }
   }
   if (Announced().has_value()) {
-    // The final average then does not expect equally many steps of all.
-    if (!shared_.no_wait() && !shared_.equal_replicas() && shared_.exchange != nullptr)
-      shared_.exchange->stragglers().StopWaiting();
+    // The final average then does not expect equally many steps of all. That of sign-mean never
+    // does, and it travels over the very links that StopWaiting would end.
+    const bool counts_steps = !shared_.no_wait() && !shared_.equal_replicas() &&
+                              !shared_.view.exchange.algorithm->sends_signs;
+    if (counts_steps && shared_.exchange != nullptr) shared_.exchange->stragglers().StopWaiting();
     return absl::OkStatus();
   }
   if (!absl::IsFailedPrecondition(agreed)) return agreed;
