@@ -8,6 +8,7 @@ is held while the worker still needs the script. Everything runs in the main thr
 from __future__ import annotations
 
 import _thread
+import math
 import os
 import signal
 import threading
@@ -24,6 +25,7 @@ _WAKE = signal.SIGURG  # from the worker: it is ending. From `_watch`: the hold 
 _SKEW_SECONDS = 1  # within which one signal reaches all processes, some of them twice
 _INTERRUPT_SECONDS = 10  # how long Ctrl-C waits for the end of a step
 _POLL_SECONDS = 0.1
+_GRACE_SECONDS = 30  # As torchrun's. A worker that has started the script enforces its own grace period.
 
 
 @dataclass(eq=False)
@@ -50,6 +52,7 @@ class Signals:
         self._link, self._trains, self._leave = link, trains, leave
         self._received: dict[int, float] = {}  # when each signal last came
         self._held: tuple[int, BaseException | None] | None = None  # None: the default action
+        self._owns_worker = False  # The script has started it, and passed a signal on.
         self._on_child: Any = None  # the handler of SIGCHLD, while it is off
         link.before_send, link.on_end = self._before_send, self._on_end
         os.register_at_fork(after_in_child=self._uninstall)
@@ -72,7 +75,8 @@ class Signals:
             else:
                 _die(number)
             return
-        self.worker_ends |= signal_worker(number)
+        self._owns_worker = signal_worker(number)
+        self.worker_ends |= self._owns_worker
         if self.worker_ends:
             self._link.pass_on(_WAKE)
         # The same signal may have ended a DataLoader's processes, for which torch raises anywhere.
@@ -87,6 +91,16 @@ class Signals:
             self._held = number, error
         # threading.Thread takes locks that the interrupted code may hold.
         _thread.start_new_thread(self._watch, (self._held, now))
+
+    def grace_ends(self) -> float | None:
+        """Returns when the script's loop must end if SIGTERM is ending its worker, and otherwise None."""
+        if (received := self._received.get(signal.SIGTERM)) is None:
+            return None
+        while not self.worker_ends and time.monotonic() < received + _SKEW_SECONDS:
+            time.sleep(_POLL_SECONDS)
+        if not self.worker_ends:
+            return None
+        return received + _GRACE_SECONDS if self._owns_worker else math.inf
 
     def drop_held(self) -> None:
         """For a script that is exiting already."""
@@ -148,7 +162,8 @@ class Signals:
         held, self._held = self._held, None
         if not held and not (self._received and self.worker_ends):
             return
-        self._leave()
+        if held or signal.SIGTERM not in self._received:  # Otherwise the script's grace period begins.
+            self._leave()
         if held is None:
             raise Stopped(f"gossipgrad: {self._link.ended}") from None
         if held[1]:

@@ -7,6 +7,8 @@ from typing import Any
 
 import torch
 
+from .skips import Skips
+
 
 def nested(scheduler: object) -> list[Any]:
     return [item for part in getattr(scheduler, "_schedulers", ()) for item in (part, *nested(part))]
@@ -26,6 +28,8 @@ class Paced:
         self._before: dict[str, int] = {}
         self._advance: dict[str, int] = {}  # of each counter, in the last step
         self._saved: dict[str, Any] = {}
+        self._skips = Skips()
+        self._scripts_advance: dict[str, int] = {}  # The last that the script has made itself.
         self._steps = self._advancing_steps = 0  # since its first advance
         self._idle = self._gap = 0  # steps since its last advance, and between the last two
         self._moved = self._lag = 0  # positions that the job has gained on it: since its last advance, and before
@@ -54,8 +58,24 @@ class Paced:
     def begin_step(self) -> None:
         self._before = self._counters()
 
+    def _gained(self) -> dict[str, int]:
+        return {key: count - self._before.get(key, count) for key, count in self._counters().items()}
+
+    def make_up_for_skips(self, updated: bool, disturbed: bool) -> None:
+        """Adds the advances that skipped steps have missed. Call it before end_step(), which then sees one advance."""
+        gained = self._gained()
+        advanced = any(gain > 0 for gain in gained.values())
+        # A script that passes the position to the schedule has made up for them by a larger advance.
+        is_usual = not advanced or gained == self._scripts_advance
+        self._scripts_advance = gained if advanced else self._scripts_advance
+        if (missed := self._skips.missed(advanced, updated, disturbed)) and is_usual and self.counts:
+            self._advance = self._scripts_advance
+            for _ in range(missed):
+                self.begin_step()
+                self.repeat()
+
     def end_step(self, disturbed: bool, ends_epoch: bool) -> None:
-        self._advance = {key: count - self._before.get(key, count) for key, count in self._counters().items()}
+        self._advance = self._gained()
         self.advanced = any(gain > 0 for gain in self._advance.values())
         self.advanced &= self.counts or not ends_epoch  # a straggler's only step of an epoch is its last too
         self._advancing_steps += self.advanced

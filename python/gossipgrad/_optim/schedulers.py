@@ -16,6 +16,7 @@ from torch.optim import Optimizer
 from torch.optim.lr_scheduler import CosineAnnealingLR, LambdaLR, LRScheduler, OneCycleLR, ReduceLROnPlateau
 
 from .._base.errors import warn
+from .later import innermost
 from .pacing import OwnSchedule, Paced, nested
 
 _SCHEDULED = ("lr", "momentum", "betas")  # what schedulers write into an optimizer's groups
@@ -86,6 +87,8 @@ class Schedulers:
         self._at_epoch_end: list[list[float]] = []  # the learning rates
         self._drift = 0  # positions that the job has gained on this worker's own count
         self._led: Counter[str] = Counter()  # steps in which a schedule without a count has changed the rate
+        self._updated = False  # An optimizer has stepped in the present step.
+        self._sees_updates = False
 
     @property
     def periods(self) -> list[int]:
@@ -121,12 +124,29 @@ class Schedulers:
         self.taken, self._drift, self._disturbed = self.taken + moved + 1, self._drift + moved, may_repeat
         if max(self.taken - 1, own_steps) >= self.planned:
             self._hold()
+        self._updated = False
         for watched in self._watched:
             watched.begin_step()
             if may_repeat:
                 watched.save()
         if may_repeat:
             self._saved = copy.deepcopy([{k: group[k] for k in _SCHEDULED if k in group} for group in self._groups()])
+
+    def watch_updates(self) -> None:
+        """Lets make_up_for_skips() tell skipped steps from others. Without this call it does nothing."""
+        for optimizer in self._optimizers if self._watched else ():
+            for inner in innermost(optimizer):
+                if hasattr(inner, "_optimizer_step_pre_hooks"):  # A wrapper may not have run Optimizer.__init__().
+                    inner.register_step_pre_hook(self._note_update)
+                    self._sees_updates = True
+
+    def _note_update(self, *_: object) -> None:
+        self._updated = True
+
+    def make_up_for_skips(self) -> None:
+        """Advances the schedules for steps that the script has skipped. Call it before end_step()."""
+        for watched in self._watched if self._sees_updates else ():
+            watched.make_up_for_skips(self._updated, self._disturbed)
 
     def end_step(self) -> None:
         self._steps_seen += 1

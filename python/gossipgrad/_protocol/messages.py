@@ -61,6 +61,7 @@ class Request(Plan, total=False):
     learning_rate: float | str
     data_seconds: float
     has_room: bool
+    leaving: bool
     # relay and next of an unchanged DDP program
     deadline: float
     messages: int

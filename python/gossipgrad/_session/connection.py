@@ -49,6 +49,7 @@ def connect(wrapped: bool, grouped: bool = False) -> Session:
     ending = _Ending(link)
     session = ending.session = Session(resumed_link(link))
     worker, session.serve_ending_worker = session.worker, ending.serve_ending_worker
+    session.grace_ends = ending.signals.grace_ends
     session.succession.restart = lambda cause: restart(link, worker.replay, session.state, worker.calls, cause)
     keep_unmixed(worker)
     return session
@@ -95,7 +96,7 @@ class _Ending:
     def __init__(self, link: SocketLink) -> None:
         self.session = Session(Alone())  # until the real one has accepted the worker's hello
         self._link, self._reported = link, False
-        self._signals = Signals(link, self._trains, lambda: self.session.leave())
+        self.signals = Signals(link, self._trains, lambda: self.session.leave())
         self._previous, sys.excepthook = sys.excepthook, self._on_exception
         atexit.register(self._on_exit)
 
@@ -104,8 +105,11 @@ class _Ending:
 
     def serve_ending_worker(self) -> None:
         """Ends the present step, so that a signalled worker gets its checkpoint however the script exits."""
-        self._signals.drop_held()
-        if self._signals.worker_ends and self._trains():
+        self.signals.drop_held()
+        if self._trains() and self.signals.grace_ends() is not None:
+            with contextlib.suppress(SystemExit, Error):
+                self.session.stop()
+        elif self.signals.worker_ends and self._trains():
             with contextlib.suppress(SystemExit, Error):
                 self.session.next()
 

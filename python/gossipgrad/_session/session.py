@@ -30,6 +30,7 @@ from .._state.clock import Clock
 from .._state.script_state import Script, State
 from . import adapter_hint, data_traits
 from .call_handler import Calls
+from .grace import Grace
 from .succession import Succession
 from .updates import Updates
 from .worker import Worker
@@ -68,6 +69,9 @@ class Session:
         self.knows_rank = False  # the script has read job.rank or job.seed, so its data may differ on purpose
         self._steps = count()  # of this process, beside other workers
         self._averaging = False  # which may be so in any phase before DONE
+        self.grace_ends: Callable[[], float | None] = lambda: None  # As Signals.grace_ends().
+        self._is_leaving = False  # The script has left its loop after SIGTERM.
+        worker.on_stopped = self._begin_grace
 
     @property
     def done(self) -> bool:
@@ -164,6 +168,8 @@ class Session:
         self.updates.open(model, mixes_weights=not (worker.is_absent or gradients), warn=worker.warn)
         if not worker.is_absent:
             state.later.watch(self.updates.correct)
+            if not worker.hello.get("identical_replicas"):  # Those all skip the same steps, as under DDP.
+                state.schedulers.watch_updates()
 
     def _check_gpus(self, model: Model, gpus: list[str]) -> None:
         if model.device.type == "cpu" and not (model.is_sharded or self.worker.is_absent) and has_gpu():
@@ -224,7 +230,17 @@ class Session:
         self.state.replica.copies.average(places, self.collect)
 
     def stop(self) -> None:
-        """Ends the training of all workers here, with their mean. finish() must still follow."""
+        """Ends the training of all workers here, with their mean. finish() must still follow.
+
+        After SIGTERM it ends only this worker's part, since the job is not trained yet.
+        """
+        if not self.done and self.clock.plan and self.grace_ends() is not None:
+            self._is_leaving = True
+            with contextlib.suppress(Stopped):
+                while not (self.done or isinstance(self.worker.link, Grace)):
+                    self._end_step("next", "epoch_end", "done")
+            if not self.done:
+                self.leave()
         if not self.done:
             self._end_step("finish", "done")
 
@@ -257,9 +273,23 @@ class Session:
 
     def leave(self) -> None:
         """A signal has ended the job here. What the script does next, it does alone with its own weights."""
-        self.worker.link = Alone()
+        if not isinstance(self.worker.link, Grace):
+            self.worker.link = Alone()
         self._enter(Phase.DONE)
         self.updates.end()
+
+    def _begin_grace(self) -> bool:
+        """Call when a request has raised Stopped. Returns whether the script's loop continues without the job."""
+        worker, deadline = self.worker, self.grace_ends()
+        if deadline is None or self.done or isinstance(worker.link, Alone) or not worker.replay.step.keys:
+            self.leave()
+            return False
+        worker.link = Grace(self.clock.plan, worker.replay, worker.rank, deadline)
+        worker.calls.detach()
+        self.succession.restart = lambda _: None
+        if self._is_leaving:
+            self.leave()
+        return not self._is_leaving
 
     def begin_batch(self, first: bool, last: bool) -> None:
         """Call just before the script gets a batch of the present step."""
@@ -384,6 +414,8 @@ class Session:
         gradients, leads_others = self.updates.gradients, worker.rank == 0 and worker.size > 1
         self._require_own_weights()
         if stepped:
+            if op == "next" and not self._is_leaving:  # A step that ends by `break` is not skipped.
+                state.schedulers.make_up_for_skips()
             state.end_step(mixes_weights=not (gradients or worker.is_absent))
         self._enter(Phase.BETWEEN_STEPS)
         self.updates.set_batch(None)
@@ -409,10 +441,12 @@ class Session:
         keys: Request = {"op": op, "logged": logged, "due": due, "learning_rate": rate, "data_seconds": seconds}
         if stepped and worker.size > 1 and next(self._steps) % _ROOM_STEPS == 0:
             keys.update(signs.room(state.replica))
+        if self._is_leaving:
+            keys["leaving"] = True
         answer = worker.request(keys, *answers, blob=self._gathers.settled())
         state.replica.adopt()
         self._set_members(answer.keys["rank"], answer.keys["size"])
-        if op == "next":
+        if op == "next" and not self._is_leaving:
             self.succession.restart_if_unaware()
         if answer.keys["op"] == "done":
             self._end_training()

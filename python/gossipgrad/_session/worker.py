@@ -9,7 +9,7 @@ from typing import get_args
 from .._base.errors import VersionError, warn
 from .._protocol.alone import Alone
 from .._protocol.group import Group
-from .._protocol.link import Link
+from .._protocol.link import Link, Stopped
 from .._protocol.messages import VERSION, AnswerOp, CallOp, Frame, Request
 from .call_handler import Calls
 from .restart import Replay
@@ -39,6 +39,7 @@ class Worker:
         self.replicas, self.width = hello.get("replicas", 1), hello.get("processes") or self.group.size
         self.replay, self.has_finished, self.is_calling = Replay(hello), False, False
         self.before_request: Callable[[], None] = lambda: None
+        self.on_stopped: Callable[[], bool] = lambda: False  # Returns whether another link answers from now on.
         self._warned: set[str] = set()
         self.warnings: list[str] = []
 
@@ -55,6 +56,14 @@ class Worker:
 
     def request(self, keys: Request, *answers: AnswerOp, blob: bytearray | None = None) -> Frame:
         """Serves the worker's calls until one of the `answers` comes."""
+        try:
+            return self._request(keys, answers, blob)
+        except Stopped:
+            if not self.on_stopped():
+                raise
+        return self.request(keys, *answers, blob=blob)
+
+    def _request(self, keys: Request, answers: tuple[AnswerOp, ...], blob: bytearray | None) -> Frame:
         if keys["op"] != "gather":  # which may come between a forward pass and its backward pass
             self.before_request()
         if self.warnings:

@@ -77,6 +77,20 @@ def _adapt(trainer: Any, member: Member) -> None:
     trainer.gossipgrad, world.plans = Flow(trainer, member), False
     trainer.__class__ = type(type(trainer).__name__, (_Replica, type(trainer)), {})
     trainer.gossipgrad.show_rank()
+    for callback in trainer.callback_handler.callbacks:
+        if manager := getattr(callback, "jit_manager", None):
+            _save_notice_on_first(manager)
+
+
+def _save_notice_on_first(manager: Any) -> None:
+    """Keeps the other workers from leaving empty checkpoints of their own steps, which a resume would pick."""
+    save = manager.execute_jit_checkpoint
+
+    def execute() -> None:
+        if world.leads or world.session.grace_ends() is None:
+            save()
+
+    manager.execute_jit_checkpoint = execute
 
 
 def _in_worker(name: str, only_first: bool) -> Any:
