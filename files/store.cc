@@ -245,6 +245,7 @@ absl::Status FileStore::Commit(const Artifact& artifact, const fs::path& staging
   Discard(path);
   if (std::rename(staging.c_str(), path.c_str()) != 0) return FileError("write", path);
   GG_RETURN_IF_ERROR(model::SyncFolder(path.parent_path()));
+  served_.insert(artifact.job_id());
 
   // A job that went back writes lower numbers, so the latest need not be the highest.
   if (ParseCheckpointName(artifact.name()).has_value())
@@ -320,6 +321,7 @@ void FileStore::Collect(const std::set<std::string>& used) {
     logs_.Forget(job.filename());
   }
   used_ = used;
+  used_.merge(std::exchange(served_, {}));  // A job may begin and be deleted between two calls.
 }
 
 }  // namespace gg

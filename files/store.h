@@ -102,7 +102,8 @@ class FileStore {
   std::map<std::string, std::shared_ptr<Upload>> uploads_ ABSL_GUARDED_BY(mu_);  // by digest
   // Likewise. Open files outlast their deletion, so a slow download can finish.
   std::map<std::string, Download> downloads_ ABSL_GUARDED_BY(mu_);
-  std::set<std::string> used_ ABSL_GUARDED_BY(mu_);  // at the last Collect
+  std::set<std::string> used_ ABSL_GUARDED_BY(mu_);    // at the last Collect
+  std::set<std::string> served_ ABSL_GUARDED_BY(mu_);  // The jobs with an upload since then.
 };
 
 }  // namespace gg

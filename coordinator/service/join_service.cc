@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "coordinator/service/join_service.h"
+#include <algorithm>
 #include <future>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "absl/time/time.h"
 #include "coordinator/service/wire.h"
 #include "coordinator/state/members/revocation.h"
@@ -18,8 +21,20 @@
 namespace gg {
 namespace {
 
-// In that of the CA. It has an empty file for each certificate that a token has fetched.
+// In that of the CA. It has a file for each certificate that a token has fetched, which names the token.
 constexpr char kJoinedDirectory[] = "/.joined/";
+
+// `name` is a token's serial number, or a user or a worker that has joined with it.
+absl::StatusOr<std::string> SubjectOfToken(const std::string& ca_directory,
+                                           const std::string& name) {
+  for (const std::string& joined : {name, JoinedName(Role::kWorker, name)}) {
+    if (ca_directory.empty() || !IsPlainName(name)) break;
+    auto subject = model::ReadFile(absl::StrCat(ca_directory, kJoinedDirectory, joined), 1024);
+    if (subject.ok() && subject->starts_with(kTokenSubject)) return subject;
+  }
+  if (!name.empty() && std::ranges::all_of(name, absl::ascii_isxdigit)) return kTokenSubject + name;
+  return absl::NotFoundError(absl::StrCat("the token of ", name, " is not known: give its text"));
+}
 
 }  // namespace
 
@@ -68,7 +83,7 @@ grpc::Status JoinServiceImpl::Join(grpc::ServerContext* context,
     // This lets an admin revoke a machine that has left without a job. A full disk must not keep one out.
     const std::string record = options_.ca_directory + kJoinedDirectory;
     if (model::MakeFolder(record).ok())
-      model::WriteFile(record + issued.own.name, "").IgnoreError();
+      model::WriteFile(record + issued.own.name, token.Subject()).IgnoreError();
     response->set_certificate(issued.certificate);
     response->set_key(issued.key);
     options_.log(false,
@@ -92,7 +107,11 @@ grpc::Status JoinServiceImpl::Revoke(grpc::ServerContext* context,
                                      const gossipgrad::v1::RevokeRequest* request,
                                      gossipgrad::v1::RevokeResponse* response) {
   using Answer = absl::StatusOr<gossipgrad::v1::RevokeResponse>;
-  const input::Revoke in{request->subject(), request->undo(), CallerName(*context->auth_context()),
+  absl::StatusOr<std::string> subject = request->subject();
+  if (absl::string_view name = request->subject(); absl::ConsumePrefix(&name, kTokenSubject))
+    subject = SubjectOfToken(options_.ca_directory, std::string(name));
+  if (!subject.ok()) return ToGrpc(subject.status());
+  const input::Revoke in{*subject, request->undo(), CallerName(*context->auth_context()),
                          IssuedTo(request->subject())};
   if (in.caller.empty())
     return ToGrpc(

@@ -235,8 +235,9 @@ bool IsBelowJobDirectory(const std::string& path) {
 }
 
 bool FillsOutputDirectory(const JobSpec& spec) {
-  return !spec.script.archive.empty() && !spec.script.ddp && !spec.model.output.empty() &&
-         !std::filesystem::path(spec.model.output).has_extension();
+  const std::string ending = std::filesystem::path(spec.model.output).extension();
+  const bool is_file = ending.size() > 1 && !absl::ascii_isdigit(ending[1]);  // "v1.5" is none.
+  return !spec.script.archive.empty() && !spec.script.ddp && !spec.model.output.empty() && !is_file;
 }
 
 bool WantsScript(const JobSpec& spec, const FieldPaths& written) {

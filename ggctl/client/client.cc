@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <cstring>
 #include <limits>
 #include <utility>
 
@@ -292,6 +293,15 @@ absl::StatusOr<v1::Job> JobClient::Submit(const JobSpec& spec, const std::string
     if (value == nullptr || *value == '\0')
       return absl::InvalidArgumentError(
           absl::StrCat("the secret ", name, " is not set here: export it first"));
+    constexpr size_t kMinUniqueBytes = 12;  // A shorter text may occur by chance.
+    if (std::strlen(value) >= kMinUniqueBytes &&
+        absl::StrContains(request.spec().SerializeAsString(), value)) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("the value of the secret ", name,
+                       " is also in the job's command or settings, which everyone can read; let "
+                       "the script read the variable, and put $",
+                       name, " into single quotes"));
+    }
     (*request.mutable_secrets())[name] = value;
   }
   // An older coordinator drops fields that it does not know, and would train by another method.

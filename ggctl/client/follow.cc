@@ -192,13 +192,21 @@ OutcomeRows SummaryRows(const v1::Job& job) {
   }
   if (shown < lost.size())
     rows.emplace_back("without", absl::StrCat(lost.size() - shown, " more workers"));
+  const auto add_model = [&] {
+    if (const std::string& output = job.spec().model().output(); !output.empty())
+      rows.emplace_back("model",
+                        job.spec().script().archive().empty() || !job.spec().model().upload()
+                            ? Printable(output)
+                            : "ggctl model pull " + job.spec().name());
+  };
   if (job.has_result() && job.spec().script().ddp()) {
     rows.emplace_back(
         "trained",
         absl::StrFormat("%s steps in %.1f s%s", Thousands(static_cast<double>(r.steps())),
                         r.train_seconds(), job.restarts() > 0 ? ", since the last restart" : ""));
     rows.emplace_back("communication",
-                      r.sent_bytes_per_step() > 0 ? "compressed by sign-mean" : "torch's own");
+                      r.sent_bytes_per_step() > 0 ? "a coded all-reduce" : "torch's own");
+    add_model();
     for (const std::string& text : r.warnings()) rows.emplace_back("warning", Printable(text));
   } else if (job.has_result()) {
     rows.emplace_back("trained", absl::StrCat(Thousands(static_cast<double>(r.steps())), " steps, ",
@@ -240,11 +248,7 @@ OutcomeRows SummaryRows(const v1::Job& job) {
                        FormatBytes(r.ring_sent_bytes_per_step()), " per worker and step; waited ",
                        Percent(r.ring_wait_ratio())));
     }
-    if (const std::string& output = job.spec().model().output(); !output.empty())
-      rows.emplace_back("model",
-                        job.spec().script().archive().empty() || !job.spec().model().upload()
-                            ? Printable(output)
-                            : "ggctl model pull " + job.spec().name());
+    add_model();
     const std::string distance =
         r.consensus_distance() < 0 ? "unknown" : absl::StrFormat("%.4g", r.consensus_distance());
     rows.emplace_back("consensus", absl::StrFormat("distance %s, %d skipped exchanges", distance,

@@ -22,6 +22,11 @@ std::string ProcessVariable(const std::string& name);
 // own, but the value of a variable is not expanded again.
 absl::StatusOr<std::string> ExpandVariables(absl::string_view text, const VariableLookup& lookup);
 
+// Returns whether the field at `path` keeps its variables, because a worker's shell expands them.
+inline bool IsForWorkersShell(absl::string_view path) {
+  return path == "spec.script.setup" || path == "script.setup";
+}
+
 // The text that expands to `text`.
 std::string EscapeVariables(absl::string_view text);
 

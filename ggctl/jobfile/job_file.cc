@@ -267,7 +267,7 @@ class Reader {
               FindPathField(field.path) != nullptr ? ", or write ~/ for the home directory" : ""));
       return;
     }
-    if (!Expand(field, node)) return;
+    if (!IsForWorkersShell(field.path) && !Expand(field, node)) return;
     ReadValue read = ReadFieldValue(field, node);
     for (ValueProblem& problem : read.problems) {
       Add(problem.position, field.path, std::move(problem.message), std::move(problem.suggestion));
@@ -320,7 +320,9 @@ class Reader {
     const absl::string_view key = assignment.substr(0, assignment.find('='));
     if (key != assignment && IsKubernetesMetadata(CanonicalPath(key))) return absl::OkStatus();
     const absl::string_view rest = assignment.substr(key.size());
-    const absl::StatusOr<std::string> expanded = ExpandVariables(rest, input_.variables);
+    const absl::StatusOr<std::string> expanded = IsForWorkersShell(CanonicalPath(key))
+                                                     ? std::string(rest)
+                                                     : ExpandVariables(rest, input_.variables);
     const absl::Status applied =
         ApplyOverride(absl::StrCat(key, expanded.value_or(std::string(rest))), &file_.spec, path);
     if (!expanded.ok() && !path->empty()) return Annotate(expanded.status(), *path);

@@ -76,6 +76,15 @@ void Append(const Json& value, int indent, bool first_is_indented, std::string* 
   }
 }
 
+// `path` is where `json` lies in its job.
+void EscapeIn(Json& json, const std::string& path) {
+  if (IsForWorkersShell(path)) return;
+  if (json.is_string()) json = EscapeVariables(json.get_ref<const std::string&>());
+  if (!json.is_structured()) return;
+  for (const auto& [key, member] : json.items())
+    EscapeIn(member, key == "spec" ? key : absl::StrCat(path, ".", key));
+}
+
 }  // namespace
 
 Json JobFileDocument(const JobSpec& spec) {
@@ -83,10 +92,7 @@ Json JobFileDocument(const JobSpec& spec) {
 }
 
 Json WithEscapedVariables(Json json) {
-  if (json.is_string()) return EscapeVariables(json.get_ref<const std::string&>());
-  if (json.is_structured()) {
-    for (Json& member : json) member = WithEscapedVariables(std::move(member));
-  }
+  EscapeIn(json, "");
   return json;
 }
 

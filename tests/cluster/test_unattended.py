@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster that nobody watches loses no result, leaks no secret and keeps no machine busy in vain."""
 
+import contextlib
 import json
 import os
 import re
 import shutil
 import socket
+import sqlite3
 import subprocess
 import sys
 import urllib.request
+from pathlib import Path
 
 from gg_cluster import ClusterTest, CTest
 from gg_daemons import wait_for
@@ -46,6 +49,19 @@ class Results(TeamTest):
         self.assertEqual((self.folder / "out/more/b").read_text(), "1\n")
         self.assertIn("exists", team.ggctl("model", "pull", "job", code=None))
         team.add_worker("box1")
+
+    def test_a_released_state_directory_opens_whole(self):
+        team = self.enterContext(Team(self.folder))
+        shutil.copytree(Path(__file__).parent / "state_directories/f39089ed", team.state)
+        with contextlib.closing(sqlite3.connect(team.state / "store.db")) as store:
+            store.executescript((team.state / "store.sql").read_text())
+        team.open("--keep-finished-days", 36500)  # The jobs are as old as their release.
+        for name in ("box1", "box2", "box3"):
+            team.add_worker(name)
+        team.ggctl("wait", "waiting")
+        for job, text in (("done", "weights\n"), ("waiting", "more\n")):
+            team.ggctl("model", "pull", job, "--out", f"{job}/")
+            self.assertEqual((self.folder / job / "model.pt").read_text(), text)
 
     def test_a_cut_snapshot_is_refused(self):
         team = self.open()
@@ -96,6 +112,8 @@ class Results(TeamTest):
         team.add_worker("box3")
         team.ggctl("wait", "job")
         self.assertEqual(team.ggctl("logs", "job").count("found whole0 whole1"), 2)
+        team.ggctl("checkpoint", "pull", "job")
+        self.assertEqual([each.read_text() for each in self.folder.glob("checkpoint-*/saved/1/1")], ["whole1\n"])
 
 
 @CTest(overlaps=True)
@@ -134,6 +152,9 @@ class Identities(TeamTest):
         self.assertEqual(team.boot("box3").wait(30), 77)
         team.ggctl("revoke", "--undo", names[2])
         team.add_worker("box3")
+        team.ggctl("revoke", f"token/{names[1]}")
+        self.assertEqual(team.boot("box4").wait(30), 77)
+        self.assertIn("is not known", team.ggctl("revoke", "token/typo", code=None))
         self.assertIn("is known as typo", team.ggctl("revoke", "typo", code=None))
 
     def test_jobs_name_their_users_whom_an_admin_can_revoke(self):
@@ -158,6 +179,7 @@ class Identities(TeamTest):
         text = 'echo length ${#KEY}; printf %.9s "$KEY"; sleep 0.1; echo "${KEY#?????????}"; echo "is $KEY" >&2; false'
         team.shell("job", text, "--secret", "KEY")
         self.assertNotIn(SECRET, team.shell("typed", "true", "--secret", f"KEY={SECRET}", code=2))
+        self.assertIn("everyone can read", team.submit("word", ["echo", SECRET], "--secret", "KEY", code=None))
         del team.environment["KEY"]
         team.ggctl("admin", "snapshot", "--out", "backup")
         team.kill("coordinator")
@@ -226,6 +248,7 @@ class Costs(TeamTest):
         setup = f"if test $MACHINE = bad; then sleep 1; exit 3; fi; echo $MACHINE >>{self.folder}/installs"
         team.shell("job", "true", "--workers", 2, "--processes", 2, "--wait", script__setup=setup)
         self.assertEqual((self.folder / "installs").read_text(), "box1\n")
+        self.assertEqual(json.loads(team.ggctl("get", "job", "job", "-o", "json"))["spec"]["script"]["setup"], setup)
         self.assertRegex(team.events("job", "PutBack")[0], f"{bad}.*setup exited with status 3")
         team.shell("program", "test $MACHINE != bad", "--wait")
         team.shell("typo", "exit 1", "--wait", code=FAILED)

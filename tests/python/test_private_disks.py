@@ -37,6 +37,7 @@ def test_an_exception_fails_the_job_only_if_all_workers_have_it(team, tmp_path):
     team.await_log("all", "Traceback")
 
 
+@pytest.mark.long
 def test_a_job_warns_at_its_start_if_its_model_will_not_fit(team, tmp_path):
     team.submit("job", [*SCRIPT, "--width", 1024, "--steps", 1000, "--slow-while", tmp_path])
     (warning,) = wait_for(lambda: team.events("job", "UploadFailed"), "the warning", every=0.3)

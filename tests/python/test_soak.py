@@ -32,9 +32,9 @@ UPLOADED = "--upload project --secret KEY --set model.output=out"
 # Each kind has its share of the jobs, its arguments, and a line of its log.
 KINDS = {
     "built-in": (40, "-f built-in.yaml", "job finished"),
-    "shell": (46, f"{UPLOADED} --ddp -- sh -c 'echo the key is $KEY; sleep 0.3; mkdir -p out; date >out/a'", "is ***"),
-    "ddp": (5, f"{UPLOADED} --ddp --set checkpoint.folder=saved -- python unattended.py", "is ***"),
-    "script": (9, f"{UPLOADED} --upload-checkpoints -- python unattended.py", "is ***"),
+    "shell": (52, f"{UPLOADED} --ddp -- sh -c 'echo the key is $KEY; sleep 0.3; mkdir -p out; date >out/a'", "is ***"),
+    "ddp": (3, f"{UPLOADED} --ddp --set checkpoint.folder=saved -- python unattended.py", "is ***"),
+    "script": (5, f"{UPLOADED} --upload-checkpoints -- python unattended.py", "is ***"),
 }
 
 
@@ -151,7 +151,8 @@ def test_every_job_ends_and_every_success_keeps_its_model_and_its_log(tmp_path):
         print(*(f"{name}: {each['reason']}" for name, each in statuses.items() if name not in soak.succeeded), sep="\n")
         print(f"{len(soak.succeeded)} of {len(statuses)} succeeded; the coordinator used {soak.usage}")
         assert len(statuses) == JOBS
-        assert len(soak.succeeded) > 0.8 * JOBS
+        assert len(soak.succeeded) > 0.9 * JOBS
+        assert not any("the uploaded directory: cannot write" in each["reason"] for each in statuses.values())
         for name in sorted(soak.succeeded):
             said = cloud.laptop.run(f"ggctl model pull {name} --out {name}/ && ggctl logs {name} | tee -a logs")
             assert KINDS[soak.kinds[name]][2] in said, name

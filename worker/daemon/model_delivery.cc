@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/daemon/model_delivery.h"
 
+#include <linux/magic.h>
+#include <sys/vfs.h>
+
 #include <algorithm>
 #include <filesystem>
 
@@ -94,6 +97,16 @@ std::vector<Delivery> PendingDeliveries(const std::string& job_directories,
     delivery.access.set_token(absl::HexStringToBytes(lines[1]));
   }
   return pending;
+}
+
+bool IsOnOwnDisk(const std::string& path) {
+  constexpr int64_t kLocalTypes[] = {EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC,
+                                     OVERLAYFS_SUPER_MAGIC, TMPFS_MAGIC};
+  struct statfs system = {};
+  fs::path place = path;
+  while (statfs(place.c_str(), &system) != 0 && place.has_relative_path())
+    place = place.parent_path();
+  return std::ranges::count(kLocalTypes, system.f_type) > 0;
 }
 
 }  // namespace gg

@@ -34,6 +34,9 @@ void ForgetDelivery(const Delivery& delivery);
 std::vector<Delivery> PendingDeliveries(const std::string& job_directories,
                                         const std::string& coordinator);
 
+// Returns whether `path`, which need not exist yet, is on a file system that only this machine has.
+bool IsOnOwnDisk(const std::string& path);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_WORKER_DAEMON_MODEL_DELIVERY_H_

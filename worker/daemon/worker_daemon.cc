@@ -171,7 +171,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
         flags_.job_files,
         flags_.data_urls,
         log_.get(),
-        send});
+        send,
+        /*is_rented=*/flags_.join.has_value()});
     parts.transfers = transfers_.get();
     parts.compute.device_name = flags_.device;
     parts.compute.device = *std::move(device);

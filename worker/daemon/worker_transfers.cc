@@ -57,8 +57,10 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
                          : FillsOutputDirectory(given) ? output.parent_path()
                                                        : output;
     assignment_.final_weights = is_unpacked && !spec.script.ddp ? output : "";
-    assignment_.must_deliver =
+    assignment_.owns_output =
         is_unpacked && assignment_.output.starts_with(assignment_.job_directory);
+    assignment_.must_deliver = assignment_.owns_output || (uploads && options_.is_rented &&
+                                                           !output.empty() && IsOnOwnDisk(output));
     assignment_.checks_room = assign.rank() == 0 && assignment_.must_deliver;
   }
   has_warned_ = false;
@@ -155,7 +157,7 @@ absl::Status WorkerTransfers::Finish(bool with_model, const MayContinue& may_con
                  absl::StrCat("the model ", job.output, " was not uploaded"));
     if (!status.ok()) Warn(job, status);
     if (!status.ok() && job.must_deliver) {
-      const bool retries = written.ok() && KeepForLater(job);
+      const bool retries = written.ok() && job.owns_output && KeepForLater(job);
       return absl::FailedPreconditionError(absl::StrCat(
           status.message(),
           retries ? ". The worker keeps it and tries again, and then `ggctl model pull` gets it"
@@ -197,9 +199,13 @@ void WorkerTransfers::RetryDeliveries() {
     if (status.ok() || absl::IsNotFound(status) || absl::IsPermissionDenied(status))
       ForgetDelivery(delivery);
   }
-  if (!pending().empty()) return;
+  const bool is_delivered = pending().empty();
   MutexLock lock(&mu_);
-  undelivered_since_ = absl::InfinitePast();
+  if (is_delivered) {
+    undelivered_since_ = absl::InfinitePast();
+  } else if (undelivered_since_ == absl::InfinitePast()) {  // The worker has restarted.
+    undelivered_since_ = RealClock().Now();
+  }
 }
 
 void WorkerTransfers::Maintain() {
@@ -222,7 +228,7 @@ bool WorkerTransfers::IsBusy() {
   if (!uploads_.AwaitIdle(absl::InfinitePast()) || !downloads_.AwaitIdle(absl::InfinitePast()))
     return true;
   MutexLock lock(&mu_);
-  return RealClock().Now() - undelivered_since_ < absl::Hours(1);
+  return RealClock().Now() - undelivered_since_ < absl::Hours(24);
 }
 
 void WorkerTransfers::Find(const gossipgrad::v1::FindCheckpoint& order) {

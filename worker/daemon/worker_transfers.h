@@ -34,6 +34,7 @@ class WorkerTransfers final : public JobTransfers {
     std::vector<std::string> data_urls;
     Logger* log = nullptr;
     std::function<void(gossipgrad::v1::WorkerMessage)> send;
+    bool is_rented = false;  // The machine may leave with its disk.
   };
 
   explicit WorkerTransfers(Options options) : options_(std::move(options)) {}
@@ -55,7 +56,7 @@ class WorkerTransfers final : public JobTransfers {
   void OnPrepared(const gossipgrad::v1::Prepared& prepared);
   // Call every few seconds, from one thread. It tries undelivered models again and frees the disk.
   void Maintain();
-  // Whether a transfer runs, or a model has been waiting for room for under an hour.
+  // Whether a transfer runs, or a model has been waiting for room for under a day.
   bool IsBusy();
 
   // These two are for the present job's own transfers.
@@ -68,6 +69,7 @@ class WorkerTransfers final : public JobTransfers {
     uint64_t view = 0;
     std::string final_weights;  // If this exists the training has ended, even if the job fails.
     bool must_deliver = false;  // Nobody could fetch the output from where it is.
+    bool owns_output = false;   // It lies in the job's directory, where no other job writes.
     bool checks_room = false;
   };
 

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "files/archive.h"
+#include "files/checkpoint_parts.h"
 #include "model/file.h"
 #include "platform/file_lock.h"
 
@@ -16,10 +17,6 @@ namespace gg {
 namespace {
 
 namespace fs = std::filesystem;
-
-// A part has these two archives.
-constexpr char kKeptFiles[] = "kept";
-constexpr char kWrittenFiles[] = "written";
 
 }  // namespace
 
@@ -53,12 +50,8 @@ absl::StatusOr<CheckpointId> ProgramFiles::Restore() const {
   const absl::Cleanup remove = [&] { fs::remove_all(fetched, ignored); };
   FileClient client(options_.client);
   GG_ASSIGN_OR_RETURN(const std::vector<Artifact> parts, FindNewest(client));
-  // Of two files with one name, a written one wins, and then the lower rank's.
-  std::vector<fs::path> archives = {parts.empty() ? first : fetched / parts[0].name() / kKeptFiles};
-  for (auto part = parts.rbegin(); part != parts.rend(); ++part) {
-    GG_RETURN_IF_ERROR(client.Download(*part, fetched / part->name()));
-    archives.push_back(fetched / part->name() / kWrittenFiles);
-  }
+  GG_ASSIGN_OR_RETURN(std::vector<fs::path> archives, DownloadParts(client, parts, fetched));
+  if (parts.empty()) archives.push_back(first);
   // What is here may be half-written, or newer than what the other machines have.
   if (std::rename(options_.path.c_str(), replaced.c_str()) != 0 && errno != ENOENT)
     return FileError("move", options_.path);

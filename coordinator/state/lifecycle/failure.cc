@@ -49,8 +49,10 @@ Decision HandleFailure(const ClusterState& state, const Job& job, Rank rank,
   const WorkerLoss loss = {rank, WorkerLoss::Way::kFailed, message, in.code};
   const bool newcomer = job.members[rank].joined != absl::InfiniteFuture();
   if (in.script_fault && !newcomer) return OnScriptFailed(state, job, loss, now);
+  // A machine with a full disk is always idle, and would otherwise fail the whole queue.
+  const bool waits_for_busy = in.worker_fault || in.code == absl::StatusCode::kResourceExhausted;
   if (job.state == JobState::kStarting && (in.worker_fault || IsTheMachines(in.code)) &&
-      CountOtherFitWorkers(state, job, rank) >= LeastToStart(job.spec)) {
+      CountOtherFitWorkers(state, job, rank, waits_for_busy) >= LeastToStart(job.spec)) {
     return LoseWorker(state, job, loss, now);
   }
   // What a newcomer lacks the others have.

@@ -30,6 +30,8 @@ Decision AfterScriptFailure(const ClusterState& state, const Job& job, const Wor
   const bool may_retry = job.spec.checkpoint.restarts > 0 && job.spec.workers.lost == "continue";
   const size_t others = CountOtherFitWorkers(state, job, loss.rank);
   if (job.spec.script.ddp && Trains(job.state)) {
+    // Each new checkpoint allows more restarts, which must not go on without end.
+    if (is_repeated && HasFailedTooOften(job, id)) return FailJob(state, job, loss, now);
     // One rank's failure makes all fail, so only a program that has never taken a step is judged.
     const bool has_trained = loss.code == absl::StatusCode::kUnknown;
     const bool has_spare = others >= job.members.size();

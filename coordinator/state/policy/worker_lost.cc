@@ -198,12 +198,14 @@ std::string DescribeLoss(const Job& job, const WorkerLoss& loss) {
                       AtStep(job.members[loss.rank]), ": ", loss.how);
 }
 
-size_t CountOtherFitWorkers(const ClusterState& state, const Job& job, Rank rank) {
+size_t CountOtherFitWorkers(const ClusterState& state, const Job& job, Rank rank,
+                            bool counts_busy) {
   const std::string& transport = job.members[rank].worker.transport;
   const auto others = std::count_if(state.workers.begin(), state.workers.end(), [&](const auto& w) {
     const Worker& worker = w.second;
     return worker.session != 0 && worker.info.transport == transport &&
-           MayRun(worker.info, job.spec) && (worker.job_id.empty() || worker.job_id == job.id) &&
+           MayRun(worker.info, job.spec) &&
+           (counts_busy || worker.job_id.empty() || worker.job_id == job.id) &&
            !state.drained.contains(w.first) && !job.unfit.contains(w.first) &&
            w.first != job.members[rank].worker.worker_id;
   });

@@ -22,7 +22,8 @@ std::string DescribeLoss(const Job& job, const WorkerLoss& loss);
 
 // Counts the workers on which the job could start at once, without this member and those that have
 // failed it before.
-size_t CountOtherFitWorkers(const ClusterState& state, const Job& job, Rank rank);
+size_t CountOtherFitWorkers(const ClusterState& state, const Job& job, Rank rank,
+                            bool counts_busy = false);
 
 // Whether the job waits for a saved model, instead of failing, if `rank` leaves now and saves it.
 bool DependsOnSavedModel(const Job& job, Rank rank);

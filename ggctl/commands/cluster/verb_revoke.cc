@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "core/revocation.h"
 #include "core/status.h"
 #include "ggctl/commands/verb.h"
@@ -45,9 +46,11 @@ absl::Status RevokeOrList(Session& session, const RevokeOptions& options) {
   }
   session.PrintLine(answer.subject() + (options.undo ? " is valid again" : " revoked"));
   if (options.undo) return absl::OkStatus();
-  session.Hint(answer.subject().starts_with(kTokenSubject)
-                   ? "Machines that have joined with it stay members."
-                   : "If its holder has a join token that is still valid, revoke that too.");
+  session.Hint(
+      answer.subject().starts_with(kTokenSubject)
+          ? "Machines that have joined with it stay members."
+          : absl::StrCat("If it has joined with a token that is still valid: ggctl revoke ",
+                         kTokenSubject, absl::StripPrefix(answer.subject(), kCertificateSubject)));
   return absl::OkStatus();
 }
 
@@ -55,10 +58,11 @@ absl::Status RevokeOrList(Session& session, const RevokeOptions& options) {
 
 Action AddRevoke(CLI::App& app) {
   auto options = std::make_shared<RevokeOptions>();
-  auto* subject = app.add_option("subject", options->subject,
-                                 "A worker's name, a job's owner, certificate/NAME, or a join "
-                                 "token; - reads a token from standard input")
-                      ->check(RefuseNoName);
+  auto* subject =
+      app.add_option("subject", options->subject,
+                     "A worker's name, a job's owner, certificate/NAME, token/HOLDER, or a join "
+                     "token; - reads a token from standard input")
+          ->check(RefuseNoName);
   app.add_flag("--undo", options->undo, "Make it valid again")->needs(subject);
   app.add_flag("--list", options->lists, "List what is revoked")->excludes(subject);
   return [options](Session& session) {

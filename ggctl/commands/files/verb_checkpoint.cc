@@ -13,6 +13,8 @@
 #include "absl/strings/str_join.h"
 #include "core/checkpoint_id.h"
 #include "core/status.h"
+#include "files/archive.h"
+#include "files/checkpoint_parts.h"
 #include "ggctl/client/job_parts.h"
 #include "ggctl/client/transfers.h"
 #include "ggctl/cluster/temp_folder.h"
@@ -24,6 +26,7 @@
 #include "ggctl/output/format.h"
 #include "ggctl/output/out_file.h"
 #include "ggctl/output/shell_word.h"
+#include "model/file.h"
 #include "model/onnx/reader.h"
 #include "proto/codec/job_spec_codec.h"
 
@@ -110,10 +113,42 @@ ExitCode FailToLocate(Session& session, JobClient* client, const CheckpointOptio
   return no_job ? session.FailForJob(client, BareName(options.job), status) : session.Fail(status);
 }
 
+bool KeepsProgramFiles(const v1::Job& job) {
+  return job.spec().script().ddp() && !job.spec().checkpoint().folder().empty();
+}
+
+absl::Status PullProgramFiles(Session& session, const JobClient& client, const v1::Job& job,
+                              const CheckpointOptions& options) {
+  FileClient files(TransferOptions(session, client));
+  GG_ASSIGN_OR_RETURN(const std::vector<Artifact> artifacts, files.List(job.id()));
+  const std::vector<Artifact> parts = NewestWholeParts(artifacts);
+  if (parts.empty())
+    return absl::FailedPreconditionError("the coordinator has no checkpoint of job/" +
+                                         job.spec().name());
+  const std::string name = NameOf(ParsePartName(parts[0].name())->id);
+  if (!options.checkpoint.empty() && options.checkpoint != name)
+    return absl::FailedPreconditionError("the coordinator has only the newest one, " + name);
+  const std::string place = std::filesystem::path(options.out) / name;
+  if (std::error_code ignored; std::filesystem::exists(place, ignored))
+    return absl::FailedPreconditionError(place + " exists: remove it, or choose another --out");
+  GG_RETURN_IF_ERROR(model::MakeFolder(options.out));
+  GG_ASSIGN_OR_RETURN(const auto downloads, TempFolder::Make(options.out));
+  GG_ASSIGN_OR_RETURN(const auto archives, DownloadParts(files, parts, downloads->path()));
+  GG_RETURN_IF_ERROR(model::MakeFolder(place));
+  for (const std::filesystem::path& archive : archives)
+    GG_RETURN_IF_ERROR(UnpackArchive(archive, place, ArchiveKind::kCopy));
+  session.PrintLine("Downloaded the program's files to " + place);
+  return absl::OkStatus();
+}
+
 ExitCode PullCheckpoint(Session& session, const CheckpointOptions& options) {
   JobClient client = session.Client();
   v1::Job job;
   const auto found = Locate(&client, options, &job);
+  if (KeepsProgramFiles(job)) {
+    const absl::Status pulled = PullProgramFiles(session, client, job, options);
+    return pulled.ok() ? ExitCode::kOk : session.Fail(pulled);
+  }
   if (const auto upload = FindUpload(session, client, job, options, found);
       upload.has_value() && upload->name() != kModelArtifact) {
     const auto pulled = DownloadCheckpoint(session, client, *upload, options.out);
@@ -155,6 +190,10 @@ ExitCode ExportCheckpoint(Session& session, CheckpointOptions options) {
   JobClient client = session.Client();
   v1::Job job;
   auto found = Locate(&client, options, &job);
+  if (KeepsProgramFiles(job))
+    return session.Fail(
+        ExitCode::kUsage,
+        "a DDP program's checkpoint has its own format: use `ggctl checkpoint pull`");
   std::unique_ptr<TempFolder> downloaded;
   const std::filesystem::path out = std::filesystem::path(".") / options.out;
   if (const auto upload = FindUpload(session, client, job, options, found);

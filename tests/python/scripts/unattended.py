@@ -35,7 +35,7 @@ def train_as_ddp():
     network = torch.nn.parallel.DistributedDataParallel(model)
     saved = [int(file.read_text()) for file in Path("saved").glob("*")]
     print("resumes at", saved)
-    for step in range(min(saved, default=0), args.steps):
+    for step in range(min(saved, default=-1) + 1, args.steps):
         train(network, step)
         if step % 10 == 9 and torch.distributed.get_rank() == 0:
             Path("saved").mkdir(exist_ok=True)

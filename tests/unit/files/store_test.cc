@@ -28,7 +28,7 @@ class FileStoreTest : public testing::Test {
   static Artifact Checkpoint(uint64_t number, const std::string& content) {
     Artifact artifact;
     artifact.set_job_id("j");
-    artifact.set_name(NameOf({number, 1}));
+    artifact.set_name(NameOf(CheckpointId{number, 1}));
     Artifact::File& file = *artifact.add_files();
     file.set_name("weights");
     file.set_bytes(content.size());
