@@ -2,7 +2,6 @@
 #include "core/spec/script_rules.h"
 
 #include <algorithm>
-#include <filesystem>
 #include <string>
 #include <utility>
 
@@ -10,6 +9,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "core/hex.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_rules.h"
@@ -229,14 +229,18 @@ bool JobHasField(const JobSpec& spec, absl::string_view path) {
 }
 
 bool IsBelowJobDirectory(const std::string& path) {
-  const std::filesystem::path normal = std::filesystem::path(path).lexically_normal();
-  return !normal.empty() && normal.is_relative() && *normal.begin() != "." &&
-         *normal.begin() != "..";
+  int depth = 0;
+  for (const absl::string_view name : absl::StrSplit(path, '/', absl::SkipEmpty())) {
+    if (name != ".") depth += name == ".." ? -1 : 1;
+    if (depth < 0) return false;
+  }
+  return depth > 0 && !path.starts_with('/');
 }
 
 bool FillsOutputDirectory(const JobSpec& spec) {
-  const std::string ending = std::filesystem::path(spec.model.output).extension();
-  const bool is_file = ending.size() > 1 && !absl::ascii_isdigit(ending[1]);  // "v1.5" is none.
+  const std::string name = spec.model.output.substr(spec.model.output.rfind('/') + 1);
+  const size_t ending = name.rfind('.') + 1;
+  const bool is_file = ending > 1 && absl::ascii_isalpha(name[ending]);  // "v1.5" is none.
   return !spec.script.archive.empty() && !spec.script.ddp && !spec.model.output.empty() && !is_file;
 }
 

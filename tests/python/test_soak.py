@@ -24,7 +24,7 @@ BUILT_IN = """apiVersion: gossipgrad.dev/v1
 kind: TrainingJob
 metadata: {name: built-in}
 spec:
-  model: {name: mlp, hidden: [8], output: /mnt/home/model.safetensors}
+  model: {name: mlp, hidden: [8], output: ~/model.safetensors}
   data: {format: synthetic, train_samples: 512, test_samples: 64}
   train: {epochs: 1}
 """

@@ -8,7 +8,7 @@ gg_library(worker/exchange
        algorithms/reduce_scatter.cc algorithms/registry.cc algorithms/sgp.cc algorithms/sign_mean.cc
        average/averager.cc average/mean_check.cc average/outer_optimizer.cc average/replica_average.cc
        average/piecewise_mean.cc average/resting_weights.cc
-       algorithms/coded_allreduce.cc coded/layout.cc coded/mean.cc coded/transfers.cc
+       coded/allreduce.cc coded/layout.cc coded/mean.cc coded/transfers.cc
        health/partner_watch.cc health/partners_ahead.cc health/link_probe.cc health/peer_health.cc
        health/receipt_guard.cc health/rounds.cc
        messaging/block_kinds.cc messaging/inbox.cc messaging/inflight.cc messaging/outbox.cc messaging/round_notes.cc

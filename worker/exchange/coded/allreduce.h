@@ -3,8 +3,8 @@
 // allreduce with a coded encoding. Gradients leave during the backward pass, and all blocks are
 // updated at the end of the step. The host does the coding, in a copy of the gradients.
 // Thread-safety: as ExchangeStrategy.
-#ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_CODED_ALLREDUCE_H_
-#define GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_CODED_ALLREDUCE_H_
+#ifndef GOSSIPGRAD_WORKER_EXCHANGE_CODED_ALLREDUCE_H_
+#define GOSSIPGRAD_WORKER_EXCHANGE_CODED_ALLREDUCE_H_
 
 #include <memory>
 
@@ -17,4 +17,4 @@ absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeCodedAllReduce(ExchangeCon
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_CODED_ALLREDUCE_H_
+#endif  // GOSSIPGRAD_WORKER_EXCHANGE_CODED_ALLREDUCE_H_

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/exchange/algorithms/coded_allreduce.h"
+#include "worker/exchange/coded/allreduce.h"
 
 #include <algorithm>
 #include <cmath>
