@@ -39,10 +39,10 @@ def submit(cluster: ScriptCluster, out: Path, loop: str, ending: str, **fields: 
     wait_for((out / "training").exists, "the training", seconds=300, every=0.05)
 
 
-def await_success(cluster: ScriptCluster) -> None:
-    """Gives up before the timeouts of a stalled average could rescue the job."""
-    done = cluster.ggctl("wait", "job", "--timeout", "25", check=False)
-    assert done.returncode == 0, cluster.ggctl("logs", "job", "--events").stdout
+def await_success(cluster: ScriptCluster, out: Path) -> None:
+    """A stalled average fails the test, even if a timeout would rescue the job later."""
+    wait_for(lambda: list(out.glob("final-*")), "the final average", seconds=40, every=0.1)
+    cluster.outcome("job")
 
 
 def pause_and_resume(cluster: ScriptCluster, out: Path) -> None:
@@ -78,7 +78,7 @@ def test_the_job_ends_with_one_model(tmp_path: Path, algorithm: str, loop: str, 
         if event == "kill":
             wait_for(lambda: "job completing" in cluster.log_of("w0").read_text(), "the final average", every=0.004)
             cluster.process_of["w0"].kill()
-        await_success(cluster)
+        await_success(cluster, tmp_path)
     results = finals(tmp_path)
     assert_one_trained_model(results, 2 if event == "kill" else 3)
     assert output.exists()
@@ -93,6 +93,6 @@ def test_the_job_ends_with_one_model(tmp_path: Path, algorithm: str, loop: str, 
 def test_one_worker_ends_a_job_in_rounds(tmp_path: Path, algorithm: str) -> None:
     with ScriptCluster(3) as cluster:
         submit(cluster, tmp_path, "rounds", "one-breaks", exchange__adaptive_deadline="false", **ALGORITHMS[algorithm])
-        await_success(cluster)
+        await_success(cluster, tmp_path)
     assert_one_trained_model(finals(tmp_path), 3)
     assert all(result["steps"][-1] <= LAST_STEP["early-stop"] for result in finals(tmp_path))
