@@ -36,8 +36,8 @@ class Logs(ClusterTest):
             cluster.process_of["w1"].send_signal(signal.SIGKILL)
             cluster.process_of["w1"].wait()
             wait_for(lambda: "w1" not in cluster.ggctl("get", "workers", "-o", "name").stdout, "a worker that is gone")
-            left = cluster.ggctl("logs", "small")
-            self.assertIn("worker/w1: it is gone", left.stderr)
+            left = cluster.ggctl("logs", "small", "--worker", "w1")
+            self.assertEqual(left.stderr, "")
             self.assertIn("job finished", left.stdout)
 
     def test_following_ends_with_the_job(self):

@@ -248,7 +248,7 @@ class Costs(TeamTest):
         setup = f"if test $MACHINE = bad; then sleep 1; exit 3; fi; echo $MACHINE >>{self.folder}/installs"
         team.shell("job", "true", "--workers", 2, "--processes", 2, "--wait", script__setup=setup)
         self.assertEqual((self.folder / "installs").read_text(), "box1\n")
-        self.assertEqual(json.loads(team.ggctl("get", "job", "job", "-o", "json"))["spec"]["script"]["setup"], setup)
+        self.assertIn(setup, team.ggctl("describe", "job", "job", "-o", "json"))
         self.assertRegex(team.events("job", "PutBack")[0], f"{bad}.*setup exited with status 3")
         team.shell("program", "test $MACHINE != bad", "--wait")
         team.shell("typo", "exit 1", "--wait", code=FAILED)

@@ -37,7 +37,7 @@ using ::testing::Not;
 v1::Job AsScriptJob(v1::Job job) {
   v1::ScriptSpec& script = *job.mutable_spec()->mutable_script();
   for (const char* word : {"python", "my train.py"}) script.add_command(word);
-  (*script.mutable_env())["HF_TOKEN"] = "secret";
+  (*script.mutable_env())["HF_TOKEN"] = "hf_4711";
   job.add_conditions()->set_type("CountsSteps");
   v1::JobProgress& progress = *job.mutable_progress();
   progress.set_loss(std::nan(""));
@@ -69,7 +69,7 @@ v1::JobHistory ScriptHistory() {
 
 auto NothingOfTheEngine() {
   return AllOf(Not(HasSubstr("ccuracy")), Not(HasSubstr("ACCURACY")), Not(HasSubstr("sample ring")),
-               Not(HasSubstr("RING")), Not(HasSubstr("amples/s")), Not(HasSubstr("secret")));
+               Not(HasSubstr("RING")), Not(HasSubstr("amples/s")), Not(HasSubstr("hf_4711")));
 }
 
 TEST(ScriptViewsTest, ProgressLine) {
@@ -161,10 +161,10 @@ TEST(ScriptViewsTest, ComparisonRanksByValidationLossElseLoss) {
   EXPECT_EQ(json["ranking"][1], "gossip-grad");
   EXPECT_EQ(json["summary"][0]["logged"]["reward"]["mean"], -3.5);
   EXPECT_THAT(json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace),
-              Not(HasSubstr("secret")));
+              Not(HasSubstr("hf_4711")));
   const std::string html = ComparisonToHtml(comparison);
   EXPECT_TRUE(ChartsIn(html).contains("val_loss against wall time"));
-  EXPECT_THAT(WithoutRenderer(html), AllOf(Not(HasSubstr("ccuracy")), Not(HasSubstr("secret"))));
+  EXPECT_THAT(WithoutRenderer(html), AllOf(Not(HasSubstr("ccuracy")), Not(HasSubstr("hf_4711"))));
 
   for (ComparedRun& run : comparison.runs)
     run.outcome.job.mutable_result()->mutable_logged()->erase("val_loss");

@@ -225,7 +225,7 @@ TEST(ScriptAnswerTest, HasLoggedNumbersButNoValuesOfTheEnvironment) {
   FakeView view;
   v1::Job& job = view.jobs.front();
   job.mutable_spec()->mutable_script()->add_command("python");
-  (*job.mutable_spec()->mutable_script()->mutable_env())["HF_TOKEN"] = "secret";
+  (*job.mutable_spec()->mutable_script()->mutable_env())["HF_TOKEN"] = "hf_4711";
   (*job.mutable_progress()->mutable_logged())["reward"] = -1.5;
   (*job.mutable_progress()->mutable_logged())["norm"] = std::nan("");
   HttpRequest request;
@@ -235,7 +235,7 @@ TEST(ScriptAnswerTest, HasLoggedNumbersButNoValuesOfTheEnvironment) {
     const std::string body = Answer(request, {}, &view).body;
     EXPECT_THAT(body, HasSubstr(R"("logged":{"norm":null,"reward":-1.5})"));
     EXPECT_THAT(body, HasSubstr("HF_TOKEN"));
-    EXPECT_THAT(body, Not(HasSubstr("secret")));
+    EXPECT_THAT(body, Not(HasSubstr("hf_4711")));
   }
   request.path = "/api/v1/jobs/old";
   EXPECT_THAT(Answer(request, {}, &view).body, Not(HasSubstr("logged")));

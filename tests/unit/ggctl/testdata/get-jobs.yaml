@@ -133,6 +133,7 @@ items:
         stragglers: report
         straggler_factor: 3.0
         partition: continue
+        max_seconds: 0.0
       checkpoint:
         folder: ""
         every_epochs: 1
