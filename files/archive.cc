@@ -88,12 +88,18 @@ class SinkStream final : public io::CopyingOutputStream {
   absl::Status status_;
 };
 
-absl::Status AddLinkAndTime(const std::string& source, ArchiveEntry& entry) {
+absl::Status AddLinkAndTime(const std::string& root, const std::filesystem::path& source,
+                            ArchiveEntry& entry) {
   struct stat about = {};
   if (lstat(source.c_str(), &about) != 0) return FileError("read", source);
   entry.set_modified_nanos(absl::ToUnixNanos(absl::TimeFromTimespec(about.st_mtim)));
   std::error_code no_link;
-  entry.set_link(std::filesystem::read_symlink(source, no_link).string());
+  std::filesystem::path target = std::filesystem::read_symlink(source, no_link);
+  // The copy will lie elsewhere, so a link within it must be relative.
+  if (target.is_absolute() &&
+      !std::filesystem::relative(target, root, no_link).string().starts_with(".."))
+    target = std::filesystem::proximate(target, source.parent_path(), no_link);
+  entry.set_link(target.string());
   return absl::OkStatus();
 }
 
@@ -134,7 +140,7 @@ absl::Status StreamArchive(const std::string& directory, const std::vector<std::
     const std::string source = absl::StrCat(directory, "/", path);
     entry.set_path(path);
     entry.set_executable(access(source.c_str(), X_OK) == 0);
-    if (kind == ArchiveKind::kCopy) GG_RETURN_IF_ERROR(AddLinkAndTime(source, entry));
+    if (kind == ArchiveKind::kCopy) GG_RETURN_IF_ERROR(AddLinkAndTime(directory, source, entry));
     const bool has_data = entry.link().empty() && !absl::EndsWith(path, "/");
     GG_RETURN_IF_ERROR(flush());
     if (!has_data) continue;

@@ -85,7 +85,8 @@ absl::Status CheckArtifact(const Artifact& artifact) {
       artifact.job_id().empty()
           ? files.size() == 1 && name == files[0].sha256()
           : IsPlainName(artifact.job_id()) &&
-                (name == kModelArtifact || ParsePartName(name).has_value() ||
+                (name == kModelArtifact || (name.starts_with(kShardPrefix) && IsPlainName(name)) ||
+                 ParsePartName(name).has_value() ||
                  name == NameOf(ParseCheckpointName(name).value_or(CheckpointId())));
   if (is_named && !files.empty() && files.size() <= kMaxArtifactFiles &&
       std::all_of(files.begin(), files.end(), is_valid))

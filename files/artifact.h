@@ -26,6 +26,8 @@ namespace gg {
 using gossipgrad::v1::Artifact;
 
 inline constexpr char kModelArtifact[] = "model";
+// With a job's restarts, a dot and a rank, it names the output files that no lower rank has.
+inline constexpr char kShardPrefix[] = "shard-";
 inline constexpr uint64_t kMaxChunkBytes = 3 << 20;  // within the coordinator's limit of a message
 
 // One machine's files of a DDP program's checkpoint. The checkpoint is whole with all its parts.

@@ -39,6 +39,7 @@ struct IgnoreRule {
 struct GitListing {
   std::string prefix;  // That directory's path in the selection.
   std::set<std::string> files;
+  bool is_nested = false;  // It is no submodule, so the outer repository's rules hold too.
 
   bool Has(absl::string_view path) const {
     return files.contains(std::string(absl::StripSuffix(path.substr(prefix.size()), "/")));
@@ -78,6 +79,7 @@ class FileSelector {
     for (const fs::path& name : directory.lexically_relative(above)) {
       if (name == ".") break;
       GG_RETURN_IF_ERROR(ReadRules(above / ".gitignore"));
+      GG_RETURN_IF_ERROR(ReadRules(above / ".ggignore"));
       above /= name;
       place_.push_back(name);
     }
@@ -128,6 +130,8 @@ class FileSelector {
     if (git != nullptr) {
       if (const auto overridden = RulesIgnore(is_directory, /*only_overrides=*/true))
         return *overridden;
+      if (git->is_nested && RulesIgnore(is_directory, /*only_overrides=*/false).value_or(false))
+        return true;
       if (!is_directory) return !git->Has(path);
       if (git->Has(path) || git->HasAnyBelow(path)) return false;
     }
@@ -137,7 +141,8 @@ class FileSelector {
   absl::Status VisitWithGit(const fs::path& directory, const std::string& prefix) {
     std::optional<std::set<std::string>> files = FilesOfGit(directory);
     if (!files.has_value()) return Visit(directory, prefix, nullptr);
-    const GitListing git{prefix, *std::move(files)};
+    const GitListing git{prefix, *std::move(files),
+                         !prefix.empty() && Exists(directory / ".git/HEAD")};
     return Visit(directory, prefix, &git);
   }
 

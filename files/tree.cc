@@ -19,6 +19,16 @@ namespace {
 
 namespace fs = std::filesystem;
 
+// Returns whether the directory `name` is also one of those on the way to it.
+bool ClosesLoop(const fs::path& parent, const fs::path& name) {
+  std::error_code ignored;
+  for (fs::path above = name; !above.empty();) {
+    above = above.parent_path();
+    if (fs::equivalent(parent / above, parent / name, ignored)) return true;
+  }
+  return false;
+}
+
 absl::Status AddToTree(const fs::path& parent, const std::string& name, Links links,
                        FileTree& tree) {
   const fs::path path = parent / name;
@@ -30,6 +40,7 @@ absl::Status AddToTree(const fs::path& parent, const std::string& name, Links li
                   absl::ToUnixNanos(absl::TimeFromTimespec(about.st_mtim))};
   }
   if (!S_ISDIR(about.st_mode) || path.filename() == ".gossipgrad") return absl::OkStatus();
+  if (links == Links::kFollow && name != "." && ClosesLoop(parent, name)) return absl::OkStatus();
   if (!name.empty()) tree[name + "/"] = {};
   std::error_code error;
   for (fs::directory_iterator at(path, error), end; !error && at != end; at.increment(error))

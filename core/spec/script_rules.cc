@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "core/file_ending.h"
 #include "core/hex.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_rules.h"
@@ -238,10 +239,8 @@ bool IsBelowJobDirectory(const std::string& path) {
 }
 
 bool FillsOutputDirectory(const JobSpec& spec) {
-  const std::string name = spec.model.output.substr(spec.model.output.rfind('/') + 1);
-  const size_t ending = name.rfind('.') + 1;
-  const bool is_file = ending > 1 && absl::ascii_isalpha(name[ending]);  // "v1.5" is none.
-  return !spec.script.archive.empty() && !spec.script.ddp && !spec.model.output.empty() && !is_file;
+  return !spec.script.archive.empty() && !spec.script.ddp && !spec.model.output.empty() &&
+         !HasFileEnding(spec.model.output);
 }
 
 bool WantsScript(const JobSpec& spec, const FieldPaths& written) {

@@ -184,8 +184,10 @@ class Checker {
   void CheckText(const Field& field, const std::string& value) {
     if (!field.choices.empty() || field.path == "metadata.name")
       return;  // they have stricter rules
-    const auto control = std::find_if(value.begin(), value.end(),
-                                      [](unsigned char c) { return absl::ascii_iscntrl(c); });
+    const bool has_lines = field.path == "spec.script.setup";
+    const auto control = std::find_if(value.begin(), value.end(), [has_lines](unsigned char c) {
+      return absl::ascii_iscntrl(c) && !(has_lines && (c == '\n' || c == '\t'));
+    });
     if (control == value.end()) return;
     Add(field.path,
         absl::StrCat("must not contain control characters, got \"",

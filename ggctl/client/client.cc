@@ -292,7 +292,7 @@ absl::StatusOr<v1::Job> JobClient::Submit(const JobSpec& spec, const std::string
     const char* const value = std::getenv(name.c_str());
     if (value == nullptr || *value == '\0')
       return absl::InvalidArgumentError(
-          absl::StrCat("the secret ", name, " is not set here: export it first"));
+          absl::StrCat("the secret ", name, " is empty or not set here: export it first"));
     constexpr size_t kMinUniqueBytes = 12;  // A shorter text may occur by chance.
     if (std::strlen(value) >= kMinUniqueBytes &&
         absl::StrContains(request.spec().SerializeAsString(), value)) {

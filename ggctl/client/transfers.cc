@@ -19,16 +19,19 @@ namespace {
 
 // The directory appears whole, or not at all.
 absl::Status DownloadDirectory(FileClient& files, const Artifact& model,
-                               const std::filesystem::path& place) {
+                               std::vector<Artifact> parts, const std::filesystem::path& place) {
   std::error_code ignored;
   if (std::filesystem::exists(place, ignored))
     return absl::AlreadyExistsError(place.lexically_normal().string() +
                                     " exists: name a new directory with --out");
   const std::filesystem::path staging =
       place.parent_path() / (".pull-" + DigestOf(model).substr(0, 16));
-  GG_RETURN_IF_ERROR(files.Download(model, staging, "archive"));
+  parts.push_back(model);
+  for (const Artifact& part : parts) GG_RETURN_IF_ERROR(files.Download(part, staging, part.name()));
   std::filesystem::create_directory(staging / "files", ignored);
-  absl::Status status = UnpackArchive(staging / "archive", staging / "files", ArchiveKind::kOutput);
+  absl::Status status;
+  for (const Artifact& part : parts)
+    status.Update(UnpackArchive(staging / part.name(), staging / "files", ArchiveKind::kOutput));
   if (status.ok() && std::rename((staging / "files").c_str(), place.c_str()) != 0)
     status = FileError("write", place);
   std::filesystem::remove_all(staging, ignored);
@@ -95,17 +98,19 @@ absl::Status CheckScriptIsPacked(const ScriptSpec& script, const PackedDirectory
 }
 
 absl::Status PullModel(Session& session, const JobClient& client, const Artifact& model,
-                       const std::string& path) {
+                       const std::string& path, const std::vector<Artifact>& shards) {
   const std::filesystem::path place = std::filesystem::path(".") / path;
   FileClient files(TransferOptions(session, client));
   if (model.is_directory()) {
-    GG_RETURN_IF_ERROR(DownloadDirectory(files, model, place));
+    GG_RETURN_IF_ERROR(DownloadDirectory(files, model, shards, place));
   } else {
     GG_RETURN_IF_ERROR(CheckOutFile(path));
     GG_RETURN_IF_ERROR(files.Download(model, place.parent_path(), place.filename()));
   }
-  session.PrintLine(absl::StrCat("Wrote ", path, ": the final model, ",
-                                 FormatBytes(static_cast<double>(BytesOf(model)))));
+  uint64_t bytes = BytesOf(model);
+  for (const Artifact& shard : shards) bytes += BytesOf(shard);
+  session.PrintLine(
+      absl::StrCat("Wrote ", path, ": the final model, ", FormatBytes(static_cast<double>(bytes))));
   return absl::OkStatus();
 }
 

@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_GGCTL_CLIENT_TRANSFERS_H_
 
 #include <string>
+#include <vector>
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "files/client.h"
@@ -30,9 +31,9 @@ absl::StatusOr<PackedDirectory> PackDirectory(const std::string& directory);
 // kInvalidArgument: the command runs a Python file that the workers would not get.
 absl::Status CheckScriptIsPacked(const ScriptSpec& script, const PackedDirectory& packed);
 
-// Writes the model to `path`, and says so.
+// Writes the model to `path`, and says so. A directory also gets the files of `shards`.
 absl::Status PullModel(Session& session, const JobClient& client, const Artifact& model,
-                       const std::string& path);
+                       const std::string& path, const std::vector<Artifact>& shards = {});
 
 }  // namespace gg
 

@@ -50,6 +50,19 @@ class Results(TeamTest):
         self.assertIn("exists", team.ggctl("model", "pull", "job", code=None))
         team.add_worker("box1")
 
+    def test_the_output_has_what_the_program_wrote_on_any_machine(self):
+        team = self.open()
+        for name in ("box1", "box2", "box3"):
+            team.add_worker(name)
+        text = "sleep 0.$RANK; mkdir -p out/in; ln -s .. out/in/loop; echo $RANK | tee out/in/$RANK out/same"
+        team.shell("job", text, "--workers", 3, "--wait", model__output="out", checkpoint__folder="out")
+        team.ggctl("model", "pull", "job")
+        files = filter(os.path.isfile, self.folder.glob("out/**/*"))
+        self.assertEqual({file.name: int(file.read_text()) for file in files}, {"0": 0, "1": 1, "2": 2, "same": 0})
+        setup = {"script__setup": "mkdir out\ntouch out/base\nln -s out link", "code": FAILED}
+        self.assertIn("has not written it", team.shell("idle", "true", "--wait", model__output="out", **setup))
+        self.assertIn("is a link", team.shell("link", "true", "--wait", checkpoint__folder="link", **setup))
+
     def test_a_released_state_directory_opens_whole(self):
         team = self.enterContext(Team(self.folder))
         shutil.copytree(Path(__file__).parent / "state_directories/f39089ed", team.state)
@@ -99,7 +112,7 @@ class Results(TeamTest):
         team.add_worker("box2")
         text = f"""
             [ $TORCHELASTIC_RESTART_COUNT = 0 ] || exec echo found $(cat saved/last/*)
-            mkdir -p saved/1; ln -s 1 saved/last; echo whole$RANK >saved/1/$RANK
+            mkdir -p saved/1; ln -s $PWD/saved/1 saved/last; echo whole$RANK >saved/1/$RANK
             until [ -e {self.folder}/go ]; do echo step >>saved/train.log; sleep 0.2; done
             echo next >saved/1/$RANK
             [ $RANK = 0 ] || exec 7>>saved/1/$RANK
@@ -201,6 +214,7 @@ class Identities(TeamTest):
         for name in (*texts, ".env", "notes", "new", "kept.json", "other.json", "data/rows", "inner/.env", "inner/a"):
             (team.project / name).parent.mkdir(exist_ok=True)
             (team.project / name).write_text(texts.get(name, ""))
+        (team.project / "inner/key.json").touch()
         commands = "git init; git init inner; git config --global core.excludesFile ~/ignored; git add -f kept.json"
         environment = team.environment | team.home("admin")
         subprocess.run(["sh", "-ec", commands], cwd=team.project, env=environment, check=True, capture_output=True)

@@ -19,6 +19,7 @@
 #include "platform/file_lock.h"
 #include "platform/pause.h"
 #include "worker/checkpoint/store.h"
+#include "worker/daemon/script_setup.h"
 #include "worker/job/job_files.h"
 
 namespace gg {
@@ -73,7 +74,8 @@ bool IsWrittenByJob(const std::string& path, const std::string& job_directory) {
     return lstat(file.c_str(), &about) == 0 ? absl::TimeFromTimespec(about.st_ctim)
                                             : absl::InfinitePast();
   };
-  return changed(path) > changed(fs::path(job_directory) / kInstalledMark);
+  return changed(path) > std::max(changed(fs::path(job_directory) / kInstalledMark),
+                                  changed(SetupMarkIn(job_directory)));
 }
 
 void CollectJobDirectories(const FileClientOptions& options, const std::string& job_directories) {

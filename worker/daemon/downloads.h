@@ -15,7 +15,7 @@ namespace gg {
 // Unpacks the job's archive into its directory, unless an earlier start has done so.
 absl::Status InstallArchive(const FileClientOptions& options, const std::string& job_directories);
 
-// Whether the file exists, and did not come with the job's archive.
+// Whether the file exists, and did not come with the job's archive or set-up.
 bool IsWrittenByJob(const std::string& path, const std::string& job_directory);
 
 // Deletes the directories of jobs that the coordinator has forgotten: at once if the disk has under

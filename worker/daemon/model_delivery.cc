@@ -59,12 +59,24 @@ absl::StatusOr<ArtifactReader> OpenOutput(const Delivery& delivery, Artifact& ar
     return ArtifactReader::Open(has_data ? std::vector{output, output + ".data"}
                                          : std::vector{output});
   }
+  GG_ASSIGN_OR_RETURN(const FileTree tree, ListOutput(delivery));
+  return PackOutput(delivery, tree, may_continue);
+}
+
+absl::StatusOr<FileTree> ListOutput(const Delivery& delivery) {
+  if (std::error_code ignored; !fs::is_directory(delivery.output, ignored)) return FileTree();
+  return ListTree(delivery.output, "", Links::kFollow);
+}
+
+absl::StatusOr<ArtifactReader> PackOutput(const Delivery& delivery, const FileTree& tree,
+                                          absl::FunctionRef<absl::Status()> may_continue) {
+  const std::string& output = delivery.output;
+  std::error_code ignored;
   const fs::path copy =
       fs::path(delivery.job_directory) / ".gossipgrad/output" / fs::path(output).filename();
   GG_RETURN_IF_ERROR(model::MakeFolder(copy.parent_path()));
   GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(copy, may_continue));
   const absl::Cleanup remove = [&] { fs::remove(copy, ignored); };
-  GG_ASSIGN_OR_RETURN(const FileTree tree, ListTree(output, "", Links::kFollow));
   GG_RETURN_IF_ERROR(model::CheckWritable(copy, static_cast<int64_t>(BytesOf(tree))));
   GG_RETURN_IF_ERROR(PackArchive(output, PathsOf(tree), copy, ArchiveKind::kOutput, may_continue));
   return ArtifactReader::Open({copy});

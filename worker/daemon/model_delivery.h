@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "files/client.h"
+#include "files/tree.h"
 
 namespace gg {
 
@@ -25,6 +26,11 @@ absl::Status CheckOutputIsWritten(const Delivery& delivery);
 absl::StatusOr<ArtifactReader> OpenOutput(const Delivery& delivery, Artifact& artifact,
                                           absl::FunctionRef<absl::Status()> may_continue);
 
+// Lists an output directory. Returns nothing if the output is none.
+absl::StatusOr<FileTree> ListOutput(const Delivery& delivery);
+// Copies these files of an output directory into an archive, and opens it.
+absl::StatusOr<ArtifactReader> PackOutput(const Delivery& delivery, const FileTree& tree,
+                                          absl::FunctionRef<absl::Status()> may_continue);
 // Returns 0 if it cannot be read.
 uint64_t BytesOfOutput(const Delivery& delivery);
 

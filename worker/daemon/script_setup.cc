@@ -46,16 +46,22 @@ absl::Status RunSetupCommand(ScriptLaunch launch,
 
 }  // namespace
 
+std::string SetupMarkIn(const std::string& job_directory) {
+  return absl::StrCat(job_directory, "/.gossipgrad/set-up-on-", HostName());
+}
+
 absl::Status RunSetup(ScriptLaunch launch, const std::string& job_directory,
                       const std::function<absl::Status()>& may_continue) {
   if (launch.spec.setup.empty()) return absl::OkStatus();
   if (job_directory.empty()) return RunSetupCommand(std::move(launch), may_continue);
   GG_RETURN_IF_ERROR(model::MakeFolder(job_directory + "/.gossipgrad"));
-  const std::string mark = absl::StrCat(job_directory, "/.gossipgrad/set-up-on-", HostName());
+  const std::string mark = SetupMarkIn(job_directory);
   GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(mark, may_continue));
   if (model::ReadFile(mark, 1024).value_or("") == StartOfInit()) return absl::OkStatus();
   GG_RETURN_IF_ERROR(RunSetupCommand(std::move(launch), may_continue));
-  return model::WriteFile(mark, StartOfInit());
+  GG_RETURN_IF_ERROR(model::WriteFile(mark, StartOfInit()));
+  PauseFor(absl::Milliseconds(10));  // Whatever the script writes is then newer than the mark.
+  return absl::OkStatus();
 }
 
 }  // namespace gg

@@ -18,6 +18,9 @@ namespace gg {
 absl::Status RunSetup(ScriptLaunch launch, const std::string& job_directory,
                       const std::function<absl::Status()>& may_continue);
 
+// Names the file that is written when the set-up has ended on this machine.
+std::string SetupMarkIn(const std::string& job_directory);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_WORKER_DAEMON_SCRIPT_SETUP_H_

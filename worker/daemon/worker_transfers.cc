@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/daemon/worker_transfers.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <memory>
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "core/clock.h"
+#include "core/file_ending.h"
 #include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "core/utf8.h"
@@ -126,6 +131,38 @@ absl::Status WorkerTransfers::UploadModel(const Delivery& delivery,
   Artifact artifact;
   const absl::StatusOr<ArtifactReader> files = OpenOutput(delivery, artifact, may_continue);
   return Upload(delivery.access, artifact, files, may_continue);
+}
+
+absl::Status WorkerTransfers::UploadShard(const gossipgrad::v1::Assign& assign,
+                                          const GatherTexts& gather,
+                                          const MayContinue& may_continue) {
+  const Assignment job = assignment();
+  if (job.output.empty()) return absl::OkStatus();
+  GG_ASSIGN_OR_RETURN(FileTree own, ListOutput(job));
+  if (HasFileEnding(job.output)) {  // Workers of 0.3.0, which upload only files, would not gather.
+    if (assign.rank() > 0 && !own.empty())
+      Warn(job, absl::InvalidArgumentError(job.output +
+                                           " is named like a file, so only rank 0's is uploaded"));
+    return absl::OkStatus();
+  }
+  GG_ASSIGN_OR_RETURN(const auto lists, gather(absl::StrJoin(PathsOf(own), std::string(1, '\0'))));
+  if (assign.rank() == 0) return absl::OkStatus();
+  GG_ASSIGN_OR_RETURN(own, ListOutput(job));  // Another program may have shared the directory.
+  for (const std::string& list : absl::MakeSpan(lists).first(assign.rank())) {
+    for (const absl::string_view path : absl::StrSplit(list, '\0')) {
+      if (!absl::EndsWith(path, "/")) own.erase(std::string(path));
+    }
+  }
+  if (std::ranges::all_of(own, [](const auto& file) { return file.first.ends_with('/'); }))
+    return absl::OkStatus();
+  Artifact shard;
+  shard.set_name(absl::StrCat(kShardPrefix, assign.restarts(), ".", assign.rank()));
+  const absl::Status status =
+      Annotate(Upload(job.access, shard, PackOutput(job, own, may_continue), may_continue),
+               absl::StrCat("this machine's files in ", job.output, " were not uploaded"));
+  if (status.ok()) return status;
+  Warn(job, status);
+  return job.must_deliver ? absl::FailedPreconditionError(status.message()) : absl::OkStatus();
 }
 
 bool WorkerTransfers::KeepForLater(const Delivery& delivery) {

@@ -22,6 +22,7 @@
 #include "telemetry/logging.h"
 #include "worker/daemon/latest_tasks.h"
 #include "worker/daemon/model_delivery.h"
+#include "worker/ddp/ddp_run.h"
 #include "worker/job/job_transfers.h"
 
 namespace gg {
@@ -58,6 +59,10 @@ class WorkerTransfers final : public JobTransfers {
   void Maintain();
   // Whether a transfer runs, or a model has been waiting for room for under a day.
   bool IsBusy();
+
+  // Uploads the files of a DDP program's output directory that no lower rank has. Every member calls it.
+  absl::Status UploadShard(const gossipgrad::v1::Assign& assign, const GatherTexts& gather,
+                           const MayContinue& may_continue);
 
   // These two are for the present job's own transfers.
   FileClientOptions ClientOfJob() { return ClientFor(assignment().access, absl::OkStatus); }

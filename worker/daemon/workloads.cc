@@ -150,6 +150,11 @@ absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request) {
         checkpoint.resume_job};
     ddp.warn = [&host](const absl::Status& why) { host.transfers->Warn(why); };
   }
+  if (host.transfers != nullptr) {
+    ddp.upload_shard = [&](const GatherTexts& gather) {
+      return host.transfers->UploadShard(assign, gather, [&] { return request.orders.stop(); });
+    };
+  }
   return RunDdpJob(request, ddp);
 }
 

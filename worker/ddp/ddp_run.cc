@@ -11,6 +11,7 @@
 #include "worker/ddp/checkpoint_keeper.h"
 #include "worker/ddp/process_group.h"
 #include "worker/ddp/relay.h"
+#include "worker/elastic/all_gather.h"
 #include "worker/script/protocol/declaration.h"
 #include "worker/script/protocol/session.h"
 #include "worker/train/progress_meter.h"
@@ -52,6 +53,8 @@ class DdpRun {
     result.steps = result.samples = steps_;
     result.parameter_count = parameters_;
     FillSums(phases_, totals_, {}, result);
+    if (host.upload_shard && here().group != nullptr)
+      GG_RETURN_IF_ERROR(host.upload_shard(std::bind_front(&DdpRun::GatherAtEnd, this)));
     if (parts_.transfers != nullptr)
       GG_RETURN_IF_ERROR(parts_.transfers->Finish(/*with_model=*/here().rank == 0,
                                                   [this] { return job_.orders.stop(); }));
@@ -62,6 +65,13 @@ class DdpRun {
 
  private:
   JobView& here() { return job_.membership.here(); }
+
+  // Another member's program may run for long yet. That member's lease ends this wait.
+  absl::StatusOr<std::vector<std::string>> GatherAtEnd(std::string own) {
+    constexpr uint64_t kLastPass = uint64_t{1} << 31;  // Beyond those of the CheckpointKeeper.
+    return AllGather(*here().group, *parts_.clock, kLastPass, std::move(own), absl::Hours(24),
+                     [this] { return job_.orders.stop(); });
+  }
 
   absl::Status Start(const DdpHost& host) {
     const auto may_continue = [this] { return job_.orders.stop(); };

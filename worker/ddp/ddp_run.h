@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "worker/ddp/program_files.h"
 #include "worker/job/job_membership.h"
@@ -17,12 +18,17 @@
 
 namespace gg {
 
+// Gives each member the text of all, by rank.
+using GatherTexts = std::function<absl::StatusOr<std::vector<std::string>>(std::string)>;
+
 struct DdpHost {
   std::string host;  // at which the other members reach this one
   int processes = 1;
   std::function<absl::StatusOr<std::unique_ptr<ScriptProcess>>(ScriptWorld)> start;
   std::optional<ProgramFiles::Options> checkpoints = std::nullopt;  // if the job names them
   std::function<void(const absl::Status&)> warn = nullptr;          // of their uploads
+  // If set, every member calls it after its program has ended well.
+  std::function<absl::Status(const GatherTexts&)> upload_shard = nullptr;
 };
 
 // OK: the program has ended well, and the coordinator was told. kFailedPrecondition or

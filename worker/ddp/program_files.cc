@@ -21,6 +21,11 @@ namespace fs = std::filesystem;
 }  // namespace
 
 absl::StatusOr<FileTree> ProgramFiles::List() const {
+  // A restart replaces these files, which it must not do outside the job's directory.
+  if (std::error_code ignored; fs::is_symlink(options_.path, ignored))
+    return absl::FailedPreconditionError(
+        "spec.checkpoint.folder is a link: name a real directory; gg-worker --cache-dir chooses "
+        "its disk");
   return ListTree(options_.path.parent_path(), options_.path.filename(), Links::kKeep);
 }
 

@@ -269,9 +269,10 @@ Decision FailOverdueStart(const ClusterState& state, absl::Time now) {
     ending.note = "StartTimeout";
     ending.reason = absl::StrCat(
         "not prepared within ", absl::FormatDuration(timeout), ": ", NotPrepared(job),
-        job.spec.runs_script() ? "; the script must reach job.loader() or job.steps() in that "
-                                 "time: see `ggctl logs`, or raise"
-                               : "; indexing data and tuning kernels may need a higher",
+        job.spec.script.ddp      ? "; downloads and spec.script.setup may need a higher"
+        : job.spec.runs_script() ? "; the script must reach job.loader() or job.steps() in that "
+                                   "time: see `ggctl logs`, or raise"
+                                 : "; indexing data and tuning kernels may need a higher",
         " spec.workers.start_timeout_seconds");
     for (Rank r = 0; r < static_cast<Rank>(job.members.size()) && ending.culprit < 0; ++r) {
       if (job.members[r].phase == MemberPhase::kPreparing) ending.culprit = r;

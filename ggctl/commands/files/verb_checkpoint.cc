@@ -268,6 +268,10 @@ Action AddCheckpointLs(CLI::App& app) {
       if (const std::string note = CheckpointNote(one); !note.empty())
         session.Hint(absl::StrCat(one.name(), ": ", note));
     }
+    if (KeepsProgramFiles(job)) {
+      session.Hint("the coordinator keeps only the newest");
+      return code;
+    }
     const auto folder = RunFolderOf(job);
     session.Hint(folder.ok() ? absl::StrCat("in ", *folder, " on its workers")
                              : std::string(folder.status().message()));

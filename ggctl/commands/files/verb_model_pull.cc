@@ -27,6 +27,11 @@ std::string WhyNoModel(const gossipgrad::v1::Job& job) {
                ? "name the file that the program saves, with --set model.output=FILE"
                : "its spec.model.output is empty";
   }
+  if (job.state() != gossipgrad::v1::JOB_STATE_SUCCEEDED && job.spec().script().ddp()) {
+    return absl::StrCat(
+        "it is ", StateName(job.state()), ": ", job.reason(),
+        job.checkpoints().empty() ? "" : "; `ggctl checkpoint pull` gets its last save");
+  }
   if (job.state() != gossipgrad::v1::JOB_STATE_SUCCEEDED) {
     return absl::StrCat("it is ", StateName(job.state()),
                         job.state() == gossipgrad::v1::JOB_STATE_FAILED
@@ -67,7 +72,14 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
         absl::StrCat("--out ", out, ": the model is ", own.string(), "; keep its extension"));
   }
   if (path.has_parent_path()) GG_RETURN_IF_ERROR(MakeOutFolder(path.parent_path()));
-  return PullModel(session, client, *model, path);
+  std::vector<Artifact> shards = artifacts;
+  const std::string prefix = absl::StrCat(kShardPrefix, job->restarts(), ".");
+  std::erase_if(shards, [&](const Artifact& each) { return !each.name().starts_with(prefix); });
+  const bool may_have_shards =
+      model->is_directory() && job->spec().script().ddp() && job->spec().workers().max() > 1;
+  if (may_have_shards && job->state() != gossipgrad::v1::JOB_STATE_SUCCEEDED)
+    session.Warn("the job has not succeeded, so files that rank 0 lacks may be missing");
+  return PullModel(session, client, *model, path, shards);
 }
 
 }  // namespace

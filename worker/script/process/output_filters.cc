@@ -44,7 +44,9 @@ std::string SecretMask::Feed(absl::string_view bytes) {
 
 std::string FloodGate::Feed(absl::string_view bytes, absl::Time now) {
   const double seconds = absl::ToDoubleSeconds(now - std::exchange(refilled_, now));
-  budget_ = std::min(kBurstBytes, budget_ + seconds * kBytesPerSecond);
+  // A full pipe means that the time went into the log, while the script waited.
+  if (bytes.size() < kKeptBytes)
+    budget_ = std::min(kBurstBytes, budget_ + seconds * kBytesPerSecond);
   if (held_.empty()) {
     if (static_cast<double>(bytes.size()) <= budget_) {
       budget_ -= static_cast<double>(bytes.size());
