@@ -125,6 +125,7 @@ nav:
       - benchmarks/README.md
       - benchmarks/bits.md
       - benchmarks/ggrun.md
+      - benchmarks/public-programs.md
       - benchmarks/pytorch.md
       - benchmarks/frameworks.md
       - benchmarks/quality.md

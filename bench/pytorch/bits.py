@@ -6,7 +6,6 @@ import functools
 import statistics
 from typing import Any
 
-import figures
 import runs
 from parts import DDP, OURS, Benchmark, Figures, Method, Row, show, until_loss
 from recipe import parameters
@@ -26,8 +25,6 @@ SIXTEEN = {**EIGHT, "workers": 16, "min_step_seconds": 0.6}  # at 0.3 s, two cor
 
 FP16 = Method("DDP, fp16 hook", "ddp-fp16")
 FAR = Method(f"the same with TLS and a round trip of {ROUND_TRIP_MS} ms", "gossipgrad")
-GGRUN = Method("ggrun, no line changed", "ggrun")
-GGRUN_FAR = Method(f"the same with a round trip of {ROUND_TRIP_MS} ms", "ggrun")
 DILOCOS = [
     Method(
         f"torchft DiLoCo, outer rate {rate} and momentum {momentum}",
@@ -50,7 +47,7 @@ def with_best_case(hook: Method) -> list[Method]:
 class Bits(Benchmark):
     def _shaped(self, method: Method, steps: int, job: dict[str, Any]) -> Figures:
         mbit = BITS * parameters(job["width"]) / job["min_step_seconds"] / 1e6
-        link = runs.Link(ROUND_TRIP_MS * (method in (FAR, GGRUN_FAR)), method is FAR, BURST_BYTES, QUEUE_MS)
+        link = runs.Link(ROUND_TRIP_MS * (method is FAR), method is FAR, BURST_BYTES, QUEUE_MS)
         recipe = self._recipe(method, steps, **job)
         with runs.started(self._programs, recipe, method.exchange, mbit, link=link) as run:
             loss = run.loss()
@@ -63,7 +60,7 @@ class Bits(Benchmark):
         seconds = end - max(own[0]["began"] for own in events)  # without the first broadcast, as for the peers
         result = {"loss": loss, "steps": steps, "step": step / job["min_step_seconds"], "seconds": seconds}
         show(f"{method.name} {settings}", result)
-        return {**result, "settings": settings, "curve": figures.curve(events)}
+        return {**result, "settings": settings}
 
     def _race(self, method: Method, seed: int, job: dict[str, Any]) -> Figures:
         """A peer's loss does not depend on the link, so it trains on loopback. Only its step is timed on the link."""
@@ -71,11 +68,11 @@ class Bits(Benchmark):
         unpadded = {**job, **UNPADDED}
         ddp = self._train(DDP, 0, steps, **unpadded)
         target = ddp["loss"]
-        if method in (FAR, GGRUN_FAR):
+        if method is FAR:
             run = self._shaped(method, steps // 3, job)
             return {"step": run["step"], "settings": run["settings"]}
         search = functools.partial(until_loss, steps=steps, target=target, unit=DILOCO_PERIOD, spare=SPARE_STEPS)
-        if method in (OURS, GGRUN):
+        if method is OURS:
             return search(lambda length: self._shaped(method, length, job))
         if method.library == FP16.library:  # it differs from DDP only by rounding
             run, timed = {**ddp, "equal_loss": target}, FP16_STEPS
@@ -85,8 +82,7 @@ class Bits(Benchmark):
         stretch = POWER_SGD_STRETCH if method.library == POWER_SGD.library else 1
         step = self._shaped(method, timed, {**job, "min_step_seconds": stretch * job["min_step_seconds"]})["step"]
         seconds = run["steps"] * step * job["min_step_seconds"]
-        curve = [(seconds * point / len(run["curve"]), loss) for point, (_, loss) in enumerate(run["curve"], 1)]
-        return {**run, "step": step, "seconds": seconds, "curve": curve}
+        return {**run, "step": step, "seconds": seconds}
 
     def _best(self, methods: list[Method], job: dict[str, Any]) -> Method:
         """The settings with the least loss after DDP's steps."""
@@ -101,13 +97,10 @@ class Bits(Benchmark):
         return rows
 
     def bits(self) -> list[Row]:
-        return self._table([self._best(DILOCOS, EIGHT), OURS, FAR, GGRUN, GGRUN_FAR], **EIGHT)
+        return self._table([self._best(DILOCOS, EIGHT), OURS, FAR], **EIGHT)
 
     def bits_sixteen(self) -> list[Row]:
         return self._table([self._best(DILOCOS, EIGHT), OURS, FAR], **SIXTEEN)
-
-    def bits_sixteen_ggrun(self) -> list[Row]:
-        return self._table([GGRUN, GGRUN_FAR], **SIXTEEN)
 
     def bits_wide(self) -> list[Row]:
         job = {"workers": 8, "width": 256, "learning_rate": 0.004, "min_step_seconds": 0.6}

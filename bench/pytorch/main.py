@@ -26,7 +26,7 @@ from harness import net  # runs.py has put it on the path
 
 STOPPING = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 PAGE = runs.ROOT / "docs/benchmarks/pytorch.md"
-PICTURES = {"faults": "loss-through-faults.png", "bits": "loss-on-a-slow-link.png"}
+PICTURES = {"faults": "loss-through-faults.png"}
 QUICK_PARTS = ("slow", "overhead")
 VERSIONS = """
 import importlib.metadata, json

@@ -119,7 +119,6 @@ class Benchmark:
                     "step_ms": 1000 * figures.step_seconds(events),
                     "seconds": end - min(own[0]["at"] for own in events),
                     "settings": run.tuning() if method.library == "gossipgrad" else "",
-                    "curve": figures.curve(events),
                 }
             show(method.name, self._trained[key])
         return self._trained[key]

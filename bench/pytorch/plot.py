@@ -4,24 +4,13 @@
 import json
 import sys
 from pathlib import Path
-from typing import Any
 
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
 MARKS = {"killed_at": ("X", "a worker is killed"), "slowed_at": ("v", "a worker becomes five times slower")}
 # Apart for the colour-blind too.
-COLOURS = {"GossipGraD": "#0072b2", "ggrun": "#009e73", "DDP": "#d55e00", "torchft": "#666666"}
-
-
-def bits_caption(rows: list[dict[str, Any]]) -> str:
-    """Says what the curves of the part `bits` show. The job tunes itself, so its algorithm comes from the results."""
-    settings = next(row["settings"] for row in rows if row["method"].startswith("GossipGraD"))
-    if "sign-mean" in settings:
-        ours = "The curve of GossipGraD is sign-mean, not gossip, and that of ggrun a coded all-reduce."
-    else:
-        ours = f"The curve of GossipGraD is gossip ({settings}), and that of ggrun a coded all-reduce."
-    return f"{ours}\nThe baselines' curves are loopback runs, scaled by a step time measured on the link."
+COLOURS = {"GossipGraD": "#0072b2", "DDP": "#d55e00", "torchft": "#666666"}
 
 
 def draw(results: Path, part: str, picture: Path) -> None:
@@ -32,9 +21,8 @@ def draw(results: Path, part: str, picture: Path) -> None:
     marks = {key: mark for key, mark in MARKS.items() if key in rows[0]}
     for row in sorted(rows, key=lambda row: row["seconds"]):
         colour = next(colour for name, colour in COLOURS.items() if row["method"].startswith(name))
-        style = ":" if row["method"].endswith("best case") else "-"
         label = f"{row['method']}: {row['seconds']:.0f} s, validation loss {row['loss']:.2f}"
-        handles += axes.plot(*zip(*row["curve"], strict=True), style, color=colour, label=label)
+        handles += axes.plot(*zip(*row["curve"], strict=True), color=colour, label=label)
         for key, (marker, _) in marks.items():
             _, nearest = min((abs(point[0] - row[key]), point) for point in row["curve"])
             axes.plot(*nearest, marker, color=colour, markersize=8)
@@ -42,9 +30,6 @@ def draw(results: Path, part: str, picture: Path) -> None:
     axes.legend(handles=handles, frameon=False)
     axes.set(xlabel="seconds", ylabel="training loss", xlim=0, ylim=(None, 3.2))
     axes.spines[["top", "right"]].set_visible(False)
-    if part == "bits":
-        figure.set_figheight(3.6)
-        figure.supxlabel(bits_caption(rows), fontsize="medium")
     figure.savefig(picture, dpi=110)
 
 

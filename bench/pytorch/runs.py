@@ -76,8 +76,6 @@ class Run:
             "OMP_NUM_THREADS": "1",
             "CUDA_VISIBLE_DEVICES": "",
         }
-        if recipe.library == "ggrun":  # what it adds to torchrun
-            self.environment |= {"GOSSIPGRAD_DDP": "auto", "GOSSIPGRAD_BIN": str(programs.bin)}
 
     def address(self, host: int) -> str:
         return self.hosts.address[host] if self.shaped else "127.0.0.1"

@@ -25,7 +25,6 @@ BOUNDS = {"steps": "over ", "seconds": "over ", "speedup": "under "}  # of a run
 PARTS = {
     "bits": (f"Eight workers at {BITS} bits", BITS_COLUMNS),
     "bits_sixteen": (f"Sixteen workers at {BITS} bits", BITS_COLUMNS),
-    "bits_sixteen_ggrun": (f"Sixteen workers at {BITS} bits, no line changed", BITS_COLUMNS),
     "bits_wide": (f"Eight workers at {BITS} bits, width 256", BITS_COLUMNS),
     "shaped": (f"Eight workers at {MBIT} Mbit/s", TIME),
     "sixteen": (f"Sixteen workers at {SLOW_MBIT} Mbit/s", TIME),

@@ -322,7 +322,6 @@ TRAINERS: dict[str, type[Trainer]] = {
     "gossipgrad": GossipGrad,
     "ddp": Ddp,
     "ddp-fp16": Ddp,
-    "ggrun": Ddp,
     "powersgd": Ddp,
     "decent-dp": DecentDp,
     "torchft": Torchft,

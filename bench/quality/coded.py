@@ -1,11 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures the loss of the coded all-reduce above the exact one, with the real kernels in one process."""
+"""Measures the loss of the coded all-reduce above the exact one, with the real kernels in one process.
+
+Under ggrun it trains on the real ranks instead, and prints their loss.
+"""
 
 import argparse
+import os
 import statistics
 
 import torch
-from models import MODELS, gpt
+import torch.distributed as dist
+from models import FINE_TUNING, MODELS, Model, gpt
 from torch import Tensor, nn
 
 from gossipgrad._coded.mean import CodedMean, Place
@@ -41,13 +46,12 @@ class Machines:
         return gradients[0]
 
 
-def train(steps: int, replicas: int, bits: int | None, seed: int, muon: bool) -> float:
+def train(task: Model, steps: int, replicas: int, bits: int | None, seed: int, muon: bool) -> float:
     """Returns the validation loss. Without bits, the mean is exact."""
-    task = MODELS["transformer"]
     training = task.build(seed, [task.rate * gpt.schedule(step / steps) for step in range(steps)])
     model = training.model
-    weights = list(model.parameters())
-    named = dict(model.named_parameters())
+    named = {name: each for name, each in model.named_parameters() if each.requires_grad}
+    weights = list(named.values())
     hidden = [named.pop(name) for name, each in list(named.items()) if muon and "blocks" in name and each.dim() == 2]
     optimizers = [training.optimizer(list(named.values()))]
     if hidden:
@@ -75,20 +79,47 @@ def train(steps: int, replicas: int, bits: int | None, seed: int, muon: bool) ->
         return task.evaluate(model.eval())
 
 
+def train_on_ranks(task: Model, steps: int, seed: int) -> float:
+    """Is the same training as a plain DDP program."""
+    training = task.build(seed, [task.rate * gpt.schedule(step / steps) for step in range(steps)])
+    model = nn.parallel.DistributedDataParallel(training.model)
+    optimizer = training.optimizer(list(model.parameters()))
+    for step, rate in enumerate(training.rates):
+        (rows,) = training.batches(step)
+        optimizer.zero_grad()
+        model(rows.chunk(dist.get_world_size())[dist.get_rank()]).backward()
+        nn.utils.clip_grad_norm_(model.parameters(), training.max_norm)
+        optimizer.param_groups[0]["lr"] = rate
+        optimizer.step()
+    with torch.no_grad():
+        return task.evaluate(training.model.eval())
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--steps", type=int, default=300)
+    parser.add_argument("--steps", type=int)
     parser.add_argument("--replicas", type=int, nargs="+", default=[8], choices=[2, 4, 8, 16, 32, 64])
     parser.add_argument("--bits", type=int, nargs="+", default=[1, 2], choices=[1, 2, 4, 8])
     parser.add_argument("--seeds", type=int, default=3)
     parser.add_argument("--muon", action="store_true")
+    parser.add_argument("--fine-tune", action="store_true", help="train distilgpt2, which it downloads")
     args = parser.parse_args()
     torch.set_num_threads(1)
-    exact = {seed: train(args.steps, 2, None, seed, args.muon) for seed in range(1, args.seeds + 1)}
+    task = FINE_TUNING if args.fine_tune else MODELS["transformer"]
+    steps = args.steps or task.short_steps
+    seeds = range(1, args.seeds + 1)
+    if "RANK" in os.environ:
+        dist.init_process_group("gloo")
+        losses = [train_on_ranks(task, steps, seed) for seed in seeds]
+        if dist.get_rank() == 0:
+            print("real ranks:", *(f"{loss:.3f}" for loss in losses))
+        return dist.destroy_process_group()
+    print(f"untrained: {train(task, 0, 2, None, 1, args.muon):.3f}")
+    exact = {seed: train(task, steps, 2, None, seed, args.muon) for seed in seeds}
     print("all-reduce:", *(f"{loss:.3f}" for loss in exact.values()), flush=True)
     for replicas in args.replicas:
         for bits in args.bits:
-            above = [train(args.steps, replicas, bits, seed, args.muon) - loss for seed, loss in exact.items()]
+            above = [train(task, steps, replicas, bits, seed, args.muon) - loss for seed, loss in exact.items()]
             each = ", ".join(f"{loss:+.3f}" for loss in above)
             print(f"{replicas} replicas, {bits} bits: {statistics.mean(above):+.3f} ({each})", flush=True)
 
