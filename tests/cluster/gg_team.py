@@ -13,7 +13,8 @@ from harness.cluster import Cluster
 class Team(Cluster):
     def __init__(self, directory):
         super().__init__(BIN, directory)
-        self.environment = {key: value for key, value in self.environment.items() if not re.match("XDG_|GGCTL_", key)}
+        shared = re.compile("XDG_|GGCTL_|GOSSIPGRAD_CACHE_DIR")
+        self.environment = {key: value for key, value in self.environment.items() if not shared.match(key)}
         self.state = directory / "state"
         self.project = directory / "project"
         self.project.mkdir()

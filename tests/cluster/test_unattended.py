@@ -228,7 +228,8 @@ class Costs(TeamTest):
     def test_no_process_outlives_its_job_or_its_worker(self):
         team = self.open()
         team.add_worker("box1")
-        for name, end in (("cancelled", lambda: team.ggctl("cancel", "cancelled")), ("lost", lambda: team.kill("box1"))):
+        endings = {"cancelled": lambda: team.ggctl("cancel", "cancelled"), "lost": lambda: team.kill("box1")}
+        for name, end in endings.items():
             team.shell(name, "(setsid env -i sleep 100 & echo child $!); sleep 100")
             child = "/proc/" + team.await_log(name, r"child (\d+)")[1]
             self.assertTrue(os.path.exists(child))

@@ -15,6 +15,14 @@ namespace {
 constexpr absl::Duration kSameErrorTime = absl::Minutes(10);
 constexpr int64_t kMaxWorkersWithOneError = 3;
 
+// Returns whether a DDP program has just failed at its first start, before any step.
+bool HasFailedAtFirstStart(const Job& job, absl::Time now) {
+  const std::string code = absl::StatusCodeToString(absl::StatusCode::kFailedPrecondition);
+  return std::ranges::any_of(job.script_failures, [&](const auto& of) {
+    return of.second.error.starts_with(code) && now - of.second.last <= kSameErrorTime;
+  });
+}
+
 Decision AfterScriptFailure(const ClusterState& state, const Job& job, const WorkerLoss& loss,
                             const std::string& error, absl::Time now) {
   const std::string& id = job.members[loss.rank].worker.worker_id;
@@ -32,6 +40,8 @@ Decision AfterScriptFailure(const ClusterState& state, const Job& job, const Wor
   if (job.spec.script.ddp && Trains(job.state)) {
     // Each new checkpoint allows more restarts, which must not go on without end.
     if (is_repeated && HasFailedTooOften(job, id)) return FailJob(state, job, loss, now);
+    if (job.members[loss.rank].progress.step == 0 && HasFailedAtFirstStart(job, now))
+      return FailJob(state, job, loss, now);
     // One rank's failure makes all fail, so only a program that has never taken a step is judged.
     const bool has_trained = loss.code == absl::StatusCode::kUnknown;
     const bool has_spare = others >= job.members.size();
