@@ -8,4 +8,4 @@ target_link_options(gossipgrad_codec PRIVATE LINKER:--as-needed)
 set_target_properties(gossipgrad_codec PROPERTIES
   LIBRARY_OUTPUT_DIRECTORY "${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/../lib/gossipgrad")
 # Without traps, the compiler may compute both sides of a choice, and so vectorises it.
-set_source_files_properties(codec.cc PROPERTIES COMPILE_OPTIONS "${GG_HOT_OPTIONS};-fno-trapping-math")
+set_source_files_properties(codec.cc PROPERTIES COMPILE_OPTIONS "${GG_HOT_OPTIONS};-fno-trapping-math;-funroll-loops")

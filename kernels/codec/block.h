@@ -17,6 +17,8 @@ namespace gg::codec {
 inline constexpr int kBlock = 256;
 inline constexpr float kMinBlockSquares = 0x1p-80f;  // A smaller block is sent as zeros.
 
+using Lanes = float __attribute__((vector_size(32), aligned(4), may_alias));  // Eight floats.
+
 inline float FromBfloat16(uint16_t bits) {
   return std::bit_cast<float>(uint32_t{bits} << 16);
 }
@@ -29,7 +31,6 @@ inline uint16_t ToBfloat16(float value) {
 
 // Sums in 32 independent lanes, since a single chain of additions would be bound by their latency.
 inline float Dot(const float* a, const float* b, int64_t count) {
-  using Lanes = float __attribute__((vector_size(32), aligned(4), may_alias));
   Lanes sums[4] = {};
   int64_t i = 0;
   for (; i + 32 <= count; i += 32) {
@@ -56,28 +57,36 @@ inline void DrawSigns(int64_t seed, int64_t offset, float* signs) {
   for (uint32_t i = 0; i < kBlock; ++i) signs[i] = (Mix(key + i) & 1) != 0 ? -1.0f : 1.0f;
 }
 
-// Transforms the two lowest bits of the index, and makes them the highest.
-inline void HadamardStage(const float* __restrict in, float* __restrict out) {
-  constexpr int kQuarter = kBlock / 4;
-  for (int i = 0; i < kQuarter; ++i) {
-    const float low_sum = in[4 * i] + in[4 * i + 1];
-    const float low_difference = in[4 * i] - in[4 * i + 1];
-    const float high_sum = in[4 * i + 2] + in[4 * i + 3];
-    const float high_difference = in[4 * i + 2] - in[4 * i + 3];
-    out[i] = low_sum + high_sum;
-    out[i + kQuarter] = low_difference + high_difference;
-    out[i + 2 * kQuarter] = low_sum - high_sum;
-    out[i + 3 * kQuarter] = low_difference - high_difference;
+// Transforms the three lowest bits of the index.
+inline void HadamardWithin(Lanes& x) {
+  x = Lanes{x[1], x[0], x[3], x[2], x[5], x[4], x[7], x[6]} + x * Lanes{1, -1, 1, -1, 1, -1, 1, -1};
+  x = Lanes{x[2], x[3], x[0], x[1], x[6], x[7], x[4], x[5]} + x * Lanes{1, 1, -1, -1, 1, 1, -1, -1};
+  x = Lanes{x[4], x[5], x[6], x[7], x[0], x[1], x[2], x[3]} + x * Lanes{1, 1, 1, 1, -1, -1, -1, -1};
+}
+
+// Transforms kCount vectors that lie kStride apart, lane by lane.
+template <int kCount, int kStride>
+void HadamardAcross(Lanes* x) {
+  if constexpr (kCount > 1) {
+    constexpr int kHalf = kCount / 2 * kStride;
+    HadamardAcross<kCount / 2, kStride>(x);
+    HadamardAcross<kCount / 2, kStride>(x + kHalf);
+    for (int i = 0; i < kHalf; i += kStride) {
+      const Lanes sum = x[i] + x[i + kHalf];
+      x[i + kHalf] = x[i] - x[i + kHalf];
+      x[i] = sum;
+    }
   }
 }
 
 // Multiplies by Sylvester's matrix of 1 and -1. For levels the result is exact.
 inline void Hadamard(float* block) {
-  alignas(64) float other[kBlock];
-  for (int round = 0; round < 2; ++round) {
-    HadamardStage(block, other);
-    HadamardStage(other, block);
+  Lanes* const x = reinterpret_cast<Lanes*>(block);
+  for (int first = 0; first < kBlock / 8; first += 4) {
+    for (int i = 0; i < 4; ++i) HadamardWithin(x[first + i]);
+    HadamardAcross<4, 1>(x + first);
   }
+  for (int first = 0; first < 4; ++first) HadamardAcross<8, 4>(x + first);
 }
 
 // The step of the best even grid for a standard normal distribution.
