@@ -100,7 +100,14 @@ Group Usable(const ClusterState& state, const Job& job, Group idle, bool settled
   OrderByLauncherRank(&idle);
   Group usable = idle;
   std::erase_if(usable, [&](const Worker* w) { return job.unfit.contains(w->info.worker_id); });
-  if (usable.size() < LeastToStart(job.spec)) usable = idle;
+  if (usable.size() < std::min<size_t>(idle.size(), LeastToStart(job.spec))) {
+    // It rather waits for busy workers than fail again.
+    const size_t busy = std::ranges::count_if(state.workers, [&](const auto& w) {
+      return !w.second.job_id.empty() && MayRun(w.second.info, job.spec) &&
+             !job.unfit.contains(w.first) && !state.drained.contains(w.first);
+    });
+    if (usable.size() + busy < LeastToStart(job.spec)) usable = idle;
+  }
   if (!DemandsRdma(job.spec)) return usable;
   const size_t able = std::count_if(state.workers.begin(), state.workers.end(), [&](const auto& w) {
     return HasRdma(w.second.info) && MayRun(w.second.info, job.spec);

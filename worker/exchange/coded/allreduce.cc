@@ -58,7 +58,7 @@ class CodedAllReduce final : public NeedsAll {
 
   void Abort(absl::Status why) override {
     transfers_.Abort(why);
-    average_.Abort(std::move(why));
+    average_.Abort(why);
   }
 
  private:
