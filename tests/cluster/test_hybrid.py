@@ -16,7 +16,7 @@ def weights_of(path):
     return array.array("f", data[8 + struct.unpack("<Q", data[:8])[0]:])
 
 
-@CTest(timeout=400)
+@CTest(label="data", timeout=400)
 class Hybrid(ClusterTest):
     def arguments(self, workers, samples, epochs, *settings):
         pairs = ["exchange.algorithm=hybrid", "model.hidden=[255,129]", "learning_rate.base=0.02", *settings]

@@ -19,7 +19,7 @@ def methods():
     return json.loads(done.stdout)["items"][0]["values"]
 
 
-@CTest(timeout=1500)
+@CTest(label="data", timeout=1500)
 class Methods(ClusterTest):
     def killed_methods(self):
         """One of each kind; the simulation loses workers under every method."""

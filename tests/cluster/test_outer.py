@@ -28,7 +28,7 @@ def tensors(path):
             for name, tensor in json.loads(raw[8:begin]).items() if name != "__metadata__"}
 
 
-@CTest(timeout=600)
+@CTest(label="data", timeout=600)
 class Resumes(ClusterTest):
     """Two workers and four epochs of eight steps. Only the first and the last checkpoint of a run are certain: the
     others are skipped while the disk is busy."""

@@ -30,7 +30,7 @@ def slowed(process, stopped=0.18, running=0.02):
         thread.join()
 
 
-@CTest(timeout=900)
+@CTest(label="data", timeout=900)
 class Stragglers(ClusterTest):
 
     def status(self, cluster):

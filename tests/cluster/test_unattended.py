@@ -28,7 +28,7 @@ class TeamTest(ClusterTest):
         return team
 
 
-@CTest(overlaps=True)
+@CTest(timeout=600, overlaps=True)
 class Results(TeamTest):
     def test_log_and_output_outlive_the_machine_and_the_coordinators_disk(self):
         team = self.open()
@@ -129,7 +129,7 @@ class Results(TeamTest):
         self.assertEqual([each.read_text() for each in self.folder.glob("checkpoint-*/saved/1/1")], ["whole1\n"])
 
 
-@CTest(overlaps=True)
+@CTest(timeout=600, overlaps=True)
 class Identities(TeamTest):
     def test_a_machine_keeps_its_name_and_its_drain(self):
         team = self.open()
@@ -223,7 +223,7 @@ class Identities(TeamTest):
         self.assertEqual(sent, {"job.sh", "new", "kept.json", "data/rows", "inner/a"})
 
 
-@CTest(overlaps=True)
+@CTest(timeout=600, overlaps=True)
 class Costs(TeamTest):
     def test_no_process_outlives_its_job_or_its_worker(self):
         team = self.open()
