@@ -10,7 +10,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "core/file_ending.h"
 #include "core/hex.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_rules.h"
@@ -236,6 +235,12 @@ bool IsBelowJobDirectory(const std::string& path) {
     if (depth < 0) return false;
   }
   return depth > 0 && !path.starts_with('/');
+}
+
+bool HasFileEnding(const std::string& path) {
+  const std::string name = path.substr(path.rfind('/') + 1);
+  const size_t ending = name.rfind('.') + 1;
+  return ending > 1 && absl::ascii_isalpha(name[ending]);
 }
 
 bool FillsOutputDirectory(const JobSpec& spec) {

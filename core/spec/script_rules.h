@@ -41,6 +41,9 @@ bool IsBelowJobDirectory(const std::string& path);
 // writes the final weights beside the script's own files.
 bool FillsOutputDirectory(const JobSpec& spec);
 
+// "model.pt" has one, and "out" and "v1.5" have none.
+bool HasFileEnding(const std::string& path);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_CORE_SPEC_SCRIPT_RULES_H_

@@ -9,7 +9,6 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "core/clock.h"
-#include "core/file_ending.h"
 #include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "core/utf8.h"
