@@ -203,7 +203,7 @@ def test_the_model_is_what_the_job_has_trained(cloud):
     cloud.open()
     laptop, box, _ = cloud.laptop, cloud.add_worker("box1"), cloud.add_worker("box2")
     laptop.run("echo old > project/old.pt; echo 'raise OSError' >> project/spirals.py")
-    assert "has not written it" in laptop.run(from_guide("--ddp").replace("ddp.pt", "old.pt"))
+    assert "has not written it" in laptop.run(from_guide("--ddp").replace("ddp.pt", "old.pt"), check=False)
     assert "has not written it" in laptop.run("ggctl model pull plain-ddp", check=False)
     submit = "ggctl submit --workers 2 --upload project --wait --"
     assert "still gets the model" in laptop.run(f"{submit} python spirals.py", check=False)
@@ -217,13 +217,13 @@ def test_the_model_is_what_the_job_has_trained(cloud):
 
 
 @pytest.mark.long
-def test_a_full_disk_costs_only_the_copy(cloud):
+def test_a_full_disk_fails_the_job_and_leaves_the_model_on_its_machine(cloud):
     cloud.open()
     cloud.server.run("mount -t tmpfs -o size=512k small cluster/store.db.files")
     box = cloud.add_worker("box1")
     files = "--set checkpoint.folder=runs --set model.output=model.safetensors --upload-checkpoints"
-    assert "disk has no room" in cloud.laptop.run(f"{ENGINE_JOB} --workers 1 {files} --wait")
-    assert "disk has no room" in cloud.laptop.run("ggctl model pull tiny", check=False)
+    assert "disk has no room" in cloud.laptop.run(f"{ENGINE_JOB} --workers 1 {files} --wait", check=False)
+    assert "it is Failed" in cloud.laptop.run("ggctl model pull tiny", check=False)
     assert (box.home / "model.safetensors").exists()
 
 
