@@ -55,9 +55,8 @@ nav:
       - README.md
       - ggrun.md
       - Tutorial: tutorial.md
-      - Getting started: getting-started.md
+      - launching.md
       - Trainer, Lightning, Accelerate: frameworks.md
-      - From DDP: from-ddp.md
       - Your own loop: pytorch.md
       - large-models.md
       - Without a script: [built-in.md, own-data.md, own-model.md]
@@ -88,9 +87,12 @@ nav:
       - Report a vulnerability: repository/SECURITY.md
   - Reference:
       - python.md
+      - script-rules.md
+      - adapter-rules.md
       - guesses.md
       - job-file.md
       - ggctl.md
+      - uploads.md
       - environment.md
       - metrics.md
       - page.md
