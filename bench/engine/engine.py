@@ -93,7 +93,7 @@ def compare(args, network, threads, precision, ceiling):
     mine = middle(ours.name)
     work = 2e-9 * description["multiply_adds"] * batch
     row = {"network": network, "batch": batch, "threads": threads, "precision": precision, "ours": mine, "peer": None, "ratio": None,
-           "target": settings.target(network, threads, precision), "share_of_ceiling": mine * work / max(ceiling.values()),
+           "share_of_ceiling": mine * work / max(ceiling.values()),
            "page_faults": faults, "tried": seen, "rates": rates}
     if peers:
         best = max((side.name for side in peers), key=middle)

@@ -14,12 +14,6 @@ def rate(value):
     return "-" if value is None else f"{value:.1f}" if value >= 100 else f"{value:.3g}"
 
 
-def verdict(row):
-    if row["ratio"] is None:
-        return "-"
-    return "yes" if row["ratio"] >= row["target"] else f"no ({row['target']:g})"
-
-
 def geometric_mean(values):
     return math.exp(sum(map(math.log, values)) / len(values)) if values else None
 
@@ -31,11 +25,11 @@ def in_order(rows):
 
 def steps(report):
     """A line for each measurement, with all its figures."""
-    lines = ["| model | batch | threads | precision | steps/s | PyTorch steps/s | speedup | target met | speedup over default | % of peak |",
-             "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |"]
+    lines = ["| model | batch | threads | precision | steps/s | PyTorch steps/s | speedup | speedup over default | % of peak |",
+             "| --- | --- | --- | --- | --- | --- | --- | --- | --- |"]
     for row in in_order(report["results"]):
         lines.append(f"| {row['network']} | {row['batch']} | {row['threads']} | {row['precision']} | {rate(row['ours'])} | {rate(row['peer'])} "
-                     f"| {figure(row['ratio'])} | {verdict(row)} | {figure(row.get('over_default'))} | {100 * row['share_of_ceiling']:.0f} |")
+                     f"| {figure(row['ratio'])} | {figure(row.get('over_default'))} | {100 * row['share_of_ceiling']:.0f} |")
     return "\n".join([*lines, "", *skipped(report), provenance.in_words(report["sources"])])
 
 
@@ -45,9 +39,8 @@ def speedups(report):
     columns = sorted({(row["precision"], row["threads"]) for row in rows}, key=lambda pair: (pair[0] == "bf16", pair[1]))
     models = {}
     for row in rows:
-        missed = f", misses {row['target']:g}" if row["ratio"] and row["ratio"] < row["target"] else ""
         cells = models.setdefault((row["network"], str(row["batch"])), dict.fromkeys(columns, "-"))
-        cells[row["precision"], row["threads"]] = f"{figure(row['ratio'])} ({rate(row['ours'])}){missed}"
+        cells[row["precision"], row["threads"]] = f"{figure(row['ratio'])} ({rate(row['ours'])})"
     head = ["model", "batch", *(f"{precision}, {threads} thread{'s' if threads > 1 else ''}" for precision, threads in columns)]
     table = [head, ["---"] * len(head), *([*model, *cells.values()] for model, cells in models.items())]
     return "\n".join([*(f"| {' | '.join(line)} |" for line in table), "", *skipped(report), provenance.in_words(report["sources"])])
@@ -55,7 +48,7 @@ def speedups(report):
 
 def means(report):
     """A line for each number of threads and precision."""
-    lines = ["| threads | precision | speedup, geometric mean | over default PyTorch | lowest speedup | targets met |",
+    lines = ["| threads | precision | speedup, geometric mean | over default PyTorch | lowest speedup | models |",
              "| --- | --- | --- | --- | --- | --- |"]
     compared = [row for row in report["results"] if row["ratio"]]
     for precision, threads in sorted({(row["precision"], row["threads"]) for row in compared}, key=lambda pair: (pair[0] == "bf16", pair[1])):
@@ -63,7 +56,7 @@ def means(report):
         ratios = [row["ratio"] for row in rows]
         defaults = [row["over_default"] for row in rows if row.get("over_default")]
         lines.append(f"| {threads} | {precision} | {geometric_mean(ratios):.2f} | {figure(geometric_mean(defaults))} | {min(ratios):.2f} "
-                     f"| {sum(row['ratio'] >= row['target'] for row in rows)} of {len(rows)} |")
+                     f"| {len(rows)} |")
     return "\n".join(lines)
 
 

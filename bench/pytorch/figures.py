@@ -8,7 +8,6 @@ from recipe import BATCH, WORKERS
 from runs import Event
 
 WINDOW = 10  # steps. Gossip's steps are uneven, so that the median of single steps would flatter it
-CURVE_STEPS = 15  # of each worker, for one point
 
 
 def step_seconds(workers: Sequence[list[Event]]) -> float:
@@ -20,14 +19,6 @@ def step_seconds(workers: Sequence[list[Event]]) -> float:
 def pace(workers: Sequence[list[Event]], begin: float, end: float) -> float:
     """Steps per second and worker between two times."""
     return sum(begin < event["at"] <= end for events in workers for event in events) / len(workers) / (end - begin)
-
-
-def curve(workers: Sequence[list[Event]]) -> list[tuple[float, float]]:
-    """The training loss against the seconds since the first step ended."""
-    events = sorted((event for own in workers for event in own), key=lambda event: event["at"])
-    size = CURVE_STEPS * len(workers)
-    windows = [events[first : first + size] for first in range(0, len(events) - size // 2, size)]
-    return [(w[-1]["at"] - events[0]["at"], statistics.mean(e["loss"] for e in w)) for w in windows]
 
 
 def cost_of_kill(workers: Sequence[list[Event]], killed_at: float, steps: int) -> dict[str, float]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One training script under GossipGraD, DDP, DDP with its fp16 hook, Decent-DP and torchft.
+"""One training script under GossipGraD, DDP, DDP with its fp16 hook, and torchft.
 
 docs/benchmarks/pytorch.md has the method. Needs root and iproute2; nothing is left behind. Exit codes: 0 all measured,
 1 some were not, 2 the command line is wrong, 3 this machine cannot do it, 130 interrupted.
@@ -26,11 +26,10 @@ from harness import net  # runs.py has put it on the path
 
 STOPPING = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 PAGE = runs.ROOT / "docs/benchmarks/pytorch.md"
-PICTURES = {"faults": "loss-through-faults.png"}
-QUICK_PARTS = ("slow", "overhead")
+QUICK_PARTS = ("slow",)
 VERSIONS = """
 import importlib.metadata, json
-print(json.dumps({name: importlib.metadata.version(name) for name in ("torch", "torchft", "decent-dp")}))
+print(json.dumps({name: importlib.metadata.version(name) for name in ("torch", "torchft")}))
 """
 
 
@@ -115,10 +114,6 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
                 "pytorch",
                 {part: f"{tables.markdown(part, rows)}\n\n{provenance.in_words([entry])}"},
             )
-        if part in PICTURES and not any("failed" in row for row in rows):
-            picture = (PAGE if options.record else options.out).with_name(PICTURES[part])
-            plot = Path(__file__).with_name("plot.py")
-            subprocess.run([python, plot, options.out, part, picture], check=True, timeout=120)
         if options.output == "table":
             print(tables.markdown(part, rows), end="\n\n", flush=True)
     print(provenance.in_words([entry]) if options.output == "table" else json.dumps(report, indent=1))

@@ -2,7 +2,6 @@
 """The methods, and the parts of the benchmark. docs/benchmarks/pytorch.md gives the reasons."""
 
 import dataclasses
-import functools
 import math
 import statistics
 import sys
@@ -18,10 +17,8 @@ Figures = dict[str, Any]
 Row = dict[str, Any]  # "method", and either figures or "failed"
 
 MBIT = 200
-FAST_MBIT = 10_000  # no bottleneck, but unlike loopback a link per worker, whose bytes the kernel counts
 SLOWDOWN = 5
 ROUNDS = 5
-SLOW_MBIT = 100
 MAX_LENGTH = 3  # of a run that is to reach DDP's loss, as a multiple of DDP's steps
 NATS_PER_E_FOLD = 0.38  # that a longer run gains, roughly; it only guides the search
 PADDED_STEP_SECONDS = 0.1  # leaves the cores half idle, so that nobody gains from a slow worker's sleep
@@ -31,7 +28,6 @@ PADDED_STEP_SECONDS = 0.1  # leaves the cores half idle, so that nobody gains fr
 class Method:
     name: str
     library: str
-    optimizer: str = "AdamW"
     exchange: Mapping[str, object] = dataclasses.field(default_factory=dict)
     recipe: Mapping[str, Any] = dataclasses.field(default_factory=dict)
 
@@ -43,26 +39,8 @@ METHODS = {
     "ours": OURS,
     "ddp": DDP,
     "ddp-fp16": Method("DDP, fp16 hook", "ddp-fp16"),
-    "decent-dp": Method("Decent-DP", "decent-dp", "AccumAdamW"),
     "torchft": Method("torchft", "torchft"),
 }
-RACING = (DDP, METHODS["ddp-fp16"], Method("torchft DiLoCo", "torchft-diloco"), OURS)
-SELDOM = {"period": 20, "encoding": "int8"}
-OUTER = (
-    DDP,
-    Method("DiLoCo", "gossipgrad", exchange={"algorithm": "local-sgd", "outer_optimizer": "nesterov", **SELDOM}),
-    Method(
-        "NoLoCo",
-        "gossipgrad",
-        exchange={
-            "schedule": "random",
-            **SELDOM,
-            "outer_optimizer": "heavy-ball",
-            "outer_learning_rate": 0.7,
-            "outer_momentum": 0.5,
-        },
-    ),
-)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -81,7 +59,7 @@ QUICK = Sizes(80, timing=31, slow_seconds=6, checkpoint=24, kill_pass=60)
 
 
 def show(what: str, result: Figures) -> None:
-    print(f"{what}:", {key: value for key, value in result.items() if key != "curve"}, file=sys.stderr)
+    print(f"{what}:", result, file=sys.stderr)
 
 
 def until_loss(train: Callable[[int], Figures], steps: int, target: float, unit: int = 10, spare: int = 0) -> Figures:
@@ -104,7 +82,7 @@ class Benchmark:
         self._timed: dict[tuple[str, int, int], float] = {}
 
     def _recipe(self, method: Method, steps: int, **more: Any) -> Recipe:
-        return Recipe(method.library, self._text, steps, method.optimizer, **{**method.recipe, **more})
+        return Recipe(method.library, self._text, steps, **{**method.recipe, **more})
 
     def _train(self, method: Method, mbit: int, steps: int, **more: Any) -> Figures:
         recipe = self._recipe(method, steps, **more)
@@ -116,7 +94,6 @@ class Benchmark:
                 self._trained[key] = {
                     "loss": loss,
                     "steps": steps,
-                    "step_ms": 1000 * figures.step_seconds(events),
                     "seconds": end - min(own[0]["at"] for own in events),
                     "settings": run.tuning() if method.library == "gossipgrad" else "",
                 }
@@ -146,51 +123,6 @@ class Benchmark:
             if "failed" not in row:
                 row |= {key: statistics.median_low(r[key] for r in row["rounds"]) for key in row["rounds"][0]}
         return rows
-
-    def _time_to_loss(self, mbit: int, method: Method, seed: int, **more: Any) -> Figures:
-        steps = self._sizes.training // 2
-        target = self._train(DDP, mbit, steps, seed=seed, **more)["loss"]
-        if method.library.startswith("ddp"):  # the hook differs only by rounding
-            target = math.inf
-        return until_loss(lambda length: self._train(method, mbit, length, seed=seed, **more), steps, target)
-
-    def shaped(self) -> list[Row]:
-        return self._rows(RACING, self._rounds, functools.partial(self._time_to_loss, MBIT, workers=8))
-
-    def sixteen(self) -> list[Row]:
-        """The transformer of scripts/bench quality."""
-        job = {"workers": 16, "width": 64, "learning_rate": 0.02}
-
-        def measure(method: Method, seed: int) -> Figures:
-            if method in (DDP, OURS):
-                return self._time_to_loss(SLOW_MBIT, method, seed, **job)
-            run = self._train(method, 0, self._sizes.training // 2, seed=seed, **job)
-            return {"equal_loss": run["loss"], "step_ms": run["step_ms"], "settings": run["settings"]}
-
-        return self._rows((DDP, OURS, Method("the same on loopback", OURS.library)), self._rounds, measure)
-
-    def faults(self) -> list[Row]:
-        def measure(method: Method, seed: int) -> Figures:
-            sleep = (SLOWDOWN - 1) * self._step_seconds(Method("no exchange", "none"), 0, seed)
-            faults = {"checkpoint_steps": self._sizes.checkpoint, "sleep_seconds": sleep, "slow_from": 2 / 3}
-            recipe = self._recipe(method, self._sizes.training, seed=seed, **faults)
-            with runs.started(self._programs, recipe, method.exchange, MBIT) as run:
-                run.wait_for_steps(self._sizes.checkpoint * 3 // 2)
-                killed_at = time.monotonic()
-                run.kill_and_replace()
-                loss = run.loss()
-                workers = [run.events(slot) for slot in range(WORKERS)]
-                end = max(run.result(f"{slot}.done") for slot in range(WORKERS))
-            begin = min(own[0]["at"] for own in workers)
-            return {
-                "loss": loss,
-                "seconds": end - begin,
-                "killed_at": killed_at - begin,
-                "slowed_at": next(e["at"] for e in workers[LAST] if e["progress"] >= recipe.slow_from) - begin,
-                "curve": figures.curve(workers),
-            }
-
-        return self._rows((OURS, DDP, METHODS["torchft"]), 1, measure)
 
     def slow(self) -> list[Row]:
         def measure(method: Method, seed: int) -> Figures:
@@ -245,25 +177,3 @@ class Benchmark:
                 return figures.cost_of_kill([run.events(slot) for slot in range(WORKERS)], killed_at, recipe.steps)
 
         return self._rows(self._methods, self._rounds, measure)
-
-    def outer(self) -> list[Row]:
-        def measure(method: Method, seed: int) -> Figures:
-            recipe = self._recipe(method, self._sizes.training, seed=seed)
-            with runs.started(self._programs, recipe, method.exchange, FAST_MBIT) as run:
-                loss = run.loss()
-                sent = statistics.mean(run.hosts.sent_bytes(slot + 1) for slot in range(WORKERS))
-            return {"loss": loss, "sent_mb": sent / 1e6}
-
-        return self._rows(OUTER, self._rounds, measure)
-
-    def overhead(self) -> list[Row]:
-        def measure(method: Method, seed: int) -> Figures:
-            recipe = self._recipe(method, 2 * self._sizes.training, seed=seed, workers=1)
-            with runs.started(self._programs, recipe, {}, 0, "overhead") as run:
-                seconds = run.result("overhead.json")
-                run.wait_for_end(1)
-            ratios = [joined / alone for joined, alone in zip(seconds["joined"], seconds["alone"], strict=True)]
-            medians = {f"{side}_ms": 1000 * statistics.median(values) for side, values in seconds.items()}
-            return {**medians, "cost_percent": 100 * (statistics.median(ratios) - 1)}
-
-        return self._rows([OURS], self._rounds, measure)

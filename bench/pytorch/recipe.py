@@ -19,13 +19,11 @@ class Recipe:
     library: str  # a key of train.TRAINERS
     text: str
     steps: int  # of one pass over steps * workers * BATCH samples
-    optimizer: str = "AdamW"  # or AccumAdamW
     seed: int = 1
     workers: int = WORKERS
     width: int = 128
     learning_rate: float = LEARNING_RATE  # the peak
     sleep_seconds: float = 0.0  # of worker LAST, in every step
-    slow_from: float = 0.0  # the progress at which it begins to sleep
     min_step_seconds: float = 0.0  # a shorter step sleeps for the rest, as if it waited for a GPU
     hides_traffic: bool = True  # that sleep comes last, so that the exchange shortens it; else before the backward pass
     # With two fragments: period, delay, outer rate and momentum, as in torchft's train_diloco.py.
@@ -33,5 +31,3 @@ class Recipe:
     rank: int = 0  # of PowerSGD
     round_steps: int = 0  # GossipGraD trains in rounds; 0 = in one epoch
     checkpoint_steps: int = 0  # for the libraries that must restart after a kill; 0 = none
-    job_checkpoint_steps: int = 0  # GossipGraD's own; 0 = none
-    processes: int = 0  # of each worker, if it is a group

@@ -21,7 +21,7 @@ from harness import cluster, net, processes  # noqa: E402
 
 TIMEOUT_SECONDS = 600  # of any one wait
 POLL_SECONDS = 0.1  # torchrun's --monitor-interval
-RESTARTING = ("ddp", "ddp-fp16", "decent-dp", "fsdp")
+RESTARTING = ("ddp", "ddp-fp16")
 
 
 class Failed(Exception):
@@ -36,8 +36,6 @@ class Event(TypedDict):
     samples: list[int]
     pid: int
     began: NotRequired[float]
-    loss: NotRequired[float]
-    progress: NotRequired[float]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -60,10 +58,8 @@ class Link:
 class Run:
     """Host 0 has the coordinator or the lighthouse. Without a rate the workers are there too, on its loopback."""
 
-    def __init__(
-        self, programs: Programs, recipe: Recipe, hosts: net.ShapedNetwork, directory: Path, role: str
-    ) -> None:
-        self.programs, self.recipe, self.hosts, self.directory, self.role = programs, recipe, hosts, directory, role
+    def __init__(self, programs: Programs, recipe: Recipe, hosts: net.ShapedNetwork, directory: Path) -> None:
+        self.programs, self.recipe, self.hosts, self.directory = programs, recipe, hosts, directory
         self.shaped = hosts.hosts > 1
         self.size = recipe.workers
         self.cluster = cluster.Cluster(programs.bin, directory, hosts)
@@ -108,10 +104,7 @@ class Run:
             self.cluster.host_of[name] = host
             self.cluster.spawn_worker(name, *flags, worker_id=f"{name}-{self.attempt}", variables=variables)
         else:
-            command = self.script(self.role)
-            for rank in range(1, self.recipe.processes):
-                self.spawn(f"{name}.{rank}", host, command, GOSSIPGRAD_LOCAL_RANK=str(slot), RANK=str(rank))
-            self.spawn(name, host, command, GOSSIPGRAD_LOCAL_RANK=str(slot))
+            self.spawn(name, host, self.script("train"), GOSSIPGRAD_LOCAL_RANK=str(slot))
 
     def start(self, exchange: Mapping[str, object]) -> None:
         (self.directory / "recipe.json").write_text(json.dumps(dataclasses.asdict(self.recipe)))
@@ -128,13 +121,11 @@ class Run:
     def submit(self, exchange: Mapping[str, object]) -> None:
         """ggctl stays until the job ends, so that a failed job shows as a failed child."""
         spec = {
-            "script": {"command": self.script(self.role), "env": self.environment, "processes": self.recipe.processes},
+            "script": {"command": self.script("train"), "env": self.environment},
             "train": {"seed": self.recipe.seed},
             "workers": {"min": self.size, "max": self.size},
             "exchange": dict(exchange),
         }
-        if every := self.recipe.job_checkpoint_steps:
-            spec["checkpoint"] = {"folder": str(self.directory / "checkpoints"), "every_steps": every, "keep": 2}
         job = {"apiVersion": "gossipgrad.dev/v1", "kind": "TrainingJob", "metadata": {"name": "bench"}, "spec": spec}
         file = self.directory / "job.yaml"
         file.write_text(json.dumps(job))
@@ -207,7 +198,7 @@ class Run:
         victim.wait()
         self.attempt += 1
         restart = self.recipe.library in RESTARTING
-        doomed = [name for name in self.children if name.startswith("worker-" if restart else f"worker-{last}.")]
+        doomed = [name for name in self.children if restart and name.startswith("worker-")]
         processes.end([self.children.pop(name) for name in doomed])
         for slot in range(self.size) if restart else [last]:
             self.start_worker(slot)
@@ -219,7 +210,6 @@ def started(
     recipe: Recipe,
     exchange: Mapping[str, object],
     mbit: float,
-    role: str = "train",
     link: Link | None = None,
 ) -> Iterator[Run]:
     """A run over links of `mbit` Mbit/s, or over loopback with 0. Its processes and namespaces end with it."""
@@ -227,7 +217,7 @@ def started(
     network = net.ShapedNetwork(recipe.workers + 1 if mbit else 1, link.round_trip_ms, programs.bin / "gg-bench-delay")
     with tempfile.TemporaryDirectory(prefix="gg-bench-") as directory, network as hosts:
         hosts.shape_all(mbit, link.burst, link.queue_ms)
-        run = Run(programs, recipe, hosts, Path(directory), role)
+        run = Run(programs, recipe, hosts, Path(directory))
         try:
             if link.tls:
                 run.cluster.use_tls()

@@ -2,23 +2,16 @@
 """A part's rows as Markdown."""
 
 from bits import BITS
-from parts import DDP, MBIT, ROUNDS, SLOW_MBIT, SLOWDOWN, Row
+from parts import DDP, MBIT, ROUNDS, SLOWDOWN, Row
 
-TIME = (
+BITS_COLUMNS = (
     ("loss after DDP's steps", "equal_loss", ".3f"),
     ("steps needed", "steps", ".0f"),
     ("final loss", "loss", ".3f"),
-    ("ms per step", "step_ms", ".1f"),
-    ("seconds", "seconds", ".1f"),
-    ("speed against DDP", "speedup", ".2f"),
-    ("tuned to", "settings", "s"),
-)
-BITS_COLUMNS = (
-    *TIME[:3],
     ("step against alone", "step", ".2f"),
     ("seconds", "seconds", ".0f"),
     ("speed against the first", "speedup", ".2f"),
-    TIME[-1],
+    ("tuned to", "settings", "s"),
 )
 BOUNDS = {"steps": "over ", "seconds": "over ", "speedup": "under "}  # of a run that has not reached its loss
 # By part, in the order in which they run: the title, and each column's heading, key and format.
@@ -26,12 +19,6 @@ PARTS = {
     "bits": (f"Eight workers at {BITS} bits", BITS_COLUMNS),
     "bits_sixteen": (f"Sixteen workers at {BITS} bits", BITS_COLUMNS),
     "bits_wide": (f"Eight workers at {BITS} bits, width 256", BITS_COLUMNS),
-    "shaped": (f"Eight workers at {MBIT} Mbit/s", TIME),
-    "sixteen": (f"Sixteen workers at {SLOW_MBIT} Mbit/s", TIME),
-    "faults": (
-        f"Equal samples through a kill and a slow worker, at {MBIT} Mbit/s",
-        (("final loss", "loss", ".3f"), ("seconds", "seconds", ".1f"), ("speed against DDP", "speedup", ".2f")),
-    ),
     "slow": (
         f"Pace of the others with one worker {SLOWDOWN} times slower, at {MBIT} Mbit/s",
         (
@@ -59,18 +46,6 @@ PARTS = {
             ("samples read again", "samples_repeated", ".0f"),
         ),
     ),
-    "outer": (
-        "Outer optimizers",
-        (
-            ("final loss", "loss", ".3f"),
-            ("MB sent per worker", "sent_mb", ".1f"),
-            ("times fewer bytes", "saving", ".1f"),
-        ),
-    ),
-    "overhead": (
-        "Cost of joining, with one worker",
-        (("ms alone", "alone_ms", ".2f"), ("ms joined", "joined_ms", ".2f"), ("cost, %", "cost_percent", "+.1f")),
-    ),
 }
 
 
@@ -78,10 +53,6 @@ def add_speedups(rows: list[Row]) -> None:
     """Above 1 is better than DDP."""
     ddp = next((row for row in rows if row["method"] == DDP.name), {})
     for row in rows:
-        if row.get("seconds") and "seconds" in ddp:
-            row["speedup"] = ddp["seconds"] / row["seconds"]
-        if row.get("sent_mb") and "sent_mb" in ddp:
-            row["saving"] = ddp["sent_mb"] / row["sent_mb"]
         if "pace" in row and ddp.get("pace"):
             row["speedup"] = row["pace"] / ddp["pace"]
 

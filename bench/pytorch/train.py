@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The one training script: the model of examples/pytorch/gpt.py under each library. runs.py starts it.
 
-    train.py train|overhead|evaluate|lighthouse DIRECTORY
+    train.py train|evaluate|lighthouse DIRECTORY
 
 DIRECTORY has recipe.json. A worker appends a line of JSON to SLOT.events for each step that counts, and writes
 SLOT.weights and SLOT.done at its end. Times are CLOCK_MONOTONIC, which all processes of a machine share.
@@ -14,7 +14,7 @@ import os
 import signal
 import sys
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -25,10 +25,8 @@ from recipe import BATCH, LAST, WORKERS, Recipe
 from torch import Tensor, nn
 from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook, fp16_compress_wrapper
 from torch.distributed.algorithms.ddp_comm_hooks.powerSGD_hook import PowerSGDState, powerSGD_hook
-from torch.utils.data import DataLoader
 
 import gossipgrad
-from gossipgrad.optim import AccumAdamW
 
 TIMEOUT = datetime.timedelta(seconds=120)
 MAX_NORM = 1.0
@@ -51,16 +49,11 @@ class Trainer:
         torch.manual_seed(recipe.seed)
         self.model = gpt.GPT(recipe.width)
         self.wrapped: nn.Module = self.model
-        self.optimizer = self.make_optimizer(self.model.parameters())
+        self.optimizer = torch.optim.AdamW(self.model.parameters(), betas=(0.9, 0.95), weight_decay=0.1, foreach=True)
         rows, _ = gpt.read(Path(recipe.text))
         self.rows = gpt.draw(rows, recipe.steps * recipe.workers * BATCH, recipe.seed)
         self.step = 0  # the one in progress
-        self.progress = self.loss = self.until = 0.0
-
-    def make_optimizer(self, parameters: Iterable[Tensor]) -> torch.optim.Optimizer:
-        if self.recipe.optimizer == "AccumAdamW":
-            return AccumAdamW(parameters, betas=(0.9, 0.95), weight_decay=0.1)
-        return torch.optim.AdamW(parameters, betas=(0.9, 0.95), weight_decay=0.1, foreach=True)
+        self.progress = self.until = 0.0
 
     def join(self) -> None:
         """Meets the other workers."""
@@ -87,8 +80,7 @@ class Trainer:
 
     def backward(self, samples: Tensor) -> None:
         loss = self.wrapped(self.rows[samples])
-        self.loss = loss.item()
-        if self.slot == LAST and self.recipe.sleep_seconds and self.progress >= self.recipe.slow_from:
+        if self.slot == LAST and self.recipe.sleep_seconds:
             time.sleep(self.recipe.sleep_seconds)
         if not self.recipe.hides_traffic:
             time.sleep(max(0, self.until - time.monotonic()))
@@ -135,38 +127,18 @@ class GossipGrad(Trainer):
         self.job.finish()
 
 
-class Restarting(Trainer):
+class Ddp(Trainer):
     """A fixed process group. After a kill, the harness starts all workers again, and they load the checkpoint."""
 
     def join(self) -> None:
         self.checkpoint = self.directory / "checkpoint.pt"
-        self.saved = torch.load(self.checkpoint) if self.checkpoint.exists() else None
-        if self.saved:
-            self.model.load_state_dict(self.saved["model"])
-            self.step = self.saved["step"]
+        saved = torch.load(self.checkpoint) if self.checkpoint.exists() else None
+        if saved:
+            self.model.load_state_dict(saved["model"])
+            self.optimizer.load_state_dict(saved["optimizer"])
+            self.step = saved["step"]
         store = f"file://{self.directory}/store-{os.environ['BENCH_ATTEMPT']}"
         dist.init_process_group("gloo", store, TIMEOUT, self.recipe.workers, self.slot)
-
-    def restore_optimizer(self) -> None:
-        if self.saved:
-            self.optimizer.load_state_dict(self.saved["optimizer"])
-
-    def advance(self) -> None:
-        self.step += 1
-        if self.slot == 0 and self.recipe.checkpoint_steps and self.step % self.recipe.checkpoint_steps == 0:
-            state = {"model": self.model.state_dict(), "optimizer": self.optimizer.state_dict(), "step": self.step}
-            torch.save(state, self.directory / "checkpoint.part")
-            (self.directory / "checkpoint.part").replace(self.checkpoint)
-
-    def finish(self) -> None:
-        dist.barrier()
-        dist.destroy_process_group()
-
-
-class Ddp(Restarting):
-    def join(self) -> None:
-        super().join()
-        self.restore_optimizer()
         # One bucket for PowerSGD: over gloo, the chained collectives of several would overtake each other.
         cap = 1000 if self.recipe.library == "powersgd" else None
         # Its links are too slow for the first broadcast, and the seed gives all the same weights.
@@ -179,35 +151,16 @@ class Ddp(Restarting):
             state = PowerSGDState(None, self.recipe.rank, start_powerSGD_iter=2, orthogonalization_epsilon=1e-6)
             ddp.register_comm_hook(state, fp16_compress_wrapper(powerSGD_hook))
 
-
-class DecentDp(Restarting):
-    """Mixes, clips and updates inside backward, with an optimizer per bucket. This model fits into one bucket."""
-
-    def join(self) -> None:
-        from decent_dp.ddp import DecentralizedDataParallel
-
-        super().join()
-        self.wrapped = DecentralizedDataParallel(
-            self.model, self.bucket_optimizer, topology="one-peer-exp", grad_clip_norm=MAX_NORM
-        )
-
-    def bucket_optimizer(self, bucket: list[tuple[str, Tensor]]) -> torch.optim.Optimizer:
-        if len(bucket) != len(list(self.model.parameters())):
-            raise ValueError("the model needs more than one bucket of Decent-DP: raise bucket_size_in_mb")
-        self.optimizer = self.make_optimizer(parameter for _, parameter in bucket)
-        self.restore_optimizer()
-        self.set_learning_rate()
-        return self.optimizer
-
-    def train(self, samples: Tensor) -> bool:
-        self.set_learning_rate()
-        self.backward(samples)
-        return True
+    def advance(self) -> None:
+        self.step += 1
+        if self.slot == 0 and self.recipe.checkpoint_steps and self.step % self.recipe.checkpoint_steps == 0:
+            state = {"model": self.model.state_dict(), "optimizer": self.optimizer.state_dict(), "step": self.step}
+            torch.save(state, self.directory / "checkpoint.part")
+            (self.directory / "checkpoint.part").replace(self.checkpoint)
 
     def finish(self) -> None:
-        wrapped: Any = self.wrapped
-        wrapped.global_avg(will_revert=False)
-        super().finish()
+        dist.barrier()
+        dist.destroy_process_group()
 
 
 class Torchft(Trainer):
@@ -275,7 +228,7 @@ def diloco(
     optimizer: torch.optim.Optimizer,
     directory: Path,
     slot: int,
-    settings: tuple[int, int, float, float] = Recipe.diloco,
+    settings: tuple[int, int, float, float],
 ) -> Iterator[None]:
     import torchft
     from torchft.local_sgd import DiLoCo
@@ -323,7 +276,6 @@ TRAINERS: dict[str, type[Trainer]] = {
     "ddp": Ddp,
     "ddp-fp16": Ddp,
     "powersgd": Ddp,
-    "decent-dp": DecentDp,
     "torchft": Torchft,
     "torchft-diloco": Diloco,
 }
@@ -338,33 +290,12 @@ def train(recipe: Recipe, directory: Path) -> None:
             began = time.monotonic()
             if trainer.train(samples):
                 event = {"at": time.monotonic(), "step": trainer.step, "samples": samples.tolist(), "pid": os.getpid()}
-                event |= {"began": began, "loss": trainer.loss, "progress": trainer.progress}
+                event["began"] = began
                 events.write(json.dumps(event) + "\n")
     trainer.finish()
     end = time.monotonic()
     torch.save(nn.utils.parameters_to_vector(trainer.model.parameters()).detach(), directory / f"{slot}.weights")
     publish(directory / f"{slot}.done", end)
-
-
-def overhead(recipe: Recipe, directory: Path) -> None:
-    """A joined and a plain copy of the model take turns, step by step, so that both see the same noise."""
-    joined, plain = GossipGrad(recipe, directory, 0), Trainer(recipe, directory, 0)
-    joined.join()
-    numbers: Any = range(len(plain.rows))
-    plain_batches = iter(DataLoader(numbers, batch_size=BATCH))
-    seconds: dict[str, list[float]] = {"joined": [], "alone": []}
-    begin = time.perf_counter()
-    for samples in joined.batches():
-        joined.train(samples)
-        middle = time.perf_counter()
-        plain.progress = joined.progress
-        plain.train(next(plain_batches))
-        seconds["joined"].append(middle - begin)
-        begin = time.perf_counter()
-        seconds["alone"].append(begin - middle)
-    joined.finish()
-    publish(directory / "overhead.json", seconds)
-    (directory / "0.done").touch()
 
 
 def evaluate(recipe: Recipe, directory: Path) -> None:
@@ -381,7 +312,7 @@ def lighthouse(recipe: Recipe, directory: Path) -> None:
     from torchft.coordination import LighthouseServer
 
     address = os.environ["BENCH_ADDRESS"]
-    quorum = 1 if recipe.processes else max(2, recipe.workers - 1)
+    quorum = max(2, recipe.workers - 1)
     server = LighthouseServer(
         f"{address}:0", quorum, join_timeout_ms=10000, quorum_tick_ms=100, heartbeat_timeout_ms=LEASE_MS
     )
@@ -390,5 +321,5 @@ def lighthouse(recipe: Recipe, directory: Path) -> None:
 
 
 if __name__ == "__main__":
-    role = {"train": train, "overhead": overhead, "evaluate": evaluate, "lighthouse": lighthouse}[sys.argv[1]]
+    role = {"train": train, "evaluate": evaluate, "lighthouse": lighthouse}[sys.argv[1]]
     role(Recipe(**json.loads(Path(sys.argv[2], "recipe.json").read_text())), Path(sys.argv[2]))

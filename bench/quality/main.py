@@ -146,6 +146,8 @@ def main() -> int:
     options = parser.parse_args()
     if options.seeds < 1:
         parser.error("--seeds must be at least 1")
+    if options.signs and options.record:
+        parser.error("--signs takes no --record: copy its rows into the table in docs/benchmarks/quality.md")
     if "batch-norm" in options.models and not IMAGES.is_dir():
         print(f"error: {IMAGES} is missing: run scripts/install-deps data", file=sys.stderr)
         return 3
@@ -157,7 +159,6 @@ def main() -> int:
     print(text)
     if options.record:
         part = "prices" if options.prices else options.length
-        part = "-".join(["signs", part, *options.models, *map(str, options.replicas)]) if options.signs else part
         page.update(ROOT / "docs/benchmarks/quality.md", "quality", {part: text})
     return 0
 

@@ -10,11 +10,9 @@ import contextlib
 import datetime
 import importlib
 import itertools
-import json
 import math
 import re
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -56,7 +54,7 @@ def links(text: str) -> list[tuple[int, int]]:
 
 
 def parse() -> argparse.Namespace:
-    parser: argparse.ArgumentParser = results.parser_for("tuning", __doc__, ("links", "change"))
+    parser: argparse.ArgumentParser = results.parser_for("tuning", __doc__, ("links",))
     add, positive = parser.add_argument, results.positive
     add("--models", type=results.some_of(MODELS), default=list(MODELS), help=f"some of {','.join(MODELS)}")
     add("--links", type=links, default="100,200,500,500+50", help="Mbit/s[+ms of round trip]; default: %(default)s")
@@ -67,8 +65,6 @@ def parse() -> argparse.Namespace:
         add(f"--{name.replace('_', '-')}", type=positive, help=f"default: {defaults}")
     add("--steps", type=positive, default=24, help="timed steps of defaults and local-sgd; default: 24")
     add("--peer-steps", type=positive, default=8, help="timed steps of the torch methods; default: 8")
-    add("--changes", type=results.positives, default="5000,100,500,5000", help="Mbit/s; default: %(default)s")
-    add("--phase-seconds", type=positive, default=16, help="of each of --changes; default: 16")
     options = parser.parse_args()
     if options.steps % PERIOD or options.peer_steps % PERIOD:
         parser.error(f"--steps and --peer-steps must be multiples of {PERIOD}, the period of the averages")
@@ -179,50 +175,11 @@ def measure_links(options: argparse.Namespace, saved: Any, job: Run) -> None:
                     saved.add(case, figures)
 
 
-def follow_changes(options: argparse.Namespace, case: Run) -> Run:
-    """One job, while the rate of all links changes."""
-    phases = []
-    with (
-        network(options, case["workers"], case["changes"][0], 0) as star,
-        testbed.Testbed(star, options.bin) as running,
-    ):
-        none = {**case, "method": "none"}
-        floor, reason = equal_load.time_jobs(running, JOB, endless(none), 1, 10 * options.steps)
-        if floor is None:
-            return {"failed": reason}
-        with equal_load.Jobs(running, JOB, endless(case), 1) as jobs:
-            jobs.loops_after(1)
-            for mbit in case["changes"]:
-                star.shape_all(mbit)
-                began, readings = time.time(), []
-                for _ in range(2):
-                    time.sleep(case["phase_seconds"] / 2)
-                    readings.append((sum(loop.steps for loop in jobs.loops()), time.monotonic()))
-                jobs.raise_if_over()
-                _, text, _ = running.ggctl("describe", "job", jobs.submissions[0][0], "-o", "json", timeout=15)
-                status = json.loads(text)["status"]
-                tuned = [moment(event["time"]) for event in status["events"] if event["reason"] == "ExchangeTuned"]
-                steps, seconds = (end - begin for begin, end in zip(*readings, strict=True))
-                phase = {
-                    "mbit": mbit,
-                    "slowdown": results.ratio(seconds * case["workers"], steps * floor["step_seconds"]),
-                    "settled_seconds": max((at - began for at in tuned if at >= began), default=None),
-                    "chosen": chosen(status),
-                }
-                phases.append(phase)
-    return {"phases": phases}
-
-
 def measure(options: argparse.Namespace, saved: Any) -> None:
     net.check()
     for seed in range(1, options.seeds + 1):
-        if "links" in options.only:
-            for model, workers in itertools.product(options.models, options.workers):
-                measure_links(options, saved, job_of(options, model, workers, seed))
-        case = {"part": "change", **job_of(options, options.models[0], options.workers[0], seed), "method": "auto"}
-        case |= {"changes": options.changes, "phase_seconds": options.phase_seconds}
-        if "change" in options.only and saved.lacks(case):
-            saved.add(case, follow_changes(options, case))
+        for model, workers in itertools.product(options.models, options.workers):
+            measure_links(options, saved, job_of(options, model, workers, seed))
 
 
 def main() -> int:

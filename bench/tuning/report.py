@@ -80,19 +80,6 @@ def job_tables(runs: list[Run]) -> str:
     return "\n\n".join(blocks)
 
 
-def change_table(runs: list[Run]) -> str:
-    rows = []
-    for key, own in results.groups(runs, "model", "workers", "phase_seconds").items():
-        phases = [{**phase, "number": i} for run in own for i, phase in enumerate(run.get("phases", []), 1)]
-        for place, each in results.groups(phases, "number", "mbit").items():
-            figures = cell(median(each, "settled_seconds"), ".1f"), cell(median(each, "slowdown"), ".2f")
-            rows.append([*key, *place, *figures, results.remarks(each, "chosen")])
-        if failures := results.remarks(own, "chosen"):
-            rows.append([*key, "", "", "", "", failures])
-    headings = ("model", "workers", "s per phase", "phase", "Mbit/s", "last retuned after, s", "slowdown", "chosen")
-    return str(results.table(headings, rows))
-
-
 def tables(runs: list[Run]) -> dict[str, str]:
     keys = "model", "workers", "epochs", "samples", "test_samples"
     jobs = results.groups((run for run in runs if run["part"] == "links"), *keys)
@@ -100,4 +87,4 @@ def tables(runs: list[Run]) -> dict[str, str]:
         f"**{model}, {workers} workers**: {epochs} x {samples:,} samples, tested on {tests:,}\n\n{job_tables(own)}"
         for (model, workers, epochs, samples, tests), own in sorted(jobs.items())
     ]
-    return {"links": "\n\n".join(blocks), "change": change_table([run for run in runs if run["part"] == "change"])}
+    return {"links": "\n\n".join(blocks)}
