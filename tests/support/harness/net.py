@@ -249,10 +249,6 @@ class ShapedNetwork(Network):
             for end, device in self._link_ends(host):
                 ip("-n", self.space(end), "link", "set", device, "mtu", mtu)
 
-    def sent_bytes(self, host: int) -> int:
-        """Returns how much the host has sent over its link, headers included."""
-        return int(_run(*self.inside(host), "cat", "/sys/class/net/eth0/statistics/tx_bytes"))
-
     def opened_connections(self, host: int) -> int:
         """Returns how many TCP connections the host has dialled."""
         with self.within(host), open("/proc/thread-self/net/snmp") as counters:
