@@ -71,6 +71,7 @@ nav:
       - torchrun and srun: torchrun.md
       - Slurm: slurm.md
       - Kubernetes: kubernetes.md
+      - Kubernetes pool: kubernetes-pool.md
       - Kustomize: repository/deploy/kustomize/README.md
       - security.md
       - checkpoints.md
@@ -97,6 +98,7 @@ nav:
       - metrics.md
       - page.md
       - Helm values: repository/helm/gossipgrad/README.md
+      - Helm values of a run: repository/helm/gossipgrad-run/README.md
       - Algorithms:
           - algorithms/README.md
           - algorithms/gossip-grad.md
@@ -135,6 +137,7 @@ nav:
       - benchmarks/tuning.md
       - benchmarks/stragglers.md
       - benchmarks/faults.md
+      - benchmarks/kubernetes.md
       - benchmarks/shaped.md
       - benchmarks/scale.md
       - benchmarks/link.md
