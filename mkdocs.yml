@@ -88,12 +88,12 @@ nav:
       - Report a vulnerability: repository/SECURITY.md
   - Reference:
       - python.md
-      - script-rules.md
-      - adapter-rules.md
+      - reference/script-rules.md
+      - reference/adapter-rules.md
       - guesses.md
       - job-file.md
       - ggctl.md
-      - uploads.md
+      - reference/uploads.md
       - environment.md
       - metrics.md
       - page.md
