@@ -13,7 +13,7 @@ enum class IncidentKind {
   kLate, kLost, kCorrupt, kNonFinite, kNorm, kStale, kQuarantine, kDiverged, kMerged,
   kInterrupted, kResumed, kGroups, kResized, kResumeChanged, kCheckpoint, kModel, kBadRecord,
   kData, kRdmaLost, kRdmaBack, kRdmaPortLost, kRdmaPortBack, kUnmet, kLockStep, kScript, kUpload,
-  kUnknown
+  kRanks, kUnknown
 };
 // clang-format on
 
@@ -51,6 +51,7 @@ inline constexpr IncidentRow kIncidentRows[] = {
     {IncidentKind::kLockStep, "lock-step", "LockStepNeeded", false},
     {IncidentKind::kScript, "script", "ScriptWarning"},
     {IncidentKind::kUpload, "upload", "UploadFailed"},
+    {IncidentKind::kRanks, "ranks", "RanksUnreachable"},
 };
 
 inline IncidentRow IncidentOf(IncidentKind kind) {

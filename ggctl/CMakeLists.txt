@@ -7,7 +7,7 @@ add_subdirectory(data)
 add_subdirectory(simulator)
 gg_library(ggctl
   SRCS # These include CLI11, which takes long to compile. They come first, so that they share a batch.
-       cli.cc client/follow.cc client/local_run.cc client/submission.cc client/worker_places.cc commands/cluster/verb_admin.cc
+       cli.cc client/follow.cc client/local_run.cc client/submission.cc client/applied_job.cc client/worker_places.cc commands/cluster/verb_admin.cc
        commands/cluster/verb_certs.cc commands/cluster/verb_config.cc commands/cluster/verb_debug_bundle.cc commands/cluster/verb_doctor.cc
        commands/cluster/verb_doctor_rdma.cc commands/cluster/verb_drain.cc commands/cluster/verb_port_forward.cc commands/cluster/verb_ui.cc
        commands/cluster/verb_version.cc commands/completion.cc commands/files/verb_checkpoint.cc commands/files/verb_data_convert.cc

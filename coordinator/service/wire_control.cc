@@ -31,10 +31,11 @@ namespace v1 = gossipgrad::v1;
 #define GG_REGISTER_FIELDS(X)                                                            \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) \
   X(device) X(cpu_threads) X(rdma) X(runs_scripts) X(takes_tuning) X(takes_signs) \
-  X(takes_files) X(finds_address) X(takes_setup)
+  X(takes_files) X(finds_address) X(takes_setup) X(exits_with_job)
 // clang-format on
 
 constexpr size_t kMaxText = 1024;
+constexpr size_t kMaxTracebackBytes = 16 << 10;
 // gRPC drops an answer whose trailing metadata (percent-encoded message and base64 details) exceed
 // 8 KB.
 constexpr size_t kMaxStatusMessage = 1000;
@@ -79,6 +80,7 @@ ProgressReport Read(const v1::Progress& from) {
 input::WorkerRegistered FromWire(const v1::Register& from, uint64_t session) {
   WorkerInfo to;
   GG_REGISTER_FIELDS(GG_FROM_MESSAGE)
+  to.bound_job = Clip(from.bound_job(), kMaxText);
   to.topology.insert(from.topology().begin(), from.topology().end());
   return {session,     std::move(to),       Clip(from.job_id(), kMaxText),
           from.view(), from.awaits_ready(), {from.saved_jobs().begin(), from.saved_jobs().end()}};
@@ -108,7 +110,8 @@ absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Sp
           known ? static_cast<absl::StatusCode>(failed.code()) : absl::StatusCode::kUnknown,
           Clip(failed.message(), kMaxText),
           failed.worker_fault(),
-          failed.script_fault()};
+          failed.script_fault(),
+          Clip(failed.traceback(), kMaxTracebackBytes)};
     }
     case v1::WorkerMessage::kIncident: {
       const v1::Incident& incident = message.incident();
@@ -161,6 +164,7 @@ absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Sp
       }
       return out;
     }
+    case v1::WorkerMessage::kMetrics:
     case v1::WorkerMessage::kJobLog:    // worker_stream.cc
     case v1::WorkerMessage::kLogLines:  // log_desk.h
     case v1::WorkerMessage::BODY_NOT_SET:
@@ -210,6 +214,9 @@ v1::CoordinatorMessage ToWire(const command::Stop& body) {
   message.mutable_stop()->set_unknown(body.unknown);
   message.mutable_stop()->set_save(body.save);
   message.mutable_stop()->set_others_continue(body.others_continue);
+  if (body.outcome.has_value())
+    message.mutable_stop()->set_outcome(static_cast<v1::JobState>(*body.outcome));
+  message.mutable_stop()->set_traceback(body.traceback);
   return message;
 }
 

@@ -6,6 +6,7 @@
 #include "coordinator/service/wire.h"
 #include "coordinator/state/recovery/known_checkpoints.h"
 #include "coordinator/store/job_codec.h"
+#include "core/incident.h"
 #include "core/utf8.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
@@ -33,6 +34,25 @@ void AddCondition(v1::Job* out, absl::string_view type, bool value, absl::string
   *condition->mutable_last_transition_time() = ToProto(since);
 }
 
+bool AwaitsFirstStep(const Job& job) {
+  const auto has_stepped = [](const JobMember& member) { return member.progress.step > 0; };
+  // After a restart of the coordinator, a large job has only the sum of its members' progress.
+  return job.state == JobState::kRunning && std::ranges::none_of(job.members, has_stepped) &&
+         !(IsLarge(job) && job.progress.step > 0);
+}
+
+// Returns the job's reason, which does not speak of training until a member has reported a step.
+std::string ShownReason(const Job& job) {
+  if (!AwaitsFirstStep(job)) return job.reason;
+  std::string reason =
+      absl::StrCat("started on ", CountWorkers(job.members.size()), "; no step reported yet");
+  const auto cause = std::ranges::find_if(job.notes, [&](const JobNote& note) {
+    return note.time >= job.started && note.reason == IncidentOf(IncidentKind::kRanks).event;
+  });
+  if (cause != job.notes.end()) absl::StrAppend(&reason, ": ", cause->message);
+  return reason;
+}
+
 // Kubernetes' way of saying the same as `state`: what holds, since when and why.
 void AddConditions(const Job& job, v1::Job* out) {
   const bool assigned = job.started != absl::InfinitePast();
@@ -42,19 +62,20 @@ void AddConditions(const Job& job, v1::Job* out) {
   AddCondition(out, "Scheduled", assigned, assigned ? "WorkersAssigned" : "WaitingForWorkers",
                assigned ? absl::StrCat("view ", job.view) : job.reason, job.changed.scheduled);
   AddCondition(out, "Running", running,
-               running                          ? "Training"
+               AwaitsFirstStep(job)             ? "NoStepYet"
+               : running                        ? "Training"
                : ended                          ? "Ended"
                : job.state == JobState::kPaused ? "Paused"
                                                 : "NotPrepared",
-               job.reason, job.changed.running);
-  AddCondition(out, "Finished", ended, ended ? why : "NotFinished", job.reason,
+               ShownReason(job), job.changed.running);
+  AddCondition(out, "Finished", ended, ended ? why : "NotFinished", ShownReason(job),
                ended ? job.finished : job.created);
 }
 
 // Only of a job that is paused, or is to be.
 void AddPaused(const Job& job, v1::Job* out) {
   if (job.pause.has_value()) {
-    out->set_reason(absl::StrCat(job.reason, "; pauses at its next checkpoint"));
+    out->set_reason(absl::StrCat(ShownReason(job), "; pauses at its next checkpoint"));
     AddCondition(out, "Paused", false, "Pausing", job.pause->reason, job.pause->since);
   } else if (job.state == JobState::kPaused) {
     AddCondition(out, "Paused", true, "Paused", job.reason, job.changed.paused);
@@ -76,6 +97,7 @@ void SetIdentity(const WorkerInfo& from, v1::WorkerStatus* to) {
   to->set_rdma(from.rdma);
   to->set_nat_address(from.nat_address);
   to->set_runs_scripts(from.runs_scripts);
+  to->set_bound_job(from.bound_job);
 }
 
 void SetDrained(const ClusterState& state, v1::WorkerStatus* to) {
@@ -195,7 +217,7 @@ v1::Job JobWithoutWorkers(const ClusterState& state, const Job& job, History his
   out.set_owner(ValidUtf8(job.owner));
   *out.mutable_spec() = ToProto(job.spec);
   out.set_state(static_cast<v1::JobState>(job.state));
-  out.set_reason(job.reason);
+  out.set_reason(ShownReason(job));
   out.set_failure_code(static_cast<int>(job.failure));
   SetTime(job.created, &v1::Job::mutable_created, &out);
   SetTime(job.started, &v1::Job::mutable_started, &out);

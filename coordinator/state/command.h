@@ -54,6 +54,8 @@ struct Stop {
   bool unknown = false;          // nothing is known of the job here
   bool save = false;             // the worker is departing with the last copy of the model
   bool others_continue = false;  // as on the wire
+  std::optional<int> outcome = std::nullopt;  // likewise: a JobState, or 0
+  std::string traceback = {};                 // likewise
 };
 // The job is over but for its model, which this worker still has.
 struct WriteModel {

@@ -7,6 +7,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
+#include "coordinator/state/lifecycle/bound_workers.h"
 #include "coordinator/state/lifecycle/failure.h"
 #include "coordinator/state/lifecycle/final_model.h"
 #include "coordinator/state/lifecycle/job_life.h"
@@ -99,12 +100,13 @@ Decision OnIncident(const Job& job, Rank rank, const input::WorkerIncident& in, 
   return decision;
 }
 
-// Several members often find the same fault in their script.
-Decision OnScriptWarning(const Job& job, const input::WorkerIncident& in, absl::Time now) {
+// Several members often find the same fault.
+Decision OnSharedWarning(const Job& job, const input::WorkerIncident& in, absl::Time now) {
   Decision decision;
   if (std::ranges::find(job.notes, in.detail, &JobNote::message) == job.notes.end()) {
-    decision.events.push_back(
-        event::JobNoted{job.id, {now, true, "ScriptWarning", in.detail, in.from.worker_id}});
+    decision.events.push_back(event::JobNoted{
+        job.id,
+        {now, true, std::string(IncidentOf(in.kind()).event), in.detail, in.from.worker_id}});
   }
   return decision;
 }
@@ -175,7 +177,8 @@ struct Decider {
     return OfMember(in, [&](const Job& job, Rank rank) {
       if (in.kind() == IncidentKind::kUnmet) return OnUnmet(state, job, rank, in, now);
       if (in.kind() == IncidentKind::kLockStep) return KeepInLockStep(job, in.detail, now);
-      if (in.kind() == IncidentKind::kScript) return OnScriptWarning(job, in, now);
+      if (in.kind() == IncidentKind::kScript || in.kind() == IncidentKind::kRanks)
+        return OnSharedWarning(job, in, now);
       Decision decision = MeetAgain(state, job, rank, in, now);
       return decision.events.empty() ? OnIncident(job, rank, in, now) : decision;
     });
@@ -250,6 +253,8 @@ struct Decider {
     if (decision.events.empty()) decision = DismissOverdue(state, now);
     if (decision.events.empty()) decision = EvictUnreachable(state, now);
     if (decision.events.empty()) decision = PauseNext(state, now);
+    if (decision.events.empty()) decision = ExpireAbandonedJob(state, now);
+    if (decision.events.empty()) decision = ReleaseBoundWorkers(state, now);
     if (decision.events.empty()) decision = ForgetOldJob(state, now);
     if (decision.events.empty()) decision = RenewModels(state, now);
     if (decision.events.empty()) decision = ReleaseMembers(state, now);

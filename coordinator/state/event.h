@@ -49,6 +49,7 @@ struct JobPutBack {
   std::string worker_id;
   bool restarts = false;  // from a checkpoint or a saved model
   bool unfit = false;     // the worker cannot prepare the job; others may
+  bool evicted = false;   // the restart does not count against spec.checkpoint.restarts
   friend bool operator==(const JobPutBack&, const JobPutBack&) = default;
 };
 // The job is to pause at its next checkpoint; or, not wanted any more or not possible, to go on as before.
@@ -363,6 +364,7 @@ struct ScriptFailed {
   std::string job_id;
   std::string worker_id;
   ScriptFailures failures;  // All of that worker so far.
+  std::string traceback = {};
   friend bool operator==(const ScriptFailed&, const ScriptFailed&) = default;
 };
 struct JobNoted {

@@ -132,8 +132,9 @@ struct WorkerFailed {
   About about;
   absl::StatusCode code = absl::StatusCode::kUnknown;
   std::string message;
-  bool worker_fault = false;  // as in gossipgrad.v1.Failed
-  bool script_fault = false;  // likewise
+  bool worker_fault = false;   // as in gossipgrad.v1.Failed
+  bool script_fault = false;   // likewise
+  std::string traceback = {};  // likewise
 };
 struct WorkerProbed {
   struct Result {

@@ -151,6 +151,8 @@ bool NeedsSetup(const JobSpec& spec) {
 }
 
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec) {
+  if (worker.bound_job.empty() ? spec.workers.dedicated : worker.bound_job != spec.name)
+    return false;
   const bool is_new_enough = AlgorithmOf(spec.exchange.algorithm).sends_signs
                                  ? worker.takes_signs
                                  : worker.takes_tuning || !NeedsTuningWorkers(spec);

@@ -80,6 +80,8 @@ struct WorkerInfo {
   std::string nat_address = {};  // where its stream comes from; "" = from its own machine
   bool finds_address = false;    // it follows command::Announce
   bool takes_setup = false;      // as in gossipgrad.v1.Register
+  std::string bound_job = {};    // likewise
+  bool exits_with_job = false;   // likewise
   friend bool operator==(const WorkerInfo&, const WorkerInfo&) = default;
 };
 
@@ -536,6 +538,8 @@ struct Job {
   int64_t restarts = 0;                  // times that it has begun again from one
   int64_t futile_restarts = 0;           // of these, since the last new one
   std::map<std::string, ScriptFailures> script_failures;  // by worker_id
+  std::string traceback;                                  // of the last of them
+  std::string traceback_worker;                           // its worker_id
   absl::Duration held_before;  // for how long its earlier starts had workers
   std::deque<JobNote> notes;   // newest last, bounded
   uint64_t revision = 0;

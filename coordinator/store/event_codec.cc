@@ -26,7 +26,8 @@ namespace v1 = gossipgrad::v1;
 #define GG_WORKER_FIELDS(X) \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) X(device) \
   X(cpu_threads) X(rdma) X(identity) X(runs_scripts) X(takes_tuning) X(takes_tickets) \
-  X(takes_signs) X(takes_files) X(nat_address) X(finds_address) X(takes_setup)
+  X(takes_signs) X(takes_files) X(nat_address) X(finds_address) X(takes_setup) \
+  X(bound_job) X(exits_with_job)
 #define GG_MEMBER_FIELDS(X) \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) X(evaluation_ratio)
@@ -106,6 +107,7 @@ struct Encoder {
     to->set_worker_id(e.worker_id);
     to->set_restarts(e.restarts);
     to->set_unfit(e.unfit);
+    to->set_evicted(e.evicted);
   }
   void operator()(const event::PauseWished& e) const {
     pb::PauseWished* to = out->mutable_pause_wished();
@@ -373,7 +375,8 @@ absl::StatusOr<Event> DecodeEvent(absl::string_view bytes) {
     case pb::StoredEvent::kPutBack:
       return event::JobPutBack{stored.put_back().job_id(),   FromProto(stored.put_back().time()),
                                stored.put_back().reason(),   stored.put_back().worker_id(),
-                               stored.put_back().restarts(), stored.put_back().unfit()};
+                               stored.put_back().restarts(), stored.put_back().unfit(),
+                               stored.put_back().evicted()};
     case pb::StoredEvent::kPauseWished:
       return event::PauseWished{stored.pause_wished().job_id(),
                                 FromProto(stored.pause_wished().time()),

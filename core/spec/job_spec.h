@@ -189,6 +189,7 @@ struct WorkersSpec {
   std::string partition =
       "continue";          // continue | pause-minority: without the coordinator and most partners
   double max_seconds = 0;  // for which the job may hold workers; 0 = no limit
+  bool dedicated = false;  // it takes only workers that were started for it
   friend bool operator==(const WorkersSpec&, const WorkersSpec&) = default;
 };
 

@@ -230,6 +230,9 @@ std::vector<Field> ClusterFields() {
       Float("spec.workers.max_seconds", GG_REF(workers.max_seconds), "seconds", From(0, 31536000),
             "The job fails once it has held workers for this long, over all its restarts. Time in "
             "the queue or paused does not count. 0 = no limit."),
+      Bool("spec.workers.dedicated", GG_REF(workers.dedicated),
+           "The job takes only workers that were started for it with `gg-worker --job NAME`, such "
+           "as the Pods of a Kubernetes run."),
 
       Text("spec.checkpoint.folder", GG_REF(checkpoint.folder),
            "Checkpoint directory, local to each worker or shared. A relative path is resolved "

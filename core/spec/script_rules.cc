@@ -48,7 +48,12 @@ absl::string_view InsteadOfEngineField(absl::string_view path) {
   return "";
 }
 
-// In an uploaded directory, these fields say which files of a DDP program the coordinator keeps.
+// Returns whether the job has its directory to itself, and loses it with its workers.
+bool OwnsDirectory(const JobSpec& spec) {
+  return !spec.script.archive.empty() || spec.workers.dedicated;
+}
+
+// In such a directory, these fields say which files of a DDP program the coordinator keeps.
 bool NamesProgramsFiles(absl::string_view path) {
   return path == "spec.model.output" || path == "spec.checkpoint.folder" ||
          path == "spec.checkpoint.upload" || path == "spec.checkpoint.resume_job";
@@ -64,9 +69,12 @@ absl::string_view InsteadWithDdp(absl::string_view path) {
   return path == "spec.script.step_timeout_seconds" ? "torch's own timeouts apply" : "";
 }
 
-void CheckDdpCheckpoints(const CheckpointSpec& checkpoint, std::vector<FieldError>& out) {
+void CheckDdpCheckpoints(const JobSpec& spec, std::vector<FieldError>& out) {
+  const CheckpointSpec& checkpoint = spec.checkpoint;
   if (checkpoint.folder.empty() && !checkpoint.upload) return;
-  if (!IsBelowJobDirectory(checkpoint.folder)) {
+  // Without an archive, only the worker knows the program's directory.
+  if (checkpoint.folder.empty() ||
+      (!spec.script.archive.empty() && !IsBelowJobDirectory(checkpoint.folder))) {
     out.push_back(
         {"spec.checkpoint.folder",
          "must name the program's checkpoint directory or file, below the uploaded directory",
@@ -80,7 +88,7 @@ void CheckDdpCheckpoints(const CheckpointSpec& checkpoint, std::vector<FieldErro
 
 void CheckDdp(const JobSpec& spec, std::vector<FieldError>& out) {
   for (const Field& field : Fields()) {
-    if (NamesProgramsFiles(field.path) && !spec.script.archive.empty()) continue;
+    if (NamesProgramsFiles(field.path) && OwnsDirectory(spec)) continue;
     const absl::string_view instead = InsteadWithDdp(field.path);
     if (instead.empty() || GetField(field, spec) == DefaultValue(field)) continue;
     out.push_back(
@@ -90,7 +98,7 @@ void CheckDdp(const JobSpec& spec, std::vector<FieldError>& out) {
                           ? "; to keep them at the coordinator, use `ggctl submit --upload`"
                           : "")});
   }
-  if (!spec.script.archive.empty()) CheckDdpCheckpoints(spec.checkpoint, out);
+  if (OwnsDirectory(spec)) CheckDdpCheckpoints(spec, out);
   if (AlgorithmOf(spec.exchange.algorithm).sends_signs) return;
   out.push_back({"spec.exchange.algorithm", "must be sign-mean with spec.script.ddp",
                  "remove it; to keep DDP's all-reduce, set GOSSIPGRAD_DDP=off in spec.script.env"});
@@ -244,7 +252,7 @@ bool HasFileEnding(const std::string& path) {
 }
 
 bool FillsOutputDirectory(const JobSpec& spec) {
-  return !spec.script.archive.empty() && !spec.script.ddp && !spec.model.output.empty() &&
+  return OwnsDirectory(spec) && !spec.script.ddp && !spec.model.output.empty() &&
          !HasFileEnding(spec.model.output);
 }
 
@@ -270,8 +278,7 @@ void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec) {
     if (spec->checkpoint.upload && spec->checkpoint.folder.empty())
       spec->checkpoint.folder = ".gossipgrad/checkpoints";
   }
-  if (spec->script.ddp && !spec->script.archive.empty() &&
-      !written.contains("spec.checkpoint.upload"))
+  if (spec->script.ddp && OwnsDirectory(*spec) && !written.contains("spec.checkpoint.upload"))
     spec->checkpoint.upload = !spec->checkpoint.folder.empty();
   // Workers cannot tell a default from a choice, so these two record the choice.
   if (!written.contains("spec.script.use_job_seed"))

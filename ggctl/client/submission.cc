@@ -3,11 +3,13 @@
 
 #include <CLI/CLI.hpp>
 #include <optional>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "core/first_names.h"
 #include "core/status.h"
+#include "ggctl/client/applied_job.h"
 #include "ggctl/client/follow.h"
 #include "ggctl/client/follow_logs.h"
 #include "ggctl/input/option_checks.h"
@@ -82,10 +84,6 @@ Submission::Submission(Session& session, const SubmissionOptions& options)
       client_(session.Client()) {}
 
 ExitCode Submission::DryRun(const JobSpec& spec) {
-  if (options_.dry_run == "server") {
-    const auto job = client_.Submit(spec, NewRequestId(), /*validate_only=*/true);
-    if (!job.ok()) return session_.Fail(job.status());
-  }
   if (IsDocument(options_.output)) {
     WriteDocument(session_, JobFileDocument(spec), options_.output);
   } else {
@@ -116,7 +114,7 @@ absl::Status Submission::Upload(const JobSpec& spec, const PackedDirectory& pack
   GG_RETURN_IF_ERROR(CheckScriptIsPacked(spec.script, packed));
   const bool is_dry = !options_.dry_run.empty();
   if (!is_dry)
-    GG_RETURN_IF_ERROR(client_.Submit(spec, NewRequestId(), /*validate_only=*/true).status());
+    GG_RETURN_IF_ERROR(client_.Submit(spec, request_id_, /*validate_only=*/true).status());
   const FileSelection& chosen = packed.selection;
   session_.Hint(absl::StrCat(
       is_dry ? "Would upload " : "Uploading ", chosen.files,
@@ -131,46 +129,83 @@ absl::Status Submission::Upload(const JobSpec& spec, const PackedDirectory& pack
   }
   if (is_dry) return absl::OkStatus();
   FileClientOptions transfer = TransferOptions(session_, client_);
-  transfer.may_continue = [this] {
-    const bool stops = signals_ != nullptr && Signals::IsStop(signals_->Wait(absl::ZeroDuration()));
-    return stops ? absl::CancelledError("interrupted; nothing was submitted") : absl::OkStatus();
-  };
+  transfer.may_continue = [this] { return MayContinue(); };
   return FileClient(transfer).Upload({}, packed.archive);
+}
+
+absl::Status Submission::MayContinue() {
+  const bool stops = signals_ != nullptr && Signals::IsStop(signals_->Wait(absl::ZeroDuration()));
+  return stops ? absl::CancelledError("interrupted; nothing was submitted") : absl::OkStatus();
+}
+
+absl::Status Submission::CheckOutput() const {
+  if (!options_.logs || !IsDocument(options_.output)) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(
+      "--logs and -o ", options_.output,
+      " both write to standard output: use --wait, and run `ggctl logs -f` separately"));
+}
+
+ExitCode Submission::Apply(const JobSpec& spec, const std::string& key,
+                           const std::optional<PackedDirectory>& packed) {
+  if (options_.dry_run == "client") return Submit(spec, "submitted", packed);
+  if (const absl::Status valid = CheckOutput(); !valid.ok()) return session_.Fail(valid);
+  bool has_waited = false;
+  const auto plan = PlanApply(client_, spec, key, [&](const absl::Status& why) {
+    if (!std::exchange(has_waited, true))
+      session_.Hint(absl::StrCat("Trying again for ", absl::FormatDuration(client_.timeout()), ": ",
+                                 why.message()));
+    return MayContinue();
+  });
+  if (!plan.ok()) return session_.Fail(plan.status());
+  if (!options_.dry_run.empty() && (plan->existing.has_value() || !plan->replaces.empty()))
+    return DryRun(spec);
+  if (plan->existing.has_value()) return Report(*plan->existing, "unchanged");
+  if (!plan->replaces.empty()) {
+    const auto cancelled = client_.Cancel(plan->replaces, "a new run has taken its name");
+    if (!cancelled.ok()) return session_.Fail(cancelled.status());
+  }
+  request_id_ = plan->request_id;
+  return Submit(plan->spec, "submitted", packed);
 }
 
 ExitCode Submission::Submit(const JobSpec& spec, const std::string& done,
                             const std::optional<PackedDirectory>& packed) {
-  const std::string& output = options_.output;
-  const bool document = IsDocument(output);
-  if (options_.logs && document) {
-    return session_.Fail(
-        ExitCode::kUsage,
-        absl::StrCat(
-            "--logs and -o ", output,
-            " both write to standard output: use --wait, and run `ggctl logs -f` separately"));
-  }
+  if (const absl::Status valid = CheckOutput(); !valid.ok()) return session_.Fail(valid);
   if (packed.has_value()) {
     if (const absl::Status sent = Upload(spec, *packed); !sent.ok()) return session_.Fail(sent);
   }
+  if (options_.dry_run == "server") {
+    const auto job = client_.Submit(spec, request_id_, /*validate_only=*/true);
+    if (!job.ok()) return session_.Fail(job.status());
+  }
   if (!options_.dry_run.empty()) return DryRun(spec);
-  auto job = client_.Submit(spec, NewRequestId(), /*validate_only=*/false);
+  auto job = client_.Submit(spec, request_id_, /*validate_only=*/false);
   if (!job.ok()) {
     const ExitCode code = session_.Fail(job.status());
     if (absl::IsDeadlineExceeded(job.status()))
       session_.Hint("the job may still have been submitted; check `ggctl get jobs`");
     return code;
   }
-  if (!document)
-    session_.PrintLine(absl::StrCat("job/", spec.name, output == "name" ? "" : " " + done));
+  return Report(*std::move(job), done);
+}
+
+ExitCode Submission::Report(v1::Job job, const std::string& done) {
+  const std::string& output = options_.output;
+  const bool document = IsDocument(output);
+  const std::string name = job.spec().name();
+  if (!document) session_.PrintLine(absl::StrCat("job/", name, output == "name" ? "" : " " + done));
   ExitCode code = ExitCode::kOk;
   if (stays()) {
-    code = StayWith(&*job);
+    code = StayWith(&job);
+  } else if (output.empty() && IsFinal(job.state())) {
+    session_.Hint(absl::StrCat("  it has ended: ", job.reason()));
+    session_.Hint(absl::StrCat("  run it again: ggctl restart ", name));
   } else if (output.empty()) {
-    session_.Hint(absl::StrCat("  follow it:  ggctl watch ", spec.name));
-    session_.Hint(absl::StrCat("  inspect it: ggctl describe job ", spec.name));
+    session_.Hint(absl::StrCat("  follow it:  ggctl watch ", name));
+    session_.Hint(absl::StrCat("  inspect it: ggctl describe job ", name));
   }
-  if (document) WriteDocument(session_, JobToJson(*job), output);
-  if (stays() && output.empty() && IsFinal(job->state())) session_.Print(Summary(*job));
+  if (document) WriteDocument(session_, JobToJson(job), output);
+  if (stays() && output.empty() && IsFinal(job.state())) session_.Print(Summary(job));
   return code;
 }
 

@@ -52,8 +52,14 @@ class Submission {
   // `done` is what people are told: "job/NAME submitted".
   ExitCode Submit(const JobSpec& spec, const std::string& done,
                   const std::optional<PackedDirectory>& packed = std::nullopt);
+  // Like Submit, but follows the job if it exists already (applied_job.h).
+  ExitCode Apply(const JobSpec& spec, const std::string& key,
+                 const std::optional<PackedDirectory>& packed);
 
  private:
+  absl::Status CheckOutput() const;
+  absl::Status MayContinue();
+  ExitCode Report(gossipgrad::v1::Job job, const std::string& done);
   bool stays() const { return options_.watch || options_.wait || options_.logs; }
   absl::Status Upload(const JobSpec& spec, const PackedDirectory& packed);
   ExitCode DryRun(const JobSpec& spec);
@@ -64,6 +70,7 @@ class Submission {
   const SubmissionOptions options_;
   const std::unique_ptr<Signals> signals_;  // null: it does not stay
   JobClient client_;
+  std::string request_id_ = NewRequestId();
 };
 
 }  // namespace gg

@@ -30,6 +30,7 @@ struct Verb {
 absl::Span<const Verb> Verbs();
 
 Action AddSubmit(CLI::App& app);
+Action AddApply(CLI::App& app);
 Action AddGet(CLI::App& app);
 Action AddDescribe(CLI::App& app);
 Action AddWatch(CLI::App& app);

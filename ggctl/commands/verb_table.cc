@@ -26,6 +26,8 @@ absl::Span<const Verb> Verbs() {
       {"model list", "List the models in the zoo", AddModelList},
       {"model pull", "Download a job's final model from the coordinator", AddModelPull},
       {"submit", "Submit a job to the coordinator", AddSubmit, /*takes_command=*/true},
+      {"apply", "Submit a job unless it exists already; safe to repeat", AddApply,
+       /*takes_command=*/true},
       {"get", "List jobs, workers, events or checkpoints", AddGet},
       {"describe", "Show the details of a job", AddDescribe},
       {"watch", "Follow a job's progress until it finishes", AddWatch},

@@ -100,7 +100,7 @@ bool IsLaterAddition(absl::string_view path) {
          path == "spec.checkpoint.wait_seconds" || path == "spec.checkpoint.resume_job" ||
          path == "spec.script.archive" || path == "spec.script.mismatch" ||
          path == "spec.script.setup" || path == "spec.script.secrets" ||
-         path == "spec.workers.max_seconds";
+         path == "spec.workers.max_seconds" || path == "spec.workers.dedicated";
 }
 
 class Reader {

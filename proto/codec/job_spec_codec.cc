@@ -96,7 +96,7 @@ namespace v1 = gossipgrad::v1;
   X(device)                     \
   X(transport)                  \
   X(start_timeout_seconds)      \
-  X(lost) X(min_left) X(stragglers) X(straggler_factor) X(partition) X(max_seconds)
+  X(lost) X(min_left) X(stragglers) X(straggler_factor) X(partition) X(max_seconds) X(dedicated)
 #define GG_CHECKPOINT_FIELDS(X, L) \
   X(folder)                        \
   X(every_epochs)                  \

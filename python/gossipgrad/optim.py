@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Optimizers for gossip. docs/script-rules.md#optimizers says when to use them."""
+"""Optimizers for gossip. docs/reference/script-rules.md#optimizers says when to use them."""
 
 from __future__ import annotations
 

@@ -68,6 +68,13 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
 }
 
 // It goes by the last change of the inode, since a copy or a move may keep a file's own time.
+absl::Status MarkJobStart(const std::string& job_directory) {
+  const fs::path mark = fs::path(job_directory) / kInstalledMark;
+  if (std::error_code ignored; fs::exists(mark, ignored)) return absl::OkStatus();
+  GG_RETURN_IF_ERROR(model::MakeFolder(mark.parent_path()));
+  return model::FillFile(mark, 0600, [](model::AppendToFile) { return absl::OkStatus(); });
+}
+
 bool IsWrittenByJob(const std::string& path, const std::string& job_directory) {
   const auto changed = [](const fs::path& file) {
     struct stat about = {};

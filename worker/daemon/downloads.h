@@ -15,6 +15,9 @@ namespace gg {
 // Unpacks the job's archive into its directory, unless an earlier start has done so.
 absl::Status InstallArchive(const FileClientOptions& options, const std::string& job_directories);
 
+// For a job without an archive: files that exist at the first call count as part of its input.
+absl::Status MarkJobStart(const std::string& job_directory);
+
 // Whether the file exists, and did not come with the job's archive or set-up.
 bool IsWrittenByJob(const std::string& path, const std::string& job_directory);
 

@@ -206,6 +206,14 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
          "exit with code 0 after training this many jobs to completion; 0 = run until stopped")
       ->capture_default_str()
       ->check(CLI::Range(0, 1000000));
+  app.add_option("--job", flags.job,
+                 "serve only the job of this name, print its script's output, and exit with its "
+                 "result: 0 = succeeded, 8 = failed, 9 = cancelled")
+      ->excludes("--jobs");
+  app.add_flag("--ephemeral", flags.ephemeral,
+               "this worker's disk goes away with it, so a job fails if its model is only there; "
+               "implied by --join and --job")
+      ->envname("GOSSIPGRAD_EPHEMERAL");
   app.add_option("--idle-seconds", flags.idle_seconds,
                  "exit with code 0 after this long without a job or an upload; 0 = never")
       ->capture_default_str()
@@ -280,6 +288,11 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
     flags.allow_scripts = true;
     flags.jobs = 1;
   }
+  if (flags.job.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos) {
+    return absl::InvalidArgumentError(
+        "--job: expected a job's name, which has only lower-case letters, digits and '-'");
+  }
+  flags.ephemeral |= flags.join.has_value() || flags.exits_with_job();
   if (!flags.gpu.empty()) {
     if (!NamesGpu(flags.gpu)) {
       return absl::InvalidArgumentError(

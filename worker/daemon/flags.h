@@ -44,6 +44,8 @@ struct WorkerFlags {
   std::string cache_folder;                     // "" = keep nothing
   std::map<std::string, std::string> topology;  // labels beside the host's name
   absl::Duration coordinator_timeout = absl::Seconds(30);
+  std::string job;                           // name of the only one that it serves; "" = any
+  bool ephemeral = false;                    // its disk goes away with it
   int jobs = 0;                              // JobParts::jobs
   double idle_seconds = 0;                   // after which it exits; 0 = never
   absl::Duration grace = absl::Seconds(25);  // to write a checkpoint when it is told to end
@@ -60,6 +62,9 @@ struct WorkerFlags {
 
   // Set instead of everything else: print this and exit with 0.
   std::string print_and_exit;
+
+  // A worker that a script has started ends with that script instead.
+  bool exits_with_job() const { return !job.empty() && script_fd < 0; }
 };
 
 // kInvalidArgument: what is wrong and what is possible, ready to print.

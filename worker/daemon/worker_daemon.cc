@@ -37,6 +37,7 @@
 #include "worker/daemon/own_address.h"
 #include "worker/daemon/peer_probe.h"
 #include "worker/daemon/rdma_start.h"
+#include "worker/daemon/run_console.h"
 #include "worker/daemon/worker_transfers.h"
 #include "worker/daemon/workloads.h"
 #include "worker/job/gpu_watch.h"
@@ -91,7 +92,13 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     options.keep = [this](LogLevel level, absl::string_view message, LogFields fields) {
       shipper_.Add(last_lines_.Keep(level, message, fields));
     };
-    log_ = MakeLogger(std::move(options));
+    if (flags.exits_with_job()) {
+      auto console = std::make_unique<RunConsole>(std::move(options));
+      console_ = console.get();
+      log_ = std::move(console);
+    } else {
+      log_ = MakeLogger(std::move(options));
+    }
     grpc_log_ = GrpcLog::RouteTo(*log_);
     gpu_ = std::make_unique<GpuWatch>(*metrics_, *log_);
   }
@@ -172,7 +179,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
         flags_.data_urls,
         log_.get(),
         send,
-        /*is_rented=*/flags_.join.has_value()});
+        /*is_rented=*/flags_.ephemeral});
     parts.transfers = transfers_.get();
     parts.compute.device_name = flags_.device;
     parts.compute.device = *std::move(device);
@@ -204,6 +211,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
       if (message.has_progress()) transfers_->Observe(message.progress());
       if (message.has_prepared()) transfers_->OnPrepared(message.prepared());
       if (message.has_finished() || message.has_failed()) shipper_.Flush();
+      if (message.has_failed() && console_ != nullptr) return SendFailureOfRun(std::move(message));
       Send(std::move(message));
     };
     parts.jobs = flags_.jobs;
@@ -247,7 +255,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     std::string reason;
     int code = 0;
     std::tie(code, reason) = AwaitExit();
-    log_->Info("worker ends", {{"reason", reason}, {"exit_code", absl::StrCat(code)}});
+    const bool run_fails = console_ != nullptr && code != 0 && code < kExitSignal;
+    log_->Log(run_fails ? LogLevel::kError : LogLevel::kInfo, "worker ends",
+              {{"reason", reason}, {"exit_code", absl::StrCat(code)}});
     const absl::Time begin = RealClock().Now();
     if (code == kExitSignal + SIGTERM && supports_handover_) {
       runner_->orders().HandOver(begin + kHandoverShare * flags_.grace,
@@ -263,7 +273,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     const absl::Time now = RealClock().Now();
     shipper_.Flush();
     if (!keeps) agent_->Leave(reason, now + kGoodBye);
-    const absl::Time deadline = keeps ? begin + flags_.grace : now + kGoodBye + kJobEnd;
+    // Stopping a script may take a while, and its weights may still have to be uploaded.
+    const absl::Time deadline =
+        keeps || console_ != nullptr ? begin + flags_.grace : now + kGoodBye + kJobEnd;
     const bool ended =
         runner_->Shutdown(reason, std::max(deadline, Signal().deadline + kScriptKill));
     if (keeps) shipper_.Flush();
@@ -311,7 +323,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   void ExitIfIdle() {
     const absl::Duration limit = absl::Seconds(flags_.idle_seconds);
     if (flags_.idle_seconds > 0 && runner_->orders().IdleTime() >= limit && !transfers_->IsBusy())
-      RequestExit(0, absl::StrCat("it has had no job for ", absl::FormatDuration(limit)));
+      RequestExit(flags_.exits_with_job() ? kExitTemporary : 0,
+                  absl::StrCat("it has had no job for ", absl::FormatDuration(limit)));
   }
 
   // Views hold the old address, so the worker leaves as for a restart, and joins again.
@@ -364,11 +377,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     HttpServerOptions http;
     http.listen = flags_.http_listen;
     http.metrics = [this](MetricsFormat format) {
-      if (tls_ != nullptr) {
-        metrics_->Set(GaugeId::kCertificateTimeLeft, tls_->SecondsLeft(), tls_->name());
-        metrics_->Set(GaugeId::kConfigReloaded, tls_->FilesAreSound() ? 1 : 0, "tls");
-      }
-      gpu_->Update();
+      RefreshMetrics();
       return metrics_->Text(format);
     };
     http.live = [] { return absl::OkStatus(); };
@@ -406,12 +415,18 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     options.tls = tls_;
     options.timeout = flags_.coordinator_timeout;
     options.saved_jobs = [this] { return SavedJobs(saved_models_); };
+    options.metrics_report = [this] {
+      RefreshMetrics();
+      return metrics_->Report();
+    };
     auto& hello = options.registration;
     hello.set_awaits_ready(true);
     hello.set_takes_tuning(true);
     hello.set_takes_signs(true);
     hello.set_takes_files(true);
     hello.set_takes_setup(true);
+    hello.set_bound_job(flags_.job);
+    hello.set_exits_with_job(flags_.exits_with_job());
     hello.set_finds_address(flags_.finds_address && attached_ == nullptr);
     for (const InterfaceAddress& own : InterfaceAddresses()) {
       if (!own.link_local) hello.add_local_addresses(own.address);
@@ -437,6 +452,21 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   void Send(gossipgrad::v1::WorkerMessage message) {
     MutexLock lock(&agent_mu_);
     if (agent_ != nullptr) agent_->Send(std::move(message));
+  }
+
+  void SendFailureOfRun(gossipgrad::v1::WorkerMessage message) {
+    const bool is_broken = message.failed().worker_fault();
+    message.mutable_failed()->set_traceback(console_->TakeTraceback());
+    Send(std::move(message));
+    if (is_broken) RequestExit(kExitTemporary, "its device or process is broken: replace it");
+  }
+
+  void RefreshMetrics() {
+    if (tls_ != nullptr) {
+      metrics_->Set(GaugeId::kCertificateTimeLeft, tls_->SecondsLeft(), tls_->name());
+      metrics_->Set(GaugeId::kConfigReloaded, tls_->FilesAreSound() ? 1 : 0, "tls");
+    }
+    gpu_->Update();
   }
 
   bool Sending() {
@@ -471,6 +501,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
                               {"lease_seconds", absl::StrCat(registered.lease_seconds())}});
     runner_->orders().Registered(
         absl::Seconds(std::clamp(registered.lease_seconds(), 0.1, 3600.0)));
+    if (console_ != nullptr && !registered.binds_workers())
+      RequestExit(kExitBadConfig, "the coordinator is too old for --job: upgrade it");
     shipper_.SetConnected(true);
     supports_handover_ = registered.supports_handover();
     if (!registered.supports_handover()) ready_ = true;
@@ -490,7 +522,13 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   void OnWriteModel(const gossipgrad::v1::WriteModel& order) override {
     runner_->orders().WriteModel(order);
   }
-  void OnStop(const gossipgrad::v1::Stop& stop) override { runner_->orders().Stop(stop); }
+  void OnStop(const gossipgrad::v1::Stop& stop) override {
+    runner_->orders().Stop(stop);
+    if (!stop.has_outcome() || console_ == nullptr) return;
+    RunResult result = ResultOfRun(flags_.job, stop);
+    console_->ShowTraceback(stop.traceback());
+    RequestExit(result.exit_code, std::move(result.text));
+  }
   void OnProbe(const gossipgrad::v1::Probe& probe) override {
     (probe.peers().empty() ? probe_ : placement_probe_)->Take(probe);
   }
@@ -523,6 +561,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   std::unique_ptr<Agent> agent_;  // set once, under agent_mu_
   LogShipper shipper_{{std::bind_front(&Daemon::Send, this), [this] { return Sending(); }}};
   std::unique_ptr<Logger> log_;
+  RunConsole* console_ = nullptr;  // log_, if the worker exits with its job
   std::unique_ptr<GrpcLog> grpc_log_;
   std::unique_ptr<GpuWatch> gpu_;
   std::shared_ptr<const Tls> tls_;         // null: connections are not secured

@@ -15,6 +15,8 @@ namespace gg {
 
 // What the process tells its supervisor.
 enum WorkerExit : int {
+  kExitJobFailed = 8,       // with --job; do not retry
+  kExitJobCancelled = 9,    // likewise
   kExitBadConfig = 64,      // do not retry
   kExitNoCoordinator = 69,  // retry
   kExitBug = 70,            // do not retry

@@ -60,15 +60,24 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
     assignment_.output = !uploads                      ? ""
                          : FillsOutputDirectory(given) ? output.parent_path()
                                                        : output;
-    assignment_.final_weights = is_unpacked && !spec.script.ddp ? output : "";
     assignment_.owns_output =
         is_unpacked && assignment_.output.starts_with(assignment_.job_directory);
     assignment_.must_deliver = assignment_.owns_output || (uploads && options_.is_rented &&
                                                            !output.empty() && IsOnOwnDisk(output));
+    const bool is_run = assignment_.must_deliver && spec.workers.dedicated && spec.runs_script();
+    assignment_.final_weights = (is_unpacked || is_run) && !spec.script.ddp ? output : "";
     assignment_.checks_room = assign.rank() == 0 && assignment_.must_deliver;
   }
   has_warned_ = false;
-  if (spec.script.archive.empty()) return absl::OkStatus();
+  if (spec.script.archive.empty()) {
+    if (!spec.workers.dedicated || spec.model.output.empty()) return absl::OkStatus();
+    // A model that came with the image is not this job's result.
+    if (assignment().must_deliver && !options_.job_directories.empty())
+      GG_RETURN_IF_ERROR(MarkJobStart(assignment().job_directory));
+    const std::filesystem::path directory = std::filesystem::path(spec.model.output).parent_path();
+    GG_RETURN_IF_ERROR(CheckJobFiles(spec, options_.job_files, options_.data_urls));
+    return directory.empty() ? absl::OkStatus() : model::MakeFolder(directory);
+  }
   const std::string& root = options_.job_directories;
   const FileClientOptions client = ClientFor(assignment().access, may_continue);
   ForgetDelivery(assignment());

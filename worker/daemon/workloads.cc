@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/daemon/workloads.h"
 
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "worker/daemon/script_setup.h"
 #include "worker/daemon/worker_transfers.h"
@@ -143,11 +145,28 @@ absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request) {
     return ScriptFor(host, launch);
   };
   DdpHost ddp{host.host, processes, start};
+  for (const char* const name : {"GLOO_SOCKET_IFNAME", "NCCL_SOCKET_IFNAME"})
+    ddp.names_interface |=
+        host.environment.contains(name) || request.spec.script.env.contains(name);
+  ddp.has_own_group = host.attached != nullptr;
   if (const CheckpointSpec& checkpoint = request.spec.checkpoint; checkpoint.upload) {
-    ddp.checkpoints = {
-        host.transfers->ClientOfJob(), checkpoint.folder,
-        absl::StrCat(request.parts.job_directories, "/", assign.job_id(), "/.gossipgrad"),
-        checkpoint.resume_job};
+    const std::string& directory = request.spec.script.directory;
+    if (request.spec.script.archive.empty() &&
+        !IsBelowJobDirectory(
+            std::filesystem::path(checkpoint.folder).lexically_relative(directory))) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("spec.checkpoint.folder: ", checkpoint.folder,
+                       " is not below the program's directory, ", directory,
+                       "; if all workers share it, remove this field, since the program then finds "
+                       "its checkpoints by itself"));
+    }
+    // Checkpoints are moved into it, so it must be on their file system.
+    const std::string scratch =
+        request.spec.script.archive.empty()
+            ? absl::StrCat(directory, "/.gossipgrad/", assign.job_id())
+            : absl::StrCat(request.parts.job_directories, "/", assign.job_id(), "/.gossipgrad");
+    ddp.checkpoints = {host.transfers->ClientOfJob(), checkpoint.folder, scratch,
+                       checkpoint.resume_job};
     ddp.warn = [&host](const absl::Status& why) { host.transfers->Warn(why); };
   }
   if (host.transfers != nullptr) {

@@ -6,9 +6,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "core/incident.h"
 #include "core/status.h"
 #include "proto/codec/view_codec.h"
 #include "worker/ddp/checkpoint_keeper.h"
+#include "worker/ddp/port_check.h"
 #include "worker/ddp/process_group.h"
 #include "worker/ddp/relay.h"
 #include "worker/elastic/all_gather.h"
@@ -79,8 +81,11 @@ class DdpRun {
     GG_ASSIGN_OR_RETURN(View view, FromProto(job_.assign.view()));
     GG_RETURN_IF_ERROR(Enter(std::move(view), job_.assign.rank()));
     if (host.checkpoints.has_value()) keeper_.emplace(job_, *host.checkpoints, host.warn);
-    GG_ASSIGN_OR_RETURN(ScriptWorld world,
+    GG_ASSIGN_OR_RETURN(AgreedWorld agreed,
                         AgreeOnWorld(here(), host.host, host.processes, timeout, may_continue));
+    ScriptWorld& world = agreed.world;
+    if (here().group != nullptr && agreed.checks_ports && !host.has_own_group)
+      GG_RETURN_IF_ERROR(CheckPorts(host));
     if (here().group != nullptr) relay_.emplace(*here().group, *parts_.clock);
     if (keeper_.has_value())
       GG_RETURN_IF_ERROR(Annotate(keeper_->Restore(), "restoring the program's checkpoint"));
@@ -95,6 +100,26 @@ class DdpRun {
                     ScriptSession::Options{absl::InfiniteDuration(), absl::InfiniteDuration(),
                                            may_continue, /*may_exit=*/true},
                     *parts_.metrics);
+    return absl::OkStatus();
+  }
+
+  absl::Status CheckPorts(const DdpHost& host) {
+    GG_ASSIGN_OR_RETURN(
+        const std::string finding,
+        FindBlockedPorts(here(), host.host, !host.names_interface, job_.membership.start_timeout(),
+                         [this] { return job_.orders.stop(); }));
+    if (finding.empty()) return absl::OkStatus();
+    // Other jobs still try: their program may need no such ports, or they have progress to lose.
+    if (job_.spec.workers.dedicated && job_.assign.first_start())
+      return absl::UnavailableError(finding);
+    parts_.log->Warning(finding, {{"job", job_.assign.job_id()}});
+    gossipgrad::v1::WorkerMessage message;
+    gossipgrad::v1::Incident& incident = *message.mutable_incident();
+    incident.set_job_id(job_.assign.job_id());
+    incident.set_view(here().view.number);
+    incident.set_reason(std::string(IncidentOf(IncidentKind::kRanks).reason));
+    incident.set_detail(finding);
+    parts_.send(std::move(message));
     return absl::OkStatus();
   }
 

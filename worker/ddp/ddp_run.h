@@ -29,6 +29,8 @@ struct DdpHost {
   std::function<void(const absl::Status&)> warn = nullptr;          // of their uploads
   // If set, every member calls it after its program has ended well.
   std::function<absl::Status(const GatherTexts&)> upload_shard = nullptr;
+  bool names_interface = false;  // The user has chosen the network for torch's collectives.
+  bool has_own_group = false;    // The program runs already, and its ranks have met.
 };
 
 // OK: the program has ended well, and the coordinator was told. kFailedPrecondition or

@@ -24,11 +24,12 @@ std::string InterfaceOfHost(const std::string& host) {
 
 }  // namespace
 
-absl::StatusOr<ScriptWorld> AgreeOnWorld(const JobView& here, const std::string& host,
+absl::StatusOr<AgreedWorld> AgreeOnWorld(const JobView& here, const std::string& host,
                                          int processes, absl::Duration timeout,
                                          absl::FunctionRef<absl::Status()> may_continue) {
   GG_ASSIGN_OR_RETURN(const int port, FreeLoopbackPort());
-  std::vector<std::string> all = {absl::StrCat(processes, " ", port, " ", host)};
+  // The sign announces the port check. Workers of 0.3.0 skip it, but would refuse a fourth word.
+  std::vector<std::string> all = {absl::StrCat("+", processes, " ", port, " ", host)};
   if (here.group != nullptr) {
     GG_ASSIGN_OR_RETURN(all,
                         AllGather(*here.group, RealClock(), 0, all.front(), timeout, may_continue));
@@ -47,7 +48,8 @@ absl::StatusOr<ScriptWorld> AgreeOnWorld(const JobView& here, const std::string&
   world.variables["GROUP_RANK"] = absl::StrCat(here.rank);
   world.variables["GROUP_WORLD_SIZE"] = absl::StrCat(all.size());
   world.interface = InterfaceOfHost(host);
-  return world;
+  const auto announces = [](const std::string& words) { return words.starts_with('+'); };
+  return AgreedWorld{std::move(world), std::ranges::all_of(all, announces)};
 }
 
 }  // namespace gg

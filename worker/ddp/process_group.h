@@ -13,9 +13,14 @@
 
 namespace gg {
 
+struct AgreedWorld {
+  ScriptWorld world;
+  bool checks_ports = false;  // All members know port_check.h.
+};
+
 // The others reach this worker at `host`, and it starts `processes`. Errors: those of AllGather, or
 // kResourceExhausted without a free port.
-absl::StatusOr<ScriptWorld> AgreeOnWorld(const JobView& here, const std::string& host,
+absl::StatusOr<AgreedWorld> AgreeOnWorld(const JobView& here, const std::string& host,
                                          int processes, absl::Duration timeout,
                                          absl::FunctionRef<absl::Status()> may_continue);
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/ddp/program_files.h"
 
+#include <sys/stat.h>
 #include <algorithm>
 #include <system_error>
 #include <vector>
@@ -17,6 +18,11 @@ namespace gg {
 namespace {
 
 namespace fs = std::filesystem;
+
+dev_t FileSystemOf(const std::filesystem::path& directory) {
+  struct stat about = {};
+  return stat(directory.c_str(), &about) == 0 ? about.st_dev : 0;
+}
 
 }  // namespace
 
@@ -42,9 +48,17 @@ absl::StatusOr<CheckpointId> ProgramFiles::Restore() const {
   const fs::path first = options_.scratch / "first-checkpoints";
   const fs::path replaced = options_.scratch / "replaced-checkpoints";
   const fs::path fetched = options_.scratch / "fetched-checkpoints";
+  GG_RETURN_IF_ERROR(model::MakeFolder(options_.scratch));
   GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(first, options_.client.may_continue));
   GG_RETURN_IF_ERROR(model::MakeFolder(parent));
   std::error_code ignored;
+  if (FileSystemOf(fs::is_directory(options_.path, ignored) ? options_.path : parent) !=
+      FileSystemOf(options_.scratch)) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        options_.path.string(),
+        " is on a volume of its own: if all workers share it, remove spec.checkpoint.folder, since "
+        "the program then finds its checkpoints by itself"));
+  }
   if (!fs::exists(first, ignored)) {
     GG_ASSIGN_OR_RETURN(const FileTree tree, List());
     GG_RETURN_IF_ERROR(model::FillFile(first, 0600, [&](model::AppendToFile append) {
@@ -58,8 +72,12 @@ absl::StatusOr<CheckpointId> ProgramFiles::Restore() const {
   GG_ASSIGN_OR_RETURN(std::vector<fs::path> archives, DownloadParts(client, parts, fetched));
   if (parts.empty()) archives.push_back(first);
   // What is here may be half-written, or newer than what the other machines have.
-  if (std::rename(options_.path.c_str(), replaced.c_str()) != 0 && errno != ENOENT)
-    return FileError("move", options_.path);
+  if (std::rename(options_.path.c_str(), replaced.c_str()) != 0 && errno != ENOENT) {
+    // A directory of a container's image cannot be moved.
+    std::error_code error;
+    if (errno != EXDEV || fs::remove_all(options_.path, error) == 0 || error)
+      return FileError("move", options_.path);
+  }
   for (const fs::path& archive : archives)
     GG_RETURN_IF_ERROR(UnpackArchive(archive, parent, ArchiveKind::kCopy));
   return parts.empty() ? CheckpointId() : ParsePartName(parts[0].name())->id;

@@ -59,12 +59,16 @@ absl::StatusOr<NamedPaths> DataPaths(const DataSpec& data) {
 
 JobSpec InJobDirectory(JobSpec spec, const std::string& job_directories,
                        const std::string& job_id) {
-  if (spec.script.archive.empty()) return spec;
+  const bool is_uploaded = !spec.script.archive.empty();
+  if (!is_uploaded && !(spec.workers.dedicated && spec.runs_script())) return spec;
+  std::error_code ignored;
+  const fs::path root =
+      is_uploaded ? fs::path(job_directories) / job_id : fs::current_path(ignored);
   if (FillsOutputDirectory(spec)) spec.model.output += "/final.safetensors";
   if (spec.script.directory.empty()) spec.script.directory.push_back('.');
   for (std::string* path : {&spec.script.directory, &spec.model.output, &spec.exchange.graph_file,
                             &spec.checkpoint.folder, &spec.checkpoint.resume_from}) {
-    if (!path->empty()) *path = (fs::path(job_directories) / job_id / *path).lexically_normal();
+    if (!path->empty()) *path = (root / *path).lexically_normal();
   }
   for (std::string* path : {&spec.model.output, &spec.checkpoint.folder}) {
     if (path->ends_with('/')) path->pop_back();

@@ -179,7 +179,7 @@ void JobApplier::operator()(const event::JobPutBack& e) const {
   if (e.restarts) {
     job->waits_since = e.time;
     ++job->restarts;
-    ++job->futile_restarts;
+    if (!e.evicted) ++job->futile_restarts;
     job->put_back = 0;
     job->saved_by = e.unfit ? "" : e.worker_id;
     if (e.unfit) job->unfit.insert(e.worker_id);
@@ -330,7 +330,11 @@ void JobApplier::operator()(const event::UploadsListed& e) const {
 }
 
 void JobApplier::operator()(const event::ScriptFailed& e) const {
-  if (Job* job = FindToChange(state, e.job_id)) job->script_failures[e.worker_id] = e.failures;
+  Job* job = FindToChange(state, e.job_id);
+  if (job == nullptr) return;
+  job->script_failures[e.worker_id] = e.failures;
+  job->traceback = e.traceback;
+  job->traceback_worker = e.traceback.empty() ? "" : e.worker_id;
 }
 
 void JobApplier::operator()(const event::JobNoted& e) const {

@@ -48,7 +48,7 @@ Decision HandleFailure(const ClusterState& state, const Job& job, Rank rank,
   const std::string message = absl::StrCat(absl::StatusCodeToString(in.code), ": ", in.message);
   const WorkerLoss loss = {rank, WorkerLoss::Way::kFailed, message, in.code};
   const bool newcomer = job.members[rank].joined != absl::InfiniteFuture();
-  if (in.script_fault && !newcomer) return OnScriptFailed(state, job, loss, now);
+  if (in.script_fault && !newcomer) return OnScriptFailed(state, job, loss, in.traceback, now);
   // A machine with a full disk is always idle, and would otherwise fail the whole queue.
   const bool waits_for_busy = in.worker_fault || in.code == absl::StatusCode::kResourceExhausted;
   if (job.state == JobState::kStarting && (in.worker_fault || IsTheMachines(in.code)) &&
@@ -84,6 +84,8 @@ Decision HandleFailure(const ClusterState& state, const Job& job, Rank rank,
 Decision OnFailed(const ClusterState& state, const Job& job, Rank rank,
                   const input::WorkerFailed& in, absl::Time now) {
   Decision decision = HandleFailure(state, job, rank, in, now);
+  // Such a worker exits after a fault of its own, and its replacement has the same name.
+  if (job.members[rank].worker.exits_with_job) return decision;
   const auto drained = std::ranges::count_if(
       state.drained, [&](const auto& entry) { return state.workers.contains(entry.first); });
   // It would fail the next job too. But a fault that most workers have is hardly the machines'.

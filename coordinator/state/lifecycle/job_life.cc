@@ -77,7 +77,10 @@ Decision Submit(const ClusterState& state, const input::SubmitJob& in, absl::Tim
     return Refusal(absl::ResourceExhaustedError(absl::StrCat(
         live, " jobs are waiting or running, which is the limit: wait for one to end")));
   }
-  if (own >= state.options.live_of_one_owner) {
+  // The runs of a Kubernetes cluster share one certificate, and deleted ones wait until they expire.
+  const size_t own_max = std::max(state.options.live_of_one_owner,
+                                  in.spec.workers.dedicated ? state.options.live_max / 2 : 0);
+  if (own >= own_max) {
     return Refusal(absl::ResourceExhaustedError(
         absl::StrCat(own, " jobs of ", in.owner,
                      " are waiting or running, which is the limit: wait for one to end")));

@@ -63,14 +63,14 @@ Decision AfterScriptFailure(const ClusterState& state, const Job& job, const Wor
 }  // namespace
 
 Decision OnScriptFailed(const ClusterState& state, const Job& job, const WorkerLoss& loss,
-                        absl::Time now) {
+                        const std::string& traceback, absl::Time now) {
   const std::string& id = job.members[loss.rank].worker.worker_id;
   const auto known = job.script_failures.find(id);
   ScriptFailures failures{known == job.script_failures.end() ? 1 : known->second.count + 1, now,
                           loss.how};
   std::erase_if(failures.error, absl::ascii_isdigit);  // Ranks, steps and sizes differ by worker.
   Decision decision;
-  decision.events.emplace_back(event::ScriptFailed{job.id, id, failures});
+  decision.events.emplace_back(event::ScriptFailed{job.id, id, failures, traceback});
   return Then(decision, AfterScriptFailure(state, job, loss, failures.error, now));
 }
 

@@ -15,7 +15,7 @@
 namespace gg {
 
 Decision OnScriptFailed(const ClusterState& state, const Job& job, const WorkerLoss& loss,
-                        absl::Time now);
+                        const std::string& traceback, absl::Time now);
 
 // Returns whether the worker's script has failed too often for it to join the job again.
 bool HasFailedTooOften(const Job& job, const std::string& worker_id);

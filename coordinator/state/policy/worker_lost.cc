@@ -87,6 +87,30 @@ Decision AwaitSavedModel(const ClusterState& state, const Job& job, const Worker
   return decision;
 }
 
+// An eviction or a suspension is no fault of the job, so it uses up none of its restarts.
+bool MayResumeAfterEviction(const Job& job, const WorkerLoss& loss) {
+  return loss.way == Way::kLeft && job.members[loss.rank].worker.exits_with_job &&
+         job.spec.checkpoint.restarts > 0;
+}
+
+Decision AwaitReplacements(const ClusterState& state, const Job& job, const WorkerLoss& loss,
+                           absl::Time now) {
+  Decision decision;
+  decision.job_id = job.id;
+  const std::string reason =
+      absl::StrCat(DescribeLoss(job, loss), "; the job starts again when it has ",
+                   CountWorkers(LeastToStart(job.spec)));
+  decision.events.emplace_back(event::JobPutBack{.job_id = job.id,
+                                                 .time = now,
+                                                 .reason = reason,
+                                                 .worker_id = "",
+                                                 .restarts = true,
+                                                 .evicted = true});
+  StopAll(state, job, reason, loss.rank, &decision);
+  decision.log.push_back(absl::StrCat(Describe(job), " PENDING: ", reason));
+  return decision;
+}
+
 // From a checkpoint, or the job ends. `why` the others do not go on, "" = there are none.
 Decision BeginAgain(const ClusterState& state, const Job& job, const WorkerLoss& loss,
                     std::string why, absl::Time now) {
@@ -95,6 +119,7 @@ Decision BeginAgain(const ClusterState& state, const Job& job, const WorkerLoss&
   const bool would_again = loss.way == Way::kFailed && loss.code != absl::StatusCode::kInternal &&
                            job.members[loss.rank].joined == absl::InfiniteFuture();
   if (would_again || job.spec.checkpoint.folder.empty()) return End(state, job, loss, why, now);
+  if (MayResumeAfterEviction(job, loss)) return AwaitReplacements(state, job, loss, now);
   if (MayRestart(job)) {
     return Restart(state, job, absl::StrCat(DescribeLoss(job, loss), why.empty() ? "" : "; ", why),
                    loss.rank, now, /*unfit=*/loss.code == absl::StatusCode::kInternal);
@@ -149,6 +174,7 @@ Decision GoOn(const ClusterState& state, const Job& job, const WorkerLoss& loss,
                absl::StrCat("the job failed to start for the ", kPutBackMax + 1, "th time"), now);
   }
   if (job.spec.script.ddp) {
+    if (MayResumeAfterEviction(job, loss)) return AwaitReplacements(state, job, loss, now);
     if (MayRestart(job)) return Restart(state, job, DescribeLoss(job, loss), loss.rank, now);
     return End(
         state, job, loss,

@@ -15,6 +15,8 @@ namespace {
 
 // Between two questions to a worker, and for its first answer.
 constexpr absl::Duration kSearchInterval = absl::Seconds(5);
+// A Pod that has left never returns with its disk, but may upload until its grace period ends.
+constexpr absl::Duration kLastUploadTime = absl::Seconds(30);
 
 CheckpointSearch SearchOf(const Worker& worker, const Job& job) {
   const auto found = worker.searches.find(job.id);
@@ -67,7 +69,9 @@ std::string AwaitHolder(const ClusterState& state, const Job& job, CheckpointId 
         HeldBy(worker, job) >= NewestOf(job))
       return absl::StrCat("waiting for worker ", id, ", which has ", newest.name, " and is busy");
   }
-  const absl::Duration limit = std::min(at_stake, absl::Seconds(job.spec.checkpoint.wait_seconds));
+  absl::Duration limit = std::min(at_stake, absl::Seconds(job.spec.checkpoint.wait_seconds));
+  if (job.spec.checkpoint.upload && !job.former.empty() && job.former.front().exits_with_job)
+    limit = std::min(limit, kLastUploadTime);
   if (waited >= limit) return "";
   std::vector<std::string> away;
   for (const WorkerInfo& worker : job.former) {

@@ -6,6 +6,7 @@
 #include <limits>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -120,19 +121,28 @@ Group Usable(const ClusterState& state, const Job& job, Group idle, bool settled
 // What keeps workers for waiting jobs.
 struct Claims {
   // CountByTransport, by what waiting jobs need of a worker.
-  std::map<std::tuple<bool, bool, bool, bool>, std::map<std::string, size_t>> registered;
+  using Key = std::tuple<bool, bool, bool, bool, bool, std::string>;
+  std::map<Key, std::map<std::string, size_t>> registered;
+  std::set<std::string> with_bound_workers;  // names of jobs
   bool settled = false;  // until then more workers may come for a job than are there now
 
   Claims(const ClusterState& state, absl::Time now)
       : settled(now - state.last_registration >= state.options.settle) {
+    for (const auto& [id, worker] : state.workers) {
+      if (!worker.info.bound_job.empty()) with_bound_workers.insert(worker.info.bound_job);
+    }
     for (const auto& [number, job] : state.jobs) {
       if (job.state == JobState::kPending && !registered.contains(Needs(job)))
         registered[Needs(job)] = CountByTransport(state, job.spec);
     }
   }
-  static std::tuple<bool, bool, bool, bool> Needs(const Job& job) {
-    return {job.spec.runs_script(), NeedsTuningWorkers(job.spec), NeedsFiles(job.spec),
-            NeedsSetup(job.spec)};
+  Key Needs(const Job& job) const {
+    return {job.spec.runs_script(),
+            NeedsTuningWorkers(job.spec),
+            NeedsFiles(job.spec),
+            NeedsSetup(job.spec),
+            job.spec.workers.dedicated,
+            with_bound_workers.contains(job.spec.name) ? job.spec.name : ""};
   }
   const std::map<std::string, size_t>& RegisteredFor(const Job& job) const {
     return registered.at(Needs(job));
@@ -153,6 +163,8 @@ struct Claims {
 struct Census {
   size_t busy = 0, run_scripts = 0, old = 0, without_signs = 0, without_files = 0,
          without_setup = 0;
+  size_t bound = 0;                  // to one job
+  size_t busy_in_pool = 0;           // busy, and not bound
   bool lacks_launcher_rank = false;  // among the idle ones
   Group with_saved_models;
 
@@ -160,6 +172,8 @@ struct Census {
     Group idle;
     for (const auto& [id, worker] : state.workers) {
       if (worker.job_id.empty()) idle.push_back(&worker);
+      bound += worker.info.bound_job.empty() ? 0 : 1;
+      busy_in_pool += !worker.job_id.empty() && worker.info.bound_job.empty() ? 1 : 0;
       busy += worker.job_id.empty() ? 0 : 1;
       run_scripts += worker.info.runs_scripts ? 1 : 0;
       old += worker.info.takes_tuning ? 0 : 1;
@@ -282,7 +296,8 @@ StartAttempt TryStart(const ClusterState& state, const Census& census, const Job
         absl::StrCat("the job needs ", CountWorkers(LeastToStart(job.spec)), " and can use ",
                      screening.reachable.size(), ": ", screening.obstacle);
     // A job that has trained is worth any wait.
-    if (job.is_first_start() && census.busy == 0 && now >= screening.since + kUnreachableTimeout)
+    const bool may_get_more = census.busy_in_pool > 0 && !job.spec.workers.dedicated;
+    if (job.is_first_start() && !may_get_more && now >= screening.since + kUnreachableTimeout)
       return {EndJob(state, job, ending, now)};
     return {{}, ending.reason, /*holds_workers=*/false};
   }
@@ -297,7 +312,7 @@ std::string TooFew(const std::map<std::string, size_t>& registered, const Job& j
   for (const auto& [transport, count] : registered) {
     if (CanUse(job, transport)) most = std::max(most, count);
   }
-  if (most == 0 || most >= LeastToStart(job.spec)) return "";
+  if (job.spec.workers.dedicated || most == 0 || most >= LeastToStart(job.spec)) return "";
   return absl::StrCat("; only ", most, " registered: later jobs go first until ",
                       LeastToStart(job.spec), " are");
 }
@@ -306,6 +321,11 @@ std::string TooFew(const std::map<std::string, size_t>& registered, const Job& j
 std::string NeedsScriptWorkers(const ClusterState& state, const Census& census, const Job& job) {
   const auto able = census.run_scripts;
   if (!job.spec.runs_script() || able == state.workers.size()) return "";
+  const auto is_own_and_refuses = [&](const auto& entry) {
+    return entry.second.info.bound_job == job.spec.name && !entry.second.info.runs_scripts;
+  };
+  if (job.spec.workers.dedicated && std::ranges::none_of(state.workers, is_own_and_refuses))
+    return "";
   return absl::StrCat("; a script job needs workers started with `gg-worker --allow-scripts` (",
                       able, " of ", state.workers.size(), " registered)");
 }
@@ -341,10 +361,17 @@ std::string Explain(const ClusterState& state, const Census& census, const Job& 
                         "): starts once no new worker has arrived for ",
                         absl::FormatDuration(state.options.settle));
   }
-  return absl::StrCat(
-      "waiting for workers: ", idle, " idle, ", want.min, " needed (", over, "), ", census.busy,
-      " busy with other jobs",
-      census.lacks_launcher_rank ? "; others wait for a lower rank of their launcher" : "");
+  const char* const launcher =
+      census.lacks_launcher_rank ? "; others wait for a lower rank of their launcher" : "";
+  if (want.dedicated) {
+    return absl::StrCat("waiting for workers: ", idle, " idle, ", want.min,
+                        " needed; it takes only its own (gg-worker --job ", job.spec.name, ")",
+                        launcher);
+  }
+  return absl::StrCat("waiting for workers: ", idle, " idle, ", want.min, " needed (", over, "), ",
+                      census.busy_in_pool, " busy with other jobs",
+                      census.bound > 0 ? absl::StrCat(", ", census.bound, " bound to one job") : "",
+                      launcher);
 }
 
 }  // namespace
@@ -369,7 +396,8 @@ std::vector<Shortage> Shortages(const ClusterState& state, absl::Time now) {
   std::map<std::string, Group> idle = IdleByTransport(state, now);
   for (const auto& [transport, registered] : claims.registered.begin()->second) {
     for (const auto& [number, job] : state.jobs) {
-      if (job.state != JobState::kPending || !job.saved_by.empty() || !claims.Holds(job, transport))
+      if (job.state != JobState::kPending || !job.saved_by.empty() || job.spec.workers.dedicated ||
+          !claims.Holds(job, transport))
         continue;
       const size_t usable = Usable(state, job, idle[transport], claims.settled).size();
       if (usable < LeastToStart(job.spec))
@@ -410,7 +438,9 @@ Decision Place(const ClusterState& state, absl::Time now) {
     for (const auto& candidate : idle) {
       if (!CanUse(job, candidate.first)) continue;
       Group usable = Usable(state, job, candidate.second, claims.settled);
-      if (usable.empty() && (job.spec.runs_script() || NeedsTuningWorkers(job.spec))) continue;
+      const bool is_selective = job.spec.runs_script() || NeedsTuningWorkers(job.spec) ||
+                                job.spec.workers.dedicated || census.bound > 0;
+      if (usable.empty() && is_selective) continue;
       const auto earlier = std::find_if(waiting.begin(), waiting.end(), [&](const Job* other) {
         if (!claims.Holds(*other, candidate.first)) return false;
         Claims::Take(*other, &usable);

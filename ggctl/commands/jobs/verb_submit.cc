@@ -7,14 +7,17 @@
 #include "ggctl/client/submission.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/job_input.h"
+#include "ggctl/input/option_checks.h"
 
 namespace gg {
+namespace {
 
-Action AddSubmit(CLI::App& app) {
+Action AddSubmitOrApply(CLI::App& app, bool applies) {
   struct Options {
     JobInput input;
     std::optional<int64_t> workers;
     SubmissionOptions submission;
+    std::string key;
   };
   auto options = std::make_shared<Options>();
   AddJobInput(app, &options->input);
@@ -27,7 +30,13 @@ Action AddSubmit(CLI::App& app) {
       [options] { options->input.sets.emplace_back("checkpoint.upload=true"); },
       "Keep checkpoints at the coordinator too; sets checkpoint.upload");
   AddSubmissionOptions(app, &options->submission);
-  return [options](Session& session) {
+  if (applies) {
+    app.add_option("--key", options->key,
+                   "What identifies the job in place of its settings, such as a pipeline's run ID. "
+                   "A new key makes a new job")
+        ->check(RefuseEmpty);
+  }
+  return [options, applies](Session& session) {
     ExitCode code = ExitCode::kOk;
     std::vector<Override> overrides = options->submission.Overrides();
     if (!AddWorkers(session, options->input, options->workers, &overrides, &code)) return code;
@@ -35,10 +44,21 @@ Action AddSubmit(CLI::App& app) {
     if (!packed.ok()) return session.Fail(packed.status());
     const std::optional<JobSpec> spec =
         LoadJob(session, options->input, overrides, {.uploaded = packed->has_value()}, &code);
-    return spec.has_value()
-               ? Submission(session, options->submission).Submit(*spec, "submitted", *packed)
-               : code;
+    if (!spec.has_value()) return code;
+    Submission submission(session, options->submission);
+    return applies ? submission.Apply(*spec, options->key, *packed)
+                   : submission.Submit(*spec, "submitted", *packed);
   };
+}
+
+}  // namespace
+
+Action AddSubmit(CLI::App& app) {
+  return AddSubmitOrApply(app, /*applies=*/false);
+}
+
+Action AddApply(CLI::App& app) {
+  return AddSubmitOrApply(app, /*applies=*/true);
 }
 
 }  // namespace gg

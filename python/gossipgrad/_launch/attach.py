@@ -108,7 +108,7 @@ def _attach(ranks: _Ranks, processes: int = 0) -> socket.socket:
             if submitted.returncode not in (0, _EXIT_EXISTS):
                 raise LaunchError(f"cannot submit job {name} to {cluster.address}: {submitted.stderr.strip()}")
             _say(f"follow the job with: {shlex.join(['ggctl', *cluster.client_flags(), 'watch', name])}")
-        link, worker = _start_worker(cluster, ranks, elastic=bool(named))
+        link, worker = _start_worker(cluster, ranks, name, elastic=bool(named))
         for undo in (worker.wait, worker.kill, link.close):
             on_failure.callback(undo)
         _await_hello(link, worker, cluster, name, timeout)
@@ -166,7 +166,7 @@ def submit_arguments(ranks: int, elastic: bool) -> list[str]:
 
     if not elastic:
         return arguments("--workers", str(ranks))
-    size = ["--set", f"workers.max={_MAX_WORKERS}"]
+    size = ["--set", f"workers.max={_MAX_WORKERS}", "--set", "workers.dedicated=true"]
     asked = _spec(arguments(*size))["workers"]
     return arguments(*size, "--set", f"workers.min={max(asked['min'], min(ranks, asked['max']))}")
 
@@ -309,9 +309,9 @@ def worker_flags(own_ip: str, defaults: dict[str, str]) -> list[str]:
     return flags + [f"{flag}={value}" for flag, value in defaults.items() if flag not in given]
 
 
-def _start_worker(cluster: Cluster, ranks: _Ranks, elastic: bool) -> tuple[socket.socket, Process]:
+def _start_worker(cluster: Cluster, ranks: _Ranks, job: str, elastic: bool) -> tuple[socket.socket, Process]:
     own_ip = _own_ip(_resolve(_host(cluster.address), "GOSSIPGRAD_COORDINATOR"))
-    flags = worker_flags(own_ip, {} if elastic else {"--worker-id": f"worker-{ranks.rank}"})
+    flags = worker_flags(own_ip, {"--job": job} if elastic else {"--worker-id": f"worker-{ranks.rank}"})
     if ranks.size > 1:
         flags += ["--topology", f"launcher-rank={ranks.rank}"]  # the coordinator orders the first view by it
     if not elastic:
@@ -348,7 +348,7 @@ def _await_hello(link: socket.socket, worker: Process, cluster: Cluster, name: s
     if first["op"] == "hello" and first["job"] != name:
         raise LaunchError(
             f"the coordinator at {cluster.address} gave this worker to job {first['job']}, not to {name}: "
-            "give each torchrun job a coordinator of its own"
+            "upgrade the coordinator, or give each torchrun job one of its own"
         )
 
 

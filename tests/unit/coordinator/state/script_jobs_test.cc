@@ -297,5 +297,34 @@ TEST(LoggedValuesTest, OddAndSurplusNamesAreDropped) {
   EXPECT_EQ(MeanOfLogged({&numbers, &other}), numbers);
 }
 
+TEST_F(ScriptJobTest, OnlyADedicatedJobExpiresWithoutWorkers) {
+  SubmitJob("queued", true, 1, 1);
+  input::SubmitJob in;
+  in.job_id = "j-gpt";
+  in.spec.name = "gpt";
+  in.spec.workers.dedicated = true;
+  Feed(in);
+  now_ += state_.options.finished_ttl - absl::Seconds(1);
+  Feed(input::Tick{});
+  EXPECT_EQ(job().state, JobState::kPending);
+  now_ += absl::Seconds(1);
+  Feed(input::Tick{});
+  EXPECT_EQ(job().state, JobState::kCancelled);
+  EXPECT_EQ(job("queued").state, JobState::kPending);
+}
+
+TEST_F(ScriptJobTest, ABoundWorkerWaitsTenMinutesForItsJob) {
+  input::WorkerRegistered in;
+  in.session = ++workers_;
+  in.info.worker_id = From(workers_).worker_id;
+  in.info.bound_job = "misspelt";
+  in.info.exits_with_job = true;
+  Feed(in);
+  Pass(599);
+  EXPECT_THAT(state_.workers, SizeIs(1));
+  Pass(1);
+  EXPECT_THAT(state_.workers, IsEmpty());
+}
+
 }  // namespace
 }  // namespace gg

@@ -80,10 +80,10 @@ TEST(Schema, MembersAreListedInTheOrderOfTheFile) {
   EXPECT_THAT(MemberNames("spec"),
               ElementsAre("model", "data", "optimizer", "learning_rate", "exchange", "train",
                           "workers", "checkpoint", "script"));
-  EXPECT_THAT(
-      MemberNames("spec.workers"),
-      ElementsAre("min", "max", "threads", "device", "transport", "start_timeout_seconds", "lost",
-                  "min_left", "stragglers", "straggler_factor", "partition", "max_seconds"));
+  EXPECT_THAT(MemberNames("spec.workers"),
+              ElementsAre("min", "max", "threads", "device", "transport", "start_timeout_seconds",
+                          "lost", "min_left", "stragglers", "straggler_factor", "partition",
+                          "max_seconds", "dedicated"));
 }
 
 TEST(FieldRange, OpenEndsExcludeTheBound) {

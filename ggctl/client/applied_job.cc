@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "ggctl/client/applied_job.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "core/status.h"
+#include "ggctl/exit_code.h"
+#include "ggctl/jobfile/spec_writer.h"
+#include "proto/codec/job_spec_codec.h"
+#include "proto/json/spec/spec_json.h"
+#include "security/sha256.h"
+
+namespace gg {
+namespace {
+
+constexpr char kAppliedLabel[] = "gossipgrad.dev/applied";
+constexpr size_t kFingerprintDigits = 32;
+constexpr absl::Duration kApplyPoll = absl::Milliseconds(500);
+
+std::string ShortHashOf(absl::string_view text) {
+  return Sha256Of(text).substr(0, kFingerprintDigits);
+}
+
+// kAborted: the workers of the job to replace are still there.
+absl::StatusOr<ApplyPlan> TryToPlan(JobClient& client, JobSpec spec, const std::string& key) {
+  spec.labels.erase(kAppliedLabel);
+  const std::string fingerprint =
+      ShortHashOf(key.empty() ? JsonToText(JobFileDocument(spec)) : key);
+  ApplyPlan plan;
+  plan.spec = spec;
+  plan.spec.labels[kAppliedLabel] = fingerprint;
+  const absl::StatusOr<gossipgrad::v1::Job> job = client.GetBrief(spec.name);
+  // A key is used once. Equal settings make a new job again after others have had the name.
+  plan.request_id = ShortHashOf(
+      absl::StrCat(spec.name, " ", fingerprint, job.ok() && key.empty() ? job->id() : ""));
+  if (absl::IsNotFound(job.status())) return plan;
+  GG_RETURN_IF_ERROR(job.status());
+
+  JobSpec known = FromProto(job->spec());
+  const auto label = known.labels.extract(kAppliedLabel);
+  if ((!label.empty() && label.mapped() == fingerprint) || (key.empty() && known == spec))
+    plan.existing = *job;
+  if (plan.existing.has_value() || IsFinal(job->state())) return plan;
+
+  const std::string conflict = absl::StrCat(
+      "job ", spec.name, " (id ", job->id(), ") has not finished, and has ",
+      key.empty() ? "other settings" : "another key", ": cancel it or choose another name");
+  if (key.empty() || label.empty() || !known.workers.dedicated)
+    return absl::AlreadyExistsError(conflict);
+  // The coordinator accepts a taken name only with a key that it knows, whose job it then returns.
+  const absl::Status accepted =
+      client.Submit(plan.spec, plan.request_id, /*validate_only=*/true).status();
+  if (accepted.ok()) return plan;
+  if (!absl::IsAlreadyExists(accepted)) return accepted;
+  GG_ASSIGN_OR_RETURN(const auto workers, client.ListWorkers());
+  const auto serves_it = [&](const auto& worker) { return worker.bound_job() == spec.name; };
+  if (const auto worker = std::ranges::find_if(workers, serves_it); worker != workers.end())
+    return absl::AbortedError(
+        absl::StrCat(conflict, "; its worker ", worker->worker_id(), " is still there"));
+  plan.replaces = job->id();
+  return plan;
+}
+
+}  // namespace
+
+absl::StatusOr<ApplyPlan> PlanApply(JobClient& client, const JobSpec& spec, const std::string& key,
+                                    absl::FunctionRef<absl::Status(const absl::Status&)> on_wait) {
+  const absl::Time deadline = absl::Now() + client.timeout();
+  for (;;) {
+    absl::StatusOr<ApplyPlan> plan = TryToPlan(client, spec, key);
+    const bool is_taken = absl::IsAborted(plan.status());
+    if (!is_taken && !absl::IsUnavailable(plan.status())) return plan;
+    if (absl::Now() >= deadline)
+      return is_taken ? absl::AlreadyExistsError(plan.status().message()) : plan.status();
+    GG_RETURN_IF_ERROR(on_wait(plan.status()));
+    absl::SleepFor(kApplyPoll);
+  }
+}
+
+}  // namespace gg
