@@ -217,9 +217,7 @@ Decision Succeed(const ClusterState& state, const Job& job, absl::Time now) {
   decision.events.push_back(std::move(ended));
   const command::Stop stop = {job.id, "the job has finished"};
   for (const auto& [id, newcomer] : job.newcomers) Tell(state, id, stop, &decision);
-  for (const JobMember& member : job.members) {
-    if (member.finished->keeps_model) Tell(state, member.worker.worker_id, stop, &decision);
-  }
+  for (const JobMember& member : job.members) Tell(state, member.worker.worker_id, stop, &decision);
   decision.log.push_back(absl::StrCat(Describe(job), " SUCCEEDED"));
   return decision;
 }

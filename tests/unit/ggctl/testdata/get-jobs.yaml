@@ -134,6 +134,7 @@ items:
         straggler_factor: 3.0
         partition: continue
         max_seconds: 0.0
+        dedicated: false
       checkpoint:
         folder: ""
         every_epochs: 1
