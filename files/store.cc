@@ -165,13 +165,13 @@ absl::Status FileStore::LinkInto(const fs::path& copy) {
   return absl::OkStatus();
 }
 
-uint64_t FileStore::Room() {
+FileStore::Usage FileStore::Measure() const {
   const auto left = [](uint64_t all, uint64_t taken) { return all - std::min(all, taken); };
   std::error_code unknown;  // It gives the largest numbers.
   const fs::space_info disk = fs::space(root_, unknown);
-  return std::min(
-      left(options_.max_bytes, BytesBelow(root_)),
-      left(disk.available, std::min<uint64_t>(options_.reserved_bytes, disk.capacity / 10)));
+  const uint64_t stored = BytesBelow(root_);
+  const uint64_t reserved = std::min<uint64_t>(options_.reserved_bytes, disk.capacity / 10);
+  return {stored, std::min(left(options_.max_bytes, stored), left(disk.available, reserved))};
 }
 
 absl::Status FileStore::CheckRoom(uint64_t bytes) {

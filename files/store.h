@@ -59,7 +59,13 @@ class FileStore {
   // Returns the newest whole checkpoint of a DDP program, with the time of its first part.
   std::optional<std::pair<CheckpointId, absl::Time>> NewestWhole(const std::string& job_id) const;
   // Returns the bytes that another upload may have, if no checkpoint makes way for it.
-  uint64_t Room();
+  uint64_t Room() { return Measure().room_bytes; }
+  struct Usage {
+    uint64_t stored_bytes = 0;
+    uint64_t room_bytes = 0;
+  };
+  // Walks the whole directory.
+  Usage Measure() const;
   JobLogs& logs() { return logs_; }
   const std::filesystem::path& directory() const { return root_; }
 

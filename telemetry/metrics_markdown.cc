@@ -10,6 +10,7 @@
 #include "absl/time/time.h"
 #include "absl/types/span.h"
 #include "core/metrics/catalogue.h"
+#include "core/metrics/worker_report.h"
 #include "telemetry/prometheus_sink.h"
 
 namespace gg {
@@ -78,6 +79,32 @@ void AppendRows(absl::Span<const MetricInfo> infos, absl::string_view type, std:
   }
 }
 
+std::string RelaySection() {
+  return absl::StrCat(
+      R"(## Scraping only the coordinator
+
+Workers send their metrics to the coordinator once a second. It serves them with the prefix `gossipgrad_relayed_` and the
+label `worker`: `gossipgrad_loss` becomes `gossipgrad_relayed_loss`, and `process_open_fds` becomes
+`gossipgrad_relayed_process_open_fds`. The names differ so that no query counts a worker twice if you scrape it as well.
+The dashboards and alerts take a worker's own series if Prometheus has it, and otherwise the relayed one:
+
+```promql
+sum by (train_job) (
+  rate(gossipgrad_samples_total[1m]) or on (train_job, worker) rate(gossipgrad_relayed_samples_total[1m]))
+```
+
+- The coordinator relays up to )",
+      kDefaultRelayedWorkers, " workers (`--relayed-workers`; 0 turns it off), and up to ",
+      kMaxRelayedSeriesPerWorker, R"( series of each.
+- It takes whole jobs, the oldest first, and then idle workers. A job that does not fit has no relayed series: raise the
+  limit and the coordinator's memory, or scrape its workers.
+- Workers of release 0.3 or older send nothing. The panel "Workers without metrics" counts the workers that are missing.
+- A worker's relayed series end when it disconnects, or 15 seconds after its last report.
+- A worker can report only known metrics, under its own name and for its own jobs.
+
+)");
+}
+
 }  // namespace
 
 std::string MetricsMarkdown() {
@@ -89,7 +116,8 @@ std::string MetricsMarkdown() {
       "OpenMetrics 1.0, depending on the\n"
       "`Accept` header. A worker's series also carry the label `worker`. Each daemon also exports "
       "`gossipgrad_build_info` and\n"
-      "the standard `process_*` metrics. The scraper adds labels such as `job` and `instance`.\n\n"
+      "the standard `process_*` metrics. The scraper adds labels such as `job` and `instance`.\n\n",
+      RelaySection(),
       "## Series lifetime\n\n"
       "| scope | daemon | lifetime |\n"
       "| --- | --- | --- |\n"
@@ -111,9 +139,9 @@ std::string MetricsMarkdown() {
       "`process_*` series, and five for an NVIDIA GPU. RDMA adds nine, and a script one for each "
       "name that it logs. The retained series of a "
       "previous job are extra.\n"
-      "No metric is labelled by worker pair. The coordinator has up to 153 series, 15 for each job "
+      "No metric is labelled by worker pair. The coordinator has up to 156 series, 16 for each job "
       "on record, and one\n"
-      "for each worker of a running job.\n\n"
+      "for each worker of a running job, besides the relayed ones.\n\n"
       "## Not provided\n\n"
       "- Detail levels. One set of series makes every panel and alert work on every cluster. Drop "
       "unwanted series with\n"
@@ -124,7 +152,8 @@ std::string MetricsMarkdown() {
       "- Peak FLOP/s. To get device utilization, divide the rate of `gossipgrad_flops_total` by "
       "the data sheet's figure for\n"
       "  the job's precision.\n\n"
-      "## Example queries\n\n");
+      "## Example queries\n\n"
+      "If you scrape only the coordinator, use the relayed names of the workers' metrics.\n\n");
   for (const Question& each : kQuestions) {
     absl::StrAppend(&out, each.question, ":\n\n```promql\n", each.query, "\n```\n\n");
   }

@@ -17,6 +17,8 @@
 #include "absl/types/span.h"
 #include "core/sync.h"
 #include "telemetry/build_version.h"
+#include "telemetry/histogram_bounds.h"
+#include "telemetry/metrics_relay.h"
 #include "telemetry/openmetrics.h"
 #include "telemetry/process_usage.h"
 
@@ -37,23 +39,6 @@ struct ByValue {
     return std::lexicographical_compare(a.begin(), a.end(), b.begin(), b.end());
   }
 };
-
-// Few and coarse: each bound is one more series of every worker.
-prometheus::Histogram::BucketBoundaries Buckets(HistogramId id) {
-  switch (id) {
-    case HistogramId::kStepDuration:
-      return {0.003, 0.01, 0.03, 0.1, 0.3, 1, 3};
-    case HistogramId::kExchangeDuration:
-      return {0.001, 0.01, 0.1, 1};
-    case HistogramId::kMessageAge:
-      return {0, 1, 2, 4, 8, 16};
-    case HistogramId::kStoreCommit:
-      return {0.0003, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1};
-    case HistogramId::kGrpcHandling:
-      return {0.001, 0.01, 0.1, 1, 10};
-  }
-  return {};
-}
 
 bool Concerns(const MetricInfo& info, MetricSide side) {
   if (info.scope == "both") return true;
@@ -117,7 +102,10 @@ class Sink final : public PrometheusSink {
     MutexLock lock(&mu_);
     EndLocked();
     // The new series would be the same ones: a counter that starts again from 0.
-    if (train_job == train_job_) ForEachOfJob([](auto& series) { series.ClearEnded(); });
+    if (train_job == train_job_) {
+      ForEachOfJob([](auto& series) { series.ClearEnded(); });
+      ended_job_.clear();
+    }
     train_job_ = std::string(train_job);
     has_job_ = true;
     Initialise(/*of_job=*/true);
@@ -147,7 +135,7 @@ class Sink final : public PrometheusSink {
   void Observe(HistogramId id, double value, LabelValues labels) override {
     MutexLock lock(&mu_);
     auto& series = histograms_[static_cast<size_t>(id)];
-    if (prometheus::Histogram* histogram = At(series, labels.values(), Buckets(id))) {
+    if (prometheus::Histogram* histogram = At(series, labels.values(), HistogramBounds(id))) {
       histogram->Observe(value);
     }
   }
@@ -158,7 +146,21 @@ class Sink final : public PrometheusSink {
     if (series.family != nullptr) series.Forget(labels.values());
   }
 
-  std::string Text(MetricsFormat format) override {
+  std::string Report() override {
+    const ProcessUsage usage = ReadProcessUsage();
+    std::vector<prometheus::MetricFamily> families;
+    std::string expired_job;
+    {
+      MutexLock lock(&mu_);
+      if (clock_.Now() >= ended_until_) expired_job = ended_job_;
+      UpdateProcessFamilies(usage);
+      families = registry_.Collect();
+    }
+    return EncodeMetricsReport(families, expired_job);
+  }
+
+  std::string Text(MetricsFormat format, absl::Span<const WorkerMetricsReport> relayed) override {
+    const ProcessUsage usage = ReadProcessUsage();
     std::vector<prometheus::MetricFamily> families;
     {
       MutexLock lock(&mu_);
@@ -166,11 +168,12 @@ class Sink final : public PrometheusSink {
         ForEachOfJob([](auto& series) { series.ClearEnded(); });
       }
       ended_shown_ = true;
-      UpdateProcessFamilies();
+      UpdateProcessFamilies(usage);
       families = registry_.Collect();
     }
     // A family without a series says nothing, and OpenMetrics' readers differ about it.
     std::erase_if(families, [](const auto& family) { return family.metric.empty(); });
+    for (auto& family : RelayedFamilies(relayed)) families.push_back(std::move(family));
     if (format == MetricsFormat::kOpenMetrics) return OpenMetricsText(families);
     std::ostringstream out;
     prometheus::TextSerializer().Serialize(out, families);
@@ -217,7 +220,7 @@ class Sink final : public PrometheusSink {
     }
     for (size_t i = 0; i < histograms_.size(); ++i) {
       if (histograms_[i].of_job == of_job) {
-        MakeKnown(histograms_[i], Buckets(static_cast<HistogramId>(i)));
+        MakeKnown(histograms_[i], HistogramBounds(static_cast<HistogramId>(i)));
       }
     }
   }
@@ -254,6 +257,7 @@ class Sink final : public PrometheusSink {
     if (!has_job_) return;
     ForEachOfJob([](auto& series) { series.End(); });
     has_job_ = false;
+    ended_job_ = train_job_;
     ended_until_ = clock_.Now() + kSeriesOutliveJob;
     ended_shown_ = false;
   }
@@ -286,8 +290,7 @@ class Sink final : public PrometheusSink {
     gauge("process_threads", "Number of OS threads in the process.", &ProcessUsage::threads);
   }
 
-  void UpdateProcessFamilies() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
-    const ProcessUsage usage = ReadProcessUsage();
+  void UpdateProcessFamilies(const ProcessUsage& usage) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
     if (usage.cpu_seconds > cpu_seconds_->Value()) {
       cpu_seconds_->Increment(usage.cpu_seconds - cpu_seconds_->Value());
     }
@@ -304,6 +307,7 @@ class Sink final : public PrometheusSink {
   prometheus::Registry registry_;
   std::string train_job_ ABSL_GUARDED_BY(mu_);
   bool has_job_ ABSL_GUARDED_BY(mu_) = false;
+  std::string ended_job_ ABSL_GUARDED_BY(mu_);
   absl::Time ended_until_ ABSL_GUARDED_BY(mu_) = absl::InfiniteFuture();
   bool ended_shown_ ABSL_GUARDED_BY(mu_) = false;          // on a page since the job's end
   std::vector<Series<prometheus::Counter>> counters_;      // by CounterId

@@ -21,8 +21,10 @@
 
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "absl/types/span.h"
 #include "core/clock.h"
 #include "core/metrics/sink.h"
+#include "core/metrics/worker_report.h"
 #include "telemetry/metrics_format.h"
 
 namespace gg {
@@ -42,8 +44,12 @@ class PrometheusSink : public MetricSink {
   virtual void BeginJob(absl::string_view train_job) = 0;
   virtual void EndJob() = 0;
 
-  // All series as the body of /metrics.
-  virtual std::string Text(MetricsFormat format = MetricsFormat::kText) = 0;
+  // All series as the body of /metrics, followed by those of `relayed`.
+  virtual std::string Text(MetricsFormat format = MetricsFormat::kText,
+                           absl::Span<const WorkerMetricsReport> relayed = {}) = 0;
+  // Encodes a worker's series for its coordinator. A report does not count as a page, and has the
+  // series of an ended job only for kSeriesOutliveJob.
+  virtual std::string Report() = 0;
 };
 
 }  // namespace gg

@@ -17,6 +17,7 @@ namespace {
 constexpr double kShortest = 0.05;  // below, threads are busy with nothing but heartbeats
 constexpr double kLongest = 86400;
 constexpr int kMaxKeptDays = 36500;
+constexpr int kMaxRelayedWorkers = 2048;
 
 absl::Status CheckListen(const Flags& flags) {
   const bool secured = !flags.tls.empty();
@@ -119,6 +120,10 @@ std::variant<Flags, Leave> ParseFlags(int argc, const char* const* argv) {
   app.add_option("--keep-finished-days", flags.keep_finished_days,
                  "a job is forgotten, with its history, so many days after its end")
       ->check(CLI::Range(1, kMaxKeptDays))
+      ->capture_default_str();
+  app.add_option("--relayed-workers", flags.relayed_workers,
+                 "/metrics also has the metrics of up to this many workers; 0 = of none")
+      ->check(CLI::Range(0, kMaxRelayedWorkers))
       ->capture_default_str();
   app.add_option("--log-format", format, "text | json")->capture_default_str();
   app.add_option("--log-level", level, "debug | info | warning | error")->capture_default_str();

@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "core/metrics/worker_report.h"
 #include "platform/host.h"
 #include "platform/listen.h"
 #include "telemetry/logging.h"
@@ -41,6 +42,7 @@ struct Flags {
   double settle_seconds = 2;
   double comeback_seconds = 30;
   int keep_finished_days = 7;
+  int relayed_workers = kDefaultRelayedWorkers;
   LogFormat log_format = LogFormat::kText;
   LogLevel log_level = LogLevel::kInfo;
   std::string tls;  // folder with this process's certificate; "" = connections are not secured

@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <exception>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -18,6 +19,7 @@
 #include "absl/synchronization/mutex.h"
 #include "coordinator/daemon/flags.h"
 #include "coordinator/daemon/state_directory.h"
+#include "coordinator/service/metrics/worker_reports.h"
 #include "coordinator/service/server.h"
 #include "coordinator/store/memory_store.h"
 #include "coordinator/store/sqlite_store.h"
@@ -127,6 +129,7 @@ ServerOptions MakeServerOptions(const Flags& flags, Logger& log) {
   options.loop.files = OpenFiles(flags, log);
   options.loop.cluster.keeps_files = options.loop.files != nullptr;
   if (flags.store != ":memory:") options.loop.store_path = flags.store;
+  options.loop.worker_reports = std::make_shared<WorkerReports>(flags.relayed_workers, RealClock());
   options.software_version = std::string(SoftwareVersion());
   options.loop.streams_max = WorkersThatFit(options.loop.streams_max);
   options.loop.entropy = UniqueBits();
@@ -141,6 +144,24 @@ ServerOptions MakeServerOptions(const Flags& flags, Logger& log) {
     log.Log(warning ? LogLevel::kWarning : LogLevel::kInfo, line);
   };
   return options;
+}
+
+// Returns the handler of /metrics, which must not outlive `sink`.
+std::function<std::string(MetricsFormat)> MetricsPage(const ServerOptions& options,
+                                                      PrometheusSink& sink) {
+  return [&sink, tls = options.tls, files = options.loop.files,
+          reports = options.loop.worker_reports](MetricsFormat format) {
+    if (tls != nullptr) {
+      sink.Set(GaugeId::kCertificateTimeLeft, tls->SecondsLeft(), tls->name());
+      sink.Set(GaugeId::kConfigReloaded, tls->FilesAreSound() ? 1 : 0, "tls");
+    }
+    if (files != nullptr) {
+      const FileStore::Usage usage = files->Measure();
+      sink.Set(GaugeId::kFilesBytes, static_cast<double>(usage.stored_bytes));
+      sink.Set(GaugeId::kFilesRoom, static_cast<double>(usage.room_bytes));
+    }
+    return sink.Text(format, reports->Recent());
+  };
 }
 
 // What ends it waits for sigwait below; blocked before any thread starts, so that no thread
@@ -205,21 +226,15 @@ int Serve(const Flags& flags) {
     return kExitPermission;
   }
   const std::shared_ptr<const Tls> tls = options.tls;
+  HttpServerOptions http_options;
+  http_options.metrics = MetricsPage(options, *metrics);
   const absl::StatusOr<std::unique_ptr<CoordinatorServer>> server =
       StartCoordinator(std::move(options), *std::move(store), &RealClock(), metrics.get());
   if (!server.ok()) {
     log->Error(server.status().message());
     return ExitCode(server.status());
   }
-  HttpServerOptions http_options;
   http_options.listen = flags.http_listen;
-  http_options.metrics = [&](MetricsFormat format) {
-    if (tls != nullptr) {
-      metrics->Set(GaugeId::kCertificateTimeLeft, tls->SecondsLeft(), tls->name());
-      metrics->Set(GaugeId::kConfigReloaded, tls->FilesAreSound() ? 1 : 0, "tls");
-    }
-    return metrics->Text(format);
-  };
   http_options.live = [&] { return (*server)->Live(); };
   http_options.ready = [&] { return (*server)->Ready(); };
   std::vector<std::string> names = flags.page_hosts;

@@ -20,10 +20,11 @@ constexpr absl::string_view kWorkerStates[] = {"idle",      "preparing", "ready"
                                                "finishing", "finished",  "absent"};
 
 // Everything that is labelled by train_job first.
-constexpr GaugeId kOfJob[] = {
-    GaugeId::kJobState,      GaugeId::kJobInfo,           GaugeId::kJobProgress,
-    GaugeId::kJobCompletion, GaugeId::kJobQueueWait,      GaugeId::kJobWorkers,
-    GaugeId::kJobWorkersMin, GaugeId::kConsensusDistance, GaugeId::kStragglerScore};
+constexpr GaugeId kOfJob[] = {GaugeId::kJobState,       GaugeId::kJobInfo,
+                              GaugeId::kJobProgress,    GaugeId::kJobCompletion,
+                              GaugeId::kJobQueueWait,   GaugeId::kJobWorkers,
+                              GaugeId::kJobWorkersMin,  GaugeId::kConsensusDistance,
+                              GaugeId::kStragglerScore, GaugeId::kJobSuspended};
 
 std::string LabelOf(JobState state) {
   return absl::AsciiStrToLower(Name(state));
@@ -71,6 +72,7 @@ void Gauges::Update(const ClusterState& state, int64_t store_bytes, absl::Time n
   if (now - updated_ < absl::Seconds(1)) return;
   updated_ = now;
   UpdateJobs(state, now);
+  UpdateDemand(state);
   UpdateWorkers(state, now);
   sink_->Set(GaugeId::kStoreBytes, static_cast<double>(store_bytes));
   sink_->Set(GaugeId::kMembershipEpoch, static_cast<double>(state.last_view));
@@ -158,10 +160,10 @@ void Gauges::ShowPace(const Job& job, std::set<std::string>* scored) {
     std::ranges::nth_element(scores, scores.begin() + kMaxWorkersInFull,
                              [](const auto& a, const auto& b) { return a.second > b.second; });
     scores.resize(kMaxWorkersInFull);
-    for (const auto& [worker, score] : scores) scored->erase(std::string(worker));
-    for (const std::string& worker : std::exchange(*scored, {}))
-      sink_->Forget(GaugeId::kStragglerScore, {job.spec.name, worker});
   }
+  for (const auto& [worker, score] : scores) scored->erase(std::string(worker));
+  for (const std::string& worker : std::exchange(*scored, {}))
+    sink_->Forget(GaugeId::kStragglerScore, {job.spec.name, worker});
   for (const auto& [worker, score] : scores) {
     scored->emplace(worker);
     sink_->Set(GaugeId::kStragglerScore, score, {job.spec.name, worker});
@@ -170,6 +172,23 @@ void Gauges::ShowPace(const Job& job, std::set<std::string>* scored) {
 
 void Gauges::ForgetJob(const std::string& name) {
   for (const GaugeId id : kOfJob) sink_->Forget(id, name);
+}
+
+void Gauges::UpdateDemand(const ClusterState& state) {
+  std::set<absl::string_view> with_workers;
+  for (const auto& [id, worker] : state.workers) with_workers.insert(worker.info.bound_job);
+  double wanted = 0;
+  for (const auto& [number, job] : state.jobs) {
+    const std::string& name = job.spec.name;
+    const bool is_pending = job.state == JobState::kPending;
+    if (!job.spec.workers.dedicated) {
+      if (is_pending) wanted += static_cast<double>(job.spec.workers.min);
+      if (HoldsWorkers(job.state)) wanted += static_cast<double>(job.members.size());
+    } else if (shown_.at(name).number == number) {
+      sink_->Set(GaugeId::kJobSuspended, is_pending && !with_workers.contains(name) ? 1 : 0, name);
+    }
+  }
+  sink_->Set(GaugeId::kPoolWorkersWanted, wanted);
 }
 
 void Gauges::UpdateWorkers(const ClusterState& state, absl::Time now) {

@@ -40,6 +40,7 @@ class Gauges {
   void ShowJob(const Job& job);
   void ShowPace(const Job& job, std::set<std::string>* scored);
   void ForgetJob(const std::string& name);
+  void UpdateDemand(const ClusterState& state);
   void UpdateWorkers(const ClusterState& state, absl::Time now);
 
   MetricSink* const sink_;

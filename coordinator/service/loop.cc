@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "coordinator/service/metrics/worker_reports.h"
 #include "coordinator/service/wire.h"
 #include "coordinator/state/members/revocation.h"
 #include "core/status.h"
@@ -293,6 +294,14 @@ void CoordinatorLoop::Tick(absl::Time now) {
   ShowWatchers(now);
   histories_.KeepDue(now);
   gauges_.Update(state_, store_->Bytes(), now);
+  SelectRelayedWorkers(now);
+}
+
+void CoordinatorLoop::SelectRelayedWorkers(absl::Time now) {
+  if (options_.worker_reports == nullptr || now < next_relay_selection_) return;
+  next_relay_selection_ = now + kMetricsReportInterval;
+  for (const auto& [session, wanted] : options_.worker_reports->Select(state_))
+    sessions_.RequestMetrics(session, wanted ? kMetricsReportInterval : absl::ZeroDuration());
 }
 
 void CoordinatorLoop::FitReportRate(absl::Time now) {
@@ -402,7 +411,13 @@ void CoordinatorLoop::Carry(const Command& command) {
     const Job* const job = FindJobById(state_, order.job_id);
     if (job != nullptr) sessions_.Carry(command, views_.Of(*job, *order.view));
   };
+  if (std::holds_alternative<command::Welcome>(command.body) &&
+      options_.worker_reports != nullptr &&
+      options_.worker_reports->Admit(command.session, state_)) {
+    sessions_.RequestMetrics(command.session, kMetricsReportInterval);
+  }
   if (const auto* assign = std::get_if<command::Assign>(&command.body)) {
+    next_relay_selection_ = absl::InfinitePast();  // The job may end before the next is due.
     carry_view(*assign);
   } else if (const auto* view = std::get_if<command::NewView>(&command.body)) {
     carry_view(*view);

@@ -38,6 +38,8 @@
 
 namespace gg {
 
+class WorkerReports;
+
 struct LoopOptions {
   ClusterOptions cluster;
   std::string coordinator_id;  // new at every start
@@ -54,6 +56,8 @@ struct LoopOptions {
   std::string view_secret;
   std::shared_ptr<FileStore> files;  // null: the coordinator keeps none
   std::string store_path;  // beside which secrets and a snapshot's links lie; "" = in memory
+  // If this is null, the coordinator relays no metrics of workers.
+  std::shared_ptr<WorkerReports> worker_reports;
   // One line of log; must not block for long.
   std::function<void(bool warning, absl::string_view line)> log = [](bool, absl::string_view) {};
   // Called on the loop thread when readiness changes.
@@ -143,6 +147,7 @@ class CoordinatorLoop {
   void NoteStore(const absl::Status& status);
   void Carry(const Command& command);
   void FitReportRate(absl::Time now);
+  void SelectRelayedWorkers(absl::Time now);
   // What looks at every worker.
   void Tick(absl::Time now);
   absl::Status MayWatch(const std::string& caller) const;
@@ -182,6 +187,7 @@ class CoordinatorLoop {
   absl::Time last_tick_ = absl::InfinitePast();
   absl::Duration stalled_;  // the longest since the last tick
   absl::Time next_flush_ = absl::InfiniteFuture();
+  absl::Time next_relay_selection_ = absl::InfinitePast();
   ReportRate report_rate_;
   WireViews views_;
   JobSecrets secrets_;

@@ -57,6 +57,14 @@ void Sessions::SetGrant(const Grant& grant) {
   }
 }
 
+void Sessions::RequestMetrics(uint64_t number, absl::Duration interval) {
+  const auto found = sessions_.find(number);
+  if (found == sessions_.end()) return;
+  Session& session = found->second;
+  session.metrics_interval = interval;
+  if (session.registered) Submit(number, session, {command::Welcome{}, nullptr});
+}
+
 void Sessions::Submit(uint64_t number, Session& session, Order order) {
   const bool large = order.view != nullptr && order.view->large();
   if (!large && session.waiting.empty() && spent_ < kSendSlice) {
@@ -107,7 +115,9 @@ gossipgrad::v1::CoordinatorMessage Sessions::MessageFor(Session& session,
     registered->set_lease_seconds(absl::ToDoubleSeconds(grant_.lease));
     registered->set_heartbeat_seconds(absl::ToDoubleSeconds(grant_.heartbeat));
     registered->set_report_seconds(absl::ToDoubleSeconds(grant_.report_interval));
+    registered->set_metrics_seconds(absl::ToDoubleSeconds(session.metrics_interval));
     registered->set_supports_handover(true);
+    registered->set_binds_workers(true);
     for (const std::string& id : welcome->ended_jobs) registered->add_ended_jobs(id);
   } else if (std::holds_alternative<command::Ready>(order.body)) {
     message.mutable_ready();

@@ -52,6 +52,8 @@ class Sessions {
   void Send(uint64_t number, gossipgrad::v1::CoordinatorMessage message);
   // Tells all that are registered, and those that register from now on.
   void SetGrant(const Grant& grant);
+  // Tells the worker how often to report its metrics. Zero stops the reports.
+  void RequestMetrics(uint64_t number, absl::Duration interval);
 
   // Once per round of the loop: sends a slice of what waits. Returns by when to call it again.
   absl::Time Flush();
@@ -68,6 +70,7 @@ class Sessions {
     std::shared_ptr<WorkerPort> port;
     absl::Time opened;
     bool registered = false;
+    absl::Duration metrics_interval = absl::ZeroDuration();
     ViewRecipient recipient = {};
     std::list<Order> waiting = {};
   };

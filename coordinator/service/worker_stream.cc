@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "coordinator/service/metrics/worker_reports.h"
 #include "coordinator/service/wire.h"
 #include "coordinator/service/write_queue.h"
 #include "files/store.h"
@@ -99,6 +100,11 @@ class WorkerStream final
   absl::Status Take() {
     const input::Speaker from = speaker();
     if (from.worker_id.empty()) return TakeRegister(from.session);
+    if (in_.has_metrics()) {
+      if (const auto& reports = loop_->options().worker_reports)
+        reports->Put(from.session, in_.metrics().report());
+      return absl::OkStatus();
+    }
     if (in_.has_probed()) probes_->Answer(from.worker_id, in_.probed());
     if (in_.has_log_lines()) logs_->Take(from.worker_id, in_.log_lines());
     if (in_.has_job_log()) StoreLog(from.worker_id, in_.job_log());

@@ -144,6 +144,14 @@ namespace gg {
   X(kStragglerScore, "gossipgrad_straggler_score", "train_job,worker", "coordinator",                                \
     "The worker's slowness, as in events, ggctl and the page: its step time without waits, divided by the median of the other workers; 1 is normal, 2 is half as fast. Only while the job runs.") \
   X(kWorkers, "gossipgrad_workers", "state", "coordinator", "Registered workers by state.")                          \
+  X(kPoolWorkersWanted, "gossipgrad_pool_workers_wanted", "", "coordinator",                                         \
+    "Workers that the pool needs, for an autoscaler: those that jobs hold, plus workers.min of each pending job. Jobs with workers.dedicated do not count.") \
+  X(kJobSuspended, "gossipgrad_job_suspended", "train_job", "coordinator",                                           \
+    "Only for jobs with workers.dedicated: 1 while the job is pending and none of its workers is registered, as when its Kubernetes Job is suspended or deleted, else 0.") \
+  X(kFilesBytes, "gossipgrad_files_bytes", "", "coordinator",                                                        \
+    "Size of the stored files: uploaded code, checkpoints, models, outputs and logs. Absent if the coordinator keeps no files.") \
+  X(kFilesRoom, "gossipgrad_files_room_bytes", "", "coordinator",                                                    \
+    "Room for more stored files: what is left of --files-gib or of the disk (less its reserve), whichever is smaller.") \
   X(kHeartbeatAge, "gossipgrad_heartbeat_age_seconds", "", "coordinator", "Age of the oldest heartbeat among the registered workers.") \
   X(kStoreBytes, "gossipgrad_store_bytes", "", "coordinator", "Size of the coordinator's store.") \
   X(kStoreWritable, "gossipgrad_store_writable", "", "coordinator",                                                  \

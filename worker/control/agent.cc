@@ -76,11 +76,13 @@ class StreamAgent final : public Agent {
     options_.registration.set_takes_packed_views(true);
     metrics_.Set(GaugeId::kCoordinatorConnected, 0);
     thread_ = std::thread([this] { Run(); });
+    if (options_.metrics_report) metrics_thread_ = std::thread([this] { ReportMetrics(); });
   }
 
   ~StreamAgent() override {
     End();
     thread_.join();
+    if (metrics_thread_.joinable()) metrics_thread_.join();
   }
 
   void Send(WorkerMessage message) override {
@@ -197,6 +199,27 @@ class StreamAgent final : public Agent {
                          told_of_result)));
       }
     }
+  }
+
+  // Queues reports while the coordinator asks for them, until the agent ends.
+  void ReportMetrics() {
+    absl::Time next;
+    do {
+      {
+        MutexLock lock(&monitor_.mu);
+        clock_.Await(
+            monitor_,
+            [this]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+              return ending_ || (registered_ && granted_.metrics_seconds() > 0);
+            },
+            absl::InfiniteFuture());
+        if (ending_) return;
+        next = clock_.Now() + absl::Seconds(std::clamp(granted_.metrics_seconds(), 0.05, 60.0));
+      }
+      WorkerMessage message;
+      message.mutable_metrics()->set_report(options_.metrics_report());
+      outbox_.Put(std::move(message));
+    } while (Pause(next));
   }
 
   // False when the agent ends meanwhile.
@@ -405,6 +428,7 @@ class StreamAgent final : public Agent {
   JobRecord job_ ABSL_GUARDED_BY(monitor_.mu);
   grpc::ClientContext* context_ ABSL_GUARDED_BY(monitor_.mu) = nullptr;  // of the standing stream
   std::thread thread_;
+  std::thread metrics_thread_;
 };
 
 }  // namespace

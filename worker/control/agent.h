@@ -57,6 +57,9 @@ struct AgentOptions {
   // Sent first on each stream; protocol_version, job and view are filled in.
   gossipgrad::v1::Register registration;
   std::function<std::vector<std::string>()> saved_jobs = nullptr;  // asked for each registration
+  // Returns WorkerMetrics.report, as often as the coordinator asks. It runs on a third thread, so a
+  // slow GPU driver delays no heartbeat.
+  std::function<std::string()> metrics_report = nullptr;
   absl::Duration timeout = absl::Seconds(30);  // how long a coordinator may be away, without a job
   absl::Duration answer_timeout = absl::Seconds(10);  // from connecting to being registered
   BackoffOptions backoff;

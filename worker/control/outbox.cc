@@ -26,6 +26,8 @@ void Outbox::Put(WorkerMessage message) {
       return;
     }
   }
+  if (message.has_metrics())
+    std::erase_if(messages_, [](const WorkerMessage& waiting) { return waiting.has_metrics(); });
   // Only a flood of incidents: the epochs of a resumed run must not displace the one that says so.
   const auto is_incident = [](const WorkerMessage& m) { return m.has_incident(); };
   if (messages_.size() >= bound_ &&

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Messages on their way to the coordinator. Putting one in never blocks, so the training thread may
-// do it. While the connection is slow or away, a newer progress report replaces the one that waits,
-// and beyond the bound incidents are given up first, but for pleas; nothing else is lost.
+// do it. While the connection is slow or away, a newer report of progress or metrics replaces the
+// one that waits, and beyond the bound incidents are given up first, but for pleas; nothing else is
+// lost.
 // Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_WORKER_CONTROL_OUTBOX_H_
 #define GOSSIPGRAD_WORKER_CONTROL_OUTBOX_H_

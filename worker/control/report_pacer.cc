@@ -46,8 +46,10 @@ std::vector<gossipgrad::v1::WorkerMessage> ReportPacer::Say(gossipgrad::v1::Work
     held_ = std::move(message);
     return now;
   }
-  if (held_.has_value()) now.push_back(std::move(*held_));
-  held_.reset();
+  if (held_.has_value() && !message.has_metrics()) {
+    now.push_back(std::move(*held_));
+    held_.reset();
+  }
   now.push_back(std::move(message));
   return now;
 }

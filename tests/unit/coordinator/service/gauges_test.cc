@@ -100,6 +100,55 @@ TEST_F(GaugesTest, TheStateOfAJobIsOneOfAll) {
   EXPECT_EQ(At("gossipgrad_store_bytes"), 4096);
 }
 
+TEST_F(GaugesTest, ThePoolWantsWorkersOnlyForItsOwnLiveJobs) {
+  Update();
+  EXPECT_EQ(At("gossipgrad_pool_workers_wanted"), 0);
+  uint64_t number = 0;
+  for (const bool dedicated : {false, true}) {
+    for (const JobState state :
+         {JobState::kPending, JobState::kRunning, JobState::kPaused, JobState::kFailed}) {
+      ++number;
+      Job job = MakeJob(number, absl::StrCat("job", number), state);
+      job.spec.workers.min = 2;
+      job.spec.workers.dedicated = dedicated;
+      job.members.resize(5);
+      Show(job);
+    }
+  }
+  Update();
+  EXPECT_EQ(At("gossipgrad_pool_workers_wanted"), 2 + 5);
+}
+
+TEST_F(GaugesTest, APendingRunIsSuspendedUntilOneOfItsWorkersRegisters) {
+  Job job = MakeJob(1, "run", JobState::kPending);
+  job.spec.workers.dedicated = true;
+  Show(job);
+  state_.workers["a"].info.bound_job = "other";
+  Update();
+  EXPECT_EQ(At("gossipgrad_job_suspended{run}"), 1);
+  state_.workers["b"].info.bound_job = "run";
+  Update();
+  EXPECT_EQ(At("gossipgrad_job_suspended{run}"), 0);
+  Show(MakeJob(2, "run", JobState::kPending));
+  Update();
+  EXPECT_THAT(sink_.Of("gossipgrad_job_suspended"), IsEmpty());
+}
+
+TEST_F(GaugesTest, AStragglersScoreLeavesWithIt) {
+  Job job = MakeJob(1, "lenet", JobState::kRunning);
+  job.members = {Member("fast", 2, 0, 0), Member("slow", 1, 0, 0)};
+  job.members[0].pace.slowness = 1;
+  job.members[1].pace.slowness = 2;
+  Show(job);
+  Update();
+  job.members.pop_back();
+  ++job.revision;
+  Show(job);
+  Update();
+  EXPECT_EQ(sink_.Of("gossipgrad_straggler_score"),
+            (Series{{"gossipgrad_straggler_score{lenet,fast}", 1}}));
+}
+
 TEST_F(GaugesTest, WhatAJobIsStandsInItsInfo) {
   Show(MakeJob(1, "lenet", JobState::kPending));
   Update();

@@ -7,6 +7,8 @@
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
 
+#include <atomic>
+#include <future>
 #include <memory>
 #include <string>
 
@@ -122,6 +124,29 @@ TEST(Agent, HeartbeatsKeepComingWithGrowingNumbers) {
     EXPECT_GT(beat->heartbeat().sequence(), last);
     last = beat->heartbeat().sequence();
   }
+}
+
+TEST(Agent, ReportsMetricsOnlyOnRequestAndBeatsWhileTheyHang) {
+  FakeCoordinator coordinator;
+  RecordingHandler handler;
+  std::atomic<int> calls = 0;
+  std::promise<std::string> report;
+  AgentOptions options = OptionsFor(coordinator.address());
+  options.metrics_report = [&calls, ready = report.get_future().share()] {
+    ++calls;
+    return ready.get();
+  };
+  auto agent = Agent::Start(options, handler, RealClock(), NullMetricSink());
+  for (int i = 0; i < 3; ++i) EXPECT_TRUE(coordinator.Expect(IsHeartbeat));
+  EXPECT_EQ(calls, 0);
+  CoordinatorMessage order;
+  order.mutable_registered()->set_metrics_seconds(0.05);
+  EXPECT_TRUE(coordinator.Order(order));
+  for (int i = 0; i < 3; ++i)
+    EXPECT_TRUE(coordinator.Expect([&](const auto& m) { return calls > 0 && IsHeartbeat(m); }));
+  report.set_value("series");
+  for (int i = 0; i < 2; ++i)
+    EXPECT_TRUE(coordinator.Expect([](const auto& m) { return m.metrics().report() == "series"; }));
 }
 
 TEST(Agent, AsksForTheWholeViewWhenItLacksTheBaseOfAChange) {
