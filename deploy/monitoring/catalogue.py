@@ -37,6 +37,11 @@ def _labels(cell, scope):
     return found
 
 
+def relayed(name):
+    """Returns the name under which the coordinator serves a worker's metric."""
+    return "gossipgrad_relayed_" + name.removeprefix("gossipgrad_")
+
+
 @functools.cache
 def metrics():
     """Series name -> Metric."""
@@ -47,6 +52,10 @@ def metrics():
             name, kind, labels, scope = row.groups()
             for suffix in SUFFIXES[kind]:
                 known[name + suffix] = Metric(_labels(labels, scope), kind != "gauge")
+                if scope != "coordinator":
+                    known[relayed(name + suffix)] = known[name + suffix]
+    for name in STANDARD.keys() - {"up", "ALERTS"}:
+        known[relayed(name)] = known[name]._replace(labels=known[name].labels | {"worker": []})
     return known
 
 

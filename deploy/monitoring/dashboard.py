@@ -13,12 +13,28 @@ VARIABLES = {
     "job": ("Scrape job", "gossipgrad_build_info"),
     "instance": ("Daemon", "gossipgrad_build_info"),
     "train_job": ("Job", "gossipgrad_job_info"),
-    "worker": ("Worker", "gossipgrad_worker_info"),
+    "worker": ("Worker", '{__name__=~"gossipgrad_worker_info|gossipgrad_relayed_worker_info"}'),
 }
 
 
+def from_either_source(query):
+    """Makes the query take each worker's own series or, if Prometheus lacks it, the relayed one.
+
+    A query that names a relayed metric chooses its sources itself. So does one of process metrics, which lack the label `worker`.
+    """
+    def either(match):
+        name, = catalogue.names_in(match[0])
+        if name in catalogue.STANDARD or catalogue.relayed(name) not in catalogue.metrics():
+            return match[0]
+        return f"({match[0]} or on (train_job, worker) {match[0].replace(name, catalogue.relayed(name))})"
+    if "gossipgrad_relayed_" in query:
+        return query
+    selector = catalogue.NAME.pattern + r"(?:\{[^}]*\})?"
+    return re.sub(rf"\w+\({selector}\[[^\]]*\]\)|{selector}", either, query)
+
+
 def filtered(query, variables):
-    """The query with every metric narrowed to what is chosen in the menus, as far as it has these labels."""
+    """The query for either source, with every metric narrowed to what is chosen in the menus, as far as it has these labels."""
     def narrow(match):
         name = match.group(1)
         has = {"job", "instance", *catalogue.metrics()[name].labels} if name != "ALERTS" else set()
@@ -27,7 +43,7 @@ def filtered(query, variables):
         if not chosen:
             return match.group(0)
         return f"{name}{{{', '.join(chosen)}{', ' + rest if rest else ''}}}"
-    return re.sub(catalogue.NAME.pattern + r"(?:\{([^}]*)\})?(?=[^\"]*(?:\"[^\"]*\"[^\"]*)*$)", narrow, query)
+    return re.sub(catalogue.NAME.pattern + r"(?:\{([^}]*)\})?(?=[^\"]*(?:\"[^\"]*\"[^\"]*)*$)", narrow, from_either_source(query))
 
 
 def _variable(name):
@@ -66,7 +82,8 @@ def _panels(rows, variables):
             targets = [
                 {"refId": chr(ord("A") + i), "datasource": DATASOURCE, "expr": filtered(expr, variables), "legendFormat": legend}
                 for i, (legend, expr) in enumerate(spec["queries"].items())]
-            place(panel_kinds.make(spec, targets) | {"datasource": DATASOURCE}, x, top, width, height)
+            needs = spec.get("needs", row.get("needs"))
+            place(panel_kinds.make(spec, targets, needs) | {"datasource": DATASOURCE}, x, top, width, height)
             x += width
         top += height
     return placed

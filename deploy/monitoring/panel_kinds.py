@@ -139,6 +139,10 @@ def _table(spec, targets):
 KINDS = {"series": _series, "stacked": _stacked, "bars": _bars, "stat": _stat, "gauge": _gauge, "history": _history, "table": _table}
 
 
-def make(spec, targets):
+def make(spec, targets, needs):
     body = KINDS[spec.get("kind", "series")](spec, targets)
-    return {"title": spec["title"], "description": spec["description"], "targets": targets} | body
+    description = spec["description"]
+    if needs:
+        body["fieldConfig"]["defaults"]["noValue"] = f"Needs {needs}"
+        description += f" Needs {needs}."
+    return {"title": spec["title"], "description": description, "targets": targets} | body

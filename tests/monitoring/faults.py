@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Faults that are really done to small clusters, and the alerts that they must cause."""
 import pathlib
+import random
 import signal
 import time
 import typing
@@ -29,6 +30,13 @@ def train(*settings):
 
 def train_with_checkpoints(site):
     submit(site, "ill", 1, f"checkpoint.folder={pathlib.Path(site.folder.name, 'checkpoints')}", "checkpoint.every_steps=40")
+
+
+def upload_a_megabyte(site):
+    project = site.directory / "project"
+    project.mkdir()
+    (project / "data").write_bytes(random.Random(0).randbytes(1_000_000))
+    site.ggctl("submit", "--name", "large", "--upload", project, "--", "true")
 
 
 def hang(site):
@@ -63,6 +71,7 @@ FAULTS = {
                         lasts=True),
     "full-store": Fault(lambda: paced(0, "--fail-points", "store.commit=2*off->return(resource_exhausted)"), submit_another,
                         {"StoreFailing"}, lasts=True),
+    "many-files": Fault(lambda: paced(0, "--files-gib", "0.001"), upload_a_megabyte, {"FilesNearFull"}),
     "old-certificate": Fault(lambda: Secured(0, hours=24), lambda site: None, {"CertificateExpiringSoon"}),
     # Nobody waits for anybody with ad-psgd, so that what the slow one sends is old.
     "slow-worker": Fault(lambda: paced(3, points={0: "step=sleep(300)"}), train("exchange.algorithm=ad-psgd", "data.exchange=none"),

@@ -12,6 +12,7 @@ class Query(typing.NamedTuple):
     text: str
     legend: str
     instant: bool
+    needs: str = ""  # The panel shows this text when it has no data.
 
 
 def dashboards():
@@ -33,6 +34,6 @@ def queries(name, board, scrape_seconds=15, span_seconds=3600):
     for panel in panels_of(board):
         for target in panel["targets"]:
             yield Query(f"{name}: {panel['title']}", filled_in(board, target["expr"], scrape_seconds, span_seconds), target["legendFormat"],
-                        target.get("instant", False))
+                        target.get("instant", False), panel["fieldConfig"]["defaults"].get("noValue", ""))
     for one in board["annotations"]["list"]:
         yield Query(f"{name}: annotation {one['name']}", filled_in(board, one["expr"], scrape_seconds, span_seconds), one["textFormat"], False)

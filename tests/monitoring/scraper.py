@@ -47,6 +47,7 @@ class Prometheus:
         self.folder = tempfile.TemporaryDirectory(prefix="gg-prometheus-")
         self.home = pathlib.Path(self.folder.name)
         self.sites, self.sites_lock = {}, threading.Lock()
+        self.scraped_workers = {}  # addresses by the name of their site
         config = yaml.safe_load((MONITORING / "prometheus.yml").read_text())
         config["global"] = {"scrape_interval": "1s", "scrape_timeout": "1s", "evaluation_interval": "1s"}
         (self.home / "prometheus.yml").write_text(yaml.safe_dump(config))
@@ -85,22 +86,26 @@ class Prometheus:
         found = re.search(r'msg="Listening on" address=(\S+)', self._logged())
         return found and found.group(1)
 
-    def watch(self, sites):
-        """Scrapes clusters of gg_daemons.py from now on; their series have their names as `cluster`. Returns when each daemon was reached."""
+    def watch(self, sites, workers=None):
+        """Scrapes clusters of gg_daemons.py from now on; their series have their names as `cluster`. Returns when each daemon was reached.
+
+        Only the first `workers` workers of each are scraped; None means all.
+        """
         with self.sites_lock:
             self.sites |= sites
+            self.scraped_workers |= {name: site.workers[:workers] for name, site in sites.items()}
             self._write_targets()
-        daemons = sum(1 + len(site.workers) for site in sites.values())
+        daemons = sum(1 + len(self.scraped_workers[name]) for name in sites)
         wait_for(lambda: len(self.ask(f'up{{cluster=~"{"|".join(sites)}"}} == 1')) == daemons, "Prometheus to reach all daemons", every=POLL)
 
     def _write_targets(self):
         def write(file, addresses):
-            groups = [{"targets": addresses(site), "labels": {"cluster": name}} for name, site in self.sites.items()]
+            groups = [{"targets": addresses(name), "labels": {"cluster": name}} for name in self.sites]
             new = self.home / "targets" / (file + ".new")
             new.write_text(yaml.safe_dump(groups))
             new.rename(self.home / "targets" / file)
-        write("coordinator.yaml", lambda site: [site.coordinator])
-        write("workers.yaml", lambda site: list(site.workers))
+        write("coordinator.yaml", lambda name: [self.sites[name].coordinator])
+        write("workers.yaml", self.scraped_workers.get)
 
     def get(self, path, **arguments):
         """`data` of an answer of Prometheus' HTTP API."""

@@ -67,12 +67,12 @@ class OnGpu(Daemons):
 class Secured(OnGpu):
     """Connections are encrypted; the certificates are valid for so many hours."""
 
-    def __init__(self, workers, hours=8760):
+    def __init__(self, workers, *coordinator_flags, hours=8760):
         self.authority = tempfile.TemporaryDirectory(prefix="gg-authority-")
         self._certs("init", self.authority.name)
         of = {role: self._certs("issue", self.authority.name, "--role", role, "--name", role, "--valid", f"{hours}h")
               for role in ("coordinator", "worker", "admin")}
-        super().__init__(workers, "--tls", of["coordinator"],
+        super().__init__(workers, "--tls", of["coordinator"], *coordinator_flags,
                          worker_flags=[["--tls", of["worker"], "--fail-points", PACE]] * workers)
         self.environment["GGCTL_TLS"] = of["admin"]
 

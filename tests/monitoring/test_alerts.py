@@ -36,7 +36,8 @@ class Alerts(unittest.TestCase):
                 fault.happen(site)
             return not missing
         with fault.site() as site:
-            prometheus.watch({name: site})
+            # Only the coordinator is scraped, unless the fault is that a target is missing.
+            prometheus.watch({name: site}, workers=None if "TargetMissing" in fault.alerts else 0)
             began = time.monotonic()
             fault.happen(site)
             wait_for(all_fired, missing, every=POLL)
@@ -55,8 +56,9 @@ class Alerts(unittest.TestCase):
     def test_none_fires_where_all_is_well(self):
         with Prometheus(LIMITS) as prometheus, paced(2, points=SLOWLY) as site:
             submit(site, "well", 2)
+            submit(site, "suspended", 2, "workers.dedicated=true")
             wait_for_steps(site.workers, 0)  # the start takes real seconds, which would be minutes of waiting to Prometheus
-            prometheus.watch({"well": site})
+            prometheus.watch({"well": site}, workers=1)
             wait_for_steps(site.workers, 520)  # longer than any alert looks back and waits
             self.assertEqual(prometheus.fired(), {})
 

@@ -53,8 +53,9 @@ class Dashboards(unittest.TestCase):
             self.assertIn("job", {menu["name"] for menu in menus}, name)
             for menu in menus:
                 self.assertEqual((menu["multi"], menu["includeAll"], menu["allValue"], menu["refresh"]), (True, True, ".+", 2), name)
-                metric, label = re.fullmatch(r"label_values\((\w+), (\w+)\)", menu["definition"]).groups()
-                self.assertTrue(label in {"job", "instance"} or label in catalogue.metrics()[metric].labels, menu)
+                selector, label = re.fullmatch(r"label_values\((.+), (\w+)\)", menu["definition"]).groups()
+                for metric in re.findall(r"gossipgrad_\w+", selector):
+                    self.assertTrue(label in {"job", "instance"} or label in catalogue.metrics()[metric].labels, menu)
 
     def test_a_panel_says_what_it_shows_in_which_unit(self):
         for where, panel in self.panels():
@@ -96,7 +97,7 @@ class Dashboards(unittest.TestCase):
                 self.assertTrue(names)
                 for name in names:
                     self.assertIn(name, catalogue.metrics())
-                    if catalogue.metrics()[name].is_counter:
+                    if catalogue.metrics()[name].is_counter and "without metrics" not in query.where:  # That panel counts series.
                         self.assertRegex(query.text, rf"\b(rate|increase)\({name}\{{[^}}]*\}}\[\w+\]\)")
 
     def test_windows_follow_the_scrape_interval_or_the_time_shown(self):

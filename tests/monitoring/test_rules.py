@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Recording rules, alerts and runbooks, without any daemon."""
+import pathlib
 import re
 import subprocess
 import sys
+import tempfile
 import unittest
 
 import yaml
@@ -21,6 +23,14 @@ def rules():
 
 def promtool(*arguments):
     return subprocess.run([TOOLS / "promtool", *map(str, arguments)], capture_output=True, text=True, timeout=120, check=False)
+
+
+def as_relayed(series):
+    """Returns the input series of a rule test as the coordinator serves it."""
+    name, = catalogue.names_in(series["series"])
+    if catalogue.relayed(name) not in catalogue.metrics():
+        return series
+    return series | {"series": series["series"].replace(name, catalogue.relayed(name))}
 
 
 class Rules(unittest.TestCase):
@@ -43,6 +53,25 @@ class Rules(unittest.TestCase):
         self.assertSucceeds(promtool("test", "rules", *files))
         expected = {name for path in files for name in re.findall(r'alertname="(\w+)"', path.read_text())}
         self.assertEqual(expected, set(self.alerts))
+
+    def test_the_same_alerts_fire_from_relayed_series(self):
+        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for path in (MONITORING / "tests").glob("*.yaml"):
+            suite = yaml.safe_load(path.read_text())
+            suite["rule_files"] = [str(path.parent / file) for file in suite["rule_files"]]
+            # A worker without a connection relays nothing, and a replaced one does not change the coordinator's `instance`.
+            suite["tests"] = [test for test in suite["tests"] if not re.search('coordinator_connected|instance="old"', str(test))]
+            for test in suite["tests"]:
+                test["input_series"] = list(map(as_relayed, test["input_series"]))
+            (directory / path.name).write_text(yaml.safe_dump(suite))
+        self.assertSucceeds(promtool("test", "rules", *directory.iterdir()))
+
+    def test_each_metric_of_a_worker_has_its_relayed_twin(self):
+        for rule in rules():
+            names = catalogue.names_in(rule["expr"])
+            for name in set(names) - {"gossipgrad_coordinator_connected"}:
+                if catalogue.relayed(name) in catalogue.metrics():
+                    self.assertEqual(names.count(catalogue.relayed(name)), names.count(name), rule)
 
     def test_only_metrics_that_there_are_are_used(self):
         for rule in rules():

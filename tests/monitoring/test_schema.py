@@ -1,15 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The dashboards as Grafana's own types see them (grafana-foundation-sdk): what those do not know, Grafana would ignore."""
+import enum
 import json
+import typing
 import unittest
 
-import panels
+from grafana_foundation_sdk.cog import encoder, plugins, runtime
+from grafana_foundation_sdk.models import dashboard
 
-try:
-    from grafana_foundation_sdk.cog import encoder, plugins
-    from grafana_foundation_sdk.models import dashboard
-except ImportError:
-    dashboard = None
+import panels
 
 # Used by Grafana's data source for Prometheus and by its menus, and not in the types.
 UNTYPED = {".annotations.list.step", ".annotations.list.textFormat", ".annotations.list.titleFormat", ".templating.list.definition"}
@@ -27,10 +26,48 @@ def lost(before, after, path=""):
         yield path
 
 
-@unittest.skipIf(dashboard is None, "grafana-foundation-sdk could not be had from PyPI")
+def mistyped(value, expected, path=""):
+    """Returns the paths of values that do not have their declared type. The SDK itself accepts any value."""
+    origin = typing.get_origin(expected)
+    arguments = typing.get_args(expected)
+    if origin is typing.Union:
+        return min((mistyped(value, choice, path) for choice in arguments), key=lambda found: (path in found, len(found)))
+    if origin is typing.Literal:
+        return [] if value in arguments else [path]
+    if isinstance(expected, enum.EnumMeta):
+        return [] if value in [choice.value for choice in expected] else [path]
+    if isinstance(value, dict) and hasattr(expected, "from_json"):  # The SDK leaves transformations unread.
+        value = expected.from_json(value)
+    if not isinstance(value, (int, float) if expected is float else origin or expected):
+        return [path]
+    if origin is list:
+        return [found for item in value for found in mistyped(item, arguments[0], path)]
+    fields = typing.get_type_hints(type(value))
+    return [found for name, declared in fields.items() for found in mistyped(getattr(value, name), declared, f"{path}.{name}")]
+
+
 class Schema(unittest.TestCase):
-    def test_grafana_knows_every_field(self):
+    def setUp(self):
         plugins.register_default_plugins()
+
+    def test_grafana_knows_every_kind_of_panel(self):
+        for board in panels.dashboards().values():
+            for panel in panels.panels_of(board):
+                self.assertIsNotNone(runtime.panelcfg_config(panel["type"]), panel["type"])
+
+    def test_every_value_has_its_type(self):
+        for name, board in panels.dashboards().items():
+            self.assertEqual(set(mistyped(dashboard.Dashboard.from_json(board), dashboard.Dashboard)), set(), name)
+
+    def test_wrong_values_are_found(self):
+        board = panels.dashboards()["gossip.json"]
+        panel = panels.panels_of(board)[0]
+        panel["fieldConfig"]["defaults"]["custom"]["drawStyle"] = "lines"
+        panel["targets"][0]["instant"] = "yes"
+        self.assertCountEqual(mistyped(dashboard.Dashboard.from_json(board), dashboard.Dashboard),
+                              [".panels.field_config.defaults.custom.draw_style", ".panels.targets.instant"])
+
+    def test_grafana_knows_every_field(self):
         for name, board in panels.dashboards().items():
             again = json.loads(encoder.JSONEncoder().encode(dashboard.Dashboard.from_json(board)))
             self.assertEqual(set(lost(board, again)) - UNTYPED, set(), name)

@@ -4,6 +4,7 @@ description: Exchanges between a job's workers, agreement between replicas, and 
 variables: [job, train_job, worker]
 rows:
   - title: Replicas
+    needs: a job that gossips with partners
     panels:
       - title: Distance from the mean
         unit: none
@@ -40,6 +41,7 @@ rows:
         queries:
           "{{reason}}": sum by (reason) (increase(gossipgrad_gossip_skipped_total[$__rate_interval]))
       - title: Missed exchanges by worker
+        needs: a job that gossips with partners
         unit: percentunit
         description: Fraction of exchanges that each worker missed. Top 20.
         queries:
@@ -47,6 +49,7 @@ rows:
             topk(20, sum by (worker) (rate(gossipgrad_gossip_exchanges_total{result!="ok"}[$__rate_interval]))
             / sum by (worker) (rate(gossipgrad_gossip_exchanges_total[$__rate_interval])))
       - title: Exchange duration
+        needs: a job that gossips with partners
         unit: s
         scale: log
         description: Time from sending a bucket to mixing in the partner's. Most of it overlaps with computation.
@@ -68,6 +71,7 @@ rows:
             topk(50, sum by (worker) (rate(gossipgrad_step_phase_seconds_total{phase="comm_wait"}[$__rate_interval]))
             / sum by (worker) (rate(gossipgrad_step_phase_seconds_total[$__rate_interval])))
       - title: Peers in quarantine
+        needs: a job that gossips with partners
         unit: short
         description: Peers whose messages are temporarily dropped unread, because several in a row were rejected.
         queries:

@@ -19,6 +19,7 @@ rows:
     panels:
       - title: State
         kind: stat
+        width: 2
         text: name
         unit: short
         description: The state of the job. `ggctl describe job` says why.
@@ -33,22 +34,36 @@ rows:
         queries:
           "{{train_job}}": max by (train_job) (gossipgrad_job_progress_ratio)
       - title: Time left
+        needs: a running job of known length
         kind: stat
+        width: 2
         unit: s
         decimals: 0
-        description: Estimated from the average speed so far. Shown only while the job runs.
+        description: Estimated from the average speed so far.
         queries:
           "{{train_job}}": max by (train_job) (gossipgrad_job_estimated_completion_timestamp_seconds) - time()
       - title: Workers
         kind: stat
+        width: 2
         unit: short
         description: Current number of workers in the job.
         queries:
           "{{train_job}}": max by (train_job) (gossipgrad_job_workers)
+      - title: Workers without metrics
+        kind: stat
+        unit: short
+        description: >-
+          Workers that the other panels omit. Either they are over the limit of `gg-coordinator --relayed-workers`,
+          or they run release 0.3 or older. Let Prometheus scrape them.
+        limits: {1: orange}
+        queries:
+          "{{train_job}}": >-
+            clamp_min(sum by (train_job) (gossipgrad_job_workers) - count by (train_job) (gossipgrad_steps_total), 0)
+            or sum by (train_job) (gossipgrad_job_workers)
       - title: Samples per second
         kind: stat
         unit: short
-        description: All workers together.
+        description: All workers together. A DDP program counts steps instead.
         queries:
           "{{train_job}}": sum by (train_job) (rate(gossipgrad_samples_total[$__rate_interval]))
       - title: Exposed communication
@@ -63,6 +78,7 @@ rows:
             - sum by (train_job) (rate(gossipgrad_ring_wait_seconds_total[$__rate_interval])))
             / sum by (train_job) (rate(gossipgrad_step_phase_seconds_total[$__rate_interval]))
       - title: Test accuracy
+        needs: a built-in job that has evaluated
         kind: stat
         unit: percentunit
         decimals: 1
@@ -70,10 +86,11 @@ rows:
         queries:
           "{{train_job}}": avg by (train_job) (gossipgrad_test_accuracy_ratio)
       - title: Last checkpoint
+        needs: a job with checkpoints (not --ddp)
         kind: stat
         unit: s
         decimals: 0
-        description: Time since all workers last wrote a checkpoint. Empty if the job writes none (docs/checkpoints.md).
+        description: Time since all workers last wrote a checkpoint.
         queries:
           "{{train_job}}": time() - min by (train_job) (gossipgrad_checkpoint_last_success_timestamp_seconds)
 
@@ -81,6 +98,7 @@ rows:
     width: 6
     panels:
       - title: Loss
+        needs: a built-in job, or a script that logs its loss
         unit: none
         scale: log
         description: Mean, lowest and highest training loss across workers. Each scrape samples one step; `ggctl describe job` shows the whole curve.
@@ -90,6 +108,7 @@ rows:
           lowest: min(gossipgrad_loss)
           highest: max(gossipgrad_loss)
       - title: Test accuracy
+        needs: a built-in job that has evaluated
         unit: percentunit
         description: Test accuracy at the last evaluation, with the range from the worst to the best replica.
         band: [worst, best]
@@ -98,6 +117,7 @@ rows:
           worst: min(gossipgrad_test_accuracy_ratio)
           best: max(gossipgrad_test_accuracy_ratio)
       - title: Gradient norm and learning rate
+        needs: a built-in job for the gradient norm
         unit: none
         scale: log
         description: Largest gradient norm across workers, and the learning rate (right axis).
@@ -106,15 +126,17 @@ rows:
           gradient norm: max(gossipgrad_grad_norm)
           learning rate: max(gossipgrad_learning_rate)
       - title: Update-to-weight ratio
+        needs: a built-in job
         unit: none
         scale: log
         description: Norm of the last update divided by the norm of the weights. About 0.001 is typical; much more means the learning rate is too high.
         queries:
           largest: max(gossipgrad_update_to_param_ratio)
       - title: Logged by the script
+        needs: a script that calls job.log
         width: 24
         unit: none
-        description: The newest value of each number that a script passes to `job.log`, averaged over the workers. Empty for other jobs.
+        description: The newest value of each number that a script passes to `job.log`, averaged over the workers.
         queries:
           "{{train_job}} {{name}}": avg by (train_job, name) (gossipgrad_script_value)
 
@@ -123,15 +145,16 @@ rows:
       - title: Samples per second
         unit: short
         min: 0
-        description: All workers of a job together.
+        description: All workers of a job together. A DDP program counts steps instead.
         queries:
           "{{train_job}}": sum by (train_job) (rate(gossipgrad_samples_total[$__rate_interval]))
       - title: Operations per second
+        needs: a built-in job
         unit: flops
         min: 0
         description: FLOP/s implied by the job's sample throughput. Divide by the devices' peak FLOP/s to get model FLOPs utilization (MFU).
         queries:
-          "{{train_job}}": sum by (train_job) (rate(gossipgrad_flops_total[$__rate_interval]))
+          "{{train_job}}": sum by (train_job) (rate(gossipgrad_flops_total[$__rate_interval])) > 0
       - title: Scaling efficiency
         unit: percentunit
         min: 0
@@ -179,13 +202,14 @@ rows:
           asked for: sum(gossipgrad_job_workers_min)
 
   - title: GPUs
+    needs: a worker on an NVIDIA GPU
     width: 6
     panels:
       - title: GPU utilization
         unit: percentunit
         min: 0
         max: 1
-        description: Fraction of time that the GPUs are busy. This row covers only workers on NVIDIA GPUs.
+        description: Fraction of time that the GPUs are busy.
         queries:
           mean: avg(gossipgrad_gpu_utilization_ratio)
           lowest: min(gossipgrad_gpu_utilization_ratio)
@@ -216,6 +240,7 @@ rows:
     width: 6
     panels:
       - title: Distance between partners
+        needs: a job that gossips with partners
         unit: none
         scale: log
         description: Norm of the difference between partners' weights before mixing. It falls with the learning rate; growth means the replicas are drifting apart.
@@ -225,6 +250,7 @@ rows:
           lowest: min(gossipgrad_gossip_partner_distance)
           highest: max(gossipgrad_gossip_partner_distance)
       - title: Message staleness
+        needs: a job that gossips with partners
         unit: short
         description: Age of the partner's message in local steps (mean and 99th percentile).
         queries:
@@ -239,6 +265,7 @@ rows:
         queries:
           "{{transport}}": sum by (transport) (rate(gossipgrad_gossip_bytes_total{direction="sent"}[$__rate_interval]))
       - title: Missed exchanges
+        needs: a job that gossips with partners
         unit: percentunit
         description: Late exchanges missed the deadline. Lost ones had an unreachable partner or a rejected message.
         queries:
@@ -250,13 +277,16 @@ rows:
     width: 6
     panels:
       - title: Waiting for data
+        needs: a built-in job
         unit: percentunit
         description: Fraction of time that workers wait for their next batch.
         queries:
           "{{train_job}}": >-
             sum by (train_job) (rate(gossipgrad_data_stall_seconds_total[$__rate_interval]))
             / sum by (train_job) (rate(gossipgrad_step_phase_seconds_total[$__rate_interval]))
+            and on (train_job) gossipgrad_job_info{model!="script"}
       - title: Epochs
+        needs: a built-in job, or a script that calls gossipgrad.join
         unit: short
         description: Epochs completed by the slowest and the fastest worker.
         queries:
@@ -269,6 +299,7 @@ rows:
         queries:
           "{{result}}": sum by (result) (increase(gossipgrad_checkpoints_total[$__rate_interval]))
       - title: Time to write a checkpoint
+        needs: a job with checkpoints (not --ddp)
         unit: s
         description: Write time of the slowest worker. Training continues during the write.
         queries:

@@ -5,7 +5,7 @@ variables: [job, instance]
 rows:
   - title: Now
     height: 4
-    width: 4
+    width: 3
     panels:
       - title: Jobs running
         kind: stat
@@ -34,6 +34,21 @@ rows:
         description: Workers registered with the coordinator, busy or idle.
         queries:
           workers: sum(gossipgrad_workers)
+      - title: Workers wanted
+        kind: stat
+        unit: short
+        description: Workers that the pool needs for its running and pending jobs. Runs with their own workers do not count.
+        queries:
+          wanted: sum(gossipgrad_pool_workers_wanted)
+      - title: Workers without metrics
+        kind: stat
+        unit: short
+        description: >-
+          Workers that the other panels omit. Either they are over the limit of `gg-coordinator --relayed-workers`,
+          or they run release 0.3 or older. Let Prometheus scrape them.
+        limits: {1: orange}
+        queries:
+          workers: clamp_min(sum(gossipgrad_workers{state!="absent"}) - (count(gossipgrad_worker_info) or vector(0)), 0)
       - title: Samples per second
         kind: stat
         unit: short
@@ -120,18 +135,35 @@ rows:
         queries:
           size: sum(gossipgrad_store_bytes)
 
+  - title: Stored files
+    width: 12
+    needs: a coordinator that keeps files (--store or --state-dir)
+    panels:
+      - title: Stored files
+        unit: bytes
+        min: 0
+        description: Size of the uploaded code, checkpoints, models, outputs and logs. `ggctl delete` removes those of a job.
+        queries:
+          stored: sum(gossipgrad_files_bytes)
+      - title: Room for files
+        unit: bytes
+        min: 0
+        description: What is left of `--files-gib` or of the disk, whichever is smaller.
+        queries:
+          room: min(gossipgrad_files_room_bytes)
+
   - title: Daemons
     width: 6
     panels:
       - title: CPU
         unit: short
-        description: CPU cores used per daemon. Top 20.
+        description: CPU cores used per scraped daemon. Top 20.
         queries:
           "{{instance}}": topk(20, rate(process_cpu_seconds_total[$__rate_interval]) and on (job, instance) gossipgrad_build_info)
       - title: Memory
         unit: bytes
         min: 0
-        description: Resident memory per daemon. Top 20.
+        description: Resident memory per scraped daemon. Top 20.
         queries:
           "{{instance}}": topk(20, process_resident_memory_bytes and on (job, instance) gossipgrad_build_info)
       - title: Warnings and errors
@@ -142,6 +174,7 @@ rows:
           "{{level}}": sum by (level) (increase(gossipgrad_log_messages_total{level=~"warning|error"}[$__rate_interval]))
       - title: Certificates
         unit: s
-        description: Time left on the five certificates that expire first. Shown only with TLS (docs/security.md).
+        description: Time left on the five certificates that expire first.
+        needs: TLS
         queries:
           "{{certificate}}": bottomk(5, min by (certificate) (gossipgrad_certificate_expiry_seconds))

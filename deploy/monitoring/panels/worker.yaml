@@ -35,21 +35,24 @@ rows:
       - title: Samples per second
         unit: short
         min: 0
-        description: Throughput per worker. Top 20.
+        description: Throughput per worker. A DDP program counts steps instead. Top 20.
         queries:
           "{{worker}}": topk(20, sum by (worker) (rate(gossipgrad_samples_total[$__rate_interval])))
       - title: Loss
+        needs: a built-in job, or a script that logs its loss
         unit: none
         scale: log
         description: Training loss of the last step. Top 20.
         queries:
           "{{worker}}": topk(20, max by (worker) (gossipgrad_loss))
       - title: Waiting for data
+        needs: a built-in job
         unit: percentunit
         description: Fraction of time that each worker waits for its next batch. Top 20.
         queries:
           "{{worker}}": >-
-            topk(20, sum by (worker) (rate(gossipgrad_data_stall_seconds_total[$__rate_interval]))
+            topk(20, sum by (worker) (rate(gossipgrad_data_stall_seconds_total[$__rate_interval])
+            and on (train_job) gossipgrad_job_info{model!="script"})
             / sum by (worker) (rate(gossipgrad_step_phase_seconds_total[$__rate_interval])))
 
   - title: Machine
@@ -62,20 +65,24 @@ rows:
         queries:
           "{{worker}}": >-
             topk(20, max by (worker) (rate(process_cpu_seconds_total[$__rate_interval])
-            * on (job, instance) group_left (worker) gossipgrad_worker_info))
+            * on (job, instance) group_left (worker) gossipgrad_worker_info
+            or on (worker) rate(gossipgrad_relayed_process_cpu_seconds_total[$__rate_interval])))
       - title: Memory
         unit: bytes
         min: 0
         description: Resident memory per worker. Top 20.
         queries:
-          "{{worker}}": topk(20, max by (worker) (process_resident_memory_bytes * on (job, instance) group_left (worker) gossipgrad_worker_info))
+          "{{worker}}": >-
+            topk(20, max by (worker) (process_resident_memory_bytes * on (job, instance) group_left (worker) gossipgrad_worker_info
+            or on (worker) gossipgrad_relayed_process_resident_memory_bytes))
       - title: Open files
         unit: percentunit
         min: 0
         description: Open files and connections as a fraction of the process limit. Top 20.
         queries:
           "{{worker}}": >-
-            topk(20, max by (worker) (process_open_fds / process_max_fds * on (job, instance) group_left (worker) gossipgrad_worker_info))
+            topk(20, max by (worker) (process_open_fds / process_max_fds * on (job, instance) group_left (worker) gossipgrad_worker_info
+            or on (worker) gossipgrad_relayed_process_open_fds / gossipgrad_relayed_process_max_fds))
       - title: Log messages
         kind: bars
         unit: short
@@ -84,13 +91,14 @@ rows:
           "{{level}}": sum by (level) (increase(gossipgrad_log_messages_total[$__rate_interval]))
 
   - title: GPU
+    needs: a worker on an NVIDIA GPU
     width: 6
     panels:
       - title: GPU utilization
         unit: percentunit
         min: 0
         max: 1
-        description: Fraction of time that the GPU is busy, for the 20 least busy. This row covers only workers on NVIDIA GPUs.
+        description: Fraction of time that the GPU is busy, for the 20 least busy.
         queries:
           "{{worker}}": bottomk(20, min by (worker) (gossipgrad_gpu_utilization_ratio))
       - title: GPU memory
@@ -123,6 +131,7 @@ rows:
         queries:
           "{{kind}}": sum by (kind) (increase(gossipgrad_nonfinite_total[$__rate_interval]))
       - title: Checkpoint size
+        needs: a job with checkpoints (not --ddp)
         unit: bytes
         min: 0
         description: Each worker's part of the last checkpoint, for jobs that write checkpoints. Top 20.

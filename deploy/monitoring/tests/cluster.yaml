@@ -147,3 +147,22 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="GossipGradStoreSlow", namespace="ill"}', value: 1}
+
+  - name: files that fill their room, and a disk that something else has filled
+    interval: 1m
+    input_series:
+      - {series: 'gossipgrad_files_bytes{cluster="ill"}', values: '50x5 95x20'}
+      - {series: 'gossipgrad_files_room_bytes{cluster="ill"}', values: '50x5 5x20'}
+      - {series: 'gossipgrad_files_bytes{cluster="disk"}', values: '32x25'}
+      - {series: 'gossipgrad_files_room_bytes{cluster="disk"}', values: '1000x5 0x20'}
+      - {series: 'gossipgrad_files_bytes{cluster="well"}', values: '85x25'}
+      - {series: 'gossipgrad_files_room_bytes{cluster="well"}', values: '15x25'}
+    promql_expr_test:
+      - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples: []
+      - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="GossipGradFilesNearFull", cluster="ill"}', value: 1}
+          - {labels: '{alertname="GossipGradFilesNearFull", cluster="disk"}', value: 1}

@@ -33,3 +33,13 @@ tests:
         exp_samples:
           - {labels: '{alertname="GossipGradLossNonFinite", worker="ill"}', value: 1}
           - {labels: '{alertname="GossipGradRdmaErrors", worker="ill"}', value: 1}
+
+  - name: an old fault that a new Pod of the coordinator relays
+    interval: 1m
+    input_series:
+      - {series: 'gossipgrad_relayed_nonfinite_total{worker="well", instance="old", pod="a", kind="loss"}', values: '1x35 stale'}
+      - {series: 'gossipgrad_relayed_nonfinite_total{worker="well", instance="new", pod="b", kind="loss"}', values: '_x38 1x10'}
+    promql_expr_test:
+      - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples: []

@@ -105,3 +105,22 @@ tests:
         eval_time: 30m
         exp_samples:
           - {labels: '{alertname="GossipGradDataStarved", train_job="ill"}', value: 1}
+
+  - name: a suspended run, and one that gets only some of its workers back, in a cluster without idle workers
+    interval: 1m
+    input_series:
+      - {series: 'gossipgrad_workers{state="idle"}', values: '0x120'}
+      - {series: 'gossipgrad_job_state{train_job="ill", state="pending"}', values: '1x120'}
+      - {series: 'gossipgrad_job_queue_wait_seconds{train_job="ill"}', values: '0+60x120'}
+      - {series: 'gossipgrad_job_suspended{train_job="ill"}', values: '1x60 0x60'}
+      - {series: 'gossipgrad_job_state{train_job="well", state="pending"}', values: '1x120'}
+      - {series: 'gossipgrad_job_queue_wait_seconds{train_job="well"}', values: '0+60x120'}
+      - {series: 'gossipgrad_job_suspended{train_job="well"}', values: '1x120'}
+    promql_expr_test:
+      - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples: []
+      - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 100m
+        exp_samples:
+          - {labels: '{alertname="GossipGradQueueWaitLong", train_job="ill"}', value: 1}

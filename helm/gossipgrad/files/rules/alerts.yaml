@@ -2,6 +2,8 @@
 # An alert's threshold is the last number in its expression; `for` is how long it must hold. Delete an alert to disable it.
 # increase() misses counts from before a series' first scrape, and a job's series start with the job. Rare events therefore use
 # `(X unless last_over_time(X[...] offset WINDOW)) or increase(X[WINDOW])`, which counts a series younger than the window in full.
+# Each metric of a worker is followed by its relayed twin, for workers that Prometheus does not scrape (docs/metrics.md).
+# `ignoring (instance, pod)` keeps old events from looking new when the coordinator's Pod is replaced.
 groups:
   - name: gossipgrad.cluster
     rules:
@@ -60,7 +62,7 @@ groups:
           runbook_url: docs/runbooks.md#gossipgradheartbeatslate
 
       - alert: GossipGradVersionSkew
-        expr: count by (cluster, namespace) (count by (cluster, namespace, version) (gossipgrad_build_info)) > 1
+        expr: count by (cluster, namespace) (count by (cluster, namespace, version) (gossipgrad_build_info or gossipgrad_relayed_build_info)) > 1
         for: 1h
         labels:
           severity: info
@@ -71,7 +73,9 @@ groups:
 
       # Seven days.
       - alert: GossipGradCertificateExpiringSoon
-        expr: min by (cluster, namespace, certificate) (gossipgrad_certificate_expiry_seconds) < 604800
+        expr: |-
+          min by (cluster, namespace, certificate) (gossipgrad_certificate_expiry_seconds or gossipgrad_relayed_certificate_expiry_seconds)
+          < 604800
         labels:
           severity: warning
         annotations:
@@ -100,6 +104,16 @@ groups:
           summary: 'Writes to the coordinator''s store take {{ $value | humanizeDuration }}.'
           description: 'This is the 99th percentile. The coordinator makes no decisions during a write.'
           runbook_url: docs/runbooks.md#gossipgradstoreslow
+
+      - alert: GossipGradFilesNearFull
+        expr: max by (cluster, namespace) (gossipgrad_files_bytes / (gossipgrad_files_bytes + gossipgrad_files_room_bytes)) > 0.9
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The coordinator has little room for files.'
+          description: 'Stored files take {{ $value | humanizePercentage }} of their room. Code, checkpoints and models that do not fit are rejected.'
+          runbook_url: docs/runbooks.md#gossipgradfilesnearfull
   - name: gossipgrad.jobs
     rules:
       # Fires for an hour. A resubmitted job that fails again fires again.
@@ -141,11 +155,12 @@ groups:
           description: 'The job lost workers and continues with the rest. No suitable replacement is idle.'
           runbook_url: docs/runbooks.md#gossipgradworkersbelowminimum
 
-      # Half an hour.
+      # Half an hour. A suspended run does not count until half an hour after its first worker has returned.
       - alert: GossipGradQueueWaitLong
         expr: |-
           (max by (cluster, namespace, train_job) (gossipgrad_job_queue_wait_seconds)
-          and max by (cluster, namespace, train_job) (gossipgrad_job_state{state="pending"}) == 1)
+          and max by (cluster, namespace, train_job) (gossipgrad_job_state{state="pending"}) == 1
+          unless max by (cluster, namespace, train_job) (max_over_time(gossipgrad_job_suspended[30m])) == 1)
           > 1800
         labels:
           severity: warning
@@ -180,6 +195,10 @@ groups:
           sum by (cluster, namespace, train_job, worker) (
             (gossipgrad_nonfinite_total{kind=~"loss|weights"} unless last_over_time(gossipgrad_nonfinite_total{kind=~"loss|weights"}[5m] offset 10m))
             or increase(gossipgrad_nonfinite_total{kind=~"loss|weights"}[10m])
+            or on (cluster, namespace, train_job, worker) (
+              (gossipgrad_relayed_nonfinite_total{kind=~"loss|weights"}
+                unless ignoring (instance, pod) last_over_time(gossipgrad_relayed_nonfinite_total{kind=~"loss|weights"}[5m] offset 10m))
+              or increase(gossipgrad_relayed_nonfinite_total{kind=~"loss|weights"}[10m]))
           )
           > 0
         labels:
@@ -219,10 +238,18 @@ groups:
           sum by (cluster, namespace, train_job, worker) (
             (gossipgrad_checkpoints_total{result="failed"} unless last_over_time(gossipgrad_checkpoints_total{result="failed"}[5m] offset 1h))
             or increase(gossipgrad_checkpoints_total{result="failed"}[1h])
+            or on (cluster, namespace, train_job, worker) (
+              (gossipgrad_relayed_checkpoints_total{result="failed"}
+                unless ignoring (instance, pod) last_over_time(gossipgrad_relayed_checkpoints_total{result="failed"}[5m] offset 1h))
+              or increase(gossipgrad_relayed_checkpoints_total{result="failed"}[1h]))
           )
           / sum by (cluster, namespace, train_job, worker) (
             (gossipgrad_checkpoints_total unless last_over_time(gossipgrad_checkpoints_total[5m] offset 1h))
             or increase(gossipgrad_checkpoints_total[1h])
+            or on (cluster, namespace, train_job, worker) (
+              (gossipgrad_relayed_checkpoints_total
+                unless ignoring (instance, pod) last_over_time(gossipgrad_relayed_checkpoints_total[5m] offset 1h))
+              or increase(gossipgrad_relayed_checkpoints_total[1h]))
           )
           > 0.5
         labels:
@@ -234,7 +261,11 @@ groups:
 
       # Two hours.
       - alert: GossipGradCheckpointTooOld
-        expr: time() - min by (cluster, namespace, train_job) (gossipgrad_checkpoint_last_success_timestamp_seconds) > 7200
+        expr: |-
+          time() - min by (cluster, namespace, train_job) (
+            gossipgrad_checkpoint_last_success_timestamp_seconds or gossipgrad_relayed_checkpoint_last_success_timestamp_seconds
+          )
+          > 7200
         labels:
           severity: warning
         annotations:
@@ -281,10 +312,18 @@ groups:
           sum by (cluster, namespace, train_job, worker) (
             (gossipgrad_rdma_lost_total unless last_over_time(gossipgrad_rdma_lost_total[5m] offset 15m))
             or increase(gossipgrad_rdma_lost_total[15m])
+            or on (cluster, namespace, train_job, worker) (
+              (gossipgrad_relayed_rdma_lost_total
+                unless ignoring (instance, pod) last_over_time(gossipgrad_relayed_rdma_lost_total[5m] offset 15m))
+              or increase(gossipgrad_relayed_rdma_lost_total[15m]))
           )
           + sum by (cluster, namespace, train_job, worker) (
             (gossipgrad_rdma_port_lost_total unless last_over_time(gossipgrad_rdma_port_lost_total[5m] offset 15m))
             or increase(gossipgrad_rdma_port_lost_total[15m])
+            or on (cluster, namespace, train_job, worker) (
+              (gossipgrad_relayed_rdma_port_lost_total
+                unless ignoring (instance, pod) last_over_time(gossipgrad_relayed_rdma_port_lost_total[5m] offset 15m))
+              or increase(gossipgrad_relayed_rdma_port_lost_total[15m]))
           )
           > 0
         labels:
@@ -299,6 +338,10 @@ groups:
           sum by (cluster, namespace, worker, status) (
             (gossipgrad_rdma_completion_errors_total unless last_over_time(gossipgrad_rdma_completion_errors_total[5m] offset 15m))
             or increase(gossipgrad_rdma_completion_errors_total[15m])
+            or on (cluster, namespace, train_job, worker) (
+              (gossipgrad_relayed_rdma_completion_errors_total
+                unless ignoring (instance, pod) last_over_time(gossipgrad_relayed_rdma_completion_errors_total[5m] offset 15m))
+              or increase(gossipgrad_relayed_rdma_completion_errors_total[15m]))
           )
           > 0
         labels:
@@ -312,7 +355,8 @@ groups:
       # Utilization is not available for MIG slices.
       - alert: GossipGradGpuIdleWhileRunning
         expr: |-
-          (max by (cluster, namespace, train_job, worker) (avg_over_time(gossipgrad_gpu_utilization_ratio[5m]))
+          (max by (cluster, namespace, train_job, worker) (avg_over_time(gossipgrad_gpu_utilization_ratio[5m])
+            or avg_over_time(gossipgrad_relayed_gpu_utilization_ratio[5m]))
           and on (cluster, namespace, train_job) max by (cluster, namespace, train_job) (gossipgrad_job_state{state="running"}) == 1)
           < 0.1
         for: 10m
@@ -327,6 +371,7 @@ groups:
         expr: |-
           max by (cluster, namespace, train_job, worker) (
             gossipgrad_gpu_memory_bytes{state="used"} / ignoring (state) sum without (state) (gossipgrad_gpu_memory_bytes)
+            or gossipgrad_relayed_gpu_memory_bytes{state="used"} / ignoring (state) sum without (state) (gossipgrad_relayed_gpu_memory_bytes)
           )
           > 0.95
         for: 5m
