@@ -85,6 +85,9 @@ tls:
     # -- Worker certificate
     # @schema {$ref: optionalName}
     worker: ""
+    # -- Certificate of the role submit, with which runs submit their jobs
+    # @schema {$ref: optionalName}
+    submit: ""
     # -- User certificate for `helm test`; `coordinator.backup` needs an admin's
     # @schema {$ref: optionalName}
     client: ""
@@ -108,7 +111,7 @@ coordinator:
   persistence:
     # -- Keep jobs across restarts
     enabled: true
-    # -- Volume size; it holds each job's log and uploads
+    # -- Volume size; it holds each job's log, uploads, checkpoints and model, so raise it for runs and scripts
     # @schema {$ref: quantity}
     size: 1Gi
     # -- Storage class; empty = cluster default, "-" = none
@@ -473,14 +476,14 @@ worker:
 networkPolicy:
   # -- Deny all unneeded traffic. Does not apply to RDMA or hostNetwork
   enabled: false
-  # -- NetworkPolicy peers that may use ggctl, besides `helm test` Pods
+  # -- NetworkPolicy peers that may use ggctl, besides runs and `helm test` Pods
   # @schema {$ref: peers}
   clients: []
   # -- Peers that may read /metrics
   # @schema {$ref: peers}
   monitoring:
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
-  # -- Extra NetworkPolicy egress rules for workers
+  # -- Extra NetworkPolicy egress rules for workers and runs
   # @schema {$ref: egress}
   workerEgress: []
 
@@ -493,7 +496,7 @@ monitoring:
   # @schema {$ref: optionalNamespace}
   namespace: ""
   scrape:
-    # -- Create a ServiceMonitor for the coordinator and a PodMonitor for the workers
+    # -- Create a ServiceMonitor for the coordinator and PodMonitors for workers and runs
     enabled: false
     # -- Scrape interval
     # @schema {$ref: seconds}

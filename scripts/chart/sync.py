@@ -11,7 +11,11 @@ from values_file import ValuesFile, one_property_a_line, table
 
 CHART = pathlib.Path("helm/gossipgrad")
 KUSTOMIZE = pathlib.Path("deploy/kustomize")
-MONITORING = pathlib.Path("deploy/monitoring")
+RUN_CHART = pathlib.Path("helm/gossipgrad-run")
+RUN_HEADER = """\
+# A run without Helm, for the cluster release `gossip`. In your copy, change the name, the image and the end of `args`.
+# scripts/sync-chart renders this file from helm/gossipgrad-run.
+"""
 MADE = "# Made by scripts/sync-chart of what the chart renders; change that instead.\n"
 # Objects of a component of deploy/kustomize are those that its values add to the base. Without the dashboards: kubectl makes a
 # ConfigMap of the files themselves.
@@ -21,15 +25,8 @@ COMPONENTS = {
 }
 
 
-def copies():
-    """What the chart needs of deploy/monitoring."""
-    for kind, pattern in (("rules", "*.yaml"), ("dashboards", "*.json")):
-        for path in sorted((MONITORING / kind).glob(pattern)):
-            yield CHART / "files" / kind / path.name, path.read_text()
-
-
 def readme(values):
-    path = CHART / "README.md"
+    path = values.chart / "README.md"
     made = f"<!-- values: made by scripts/sync-chart -->\n{table(values)}\n<!-- end of values -->"
     return path, re.sub(r"<!-- values: .*<!-- end of values -->", lambda _: made, path.read_text(), flags=re.S)
 
@@ -53,6 +50,14 @@ def manifests(tools):
     for component, flags in COMPONENTS.items():
         added = [item for key, item in render(tools, flags).items() if key not in base]
         yield KUSTOMIZE / f"components/{component}/objects.yaml", MADE + dump(added)
+
+
+def run_manifest(tools):
+    """Returns the path and the text of the run chart's Job, for `kubectl apply` in any namespace."""
+    flags = ["--set=image=registry.example.com/train:1", "--set=command={python,spirals.py}"]
+    text = subprocess.check_output([sorted((tools / "bin").glob("helm*"))[-1], "template", "my-run", RUN_CHART, *flags], text=True)
+    text = re.sub(r"^(---|# Source: .*|  namespace: .*| +app.kubernetes.io/instance: .*)\n", "", text, flags=re.M)
+    return pathlib.Path("examples/kubernetes/run.yaml"), RUN_HEADER + text.strip() + "\n"
 
 
 class Dumper(yaml.SafeDumper):
@@ -82,21 +87,13 @@ def write(files, check):
     return differ
 
 
-def remove_others(copied, check):
-    """Copies whose original is gone."""
-    gone = [path for path in (CHART / "files").glob("*/*") if path not in copied]
-    if not check:
-        for path in gone:
-            path.unlink()
-    return [str(path) for path in gone]
-
-
 def main(tools, *flags):
     check = "--check" in flags
-    values = ValuesFile(CHART / "values.yaml")
-    copied = dict(copies())
-    differ = remove_others(copied, check)
-    differ += write([(CHART / "values.schema.json", one_property_a_line(values.schema()) + "\n"), readme(values), *copied.items()], check)
+    differ = []
+    for chart in (CHART, RUN_CHART):
+        values = ValuesFile(chart / "values.yaml")
+        differ += write([(chart / "values.schema.json", one_property_a_line(values.schema()) + "\n"), readme(values)], check)
+    differ += write([run_manifest(pathlib.Path(tools))], check)
     differ += write(manifests(pathlib.Path(tools)), check)
     for path in differ:
         print(f"{path}: {'differs from what it is made of: run scripts/sync-chart' if check else 'brought up to date'}")

@@ -26,6 +26,7 @@ countOrShare:
   anyOf: [{type: integer, minimum: 0}, {type: string, pattern: '^(100|[0-9]{1,2})%$'}]
   examples: [0, 3, 10%]
 
+tree: {type: object}
 strings: {type: object, additionalProperties: {type: string}, examples: [{example.com/note: 'on call: "yes" {{ }}'}]}
 labels:
   type: object

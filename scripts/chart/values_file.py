@@ -42,6 +42,7 @@ def may_be_empty(schema):
 class ValuesFile:
     def __init__(self, path):
         text = pathlib.Path(path).read_text()
+        self.chart = pathlib.Path(path).parent
         self.values = yaml.safe_load(text)
         self.comments = read_comments(text)
 
@@ -61,7 +62,7 @@ class ValuesFile:
         return isinstance(value, dict) and "$ref" not in self.comments.get(path, ("", {}))[1]
 
     def schema(self):
-        return {"$schema": "http://json-schema.org/draft-07/schema#", "title": "Values of the chart gossipgrad",
+        return {"$schema": "http://json-schema.org/draft-07/schema#", "title": f"Values of the chart {self.chart.name}",
                 **self._schema_of(self.values, ())}
 
     def _schema_of(self, value, path):

@@ -15,6 +15,7 @@ import yaml
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 CHART = ROOT / "helm/gossipgrad"
+RUN_CHART = ROOT / "helm/gossipgrad-run"
 TOOLS = pathlib.Path(os.environ["GG_CHART_TOOLS"])
 BIN = pathlib.Path(os.environ.get("GG_BIN_DIR", ROOT / "build/release/bin"))
 HELMS = sorted(path.name for path in (TOOLS / "bin").glob("helm*"))
@@ -63,6 +64,12 @@ def objects_of(text):
 
 def render(profile=None, **more):
     return objects_of(text_of(profile, **more))
+
+
+@functools.cache
+def run_job():
+    """Returns the Job of a run that uses the release "train"."""
+    return objects_of(helm("template", "trial", RUN_CHART, "--set=cluster=train,image=train,command=python").stdout)[0]
 
 
 def name_of(item):

@@ -45,6 +45,9 @@ class ApiError(Exception):
 class ControlPlane:
     """All programs, until the `with` ends. `kubeconfig` is a file for helm and kubectl."""
 
+    api_flags = ("--bind-address=127.0.0.1",)
+    controllers = "*,-node-lifecycle-controller"
+
     def __init__(self, folder):
         self.folder, self.processes = folder, []
         self.kubeconfig = folder / "kubeconfig"
@@ -69,13 +72,13 @@ class ControlPlane:
         try:
             self.start("etcd", "--data-dir=etcd", f"--listen-client-urls=http://127.0.0.1:{etcd}", f"--advertise-client-urls=http://127.0.0.1:{etcd}",
                        f"--listen-peer-urls=http://127.0.0.1:{peers}", "--unsafe-no-fsync")
-            self.start("kube-apiserver", f"--etcd-servers=http://127.0.0.1:{etcd}", "--bind-address=127.0.0.1", f"--secure-port={port}", "--cert-dir=certificates",
+            self.start("kube-apiserver", f"--etcd-servers=http://127.0.0.1:{etcd}", *self.api_flags, f"--secure-port={port}", "--cert-dir=certificates",
                        f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}", "--service-account-issuer=https://kubernetes.default.svc",
                        "--token-auth-file=tokens.csv", "--authorization-mode=RBAC", "--service-cluster-ip-range=10.8.0.0/24", "--endpoint-reconciler-type=none",
                        "--advertise-address=10.9.0.1")  # or it needs a default route
             self.wait_for(self.ready, "the API server")
             self.start("kube-controller-manager", f"--kubeconfig={self.kubeconfig}", "--leader-elect=false", "--secure-port=0",
-                       f"--service-account-private-key-file={key}", "--controllers=*,-node-lifecycle-controller")
+                       f"--service-account-private-key-file={key}", f"--controllers={self.controllers}")
             self.start("kube-scheduler", f"--kubeconfig={self.kubeconfig}", "--leader-elect=false", "--secure-port=0")
         except BaseException:
             self.__exit__()

@@ -66,6 +66,6 @@ def test_all_components_together(tmp_path, monkeypatch):
 
 
 def test_what_is_made_of_other_files_is_up_to_date():
-    """The schema, the README's table, copies of deploy/monitoring, and the manifests here."""
+    """The schema, the README's table, the run's manifest, and the manifests here."""
     done = subprocess.run([ROOT / "scripts/sync-chart", "--check"], text=True, capture_output=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr

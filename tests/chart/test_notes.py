@@ -45,6 +45,8 @@ def test_the_commands_of_the_notes_are_understood(profile, tmp_path):
     ("tls-certmanager", ["--set=image.registry=docker.io"], ["push it to your registry and set image.registry"]),
     ("tls-certmanager", ["--set=networkPolicy.enabled=true,worker.data.urls={https://example.com}"], ["networkPolicy.workerEgress"]),
     ("tls-certmanager", ["--set=worker.resources.limits.cpu=null"], ["uses all cores"]),
+    ("runs", [], []),
+    ("runs", ["--set=coordinator.persistence.size=1Gi"], ["claim of 1Gi"]),
     ("rdma-sriov", [], ["not secured", "enforce=privileged", "LimitMEMLOCK"]),
 ])
 def test_warnings_are_those_that_the_values_call_for(profile, flags, warned):
@@ -67,15 +69,16 @@ def test_the_pods_of_helm_test_call_ggctl_as_it_is(profile, tmp_path):
             parses(arguments, tmp_path)
 
 
-@pytest.mark.parametrize("document", ["docs/kubernetes.md", "helm/gossipgrad/README.md"])
+@pytest.mark.parametrize("document", ["docs/kubernetes.md", "docs/kubernetes-pool.md", "helm/gossipgrad/README.md", "helm/gossipgrad-run/README.md"])
 def test_commands_of_the_documents_are_understood(document, monkeypatch):
     monkeypatch.chdir(ROOT)
     tried = 0
     for command in commands_of(document):
         if command[:2] in (["helm", "install"], ["helm", "upgrade"]):
             release, chart, *flags = command[2:]
-            known = [flag for flag in flags if flag not in ("--create-namespace", "--reuse-values")]
-            done = helm("template", release, chart, *known, "--set=image.registry=example.com", check=False)
+            known = [flag.replace("$REGISTRY", "example.com").replace("=train.py", "=examples/pytorch/spirals.py")
+                     for flag in flags if flag not in ("--create-namespace", "--reuse-values")]
+            done = helm("template", release, chart, *known, check=False)
             assert done.returncode == 0, done.stderr
             tried += 1
         elif command[0] == "ggctl" and command[1] != "certs":

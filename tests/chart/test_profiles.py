@@ -117,3 +117,12 @@ def test_rules_and_dashboards_arrive_as_they_are(path):
         assert path.read_text().rstrip() in [item["data"].get(f"gossipgrad-{path.name}", "").rstrip() for item in objects if item["kind"] == "ConfigMap"]
     else:
         assert yaml.safe_load(path.read_text()) in [item["spec"] for item in objects if item["kind"] == "PrometheusRule"]
+
+
+@pytest.mark.parametrize("scripts, ports", [("true", [{"protocol": "TCP"}]), ("false", [{"port": 7080}])])
+def test_only_workers_that_run_scripts_reach_each_other_on_the_ports_that_torch_picks(scripts, ports):
+    objects = render("networkpolicy", flags=(f"--set=worker.allowScripts={scripts}",))
+    spec, = (item["spec"] for item in objects if item["kind"] == "NetworkPolicy" and item["metadata"]["name"].endswith("-worker"))
+    workers = [{"podSelector": spec["podSelector"]}]
+    assert {"ports": ports, "from": workers} in spec["ingress"]
+    assert {"ports": ports, "to": workers} in spec["egress"]

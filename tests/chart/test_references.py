@@ -6,7 +6,7 @@ import re
 import pytest
 import yaml
 
-from chart import CHART, PROFILES, daemon, flags_of, name_of, pod_templates, profile_file, render
+from chart import CHART, PROFILES, daemon, flags_of, name_of, pod_templates, profile_file, render, run_job
 
 pytestmark = pytest.mark.parametrize("profile", PROFILES)
 
@@ -32,7 +32,7 @@ def selectors_of(item):
 
 def test_selectors_select(profile):
     objects = render(profile)
-    pods = [pod["metadata"]["labels"] for _, pod in pod_templates(objects)]
+    pods = [pod["metadata"]["labels"] for _, pod in pod_templates([*objects, run_job()])]
     services = [item["metadata"]["labels"] for item in objects if item["kind"] == "Service"]
     for item in objects:
         for selector, of_services in selectors_of(item):
@@ -100,8 +100,9 @@ def test_every_port_is_open_to_somebody(profile):
     policies = [item["spec"] for item in objects if item["kind"] == "NetworkPolicy"]
     for item, pod in pod_templates(objects):
         ruling = [spec for spec in policies if selects(spec["podSelector"]["matchLabels"], pod["metadata"]["labels"])]
-        opened = {port["port"] for spec in ruling for rule in spec["ingress"] for port in rule["ports"]}
         there = {port["containerPort"] for container in pod["spec"]["containers"] for port in container.get("ports", [])}
+        ports = [port for spec in ruling for rule in spec["ingress"] for port in rule["ports"]]
+        opened = {port["port"] for port in ports if "port" in port} | (there if {"protocol": "TCP"} in ports else set())
         assert not ruling or opened == there, name_of(item)
 
 

@@ -43,6 +43,20 @@ metadata:
 automountServiceAccountToken: false
 ---
 apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: gossipgrad-gg-runs
+  labels:
+    app.kubernetes.io/component: run
+    app.kubernetes.io/instance: gossipgrad
+    app.kubernetes.io/name: gossipgrad
+    app.kubernetes.io/part-of: gossipgrad
+    app.kubernetes.io/version: 0.3.0
+data:
+  coordinator: gossipgrad-coordinator:7070
+  tls: 'false'
+---
+apiVersion: v1
 kind: Service
 metadata:
   name: gossipgrad-coordinator-headless
@@ -290,6 +304,8 @@ spec:
         - --log-level=info
         - --insecure-network
         env:
+        - name: GOSSIPGRAD_EPHEMERAL
+          value: '1'
         - name: NODE_NAME
           valueFrom:
             fieldRef:

@@ -18,6 +18,10 @@ Names, labels and images. Names leave room for what Kubernetes puts behind them:
 {{ include "gossipgrad.fullname" . }}-coordinator
 {{- end }}
 
+{{- define "gossipgrad.run.name" -}}
+{{ include "gossipgrad.fullname" . }}-run
+{{- end }}
+
 {{- define "gossipgrad.worker.name" -}}
 {{ include "gossipgrad.fullname" . }}-worker
 {{- end }}
@@ -28,6 +32,12 @@ Names, labels and images. Names leave room for what Kubernetes puts behind them:
 app.kubernetes.io/name: {{ include "gossipgrad.name" $root | quote }}
 app.kubernetes.io/instance: {{ $root.Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{/* Selects the Pods of all runs (the chart gossipgrad-run) that use this release's coordinator. */}}
+{{- define "gossipgrad.run.selectorLabels" -}}
+app.kubernetes.io/component: run
+gossipgrad.dev/cluster: {{ .Release.Name | quote }}
 {{- end }}
 
 {{/* Takes (list ROOT COMPONENT LABELS...). Those of the selector cannot be overridden, the others by LABELS and commonLabels. */}}
@@ -87,7 +97,7 @@ only the registry or only the repository rely, and which --reuse-values keeps. *
 {{- $account.name | default (ternary $own "default" $account.create) }}
 {{- end }}
 
-{{/* Takes (list ROOT WHO); WHO is coordinator, worker or client. Empty: there is none. */}}
+{{/* Takes (list ROOT WHO); WHO is coordinator, worker, submit or client. Empty: there is none. */}}
 {{- define "gossipgrad.tlsSecret" -}}
 {{- $root := first . }}
 {{- if $root.Values.tls.enabled }}

@@ -72,6 +72,9 @@ POD_NAME: {valueFrom: {fieldRef: {fieldPath: metadata.name}}}
 {{- range $name, $label := .Values.worker.topologyFromPodLabels }}
 TOPOLOGY_{{ $name | upper | replace "-" "_" }}: {valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ $label }}']"}}}
 {{- end }}
+{{- if not .Values.worker.persistence.enabled }}
+GOSSIPGRAD_EPHEMERAL: "1"
+{{- end }}
 {{- if .Values.worker.gpu.enabled }}
 NVIDIA_DRIVER_CAPABILITIES: compute,utility
 {{- end }}

@@ -32,7 +32,7 @@ spec:
   ca:
     secretName: {{ $full }}-ca
 {{- end }}
-{{- range $who, $role := dict "coordinator" "coordinator" "worker" "worker" "client" "admin" }}
+{{- range $who, $role := dict "coordinator" "coordinator" "worker" "worker" "submit" "submit" "client" "admin" }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate

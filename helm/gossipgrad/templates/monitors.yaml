@@ -1,6 +1,6 @@
 {{- $scrape := .Values.monitoring.scrape }}
 {{- if $scrape.enabled }}
-{{- range $component, $kind := dict "coordinator" "Service" "worker" "Pod" }}
+{{- range $component, $kind := dict "coordinator" "Service" "worker" "Pod" "run" "Pod" }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: {{ $kind }}Monitor
@@ -13,7 +13,11 @@ spec:
   {{- end }}
   selector:
     matchLabels:
+      {{- if eq $component "run" }}
+      {{- include "gossipgrad.run.selectorLabels" $ | nindent 6 }}
+      {{- else }}
       {{- include "gossipgrad.selectorLabels" (list $ $component) | nindent 6 }}
+      {{- end }}
   {{ ternary "endpoints" "podMetricsEndpoints" (eq $kind "Service") }}:
     - port: http
       interval: {{ $scrape.interval }}
@@ -26,7 +30,7 @@ spec:
       {{- end }}
       relabelings:
         # The alerts find the targets by this name.
-        - {targetLabel: job, replacement: gossipgrad-{{ $component }}}
+        - {targetLabel: job, replacement: gossipgrad-{{ eq $component "run" | ternary "worker" $component }}}
         {{- with $scrape.relabelings }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -17,6 +17,9 @@ spec:
             matchLabels:
               {{- include "gossipgrad.selectorLabels" (list $ .) | nindent 14 }}
         {{- end }}
+        - podSelector:
+            matchLabels:
+              {{- include "gossipgrad.run.selectorLabels" . | nindent 14 }}
         {{- with $policy.clients }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -27,40 +30,46 @@ spec:
     {{- end }}
   # It calls nobody: workers and users come to it.
   egress: []
+{{- range $component := list "worker" "run" }}
+{{- $isRun := eq $component "run" }}
+{{- $selector := ternary (include "gossipgrad.run.selectorLabels" $) (include "gossipgrad.selectorLabels" (list $ "worker")) $isRun }}
+{{- /* The ranks of a DDP program connect to each other on ports that torch picks. */}}
+{{- $peerPorts := or $isRun $.Values.worker.allowScripts | ternary "protocol: TCP" (printf "port: %d" (int $.Values.worker.ports.transport)) }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  {{- include "gossipgrad.metadata" (list . "worker" (include "gossipgrad.worker.name" .) (dict) (dict)) | nindent 2 }}
+  {{- include "gossipgrad.metadata" (list $ $component (include (printf "gossipgrad.%s.name" $component) $) (dict) (dict)) | nindent 2 }}
 spec:
   podSelector:
     matchLabels:
-      {{- include "gossipgrad.selectorLabels" (list . "worker") | nindent 6 }}
+      {{- $selector | nindent 6 }}
   policyTypes: [Ingress, Egress]
   ingress:
-    - ports: [{port: {{ .Values.worker.ports.transport }}}]
+    - ports: [{{ printf "{%s}" $peerPorts }}]
       from:
         - podSelector:
             matchLabels:
-              {{- include "gossipgrad.selectorLabels" (list . "worker") | nindent 14 }}
+              {{- $selector | nindent 14 }}
     {{- with $policy.monitoring }}
-    - ports: [{port: {{ $.Values.worker.ports.http }}}]
+    - ports: [{port: {{ ternary 7081 $.Values.worker.ports.http $isRun }}}]
       from:
         {{- toYaml . | nindent 8 }}
     {{- end }}
   egress:
     - ports: [{protocol: UDP, port: 53}, {protocol: TCP, port: 53}]
-    - ports: [{port: {{ .Values.worker.ports.transport }}}]
+    - ports: [{{ printf "{%s}" $peerPorts }}]
       to:
         - podSelector:
             matchLabels:
-              {{- include "gossipgrad.selectorLabels" (list . "worker") | nindent 14 }}
-    - ports: [{port: {{ .Values.coordinator.ports.grpc }}}]
+              {{- $selector | nindent 14 }}
+    - ports: [{port: {{ $.Values.coordinator.ports.grpc }}}]
       to:
         - podSelector:
             matchLabels:
-              {{- include "gossipgrad.selectorLabels" (list . "coordinator") | nindent 14 }}
+              {{- include "gossipgrad.selectorLabels" (list $ "coordinator") | nindent 14 }}
     {{- with $policy.workerEgress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+{{- end }}
 {{- end }}

@@ -4,6 +4,30 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   labels:
+    app.kubernetes.io/component: run
+    app.kubernetes.io/instance: gossipgrad
+    app.kubernetes.io/name: gossipgrad
+    app.kubernetes.io/part-of: gossipgrad
+    app.kubernetes.io/version: 0.3.0
+  name: gossipgrad-run
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: run
+      gossipgrad.dev/cluster: gossipgrad
+  podMetricsEndpoints:
+  - port: http
+    interval: 15s
+    scrapeTimeout: 10s
+    honorLabels: false
+    relabelings:
+    - targetLabel: job
+      replacement: gossipgrad-worker
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  labels:
     app.kubernetes.io/component: worker
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
@@ -92,7 +116,8 @@ spec:
         description: An upgrade has not finished.
         runbook_url: docs/runbooks.md#gossipgradversionskew
         summary: Daemons are running {{ $value }} different versions.
-      expr: count by (cluster, namespace) (count by (cluster, namespace, version) (gossipgrad_build_info)) > 1
+      expr: count by (cluster, namespace) (count by (cluster, namespace, version) (gossipgrad_build_info or gossipgrad_relayed_build_info)) >
+        1
       for: 1h
       labels:
         severity: info
@@ -101,7 +126,9 @@ spec:
         description: Once it expires, daemons that present it are rejected. Renewed files are reloaded without a restart.
         runbook_url: docs/runbooks.md#gossipgradcertificateexpiringsoon
         summary: The certificate {{ $labels.certificate }} expires in {{ $value | humanizeDuration }}.
-      expr: min by (cluster, namespace, certificate) (gossipgrad_certificate_expiry_seconds) < 604800
+      expr: |-
+        min by (cluster, namespace, certificate) (gossipgrad_certificate_expiry_seconds or gossipgrad_relayed_certificate_expiry_seconds)
+        < 604800
       labels:
         severity: warning
     - alert: GossipGradStoreFailing
@@ -123,6 +150,15 @@ spec:
         histogram_quantile(0.99, sum by (cluster, namespace, le) (rate(gossipgrad_store_commit_duration_seconds_bucket[5m])))
         > 0.5
       for: 10m
+      labels:
+        severity: warning
+    - alert: GossipGradFilesNearFull
+      annotations:
+        description: Stored files take {{ $value | humanizePercentage }} of their room. Code, checkpoints and models that do not fit are rejected.
+        runbook_url: docs/runbooks.md#gossipgradfilesnearfull
+        summary: The coordinator has little room for files.
+      expr: max by (cluster, namespace) (gossipgrad_files_bytes / (gossipgrad_files_bytes + gossipgrad_files_room_bytes)) > 0.9
+      for: 5m
       labels:
         severity: warning
   - name: gossipgrad.jobs
@@ -169,7 +205,8 @@ spec:
         summary: Job {{ $labels.train_job }} has waited for workers for {{ $value | humanizeDuration }}.
       expr: |-
         (max by (cluster, namespace, train_job) (gossipgrad_job_queue_wait_seconds)
-        and max by (cluster, namespace, train_job) (gossipgrad_job_state{state="pending"}) == 1)
+        and max by (cluster, namespace, train_job) (gossipgrad_job_state{state="pending"}) == 1
+        unless max by (cluster, namespace, train_job) (max_over_time(gossipgrad_job_suspended[30m])) == 1)
         > 1800
       labels:
         severity: warning
@@ -203,6 +240,10 @@ spec:
         sum by (cluster, namespace, train_job, worker) (
           (gossipgrad_nonfinite_total{kind=~"loss|weights"} unless last_over_time(gossipgrad_nonfinite_total{kind=~"loss|weights"}[5m] offset 10m))
           or increase(gossipgrad_nonfinite_total{kind=~"loss|weights"}[10m])
+          or on (cluster, namespace, train_job, worker) (
+            (gossipgrad_relayed_nonfinite_total{kind=~"loss|weights"}
+              unless ignoring (instance, pod) last_over_time(gossipgrad_relayed_nonfinite_total{kind=~"loss|weights"}[5m] offset 10m))
+            or increase(gossipgrad_relayed_nonfinite_total{kind=~"loss|weights"}[10m]))
         )
         > 0
       labels:
@@ -238,10 +279,18 @@ spec:
         sum by (cluster, namespace, train_job, worker) (
           (gossipgrad_checkpoints_total{result="failed"} unless last_over_time(gossipgrad_checkpoints_total{result="failed"}[5m] offset 1h))
           or increase(gossipgrad_checkpoints_total{result="failed"}[1h])
+          or on (cluster, namespace, train_job, worker) (
+            (gossipgrad_relayed_checkpoints_total{result="failed"}
+              unless ignoring (instance, pod) last_over_time(gossipgrad_relayed_checkpoints_total{result="failed"}[5m] offset 1h))
+            or increase(gossipgrad_relayed_checkpoints_total{result="failed"}[1h]))
         )
         / sum by (cluster, namespace, train_job, worker) (
           (gossipgrad_checkpoints_total unless last_over_time(gossipgrad_checkpoints_total[5m] offset 1h))
           or increase(gossipgrad_checkpoints_total[1h])
+          or on (cluster, namespace, train_job, worker) (
+            (gossipgrad_relayed_checkpoints_total
+              unless ignoring (instance, pod) last_over_time(gossipgrad_relayed_checkpoints_total[5m] offset 1h))
+            or increase(gossipgrad_relayed_checkpoints_total[1h]))
         )
         > 0.5
       labels:
@@ -251,7 +300,11 @@ spec:
         description: If all its workers fail, the job loses the progress made since then.
         runbook_url: docs/runbooks.md#gossipgradcheckpointtooold
         summary: The last checkpoint of job {{ $labels.train_job }} is {{ $value | humanizeDuration }} old.
-      expr: time() - min by (cluster, namespace, train_job) (gossipgrad_checkpoint_last_success_timestamp_seconds) > 7200
+      expr: |-
+        time() - min by (cluster, namespace, train_job) (
+          gossipgrad_checkpoint_last_success_timestamp_seconds or gossipgrad_relayed_checkpoint_last_success_timestamp_seconds
+        )
+        > 7200
       labels:
         severity: warning
   - name: gossipgrad.exchange
@@ -295,10 +348,18 @@ spec:
         sum by (cluster, namespace, train_job, worker) (
           (gossipgrad_rdma_lost_total unless last_over_time(gossipgrad_rdma_lost_total[5m] offset 15m))
           or increase(gossipgrad_rdma_lost_total[15m])
+          or on (cluster, namespace, train_job, worker) (
+            (gossipgrad_relayed_rdma_lost_total
+              unless ignoring (instance, pod) last_over_time(gossipgrad_relayed_rdma_lost_total[5m] offset 15m))
+            or increase(gossipgrad_relayed_rdma_lost_total[15m]))
         )
         + sum by (cluster, namespace, train_job, worker) (
           (gossipgrad_rdma_port_lost_total unless last_over_time(gossipgrad_rdma_port_lost_total[5m] offset 15m))
           or increase(gossipgrad_rdma_port_lost_total[15m])
+          or on (cluster, namespace, train_job, worker) (
+            (gossipgrad_relayed_rdma_port_lost_total
+              unless ignoring (instance, pod) last_over_time(gossipgrad_relayed_rdma_port_lost_total[5m] offset 15m))
+            or increase(gossipgrad_relayed_rdma_port_lost_total[15m]))
         )
         > 0
       labels:
@@ -312,6 +373,10 @@ spec:
         sum by (cluster, namespace, worker, status) (
           (gossipgrad_rdma_completion_errors_total unless last_over_time(gossipgrad_rdma_completion_errors_total[5m] offset 15m))
           or increase(gossipgrad_rdma_completion_errors_total[15m])
+          or on (cluster, namespace, train_job, worker) (
+            (gossipgrad_relayed_rdma_completion_errors_total
+              unless ignoring (instance, pod) last_over_time(gossipgrad_relayed_rdma_completion_errors_total[5m] offset 15m))
+            or increase(gossipgrad_relayed_rdma_completion_errors_total[15m]))
         )
         > 0
       labels:
@@ -325,7 +390,8 @@ spec:
         runbook_url: docs/runbooks.md#gossipgradgpuidlewhilerunning
         summary: The GPU of worker {{ $labels.worker }} is mostly idle.
       expr: |-
-        (max by (cluster, namespace, train_job, worker) (avg_over_time(gossipgrad_gpu_utilization_ratio[5m]))
+        (max by (cluster, namespace, train_job, worker) (avg_over_time(gossipgrad_gpu_utilization_ratio[5m])
+          or avg_over_time(gossipgrad_relayed_gpu_utilization_ratio[5m]))
         and on (cluster, namespace, train_job) max by (cluster, namespace, train_job) (gossipgrad_job_state{state="running"}) == 1)
         < 0.1
       for: 10m
@@ -340,6 +406,7 @@ spec:
       expr: |-
         max by (cluster, namespace, train_job, worker) (
           gossipgrad_gpu_memory_bytes{state="used"} / ignoring (state) sum without (state) (gossipgrad_gpu_memory_bytes)
+          or gossipgrad_relayed_gpu_memory_bytes{state="used"} / ignoring (state) sum without (state) (gossipgrad_relayed_gpu_memory_bytes)
         )
         > 0.95
       for: 5m
@@ -360,45 +427,86 @@ spec:
   groups:
   - name: gossipgrad.recording
     rules:
-    - expr: sum by (cluster, namespace, train_job) (rate(gossipgrad_samples_total[5m]))
+    - expr: |-
+        sum by (cluster, namespace, train_job) (rate(gossipgrad_samples_total[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_samples_total[5m]))
       record: train_job:gossipgrad_samples:rate5m
-    - expr: sum by (cluster, namespace, train_job) (rate(gossipgrad_flops_total[5m]))
+    - expr: |-
+        sum by (cluster, namespace, train_job) (rate(gossipgrad_flops_total[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_flops_total[5m]))
       record: train_job:gossipgrad_flops:rate5m
-    - expr: histogram_quantile(0.5, sum by (cluster, namespace, train_job, le) (rate(gossipgrad_step_duration_seconds_bucket[5m])))
+    - expr: |-
+        histogram_quantile(0.5, sum by (cluster, namespace, train_job, le) (rate(gossipgrad_step_duration_seconds_bucket[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_step_duration_seconds_bucket[5m])))
       record: train_job:gossipgrad_step_duration_seconds:p50_5m
-    - expr: histogram_quantile(0.99, sum by (cluster, namespace, train_job, le) (rate(gossipgrad_step_duration_seconds_bucket[5m])))
+    - expr: |-
+        histogram_quantile(0.99, sum by (cluster, namespace, train_job, le) (rate(gossipgrad_step_duration_seconds_bucket[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_step_duration_seconds_bucket[5m])))
       record: train_job:gossipgrad_step_duration_seconds:p99_5m
-    - expr: sum by (cluster, namespace, train_job, worker) (rate(gossipgrad_step_duration_seconds_sum[5m])) / sum by (cluster, namespace, train_job,
-        worker) (rate(gossipgrad_step_duration_seconds_count[5m]))
+    - expr: |-
+        sum by (cluster, namespace, train_job, worker) (rate(gossipgrad_step_duration_seconds_sum[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_step_duration_seconds_sum[5m]))
+        / sum by (cluster, namespace, train_job, worker) (rate(gossipgrad_step_duration_seconds_count[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_step_duration_seconds_count[5m]))
       record: train_job_worker:gossipgrad_step_duration_seconds:mean5m
-    - expr: (sum by (cluster, namespace, train_job) (rate(gossipgrad_step_phase_seconds_total{phase="comm_wait"}[5m])) - sum by (cluster, namespace,
-        train_job) (rate(gossipgrad_ring_wait_seconds_total[5m]))) / sum by (cluster, namespace, train_job) (rate(gossipgrad_step_phase_seconds_total[5m]))
+    - expr: |-
+        (sum by (cluster, namespace, train_job) (rate(gossipgrad_step_phase_seconds_total{phase="comm_wait"}[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_step_phase_seconds_total{phase="comm_wait"}[5m]))
+        - sum by (cluster, namespace, train_job) (rate(gossipgrad_ring_wait_seconds_total[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_ring_wait_seconds_total[5m])))
+        / sum by (cluster, namespace, train_job) (rate(gossipgrad_step_phase_seconds_total[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_step_phase_seconds_total[5m]))
       record: train_job:gossipgrad_exposed_communication:ratio_rate5m
-    - expr: sum by (cluster, namespace, train_job) (rate(gossipgrad_step_phase_seconds_total{phase!~"comm_wait|mix"}[5m])) / sum by (cluster,
-        namespace, train_job) (rate(gossipgrad_step_phase_seconds_total[5m]))
+    - expr: |-
+        sum by (cluster, namespace, train_job) (rate(gossipgrad_step_phase_seconds_total{phase!~"comm_wait|mix"}[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_step_phase_seconds_total{phase!~"comm_wait|mix"}[5m]))
+        / sum by (cluster, namespace, train_job) (rate(gossipgrad_step_phase_seconds_total[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_step_phase_seconds_total[5m]))
       record: train_job:gossipgrad_scaling_efficiency:ratio_rate5m
-    - expr: sum by (cluster, namespace, train_job) (rate(gossipgrad_data_stall_seconds_total[5m])) / sum by (cluster, namespace, train_job) (rate(gossipgrad_step_phase_seconds_total[5m]))
+    - expr: |-
+        sum by (cluster, namespace, train_job) (rate(gossipgrad_data_stall_seconds_total[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_data_stall_seconds_total[5m]))
+        / sum by (cluster, namespace, train_job) (rate(gossipgrad_step_phase_seconds_total[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_step_phase_seconds_total[5m]))
       record: train_job:gossipgrad_data_stall:ratio_rate5m
-    - expr: sum by (cluster, namespace, train_job) (rate(gossipgrad_gossip_exchanges_total{result!="ok"}[5m])) / sum by (cluster, namespace, train_job)
-        (rate(gossipgrad_gossip_exchanges_total[5m]))
+    - expr: |-
+        sum by (cluster, namespace, train_job) (rate(gossipgrad_gossip_exchanges_total{result!="ok"}[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_gossip_exchanges_total{result!="ok"}[5m]))
+        / sum by (cluster, namespace, train_job) (rate(gossipgrad_gossip_exchanges_total[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_gossip_exchanges_total[5m]))
       record: train_job:gossipgrad_exchanges_missed:ratio_rate5m
-    - expr: sum by (cluster, namespace, train_job) (rate(gossipgrad_gossip_message_age_steps_sum[5m])) / sum by (cluster, namespace, train_job)
-        (rate(gossipgrad_gossip_message_age_steps_count[5m]))
+    - expr: |-
+        sum by (cluster, namespace, train_job) (rate(gossipgrad_gossip_message_age_steps_sum[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_gossip_message_age_steps_sum[5m]))
+        / sum by (cluster, namespace, train_job) (rate(gossipgrad_gossip_message_age_steps_count[5m])
+          or on (cluster, namespace, train_job, worker) rate(gossipgrad_relayed_gossip_message_age_steps_count[5m]))
       record: train_job:gossipgrad_gossip_message_age_steps:mean5m
-    - expr: avg by (cluster, namespace, train_job) (gossipgrad_loss) * on (cluster, namespace, train_job) group_left (job_id) max by (cluster,
-        namespace, train_job, job_id) (gossipgrad_job_info)
+    - expr: |-
+        avg by (cluster, namespace, train_job) (gossipgrad_loss
+          or on (cluster, namespace, train_job, worker) gossipgrad_relayed_loss)
+        * on (cluster, namespace, train_job) group_left (job_id)
+        max by (cluster, namespace, train_job, job_id) (gossipgrad_job_info)
       record: train_job:gossipgrad_loss:avg
     - expr: avg_over_time(train_job:gossipgrad_loss:avg[15m])
       record: train_job:gossipgrad_loss:avg15m
-    - expr: min by (cluster, namespace, train_job) (gossipgrad_loss)
+    - expr: |-
+        min by (cluster, namespace, train_job) (gossipgrad_loss
+          or on (cluster, namespace, train_job, worker) gossipgrad_relayed_loss)
       record: train_job:gossipgrad_loss:min
-    - expr: max by (cluster, namespace, train_job) (gossipgrad_loss)
+    - expr: |-
+        max by (cluster, namespace, train_job) (gossipgrad_loss
+          or on (cluster, namespace, train_job, worker) gossipgrad_relayed_loss)
       record: train_job:gossipgrad_loss:max
-    - expr: max by (cluster, namespace, train_job) (gossipgrad_grad_norm) * on (cluster, namespace, train_job) group_left (job_id) max by (cluster,
-        namespace, train_job, job_id) (gossipgrad_job_info)
+    - expr: |-
+        max by (cluster, namespace, train_job) (gossipgrad_grad_norm
+          or on (cluster, namespace, train_job, worker) gossipgrad_relayed_grad_norm)
+        * on (cluster, namespace, train_job) group_left (job_id)
+        max by (cluster, namespace, train_job, job_id) (gossipgrad_job_info)
       record: train_job:gossipgrad_grad_norm:max
-    - expr: max by (cluster, namespace, train_job) (gossipgrad_consensus_distance) * on (cluster, namespace, train_job) group_left (job_id) max
-        by (cluster, namespace, train_job, job_id) (gossipgrad_job_info)
+    - expr: |-
+        max by (cluster, namespace, train_job) (gossipgrad_consensus_distance)
+        * on (cluster, namespace, train_job) group_left (job_id)
+        max by (cluster, namespace, train_job, job_id) (gossipgrad_job_info)
       record: train_job:gossipgrad_consensus_distance:max
 ---
 apiVersion: monitoring.coreos.com/v1

@@ -4,6 +4,11 @@ kind: Component
 resources: [objects.yaml]
 patches:
   - path: volumes.yaml
+  - target: {kind: ConfigMap, name: gossipgrad-gg-runs}
+    patch: |-
+      - {op: replace, path: /data/tls, value: "true"}
+      - {op: add, path: /data/submitSecret, value: gossipgrad-submit-tls}
+      - {op: add, path: /data/workerSecret, value: gossipgrad-worker-tls}
   - target: {kind: StatefulSet, name: gossipgrad-coordinator}
     patch: |-
       - {op: test, path: /spec/template/spec/containers/0/args/5, value: --insecure-network}

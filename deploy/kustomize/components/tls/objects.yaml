@@ -91,6 +91,38 @@ spec:
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
+  name: gossipgrad-submit
+  labels:
+    app.kubernetes.io/component: submit
+    app.kubernetes.io/instance: gossipgrad
+    app.kubernetes.io/name: gossipgrad
+    app.kubernetes.io/part-of: gossipgrad
+    app.kubernetes.io/version: 0.3.0
+spec:
+  secretName: gossipgrad-submit-tls
+  commonName: submit
+  subject:
+    organizations:
+    - gossipgrad:submit
+  dnsNames:
+  - gossipgrad-submit
+  usages:
+  - client auth
+  - server auth
+  duration: 2160h
+  renewBefore: 720h
+  privateKey:
+    algorithm: ECDSA
+    size: 256
+    rotationPolicy: Never
+  issuerRef:
+    name: gossipgrad-ca
+    kind: Issuer
+    group: cert-manager.io
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
   name: gossipgrad-worker
   labels:
     app.kubernetes.io/component: worker

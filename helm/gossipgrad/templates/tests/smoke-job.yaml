@@ -1,5 +1,5 @@
 {{- /* Workers of the other controllers end after their job: it should be the user's. */}}
-{{- $served := eq .Values.worker.controller "statefulset" }}
+{{- $served := and (eq .Values.worker.controller "statefulset") (ne (toString .Values.worker.replicas) "0") }}
 {{- $certificate := or (not .Values.tls.enabled) (include "gossipgrad.tlsSecret" (list . "client")) }}
 {{- if and .Values.tests.smokeJob $served $certificate }}
 apiVersion: v1

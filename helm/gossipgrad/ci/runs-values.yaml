@@ -1,0 +1,16 @@
+# A coordinator for runs (the chart gossipgrad-run), with room for their models and no pool.
+# docs/kubernetes.md creates the Secrets; tls.certManager.enabled=true replaces them.
+# Pod Security: restricted
+coordinator:
+  persistence: {size: 100Gi}
+worker:
+  replicas: 0
+networkPolicy:
+  enabled: true
+tls:
+  enabled: true
+  secrets:
+    coordinator: gossip-gossipgrad-coordinator-tls
+    worker: gossip-gossipgrad-worker-tls
+    submit: gossip-gossipgrad-submit-tls
+    client: gossip-gossipgrad-admin-tls

@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The run chart renders valid Jobs, whose arguments give ggctl the job that the values describe."""
+
+import json
+import re
+import subprocess
+
+import pytest
+import yaml
+from chart import BIN, HELMS, KUBERNETES, ROOT, RUN_CHART, flags_of, helm, objects_of, problems, render
+from kubeflow_trainer_api.models import TrainerV1alpha1TrainJob
+
+LENET = (ROOT / "examples/fashion-lenet.yaml").read_text()
+SCRIPT = {"command": "python train.py"}
+
+
+def template(values, *flags, **more):
+    text = json.dumps({"image": "example.com/train:1"} | values)
+    return helm("template", "trial", RUN_CHART, "--values=-", *flags, input=text, check=False, **more)
+
+
+def job_of(values, *flags):
+    done = template(values, *flags)
+    assert done.returncode == 0, done.stderr
+    return objects_of(done.stdout)[-1]
+
+
+def container_of(job):
+    return job["spec"]["template"]["spec"]["containers"][0]
+
+
+def expand(text):
+    """Does what the kubelet does to arguments and variables."""
+    return re.sub(r"\$\$|\$\(\w+\)", lambda match: "$" if match[0] == "$$" else "EXPANDED", text)
+
+
+def training_spec(job, directory):
+    container = container_of(job)
+    env = {item["name"]: item.get("value") for item in container["env"]}
+    command = [BIN / "ggctl", "apply", "--name=trial", "--dry-run=client", "-o", "json"]
+    command += map(expand, container["args"])
+    job_file = expand(env.get("GG_RUN_JOB_FILE", ""))
+    printed = subprocess.check_output(command, input=job_file, text=True, cwd=directory)
+    # ggctl prints a job file, in which $$ is a literal $.
+    return json.loads(printed.replace("$$", "$"))["spec"]
+
+
+@pytest.mark.parametrize("version", HELMS)
+def test_kubernetes_accepts_a_run_with_an_example_of_every_value(version):
+    schema = json.loads((RUN_CHART / "values.schema.json").read_text())
+    values = {name: value["examples"][0] for name, value in schema["properties"].items() if "examples" in value}
+    values |= SCRIPT | {"gpus": 2, "queue": "team", "suspend": True, "activeDeadlineSeconds": 10_000_000}
+    script = ROOT / "examples/pytorch/spirals.py"
+    done = template(values, f"--set-file=files.train.py={script}", version=version)
+    assert done.returncode == 0, done.stderr
+    files, job = objects_of(done.stdout)
+    for kubernetes in KUBERNETES:
+        assert problems([files, job], kubernetes) == []
+    assert files["data"] == {"train.py": script.read_text()}
+    assert job["metadata"]["labels"]["kueue.x-k8s.io/queue-name"] == "team"
+    assert container_of(job)["resources"]["limits"]["nvidia.com/gpu"] == 2
+
+
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [
+        (SCRIPT, {"workers.min": 2, "checkpoint.upload": True, "model.upload": True, "workers.dedicated": True}),
+        ({"command": "python 'a b' $(HOME)"}, {"script.command": ["python", "a b", "$(HOME)"]}),
+        ({"command": ["python", 10_000_000, "$$"]}, {"script.command": ["python", "10000000", "$$"]}),
+        (SCRIPT | {"workers": 8, "minWorkers": 3}, {"workers.min": 3, "workers.max": 8}),
+        (SCRIPT | {"job": {"workers": {"max": 5}}}, {"workers.min": 5, "workers.max": 5}),
+        (SCRIPT | {"gpus": 4}, {"script.processes": 4}),
+        (SCRIPT | {"gpus": 4, "processes": 0}, {"script.processes": 0}),
+        (SCRIPT | {"job": {"checkpoint": {"folder": ""}}}, {"checkpoint.folder": "", "checkpoint.upload": False}),
+        (SCRIPT | {"job": {"checkpoint": {"folder": "/shared", "upload": False}}}, {"checkpoint.upload": False}),
+        (SCRIPT | {"job": {"exchange": {"tune": False}}}, {"exchange.tune": "none"}),
+        (SCRIPT | {"ddp": True}, {"script.ddp": True, "model.output": "", "checkpoint.upload": False}),
+        (SCRIPT | {"ddp": True, "job": {"checkpoint": {"folder": "saves"}}}, {"checkpoint.upload": True}),
+        ({"jobFile": LENET}, {"workers.max": 4, "model.name": "lenet"}),
+        ({"jobFile": "\ufeff" + LENET.replace("\n", "\r\n")}, {"workers.max": 4}),
+        ({"jobFile": LENET, "workers": 2}, {"workers.min": 2, "workers.max": 2}),
+        ({"jobFile": LENET + "  checkpoint: {folder: /shared}\n"}, {"checkpoint.folder": "/shared"}),
+        ({"job": {"model": {"name": "mlp", "hidden": [8, 4]}, "data.format": "synthetic"}}, {"model.hidden": [8, 4]}),
+    ],
+)
+def test_ggctl_gets_the_job_that_the_values_describe(values, expected, tmp_path):
+    job = job_of(values)
+    spec = training_spec(job, tmp_path)
+    fields = {f"{section}.{name}": value for section in spec for name, value in spec[section].items()}
+    assert {path: fields[path] for path in expected} == expected
+    assert job["spec"]["completions"] == job["spec"]["parallelism"] == fields["workers.max"]
+
+
+@pytest.mark.parametrize(
+    ("values", "words"),
+    [
+        ({}, "nothing to train"),
+        (SCRIPT | {"image": ""}, "image is required"),
+        (SCRIPT | {"worker": 3}, "worker"),
+        (SCRIPT | {"workers": 2, "minWorkers": 3}, "have 2 workers and need 3"),
+        (SCRIPT | {"files": {"train.py": "src/train.py"}}, "--set-file"),
+        (SCRIPT | {"files": {"src/train.py": "pass"}}, "plain name"),
+        ({"command": ["python", 1.10]}, "command"),
+        ({"jobFile": "job.yaml"}, "--set-file"),
+        ({"jobFile": LENET, "gpus": 2}, "uses one GPU"),
+    ],
+)
+def test_wrong_values_are_refused(values, words):
+    done = template(values)
+    assert done.returncode != 0
+    assert words in done.stderr
+
+
+def test_the_worker_has_every_flag_and_gets_each_once():
+    job = job_of({"jobFile": LENET, "gpus": 1, "extraArgs": ["--threads=3", "--topology=rack=it's $(HOME)"]})
+    arguments = expand(container_of(job)["command"][2]).split("exec gg-worker")[1]
+    words = subprocess.check_output(["sh", "-c", f"printf '%s\\n' {arguments}"], text=True).splitlines()
+    assert {"--device=cuda", "--threads=3", "--topology=rack=it's $(HOME)"} <= set(words)
+    flags = [word.split("=")[0] for word in words if not word.startswith("--topology")]
+    assert sorted(flags) == sorted(set(flags) & flags_of("gg-worker"))
+
+
+def test_a_run_finds_the_secrets_of_cert_manager_and_stays_out_of_the_pool():
+    cluster = render("tls-certmanager")
+    pod = job_of(SCRIPT | {"cluster": "train"})["spec"]["template"]
+    certificates = {item["spec"]["secretName"]: item["spec"] for item in cluster if item["kind"] == "Certificate"}
+    secrets = [volume["secret"]["secretName"] for volume in pod["spec"]["volumes"] if "secret" in volume]
+    roles = [certificates[secret]["subject"]["organizations"] for secret in secrets]
+    assert roles == [["gossipgrad:submit"], ["gossipgrad:worker"]]
+    for item in cluster:
+        if selector := item.get("spec", {}).get("selector"):
+            assert not selector.get("matchLabels", selector).items() <= pod["metadata"]["labels"].items()
+
+
+def test_kubeflows_sdk_knows_every_field_of_the_trainjob():
+    example = yaml.safe_load((ROOT / "examples/kubernetes/trainjob.yaml").read_text())
+    # The SDK refuses wrong types, and drops unknown fields.
+    assert TrainerV1alpha1TrainJob.from_dict(example).to_dict() == example
+
+
+def test_the_keda_example_names_the_pool_and_a_metric_that_exists():
+    spec = yaml.safe_load((ROOT / "examples/kubernetes/keda.yaml").read_text())["spec"]
+    pool = objects_of(helm("template", "gossip", ROOT / "helm/gossipgrad").stdout)
+    assert spec["scaleTargetRef"] in [{"kind": item["kind"], "name": item["metadata"]["name"]} for item in pool]
+    metric = re.search(r"gossipgrad_\w+", spec["triggers"][0]["metadata"]["query"])[0]
+    assert f"`{metric}`" in subprocess.check_output([BIN / "gg-worker", "--print-metrics-markdown"], text=True)
