@@ -18,7 +18,14 @@ constexpr size_t kKeptErrorBytes = 8 << 10;
 
 void RunConsole::Log(LogLevel level, absl::string_view message, LogFields fields) {
   const auto* const stream = std::ranges::find(fields, "stream", &LogFields::value_type::first);
-  if (stream == fields.end()) return log_->Log(level, message, fields);
+  if (stream == fields.end()) {
+    // Lines on each round and checkpoint would drown the script's own. `ggctl logs` has them.
+    const bool is_routine = level == LogLevel::kInfo &&
+                            std::ranges::count(fields, "job", &LogFields::value_type::first) > 0;
+    if (is_routine && shows_script_ && options_.level != LogLevel::kDebug)
+      return options_.keep(level, message, fields);
+    return log_->Log(level, message, fields);
+  }
   const bool is_error = stream->second == "stderr";
   const std::string line = absl::StrCat(message, "\n");
   if (is_error) {
@@ -28,6 +35,7 @@ void RunConsole::Log(LogLevel level, absl::string_view message, LogFields fields
   }
   if (options_.format == LogFormat::kJson) return log_->Log(level, message, fields);
   options_.keep(level, message, fields);
+  shows_script_ = true;
   std::FILE* const file = is_error ? stderr : stdout;
   std::fwrite(line.data(), 1, line.size(), file);
   std::fflush(file);

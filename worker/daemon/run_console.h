@@ -6,6 +6,7 @@
 #ifndef GOSSIPGRAD_WORKER_DAEMON_RUN_CONSOLE_H_
 #define GOSSIPGRAD_WORKER_DAEMON_RUN_CONSOLE_H_
 
+#include <atomic>
 #include <memory>
 #include <string>
 
@@ -31,6 +32,7 @@ class RunConsole final : public Logger {
  private:
   const LoggerOptions options_;
   const std::unique_ptr<Logger> log_;
+  std::atomic<bool> shows_script_ = false;  // It has printed a plain line.
   Mutex mu_;
   std::string errors_ ABSL_GUARDED_BY(mu_);
   std::string own_traceback_ ABSL_GUARDED_BY(mu_);
