@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_library(worker/job
-  SRCS gpu_watch.cc job_checkpoints.cc job_device.cc job_files.cc job_membership.cc job_orders.cc job_recovery.cc
+  SRCS gpu_watch.cc incident_text.cc job_checkpoints.cc job_device.cc job_files.cc job_membership.cc job_orders.cc job_recovery.cc
        job_reporter.cc job_run.cc job_runner.cc job_transport.cc job_view.cc pair_watch.cc pair_ways.cc roll_call.cc
        sample_log.cc saved_model.cc
   DEPS core core/spec core/schedule core/metrics platform model kernels kernels/registry telemetry proto proto/codec

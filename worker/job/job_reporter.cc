@@ -7,6 +7,7 @@
 #include "absl/strings/str_join.h"
 #include "core/log_text.h"
 #include "core/utf8.h"
+#include "worker/job/incident_text.h"
 
 namespace gg {
 
@@ -152,7 +153,9 @@ void JobReporter::SendIncident(uint64_t step, const std::string& partner, Incide
   out.set_step(step);
   out.set_partner(partner);
   out.set_reason(std::string(IncidentOf(kind).reason));
-  out.set_detail(detail);
+  out.set_detail(kind == IncidentKind::kLost ? CauseOfLoss(detail)
+                 : partner.empty()           ? detail
+                                             : WithoutLeadingStepNumber(detail));
   p_.send(std::move(message));
 }
 

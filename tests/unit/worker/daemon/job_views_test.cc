@@ -295,6 +295,28 @@ TEST(ReportedLoss, QuotesNoErrorOfAnotherMember) {
               ::testing::ElementsAre("w1: reset", "w12: lost rank 2 (w12)", ": lost rank 2 (w12)"));
 }
 
+TEST(ReportedLoss, HasNoStepNumberOfTheExchange) {
+  const auto log =
+      MakeLogger({.component = "test", .write = [](absl::string_view) {}, .keep = nullptr});
+  std::vector<std::string> told;
+  JobReporterParts parts;
+  parts.log = log.get();
+  parts.send = [&](const WorkerMessage& message) { told.push_back(message.incident().detail()); };
+  JobReporter reporter(std::move(parts));
+  const auto report = [&](IncidentKind kind, const char* partner, const char* detail) {
+    reporter.OnIncident(
+        {.step = 158, .partner = 2, .worker_id = partner, .reason = kind, .detail = detail});
+  };
+  report(IncidentKind::kLost, "c",
+         "step 18 continued without bucket 0 of rank 2 (c): Recv of exchange step 18 block 0: "
+         "lost rank 2 (c): read failed: reset");
+  report(IncidentKind::kLate, "c", "step 18 continued without bucket 0");
+  report(IncidentKind::kScript, "", "step 18 was skipped");
+  EXPECT_THAT(told,
+              ::testing::ElementsAre("read failed: reset", "this step continued without bucket 0",
+                                     "step 18 was skipped"));
+}
+
 TEST_F(ChangingJob, TheFirstOfThoseWhoAreLeftWritesTheModel) {
   const TestFolder folder;
   spec_.model.output = folder.In("trained.safetensors");
