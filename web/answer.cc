@@ -15,8 +15,11 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "absl/types/span.h"
+#include "core/spec/exchange_use.h"
+#include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "core/utf8.h"
+#include "proto/codec/job_spec_codec.h"
 #include "proto/codec/stored_log.h"
 #include "proto/json/brief_job.h"
 #include "proto/json/documents.h"
@@ -172,13 +175,32 @@ absl::StatusOr<Json> JobsDocument(ClusterView& view, absl::string_view query) {
   return ListToJson("JobList", std::move(items));
 }
 
+// Lists the paths of the fields that have their defaults, and of those that the algorithm ignores.
+Json FieldsToJson(const JobSpec& spec) {
+  JobSpec defaults;
+  defaults.script.command = spec.script.command;
+  if (spec.runs_script()) ApplyScriptDefaults({}, &defaults);
+  defaults.script.command.clear();
+  std::vector<std::string> at_default;
+  std::vector<std::string> unused;
+  for (const Field& field : Fields()) {
+    if (!JobHasField(spec, field.path)) continue;
+    if (GetField(field, spec) == GetField(field, defaults)) at_default.emplace_back(field.path);
+    if (!IsUsed(spec.exchange, field.path)) unused.emplace_back(field.path);
+  }
+  return {{"at_default", at_default}, {"unused", unused}};
+}
+
 absl::StatusOr<Json> JobDocument(ClusterView& view, const std::string& name,
                                  absl::string_view query) {
   v1::GetJobRequest request;
   request.set_name(name);
   GG_RETURN_IF_ERROR(ReadWorkerQuery(query, &request));
+  GG_ASSIGN_OR_RETURN(const std::optional<uint64_t> fields, NumberIn(query, "fields"));
   GG_ASSIGN_OR_RETURN(const v1::GetJobResponse response, view.FindJob(request));
-  return WithWorkerCounts(response, JobToJson(WithoutEnvValues(response.job())));
+  Json json = JobToJson(WithoutEnvValues(response.job()));
+  if (fields.value_or(0) != 0) json["fields"] = FieldsToJson(FromProto(response.job().spec()));
+  return WithWorkerCounts(response, std::move(json));
 }
 
 // In the order of `ggctl get workers`, unless the coordinator has answered a query.
@@ -208,7 +230,8 @@ absl::StatusOr<Json> ServerDocument(ClusterView& view) {
               {"uptime_seconds", info->uptime_seconds()},
               {"time", TimeToJson(info->has_time(), info->time())},
               {"ready", ready},
-              {"not_ready", ready ? Json(nullptr) : Json(info->not_ready())}};
+              {"not_ready", ready ? Json(nullptr) : Json(info->not_ready())},
+              {"issues_tokens", info->issues_tokens()}};
 }
 
 absl::StatusOr<Json> PartnersDocument(ClusterView& view, const std::string& name,

@@ -77,9 +77,11 @@ std::optional<HistorySample> SampleOf(const Job& job, const JobProgress& progres
   HistorySample sample{UnknownPoint(), {}};
   std::vector<double> losses, distances, ages, waits;
   uint64_t skipped = 0;
+  bool stepped = false;
   for (const JobMember& member : job.members) {
     const ProgressReport& report = member.progress;
     if (report.step == 0) continue;
+    stepped = true;
     skipped += report.skipped_exchanges;
     AddKnown(job.spec.runs_script() ? LoggedLoss(report.logged) : report.loss, &losses);
     AddKnown(report.partner_distance, &distances);
@@ -92,12 +94,15 @@ std::optional<HistorySample> SampleOf(const Job& job, const JobProgress& progres
         static_cast<float>(report.step_wait_seconds),
         static_cast<float>(member.pace.slowness > 0 ? member.pace.slowness : kUnknown)};
   }
+  // After a restart, `progress` still has what the script logged in the steps that were discarded.
+  if (!stepped) return std::nullopt;
   if (losses.empty() && sample.workers.empty() && progress.logged.empty()) return std::nullopt;
   for (const JobMember& member : job.gone) skipped += member.progress.skipped_exchanges;
   v1::HistoryPoint& point = sample.point;
   *point.mutable_time() = ToProto(progress.last_updated);
   point.set_step(progress.step);
   point.set_epoch(progress.epoch);
+  point.set_first_view(job.first_view);
   point.set_learning_rate(progress.learning_rate);
   point.set_samples_per_second(progress.samples_per_second);
   point.set_skipped_exchanges(skipped);

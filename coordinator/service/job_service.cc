@@ -62,12 +62,13 @@ std::vector<FieldError> Check(const v1::SubmitJobRequest& request, const JobSpec
 }  // namespace
 
 JobServiceImpl::JobServiceImpl(CoordinatorLoop* loop, ProbeDesk* probes, LogDesk* logs,
-                               std::string software_version)
+                               std::string software_version, bool issues_tokens)
     : loop_(loop),
       probes_(probes),
       logs_(logs),
       snapshots_(loop),
-      software_version_(std::move(software_version)) {}
+      software_version_(std::move(software_version)),
+      issues_tokens_(issues_tokens) {}
 
 template <typename Response>
 void JobServiceImpl::Change(grpc::ServerUnaryReactor* reactor, Input input, Response* response) {
@@ -283,6 +284,7 @@ grpc::ServerUnaryReactor* JobServiceImpl::GetServerInfo(grpc::CallbackServerCont
   response->set_coordinator_id(loop_->options().coordinator_id);
   response->set_uptime_seconds(absl::ToDoubleSeconds(loop_->Uptime()));
   *response->mutable_time() = ToProto(absl::Now());
+  response->set_issues_tokens(issues_tokens_);
   response->set_not_ready(std::string(loop_->Ready().message()));
   Finish(reactor, absl::OkStatus());
   return reactor;

@@ -19,7 +19,7 @@ class JobServiceImpl final : public gossipgrad::v1::JobService::CallbackService 
  public:
   // `loop`, `probes` and `logs` outlive the service.
   JobServiceImpl(CoordinatorLoop* loop, ProbeDesk* probes, LogDesk* logs,
-                 std::string software_version);
+                 std::string software_version, bool issues_tokens = false);
 
   grpc::ServerUnaryReactor* SubmitJob(grpc::CallbackServerContext* context,
                                       const gossipgrad::v1::SubmitJobRequest* request,
@@ -82,6 +82,7 @@ class JobServiceImpl final : public gossipgrad::v1::JobService::CallbackService 
   LogDesk* const logs_;
   SnapshotDesk snapshots_;
   const std::string software_version_;
+  const bool issues_tokens_;
 };
 
 }  // namespace gg

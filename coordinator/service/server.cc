@@ -73,7 +73,7 @@ class Server final : public CoordinatorServer {
         loop_(WithHealth(std::move(options.loop)), std::move(store), clock, metrics),
         probes_(&loop_),
         logs_(&loop_),
-        jobs_(&loop_, &probes_, &logs_, options.software_version),
+        jobs_(&loop_, &probes_, &logs_, options.software_version, !options.ca_directory.empty()),
         workers_(&loop_, &probes_, &logs_),
         files_(&loop_, options.ca_directory),
         joins_({options.ca_directory, [this] { return advertised_address(); }, loop_.options().log,

@@ -51,6 +51,7 @@ std::string ChartToJson(const Chart& chart) {
     json["marks"].push_back(
         {{"x", Rounded(mark.x)}, {"label", Printable(mark.label)}, {"warning", mark.warning}});
   }
+  if (!chart.breaks.empty()) json["breaks"] = Numbers(chart.breaks);
   return json.dump();
 }
 

@@ -37,6 +37,7 @@ struct Chart {
   bool log = false;                 // the y axis is logarithmic
   bool zero = false;                // the y axis includes 0
   std::vector<Mark> marks = {};     // ascending
+  std::vector<double> breaks = {};  // values of x that no line leads to
 };
 
 // Numbers keep seven significant digits; text loses control characters and invalid UTF-8.

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <cmath>
 #include <utility>
+#include <vector>
 
 #include "proto/json/documents.h"
+#include "proto/json/steps_run.h"
 #include "proto/json/values.h"
 
 namespace gg {
@@ -11,7 +13,7 @@ namespace {
 namespace v1 = gossipgrad::v1;
 using Json = nlohmann::ordered_json;
 
-Json HistoryPointToJson(const v1::HistoryPoint& p) {
+Json HistoryPointToJson(const v1::HistoryPoint& p, uint64_t steps_run) {
   return {{"time", TimeToJson(p.has_time(), p.time())},
           {"step", p.step()},
           {"epoch", NumberToJson(p.epoch())},
@@ -29,7 +31,9 @@ Json HistoryPointToJson(const v1::HistoryPoint& p) {
           {"skipped_exchanges", p.skipped_exchanges()},
           {"workers", p.workers()},
           {"test_accuracy", KnownToJson(p.test_accuracy())},
-          {"test_loss", TestLossToJson(p)}};
+          {"test_loss", TestLossToJson(p)},
+          {"steps_run", steps_run},
+          {"first_view", p.first_view() == 0 ? Json(nullptr) : Json(p.first_view())}};
 }
 
 // Whole microseconds: more digits would only make the document longer.
@@ -45,8 +49,9 @@ Json SecondsToJson(const google::protobuf::RepeatedField<float>& series) {
 
 Json HistoryToJson(const v1::JobHistory& history) {
   Json points = Json::array(), workers = Json::array();
+  const std::vector<uint64_t> steps_run = StepsRun(history);
   for (const v1::HistoryPoint& point : history.points())
-    points.push_back(WithLogged(point, HistoryPointToJson(point)));
+    points.push_back(WithLogged(point, HistoryPointToJson(point, steps_run[points.size()])));
   for (const v1::WorkerTrack& track : history.workers()) {
     workers.push_back({{"worker_id", track.worker_id()},
                        {"step_seconds", SecondsToJson(track.step_seconds())},

@@ -41,7 +41,7 @@ class Recorded:
         job["metadata"].update(name=name, id="j-" + name)
         job["status"].update(status)
         self.answers[f"/api/v1/jobs/{name}"] = job
-        for part in ("history", "partners"):
+        for part in ("history", "partners", "log"):
             if f"/api/v1/jobs/{like}/{part}" in self.answers:
                 self.answers[f"/api/v1/jobs/{name}/{part}"] = copy.deepcopy(self.answers[f"/api/v1/jobs/{like}/{part}"])
         self.answers["/api/v1/jobs"]["items"].append(job)

@@ -72,7 +72,8 @@ def main():
         answers = {f"/api/v1/{path}": document(path) for path in paths}
         for job in answers["/api/v1/jobs"]["items"]:
             name = job["metadata"]["name"]
-            answers[f"/api/v1/jobs/{name}"] = document(f"jobs/{name}")
+            answers[f"/api/v1/jobs/{name}"] = document(f"jobs/{name}", fields=1)
+            answers[f"/api/v1/jobs/{name}/log"] = {**document(f"jobs/{name}/log"), "items": []}
         answers[f"/api/v1/jobs/{JOB}/partners"] = document(f"jobs/{JOB}/partners", steps=12)
     lines = [f"{json.dumps(path)}: {json.dumps(rounded(answer))}" for path, answer in sorted(answers.items())]
     (HERE / "recorded.json").write_text("{\n" + ",\n".join(lines) + "\n}\n")

@@ -149,6 +149,33 @@ class Views(PageTest):
         expect(notice).to_contain_text(self.cluster.job("wide-mlp")["status"]["reason"])
         expect(notice).to_contain_text("gg-worker --coordinator")
 
+    def test_advice_fits_the_cluster_and_the_job(self):
+        server = self.cluster.answers["/api/v1/server"]
+        server["issues_tokens"] = True
+        page = self.open_job("wide-mlp")
+        advice = page.get_by_role("region", name="Why").locator("pre")
+        expect(advice).to_have_text("ggctl join-command  # Run what it prints on each machine.")
+        self.cluster.job("wide-mlp")["spec"]["workers"]["dedicated"] = True
+        expect(advice).to_contain_text(re.compile("suspended.*kubectl get.*join-command.*--job wide-mlp", re.S))
+        server["issues_tokens"] = False
+        page.reload()
+        expect(advice).to_contain_text("--tls DIR --job wide-mlp")
+
+    def test_only_changed_settings_are_open(self):
+        settings = self.open_job("wide-mlp").get_by_role("region", name="Settings")
+        expect(settings.get_by_text("[512, 512]")).to_be_visible()
+        expect(settings.get_by_text("bucket_bytes")).to_be_hidden()
+        settings.get_by_text("default values").click()
+        expect(settings.get_by_text("bucket_bytes")).to_be_visible()
+        expect(settings).not_to_contain_text("elastic_beta")
+
+    def test_checkpoints_say_where_they_are(self):
+        common = {"step": 1, "replicas": 1, "workers": 1, "bytes": 1, "time": None}
+        self.cluster.job(JOB)["status"]["checkpoints"] = [
+            {**common, "name": "a", "uploaded": True}, {**common, "name": "b", "passed_over": True}, {**common, "name": "c"}]
+        rows = self.open_job().get_by_role("table", name="Checkpoints").locator("tbody tr")
+        expect(rows).to_contain_text(["on workers only", "passed over", "at the coordinator"])
+
     def test_job_that_failed_says_why(self):
         self.cluster.add_job("broken", "first-try", state="Failed", reason="worker w1: no such folder: /data", result=None)
         expect(self.open_job("broken").get_by_role("region", name="Why")).to_contain_text("no such folder: /data")
@@ -296,12 +323,12 @@ class Changes(PageTest):
         expect(line).to_have_attribute("d", re.compile("L"))
         before = line.get_attribute("d")
         points = self.cluster.answers[f"/api/v1/jobs/{JOB}/history"]["points"]
-        points.append({**points[-1], "step": points[-1]["step"] + 500, "time": "2030-01-01T00:00:00.000Z"})
+        points.append({**points[-1], "steps_run": points[-1]["steps_run"] + 500, "time": "2030-01-01T00:00:00.000Z"})
         expect(line).not_to_have_attribute("d", before)
 
     def test_steps_that_were_done_anew_replace_the_old_ones(self):
         history = self.cluster.answers[f"/api/v1/jobs/{JOB}/history"]
-        points = [{**history["points"][-1], "step": step, "time": f"2030-01-01T00:0{minute}:00.000Z"} for minute, step in enumerate((0, 10, 20, 5, 15, 25))]
+        points = [{**history["points"][-1], "steps_run": step, "time": f"2030-01-01T00:0{minute}:00.000Z"} for minute, step in enumerate((0, 10, 20, 5, 15, 25))]
         history.update(points=points, workers=[])
         page = self.open_job()
         line = page.locator(".chart .line").first
@@ -457,7 +484,7 @@ class Readers(PageTest):
         curves = page.get_by_role("region", name="Curves", exact=True)
         expect(curves.locator(".section-head")).to_contain_text("at step")
         shown = int(re.search(r"at step ([\d,]+)", curves.locator(".section-head").inner_text())[1].replace(",", ""))
-        point = next(point for point in self.cluster.answers[f"/api/v1/jobs/{JOB}/history"]["points"] if point["step"] == shown)
+        point = next(point for point in self.cluster.answers[f"/api/v1/jobs/{JOB}/history"]["points"] if point["steps_run"] == shown)
         expect(curves.locator("figcaption", has_text="Training loss")).to_contain_text(f"{point['loss']:.4f}")
         expect(curves.locator("figcaption", has_text="Samples per second")).to_contain_text(f"{point['samples_per_second']:,.0f}")
 

@@ -10,6 +10,7 @@
 //   kind          lines (default); bars, of one value per series; heat, a row of ratios per series, where y[i] covers x[i - 1] to x[i]
 //   log, zero     the y axis is logarithmic; it includes 0
 //   marks         [{x, label, warning}], ascending: dotted lines across the chart
+//   breaks        values of x that no line, range or cell leads to, because nothing ran before them
 //   explain, note a tooltip for the title; a sentence below the chart
 
 import {h, newId, set, setText, show, svg} from './dom.js';
@@ -37,13 +38,16 @@ function shorten(name, pixels) {
 
 const isRepeated = (y, i) => y[i] === y[i - 1];
 
-function linePath({x, y, flat, gaps}, toX, toY) {
+function linePath({x, y, flat, gaps, breaks}, toX, toY) {
   let path = '';
+  let broken = true;
   y.forEach((value, i) => {
+    broken ||= breaks.includes(x[i]);
     if (value == null || (flat && isRepeated(y, i))) return;
     const [left, top] = [toX(x[i]), toY(value)];
-    if (!path || (gaps && y[i - 1] == null)) path += `M${left} ${top}h.1`;  // a single point would not be seen
+    if (broken || (gaps && y[i - 1] == null)) path += `M${left} ${top}h.1`;  // a single point would not be seen
     else path += `L${left} ${top}`;
+    broken = false;
   });
   return path;
 }
@@ -53,10 +57,14 @@ function pointShapes({x, y, flat}, style, toX, toY) {
     [svg('circle', {class: `dot evaluation ${style}`, r: 3, cx: toX(x[i]), cy: toY(value)})]));
 }
 
-function bandPath({x, low, high}, toX, toY) {
-  const known = [...low.keys()].filter((i) => low[i] != null && high[i] != null);
+function bandPath({x, low, high, breaks}, toX, toY) {
+  const parts = [[]];
+  for (const i of low.keys()) {
+    if (breaks.includes(x[i])) parts.push([]);
+    if (low[i] != null && high[i] != null) parts.at(-1).push(i);
+  }
   const edge = (indices, values) => indices.map((i) => `${toX(x[i])} ${toY(values[i])}`).join('L');
-  return known.length < 2 ? '' : `M${edge(known, high)}L${edge(known.reverse(), low)}Z`;
+  return parts.filter((part) => part.length > 1).map((part) => `M${edge(part, high)}L${edge(part.reverse(), low)}Z`).join('');
 }
 
 function markShapes(marks, toX, top, bottom) {
@@ -72,10 +80,12 @@ function markShapes(marks, toX, top, bottom) {
       group.length > 1 ? `${group[0].label}–${group.at(-1).label}` : group[0].label, {class: style(group)}))];
 }
 
-/** Fills in the defaults, and drops what a logarithmic axis cannot show. */
+/** Fills in the defaults, and drops what a logarithmic axis cannot show and the cells of breaks. */
 function complete(data) {
-  const shown = (values = []) => values.map((value) => (data.log && !(value > 0) ? null : value));
-  const fill = (line) => ({...line, x: line.x ?? data.x, y: shown(line.y), low: shown(line.low), high: shown(line.high), faint: (line.faint ?? []).map(fill)});
+  const {breaks = []} = data;
+  const isHidden = (value, i) => (data.log && !(value > 0)) || (data.kind === 'heat' && breaks.includes(data.x?.[i]));
+  const shown = (values = []) => values.map((value, i) => (isHidden(value, i) ? null : value));
+  const fill = (line) => ({...line, breaks, x: line.x ?? data.x, y: shown(line.y), low: shown(line.low), high: shown(line.high), faint: (line.faint ?? []).map(fill)});
   return {kind: 'lines', against: 'epoch', marks: [], ...data, series: data.series.map(fill)};
 }
 

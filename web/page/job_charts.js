@@ -15,7 +15,7 @@ const HOW_TO_READ = 'Each point summarises an interval. Point at a curve to read
 
 // Where a point of a history lies on the axes that the reader can choose.
 const POSITIONS = {
-  step: (point) => point.step,
+  step: (point) => point.steps_run,
   epoch: (point) => point.epoch,
   time: (point, first) => (Date.parse(point.time) - Date.parse(first.time)) / 1000,
 };
@@ -52,7 +52,7 @@ function scriptCharts(job, names, points) {
 }
 
 const COLUMNS = [
-  {title: 'Step', value: (point) => point.step, text: (point) => thousands(point.step), number: true, head: true},
+  {title: 'Step', value: (point) => point.steps_run, text: (point) => thousands(point.steps_run), number: true, head: true},
   {title: 'Epoch', value: (point) => point.epoch, text: (point) => fixed(point.epoch, 1), number: true},
   {title: 'Training loss', value: (point) => point.loss, text: (point) => fixed(point.loss), number: true},
   {title: 'Test loss', value: (point) => point.test_loss, text: (point) => fixed(point.test_loss), number: true, optional: true},
@@ -80,8 +80,8 @@ function some(points) {
 }
 
 /**
- * The part of a history that goes forwards on an axis, with its positions `x`. The slowest worker's step falls when a worker joins, and when
- * a job resumes from a checkpoint: repeated steps replace the earlier ones.
+ * The part of a history that goes forwards on an axis, with its positions `x`. When a job goes back to a checkpoint,
+ * repeated steps replace the earlier ones.
  */
 function forwards(history, axis) {
   const x = history.points.map((point) => POSITIONS[axis](point, history.points[0]));
@@ -95,6 +95,16 @@ function forwards(history, axis) {
     step_seconds: pick(worker.step_seconds), data_seconds: pick(worker.data_seconds), wait_seconds: pick(worker.wait_seconds)}));
   return {...history, x: pick(x), points: pick(history.points).map((point) => ({...point, exposed: exposed(point)})),
     workers: workers.sort((a, b) => byName(a.worker_id, b.worker_id))};
+}
+
+/** Says whether the job was paused or restarted between two points. */
+const wasStopped = (before, after) => before.first_view > 0 && before.first_view !== after.first_view;
+
+/** Explains why the step axis ends elsewhere than the job's step number, if it does. */
+function renumberingNote({step, steps_run: stepsRun}) {
+  if (step === stepsRun) return '';
+  return ` The curves count the ${count(stepsRun, 'step')} that ran. ` +
+    'Other step numbers, and the total, are rescaled when the number of workers changes.';
 }
 
 export class JobCharts {
@@ -167,7 +177,8 @@ export class JobCharts {
     const epoch = epochTitle(job).toLowerCase();
     setText(this.choice.querySelector('[value=epoch] + span'), epoch);
     this.axisName = this.axis === 'epoch' ? epoch : this.axis;
-    const axis = {x, against: this.axisName};
+    const breaks = x.filter((_, i) => this.axis === 'time' && i > 0 && wasStopped(points[i - 1], points[i]));
+    const axis = {x, against: this.axisName, breaks};
     const marks = x.filter((_, i) => i > 0 && points[i].workers !== points[i - 1].workers).map((at) => ({x: at, warning: true}));
     const column = (key) => key && points.map((point) => point[key]);
     // The partners beside them have something to show all the same.
@@ -181,7 +192,7 @@ export class JobCharts {
     if (!this.heat.element.hidden) this.heat.update({...stragglerChart(this.shown, job), ...axis});
     show(this.choice, drawn);
     show(this.details, drawn);
-    setText(this.note, drawn ? HOW_TO_READ : otherwise);
+    setText(this.note, drawn ? HOW_TO_READ + renumberingNote(points.at(-1)) : otherwise);
     this.fillTable();
   }
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The lower part of a job's page: its outcome, what happened, its checkpoints, its settings.
+// The lower part of a job's page: its outcome, what happened, its checkpoints.
 
 import {h, keepChildren, setText, show} from './dom.js';
 import {bytes, duration, fixed, percent, secondsSince, thousands} from './format.js';
 import {Facts} from './job_summary.js';
-import {commandText, runsScript} from './script.js';
+import {runsScript} from './script.js';
 import {Table} from './table.js';
 
 const FIRST_EVENTS = 12;
@@ -93,12 +93,19 @@ export class Events {
   }
 }
 
+/** Says whether a checkpoint outlives the machines that wrote it. */
+function checkpointNote({uploaded, passed_over: passedOver}) {
+  if (passedOver) return 'passed over';
+  return uploaded ? 'at the coordinator' : 'on workers only';
+}
+
 export class Checkpoints {
   constructor() {
     this.table = new Table({
       caption: 'Checkpoints', key: ({name}) => name,
       columns: [
         {title: 'Name', value: ({name}) => name, head: true},
+        {title: 'Stored', value: checkpointNote},
         {title: 'Step', value: ({step}) => step, text: ({step}) => thousands(step), number: true},
         {title: 'Replicas', value: ({replicas}) => replicas, text: ({replicas, workers}) => `${replicas}/${workers}`, number: true},
         {title: 'Size', value: (checkpoint) => checkpoint.bytes, text: (checkpoint) => bytes(checkpoint.bytes), number: true},
@@ -109,33 +116,5 @@ export class Checkpoints {
   update(checkpoints) {
     show(this.element, checkpoints.length > 0);
     this.table.update([...checkpoints].reverse());
-  }
-}
-
-/** A value of the job file as one writes it there. */
-function settingText(name, value) {
-  if (name === 'command') return commandText(value);
-  if (name === 'env') return `${Object.keys(value).join(', ')} (values hidden)`;
-  if (Array.isArray(value)) return `[${value.join(', ')}]`;
-  return typeof value === 'object' ? JSON.stringify(value) : String(value);
-}
-
-const isSet = (value) => value !== null && value !== '' && !(typeof value === 'object' && Object.keys(value).length === 0);
-
-export class Settings {
-  constructor() {
-    this.sections = h('div', {class: 'settings'});
-    this.element = h('section', {class: 'card', 'aria-label': 'Settings'}, h('h2', {}, 'Settings'),
-      h('details', {open: innerWidth > 720}, h('summary', {}, 'All fields of the job file'), this.sections));
-  }
-
-  update(spec) {
-    keepChildren(this.sections, Object.entries(spec).filter(([, fields]) => Object.values(fields).some(isSet)), ([section]) => section,
-      ([section]) => {
-        const facts = new Facts('pairs');
-        return Object.assign(h('section', {}, h('h3', {}, section), facts.element), {facts});
-      },
-      (element, [, fields]) => element.facts.update(Object.entries(fields).filter(([, value]) => isSet(value))
-        .map(([name, value]) => [name, settingText(name, value)])));
   }
 }

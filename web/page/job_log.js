@@ -32,6 +32,10 @@ export class JobLog {
     show(this.element, items.length > 0);
     if (!follows) return;
     setText(this.lines, items.map(lineText).join('\n'));
+    this.scrollToEnd();
+  }
+
+  scrollToEnd() {
     this.lines.scrollTop = this.lines.scrollHeight;
   }
 }

@@ -6,6 +6,7 @@ import {h, keepChildren, set, setText, show} from './dom.js';
 import {count, duration, epochs, exposed, fixed, percent, plain, secondsSince, steps} from './format.js';
 import {countMembers, drawBar, drawState, isOver, percentDone, trains} from './job_state.js';
 import {algorithmOf, countsSteps, epochTitle, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
+import {addWorkerCommand} from './worker_advice.js';
 
 const STALLED_AFTER_MS = 10000;
 const STABLE_PERCENT = 5;  // before that the estimate still moves a lot
@@ -36,9 +37,9 @@ function subtitleOf(job) {
 }
 
 /** Why it does not train, or did not come to its end: [kind, heading, reason, what to do], or null. */
-function noticeOf(job) {
+function noticeOf(job, server) {
   const {state, reason} = job.status;
-  if (state === 'Pending') return ['waits', 'The job is waiting', reason, `gg-worker --coordinator HOST:7070 --tls DIR${runsScript(job) ? ' --allow-scripts' : ''}`];
+  if (state === 'Pending') return ['waits', 'The job is waiting', reason, addWorkerCommand(server, job)];
   if (state === 'Paused') return ['waits', 'The job is paused', reason, `ggctl resume ${job.metadata.name}`];
   if (state === 'Failed') return ['failed', 'The job failed', reason, `ggctl ${runsScript(job) ? 'logs' : 'describe job'} ${job.metadata.name}`];
   if (state === 'Starting') return ['waits', 'The job is starting', reason || 'The workers are loading their data.', null];
@@ -100,11 +101,11 @@ export class JobSummary {
     this.advanced = {step: null, at: 0};
   }
 
-  update(job) {
+  update(job, server) {
     setText(this.heading, job.metadata.name);
     drawState(this.state, job.status.state);
     setText(this.subtitle, subtitleOf(job));
-    this.updateNotice(noticeOf(job));
+    this.updateNotice(noticeOf(job, server));
     const begun = (job.status.progress?.step ?? 0) > 0;
     show(this.progress, begun);
     if (!begun) return;

@@ -5,8 +5,9 @@
 import {ask, jobPath} from './api.js';
 import {h, setText, show} from './dom.js';
 import {JobCharts} from './job_charts.js';
-import {Checkpoints, Events, Outcome, Settings} from './job_details.js';
+import {Checkpoints, Events, Outcome} from './job_details.js';
 import {JobLog} from './job_log.js';
+import {Settings} from './job_settings.js';
 import {countMembers, isOver, percentDone} from './job_state.js';
 import {JobSummary} from './job_summary.js';
 import {Pager, statesText} from './pager.js';
@@ -43,8 +44,9 @@ export class JobView {
     this.settings = new Settings();
     this.missing = h('section', {class: 'card empty', hidden: true}, h('h2', {}, 'Nothing to show'), h('p'),
       h('p', {}, h('a', {href: '#/jobs'}, 'All jobs')));
+    this.columns = h('div', {class: 'columns'}, this.outcome.element, this.events.element);
     this.body = h('div', {hidden: true}, this.charts.element, this.members, this.log.element,
-      h('div', {class: 'columns'}, this.outcome.element, this.events.element, this.checkpoints.element), this.settings.element);
+      this.columns, this.checkpoints.element, this.settings.element);
     this.element = h('div', {}, h('nav', {class: 'crumbs', 'aria-label': 'Breadcrumb'}, h('a', {href: '#/jobs'}, 'Jobs')),
       this.summary.element, this.missing, this.body);
     this.historyDue = 0;
@@ -56,30 +58,39 @@ export class JobView {
     return this.job && !isOver(this.job) && percentDone(this.job) !== null ? `${Math.floor(percentDone(this.job))}% ${this.name}` : this.name;
   }
 
-  async refresh(signal) {
+  async refresh(signal, server) {
     const path = jobPath(this.name);
     const {query} = this.pager;
-    const [job, refusal] = await ask(`${path}?${query}`, signal);
+    const [job, refusal] = await ask(`${path}?${query}&fields=1`, signal);
     this.job = job;
     show(this.missing, job === null);
     show(this.body, job !== null);
     setText(this.missing.children[1], refusal ?? '');
     if (job === null) return PAUSE_OVER_MS;
-    this.summary.update(job);
+    this.summary.update(job, server);
     const begun = job.status.started !== null || (job.status.progress?.step ?? 0) > 0 || job.status.checkpoints.length > 0;
     show(this.charts.element, begun);
     const total = this.pager.updateFrom(job.worker_counts, job.status.workers);
     show(this.members, total > 0);
     setText(this.states, total > job.status.workers.length ? ` ${statesText(job.worker_counts.states)}.` : '');
     this.workers.update(job.status.workers, workerColumns(countsSteps(job) ? 'speed' : 'steps', ...(runsScript(job) ? ['ring'] : [])));
+    this.placeLog(job);
     this.outcome.update(job);
     this.events.update(job.status.events);
     this.checkpoints.update(job.status.checkpoints);
-    this.settings.update(job.spec);
+    this.settings.update(job);
     if (begun) await Promise.all([this.refreshHistory(path, job, signal), this.refreshPartners(path, job, signal)]);
     await this.log.refresh(path, signal);
     if (query !== this.pager.query) return 0;
     return isOver(job) ? PAUSE_OVER_MS : PAUSE_MS;
+  }
+
+  /** A failed job's traceback belongs right below its summary. */
+  placeLog(job) {
+    const next = job.status.state === 'Failed' ? this.charts.element : this.columns;
+    if (this.log.element.nextSibling === next) return;
+    next.before(this.log.element);
+    this.log.scrollToEnd();  // Moving it has reset its position.
   }
 
   async refreshHistory(path, job, signal) {

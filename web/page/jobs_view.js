@@ -8,6 +8,7 @@ import {count, duration, epochs, fixed, percent, plain, secondsSince, thousands}
 import {accuracyOf, countMembers, drawBar, drawState, isOver, percentDone, trains} from './job_state.js';
 import {algorithmOf, countsSteps, epochTitle, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
 import {Table} from './table.js';
+import {addWorkerCommand} from './worker_advice.js';
 
 const PAUSE_MS = 1500;
 const MAX_WORKLOAD = 40;  // characters of a command
@@ -74,17 +75,19 @@ export class JobsView {
     this.count = h('p', {class: 'subtitle'});
     this.table = new Table({caption: 'Jobs', key: ({job}) => job.metadata.id, columns: COLUMNS, stack: true});
     this.table.element.classList.add('card');
+    this.addWorker = h('pre', {tabindex: 0});
     this.empty = h('section', {class: 'card empty', hidden: true},
       h('h2', {}, 'No jobs yet'),
       h('p', {}, 'Submit one, and it appears here:'),
       h('pre', {tabindex: 0}, 'ggctl submit -f examples/fashion-lenet.yaml'),
       h('p', {}, 'This job needs four workers. Start each with'),
-      h('pre', {tabindex: 0}, 'gg-worker --coordinator HOST:7070 --tls DIR'));
+      this.addWorker);
     this.element = h('div', {}, h('h1', {tabindex: -1}, 'Jobs'), this.count, this.table.element, this.empty);
     show(this.table.element, false);
   }
 
-  async refresh(signal) {
+  async refresh(signal, server) {
+    setText(this.addWorker, addWorkerCommand(server));
     const jobs = (await get('jobs?brief=1', signal)).items;
     // The document has the oldest first.
     const rows = jobs.map((job) => ({job, address: addressOf(job, jobs)})).reverse();

@@ -16,6 +16,7 @@ const SERVER_MS = 10000;
 const $ = (id) => document.getElementById(id);
 const bell = new EventTarget();
 let current = new AbortController();
+let server = null;
 let serverDue = 0;
 let awaySince = null;
 
@@ -34,7 +35,7 @@ function viewAt(address) {
 
 async function refreshServer(signal) {
   if (performance.now() < serverDue) return;
-  const server = await get('server', signal);
+  server = await get('server', signal);
   setServerTime(server.time);
   setText($('server'), `GossipGraD ${server.version}, up for ${duration(server.uptime_seconds)}`);
   show($('not-ready'), !server.ready);
@@ -73,7 +74,7 @@ function route(event) {
   if (event) view.element.querySelector('h1').focus();
   keepFresh(async (signal) => {
     await refreshServer(signal);
-    const pause = await view.refresh(signal);
+    const pause = await view.refresh(signal, server);
     if (!signal.aborted) name();
     return pause;
   }, current.signal, bell, tellState);

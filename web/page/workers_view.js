@@ -6,6 +6,7 @@ import {get} from './api.js';
 import {h, setText, show} from './dom.js';
 import {Pager, statesText} from './pager.js';
 import {Table} from './table.js';
+import {addWorkerCommand} from './worker_advice.js';
 import {workerColumns} from './worker_columns.js';
 
 const PAUSE_MS = 2000;
@@ -25,17 +26,21 @@ export class WorkersView {
       caption: 'Workers', key: (worker) => worker.name,
       columns: workerColumns('name', 'state', 'job', 'rank', 'step', 'speed', 'host', 'topology', 'transport', 'device', 'scripts', 'heartbeat', 'reason')});
     this.table.element.classList.add('card');
+    this.addWorker = h('pre', {tabindex: 0});
+    this.doctor = h('pre', {tabindex: 0});
     this.empty = h('section', {class: 'card empty', hidden: true},
       h('h2', {}, 'No workers yet'),
       h('p', {}, 'Start one on each training machine, or several on one machine:'),
-      h('pre', {tabindex: 0}, 'gg-worker --coordinator HOST:7070 --tls DIR'),
+      this.addWorker,
       h('p', {}, 'If a worker does not appear here, find out why with:'),
-      h('pre', {tabindex: 0}, 'ggctl doctor --server HOST:7070 --tls DIR'));
+      this.doctor);
     this.element = h('div', {}, h('h1', {tabindex: -1}, 'Workers'), this.count, this.pager.element, this.table.element, this.empty);
     show(this.table.element, false);
   }
 
-  async refresh(signal) {
+  async refresh(signal, server) {
+    setText(this.addWorker, addWorkerCommand(server));
+    setText(this.doctor, server.issues_tokens ? 'ggctl doctor' : 'ggctl doctor --server HOST:7070 --tls DIR');
     const {query} = this.pager;
     const {items: workers, worker_counts: counts} = await get(`workers?${query}`, signal);
     const total = this.pager.updateFrom(counts, workers);

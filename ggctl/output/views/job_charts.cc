@@ -48,6 +48,17 @@ std::vector<double> SecondsSinceStart(const v1::Job& job, const JobMetrics& metr
   return seconds;
 }
 
+// Returns those of the points' `seconds` that follow a pause or a restart.
+std::vector<double> ResumedAt(const v1::JobHistory& history, const std::vector<double>& seconds) {
+  std::vector<double> resumed;
+  for (int i = 1; i < history.points_size(); ++i) {
+    const uint64_t before = history.points(i - 1).first_view();
+    if (before > 0 && before != history.points(i).first_view())
+      resumed.push_back(seconds[static_cast<size_t>(i)]);
+  }
+  return resumed;
+}
+
 std::vector<Chart::Series> WaitingSeries(const JobMetrics& metrics) {
   std::vector<double> partners = Column(metrics, "comm_wait_ratio");
   const std::vector<double> ring = Column(metrics, "ring_wait_ratio");
@@ -74,16 +85,18 @@ std::vector<Chart> TrainingCharts(const v1::Job& job, const v1::JobHistory& hist
                                   const std::vector<Chart::Mark>& marks) {
   const JobMetrics metrics = MetricsOf(job, history);
   const auto of = [&](absl::string_view name) { return Column(metrics, name); };
+  const std::vector<double> seconds = SecondsSinceStart(job, metrics);
   std::vector<Chart> charts;
   // The caller may adjust the returned chart until the next call.
   const auto add = [&](const char* title, const char* unit, std::vector<Chart::Series> series) {
     return &charts.emplace_back(Chart{.title = title,
                                       .unit = unit,
                                       .series = std::move(series),
-                                      .x = SecondsSinceStart(job, metrics),
+                                      .x = seconds,
                                       .against = "time",
                                       .zero = true,
-                                      .marks = marks});
+                                      .marks = marks,
+                                      .breaks = ResumedAt(history, seconds)});
   };
   add("Training loss", "loss", {{"mean", of("loss"), of("loss_min"), of("loss_max")}})->zero =
       false;
@@ -129,6 +142,7 @@ std::optional<Chart> StragglerChart(const v1::Job& job, const v1::JobHistory& hi
                  .against = "time",
                  .kind = "heat",
                  .marks = marks};
+  chart.breaks = ResumedAt(history, chart.x);
   // The first point ends an interval as long as the next one.
   chart.x.insert(chart.x.begin(), std::max(0.0, 2 * chart.x[0] - chart.x[1]));
   for (const v1::WorkerTrack& worker : history.workers()) {

@@ -16,6 +16,7 @@
 #include "ggctl/output/advice.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/views/script_job.h"
+#include "proto/json/steps_run.h"
 
 namespace gg {
 
@@ -99,6 +100,7 @@ std::vector<JobMetrics::Point> Collect(double (*MetricSource::*source)(const Poi
     JobMetrics::Point& row = rows.emplace_back();
     row.time = time_of(point);
     row.step = point.step();
+    row.steps_run = point.step();
     for (const MetricSource& one : kMetricSources)
       row.values.push_back(ValueOf(one.*source, point));
   }
@@ -194,6 +196,8 @@ JobMetrics MetricsOf(const v1::Job& job, const v1::JobHistory& history) {
   if (history.points_size() > 0) {
     metrics.points = Collect(&MetricSource::of_history, history.points(),
                              [](const v1::HistoryPoint& point) { return ToTime(point.time()); });
+    const std::vector<uint64_t> steps_run = StepsRun(history);
+    for (size_t i = 0; i < steps_run.size(); ++i) metrics.points[i].steps_run = steps_run[i];
     AddFromEpochs(epochs, &metrics.points);
     if (RunsScript(job)) AdaptToScript(job, history.points(), &metrics);
   } else {

@@ -32,6 +32,7 @@ struct JobMetrics {
     absl::Time time;
     uint64_t step = 0;           // of the slowest worker
     std::vector<double> values;  // one for each metric; NaN = not known
+    uint64_t steps_run = 0;      // the step axis of curves (proto/json/steps_run.h)
   };
   std::vector<Point> points;  // oldest first
 };

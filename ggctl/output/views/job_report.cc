@@ -242,6 +242,7 @@ void AddNumbers(const JobReport& report, Page& page) {
   std::vector<JobMetrics::Point> some;
   for (size_t i = (metrics.points.size() - 1) % every; i < metrics.points.size(); i += every)
     some.push_back(metrics.points[i]);
+  for (JobMetrics::Point& point : some) point.step = point.steps_run;
   metrics.points = std::move(some);
   page.FoldedTable("Chart data", MetricsTable(metrics));
 }
@@ -255,9 +256,19 @@ void AddOutcome(const v1::Job& job, Page& page) {
   if (const std::optional<Chart> phases = PhaseChart(job.result())) page.Charts({*phases});
 }
 
+// A pause or a restart resets Job.started, but the curves and the events begin at the first start.
+JobReport FromFirstStart(JobReport report) {
+  v1::Job& job = report.job;
+  if (report.history.points().empty()) return report;
+  const auto& first_point = report.history.points(0).time();
+  if (!job.has_started() || SecondsIn(job, first_point) < 0) *job.mutable_started() = first_point;
+  return report;
+}
+
 }  // namespace
 
-std::string ReportToHtml(const JobReport& report) {
+std::string ReportToHtml(const JobReport& source) {
+  const JobReport report = FromFirstStart(source);
   const v1::Job& job = report.job;
   const std::vector<std::string> labels = LabelsOf(job);
   const std::vector<Chart::Mark> events = Marked(job, labels);

@@ -106,7 +106,7 @@ std::string MetricsToEvents(const JobMetrics& metrics) {
     }
     WireMessage event;
     event.AddDouble(1, WallSeconds(point.time));
-    event.AddVarint(2, point.step);
+    event.AddVarint(2, point.steps_run);
     event.AddBytes(5, summary.bytes());
     AppendRecord(event.bytes(), &out);
   }

@@ -176,6 +176,21 @@ TEST_F(ResultsTest, EveryJobHasTheSameMetrics) {
             "1970-01-01T00:00:00.000Z,180,0.25\n");
 }
 
+TEST(TensorBoard, ALostWorkerAddsNoSteps) {
+  gossipgrad::v1::JobHistory history;
+  for (const uint32_t workers : {3, 2}) {
+    auto& point = *history.add_points();
+    point.set_workers(workers);
+    point.set_epoch(1);
+    point.set_step(120 / workers);
+  }
+  const std::string file = MetricsToEvents(MetricsOf(RunningJob("one"), history));
+  // An event's step stands between the tags of fields 2 and 5.
+  const auto step = [](char number) { return HasSubstr(std::string{0x10, number, 0x2a}); };
+  EXPECT_THAT(file, step(40));
+  EXPECT_THAT(file, testing::Not(step(60)));
+}
+
 TEST(TensorBoard, FramesHaveTheChecksumsOfRfc3720) {
   EXPECT_EQ(Crc32c(std::string(32, '\0')), 0x8a9136aau);
   EXPECT_EQ(Crc32c(std::string(32, '\xff')), 0x62a8ab43u);

@@ -179,6 +179,22 @@ TEST_F(AnswerTest, AJobByNameOrIdWithHistoryAndPartners) {
   EXPECT_TRUE(Read("/api/v1/jobs/old/partners", "from=3&steps=2")["workers"].empty());
 }
 
+TEST_F(AnswerTest, SaysOnRequestWhichFieldsMatter) {
+  using ::testing::Contains;
+  v1::JobSpec& spec = *view_.jobs[0].mutable_spec();
+  spec.mutable_script()->add_command("python");
+  spec.mutable_checkpoint()->set_keep(17);
+  EXPECT_FALSE(Read("/api/v1/jobs/new").contains("fields"));
+  const Json fields = Read("/api/v1/jobs/new", "fields=1")["fields"];
+  const auto at_default = fields["at_default"].get<std::vector<std::string>>();
+  EXPECT_THAT(at_default, Contains("spec.exchange.schedule"));
+  EXPECT_THAT(at_default, Not(Contains("spec.checkpoint.keep")));
+  EXPECT_THAT(at_default, Not(Contains("spec.script.command")));
+  const auto unused = fields["unused"].get<std::vector<std::string>>();
+  EXPECT_THAT(unused, Contains("spec.exchange.elastic_beta"));
+  EXPECT_THAT(unused, Not(Contains("spec.exchange.schedule")));
+}
+
 TEST_F(AnswerTest, TellsWhetherTheServerIsReady) {
   EXPECT_EQ(Read("/api/v1/server")["ready"], true);
   EXPECT_EQ(Read("/api/v1/server")["version"], "1.2.3");

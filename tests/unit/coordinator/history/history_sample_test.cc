@@ -127,6 +127,8 @@ TEST(HistorySampleTest, AScriptHasOnlyWhatItLogs) {
   const HistorySample sample = SampleOf(job, progress).value_or(HistorySample());
   EXPECT_TRUE(std::isnan(sample.point.loss()));
   EXPECT_EQ(sample.point.logged().at("reward"), -1);
+  job.members[0].progress = {};
+  EXPECT_FALSE(SampleOf(job, progress).has_value()) << "no step has run since the restart";
 }
 
 }  // namespace

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "proto/json/steps_run.h"
+
+#include <algorithm>
+#include <cmath>
+
+namespace gg {
+namespace {
+
+namespace v1 = gossipgrad::v1;
+
+// A point has the new size as soon as the coordinator decides on it, but the old step numbers until
+// all workers have reported again. The jump comes within this many points that show progress.
+constexpr int kPointsUntilRenumbered = 5;
+// This bound keeps absurd reports within the range of the result.
+constexpr double kMaxStepsRun = 1e18;
+
+struct CountedPoint {
+  const v1::HistoryPoint* point = nullptr;
+  double steps_run = 0;
+  int unsettled_points = 0;  // The numbers may still jump in this many points.
+};
+
+bool HasEpochLength(const v1::HistoryPoint& point) {
+  return point.step() > 0 && point.epoch() > 0 && std::isfinite(point.epoch());
+}
+
+double MeanEpochLength(const v1::HistoryPoint& point) {
+  return static_cast<double>(point.step()) / point.epoch();
+}
+
+// Epochs may differ in length, so they measure the distance only where step numbers cannot.
+CountedPoint CountFrom(const CountedPoint& previous, const v1::HistoryPoint& point) {
+  const v1::HistoryPoint& from = *previous.point;
+  int unsettled =
+      point.workers() == from.workers() ? previous.unsettled_points : kPointsUntilRenumbered;
+  double steps = static_cast<double>(point.step()) - static_cast<double>(from.step());
+  if (unsettled > 0 && HasEpochLength(from) && HasEpochLength(point)) {
+    const double epochs = point.epoch() - from.epoch();
+    steps = epochs * std::min(MeanEpochLength(from), MeanEpochLength(point));
+    if (epochs > 0) --unsettled;
+  }
+  return {&point, previous.steps_run + std::round(steps), unsettled};
+}
+
+}  // namespace
+
+std::vector<uint64_t> StepsRun(const v1::JobHistory& history) {
+  std::vector<uint64_t> counts;
+  std::vector<CountedPoint> lineage;  // These are the points that no restart has discarded.
+  for (const v1::HistoryPoint& point : history.points()) {
+    while (!lineage.empty() && lineage.back().point->epoch() > point.epoch()) lineage.pop_back();
+    lineage.push_back(lineage.empty() ? CountedPoint{&point, static_cast<double>(point.step())}
+                                      : CountFrom(lineage.back(), point));
+    const double steps = lineage.back().steps_run;
+    counts.push_back(steps > 0 ? static_cast<uint64_t>(std::min(steps, kMaxStepsRun)) : 0);
+  }
+  return counts;
+}
+
+}  // namespace gg

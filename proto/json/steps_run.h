@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The step axis of a job's curves. Workers number their steps as if the job had always had its
+// present size, so HistoryPoint.step jumps when that size changes. Epochs do not jump.
+// Thread-safety: pure function.
+#ifndef GOSSIPGRAD_PROTO_JSON_STEPS_RUN_H_
+#define GOSSIPGRAD_PROTO_JSON_STEPS_RUN_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "gossipgrad/v1/job.pb.h"
+
+namespace gg {
+
+// Returns, for each point, how many steps have led to its model. That equals the point's step until
+// the job changes its size. Steps that a restart has discarded do not count.
+// A history does not say when in an interval the size changed. Such an interval counts as run by
+// the larger job, which needs fewer steps.
+std::vector<uint64_t> StepsRun(const gossipgrad::v1::JobHistory& history);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_PROTO_JSON_STEPS_RUN_H_
