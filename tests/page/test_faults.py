@@ -5,12 +5,11 @@ import subprocess
 import sys
 import unittest
 
-from playwright.sync_api import expect
-
 from gg_cluster import BIN, SYNTHETIC
 from gg_daemons import Daemons, Page, wait_for
 from page_server import Live
 from page_test import PageTest
+from playwright.sync_api import expect
 
 JOB = SYNTHETIC.format(name="small", samples=20000, epochs=1000).replace("min: 1, max: 1", "min: 2, max: 2")
 PACED = ["--fail-points", "step=sleep(20)"]
