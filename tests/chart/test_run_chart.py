@@ -101,6 +101,7 @@ def test_ggctl_gets_the_job_that_the_values_describe(values, expected, tmp_path)
         (SCRIPT | {"files": {"train.py": "src/train.py"}}, "--set-file"),
         (SCRIPT | {"files": {"src/train.py": "pass"}}, "plain name"),
         ({"command": ["python", 1.10]}, "command"),
+        ({"jobFile": "spec: {"}, "not valid YAML"),
         ({"jobFile": "job.yaml"}, "--set-file"),
         ({"jobFile": LENET, "gpus": 2}, "uses one GPU"),
     ],

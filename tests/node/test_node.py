@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The chart and the image in real containers, under the Pod Security level `restricted`."""
+"""The pool and the images in real containers, under the Pod Security level `restricted`."""
 
 import contextlib
 import json
-import os
+import re
 import subprocess
 
 import pytest
 from chart import BIN, CHART, TOOLS, profile_file
-from control_plane import NODE
 from processes import PATIENCE
+from user import REGISTRY
 
 COORDINATOR = "train-gossipgrad-coordinator"
 WORKERS = ["train-gossipgrad-worker-0", "train-gossipgrad-worker-1"]
@@ -61,50 +61,19 @@ class Release:
     def ggctl(self, *arguments, **more):
         return run(BIN / "ggctl", "--request-timeout=60s", *self.ggctl_flags, *arguments, **more)
 
-    def volume(self, claim, path, mode):
-        self.plane.call(
-            "POST",
-            "/api/v1/persistentvolumes",
-            {
-                "metadata": {"generateName": "local-"},
-                "spec": {
-                    "capacity": {"storage": "1Gi"},
-                    "accessModes": [mode],
-                    "local": {"path": path},
-                    "claimRef": {"namespace": self.namespace, "name": claim},
-                    "nodeAffinity": {
-                        "required": {
-                            "nodeSelectorTerms": [
-                                {
-                                    "matchExpressions": [
-                                        {"key": "kubernetes.io/hostname", "operator": "In", "values": [NODE]}
-                                    ]
-                                }
-                            ]
-                        }
-                    },
-                },
-            },
-        )
-
     @contextlib.contextmanager
     def installed(self, *profiles, **worker):
-        store = f"/var/lib/stores/{self.namespace}"
-        os.makedirs(store)
-        self.volume(f"store-{COORDINATOR}-0", store, "ReadWriteOnce")
         # The default CPU requests do not fit on two cores.
         self.helm(
             "install",
             CHART,
             *(f"--values={profile_file(name)}" for name in profiles),
             "--values=-",
+            f"--set=image.registry={REGISTRY}",
             "--set=worker.resources.requests.cpu=100m",
             stdin=json.dumps({"worker": worker}),
         )
         address = self.plane.call("GET", f"{self.api}/services/{COORDINATOR}")["spec"]["clusterIP"]
-        (self.plane.folder / "hosts" / self.namespace).write_text(
-            f"{address} {COORDINATOR}.{self.namespace}.svc.cluster.local\n"
-        )
         self.ggctl_flags.append(f"--server={address}:7070")
         try:
             self.wait_until_ready()
@@ -210,22 +179,11 @@ class TestScriptJobs:
             release.ggctl("certs", "issue", certificates, "--role", role, "--name", role)
             release.kubectl("create", "secret", "generic", secret, f"--from-file={certificates / role}")
         release.ggctl_flags.append(f"--tls={certificates}/admin")
-        release.volume("torch", f"{os.environ['GG_TORCH_TOOLS']}/lib/python3.11/site-packages", "ReadOnlyMany")
-        plane.call(
-            "POST",
-            f"{release.api}/persistentvolumeclaims",
-            {
-                "metadata": {"name": "torch"},
-                "spec": {"accessModes": ["ReadOnlyMany"], "resources": {"requests": {"storage": "1Gi"}}},
-            },
-        )
         with release.installed(
             "scripts",
             "tls-secret",
-            image="localhost/scripts:1",
-            data={"existingClaim": "torch"},
+            image=f"{REGISTRY}/train:1",
             resources={"requests": {"memory": "2Gi"}, "limits": {"cpu": "1", "memory": "2Gi"}},
-            extraEnv={"PYTHONPATH": "/usr/share/gossipgrad/python:/var/lib/gossipgrad/data"},
         ):
             yield release
 
@@ -253,6 +211,7 @@ class TestScriptJobs:
         release.ggctl("wait", "large", "--for=failed", f"--timeout={PATIENCE}")
         assert "memory runs out" in release.status("large")["reason"]
         release.plane.wait_for(
-            lambda: "sleep" not in run("ps", "-eo", "comm"), "the script's orphan to be killed and reaped"
+            lambda: not re.search(r"^(sleep 600|\[sleep)", run("ps", "-eo", "args"), re.M),
+            "the script's orphan to be killed and reaped",
         )
         self.submit(release, "next", SCRIPT, "--logs")

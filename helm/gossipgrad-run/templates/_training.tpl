@@ -12,6 +12,7 @@ The job file itself reaches ggctl as text, so that errors name its lines.
 {{- if and .Values.jobFile (not (contains ":" .Values.jobFile)) }}
 {{- fail "jobFile takes the text of a job file, not its path: use --set-file jobFile=PATH" }}
 {{- end }}
+{{- with $parsed.Error }}{{ fail (print "jobFile is not valid YAML; `ggctl validate` says more: " .) }}{{ end }}
 {{- if kindIs "map" $parsed.spec }}{{ include "run.flatten" (list $file "" $parsed.spec) }}{{ end }}
 {{- if not (or .Values.command .Values.jobFile .Values.job) }}
 {{- fail "nothing to train: use --set command='python train.py', or --set-file jobFile=job.yaml" }}
