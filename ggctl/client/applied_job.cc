@@ -57,8 +57,8 @@ absl::StatusOr<ApplyPlan> TryToPlan(JobClient& client, JobSpec spec, const std::
   GG_ASSIGN_OR_RETURN(const auto workers, client.ListWorkers());
   const auto serves_it = [&](const auto& worker) { return worker.bound_job() == spec.name; };
   if (const auto worker = std::ranges::find_if(workers, serves_it); worker != workers.end())
-    return absl::AbortedError(
-        absl::StrCat(conflict, "; its worker ", worker->worker_id(), " is still there"));
+    return absl::AbortedError(absl::StrCat("worker ", worker->worker_id(), " of the earlier job ",
+                                           spec.name, " is still there"));
   plan.replaces = job->id();
   return plan;
 }
@@ -73,7 +73,9 @@ absl::StatusOr<ApplyPlan> PlanApply(JobClient& client, const JobSpec& spec, cons
     const bool is_taken = absl::IsAborted(plan.status());
     if (!is_taken && !absl::IsUnavailable(plan.status())) return plan;
     if (absl::Now() >= deadline)
-      return is_taken ? absl::AlreadyExistsError(plan.status().message()) : plan.status();
+      return is_taken ? absl::AlreadyExistsError(absl::StrCat(
+                            plan.status().message(), ": stop that run or choose another name"))
+                      : plan.status();
     GG_RETURN_IF_ERROR(on_wait(plan.status()));
     absl::SleepFor(kApplyPoll);
   }

@@ -11,6 +11,7 @@
 #include "coordinator/state/lifecycle/ending.h"
 #include "coordinator/state/lifecycle/job_life.h"
 #include "coordinator/state/lifecycle/orders.h"
+#include "coordinator/state/recovery/checkpoints.h"
 #include "coordinator/state/recovery/known_checkpoints.h"
 
 namespace gg {
@@ -78,6 +79,14 @@ Decision FailWithoutModel(const ClusterState& state, const Job& job, absl::Time 
 
 Decision Conclude(const ClusterState& state, const Job& job, absl::Time now) {
   if (!IsMissing(job)) return Succeed(state, job, now);
+  // A run gets new workers. Its script's end must run again, since that may save more than the weights.
+  const bool may_repeat = job.members.front().worker.exits_with_job && MayRestart(job) &&
+                          !job.checkpoints.empty() && LastRefusal(job).empty();
+  const auto repeat = [&] {
+    return Restart(state, job, "the worker that was to deliver the model is gone", /*but_not=*/-1,
+                   now);
+  };
+  if (may_repeat && job.spec.runs_script()) return repeat();
   Rank next = -1;
   bool may_come_back = false;
   for (Rank rank = 0; rank < static_cast<Rank>(job.members.size()); ++rank) {
@@ -92,7 +101,7 @@ Decision Conclude(const ClusterState& state, const Job& job, absl::Time now) {
   }
   if (next >= 0) return Ask(state, job, next, now);
   if (may_come_back) return {};
-  return FailWithoutModel(state, job, now);
+  return may_repeat ? repeat() : FailWithoutModel(state, job, now);
 }
 
 Decision ConcludeNext(const ClusterState& state, absl::Time now) {
