@@ -35,6 +35,9 @@ CountedPoint CountFrom(const CountedPoint& previous, const v1::HistoryPoint& poi
   int unsettled =
       point.workers() == from.workers() ? previous.unsettled_points : kPointsUntilRenumbered;
   double steps = static_cast<double>(point.step()) - static_cast<double>(from.step());
+  // A DDP program has no epochs, and each of its starts counts from 0.
+  if (point.epoch() == 0 && point.first_view() != from.first_view())
+    steps = static_cast<double>(point.step());
   if (unsettled > 0 && HasEpochLength(from) && HasEpochLength(point)) {
     const double epochs = point.epoch() - from.epoch();
     steps = epochs * std::min(MeanEpochLength(from), MeanEpochLength(point));

@@ -148,6 +148,7 @@ void JobApplier::operator()(const event::JobAssigned& e) const {
   job->view_size = static_cast<Rank>(e.members.size());
   job->reason = absl::StrCat("preparing on ", CountWorkers(e.members.size()));
   job->begun_epoch = 0;
+  if (job->spec.script.ddp) job->progress.step = 0;  // Its workers count the steps of one start.
   job->digest.heard = e.time;
   job->members.reserve(e.members.size());
   for (const WorkerInfo& info : e.members) {

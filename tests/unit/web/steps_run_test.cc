@@ -16,6 +16,7 @@ struct Reported {
   uint64_t step;
   double epoch;
   uint32_t workers;
+  uint64_t first_view = 0;
 };
 
 std::vector<uint64_t> CountSteps(const std::vector<Reported>& reports) {
@@ -25,6 +26,7 @@ std::vector<uint64_t> CountSteps(const std::vector<Reported>& reports) {
     point.set_step(report.step);
     point.set_epoch(report.epoch);
     point.set_workers(report.workers);
+    point.set_first_view(report.first_view);
   }
   return StepsRun(history);
 }
@@ -43,6 +45,11 @@ TEST(StepsRunTest, TheNumbersMayJumpAfterALongStandstill) {
   reports.insert(reports.end(), 20, {160, 8, 2});
   reports.push_back({241, 241 / 30.0, 2});
   EXPECT_EQ(CountSteps(reports).back(), 161u);
+}
+
+TEST(StepsRunTest, TheStartsOfADdpProgramAddUp) {
+  EXPECT_THAT(CountSteps({{190, 0, 2, 1}, {5, 0, 2, 2}, {650, 0, 2, 2}, {50, 0, 1, 3}}),
+              ElementsAre(190, 195, 840, 890));
 }
 
 TEST(StepsRunTest, ARestartCountsOnFromItsCheckpoint) {
