@@ -65,7 +65,7 @@ def test_kubernetes_accepts_a_run_with_an_example_of_every_value(version):
     ("values", "expected"),
     [
         (SCRIPT, {"workers.min": 2, "checkpoint.upload": True, "model.upload": True, "workers.dedicated": True}),
-        ({"command": "python 'a b' $(HOME)"}, {"script.command": ["python", "a b", "$(HOME)"]}),
+        ({"command": "python 'a b' '$(HOME)'"}, {"script.command": ["python", "a b", "$(HOME)"]}),
         ({"command": ["python", 10_000_000, "$$"]}, {"script.command": ["python", "10000000", "$$"]}),
         (SCRIPT | {"workers": 8, "minWorkers": 3}, {"workers.min": 3, "workers.max": 8}),
         (SCRIPT | {"job": {"workers": {"max": 5}}}, {"workers.min": 5, "workers.max": 5}),
@@ -145,3 +145,19 @@ def test_the_keda_example_names_the_pool_and_a_metric_that_exists():
     assert spec["scaleTargetRef"] in [{"kind": item["kind"], "name": item["metadata"]["name"]} for item in pool]
     metric = re.search(r"gossipgrad_\w+", spec["triggers"][0]["metadata"]["query"])[0]
     assert f"`{metric}`" in subprocess.check_output([BIN / "gg-worker", "--print-metrics-markdown"], text=True)
+
+
+@pytest.mark.skipif("helm4" not in HELMS, reason="Helm 3 asks a cluster before it shows the notes")
+@pytest.mark.parametrize(
+    ("values", "warnings"),
+    [
+        ("ddp=false", 0),
+        ("ddp=true", 2),
+        ("ddp=true,job.model.output=out,job.checkpoint.folder=saves", 0),
+        ("ddp=true,volumeMounts[0].name=a,volumeMounts[0].mountPath=/a", 0),
+        ("ddp=true,volumeMounts[0].name=a,volumeMounts[0].mountPath=/a,volumeMounts[0].readOnly=true", 2),
+    ],
+)
+def test_the_notes_warn_of_files_that_end_with_the_pods(values, warnings):
+    done = helm("install", "trial", RUN_CHART, "--dry-run=client", f"--set=image=a,command=b,{values}")
+    assert done.stdout.count("WARNING") == warnings

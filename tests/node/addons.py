@@ -3,7 +3,9 @@
 
 import pathlib
 import shutil
+import signal
 import threading
+import traceback
 from collections.abc import Iterator
 
 import network_policy
@@ -51,12 +53,18 @@ class Addons:
         self.thread.start()
 
     def __exit__(self, *_: object) -> None:
-        was_alive = self.thread.is_alive()
         self.stopped.set()
         self.thread.join()
-        assert was_alive, "the add-ons have failed; see their traceback"
 
     def serve(self) -> None:
+        try:
+            self.follow_cluster()
+        except Exception:
+            # No new Pod could connect from now on, so this ends the whole cluster.
+            (self.cluster.folder / "addons.log").write_text(traceback.format_exc())
+            signal.raise_signal(signal.SIGTERM)
+
+    def follow_cluster(self) -> None:
         while not self.stopped.wait(0.5):
             live = self.cluster.list("/api/v1/pods?fieldSelector=status.phase!=Succeeded,status.phase!=Failed")
             pods = [pod for pod in live if "podIP" in pod["status"]]

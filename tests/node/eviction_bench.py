@@ -20,7 +20,7 @@ def start(run: RecordedRun, method: str) -> None:
     if method == "script":
         run.start()
     elif method == "ddp":
-        run.start("marks_ddp.py", shared, ddp=True, minWorkers=1)
+        run.start("marks_ddp.py", shared, ddp=True)
     else:
         launcher = ["python", "-m", "torch.distributed.run"]
         if method == "torchrun-elastic":

@@ -27,6 +27,10 @@ def addresses_of(peer: dict, own_namespace: str, pods: list[dict], namespaces: l
     ]
 
 
+def address_match(field: str, addresses: list[str]) -> str:
+    return f"ip {field} {{ {', '.join(sorted(set(addresses)))} }}"
+
+
 def port_match(port: dict) -> str:
     protocol = port["protocol"].lower()
     if "port" not in port:
@@ -39,22 +43,24 @@ def chain(direction: str, policies: list[dict], pods: list[dict], namespaces: li
     peers_key, own_field, peer_field = DIRECTIONS[direction]
     yield "type filter hook forward priority 0"
     yield "ct state established,related accept"
-    for pod in pods:
-        namespace = pod["metadata"]["namespace"]
-        own = f"ip {own_field} {pod['status']['podIP']}"
-        specs = [
-            policy["spec"]
-            for policy in policies
-            if policy["metadata"]["namespace"] == namespace
-            and direction.title() in policy["spec"]["policyTypes"]
-            and selects(policy["spec"]["podSelector"], pod)
-        ]
-        for rule in (rule for spec in specs for rule in spec.get(direction, [])):
+    isolated = []
+    for policy in policies:
+        spec = policy["spec"]
+        namespace = policy["metadata"]["namespace"]
+        selected = addresses_of({"podSelector": spec["podSelector"]}, namespace, pods, namespaces)
+        if not selected or direction.title() not in spec["policyTypes"]:
+            continue
+        isolated += selected
+        for rule in spec.get(direction, []):
             ports = [port_match(port) for port in rule.get("ports", [])] or [""]
             for peer in rule.get(peers_key) or [{"ipBlock": {"cidr": "0.0.0.0/0"}}]:
-                for address in addresses_of(peer, namespace, pods, namespaces):
-                    yield from (f"{own} ip {peer_field} {address} {port} accept" for port in ports)
-        yield f"{own} {'drop' if specs else 'accept'}"
+                if peers := addresses_of(peer, namespace, pods, namespaces):
+                    both = f"{address_match(own_field, selected)} {address_match(peer_field, peers)}"
+                    yield from (f"{both} {port} accept" for port in ports)
+    if isolated:
+        yield f"{address_match(own_field, isolated)} drop"
+    if pods:
+        yield f"{address_match(own_field, [pod['status']['podIP'] for pod in pods])} accept"
     # Until the API server knows a new Pod's address, the Pod can only look up names.
     yield "udp dport 53 accept"
     yield f"ip {own_field} {POD_ADDRESSES} drop"

@@ -106,7 +106,7 @@ class RecordedRun(Run):
     def start(self, program: str = "marks.py", *arguments: str, **values: object) -> None:
         command = ["python", f"{self.path_in_pod}/{program}", self.path_in_pod, *arguments]
         # Compression would put noise on the weights of unread samples.
-        exact = {"env": {"GOSSIPGRAD_DDP": "off"}} if values.get("ddp") else {"job": {"exchange": {"tune": "none"}}}
+        exact = {} if values.get("ddp") else {"job": {"exchange": {"tune": "none"}}}
         self.install(command=command, volumes=[RECORDS_VOLUME], volumeMounts=[RECORDS_MOUNT], **exact | values)
 
     def steps(self, since: float = 0) -> list[Step]:
@@ -134,12 +134,12 @@ class RecordedRun(Run):
     def hurry(self) -> None:
         (self.directory / "hurry").touch()
 
-    def pull_model(self) -> bytes:
-        self.user.run(f"ggctl model pull {self.name} -o {self.directory}/model")
-        return (self.directory / "model").read_bytes()
+    def pull_model(self, file: str) -> bytes:
+        self.user.run(f"cd {self.directory} && ggctl model pull {self.name}")
+        return (self.directory / file).read_bytes()
 
     def weights(self) -> list[float]:
         """Returns the values of the only tensor in the model of marks.py."""
-        model = self.pull_model()
+        model = self.pull_model("model.safetensors")
         header_bytes = 8 + int.from_bytes(model[:8], "little")
         return array.array("f", model[header_bytes:]).tolist()

@@ -17,6 +17,14 @@ def test_a_script_completes(user):
     assert (user.home / "spirals.safetensors").stat().st_size > 4 * 64 * 64
 
 
+def test_a_script_delivers_the_directory_that_it_fills(user):
+    script = (ROOT / "examples/pytorch/spirals.py").read_text().replace("1500", "40").replace("spirals.pt", "out/my.pt")
+    (user.home / "train.py").write_text("import os; os.makedirs('out', exist_ok=True)\n" + script)
+    user.run(guide("helm install trial") + " --set job.model.output=out")
+    Run(user, "trial").ends("Complete")
+    user.run("ggctl model pull trial && test -s out/my.pt")
+
+
 def test_lenet_completes(user):
     shutil.copytree("/usr/share/datasets/fashion-mnist", user.shared_claim("datasets") / "fashion-mnist")
     user.run(guide("helm install lenet"))

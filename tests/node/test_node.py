@@ -7,7 +7,7 @@ import re
 import subprocess
 
 import pytest
-from chart import BIN, CHART, TOOLS, profile_file
+from chart import BIN, CHART, RUN_CHART, TOOLS, profile_file
 from processes import PATIENCE
 from user import REGISTRY
 
@@ -111,6 +111,14 @@ class Release:
             ),
         )
 
+    def complete_a_run(self):
+        values = f"cluster=train,image={REGISTRY}/train:1,resources.requests.cpu=100m"
+        job = "job.model.name=mlp,job.data.format=synthetic,job.data.train_samples=512,job.train.epochs=1"
+        run(TOOLS / "bin/helm4", "install", "beside", RUN_CHART, *self.flags, f"--set={values},{job}")
+        self.kubectl("wait", "job/beside", "--for=condition=Complete", f"--timeout={PATIENCE}s")
+        assert [worker["name"].split("-")[0] for worker in self.status("beside")["workers"]] == ["beside"] * 2
+        self.kubectl("delete", "job/beside")
+
     def status(self, job):
         return json.loads(self.ggctl("describe", "job", job, "-o", "json"))["status"]
 
@@ -148,6 +156,9 @@ class TestBuiltInJobs:
         release.helm("test")
         release.submit("short", "--wait", epochs=2)
         assert release.status("short")["result"]["test_accuracy"] > 0.5
+
+    def test_a_run_beside_the_pool_needs_no_tls(self, release):
+        release.complete_a_run()
 
     def test_a_job_survives_a_deleted_pod(self, release):
         with release.surviving_job("deleted"):
@@ -205,6 +216,10 @@ class TestScriptJobs:
     def test_a_script_trains_with_tls(self, release):
         release.helm("test")
         self.submit(release, "linear", SCRIPT, "--logs")
+
+    def test_a_run_beside_the_pool_finds_secrets_of_any_name(self, release):
+        release.helm("upgrade", CHART, "--reuse-values", "--set=tls.secrets.submit=gg-client")
+        release.complete_a_run()
 
     def test_a_script_over_the_memory_limit_fails_only_its_job(self, release):
         self.submit(release, "large", "import subprocess; subprocess.Popen(['sleep', '600']); b'x' * (3 << 30)")

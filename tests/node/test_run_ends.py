@@ -95,7 +95,7 @@ def test_a_cancelled_run_fails(user):
     run.install(job=ENDLESS)
     user.run("until ggctl wait cancelled '--for=step>1'; do sleep 1; done; ggctl cancel cancelled")
     run.ends("Failed")
-    assert "cancelled" in run.logs().splitlines()[-1]
+    assert "cancelled with ggctl" in run.logs()
 
 
 def test_a_run_past_its_deadline_fails(user):

@@ -4,7 +4,7 @@
 import json
 
 import pytest
-from runs import RecordedRun
+from runs import RecordedRun, Run
 from user import guide
 
 SAMPLES = 64_000
@@ -33,7 +33,43 @@ def suspend_and_resume(run):
     run.user.run(guide('"suspend": true'))
     run.wait_until_no_pods()
     run.user.run(guide('"suspend": false'))
+
+
+def test_two_suspensions(run):
+    read_before = run.samples_read()
+    for _ in range(2):
+        suspend_and_resume(run)
+        run.trains_on(2)
+    assert_completes_with_every_sample(run)
+    assert run.samples_read() - SAMPLES < read_before / 4
+
+
+def test_a_built_in_job_resumes_after_a_suspension(user):
+    run = Run(user, "spirals")
+    data = {"format": "synthetic", "train_samples": 4096}
+    run.install(job={"model": {"name": "mlp"}, "data": data, "train": {"epochs": 1000000}})
+    user.cluster.wait_for(lambda: run.job_status().get("ready") == 2, "both workers")
+    user.run("ggctl wait spirals '--for=step>100'")
+    suspend_and_resume(run)
+    user.run(f"ggctl wait spirals '--for=step>{run.training()['progress']['step'] + 100}'")
+    assert "Resumed" in [event["reason"] for event in run.training()["events"]]
+
+
+def test_a_ddp_program_keeps_its_checkpoint_through_a_suspension_and_an_eviction(user):
+    run = RecordedRun(user, "spirals")
+    job = {"checkpoint": {"folder": "saves"}, "model": {"output": "marks.json"}}
+    run.start("marks_ddp.py", "saves", ddp=True, job=job)
+    run.trains_on(2, steps=200)
+    read_before = run.samples_read()
+    suspend_and_resume(run)
     run.trains_on(2)
+    evicted = run.members()[0]
+    run.evict(evicted)
+    user.cluster.wait_for(lambda: evicted not in run.pods("Running"), "the evicted Pod to end")
+    run.hurry()
+    run.ends("Complete")
+    assert len(json.loads(run.pull_model("marks.json"))) == SAMPLES
+    assert 0 <= run.samples_read() - SAMPLES < read_before
 
 
 def test_the_eviction_of_rank_0(run):
@@ -84,27 +120,3 @@ def test_a_silent_node_that_returns_after_the_training(run, user, plane):
         plane.wait_for(lambda: run.pods("Succeeded"), "the other Pod to finish the training")
     assert_completes_with_every_sample(run)
     plane.wait_for_nodes()
-
-
-def test_two_suspensions(run):
-    read_before = run.samples_read()
-    suspend_and_resume(run)
-    suspend_and_resume(run)
-    assert_completes_with_every_sample(run)
-    assert run.samples_read() - SAMPLES < read_before / 4
-
-
-def test_a_ddp_program_keeps_its_checkpoint_through_a_suspension_and_an_eviction(user):
-    run = RecordedRun(user, "spirals")
-    job = {"checkpoint": {"folder": "saves"}, "model": {"output": "marks.json"}}
-    run.start("marks_ddp.py", "saves", ddp=True, job=job)
-    run.trains_on(2, steps=200)
-    read_before = run.samples_read()
-    suspend_and_resume(run)
-    evicted = run.members()[0]
-    run.evict(evicted)
-    user.cluster.wait_for(lambda: evicted not in run.pods("Running"), "the evicted Pod to end")
-    run.hurry()
-    run.ends("Complete")
-    assert json.loads(run.pull_model()) == [0.5] * SAMPLES
-    assert run.samples_read() - SAMPLES < read_before
