@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
+#include "core/clock.h"
 #include "core/status.h"
 #include "ggctl/exit_code.h"
 #include "ggctl/jobfile/spec_writer.h"
@@ -67,17 +67,20 @@ absl::StatusOr<ApplyPlan> TryToPlan(JobClient& client, JobSpec spec, const std::
 
 absl::StatusOr<ApplyPlan> PlanApply(JobClient& client, const JobSpec& spec, const std::string& key,
                                     absl::FunctionRef<absl::Status(const absl::Status&)> on_wait) {
-  const absl::Time deadline = absl::Now() + client.timeout();
+  const absl::Time deadline = RealClock().Now() + client.timeout();
   for (;;) {
     absl::StatusOr<ApplyPlan> plan = TryToPlan(client, spec, key);
     const bool is_taken = absl::IsAborted(plan.status());
     if (!is_taken && !absl::IsUnavailable(plan.status())) return plan;
-    if (absl::Now() >= deadline)
+    if (RealClock().Now() >= deadline)
       return is_taken ? absl::AlreadyExistsError(absl::StrCat(
                             plan.status().message(), ": stop that run or choose another name"))
                       : plan.status();
     GG_RETURN_IF_ERROR(on_wait(plan.status()));
-    absl::SleepFor(kApplyPoll);
+    Monitor pause;
+    MutexLock lock(&pause.mu);
+    RealClock().Await(
+        pause, [] { return false; }, RealClock().Now() + kApplyPoll);
   }
 }
 
